@@ -20,27 +20,27 @@ import type { Logger } from '../protocol/runtime/logging/logger.js';
 import { createDefaultLibp2pHost, type P2pHostFactory } from '../protocol/runtime/p2p/create-host.js';
 import { type Random, systemRandom } from '../protocol/runtime/random.js';
 import { upgradeFolder } from '../protocol/runtime/store/migrations/upgrade.js';
-import type { Store } from '../protocol/runtime/store/store.js';
-import { levelStoreFactory, type StoreFactory } from '../protocol/runtime/store/store.js';
+import type { KeyValueStore } from '../protocol/runtime/store/store.js';
+import { type KeyValueStoreFactory, levelStoreFactory } from '../protocol/runtime/store/store.js';
 import type { NodeKey } from '../protocol/trust/identity.js';
 import type { CreateCoordinatorHttpServer } from './app/adapters.js';
 import { type EntranceNodeListEntry, listEntrances, setEntranceApproval } from './app/entrances.js';
 import { coordinatorMigrations } from './app/migrations.js';
 import { inviteNode, rehomeUsers, revokeNode } from './app/operator.js';
 import type { DashboardSignInControl } from './app/operator-page.js';
-import type { CoordinatorAddresses, CoordinatorRole } from './app/role.js';
+import type { ActiveOrStandbyServices, CoordinatorAddresses } from './app/role.js';
 import { createCoordinatorRole } from './app/role.js';
 import { addStandby, removeStandby } from './app/standby-services.js';
 import { buildPeerListing, type CoordinatorStatus } from './app/status.js';
-import type { PeerListing } from './dashboard/pages.js';
-import type { Directory } from './directory/directory.js';
+import type { PublicPeersPageData } from './dashboard/pages.js';
+import type { CoordinatorAccountDirectory } from './directory/directory.js';
 import type { InvitationListEntry } from './directory/invitations.js';
-import { CoordinatorMachineState } from './directory/seat.js';
+import { CoordinatorRoleAndListTracker } from './directory/seat.js';
 import type { HomeNodeAssigner } from './homes/homes.js';
 import type { GeoDatabaseSource } from './members/default-geo.js';
 import type { MemberNodeRegistry } from './members/registry.js';
 import type { CoordinatorOptions, LiveCoordinatorOptions } from './options.js';
-import type { Repository } from './repository/repository.js';
+import type { CoordinatorDataRepository } from './repository/repository.js';
 import type { LeaderElectionKey } from './standby/election.js';
 import { CoordinatorElection } from './standby/election.js';
 import { EtcdLeaderKey } from './standby/etcd.js';
@@ -62,7 +62,7 @@ export interface CoordinatorDeps {
   eventLoop?: EventLoopProbeFactory;
   fetch?: typeof fetch;
   createHost?: P2pHostFactory;
-  stores?: StoreFactory;
+  stores?: KeyValueStoreFactory;
   /** Opens the repository's blob store. */
   openBlobs?: typeof openBlobStore;
   /** Whether to keep the usage tables up to date from startup, instead of from the first query. */
@@ -77,11 +77,11 @@ export interface CoordinatorDeps {
 
 /** Internal services exposed to programs that embed a coordinator. */
 export interface ExposedCoordinatorServices {
-  directory: Directory;
+  directory: CoordinatorAccountDirectory;
   homes: HomeNodeAssigner;
   registry: MemberNodeRegistry;
-  repository: Repository;
-  store: Store;
+  repository: CoordinatorDataRepository;
+  store: KeyValueStore;
   monitor: HealthAndMetricsService;
   usage: UsageStatisticsService;
 }
@@ -101,7 +101,7 @@ export interface Coordinator {
   /** Manages sign-in to the operator dashboard. */
   readonly dashboard: DashboardSignInControl;
   /** Lists the nodes. Nodes that left long ago are included only if `all` is set. */
-  peers(all?: boolean): PeerListing;
+  peers(all?: boolean): PublicPeersPageData;
   /**
    * Permanently revokes a node, given its PeerId or name.
    * @throws `coordinator/no-such-peer`, `coordinator/peer-ambiguous`
@@ -160,9 +160,9 @@ export async function createCoordinator(options: CoordinatorOptions, deps: Coord
   }
 
   async function compose(): Promise<Coordinator> {
-    const seat = await CoordinatorMachineState.open({ store: opened, signer: key, clock, random }, folder.info);
+    const seat = await CoordinatorRoleAndListTracker.open({ store: opened, signer: key, clock, random }, folder.info);
     const commonDeps = { seat, key, createHost, clock, log };
-    const build = (): Promise<CoordinatorRole> =>
+    const build = (): Promise<ActiveOrStandbyServices> =>
       createCoordinatorRole(options, {
         ...deps,
         ...commonDeps,

@@ -4,12 +4,12 @@
  */
 
 import { z } from 'zod';
-import { DELETION_GRACE_DAYS_MIN } from '../protocol/deletion/decision.js';
+import { BLOB_DELETION_GRACE_DAYS_MIN } from '../protocol/deletion/decision.js';
 import { ACCOUNT_CACHE_BYTES_DEFAULT, ACCOUNT_CACHE_BYTES_MIN } from '../protocol/log/memory-bound.js';
-import { EVENT_LOOP_OPTIONS, METRICS_OPTIONS } from '../protocol/ops/monitor/options.js';
+import { EVENT_LOOP_MONITOR_OPTIONS, METRICS_OPTIONS } from '../protocol/ops/monitor/options.js';
 import { addressRangeSchema } from '../protocol/runtime/addresses.js';
 import { defineLiveOption, defineOption, type OptionValues } from '../protocol/runtime/config/config.js';
-import type { LiveOptions } from '../protocol/runtime/config/live-options.js';
+import type { ReloadableConfig } from '../protocol/runtime/config/live-options.js';
 
 const bytes = z.number().int().nonnegative();
 const hostPort = z
@@ -95,7 +95,7 @@ export const COORDINATOR_OPTIONS = {
     'Address ranges of reverse proxies whose X-Forwarded-For header is trusted.',
   ),
   ...METRICS_OPTIONS,
-  ...EVENT_LOOP_OPTIONS,
+  ...EVENT_LOOP_MONITOR_OPTIONS,
   allowPlainHttp: defineLiveOption(
     z.boolean(),
     false,
@@ -179,7 +179,7 @@ export const COORDINATOR_OPTIONS = {
     'Maximum rate at which the repository fetches lost files from nodes, in bytes per second.',
   ),
   'repository.graceDays': defineLiveOption(
-    z.number().min(DELETION_GRACE_DAYS_MIN).max(3650),
+    z.number().min(BLOB_DELETION_GRACE_DAYS_MIN).max(3650),
     30,
     'Number of days after which the repository deletes files that are no longer referenced anywhere in the network.',
   ),
@@ -297,6 +297,6 @@ export const COORDINATOR_OPTIONS = {
 
 export type CoordinatorOptions = OptionValues<typeof COORDINATOR_OPTIONS>;
 
-export type LiveCoordinatorOptions = LiveOptions<typeof COORDINATOR_OPTIONS>;
+export type LiveCoordinatorOptions = ReloadableConfig<typeof COORDINATOR_OPTIONS>;
 
 export const COORDINATOR_ENVIRONMENT_PREFIX = 'GALAXY_COORDINATOR_';

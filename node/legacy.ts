@@ -1,7 +1,7 @@
 /** Exports that only programs written against earlier releases use. No source file imports this one. */
 
-import { type ContentFile, type DatasetContent, getPrimaryFile } from '../protocol/account/entries.js';
-import type { DraftEntry } from '../protocol/account/entry.js';
+import { type DatasetContent, type DatasetContentFile, getPrimaryFile } from '../protocol/account/entries.js';
+import type { DraftLogEntry } from '../protocol/account/entry.js';
 import type { AccountView, HistoryRecord } from '../protocol/account/records.js';
 import type { Clock } from '../protocol/runtime/clock.js';
 import { assertJsonDepth } from '../protocol/runtime/json-bounds.js';
@@ -9,20 +9,24 @@ import { JSON_DEPTH_MAX } from './api/http/validation.js';
 import {
   buildElementTree,
   buildElementTreeDrafts,
-  type ElementWithPath,
+  type CollectionElementWithPath,
   type InheritedCollectionFields,
 } from './data/collections/collection-drafts.js';
 import { historyErrors } from './data/histories/errors.js';
-import { buildHistoryArchiveMembers, type ModelStoreMember } from './data/model-store/export.js';
+import { buildHistoryArchiveMembers, type ExportArchiveFile } from './data/model-store/export.js';
 import { generateHistoryImport, type ModelStoreImportTarget } from './data/model-store/import.js';
 import type { ParsedModelStore } from './data/model-store/read.js';
-import { isShared } from './data/sharing/access.js';
-import { type HistoryWithOwner, OwnerLookup, type OwnerLookupDeps } from './data/sharing/owners.js';
+import { isPublishedOrLinkAccessible } from './data/sharing/access.js';
+import { type HistoryWithOwner, SharedItemOwnerLookup, type SharedItemOwnerLookupDeps } from './data/sharing/owners.js';
 import { generateUniqueSlug, getOtherItemSlugs, isSlug } from './data/sharing/slugs.js';
 import type { Spreadsheet } from './data/workbooks/spreadsheet.js';
 import type { SpreadsheetCell } from './data/workbooks/xlsx-reader.js';
-import { type IndexableOutput, OutputIndexer, type OutputIndexerOptions } from './jobs/outputs/index-files.js';
-import { type StoredOutput, toContentFiles } from './jobs/outputs/outcome.js';
+import {
+  type IndexableJobOutputFile,
+  JobOutputFileIndexer,
+  type JobOutputFileIndexerOptions,
+} from './jobs/outputs/index-files.js';
+import { type StoredJobOutputContent, toContentFiles } from './jobs/outputs/outcome.js';
 import type { LocalProcessHandle } from './jobs/runners/local.js';
 import { createParameterFinder } from './toolbox/parameters/finder.js';
 import type { ToolParameter } from './toolbox/tool.js';
@@ -40,10 +44,10 @@ export function primaryBlob(content: Pick<DatasetContent, 'files'> | undefined):
 
 /** Finds histories and their owners in the logs stored on this node, without querying other nodes. */
 export class HistoryOwners {
-  private readonly owners: OwnerLookup;
+  private readonly owners: SharedItemOwnerLookup;
 
-  constructor(deps: Pick<OwnerLookupDeps, 'log'>) {
-    this.owners = new OwnerLookup({ log: deps.log });
+  constructor(deps: Pick<SharedItemOwnerLookupDeps, 'log'>) {
+    this.owners = new SharedItemOwnerLookup({ log: deps.log });
   }
 
   find(history: string): Promise<HistoryWithOwner | undefined> {
@@ -58,7 +62,7 @@ export class HistoryOwners {
   async holderOf(dataset: string, any: boolean): Promise<AccountView | undefined> {
     const view = await this.owners.viewWith(dataset);
     const history = view?.get('history', view.get('dataset', dataset)?.history ?? '');
-    return history && (any || isShared(history)) ? view : undefined;
+    return history && (any || isPublishedOrLinkAccessible(history)) ? view : undefined;
   }
 }
 
@@ -80,29 +84,29 @@ export function checkedSlug(view: AccountView, { id }: Pick<HistoryRecord, 'id'>
 /** Builds the log entry drafts for a nested collection whose elements are already known. */
 export function nestedDrafts(
   id: string,
-  elements: readonly ElementWithPath[],
+  elements: readonly CollectionElementWithPath[],
   base: InheritedCollectionFields,
-): DraftEntry[] {
+): DraftLogEntry[] {
   return buildElementTreeDrafts(id, buildElementTree(elements), base);
 }
 
 /** Indexes a single file, without cancellation. */
-export function withIndex<T extends IndexableOutput>(
+export function withIndex<T extends IndexableJobOutputFile>(
   deps: { clock: Clock },
   result: T,
-  { running, ...options }: Omit<OutputIndexerOptions, 'run'> & { running(run: LocalProcessHandle): void },
+  { running, ...options }: Omit<JobOutputFileIndexerOptions, 'run'> & { running(run: LocalProcessHandle): void },
 ): Promise<T> {
   const run = { signal: new AbortController().signal, follow: running };
-  return new OutputIndexer(deps, { ...options, run }).indexed(result);
+  return new JobOutputFileIndexer(deps, { ...options, run }).indexed(result);
 }
 
 /** Returns the content files of a collected job output. */
-export function filesOf(output: StoredOutput): ContentFile[] {
+export function filesOf(output: StoredJobOutputContent): DatasetContentFile[] {
   return toContentFiles(output).files;
 }
 
 /** Builds the log entry drafts that import a model store. */
-export function storeDrafts(store: ParsedModelStore, into: ModelStoreImportTarget): DraftEntry[] {
+export function storeDrafts(store: ParsedModelStore, into: ModelStoreImportTarget): DraftLogEntry[] {
   return [...generateHistoryImport(store, into)].filter((draft) => draft !== undefined);
 }
 
@@ -113,7 +117,7 @@ export function shallow(value: unknown, what = 'The JSON of the request'): unkno
 }
 
 /** Lists the archive members of a history export. */
-export function historyMembers(...given: Parameters<typeof buildHistoryArchiveMembers>): ModelStoreMember[] {
+export function historyMembers(...given: Parameters<typeof buildHistoryArchiveMembers>): ExportArchiveFile[] {
   const steps = buildHistoryArchiveMembers(...given);
   for (let next = steps.next(); ; next = steps.next()) if (next.done) return next.value;
 }

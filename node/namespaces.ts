@@ -2,7 +2,7 @@
  * Names of the store namespaces that are not declared next to their owning service. Others are declared in
  * protocol/log/namespaces.ts, jobs/namespaces.ts, local-directory.ts, held-leases.ts, ledger.ts and network-record.ts.
  */
-export const NODE_NAMESPACE = {
+export const NODE_DATABASE_NAMESPACES = {
   ids: 'ids',
   members: 'members',
   /**

@@ -22,16 +22,16 @@ import type { DataFolder } from '../protocol/runtime/data-folder.js';
 import type { LifecycleService } from '../protocol/runtime/lifecycle.js';
 import type { ApiServer } from './api/server.js';
 import { createNodeControlCommands } from './app/control.js';
-import { type NodeCore, type NodeRuntime, openNodeCore, systemRuntime } from './app/core.js';
+import { type NodeCore, type NodeSystemInterfaces, openNodeCore, systemRuntime } from './app/core.js';
 import { createErasureServices } from './app/erasure.js';
 import { createNodeHttpServer, type NodeHttpServerDeps } from './app/http.js';
 import { joinNetworkAndSaveRecord } from './app/join-command.js';
 import { registerNodeMetrics } from './app/metrics.js';
 import { createReplication, type NodeServices, openDrain, startMemberNetworkClient } from './app/network-services.js';
 import { createOfflineUserCommands } from './app/offline-commands.js';
-import { createDomainServices, type DomainServices } from './app/services.js';
+import { createNodeFeatureServices, type NodeFeatureServices } from './app/services.js';
 import { HttpServerState } from './app/site.js';
-import { createStatusReports, type NodeDescription } from './app/status.js';
+import { createStatusReports, type NodeStatusDetails } from './app/status.js';
 import { type AuditCommands, withAudit } from './commands/audit.js';
 import { rejectDataFolderOverlap } from './data/file-sources/source-folder.js';
 import { isDeletionPaused } from './network/deletion/pause.js';
@@ -51,7 +51,7 @@ export interface GalaxyNode extends LifecycleService {
   terminate(): Promise<void>;
   /** Handles SIGHUP: reloads the configuration, the tools and the other files that the options refer to. */
   reload(): Promise<ConfigReloadResult>;
-  describe(): NodeDescription;
+  describe(): NodeStatusDetails;
   /** Resolves when the process should exit, after a `stop` command or a completed drain. */
   readonly done: Promise<void>;
   /** The node's internal services, for programs that embed a node, such as `tool test`. */
@@ -61,7 +61,7 @@ export interface GalaxyNode extends LifecycleService {
 export interface EmbeddedNodeServices
   extends Pick<NodeCore, 'accounts' | 'blobs' | 'log' | 'neighbours'>,
     Pick<
-      DomainServices,
+      NodeFeatureServices,
       'histories' | 'datasets' | 'collections' | 'jobs' | 'uploads' | 'toolbox' | 'tables' | 'homes'
     >,
     Pick<NodeServices, 'ledger' | 'replication' | 'secondHolder'> {
@@ -72,12 +72,12 @@ export interface EmbeddedNodeServices
 /**
  * Factories of the HTTP server and the control socket. The simulator replaces them to run many nodes in one process.
  */
-export interface NodeAdapterFactories {
+export interface NodeServerFactories {
   createDoors(deps: NodeHttpServerDeps): Promise<Pick<ApiServer, 'start' | 'stop' | 'httpServer'>>;
   createControl(core: NodeCore, commands: Record<string, ControlCommandHandler>): LifecycleService;
 }
 
-const DEFAULT_ADAPTERS: NodeAdapterFactories = {
+const DEFAULT_ADAPTERS: NodeServerFactories = {
   createDoors: createNodeHttpServer,
   createControl: ({ folder, runtime }, commands) =>
     new ControlSocketServer({ folder, log: runtime.logger, clock: runtime.clock }, commands),
@@ -86,8 +86,8 @@ const DEFAULT_ADAPTERS: NodeAdapterFactories = {
 export async function createNode(
   options: NodeOptions,
   folder: DataFolder,
-  runtime: NodeRuntime = systemRuntime(options),
-  adapters: NodeAdapterFactories = DEFAULT_ADAPTERS,
+  runtime: NodeSystemInterfaces = systemRuntime(options),
+  adapters: NodeServerFactories = DEFAULT_ADAPTERS,
 ): Promise<GalaxyNode> {
   const { clock, logger: log, eventLoop } = runtime;
   const monitor = await HealthAndMetricsService.create({ program: 'node', clock, log, eventLoop }, options);
@@ -102,7 +102,7 @@ export async function createNode(
 
 async function assemble(
   core: NodeCore,
-  adapters: NodeAdapterFactories,
+  adapters: NodeServerFactories,
   monitor: HealthAndMetricsService,
 ): Promise<GalaxyNode> {
   const { options, live, lifecycle, log, blobs, accounts, membership, neighbours } = core;
@@ -188,7 +188,7 @@ async function createServices(
   lifecycle.add('network', { stop: disconnect });
   const isPaused = (): boolean =>
     isDeletionPaused({ drain: drain.state, isMember: membership.record !== undefined, isAlone: neighbours.isAlone });
-  const domain: DomainServices = await createDomainServices({
+  const domain: NodeFeatureServices = await createNodeFeatureServices({
     core,
     ledger,
     siteUrl: site.siteUrl,
@@ -210,7 +210,7 @@ async function createServices(
 }
 
 /** A stopped node's data folder, opened so that commands can run against it. */
-export interface OfflineNode {
+export interface OpenedStoppedNode {
   commands: ReturnType<typeof createOfflineUserCommands> & AuditCommands;
   join(line: string, onProgress: (progress: Record<string, unknown>) => void): Promise<NetworkJoinResult>;
   close(): Promise<void>;
@@ -219,8 +219,8 @@ export interface OfflineNode {
 export async function openCore(
   options: NodeOptions,
   folder: DataFolder,
-  runtime: NodeRuntime = systemRuntime(options),
-): Promise<OfflineNode> {
+  runtime: NodeSystemInterfaces = systemRuntime(options),
+): Promise<OpenedStoppedNode> {
   const core = await openNodeCore(options, folder, runtime);
   return {
     commands: withAudit(core, createOfflineUserCommands(core)),

@@ -3,12 +3,12 @@
 import { isAbsolute } from 'node:path';
 import { z } from 'zod';
 import { publicUrl } from '../protocol/calls/shapes.js';
-import { DELETION_GRACE_DAYS_MIN } from '../protocol/deletion/decision.js';
+import { BLOB_DELETION_GRACE_DAYS_MIN } from '../protocol/deletion/decision.js';
 import { ACCOUNT_CACHE_BYTES_DEFAULT, ACCOUNT_CACHE_BYTES_MIN } from '../protocol/log/memory-bound.js';
-import { EVENT_LOOP_OPTIONS, METRICS_OPTIONS } from '../protocol/ops/monitor/options.js';
+import { EVENT_LOOP_MONITOR_OPTIONS, METRICS_OPTIONS } from '../protocol/ops/monitor/options.js';
 import { addressRangeSchema } from '../protocol/runtime/addresses.js';
 import { defineLiveOption, defineOption, type OptionValues } from '../protocol/runtime/config/config.js';
-import type { LiveOptions } from '../protocol/runtime/config/live-options.js';
+import type { ReloadableConfig } from '../protocol/runtime/config/live-options.js';
 import { emailDomainSchema } from './accounts/admission/policy.js';
 import { AUDIT_EVENTS_MAX } from './accounts/audit-log.js';
 import { openIdProvidersSchema } from './accounts/openid/options.js';
@@ -69,7 +69,7 @@ export const NODE_OPTIONS = {
     { secret: true },
   ),
   ...METRICS_OPTIONS,
-  ...EVENT_LOOP_OPTIONS,
+  ...EVENT_LOOP_MONITOR_OPTIONS,
   allowRegistration: defineLiveOption(z.boolean(), true, 'Whether users may create their own accounts.'),
   'accounts.providerOnly': defineLiveOption(
     z.boolean(),
@@ -180,7 +180,7 @@ export const NODE_OPTIONS = {
     "A folder shared by this institution's nodes (NFS, Lustre). Each node stores its files in a subfolder, and reads the other\nnodes' files from there. Existing files are moved at the next start. null: store files in the data folder.",
   ),
   'storage.graceDays': defineLiveOption(
-    z.number().min(DELETION_GRACE_DAYS_MIN).max(3650),
+    z.number().min(BLOB_DELETION_GRACE_DAYS_MIN).max(3650),
     30,
     'Days until a file is deleted from disk after everything that refers to it has been purged.',
   ),
@@ -521,6 +521,6 @@ export const NODE_OPTIONS = {
 
 export type NodeOptions = OptionValues<typeof NODE_OPTIONS>;
 
-export type LiveNodeOptions = LiveOptions<typeof NODE_OPTIONS>;
+export type LiveNodeOptions = ReloadableConfig<typeof NODE_OPTIONS>;
 
 export const NODE_ENVIRONMENT_PREFIX = 'GALAXY_NODE_';

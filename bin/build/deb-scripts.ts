@@ -105,4 +105,4 @@ fi
 if has_systemd; then systemctl daemon-reload || true; fi
 `;
 
-export const MAINTAINER_SCRIPTS = { postinst, prerm, postrm };
+export const DEB_MAINTAINER_SCRIPTS = { postinst, prerm, postrm };

@@ -49,8 +49,8 @@ import {
 import { runSystemCommand } from '../install/system.js';
 import {
   DEB_INSTALL_FOLDER,
+  DEB_MAINTAINER_SCRIPTS,
   JOB_CGROUPS_DROP_IN_PATH,
-  MAINTAINER_SCRIPTS,
   PACKAGED_PROGRAM_KINDS,
 } from './deb-scripts.js';
 
@@ -230,7 +230,7 @@ Description: peer-to-peer network of Galaxy nodes
   put('control', control);
   put('conffiles', `${settings.join('\n')}\n`);
   put('md5sums', sums.sort().join(''));
-  for (const [name, text] of Object.entries(MAINTAINER_SCRIPTS)) put(name, text, 0o755);
+  for (const [name, text] of Object.entries(DEB_MAINTAINER_SCRIPTS)) put(name, text, 0o755);
 }
 
 await useOneLineUsageErrors(new Command('npm run package:deb --'))

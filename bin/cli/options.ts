@@ -223,7 +223,7 @@ function getNonSecretSpec<T extends OptionSpecs>(source: ProgramConfigSpec<T>, n
 }
 
 /** Returns the command that invokes this program, for use in hints. In a clone the program is not on the PATH. */
-export function getInvocationCommand(program: string): string {
+export function getProgramLaunchCommand(program: string): string {
   const script = process.argv[1] ?? program;
   return script.endsWith('.js') ? `node ${relative(process.cwd(), script)}` : program;
 }

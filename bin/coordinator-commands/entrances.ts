@@ -24,7 +24,7 @@ const CHANGES = [
   },
 ];
 
-export function addEntranceCommands(program: Command): void {
+export function addEntranceNodeCommands(program: Command): void {
   const entrance = program
     .command('entrance')
     .description("Manage entrances: the nodes to which the network's DNS name may point.")

@@ -35,7 +35,7 @@ const withdrawArgs = z.object({ id: z.string().max(64) });
  * Creates the control socket handlers. A role change (active or standby) replaces the coordinator's services, so each
  * command waits for any change to finish and then looks up the current handler.
  */
-export function createCoordinatorHandlers(
+export function createCoordinatorControlCommands(
   coordinator: Coordinator,
   finish: () => void,
 ): Record<string, ControlCommandHandler> {

@@ -6,7 +6,7 @@ import { runCommandAndExit } from '../cli/run.js';
 
 import { sendCoordinatorCommand } from './source.js';
 
-export function addMemberCommands(program: Command): void {
+export function addRevokeAndRehomeCommands(program: Command): void {
   addCommonFlags(program.command('revoke'))
     .description("Revoke a node's membership of the network, immediately and permanently.")
     .argument('<peer>', "the node's name or PeerId")

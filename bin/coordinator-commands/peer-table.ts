@@ -1,14 +1,14 @@
 /** Formats the output of `galaxy-coordinator peers` as an aligned table, with names sanitised for a terminal. */
-import type { PeerListing } from '../../coordinator/dashboard/pages.js';
+import type { PublicPeersPageData } from '../../coordinator/dashboard/pages.js';
 import { formatDeletionStatus } from '../../protocol/deletion/deletion-text.js';
 import { sanitiseForDisplay } from '../../protocol/runtime/errors.js';
 import { formatBytes, formatUtcDateTime, pluralise } from '../../protocol/runtime/text/amounts.js';
-import { FIRST_VERSION } from '../../protocol/wire/versions.js';
+import { FIRST_RELEASE_VERSION } from '../../protocol/wire/versions.js';
 import { formatColumns } from '../cli/columns.js';
 import { formatPeerVersionSkew } from '../shared-commands/peers-behind.js';
-import { formatRepositoryRebuild, formatRepositoryUsage } from './repository-text.js';
+import { formatCoordinatorStorageRebuild, formatCoordinatorStorageUsage } from './repository-text.js';
 
-export function formatPeerTable(listing: PeerListing): string[] {
+export function formatPeerTable(listing: PublicPeersPageData): string[] {
   const header = ['NAME', 'STATE', 'PRESENCE', 'LOCATION', 'JOBS', 'ACCOUNTS', 'AT RISK', 'FREE', 'SEEN', 'VERSION'];
   const rows = listing.peers.map((peer) => [
     peer.name,
@@ -34,8 +34,10 @@ export function formatPeerTable(listing: PeerListing): string[] {
       : [];
   // A running 0.1.0 coordinator omits `notice` and `awayUntilMs`.
   const notices = listing.notice ? ['', sanitiseForDisplay(listing.notice)] : [];
-  if (listing.repository.problem) notices.push('', sanitiseForDisplay(formatRepositoryUsage(listing.repository)));
-  if (listing.rebuild) notices.push('', sanitiseForDisplay(formatRepositoryRebuild(listing.rebuild, listing.now)));
+  if (listing.repository.problem)
+    notices.push('', sanitiseForDisplay(formatCoordinatorStorageUsage(listing.repository)));
+  if (listing.rebuild)
+    notices.push('', sanitiseForDisplay(formatCoordinatorStorageRebuild(listing.rebuild, listing.now)));
   if (listing.deletion) notices.push(...formatDeletionStatus(listing.deletion).map(sanitiseForDisplay));
   if (rows.length === 0 && more.length > 0) return [summary, ...notices, ...more];
   if (rows.length === 0)
@@ -48,7 +50,7 @@ export function formatPeerTable(listing: PeerListing): string[] {
   const problems = listing.peers.flatMap(({ name, problem }) =>
     problem === null ? [] : [`Problem at ${sanitiseForDisplay(name)}: ${sanitiseForDisplay(problem)}`],
   );
-  const behind = formatPeerVersionSkew(listing.version ?? FIRST_VERSION, listing.peers);
+  const behind = formatPeerVersionSkew(listing.version ?? FIRST_RELEASE_VERSION, listing.peers);
   return [
     summary,
     ...notices,

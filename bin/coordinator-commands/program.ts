@@ -6,21 +6,21 @@ import { Command } from 'commander';
 import { packageVersion } from '../../protocol/runtime/package.js';
 import { useOneLineUsageErrors } from '../cli/options.js';
 import { addDoctorCommand } from '../doctor/command.js';
-import { addInstallCommands } from '../install/commands.js';
-import { addUpgradeCommand } from '../shared-commands/upgrade-command.js';
+import { addServiceInstallCommands } from '../install/commands.js';
+import { addDataFolderUpgradeCommand } from '../shared-commands/upgrade-command.js';
 import { addUsageCommands } from '../shared-commands/usage-commands.js';
 import { addVersionCommand } from '../shared-commands/version-command.js';
 import { addCoordinatorBackupCommands } from './backup.js';
 import { addConfigCommands } from './config.js';
 import { addDashboardCommands } from './dashboard.js';
 import { readStandbyEnrolmentFile } from './enrolment.js';
-import { addEntranceCommands } from './entrances.js';
+import { addEntranceNodeCommands } from './entrances.js';
 import { addInviteCommands } from './invite.js';
-import { addMemberCommands } from './members.js';
-import { addReceiptCommands } from './receipt.js';
-import { COORDINATOR_OPTION_SOURCE, readCoordinatorOptions } from './source.js';
+import { addRevokeAndRehomeCommands } from './members.js';
+import { addDrainReceiptCommands } from './receipt.js';
+import { COORDINATOR_CONFIG_SPEC, readCoordinatorOptions } from './source.js';
 import { addStandbyCommands } from './standby.js';
-import { addStartCommands } from './start.js';
+import { addCoordinatorStartCommands } from './start.js';
 import { addStatusCommands } from './status.js';
 
 export function createCoordinatorProgram(): Command {
@@ -39,7 +39,7 @@ Example:
 `,
     );
 
-  addStartCommands(program);
+  addCoordinatorStartCommands(program);
   addInviteCommands(program);
   addStatusCommands(program);
   addDoctorCommand(
@@ -49,17 +49,17 @@ Example:
     async () => (await import('../doctor/coordinator.js')).createCoordinatorChecks,
   );
   addDashboardCommands(program);
-  addMemberCommands(program);
-  addEntranceCommands(program);
+  addRevokeAndRehomeCommands(program);
+  addEntranceNodeCommands(program);
   addStandbyCommands(program);
-  addUpgradeCommand(program, 'coordinator', readCoordinatorOptions, async (options) =>
+  addDataFolderUpgradeCommand(program, 'coordinator', readCoordinatorOptions, async (options) =>
     (await import('../../coordinator/app/migrations.js')).coordinatorMigrations(options),
   );
   addVersionCommand(program, 'coordinator', readCoordinatorOptions);
-  addReceiptCommands(program);
+  addDrainReceiptCommands(program);
   addCoordinatorBackupCommands(program);
   addUsageCommands(program, 'coordinator', readCoordinatorOptions);
   addConfigCommands(program);
-  addInstallCommands(program, 'coordinator', COORDINATOR_OPTION_SOURCE, readStandbyEnrolmentFile);
+  addServiceInstallCommands(program, 'coordinator', COORDINATOR_CONFIG_SPEC, readStandbyEnrolmentFile);
   return program;
 }

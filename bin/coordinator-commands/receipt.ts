@@ -8,7 +8,7 @@ import { runCommandAndExit } from '../cli/run.js';
 
 import { coordinatorCommandErrors } from './errors.js';
 
-export function addReceiptCommands(program: Command): void {
+export function addDrainReceiptCommands(program: Command): void {
   const receipt = program
     .command('receipt')
     .description('Verify the receipts of drained nodes.')

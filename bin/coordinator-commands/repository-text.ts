@@ -1,6 +1,6 @@
 /** Formats the state of the main repository for the coordinator's commands. */
-import type { RepositoryRebuildStatus } from '../../coordinator/repository/rebuild.js';
-import type { ScrubStatus } from '../../protocol/blobs/scrub.js';
+import type { CoordinatorStorageRebuildStatus } from '../../coordinator/repository/rebuild.js';
+import type { BlobScrubStatus } from '../../protocol/blobs/scrub.js';
 import { formatBytes, pluralise } from '../../protocol/runtime/text/amounts.js';
 
 interface Usage {
@@ -10,13 +10,13 @@ interface Usage {
   problem?: string | null;
 }
 
-export function formatRepositoryUsage({ blobs, bytes, freeBytes, problem }: Usage): string {
+export function formatCoordinatorStorageUsage({ blobs, bytes, freeBytes, problem }: Usage): string {
   const capacity = problem ? `not accepting new data: ${problem}` : `${formatBytes(freeBytes)} free`;
   return `Repository: ${pluralise(blobs, 'file')}, ${formatBytes(bytes)}; ${capacity}`;
 }
 
 /** Returns lines about damage that the scrub found in the repository, or no lines if there is none. */
-export function formatRepositoryDamage({ damaged, unreadable, healed }: ScrubStatus): string[] {
+export function formatCoordinatorStorageDamage({ damaged, unreadable, healed }: BlobScrubStatus): string[] {
   const lines: string[] = [];
   if (damaged.objects > 0) {
     const amount = `${pluralise(damaged.objects, 'file')}, ${formatBytes(damaged.bytes)}`;
@@ -27,7 +27,7 @@ export function formatRepositoryDamage({ damaged, unreadable, healed }: ScrubSta
   return lines;
 }
 
-export function formatRepositoryRebuild(rebuild: RepositoryRebuildStatus, now: number): string {
+export function formatCoordinatorStorageRebuild(rebuild: CoordinatorStorageRebuildStatus, now: number): string {
   const activity = rebuild.isTakeover
     ? 'catching up with the nodes after the takeover'
     : 'recovering lost data from the nodes';

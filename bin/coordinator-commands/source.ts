@@ -7,7 +7,7 @@ import {
 import { sendControlCommand } from '../../protocol/runtime/control.js';
 import { type CommonCliFlags, readOptions } from '../cli/options.js';
 
-export const COORDINATOR_OPTION_SOURCE = {
+export const COORDINATOR_CONFIG_SPEC = {
   specs: COORDINATOR_OPTIONS,
   kind: 'coordinator',
   prefix: COORDINATOR_ENVIRONMENT_PREFIX,
@@ -19,7 +19,7 @@ export function readCoordinatorOptions(flags: CommonCliFlags): {
   folder: string;
   configFile: string | undefined;
 } {
-  return readOptions(COORDINATOR_OPTION_SOURCE, flags);
+  return readOptions(COORDINATOR_CONFIG_SPEC, flags);
 }
 
 export function sendCoordinatorCommand(

@@ -14,7 +14,7 @@ import { initFolder, KEY_FILES } from '../../protocol/trust/init-folder.js';
 import {
   addCommonFlags,
   type CommonCliFlags,
-  getInvocationCommand,
+  getProgramLaunchCommand,
   printResult,
   readValidOptions,
   renderConfigFile,
@@ -22,10 +22,10 @@ import {
 import { runCommandAndExit, runUntilStopped, type ServerHandle } from '../cli/run.js';
 import type { StandbyEnrolment } from './enrolment.js';
 import { readStandbyEnrolmentFile } from './enrolment.js';
-import { createCoordinatorHandlers } from './handlers.js';
-import { COORDINATOR_OPTION_SOURCE, readCoordinatorOptions } from './source.js';
+import { createCoordinatorControlCommands } from './handlers.js';
+import { COORDINATOR_CONFIG_SPEC, readCoordinatorOptions } from './source.js';
 
-export function addStartCommands(program: Command): void {
+export function addCoordinatorStartCommands(program: Command): void {
   addCommonFlags(program.command('init'))
     .description('Create a coordinator: its data folder, its key and a configuration file that explains every option.')
     .option('--network <name>', "the network's name: lower-case letters, digits and hyphens")
@@ -52,7 +52,7 @@ export function addStartCommands(program: Command): void {
                 'and addresses as before, so that the nodes can find it.',
               ]
             : []),
-          `Next: ${getInvocationCommand('galaxy-coordinator')} start --data ${folder}`,
+          `Next: ${getProgramLaunchCommand('galaxy-coordinator')} start --data ${folder}`,
         ]);
         return 0;
       }, flags),
@@ -68,7 +68,7 @@ export function addStartCommands(program: Command): void {
     .action((flags: CommonCliFlags & { init?: boolean; network?: string; listen?: string; logLevel?: string }) =>
       runUntilStopped(async () => {
         const overrides = { networkName: flags.network, listen: flags.listen, logLevel: flags.logLevel };
-        const { options, folder, sources } = readValidOptions(COORDINATOR_OPTION_SOURCE, { ...flags, overrides });
+        const { options, folder, sources } = readValidOptions(COORDINATOR_CONFIG_SPEC, { ...flags, overrides });
         if (flags.init && !DataFolder.exists(folder)) await init(folder, flags, overrides);
         return start(options, DataFolder.open(folder, 'coordinator'), { ...flags, sources });
       }, flags),
@@ -105,7 +105,7 @@ async function start(options: CoordinatorOptions, folder: DataFolder, flags: Sta
     });
     const control = new ControlSocketServer(
       { folder, log },
-      createCoordinatorHandlers(coordinator, () => {
+      createCoordinatorControlCommands(coordinator, () => {
         setTimeout(finish, 50);
       }),
     );
@@ -153,8 +153,8 @@ function init(
   const isGiven = (name: string) => flags.set?.some((pair) => pair.startsWith(`${name}=`));
   const inherited = Object.fromEntries(Object.entries(standby?.options ?? {}).filter(([name]) => !isGiven(name)));
   const config = {
-    name: COORDINATOR_OPTION_SOURCE.configName,
-    text: renderConfigFile(COORDINATOR_OPTION_SOURCE, flags, { ...overrides, ...inherited }),
+    name: COORDINATOR_CONFIG_SPEC.configName,
+    text: renderConfigFile(COORDINATOR_CONFIG_SPEC, flags, { ...overrides, ...inherited }),
   };
   return initFolder('coordinator', folder, config, new Date(), key, standby);
 }

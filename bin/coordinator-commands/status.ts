@@ -10,7 +10,11 @@ import { addCommonFlags, type CommonCliFlags, printResult } from '../cli/options
 import { runCommandAndExit } from '../cli/run.js';
 import { pollAndPrint } from '../cli/watch.js';
 import { formatPeerTable } from './peer-table.js';
-import { formatRepositoryDamage, formatRepositoryRebuild, formatRepositoryUsage } from './repository-text.js';
+import {
+  formatCoordinatorStorageDamage,
+  formatCoordinatorStorageRebuild,
+  formatCoordinatorStorageUsage,
+} from './repository-text.js';
 import { sendCoordinatorCommand } from './source.js';
 
 export function addStatusCommands(program: Command): void {
@@ -66,9 +70,9 @@ function statusText({ network, networkUrl, nodes, serving, problems, standby, ..
           ...getStandbyWarnings(standby).map(({ problem, remedy }) => `${problem} ${remedy}`),
         ]
       : []),
-    formatRepositoryUsage(more.repository),
-    ...(more.rebuild === null ? [] : [formatRepositoryRebuild(more.rebuild, more.now)]),
-    ...(more.scrub === undefined ? [] : formatRepositoryDamage(more.scrub)),
+    formatCoordinatorStorageUsage(more.repository),
+    ...(more.rebuild === null ? [] : [formatCoordinatorStorageRebuild(more.rebuild, more.now)]),
+    ...(more.scrub === undefined ? [] : formatCoordinatorStorageDamage(more.scrub)),
     ...formatDeletionStatus(more.deletion),
     ...formatBackupStatus({ lastBackupAt: more.lastBackupAt ?? null, restoredFrom: more.restoredFrom ?? null }),
     ...(more.notice === null ? [] : [more.notice]),

@@ -5,7 +5,12 @@
 import { join } from 'node:path';
 import { sha256OfFile } from './hashes.js';
 import type { DemoReporter } from './narrator.js';
-import { type DemoInstitution, type DemoNetwork, type RunningDemoNode, STOCKHOLM_CLIENT_NETWORK } from './network.js';
+import {
+  DEMO_STOCKHOLM_CLIENT_SUBNET,
+  type DemoInstitution,
+  type DemoNetwork,
+  type RunningDemoNode,
+} from './network.js';
 import type { DemoReport } from './report.js';
 import { SimulatedUser } from './simulated-user.js';
 import { eventually, pause } from './waits.js';
@@ -29,7 +34,7 @@ export const DEMO_RANDOM_FILE_BYTES = 200 * 2 ** 20;
 const FOLLOW_MS = 60_000;
 
 export class DemoContext {
-  readonly visitor = new SimulatedUser('http://127.0.0.1', { from: STOCKHOLM_CLIENT_NETWORK.address });
+  readonly visitor = new SimulatedUser('http://127.0.0.1', { from: DEMO_STOCKHOLM_CLIENT_SUBNET.address });
   /** The simulated user's account id. No demo chapter may change it, or lose `history` or the datasets in `hashes`. */
   account = '';
   history = '';

@@ -8,12 +8,12 @@ import { readdir, readFile, stat } from 'node:fs/promises';
 import { join, relative } from 'node:path';
 import { BLOB_CONTENT_NAMESPACE } from '../../protocol/blobs/blob-index.js';
 import { readLevelDbLogRecords, readWriteBatchKeys } from '../../protocol/runtime/store/leveldb-log.js';
-import { WRITE_COUNTER_INTERVAL_MS } from '../../protocol/runtime/store/lineage.js';
+import { DATA_FOLDER_WRITE_MARK_INTERVAL_MS } from '../../protocol/runtime/store/lineage.js';
 import { sha256OfFile } from './hashes.js';
 import { pause } from './waits.js';
 
 /** Maps each file's path to its fingerprint, or to its full content for a write-ahead log. */
-export type DiskSnapshot = Map<string, string | Buffer>;
+export type FileFingerprintsByPath = Map<string, string | Buffer>;
 
 const LEVELDB_INFO_LOG = /\/store\/LOG(\.old)?$/;
 /** Usage tables are ignored: they are derived later from the account log, which is itself compared. */
@@ -40,11 +40,14 @@ const INLINE_BLOB_PREFIX = `${BLOB_CONTENT_NAMESPACE}\0`;
  * Time for background writes to finish. After its last write, a process saves the write counter that detects a restore
  * from backup, and the coordinator stores that counter at the next heartbeat.
  */
-const QUIET_MS = WRITE_COUNTER_INTERVAL_MS + 1200;
+const QUIET_MS = DATA_FOLDER_WRITE_MARK_INTERVAL_MS + 1200;
 const LARGE_BYTES = 2 ** 20;
 
-export async function takeDiskSnapshot(folders: readonly string[], root: string): Promise<DiskSnapshot> {
-  const found: DiskSnapshot = new Map();
+export async function fingerprintFolderFiles(
+  folders: readonly string[],
+  root: string,
+): Promise<FileFingerprintsByPath> {
+  const found: FileFingerprintsByPath = new Map();
   for (const folder of folders) {
     for (const entry of await readdir(folder, { recursive: true, withFileTypes: true })) {
       if (!entry.isFile()) continue;
@@ -65,9 +68,9 @@ async function fingerprintFile(path: string): Promise<string> {
 }
 
 /** Describes the differences between two snapshots, ignoring background writes and the registry rows of `members`. */
-export function diffDiskSnapshots(
-  before: DiskSnapshot,
-  after: DiskSnapshot,
+export function diffFileFingerprints(
+  before: FileFingerprintsByPath,
+  after: FileFingerprintsByPath,
   members: readonly string[] = [],
 ): string[] {
   const changes: string[] = [];
@@ -99,18 +102,18 @@ function listUnexpectedRows(then: Buffer, now: Buffer, members: readonly string[
 }
 
 /** Waits until two consecutive snapshots of the folders match, and returns the last one. */
-export async function waitForStableDiskSnapshot(
+export async function waitForStableFileFingerprints(
   folders: readonly string[],
   root: string,
   withinMs: number,
   members: readonly string[] = [],
-): Promise<DiskSnapshot> {
+): Promise<FileFingerprintsByPath> {
   const until = performance.now() + withinMs;
-  let before = await takeDiskSnapshot(folders, root);
+  let before = await fingerprintFolderFiles(folders, root);
   for (;;) {
     await pause(QUIET_MS);
-    const now = await takeDiskSnapshot(folders, root);
-    const changes = diffDiskSnapshots(before, now, members);
+    const now = await fingerprintFolderFiles(folders, root);
+    const changes = diffFileFingerprints(before, now, members);
     if (changes.length === 0) return now;
     if (performance.now() > until) throw new Error(`the data folders keep changing: ${changes.join('; ')}`);
     before = now;

@@ -35,7 +35,7 @@ const LOGS = 'logs';
 
 export const DEMO_COORDINATOR_ADDRESS = '127.0.1.1';
 /** Client addresses that the coordinator's location table maps to Stockholm. */
-export const STOCKHOLM_CLIENT_NETWORK = { network: '127.0.2.0/24', address: '127.0.2.1', at: '59.33,18.07' };
+export const DEMO_STOCKHOLM_CLIENT_SUBNET = { network: '127.0.2.0/24', address: '127.0.2.1', at: '59.33,18.07' };
 
 export interface DemoOptions {
   folder: string;
@@ -99,7 +99,7 @@ export class RunningDemoNode {
   }
 }
 
-export class CommandFailed extends Error {
+export class DemoCommandFailedError extends Error {
   constructor(
     readonly code: string,
     message: string,
@@ -110,7 +110,7 @@ export class CommandFailed extends Error {
 
 /**
  * Runs a command with --json and returns the parsed output.
- * @throws `CommandFailed` with the command's error code
+ * @throws `DemoCommandFailedError` with the command's error code
  */
 export async function runJsonCommand(
   program: 'galaxy-node' | 'galaxy-coordinator',
@@ -120,8 +120,8 @@ export async function runJsonCommand(
   const last = stdout.trim().split('\n').at(-1) ?? '';
   const answer = last.startsWith('{') ? (JSON.parse(last) as Record<string, unknown>) : {};
   const error = answer.error as { code: string; message: string } | undefined;
-  if (error !== undefined) throw new CommandFailed(error.code, error.message);
-  if (code !== 0 && last === '') throw new CommandFailed('exit', stderr.trim());
+  if (error !== undefined) throw new DemoCommandFailedError(error.code, error.message);
+  if (code !== 0 && last === '') throw new DemoCommandFailedError('exit', stderr.trim());
   return answer;
 }
 
@@ -163,7 +163,7 @@ export class DemoNetwork {
         ...['--set', listen('lobby.listen'), '--set', listen('network.listen')],
         ...[
           '--set',
-          `locations=${JSON.stringify({ [STOCKHOLM_CLIENT_NETWORK.network]: STOCKHOLM_CLIENT_NETWORK.at })}`,
+          `locations=${JSON.stringify({ [DEMO_STOCKHOLM_CLIENT_SUBNET.network]: DEMO_STOCKHOLM_CLIENT_SUBNET.at })}`,
         ],
         ...(this.options.coordinatorArguments ?? []),
         ...more,

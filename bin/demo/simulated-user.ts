@@ -3,9 +3,14 @@
  * and the end-to-end tests.
  */
 import { createHash } from 'node:crypto';
-import { ApiClient, type ApiClientResponse, type DatasetSummary, RequestFailed } from '../node-commands/api-client.js';
+import {
+  type DatasetSummary,
+  GalaxyApiClient,
+  GalaxyApiRequestError,
+  type GalaxyApiResponse,
+} from '../node-commands/api-client.js';
 
-export { type ApiClientResponse, type DatasetSummary, RequestFailed };
+export { type DatasetSummary, GalaxyApiRequestError, type GalaxyApiResponse };
 
 export interface InvocationWithSteps {
   id: string;
@@ -18,9 +23,9 @@ export interface InvocationWithSteps {
   }[];
 }
 
-export class SimulatedUser extends ApiClient {
+export class SimulatedUser extends GalaxyApiClient {
   /** Navigates to a page like a browser, and uses the final origin for later requests. */
-  async open(path = '/'): Promise<ApiClientResponse> {
+  async open(path = '/'): Promise<GalaxyApiResponse> {
     const response = await this.fetch(path, {
       headers: {
         accept: 'text/html,application/xhtml+xml',
@@ -35,11 +40,11 @@ export class SimulatedUser extends ApiClient {
   private async csrf(): Promise<string> {
     const page = await this.open('/login/start');
     const token = /"session_csrf_token":\s*"([^"]+)"/.exec(page.body.toString('utf8'))?.[1];
-    if (token === undefined) throw new RequestFailed(page, 'the page contains no session_csrf_token');
+    if (token === undefined) throw new GalaxyApiRequestError(page, 'the page contains no session_csrf_token');
     return token;
   }
 
-  async signUp(email: string, username: string, password: string): Promise<ApiClientResponse> {
+  async signUp(email: string, username: string, password: string): Promise<GalaxyApiResponse> {
     const session_csrf_token = await this.csrf();
     return this.enter('/user/create', {
       email,
@@ -51,7 +56,7 @@ export class SimulatedUser extends ApiClient {
     });
   }
 
-  async signIn(login: string, password: string): Promise<ApiClientResponse> {
+  async signIn(login: string, password: string): Promise<GalaxyApiResponse> {
     const session_csrf_token = await this.csrf();
     return this.enter('/user/login', { login, password, redirect: null, session_csrf_token });
   }
@@ -60,9 +65,9 @@ export class SimulatedUser extends ApiClient {
    * Submits a sign-up or sign-in form. In a network, follows the returned `redirect`, which sets the coordinator's
    * cookie.
    */
-  private async enter(path: string, json: object): Promise<ApiClientResponse> {
+  private async enter(path: string, json: object): Promise<GalaxyApiResponse> {
     const response = await this.fetch(path, { method: 'POST', json, headers: { origin: new URL(this.base).origin } });
-    if (response.status >= 400) throw new RequestFailed(response, path);
+    if (response.status >= 400) throw new GalaxyApiRequestError(response, path);
     const { redirect } = response.json<{ redirect?: string | null }>();
     if (redirect) await this.open(redirect);
     return response;

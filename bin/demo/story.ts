@@ -4,33 +4,33 @@
  * Each depends on the previous one, so the rest are skipped after a failure.
  */
 
-import { bundlesChapter } from './chapters/bundles.js';
+import { toolAndDataBundlesDemoChapter } from './chapters/bundles.js';
 import { coordinatorOutageChapter } from './chapters/coordinator-outage.js';
 import { corruptDataChapter } from './chapters/corrupt-data.js';
 import { crashChapter } from './chapters/crash.js';
-import { drainChapter } from './chapters/drain.js';
+import { nodeDrainDemoChapter } from './chapters/drain.js';
 import { joinChapter } from './chapters/join.js';
-import { lendingChapter } from './chapters/lending.js';
+import { jobSlotLendingDemoChapter } from './chapters/lending.js';
 import { recoveryChapter } from './chapters/recovery.js';
 import { rejectedPeersChapter } from './chapters/refused.js';
 import { restartChapter } from './chapters/restart.js';
-import { userWorkChapter } from './chapters/work.js';
+import { uploadAndRunToolsDemoChapter } from './chapters/work.js';
 import { workflowChapter } from './chapters/workflow.js';
 import type { DemoChapter, DemoContext } from './context.js';
 
 export const DEMO_CHAPTERS: readonly DemoChapter[] = [
   joinChapter,
-  userWorkChapter,
+  uploadAndRunToolsDemoChapter,
   restartChapter,
-  drainChapter,
+  nodeDrainDemoChapter,
   crashChapter,
   workflowChapter,
   recoveryChapter,
   coordinatorOutageChapter,
   rejectedPeersChapter,
   corruptDataChapter,
-  lendingChapter,
-  bundlesChapter,
+  jobSlotLendingDemoChapter,
+  toolAndDataBundlesDemoChapter,
 ];
 
 export async function runDemoChapters(

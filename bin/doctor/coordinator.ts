@@ -1,7 +1,7 @@
 /** The checks of `galaxy-coordinator doctor`. Information about the nodes comes from the running coordinator. */
 import type { Coordinator, CoordinatorStatus } from '../../coordinator/coordinator.js';
 import type { GeoDatabaseStatus } from '../../coordinator/members/default-geo.js';
-import { findRedirectProblems } from '../../coordinator/members/redirects.js';
+import { findNodesUnusableByBrowsers } from '../../coordinator/members/redirects.js';
 import type { CoordinatorOptions } from '../../coordinator/options.js';
 import type { StandbyStatus } from '../../coordinator/standby/status.js';
 import { formatStandbyStatus, getStandbyWarnings } from '../../coordinator/standby/status.js';
@@ -11,8 +11,8 @@ import { type DoctorCheckResult, failedResult, okResult, unknownResult, warningR
 import {
   checkCertificate,
   checkClock,
+  checkDataFolderHealth,
   checkDisk,
-  checkFolder,
   checkIdentityKey,
   checkPorts,
   type DoctorChecks,
@@ -38,7 +38,7 @@ export async function createCoordinatorChecks(options: CoordinatorOptions, folde
   return {
     process: () => probe.failure,
     clock: () => checkClock(folder, null),
-    folder: () => checkFolder(folder, isRunning),
+    folder: () => checkDataFolderHealth(folder, isRunning),
     disk: () => checkDisk(folder.path, options['repository.minFreeBytes']),
     ports: () =>
       isRunning
@@ -84,7 +84,7 @@ function assessNodes(members: PeerListing['peers']): DoctorCheckResult {
 }
 
 function assessUrls(members: PeerListing['peers'], networkUrl: string): DoctorCheckResult {
-  const problems = findRedirectProblems(members, networkUrl);
+  const problems = findNodesUnusableByBrowsers(members, networkUrl);
   if (problems.length === 0) return okResult('Every reachable node can receive redirects.');
   const bad = members.filter(
     ({ presence, publicUrl, urlVerified }) => presence === 'alive' && publicUrl && !urlVerified,

@@ -3,11 +3,11 @@
 import type { ConnectionDiagnostics } from '../../node/network/network-snapshot.js';
 import type { NodeStatusReport } from '../../node/status/node-status.js';
 import { isDomainError, sanitiseForDisplay } from '../../protocol/runtime/errors.js';
-import { getPublicUrlHint } from '../../protocol/runtime/http/public-url.js';
+import { getRejectedPublicUrlHint } from '../../protocol/runtime/http/public-url.js';
 import type { FastChannelCounters } from '../../protocol/runtime/p2p/host.js';
 import { formatBytes, formatDuration, formatUtcDateTime, pluralise } from '../../protocol/runtime/text/amounts.js';
 import { withoutControlCharacters } from '../../protocol/runtime/text/text.js';
-import { CREDENTIAL_GRACE_MS } from '../../protocol/trust/credential.js';
+import { MEMBER_CREDENTIAL_GRACE_MS } from '../../protocol/trust/credential.js';
 import { CLOCK_SKEW_MAX_MS } from '../../protocol/wire/limits.js';
 
 export interface DoctorFinding {
@@ -152,12 +152,12 @@ export function assessPublicUrl(reachable: { ok: boolean; reason: string } | nul
   if (reachable)
     return warningResult(
       `This node cannot receive redirects, so the coordinator proxies its users: ${reachable.reason}.`,
-      getPublicUrlHint(reachable.reason),
+      getRejectedPublicUrlHint(reachable.reason),
     );
   if (!hasOne) {
     return warningResult(
       'This node has no public URL, so it cannot receive redirects and the coordinator proxies its users.',
-      getPublicUrlHint('no public URL'),
+      getRejectedPublicUrlHint('no public URL'),
     );
   }
   return unknownResult(
@@ -175,7 +175,7 @@ export function assessCredentialExpiry(
   const { expiresAt } = credential;
   const renew =
     'Make sure that the node is registered, so that the coordinator renews the credential. With an older coordinator, restart the node.';
-  if (now > expiresAt + CREDENTIAL_GRACE_MS)
+  if (now > expiresAt + MEMBER_CREDENTIAL_GRACE_MS)
     return failedResult(`The credential expired on ${formatUtcDateTime(expiresAt)}.`, invite);
   if (now > expiresAt) return failedResult(`The credential expired on ${formatUtcDateTime(expiresAt)}.`, renew);
   const found = `The credential is valid until ${formatUtcDateTime(expiresAt)}.`;

@@ -1,15 +1,15 @@
 /** The job isolation check of `galaxy-node doctor`. */
 import { probeBubblewrap } from '../../node/jobs/isolation/bubblewrap.js';
 import { formatIsolationWarning, ISOLATION_DISABLED_REASON } from '../../node/jobs/isolation/job-isolation.js';
-import type { IsolationProblem } from '../../node/jobs/run-spec.js';
+import type { JobIsolationProblem } from '../../node/jobs/run-spec.js';
 import type { NodeOptions } from '../../node/options.js';
 import { getJobSearchPath } from '../../node/toolbox/requirements/job-path.js';
 import { type DoctorCheckResult, okResult, warningResult } from './findings.js';
 
 /** Part of a running node's `status` response. Versions before 0.3.0 lack `isolationProblem`. */
-type Status = { node: unknown; isolationProblem?: IsolationProblem | null };
+type Status = { node: unknown; isolationProblem?: JobIsolationProblem | null };
 
-const OLD_VERSION: IsolationProblem = { cause: 'an older version is still running', remedy: 'Restart the node.' };
+const OLD_VERSION: JobIsolationProblem = { cause: 'an older version is still running', remedy: 'Restart the node.' };
 
 export async function checkJobIsolation(
   options: Pick<NodeOptions, 'jobs.isolation'>,
@@ -27,7 +27,7 @@ export async function checkJobIsolation(
 async function findProblem(
   mode: NodeOptions['jobs.isolation'],
   status: Status | undefined,
-): Promise<IsolationProblem | null> {
+): Promise<JobIsolationProblem | null> {
   if (status) return status.isolationProblem === undefined ? OLD_VERSION : status.isolationProblem;
   const support = mode === 'off' ? ISOLATION_DISABLED_REASON : await probeBubblewrap(getJobSearchPath());
   return 'cause' in support ? support : null;

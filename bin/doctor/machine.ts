@@ -7,7 +7,7 @@ import { type Clock, systemClock } from '../../protocol/runtime/clock.js';
 import { sendControlCommandWithTimeout } from '../../protocol/runtime/control.js';
 import { DataFolder, dataFolderErrors } from '../../protocol/runtime/data-folder.js';
 import { describeError } from '../../protocol/runtime/errors.js';
-import { getPublicUrlHint } from '../../protocol/runtime/http/public-url.js';
+import { getRejectedPublicUrlHint } from '../../protocol/runtime/http/public-url.js';
 import { splitHostPort } from '../../protocol/runtime/p2p/listen.js';
 import { runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
 import { loadNodeKey } from '../../protocol/trust/identity.js';
@@ -97,7 +97,7 @@ export function checkDisk(folder: string, minFreeBytes: number): DoctorCheckResu
  * Checks that all files belong to the data folder's owner, since other owners prevent a service from starting. Also
  * checks the store for damage if the server is stopped.
  */
-export async function checkFolder(folder: DataFolder, isRunning: boolean): Promise<DoctorCheckResult> {
+export async function checkDataFolderHealth(folder: DataFolder, isRunning: boolean): Promise<DoctorCheckResult> {
   const { uid } = statSync(folder.path);
   const store = folder.file('store');
   const within = (path: string) => readdirSync(path).map((name) => join(path, name));
@@ -146,7 +146,7 @@ export async function checkCertificate(url: string): Promise<DoctorCheckResult |
     );
   } catch (error) {
     const reason = describeError(error instanceof TypeError && error.cause ? error.cause : error);
-    return warningResult(`This machine cannot use ${url}: ${reason}.`, getPublicUrlHint(reason));
+    return warningResult(`This machine cannot use ${url}: ${reason}.`, getRejectedPublicUrlHint(reason));
   }
 }
 

@@ -31,15 +31,15 @@ import { checkJobIsolation } from './isolation.js';
 import {
   checkCertificate,
   checkClock,
+  checkDataFolderHealth,
   checkDisk,
-  checkFolder,
   checkIdentityKey,
   checkPorts,
   type DoctorChecks,
   DoctorServerProbe,
   tryProgram,
 } from './machine.js';
-import { PUBLIC_NODE_CHECKLIST, type PublicChecklistInput } from './public-checklist.js';
+import { PUBLIC_NODE_CHECKLIST, type PublicNodeChecklistInput } from './public-checklist.js';
 
 export async function createNodeDoctorChecks(options: NodeOptions, folder: DataFolder): Promise<DoctorChecks> {
   const probe = new DoctorServerProbe(folder.path);
@@ -55,7 +55,7 @@ export async function createNodeDoctorChecks(options: NodeOptions, folder: DataF
   return {
     process: () => probe.failure,
     clock: () => checkClock(folder, diagnosis?.clockAheadMs ?? null),
-    folder: () => checkFolder(folder, isRunning),
+    folder: () => checkDataFolderHealth(folder, isRunning),
     disk: () => checkDisk(folder.path, options['storage.minFreeBytes']),
     'shared disk': () => (shared === null ? undefined : checkDisk(shared, options['storage.minFreeBytes'])),
     ports: () =>
@@ -121,9 +121,9 @@ async function publicChecks(
   options: NodeOptions,
   folder: DataFolder,
   probe: DoctorServerProbe,
-  network: PublicChecklistInput['network'],
+  network: PublicNodeChecklistInput['network'],
 ): Promise<DoctorChecks> {
-  const input: PublicChecklistInput = {
+  const input: PublicNodeChecklistInput = {
     options,
     isRoot: statSync(folder.path).uid === 0,
     quotaBytes: (await probe.ask<{ quotaBytes: number | null }>('default-quota', { amount: null }))?.quotaBytes,

@@ -9,7 +9,7 @@ import { formatBytes, formatUtcDateTime } from '../../protocol/runtime/text/amou
 import { compareVersions } from '../../protocol/wire/versions.js';
 import { type DoctorCheckResult, okResult, unknownResult, warningResult } from './findings.js';
 
-export interface PublicChecklistInput {
+export interface PublicNodeChecklistInput {
   options: NodeOptions;
   /** Whether root owns the data folder. The node runs as the folder's owner. */
   isRoot: boolean;
@@ -24,7 +24,7 @@ export interface PublicChecklistInput {
 const BACKUP_AGE_MAX_MS = 7 * 86_400_000;
 const PRIVATE_SINCE = '0.3.0';
 
-export const PUBLIC_NODE_CHECKLIST: Record<string, (input: PublicChecklistInput) => DoctorCheckResult> = {
+export const PUBLIC_NODE_CHECKLIST: Record<string, (input: PublicNodeChecklistInput) => DoctorCheckResult> = {
   HTTPS({ options: { publicUrl, listen, trustedProxies }, network }) {
     const url = publicUrl ?? network?.url;
     if (!url?.startsWith('https:')) {

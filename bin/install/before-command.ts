@@ -9,7 +9,7 @@ import { type OptionSpecs, toEnvironmentVariableName } from '../../protocol/runt
 import type { DataFolderKind } from '../../protocol/runtime/data-folder.js';
 import { type CommonCliFlags, type ProgramConfigSpec, readOptions } from '../cli/options.js';
 import { runCommandAndExit } from '../cli/run.js';
-import { findInstalledService, SERVICE_ROOT_VARIABLE } from './find-service.js';
+import { findInstalledService, SYSTEM_ROOT_OVERRIDE_ENV_VAR } from './find-service.js';
 import { findNonRootOwner, switchToFolderOwner } from './folder-owner.js';
 import { findSystemUser, type SystemUser } from './system.js';
 
@@ -42,7 +42,7 @@ export async function selectDataFolderAndSystemUser(
   source: ProgramConfigSpec<OptionSpecs>,
 ): Promise<void> {
   const words = getCommandPath(command);
-  const root = resolve(process.env[SERVICE_ROOT_VARIABLE] ?? '/');
+  const root = resolve(process.env[SYSTEM_ROOT_OVERRIDE_ENV_VAR] ?? '/');
   const target = words[0] === 'backup' && process.getuid?.() === 0 ? resolve(command.args[0] ?? '') : undefined;
   if (words[0] === 'service') return;
   if (!command.options.some(({ long }) => long === '--data')) {

@@ -15,14 +15,14 @@ import { type ProgramConfigSpec, printResult } from '../cli/options.js';
 import { runCommandAndExit } from '../cli/run.js';
 import { selectDataFolderAndSystemUser } from './before-command.js';
 import { serviceInstallErrors } from './errors.js';
-import { findInstalledService, SERVICE_ROOT_VARIABLE } from './find-service.js';
-import type { HttpsFlags, StandbySetupData } from './https-plan.js';
+import { findInstalledService, SYSTEM_ROOT_OVERRIDE_ENV_VAR } from './find-service.js';
+import type { HttpsInstallCliFlags, StandbyCoordinatorSetupData } from './https-plan.js';
 import type { ServiceInstallPlan } from './service.js';
 import { getProgramName, getServiceDefaults, getServiceFilePaths } from './service-files.js';
 
-type ReadStandby = (file: string) => Promise<StandbySetupData>;
+type ReadStandby = (file: string) => Promise<StandbyCoordinatorSetupData>;
 
-interface ServiceFlags extends Partial<HttpsFlags> {
+interface ServiceFlags extends Partial<HttpsInstallCliFlags> {
   standby?: string;
   data?: string;
   user?: string;
@@ -38,7 +38,7 @@ interface Help {
 
 const JSON_FLAG = ['--json', 'print one JSON object for scripts'] as const;
 
-export function addInstallCommands(
+export function addServiceInstallCommands(
   program: Command,
   kind: DataFolderKind,
   source: ProgramConfigSpec<OptionSpecs>,
@@ -102,7 +102,7 @@ function addServiceCommands(
       .option('--root <folder>', 'treat this folder as the system root, and leave the running system unchanged')
       .option('--print', 'show what would be done without changing anything')
       .option(...JSON_FLAG);
-  const rootOf = (flags: ServiceFlags) => resolve(flags.root ?? process.env[SERVICE_ROOT_VARIABLE] ?? '/');
+  const rootOf = (flags: ServiceFlags) => resolve(flags.root ?? process.env[SYSTEM_ROOT_OVERRIDE_ENV_VAR] ?? '/');
 
   const dependentFlags = domainFlags(kind, readStandby !== undefined);
   const install = withFlags(service.command('install'))
@@ -122,8 +122,8 @@ function addServiceCommands(
         const dependent = dependentFlags.find((flag) => flag.attributeName() in flags);
         if (domain === undefined && dependent)
           throw serviceInstallErrors('needs-domain', { flag: `--${dependent.name()}` });
-        const { installService, planService } = await import('./service.js');
-        const plan = planService({ ...flags, kind, root: rootOf(flags) }, { ...help, manual: help.manual() });
+        const { installService, planServiceInstall } = await import('./service.js');
+        const plan = planServiceInstall({ ...flags, kind, root: rootOf(flags) }, { ...help, manual: help.manual() });
         const { user, folder, files } = plan;
         const result = {
           installed: !flags.print,
@@ -158,9 +158,9 @@ function addServiceCommands(
       runCommandAndExit(async () => {
         const { listInstalledServiceFiles, isServiceFromDebPackage, uninstallService } = await import('./service.js');
         const { listHttpsInstallFiles, uninstallHttps } = await import('./https.js');
-        const { readHttpsRecord } = await import('./https-plan.js');
+        const { readHttpsInstallRecord } = await import('./https-plan.js');
         const root = rootOf(flags);
-        const hasHttps = readHttpsRecord(kind, root) !== undefined;
+        const hasHttps = readHttpsInstallRecord(kind, root) !== undefined;
         const unitFiles = hasHttps && isServiceFromDebPackage(kind, root) ? [] : listInstalledServiceFiles(kind, root);
         const files = [...(hasHttps ? listHttpsInstallFiles(kind) : []), ...unitFiles];
         const folder = findInstalledService(kind, root)?.folder ?? defaults.folder;

@@ -8,7 +8,7 @@ import type { DataFolderKind } from '../../protocol/runtime/data-folder.js';
 import { getServiceFilePaths, parseSystemdUnit } from './service-files.js';
 
 /** Environment variable that overrides the system root `/`, for image builds and tests. */
-export const SERVICE_ROOT_VARIABLE = 'GALAXY_SERVICE_ROOT';
+export const SYSTEM_ROOT_OVERRIDE_ENV_VAR = 'GALAXY_SERVICE_ROOT';
 
 export type InstalledService = NonNullable<ReturnType<typeof parseSystemdUnit>>;
 

@@ -5,7 +5,12 @@ import { DataFolder } from '../../protocol/runtime/data-folder.js';
 import type { ProgramConfigSpec } from '../cli/options.js';
 import { CADDY_ADMIN_SOCKET_OPTION, CADDYFILE, getCaddySitePath } from './caddy.js';
 import { installHttps, listHttpsInstallFiles } from './https.js';
-import { type HttpsFlags, type HttpsInstallPlan, planHttpsInstall, type StandbySetupData } from './https-plan.js';
+import {
+  type HttpsInstallCliFlags,
+  type HttpsInstallPlan,
+  planHttpsInstall,
+  type StandbyCoordinatorSetupData,
+} from './https-plan.js';
 import { listPublicPorts } from './https-settings.js';
 import type { ServiceInstallPlan } from './service.js';
 import { getProgramName } from './service-files.js';
@@ -15,8 +20,8 @@ import { isSystemdRunning } from './system.js';
 export async function setUpHttps(
   service: ServiceInstallPlan,
   source: ProgramConfigSpec<OptionSpecs>,
-  flags: HttpsFlags & { print?: boolean },
-  standby?: StandbySetupData,
+  flags: HttpsInstallCliFlags & { print?: boolean },
+  standby?: StandbyCoordinatorSetupData,
 ): Promise<{ result: object; text: string[] }> {
   const { kind, root, user, folder } = service;
   const plan = planHttpsInstall(service, source, flags, standby);

@@ -24,7 +24,7 @@ import {
 import type { ServiceInstallPlan } from './service.js';
 import { getProgramName, getServiceFilePaths } from './service-files.js';
 
-export interface HttpsFlags {
+export interface HttpsInstallCliFlags {
   domain: string;
   /**
    * The network's shared DNS name. As with `tlsCert`, undefined keeps the previous installation's value and false
@@ -38,7 +38,7 @@ export interface HttpsFlags {
   set?: string[];
 }
 
-export interface StandbySetupData {
+export interface StandbyCoordinatorSetupData {
   key: NodeKey;
   roster: string;
   options: OptionValueMap;
@@ -66,14 +66,14 @@ export interface HttpsInstallPlan {
    */
   initial: OptionValueMap;
   site: string;
-  standby: StandbySetupData | undefined;
+  standby: StandbyCoordinatorSetupData | undefined;
 }
 
 export function getHttpsInstallRecordPath(kind: DataFolderKind): string {
   return `/etc/distributed-galaxy/${getProgramName(kind)}.https.json`;
 }
 
-export function readHttpsRecord(kind: DataFolderKind, root: string): HttpsInstallRecord | undefined {
+export function readHttpsInstallRecord(kind: DataFolderKind, root: string): HttpsInstallRecord | undefined {
   const file = join(root, getHttpsInstallRecordPath(kind));
   if (!existsSync(file)) return undefined;
   try {
@@ -115,8 +115,8 @@ export function loadOptionsFromFile(
 export function planHttpsInstall(
   { kind, root, folder }: Pick<ServiceInstallPlan, 'kind' | 'root' | 'folder'>,
   source: ProgramConfigSpec<OptionSpecs>,
-  flags: HttpsFlags,
-  standby?: StandbySetupData,
+  flags: HttpsInstallCliFlags,
+  standby?: StandbyCoordinatorSetupData,
 ): HttpsInstallPlan {
   const domain = parseDomain(flags.domain);
   const existing = DataFolder.exists(join(root, folder)) ? DataFolder.open(join(root, folder), kind).info : undefined;
@@ -124,7 +124,7 @@ export function planHttpsInstall(
     throw dataFolderErrors('already-initialised', { folder, kind });
   }
   const configFile = findInstalledService(kind, root)?.config ?? join(folder, source.configName);
-  const last = readHttpsRecord(kind, root);
+  const last = readHttpsInstallRecord(kind, root);
   const current = loadOptionsFromFile(source, join(root, configFile));
   const given: OptionValueMap = {
     ...parseSetFlags(source, flags),
@@ -185,7 +185,7 @@ function refuseOverrides(file: string, prefix: string, options: OptionValueMap):
 
 function certificateFor(
   names: SiteDomains,
-  { tlsCert, tlsKey }: HttpsFlags,
+  { tlsCert, tlsKey }: HttpsInstallCliFlags,
   last: TlsCertificateFiles | undefined,
   root: string,
 ): TlsCertificateFiles | undefined {

@@ -26,7 +26,7 @@ import {
   getOptionsToRestore,
   type HttpsInstallPlan,
   loadOptionsFromFile,
-  readHttpsRecord,
+  readHttpsInstallRecord,
 } from './https-plan.js';
 import { listSiteDomains, type OptionValueMap } from './https-settings.js';
 import { assertCanManageService, installService, type ServiceInstallPlan, wrapServiceFileErrors } from './service.js';
@@ -110,7 +110,7 @@ export async function uninstallHttps(
   { kind, root, folder }: Pick<ServiceInstallPlan, 'kind' | 'root' | 'folder'>,
   source: Source,
 ): Promise<string[]> {
-  const record = readHttpsRecord(kind, root);
+  const record = readHttpsInstallRecord(kind, root);
   if (record === undefined) return [];
   assertCanManageService(kind, root);
   const configFile = join(root, record.configFile);

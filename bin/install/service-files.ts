@@ -22,7 +22,7 @@ export interface ServiceInstallFile {
 /** Who installed the service files: the Debian package (under /usr) or an administrator (under /etc and /usr/local). */
 export type ServiceFileOrigin = 'package' | 'administrator';
 
-export const GENERATED_UNIT_MARKER =
+export const GENERATED_SYSTEMD_UNIT_MARKER =
   '# Part of Distributed Galaxy, and replaced with it. Keep your own changes apart: systemctl edit';
 /** First systemd version that supports DelegateSubgroup. Older ones warn about it, and Delegate alone is of no use. */
 export const JOB_CGROUPS_SYSTEMD_VERSION_MIN = 254;
@@ -71,7 +71,7 @@ export function renderSystemdUnit({ kind, user, folder, command, programsFolder 
     programsFolder === undefined
       ? []
       : [`Environment=${quoteUnitWord(`PATH=${programsFolder}:${SYSTEMD_DEFAULT_PATH}`)}`];
-  return `${GENERATED_UNIT_MARKER} ${program}
+  return `${GENERATED_SYSTEMD_UNIT_MARKER} ${program}
 [Unit]
 Description=Galaxy ${kind}
 After=network-online.target time-sync.target

@@ -16,7 +16,7 @@ import { COMPLETION_SHELLS, type CompletionShell } from '../cli/help/completion.
 import { serviceInstallErrors } from './errors.js';
 import { findInstalledService, tryReadTextFile } from './find-service.js';
 import {
-  GENERATED_UNIT_MARKER,
+  GENERATED_SYSTEMD_UNIT_MARKER,
   getProgramName,
   getServiceDefaults,
   getServiceFilePaths,
@@ -55,7 +55,7 @@ const CHOWN_MS = 3_600_000;
  * Plans the installation. Settings that the request omits keep the values of the installed service.
  * @throws `service/bad-path`, `service/bad-user`
  */
-export function planService(
+export function planServiceInstall(
   request: ServiceInstallRequest,
   help: { manual: string; completion(shell: CompletionShell): string },
 ): ServiceInstallPlan {
@@ -180,7 +180,7 @@ export function uninstallService(kind: DataFolderKind, root: string, paths: read
 export function assertCanManageService(kind: DataFolderKind, root: string): void {
   if (process.getuid?.() !== 0) throw serviceInstallErrors('not-root');
   const file = join(root, getServiceFilePaths(kind, 'administrator').unit);
-  if (tryReadTextFile(file)?.startsWith(GENERATED_UNIT_MARKER) === false)
+  if (tryReadTextFile(file)?.startsWith(GENERATED_SYSTEMD_UNIT_MARKER) === false)
     throw serviceInstallErrors('foreign-unit', { file, program: getProgramName(kind) });
 }
 

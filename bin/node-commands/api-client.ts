@@ -10,7 +10,7 @@ import { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { sleep, systemClock } from '../../protocol/runtime/clock.js';
 
-export interface ApiClientResponse {
+export interface GalaxyApiResponse {
   status: number;
   headers: IncomingMessage['headers'];
   body: Buffer;
@@ -30,7 +30,7 @@ export interface DatasetSummary {
   deleted: boolean;
 }
 
-export interface RequestOptions {
+export interface GalaxyApiRequestOptions {
   method?: string;
   headers?: Record<string, string>;
   json?: unknown;
@@ -42,16 +42,16 @@ export interface RequestOptions {
 const POLL_INTERVAL_MS = 150;
 const TERMINAL = new Set(['ok', 'empty', 'error', 'discarded', 'failed_metadata', 'paused']);
 
-export class RequestFailed extends Error {
+export class GalaxyApiRequestError extends Error {
   constructor(
-    readonly answer: ApiClientResponse,
+    readonly answer: GalaxyApiResponse,
     what: string,
   ) {
     super(`${what}: ${answer.status} ${answer.body.toString('utf8').slice(0, 400)}`);
   }
 }
 
-export class ApiClient {
+export class GalaxyApiClient {
   private readonly cookies = new Map<string, Map<string, string>>();
   /** If set, requests are authenticated with this API key. */
   apiKey: string | undefined;
@@ -72,7 +72,7 @@ export class ApiClient {
     this.storeCookie(new URL(this.base), `${name}=${value}`);
   }
 
-  async fetch(path: string, options: RequestOptions = {}): Promise<ApiClientResponse> {
+  async fetch(path: string, options: GalaxyApiRequestOptions = {}): Promise<GalaxyApiResponse> {
     let url = new URL(path, this.base);
     let method = options.method ?? 'GET';
     let { json, body } = options;
@@ -90,9 +90,9 @@ export class ApiClient {
     }
   }
 
-  async api<T = Record<string, unknown>>(path: string, options: RequestOptions = {}): Promise<T> {
+  async api<T = Record<string, unknown>>(path: string, options: GalaxyApiRequestOptions = {}): Promise<T> {
     const answer = await this.fetch(path, options);
-    if (answer.status >= 400) throw new RequestFailed(answer, `${options.method ?? 'GET'} ${path}`);
+    if (answer.status >= 400) throw new GalaxyApiRequestError(answer, `${options.method ?? 'GET'} ${path}`);
     return answer.json<T>();
   }
 
@@ -122,7 +122,8 @@ export class ApiClient {
       redirects: 0,
     });
     const location = created.headers.location;
-    if (created.status !== 201 || location === undefined) throw new RequestFailed(created, 'starting an upload');
+    if (created.status !== 201 || location === undefined)
+      throw new GalaxyApiRequestError(created, 'starting an upload');
     const url = new URL(location, new URL('/api/upload/resumable_upload/', this.base)).toString();
     const piece = 10 * 2 ** 20;
     for (let offset = 0; offset < size; offset += piece) {
@@ -139,7 +140,7 @@ export class ApiClient {
         body: createReadStream(file, { start: offset, end: end - 1 }),
         redirects: 0,
       });
-      if (sent.status !== 204) throw new RequestFailed(sent, 'sending an upload');
+      if (sent.status !== 204) throw new GalaxyApiRequestError(sent, 'sending an upload');
       options.progress?.(end, size);
     }
     const session = url.slice(url.lastIndexOf('/') + 1);
@@ -193,7 +194,7 @@ export class ApiClient {
     return { origin: new URL(this.base).origin };
   }
 
-  private async send(url: URL, options: RequestOptions & { method: string }): Promise<ApiClientResponse> {
+  private async send(url: URL, options: GalaxyApiRequestOptions & { method: string }): Promise<GalaxyApiResponse> {
     const headers: Record<string, string> = { ...options.headers };
     let body = options.body;
     if (options.json !== undefined) {

@@ -1,12 +1,12 @@
 /** `galaxy-node audit`: prints the audit log of a running or stopped node. */
 import { type Command, InvalidArgumentError, Option } from 'commander';
-import { AUDIT_TYPES, type AuditRecord } from '../../node/accounts/audit-log.js';
-import type { AuditReport } from '../../node/commands/audit.js';
+import { AUDIT_EVENT_TYPES, type AuditRecord } from '../../node/accounts/audit-log.js';
+import type { AuditLogQueryResult } from '../../node/commands/audit.js';
 import type { NodeOptions } from '../../node/options.js';
 import { formatColumns } from '../cli/columns.js';
 import { addCommonFlags, type CommonCliFlags, type OptionsResolver, printResult } from '../cli/options.js';
 import { runCommandAndExit } from '../cli/run.js';
-import { runOnlineOrOffline } from './user.js';
+import { runCommandOnLiveOrStoppedNode } from './user.js';
 
 interface AuditFlags extends CommonCliFlags {
   type?: string[];
@@ -19,7 +19,7 @@ interface AuditFlags extends CommonCliFlags {
 export function addAuditCommand(program: Command, optionsOf: OptionsResolver<NodeOptions>): void {
   addCommonFlags(program.command('audit'))
     .description("Show sign-ups, sign-ins, administrators' actions, permission changes and reads of others' data.")
-    .addOption(new Option('--type <types...>', 'only events of these types').choices(AUDIT_TYPES))
+    .addOption(new Option('--type <types...>', 'only events of these types').choices(AUDIT_EVENT_TYPES))
     .option('--user <email>', 'only events about this user: e-mail address, public name or id')
     .option('--since <time>', 'only events from this date or time on (ISO 8601)', parseTime)
     .option('--before <number>', 'only events before the one with this number', parseCount)
@@ -28,13 +28,13 @@ export function addAuditCommand(program: Command, optionsOf: OptionsResolver<Nod
     .action((flags: AuditFlags) =>
       runCommandAndExit(async () => {
         const { type, user, since, before, limit } = flags;
-        const report = (await runOnlineOrOffline(optionsOf(flags), 'audit', {
+        const report = (await runCommandOnLiveOrStoppedNode(optionsOf(flags), 'audit', {
           type,
           user,
           since,
           before,
           limit,
-        })) as AuditReport;
+        })) as AuditLogQueryResult;
         printResult(flags, report, () => reportText(report));
         return 0;
       }, flags),
@@ -52,7 +52,7 @@ function parseCount(text: string): number {
   return Number(text);
 }
 
-function reportText({ events, hasMore, users }: AuditReport): string[] {
+function reportText({ events, hasMore, users }: AuditLogQueryResult): string[] {
   if (events.length === 0) return ['No event matches.'];
   const nameOf = (account: string | undefined) => (account === undefined ? '-' : (users[account] ?? account));
   const rows = events.map((event) => [

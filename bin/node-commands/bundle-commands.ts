@@ -1,8 +1,8 @@
 /** `galaxy-node bundle …`: exchanges tools and reference data with other members. The running node does the work. */
 import { type Command, InvalidArgumentError } from 'commander';
-import type { BundleCommandResult, BundleListing } from '../../node/network/bundles/bundles.js';
+import type { ToolAndDataBundleListing, ToolOrDataBundleCommandResult } from '../../node/network/bundles/bundles.js';
 import { shortenBundleId } from '../../node/network/bundles/names.js';
-import type { SubscriptionStatus } from '../../node/network/bundles/subscriptions.js';
+import type { ToolAndDataSubscriptionStatus } from '../../node/network/bundles/subscriptions.js';
 import type { NodeOptions } from '../../node/options.js';
 import { sendControlCommand } from '../../protocol/runtime/control.js';
 import { formatBytes } from '../../protocol/runtime/text/amounts.js';
@@ -13,14 +13,14 @@ import { runCommandAndExit } from '../cli/run.js';
 
 type Flags = CommonCliFlags &
   Partial<Record<'all' | 'dryRun' | 'allowCode' | 'allowShadowing' | 'programs' | 'from' | 'budget', unknown>>;
-type Results = { bundles?: BundleCommandResult[] };
+type Results = { bundles?: ToolOrDataBundleCommandResult[] };
 
 const ALLOW_CODE = 'consent to installing tools, which then run on this node';
 const PROGRAMS = 'also create the conda environments of the tools';
 const example = (...lines: string[]) =>
   `\nExample:\n${lines.map((line) => `  $ galaxy-node bundle ${line}\n`).join('')}`;
 
-export function addBundleCommands(program: Command, optionsOf: OptionsResolver<NodeOptions>): void {
+export function addToolAndDataBundleCommands(program: Command, optionsOf: OptionsResolver<NodeOptions>): void {
   const bundle = program
     .command('bundle')
     .description('Exchange tools and reference data with other members of the network.')
@@ -81,7 +81,7 @@ export function addBundleCommands(program: Command, optionsOf: OptionsResolver<N
     .addHelpText('after', example('subscribe "Uppsala University" --budget 200GB --allow-code'))
     .action((institution: string, flags: Flags) => {
       const { budget: budgetBytes, allowCode, programs } = flags;
-      const text = (status: SubscriptionStatus & { silent: string[] }) => [
+      const text = (status: ToolAndDataSubscriptionStatus & { silent: string[] }) => [
         ...resultsText(status),
         subscriptionText(status),
         ...formatUnreachable(status.silent),
@@ -140,7 +140,7 @@ function resultsText({ bundles = [] }: Results): string[] {
   ]);
 }
 
-function listingText({ bundles, subscriptions, silent }: BundleListing): string[] {
+function listingText({ bundles, subscriptions, silent }: ToolAndDataBundleListing): string[] {
   const rows = bundles.map((one) => [
     shortenBundleId(one.id),
     one.name,
@@ -159,7 +159,7 @@ function listingText({ bundles, subscriptions, silent }: BundleListing): string[
   ];
 }
 
-function subscriptionText({ institution, allowCode, usedBytes, budgetBytes }: SubscriptionStatus): string {
+function subscriptionText({ institution, allowCode, usedBytes, budgetBytes }: ToolAndDataSubscriptionStatus): string {
   const what = allowCode ? 'tools and reference data' : 'reference data';
   return `Subscribed to the ${what} of ${institution}: ${formatBytes(usedBytes)} of ${formatBytes(budgetBytes)} used.`;
 }

@@ -1,6 +1,6 @@
 /** `galaxy-node config validate`: validates the options and the job routing files. The node need not be running. */
 import type { Command } from 'commander';
-import { formatRoutingProblem, type RoutingConfigProblem } from '../../node/jobs/routing/problems.js';
+import { formatJobRoutingConfigProblem, type JobRoutingConfigProblem } from '../../node/jobs/routing/problems.js';
 import type { NodeOptions } from '../../node/options.js';
 import { pluralise } from '../../protocol/runtime/text/amounts.js';
 import { addCommonFlags, type CommonCliFlags, type OptionsResolver, printResult } from '../cli/options.js';
@@ -33,10 +33,10 @@ export function addConfigValidateCommand(config: Command, optionsOf: OptionsReso
 }
 
 /** Formats the problems with the most severe last, so that they stay on screen. */
-function lines(problems: readonly RoutingConfigProblem[]): string[] {
+function lines(problems: readonly JobRoutingConfigProblem[]): string[] {
   const [notes = [], waits = [], errors = []] = LEVELS.map((level) => problems.filter((one) => one.level === level));
   return [
-    ...[...notes, ...waits, ...errors].map((problem) => `${problem.level}: ${formatRoutingProblem(problem)}`),
+    ...[...notes, ...waits, ...errors].map((problem) => `${problem.level}: ${formatJobRoutingConfigProblem(problem)}`),
     errors.length + waits.length === 0
       ? 'The options and the job routing files are valid.'
       : `${pluralise(errors.length, 'error')}, and ${pluralise(waits.length, 'rule')} that this node cannot apply. Affected jobs will wait.`,

@@ -3,10 +3,10 @@ import type { Command } from 'commander';
 import { readValidOptions } from '../cli/options.js';
 import { addCommonConfigCommands } from '../shared-commands/config-commands.js';
 import { addConfigValidateCommand } from './config-validate.js';
-import { NODE_OPTION_SOURCE } from './node-source.js';
+import { NODE_CONFIG_SPEC } from './node-source.js';
 
 export function addConfigCommands(program: Command): void {
   const example = 'replication.paused true';
-  const config = addCommonConfigCommands(program, { source: NODE_OPTION_SOURCE, kind: 'node', example });
-  addConfigValidateCommand(config, (flags) => readValidOptions(NODE_OPTION_SOURCE, flags));
+  const config = addCommonConfigCommands(program, { source: NODE_CONFIG_SPEC, kind: 'node', example });
+  addConfigValidateCommand(config, (flags) => readValidOptions(NODE_CONFIG_SPEC, flags));
 }

@@ -26,7 +26,7 @@ const dataCommandErrors = defineErrors('data-command', {
 /** Maximum number of table rows printed without --json. */
 const SHOWN_MAX = 1000;
 
-export function addDataCommands(program: Command, optionsOf: OptionsResolver<NodeOptions>): void {
+export function addToolDataTableCommands(program: Command, optionsOf: OptionsResolver<NodeOptions>): void {
   const data = program
     .command('data')
     .description("Manage reference data: the genomes, indexes and databases available to this node's tools.")

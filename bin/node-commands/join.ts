@@ -8,13 +8,13 @@ import { randomHex, systemRandom } from '../../protocol/runtime/random.js';
 import {
   addCommonFlags,
   type CommonCliFlags,
-  getInvocationCommand,
+  getProgramLaunchCommand,
   type OptionsResolver,
   printResult,
 } from '../cli/options.js';
 import { createProgressBar } from '../cli/progress.js';
 import { runCommandAndExit } from '../cli/run.js';
-import { importNodeModule } from './load-node.js';
+import { importNodeServerLazily } from './load-node.js';
 
 interface JoinResponse {
   network: string;
@@ -50,7 +50,7 @@ export function addJoinCommands(program: Command, optionsOf: OptionsResolver<Nod
             `Other nodes reach this one: ${joined.reachable.peer}. Browsers: ${joined.reachable.web}.`,
             joined.running
               ? 'The node is serving.'
-              : `Next: ${getInvocationCommand('galaxy-node')} start --data ${folder}`,
+              : `Next: ${getProgramLaunchCommand('galaxy-node')} start --data ${folder}`,
           ]);
         } finally {
           bar.end();
@@ -75,7 +75,7 @@ export function addJoinCommands(program: Command, optionsOf: OptionsResolver<Nod
           const { peerId, storeId } = data.beginAnew(randomHex(systemRandom, 16), systemClock.now());
           printResult(flags, { folder, peerId, storeId }, () => [
             `${folder} will resume as ${peerId} at its next start. Never start another copy of this folder.`,
-            `Next: ${getInvocationCommand('galaxy-node')} start --data ${folder}`,
+            `Next: ${getProgramLaunchCommand('galaxy-node')} start --data ${folder}`,
           ]);
         } finally {
           data.unlock();
@@ -91,7 +91,7 @@ async function joinStopped(
   line: string,
   onProgress: (progress: Record<string, unknown>) => void,
 ): Promise<JoinResponse> {
-  const { openCore } = await importNodeModule();
+  const { openCore } = await importNodeServerLazily();
   const core = await openCore(options, DataFolder.open(folder, 'node'));
   try {
     return { ...(await core.join(line, onProgress)), running: false };

@@ -16,7 +16,7 @@ interface DrainFlags extends CommonCliFlags {
   abandon?: boolean;
 }
 
-export function addLeaveCommands(program: Command, optionsOf: OptionsResolver<NodeOptions>): void {
+export function addNodeShutdownCommands(program: Command, optionsOf: OptionsResolver<NodeOptions>): void {
   addCommonFlags(program.command('drain'))
     .description('Leave the network: hand over all users and data to other nodes, save a receipt, and exit with 0.')
     .option('--dry-run', 'only show what would be handed over, and whether the drain is possible')

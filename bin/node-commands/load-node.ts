@@ -1,4 +1,4 @@
 /** Imports the node's code on demand, so that help and commands to a running node start quickly. */
-export function importNodeModule() {
+export function importNodeServerLazily() {
   return import('../../node/node.js');
 }

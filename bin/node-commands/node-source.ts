@@ -1,7 +1,7 @@
 /** The node's option specs, environment variable prefix and configuration file name, shared by all commands. */
 import { NODE_ENVIRONMENT_PREFIX, NODE_OPTIONS } from '../../node/options.js';
 
-export const NODE_OPTION_SOURCE = {
+export const NODE_CONFIG_SPEC = {
   specs: NODE_OPTIONS,
   kind: 'node',
   prefix: NODE_ENVIRONMENT_PREFIX,

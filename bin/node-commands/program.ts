@@ -8,19 +8,19 @@ import type { NodeOptions } from '../../node/options.js';
 import { packageVersion } from '../../protocol/runtime/package.js';
 import { type CommonCliFlags, readOptions, useOneLineUsageErrors } from '../cli/options.js';
 import { addDoctorCommand } from '../doctor/command.js';
-import { addInstallCommands } from '../install/commands.js';
+import { addServiceInstallCommands } from '../install/commands.js';
 import { addBackupCommands } from '../shared-commands/backup-commands.js';
-import { addUpgradeCommand } from '../shared-commands/upgrade-command.js';
+import { addDataFolderUpgradeCommand } from '../shared-commands/upgrade-command.js';
 import { addUsageCommands } from '../shared-commands/usage-commands.js';
 import { addVersionCommand } from '../shared-commands/version-command.js';
 import { addAuditCommand } from './audit.js';
-import { addBundleCommands } from './bundle-commands.js';
+import { addToolAndDataBundleCommands } from './bundle-commands.js';
 import { addConfigCommands } from './config.js';
-import { addDataCommands } from './data-commands.js';
+import { addToolDataTableCommands } from './data-commands.js';
 import { addJobCommands } from './job-commands.js';
 import { addJoinCommands } from './join.js';
-import { addLeaveCommands } from './leave.js';
-import { NODE_OPTION_SOURCE } from './node-source.js';
+import { addNodeShutdownCommands } from './leave.js';
+import { NODE_CONFIG_SPEC } from './node-source.js';
 import { addStartCommands } from './start.js';
 import { addStatusCommand } from './status.js';
 import { addToolCommands } from './tool-commands.js';
@@ -32,7 +32,7 @@ export function readNodeOptions(flags: CommonCliFlags): {
   folder: string;
   configFile: string | undefined;
 } {
-  return readOptions(NODE_OPTION_SOURCE, flags);
+  return readOptions(NODE_CONFIG_SPEC, flags);
 }
 
 export function createNodeProgram(): Command {
@@ -58,8 +58,8 @@ Example:
     readNodeOptions,
     async () => (await import('../doctor/node.js')).createNodeDoctorChecks,
   );
-  addLeaveCommands(program, readNodeOptions);
-  addUpgradeCommand(
+  addNodeShutdownCommands(program, readNodeOptions);
+  addDataFolderUpgradeCommand(
     program,
     'node',
     readNodeOptions,
@@ -71,11 +71,11 @@ Example:
   addAuditCommand(program, readNodeOptions);
   addConfigCommands(program);
   addToolCommands(program, readNodeOptions);
-  addDataCommands(program, readNodeOptions);
-  addBundleCommands(program, readNodeOptions);
+  addToolDataTableCommands(program, readNodeOptions);
+  addToolAndDataBundleCommands(program, readNodeOptions);
   addWorkflowCommands(program, readNodeOptions);
   addUsageCommands(program, 'node', readNodeOptions);
   addJobCommands(program, readNodeOptions);
-  addInstallCommands(program, 'node', NODE_OPTION_SOURCE);
+  addServiceInstallCommands(program, 'node', NODE_CONFIG_SPEC);
   return program;
 }

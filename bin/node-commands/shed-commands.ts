@@ -44,7 +44,7 @@ export interface ToolInstallFlags extends CommonCliFlags {
 /** Argument that selects the bundled list of tutorial tools. */
 const TUTORIALS = 'tutorials';
 const PROGRESS_MS = 3000;
-export const INSTALL_INTERRUPTED_MESSAGE =
+export const TOOL_INSTALL_INTERRUPTED_MESSAGE =
   'Interrupted. Completed installations are kept; run the command again to install the rest.';
 const loadAdmin = () => import('../../node/commands/tool-admin/shed-offline.js');
 
@@ -96,7 +96,7 @@ export function installFromShed(
       const state = added.length > 0 ? 'installed' : 'already-installed';
       return finishAndReport([{ repository: formatRepositoryLabel(wanted), state, added }], place, flags, signal);
     },
-    { ...flags, interrupted: INSTALL_INTERRUPTED_MESSAGE },
+    { ...flags, interrupted: TOOL_INSTALL_INTERRUPTED_MESSAGE },
   );
 }
 
@@ -122,7 +122,7 @@ export function addShedCommands(tool: Command, optionsOf: OptionsResolver<NodeOp
           const entries = requests.map((request) => ({ wish: request }));
           return installAll(installer, entries, { place, flags, signal });
         },
-        { ...flags, interrupted: INSTALL_INTERRUPTED_MESSAGE },
+        { ...flags, interrupted: TOOL_INSTALL_INTERRUPTED_MESSAGE },
       ),
     );
 
@@ -201,7 +201,7 @@ async function readListFile(
   defaults: Pick<ToolShedInstallRequest, 'shed' | 'section' | 'withDependencies'>,
 ): Promise<EphemerisToolListEntry[]> {
   const { readToolList } = await import('../../node/toolbox/shed/tool-list-file.js');
-  const { decodeSource } = await import('../../node/toolbox/wrapper/xml-bytes.js');
+  const { decodeWrapperXmlBytes } = await import('../../node/toolbox/wrapper/xml-bytes.js');
   let bytes: Buffer;
   try {
     bytes = readFileSync(file);
@@ -210,7 +210,7 @@ async function readListFile(
     const reason = code === 'ENOENT' ? 'there is no such file' : `it cannot be read (${code})`;
     throw shedErrors('bad-list', { file, reason }, { cause });
   }
-  const { entries, notes } = readToolList(decodeSource(bytes, file), file, defaults);
+  const { entries, notes } = readToolList(decodeWrapperXmlBytes(bytes, file), file, defaults);
   for (const note of notes) printProgress(note);
   return entries;
 }

@@ -7,15 +7,15 @@ import { initFolder } from '../../protocol/trust/init-folder.js';
 import {
   addCommonFlags,
   type CommonCliFlags,
-  getInvocationCommand,
+  getProgramLaunchCommand,
   type OptionsResolver,
   printResult,
   readValidOptions,
   renderConfigFile,
 } from '../cli/options.js';
 import { runCommandAndExit, runUntilStopped } from '../cli/run.js';
-import { importNodeModule } from './load-node.js';
-import { NODE_OPTION_SOURCE } from './node-source.js';
+import { importNodeServerLazily } from './load-node.js';
+import { NODE_CONFIG_SPEC } from './node-source.js';
 
 export function addStartCommands(program: Command, optionsOf: OptionsResolver<NodeOptions>): void {
   addCommonFlags(program.command('init'))
@@ -29,7 +29,7 @@ export function addStartCommands(program: Command, optionsOf: OptionsResolver<No
         const created = await init(folder, flags, { name: flags.name, listen: flags.listen });
         printResult(flags, { folder, peerId: created.peerId, config: created.configFile }, () => [
           `Created a node in ${folder}. Its options are in ${created.configFile}.`,
-          `Next: ${getInvocationCommand('galaxy-node')} start --data ${folder}`,
+          `Next: ${getProgramLaunchCommand('galaxy-node')} start --data ${folder}`,
         ]);
         return 0;
       }, flags),
@@ -79,8 +79,8 @@ Example:
               first = true;
             }
           }
-          const { options, folder, sources } = readValidOptions(NODE_OPTION_SOURCE, { ...flags, overrides });
-          const { createNode, systemRuntime } = await importNodeModule();
+          const { options, folder, sources } = readValidOptions(NODE_CONFIG_SPEC, { ...flags, overrides });
+          const { createNode, systemRuntime } = await importNodeServerLazily();
           const node = await createNode(options, DataFolder.open(folder, 'node'), {
             ...systemRuntime(options),
             sources,
@@ -95,7 +95,7 @@ Example:
             if (first) {
               lines.push(
                 `Back up this folder: ${folder}`,
-                `Become admin:        ${getInvocationCommand('galaxy-node')} user create --admin --email YOU@EXAMPLE.ORG --data ${folder}`,
+                `Become admin:        ${getProgramLaunchCommand('galaxy-node')} user create --admin --email YOU@EXAMPLE.ORG --data ${folder}`,
                 'Stop it:             Ctrl+C',
               );
             }
@@ -112,6 +112,6 @@ Example:
 }
 
 function init(folder: string, flags: CommonCliFlags, overrides: Record<string, unknown>) {
-  const config = { name: NODE_OPTION_SOURCE.configName, text: renderConfigFile(NODE_OPTION_SOURCE, flags, overrides) };
+  const config = { name: NODE_CONFIG_SPEC.configName, text: renderConfigFile(NODE_CONFIG_SPEC, flags, overrides) };
   return initFolder('node', folder, config, new Date());
 }

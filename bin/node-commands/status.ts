@@ -1,7 +1,7 @@
 /** `galaxy-node status`: prints the running node's status report. */
 import type { Command } from 'commander';
 import type { NodeOptions } from '../../node/options.js';
-import type { AdminOverviewReport } from '../../node/status/overview.js';
+import type { NodeAdminOverviewReport } from '../../node/status/overview.js';
 import { sendControlCommand, sendControlCommandWithTimeout } from '../../protocol/runtime/control.js';
 import { withoutControlCharacters } from '../../protocol/runtime/text/text.js';
 import { addCommonFlags, type CommonCliFlags, type OptionsResolver, printResult } from '../cli/options.js';
@@ -23,7 +23,7 @@ export function addStatusCommand(program: Command, optionsOf: OptionsResolver<No
         if (flags.watch) {
           const both = async () => ({
             ...((await sendControlCommandWithTimeout(folder, 'status')) as NodeStatusText),
-            overview: (await sendControlCommandWithTimeout(folder, 'overview')) as AdminOverviewReport,
+            overview: (await sendControlCommandWithTimeout(folder, 'overview')) as NodeAdminOverviewReport,
           });
           return pollAndPrint(flags, both, ({ overview, text }) => [...overviewText(overview), '', ...text]);
         }
@@ -34,7 +34,7 @@ export function addStatusCommand(program: Command, optionsOf: OptionsResolver<No
     );
 }
 
-function overviewText({ health, stop, jobs }: AdminOverviewReport): string[] {
+function overviewText({ health, stop, jobs }: NodeAdminOverviewReport): string[] {
   return [
     health.say,
     ...health.concerns.map(({ level, what, mend }) => `  ${level}: ${what} ${mend}`),

@@ -16,7 +16,7 @@ import { isOutsideFolder } from '../../node/toolbox/wrapper/sources.js';
 import { DataFolder } from '../../protocol/runtime/data-folder.js';
 import { initFolder } from '../../protocol/trust/init-folder.js';
 import { readOptions } from '../cli/options.js';
-import { NODE_OPTION_SOURCE } from './node-source.js';
+import { NODE_CONFIG_SPEC } from './node-source.js';
 
 export interface ToolTestCommandOptions {
   set: string[];
@@ -44,7 +44,7 @@ export async function runToolTests(
   const folder = mkdtempSync(join(tmpdir(), 'galaxy-tool-test-'));
   try {
     const options = optionsFor(folder, paths, request);
-    await initFolder('node', folder, { name: NODE_OPTION_SOURCE.configName, text: '' }, new Date());
+    await initFolder('node', folder, { name: NODE_CONFIG_SPEC.configName, text: '' }, new Date());
     installTestDataTables(paths, join(folder, TOOL_FOLDERS.tables));
     signal.throwIfAborted();
     return await whileRunning(await createNode(options, DataFolder.open(folder, 'node')), (node) => {
@@ -126,7 +126,7 @@ async function testOn(
 }
 
 function optionsFor(folder: string, paths: readonly string[], request: ToolTestCommandOptions): NodeOptions {
-  const { options } = readOptions(NODE_OPTION_SOURCE, {
+  const { options } = readOptions(NODE_CONFIG_SPEC, {
     data: folder,
     set: request.set,
     overrides: {

@@ -3,7 +3,7 @@
  * states.
  */
 import type { Command } from 'commander';
-import type { ErasureReport } from '../../node/commands/user-erase.js';
+import type { AccountErasureReport } from '../../node/commands/user-erase.js';
 import type { HolderErasureStatus } from '../../protocol/calls/erasure.js';
 import { sanitiseForDisplay } from '../../protocol/runtime/errors.js';
 import { formatUtcDateTime, pluralise } from '../../protocol/runtime/text/amounts.js';
@@ -35,14 +35,14 @@ export function addUserEraseCommand(
     .action((login: string, flags: Flags) =>
       runCommandAndExit(async () => {
         const { yes, librariesTo } = flags;
-        const report = (await ask(flags, { login, yes, librariesTo, wait: yes })) as ErasureReport;
+        const report = (await ask(flags, { login, yes, librariesTo, wait: yes })) as AccountErasureReport;
         printResult(flags, report, () => reportText(report));
         return 0;
       }, flags),
     );
 }
 
-function reportText({ id, complete, holders, librariesTransferred }: ErasureReport): string[] {
+function reportText({ id, complete, holders, librariesTransferred }: AccountErasureReport): string[] {
   const lines = [complete ? `The account ${id} is erased.` : `The account ${id} is being erased.`];
   if (librariesTransferred > 0) lines.push(`Transferred ${pluralise(librariesTransferred, 'library', 'libraries')}.`);
   lines.push(

@@ -16,7 +16,7 @@ const STATE_TEXT: Record<OutsideHolderErasureStatus['state'], string> = {
   left: 'may remain: the holder has left the network; ask its operator to delete its data folder',
 };
 
-export function addLocalOnlyCommand(
+export function addUserLocalOnlyDataCommand(
   user: Command,
   ask: (flags: CommonCliFlags, args: Record<string, unknown>) => Promise<unknown>,
 ): void {

@@ -1,16 +1,16 @@
 /** `galaxy-node user …`: manages the users of a running or stopped node. */
 import type { Command } from 'commander';
-import type { OfflineNode } from '../../node/node.js';
+import type { OpenedStoppedNode } from '../../node/node.js';
 import type { NodeOptions } from '../../node/options.js';
 import { sendControlCommand } from '../../protocol/runtime/control.js';
 import { DataFolder } from '../../protocol/runtime/data-folder.js';
 import { addCommonFlags, type CommonCliFlags, type OptionsResolver, printResult } from '../cli/options.js';
 import { promptPassword } from '../cli/prompt.js';
 import { runCommandAndExit } from '../cli/run.js';
-import { importNodeModule } from './load-node.js';
+import { importNodeServerLazily } from './load-node.js';
 import { addUserAdminCommands } from './user-admin.js';
 import { addUserEraseCommand } from './user-erase.js';
-import { addLocalOnlyCommand } from './user-local-only.js';
+import { addUserLocalOnlyDataCommand } from './user-local-only.js';
 
 interface CreatedUser {
   id: string;
@@ -36,7 +36,7 @@ export function addUserCommands(program: Command, optionsOf: OptionsResolver<Nod
       runCommandAndExit(async () => {
         const password = await promptPassword({ fromStdin: flags.passwordStdin ?? false, confirm: true });
         const args = { email: flags.email, username: flags.username ?? null, admin: flags.admin ?? false, password };
-        const result = (await runOnlineOrOffline(optionsOf(flags), 'user-create', args)) as CreatedUser;
+        const result = (await runCommandOnLiveOrStoppedNode(optionsOf(flags), 'user-create', args)) as CreatedUser;
         printResult(flags, result, () => createdText(result, flags.email, flags.admin ?? false));
         return 0;
       }, flags),
@@ -48,7 +48,7 @@ export function addUserCommands(program: Command, optionsOf: OptionsResolver<Nod
     .addHelpText('after', '\nExample:\n  $ galaxy-node user link ada@example.org\n')
     .action((login: string, flags: CommonCliFlags) =>
       runCommandAndExit(async () => {
-        const result = (await runOnlineOrOffline(optionsOf(flags), 'user-link', { login })) as {
+        const result = (await runCommandOnLiveOrStoppedNode(optionsOf(flags), 'user-link', { login })) as {
           url: string;
           hours: number;
         };
@@ -68,7 +68,7 @@ export function addUserCommands(program: Command, optionsOf: OptionsResolver<Nod
     .action((login: string, flags: CommonCliFlags & { passwordStdin?: boolean }) =>
       runCommandAndExit(async () => {
         const password = await promptPassword({ fromStdin: flags.passwordStdin ?? false, confirm: true });
-        await runOnlineOrOffline(optionsOf(flags), 'user-passwd', { login, password });
+        await runCommandOnLiveOrStoppedNode(optionsOf(flags), 'user-passwd', { login, password });
         printResult(flags, { changed: true }, () => [
           `The password of ${login} was changed, and existing sessions were signed out.`,
         ]);
@@ -76,8 +76,10 @@ export function addUserCommands(program: Command, optionsOf: OptionsResolver<Nod
       }, flags),
     );
 
-  addUserAdminCommands(user, (flags, command, args) => runOnlineOrOffline(optionsOf(flags), command, args));
-  addLocalOnlyCommand(user, (flags, args) => sendControlCommand(optionsOf(flags).folder, 'user-local-only', args));
+  addUserAdminCommands(user, (flags, command, args) => runCommandOnLiveOrStoppedNode(optionsOf(flags), command, args));
+  addUserLocalOnlyDataCommand(user, (flags, args) =>
+    sendControlCommand(optionsOf(flags).folder, 'user-local-only', args),
+  );
   addUserEraseCommand(user, (flags, args) => sendControlCommand(optionsOf(flags).folder, 'user-erase', args));
 }
 
@@ -93,13 +95,13 @@ function createdText({ username, created, wasAdmin }: CreatedUser, email: string
 /**
  * Runs a command through the control socket if the node is running, or directly on the data folder if it is stopped.
  */
-export async function runOnlineOrOffline(
+export async function runCommandOnLiveOrStoppedNode(
   { options, folder }: { options: NodeOptions; folder: string },
-  command: keyof OfflineNode['commands'],
+  command: keyof OpenedStoppedNode['commands'],
   args: Record<string, unknown>,
 ): Promise<unknown> {
   if (DataFolder.running(folder)) return sendControlCommand(folder, command, args);
-  const { openCore } = await importNodeModule();
+  const { openCore } = await importNodeServerLazily();
   const core = await openCore(options, DataFolder.open(folder, 'node'));
   try {
     return await core.commands[command](args);

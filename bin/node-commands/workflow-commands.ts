@@ -14,7 +14,7 @@ import { formatColumns } from '../cli/columns.js';
 import { addCommonFlags, type CommonCliFlags, type OptionsResolver, printResult } from '../cli/options.js';
 import { createProgressBar } from '../cli/progress.js';
 import { runCommandAndExit, runInterruptible } from '../cli/run.js';
-import { INSTALL_INTERRUPTED_MESSAGE } from './shed-commands.js';
+import { TOOL_INSTALL_INTERRUPTED_MESSAGE } from './shed-commands.js';
 import { workflowCommandErrors } from './workflow/errors.js';
 import type { WorkflowInputFileSystem } from './workflow/inputs.js';
 import type { WorkflowInstallFlags } from './workflow/install.js';
@@ -109,7 +109,7 @@ Example:
           const { runWorkflowToolsInstallCommand } = await import('./workflow/install.js');
           return runWorkflowToolsInstallCommand(await read(file, signal), optionsOf(flags), flags, signal);
         },
-        { ...flags, interrupted: INSTALL_INTERRUPTED_MESSAGE },
+        { ...flags, interrupted: TOOL_INSTALL_INTERRUPTED_MESSAGE },
       ),
     );
 
@@ -196,15 +196,15 @@ async function queryToolAvailability(
   folder: string,
   definition: WorkflowDefinition,
 ): Promise<WorkflowToolAvailability> {
-  const [{ listWorkflowToolVersions }, { TOOLS_PER_QUERY_MAX }] = await Promise.all([
+  const [{ listWorkflowToolVersions }, { TOOLS_PER_AVAILABILITY_QUERY_MAX }] = await Promise.all([
     import('./workflow/needs.js'),
     import('../../node/commands/workflows.js'),
   ]);
   const tools = listWorkflowToolVersions(definition);
   const all: Required<WorkflowToolAvailability> = { missing: [], changes: [], missingPrograms: [] };
   // Send at least one request, even without tools, to fail early if the node is not running.
-  for (let at = 0; at === 0 || at < tools.length; at += TOOLS_PER_QUERY_MAX) {
-    const request = { tools: tools.slice(at, at + TOOLS_PER_QUERY_MAX) };
+  for (let at = 0; at === 0 || at < tools.length; at += TOOLS_PER_AVAILABILITY_QUERY_MAX) {
+    const request = { tools: tools.slice(at, at + TOOLS_PER_AVAILABILITY_QUERY_MAX) };
     const {
       missing,
       changes,

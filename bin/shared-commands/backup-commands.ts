@@ -2,13 +2,13 @@
  * The `backup` and `restore` commands of both programs. The implementation in protocol/ops/backup is loaded on demand.
  */
 import type { Command } from 'commander';
-import type { Bucket } from '../../protocol/blobs/bucket-storage.js';
+import type { ObjectStorageClient } from '../../protocol/blobs/bucket-storage.js';
 import type { BackupDeps } from '../../protocol/ops/backup/copying.js';
 import { systemClock } from '../../protocol/runtime/clock.js';
 import { DataFolder, type DataFolderKind } from '../../protocol/runtime/data-folder.js';
 import { systemRandom } from '../../protocol/runtime/random.js';
 import { parsePositiveIntegerFlag } from '../cli/arguments.js';
-import { addCommonFlags, type CommonCliFlags, getInvocationCommand, printResult } from '../cli/options.js';
+import { addCommonFlags, type CommonCliFlags, getProgramLaunchCommand, printResult } from '../cli/options.js';
 import { createProgressBar } from '../cli/progress.js';
 import { runInterruptible } from '../cli/run.js';
 import {
@@ -26,7 +26,7 @@ export interface BackupCommandOptions<T> {
   kind: DataFolderKind;
   optionsOf: (flags: CommonCliFlags) => { options: T; folder: string; configFile: string | undefined };
   /** Opens the repository's S3 bucket. Only the coordinator provides this. */
-  openBucket?: (options: T) => Promise<Bucket | undefined>;
+  openBucket?: (options: T) => Promise<ObjectStorageClient | undefined>;
 }
 
 interface Flags extends CommonCliFlags {
@@ -150,7 +150,7 @@ export function addBackupCommands<T>(program: Command, { kind, optionsOf, openBu
         );
         print({ ...restored, snapshot: summarizeBackupSnapshot(restored.snapshot) }, () => [
           ...formatRestoreResult(restored, kind),
-          `Next: ${getInvocationCommand(name)} start --data ${restored.folder}`,
+          `Next: ${getProgramLaunchCommand(name)} start --data ${restored.folder}`,
         ]);
         return 0;
       }),

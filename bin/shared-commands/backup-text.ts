@@ -1,5 +1,5 @@
 /** Formats the results of the backup commands as text and JSON. */
-import type { BackupDamage } from '../../protocol/ops/backup/copying.js';
+import type { DamagedBackupItem } from '../../protocol/ops/backup/copying.js';
 import type { BackupPruneResult } from '../../protocol/ops/backup/prune.js';
 import type { BackupRestoreResult } from '../../protocol/ops/backup/restore.js';
 import type { BackupSnapshot } from '../../protocol/ops/backup/snapshot.js';
@@ -106,7 +106,7 @@ export function formatRestoreResult(
   ];
 }
 
-function damageText(title: string, damage: readonly BackupDamage[]): string[] {
+function damageText(title: string, damage: readonly DamagedBackupItem[]): string[] {
   const more = damage.length - SHOWN_MAX;
   return [
     ...damage

@@ -3,9 +3,9 @@ import { resolve } from 'node:path';
 import type { Command } from 'commander';
 import { type OptionSpecs, readConfig, writeToConfig } from '../../protocol/runtime/config/config.js';
 import type {
+  ConfigOptionChangeResult,
   ConfigReloadResult,
   EffectiveConfig,
-  OptionChangeResult,
 } from '../../protocol/runtime/config/live-options.js';
 import { sendControlCommand } from '../../protocol/runtime/control.js';
 import { DataFolder } from '../../protocol/runtime/data-folder.js';
@@ -110,10 +110,10 @@ async function set(
   // Tolerate invalid values, which this command may be fixing, but not an unreadable file such as a mistyped --config.
   if (problems[0]?.code === 'config/unreadable') throw problems[0];
   const send = async (how: string) =>
-    (await sendControlCommand(folder, 'option', { name, value, how })) as Partial<OptionChangeResult>;
+    (await sendControlCommand(folder, 'option', { name, value, how })) as Partial<ConfigOptionChangeResult>;
   const running = await queryEffectiveOptions(folder);
   let file = fileToWrite;
-  let response: Partial<OptionChangeResult> = {};
+  let response: Partial<ConfigOptionChangeResult> = {};
   let wasEncoded: string | undefined;
   if (flags.config === undefined && running?.file && running.file !== resolve(file)) {
     // Let the server write its own file: a command run as root must not write to a path that the service supplies.

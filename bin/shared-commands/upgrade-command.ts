@@ -6,10 +6,13 @@ import { type Command, Option } from 'commander';
 import { systemClock } from '../../protocol/runtime/clock.js';
 import { DATA_FOLDER_FORMAT_VERSION, DataFolder, type DataFolderKind } from '../../protocol/runtime/data-folder.js';
 import { randomHex, systemRandom } from '../../protocol/runtime/random.js';
-import { upgradeErrors } from '../../protocol/runtime/store/migrations/errors.js';
-import type { Migration } from '../../protocol/runtime/store/migrations/migration.js';
+import { dataFolderUpgradeErrors } from '../../protocol/runtime/store/migrations/errors.js';
+import type { DataFolderMigration } from '../../protocol/runtime/store/migrations/migration.js';
 import type { RollbackCopy } from '../../protocol/runtime/store/migrations/rollback-copy.js';
-import type { UpgradeDeps, UpgradeProgress } from '../../protocol/runtime/store/migrations/upgrade.js';
+import type {
+  DataFolderUpgradeDeps,
+  DataFolderUpgradeProgress,
+} from '../../protocol/runtime/store/migrations/upgrade.js';
 import { formatBytes, formatUtcDateTime } from '../../protocol/runtime/text/amounts.js';
 import { addCommonFlags, type CommonCliFlags, type OptionsResolver, printResult } from '../cli/options.js';
 import { createProgressBar, type ProgressBar } from '../cli/progress.js';
@@ -38,11 +41,11 @@ async function load() {
   };
 }
 
-export function addUpgradeCommand<T>(
+export function addDataFolderUpgradeCommand<T>(
   program: Command,
   kind: DataFolderKind,
   optionsOf: OptionsResolver<T>,
-  migrationsOf: (options: T) => Promise<readonly Migration[]>,
+  migrationsOf: (options: T) => Promise<readonly DataFolderMigration[]>,
 ): void {
   addCommonFlags(program.command('upgrade'))
     .description(
@@ -59,7 +62,8 @@ export function addUpgradeCommand<T>(
     .addHelpText('after', `\nExample:\n  $ galaxy-${kind} upgrade --check\n  $ galaxy-${kind} upgrade --undo\n`)
     .action((flags: UpgradeFlags) =>
       runCommandAndExit(async () => {
-        if (flags.fromCopy && !flags.undo) throw upgradeErrors('flags', { reason: '--from-copy requires --undo' });
+        if (flags.fromCopy && !flags.undo)
+          throw dataFolderUpgradeErrors('flags', { reason: '--from-copy requires --undo' });
         const { options, folder: path } = optionsOf(flags);
         const folder = DataFolder.open(path, kind);
         const migrations = await migrationsOf(options);
@@ -71,12 +75,12 @@ export function addUpgradeCommand<T>(
     );
 }
 
-async function check(folder: DataFolder, migrations: readonly Migration[]): Promise<CommandOutput> {
-  const { getPendingMigrations, listRollbackCopies, getStoreSizeBytes, STORE_FOLDER_NAME } = await load();
+async function check(folder: DataFolder, migrations: readonly DataFolderMigration[]): Promise<CommandOutput> {
+  const { getPendingMigrations, listRollbackCopies, getStoreSizeBytes, LEVELDB_FOLDER_NAME } = await load();
   const pending = getPendingMigrations({ folder, migrations });
   const format = (pending[0]?.to ?? DATA_FOLDER_FORMAT_VERSION + 1) - 1;
   const steps = pending.flatMap(({ forward }) => forward.map(({ doing }) => doing));
-  const bytes = getStoreSizeBytes(folder.file(STORE_FOLDER_NAME));
+  const bytes = getStoreSizeBytes(folder.file(LEVELDB_FOLDER_NAME));
   const copies = listRollbackCopies(folder);
   const pid = DataFolder.running(folder.path)?.pid ?? null;
   const due = [
@@ -109,7 +113,7 @@ async function clean(folder: DataFolder): Promise<CommandOutput> {
     isRollbackInProgress(folder) ||
     (isRunning && formats.folder < DATA_FOLDER_FORMAT_VERSION)
   ) {
-    throw upgradeErrors('unfinished', { folder: folder.path });
+    throw dataFolderUpgradeErrors('unfinished', { folder: folder.path });
   }
   const removed = listRollbackCopies(folder);
   removeRollbackCopies(folder);
@@ -119,7 +123,7 @@ async function clean(folder: DataFolder): Promise<CommandOutput> {
 
 async function change(
   folder: DataFolder,
-  migrations: readonly Migration[],
+  migrations: readonly DataFolderMigration[],
   flags: UpgradeFlags,
 ): Promise<CommandOutput> {
   const { upgradeFolder, undoUpgrade, undoUpgradeFromCopy, findRollbackCopy, levelStoreFactory, createLogger } =
@@ -127,8 +131,15 @@ async function change(
   const { kind } = folder.info;
   const bars = new Bars();
   const log = createLogger({ level: 'warn', name: `galaxy-${kind}` });
-  const onProgress = (progress: UpgradeProgress) => bars.show(progress);
-  const deps: UpgradeDeps = { folder, migrations, stores: levelStoreFactory, clock: systemClock, log, onProgress };
+  const onProgress = (progress: DataFolderUpgradeProgress) => bars.show(progress);
+  const deps: DataFolderUpgradeDeps = {
+    folder,
+    migrations,
+    stores: levelStoreFactory,
+    clock: systemClock,
+    log,
+    onProgress,
+  };
   folder.lock(new Date().toISOString());
   try {
     const undo = () => (flags.fromCopy ? undoUpgradeFromCopy(deps, randomHex(systemRandom, 16)) : undoUpgrade(deps));
@@ -165,7 +176,7 @@ function copyText({ format, takenAt, path, bytes }: RollbackCopy): string {
 class Bars {
   private shown: { doing: string; bar: ProgressBar } | undefined;
 
-  show({ doing, unit, done, total }: UpgradeProgress): void {
+  show({ doing, unit, done, total }: DataFolderUpgradeProgress): void {
     if (total === 0) return;
     if (this.shown?.doing !== doing) {
       this.end();

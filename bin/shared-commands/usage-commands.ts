@@ -7,7 +7,7 @@ import { createDuckDbProcessRunner, USAGE_QUERY_LIMITS, UsageQueryEngine } from 
 import { USAGE_FOLDER } from '../../protocol/ops/usage/layout.js';
 import { buildUsageReportQuery, listUsageReports } from '../../protocol/ops/usage/named-reports.js';
 import { queryUsageTables, type UsageQueryResult } from '../../protocol/ops/usage/query.js';
-import type { QueryResultTable } from '../../protocol/ops/usage/report.js';
+import type { UsageQueryResultTable } from '../../protocol/ops/usage/report.js';
 import {
   firstDayOfRecentPeriod,
   getUsageColumns,
@@ -150,9 +150,9 @@ function lackingWhenStopped({ info }: DataFolder, { state }: UsageQueryResult): 
 /** Prints a query result. Warnings go to standard error, so that a file or pipe receives only the rows. */
 function print(
   flags: Flags,
-  table: QueryResultTable,
+  table: UsageQueryResultTable,
   more: { lacking?: string | null; [field: string]: unknown },
-  text: (table: QueryResultTable) => string[],
+  text: (table: UsageQueryResultTable) => string[],
 ): number {
   const lines = flags.json
     ? [toTerminalSafeJson({ ...table, ...more })]
@@ -168,14 +168,14 @@ function print(
   return 0;
 }
 
-function schema(): QueryResultTable {
+function schema(): UsageQueryResultTable {
   const rows = USAGE_TABLE_NAMES.flatMap((table) =>
     getUsageColumns(table).map(({ name, type, about }) => [table, name, type, about]),
   );
   return { columns: ['table', 'column', 'type', 'meaning'], rows, isCut: false };
 }
 
-function schemaLines({ columns, rows }: QueryResultTable): string[] {
+function schemaLines({ columns, rows }: UsageQueryResultTable): string[] {
   const lines = USAGE_TABLE_NAMES.flatMap((table) => {
     const own = rows.filter(([name]) => name === table).map((row) => row.slice(1));
     const [, ...body] = formatUsageTable({ columns: columns.slice(1), rows: own, isCut: false });

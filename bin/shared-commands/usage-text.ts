@@ -2,7 +2,7 @@
  * Formats usage query results. Cells are sanitised against terminal control codes and spreadsheet formula injection.
  */
 
-import type { QueryResultCell, QueryResultTable, UsageReportInfo } from '../../protocol/ops/usage/report.js';
+import type { QueryResultCell, UsageQueryResultTable, UsageReportInfo } from '../../protocol/ops/usage/report.js';
 import { formatBytes } from '../../protocol/runtime/text/amounts.js';
 import { replaceControlCharacters } from '../../protocol/runtime/text/text.js';
 
@@ -23,7 +23,7 @@ function formatCell(cell: QueryResultCell): string {
 
 /** Formats an aligned table with numeric columns right-aligned. `show` formats one cell. */
 export function formatUsageTable(
-  { columns, rows }: QueryResultTable,
+  { columns, rows }: UsageQueryResultTable,
   show: (cell: QueryResultCell, column: number) => string = formatCell,
 ): string[] {
   const lines = [columns.map(formatCell), ...rows.map((row) => row.map(show))];
@@ -40,7 +40,7 @@ export function formatUsageTable(
 }
 
 /** Formats a table as CSV. NULL becomes an empty field, and an empty string becomes `""`. */
-export function formatUsageCsv({ columns, rows }: QueryResultTable): string[] {
+export function formatUsageCsv({ columns, rows }: UsageQueryResultTable): string[] {
   return [columns, ...rows].map((row) => row.map(csvField).join(','));
 }
 
@@ -64,7 +64,7 @@ export function toTerminalSafeJson(value: object): string {
 }
 
 /** Formats a report's table with human-readable sizes and a bar chart of its first plotted column. */
-export function formatUsageReport({ plot }: UsageReportInfo, table: QueryResultTable): string[] {
+export function formatUsageReport({ plot }: UsageReportInfo, table: UsageQueryResultTable): string[] {
   const drawn = table.columns.indexOf(plot.y[0] ?? '');
   const values = table.rows.map((row) => Math.max(0, Number(row[drawn] ?? 0)));
   const most = values.reduce((a, b) => Math.max(a, b), 0);

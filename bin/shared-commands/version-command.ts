@@ -11,7 +11,7 @@ import { DATA_FOLDER_FORMAT_VERSION, DataFolder, type DataFolderKind } from '../
 import { describeError, sanitiseForDisplay } from '../../protocol/runtime/errors.js';
 import { packageVersion } from '../../protocol/runtime/package.js';
 import { raceWithAbortSignal, runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
-import { compareVersions, FIRST_VERSION, OLDEST_PEER_VERSION } from '../../protocol/wire/versions.js';
+import { compareVersions, FIRST_RELEASE_VERSION, OLDEST_PEER_VERSION } from '../../protocol/wire/versions.js';
 import { addCommonFlags, type CommonCliFlags, type OptionsResolver, printResult } from '../cli/options.js';
 import { runCommandAndExit } from '../cli/run.js';
 import { formatPeerVersionSkew } from './peers-behind.js';
@@ -24,7 +24,7 @@ const nodeStatus = z.object({
   network: z.object({ coordinatorVersion: z.string().optional() }).nullable(),
 });
 const listing = z.object({
-  version: z.string().default(FIRST_VERSION),
+  version: z.string().default(FIRST_RELEASE_VERSION),
   peers: z.array(z.object({ name: z.string(), version: z.string(), state: z.string(), presence: z.string() })),
 });
 

@@ -5,15 +5,15 @@
 
 import type { Server } from 'node:http';
 import type { UsageReportRunner } from '../../protocol/ops/usage/report.js';
-import { ProxyPermissionPolicy } from '../../protocol/placement/proxies.js';
+import { AccountProxyNodePolicy } from '../../protocol/placement/proxies.js';
 import type { LifecycleService, ServiceLifecycleManager } from '../../protocol/runtime/lifecycle.js';
 import { stripPeerIdsFromAddresses } from '../../protocol/trust/coordinator-list.js';
 import { acceptTunnel, KeyedSemaphore, TunnelAgent } from '../../protocol/wire/http-tunnel.js';
-import { PROTOCOL_LIMITS, PROTOCOLS } from '../../protocol/wire/limits.js';
+import { LIBP2P_PROTOCOLS, PROTOCOL_LIMITS } from '../../protocol/wire/limits.js';
 import { OLDEST_PEER_VERSION } from '../../protocol/wire/versions.js';
 import { createPublicPageRoutes } from '../dashboard/pages.js';
 import { LatencyProbePages } from '../http/first-visit.js';
-import { Gateway } from '../http/gateway.js';
+import { CoordinatorHttpGateway } from '../http/gateway.js';
 import {
   CoordinatorHttpServer,
   type CoordinatorHttpServerDeps,
@@ -24,19 +24,19 @@ import { serveBlobDeletionRpc } from '../peers/deletion.js';
 import { serveAccountDirectoryRpc } from '../peers/directory.js';
 import { createErasureCallHandlers } from '../peers/erasure.js';
 import { relayHeartbeats, relayMembershipChanges } from '../peers/gossip.js';
-import { serveHandoverRpc } from '../peers/handover.js';
+import { serveNodeDrainRpc } from '../peers/handover.js';
 import { serveJoinRequests } from '../peers/lobby.js';
-import { MissingMemberDialer } from '../peers/member-search.js';
+import { UnregisteredNodeDialer } from '../peers/member-search.js';
 import { serveMemberListRpc } from '../peers/members.js';
-import { createPlacementRuleExchange } from '../peers/placement.js';
+import { createDataPlacementRuleExchange } from '../peers/placement.js';
 import { NodeRegistrationServer } from '../peers/registration.js';
-import { serveSharingRpc } from '../peers/sharing.js';
+import { serveCoordinatorSharingRpc } from '../peers/sharing.js';
 import { serveStandbyReplicationRpc } from '../peers/standby.js';
 import { listNodesWithStrandedChanges } from '../repository/log-gaps.js';
 import type { CoordinatorCore } from './core.js';
 import { createOperatorDashboard, type OperatorDashboard } from './operator-page.js';
 import { createCoordinatorListHooks, createStandbySyncService } from './standby-services.js';
-import { buildPeerListing, type CoordinatorAdapterStatusSource, getCoordinatorStatus } from './status.js';
+import { buildPeerListing, type CoordinatorServersStatusSource, getCoordinatorStatus } from './status.js';
 
 const WAITING_PER_NODE_MAX = 1024;
 
@@ -45,7 +45,7 @@ export type CreateCoordinatorHttpServer = (
   options: CoordinatorHttpServerOptions,
 ) => LifecycleService & { readonly address: string | undefined; readonly server?: Server };
 
-export interface CoordinatorAdaptersDeps {
+export interface CoordinatorServersDeps {
   core: CoordinatorCore;
   /** The lifecycle to which the adapters and libp2p hosts are added. */
   lifecycle: ServiceLifecycleManager;
@@ -55,13 +55,13 @@ export interface CoordinatorAdaptersDeps {
   reports?: UsageReportRunner | undefined;
 }
 
-export interface CoordinatorAdapters extends CoordinatorAdapterStatusSource {
+export interface CoordinatorServers extends CoordinatorServersStatusSource {
   http: ReturnType<CreateCoordinatorHttpServer>;
   registrations: NodeRegistrationServer;
   page: OperatorDashboard;
 }
 
-export function createCoordinatorAdapters(deps: CoordinatorAdaptersDeps): CoordinatorAdapters {
+export function createCoordinatorServers(deps: CoordinatorServersDeps): CoordinatorServers {
   const { core, lifecycle, createDoor = (...given) => new CoordinatorHttpServer(...given) } = deps;
   const { options, key, log, clock, random, trustedProxies, host, lobby } = core;
   const { members, directory, registry, homes, sessions, terms, heads, reports, erasures, reachability } = core;
@@ -74,15 +74,15 @@ export function createCoordinatorAdapters(deps: CoordinatorAdaptersDeps): Coordi
   });
   const networkUrl = (): string =>
     options.publicUrl?.replace(/\/$/, '') ?? httpServer.address ?? `http://${options.listen}`;
-  const statusSource: CoordinatorAdapterStatusSource = {
+  const statusSource: CoordinatorServersStatusSource = {
     networkUrl,
     problemOf: (peer, audience) => registrations.problemOf(peer, audience),
   };
   const page = createOperatorDashboard({ core, facts: statusSource, lifecycle, reports: deps.reports });
-  const proxies = new ProxyPermissionPolicy(core);
+  const proxies = new AccountProxyNodePolicy(core);
   const usesDbIp = () => core.geoStatus().state === 'ready';
   const firstVisits = new LatencyProbePages({ homes, registry, locate: core.locate, usesDbIp }, { networkUrl });
-  const gateway = new Gateway(
+  const gateway = new CoordinatorHttpGateway(
     {
       agent,
       places: requestSlots,
@@ -147,13 +147,13 @@ export function createCoordinatorAdapters(deps: CoordinatorAdaptersDeps): Coordi
 
   lifecycle.add('standby', createStandbySyncService(core));
   lifecycle.add('calls', { start: () => serveCalls(core, networkUrl, registrations) });
-  lifecycle.add('placement rules', createPlacementRuleExchange(core));
+  lifecycle.add('placement rules', createDataPlacementRuleExchange(core));
   lifecycle.add('registrations', registrations);
   // Start HTTP before the libp2p host, because the welcome message to nodes includes the HTTP port.
   lifecycle.add('http', httpServer);
   lifecycle.add('relayed requests', {
     start: () =>
-      host.handle(PROTOCOLS.http, PROTOCOL_LIMITS.http, async (stream) => {
+      host.handle(LIBP2P_PROTOCOLS.http, PROTOCOL_LIMITS.http, async (stream) => {
         if (httpServer.server === undefined) stream.abort(new Error('this coordinator has no HTTP server'));
         else await acceptTunnel(httpServer.server, stream, { clock });
       }),
@@ -171,7 +171,7 @@ export function createCoordinatorAdapters(deps: CoordinatorAdaptersDeps): Coordi
     lobby: stripPeerIdsFromAddresses(lobby.addresses()),
   });
   lifecycle.add('roster', { start: () => core.seat.publish(network, terms.term, getAddresses()) });
-  lifecycle.add('member search', new MissingMemberDialer(core));
+  lifecycle.add('member search', new UnregisteredNodeDialer(core));
   // Stop the adapters before their hosts, so that the shutdown is not mistaken for a crash.
   lifecycle.add('doors', {
     stop: async () => {
@@ -216,9 +216,9 @@ async function serveCalls(
   });
   await serveBlobDeletionRpc({ host, judges, calls: createErasureCallHandlers(core), clock, log });
   await serveToolCatalogRpc(core);
-  await serveSharingRpc(core);
+  await serveCoordinatorSharingRpc(core);
   await serveStandbyReplicationRpc(core);
-  await serveHandoverRpc({
+  await serveNodeDrainRpc({
     host,
     authority,
     secondMachine,

@@ -6,9 +6,9 @@
 import type { openBlobStore } from '../../protocol/blobs/blob-store.js';
 import { AccountTombstoneStore } from '../../protocol/erasure/tombstones.js';
 import { BlobPlacementRules } from '../../protocol/placement/blob-rules.js';
-import { EvictedLocalOnlyLogs } from '../../protocol/placement/eviction.js';
-import { PlacementPolicy } from '../../protocol/placement/policy.js';
-import { PlacementRules } from '../../protocol/placement/rules.js';
+import { EvictedLocalOnlyAccountLogs } from '../../protocol/placement/eviction.js';
+import { DataPlacementPolicy } from '../../protocol/placement/policy.js';
+import { SignedDataPlacementRules } from '../../protocol/placement/rules.js';
 import { parseCidr } from '../../protocol/runtime/addresses.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import type { DataFolder } from '../../protocol/runtime/data-folder.js';
@@ -17,11 +17,11 @@ import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { P2pHostFactory } from '../../protocol/runtime/p2p/create-host.js';
 import { type Random, randomHex } from '../../protocol/runtime/random.js';
 import { DataFolderStartHistory } from '../../protocol/runtime/store/lineage.js';
-import type { Store } from '../../protocol/runtime/store/store.js';
+import type { KeyValueStore } from '../../protocol/runtime/store/store.js';
 import type { NodeKey } from '../../protocol/trust/identity.js';
-import { isCounterWrite } from '../directory/counters.js';
+import { isSerialNumberCounterWrite } from '../directory/counters.js';
 import { SharedNetworkEncryptionKey } from '../directory/network-key.js';
-import { CoordinatorMachineState } from '../directory/seat.js';
+import { CoordinatorRoleAndListTracker } from '../directory/seat.js';
 import { DefaultGeoDatabase, type GeoDatabaseSource, type GeoDatabaseStatus } from '../members/default-geo.js';
 import { openIpLocator } from '../members/location.js';
 import type { CoordinatorOptions, LiveCoordinatorOptions } from '../options.js';
@@ -41,7 +41,7 @@ export interface CoordinatorCoreDeps {
   createHost: P2pHostFactory;
   openBlobs: typeof openBlobStore;
   /** The open store, which the caller closes. */
-  opened: Store;
+  opened: KeyValueStore;
   storeFolder: string;
   /** The lifecycle to which the services are added. */
   lifecycle: ServiceLifecycleManager;
@@ -51,7 +51,7 @@ export interface CoordinatorCoreDeps {
    * This machine's entry in the coordinator list. Programs that build the core directly omit `seat` and `feeds`, and
    * have no standby.
    */
-  seat?: CoordinatorMachineState;
+  seat?: CoordinatorRoleAndListTracker;
   feeds?: StandbyChangeFeeds;
   /** The leader election, or undefined if etcd is not configured. */
   election?: Pick<CoordinatorElection, 'status'> | undefined;
@@ -67,7 +67,7 @@ export async function openCoordinatorSharedResources(options: CoordinatorOptions
 
   const lineage = lifecycle.add(
     'lineage',
-    await DataFolderStartHistory.open(opened, clock, randomHex(random, 16), isCounterWrite),
+    await DataFolderStartHistory.open(opened, clock, randomHex(random, 16), isSerialNumberCounterWrite),
   );
   const { store } = lineage;
   const isFromKey = folder.info.fromKey ?? false;
@@ -89,11 +89,13 @@ export async function openCoordinatorSharedResources(options: CoordinatorOptions
   live.onChange(['trustedProxies'], () => trustedProxies.splice(0, Infinity, ...options.trustedProxies.map(parseCidr)));
 
   const tombstones = await AccountTombstoneStore.open(store);
-  const rules = await PlacementRules.open(store);
-  const placement = new PlacementPolicy({ self: key.peerId, rules, store, isErased: tombstones.has });
+  const rules = await SignedDataPlacementRules.open(store);
+  const placement = new DataPlacementPolicy({ self: key.peerId, rules, store, isErased: tombstones.has });
   return {
     ...deps,
-    seat: deps.seat ?? (await CoordinatorMachineState.open({ store: opened, signer: key, clock, random }, folder.info)),
+    seat:
+      deps.seat ??
+      (await CoordinatorRoleAndListTracker.open({ store: opened, signer: key, clock, random }, folder.info)),
     feeds: deps.feeds ?? new StandbyChangeFeeds(deps),
     options,
     network,
@@ -102,7 +104,7 @@ export async function openCoordinatorSharedResources(options: CoordinatorOptions
     tombstones,
     placement,
     blobRules: new BlobPlacementRules({ policy: placement, store }),
-    evicted: await EvictedLocalOnlyLogs.open(store, placement),
+    evicted: await EvictedLocalOnlyAccountLogs.open(store, placement),
     isFromKey,
     networkKey,
     bucket,

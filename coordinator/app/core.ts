@@ -8,59 +8,59 @@ import type { BlobGarbageCollector } from '../../protocol/deletion/deletion.js';
 import type { AccountTombstoneStore } from '../../protocol/erasure/tombstones.js';
 import type { UsageStatisticsService } from '../../protocol/ops/usage/usage.js';
 import type { BlobPlacementRules } from '../../protocol/placement/blob-rules.js';
-import type { EvictedLocalOnlyLogs, LocalOnlyDataEvictor } from '../../protocol/placement/eviction.js';
-import type { PlacementPolicy } from '../../protocol/placement/policy.js';
+import type { EvictedLocalOnlyAccountLogs, LocalOnlyDataEvictor } from '../../protocol/placement/eviction.js';
+import type { DataPlacementPolicy } from '../../protocol/placement/policy.js';
 import type { Cidr } from '../../protocol/runtime/addresses.js';
 import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
 import type { DataFolderStartHistory } from '../../protocol/runtime/store/lineage.js';
-import type { Store } from '../../protocol/runtime/store/store.js';
-import type { MemberList } from '../../protocol/trust/members.js';
-import type { CoordinatorCounters } from '../directory/counters.js';
-import type { Directory } from '../directory/directory.js';
-import type { Invitations } from '../directory/invitations.js';
+import type { KeyValueStore } from '../../protocol/runtime/store/store.js';
+import type { NodeMembershipList } from '../../protocol/trust/members.js';
+import type { CoordinatorSerialNumberCounters } from '../directory/counters.js';
+import type { CoordinatorAccountDirectory } from '../directory/directory.js';
+import type { NodeInvitationService } from '../directory/invitations.js';
 import type { SharedNetworkEncryptionKey } from '../directory/network-key.js';
-import type { CoordinatorMachineState } from '../directory/seat.js';
+import type { CoordinatorRoleAndListTracker } from '../directory/seat.js';
 import type { GatewaySessions } from '../directory/sessions.js';
-import type { SignInVerifier } from '../directory/sign-in.js';
+import type { SignInPasswordVerifier } from '../directory/sign-in.js';
 import type { CoordinatorTermTracker } from '../directory/terms.js';
 import type { NodeDrainManager } from '../drains/drains.js';
-import type { AccountRunRequirementsStore } from '../homes/demands.js';
+import type { AccountToolAndReferenceNeedsStore } from '../homes/demands.js';
 import type { HomeNodeAssigner } from '../homes/homes.js';
 import type { AccountMover } from '../homes/moves.js';
-import type { MemberToolCatalogs } from '../members/catalogs.js';
+import type { ToolAndReferenceCatalogsByNode } from '../members/catalogs.js';
 import type { GeoDatabaseStatus } from '../members/default-geo.js';
 import type { GeolocationResult } from '../members/location.js';
 import type { MemberNodeRegistry } from '../members/registry.js';
 import type { IndirectNodeProber } from '../members/witnesses.js';
 import type { CoordinatorOptions, LiveCoordinatorOptions } from '../options.js';
 import type { NodeReachabilityChecker } from '../peers/reachability.js';
-import type { MemberDataClient } from '../peers/sources.js';
-import type { RepositoryDeletionChecker } from '../repository/deletion-checker.js';
+import type { NodeAccountLogAndBlobFetcher } from '../peers/sources.js';
+import type { UnreferencedBlobChecker } from '../repository/deletion-checker.js';
 import type { AccountDirectoryRecovery } from '../repository/directory-recovery.js';
 import type { AccountErasureCoordinator } from '../repository/erasures.js';
-import type { LogEntryForwarder } from '../repository/forwarding.js';
-import type { ReportedLogHeads } from '../repository/heads.js';
-import type { RepositoryRebuilder } from '../repository/rebuild.js';
-import type { MemberLogDeliveryReports } from '../repository/reports.js';
-import type { Repository } from '../repository/repository.js';
+import type { AccountLogToHomeForwarder } from '../repository/forwarding.js';
+import type { NodeAccountLogPositionTracker } from '../repository/heads.js';
+import type { CoordinatorStorageRebuilder } from '../repository/rebuild.js';
+import type { AccountLogDeliveryWatermarks } from '../repository/reports.js';
+import type { CoordinatorDataRepository } from '../repository/repository.js';
 import type { CoordinatorQuorum } from '../standby/authority.js';
 import type { StandbyChangeFeeds } from '../standby/feed.js';
-import { DirectoryChangeReplicator } from '../standby/second-machine.js';
+import { AccountDirectoryChangeReplicator } from '../standby/second-machine.js';
 import { type CoordinatorCoreDeps, openCoordinatorSharedResources } from './base.js';
 import {
   createCoordinatorLibp2pHosts,
   createHomeAssignmentServices,
-  createMemberRegistryServices,
-  createMemberSupervision,
+  createNodeAndAccountRegistries,
+  createNodeLossAndDrainServices,
   createSignInAndInvitationServices,
 } from './member-services.js';
 import {
-  createCoordinatorErasure,
+  createAccountErasureServices,
+  createBlobCleanupAndRepair,
+  createCoordinatorDataStorage,
+  createCoordinatorStorageRecovery,
   createCoordinatorUsageTables,
   createLocalOnlyAccountEviction,
-  createRepositoryMaintenance,
-  createRepositoryRecovery,
-  createRepositoryStorage,
 } from './repository-services.js';
 
 /** The coordinator's core services, which the adapters and commands use. */
@@ -69,7 +69,7 @@ export interface CoordinatorCore
   /** The current option values. Live options are updated in place. */
   options: CoordinatorOptions;
   live: LiveCoordinatorOptions;
-  store: Store;
+  store: KeyValueStore;
   trustedProxies: Cidr[];
   /** Returns the geographic location of an IP address. */
   locationOf: (address: string) => GeolocationResult['location'];
@@ -78,50 +78,50 @@ export interface CoordinatorCore
   geoStatus: () => GeoDatabaseStatus;
   lineage: DataFolderStartHistory;
   networkKey: SharedNetworkEncryptionKey;
-  counters: CoordinatorCounters;
-  members: MemberList;
-  directory: Directory;
+  counters: CoordinatorSerialNumberCounters;
+  members: NodeMembershipList;
+  directory: CoordinatorAccountDirectory;
   registry: MemberNodeRegistry;
-  heads: ReportedLogHeads;
+  heads: NodeAccountLogPositionTracker;
   /** Asks other nodes whether they can reach a lost node. */
   witnesses: IndirectNodeProber;
   homes: HomeNodeAssigner;
-  catalogs: MemberToolCatalogs;
+  catalogs: ToolAndReferenceCatalogsByNode;
   /** The tools and reference data that each account requires. */
-  demands: AccountRunRequirementsStore;
+  demands: AccountToolAndReferenceNeedsStore;
   moves: AccountMover;
   sessions: GatewaySessions;
-  signIn: SignInVerifier;
-  invitations: Invitations;
+  signIn: SignInPasswordVerifier;
+  invitations: NodeInvitationService;
   terms: CoordinatorTermTracker;
   host: P2pHost;
   lobby: P2pHost;
-  forwarding: LogEntryForwarder;
-  repository: Repository;
+  forwarding: AccountLogToHomeForwarder;
+  repository: CoordinatorDataRepository;
   /** The usage tables, and the named reports on them. */
   usage: UsageStatisticsService;
   /** Recovers the account directory's entries from members after the coordinator was restored from a backup. */
   reminders: AccountDirectoryRecovery;
-  rebuild: RepositoryRebuilder;
-  reports: MemberLogDeliveryReports;
+  rebuild: CoordinatorStorageRebuilder;
+  reports: AccountLogDeliveryWatermarks;
   /** Decides which blobs may be deleted. */
-  judges: RepositoryDeletionChecker;
+  judges: UnreferencedBlobChecker;
   deletion: BlobGarbageCollector;
   scrub: BlobScrubber;
   tombstones: AccountTombstoneStore;
   erasures: AccountErasureCoordinator;
-  placement: PlacementPolicy;
+  placement: DataPlacementPolicy;
   blobRules: BlobPlacementRules;
   eviction: LocalOnlyDataEvictor;
   reachability: NodeReachabilityChecker;
   drains: NodeDrainManager;
-  evicted: EvictedLocalOnlyLogs;
+  evicted: EvictedLocalOnlyAccountLogs;
   /** This machine's role and its entry in the coordinator list. */
-  seat: CoordinatorMachineState;
+  seat: CoordinatorRoleAndListTracker;
   feeds: StandbyChangeFeeds;
   authority: CoordinatorQuorum;
   /** Replicates directory changes to the standby or, while it is down, to the members. */
-  secondMachine: DirectoryChangeReplicator;
+  secondMachine: AccountDirectoryChangeReplicator;
 }
 
 export async function createCoordinatorCore(
@@ -132,21 +132,21 @@ export async function createCoordinatorCore(
   // Lazy accessors for services that depend on others created after them.
   const later = {
     host: (): P2pHost => hosts.host,
-    forwarding: (): LogEntryForwarder => storage.forwarding,
-    repository: (): Repository => storage.repository,
-    sources: (): MemberDataClient => sources,
+    forwarding: (): AccountLogToHomeForwarder => storage.forwarding,
+    repository: (): CoordinatorDataRepository => storage.repository,
+    sources: (): NodeAccountLogAndBlobFetcher => sources,
   };
-  const registries = createMemberRegistryServices(base, later);
+  const registries = createNodeAndAccountRegistries(base, later);
   const homes = createHomeAssignmentServices(base, registries, later);
   const access = createSignInAndInvitationServices(base, registries);
   const hosts = await createCoordinatorLibp2pHosts(base, registries);
   const services = { ...registries, ...homes, ...access, ...hosts };
-  const storage = createRepositoryStorage(base, services, later);
+  const storage = createCoordinatorDataStorage(base, services, later);
   const usage = createCoordinatorUsageTables(base, services, storage);
-  const { reminders, sources, rebuild } = createRepositoryRecovery(base, services, storage);
-  const maintenance = createRepositoryMaintenance(base, services, storage, rebuild);
-  const erasures = createCoordinatorErasure(base, services, { ...storage, ...maintenance, usage });
-  const supervision = createMemberSupervision(base, services, storage.repository);
+  const { reminders, sources, rebuild } = createCoordinatorStorageRecovery(base, services, storage);
+  const maintenance = createBlobCleanupAndRepair(base, services, storage, rebuild);
+  const erasures = createAccountErasureServices(base, services, { ...storage, ...maintenance, usage });
+  const supervision = createNodeLossAndDrainServices(base, services, storage.repository);
 
   const { live, folder, key, log, clock, random, store, lineage, networkKey, trustedProxies, locate } = base;
   return {
@@ -185,6 +185,6 @@ export async function createCoordinatorCore(
     seat: base.seat,
     feeds: base.feeds,
     election: base.election,
-    secondMachine: base.lifecycle.add('second machine', new DirectoryChangeReplicator({ ...base, ...services })),
+    secondMachine: base.lifecycle.add('second machine', new AccountDirectoryChangeReplicator({ ...base, ...services })),
   };
 }

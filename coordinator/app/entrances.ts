@@ -2,7 +2,7 @@
  * Approves and withdraws entrances. The approval is a field of the node's credential, so it is distributed with the
  * member list.
  */
-import { issueCredential } from '../../protocol/trust/credential.js';
+import { issueMemberCredential } from '../../protocol/trust/credential.js';
 import { memberStoreKey } from '../../protocol/trust/members.js';
 import { isAtLeastVersion030 } from '../../protocol/wire/versions.js';
 import { coordinatorErrors } from '../errors.js';
@@ -43,7 +43,7 @@ export async function setEntranceApproval(
     if (Boolean(credential.entrance) === isApproved) break;
     // The newest credential wins, so `issuedAt` must increase even if the clock was set back.
     const issuedAt = Math.max(clock.now(), credential.issuedAt + 1);
-    const { token } = issueCredential(key, { ...credential, entrance: isApproved || undefined }, issuedAt);
+    const { token } = issueMemberCredential(key, { ...credential, entrance: isApproved || undefined }, issuedAt);
     const { refused } = await members.merge([token]);
     if (refused[0] !== undefined) throw refused[0];
     core.log.info({ peer: peerId, isApproved }, 'entrance approval changed');

@@ -1,6 +1,6 @@
 /** Prevents a data folder from being used for a different network or with a different key. */
 import { type Random, randomHex } from '../../protocol/runtime/random.js';
-import type { Store } from '../../protocol/runtime/store/store.js';
+import type { KeyValueStore } from '../../protocol/runtime/store/store.js';
 import { coordinatorErrors } from '../errors.js';
 import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
 
@@ -9,7 +9,7 @@ import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
  * @returns The network key, or undefined if it must first be recovered from a node.
  */
 export async function ensureCoordinatorIdentity(
-  store: Store,
+  store: KeyValueStore,
   random: Random,
   identity: { network: string; peerId: string },
   isFromKey: boolean,

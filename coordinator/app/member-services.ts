@@ -3,56 +3,56 @@
  * `later` gives access to services that are built afterwards, and must not be called during construction.
  */
 
-import { FastTransferChannel } from '../../protocol/blobs/fast-lane.js';
+import { FastTransferChannel } from '../../protocol/blobs/fast-channel.js';
 import { indirectProbeCall } from '../../protocol/calls/members.js';
 import { readBackupStatus } from '../../protocol/ops/backup/record.js';
 import type { ConnectionGate, P2pHost } from '../../protocol/runtime/p2p/host.js';
 import { isOrWasCoordinatorMachine } from '../../protocol/trust/coordinator-list.js';
 import { allowAllPeersGate, createMembersOnlyGate } from '../../protocol/trust/gater.js';
-import { MemberList } from '../../protocol/trust/members.js';
+import { NodeMembershipList } from '../../protocol/trust/members.js';
 import { callPeer } from '../../protocol/wire/rpc.js';
-import { CoordinatorCounters } from '../directory/counters.js';
-import { Directory } from '../directory/directory.js';
-import { Invitations } from '../directory/invitations.js';
+import { CoordinatorSerialNumberCounters } from '../directory/counters.js';
+import { CoordinatorAccountDirectory } from '../directory/directory.js';
+import { NodeInvitationService } from '../directory/invitations.js';
 import { GatewaySessions } from '../directory/sessions.js';
-import { SignInVerifier } from '../directory/sign-in.js';
+import { SignInPasswordVerifier } from '../directory/sign-in.js';
 import { CoordinatorTermTracker } from '../directory/terms.js';
 import { NodeDrainManager } from '../drains/drains.js';
-import { AccountRunRequirementsStore } from '../homes/demands.js';
+import { AccountToolAndReferenceNeedsStore } from '../homes/demands.js';
 import { createUnmetRequirementCounter } from '../homes/fit.js';
 import { HomeNodeAssigner } from '../homes/homes.js';
 import { LostNodeFailover } from '../homes/lost-homes.js';
 import { MisplacedAccountMover } from '../homes/misplaced.js';
 import { AccountMover } from '../homes/moves.js';
-import { MemberToolCatalogs } from '../members/catalogs.js';
+import { ToolAndReferenceCatalogsByNode } from '../members/catalogs.js';
 import { locateNode } from '../members/location.js';
 import { MemberNodeRegistry } from '../members/registry.js';
 import { IndirectNodeProber } from '../members/witnesses.js';
 import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
 import { HolderQueryClient } from '../peers/holders.js';
 import { NodeReachabilityChecker } from '../peers/reachability.js';
-import type { LogEntryForwarder } from '../repository/forwarding.js';
-import { ReportedLogHeads } from '../repository/heads.js';
-import { countRepositoryLogEntries, countStrandedChanges } from '../repository/log-gaps.js';
-import type { Repository } from '../repository/repository.js';
+import type { AccountLogToHomeForwarder } from '../repository/forwarding.js';
+import { NodeAccountLogPositionTracker } from '../repository/heads.js';
+import { countChangesOnUnreachableNodes, countLogEntriesAtCoordinator } from '../repository/log-gaps.js';
+import type { CoordinatorDataRepository } from '../repository/repository.js';
 import { CoordinatorQuorum } from '../standby/authority.js';
 import type { CoordinatorSharedResources } from './base.js';
 
-export type MemberRegistryServices = ReturnType<typeof createMemberRegistryServices>;
+export type NodeAndAccountRegistries = ReturnType<typeof createNodeAndAccountRegistries>;
 export type HomeAssignmentServices = ReturnType<typeof createHomeAssignmentServices>;
 export type SignInAndInvitationServices = ReturnType<typeof createSignInAndInvitationServices>;
 export type CoordinatorLibp2pHosts = Awaited<ReturnType<typeof createCoordinatorLibp2pHosts>>;
 
 /** Creates the persistent registries of members and accounts. */
-export function createMemberRegistryServices(
+export function createNodeAndAccountRegistries(
   base: CoordinatorSharedResources,
-  later: { forwarding(): LogEntryForwarder; host(): P2pHost },
+  later: { forwarding(): AccountLogToHomeForwarder; host(): P2pHost },
 ) {
   const { options, live, lifecycle, network, key, store, lineage, seat, isFromKey, clock, log } = base;
-  const counters = lifecycle.add('counters', new CoordinatorCounters({ store, seat }, { isFromKey }));
+  const counters = lifecycle.add('counters', new CoordinatorSerialNumberCounters({ store, seat }, { isFromKey }));
   const members = lifecycle.add(
     'members',
-    new MemberList(
+    new NodeMembershipList(
       { store, log },
       {
         network,
@@ -64,7 +64,7 @@ export function createMemberRegistryServices(
   );
   const directory = lifecycle.add(
     'directory',
-    new Directory({
+    new CoordinatorAccountDirectory({
       store,
       clock,
       signer: key,
@@ -106,11 +106,11 @@ export function createMemberRegistryServices(
 /** Creates the services that assign each account its home node. */
 export function createHomeAssignmentServices(
   base: CoordinatorSharedResources,
-  { directory, registry }: MemberRegistryServices,
-  later: { host(): P2pHost; repository(): Repository },
+  { directory, registry }: NodeAndAccountRegistries,
+  later: { host(): P2pHost; repository(): CoordinatorDataRepository },
 ) {
   const { options, live, lifecycle, clock, log } = base;
-  const heads = new ReportedLogHeads();
+  const heads = new NodeAccountLogPositionTracker();
   const witnesses = lifecycle.add(
     'witnesses',
     new IndirectNodeProber({
@@ -121,10 +121,10 @@ export function createHomeAssignmentServices(
       log,
     }),
   );
-  const catalogs = new MemberToolCatalogs({ registry });
+  const catalogs = new ToolAndReferenceCatalogsByNode({ registry });
   // Nodes resend these requirements, so losing them is harmless, and their writes do not advance the counter that
   // detects a restore from backup.
-  const demands = new AccountRunRequirementsStore({
+  const demands = new AccountToolAndReferenceNeedsStore({
     store: base.lineage.uncounted,
     isErased: base.tombstones.has,
     clock,
@@ -143,8 +143,8 @@ export function createHomeAssignmentServices(
       missing: async (account) =>
         base.placement.isLocalOnly(account)
           ? undefined
-          : countStrandedChanges({ heads, registry, repository: later.repository() }, account),
-      logEntries: (account) => countRepositoryLogEntries({ repository: later.repository() }, account),
+          : countChangesOnUnreachableNodes({ heads, registry, repository: later.repository() }, account),
+      logEntries: (account) => countLogEntriesAtCoordinator({ repository: later.repository() }, account),
       clock,
       log,
     },
@@ -169,17 +169,17 @@ export function createHomeAssignmentServices(
 /** Creates the services for user sign-in, node invitations and coordinator terms. */
 export function createSignInAndInvitationServices(
   base: CoordinatorSharedResources,
-  { counters, members, directory, registry, authority }: MemberRegistryServices,
+  { counters, members, directory, registry, authority }: NodeAndAccountRegistries,
 ) {
   const { options, lifecycle, network, networkKey, folder, key, store, lineage, clock, random, log } = base;
   const sessions = lifecycle.add(
     'sessions',
     new GatewaySessions({ store, clock, random, signer: key, directory }, options),
   );
-  const signIn = new SignInVerifier({ directory, clock });
+  const signIn = new SignInPasswordVerifier({ directory, clock });
   const invitations = lifecycle.add(
     'invitations',
-    new Invitations(
+    new NodeInvitationService(
       {
         store,
         clock,
@@ -210,7 +210,7 @@ export function createSignInAndInvitationServices(
  */
 export async function createCoordinatorLibp2pHosts(
   base: CoordinatorSharedResources,
-  { members }: MemberRegistryServices,
+  { members }: NodeAndAccountRegistries,
 ) {
   const { options, createHost, key, clock, random, log } = base;
   const hostDeps = { key, log, clock };
@@ -238,10 +238,10 @@ export async function createCoordinatorLibp2pHosts(
 }
 
 /** Creates the services that react when a member is lost, unreachable or draining. */
-export function createMemberSupervision(
+export function createNodeLossAndDrainServices(
   base: CoordinatorSharedResources,
-  services: MemberRegistryServices & HomeAssignmentServices & CoordinatorLibp2pHosts,
-  repository: Repository,
+  services: NodeAndAccountRegistries & HomeAssignmentServices & CoordinatorLibp2pHosts,
+  repository: CoordinatorDataRepository,
 ) {
   const { options, live, lifecycle, network, key, store, fetch: fetcher, clock, random, log } = base;
   const { counters, directory, registry, homes, witnesses, host } = services;

@@ -3,7 +3,7 @@
  */
 
 import { writeSmallBlobsToFilesStep } from '../../protocol/blobs/format-2.js';
-import { dropForgedSegments } from '../../protocol/erasure/forged-segments.js';
+import { dropForgedAccountLogSegments } from '../../protocol/erasure/forged-segments.js';
 import {
   buildAccountIndexesStep,
   dropAccountIndexesStep,
@@ -13,17 +13,17 @@ import { findLibraryDowngradeBlockers } from '../../protocol/log/library-obstacl
 import { DataFolder } from '../../protocol/runtime/data-folder.js';
 import {
   collectDowngradeBlockers,
-  type Migration,
+  type DataFolderMigration,
   type MigrationStep,
 } from '../../protocol/runtime/store/migrations/migration.js';
 import { findStandbyDowngradeBlockers } from '../directory/seat.js';
-import { dropAccountRequirements } from '../homes/demands.js';
-import { findPlacementDowngradeBlockers } from '../homes/placement-undo.js';
+import { dropAccountToolNeedsMigration } from '../homes/demands.js';
+import { findDataRulesBlockingDowngrade } from '../homes/placement-undo.js';
 import type { CoordinatorOptions } from '../options.js';
 
 /** Checks for stored data that 0.2.0 would misread, or whose restrictions it would ignore. */
-const FORMAT_3_OBSTACLES: readonly Migration['obstacles'][] = [
-  findPlacementDowngradeBlockers,
+const FORMAT_3_OBSTACLES: readonly DataFolderMigration['obstacles'][] = [
+  findDataRulesBlockingDowngrade,
   findLibraryDowngradeBlockers,
   findStandbyDowngradeBlockers,
 ];
@@ -31,10 +31,12 @@ const FORMAT_3_OBSTACLES: readonly Migration['obstacles'][] = [
 const checkInstitutionLogs: MigrationStep = {
   doing: "checking the institutions' logs",
   run: (deps) =>
-    dropForgedSegments(deps, { coordinator: DataFolder.open(deps.folder.path, 'coordinator').info.peerId }),
+    dropForgedAccountLogSegments(deps, { coordinator: DataFolder.open(deps.folder.path, 'coordinator').info.peerId }),
 };
 
-export function coordinatorMigrations(options: Pick<CoordinatorOptions, 'repository.s3.endpoint'>): Migration[] {
+export function coordinatorMigrations(
+  options: Pick<CoordinatorOptions, 'repository.s3.endpoint'>,
+): DataFolderMigration[] {
   const inBucket =
     'the files of the repository are in a bucket, which the older version cannot read (remove the repository.s3 options, ' +
     'start the coordinator, and wait until it has fetched them from the nodes)';
@@ -51,7 +53,7 @@ export function coordinatorMigrations(options: Pick<CoordinatorOptions, 'reposit
       to: 3,
       versionBefore: '0.2.0',
       forward: [checkInstitutionLogs, buildAccountIndexesStep],
-      back: [dropAccountRequirements],
+      back: [dropAccountToolNeedsMigration],
       filesAway: async () => [],
       obstacles: (store) => collectDowngradeBlockers(store, FORMAT_3_OBSTACLES),
     },

@@ -1,14 +1,14 @@
 /** Metrics about the network's nodes: counts by state, and a few series per node. */
 import type { Metrics } from '../../protocol/ops/monitor/metrics.js';
 import { countByLabel, msToSeconds } from '../../protocol/ops/monitor/samples.js';
-import type { Directory } from '../directory/directory.js';
+import type { CoordinatorAccountDirectory } from '../directory/directory.js';
 import { PEER_STATES, type Peer } from '../members/peer.js';
 import type { PeerPresence } from '../members/presence.js';
 import type { MemberNodeRegistry } from '../members/registry.js';
 
 export interface NetworkNodeMetricsDeps {
   registry: Pick<MemberNodeRegistry, 'list'>;
-  directory: Pick<Directory, 'homes'>;
+  directory: Pick<CoordinatorAccountDirectory, 'homes'>;
 }
 
 export const NODES_WITH_METRICS_MAX = 1000;

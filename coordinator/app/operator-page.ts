@@ -11,7 +11,7 @@ import { DashboardFeed, type DashboardFeedDeps } from '../dashboard/feed.js';
 import { DASHBOARD_PATH, rejectRootServiceWorkers } from '../dashboard/guard.js';
 import { addDashboardRoutes, addDashboardUnavailableRoutes, DashboardServer } from '../dashboard/site.js';
 import type { CoordinatorHttpServerDeps } from '../http/server.js';
-import { findRedirectProblems } from '../members/redirects.js';
+import { findNodesUnusableByBrowsers } from '../members/redirects.js';
 import { HolderQueryClient } from '../peers/holders.js';
 import { formatStandbyStatus, getStandbyWarnings } from '../standby/status.js';
 import { DrainProgressMonitor } from '../watch/drain-watch.js';
@@ -22,12 +22,12 @@ import { GameDayDrillRunner } from '../watch/game-day.js';
 import { NodeLoadHistory } from '../watch/load-history.js';
 import { OperatorSessions } from '../watch/operator-sessions.js';
 import { DrainReceiptReader } from '../watch/receipt-book.js';
-import { explainRouting } from '../watch/routing-view.js';
-import { TrafficFlowCounter } from '../watch/traffic-flows.js';
+import { explainUserRouting } from '../watch/routing-view.js';
+import { GeoTrafficFlowCounter } from '../watch/traffic-flows.js';
 import type { CoordinatorCore } from './core.js';
 import { inviteNode, revokeNode } from './operator.js';
 import { getStandbyStatus } from './standby-services.js';
-import { buildPeerListing, type CoordinatorAdapterStatusSource } from './status.js';
+import { buildPeerListing, type CoordinatorServersStatusSource } from './status.js';
 
 /** Extra time that each game day check allows on top of the configured thresholds. */
 const SLACK_MS = { notice: 1000, rehome: 10_000, catchUp: 60_000, repair: 5 * 60_000 };
@@ -45,14 +45,14 @@ export interface DashboardSignInControl {
 export interface OperatorDashboard extends DashboardSignInControl {
   /** Adds the dashboard's routes to the network's HTTP server. */
   mount: CoordinatorHttpServerDeps['pages'];
-  ways: TrafficFlowCounter;
+  ways: GeoTrafficFlowCounter;
   feed: DashboardFeed;
   gameDay: GameDayDrillRunner;
 }
 
 export interface OperatorDashboardDeps {
   core: CoordinatorCore;
-  facts: CoordinatorAdapterStatusSource;
+  facts: CoordinatorServersStatusSource;
   lifecycle: ServiceLifecycleManager;
   /** The usage reports. If undefined, the dashboard shows that no reports are available. */
   reports: UsageReportRunner | undefined;
@@ -66,7 +66,7 @@ export function createOperatorDashboard({ core, facts, lifecycle, reports }: Ope
   const store = { iterate: core.store.iterate, get: core.store.get, commit: core.lineage.uncounted.commit };
   const events = new NetworkEventLog({ store, clock, log });
   const sessions = new OperatorSessions({ store, clock, random });
-  const ways = new TrafficFlowCounter(clock);
+  const ways = new GeoTrafficFlowCounter(clock);
   const loads = new NodeLoadHistory();
   const drains = new DrainProgressMonitor(core);
   const gameDay = createGameDay(core, events);
@@ -94,7 +94,7 @@ export function createOperatorDashboard({ core, facts, lifecycle, reports }: Ope
     receipts: new DrainReceiptReader({ store, coordinator: core.key.peerId }),
     invite: (invitation) => inviteNode(core, invitation),
     revoke: (who, reason) => revokeNode(core, who, reason),
-    explain: (address) => explainRouting(core, address),
+    explain: (address) => explainUserRouting(core, address),
     isSecure: () => url().startsWith('https:'),
     isOwnOrigin: listen !== null,
   };
@@ -144,7 +144,7 @@ export function createOperatorDashboard({ core, facts, lifecycle, reports }: Ope
 
 function getDashboardSnapshot(
   core: CoordinatorCore,
-  facts: CoordinatorAdapterStatusSource,
+  facts: CoordinatorServersStatusSource,
   events: NetworkEventLog,
 ): ReturnType<DashboardFeedDeps['look']> {
   const { network, peers, repository, notice, rebuild } = buildPeerListing(core, facts, 'operator');
@@ -165,7 +165,7 @@ function getDashboardSnapshot(
       repository: { bytes: repository.bytes, freeBytes: Number(repository.freeBytes.toPrecision(4)) },
       notices: notices.filter((text) => typeof text === 'string'),
       ...(standby && { standby: formatStandbyStatus(standby) }),
-      redirects: findRedirectProblems(peers, facts.networkUrl()),
+      redirects: findNodesUnusableByBrowsers(peers, facts.networkUrl()),
       usesDbIp: core.geoStatus().state === 'ready',
       isGameDay: core.options['dashboard.gameDay'],
       lastEvent: events.lastId,

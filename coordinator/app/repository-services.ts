@@ -6,27 +6,27 @@ import { DAY_MS } from '../../protocol/deletion/decision.js';
 import type { BlobDeletionPolicy } from '../../protocol/deletion/deletion.js';
 import { BlobGarbageCollector } from '../../protocol/deletion/deletion.js';
 import { ErasedAccountBlobList } from '../../protocol/erasure/erased-files.js';
-import { AccountEraser, type ErasureHooks, getUnerasedBackupInfo } from '../../protocol/erasure/eraser.js';
+import { AccountEraser, type AccountErasureHooks, getUnerasedBackupInfo } from '../../protocol/erasure/eraser.js';
 import { deriveUsagePseudonymKey } from '../../protocol/ops/usage/rows.js';
 import { UsageStatisticsService } from '../../protocol/ops/usage/usage.js';
 import { LocalOnlyDataEvictor } from '../../protocol/placement/eviction.js';
 import { JumpResistantClock } from '../../protocol/runtime/cautious-clock.js';
 import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
-import { MemberDataClient } from '../peers/sources.js';
-import { RepositoryDeletionChecker } from '../repository/deletion-checker.js';
+import { NodeAccountLogAndBlobFetcher } from '../peers/sources.js';
+import { UnreferencedBlobChecker } from '../repository/deletion-checker.js';
 import { AccountDirectoryRecovery } from '../repository/directory-recovery.js';
 import { AccountErasureCoordinator } from '../repository/erasures.js';
-import { LogEntryForwarder } from '../repository/forwarding.js';
-import { RepositoryRebuilder } from '../repository/rebuild.js';
-import { MemberLogDeliveryReports } from '../repository/reports.js';
-import type { RepositoryOptions } from '../repository/repository.js';
-import { Repository } from '../repository/repository.js';
+import { AccountLogToHomeForwarder } from '../repository/forwarding.js';
+import { CoordinatorStorageRebuilder } from '../repository/rebuild.js';
+import { AccountLogDeliveryWatermarks } from '../repository/reports.js';
+import type { CoordinatorDataRepositoryOptions } from '../repository/repository.js';
+import { CoordinatorDataRepository } from '../repository/repository.js';
 import { formatStandbyName } from '../standby/status.js';
 import type { CoordinatorSharedResources } from './base.js';
 import type {
   CoordinatorLibp2pHosts,
   HomeAssignmentServices,
-  MemberRegistryServices,
+  NodeAndAccountRegistries,
   SignInAndInvitationServices,
 } from './member-services.js';
 
@@ -36,24 +36,24 @@ import type {
  */
 const STANDBY_EVICTION_MS = 10_000;
 
-type MemberServices = MemberRegistryServices &
+type MemberServices = NodeAndAccountRegistries &
   HomeAssignmentServices &
   SignInAndInvitationServices &
   CoordinatorLibp2pHosts;
-type Storage = ReturnType<typeof createRepositoryStorage>;
+type Storage = ReturnType<typeof createCoordinatorDataStorage>;
 
 /**
  * Creates the repository, and the service that forwards its log entries to home nodes. `later.sources` depends on the
  * repository, so it must not be called during construction.
  */
-export function createRepositoryStorage(
+export function createCoordinatorDataStorage(
   base: CoordinatorSharedResources,
   services: MemberServices,
-  later: { sources(): MemberDataClient },
+  later: { sources(): NodeAccountLogAndBlobFetcher },
 ) {
   const { lifecycle, key, store, openBlobs, bucket, clock, random, log } = base;
   const { members, directory, registry, heads, terms, host, fastLane } = services;
-  const forwarding: LogEntryForwarder = new LogEntryForwarder({
+  const forwarding: AccountLogToHomeForwarder = new AccountLogToHomeForwarder({
     store,
     accounts: () => repository.accounts.accounts(),
     homeOf: async (account) => (await directory.byId(account))?.home,
@@ -66,9 +66,9 @@ export function createRepositoryStorage(
     clock,
     log,
   });
-  const repository: Repository = lifecycle.add(
+  const repository: CoordinatorDataRepository = lifecycle.add(
     'repository',
-    new Repository(
+    new CoordinatorDataRepository(
       {
         store,
         clock,
@@ -88,16 +88,16 @@ export function createRepositoryStorage(
         openBlobs,
         bucket,
       },
-      getRepositoryOptions(base, () => terms.storeId),
+      getCoordinatorStorageOptions(base, () => terms.storeId),
     ),
   );
   return { forwarding, repository };
 }
 
-export function getRepositoryOptions(
+export function getCoordinatorStorageOptions(
   { options, live, folder, storeFolder }: CoordinatorSharedResources,
   storeId: () => string,
-): RepositoryOptions {
+): CoordinatorDataRepositoryOptions {
   return live.follow(() => ({
     folder: folder.file('blobs'),
     cacheBytes: options['repository.s3.cacheBytes'],
@@ -137,7 +137,7 @@ export function createCoordinatorUsageTables(
 }
 
 /** Creates the services that rebuild the repository from the members' copies. */
-export function createRepositoryRecovery(
+export function createCoordinatorStorageRecovery(
   base: CoordinatorSharedResources,
   services: MemberServices,
   { forwarding, repository }: Storage,
@@ -153,11 +153,14 @@ export function createRepositoryRecovery(
     coordinator: key.peerId,
     clock,
   });
-  const sources = lifecycle.add('sources', new MemberDataClient({ host, fastLane, repository, clock, log }));
+  const sources = lifecycle.add(
+    'sources',
+    new NodeAccountLogAndBlobFetcher({ host, fastLane, repository, clock, log }),
+  );
   lifecycle.add('forwarding', forwarding);
   const rebuild = lifecycle.add(
     'rebuild',
-    new RepositoryRebuilder(
+    new CoordinatorStorageRebuilder(
       {
         store: {
           get: (...key) => store.get(...key),
@@ -184,15 +187,15 @@ export function createRepositoryRecovery(
 }
 
 /** Creates the services that delete unneeded blobs and repair damaged ones. */
-export function createRepositoryMaintenance(
+export function createBlobCleanupAndRepair(
   base: CoordinatorSharedResources,
   services: MemberServices,
   { repository }: Storage,
-  rebuild: RepositoryRebuilder,
+  rebuild: CoordinatorStorageRebuilder,
 ) {
   const { options, live, clock } = base;
   const { authority, counters, members, registry, terms } = services;
-  const reports = new MemberLogDeliveryReports({
+  const reports = new AccountLogDeliveryWatermarks({
     registry,
     storeId: () => terms.storeId,
     doubts: {
@@ -202,7 +205,7 @@ export function createRepositoryMaintenance(
     },
   });
   const grace = live.follow(() => ({ graceMs: options['repository.graceDays'] * DAY_MS }));
-  const judges = new RepositoryDeletionChecker(
+  const judges = new UnreferencedBlobChecker(
     { accounts: () => repository.accounts, reports, clock: new JumpResistantClock(clock) },
     grace,
   );
@@ -217,7 +220,7 @@ export function createRepositoryMaintenance(
 /** Creates the blob deletion and scrub services, which also run on a standby. */
 export function createDeletionAndScrub(
   { options, live, lifecycle, lineage, clock, log }: CoordinatorSharedResources,
-  repository: Repository,
+  repository: CoordinatorDataRepository,
   judges: BlobDeletionPolicy,
   repair: Pick<BlobScrubberDeps, 'heal' | 'isElsewhere' | 'isBusy'>,
 ) {
@@ -253,14 +256,14 @@ export function createDeletionAndScrub(
 }
 
 /** Creates the services that erase accounts, both on the coordinator and throughout the network. */
-export function createCoordinatorErasure(
+export function createAccountErasureServices(
   base: CoordinatorSharedResources,
   { directory, members, registry, demands, authority }: MemberServices,
   {
     repository,
     reports,
     usage,
-  }: { repository: Repository; reports: MemberLogDeliveryReports; usage: UsageStatisticsService },
+  }: { repository: CoordinatorDataRepository; reports: AccountLogDeliveryWatermarks; usage: UsageStatisticsService },
 ): AccountErasureCoordinator {
   const { lifecycle, folder, key, store, tombstones, clock, log: logger } = base;
   const log = () => repository.accounts;
@@ -286,7 +289,7 @@ export function createCoordinatorErasure(
         : { peerId: partner.peerId, name: `the ${formatStandbyName(partner)}` };
     },
   });
-  const holder: ErasureHooks = {
+  const holder: AccountErasureHooks = {
     personalKeys: [COORDINATOR_STORE_NAMESPACES.emails, COORDINATOR_STORE_NAMESPACES.usernames],
     forget: async (account) => {
       await demands.erase(account);

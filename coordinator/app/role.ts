@@ -3,23 +3,23 @@
 import { registerBackupMetrics } from '../../protocol/ops/monitor/backups.js';
 import { HealthAndMetricsService } from '../../protocol/ops/monitor/monitor.js';
 import type { ConfigSources } from '../../protocol/runtime/config/config.js';
-import { LiveOptions } from '../../protocol/runtime/config/live-options.js';
+import { ReloadableConfig } from '../../protocol/runtime/config/live-options.js';
 import type { EventLoopProbeFactory } from '../../protocol/runtime/event-loop.js';
 import { ServiceLifecycleManager } from '../../protocol/runtime/lifecycle.js';
-import type { CoordinatorMachineState } from '../directory/seat.js';
+import type { CoordinatorRoleAndListTracker } from '../directory/seat.js';
 import type { CoordinatorOptions, LiveCoordinatorOptions } from '../options.js';
 import { COORDINATOR_OPTIONS } from '../options.js';
-import type { Repository } from '../repository/repository.js';
+import type { CoordinatorDataRepository } from '../repository/repository.js';
 import { StandbyChangeFeeds } from '../standby/feed.js';
-import { createRoleScopedStore } from '../standby/role-store.js';
+import { scopeStoreToCoordinatorRole } from '../standby/role-store.js';
 import type { RunningCoordinatorRole } from '../standby/roles.js';
-import type { CoordinatorAdapters, CreateCoordinatorHttpServer } from './adapters.js';
-import { createCoordinatorAdapters } from './adapters.js';
+import type { CoordinatorServers, CreateCoordinatorHttpServer } from './adapters.js';
+import { createCoordinatorServers } from './adapters.js';
 import type { CoordinatorCoreDeps } from './base.js';
 import type { CoordinatorCore } from './core.js';
 import { createCoordinatorCore } from './core.js';
 import { declareCoordinatorMetrics, declareStandbyMetrics } from './metrics.js';
-import { createStandbyRole } from './standby-role.js';
+import { createStandbyCoordinatorServices } from './standby-role.js';
 import { getStandbyStatus } from './standby-services.js';
 import type { CoordinatorStatus } from './status.js';
 import { getCoordinatorStatus } from './status.js';
@@ -34,37 +34,38 @@ export interface CoordinatorAddresses {
   network: string[];
 }
 
-export interface CoordinatorRole extends RunningCoordinatorRole {
+export interface ActiveOrStandbyServices extends RunningCoordinatorRole {
   live: LiveCoordinatorOptions;
   monitor: HealthAndMetricsService;
-  repository: Repository;
+  repository: CoordinatorDataRepository;
   /** The active coordinator's core and adapters. Undefined on a standby. */
-  active: { core: CoordinatorCore; doors: CoordinatorAdapters } | undefined;
+  active: { core: CoordinatorCore; doors: CoordinatorServers } | undefined;
   addresses(): CoordinatorAddresses;
   status(): CoordinatorStatus;
 }
 
-export interface CoordinatorRoleDeps extends Omit<CoordinatorCoreDeps, 'live' | 'lifecycle' | 'feeds' | 'onRenewed'> {
-  seat: CoordinatorMachineState;
+export interface ActiveOrStandbyServicesDeps
+  extends Omit<CoordinatorCoreDeps, 'live' | 'lifecycle' | 'feeds' | 'onRenewed'> {
+  seat: CoordinatorRoleAndListTracker;
   sources?: ConfigSources | undefined;
   eventLoop?: EventLoopProbeFactory | undefined;
   createDoor?: CreateCoordinatorHttpServer | undefined;
 }
 
-type RoleServices = Omit<CoordinatorRole, 'live' | 'monitor' | 'lifecycle'>;
-type ServiceDeps = CoordinatorRoleDeps & Omit<CoordinatorCoreDeps, 'onRenewed'>;
+type RoleServices = Omit<ActiveOrStandbyServices, 'live' | 'monitor' | 'lifecycle'>;
+type ServiceDeps = ActiveOrStandbyServicesDeps & Omit<CoordinatorCoreDeps, 'onRenewed'>;
 
 export async function createCoordinatorRole(
   options: CoordinatorOptions,
-  deps: CoordinatorRoleDeps,
-): Promise<CoordinatorRole> {
+  deps: ActiveOrStandbyServicesDeps,
+): Promise<ActiveOrStandbyServices> {
   const { folder, storeFolder, eventLoop, clock, log } = deps;
   const isStandby = !deps.seat.isActive;
   const lifecycle = new ServiceLifecycleManager({ log });
   const feeds = new StandbyChangeFeeds(deps);
-  const opened = createRoleScopedStore(deps.opened, storeFolder, (ops) => feeds.record(ops));
+  const opened = scopeStoreToCoordinatorRole(deps.opened, storeFolder, (ops) => feeds.record(ops));
   lifecycle.add('use of the store', { stop: () => opened.close() });
-  const live = new LiveOptions({ log, clock }, COORDINATOR_OPTIONS, options, deps.sources);
+  const live = new ReloadableConfig({ log, clock }, COORDINATOR_OPTIONS, options, deps.sources);
   const monitor = lifecycle.add(
     'monitor',
     await HealthAndMetricsService.create({ program: 'coordinator', isStandby, clock, log, eventLoop }, options),
@@ -101,7 +102,7 @@ async function createActiveServices(
     lifecycle.add('metrics', declareCoordinatorMetrics(monitor.metrics, core));
     declareStandbyMetrics(monitor.metrics, () => getStandbyStatus(core));
   }
-  const doors = createCoordinatorAdapters({ core, lifecycle, createDoor, monitor, reports: core.usage });
+  const doors = createCoordinatorServers({ core, lifecycle, createDoor, monitor, reports: core.usage });
   return {
     active: { core, doors },
     standbyStatus: undefined,
@@ -122,7 +123,7 @@ async function createStandbyServices(
   monitor: HealthAndMetricsService,
 ): Promise<RoleServices> {
   // Open no port if the embedding program supplies its own HTTP adapter.
-  const standby = await createStandbyRole(
+  const standby = await createStandbyCoordinatorServices(
     options,
     { ...deps, onRenewed: () => {} },
     monitor,

@@ -4,19 +4,19 @@
  */
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { FastTransferChannel } from '../../protocol/blobs/fast-lane.js';
-import { erasureCalls } from '../../protocol/calls/erasure.js';
+import { FastTransferChannel } from '../../protocol/blobs/fast-channel.js';
+import { accountErasureCalls } from '../../protocol/calls/erasure.js';
 import { standbyErrors } from '../../protocol/calls/standby.js';
 import { queryDeletableBlobs } from '../../protocol/deletion/ask.js';
 import { DAY_MS } from '../../protocol/deletion/decision.js';
 import type { BlobDeletionPolicy } from '../../protocol/deletion/deletion.js';
 import { ErasedAccountBlobList } from '../../protocol/erasure/erased-files.js';
-import type { ErasureHooks } from '../../protocol/erasure/eraser.js';
+import type { AccountErasureHooks } from '../../protocol/erasure/eraser.js';
 import { AccountEraser, getUnerasedBackupInfo } from '../../protocol/erasure/eraser.js';
 import { readBackupStatus } from '../../protocol/ops/backup/record.js';
 import { registerDiskMetrics } from '../../protocol/ops/monitor/disk-metrics.js';
 import { type HealthAndMetricsService, MONITOR_PATHS } from '../../protocol/ops/monitor/monitor.js';
-import { MonitorHttpServer } from '../../protocol/ops/monitor/monitor-port.js';
+import { MetricsHttpServer } from '../../protocol/ops/monitor/monitor-port.js';
 import { USAGE_FOLDER } from '../../protocol/ops/usage/layout.js';
 import { LocalOnlyDataEvictor } from '../../protocol/placement/eviction.js';
 import { describeError } from '../../protocol/runtime/errors.js';
@@ -29,36 +29,36 @@ import { callPeer } from '../../protocol/wire/rpc.js';
 import { parseAccount } from '../directory/account-rows.js';
 import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
 import type { CoordinatorOptions } from '../options.js';
-import { MemberDataClient } from '../peers/sources.js';
-import type { RepositoryDeps } from '../repository/repository.js';
-import { Repository } from '../repository/repository.js';
-import { StandbyDirectoryReplica } from '../standby/directory-copy.js';
-import { STANDBY_CONTACT_TIMEOUT_MS } from '../standby/feed.js';
+import { NodeAccountLogAndBlobFetcher } from '../peers/sources.js';
+import type { CoordinatorDataRepositoryDeps } from '../repository/repository.js';
+import { CoordinatorDataRepository } from '../repository/repository.js';
+import { StandbyAccountDirectoryReplica } from '../standby/directory-copy.js';
+import { STANDBY_SILENCE_TIMEOUT_MS } from '../standby/feed.js';
 import { StandbyReplicator } from '../standby/follower.js';
 import { StandbyRepositoryReplica } from '../standby/repository-copy.js';
 import type { StandbyStatus } from '../standby/status.js';
 import type { CoordinatorCoreDeps, CoordinatorSharedResources } from './base.js';
 import { openCoordinatorSharedResources } from './base.js';
 import { declareStandbyMetrics } from './metrics.js';
-import { createDeletionAndScrub, getRepositoryOptions } from './repository-services.js';
+import { createDeletionAndScrub, getCoordinatorStorageOptions } from './repository-services.js';
 import type { CoordinatorStatus } from './status.js';
 
-export interface StandbyRole {
+export interface StandbyCoordinatorServices {
   status(): CoordinatorStatus;
   standbyStatus(): StandbyStatus;
   addresses(): { http: string; networkUrl: string; lobby: string[]; network: string[] };
-  repository: Repository;
+  repository: CoordinatorDataRepository;
 }
 
 /** A standby keeps no usage tables. They are built from the logs after a promotion. */
 const NO_USAGE = { refresh: async () => {} };
 
-export async function createStandbyRole(
+export async function createStandbyCoordinatorServices(
   options: CoordinatorOptions,
   deps: CoordinatorCoreDeps,
   monitor: HealthAndMetricsService,
   servesHttp: boolean,
-): Promise<StandbyRole> {
+): Promise<StandbyCoordinatorServices> {
   const base = await openCoordinatorSharedResources(options, deps);
   const { lifecycle, folder, key, seat, clock, random, log } = base;
   await rm(join(folder.path, USAGE_FOLDER), { recursive: true, force: true });
@@ -74,10 +74,13 @@ export async function createStandbyRole(
   );
   const fastLane = new FastTransferChannel({ host, clock, random, log });
   const repository = createRepository(base, host, fastLane);
-  const sources = lifecycle.add('sources', new MemberDataClient({ host, fastLane, repository, clock, log }));
+  const sources = lifecycle.add(
+    'sources',
+    new NodeAccountLogAndBlobFetcher({ host, fastLane, repository, clock, log }),
+  );
   const { eviction, deletion, scrub } = createCleaners(base, host, repository, sources);
   lifecycle.add('network', host);
-  const directory = new StandbyDirectoryReplica({ ...base, host });
+  const directory = new StandbyAccountDirectoryReplica({ ...base, host });
   const follower = lifecycle.add(
     'follower',
     new StandbyReplicator({
@@ -121,9 +124,13 @@ export async function createStandbyRole(
   };
 }
 
-function createRepository(base: CoordinatorSharedResources, host: P2pHost, fastLane: FastTransferChannel): Repository {
+function createRepository(
+  base: CoordinatorSharedResources,
+  host: P2pHost,
+  fastLane: FastTransferChannel,
+): CoordinatorDataRepository {
   const { lifecycle, folder, key, store, tombstones, evicted } = base;
-  const deps: RepositoryDeps = {
+  const deps: CoordinatorDataRepositoryDeps = {
     ...base,
     host,
     fastLane,
@@ -140,9 +147,9 @@ function createRepository(base: CoordinatorSharedResources, host: P2pHost, fastL
   };
   return lifecycle.add(
     'repository',
-    new Repository(
+    new CoordinatorDataRepository(
       deps,
-      getRepositoryOptions(base, () => folder.info.storeId),
+      getCoordinatorStorageOptions(base, () => folder.info.storeId),
     ),
   );
 }
@@ -150,14 +157,14 @@ function createRepository(base: CoordinatorSharedResources, host: P2pHost, fastL
 function createCleaners(
   base: CoordinatorSharedResources,
   host: P2pHost,
-  repository: Repository,
-  sources: MemberDataClient,
+  repository: CoordinatorDataRepository,
+  sources: NodeAccountLogAndBlobFetcher,
 ) {
   const { options, live, lifecycle, store, tombstones, blobRules, evicted, clock, log: logger } = base;
   const coordinator = base.key.peerId;
   const held = { store, usage: NO_USAGE, log: () => repository.accounts, blobs: () => repository.blobs };
   const isNeeded = async (blob: string) => (await repository.accounts.needs.of(blob)).neededBy.size > 0;
-  const holder: ErasureHooks = {
+  const holder: AccountErasureHooks = {
     personalKeys: [COORDINATOR_STORE_NAMESPACES.emails, COORDINATOR_STORE_NAMESPACES.usernames],
     // The erased account's rows are deleted when the standby replicates the directory. Fail until then, because the
     // store must be compacted after that deletion.
@@ -169,9 +176,9 @@ function createCleaners(
       // Report the account's files to the active coordinator first. If this standby was once active, its log may
       // reference files that the other machine does not know.
       for await (const blobs of after === undefined ? files.pages(account) : []) {
-        await callPeer(host, coordinator, erasureCalls.addFiles, { account, blobs }, signal);
+        await callPeer(host, coordinator, accountErasureCalls.addFiles, { account, blobs }, signal);
       }
-      return (await callPeer(host, coordinator, erasureCalls.files, { account, after }, signal)).blobs;
+      return (await callPeer(host, coordinator, accountErasureCalls.files, { account, after }, signal)).blobs;
     },
     isNeeded,
   };
@@ -209,7 +216,7 @@ function predictLobbyAddresses(options: CoordinatorOptions, hostAddresses: reado
  * Creates an HTTP server that answers health checks, so that a load balancer finds the active machine, and rejects all
  * other requests.
  */
-function createStandbyServer(monitor: HealthAndMetricsService, listen: string): MonitorHttpServer {
+function createStandbyServer(monitor: HealthAndMetricsService, listen: string): MetricsHttpServer {
   const headers = {
     'content-type': 'application/json; charset=utf-8',
     'retry-after': '5',
@@ -220,7 +227,7 @@ function createStandbyServer(monitor: HealthAndMetricsService, listen: string): 
     headers,
     body: JSON.stringify({ err_msg: describeError(standbyErrors('passive')), err_code: 503000 }),
   };
-  return new MonitorHttpServer(
+  return new MetricsHttpServer(
     async (path, request) => (MONITOR_PATHS.includes(path) ? monitor.answer(path, request) : rejection),
     listen,
     toHttpListenError,
@@ -229,14 +236,14 @@ function createStandbyServer(monitor: HealthAndMetricsService, listen: string): 
 
 function getOwnStatus(
   { seat, election, clock }: CoordinatorSharedResources,
-  { heard, caughtUpAtMs }: StandbyDirectoryReplica,
+  { heard, caughtUpAtMs }: StandbyAccountDirectoryReplica,
   { problem }: StandbyReplicator,
 ): StandbyStatus {
   const now = clock.monotonic();
-  const isConnected = heard !== undefined && now - heard.atMs < STANDBY_CONTACT_TIMEOUT_MS;
+  const isConnected = heard !== undefined && now - heard.atMs < STANDBY_SILENCE_TIMEOUT_MS;
   // The active coordinator sends changes immediately, so a replica that caught up recently has no lag.
   const sinceMs = Math.round(now - (caughtUpAtMs ?? now));
-  const lagMs = sinceMs < STANDBY_CONTACT_TIMEOUT_MS ? 0 : sinceMs;
+  const lagMs = sinceMs < STANDBY_SILENCE_TIMEOUT_MS ? 0 : sinceMs;
   return {
     role: 'standby',
     term: seat.term,

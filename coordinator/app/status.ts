@@ -1,16 +1,16 @@
 /** Status reports about the coordinator and its nodes, for the operator and for the public. */
 
-import type { ScrubStatus } from '../../protocol/blobs/scrub.js';
-import type { BlobDeletionStatus } from '../../protocol/deletion/deletion.js';
+import type { BlobScrubStatus } from '../../protocol/blobs/scrub.js';
+import type { BlobGarbageCollectionStatus } from '../../protocol/deletion/deletion.js';
 import { type BackupStatus, readBackupStatus } from '../../protocol/ops/backup/record.js';
 import { packageVersion } from '../../protocol/runtime/package.js';
-import type { PeerListing } from '../dashboard/pages.js';
+import type { PublicPeersPageData } from '../dashboard/pages.js';
 import { formatRestoreNotice } from '../directory/terms.js';
 import type { GeoDatabaseStatus } from '../members/default-geo.js';
 import { hasLeftLongAgo } from '../members/peer.js';
 import type { StatusAudience } from '../peers/commands.js';
-import type { RepositoryRebuildStatus } from '../repository/rebuild.js';
-import type { Repository } from '../repository/repository.js';
+import type { CoordinatorStorageRebuildStatus } from '../repository/rebuild.js';
+import type { CoordinatorDataRepository } from '../repository/repository.js';
 import type { StandbyStatus } from '../standby/status.js';
 import type { CoordinatorCore } from './core.js';
 import { getStandbyStatus } from './standby-services.js';
@@ -29,11 +29,11 @@ export interface CoordinatorStatus extends Partial<BackupStatus> {
   /** Number of nodes, excluding those that have left. */
   nodes: number;
   serving: number;
-  repository: ReturnType<Repository['usage']>;
-  rebuild: RepositoryRebuildStatus | null;
+  repository: ReturnType<CoordinatorDataRepository['usage']>;
+  rebuild: CoordinatorStorageRebuildStatus | null;
   /** Results of the repository's integrity checks. Older coordinators omit this field. */
-  scrub?: ScrubStatus;
-  deletion: BlobDeletionStatus;
+  scrub?: BlobScrubStatus;
+  deletion: BlobGarbageCollectionStatus;
   notice: string | null;
   /** The standby's status, or null if there is no standby. Included only for the operator. */
   standby?: StandbyStatus | null;
@@ -43,14 +43,14 @@ export interface CoordinatorStatus extends Partial<BackupStatus> {
 }
 
 /** Status information that the adapters provide. */
-export interface CoordinatorAdapterStatusSource {
+export interface CoordinatorServersStatusSource {
   networkUrl(): string;
   problemOf(peer: string, audience: StatusAudience): string | null;
 }
 
 export function getCoordinatorStatus(
   core: CoordinatorCore,
-  adapters: CoordinatorAdapterStatusSource,
+  adapters: CoordinatorServersStatusSource,
   audience: StatusAudience,
 ): CoordinatorStatus {
   const { options, key, clock, registry, repository, rebuild, scrub, deletion } = core;
@@ -81,10 +81,10 @@ export function getCoordinatorStatus(
 /** Builds the list of nodes. Nodes that left long ago are included only if `all` is set. */
 export function buildPeerListing(
   core: CoordinatorCore,
-  adapters: CoordinatorAdapterStatusSource,
+  adapters: CoordinatorServersStatusSource,
   audience: StatusAudience,
   all = false,
-): PeerListing {
+): PublicPeersPageData {
   const { options, clock, repository, rebuild, deletion } = core;
   return {
     network: options.networkName,
@@ -101,10 +101,10 @@ export function buildPeerListing(
 
 function getPeerRows(
   { registry, directory, clock }: CoordinatorCore,
-  adapters: CoordinatorAdapterStatusSource,
+  adapters: CoordinatorServersStatusSource,
   audience: StatusAudience,
   all: boolean,
-): Pick<PeerListing, 'peers' | 'leftBefore'> {
+): Pick<PublicPeersPageData, 'peers' | 'leftBefore'> {
   const rows = registry.rows();
   const shown = all ? rows : rows.filter((row) => !hasLeftLongAgo(row, clock.now()));
   return {

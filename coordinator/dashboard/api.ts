@@ -5,9 +5,9 @@ import { z } from 'zod';
 import { injectedFaultSchema } from '../../protocol/calls/fault.js';
 import type { UsageReportRunner } from '../../protocol/ops/usage/report.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
-import { checkJsonText } from '../../protocol/runtime/input/json.js';
-import { InputBudget } from '../../protocol/runtime/input/limits.js';
-import type { Invitations } from '../directory/invitations.js';
+import { assertJsonTextWithinBudget } from '../../protocol/runtime/input/json.js';
+import { InputLimitTracker } from '../../protocol/runtime/input/limits.js';
+import type { NodeInvitationService } from '../directory/invitations.js';
 import type { MemberNodeRegistry } from '../members/registry.js';
 import type { DrainProgressMonitor } from '../watch/drain-watch.js';
 import { dashboardErrors } from '../watch/errors.js';
@@ -17,11 +17,11 @@ import type { NodeLoadHistory } from '../watch/load-history.js';
 import { OPERATOR_SESSION_LIFETIME_MS, type OperatorSessions } from '../watch/operator-sessions.js';
 import type { DrainReceiptReader } from '../watch/receipt-book.js';
 import {
+  DASHBOARD_EVENT_KINDS,
   type DashboardNodeDetails,
-  EVENT_KINDS,
   type InvitationView,
   type OperatorSignInResponse,
-  type RoutingExplanation,
+  type UserRoutingExplanation,
 } from '../watch/views.js';
 import type { DashboardFeed } from './feed.js';
 import {
@@ -43,10 +43,10 @@ export interface DashboardApiDeps {
   gameDay: GameDayDrillRunner;
   reports: UsageReportRunner | undefined;
   registry: Pick<MemberNodeRegistry, 'find'>;
-  invitations: Pick<Invitations, 'list' | 'withdraw'>;
+  invitations: Pick<NodeInvitationService, 'list' | 'withdraw'>;
   invite: (invitation: { name: string; at?: string; days?: number }) => Promise<{ line: string; expiresAt: number }>;
   revoke: (who: string, reason: string) => Promise<object>;
-  explain: (address: string) => RoutingExplanation;
+  explain: (address: string) => UserRoutingExplanation;
   clock: Clock;
   isSecure: () => boolean;
   isOwnOrigin: boolean;
@@ -73,7 +73,7 @@ const eventQuery = z.object({
   limit: positiveInteger(1000).default(50),
   before: positiveInteger(Number.MAX_SAFE_INTEGER).optional(),
   node: line(200).optional(),
-  kind: z.enum(EVENT_KINDS).optional(),
+  kind: z.enum(DASHBOARD_EVENT_KINDS).optional(),
   text: line(200).optional(),
 });
 
@@ -84,7 +84,7 @@ export function addDashboardApi(app: FastifyInstance, deps: DashboardApiDeps): v
   const parsing = { parseAs: 'string', bodyLimit: BODY_BYTES_MAX } as const;
   const parseJson = app.getDefaultJsonParser('error', 'error');
   app.addContentTypeParser<string>('application/json', parsing, (request, body, done) => {
-    checkJsonText(body.trimStart(), new InputBudget('request', 'The JSON of the request'));
+    assertJsonTextWithinBudget(body.trimStart(), new InputLimitTracker('request', 'The JSON of the request'));
     parseJson(request, body, done);
   });
   app.addHook('onRequest', async (request) => assertRequestFromDashboard(request));

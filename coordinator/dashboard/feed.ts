@@ -8,7 +8,7 @@ import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
 import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import { dashboardErrors } from '../watch/errors.js';
 import { humaniseDurationInText } from '../watch/event-recorder.js';
-import type { DashboardFeedUpdate, DashboardNodeRow, NetworkSummary, VisitorTrafficFlow } from '../watch/views.js';
+import type { DashboardFeedUpdate, DashboardNodeRow, MapCellToNodeUserFlow, NetworkSummary } from '../watch/views.js';
 
 export const DASHBOARD_UPDATE_INTERVAL_MS = 1000;
 export const DASHBOARD_CLIENTS_MAX = 64;
@@ -18,7 +18,7 @@ const TRAFFIC_INTERVAL_MS = 5000;
 
 export interface DashboardFeedDeps {
   look: () => { nodes: readonly DashboardNodeRow[]; summary: NetworkSummary };
-  ways: () => VisitorTrafficFlow[];
+  ways: () => MapCellToNodeUserFlow[];
   clock: Clock;
 }
 
@@ -33,7 +33,7 @@ export class DashboardFeed implements LifecycleService {
   private readonly pages = new Set<FeedClient>();
   private nodes = new Map<string, DashboardNodeRow>();
   private summary: NetworkSummary | undefined;
-  private ways: VisitorTrafficFlow[] = [];
+  private ways: MapCellToNodeUserFlow[] = [];
   private waysAtMs = Number.NEGATIVE_INFINITY;
   private cancel: Cancel | undefined;
 

@@ -5,21 +5,21 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { FastifyInstance } from 'fastify';
-import type { BlobDeletionStatus } from '../../protocol/deletion/deletion.js';
+import type { BlobGarbageCollectionStatus } from '../../protocol/deletion/deletion.js';
 import { buildContentSecurityPolicy } from '../../protocol/runtime/http/content-policy.js';
 import { packageRoot } from '../../protocol/runtime/package.js';
 import type { PeerListEntry } from '../members/peer.js';
-import type { RepositoryRebuildStatus } from '../repository/rebuild.js';
+import type { CoordinatorStorageRebuildStatus } from '../repository/rebuild.js';
 
-export interface PeerListing {
+export interface PublicPeersPageData {
   network: string;
   now: number;
   /** The repository's usage. `problem` is the reason why it is not accepting new data. */
   repository: { blobs: number; bytes: number; freeBytes: number; problem?: string | null };
   /** Progress of recovering lost repository data, or null if no rebuild is running. */
-  rebuild?: RepositoryRebuildStatus | null;
+  rebuild?: CoordinatorStorageRebuildStatus | null;
   /** How much unreferenced data is still in the repository, and which nodes are blocking its deletion. */
-  deletion?: BlobDeletionStatus;
+  deletion?: BlobGarbageCollectionStatus;
   copies: number;
   /** The coordinator's version. Version 0.1.0 omits this field. */
   version?: string;
@@ -46,7 +46,7 @@ const POLICY = buildContentSecurityPolicy({
 });
 
 export function createPublicPageRoutes(deps: {
-  listing: () => PeerListing;
+  listing: () => PublicPeersPageData;
   more?: (app: FastifyInstance) => void;
 }): (app: FastifyInstance) => void {
   const folder = join(packageRoot(), 'coordinator', 'dashboard', 'static');

@@ -1,7 +1,7 @@
 /** Pure functions that merge two versions of an account written by the coordinator's two machines. */
 
 import { z } from 'zod';
-import { composeEpoch, getTermFromEpoch } from '../../protocol/trust/epoch.js';
+import { composeEpoch, getCoordinatorTermFromEpoch } from '../../protocol/trust/epoch.js';
 
 const FIELDS = ['email', 'username', 'passwordHash'] as const;
 type Field = (typeof FIELDS)[number];
@@ -10,9 +10,9 @@ type Field = (typeof FIELDS)[number];
  * Per-field revision numbers. A revision starts with the term, so a later coordinator's change wins regardless of
  * clocks.
  */
-export const accountRevisionsSchema = z.partialRecord(z.enum(FIELDS), z.number());
+export const accountFieldRevisionsSchema = z.partialRecord(z.enum(FIELDS), z.number());
 
-type WithRevisions = Record<Field, string> & { revisions?: z.output<typeof accountRevisionsSchema> | undefined };
+type WithRevisions = Record<Field, string> & { revisions?: z.output<typeof accountFieldRevisionsSchema> | undefined };
 
 /** Returns the account with a new revision number for each changed field. */
 export function bumpAccountRevisions<T extends WithRevisions>(before: T, after: T, term: number): T {
@@ -51,7 +51,11 @@ type NameField = (typeof ACCOUNT_NAME_FIELDS)[number];
  */
 export function isLaterNameClaim(claimant: WithRevisions, holder: WithRevisions, field: NameField): boolean {
   const [later, earlier] = [claimant.revisions?.[field], holder.revisions?.[field]];
-  return later !== undefined && earlier !== undefined && getTermFromEpoch(later) > getTermFromEpoch(earlier);
+  return (
+    later !== undefined &&
+    earlier !== undefined &&
+    getCoordinatorTermFromEpoch(later) > getCoordinatorTermFromEpoch(earlier)
+  );
 }
 
 export function getConflictPlaceholderName(account: string, field: NameField): string {

@@ -1,11 +1,11 @@
 /** Schemas and store operations for the directory's account and API key rows. */
 
 import { z } from 'zod';
-import type { StoreOp } from '../../protocol/runtime/store/store.js';
+import type { KeyValueWriteOp } from '../../protocol/runtime/store/store.js';
 import { readJson } from '../../protocol/runtime/store/store.js';
 import { entityIdSchema } from '../../protocol/wire/ids.js';
 import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
-import { accountRevisionsSchema } from './account-merge.js';
+import { accountFieldRevisionsSchema } from './account-merge.js';
 
 export const directoryAccountSchema = z.object({
   account: entityIdSchema,
@@ -31,21 +31,21 @@ export const directoryAccountSchema = z.object({
    */
   isFromLog: z.boolean().optional(),
   /** Per-field revisions for merging. Written only in a network that has or had a standby. */
-  revisions: accountRevisionsSchema.optional(),
+  revisions: accountFieldRevisionsSchema.optional(),
 });
 export type Account = z.output<typeof directoryAccountSchema>;
 
-export const directoryApiKeySchema = z.object({ account: entityIdSchema, revoked: z.boolean() });
+export const accountDirectoryApiKeySchema = z.object({ account: entityIdSchema, revoked: z.boolean() });
 
-export function putAccountOp(account: Account): StoreOp {
+export function buildAccountDirectoryPutOp(account: Account): KeyValueWriteOp {
   return { ns: COORDINATOR_STORE_NAMESPACES.accounts, key: account.account, value: JSON.stringify(account) };
 }
 
-export function deleteHomeIndexOp({ home, account }: Account): StoreOp {
+export function buildAccountsByHomeIndexDeleteOp({ home, account }: Account): KeyValueWriteOp {
   return { ns: COORDINATOR_STORE_NAMESPACES.homes, key: `${home}/${account}`, delete: true };
 }
 
-export function putHomeIndexOp(account: Account): StoreOp {
+export function buildAccountsByHomeIndexPutOp(account: Account): KeyValueWriteOp {
   return {
     ns: COORDINATOR_STORE_NAMESPACES.homes,
     key: `${account.home}/${account.account}`,

@@ -6,7 +6,7 @@
  * a member has reported its earlier progress.
  */
 import { z } from 'zod';
-import { readJson, type Store, type StoreOp } from '../../protocol/runtime/store/store.js';
+import { type KeyValueStore, type KeyValueWriteOp, readJson } from '../../protocol/runtime/store/store.js';
 import { SOLE_COORDINATOR_MACHINE_NUMBER } from '../../protocol/trust/coordinator-list.js';
 import { NODE_NUMBER_MAX } from '../../protocol/trust/credential.js';
 import { composeEpoch } from '../../protocol/trust/epoch.js';
@@ -30,13 +30,13 @@ const KEY = 'counters';
  */
 const SKIPPED = 1000;
 
-export interface AllocatedCounterValue {
+export interface AllocatedSerialNumber {
   number: number;
-  op: StoreOp;
+  op: KeyValueWriteOp;
 }
 
 /** Whether a store operation issues a number for a credential, lease, revocation, receipt or term. */
-export function isCounterWrite({ ns, key }: StoreOp): boolean {
+export function isSerialNumberCounterWrite({ ns, key }: KeyValueWriteOp): boolean {
   return ns === COORDINATOR_STORE_NAMESPACES.meta && key === KEY;
 }
 
@@ -61,7 +61,7 @@ export function nextCounterValueForMachine(last: number, seat: number): number {
 /**
  * Merges the active coordinator's counters into a standby's. The term, node number and receipt number never decrease.
  */
-export function mergeCounters(own: Uint8Array | undefined, other: string): string {
+export function mergeSerialNumberCounters(own: Uint8Array | undefined, other: string): string {
   const theirs = countersSchema.parse(JSON.parse(other));
   const ours = countersSchema.parse(readJson(own) ?? theirs);
   const highest = (kind: keyof Numbers) => Math.max(ours[kind], theirs[kind]);
@@ -73,13 +73,16 @@ export function mergeCounters(own: Uint8Array | undefined, other: string): strin
   });
 }
 
-export class CoordinatorCounters {
+export class CoordinatorSerialNumberCounters {
   private numbers: Numbers = { term: 1, epoch: 0, nodeNumber: 0, revocation: 0, receipt: 0 };
 
   private needsRecovery = false;
 
   constructor(
-    private readonly deps: { store: Pick<Store, 'get'>; seat?: { number: number; requireActive(): void } | undefined },
+    private readonly deps: {
+      store: Pick<KeyValueStore, 'get'>;
+      seat?: { number: number; requireActive(): void } | undefined;
+    },
     private readonly options: { isFromKey?: boolean } = {},
   ) {}
 
@@ -129,12 +132,12 @@ export class CoordinatorCounters {
   }
 
   /** Returns an operation that saves the counters unchanged, for example to retry a term's failed first write. */
-  sameTerm(): StoreOp {
+  sameTerm(): KeyValueWriteOp {
     return this.op();
   }
 
   /** Starts a new term after a restore. `nodeNumber` is the highest node number known to have been issued. */
-  beginTerm(term: number, nodeNumber: number): StoreOp {
+  beginTerm(term: number, nodeNumber: number): KeyValueWriteOp {
     this.needsRecovery = false;
     this.numbers = {
       term,
@@ -147,7 +150,7 @@ export class CoordinatorCounters {
   }
 
   /** Starts a new term after a takeover. No numbers are skipped, because the two machines issue disjoint numbers. */
-  takeOver(term: number): StoreOp {
+  takeOver(term: number): KeyValueWriteOp {
     this.needsRecovery = false;
     this.numbers = { ...this.numbers, term, epoch: 0, revocation: 0 };
     return this.op();
@@ -158,7 +161,7 @@ export class CoordinatorCounters {
     this.numbers = { ...this.numbers, [kind]: Math.max(this.numbers[kind], number) };
   }
 
-  nextEpoch(): AllocatedCounterValue {
+  nextEpoch(): AllocatedSerialNumber {
     return this.next('epoch', (count, term) => composeEpoch(term, count));
   }
 
@@ -166,25 +169,25 @@ export class CoordinatorCounters {
    * Allocates the next node number.
    * @throws `coordinator/numbers-exhausted`
    */
-  nextNodeNumber(): AllocatedCounterValue {
+  nextNodeNumber(): AllocatedSerialNumber {
     if (this.nextValue('nodeNumber') > NODE_NUMBER_MAX) {
       throw coordinatorErrors('numbers-exhausted', { max: NODE_NUMBER_MAX });
     }
     return this.next('nodeNumber', (count) => count);
   }
 
-  nextRevocation(): AllocatedCounterValue {
+  nextRevocation(): AllocatedSerialNumber {
     return this.next('revocation', (count, term) => composeEpoch(term, count));
   }
 
-  nextReceipt(): AllocatedCounterValue {
+  nextReceipt(): AllocatedSerialNumber {
     return this.next('receipt', (count) => count);
   }
 
   private next(
     kind: Exclude<keyof Numbers, 'term'>,
     make: (count: number, term: number) => number,
-  ): AllocatedCounterValue {
+  ): AllocatedSerialNumber {
     this.assertHeard();
     this.deps.seat?.requireActive();
     this.numbers = { ...this.numbers, [kind]: this.nextValue(kind) };
@@ -200,7 +203,7 @@ export class CoordinatorCounters {
     return isDivided ? nextCounterValueForMachine(this.numbers[kind], this.seat) : this.numbers[kind] + 1;
   }
 
-  private op(): StoreOp {
+  private op(): KeyValueWriteOp {
     return { ns: COORDINATOR_STORE_NAMESPACES.meta, key: KEY, value: JSON.stringify(this.numbers) };
   }
 }

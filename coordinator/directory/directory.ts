@@ -12,10 +12,10 @@
 
 import type { z } from 'zod';
 import { accountDirectoryErrors } from '../../protocol/calls/directory-errors.js';
-import { erasureErrors } from '../../protocol/calls/erasure.js';
+import { accountErasureErrors } from '../../protocol/calls/erasure.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { deleteRows } from '../../protocol/runtime/store/delete-rows.js';
-import { readJson, type Store, type StoreOp } from '../../protocol/runtime/store/store.js';
+import { type KeyValueStore, type KeyValueWriteOp, readJson } from '../../protocol/runtime/store/store.js';
 import { KeyedMutex } from '../../protocol/runtime/waiting/keyed-mutex.js';
 import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
 import type { Signer } from '../../protocol/trust/identity.js';
@@ -31,13 +31,13 @@ import {
 } from './account-merge.js';
 import type { Account } from './account-rows.js';
 import {
-  deleteHomeIndexOp,
-  directoryApiKeySchema,
+  accountDirectoryApiKeySchema,
+  buildAccountDirectoryPutOp,
+  buildAccountsByHomeIndexDeleteOp,
+  buildAccountsByHomeIndexPutOp,
   parseAccount,
-  putAccountOp,
-  putHomeIndexOp,
 } from './account-rows.js';
-import type { CoordinatorCounters } from './counters.js';
+import type { CoordinatorSerialNumberCounters } from './counters.js';
 
 export type { Account };
 
@@ -56,21 +56,21 @@ export interface AccountHomeChange {
   epoch: number;
 }
 
-export interface DirectoryDeps {
-  store: Store;
+export interface CoordinatorAccountDirectoryDeps {
+  store: KeyValueStore;
   clock: Clock;
   signer: Signer;
-  counters: CoordinatorCounters;
+  counters: CoordinatorSerialNumberCounters;
   /** Whether an account is erased. Erased accounts cannot be found, claimed or restored. */
   isErased?: ((account: string) => boolean) | undefined;
   /** Returns extra operations for the batch that gives an existing account a new lease. */
-  withNewLease?: (account: string) => StoreOp[];
+  withNewLease?: (account: string) => KeyValueWriteOp[];
 }
 
 const UNCERTAIN_MAX = 1000;
 const RENEW_CONCURRENCY = 64;
 
-export class Directory {
+export class CoordinatorAccountDirectory {
   private readonly locks = new KeyedMutex();
   /** Account → home node. Held in memory because access checks read it synchronously. */
   private readonly home = new Map<string, string>();
@@ -79,7 +79,7 @@ export class Directory {
   private readonly uncertain = new Map<string, string>();
   private readonly listeners = new Listeners<AccountHomeChange>();
 
-  constructor(private readonly deps: DirectoryDeps) {}
+  constructor(private readonly deps: CoordinatorAccountDirectoryDeps) {}
 
   async start(): Promise<void> {
     for await (const [key] of this.deps.store.iterate(COORDINATOR_STORE_NAMESPACES.homes)) {
@@ -125,10 +125,10 @@ export class Directory {
       };
       await this.write(account, [
         op,
-        putAccountOp(account),
+        buildAccountDirectoryPutOp(account),
         { ns: COORDINATOR_STORE_NAMESPACES.emails, key: normaliseLoginName(claim.email), value: claim.account },
         { ns: COORDINATOR_STORE_NAMESPACES.usernames, key: normaliseLoginName(claim.username), value: claim.account },
-        putHomeIndexOp(account),
+        buildAccountsByHomeIndexPutOp(account),
       ]);
       this.setHome(claim.account, home);
       return account;
@@ -189,7 +189,7 @@ export class Directory {
       if (endSessions || (change.passwordHash !== undefined && change.passwordHash !== before.passwordHash)) {
         after.sessionsAfter = Math.max(this.deps.clock.now(), before.sessionsAfter + 1);
       }
-      await this.write(after, [putAccountOp(after), ...(await this.renameOps(before, after))]);
+      await this.write(after, [buildAccountDirectoryPutOp(after), ...(await this.renameOps(before, after))]);
       return after;
     });
   }
@@ -198,8 +198,8 @@ export class Directory {
    * Returns the operations that update the name indexes. The caller must lock the new names.
    * @throws `directory/email-taken`, `directory/username-taken`
    */
-  private async renameOps(before: Account | undefined, after: Account): Promise<StoreOp[]> {
-    const ops: StoreOp[] = [];
+  private async renameOps(before: Account | undefined, after: Account): Promise<KeyValueWriteOp[]> {
+    const ops: KeyValueWriteOp[] = [];
     for (const [ns, was, is, taken] of [
       [COORDINATOR_STORE_NAMESPACES.emails, before?.email, after.email, 'email-taken'],
       [COORDINATOR_STORE_NAMESPACES.usernames, before?.username, after.username, 'username-taken'],
@@ -224,7 +224,16 @@ export class Directory {
       if (before.home !== from || from === to) return before;
       const { number: epoch, op } = this.deps.counters.nextEpoch();
       const after: Account = { ...before, home: to, epoch };
-      await this.write(after, [op, putAccountOp(after), deleteHomeIndexOp(before), putHomeIndexOp(after)], 'new lease');
+      await this.write(
+        after,
+        [
+          op,
+          buildAccountDirectoryPutOp(after),
+          buildAccountsByHomeIndexDeleteOp(before),
+          buildAccountsByHomeIndexPutOp(after),
+        ],
+        'new lease',
+      );
       this.notifyMoved(after);
       return after;
     });
@@ -244,7 +253,7 @@ export class Directory {
         this.listeners.tell({ account: id, from: preferred, to: preferred, epoch: renewed.epoch });
         return renewed;
       }
-      await this.write(after, [putAccountOp(after)]);
+      await this.write(after, [buildAccountDirectoryPutOp(after)]);
       return after;
     });
   }
@@ -274,9 +283,12 @@ export class Directory {
           sessionsAfter: before !== undefined && !isSame ? now : (before?.sessionsAfter ?? 0),
         };
         if (before !== undefined && JSON.stringify(after) === JSON.stringify(before)) return before;
-        const ops: StoreOp[] = [putAccountOp(this.revised(before, after)), ...(await this.renameOps(before, after))];
-        if (before !== undefined && before.home !== home) ops.push(deleteHomeIndexOp(before));
-        await this.write(after, [...ops, putHomeIndexOp(after)], 'new lease');
+        const ops: KeyValueWriteOp[] = [
+          buildAccountDirectoryPutOp(this.revised(before, after)),
+          ...(await this.renameOps(before, after)),
+        ];
+        if (before !== undefined && before.home !== home) ops.push(buildAccountsByHomeIndexDeleteOp(before));
+        await this.write(after, [...ops, buildAccountsByHomeIndexPutOp(after)], 'new lease');
         if (this.home.has(id)) this.notifyMoved(after);
         else this.setHome(id, home);
         // The home named in the log may also have been restored and not know the account, so notify it.
@@ -318,14 +330,23 @@ export class Directory {
           const holder = locked.has(holderId) ? await this.byId(holderId) : undefined;
           if (holder !== undefined && isLaterNameClaim(after, holder, field)) {
             const renamed = { ...holder, [field]: getConflictPlaceholderName(holderId, field) };
-            await this.write(renamed, [putAccountOp(renamed), ...(await this.renameOps(holder, renamed))]);
+            await this.write(renamed, [
+              buildAccountDirectoryPutOp(renamed),
+              ...(await this.renameOps(holder, renamed)),
+            ]);
           } else after[field] = before?.[field] ?? getConflictPlaceholderName(id, field);
         }
         if (JSON.stringify(after) === JSON.stringify(before)) return;
-        const left = before !== undefined && before.home !== after.home ? [deleteHomeIndexOp(before)] : [];
+        const left =
+          before !== undefined && before.home !== after.home ? [buildAccountsByHomeIndexDeleteOp(before)] : [];
         await this.write(
           after,
-          [putAccountOp(after), ...(await this.renameOps(before, after)), ...left, putHomeIndexOp(after)],
+          [
+            buildAccountDirectoryPutOp(after),
+            ...(await this.renameOps(before, after)),
+            ...left,
+            buildAccountsByHomeIndexPutOp(after),
+          ],
           'new lease',
         );
         if (before !== undefined) return this.notifyMoved(after);
@@ -347,7 +368,15 @@ export class Directory {
       const before = await this.byId(id);
       if (before?.home !== from || before.epoch >= to.epoch || to.home === from) return;
       const after: Account = { ...before, ...to };
-      await this.write(after, [putAccountOp(after), deleteHomeIndexOp(before), putHomeIndexOp(after)], 'new lease');
+      await this.write(
+        after,
+        [
+          buildAccountDirectoryPutOp(after),
+          buildAccountsByHomeIndexDeleteOp(before),
+          buildAccountsByHomeIndexPutOp(after),
+        ],
+        'new lease',
+      );
       this.notifyMoved(after);
     });
   }
@@ -385,7 +414,7 @@ export class Directory {
           { ns: COORDINATOR_STORE_NAMESPACES.accounts, key: id, delete: true },
           { ns: COORDINATOR_STORE_NAMESPACES.emails, key: normaliseLoginName(account.email), delete: true },
           { ns: COORDINATOR_STORE_NAMESPACES.usernames, key: normaliseLoginName(account.username), delete: true },
-          deleteHomeIndexOp(account),
+          buildAccountsByHomeIndexDeleteOp(account),
         ]);
       }
       const home = this.home.get(id);
@@ -399,7 +428,7 @@ export class Directory {
   private async grantNewLease(before: Account): Promise<Account> {
     const { number: epoch, op } = this.deps.counters.nextEpoch();
     const after: Account = { ...before, epoch };
-    await this.write(after, [op, putAccountOp(after), putHomeIndexOp(after)], 'new lease');
+    await this.write(after, [op, buildAccountDirectoryPutOp(after), buildAccountsByHomeIndexPutOp(after)], 'new lease');
     return after;
   }
 
@@ -452,8 +481,8 @@ export class Directory {
     return this.listeners.add(listener);
   }
 
-  private async write(account: Account, ops: readonly StoreOp[], what?: 'new lease'): Promise<void> {
-    if (this.deps.isErased?.(account.account)) throw erasureErrors('erased', { account: account.account });
+  private async write(account: Account, ops: readonly KeyValueWriteOp[], what?: 'new lease'): Promise<void> {
+    if (this.deps.isErased?.(account.account)) throw accountErasureErrors('erased', { account: account.account });
     // Limit the number of uncertain accounts, which would otherwise grow with every claim while the disk is full.
     const [oldest] = this.uncertain.keys();
     if (this.uncertain.size >= UNCERTAIN_MAX && oldest !== undefined) await this.resolveUncertain(oldest);
@@ -515,9 +544,9 @@ export class Directory {
     return (await this.deps.store.get(ns, normaliseLoginName(name))) !== undefined;
   }
 
-  private async key(hash: string): Promise<z.output<typeof directoryApiKeySchema> | undefined> {
+  private async key(hash: string): Promise<z.output<typeof accountDirectoryApiKeySchema> | undefined> {
     const found = readJson<unknown>(await this.row(COORDINATOR_STORE_NAMESPACES.keys, hash));
-    return found === undefined ? undefined : directoryApiKeySchema.parse(found);
+    return found === undefined ? undefined : accountDirectoryApiKeySchema.parse(found);
   }
 
   private setHome(account: string, home: string): void {

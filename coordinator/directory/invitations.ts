@@ -10,17 +10,21 @@ import { joinErrors } from '../../protocol/calls/join-errors.js';
 import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
 import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import { type Random, randomHex } from '../../protocol/runtime/random.js';
-import { readJson, type Store, type StoreOp } from '../../protocol/runtime/store/store.js';
+import { type KeyValueStore, type KeyValueWriteOp, readJson } from '../../protocol/runtime/store/store.js';
 import { KeyedMutex } from '../../protocol/runtime/waiting/keyed-mutex.js';
 import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
-import { CREDENTIAL_GRACE_MS, issueCredential, REPOSITORY_FAILURE_DOMAIN } from '../../protocol/trust/credential.js';
+import {
+  issueMemberCredential,
+  MEMBER_CREDENTIAL_GRACE_MS,
+  REPOSITORY_FAILURE_DOMAIN,
+} from '../../protocol/trust/credential.js';
 import type { Signer } from '../../protocol/trust/identity.js';
 import { hashInvitationSecret, issueInvitation } from '../../protocol/trust/invitation.js';
-import type { MemberList } from '../../protocol/trust/members.js';
+import type { NodeMembershipList } from '../../protocol/trust/members.js';
 import { coordinatorErrors } from '../errors.js';
 import type { LatLon } from '../members/location.js';
 import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
-import type { CoordinatorCounters } from './counters.js';
+import type { CoordinatorSerialNumberCounters } from './counters.js';
 import { normaliseLoginName } from './directory.js';
 
 const invitationSchema = z.object({
@@ -59,26 +63,26 @@ export interface InvitationChange {
   what: 'made' | 'withdrawn';
 }
 
-export interface InvitationsDeps {
-  store: Store;
+export interface NodeInvitationServiceDeps {
+  store: KeyValueStore;
   clock: Clock;
   random: Random;
   signer: Signer;
-  counters: CoordinatorCounters;
-  members: Pick<MemberList, 'merge' | 'get' | 'revocationOf'>;
+  counters: CoordinatorSerialNumberCounters;
+  members: Pick<NodeMembershipList, 'merge' | 'get' | 'revocationOf'>;
   /** Rejects if another coordinator may be active. */
   requireAuthority?(): Promise<void>;
   /** Returns extra operations for the batch that makes a peer a member. */
-  memberOps: (peer: { peerId: string; name: string; nodeNumber: number }) => StoreOp[];
+  memberOps: (peer: { peerId: string; name: string; nodeNumber: number }) => KeyValueWriteOp[];
 }
 
-export class Invitations implements LifecycleService {
+export class NodeInvitationService implements LifecycleService {
   private readonly locks = new KeyedMutex();
   private readonly listeners = new Listeners<InvitationChange>();
   private cancel: Cancel | undefined;
 
   constructor(
-    private readonly deps: InvitationsDeps,
+    private readonly deps: NodeInvitationServiceDeps,
     private readonly options: { network: string },
   ) {}
 
@@ -158,12 +162,12 @@ export class Invitations implements LifecycleService {
       // A member must not change its name, which placement rules and receipts refer to. It may rejoin only once its
       // credential can no longer be renewed.
       const member = this.deps.members.get(peerId)?.credential;
-      if (member !== undefined && now < member.expiresAt + CREDENTIAL_GRACE_MS) {
+      if (member !== undefined && now < member.expiresAt + MEMBER_CREDENTIAL_GRACE_MS) {
         throw joinErrors('already-member', { name: member.name });
       }
       await this.deps.requireAuthority?.();
       const { number: nodeNumber, op } = this.deps.counters.nextNodeNumber();
-      const { token } = issueCredential(
+      const { token } = issueMemberCredential(
         this.deps.signer,
         { network: this.options.network, peerId, name: found.name, nodeNumber, location: found.location },
         now,
@@ -198,12 +202,12 @@ export class Invitations implements LifecycleService {
   }
 
   /** Locks all unused invitations and passes the operations that delete them to `write`, which must commit them. */
-  async withdrawAll(write: (withdrawals: StoreOp[]) => Promise<void>): Promise<void> {
+  async withdrawAll(write: (withdrawals: KeyValueWriteOp[]) => Promise<void>): Promise<void> {
     const now = this.deps.clock.now();
     const open = (await this.all()).filter((one) => one.open.usedBy === undefined && one.open.expiresAt > now);
     const keys = open.map(({ key }) => key);
     await this.locks.take(keys, async () => {
-      const withdrawals: StoreOp[] = [];
+      const withdrawals: KeyValueWriteOp[] = [];
       for (const key of keys) {
         const found = await this.read(key);
         if (found === undefined || found.used !== undefined) continue;
@@ -237,7 +241,7 @@ export class Invitations implements LifecycleService {
     return this.locks.take('prune', async () => {
       const before = this.deps.clock.now() - RETENTION_MS;
       let left = 0;
-      let deletions: StoreOp[] = [];
+      let deletions: KeyValueWriteOp[] = [];
       for await (const [key, value] of this.deps.store.iterate(COORDINATOR_STORE_NAMESPACES.invitations)) {
         const { used, expiresAt } = invitationSchema.parse(readJson(value));
         if ((used?.at ?? expiresAt) >= before) left += 1;
@@ -256,7 +260,7 @@ export class Invitations implements LifecycleService {
     return found === undefined ? undefined : invitationSchema.parse(found);
   }
 
-  private op(key: string, value: StoredInvitation): StoreOp {
+  private op(key: string, value: StoredInvitation): KeyValueWriteOp {
     return { ns: COORDINATOR_STORE_NAMESPACES.invitations, key, value: JSON.stringify(value) };
   }
 }

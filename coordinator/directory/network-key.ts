@@ -4,11 +4,11 @@
  * private key can decrypt, so a coordinator that has lost its data can recover it from any member.
  */
 import { type Random, randomHex } from '../../protocol/runtime/random.js';
-import type { StoreOp } from '../../protocol/runtime/store/store.js';
+import type { KeyValueWriteOp } from '../../protocol/runtime/store/store.js';
 import type { Signer } from '../../protocol/trust/identity.js';
 import { coordinatorErrors } from '../errors.js';
 import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
-import { decryptForCoordinator, encryptForCoordinator } from './sealing.js';
+import { decryptWithSignerDerivedKey, encryptWithSignerDerivedKey } from './sealing.js';
 
 const KEY_BYTES = 32;
 const PURPOSE = 'seals the key of the network';
@@ -35,18 +35,21 @@ export class SharedNetworkEncryptionKey {
     const { known } = this;
     if (known === undefined) return undefined;
     if (this.copy?.of !== known)
-      this.copy = { of: known, sealed: encryptForCoordinator(this.deps.signer, PURPOSE, Buffer.from(known, 'hex')) };
+      this.copy = {
+        of: known,
+        sealed: encryptWithSignerDerivedKey(this.deps.signer, PURPOSE, Buffer.from(known, 'hex')),
+      };
     return this.copy.sealed;
   }
 
   /** Recovers the key from the encrypted copy that a member holds. Does nothing if the key is already known. */
   recall(sealed: string | undefined): void {
-    const key = sealed === undefined ? undefined : decryptForCoordinator(this.deps.signer, PURPOSE, sealed);
+    const key = sealed === undefined ? undefined : decryptWithSignerDerivedKey(this.deps.signer, PURPOSE, sealed);
     if (key?.length === KEY_BYTES) this.known ??= key.toString('hex');
   }
 
   /** Returns the operations that save the key with a new term. Generates a new key if none could be recovered. */
-  ops(): StoreOp[] {
+  ops(): KeyValueWriteOp[] {
     this.known ??= randomHex(this.deps.random, KEY_BYTES);
     return [{ ns: COORDINATOR_STORE_NAMESPACES.meta, key: 'networkKey', value: this.known }];
   }

@@ -10,7 +10,7 @@ const TAG_BYTES = 16;
  * Encrypts data with a key derived from the signer's. Deterministic, so that a token containing the result changes only
  * when its content does.
  */
-export function encryptForCoordinator(signer: Signer, purpose: string, plain: Uint8Array): string {
+export function encryptWithSignerDerivedKey(signer: Signer, purpose: string, plain: Uint8Array): string {
   const secret = deriveSecret(signer, purpose);
   const iv = createHmac('sha256', secret).update(plain).digest().subarray(0, IV_BYTES);
   const cipher = createCipheriv(CIPHER, secret, iv);
@@ -19,10 +19,10 @@ export function encryptForCoordinator(signer: Signer, purpose: string, plain: Ui
 }
 
 /**
- * Decrypts the output of `encryptForCoordinator`. Returns undefined if it was modified, or is for another key or
+ * Decrypts the output of `encryptWithSignerDerivedKey`. Returns undefined if it was modified, or is for another key or
  * purpose.
  */
-export function decryptForCoordinator(signer: Signer, purpose: string, sealed: string): Buffer | undefined {
+export function decryptWithSignerDerivedKey(signer: Signer, purpose: string, sealed: string): Buffer | undefined {
   const bytes = Buffer.from(sealed, 'base64url');
   try {
     const decipher = createDecipheriv(CIPHER, deriveSecret(signer, purpose), bytes.subarray(0, IV_BYTES), {

@@ -12,7 +12,7 @@ import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
 import type { DataFolderInfo } from '../../protocol/runtime/data-folder.js';
 import type { Random } from '../../protocol/runtime/random.js';
 import { randomHex } from '../../protocol/runtime/random.js';
-import type { Store } from '../../protocol/runtime/store/store.js';
+import type { KeyValueStore } from '../../protocol/runtime/store/store.js';
 import { readJson } from '../../protocol/runtime/store/store.js';
 import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
 import { Semaphore } from '../../protocol/runtime/waiting/semaphore.js';
@@ -51,31 +51,31 @@ const storedSeat = z.object({
 type StoredSeat = z.output<typeof storedSeat>;
 export type CoordinatorMachineAddresses = Pick<CoordinatorListEntry, 'addresses' | 'lobby'>;
 
-export interface CoordinatorMachineStateDeps {
-  store: Pick<Store, 'get' | 'commit'>;
+export interface CoordinatorRoleAndListTrackerDeps {
+  store: Pick<KeyValueStore, 'get' | 'commit'>;
   signer: Signer;
   clock: Clock;
   random: Random;
 }
 
-export class CoordinatorMachineState {
+export class CoordinatorRoleAndListTracker {
   roster: SignedCoordinatorList | undefined;
   private readonly mutex = new Semaphore(1);
   private readonly listeners = new Listeners();
 
   private constructor(
-    private readonly deps: CoordinatorMachineStateDeps,
+    private readonly deps: CoordinatorRoleAndListTrackerDeps,
     private state: StoredSeat,
   ) {
     this.roster = state.roster === undefined ? undefined : this.check(state.roster);
   }
 
   static async open(
-    deps: CoordinatorMachineStateDeps,
+    deps: CoordinatorRoleAndListTrackerDeps,
     { storeId, enrolment }: Pick<DataFolderInfo, 'storeId' | 'enrolment'>,
-  ): Promise<CoordinatorMachineState> {
+  ): Promise<CoordinatorRoleAndListTracker> {
     const found = storedSeat.optional().parse(readJson(await deps.store.get(COORDINATOR_STORE_NAMESPACES.meta, KEY)));
-    const seat = new CoordinatorMachineState(
+    const seat = new CoordinatorRoleAndListTracker(
       deps,
       found ?? { seat: SOLE_COORDINATOR_MACHINE_NUMBER, isActive: true, hasCopy: true, storeId },
     );
@@ -297,7 +297,7 @@ export class CoordinatorMachineState {
  * Returns the standby-related reasons that prevent a downgrade. Version 0.2.0 would always start as the active
  * coordinator.
  */
-export async function findStandbyDowngradeBlockers(store: Store): Promise<string[]> {
+export async function findStandbyDowngradeBlockers(store: KeyValueStore): Promise<string[]> {
   const found = storedSeat.optional().parse(readJson(await store.get(COORDINATOR_STORE_NAMESPACES.meta, KEY)));
   if (found?.roster === undefined) return [];
   if (!found.isActive) return ['it is a standby, which the older version would run as a second coordinator'];

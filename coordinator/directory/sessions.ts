@@ -10,14 +10,14 @@
 import { z } from 'zod';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { type Random, randomHex } from '../../protocol/runtime/random.js';
-import type { Store } from '../../protocol/runtime/store/store.js';
+import type { KeyValueStore } from '../../protocol/runtime/store/store.js';
 import type { Signer } from '../../protocol/trust/identity.js';
 import { signToken } from '../../protocol/trust/signed.js';
 import { issueSignInTicket } from '../../protocol/trust/ticket.js';
 import { VerifiedTokenCache } from '../../protocol/trust/token-cache.js';
 import { entityIdSchema } from '../../protocol/wire/ids.js';
 import { gatewayErrors } from '../errors.js';
-import type { Account, Directory } from './directory.js';
+import type { Account, CoordinatorAccountDirectory } from './directory.js';
 import { SpentTokens } from './spent.js';
 
 const HAND_OFF = 'hand-off';
@@ -48,11 +48,11 @@ export class GatewaySessions {
 
   constructor(
     private readonly deps: {
-      store: Store;
+      store: KeyValueStore;
       clock: Clock;
       random: Random;
       signer: Signer;
-      directory: Pick<Directory, 'byId'>;
+      directory: Pick<CoordinatorAccountDirectory, 'byId'>;
     },
     private readonly options: { sessionDays: number },
   ) {

@@ -8,9 +8,9 @@ import { type Clock, sleep } from '../../protocol/runtime/clock.js';
 import { PasswordAttemptLimiter } from '../../protocol/runtime/waiting/password-attempt-limiter.js';
 import { Semaphore } from '../../protocol/runtime/waiting/semaphore.js';
 import { PROTOCOL_LIMITS } from '../../protocol/wire/limits.js';
-import { type Account, type Directory, normaliseLoginName } from './directory.js';
+import { type Account, type CoordinatorAccountDirectory, normaliseLoginName } from './directory.js';
 
-export interface SignInVerifierOptions {
+export interface SignInPasswordVerifierOptions {
   /** Maximum number of password hashes computed concurrently. */
   concurrent: number;
   waitingMax: number;
@@ -26,7 +26,7 @@ export interface SignInVerifierOptions {
   slowMs: number;
 }
 
-const DEFAULTS: SignInVerifierOptions = {
+const DEFAULTS: SignInPasswordVerifierOptions = {
   concurrent: 2,
   waitingMax: 256,
   failuresPerMinuteMax: 10,
@@ -41,17 +41,17 @@ const MEMORY_KIB_MAX = 256 * 1024;
 const ITERATIONS_MAX = 16;
 const PARALLELISM_MAX = 16;
 
-export class SignInVerifier {
+export class SignInPasswordVerifier {
   private slowed = 0;
   private readonly checks: Semaphore;
   private readonly guesses: PasswordAttemptLimiter;
   private readonly failures = new Map<string, { sinceMs: number; count: number }>();
-  private readonly options: SignInVerifierOptions;
+  private readonly options: SignInPasswordVerifierOptions;
   private decoy: Promise<string> | undefined;
 
   constructor(
-    private readonly deps: { directory: Pick<Directory, 'find'>; clock: Clock },
-    options: Partial<SignInVerifierOptions> = {},
+    private readonly deps: { directory: Pick<CoordinatorAccountDirectory, 'find'>; clock: Clock },
+    options: Partial<SignInPasswordVerifierOptions> = {},
   ) {
     this.options = { ...DEFAULTS, ...options };
     const { concurrent, waitingMax } = this.options;

@@ -3,7 +3,7 @@
  * touches only expired ones.
  */
 import type { Clock } from '../../protocol/runtime/clock.js';
-import type { Store, StoreOp } from '../../protocol/runtime/store/store.js';
+import type { KeyValueStore, KeyValueWriteOp } from '../../protocol/runtime/store/store.js';
 import { gatewayErrors } from '../errors.js';
 import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
 
@@ -21,7 +21,7 @@ export class SpentTokens {
   private readonly ids = new Set<string>();
   private readonly byExpiry: Token[] = [];
 
-  constructor(private readonly deps: { store: Pick<Store, 'iterate' | 'commit'>; clock: Pick<Clock, 'now'> }) {}
+  constructor(private readonly deps: { store: Pick<KeyValueStore, 'iterate' | 'commit'>; clock: Pick<Clock, 'now'> }) {}
 
   async start(): Promise<void> {
     for await (const [id, value] of this.deps.store.iterate(COORDINATOR_STORE_NAMESPACES.spent)) {
@@ -41,7 +41,11 @@ export class SpentTokens {
     // Add the token before the first await, so that only one of two concurrent uses passes the checks above.
     const expired = this.removeExpired(DELETE_BATCH_MAX);
     this.add(token);
-    const spent: StoreOp = { ns: COORDINATOR_STORE_NAMESPACES.spent, key: token.id, value: String(token.expiresAt) };
+    const spent: KeyValueWriteOp = {
+      ns: COORDINATOR_STORE_NAMESPACES.spent,
+      key: token.id,
+      value: String(token.expiresAt),
+    };
     try {
       await this.deps.store.commit([...expired.map(deleteOp), spent]);
     } catch (error) {
@@ -74,6 +78,6 @@ export class SpentTokens {
   }
 }
 
-function deleteOp({ id }: Token): StoreOp {
+function deleteOp({ id }: Token): KeyValueWriteOp {
   return { ns: COORDINATOR_STORE_NAMESPACES.spent, key: id, delete: true };
 }

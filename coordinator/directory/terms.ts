@@ -19,11 +19,11 @@ import type { Clock } from '../../protocol/runtime/clock.js';
 import { describeError } from '../../protocol/runtime/errors.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import { type DataFolderStartHistory, startHistoryIncludes } from '../../protocol/runtime/store/lineage.js';
-import { readJson, type Store, type StoreOp } from '../../protocol/runtime/store/store.js';
+import { type KeyValueStore, type KeyValueWriteOp, readJson } from '../../protocol/runtime/store/store.js';
 import { Semaphore } from '../../protocol/runtime/waiting/semaphore.js';
 import type { SignedCoordinatorList } from '../../protocol/trust/coordinator-list.js';
 import { SOLE_COORDINATOR_MACHINE_NUMBER } from '../../protocol/trust/coordinator-list.js';
-import { composeEpoch, getTermFromEpoch } from '../../protocol/trust/epoch.js';
+import { composeEpoch, getCoordinatorTermFromEpoch } from '../../protocol/trust/epoch.js';
 import type { Signer } from '../../protocol/trust/identity.js';
 import {
   type CoordinatorProgressToken,
@@ -31,11 +31,11 @@ import {
   verifyCoordinatorProgressToken,
 } from '../../protocol/trust/witness.js';
 import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
-import type { CoordinatorCounters } from './counters.js';
+import type { CoordinatorSerialNumberCounters } from './counters.js';
 import { nextCounterValueForMachine } from './counters.js';
-import type { Invitations } from './invitations.js';
+import type { NodeInvitationService } from './invitations.js';
 import type { SharedNetworkEncryptionKey } from './network-key.js';
-import type { CoordinatorMachineState } from './seat.js';
+import type { CoordinatorRoleAndListTracker } from './seat.js';
 
 const KEY = 'restored';
 const RENEWED = 'storeRenewed';
@@ -72,12 +72,12 @@ const SHOWN_MS = 30 * 24 * 3600 * 1000;
 const TAKEOVER_SHOWN_MS = 24 * HOUR_MS;
 
 export interface CoordinatorTermTrackerDeps {
-  store: Store;
+  store: KeyValueStore;
   lineage: Pick<DataFolderStartHistory, 'announce' | 'starts' | 'now' | 'weightyMark'>;
-  counters: CoordinatorCounters;
-  invitations: Pick<Invitations, 'withdrawAll'>;
+  counters: CoordinatorSerialNumberCounters;
+  invitations: Pick<NodeInvitationService, 'withdrawAll'>;
   networkKey?: SharedNetworkEncryptionKey;
-  seat?: Pick<CoordinatorMachineState, 'term' | 'isActive' | 'publish'> | undefined;
+  seat?: Pick<CoordinatorRoleAndListTracker, 'term' | 'isActive' | 'publish'> | undefined;
   signer: Signer;
   clock: Clock;
   log: Logger;
@@ -232,8 +232,8 @@ export class CoordinatorTermTracker {
     await this.mutex.run(async () => {
       const { counters } = this.deps;
       if (epoch <= composeEpoch(this.term, counters.epoch)) return;
-      this.rejectHigherTerm(getTermFromEpoch(epoch));
-      await this.begin(getTermFromEpoch(epoch) + 1, counters.nodeNumber, from);
+      this.rejectHigherTerm(getCoordinatorTermFromEpoch(epoch));
+      await this.begin(getCoordinatorTermFromEpoch(epoch) + 1, counters.nodeNumber, from);
     });
   }
 
@@ -268,7 +268,7 @@ export class CoordinatorTermTracker {
   }
 
   /** Atomically saves the new term and withdraws all open invitations, which may have been used since the backup. */
-  private async write(said: string, counted: () => StoreOp, isTakeover?: true): Promise<void> {
+  private async write(said: string, counted: () => KeyValueWriteOp, isTakeover?: true): Promise<void> {
     const { store, invitations, clock, log } = this.deps;
     await invitations.withdrawAll(async (withdrawals) => {
       // Read and commit the counters in the same tick, or a number issued in between would be reissued after a restart.
@@ -280,7 +280,11 @@ export class CoordinatorTermTracker {
         invitations: withdrawals.length,
         ...(isTakeover && { isTakeover }),
       };
-      const notice: StoreOp = { ns: COORDINATOR_STORE_NAMESPACES.meta, key: KEY, value: JSON.stringify(restored) };
+      const notice: KeyValueWriteOp = {
+        ns: COORDINATOR_STORE_NAMESPACES.meta,
+        key: KEY,
+        value: JSON.stringify(restored),
+      };
       await store.commit([numbers, ...withdrawals, notice, ...(this.deps.networkKey?.ops() ?? [])]);
       this.restored = restored;
       if (isTakeover) log.warn(restored, 'taking over as the active coordinator in a new term');

@@ -7,25 +7,25 @@
  */
 
 import {
-  AT_RISK_ITEMS_INTERIM_LISTED_MAX,
-  AT_RISK_ITEMS_LISTED_MAX,
-  type InventoryComparisonResponse,
+  DRAIN_PROGRESS_AT_RISK_ITEMS_MAX,
+  DRAIN_RESULT_AT_RISK_ITEMS_MAX,
+  type DrainInventoryComparisonResponse,
 } from '../../protocol/calls/handover.js';
 import { describeError } from '../../protocol/runtime/errors.js';
 import type { BackgroundTasks } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { Semaphore } from '../../protocol/runtime/waiting/semaphore.js';
-import type { Holder, HolderCopyVerifier } from './holder-verifier.js';
-import type { DrainInventoryPageCheck, DrainInventoryStore, DrainRecord } from './inventories.js';
+import type { HolderCopyVerifier, ReplicaHolderIdentity } from './holder-verifier.js';
+import type { DrainInventoryPageResult, DrainInventoryStore, DrainRecord } from './inventories.js';
 import { checkInventoryCopies } from './receipts.js';
 
 export interface DrainInventoryVerifierDeps {
   inventories: Pick<DrainInventoryStore, 'page' | 'save' | 'saveResult' | 'results' | 'unsafe'>;
   questions: Pick<HolderCopyVerifier, 'ask' | 'isRight'>;
   /** Returns the holders that can be queried now, the repository first. */
-  holders: () => Holder[];
+  holders: () => ReplicaHolderIdentity[];
   /** Returns an institution's serving nodes, which are the only valid holders of its local-only items. */
-  localHolders?: (institution: string) => Holder[];
+  localHolders?: (institution: string) => ReplicaHolderIdentity[];
   /**
    * Whether a holder's confirmation is still valid: it is serving (even if briefly unreachable) with the same store.
    */
@@ -50,7 +50,7 @@ export interface DrainVerificationSummary {
 }
 
 export class DrainInventoryVerifier {
-  private readonly results = new Map<number, DrainInventoryPageCheck>();
+  private readonly results = new Map<number, DrainInventoryPageResult>();
   private readonly controller = new AbortController();
   private isRunning = false;
   private failure: { error: unknown } | undefined;
@@ -87,7 +87,7 @@ export class DrainInventoryVerifier {
   }
 
   /** Returns the progress of the comparison. */
-  async answer(): Promise<InventoryComparisonResponse> {
+  async answer(): Promise<DrainInventoryComparisonResponse> {
     const checked = { objects: 0, bytes: 0 };
     const missing = { objects: 0, bytes: 0 };
     const lacking: number[] = [];
@@ -102,8 +102,8 @@ export class DrainInventoryVerifier {
     }
     const { accounts, blobs, bytes } = this.record;
     const isFinished = !this.isRunning && this.failure === undefined && this.nextPage() === undefined;
-    const first: InventoryComparisonResponse['missing']['first'] = [];
-    const most = isFinished ? AT_RISK_ITEMS_LISTED_MAX : AT_RISK_ITEMS_INTERIM_LISTED_MAX;
+    const first: DrainInventoryComparisonResponse['missing']['first'] = [];
+    const most = isFinished ? DRAIN_RESULT_AT_RISK_ITEMS_MAX : DRAIN_PROGRESS_AT_RISK_ITEMS_MAX;
     for (const page of lacking) {
       if (first.length >= most) break;
       for (const { kind, id, reason } of await this.deps.inventories.unsafe(this.peer, page)) {
@@ -182,7 +182,7 @@ export class DrainInventoryVerifier {
       (item) => replies.found.get(item) ?? new Set(),
       copies,
     );
-    const result: DrainInventoryPageCheck = {
+    const result: DrainInventoryPageResult = {
       round,
       copies,
       size: sizeOf(items),
@@ -197,9 +197,9 @@ export class DrainInventoryVerifier {
   }
 
   /** Returns the holders to query. Excludes those that failed a spot check, until they pass it in a later round. */
-  private async getTrustedHolders(signal: AbortSignal): Promise<Holder[]> {
+  private async getTrustedHolders(signal: AbortSignal): Promise<ReplicaHolderIdentity[]> {
     const { record } = this;
-    const holders: Holder[] = [];
+    const holders: ReplicaHolderIdentity[] = [];
     for (const holder of this.deps.holders()) {
       const wrong = record.wrong[holder.peerId];
       if (wrong === undefined) holders.push(holder);
@@ -222,7 +222,7 @@ export class DrainInventoryVerifier {
     return undefined;
   }
 
-  private isValid({ copies, round, missing, holders }: DrainInventoryPageCheck): boolean {
+  private isValid({ copies, round, missing, holders }: DrainInventoryPageResult): boolean {
     if (copies !== this.record.copies) return false;
     if (missing.objects > 0 && round !== this.record.round) return false;
     return holders.every((holder) => this.record.wrong[holder.peerId] === undefined && this.deps.counts(holder));

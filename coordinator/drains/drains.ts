@@ -9,31 +9,31 @@
  */
 import { MerkleTree } from '../../protocol/blobs/inventory.js';
 import {
+  DRAIN_INVENTORY_ITEMS_MAX,
+  DRAIN_INVENTORY_PAGES_MAX,
+  type DrainInventoryComparisonResponse,
   type DrainInventoryItem,
-  INVENTORY_ITEMS_MAX,
-  INVENTORY_PAGES_MAX,
-  type InventoryComparisonResponse,
   toInventoryMerkleLeaf,
 } from '../../protocol/calls/handover.js';
-import { handoverErrors } from '../../protocol/calls/handover-errors.js';
+import { drainAndReceiptErrors } from '../../protocol/calls/handover-errors.js';
 import { type Clock, sleep } from '../../protocol/runtime/clock.js';
 import { BackgroundTasks, type LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { Random } from '../../protocol/runtime/random.js';
-import type { Store } from '../../protocol/runtime/store/store.js';
+import type { KeyValueStore } from '../../protocol/runtime/store/store.js';
 import { KeyedMutex } from '../../protocol/runtime/waiting/keyed-mutex.js';
 import { Semaphore } from '../../protocol/runtime/waiting/semaphore.js';
 import { REPOSITORY_FAILURE_DOMAIN } from '../../protocol/trust/credential.js';
 import type { Signer } from '../../protocol/trust/identity.js';
-import type { CoordinatorCounters } from '../directory/counters.js';
-import type { Directory } from '../directory/directory.js';
+import type { CoordinatorSerialNumberCounters } from '../directory/counters.js';
+import type { CoordinatorAccountDirectory } from '../directory/directory.js';
 import type { Peer, PeerRecord } from '../members/peer.js';
 import type { MemberNodeRegistry } from '../members/registry.js';
 import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
 import { DrainInventoryVerifier, type DrainVerificationSummary } from './comparison.js';
-import { type Holder, type HolderContentQueries, HolderCopyVerifier } from './holder-verifier.js';
+import { type HolderContentQueries, HolderCopyVerifier, type ReplicaHolderIdentity } from './holder-verifier.js';
 import { DrainInventoryStore, type DrainRecord } from './inventories.js';
-import { decideDrainAdmission } from './may-leave.js';
+import { decideWhetherNodeMayDrain } from './may-leave.js';
 import { findInventoryOrderError, RECEIPT_HOLDERS_MAX, signReceipt, verifyReceipt } from './receipts.js';
 
 interface Drain {
@@ -48,9 +48,9 @@ export interface NodeDrainManagerDeps {
     MemberNodeRegistry,
     'find' | 'get' | 'list' | 'draining' | 'drainCancelled' | 'drainReopened' | 'drainedOp' | 'startedAtMs'
   >;
-  directory: Pick<Directory, 'homes'>;
-  counters: CoordinatorCounters;
-  store: Store;
+  directory: Pick<CoordinatorAccountDirectory, 'homes'>;
+  counters: CoordinatorSerialNumberCounters;
+  store: KeyValueStore;
   queries: HolderContentQueries;
   isErased?: (account: string) => boolean;
   signer: Signer;
@@ -126,7 +126,7 @@ export class NodeDrainManager implements LifecycleService {
       const copies = Math.min(acceptCopies ?? this.options.copies, this.options.copies);
       const domains = this.assertMayLeave(peer, copies);
       const { record } = this.deps.registry.find(peer);
-      if (record.state === 'joined') throw handoverErrors('not-registered');
+      if (record.state === 'joined') throw drainAndReceiptErrors('not-registered');
       if (record.state !== 'drained') this.deps.registry.draining(peer);
       const start = getBootId(record);
       const before = this.drains.get(peer);
@@ -156,10 +156,11 @@ export class NodeDrainManager implements LifecycleService {
     const { clock } = this.deps;
     const present = this.domains(leaver);
     const others = this.others(leaver);
-    const answer = decideDrainAdmission({ present, others, copies, nowMs: clock.monotonic() });
+    const answer = decideWhetherNodeMayDrain({ present, others, copies, nowMs: clock.monotonic() });
     const domains = present.size;
-    if (answer.may === 'wait') throw handoverErrors('others-away', { domains, copies, names: answer.for.join(', ') });
-    if (answer.may === 'not') throw handoverErrors('too-few-domains', { domains, copies });
+    if (answer.may === 'wait')
+      throw drainAndReceiptErrors('others-away', { domains, copies, names: answer.for.join(', ') });
+    if (answer.may === 'not') throw drainAndReceiptErrors('too-few-domains', { domains, copies });
     return domains;
   }
 
@@ -190,7 +191,9 @@ export class NodeDrainManager implements LifecycleService {
       }
       if (page === 0) return this.addTo(peer, await this.resetInventory(peer, drain), items, last);
       if (page !== record.pages || record.complete || drain.tree === undefined) {
-        throw handoverErrors('inventory-order', { reason: `expected page ${record.pages} but received page ${page}` });
+        throw drainAndReceiptErrors('inventory-order', {
+          reason: `expected page ${record.pages} but received page ${page}`,
+        });
       }
       return this.addTo(peer, drain, items, last);
     });
@@ -200,7 +203,7 @@ export class NodeDrainManager implements LifecycleService {
    * Starts the inventory comparison if needed, and returns its progress.
    * @throws `handover/not-draining`, `handover/accounts-left`, `handover/inventory-order`
    */
-  async compare(peer: string, root: string, round: number): Promise<InventoryComparisonResponse> {
+  async compare(peer: string, root: string, round: number): Promise<DrainInventoryComparisonResponse> {
     const issued = await this.existingReceipt(peer, root);
     if (issued !== undefined) {
       const { accounts, blobs, bytes } = verifyReceipt(issued).receipt;
@@ -213,7 +216,7 @@ export class NodeDrainManager implements LifecycleService {
   }
 
   /** Returns the comparison's progress, or undefined until the whole inventory has arrived. */
-  async progress(peer: string): Promise<InventoryComparisonResponse | undefined> {
+  async progress(peer: string): Promise<DrainInventoryComparisonResponse | undefined> {
     const drain = this.drains.get(peer);
     return drain?.record.complete ? drain.comparison.answer() : undefined;
   }
@@ -234,7 +237,8 @@ export class NodeDrainManager implements LifecycleService {
     const serving = new Set([...this.holders(peer), ...this.nodes(peer)].map(({ peerId }) => peerId));
     // Do not await between this check and the commit, or the receipt could certify a stale result.
     const compared = drain.comparison.safeNow((holder) => serving.has(holder));
-    if (compared === undefined || registry.get(peer)?.record.state !== 'draining') throw handoverErrors('not-compared');
+    if (compared === undefined || registry.get(peer)?.record.state !== 'draining')
+      throw drainAndReceiptErrors('not-compared');
     const { number, op, text } = this.buildReceipt(peer, drain.record, compared);
     const drained = registry.drainedOp(peer, String(number));
     await store.commit([
@@ -245,7 +249,7 @@ export class NodeDrainManager implements LifecycleService {
     const isDrained = drained.done();
     if (this.drains.get(peer) === drain) this.drop(peer);
     // The node restarted during the write, so the receipt covers its previous run and is withheld.
-    if (!isDrained) throw handoverErrors('not-draining');
+    if (!isDrained) throw drainAndReceiptErrors('not-draining');
     return text;
   }
 
@@ -298,13 +302,13 @@ export class NodeDrainManager implements LifecycleService {
   ): Promise<number> {
     const { record, tree } = drain;
     const problem = findInventoryOrderError(record.last, items);
-    if (problem !== undefined) throw handoverErrors('inventory-order', { reason: problem });
+    if (problem !== undefined) throw drainAndReceiptErrors('inventory-order', { reason: problem });
     const total = record.accounts + record.blobs + items.length;
-    if (total > INVENTORY_ITEMS_MAX || record.pages >= INVENTORY_PAGES_MAX) {
-      throw handoverErrors('inventory-too-large', { max: INVENTORY_ITEMS_MAX });
+    if (total > DRAIN_INVENTORY_ITEMS_MAX || record.pages >= DRAIN_INVENTORY_PAGES_MAX) {
+      throw drainAndReceiptErrors('inventory-too-large', { max: DRAIN_INVENTORY_ITEMS_MAX });
     }
     if (tree === undefined)
-      throw handoverErrors('inventory-order', { reason: 'the last page has already been received' });
+      throw drainAndReceiptErrors('inventory-order', { reason: 'the last page has already been received' });
     const accounts = items.filter(({ kind }) => kind === 'account').length;
     const end = items.at(-1) ?? record.last;
     const next: DrainRecord = {
@@ -327,7 +331,7 @@ export class NodeDrainManager implements LifecycleService {
       throw error;
     }
     // The drain was cancelled, or announced again after a node restart, during the write.
-    if (this.drains.get(peer) !== drain) throw handoverErrors('not-draining');
+    if (this.drains.get(peer) !== drain) throw drainAndReceiptErrors('not-draining');
     Object.assign(record, next);
     if (last) drain.tree = undefined;
     return total;
@@ -390,7 +394,7 @@ export class NodeDrainManager implements LifecycleService {
    * Returns the serving, reachable nodes. By default this includes the leaving node's institution, which counts for
    * local-only data.
    */
-  private nodes(leaver: string, among: readonly Peer[] = this.deps.registry.list()): Holder[] {
+  private nodes(leaver: string, among: readonly Peer[] = this.deps.registry.list()): ReplicaHolderIdentity[] {
     return among
       .filter((peer) => peer.record.peerId !== leaver)
       .filter((peer) => peer.record.state === 'serving' && peer.routable && peer.awayUntil === undefined)
@@ -398,7 +402,7 @@ export class NodeDrainManager implements LifecycleService {
   }
 
   /** Returns the holders that can be queried now: the repository and the serving nodes of other institutions. */
-  private holders(leaver: string): Holder[] {
+  private holders(leaver: string): ReplicaHolderIdentity[] {
     const { signer } = this.deps;
     const nodes = this.nodes(leaver, this.others(leaver));
     const repository = {
@@ -427,14 +431,14 @@ export class NodeDrainManager implements LifecycleService {
   private requireComplete(peer: string, root: string): Drain {
     const drain = this.requireDrain(peer);
     if (!drain.record.complete)
-      throw handoverErrors('inventory-order', { reason: 'the last page has not been received' });
+      throw drainAndReceiptErrors('inventory-order', { reason: 'the last page has not been received' });
     if (drain.record.root !== root) {
-      throw handoverErrors('inventory-order', {
+      throw drainAndReceiptErrors('inventory-order', {
         reason: 'its Merkle root differs from the one that the node computed',
       });
     }
     const left = this.deps.directory.homes(peer);
-    if (left > 0) throw handoverErrors('accounts-left', { count: left });
+    if (left > 0) throw drainAndReceiptErrors('accounts-left', { count: left });
     return drain;
   }
 
@@ -442,7 +446,7 @@ export class NodeDrainManager implements LifecycleService {
     const drain = this.drains.get(peer);
     if (drain !== undefined && this.isFromCurrentBoot(peer, drain)) return drain;
     this.drop(peer);
-    throw handoverErrors('not-draining');
+    throw drainAndReceiptErrors('not-draining');
   }
 
   private isFromCurrentBoot(peer: string, { record }: Drain): boolean {
@@ -467,7 +471,7 @@ export class NodeDrainManager implements LifecycleService {
     }
     this.drop(peer);
     registry.drainReopened(peer);
-    throw handoverErrors('not-draining');
+    throw drainAndReceiptErrors('not-draining');
   }
 
   /** Serialises changes to one node's stored inventory. */

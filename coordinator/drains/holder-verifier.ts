@@ -23,7 +23,7 @@ export interface HolderContentQueries {
   vector(peer: string, account: string, signal: AbortSignal): Promise<Readonly<Record<string, number>>>;
 }
 
-export interface Holder {
+export interface ReplicaHolderIdentity {
   peerId: string;
   name: string;
   /** The failure domain: the institution's name. The repository is a separate failure domain. */
@@ -40,7 +40,7 @@ export interface BlobChunkRef {
 export interface HolderCopyCheckResult {
   found: ReadonlyMap<DrainInventoryItem, ReadonlySet<string>>;
   /** The holders whose confirmations were counted. */
-  holders: Holder[];
+  holders: ReplicaHolderIdentity[];
   sampled: number;
   /** Holders that failed to return a randomly sampled chunk correctly, each with that chunk. */
   wrong: Map<string, BlobChunkRef>;
@@ -64,7 +64,7 @@ export class HolderCopyVerifier {
   async ask(
     items: readonly DrainInventoryItem[],
     copies: number,
-    holders: readonly Holder[],
+    holders: readonly ReplicaHolderIdentity[],
     signal: AbortSignal,
   ): Promise<HolderCopyCheckResult> {
     const found = new Map<DrainInventoryItem, Set<string>>(items.map((item) => [item, new Set()]));
@@ -112,7 +112,7 @@ export class HolderCopyVerifier {
   }
 
   private async queryHolder(
-    { peerId }: Holder,
+    { peerId }: ReplicaHolderIdentity,
     items: readonly DrainInventoryItem[],
     signal: AbortSignal,
   ): Promise<{ has: DrainInventoryItem[]; sampled: number }> {

@@ -3,16 +3,16 @@
  * never fully in memory and a restarted coordinator can resume. The namespaces hold JSON:
  * - drains: peer → `DrainRecord`
  * - inventories: peer/page → the page's items
- * - comparisons: peer/page → `DrainInventoryPageCheck` and the items that lack copies
+ * - comparisons: peer/page → `DrainInventoryPageResult` and the items that lack copies
  */
 import { z } from 'zod';
 import {
-  AT_RISK_ITEMS_LISTED_MAX,
+  DRAIN_INVENTORY_ITEM_KINDS,
+  DRAIN_RESULT_AT_RISK_ITEMS_MAX,
   type DrainInventoryItem,
   drainInventoryItemSchema,
-  INVENTORY_KINDS,
 } from '../../protocol/calls/handover.js';
-import { readJson, type Store, type StoreOp } from '../../protocol/runtime/store/store.js';
+import { type KeyValueStore, type KeyValueWriteOp, readJson } from '../../protocol/runtime/store/store.js';
 import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
 import type { UnderReplicatedItem } from './receipts.js';
 
@@ -51,15 +51,15 @@ const pageResult = z.object({
   holders: z.array(z.object({ peerId: z.string(), storeId: z.string() })),
   sampled: count,
 });
-export type DrainInventoryPageCheck = z.output<typeof pageResult>;
+export type DrainInventoryPageResult = z.output<typeof pageResult>;
 
-const unsafe = z.object({ kind: z.enum(INVENTORY_KINDS), id: z.string(), bytes: count, reason: z.string() });
-const storedResult = pageResult.extend({ unsafe: z.array(unsafe).max(AT_RISK_ITEMS_LISTED_MAX) });
+const unsafe = z.object({ kind: z.enum(DRAIN_INVENTORY_ITEM_KINDS), id: z.string(), bytes: count, reason: z.string() });
+const storedResult = pageResult.extend({ unsafe: z.array(unsafe).max(DRAIN_RESULT_AT_RISK_ITEMS_MAX) });
 
 const DELETES_PER_BATCH = 1000;
 
 export class DrainInventoryStore {
-  constructor(private readonly deps: { store: Pick<Store, 'get' | 'iterate' | 'commit'> }) {}
+  constructor(private readonly deps: { store: Pick<KeyValueStore, 'get' | 'iterate' | 'commit'> }) {}
 
   async *all(): AsyncIterable<[string, DrainRecord]> {
     for await (const [peer, bytes] of this.deps.store.iterate(COORDINATOR_STORE_NAMESPACES.drains)) {
@@ -90,15 +90,15 @@ export class DrainInventoryStore {
   async saveResult(
     peer: string,
     page: number,
-    result: DrainInventoryPageCheck,
+    result: DrainInventoryPageResult,
     unsafe: readonly UnderReplicatedItem[],
   ): Promise<void> {
-    const value = JSON.stringify({ ...result, unsafe: unsafe.slice(0, AT_RISK_ITEMS_LISTED_MAX) });
+    const value = JSON.stringify({ ...result, unsafe: unsafe.slice(0, DRAIN_RESULT_AT_RISK_ITEMS_MAX) });
     await this.deps.store.commit([{ ns: COORDINATOR_STORE_NAMESPACES.comparisons, key: pageKey(peer, page), value }]);
   }
 
   /** Iterates over the saved comparison results in page order. */
-  async *results(peer: string): AsyncIterable<[number, DrainInventoryPageCheck]> {
+  async *results(peer: string): AsyncIterable<[number, DrainInventoryPageResult]> {
     for await (const [key, bytes] of this.deps.store.iterate(COORDINATOR_STORE_NAMESPACES.comparisons, rangeOf(peer))) {
       yield [Number(key.slice(peer.length + 1)), pageResult.parse(readJson(bytes))];
     }
@@ -135,7 +135,7 @@ export class DrainInventoryStore {
   }
 }
 
-function recordOp(peer: string, record: DrainRecord): StoreOp {
+function recordOp(peer: string, record: DrainRecord): KeyValueWriteOp {
   return { ns: COORDINATOR_STORE_NAMESPACES.drains, key: peer, value: JSON.stringify(record) };
 }
 

@@ -8,7 +8,7 @@ import type { Peer } from '../members/peer.js';
 /** How long a drain waits for a lost node to return, counted from its loss or from the coordinator's start. */
 export const DRAIN_WAIT_FOR_LOST_NODE_MS = 60_000;
 
-export interface DrainAdmissionInput {
+export interface NodeDrainApprovalInput {
   /** The failure domains that are serving now, excluding that of the leaving node. */
   present: ReadonlySet<string>;
   /** Members of other institutions. */
@@ -18,9 +18,14 @@ export interface DrainAdmissionInput {
   nowMs: number;
 }
 
-export type DrainAdmissionDecision = { may: 'leave' | 'not' } | { may: 'wait'; for: string[] };
+export type NodeDrainApprovalDecision = { may: 'leave' | 'not' } | { may: 'wait'; for: string[] };
 
-export function decideDrainAdmission({ present, others, copies, nowMs }: DrainAdmissionInput): DrainAdmissionDecision {
+export function decideWhetherNodeMayDrain({
+  present,
+  others,
+  copies,
+  nowMs,
+}: NodeDrainApprovalInput): NodeDrainApprovalDecision {
   if (present.size >= copies) return { may: 'leave' };
   const awaited = others.filter(
     ({ record, lostAtMs, awayUntil }) =>

@@ -5,9 +5,9 @@
  */
 import { z } from 'zod';
 import { DRAIN_RECEIPT_TOKEN_KIND, type DrainInventoryItem } from '../../protocol/calls/handover.js';
-import { handoverErrors } from '../../protocol/calls/handover-errors.js';
+import { drainAndReceiptErrors } from '../../protocol/calls/handover-errors.js';
 import { isDomainError } from '../../protocol/runtime/errors.js';
-import { locationSchema, nameSchema, networkNameSchema } from '../../protocol/trust/credential.js';
+import { geoCoordinatesSchema, nameSchema, networkNameSchema } from '../../protocol/trust/credential.js';
 import { peerIdSchema, type Signer } from '../../protocol/trust/identity.js';
 import { signToken, verifySignedToken } from '../../protocol/trust/signed.js';
 
@@ -21,7 +21,7 @@ export const drainReceiptSchema = z.object({
   /** PeerId of the drained node. */
   node: peerIdSchema,
   name: nameSchema,
-  location: locationSchema.nullable(),
+  location: geoCoordinatesSchema.nullable(),
   boot: count,
   accounts: count,
   blobs: count,
@@ -49,7 +49,7 @@ export function signReceipt(signer: Signer, receipt: DrainReceipt): string {
  * @throws `handover/receipt-invalid`
  */
 export function verifyReceipt(text: string, coordinator?: string): { receipt: DrainReceipt; signer: string } {
-  const invalid = (reason: string, cause?: unknown) => handoverErrors('receipt-invalid', { reason }, { cause });
+  const invalid = (reason: string, cause?: unknown) => drainAndReceiptErrors('receipt-invalid', { reason }, { cause });
   try {
     const { payload, signer } = verifySignedToken(text.trim(), DRAIN_RECEIPT_TOKEN_KIND, drainReceiptSchema);
     if (coordinator !== undefined && signer !== coordinator) throw invalid('it is signed by another coordinator');
@@ -68,7 +68,7 @@ export interface UnderReplicatedItem {
   reason: string;
 }
 
-export interface InventoryCopyCheck {
+export interface DrainCopyCountCheckResult {
   unsafe: UnderReplicatedItem[];
   /** The lowest number of copies of any item, or the required number if there are no items. */
   copiesLeast: number;
@@ -82,7 +82,7 @@ export function checkInventoryCopies(
   items: readonly DrainInventoryItem[],
   domainsOf: (item: DrainInventoryItem) => ReadonlySet<string>,
   copies: number,
-): InventoryCopyCheck {
+): DrainCopyCountCheckResult {
   const unsafe: UnderReplicatedItem[] = [];
   let copiesLeast = Number.POSITIVE_INFINITY;
   for (const item of items) {

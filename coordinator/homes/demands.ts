@@ -4,26 +4,27 @@
  * crashed.
  */
 import { z } from 'zod';
-import { type RequirementFingerprint, withoutToolCodeFingerprint } from '../../protocol/account/catalog.js';
-import { ACCOUNT_REQUIREMENTS_MAX, type AccountRequirementsReport } from '../../protocol/calls/catalog.js';
+import { type ToolOrReferenceFingerprint, withoutToolCodeFingerprint } from '../../protocol/account/catalog.js';
+import { ACCOUNT_TOOL_AND_DATA_NEEDS_MAX, type AccountToolAndDataNeedsReport } from '../../protocol/calls/catalog.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { deleteRows } from '../../protocol/runtime/store/delete-rows.js';
 import type { MigrationStep } from '../../protocol/runtime/store/migrations/migration.js';
-import { readJson, type Store } from '../../protocol/runtime/store/store.js';
+import { type KeyValueStore, readJson } from '../../protocol/runtime/store/store.js';
 import { KeyedMutex } from '../../protocol/runtime/waiting/keyed-mutex.js';
 import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
 
-export interface AccountRunRequirements {
-  open: RequirementFingerprint[];
+export interface AccountToolAndReferenceNeeds {
+  open: ToolOrReferenceFingerprint[];
   /**
-   * The tools and reference data needed by the account's next runnable job or step; see `AccountRequirementsReport`.
+   * The tools and reference data needed by the account's next runnable job or step; see
+   * `AccountToolAndDataNeedsReport`.
    */
-  next: RequirementFingerprint[];
+  next: ToolOrReferenceFingerprint[];
   /**
    * The tools and reference data of the user's recent jobs and requests, excluding those that unfinished work needs
    * (`open`).
    */
-  recent: RequirementFingerprint[];
+  recent: ToolOrReferenceFingerprint[];
   isPinned: boolean;
   readsReferences: boolean;
 }
@@ -41,18 +42,18 @@ const storedDemand = z.object({
 });
 type Row = z.output<typeof storedDemand>;
 
-export class AccountRunRequirementsStore {
+export class AccountToolAndReferenceNeedsStore {
   private readonly locks = new KeyedMutex();
 
   constructor(
     private readonly deps: {
-      store: Pick<Store, 'get' | 'commit'>;
+      store: Pick<KeyValueStore, 'get' | 'commit'>;
       isErased: (account: string) => boolean;
       clock: Pick<Clock, 'now'>;
     },
   ) {}
 
-  async of(account: string): Promise<AccountRunRequirements> {
+  async of(account: string): Promise<AccountToolAndReferenceNeeds> {
     const { used, ...row } = await this.row(account);
     // Each list is truncated separately, so `next` may contain requirements that `open` lacks.
     const open = [...new Set([...row.open, ...row.next])];
@@ -64,12 +65,12 @@ export class AccountRunRequirementsStore {
     account,
     used,
     ...replaced
-  }: Pick<AccountRequirementsReport, 'account' | 'used'> & Partial<AccountRequirementsReport>): Promise<void> {
+  }: Pick<AccountToolAndDataNeedsReport, 'account' | 'used'> & Partial<AccountToolAndDataNeedsReport>): Promise<void> {
     return this.locks.take(account, async () => {
       const before = await this.row(account);
       const days = new Map(before.used);
       for (const need of [...used, ...(replaced.open ?? [])]) days.set(withoutToolCodeFingerprint(need), this.today());
-      const latest = [...days].sort((a, b) => a[1] - b[1]).slice(-ACCOUNT_REQUIREMENTS_MAX);
+      const latest = [...days].sort((a, b) => a[1] - b[1]).slice(-ACCOUNT_TOOL_AND_DATA_NEEDS_MAX);
       const value = JSON.stringify({ ...before, ...replaced, used: latest });
       if (value === JSON.stringify(before) || this.deps.isErased(account)) return;
       await this.deps.store.commit([{ ns: COORDINATOR_STORE_NAMESPACES.demands, key: account, value }]);
@@ -97,7 +98,7 @@ export class AccountRunRequirementsStore {
 /**
  * Downgrade step that deletes the stored requirements, which version 0.2.0 would leave behind when erasing an account.
  */
-export const dropAccountRequirements: MigrationStep = {
+export const dropAccountToolNeedsMigration: MigrationStep = {
   doing: 'removing the lists of tools that accounts need',
   run: ({ store }) => deleteRows(store, COORDINATOR_STORE_NAMESPACES.demands, {}),
 };

@@ -3,7 +3,7 @@
  * while, so that accounts do not follow a flapping node.
  */
 import type { Peer } from '../members/peer.js';
-import { isOverloaded, toRoutingCandidateNode } from '../members/routing.js';
+import { isOverloaded, toUserRoutingCandidateNode } from '../members/routing.js';
 
 export type FailbackDecision = { go: true; to: string; reason: string } | { go: false; reason: string };
 
@@ -18,7 +18,7 @@ export function decideFailback(
     return { go: false, reason: `${name} is not serving` };
   const forMs = nowMs - preferred.wellSinceMs;
   if (forMs < wellMs) return { go: false, reason: `${name} has been serving for only ${Math.floor(forMs / 1000)} s` };
-  const node = toRoutingCandidateNode(preferred);
+  const node = toUserRoutingCandidateNode(preferred);
   if (isOverloaded(node)) return { go: false, reason: `${name} is overloaded` };
   if (node.isFull) return { go: false, reason: `${name} has no free space` };
   return { go: true, to: peerId, reason: `${name} is the user's preferred node and is serving again` };

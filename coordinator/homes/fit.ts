@@ -1,14 +1,14 @@
 /** Pure functions that compare the tools and reference data of nodes with an account's requirements. */
 import { ToolAndReferenceCatalog } from '../../protocol/account/catalog.js';
-import type { MemberToolCatalogs } from '../members/catalogs.js';
+import type { ToolAndReferenceCatalogsByNode } from '../members/catalogs.js';
 import type { UnmetRequirementCounts } from '../members/routing.js';
-import type { AccountRunRequirements } from './demands.js';
+import type { AccountToolAndReferenceNeeds } from './demands.js';
 
-export type NodeToolCatalogLookup = Pick<MemberToolCatalogs, 'of' | 'isOld'>;
+export type NodeToolCatalogLookup = Pick<ToolAndReferenceCatalogsByNode, 'of' | 'isOld'>;
 
 /** Returns a function that counts the requirements that a node lacks. A node without a catalog lacks all of them. */
 export function createUnmetRequirementCounter(
-  demand: Pick<AccountRunRequirements, 'open' | 'recent'>,
+  demand: Pick<AccountToolAndReferenceNeeds, 'open' | 'recent'>,
   catalogs: NodeToolCatalogLookup,
 ): (peer: string) => UnmetRequirementCounts {
   const open = ToolAndReferenceCatalog.lacking(demand.open);
@@ -23,8 +23,8 @@ export function createUnmetRequirementCounter(
  * Whether the account's unfinished work must avoid nodes older than 0.3.0, which could silently use different reference
  * data. Work accepted by an earlier release may return to the preferred node, where it most likely started.
  */
-export function needsReferenceDataChecks(
-  { readsReferences, isPinned }: AccountRunRequirements,
+export function needsNodeThatChecksReferenceData(
+  { readsReferences, isPinned }: AccountToolAndReferenceNeeds,
   isPreferred: boolean,
 ): boolean {
   return readsReferences && (isPinned || !isPreferred);
@@ -34,7 +34,7 @@ export type FailbackTiming = 'at once' | 'when idle' | 'after open work';
 
 /** When an account should return from `home` to the node that its user prefers. */
 export function decideFailbackTiming(
-  { open, next, recent, isPinned }: Omit<AccountRunRequirements, 'readsReferences'>,
+  { open, next, recent, isPinned }: Omit<AccountToolAndReferenceNeeds, 'readsReferences'>,
   { home, preferred }: { home: string; preferred: string },
   catalogs: NodeToolCatalogLookup,
 ): FailbackTiming {

@@ -4,30 +4,30 @@
  * a lookup, when `decideRehome` calls for it.
  */
 
-import { handoverErrors } from '../../protocol/calls/handover-errors.js';
-import { placementErrors } from '../../protocol/calls/placement.js';
-import type { PlacementPolicy } from '../../protocol/placement/policy.js';
+import { drainAndReceiptErrors } from '../../protocol/calls/handover-errors.js';
+import { dataPlacementErrors } from '../../protocol/calls/placement.js';
+import type { DataPlacementPolicy } from '../../protocol/placement/policy.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import type { NodeLatencies } from '../../protocol/runtime/http/timing-page.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
-import { type Account, type Directory, getPreferredHome } from '../directory/directory.js';
+import { type Account, type CoordinatorAccountDirectory, getPreferredHome } from '../directory/directory.js';
 import type { LatLon } from '../members/location.js';
 import type { Peer } from '../members/peer.js';
 import type { MemberNodeRegistry } from '../members/registry.js';
 import {
-  chooseBestNode,
+  chooseBestNodeForUser,
   estimateUserLoad,
   findBlockingPlacementRule,
-  type NodeRoutingResult,
-  type RoutingCandidateNode,
   type UnmetRequirementCounts,
+  type UserRoutingCandidateNode,
+  type UserRoutingResult,
   withMeasuredLatencies,
 } from '../members/routing.js';
 import type { IndirectNodeProber } from '../members/witnesses.js';
-import type { AccountRunRequirements } from './demands.js';
+import type { AccountToolAndReferenceNeeds } from './demands.js';
 import { decideFailback, type FailbackDecision } from './failback.js';
-import { needsReferenceDataChecks } from './fit.js';
-import { AnonymousVisitorCounter } from './recent-visitors.js';
+import { needsNodeThatChecksReferenceData } from './fit.js';
+import { AnonymousUsersPerNodeCounter } from './recent-visitors.js';
 import { decideRehome, type RehomeDecisionInput } from './rehome.js';
 
 export interface ResolvedHomeNode {
@@ -51,7 +51,7 @@ const UNCHECKED_REFERENCES_REASON =
 /** The tools and reference data that an account needs, and how many of them each node lacks. */
 interface Fit {
   gapOf(peer: string): UnmetRequirementCounts;
-  demand: AccountRunRequirements;
+  demand: AccountToolAndReferenceNeeds;
 }
 
 export interface HomeNodeAssignerOptions {
@@ -61,14 +61,14 @@ export interface HomeNodeAssignerOptions {
 }
 
 export class HomeNodeAssigner {
-  private readonly visitors: AnonymousVisitorCounter;
+  private readonly visitors: AnonymousUsersPerNodeCounter;
 
   constructor(
     private readonly deps: {
-      directory: Directory;
+      directory: CoordinatorAccountDirectory;
       registry: MemberNodeRegistry;
       witnesses: Pick<IndirectNodeProber, 'about'>;
-      placement?: Pick<PlacementPolicy, 'whyNotHome'>;
+      placement?: Pick<DataPlacementPolicy, 'whyNotHome'>;
       /** Returns the number of the account's changes that exist only on unreachable nodes, or undefined if unknown. */
       missing: (account: Account) => Promise<number | undefined>;
       /** Returns the number of entries in the repository's copy of the account log. */
@@ -83,7 +83,7 @@ export class HomeNodeAssigner {
     },
     private readonly options: HomeNodeAssignerOptions,
   ) {
-    this.visitors = new AnonymousVisitorCounter(deps.clock);
+    this.visitors = new AnonymousUsersPerNodeCounter(deps.clock);
   }
 
   /**
@@ -163,22 +163,22 @@ export class HomeNodeAssigner {
    */
   requireAllowed(account: Account, peer: string): void {
     const reason = this.deps.placement?.whyNotHome(account, peer);
-    if (reason !== undefined) throw placementErrors('forbidden', { reason: `for ${account.username}, ${reason}` });
+    if (reason !== undefined) throw dataPlacementErrors('forbidden', { reason: `for ${account.username}, ${reason}` });
   }
 
   /** Like `requireAllowed`, but also rejects a node that would not verify the reference data of unfinished work. */
   async requireSafe(account: Account, peer: string): Promise<void> {
     this.requireAllowed(account, peer);
     const fit = peer === account.home ? undefined : await this.deps.fit?.(account.account);
-    if (fit?.gapOf(peer).isOld && needsReferenceDataChecks(fit.demand, peer === getPreferredHome(account))) {
-      throw placementErrors('forbidden', { reason: `for ${account.username}, ${UNCHECKED_REFERENCES_REASON}` });
+    if (fit?.gapOf(peer).isOld && needsNodeThatChecksReferenceData(fit.demand, peer === getPreferredHome(account))) {
+      throw dataPlacementErrors('forbidden', { reason: `for ${account.username}, ${UNCHECKED_REFERENCES_REASON}` });
     }
   }
 
   private async leaveForbiddenHome(account: Account, rule: string): Promise<ResolvedHomeNode> {
     const nodes = await this.candidates(account);
     const home = nodes.find(({ peerId, gap }) => peerId === getPreferredHome(account) && !gap?.open)?.peerId;
-    const { node } = chooseBestNode({ home, exclude: [account.home] }, nodes);
+    const { node } = chooseBestNodeForUser({ home, exclude: [account.home] }, nodes);
     if (node === undefined) return blockedByRule(account, rule);
     const moved = await this.move(account, node, rule);
     return { account: moved, home: this.deps.registry.get(moved.home), reasons: [rule], retryAfterMs: 0 };
@@ -199,7 +199,7 @@ export class HomeNodeAssigner {
    */
   async goHome(account: Account): Promise<{ account: Account; reasons: string[] }> {
     const decision = this.homecoming(account);
-    if (!decision.go) throw handoverErrors('stays', { account: account.account, reason: decision.reason });
+    if (!decision.go) throw drainAndReceiptErrors('stays', { account: account.account, reason: decision.reason });
     return { account: await this.move(account, decision.to, decision.reason), reasons: [decision.reason] };
   }
 
@@ -219,12 +219,12 @@ export class HomeNodeAssigner {
    * Chooses and assigns a new home for an account whose home node is leaving.
    * @throws `handover/no-new-home`, `handover/no-allowed-home`
    */
-  async handOver(account: Account): Promise<{ account: Account; route: NodeRoutingResult }> {
+  async handOver(account: Account): Promise<{ account: Account; route: UserRoutingResult }> {
     const home = this.deps.registry.get(account.home);
     const location = home?.location;
     const logEntries = await this.deps.logEntries(account.account);
     const nodes = this.nodesFor(account, await this.deps.fit?.(account.account));
-    const route = chooseBestNode(
+    const route = chooseBestNodeForUser(
       {
         ...(location ? { client: location } : {}),
         institution: home?.record.name,
@@ -234,19 +234,19 @@ export class HomeNodeAssigner {
       nodes,
     );
     const rule = findBlockingPlacementRule(nodes, account.home);
-    if (rule !== undefined) throw handoverErrors('no-allowed-home', { account: account.account, reason: rule });
-    if (route.node === undefined) throw handoverErrors('no-new-home', { account: account.account });
+    if (rule !== undefined) throw drainAndReceiptErrors('no-allowed-home', { account: account.account, reason: rule });
+    if (route.node === undefined) throw drainAndReceiptErrors('no-new-home', { account: account.account });
     return { account: await this.assignHome(account, route.node, nodes), route };
   }
 
   /** Returns all nodes, annotated with this account's placement rules and missing requirements. */
-  async candidates(account: Account): Promise<RoutingCandidateNode[]> {
+  async candidates(account: Account): Promise<UserRoutingCandidateNode[]> {
     return this.nodesFor(account, await this.deps.fit?.(account.account));
   }
 
   /** Chooses the best node for an anonymous user. */
-  nearest(client: LatLon | undefined, exclude: readonly string[] = [], timings?: NodeLatencies): NodeRoutingResult {
-    return chooseBestNode(
+  nearest(client: LatLon | undefined, exclude: readonly string[] = [], timings?: NodeLatencies): UserRoutingResult {
+    return chooseBestNodeForUser(
       { ...(client ? { client } : {}), exclude },
       withMeasuredLatencies(this.nodes(), timings, client),
     );
@@ -264,7 +264,7 @@ export class HomeNodeAssigner {
   private async assignHome(
     { account, home }: Account,
     to: string,
-    nodes: readonly RoutingCandidateNode[],
+    nodes: readonly UserRoutingCandidateNode[],
   ): Promise<Account> {
     const { registry, directory } = this.deps;
     registry.assigned(to, account, estimateUserLoad(nodes));
@@ -274,19 +274,19 @@ export class HomeNodeAssigner {
     return moved;
   }
 
-  private nodesFor(account: Account, fit: Fit | undefined): RoutingCandidateNode[] {
+  private nodesFor(account: Account, fit: Fit | undefined): UserRoutingCandidateNode[] {
     const nodes = this.nodes(account.home);
     for (const node of nodes) {
       node.forbidden = this.deps.placement?.whyNotHome(account, node.peerId);
       if (fit === undefined) continue;
       node.gap = fit.gapOf(node.peerId);
-      if (node.gap.isOld && needsReferenceDataChecks(fit.demand, node.peerId === getPreferredHome(account)))
+      if (node.gap.isOld && needsNodeThatChecksReferenceData(fit.demand, node.peerId === getPreferredHome(account)))
         node.forbidden ??= UNCHECKED_REFERENCES_REASON;
     }
     return nodes;
   }
 
-  private nodes(partnersOf?: string): RoutingCandidateNode[] {
+  private nodes(partnersOf?: string): UserRoutingCandidateNode[] {
     const { registry, directory } = this.deps;
     const nodes = registry.routingNodes(partnersOf);
     for (const node of nodes) node.users = directory.homes(node.peerId) + this.visitors.at(node.peerId);

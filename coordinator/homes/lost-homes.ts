@@ -7,14 +7,14 @@ import { type Clock, sleep } from '../../protocol/runtime/clock.js';
 import { describeError } from '../../protocol/runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
-import type { Directory } from '../directory/directory.js';
+import type { CoordinatorAccountDirectory } from '../directory/directory.js';
 import type { Peer, PeerRecord } from '../members/peer.js';
 import type { MemberNodeRegistry } from '../members/registry.js';
 import type { IndirectNodeProber } from '../members/witnesses.js';
 import type { HomeNodeAssigner } from './homes.js';
 
 export interface LostNodeFailoverDeps {
-  directory: Pick<Directory, 'homes' | 'homedAt' | 'byId'>;
+  directory: Pick<CoordinatorAccountDirectory, 'homes' | 'homedAt' | 'byId'>;
   registry: Pick<MemberNodeRegistry, 'list' | 'get'>;
   homes: Pick<HomeNodeAssigner, 'resolve'>;
   witnesses: Pick<IndirectNodeProber, 'about'>;

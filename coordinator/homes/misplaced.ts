@@ -2,13 +2,13 @@
  * Moves accounts off home nodes that the placement rules forbid. This runs in the background, because users who work at
  * a node's own address bypass the gateway's check.
  */
-import type { PlacementPolicy } from '../../protocol/placement/policy.js';
+import type { DataPlacementPolicy } from '../../protocol/placement/policy.js';
 import { type Clock, sleep } from '../../protocol/runtime/clock.js';
 import { describeError } from '../../protocol/runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import { WakeupSignal } from '../../protocol/runtime/waiting/wakeup.js';
-import type { Directory } from '../directory/directory.js';
+import type { CoordinatorAccountDirectory } from '../directory/directory.js';
 import type { MemberNodeRegistry } from '../members/registry.js';
 import type { HomeNodeAssigner } from './homes.js';
 
@@ -17,8 +17,8 @@ const RETRY_MS = 30_000;
 const PAUSE_MS = 200;
 
 export interface MisplacedAccountMoverDeps {
-  placement: Pick<PlacementPolicy, 'rules' | 'isUnused'>;
-  directory: Pick<Directory, 'homedAt' | 'byId'>;
+  placement: Pick<DataPlacementPolicy, 'rules' | 'isUnused'>;
+  directory: Pick<CoordinatorAccountDirectory, 'homedAt' | 'byId'>;
   registry: Pick<MemberNodeRegistry, 'list'>;
   homes: Pick<HomeNodeAssigner, 'resolve' | 'whyMisplaced'>;
   clock: Clock;

@@ -4,17 +4,17 @@
  * its next job and the home cannot; or the preferred node is gone, the two are equal on the next job, and that node
  * lacks strictly fewer requirements.
  */
-import { type RequirementFingerprint, ToolAndReferenceCatalog } from '../../protocol/account/catalog.js';
-import { REQUIREMENTS_PER_CALL_MAX } from '../../protocol/calls/catalog.js';
-import { handoverErrors } from '../../protocol/calls/handover-errors.js';
+import { ToolAndReferenceCatalog, type ToolOrReferenceFingerprint } from '../../protocol/account/catalog.js';
+import { TOOLS_AND_REFERENCES_PER_RPC_MAX } from '../../protocol/calls/catalog.js';
+import { drainAndReceiptErrors } from '../../protocol/calls/handover-errors.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { LruCache } from '../../protocol/runtime/lru-cache.js';
 import { type Account, getPreferredHome } from '../directory/directory.js';
-import type { MemberToolCatalogs } from '../members/catalogs.js';
+import type { ToolAndReferenceCatalogsByNode } from '../members/catalogs.js';
 import type { Peer } from '../members/peer.js';
 import type { MemberNodeRegistry } from '../members/registry.js';
-import { chooseBestNode } from '../members/routing.js';
-import type { AccountRunRequirements, AccountRunRequirementsStore } from './demands.js';
+import { chooseBestNodeForUser } from '../members/routing.js';
+import type { AccountToolAndReferenceNeeds, AccountToolAndReferenceNeedsStore } from './demands.js';
 import type { FailbackDecision } from './failback.js';
 import { createUnmetRequirementCounter, decideFailbackTiming } from './fit.js';
 import type { HomeNodeAssigner } from './homes.js';
@@ -28,8 +28,8 @@ export type AccountMoveDecision = FailbackDecision & { isUrgent: boolean };
 export interface AccountMoverDeps {
   homes: Pick<HomeNodeAssigner, 'homecoming' | 'candidates' | 'move'>;
   registry: Pick<MemberNodeRegistry, 'get'>;
-  demands: Pick<AccountRunRequirementsStore, 'of' | 'record'>;
-  catalogs: Pick<MemberToolCatalogs, 'of' | 'isOld' | 'uniqueTo'>;
+  demands: Pick<AccountToolAndReferenceNeedsStore, 'of' | 'record'>;
+  catalogs: Pick<ToolAndReferenceCatalogsByNode, 'of' | 'isOld' | 'uniqueTo'>;
   clock: Clock;
 }
 
@@ -70,7 +70,8 @@ export class AccountMover {
     const homeCatalog = catalogs.of(account.home);
     if (homeCatalog === undefined || (failback.go && failback.isUrgent)) return failback;
     const own = registry.get(getPreferredHome(account) ?? account.home);
-    const lacks = (needs: RequirementFingerprint[]) => ToolAndReferenceCatalog.lacking(needs)(homeCatalog).length > 0;
+    const lacks = (needs: ToolOrReferenceFingerprint[]) =>
+      ToolAndReferenceCatalog.lacking(needs)(homeCatalog).length > 0;
     if (lacks(demand.open) && this.isGone(own)) return this.toThirdNode(account, demand, true);
     const changedAtMs = own?.wellSinceMs ?? own?.awaySinceMs ?? own?.lostAtMs ?? Number.NEGATIVE_INFINITY;
     const mayReturnSoon = failback.isUrgent && clock.monotonic() - changedAtMs < RESTART_MS;
@@ -79,7 +80,7 @@ export class AccountMover {
     return onward.go ? onward : failback;
   }
 
-  private toPreferredNode(account: Account, demand: AccountRunRequirements): AccountMoveDecision {
+  private toPreferredNode(account: Account, demand: AccountToolAndReferenceNeeds): AccountMoveDecision {
     const { homes, catalogs } = this.deps;
     const { home } = account;
     const preferred = getPreferredHome(account) ?? home;
@@ -105,7 +106,7 @@ export class AccountMover {
    */
   async carryOut(account: Account): Promise<{ account: Account; reasons: string[] }> {
     const move = await this.decide(account);
-    if (!move.go) throw handoverErrors('stays', { account: account.account, reason: move.reason });
+    if (!move.go) throw drainAndReceiptErrors('stays', { account: account.account, reason: move.reason });
     this.movedAt.set(account.account, this.deps.clock.monotonic());
     return { account: await this.deps.homes.move(account, move.to, move.reason), reasons: [move.reason] };
   }
@@ -114,7 +115,7 @@ export class AccountMover {
    * Records tools that the user requested but the home lacks, unless the preferred node lacks them too.
    * @returns Whether the account should move now.
    */
-  async requested(account: Account, needs: readonly RequirementFingerprint[]): Promise<boolean> {
+  async requested(account: Account, needs: readonly ToolOrReferenceFingerprint[]): Promise<boolean> {
     const catalog = this.deps.catalogs.of(getPreferredHome(account) ?? account.home);
     const used = needs.filter((need) => catalog?.has(need) ?? true);
     if (used.length === 0) return false;
@@ -127,13 +128,13 @@ export class AccountMover {
    * Returns the tools and reference data that the account would lose if its home left now: undefined if none, or an
    * empty list if no node can accept the account.
    */
-  async lossOnLeaving(account: Account): Promise<RequirementFingerprint[] | undefined> {
+  async lossOnLeaving(account: Account): Promise<ToolOrReferenceFingerprint[] | undefined> {
     const { homes, demands, catalogs } = this.deps;
-    const { node } = chooseBestNode({ exclude: [account.home] }, await homes.candidates(account));
+    const { node } = chooseBestNodeForUser({ exclude: [account.home] }, await homes.candidates(account));
     const { open, recent } = await demands.of(account.account);
     const met = [...open, ...recent]
       .filter((need) => catalogs.of(account.home)?.has(need))
-      .slice(0, REQUIREMENTS_PER_CALL_MAX);
+      .slice(0, TOOLS_AND_REFERENCES_PER_RPC_MAX);
     if (node === undefined) return [];
     const lost = ToolAndReferenceCatalog.lacking(met)(catalogs.of(node));
     return lost.length > 0 ? lost : undefined;
@@ -145,7 +146,7 @@ export class AccountMover {
    */
   private async toThirdNode(
     account: Account,
-    { open, next }: AccountRunRequirements,
+    { open, next }: AccountToolAndReferenceNeeds,
     takesPartial: boolean,
   ): Promise<AccountMoveDecision> {
     const { homes, registry, catalogs, clock } = this.deps;
@@ -164,7 +165,7 @@ export class AccountMover {
       return (registry.get(peerId)?.wellSinceMs ?? Number.POSITIVE_INFINITY) <= wellBefore;
     });
     const home = registry.get(account.home);
-    const [best] = chooseBestNode({ client: home?.location, institution: home?.record.name }, better).ranked;
+    const [best] = chooseBestNodeForUser({ client: home?.location, institution: home?.record.name }, better).ranked;
     if (best === undefined) return NO_BETTER_NODE;
     return {
       go: true,

@@ -1,13 +1,13 @@
 /** Returns the placement rules that prevent a downgrade to 0.2.0, which would ignore them when choosing homes. */
-import { getLatestAccountPlacementRule, PlacementRules } from '../../protocol/placement/rules.js';
-import { readJson, type Store } from '../../protocol/runtime/store/store.js';
+import { getLatestAccountPlacementRule, SignedDataPlacementRules } from '../../protocol/placement/rules.js';
+import { type KeyValueStore, readJson } from '../../protocol/runtime/store/store.js';
 import { pluralise } from '../../protocol/runtime/text/amounts.js';
 import { isAtLeastVersion030 } from '../../protocol/wire/versions.js';
 import { peerRecordSchema } from '../members/peer.js';
 import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
 
-export async function findPlacementDowngradeBlockers(store: Store): Promise<string[]> {
-  const rules = await PlacementRules.open(store);
+export async function findDataRulesBlockingDowngrade(store: KeyValueStore): Promise<string[]> {
+  const rules = await SignedDataPlacementRules.open(store);
   const obstacles: string[] = [];
   let localOnly = 0;
   for (const [account, signed] of rules.accounts) {

@@ -7,13 +7,13 @@
  * to the account. Otherwise the silent nodes get `massHoldMs` to return.
  */
 
-import { ABSENCE_HANDOVER_TIMEOUT_MS } from '../../protocol/calls/handover.js';
+import { ABSENCE_ACCOUNT_HANDOVER_TIMEOUT_MS } from '../../protocol/calls/handover.js';
 import type { PeerState } from '../members/peer.js';
 import type { PeerPresence } from '../members/presence.js';
-import { chooseBestNode, type NodeRoutingRequest, type RoutingCandidateNode } from '../members/routing.js';
+import { chooseBestNodeForUser, type UserRoutingCandidateNode, type UserRoutingRequest } from '../members/routing.js';
 import type { IndirectProbeReports } from '../members/witnesses.js';
 
-export interface RehomeDecisionInput extends Omit<NodeRoutingRequest, 'home' | 'exclude' | 'institution'> {
+export interface RehomeDecisionInput extends Omit<UserRoutingRequest, 'home' | 'exclude' | 'institution'> {
   /** The current monotonic time. All times in this input are monotonic. */
   nowMs: number;
   home: {
@@ -25,7 +25,7 @@ export interface RehomeDecisionInput extends Omit<NodeRoutingRequest, 'home' | '
     isAway?: boolean;
     awaySinceMs?: number | undefined;
   };
-  nodes: readonly RoutingCandidateNode[];
+  nodes: readonly UserRoutingCandidateNode[];
   /** All serving members, each with the time at which it became unreachable, if it has. */
   servers: readonly { peerId: string; lostAtMs?: number }[];
   /** Other nodes' reports on whether they can reach the home node; see witnesses.ts. */
@@ -67,7 +67,7 @@ export function decideRehome(input: RehomeDecisionInput): RehomeDecision {
     home.isAway &&
     home.state === 'serving' &&
     home.presence === 'alive' &&
-    awayMs < ABSENCE_HANDOVER_TIMEOUT_MS + AWAY_ANSWER_MS
+    awayMs < ABSENCE_ACCOUNT_HANDOVER_TIMEOUT_MS + AWAY_ANSWER_MS
   ) {
     // Let the home hand the account over: only it can transfer state outside the log, such as an upload in progress.
     return stay(`${home.name} is leaving temporarily and is handing over its accounts`, 0, true);
@@ -89,7 +89,7 @@ export function decideRehome(input: RehomeDecisionInput): RehomeDecision {
     if (delay !== undefined) return delay;
   }
   const { peerId } = home;
-  const route = chooseBestNode(
+  const route = chooseBestNodeForUser(
     { client: input.client, institution: home.name, exclude: [peerId], logEntries: input.logEntries },
     input.nodes,
   );

@@ -7,7 +7,7 @@ import type { Clock } from '../../protocol/runtime/clock.js';
 import { isDomainError } from '../../protocol/runtime/errors.js';
 import { VerifiedTokenCache } from '../../protocol/trust/token-cache.js';
 import { entityIdSchema } from '../../protocol/wire/ids.js';
-import type { Account, Directory } from '../directory/directory.js';
+import type { Account, CoordinatorAccountDirectory } from '../directory/directory.js';
 import type { GatewaySessions } from '../directory/sessions.js';
 import { gatewayErrors } from '../errors.js';
 import type { MemberNodeRegistry } from '../members/registry.js';
@@ -26,7 +26,7 @@ export interface GatewayCallerIdentity {
 }
 
 export interface GatewayCallerDeps {
-  directory: Pick<Directory, 'byId' | 'byKeyHash' | 'find' | 'isKeyRevoked'>;
+  directory: Pick<CoordinatorAccountDirectory, 'byId' | 'byKeyHash' | 'find' | 'isKeyRevoked'>;
   sessions: Pick<GatewaySessions, 'account'>;
 }
 

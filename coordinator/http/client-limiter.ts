@@ -6,7 +6,7 @@ import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
 import { gatewayErrors } from '../errors.js';
 
 export const QUEUED_REQUESTS_PER_CLIENT_MAX = 1024;
-export const CLIENT_QUEUE_TIMEOUT_MS = 30_000;
+export const GATEWAY_REQUEST_QUEUE_TIMEOUT_MS = 30_000;
 
 interface Client {
   underWay: number;
@@ -61,7 +61,7 @@ export class ClientRequestLimiter {
         leaveQueue();
         reject(signal?.aborted ? signal.reason : tooMany());
       };
-      const cancel: Cancel = this.deps.clock.after(CLIENT_QUEUE_TIMEOUT_MS, giveUp);
+      const cancel: Cancel = this.deps.clock.after(GATEWAY_REQUEST_QUEUE_TIMEOUT_MS, giveUp);
       signal?.addEventListener('abort', giveUp);
       client.line.add(admit);
     });

@@ -9,14 +9,14 @@ import {
 } from '../../protocol/runtime/http/web-connections.js';
 import { HTTP_KEEP_ALIVE_TIMEOUT_MS } from '../../protocol/runtime/p2p/listen.js';
 
-export interface ConnectionLimits extends HttpConnectionLimits {
+export interface GatewayHttpConnectionLimits extends HttpConnectionLimits {
   /** Time allowed for receiving the headers, from the start of the connection or of the next request. */
   headersTimeoutMs: number;
   /** How long an idle connection stays open between requests. */
   keepAliveMs: number;
 }
 
-export const CONNECTION_LIMITS: ConnectionLimits = {
+export const GATEWAY_HTTP_CONNECTION_LIMITS: GatewayHttpConnectionLimits = {
   ...DEFAULT_HTTP_CONNECTION_LIMITS,
   headersTimeoutMs: 10_000,
   keepAliveMs: HTTP_KEEP_ALIVE_TIMEOUT_MS,
@@ -26,14 +26,14 @@ export const CONNECTION_LIMITS: ConnectionLimits = {
  * Returns the options for `createServer`. Node.js checks timeouts periodically, so a connection may outlive its timeout
  * by one interval.
  */
-export function getGatewayServerOptions({ headersTimeoutMs }: ConnectionLimits): ServerOptions {
+export function getGatewayServerOptions({ headersTimeoutMs }: GatewayHttpConnectionLimits): ServerOptions {
   return { headersTimeout: headersTimeoutMs, connectionsCheckingInterval: Math.ceil(headersTimeoutMs / 4) };
 }
 
 /** Applies the connection limits to a server. Call it before the server listens. */
 export function applyGatewayConnectionLimits(
   server: Server,
-  limits: ConnectionLimits,
+  limits: GatewayHttpConnectionLimits,
   trustedProxies: readonly Cidr[],
   clock?: Clock,
 ): void {

@@ -11,12 +11,12 @@ import { REQUEST_ID_HEADER } from '../../protocol/runtime/http/request-id.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import {
   type ForwardedRequestOrigin,
+  type HttpProxyDeps,
+  type HttpProxyOutcome,
   isSafeToRetryRequest,
-  type ProxyDeps,
-  type ProxyOutcome,
   proxyRequestToNode,
 } from '../../protocol/wire/http-proxy.js';
-import { ReplayableRequestBody, ReplayBufferBudget } from '../../protocol/wire/replayable-body.js';
+import { ReplayableRequestBody, RequestReplayMemoryBudget } from '../../protocol/wire/replayable-body.js';
 import { gatewayErrors } from '../errors.js';
 import type { Peer } from '../members/peer.js';
 
@@ -25,7 +25,7 @@ export const HOME_NODE_WAIT_MS = 10_000;
 export const HOME_NODE_POLL_MS = 250;
 const ATTEMPTS_MAX = 3;
 
-type Failure = Exclude<ProxyOutcome, { kind: 'answered' }>;
+type Failure = Exclude<HttpProxyOutcome, { kind: 'answered' }>;
 
 export interface RequestForwardingOptions {
   /** Candidate nodes, best first. Never empty. */
@@ -45,9 +45,9 @@ export interface RequestForwardingOptions {
 }
 
 export class GatewayRequestForwarder {
-  private readonly share = new ReplayBufferBudget();
+  private readonly share = new RequestReplayMemoryBudget();
 
-  constructor(private readonly deps: ProxyDeps & { clock: Clock; log: Logger }) {}
+  constructor(private readonly deps: HttpProxyDeps & { clock: Clock; log: Logger }) {}
 
   /**
    * Proxies the request and returns the node that responded.

@@ -6,7 +6,7 @@
  */
 
 import type { FastifyReply, FastifyRequest } from 'fastify';
-import type { ProxyPermissionPolicy } from '../../protocol/placement/proxies.js';
+import type { AccountProxyNodePolicy } from '../../protocol/placement/proxies.js';
 import { type Cidr, resolveClientAddress } from '../../protocol/runtime/addresses.js';
 import { type Clock, sleep } from '../../protocol/runtime/clock.js';
 import { isDomainError } from '../../protocol/runtime/errors.js';
@@ -20,15 +20,15 @@ import {
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import { runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
 import { SIGN_IN_HAND_OFF_PATH, verifyReturnUrlToken } from '../../protocol/trust/return-url.js';
-import { getTunnelPeer, type ProxyDeps } from '../../protocol/wire/http-proxy.js';
-import type { Account, Directory } from '../directory/directory.js';
+import { getTunnelPeer, type HttpProxyDeps } from '../../protocol/wire/http-proxy.js';
+import type { Account, CoordinatorAccountDirectory } from '../directory/directory.js';
 import type { GatewaySessions } from '../directory/sessions.js';
 import { gatewayErrors } from '../errors.js';
 import type { HomeNodeAssigner, ResolvedHomeNode } from '../homes/homes.js';
 import type { LatLon } from '../members/location.js';
 import type { Peer } from '../members/peer.js';
 import type { MemberNodeRegistry } from '../members/registry.js';
-import type { TrafficFlowCounter } from '../watch/traffic-flows.js';
+import type { GeoTrafficFlowCounter } from '../watch/traffic-flows.js';
 import {
   type GatewayCallerIdentity,
   identifyCallerByCookie,
@@ -39,7 +39,7 @@ import { ClientRequestLimiter } from './client-limiter.js';
 import { GatewayRequestForwarder, HOME_NODE_POLL_MS, HOME_NODE_WAIT_MS } from './delivery.js';
 import { getClientDisconnectSignal } from './disconnect-signal.js';
 import { sendGatewayError, toGatewayErrorResponse, writeGatewayError } from './error-responses.js';
-import { HEALTH_PATH, type LatencyProbePages, PING_PATH } from './first-visit.js';
+import { HEALTH_PATH, type LatencyProbePages, NODE_LATENCY_PING_PATH } from './first-visit.js';
 import { AccountMoveRateLimiter } from './move-rate-limiter.js';
 import { enforceEntranceRestrictions, getRelayedClientAddress, requireApprovedProxy } from './relayed.js';
 import {
@@ -56,24 +56,24 @@ export const AFFINITY_COOKIE = 'galaxy_network_node';
 const SESSION_COOKIE = 'galaxysession';
 export const NODE_SIGN_IN_PATH = '/galaxy-node/enter';
 
-export interface GatewayDeps extends ProxyDeps {
+export interface CoordinatorHttpGatewayDeps extends HttpProxyDeps {
   sessions: GatewaySessions;
-  directory: Directory;
+  directory: CoordinatorAccountDirectory;
   homes: HomeNodeAssigner;
   registry: MemberNodeRegistry;
   /** Rules for which nodes may relay requests. If omitted, none may. */
-  proxies?: ProxyPermissionPolicy;
+  proxies?: AccountProxyNodePolicy;
   /** Returns the geographic location of a client's IP address. */
   locate: (address: string) => LatLon | undefined;
   /** Provides the latency measurement page. If omitted, browsers do not measure the nodes. */
   firstVisits?: Pick<LatencyProbePages, 'pageFor'> | undefined;
   /** Records traffic flows from users to nodes, for the dashboard's map. */
-  ways?: Pick<TrafficFlowCounter, 'add'>;
+  ways?: Pick<GeoTrafficFlowCounter, 'add'>;
   clock: Clock;
   log: Logger;
 }
 
-export interface GatewayOptions {
+export interface CoordinatorHttpGatewayOptions {
   networkUrl: () => string;
   trustedProxies: readonly Cidr[];
   streamsPerClientMax: number;
@@ -93,15 +93,15 @@ interface RequestContext extends GatewayCallerIdentity {
   signal: AbortSignal;
 }
 
-export class Gateway {
+export class CoordinatorHttpGateway {
   private readonly clientLimiter: ClientRequestLimiter;
   private readonly moves: AccountMoveRateLimiter;
   private readonly delivery: GatewayRequestForwarder;
   private readonly nodeSessions: NodeSessionCookieResolver;
 
   constructor(
-    private readonly deps: GatewayDeps,
-    private readonly options: GatewayOptions,
+    private readonly deps: CoordinatorHttpGatewayDeps,
+    private readonly options: CoordinatorHttpGatewayOptions,
   ) {
     this.clientLimiter = new ClientRequestLimiter(deps, options);
     this.moves = new AccountMoveRateLimiter(deps);
@@ -133,7 +133,7 @@ export class Gateway {
       }
       requireApprovedProxy(this.deps, request.raw, visit.account);
       if (isEntering) await this.enter(request, reply, visit);
-      else if (getUrlPath(facts.url) === PING_PATH) await this.ping(request, reply, visit);
+      else if (getUrlPath(facts.url) === NODE_LATENCY_PING_PATH) await this.ping(request, reply, visit);
       else if (isPage && !visit.hasOnlySession)
         await this.page(request, reply, visit, splitLatencyReportFromUrl(facts.url).url);
       else await this.proxyRequest(request, reply, visit);

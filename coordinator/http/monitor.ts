@@ -1,13 +1,13 @@
 /** Serves /healthz, /readyz and /metrics at the network's address, and records metrics for all other requests. */
 import type { FastifyInstance } from 'fastify';
-import { createEventLoopHooks } from '../../protocol/ops/monitor/loop-hooks.js';
-import { MONITOR_PATHS, type MonitorHttpHooks } from '../../protocol/ops/monitor/monitor.js';
+import { createEventLoopMonitorHttpHooks } from '../../protocol/ops/monitor/loop-hooks.js';
+import { type HealthAndMetricsHttpHooks, MONITOR_PATHS } from '../../protocol/ops/monitor/monitor.js';
 
 /**
  * Adds the monitoring routes and hooks. Call it before adding other hooks, or the requests that they reject are not
  * counted.
  */
-export function addHealthAndMetricsRoutes(app: FastifyInstance, monitor: MonitorHttpHooks): void {
+export function addHealthAndMetricsRoutes(app: FastifyInstance, monitor: HealthAndMetricsHttpHooks): void {
   const own = new Set<string>();
   for (const path of MONITOR_PATHS) {
     // Match every method and a trailing slash, or the gateway would forward such requests, with the metrics token, to a
@@ -20,7 +20,7 @@ export function addHealthAndMetricsRoutes(app: FastifyInstance, monitor: Monitor
       });
     }
   }
-  const { preHandler, onSend } = createEventLoopHooks(monitor.loop);
+  const { preHandler, onSend } = createEventLoopMonitorHttpHooks(monitor.loop);
   app.addHook('preHandler', preHandler).addHook('onSend', onSend);
   const { countRequest } = monitor;
   if (countRequest === undefined) return;

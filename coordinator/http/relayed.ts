@@ -3,14 +3,14 @@
  * docs/design/protocol/entrances.md.
  */
 import type { IncomingMessage } from 'node:http';
-import { entranceErrors, type ProxyPermissionPolicy } from '../../protocol/placement/proxies.js';
+import { type AccountProxyNodePolicy, entranceErrors } from '../../protocol/placement/proxies.js';
 import { parseAddress } from '../../protocol/runtime/addresses.js';
 import { getTunnelPeer } from '../../protocol/wire/http-proxy.js';
 import type { Account } from '../directory/directory.js';
 import type { MemberNodeRegistry } from '../members/registry.js';
 
 export interface RelayedRequestCheckDeps {
-  proxies?: ProxyPermissionPolicy | undefined;
+  proxies?: AccountProxyNodePolicy | undefined;
   registry: Pick<MemberNodeRegistry, 'get'>;
 }
 

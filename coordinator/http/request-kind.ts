@@ -14,10 +14,10 @@ export interface GatewayRequestInfo {
   headers: Record<string, string | string[] | undefined>;
 }
 
-export type GatewayRequestKind = 'page' | 'program';
+export type BrowserOrApiRequestKind = 'page' | 'program';
 
 /** Classifies a request: `page` for a browser's top-level GET or HEAD of HTML outside the API, otherwise `program`. */
-export function classifyGatewayRequest({ method, url, headers }: GatewayRequestInfo): GatewayRequestKind {
+export function classifyGatewayRequest({ method, url, headers }: GatewayRequestInfo): BrowserOrApiRequestKind {
   if (!isSafeToRetryRequest({ method, headers })) return 'program';
   if (getUrlPath(url).startsWith('/api/') || extractApiKey({ method, url, headers }) !== undefined) return 'program';
   const destination = firstValue(headers['sec-fetch-dest']);

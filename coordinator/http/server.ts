@@ -8,7 +8,7 @@ import type { Server } from 'node:http';
 import cookiePlugin from '@fastify/cookie';
 import fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest } from 'fastify';
 import { z } from 'zod';
-import type { MonitorHttpHooks } from '../../protocol/ops/monitor/monitor.js';
+import type { HealthAndMetricsHttpHooks } from '../../protocol/ops/monitor/monitor.js';
 import type { Cidr } from '../../protocol/runtime/addresses.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { addDefaultCspHeader } from '../../protocol/runtime/http/content-policy.js';
@@ -26,19 +26,19 @@ import { gatewayErrors } from '../errors.js';
 import type { MemberNodeRegistry } from '../members/registry.js';
 import {
   applyGatewayConnectionLimits,
-  CONNECTION_LIMITS,
-  type ConnectionLimits,
+  GATEWAY_HTTP_CONNECTION_LIMITS,
+  type GatewayHttpConnectionLimits,
   getGatewayServerOptions,
 } from './connections.js';
-import { formatGatewayCookie, type Gateway, NETWORK_SESSION_COOKIE, redirect } from './gateway.js';
+import { type CoordinatorHttpGateway, formatGatewayCookie, NETWORK_SESSION_COOKIE, redirect } from './gateway.js';
 import { addHealthAndMetricsRoutes } from './monitor.js';
 import { type RelayedRequestCheckDeps, requireApprovedProxy } from './relayed.js';
 import { validateRedirectTarget } from './request-kind.js';
 
 export interface CoordinatorHttpServerDeps {
-  gateway: Gateway;
+  gateway: CoordinatorHttpGateway;
   /** Answers /healthz, /readyz and /metrics. */
-  monitor?: MonitorHttpHooks | undefined;
+  monitor?: HealthAndMetricsHttpHooks | undefined;
   sessions: GatewaySessions;
   registry: MemberNodeRegistry;
   proxies?: RelayedRequestCheckDeps['proxies'];
@@ -54,7 +54,7 @@ export interface CoordinatorHttpServerOptions {
   /** The listen address, as HOST:PORT. */
   listen: string;
   trustedProxies: readonly Cidr[];
-  limits?: ConnectionLimits;
+  limits?: GatewayHttpConnectionLimits;
 }
 
 const text = z.string().max(4096);
@@ -90,7 +90,7 @@ export function buildCoordinatorHttpApp(
   options: Omit<CoordinatorHttpServerOptions, 'listen'>,
 ): FastifyInstance {
   const { gateway, sessions } = deps;
-  const limits = options.limits ?? CONNECTION_LIMITS;
+  const limits = options.limits ?? GATEWAY_HTTP_CONNECTION_LIMITS;
   const app = fastify({
     // No access log: the gateway logs failures, and the nodes log individual requests.
     logger: false,

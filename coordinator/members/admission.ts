@@ -8,9 +8,9 @@
 import type { ErrorData } from '../../protocol/runtime/errors.js';
 import { type ProcessStartMarker, startHistoryIncludes } from '../../protocol/runtime/store/lineage.js';
 import { CLOCK_SKEW_MAX_MS } from '../../protocol/wire/limits.js';
-import { findVersionIncompatibility, type MemberVersion } from './versions.js';
+import { findVersionIncompatibility, type MemberNodeVersionRange } from './versions.js';
 
-export interface NodeAdmissionRequest {
+export interface NodeRegistrationAttempt {
   peerId: string;
   boot: number;
   bootNonce: string;
@@ -24,7 +24,7 @@ export interface NodeAdmissionRequest {
   oldest?: string | undefined;
 }
 
-export interface LastRegisteredBoot {
+export interface LastRegisteredNodeBoot {
   boot: number;
   bootNonce: string;
   storeId: string;
@@ -35,11 +35,11 @@ export interface LastRegisteredBoot {
   mark?: number | undefined;
 }
 
-export interface NodeAdmissionRecord {
+export interface NodeRegistrationStanding {
   revoked: boolean;
   credentialExpiresAtMs: number;
   /** The node's last admitted process start. Undefined if it has never registered. */
-  last?: LastRegisteredBoot;
+  last?: LastRegisteredNodeBoot;
   /** Whether a registration with this PeerId is open and has sent a recent heartbeat. */
   live: boolean;
   /** Whether the node's public URL has been verified. */
@@ -47,7 +47,7 @@ export interface NodeAdmissionRecord {
   reachableReason: string;
 }
 
-export interface NodeAdmissionRules {
+export interface NodeRegistrationRules {
   nowMs: number;
   /** How long after expiry a credential can still be renewed. */
   graceMs: number;
@@ -55,11 +55,11 @@ export interface NodeAdmissionRules {
   /** The coordinator's version. Defaults to the node's version. */
   version?: string;
   /** Versions of the other connected nodes. */
-  members?: readonly MemberVersion[];
+  members?: readonly MemberNodeVersionRange[];
   requireReachableUrl: boolean;
 }
 
-export type NodeAdmissionRejectionCode =
+export type NodeRegistrationRejectionCode =
   | 'not-a-member'
   | 'revoked'
   | 'credential-expired'
@@ -73,7 +73,7 @@ export type NodeAdmissionRejectionCode =
   | 'member-version'
   | 'no-reachable-url';
 
-export type NodeAdmissionDecision =
+export type NodeRegistrationDecision =
   | {
       admitted: true;
       /** Whether the same process has reconnected. Its previous registration is replaced. */
@@ -82,13 +82,13 @@ export type NodeAdmissionDecision =
       isNewStore: boolean;
       reasons: string[];
     }
-  | { admitted: false; code: NodeAdmissionRejectionCode; data: ErrorData; reasons: string[] };
+  | { admitted: false; code: NodeRegistrationRejectionCode; data: ErrorData; reasons: string[] };
 
-export function decideNodeAdmission(
-  request: NodeAdmissionRequest,
-  record: NodeAdmissionRecord | undefined,
-  rules: NodeAdmissionRules,
-): NodeAdmissionDecision {
+export function decideNodeRegistration(
+  request: NodeRegistrationAttempt,
+  record: NodeRegistrationStanding | undefined,
+  rules: NodeRegistrationRules,
+): NodeRegistrationDecision {
   if (record === undefined) return reject('not-a-member', {}, 'no credential was issued to this PeerId');
   if (record.revoked) return reject('revoked', {}, 'its credential was revoked');
   if (rules.nowMs > record.credentialExpiresAtMs + rules.graceMs) {
@@ -139,6 +139,6 @@ export function decideNodeAdmission(
   return { admitted: true, resumed, isNewStore, reasons };
 }
 
-function reject(code: NodeAdmissionRejectionCode, data: ErrorData, reason: string): NodeAdmissionDecision {
+function reject(code: NodeRegistrationRejectionCode, data: ErrorData, reason: string): NodeRegistrationDecision {
   return { admitted: false, code, data, reasons: [reason] };
 }

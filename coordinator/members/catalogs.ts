@@ -1,11 +1,11 @@
 /**
  * Each member's catalog of tools and reference data. Held only in memory, because nodes resend it at each registration.
  */
-import { type RequirementFingerprint, ToolAndReferenceCatalog } from '../../protocol/account/catalog.js';
+import { ToolAndReferenceCatalog, type ToolOrReferenceFingerprint } from '../../protocol/account/catalog.js';
 import { isAtLeastVersion030 } from '../../protocol/wire/versions.js';
 import type { MemberNodeRegistry } from './registry.js';
 
-export class MemberToolCatalogs {
+export class ToolAndReferenceCatalogsByNode {
   private readonly byPeer = new Map<string, ToolAndReferenceCatalog>();
 
   constructor(private readonly deps: { registry: Pick<MemberNodeRegistry, 'get' | 'list'> }) {}
@@ -24,7 +24,7 @@ export class MemberToolCatalogs {
     return !isAtLeastVersion030(this.deps.registry.get(peer)?.record.version);
   }
 
-  nodesWith(needs: readonly RequirementFingerprint[], except: string): string[] {
+  nodesWith(needs: readonly ToolOrReferenceFingerprint[], except: string): string[] {
     const lacking = ToolAndReferenceCatalog.lacking(needs);
     return this.serving(except).filter((peer) => lacking(this.of(peer)).length === 0);
   }
@@ -33,9 +33,12 @@ export class MemberToolCatalogs {
    * Returns the requirements that no serving node other than `peer` meets, and the number of nodes whose catalog is
    * unknown.
    */
-  uniqueTo(peer: string, needs: RequirementFingerprint[]): { needs: RequirementFingerprint[]; unknown: number } {
+  uniqueTo(
+    peer: string,
+    needs: ToolOrReferenceFingerprint[],
+  ): { needs: ToolOrReferenceFingerprint[]; unknown: number } {
     const others = this.serving(peer).map((other) => this.of(other));
-    const isUnique = (need: RequirementFingerprint) => {
+    const isUnique = (need: ToolOrReferenceFingerprint) => {
       const lacking = ToolAndReferenceCatalog.lacking([need]);
       return others.every((catalog) => lacking(catalog).length > 0);
     };

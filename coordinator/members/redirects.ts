@@ -1,10 +1,10 @@
 /** Explains to the operator which nodes browsers cannot use directly. Pure. */
 import { isLoopbackHost } from '../../protocol/runtime/addresses.js';
-import { getPublicUrlHint } from '../../protocol/runtime/http/public-url.js';
+import { getRejectedPublicUrlHint } from '../../protocol/runtime/http/public-url.js';
 import type { PeerListEntry } from './peer.js';
 
 /** A problem that affects redirects to a group of nodes, and its fix. */
-export interface RedirectProblem {
+export interface BrowserAccessProblem {
   problem: string;
   remedy: string;
 }
@@ -19,7 +19,7 @@ export function isMixedContent(publicUrl: string, networkUrl: string): boolean {
 
 type Row = Pick<PeerListEntry, 'name' | 'state' | 'presence' | 'publicUrl' | 'urlVerified' | 'urlReason'>;
 
-export function findRedirectProblems(rows: readonly Row[], networkUrl: string): RedirectProblem[] {
+export function findNodesUnusableByBrowsers(rows: readonly Row[], networkUrl: string): BrowserAccessProblem[] {
   const alive = rows.filter(({ presence, state }) => presence === 'alive' && state !== 'revoked');
   const byReason = new Map<string, Row[]>();
   for (const row of alive.filter(({ urlVerified }) => !urlVerified)) {
@@ -29,7 +29,7 @@ export function findRedirectProblems(rows: readonly Row[], networkUrl: string): 
   }
   const problems = [...byReason].slice(0, PROBLEMS_MAX).map(([reason, group]) => ({
     problem: `${names(group)} cannot receive redirects: ${reason}.`,
-    remedy: getPublicUrlHint(reason),
+    remedy: getRejectedPublicUrlHint(reason),
   }));
   const others = [...byReason.values()].slice(PROBLEMS_MAX).flat();
   if (others.length > 0) {

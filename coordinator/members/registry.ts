@@ -6,13 +6,13 @@
 
 import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
-import { readJson, type Store, type StoreOp } from '../../protocol/runtime/store/store.js';
+import { type KeyValueStore, type KeyValueWriteOp, readJson } from '../../protocol/runtime/store/store.js';
 import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
-import type { MemberList } from '../../protocol/trust/members.js';
+import type { NodeMembershipList } from '../../protocol/trust/members.js';
 import { isMemberReadyForVersion030 } from '../../protocol/wire/versions.js';
 import { coordinatorErrors } from '../errors.js';
 import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
-import type { NodeAdmissionRecord } from './admission.js';
+import type { NodeRegistrationStanding } from './admission.js';
 import { PendingUserArrivals } from './expected-users.js';
 import type { LatLon } from './location.js';
 import { EventLoopLagTracker } from './loop-lateness.js';
@@ -39,7 +39,7 @@ import {
   type PeerPresence,
   type PeerPresenceTimingRules,
 } from './presence.js';
-import { type RoutingCandidateNode, toRoutingCandidateNode } from './routing.js';
+import { toUserRoutingCandidateNode, type UserRoutingCandidateNode } from './routing.js';
 
 interface Entry {
   record: PeerRecord;
@@ -77,15 +77,15 @@ export class MemberNodeRegistry {
 
   constructor(
     private readonly deps: {
-      store: Store;
+      store: KeyValueStore;
       /**
        * Saves the write counters that nodes report without advancing the coordinator's own, which detects a restore
        * from backup; see protocol/runtime/store/lineage.ts.
        */
-      uncounted?: Pick<Store, 'commit'>;
+      uncounted?: Pick<KeyValueStore, 'commit'>;
       clock: Clock;
       log: Logger;
-      members: MemberList;
+      members: NodeMembershipList;
       locate?: (record: PeerRecord) => LatLon | undefined;
     },
     private readonly options: MemberNodeRegistryOptions,
@@ -144,7 +144,7 @@ export class MemberNodeRegistry {
    * Returns the operations that store a new member's record, for the batch with its credential.
    * @throws `coordinator/too-many-peers`
    */
-  memberOps(member: { peerId: string; name: string; nodeNumber: number }): StoreOp[] {
+  memberOps(member: { peerId: string; name: string; nodeNumber: number }): KeyValueWriteOp[] {
     const before = this.peers.get(member.peerId)?.record;
     if (before === undefined && this.peers.size >= this.options.peersMax) {
       throw coordinatorErrors('too-many-peers', { max: this.options.peersMax });
@@ -152,7 +152,7 @@ export class MemberNodeRegistry {
     return [this.op({ ...(before ?? createPeerRecord(member.peerId, this.deps.clock.now())), ...member })];
   }
 
-  admissionRecord(peerId: string, live: boolean): NodeAdmissionRecord | undefined {
+  admissionRecord(peerId: string, live: boolean): NodeRegistrationStanding | undefined {
     const revoked = this.deps.members.revocationOf(peerId) !== undefined;
     const credential = this.deps.members.get(peerId)?.credential;
     const entry = this.peers.get(peerId);
@@ -293,7 +293,7 @@ export class MemberNodeRegistry {
    * Returns the operation that marks a peer drained, to commit with its receipt, and a callback to run after the
    * commit.
    */
-  drainedOp(peerId: string, receipt: string): { op: StoreOp; done: () => boolean } {
+  drainedOp(peerId: string, receipt: string): { op: KeyValueWriteOp; done: () => boolean } {
     const entry = this.requireEntry(peerId);
     assertPeerTransition(entry.record.state, 'drained');
     const leftAt = this.deps.clock.now();
@@ -338,9 +338,9 @@ export class MemberNodeRegistry {
   /**
    * Returns all nodes as routing input. If `partnersOf` is given, that node's log partners are marked with `hasLog`.
    */
-  routingNodes(partnersOf?: string): RoutingCandidateNode[] {
+  routingNodes(partnersOf?: string): UserRoutingCandidateNode[] {
     const partners = partnersOf === undefined ? undefined : this.peers.get(partnersOf)?.logPartners;
-    return this.list().map((peer) => toRoutingCandidateNode(peer, partners));
+    return this.list().map((peer) => toUserRoutingCandidateNode(peer, partners));
   }
 
   /** Whether every member runs 0.3.0 or later. It becomes false again if an older node joins. */
@@ -452,13 +452,13 @@ export class MemberNodeRegistry {
    * Saves a record in the background. Only for changes that are reported again after a crash (state, URL, revocation, a
    * reopened drain); registrations and completed drains must be awaited.
    */
-  private persist(entry: Entry, store: Pick<Store, 'commit'> = this.deps.store): void {
+  private persist(entry: Entry, store: Pick<KeyValueStore, 'commit'> = this.deps.store): void {
     store.commit([this.op(entry.record)]).catch((error: unknown) => {
       this.deps.log.warn({ peer: entry.record.peerId, err: error }, 'failed to save a peer record');
     });
   }
 
-  private op(record: PeerRecord): StoreOp {
+  private op(record: PeerRecord): KeyValueWriteOp {
     return { ns: COORDINATOR_STORE_NAMESPACES.peers, key: record.peerId, value: JSON.stringify(record) };
   }
 

@@ -21,7 +21,7 @@ export interface UnmetRequirementCounts {
   recent: number;
 }
 
-export interface RoutingCandidateNode {
+export interface UserRoutingCandidateNode {
   peerId: string;
   name: string;
   state: PeerState;
@@ -50,7 +50,7 @@ export interface RoutingCandidateNode {
 }
 
 /** Converts a peer to routing input. `partners` are the PeerIds of the current home's log partners. */
-export function toRoutingCandidateNode(peer: Peer, partners?: readonly string[]): RoutingCandidateNode {
+export function toUserRoutingCandidateNode(peer: Peer, partners?: readonly string[]): UserRoutingCandidateNode {
   const { peerId, name, state } = peer.record;
   return {
     peerId,
@@ -68,7 +68,7 @@ export function toRoutingCandidateNode(peer: Peer, partners?: readonly string[])
   };
 }
 
-export interface NodeRoutingRequest {
+export interface UserRoutingRequest {
   client?: LatLon | undefined;
   /** The account's home node, which is chosen whenever it can serve the user. */
   home?: string;
@@ -82,18 +82,18 @@ export interface NodeRoutingRequest {
   logEntries?: number;
 }
 
-export interface RankedNode {
+export interface RankedUserRoutingNode {
   peerId: string;
   name: string;
   costMs: number;
   why: string;
 }
 
-export interface NodeRoutingResult {
+export interface UserRoutingResult {
   node: string | undefined;
   reasons: string[];
   /** The eligible nodes, best first. */
-  ranked: RankedNode[];
+  ranked: RankedUserRoutingNode[];
 }
 
 /**
@@ -146,12 +146,12 @@ export function estimatedRttMs(a: LatLon, b: LatLon): number {
  * node gets the latency of another node of its institution, or else ranks behind the slowest node that responded.
  */
 export function withMeasuredLatencies(
-  nodes: RoutingCandidateNode[],
+  nodes: UserRoutingCandidateNode[],
   timings: NodeLatencies | undefined,
   client?: LatLon,
-): RoutingCandidateNode[] {
+): UserRoutingCandidateNode[] {
   if (!timings?.size) return nodes;
-  const timed = (node: RoutingCandidateNode) => timings.get(getLatencyCookieKey(node.peerId));
+  const timed = (node: UserRoutingCandidateNode) => timings.get(getLatencyCookieKey(node.peerId));
   const byName = new Map(nodes.map((node) => [node.name, timed(node)] as const).filter(([, ms]) => ms !== undefined));
   if (byName.size === 0) return nodes;
   const slowestMs = Math.max(...[...timings.values()].filter(Number.isFinite));
@@ -161,11 +161,13 @@ export function withMeasuredLatencies(
   });
 }
 
-export function isOverloaded(node: Pick<RoutingCandidateNode, 'slots' | 'queued' | 'assigned'>): boolean {
+export function isOverloaded(node: Pick<UserRoutingCandidateNode, 'slots' | 'queued' | 'assigned'>): boolean {
   return node.queued + node.assigned > Math.max(1, node.slots) * OVERLOAD_QUEUED_JOBS_PER_SLOT;
 }
 
-export function loadPenaltyMs(node: Pick<RoutingCandidateNode, 'slots' | 'queued' | 'running' | 'assigned'>): number {
+export function loadPenaltyMs(
+  node: Pick<UserRoutingCandidateNode, 'slots' | 'queued' | 'running' | 'assigned'>,
+): number {
   const slots = Math.max(1, node.slots);
   return (
     PENALTY_BUSY_MS * Math.min(1, node.running / slots) + (PENALTY_WAITING_MS * (node.queued + node.assigned)) / slots
@@ -173,14 +175,17 @@ export function loadPenaltyMs(node: Pick<RoutingCandidateNode, 'slots' | 'queued
 }
 
 /** Estimates the load that a moved user adds to the new home: one plus the average number of queued jobs per user. */
-export function estimateUserLoad(nodes: readonly Pick<RoutingCandidateNode, 'queued' | 'users'>[]): number {
+export function estimateUserLoad(nodes: readonly Pick<UserRoutingCandidateNode, 'queued' | 'users'>[]): number {
   const users = nodes.reduce((sum, node) => sum + (node.users ?? 0), 0);
   return 1 + Math.floor(nodes.reduce((sum, node) => sum + node.queued, 0) / Math.max(1, users));
 }
 
-export function chooseBestNode(request: NodeRoutingRequest, nodes: readonly RoutingCandidateNode[]): NodeRoutingResult {
+export function chooseBestNodeForUser(
+  request: UserRoutingRequest,
+  nodes: readonly UserRoutingCandidateNode[],
+): UserRoutingResult {
   const reasons: string[] = [];
-  const usable: RoutingCandidateNode[] = [];
+  const usable: UserRoutingCandidateNode[] = [];
   for (const node of nodes) {
     const exclusion = getExclusionReason(node, request);
     if (exclusion === undefined) usable.push(node);
@@ -230,11 +235,11 @@ const GAP_REASONS: Record<keyof UnmetRequirementCounts, string> = {
 
 /** Keeps the nodes that best meet one kind of requirement, and records a reason for excluding each of the others. */
 function bestFitting(
-  nodes: RoutingCandidateNode[],
+  nodes: UserRoutingCandidateNode[],
   respect: keyof UnmetRequirementCounts,
   reasons: string[],
-): RoutingCandidateNode[] {
-  const gapOf = (node: RoutingCandidateNode) => Number(node.gap?.[respect] ?? 0);
+): UserRoutingCandidateNode[] {
+  const gapOf = (node: UserRoutingCandidateNode) => Number(node.gap?.[respect] ?? 0);
   const smallest = Math.min(...nodes.map(gapOf));
   for (const node of nodes) if (gapOf(node) > smallest) reasons.push(`${node.name}: ${GAP_REASONS[respect]}`);
   return nodes.filter((node) => gapOf(node) === smallest);
@@ -244,14 +249,17 @@ function bestFitting(
  * Ranks one institution's nodes first: the account's own, or else that of the cheapest node. User counts reorder only
  * those nodes, so they never push a user to another institution.
  */
-function rankByInstitution(request: NodeRoutingRequest, nodes: readonly RoutingCandidateNode[]): RankedNode[] {
+function rankByInstitution(
+  request: UserRoutingRequest,
+  nodes: readonly UserRoutingCandidateNode[],
+): RankedUserRoutingNode[] {
   const ranked = rank(request, nodes);
   const institution = nodes.some(({ name }) => name === request.institution) ? request.institution : ranked[0]?.name;
   const siblings = new Map(nodes.filter(({ name }) => name === institution).map((node) => [node.peerId, node]));
   const others = ranked.filter(({ peerId }) => !siblings.has(peerId));
   const own = ranked.filter(({ peerId }) => siblings.has(peerId));
   if (own.length < 2) return [...own, ...others];
-  const perSlot = (node: RoutingCandidateNode | undefined) => (node?.users ?? 0) / Math.max(1, node?.slots ?? 1);
+  const perSlot = (node: UserRoutingCandidateNode | undefined) => (node?.users ?? 0) / Math.max(1, node?.slots ?? 1);
   const most = Math.max(...[...siblings.values()].map(perSlot));
   const weighed = own.map((one) => {
     const node = siblings.get(one.peerId);
@@ -262,19 +270,22 @@ function rankByInstitution(request: NodeRoutingRequest, nodes: readonly RoutingC
   return [...weighed.sort(byCost), ...others];
 }
 
-function byCost(a: RankedNode, b: RankedNode): number {
+function byCost(a: RankedUserRoutingNode, b: RankedUserRoutingNode): number {
   return a.costMs - b.costMs || (a.peerId < b.peerId ? -1 : 1);
 }
 
 /** If only placement rules leave an account without a home, returns one of those rules. */
-export function findBlockingPlacementRule(nodes: readonly RoutingCandidateNode[], home: string): string | undefined {
+export function findBlockingPlacementRule(
+  nodes: readonly UserRoutingCandidateNode[],
+  home: string,
+): string | undefined {
   const serving = nodes.filter(
     (node) => getExclusionReason({ ...node, forbidden: undefined }, { exclude: [home] }) === undefined,
   );
   return serving.every(({ forbidden }) => forbidden !== undefined) ? serving[0]?.forbidden : undefined;
 }
 
-function getExclusionReason(node: RoutingCandidateNode, request: NodeRoutingRequest): string | undefined {
+function getExclusionReason(node: UserRoutingCandidateNode, request: UserRoutingRequest): string | undefined {
   if (node.state !== 'serving') return `it is ${node.state}`;
   if (node.isAway) return 'it is temporarily away';
   if (!node.routable) return 'it is not responding';
@@ -282,7 +293,7 @@ function getExclusionReason(node: RoutingCandidateNode, request: NodeRoutingRequ
   return node.forbidden;
 }
 
-function rank(request: NodeRoutingRequest, nodes: readonly RoutingCandidateNode[]): RankedNode[] {
+function rank(request: UserRoutingRequest, nodes: readonly UserRoutingCandidateNode[]): RankedUserRoutingNode[] {
   return nodes
     .map((node) => {
       const { rttMs, how } = roundTrip(request.client, node);
@@ -301,7 +312,7 @@ function rank(request: NodeRoutingRequest, nodes: readonly RoutingCandidateNode[
  * Returns the measured or estimated round trip to a node. It is 0 for a client of unknown location, so that only load
  * decides.
  */
-function roundTrip(client: LatLon | undefined, node: RoutingCandidateNode): { rttMs: number; how: string } {
+function roundTrip(client: LatLon | undefined, node: UserRoutingCandidateNode): { rttMs: number; how: string } {
   if (node.measuredRttMs !== undefined) {
     return { rttMs: node.measuredRttMs, how: `${node.measuredRttMs.toFixed(0)} ms away as measured` };
   }

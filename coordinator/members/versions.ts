@@ -1,8 +1,8 @@
 /** Pure check that a node's version is compatible with the coordinator and with every other connected node. */
-import { findVersionMismatch, type VersionRange } from '../../protocol/wire/versions.js';
+import { findVersionMismatch, type SupportedPeerVersionRange } from '../../protocol/wire/versions.js';
 import type { Peer } from './peer.js';
 
-export interface MemberVersion extends VersionRange {
+export interface MemberNodeVersionRange extends SupportedPeerVersionRange {
   name: string;
 }
 
@@ -13,7 +13,7 @@ export interface VersionIncompatibility {
 }
 
 /** Returns the versions of the other connected nodes. Dead and absent nodes are checked when they return. */
-export function getOtherMemberVersions(peers: readonly Peer[], own: string): MemberVersion[] {
+export function getOtherNodeVersions(peers: readonly Peer[], own: string): MemberNodeVersionRange[] {
   return peers
     .filter(({ record, presence }) => record.peerId !== own && (presence === 'alive' || presence === 'unroutable'))
     .map(({ record }) => record);
@@ -24,9 +24,9 @@ export function getOtherMemberVersions(peers: readonly Peer[], own: string): Mem
  * compatible.
  */
 export function findVersionIncompatibility(
-  node: VersionRange,
-  coordinator: VersionRange,
-  members: readonly MemberVersion[] = [],
+  node: SupportedPeerVersionRange,
+  coordinator: SupportedPeerVersionRange,
+  members: readonly MemberNodeVersionRange[] = [],
 ): VersionIncompatibility | undefined {
   const withCoordinator = findVersionMismatch(node, coordinator);
   if (withCoordinator !== undefined) {

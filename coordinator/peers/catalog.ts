@@ -3,51 +3,53 @@
  * is.
  */
 import { ToolAndReferenceCatalog } from '../../protocol/account/catalog.js';
-import { catalogCalls } from '../../protocol/calls/catalog.js';
+import { toolAndReferenceCatalogCalls } from '../../protocol/calls/catalog.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
 import { defineRpcHandler, serveCalls } from '../../protocol/wire/rpc.js';
-import type { Account, Directory } from '../directory/directory.js';
-import type { AccountRunRequirementsStore } from '../homes/demands.js';
+import type { Account, CoordinatorAccountDirectory } from '../directory/directory.js';
+import type { AccountToolAndReferenceNeedsStore } from '../homes/demands.js';
 import type { AccountMover } from '../homes/moves.js';
-import type { MemberToolCatalogs } from '../members/catalogs.js';
+import type { ToolAndReferenceCatalogsByNode } from '../members/catalogs.js';
 
-export interface ToolCatalogHandlerDeps {
+export interface ToolCatalogRpcHandlerDeps {
   host: Pick<P2pHost, 'handle'>;
-  directory: Pick<Directory, 'byId' | 'homeOf'>;
-  catalogs: MemberToolCatalogs;
-  demands: AccountRunRequirementsStore;
+  directory: Pick<CoordinatorAccountDirectory, 'byId' | 'homeOf'>;
+  catalogs: ToolAndReferenceCatalogsByNode;
+  demands: AccountToolAndReferenceNeedsStore;
   moves: AccountMover;
   clock: Clock;
   log: Logger;
 }
 
-export async function serveToolCatalogRpc(deps: ToolCatalogHandlerDeps): Promise<void> {
+export async function serveToolCatalogRpc(deps: ToolCatalogRpcHandlerDeps): Promise<void> {
   const { directory, catalogs, demands, moves } = deps;
   const homedAt = async (peer: string, ids: string[]) => {
     const accounts = await Promise.all(ids.map((id) => directory.byId(id)));
     return accounts.filter((account): account is Account => account?.home === peer);
   };
   await serveCalls(deps, 'catalog', [
-    defineRpcHandler(catalogCalls.advertise, async ({ catalog }, { peer }) => {
+    defineRpcHandler(toolAndReferenceCatalogCalls.advertise, async ({ catalog }, { peer }) => {
       catalogs.set(peer, new ToolAndReferenceCatalog(Buffer.from(catalog, 'base64')));
       return {};
     }),
-    defineRpcHandler(catalogCalls.nodesWith, async ({ needs }, { peer }) => ({
+    defineRpcHandler(toolAndReferenceCatalogCalls.nodesWith, async ({ needs }, { peer }) => ({
       nodes: catalogs.nodesWith(needs, peer),
     })),
-    defineRpcHandler(catalogCalls.unique, async ({ needs }, { peer }) => catalogs.uniqueTo(peer, needs)),
-    defineRpcHandler(catalogCalls.report, async ({ reports }, { peer }) => {
+    defineRpcHandler(toolAndReferenceCatalogCalls.unique, async ({ needs }, { peer }) =>
+      catalogs.uniqueTo(peer, needs),
+    ),
+    defineRpcHandler(toolAndReferenceCatalogCalls.report, async ({ reports }, { peer }) => {
       const own = reports.filter(({ account }) => directory.homeOf(account) === peer);
       await Promise.all(own.map((report) => demands.record(report)));
       return {};
     }),
-    defineRpcHandler(catalogCalls.requested, async ({ account: id, needs }, { peer }) => {
+    defineRpcHandler(toolAndReferenceCatalogCalls.requested, async ({ account: id, needs }, { peer }) => {
       const [account] = await homedAt(peer, [id]);
       return { moves: account !== undefined && (await moves.requested(account, needs)) };
     }),
-    defineRpcHandler(catalogCalls.moves, async ({ accounts }, { peer }) => {
+    defineRpcHandler(toolAndReferenceCatalogCalls.moves, async ({ accounts }, { peer }) => {
       const now: string[] = [];
       const later: string[] = [];
       for (const account of await homedAt(peer, accounts)) {
@@ -57,7 +59,7 @@ export async function serveToolCatalogRpc(deps: ToolCatalogHandlerDeps): Promise
       }
       return { now, later };
     }),
-    defineRpcHandler(catalogCalls.unserved, async ({ accounts }, { peer }) => {
+    defineRpcHandler(toolAndReferenceCatalogCalls.unserved, async ({ accounts }, { peer }) => {
       const unserved = [];
       for (const account of await homedAt(peer, accounts)) {
         const needs = await moves.lossOnLeaving(account);

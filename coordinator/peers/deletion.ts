@@ -8,11 +8,11 @@ import type { Clock } from '../../protocol/runtime/clock.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
 import { defineRpcHandler, type RpcHandler, serveCalls } from '../../protocol/wire/rpc.js';
-import type { RepositoryDeletionChecker } from '../repository/deletion-checker.js';
+import type { UnreferencedBlobChecker } from '../repository/deletion-checker.js';
 
 export async function serveBlobDeletionRpc(deps: {
   host: Pick<P2pHost, 'handle'>;
-  judges: Pick<RepositoryDeletionChecker, 'judgeFor'>;
+  judges: Pick<UnreferencedBlobChecker, 'judgeFor'>;
   /** Handlers for the protocol's other calls. */
   calls?: readonly RpcHandler[];
   clock: Clock;

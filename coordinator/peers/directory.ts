@@ -1,7 +1,7 @@
 /** The coordinator's handlers for `/galaxy/directory/1`. Only an account's home node may change the account. */
 
-import { PUBLISHED_INDEX_KEY } from '../../protocol/account/kind.js';
-import { type RecordKind, SHAREABLE_ITEM_KINDS } from '../../protocol/account/records.js';
+import { PUBLISHED_RECORDS_INDEX_KEY } from '../../protocol/account/kind.js';
+import { type AccountRecordKind, SHAREABLE_ITEM_KINDS } from '../../protocol/account/records.js';
 import {
   accountDirectoryCalls,
   DIRECTORY_ACCOUNTS_PER_CALL_MAX,
@@ -10,7 +10,7 @@ import {
   SHARING_OWNERS_LISTED_MAX,
 } from '../../protocol/calls/directory.js';
 import { accountDirectoryErrors } from '../../protocol/calls/directory-errors.js';
-import { placementErrors } from '../../protocol/calls/placement.js';
+import { dataPlacementErrors } from '../../protocol/calls/placement.js';
 import type { AccountLog } from '../../protocol/log/account-log.js';
 import { listSharingOwners } from '../../protocol/log/shareable.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
@@ -18,46 +18,51 @@ import { isDomainError } from '../../protocol/runtime/errors.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
 import { institutionOfAccount } from '../../protocol/trust/institution.js';
-import type { MemberList } from '../../protocol/trust/members.js';
+import type { NodeMembershipList } from '../../protocol/trust/members.js';
 import { defineRpcHandler, serveCalls, withCallerCheck } from '../../protocol/wire/rpc.js';
-import { type Account, type Directory, getFailbackTarget, getPreferredHome } from '../directory/directory.js';
+import {
+  type Account,
+  type CoordinatorAccountDirectory,
+  getFailbackTarget,
+  getPreferredHome,
+} from '../directory/directory.js';
 import type { GatewaySessions } from '../directory/sessions.js';
-import { isAcceptablePasswordHash, type SignInVerifier } from '../directory/sign-in.js';
+import { isAcceptablePasswordHash, type SignInPasswordVerifier } from '../directory/sign-in.js';
 import type { HomeNodeAssigner } from '../homes/homes.js';
 import type { MemberNodeRegistry } from '../members/registry.js';
 import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
 import type { AccountDirectoryRecovery } from '../repository/directory-recovery.js';
-import type { MissingChangeCounts } from '../repository/heads.js';
+import type { UnreplicatedAccountChangeCounts } from '../repository/heads.js';
 import type { CoordinatorQuorum } from '../standby/authority.js';
-import type { DirectoryChangeReplicator } from '../standby/second-machine.js';
+import type { AccountDirectoryChangeReplicator } from '../standby/second-machine.js';
 
 const ACCOUNTS_SCANNED_MAX = 10_000;
 
-export interface DirectoryHandlerDeps {
+export interface AccountDirectoryRpcDeps {
   host: Pick<P2pHost, 'handle'>;
-  directory: Directory;
+  directory: CoordinatorAccountDirectory;
   registry: Pick<MemberNodeRegistry, 'get'>;
-  members?: Pick<MemberList, 'byNumber' | 'institutionOf'>;
+  members?: Pick<NodeMembershipList, 'byNumber' | 'institutionOf'>;
   homes: HomeNodeAssigner;
   authority?: Pick<CoordinatorQuorum, 'require'>;
-  secondMachine?: Pick<DirectoryChangeReplicator, 'secure'>;
+  secondMachine?: Pick<AccountDirectoryChangeReplicator, 'secure'>;
   /**
    * Whether the member's calls may be served. False if it may know a higher term, or hold changes that the directory
    * lacks.
    */
   mayAnswer?(peer: string): boolean;
   sessions: GatewaySessions;
-  signIn: SignInVerifier;
+  signIn: SignInPasswordVerifier;
   reminders: AccountDirectoryRecovery;
   /** Returns the account's unreplicated changes that are stranded on other nodes. */
-  waiting: (account: string, except: string) => Promise<({ name: string } & MissingChangeCounts)[]>;
+  waiting: (account: string, except: string) => Promise<({ name: string } & UnreplicatedAccountChangeCounts)[]>;
   /** Returns the repository's account log. Available once the repository has started. */
   logs: () => Pick<AccountLog, 'ownerOf' | 'listedFor'>;
   clock: Clock;
   log: Logger;
 }
 
-export async function serveAccountDirectoryRpc(deps: DirectoryHandlerDeps): Promise<void> {
+export async function serveAccountDirectoryRpc(deps: AccountDirectoryRpcDeps): Promise<void> {
   const { directory, sessions } = deps;
 
   const requireHome = async (account: string, peer: string): Promise<Account> => {
@@ -170,7 +175,10 @@ export async function serveAccountDirectoryRpc(deps: DirectoryHandlerDeps): Prom
     }),
     defineRpcHandler(accountDirectoryCalls.published, async () => ({
       // List libraries first, because there are few and they are widely used.
-      owners: await listOwnersSharingWith(deps.logs(), PUBLISHED_INDEX_KEY, ['library', ...SHAREABLE_ITEM_KINDS]),
+      owners: await listOwnersSharingWith(deps.logs(), PUBLISHED_RECORDS_INDEX_KEY, [
+        'library',
+        ...SHAREABLE_ITEM_KINDS,
+      ]),
     })),
     defineRpcHandler(accountDirectoryCalls.libraryLogs, async ({ libraries }) => {
       const logs = new Set<string>();
@@ -240,17 +248,17 @@ async function mapStandbyErrors(work: Promise<void> | undefined): Promise<void> 
   }
 }
 
-async function recall({ directory, members, registry, homes }: DirectoryHandlerDeps, id: string, peer: string) {
+async function recall({ directory, members, registry, homes }: AccountDirectoryRpcDeps, id: string, peer: string) {
   const account = await directory.byId(id);
   if (account === undefined) throw accountDirectoryErrors('not-found');
   const institution = members && institutionOfAccount(account, members);
   if (institution === undefined || institution !== members?.institutionOf(peer)) {
-    throw placementErrors('not-own-user', { login: account.username });
+    throw dataPlacementErrors('not-own-user', { login: account.username });
   }
   if (account.home === peer) return;
   const node = registry.get(peer);
   if (node?.record.state !== 'serving' || node.awayUntil !== undefined) {
-    throw placementErrors('forbidden', { reason: 'this node is leaving and cannot accept accounts' });
+    throw dataPlacementErrors('forbidden', { reason: 'this node is leaving and cannot accept accounts' });
   }
   await homes.move(account, peer, 'its institution recalled it');
 }
@@ -259,7 +267,7 @@ async function recall({ directory, members, registry, homes }: DirectoryHandlerD
 export async function listOwnersSharingWith(
   log: Pick<AccountLog, 'listedFor'>,
   whom: string,
-  kinds: readonly RecordKind[],
+  kinds: readonly AccountRecordKind[],
 ): Promise<string[]> {
   return listSharingOwners(log, whom, kinds, SHARING_OWNERS_LISTED_MAX);
 }

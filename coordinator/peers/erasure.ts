@@ -1,10 +1,14 @@
 /** The coordinator's handlers for the erasure calls of `/galaxy/deletion/1`. */
-import { ERASURE_HOLDERS_PAGE_MAX, erasureCalls, TOMBSTONES_PAGE_MAX } from '../../protocol/calls/erasure.js';
-import { type AccountTombstoneStore, TOMBSTONES_NAMESPACE } from '../../protocol/erasure/tombstones.js';
-import { checkErasureOrder } from '../../protocol/trust/erasure.js';
+import {
+  ACCOUNT_TOMBSTONES_PAGE_MAX,
+  accountErasureCalls,
+  ERASURE_HOLDERS_PAGE_MAX,
+} from '../../protocol/calls/erasure.js';
+import { ACCOUNT_TOMBSTONES_DB_NAMESPACE, type AccountTombstoneStore } from '../../protocol/erasure/tombstones.js';
+import { verifySignedErasureOrder } from '../../protocol/trust/erasure.js';
 import { defineRpcHandler, type RpcHandler } from '../../protocol/wire/rpc.js';
 import type { AccountErasureCoordinator } from '../repository/erasures.js';
-import type { DirectoryChangeReplicator } from '../standby/second-machine.js';
+import type { AccountDirectoryChangeReplicator } from '../standby/second-machine.js';
 
 export function createErasureCallHandlers({
   erasures,
@@ -13,27 +17,32 @@ export function createErasureCallHandlers({
 }: {
   erasures: AccountErasureCoordinator;
   tombstones: AccountTombstoneStore;
-  secondMachine?: Pick<DirectoryChangeReplicator, 'secure'>;
+  secondMachine?: Pick<AccountDirectoryChangeReplicator, 'secure'>;
 }): RpcHandler[] {
   const empty = () => ({});
   return [
-    defineRpcHandler(erasureCalls.check, ({ account }, { peer }) => erasures.check(peer, account)),
-    defineRpcHandler(erasureCalls.order, async ({ order }, { peer }) => {
+    defineRpcHandler(accountErasureCalls.check, ({ account }, { peer }) => erasures.check(peer, account)),
+    defineRpcHandler(accountErasureCalls.order, async ({ order }, { peer }) => {
       const tombstone = await erasures.countersign(peer, order);
-      await secondMachine?.secure([{ ns: TOMBSTONES_NAMESPACE, key: checkErasureOrder(order, peer) }], 'mergeable');
+      await secondMachine?.secure(
+        [{ ns: ACCOUNT_TOMBSTONES_DB_NAMESPACE, key: verifySignedErasureOrder(order, peer) }],
+        'mergeable',
+      );
       return { tombstone };
     }),
-    defineRpcHandler(erasureCalls.list, async ({ after = '' }) => {
+    defineRpcHandler(accountErasureCalls.list, async ({ after = '' }) => {
       const rest = tombstones.countersigned().filter(({ account }) => account > after);
-      return { tombstones: rest.slice(0, TOMBSTONES_PAGE_MAX).map(({ token }) => token) };
+      return { tombstones: rest.slice(0, ACCOUNT_TOMBSTONES_PAGE_MAX).map(({ token }) => token) };
     }),
-    defineRpcHandler(erasureCalls.restore, (request) => erasures.accept(request.tombstones).then(empty)),
-    defineRpcHandler(erasureCalls.addFiles, ({ account, blobs }) => erasures.addFiles(account, blobs).then(empty)),
-    defineRpcHandler(erasureCalls.confirm, (report, { peer }) => erasures.confirm(peer, report).then(empty)),
-    defineRpcHandler(erasureCalls.files, async ({ account, after }) => ({
+    defineRpcHandler(accountErasureCalls.restore, (request) => erasures.accept(request.tombstones).then(empty)),
+    defineRpcHandler(accountErasureCalls.addFiles, ({ account, blobs }) =>
+      erasures.addFiles(account, blobs).then(empty),
+    ),
+    defineRpcHandler(accountErasureCalls.confirm, (report, { peer }) => erasures.confirm(peer, report).then(empty)),
+    defineRpcHandler(accountErasureCalls.files, async ({ account, after }) => ({
       blobs: await erasures.unsharedFiles(account, after),
     })),
-    defineRpcHandler(erasureCalls.holders, async ({ account, offset }) => ({
+    defineRpcHandler(accountErasureCalls.holders, async ({ account, offset }) => ({
       holders: (await erasures.holders(account)).slice(offset, offset + ERASURE_HOLDERS_PAGE_MAX),
     })),
   ];

@@ -11,10 +11,10 @@ import {
 import { type GossipHeartbeat, heartbeatTopic, validateHeartbeat } from '../../protocol/membership/heartbeat.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
-import type { MemberList } from '../../protocol/trust/members.js';
+import type { NodeMembershipList } from '../../protocol/trust/members.js';
 
 export function relayMembershipChanges(
-  deps: { host: Pick<P2pHost, 'subscribe'>; members: Pick<MemberList, 'admits' | 'get'>; clock: Clock },
+  deps: { host: Pick<P2pHost, 'subscribe'>; members: Pick<NodeMembershipList, 'admits' | 'get'>; clock: Clock },
   { network }: { network: string },
 ): void {
   const { host, members, clock } = deps;
@@ -37,7 +37,11 @@ export function relayMembershipChanges(
 
 /** Relays the heartbeats of older nodes, which do not gossip membership changes. */
 export function relayHeartbeats(
-  deps: { host: Pick<P2pHost, 'subscribe'>; members: Pick<MemberList, 'admits' | 'onChange' | 'get'>; clock: Clock },
+  deps: {
+    host: Pick<P2pHost, 'subscribe'>;
+    members: Pick<NodeMembershipList, 'admits' | 'onChange' | 'get'>;
+    clock: Clock;
+  },
   options: { network: string },
 ): void {
   // The last heartbeat of each member. Non-members are ignored earlier, so the map cannot grow without limit.

@@ -4,38 +4,38 @@
  */
 
 import { accountDirectoryErrors } from '../../protocol/calls/directory-errors.js';
-import { handoverCalls } from '../../protocol/calls/handover.js';
+import { nodeDrainCalls } from '../../protocol/calls/handover.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
 import { defineRpcHandler, serveCalls } from '../../protocol/wire/rpc.js';
-import type { Account, Directory } from '../directory/directory.js';
+import type { Account, CoordinatorAccountDirectory } from '../directory/directory.js';
 import type { NodeDrainManager } from '../drains/drains.js';
 import type { HomeNodeAssigner } from '../homes/homes.js';
 import type { AccountMover } from '../homes/moves.js';
 import type { MemberNodeRegistry } from '../members/registry.js';
 import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
 import type { CoordinatorQuorum } from '../standby/authority.js';
-import type { DirectoryChangeReplicator } from '../standby/second-machine.js';
+import type { AccountDirectoryChangeReplicator } from '../standby/second-machine.js';
 
 /** The reason returned when a node repeats a handover request whose response was lost. */
 const ALREADY_HANDED_OVER = ['the account has already been handed over'];
 
-export interface HandoverRpcHandlerDeps {
+export interface NodeDrainRpcHandlerDeps {
   host: Pick<P2pHost, 'handle'>;
   drains: NodeDrainManager;
   authority?: Pick<CoordinatorQuorum, 'require'>;
-  secondMachine?: Pick<DirectoryChangeReplicator, 'secure'>;
+  secondMachine?: Pick<AccountDirectoryChangeReplicator, 'secure'>;
   homes: HomeNodeAssigner;
   /** Checks tool requirements before failback. If omitted, accounts fail back regardless of them. */
   moves?: Pick<AccountMover, 'decide' | 'carryOut'>;
-  directory: Directory;
+  directory: CoordinatorAccountDirectory;
   registry: MemberNodeRegistry;
   clock: Clock;
   log: Logger;
 }
 
-export async function serveHandoverRpc(deps: HandoverRpcHandlerDeps): Promise<void> {
+export async function serveNodeDrainRpc(deps: NodeDrainRpcHandlerDeps): Promise<void> {
   const { drains, directory, registry } = deps;
   const newHome = ({ home, epoch }: Account, reasons: readonly string[]) => {
     const peer = registry.get(home);
@@ -48,14 +48,16 @@ export async function serveHandoverRpc(deps: HandoverRpcHandlerDeps): Promise<vo
     };
   };
   await serveCalls(deps, 'handover', [
-    defineRpcHandler(handoverCalls.terms, async (_request, { peer }) => drains.terms(peer)),
-    defineRpcHandler(handoverCalls.announce, async ({ acceptCopies }, { peer }) => drains.announce(peer, acceptCopies)),
-    defineRpcHandler(handoverCalls.away, async ({ forMs }, { peer }) => {
+    defineRpcHandler(nodeDrainCalls.terms, async (_request, { peer }) => drains.terms(peer)),
+    defineRpcHandler(nodeDrainCalls.announce, async ({ acceptCopies }, { peer }) =>
+      drains.announce(peer, acceptCopies),
+    ),
+    defineRpcHandler(nodeDrainCalls.away, async ({ forMs }, { peer }) => {
       const until = deps.clock.now() + forMs;
       await registry.goesAway(peer, until);
       return { until };
     }),
-    defineRpcHandler(handoverCalls.rehome, async ({ account: id }, { peer }) => {
+    defineRpcHandler(nodeDrainCalls.rehome, async ({ account: id }, { peer }) => {
       if (registry.get(peer)?.awayUntil === undefined) drains.assertDraining(peer);
       const account = await directory.byId(id);
       if (account === undefined) throw accountDirectoryErrors('not-found');
@@ -63,7 +65,7 @@ export async function serveHandoverRpc(deps: HandoverRpcHandlerDeps): Promise<vo
       const { account: now, route } = await deps.homes.handOver(account);
       return newHome(now, route.reasons);
     }),
-    defineRpcHandler(handoverCalls.mayGoHome, async ({ accounts }, { peer }) => {
+    defineRpcHandler(nodeDrainCalls.mayGoHome, async ({ accounts }, { peer }) => {
       const known = await Promise.all(accounts.map((id) => directory.byId(id)));
       const going: string[] = [];
       for (const one of known) {
@@ -72,18 +74,18 @@ export async function serveHandoverRpc(deps: HandoverRpcHandlerDeps): Promise<vo
       }
       return { accounts: going };
     }),
-    defineRpcHandler(handoverCalls.goHome, async ({ account: id }, { peer }) => {
+    defineRpcHandler(nodeDrainCalls.goHome, async ({ account: id }, { peer }) => {
       const account = await directory.byId(id);
       if (account === undefined) throw accountDirectoryErrors('not-found');
       if (account.home !== peer) return newHome(account, ALREADY_HANDED_OVER);
       const { account: now, reasons } = await (deps.moves?.carryOut(account) ?? deps.homes.goHome(account));
       return newHome(now, reasons);
     }),
-    defineRpcHandler(handoverCalls.inventory, async ({ page, items, last }, { peer }) => ({
+    defineRpcHandler(nodeDrainCalls.inventory, async ({ page, items, last }, { peer }) => ({
       items: await drains.addPage(peer, page, items, last),
     })),
-    defineRpcHandler(handoverCalls.compare, async ({ root, round }, { peer }) => drains.compare(peer, root, round)),
-    defineRpcHandler(handoverCalls.receipt, async ({ root }, { peer }) => {
+    defineRpcHandler(nodeDrainCalls.compare, async ({ root, round }, { peer }) => drains.compare(peer, root, round)),
+    defineRpcHandler(nodeDrainCalls.receipt, async ({ root }, { peer }) => {
       // Skip the quorum check on a retry: the drained node no longer counts towards the majority, but must still get
       // its receipt.
       if (registry.get(peer)?.record.state !== 'drained') await deps.authority?.require();
@@ -92,7 +94,7 @@ export async function serveHandoverRpc(deps: HandoverRpcHandlerDeps): Promise<vo
       await deps.secondMachine?.secure([{ ns: COORDINATOR_STORE_NAMESPACES.receipts, key }], 'mergeable');
       return { receipt };
     }),
-    defineRpcHandler(handoverCalls.cancel, async (_request, { peer }) => {
+    defineRpcHandler(nodeDrainCalls.cancel, async (_request, { peer }) => {
       await drains.cancel(peer);
       return {};
     }),

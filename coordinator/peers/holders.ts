@@ -1,10 +1,10 @@
 /** Queries holders to verify a drain: the repository directly, and nodes over `/galaxy/blob/1` and `/galaxy/log/1`. */
 import type { BlobStore } from '../../protocol/blobs/blob.js';
-import { ChunkReader } from '../../protocol/blobs/chunk-reader.js';
-import { encodeBlobRequest, readChunkHeader, readGetReply } from '../../protocol/blobs/frames.js';
+import { VerifyingBlobChunkReader } from '../../protocol/blobs/chunk-reader.js';
+import { encodeBlobRequest, readBlobGetReply, readChunkHeader } from '../../protocol/blobs/frames.js';
 import { IdleTimeoutStream } from '../../protocol/blobs/guarded-stream.js';
 import { queryHeldBlobs } from '../../protocol/blobs/held.js';
-import { chunkLength, isValidChunk, manifestLength, verifyManifest } from '../../protocol/blobs/manifest.js';
+import { chunkLength, getBlobManifestByteLength, isValidChunk, verifyManifest } from '../../protocol/blobs/manifest.js';
 import type { AccountLog } from '../../protocol/log/account-log.js';
 import { accountLogRpcCalls } from '../../protocol/log/exchange.js';
 import type { VersionVector } from '../../protocol/log/segment.js';
@@ -13,11 +13,11 @@ import { defineErrors } from '../../protocol/runtime/errors.js';
 import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
 import { runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
 import { abortStreamOnSignal, FrameReader, writeFrame } from '../../protocol/wire/bulk.js';
-import { PROTOCOL_LIMITS, PROTOCOLS } from '../../protocol/wire/limits.js';
+import { LIBP2P_PROTOCOLS, PROTOCOL_LIMITS } from '../../protocol/wire/limits.js';
 import { callPeer } from '../../protocol/wire/rpc.js';
 import type { HolderContentQueries } from '../drains/holder-verifier.js';
 
-export const holderErrors = defineErrors('holder', {
+export const drainHolderQueryErrors = defineErrors('holder', {
   refused: {
     kind: 'unavailable',
     say: 'The holder {peer} did not send the file {blob}: {reason}.',
@@ -53,21 +53,21 @@ export class HolderQueryClient implements HolderContentQueries {
   }
 
   private async checkRemote(peer: string, id: string, chunk: number, limit: AbortSignal): Promise<void> {
-    const inner = await this.deps.host.openStream(peer, PROTOCOLS.blob, limit);
+    const inner = await this.deps.host.openStream(peer, LIBP2P_PROTOCOLS.blob, limit);
     const stream = new IdleTimeoutStream(inner, this.deps.clock, PROTOCOL_LIMITS.blob.deadlineMs);
     const unwatch = abortStreamOnSignal(stream, limit);
     try {
       const reader = new FrameReader(stream);
       await writeFrame(stream, encodeBlobRequest({ kind: 'get', id, manifest: true, start: chunk, count: 1 }));
-      const reply = await readGetReply(reader, 1);
-      if (reply.refusal) throw holderErrors('refused', { peer, blob: id, reason: reply.refusal.reason });
-      const manifest = verifyManifest(id, await reader.readExactly(manifestLength(reply.size)));
+      const reply = await readBlobGetReply(reader, 1);
+      if (reply.refusal) throw drainHolderQueryErrors('refused', { peer, blob: id, reason: reply.refusal.reason });
+      const manifest = verifyManifest(id, await reader.readExactly(getBlobManifestByteLength(reply.size)));
       // An empty blob has no chunk: its manifest is all there is to check.
       if (manifest.chunks.length === 0) return;
       const piece = await readChunkHeader(reader);
-      if (piece.givenUp) throw holderErrors('refused', { peer, blob: id, reason: piece.givenUp.reason });
+      if (piece.givenUp) throw drainHolderQueryErrors('refused', { peer, blob: id, reason: piece.givenUp.reason });
       const bytes = await reader.readExactly(chunkLength(manifest.size, chunk));
-      if (!isValidChunk(manifest, chunk, bytes)) throw holderErrors('wrong-bytes', { peer, blob: id, chunk });
+      if (!isValidChunk(manifest, chunk, bytes)) throw drainHolderQueryErrors('wrong-bytes', { peer, blob: id, chunk });
     } finally {
       unwatch();
       stream.abort(new Error('the spot check is finished'));
@@ -80,7 +80,7 @@ export class HolderQueryClient implements HolderContentQueries {
   }
 
   private async checkLocal(id: string, chunk: number): Promise<void> {
-    const chunks = new ChunkReader(this.deps.repository.blobs);
+    const chunks = new VerifyingBlobChunkReader(this.deps.repository.blobs);
     try {
       const manifest = await this.deps.repository.blobs.manifest(id);
       if (manifest.chunks.length > 0) await chunks.read(id, manifest, chunk);

@@ -11,10 +11,10 @@ import type { Clock } from '../../protocol/runtime/clock.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
 import { packageVersion } from '../../protocol/runtime/package.js';
-import type { MemberList } from '../../protocol/trust/members.js';
+import type { NodeMembershipList } from '../../protocol/trust/members.js';
 import { defineRpcHandler, serveCalls } from '../../protocol/wire/rpc.js';
 import { OLDEST_PEER_VERSION } from '../../protocol/wire/versions.js';
-import type { Invitations } from '../directory/invitations.js';
+import type { NodeInvitationService } from '../directory/invitations.js';
 import { findVersionIncompatibility } from '../members/versions.js';
 import type { NodeReachabilityChecker } from './reachability.js';
 
@@ -30,8 +30,8 @@ export interface JoinRequestHandlerDeps {
    * yet.
    */
   standbyAddresses?(): string[];
-  invitations: Invitations;
-  members: MemberList;
+  invitations: NodeInvitationService;
+  members: NodeMembershipList;
   reachability: NodeReachabilityChecker;
   clock: Clock;
   log: Logger;

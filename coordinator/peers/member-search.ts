@@ -24,17 +24,17 @@ const PAUSES = { firstMs: 1000, mostMs: 30_000 };
 const DIAL_MS = 5000;
 const DIAL_CONCURRENCY = 32;
 
-export interface MissingMemberDialerDeps extends CoordinatorListPollDeps {
+export interface UnregisteredNodeDialerDeps extends CoordinatorListPollDeps {
   host: Pick<P2pHost, 'connect' | 'openStream'>;
   authority: Pick<CoordinatorQuorum, 'voters'>;
   feeds: StandbyChangeFeeds;
 }
 
-export class MissingMemberDialer implements LifecycleService {
+export class UnregisteredNodeDialer implements LifecycleService {
   private readonly background: BackgroundTasks;
   private readonly dialLimit = new Semaphore(DIAL_CONCURRENCY);
 
-  constructor(private readonly deps: MissingMemberDialerDeps) {
+  constructor(private readonly deps: UnregisteredNodeDialerDeps) {
     this.background = new BackgroundTasks(deps);
   }
 

@@ -23,20 +23,20 @@ import { packageVersion } from '../../protocol/runtime/package.js';
 import { runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
 import { KeyedMutex } from '../../protocol/runtime/waiting/keyed-mutex.js';
 import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
-import { CREDENTIAL_GRACE_MS, issueCredential } from '../../protocol/trust/credential.js';
+import { issueMemberCredential, MEMBER_CREDENTIAL_GRACE_MS } from '../../protocol/trust/credential.js';
 import type { Signer } from '../../protocol/trust/identity.js';
-import type { MemberList } from '../../protocol/trust/members.js';
+import type { NodeMembershipList } from '../../protocol/trust/members.js';
 import { type MessageChannel, serveChannel } from '../../protocol/wire/channel.js';
 import { PROTOCOL_LIMITS } from '../../protocol/wire/limits.js';
-import { type Directory, getFailbackTarget } from '../directory/directory.js';
+import { type CoordinatorAccountDirectory, getFailbackTarget } from '../directory/directory.js';
 import type { CoordinatorTermTracker } from '../directory/terms.js';
-import { decideNodeAdmission, type NodeAdmissionDecision } from '../members/admission.js';
+import { decideNodeRegistration, type NodeRegistrationDecision } from '../members/admission.js';
 import type { Peer } from '../members/peer.js';
 import type { MemberNodeRegistry } from '../members/registry.js';
-import { getOtherMemberVersions } from '../members/versions.js';
+import { getOtherNodeVersions } from '../members/versions.js';
 import type { AccountErasureCoordinator } from '../repository/erasures.js';
-import type { ReportedLogHeads } from '../repository/heads.js';
-import type { MemberLogDeliveryReports } from '../repository/reports.js';
+import type { NodeAccountLogPositionTracker } from '../repository/heads.js';
+import type { AccountLogDeliveryWatermarks } from '../repository/reports.js';
 import { describeFailedCommands, NodeCommandTracker, type StatusAudience } from './commands.js';
 import type { NodeReachabilityChecker } from './reachability.js';
 import { PeerStatusBroadcaster, toPeerStatus } from './status-broadcaster.js';
@@ -71,11 +71,11 @@ export interface NodeRegistrationServerDeps {
     hear(peer: string, name: string, hello: NodeRegistrationHelloMessage, signal: AbortSignal): Promise<void>;
   };
   registry: MemberNodeRegistry;
-  members: MemberList;
-  directory: Directory;
+  members: NodeMembershipList;
+  directory: CoordinatorAccountDirectory;
   reachability: NodeReachabilityChecker;
-  heads: Pick<ReportedLogHeads, 'observe'>;
-  reports?: Pick<MemberLogDeliveryReports, 'observe'>;
+  heads: Pick<NodeAccountLogPositionTracker, 'observe'>;
+  reports?: Pick<AccountLogDeliveryWatermarks, 'observe'>;
   erasures?: Pick<AccountErasureCoordinator, 'news'>;
   signer: Signer;
   clock: Clock;
@@ -262,7 +262,7 @@ export class NodeRegistrationServer {
     return session;
   }
 
-  private async admission(peer: string, hello: NodeRegistrationHelloMessage): Promise<NodeAdmissionDecision> {
+  private async admission(peer: string, hello: NodeRegistrationHelloMessage): Promise<NodeRegistrationDecision> {
     const { registry, clock } = this.deps;
     const arrivedAtMs = clock.now();
     const rival = this.sessions.get(peer);
@@ -275,7 +275,7 @@ export class NodeRegistrationServer {
       record.reachable = check.verified;
       record.reachableReason = check.reason;
     }
-    return decideNodeAdmission(
+    return decideNodeRegistration(
       {
         peerId: peer,
         boot: hello.boot,
@@ -289,10 +289,10 @@ export class NodeRegistrationServer {
       record,
       {
         nowMs: arrivedAtMs,
-        graceMs: CREDENTIAL_GRACE_MS,
+        graceMs: MEMBER_CREDENTIAL_GRACE_MS,
         versionMin: this.options.versionMin,
         version: packageVersion(),
-        members: getOtherMemberVersions(registry.list(), peer),
+        members: getOtherNodeVersions(registry.list(), peer),
         requireReachableUrl: this.options.requireReachableUrl,
       },
     );
@@ -308,7 +308,7 @@ export class NodeRegistrationServer {
 
   private async refuse(
     channel: Channel,
-    admission: Extract<NodeAdmissionDecision, { admitted: false }>,
+    admission: Extract<NodeRegistrationDecision, { admitted: false }>,
   ): Promise<void> {
     const error = nodeRegistrationErrors(admission.code, admission.data);
     this.deps.log.warn({ peer: channel.peer, code: error.code, reasons: admission.reasons }, 'registration rejected');
@@ -353,7 +353,7 @@ export class NodeRegistrationServer {
     const member = members.get(peer);
     if (member === undefined) return undefined;
     if (members.standing(member.credential, clock.now()).state === 'fresh') return undefined;
-    const { token } = issueCredential(signer, member.credential, clock.now());
+    const { token } = issueMemberCredential(signer, member.credential, clock.now());
     await members.merge([token]);
     return token;
   }

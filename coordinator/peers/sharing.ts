@@ -3,31 +3,31 @@
  * its copy of the log must be.
  */
 import { accountDirectoryErrors } from '../../protocol/calls/directory-errors.js';
-import { sharingCalls } from '../../protocol/calls/sharing.js';
+import { sharedItemFailoverCalls } from '../../protocol/calls/sharing.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
 import { defineRpcHandler, serveCalls } from '../../protocol/wire/rpc.js';
-import type { Directory } from '../directory/directory.js';
+import type { CoordinatorAccountDirectory } from '../directory/directory.js';
 import type { MemberNodeRegistry } from '../members/registry.js';
 import type { IndirectNodeProber } from '../members/witnesses.js';
-import type { ReportedLogHeads } from '../repository/heads.js';
-import type { Repository } from '../repository/repository.js';
+import type { NodeAccountLogPositionTracker } from '../repository/heads.js';
+import type { CoordinatorDataRepository } from '../repository/repository.js';
 
-export interface SharingRpcHandlerDeps {
+export interface CoordinatorSharingRpcDeps {
   host: Pick<P2pHost, 'handle'>;
-  directory: Pick<Directory, 'byId'>;
+  directory: Pick<CoordinatorAccountDirectory, 'byId'>;
   registry: Pick<MemberNodeRegistry, 'get'>;
   witnesses: Pick<IndirectNodeProber, 'about'>;
-  heads: Pick<ReportedLogHeads, 'announcedBy'>;
-  repository: Pick<Repository, 'accounts'>;
+  heads: Pick<NodeAccountLogPositionTracker, 'announcedBy'>;
+  repository: Pick<CoordinatorDataRepository, 'accounts'>;
   clock: Clock;
   log: Logger;
 }
 
-export async function serveSharingRpc(deps: SharingRpcHandlerDeps): Promise<void> {
+export async function serveCoordinatorSharingRpc(deps: CoordinatorSharingRpcDeps): Promise<void> {
   const { directory, registry, witnesses, heads, repository } = deps;
-  const extent = defineRpcHandler(sharingCalls.extent, async ({ account }) => {
+  const extent = defineRpcHandler(sharedItemFailoverCalls.extent, async ({ account }) => {
     const home = (await directory.byId(account))?.home;
     if (home === undefined) throw accountDirectoryErrors('not-found');
     const held = Object.entries(await repository.accounts.vector(account));

@@ -1,40 +1,40 @@
 /** Fetches data from members for the repository: logs over `/galaxy/log/1` and files over `/galaxy/blob/1`. */
-import type { FastTransferChannel } from '../../protocol/blobs/fast-lane.js';
+import type { FastTransferChannel } from '../../protocol/blobs/fast-channel.js';
 import { BlobFetcher } from '../../protocol/blobs/fetch.js';
 import { queryHeldBlobs } from '../../protocol/blobs/held.js';
-import { LogExchangeClient } from '../../protocol/log/exchange.js';
+import { AccountLogExchangeClient } from '../../protocol/log/exchange.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { isDomainError } from '../../protocol/runtime/errors.js';
 import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
 import { runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
-import type { RepositoryRebuildSources } from '../repository/rebuild.js';
-import type { Repository } from '../repository/repository.js';
+import type { CoordinatorStorageRebuildSources } from '../repository/rebuild.js';
+import type { CoordinatorDataRepository } from '../repository/repository.js';
 
 /** Transfer timeouts. They are long because a log or a file can be very large. */
 const PULL_MS = 10 * 60_000;
 const FETCH_MS = 24 * 3600_000;
 const QUERY_TIMEOUT_MS = 20_000;
 
-export interface MemberDataClientDeps {
+export interface NodeAccountLogAndBlobFetcherDeps {
   host: Pick<P2pHost, 'openStream' | 'connect' | 'isConnected'>;
   fastLane?: Pick<FastTransferChannel, 'mayOpen' | 'open'>;
-  repository: Pick<Repository, 'accounts' | 'blobs' | 'whyNotStored'>;
+  repository: Pick<CoordinatorDataRepository, 'accounts' | 'blobs' | 'whyNotStored'>;
   clock: Clock;
   log: Logger;
 }
 
-export class MemberDataClient implements RepositoryRebuildSources, LifecycleService {
-  private opened: { exchange: LogExchangeClient; fetcher: BlobFetcher } | undefined;
+export class NodeAccountLogAndBlobFetcher implements CoordinatorStorageRebuildSources, LifecycleService {
+  private opened: { exchange: AccountLogExchangeClient; fetcher: BlobFetcher } | undefined;
 
-  constructor(private readonly deps: MemberDataClientDeps) {}
+  constructor(private readonly deps: NodeAccountLogAndBlobFetcherDeps) {}
 
   /** Creates the log and blob clients. Must run after the repository has started. */
   async start(): Promise<void> {
     const { host, fastLane, repository, clock, log } = this.deps;
     this.opened = {
-      exchange: new LogExchangeClient({
+      exchange: new AccountLogExchangeClient({
         host,
         log: repository.accounts,
         mayStore: (segment) => repository.whyNotStored(segment),
@@ -87,7 +87,7 @@ export class MemberDataClient implements RepositoryRebuildSources, LifecycleServ
     });
   }
 
-  private get parts(): { exchange: LogExchangeClient; fetcher: BlobFetcher } {
+  private get parts(): { exchange: AccountLogExchangeClient; fetcher: BlobFetcher } {
     if (this.opened === undefined) throw new Error('the member data client has not been started');
     return this.opened;
   }

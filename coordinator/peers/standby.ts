@@ -5,32 +5,32 @@
 
 import {
   exchangeCoordinatorListCall,
-  firstStandbyPage,
   standbyErrors,
   standbyReplicationCalls,
+  takeFirstStandbySyncPage,
 } from '../../protocol/calls/standby.js';
 import type { BlobPlacementRules } from '../../protocol/placement/blob-rules.js';
-import type { EvictedLocalOnlyLogs } from '../../protocol/placement/eviction.js';
+import type { EvictedLocalOnlyAccountLogs } from '../../protocol/placement/eviction.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
 import { defineRpcHandler, serveCalls, withCallerCheck } from '../../protocol/wire/rpc.js';
-import type { CoordinatorMachineState } from '../directory/seat.js';
-import type { Repository } from '../repository/repository.js';
+import type { CoordinatorRoleAndListTracker } from '../directory/seat.js';
+import type { CoordinatorDataRepository } from '../repository/repository.js';
 import type { CoordinatorQuorum } from '../standby/authority.js';
 import type { StandbyChangeFeeds } from '../standby/feed.js';
 import { computeAccountLogDigest } from '../standby/repository-copy.js';
-import type { DirectoryRowMergeDeps } from '../standby/rows.js';
-import { iterateReplicatedRows, mergeDirectoryRows } from '../standby/rows.js';
+import type { StandbyRowMergeDeps } from '../standby/rows.js';
+import { iterateReplicatedRows, mergeOtherCoordinatorRows } from '../standby/rows.js';
 
-export interface StandbyRpcHandlerDeps extends DirectoryRowMergeDeps {
+export interface StandbyRpcHandlerDeps extends StandbyRowMergeDeps {
   host: Pick<P2pHost, 'handle'>;
-  seat: CoordinatorMachineState;
+  seat: CoordinatorRoleAndListTracker;
   feeds: StandbyChangeFeeds;
   authority: CoordinatorQuorum;
-  repository: Pick<Repository, 'accounts' | 'blobs'>;
+  repository: Pick<CoordinatorDataRepository, 'accounts' | 'blobs'>;
   blobRules: BlobPlacementRules;
-  evicted: Pick<EvictedLocalOnlyLogs, 'has'>;
+  evicted: Pick<EvictedLocalOnlyAccountLogs, 'has'>;
   clock: Clock;
   log: Logger;
 }
@@ -40,9 +40,11 @@ export async function serveStandbyReplicationRpc(deps: StandbyRpcHandlerDeps): P
   const following = [
     defineRpcHandler(standbyReplicationCalls.attach, (standby) => seat.attach(standby).then(() => ({}))),
     defineRpcHandler(standbyReplicationCalls.rows, async ({ ns, after }) => ({
-      rows: await firstStandbyPage(iterateReplicatedRows(store, ns, { gt: after })),
+      rows: await takeFirstStandbySyncPage(iterateReplicatedRows(store, ns, { gt: after })),
     })),
-    defineRpcHandler(standbyReplicationCalls.merge, ({ rows }) => mergeDirectoryRows(deps, rows).then(() => ({}))),
+    defineRpcHandler(standbyReplicationCalls.merge, ({ rows }) =>
+      mergeOtherCoordinatorRows(deps, rows).then(() => ({})),
+    ),
     defineRpcHandler(standbyReplicationCalls.directory, async (poll, { signal }) => ({
       ...(await feeds.directory.poll(poll, signal)),
       roster: seat.activeToken(),

@@ -5,7 +5,7 @@
  */
 import { readFile } from 'node:fs/promises';
 import type { S3mini } from 's3mini';
-import { type Bucket, readFileInParts } from '../../protocol/blobs/bucket-storage.js';
+import { type ObjectStorageClient, readFileInParts } from '../../protocol/blobs/bucket-storage.js';
 import { type Clock, startDeadline } from '../../protocol/runtime/clock.js';
 import { raceWithAbortSignal, runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
 import { coordinatorErrors } from '../errors.js';
@@ -36,7 +36,7 @@ const PERMANENT_STATUSES = [301, 400, 401, 403, 404];
 export async function openBucket(
   options: BucketOptions,
   deps: { clock: Clock; environment: Record<string, string | undefined> },
-): Promise<Bucket | undefined> {
+): Promise<ObjectStorageClient | undefined> {
   const endpoint = options['repository.s3.endpoint'];
   if (endpoint === null) return undefined;
   const where = `${endpoint.replace(/\/+$/, '')}/${options['repository.s3.bucket']}`;
@@ -78,7 +78,7 @@ function assertNoError(body: ArrayBuffer): void {
   throw new Error(`the S3 service returned the error ${/<Code>([\w.]{1,64})<\/Code>/.exec(text)?.[1] ?? 'Unknown'}`);
 }
 
-class S3Bucket implements Bucket {
+class S3Bucket implements ObjectStorageClient {
   constructor(
     private readonly client: S3mini,
     private readonly prefix: string,

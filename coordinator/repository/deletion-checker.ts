@@ -4,25 +4,25 @@
  */
 import type { RetainedBlob } from '../../protocol/blobs/blob.js';
 import {
+  type BlobDeletionClock,
   type BlobDeletionContext,
   type BlobDeletionDecision,
   clampFutureTimestamps,
-  type DeletionClock,
   decideBlobDeletion,
 } from '../../protocol/deletion/decision.js';
 import type { BlobDeletionPolicy } from '../../protocol/deletion/deletion.js';
 import type { AccountLog } from '../../protocol/log/account-log.js';
-import type { MemberLogDeliveryReports } from './reports.js';
+import type { AccountLogDeliveryWatermarks } from './reports.js';
 
-export interface RepositoryDeletionCheckerDeps {
+export interface UnreferencedBlobCheckerDeps {
   accounts: () => Pick<AccountLog, 'needs'>;
-  reports: Pick<MemberLogDeliveryReports, 'list'>;
-  clock: DeletionClock;
+  reports: Pick<AccountLogDeliveryWatermarks, 'list'>;
+  clock: BlobDeletionClock;
 }
 
-export class RepositoryDeletionChecker implements BlobDeletionPolicy {
+export class UnreferencedBlobChecker implements BlobDeletionPolicy {
   constructor(
-    private readonly deps: RepositoryDeletionCheckerDeps,
+    private readonly deps: UnreferencedBlobCheckerDeps,
     private readonly options: { graceMs: number },
   ) {}
 

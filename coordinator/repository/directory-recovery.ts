@@ -4,23 +4,23 @@
  * its log.
  */
 import { getCredentialHashes } from '../../protocol/account/records.js';
-import { erasureErrors } from '../../protocol/calls/erasure.js';
+import { accountErasureErrors } from '../../protocol/calls/erasure.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { composeEpoch } from '../../protocol/trust/epoch.js';
 import { checkLeaseFor } from '../../protocol/trust/lease.js';
-import type { MemberList } from '../../protocol/trust/members.js';
-import type { Account, Directory, DirectoryAccountRegistration } from '../directory/directory.js';
+import type { NodeMembershipList } from '../../protocol/trust/members.js';
+import type { Account, CoordinatorAccountDirectory, DirectoryAccountRegistration } from '../directory/directory.js';
 import type { CoordinatorTermTracker } from '../directory/terms.js';
 import type { MemberNodeRegistry } from '../members/registry.js';
-import type { Repository } from './repository.js';
+import type { CoordinatorDataRepository } from './repository.js';
 
 export interface AccountDirectoryRecoveryDeps {
-  directory: Directory;
+  directory: CoordinatorAccountDirectory;
   terms: Pick<CoordinatorTermTracker, 'term' | 'hearEpoch'> & Partial<Pick<CoordinatorTermTracker, 'isTakeover'>>;
   clock?: Pick<Clock, 'now'>;
-  members: Pick<MemberList, 'get'>;
+  members: Pick<NodeMembershipList, 'get'>;
   registry: Pick<MemberNodeRegistry, 'get'>;
-  repository: Pick<Repository, 'accounts' | 'newestLease'>;
+  repository: Pick<CoordinatorDataRepository, 'accounts' | 'newestLease'>;
   /** PeerId of this coordinator. */
   coordinator: string;
 }
@@ -49,7 +49,7 @@ export class AccountDirectoryRecovery {
     const createdAt = known?.createdAt ?? this.deps.clock?.now() ?? 0;
     await directory.merge({ ...reported, createdAt, sessionsAfter: 0 }, true);
     const merged = await directory.byId(claim.account);
-    if (merged === undefined) throw erasureErrors('erased', { account: claim.account });
+    if (merged === undefined) throw accountErasureErrors('erased', { account: claim.account });
     return merged;
   }
 

@@ -1,32 +1,32 @@
 /** Coordinates account erasure: countersigns orders, collects confirmations and decides when files may be deleted. */
 import { z } from 'zod';
 import {
+  type accountErasureCalls,
+  accountErasureErrors,
   confirmedErasureStageSchema,
-  type erasureCalls,
-  erasureErrors,
   type HolderErasureStatus,
   type UnerasedBackups,
   unerasedBackupsSchema,
 } from '../../protocol/calls/erasure.js';
 import type { ErasureSyncState } from '../../protocol/calls/register.js';
-import { DATASET_COPY_LOG_DELAY_MS_MAX } from '../../protocol/deletion/decision.js';
+import { DATASET_READ_TO_COPY_DELAY_MS_MAX } from '../../protocol/deletion/decision.js';
 import type { ErasedAccountBlobList } from '../../protocol/erasure/erased-files.js';
 import type { AccountErasureState, AccountTombstoneStore } from '../../protocol/erasure/tombstones.js';
-import { keyRangeUnder, LOG_NAMESPACE, toSortableKey } from '../../protocol/log/namespaces.js';
-import { segmentRowSchema } from '../../protocol/log/rows.js';
+import { ACCOUNT_LOG_DB_NAMESPACES, keyRangeUnder, toSortableKey } from '../../protocol/log/namespaces.js';
+import { accountLogSegmentRowSchema } from '../../protocol/log/rows.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
-import { readJson, type Store, type StoreOp } from '../../protocol/runtime/store/store.js';
+import { type KeyValueStore, type KeyValueWriteOp, readJson } from '../../protocol/runtime/store/store.js';
 import { REPOSITORY_FAILURE_DOMAIN } from '../../protocol/trust/credential.js';
 import {
-  checkErasureOrder,
-  checkTombstone,
   countersignErasure,
   signNextErasureRound,
+  verifyAccountTombstone,
+  verifySignedErasureOrder,
 } from '../../protocol/trust/erasure.js';
 import type { Signer } from '../../protocol/trust/identity.js';
-import type { MemberList } from '../../protocol/trust/members.js';
+import type { NodeMembershipList } from '../../protocol/trust/members.js';
 import { getNodeNumberFromId } from '../../protocol/wire/ids.js';
-import type { Directory } from '../directory/directory.js';
+import type { CoordinatorAccountDirectory } from '../directory/directory.js';
 import type { MemberNodeRegistry } from '../members/registry.js';
 import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
 import {
@@ -35,9 +35,9 @@ import {
   hasMemberLeft,
   isVersionTooOldForErasure,
 } from './erasure-rules.js';
-import { countRepositoryLogEntries } from './log-gaps.js';
-import type { MemberLogDeliveryReports } from './reports.js';
-import type { Repository } from './repository.js';
+import { countLogEntriesAtCoordinator } from './log-gaps.js';
+import type { AccountLogDeliveryWatermarks } from './reports.js';
+import type { CoordinatorDataRepository } from './repository.js';
 
 const confirmationRow = z.object({
   stage: confirmedErasureStageSchema,
@@ -50,14 +50,14 @@ const confirmationRow = z.object({
 type Confirmation = z.output<typeof confirmationRow>;
 
 export interface AccountErasureCoordinatorDeps {
-  store: Store;
+  store: KeyValueStore;
   tombstones: AccountTombstoneStore;
   files: ErasedAccountBlobList;
-  directory: Pick<Directory, 'byId'>;
-  members: Pick<MemberList, 'institutionOf'>;
+  directory: Pick<CoordinatorAccountDirectory, 'byId'>;
+  members: Pick<NodeMembershipList, 'institutionOf'>;
   registry: Pick<MemberNodeRegistry, 'get' | 'list'>;
-  repository: Pick<Repository, 'accounts' | 'newestLease'>;
-  reports: Pick<MemberLogDeliveryReports, 'list'>;
+  repository: Pick<CoordinatorDataRepository, 'accounts' | 'newestLease'>;
+  reports: Pick<AccountLogDeliveryWatermarks, 'list'>;
   signer: Signer;
   untouched: () => UnerasedBackups;
   onProgress: () => void;
@@ -86,17 +86,17 @@ export class AccountErasureCoordinator {
     const view = await this.deps.repository.accounts.view(account, { inPassing: true });
     return {
       libraries: [...view.list('library')].length,
-      entries: await countRepositoryLogEntries(this.deps, account),
+      entries: await countLogEntriesAtCoordinator(this.deps, account),
     };
   }
 
   /**
    * Countersigns an erasure order and returns the tombstone once it is on disk.
-   * @throws The errors of `authorize` and `checkErasureOrder`.
+   * @throws The errors of `authorize` and `verifySignedErasureOrder`.
    */
   async countersign(peer: string, order: string): Promise<string> {
     const { tombstones, signer, clock } = this.deps;
-    const account = checkErasureOrder(order, peer);
+    const account = verifySignedErasureOrder(order, peer);
     const known = tombstones.get(account)?.token;
     if (known !== undefined) return known;
     await this.authorize(peer, account);
@@ -108,10 +108,10 @@ export class AccountErasureCoordinator {
 
   /**
    * Verifies and stores signed tombstones.
-   * @throws The errors of `checkTombstone`.
+   * @throws The errors of `verifyAccountTombstone`.
    */
   async accept(tokens: readonly string[]): Promise<void> {
-    await this.deps.tombstones.add(tokens.map((token) => checkTombstone(token, this.deps.signer.peerId)));
+    await this.deps.tombstones.add(tokens.map((token) => verifyAccountTombstone(token, this.deps.signer.peerId)));
   }
 
   async addFiles(account: string, blobs: readonly string[]): Promise<void> {
@@ -119,10 +119,13 @@ export class AccountErasureCoordinator {
     await this.deps.files.add(account, blobs);
   }
 
-  async confirm(peer: string, { accounts, ...report }: z.output<typeof erasureCalls.confirm.request>): Promise<void> {
+  async confirm(
+    peer: string,
+    { accounts, ...report }: z.output<typeof accountErasureCalls.confirm.request>,
+  ): Promise<void> {
     const { store, registry, onProgress } = this.deps;
     const nodeStore = registry.get(peer)?.record.last?.storeId;
-    const ops: StoreOp[] = [];
+    const ops: KeyValueWriteOp[] = [];
     for (const { account, round, stage, hadFiles } of accounts) {
       this.requireErasure(account);
       const key = `${account}/${peer}`;
@@ -151,7 +154,7 @@ export class AccountErasureCoordinator {
       const storeId = confirmations.get(peer)?.repositoryStore;
       return storeId === undefined ? undefined : { storeId, until: Number.MAX_SAFE_INTEGER };
     });
-    const isReported = reports.every(({ until = 0 }) => until > orderedAt + DATASET_COPY_LOG_DELAY_MS_MAX);
+    const isReported = reports.every(({ until = 0 }) => until > orderedAt + DATASET_READ_TO_COPY_DELAY_MS_MAX);
     return isReported ? this.deps.files.unshared(account, after) : null;
   }
 
@@ -198,14 +201,14 @@ export class AccountErasureCoordinator {
   private async authorize(peer: string, account: string): Promise<void> {
     const { directory, registry, members } = this.deps;
     const own = await this.ownInstitution(account);
-    if (own === undefined) throw erasureErrors('unknown-account', { account });
+    if (own === undefined) throw accountErasureErrors('unknown-account', { account });
     const entry = await directory.byId(account);
     const home = entry && registry.get(entry.home)?.record;
     const records = registry.list().map(({ record }) => record);
     const institution = getErasingInstitution(own, home?.name, records);
-    if (members.institutionOf(peer) !== institution) throw erasureErrors('other-institution', { institution });
+    if (members.institutionOf(peer) !== institution) throw accountErasureErrors('other-institution', { institution });
     if (home !== undefined && !hasMemberLeft(home) && isVersionTooOldForErasure(home)) {
-      throw erasureErrors('older-home', { home: home.name, version: home.version });
+      throw accountErasureErrors('older-home', { home: home.name, version: home.version });
     }
   }
 
@@ -218,10 +221,10 @@ export class AccountErasureCoordinator {
     // The account was created before its node joined, and only that node has written under epoch 0.
     const writers = new Set<string | undefined>();
     for await (const [, bytes] of store.iterate(
-      LOG_NAMESPACE.segment,
+      ACCOUNT_LOG_DB_NAMESPACES.segment,
       keyRangeUnder(`${account}/${toSortableKey(0)}`),
     )) {
-      writers.add(members.institutionOf(segmentRowSchema.parse(readJson(bytes)).node));
+      writers.add(members.institutionOf(accountLogSegmentRowSchema.parse(readJson(bytes)).node));
     }
     return writers.size === 1 ? [...writers][0] : undefined;
   }
@@ -239,7 +242,7 @@ export class AccountErasureCoordinator {
 
   private requireErasure(account: string): AccountErasureState {
     const erasure = this.deps.tombstones.get(account);
-    if (erasure === undefined) throw erasureErrors('unknown-account', { account });
+    if (erasure === undefined) throw accountErasureErrors('unknown-account', { account });
     return erasure;
   }
 }

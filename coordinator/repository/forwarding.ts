@@ -9,7 +9,7 @@ import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
 import { describeError } from '../../protocol/runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
-import type { Store, StoreOp } from '../../protocol/runtime/store/store.js';
+import type { KeyValueStore, KeyValueWriteOp } from '../../protocol/runtime/store/store.js';
 import { getExponentialDelayMs } from '../../protocol/runtime/waiting/backoff.js';
 import { runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
 import { KeyedMutex } from '../../protocol/runtime/waiting/keyed-mutex.js';
@@ -28,15 +28,15 @@ const HOME_CONCURRENCY = 16;
  */
 const KEEPS_MARKS = 'forwarding';
 /** Store operation that makes the next start mark every account for forwarding. */
-export const MARK_ALL_LOGS_FOR_FORWARDING_OP: StoreOp = {
+export const FORWARD_ALL_ACCOUNT_LOGS_DB_OP: KeyValueWriteOp = {
   ns: COORDINATOR_STORE_NAMESPACES.meta,
   key: KEEPS_MARKS,
   delete: true,
 };
 const MARKS_PER_BATCH = 1000;
 
-export interface LogEntryForwarderDeps {
-  store: Pick<Store, 'get' | 'iterate' | 'commit'>;
+export interface AccountLogToHomeForwarderDeps {
+  store: Pick<KeyValueStore, 'get' | 'iterate' | 'commit'>;
   /** Every account of which the repository has entries. */
   accounts: () => AsyncIterable<string>;
   homeOf: (account: string) => Promise<string | undefined>;
@@ -58,7 +58,7 @@ interface Mark {
   failures: number;
 }
 
-export class LogEntryForwarder implements LifecycleService {
+export class AccountLogToHomeForwarder implements LifecycleService {
   private readonly marks = new Map<string, Mark>();
   /** Accounts that wait for a home to be reachable, by its PeerId. */
   private readonly parked = new Map<string, Set<string>>();
@@ -68,7 +68,7 @@ export class LogEntryForwarder implements LifecycleService {
   private readonly background: BackgroundTasks;
   private release: (() => void) | undefined;
 
-  constructor(private readonly deps: LogEntryForwarderDeps) {
+  constructor(private readonly deps: AccountLogToHomeForwarderDeps) {
     this.background = new BackgroundTasks(deps);
   }
 
@@ -90,14 +90,14 @@ export class LogEntryForwarder implements LifecycleService {
    * Marks an account for forwarding. The caller must commit the result in the batch that stores the cause, with no
    * await in between.
    */
-  mark(account: string, cause: keyof typeof DELAY_MS): StoreOp[] {
+  mark(account: string, cause: keyof typeof DELAY_MS): KeyValueWriteOp[] {
     this.schedule(account, DELAY_MS[cause]);
     return [markOp(account)];
   }
 
   private async markAll(): Promise<void> {
     const { store, accounts } = this.deps;
-    const ops: StoreOp[] = [];
+    const ops: KeyValueWriteOp[] = [];
     for await (const account of accounts()) {
       if (ops.push(markOp(account)) === MARKS_PER_BATCH) await store.commit(ops.splice(0));
     }
@@ -178,6 +178,6 @@ export class LogEntryForwarder implements LifecycleService {
   }
 }
 
-function markOp(account: string): StoreOp {
+function markOp(account: string): KeyValueWriteOp {
   return { ns: COORDINATOR_STORE_NAMESPACES.forwarding, key: account, value: '' };
 }

@@ -5,11 +5,11 @@
  */
 
 import {
-  type ChangedObject,
-  type ChangedObjectCounts,
+  type ChangedAccountObjectRef,
+  type ChangedUserItemCounts,
   countChangedObjects,
 } from '../../protocol/account/changed-objects.js';
-import { formatSegmentKey, type SegmentKey } from '../../protocol/account/entry.js';
+import { type AccountLogSegmentKey, formatSegmentKey } from '../../protocol/account/entry.js';
 import type { AccountLogHead } from '../../protocol/calls/register.js';
 import type { VersionVector } from '../../protocol/log/segment.js';
 
@@ -24,16 +24,16 @@ interface Head {
   peer: string;
   seq: number;
   /** The items changed in this segment, or undefined if the node does not report them. */
-  things: Map<string, ChangedObject & { seq: number }> | undefined;
+  things: Map<string, ChangedAccountObjectRef & { seq: number }> | undefined;
 }
 
-export interface MissingChangeCounts {
+export interface UnreplicatedAccountChangeCounts {
   /** Number of changed items, or of log entries if the node did not report items. */
   changes: number;
-  things: ChangedObjectCounts;
+  things: ChangedUserItemCounts;
 }
 
-export class ReportedLogHeads {
+export class NodeAccountLogPositionTracker {
   /** Account → segment → head, ordered from least to most recently reported. */
   private readonly accounts = new Map<string, Map<string, Head>>();
 
@@ -54,7 +54,7 @@ export class ReportedLogHeads {
   }
 
   /** Whether the registered process of this peer has reported writing the segment. */
-  isToldBy(peer: string, key: SegmentKey): boolean {
+  isToldBy(peer: string, key: AccountLogSegmentKey): boolean {
     return this.accounts.get(key.account)?.get(formatSegmentKey(key))?.peer === peer;
   }
 
@@ -65,8 +65,8 @@ export class ReportedLogHeads {
   }
 
   /** Returns, by PeerId, the user-visible changes that nodes have reported and that `vector` lacks. */
-  missing(account: string, vector: VersionVector): Map<string, MissingChangeCounts> {
-    const lacking = new Map<string, { unnamed: number; things: ChangedObject[] }>();
+  missing(account: string, vector: VersionVector): Map<string, UnreplicatedAccountChangeCounts> {
+    const lacking = new Map<string, { unnamed: number; things: ChangedAccountObjectRef[] }>();
     for (const [segment, { peer, seq, things }] of this.accounts.get(account) ?? []) {
       const has = vector[segment]?.seq ?? 0;
       if (seq <= has) continue;
@@ -75,7 +75,7 @@ export class ReportedLogHeads {
       if (things === undefined) lacks.unnamed += seq - has;
       else for (const thing of things.values()) if (thing.seq > has) lacks.things.push(thing);
     }
-    const missing = new Map<string, MissingChangeCounts>();
+    const missing = new Map<string, UnreplicatedAccountChangeCounts>();
     for (const [peer, { unnamed, things }] of lacking) {
       const counts = countChangedObjects(things);
       const changes = unnamed + Object.values(counts).reduce((sum, count) => sum + count, 0);
@@ -87,9 +87,9 @@ export class ReportedLogHeads {
 
 function mergeItems(
   known: Head['things'],
-  updates: readonly (ChangedObject & { seq: number })[],
-): Map<string, ChangedObject & { seq: number }> {
-  const things = known ?? new Map<string, ChangedObject & { seq: number }>();
+  updates: readonly (ChangedAccountObjectRef & { seq: number })[],
+): Map<string, ChangedAccountObjectRef & { seq: number }> {
+  const things = known ?? new Map<string, ChangedAccountObjectRef & { seq: number }>();
   for (const thing of updates) {
     const name = `${thing.kind}/${thing.id}`;
     things.delete(name);

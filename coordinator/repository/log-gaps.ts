@@ -1,13 +1,13 @@
 /** How much of an account's log the repository has, and which changes nodes have announced that it lacks. */
 import type { Account } from '../directory/directory.js';
 import type { MemberNodeRegistry } from '../members/registry.js';
-import type { ReportedLogHeads } from './heads.js';
-import type { Repository } from './repository.js';
+import type { NodeAccountLogPositionTracker } from './heads.js';
+import type { CoordinatorDataRepository } from './repository.js';
 
-export interface RepositoryLogGapDeps {
-  heads: Pick<ReportedLogHeads, 'missing'>;
+export interface CoordinatorAccountLogGapDeps {
+  heads: Pick<NodeAccountLogPositionTracker, 'missing'>;
   registry: Pick<MemberNodeRegistry, 'get'>;
-  repository: Pick<Repository, 'accounts'>;
+  repository: Pick<CoordinatorDataRepository, 'accounts'>;
 }
 
 const WAITING_MAX = 64;
@@ -16,8 +16,8 @@ const WAITING_MAX = 64;
  * Counts the account's changes that exist only on unreachable nodes. Undefined if its home is away or has not
  * registered since startup.
  */
-export async function countStrandedChanges(
-  { heads, registry, repository }: RepositoryLogGapDeps,
+export async function countChangesOnUnreachableNodes(
+  { heads, registry, repository }: CoordinatorAccountLogGapDeps,
   { account, home }: Account,
 ): Promise<number | undefined> {
   if ((registry.get(home)?.presence ?? 'away') === 'away') return undefined;
@@ -25,8 +25,8 @@ export async function countStrandedChanges(
   return [...missing].reduce((sum, [peer, { changes }]) => sum + (registry.get(peer)?.routable ? 0 : changes), 0);
 }
 
-export async function countRepositoryLogEntries(
-  { repository }: Pick<RepositoryLogGapDeps, 'repository'>,
+export async function countLogEntriesAtCoordinator(
+  { repository }: Pick<CoordinatorAccountLogGapDeps, 'repository'>,
   account: string,
 ): Promise<number> {
   return Object.values(await repository.accounts.vector(account)).reduce((sum, { seq }) => sum + seq, 0);
@@ -34,7 +34,7 @@ export async function countRepositoryLogEntries(
 
 /** Lists the nodes, other than `except`, that have changes to the account that the repository lacks. */
 export async function listNodesWithStrandedChanges(
-  { heads, registry, repository }: RepositoryLogGapDeps,
+  { heads, registry, repository }: CoordinatorAccountLogGapDeps,
   account: string,
   except: string,
 ) {

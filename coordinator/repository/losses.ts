@@ -6,12 +6,12 @@
  */
 import type { BlobStore } from '../../protocol/blobs/blob.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
-import type { Store, StoreOp } from '../../protocol/runtime/store/store.js';
+import type { KeyValueStore, KeyValueWriteOp } from '../../protocol/runtime/store/store.js';
 import type { CoordinatorTermTracker } from '../directory/terms.js';
 import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
 
-export interface LostFileTrackerDeps {
-  store: Pick<Store, 'iterate' | 'commit'>;
+export interface CoordinatorLostBlobTrackerDeps {
+  store: Pick<KeyValueStore, 'iterate' | 'commit'>;
   repository: { blobs: Pick<BlobStore, 'has' | 'damaged' | 'comparison'> };
   terms: Pick<CoordinatorTermTracker, 'renewStore'>;
   /** Called after the store id changes, so that connected members can be notified. */
@@ -21,12 +21,12 @@ export interface LostFileTrackerDeps {
 
 const WRITE_BATCH_SIZE = 4096;
 
-export class LostFileTracker {
+export class CoordinatorLostBlobTracker {
   /** Ids of the lost files whose loss was already announced to members by changing the repository's store id. */
   private readonly known = new Set<string>();
   private seen = 0;
 
-  constructor(private readonly deps: LostFileTrackerDeps) {}
+  constructor(private readonly deps: CoordinatorLostBlobTrackerDeps) {}
 
   async start(): Promise<void> {
     for await (const [blob] of this.deps.store.iterate(COORDINATOR_STORE_NAMESPACES.lost)) this.known.add(blob);
@@ -57,7 +57,7 @@ export class LostFileTracker {
     for (const { id } of lost) this.known.add(id);
   }
 
-  private async write(ops: readonly StoreOp[]): Promise<void> {
+  private async write(ops: readonly KeyValueWriteOp[]): Promise<void> {
     for (let at = 0; at < ops.length; at += WRITE_BATCH_SIZE) {
       await this.deps.store.commit(ops.slice(at, at + WRITE_BATCH_SIZE));
     }

@@ -14,18 +14,18 @@ import { type Clock, sleep } from '../../protocol/runtime/clock.js';
 import { describeError, isDomainError } from '../../protocol/runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
-import { readJson, type Store } from '../../protocol/runtime/store/store.js';
+import { type KeyValueStore, readJson } from '../../protocol/runtime/store/store.js';
 import { Semaphore } from '../../protocol/runtime/waiting/semaphore.js';
-import type { Directory } from '../directory/directory.js';
+import type { CoordinatorAccountDirectory } from '../directory/directory.js';
 import type { CoordinatorTermTracker } from '../directory/terms.js';
 import type { Peer } from '../members/peer.js';
 import type { MemberNodeRegistry } from '../members/registry.js';
 import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
 import type { AccountDirectoryRecovery } from './directory-recovery.js';
-import { LostFileTracker, type LostFileTrackerDeps } from './losses.js';
+import { CoordinatorLostBlobTracker, type CoordinatorLostBlobTrackerDeps } from './losses.js';
 
 /** Access to the members' copies of the data that the repository lacks. */
-export interface RepositoryRebuildSources {
+export interface CoordinatorStorageRebuildSources {
   /** Lists the accounts whose logs the peer has. */
   accounts(peer: string, signal: AbortSignal): AsyncIterable<string>;
   /** Fetches the account's log entries that the repository lacks, and returns their number. */
@@ -35,26 +35,26 @@ export interface RepositoryRebuildSources {
   fetch(blob: string, peers: readonly string[], signal: AbortSignal): Promise<number>;
 }
 
-export interface RepositoryRebuilderDeps extends Pick<LostFileTrackerDeps, 'onRenewed'> {
-  store: Pick<Store, 'get' | 'iterate' | 'commit'>;
+export interface CoordinatorStorageRebuilderDeps extends Pick<CoordinatorLostBlobTrackerDeps, 'onRenewed'> {
+  store: Pick<KeyValueStore, 'get' | 'iterate' | 'commit'>;
   repository: { blobs: Pick<BlobStore, 'has' | 'damaged' | 'comparison'>; accounts: Pick<AccountLog, 'needs'> };
   terms: Pick<CoordinatorTermTracker, 'storeId' | 'renewStore'> & Partial<Pick<CoordinatorTermTracker, 'notice'>>;
-  directory: Pick<Directory, 'homeOf'>;
+  directory: Pick<CoordinatorAccountDirectory, 'homeOf'>;
   registry: Pick<MemberNodeRegistry, 'list' | 'get' | 'startedAtMs'>;
   reminders: Pick<AccountDirectoryRecovery, 'fromLog'>;
-  sources: RepositoryRebuildSources;
+  sources: CoordinatorStorageRebuildSources;
   clock: Clock;
   log: Logger;
 }
 
-export interface RepositoryRebuilderOptions {
+export interface CoordinatorStorageRebuilderOptions {
   /** How long to wait after startup for home nodes to reconnect. */
   startGraceMs: number;
   bytesPerSecond: number;
 }
 
 /** Rebuild progress for operators: what has been recovered since `since`, and how many files remain. */
-export interface RepositoryRebuildStatus {
+export interface CoordinatorStorageRebuildStatus {
   since: number;
   logs: number;
   files: number;
@@ -95,8 +95,8 @@ interface Search {
   againAtMs: number | undefined;
 }
 
-export class RepositoryRebuilder implements LifecycleService {
-  private readonly losses: LostFileTracker;
+export class CoordinatorStorageRebuilder implements LifecycleService {
+  private readonly losses: CoordinatorLostBlobTracker;
   private search: Search | undefined;
   /** Member → when it is asked again after a failure. */
   private readonly failed = new Map<string, number>();
@@ -109,11 +109,11 @@ export class RepositoryRebuilder implements LifecycleService {
   private pacedUntilMs = 0;
 
   constructor(
-    private readonly deps: RepositoryRebuilderDeps,
-    private readonly options: RepositoryRebuilderOptions,
+    private readonly deps: CoordinatorStorageRebuilderDeps,
+    private readonly options: CoordinatorStorageRebuilderOptions,
   ) {
     this.background = new BackgroundTasks({ log: deps.log });
-    this.losses = new LostFileTracker(deps);
+    this.losses = new CoordinatorLostBlobTracker(deps);
   }
 
   /** Detects losses and starts the rebuild. Must run before members register, since they are told the store id. */
@@ -147,7 +147,7 @@ export class RepositoryRebuilder implements LifecycleService {
   }
 
   /** Returns the rebuild's progress, or null if there is nothing to recover. */
-  status(): RepositoryRebuildStatus | null {
+  status(): CoordinatorStorageRebuildStatus | null {
     if (this.state === undefined || this.state.isOver) return null;
     const cause = this.deps.terms.notice?.()?.isTakeover ? ({ isTakeover: true } as const) : {};
     return { since: this.state.since, ...cause, ...this.recovered, filesLeft: this.left, filesNowhere: this.nowhere };

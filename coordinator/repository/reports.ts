@@ -3,10 +3,10 @@
  * could reference it have reported. Held only in memory, so after a restart each member counts as late until its first
  * heartbeat.
  */
-import { type MemberWriteWatermark, sortReportsOldestFirst } from '../../protocol/deletion/decision.js';
+import { type NodeWriteWatermark, sortReportsOldestFirst } from '../../protocol/deletion/decision.js';
 import type { MemberNodeRegistry } from '../members/registry.js';
 
-export class MemberLogDeliveryReports {
+export class AccountLogDeliveryWatermarks {
   private readonly written = new Map<string, { until: number; storeId: string }>();
 
   constructor(
@@ -38,10 +38,10 @@ export class MemberLogDeliveryReports {
    * loss, a report counts only once the logs that the member holds for others are recovered too. `instead` can override
    * a member's report.
    */
-  list(instead?: (peer: string) => { until: number; storeId: string } | undefined): MemberWriteWatermark[] {
+  list(instead?: (peer: string) => { until: number; storeId: string } | undefined): NodeWriteWatermark[] {
     const storeId = this.deps.storeId();
     const { doubts } = this.deps;
-    const reports: MemberWriteWatermark[] = doubts?.isUnheard() ? [{ name: 'the coordinator', until: undefined }] : [];
+    const reports: NodeWriteWatermark[] = doubts?.isUnheard() ? [{ name: 'the coordinator', until: undefined }] : [];
     for (const { peerId, name, state } of this.deps.registry.rows()) {
       if (state === 'revoked' || state === 'drained') continue;
       if (state === 'joined' && !doubts?.isFromBefore(peerId)) continue;

@@ -7,15 +7,15 @@
 import type { BlobAccessPolicy } from '../../protocol/blobs/access.js';
 import type { BlobStore } from '../../protocol/blobs/blob.js';
 import type { openBlobStore } from '../../protocol/blobs/blob-store.js';
-import type { Bucket } from '../../protocol/blobs/bucket-storage.js';
-import type { FastTransferChannel } from '../../protocol/blobs/fast-lane.js';
+import type { ObjectStorageClient } from '../../protocol/blobs/bucket-storage.js';
+import type { FastTransferChannel } from '../../protocol/blobs/fast-channel.js';
 import { serveBlobs } from '../../protocol/blobs/serve.js';
 import type { AccountLog } from '../../protocol/log/account-log.js';
-import { type LogExchangePolicy, serveAccountLogProtocol } from '../../protocol/log/exchange.js';
+import { type AccountLogExchangePermissions, serveAccountLogProtocol } from '../../protocol/log/exchange.js';
 import { ACCOUNT_CACHE_BYTES_DEFAULT, bytesToCachedRecordCount } from '../../protocol/log/memory-bound.js';
 import { parseSegmentKey } from '../../protocol/log/namespaces.js';
 import { findAccountOriginProblem } from '../../protocol/log/origin.js';
-import { createSegmentAuthenticator } from '../../protocol/log/segment-trust.js';
+import { createLogSegmentAuthenticator } from '../../protocol/log/segment-trust.js';
 import { openAccountLog } from '../../protocol/log/store-account-log.js';
 import type { BlobPlacementRules } from '../../protocol/placement/blob-rules.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
@@ -23,19 +23,19 @@ import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
 import type { Random } from '../../protocol/runtime/random.js';
-import type { Store } from '../../protocol/runtime/store/store.js';
+import type { KeyValueStore } from '../../protocol/runtime/store/store.js';
 import type { Signer } from '../../protocol/trust/identity.js';
-import { isInstitutionLog, isStandaloneLog } from '../../protocol/trust/institution.js';
-import type { Lease } from '../../protocol/trust/lease.js';
-import type { MemberList } from '../../protocol/trust/members.js';
-import { checkSegmentLease } from '../../protocol/trust/temporary-home-lease.js';
-import type { Directory } from '../directory/directory.js';
+import { isInstitutionLog, isStandaloneInstitutionLog } from '../../protocol/trust/institution.js';
+import type { HomeNodeLease } from '../../protocol/trust/lease.js';
+import type { NodeMembershipList } from '../../protocol/trust/members.js';
+import { verifyLogSegmentLease } from '../../protocol/trust/temporary-home-lease.js';
+import type { CoordinatorAccountDirectory } from '../directory/directory.js';
 import type { MemberNodeRegistry } from '../members/registry.js';
-import type { LogEntryForwarder } from './forwarding.js';
-import type { ReportedLogHeads } from './heads.js';
+import type { AccountLogToHomeForwarder } from './forwarding.js';
+import type { NodeAccountLogPositionTracker } from './heads.js';
 
-export interface RepositoryDeps {
-  store: Store;
+export interface CoordinatorDataRepositoryDeps {
+  store: KeyValueStore;
   clock: Clock;
   random: Random;
   log: Logger;
@@ -44,18 +44,18 @@ export interface RepositoryDeps {
   fastLane?: Pick<FastTransferChannel, 'serve'>;
   openBlobs: typeof openBlobStore;
   /** The S3 bucket for files. If undefined, they are stored in the local folder. */
-  bucket?: Bucket | undefined;
-  members: Pick<MemberList, 'admits'>;
-  directory: Pick<Directory, 'homeOf' | 'byId' | 'holds'>;
-  forwarding?: Pick<LogEntryForwarder, 'mark'>;
-  heads?: Pick<ReportedLogHeads, 'isToldBy'>;
+  bucket?: ObjectStorageClient | undefined;
+  members: Pick<NodeMembershipList, 'admits'>;
+  directory: Pick<CoordinatorAccountDirectory, 'homeOf' | 'byId' | 'holds'>;
+  forwarding?: Pick<AccountLogToHomeForwarder, 'mark'>;
+  heads?: Pick<NodeAccountLogPositionTracker, 'isToldBy'>;
   registry: Pick<MemberNodeRegistry, 'get'>;
   blobRules?: BlobPlacementRules;
   isStandby?(peer: string): boolean;
   isErased?: ((account: string) => boolean) | undefined;
 }
 
-export interface RepositoryOptions {
+export interface CoordinatorDataRepositoryOptions {
   /** The folder of the blob store. */
   folder: string;
   /** Size of the local file cache when a bucket is used. */
@@ -69,12 +69,12 @@ export interface RepositoryOptions {
   minFreeBytes: number;
 }
 
-export class Repository implements LifecycleService {
+export class CoordinatorDataRepository implements LifecycleService {
   private opened: { blobs: BlobStore; accounts: AccountLog } | undefined;
 
   constructor(
-    private readonly deps: RepositoryDeps,
-    private readonly options: RepositoryOptions,
+    private readonly deps: CoordinatorDataRepositoryDeps,
+    private readonly options: CoordinatorDataRepositoryOptions,
   ) {}
 
   get blobs(): BlobStore {
@@ -98,8 +98,8 @@ export class Repository implements LifecycleService {
         // The repository holds no leases, because it never writes entries itself.
         leases: { current: () => undefined },
         // Also drop standalone logs: only a node downgraded to 0.2.0 sends one, and no other node needs it.
-        isErased: (account) => isStandaloneLog(account) || this.deps.isErased?.(account) === true,
-        trust: createSegmentAuthenticator({ signer, coordinator: () => signer.peerId }),
+        isErased: (account) => isStandaloneInstitutionLog(account) || this.deps.isErased?.(account) === true,
+        trust: createLogSegmentAuthenticator({ signer, coordinator: () => signer.peerId }),
         withReceived: (key, node) => {
           // A clone of the home's data folder writes under the same lease, so check that the registered process wrote
           // the segment.
@@ -146,14 +146,14 @@ export class Repository implements LifecycleService {
   }
 
   /** Returns the newest coordinator-issued lease in the repository's copy of the account log. */
-  async newestLease(account: string): Promise<Lease | undefined> {
+  async newestLease(account: string): Promise<HomeNodeLease | undefined> {
     const [newest] = Object.keys(await this.accounts.vector(account))
       .sort()
       .reverse();
     const key = newest === undefined ? undefined : parseSegmentKey(newest);
     if (key === undefined || key.epoch === 0) return undefined;
     const run = await this.accounts.read(key, 1, 1);
-    return run && checkSegmentLease(run.lease, { coordinator: this.deps.signer.peerId }).lease;
+    return run && verifyLogSegmentLease(run.lease, { coordinator: this.deps.signer.peerId }).lease;
   }
 
   /**
@@ -169,7 +169,7 @@ export class Repository implements LifecycleService {
    * The access policy for logs: mainly the home node and its log partners may read. Any member may push, since entries
    * are signed.
    */
-  private logPolicy(): LogExchangePolicy {
+  private logPolicy(): AccountLogExchangePermissions {
     const { directory, registry } = this.deps;
     return {
       requirePlace: async (peer, account) => this.deps.blobRules?.policy.require(account, peer),

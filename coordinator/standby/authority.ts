@@ -7,7 +7,7 @@ import { standbyErrors } from '../../protocol/calls/standby.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { sleep } from '../../protocol/runtime/clock.js';
 import { isMemberReadyForVersion030 } from '../../protocol/wire/versions.js';
-import type { CoordinatorMachineState } from '../directory/seat.js';
+import type { CoordinatorRoleAndListTracker } from '../directory/seat.js';
 import type { Peer, PeerRecord } from '../members/peer.js';
 import type { MemberNodeRegistry } from '../members/registry.js';
 
@@ -17,7 +17,7 @@ const WAIT_MS = 3000;
 const POLL_INTERVAL_MS = 100;
 
 /** Whether a node counts towards the majority. Nodes that never registered or have left do not. */
-export function isVoter({ state }: Pick<PeerRecord, 'state'>): boolean {
+export function countsTowardCoordinatorQuorum({ state }: Pick<PeerRecord, 'state'>): boolean {
   return state === 'joining' || state === 'serving' || state === 'draining';
 }
 
@@ -26,7 +26,7 @@ export function getMajoritySize(members: number): number {
 }
 
 export interface CoordinatorQuorumDeps {
-  seat: CoordinatorMachineState;
+  seat: CoordinatorRoleAndListTracker;
   registry: Pick<MemberNodeRegistry, 'list'>;
   holdsLease(): boolean;
   /** Whether the standby is currently confirming changes. */
@@ -59,7 +59,7 @@ export class CoordinatorQuorum {
   }
 
   voters(): Peer[] {
-    return this.deps.registry.list().filter(({ record }) => isVoter(record));
+    return this.deps.registry.list().filter(({ record }) => countsTowardCoordinatorQuorum(record));
   }
 
   /**

@@ -4,51 +4,51 @@
  */
 
 import type {
-  DirectoryRow,
+  CoordinatorDirectoryRow,
   StandbyFeedCursor,
   StandbyFeedLag,
   StandbyFeedRequest,
 } from '../../protocol/calls/standby.js';
-import { splitIntoStandbyPages, standbyErrors, standbyReplicationCalls } from '../../protocol/calls/standby.js';
+import { splitIntoStandbySyncPages, standbyErrors, standbyReplicationCalls } from '../../protocol/calls/standby.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
-import type { Store, StoreKeyRange, StoreOp } from '../../protocol/runtime/store/store.js';
+import type { KeyValueStore, KeyValueWriteOp, StoreKeyRange } from '../../protocol/runtime/store/store.js';
 import { runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
 import { callPeer } from '../../protocol/wire/rpc.js';
-import { isCounterWrite, mergeCounters } from '../directory/counters.js';
-import type { CoordinatorMachineState } from '../directory/seat.js';
-import type { SignedDirectoryRowMergeDeps } from './rows.js';
+import { isSerialNumberCounterWrite, mergeSerialNumberCounters } from '../directory/counters.js';
+import type { CoordinatorRoleAndListTracker } from '../directory/seat.js';
+import type { SignedStandbyRowMergeDeps } from './rows.js';
 import {
   isRowReplicatedToStandby,
   iterateReplicatedRows,
-  mergeSignedRow,
+  mergeTombstoneOrDataPlacementRule,
   STANDBY_MERGED_NAMESPACES,
   STANDBY_REPLICATED_NAMESPACES,
 } from './rows.js';
 
-export interface StandbyDirectoryReplicaDeps extends SignedDirectoryRowMergeDeps {
+export interface StandbyAccountDirectoryReplicaDeps extends SignedStandbyRowMergeDeps {
   host: Pick<P2pHost, 'openStream'>;
-  seat: CoordinatorMachineState;
-  store: Store;
+  seat: CoordinatorRoleAndListTracker;
+  store: KeyValueStore;
   clock: Clock;
 }
 
 /** Timeout of one poll. On a slow link, a page of changes can take longer than a heartbeat interval. */
 const POLL_TIMEOUT_MS = 10_000;
 
-export class StandbyDirectoryReplica {
+export class StandbyAccountDirectoryReplica {
   /** The status in the active coordinator's latest response. */
   heard: { atMs: number; hasAuthority: boolean; repositoryLag: StandbyFeedLag } | undefined;
   /** When the replica was last fully up to date. */
   caughtUpAtMs: number | undefined;
   private cursor: StandbyFeedCursor | undefined;
 
-  constructor(private readonly deps: StandbyDirectoryReplicaDeps) {}
+  constructor(private readonly deps: StandbyAccountDirectoryReplicaDeps) {}
 
   /** Acknowledges the stored changes, long-polls for new ones and saves them. */
   async advance(signal: AbortSignal): Promise<void> {
     const { host, key, seat, clock } = this.deps;
-    let pending: DirectoryRow[] = [];
+    let pending: CoordinatorDirectoryRow[] = [];
     let poll: StandbyFeedRequest = { after: this.cursor, isStored: true };
     for (let more = true; more; ) {
       const page = await runWithTimeout(clock, POLL_TIMEOUT_MS, signal, (limit) =>
@@ -71,13 +71,13 @@ export class StandbyDirectoryReplica {
   /**
    * Compares all rows and returns those that differ. Changes made meanwhile, including merges, arrive through the feed.
    */
-  private async compareAll(signal: AbortSignal): Promise<DirectoryRow[]> {
+  private async compareAll(signal: AbortSignal): Promise<CoordinatorDirectoryRow[]> {
     const { host, key, seat, clock } = this.deps;
-    const pending: DirectoryRow[] = [];
+    const pending: CoordinatorDirectoryRow[] = [];
     this.caughtUpAtMs = undefined;
     for (const ns of STANDBY_REPLICATED_NAMESPACES) {
       for (let after: string | undefined = ''; after !== undefined; ) {
-        const { rows }: { rows: DirectoryRow[] } = await callPeer(
+        const { rows }: { rows: CoordinatorDirectoryRow[] } = await callPeer(
           host,
           key.peerId,
           standbyReplicationCalls.rows,
@@ -103,12 +103,12 @@ export class StandbyDirectoryReplica {
   private async compare(
     ns: string,
     range: StoreKeyRange,
-    theirs: DirectoryRow[],
+    theirs: CoordinatorDirectoryRow[],
     signal: AbortSignal,
-  ): Promise<Iterable<DirectoryRow>> {
+  ): Promise<Iterable<CoordinatorDirectoryRow>> {
     const { host, key, store } = this.deps;
     const changes = new Map(theirs.map((row) => [row.key, row]));
-    const replaced: DirectoryRow[] = [];
+    const replaced: CoordinatorDirectoryRow[] = [];
     for await (const own of iterateReplicatedRows(store, ns, range)) {
       const other = changes.get(own.key) ?? { ...own, value: null };
       if (other.value === own.value) changes.delete(own.key);
@@ -117,23 +117,25 @@ export class StandbyDirectoryReplica {
         if (STANDBY_MERGED_NAMESPACES.includes(ns)) replaced.push(own);
       }
     }
-    for await (const rows of splitIntoStandbyPages(replaced))
+    for await (const rows of splitIntoStandbySyncPages(replaced))
       await callPeer(host, key.peerId, standbyReplicationCalls.merge, { rows }, signal);
     return changes.values();
   }
 
-  private async save(rows: readonly DirectoryRow[]): Promise<void> {
+  private async save(rows: readonly CoordinatorDirectoryRow[]): Promise<void> {
     const { store } = this.deps;
-    const ops: StoreOp[] = [];
+    const ops: KeyValueWriteOp[] = [];
     for (const row of new Map(rows.map((one) => [`${one.ns}/${one.key}`, one])).values()) {
-      if (!isRowReplicatedToStandby(row) || (await mergeSignedRow(this.deps, row))) continue;
+      if (!isRowReplicatedToStandby(row) || (await mergeTombstoneOrDataPlacementRule(this.deps, row))) continue;
       const { ns, key, value } = row;
       if (value === null) ops.push({ ns, key, delete: true });
       else
         ops.push({
           ns,
           key,
-          value: isCounterWrite({ ns, key, value }) ? mergeCounters(await store.get(ns, key), value) : value,
+          value: isSerialNumberCounterWrite({ ns, key, value })
+            ? mergeSerialNumberCounters(await store.get(ns, key), value)
+            : value,
         });
     }
     await store.commit(ops);

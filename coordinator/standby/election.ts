@@ -7,7 +7,7 @@ import { describeError } from '../../protocol/runtime/errors.js';
 import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import { BackgroundTasks } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
-import type { CoordinatorMachineState } from '../directory/seat.js';
+import type { CoordinatorRoleAndListTracker } from '../directory/seat.js';
 
 export interface LeaderElectionRecord {
   value: string;
@@ -33,7 +33,7 @@ export interface ElectionStatus {
 }
 
 export interface CoordinatorElectionDeps {
-  seat: CoordinatorMachineState;
+  seat: CoordinatorRoleAndListTracker;
   leaderKey: LeaderElectionKey;
   /** Decides whether the standby should take over. Called while no machine holds the leader key. */
   shouldTakeOver(signal: AbortSignal): Promise<boolean>;

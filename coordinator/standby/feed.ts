@@ -4,30 +4,30 @@
  */
 
 import type {
-  DirectoryRow,
-  RepositoryChange,
+  CoordinatorDirectoryRow,
+  CoordinatorRepositoryChange,
   StandbyFeedCursor,
   StandbyFeedLag,
   StandbyFeedRequest,
 } from '../../protocol/calls/standby.js';
-import { firstStandbyPage, STANDBY_PAGE_ITEMS } from '../../protocol/calls/standby.js';
-import { EVICTED_LOGS_NAMESPACE } from '../../protocol/placement/eviction.js';
-import { PLACEMENT_RULES_NAMESPACE } from '../../protocol/placement/rules.js';
+import { STANDBY_SYNC_PAGE_ITEMS, takeFirstStandbySyncPage } from '../../protocol/calls/standby.js';
+import { EVICTED_ACCOUNT_LOGS_NAMESPACE } from '../../protocol/placement/eviction.js';
+import { DATA_PLACEMENT_RULES_DB_NAMESPACE } from '../../protocol/placement/rules.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import type { Random } from '../../protocol/runtime/random.js';
 import { randomHex } from '../../protocol/runtime/random.js';
-import type { StoreOp } from '../../protocol/runtime/store/store.js';
+import type { KeyValueWriteOp } from '../../protocol/runtime/store/store.js';
 import { runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
 import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
-import { isRowReplicatedToStandby, toDirectoryRow } from './rows.js';
+import { isRowReplicatedToStandby, toStandbyReplicatedRow } from './rows.js';
 
 const ITEMS_MAX = 100_000;
 /** Long-poll timeout. The empty response doubles as the heartbeat between the two machines. */
 const POLL_MS = 2000;
 /** The other coordinator machine counts as disconnected after this long without contact. */
-export const STANDBY_CONTACT_TIMEOUT_MS = 5000;
+export const STANDBY_SILENCE_TIMEOUT_MS = 5000;
 
-export class ChangeFeed<T> {
+export class UnconfirmedStandbyChangeQueue<T> {
   private name: string | undefined;
   private items: { item: T; atMs: number }[] = [];
   /** The position just before the first item. Positions keep increasing across resets. */
@@ -44,7 +44,7 @@ export class ChangeFeed<T> {
   }
 
   get isFollowed(): boolean {
-    return this.polledAtMs !== undefined && this.deps.clock.monotonic() - this.polledAtMs < STANDBY_CONTACT_TIMEOUT_MS;
+    return this.polledAtMs !== undefined && this.deps.clock.monotonic() - this.polledAtMs < STANDBY_SILENCE_TIMEOUT_MS;
   }
 
   get lag(): StandbyFeedLag {
@@ -85,7 +85,9 @@ export class ChangeFeed<T> {
       return { items: null, next: { feed: this.name, position: this.head }, more: true };
     }
     const from = after.position - this.base;
-    const items = await firstStandbyPage(this.items.slice(from, from + STANDBY_PAGE_ITEMS).map(({ item }) => item));
+    const items = await takeFirstStandbySyncPage(
+      this.items.slice(from, from + STANDBY_SYNC_PAGE_ITEMS).map(({ item }) => item),
+    );
     const position = after.position + items.length;
     return { items, next: { feed: after.feed, position }, more: position < this.head };
   }
@@ -116,12 +118,12 @@ export class ChangeFeed<T> {
 
 /** The change feeds for the standby. The directory has its own, so that a large file never delays a sign-up. */
 export class StandbyChangeFeeds {
-  readonly directory: ChangeFeed<DirectoryRow>;
-  readonly repository: ChangeFeed<RepositoryChange>;
+  readonly directory: UnconfirmedStandbyChangeQueue<CoordinatorDirectoryRow>;
+  readonly repository: UnconfirmedStandbyChangeQueue<CoordinatorRepositoryChange>;
 
   constructor(deps: { clock: Clock; random: Random }) {
-    this.directory = new ChangeFeed(deps);
-    this.repository = new ChangeFeed(deps);
+    this.directory = new UnconfirmedStandbyChangeQueue(deps);
+    this.repository = new UnconfirmedStandbyChangeQueue(deps);
   }
 
   reset(): void {
@@ -130,14 +132,14 @@ export class StandbyChangeFeeds {
   }
 
   /** Adds the relevant changes of a committed store batch to the feeds. */
-  record(ops: readonly StoreOp[]): void {
+  record(ops: readonly KeyValueWriteOp[]): void {
     if (!this.directory.isOpen && !this.repository.isOpen) return;
     for (const op of ops) {
       const { ns, key } = op;
       if (isRowReplicatedToStandby(op))
-        this.directory.add(toDirectoryRow(ns, key, 'value' in op ? op.value : undefined));
-      if (ns === EVICTED_LOGS_NAMESPACE) this.repository.add({ kind: 'log', id: key });
-      if (ns !== PLACEMENT_RULES_NAMESPACE) continue;
+        this.directory.add(toStandbyReplicatedRow(ns, key, 'value' in op ? op.value : undefined));
+      if (ns === EVICTED_ACCOUNT_LOGS_NAMESPACE) this.repository.add({ kind: 'log', id: key });
+      if (ns !== DATA_PLACEMENT_RULES_DB_NAMESPACE) continue;
       // A placement rule for a whole node can affect any account, so the standby must compare all accounts again.
       const [, account] = key.split('/');
       if (account) this.repository.add({ kind: 'log', id: account });

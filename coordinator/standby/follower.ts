@@ -4,7 +4,11 @@
  */
 
 import type { UnerasedBackups } from '../../protocol/calls/erasure.js';
-import { confirmedErasureStageSchema, erasureCalls, TOMBSTONES_PAGE_MAX } from '../../protocol/calls/erasure.js';
+import {
+  ACCOUNT_TOMBSTONES_PAGE_MAX,
+  accountErasureCalls,
+  confirmedErasureStageSchema,
+} from '../../protocol/calls/erasure.js';
 import { standbyErrors, standbyReplicationCalls } from '../../protocol/calls/standby.js';
 import type { AccountErasureState, AccountTombstoneStore } from '../../protocol/erasure/tombstones.js';
 import type { Cancel } from '../../protocol/runtime/clock.js';
@@ -13,14 +17,14 @@ import { describeError } from '../../protocol/runtime/errors.js';
 import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import { BackgroundTasks } from '../../protocol/runtime/lifecycle.js';
 import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
-import type { Store } from '../../protocol/runtime/store/store.js';
+import type { KeyValueStore } from '../../protocol/runtime/store/store.js';
 import type { BackoffLimits } from '../../protocol/runtime/waiting/backoff.js';
 import { getExponentialDelayMs } from '../../protocol/runtime/waiting/backoff.js';
 import { runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
 import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
 import { stripPeerIdsFromAddresses } from '../../protocol/trust/coordinator-list.js';
 import { callPeer } from '../../protocol/wire/rpc.js';
-import type { StandbyDirectoryReplica } from './directory-copy.js';
+import type { StandbyAccountDirectoryReplica } from './directory-copy.js';
 import type { StandbyRepositoryReplica } from './repository-copy.js';
 import type { CoordinatorListPollDeps } from './survey.js';
 import { exchangeCoordinatorLists, pollCoordinatorLists, readVotingMembers } from './survey.js';
@@ -33,8 +37,8 @@ const SURVEY_EVERY = 4;
 
 export interface StandbyReplicatorDeps extends CoordinatorListPollDeps {
   host: P2pHost;
-  store: Store;
-  directory: StandbyDirectoryReplica;
+  store: KeyValueStore;
+  directory: StandbyAccountDirectoryReplica;
   repository: StandbyRepositoryReplica;
   tombstones: AccountTombstoneStore;
   /** Returns the addresses on which this machine would accept joining nodes after promotion. */
@@ -137,12 +141,12 @@ export class StandbyReplicator implements LifecycleService {
     for (const stage of confirmedErasureStageSchema.options) {
       const due = tombstones.at(stage).filter((erasure) => !this.reported.has(erasure));
       while (due.length > 0) {
-        const page = due.splice(0, TOMBSTONES_PAGE_MAX);
+        const page = due.splice(0, ACCOUNT_TOMBSTONES_PAGE_MAX);
         const accounts = page.map(({ account, round }) => ({ account, round, stage, hadFiles: false }));
         await callPeer(
           host,
           key.peerId,
-          erasureCalls.confirm,
+          accountErasureCalls.confirm,
           { accounts, repositoryStore: '', untouched: untouched() },
           signal,
         );

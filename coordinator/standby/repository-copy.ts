@@ -3,15 +3,15 @@
  * the only copy of some. Only files referenced by a local log are fetched, so they follow the same placement rules.
  */
 import { hash } from 'node:crypto';
-import type { FastTransferChannel } from '../../protocol/blobs/fast-lane.js';
+import type { FastTransferChannel } from '../../protocol/blobs/fast-channel.js';
 import type { BlobPushOutcome } from '../../protocol/blobs/push.js';
 import { pushBlobs } from '../../protocol/blobs/push.js';
-import type { RepositoryChange, StandbyFeedCursor } from '../../protocol/calls/standby.js';
-import { splitIntoStandbyPages, standbyReplicationCalls } from '../../protocol/calls/standby.js';
+import type { CoordinatorRepositoryChange, StandbyFeedCursor } from '../../protocol/calls/standby.js';
+import { splitIntoStandbySyncPages, standbyReplicationCalls } from '../../protocol/calls/standby.js';
 import type { AccountTombstoneStore } from '../../protocol/erasure/tombstones.js';
 import type { AccountLog } from '../../protocol/log/account-log.js';
 import type { LocalOnlyDataEvictor } from '../../protocol/placement/eviction.js';
-import type { PlacementPolicy } from '../../protocol/placement/policy.js';
+import type { DataPlacementPolicy } from '../../protocol/placement/policy.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { describeError, isDomainError } from '../../protocol/runtime/errors.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
@@ -19,8 +19,8 @@ import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
 import { Semaphore } from '../../protocol/runtime/waiting/semaphore.js';
 import type { Signer } from '../../protocol/trust/identity.js';
 import { callPeer } from '../../protocol/wire/rpc.js';
-import type { RepositoryRebuildSources } from '../repository/rebuild.js';
-import type { Repository } from '../repository/repository.js';
+import type { CoordinatorStorageRebuildSources } from '../repository/rebuild.js';
+import type { CoordinatorDataRepository } from '../repository/repository.js';
 
 const TRANSFER_CONCURRENCY = 16;
 
@@ -33,10 +33,12 @@ export interface StandbyRepositoryReplicaDeps {
   host: Pick<P2pHost, 'openStream'>;
   fastLane: Pick<FastTransferChannel, 'open'>;
   key: Pick<Signer, 'peerId'>;
-  repository: Pick<Repository, 'accounts' | 'blobs'>;
-  sources: RepositoryRebuildSources & { offer(peer: string, account: string, signal: AbortSignal): Promise<number> };
+  repository: Pick<CoordinatorDataRepository, 'accounts' | 'blobs'>;
+  sources: CoordinatorStorageRebuildSources & {
+    offer(peer: string, account: string, signal: AbortSignal): Promise<number>;
+  };
   tombstones: Pick<AccountTombstoneStore, 'has'>;
-  placement: Pick<PlacementPolicy, 'isLocalOnly'>;
+  placement: Pick<DataPlacementPolicy, 'isLocalOnly'>;
   eviction: Pick<LocalOnlyDataEvictor, 'follow'>;
   clock: Clock;
   log: Logger;
@@ -71,7 +73,7 @@ export class StandbyRepositoryReplica {
     const { repository, sources, key } = this.deps;
     await this.copyLogs(repository.accounts.accounts(), signal);
     await this.copyLogs(sources.accounts(key.peerId, signal), signal);
-    for await (const page of splitIntoStandbyPages(repository.accounts.needs.all())) {
+    for await (const page of splitIntoStandbySyncPages(repository.accounts.needs.all())) {
       await this.copyFiles(
         page.map(({ blob }) => blob),
         signal,
@@ -79,19 +81,19 @@ export class StandbyRepositoryReplica {
     }
   }
 
-  private async copyChanges(items: readonly RepositoryChange[], signal: AbortSignal): Promise<void> {
+  private async copyChanges(items: readonly CoordinatorRepositoryChange[], signal: AbortSignal): Promise<void> {
     const logs = new Set<string>();
     for (const { kind, id } of items) (kind === 'log' ? logs : this.files).add(id);
     const release = this.deps.repository.accounts.needs.onNeeded((blobs) => {
       for (const blob of blobs) this.files.add(blob);
     });
     await this.copyLogs(logs, signal).finally(release);
-    for await (const page of splitIntoStandbyPages(this.files)) await this.copyFiles(page, signal);
+    for await (const page of splitIntoStandbySyncPages(this.files)) await this.copyFiles(page, signal);
   }
 
   private async copyLogs(accounts: AsyncIterable<string> | Iterable<string>, signal: AbortSignal): Promise<void> {
     const { host, key, repository, sources, eviction, tombstones } = this.deps;
-    for await (const page of splitIntoStandbyPages(accounts)) {
+    for await (const page of splitIntoStandbySyncPages(accounts)) {
       const logs = [];
       for (const account of page)
         logs.push({ account, digest: await computeAccountLogDigest(repository.accounts, account) });

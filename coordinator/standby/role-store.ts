@@ -1,14 +1,18 @@
 /** A wrapper that scopes the shared store to one coordinator role (active or standby). */
 
 import type { Cancel } from '../../protocol/runtime/clock.js';
-import type { Store, StoreOp } from '../../protocol/runtime/store/store.js';
-import { storeErrors } from '../../protocol/runtime/store/store-errors.js';
+import type { KeyValueStore, KeyValueWriteOp } from '../../protocol/runtime/store/store.js';
+import { keyValueStoreErrors } from '../../protocol/runtime/store/store-errors.js';
 
 /**
  * Wraps the store for one role. `onSaved` runs after each commit, before the writer continues. `close` leaves the store
  * open, but removes the role's listeners and rejects its later writes, which could corrupt the next role's data.
  */
-export function createRoleScopedStore(store: Store, folder: string, onSaved: (ops: readonly StoreOp[]) => void): Store {
+export function scopeStoreToCoordinatorRole(
+  store: KeyValueStore,
+  folder: string,
+  onSaved: (ops: readonly KeyValueWriteOp[]) => void,
+): KeyValueStore {
   const releases: Cancel[] = [];
   const track = (release: Cancel) => {
     releases.push(release);
@@ -21,7 +25,7 @@ export function createRoleScopedStore(store: Store, folder: string, onSaved: (op
     getSync: (ns, key) => store.getSync(ns, key),
     iterate: (ns, range) => store.iterate(ns, range),
     async commit(ops) {
-      if (isClosed && ops.length > 0) throw storeErrors('failed', { folder, reason: 'it is closed' });
+      if (isClosed && ops.length > 0) throw keyValueStoreErrors('failed', { folder, reason: 'it is closed' });
       await store.commit(ops);
       onSaved(ops);
     },

@@ -12,12 +12,12 @@ import { describeError } from '../../protocol/runtime/errors.js';
 import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import { BackgroundTasks, type ServiceLifecycleManager } from '../../protocol/runtime/lifecycle.js';
 import { deleteRows } from '../../protocol/runtime/store/delete-rows.js';
-import type { Store } from '../../protocol/runtime/store/store.js';
+import type { KeyValueStore } from '../../protocol/runtime/store/store.js';
 import { Semaphore } from '../../protocol/runtime/waiting/semaphore.js';
-import { CoordinatorCounters } from '../directory/counters.js';
+import { CoordinatorSerialNumberCounters } from '../directory/counters.js';
 import type { PeerRecord } from '../members/peer.js';
 import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
-import { MARK_ALL_LOGS_FOR_FORWARDING_OP } from '../repository/forwarding.js';
+import { FORWARD_ALL_ACCOUNT_LOGS_DB_OP } from '../repository/forwarding.js';
 import { requireUpgradedMembers } from './authority.js';
 import type { StandbyStatus } from './status.js';
 import type { CoordinatorListPollDeps } from './survey.js';
@@ -40,7 +40,7 @@ export interface StandbyPromotionResult {
 }
 
 export interface CoordinatorRoleSwitcherDeps<R> extends CoordinatorListPollDeps {
-  store: Store;
+  store: KeyValueStore;
   build(): Promise<R>;
 }
 
@@ -137,8 +137,8 @@ export class CoordinatorRoleSwitcher<R extends RunningCoordinatorRole> implement
           await deleteRows(store, ns, {});
         // Discard operator sessions from an earlier term, which may have been signed out on the other machine.
         await deleteRows(store, COORDINATOR_STORE_NAMESPACES.operators, {});
-        await store.commit([MARK_ALL_LOGS_FOR_FORWARDING_OP]);
-        const counters = new CoordinatorCounters({ store });
+        await store.commit([FORWARD_ALL_ACCOUNT_LOGS_DB_OP]);
+        const counters = new CoordinatorSerialNumberCounters({ store });
         await counters.start();
         await seat.promote(counters.term);
         await this.restart();

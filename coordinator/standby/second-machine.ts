@@ -4,7 +4,11 @@
  */
 
 import type { EncryptedDirectoryChange } from '../../protocol/calls/standby.js';
-import { directoryChangeEscrowCalls, directoryRowsSchema, standbyErrors } from '../../protocol/calls/standby.js';
+import {
+  coordinatorDirectoryRowsSchema,
+  directoryChangeEscrowCalls,
+  standbyErrors,
+} from '../../protocol/calls/standby.js';
 import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
 import { describeError } from '../../protocol/runtime/errors.js';
 import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
@@ -18,13 +22,13 @@ import type { Signer } from '../../protocol/trust/identity.js';
 import { memberStoreKey } from '../../protocol/trust/members.js';
 import { callPeer } from '../../protocol/wire/rpc.js';
 import { isMemberReadyForVersion030 } from '../../protocol/wire/versions.js';
-import { decryptForCoordinator, encryptForCoordinator } from '../directory/sealing.js';
-import type { CoordinatorMachineState } from '../directory/seat.js';
+import { decryptWithSignerDerivedKey, encryptWithSignerDerivedKey } from '../directory/sealing.js';
+import type { CoordinatorRoleAndListTracker } from '../directory/seat.js';
 import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
-import { type CoordinatorQuorum, getMajoritySize, isVoter } from './authority.js';
+import { type CoordinatorQuorum, countsTowardCoordinatorQuorum, getMajoritySize } from './authority.js';
 import type { StandbyChangeFeeds } from './feed.js';
-import type { DirectoryRowMergeDeps, StoreRowKey } from './rows.js';
-import { mergeDirectoryRows, toDirectoryRow } from './rows.js';
+import type { StandbyRowMergeDeps, StoreRowKey } from './rows.js';
+import { mergeOtherCoordinatorRows, toStandbyReplicatedRow } from './rows.js';
 
 /**
  * How long to wait for the standby to confirm a change. Together with the fallback of storing it on members
@@ -35,8 +39,8 @@ const DEPOSIT_MS = 4000;
 const RELEASE_MS = 10_000;
 const MERGED_MAX = 500_000;
 
-export interface DirectoryChangeReplicatorDeps extends DirectoryRowMergeDeps {
-  seat: CoordinatorMachineState;
+export interface AccountDirectoryChangeReplicatorDeps extends StandbyRowMergeDeps {
+  seat: CoordinatorRoleAndListTracker;
   authority: CoordinatorQuorum;
   feeds: StandbyChangeFeeds;
   host: Pick<P2pHost, 'openStream' | 'isConnected'>;
@@ -45,7 +49,7 @@ export interface DirectoryChangeReplicatorDeps extends DirectoryRowMergeDeps {
   log: Logger;
 }
 
-export class DirectoryChangeReplicator implements LifecycleService {
+export class AccountDirectoryChangeReplicator implements LifecycleService {
   /**
    * Members that have saved the current term, and have returned all directory changes that they stored for an offline
    * standby.
@@ -62,7 +66,7 @@ export class DirectoryChangeReplicator implements LifecycleService {
   private readonly wakeup: WakeupSignal;
   private unsubscribe: Cancel | undefined;
 
-  constructor(private readonly deps: DirectoryChangeReplicatorDeps) {
+  constructor(private readonly deps: AccountDirectoryChangeReplicatorDeps) {
     this.background = new BackgroundTasks(deps);
     this.wakeup = new WakeupSignal(deps.clock);
   }
@@ -135,7 +139,7 @@ export class DirectoryChangeReplicator implements LifecycleService {
     const voters = new Set(authority.voters().map(({ record }) => record.peerId));
     return registry.onChange(({ record, presence }) => {
       const { peerId } = record;
-      if (isVoter(record) === voters.has(peerId)) return;
+      if (countsTowardCoordinatorQuorum(record) === voters.has(peerId)) return;
       const hasLeft = voters.delete(peerId);
       if (!hasLeft) voters.add(peerId);
       // A new member that is not connected came from the other machine's rows, so it needs no replication.
@@ -167,22 +171,27 @@ export class DirectoryChangeReplicator implements LifecycleService {
 
   private async seal(names: readonly StoreRowKey[]): Promise<EncryptedDirectoryChange> {
     const { store, counters, key: signer } = this.deps;
-    const rows = await Promise.all(names.map(async ({ ns, key }) => toDirectoryRow(ns, key, await store.get(ns, key))));
+    const rows = await Promise.all(
+      names.map(async ({ ns, key }) => toStandbyReplicatedRow(ns, key, await store.get(ns, key))),
+    );
     // Number the change from the epoch counter, because epochs increase across restarts and takeovers.
     const { number, op } = counters.nextEpoch();
     await store.commit([op]);
-    return { number, sealed: encryptForCoordinator(signer, purposeOf(number), Buffer.from(JSON.stringify(rows))) };
+    return {
+      number,
+      sealed: encryptWithSignerDerivedKey(signer, purposeOf(number), Buffer.from(JSON.stringify(rows))),
+    };
   }
 
   private async merge({ number, sealed }: EncryptedDirectoryChange, peer: string): Promise<void> {
     if (this.merged.has(number)) return;
-    const plain = decryptForCoordinator(this.deps.key, purposeOf(number), sealed);
+    const plain = decryptWithSignerDerivedKey(this.deps.key, purposeOf(number), sealed);
     if (plain === undefined)
       return this.deps.log.warn(
         { peer, number },
         'member returned a corrupt directory change that it held for the standby',
       );
-    await mergeDirectoryRows(this.deps, directoryRowsSchema.parse(readJson(plain)));
+    await mergeOtherCoordinatorRows(this.deps, coordinatorDirectoryRowsSchema.parse(readJson(plain)));
     if (this.merged.size >= MERGED_MAX) this.merged.clear();
     this.merged.add(number);
   }

@@ -9,36 +9,36 @@ import { describeError } from '../../protocol/runtime/errors.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { P2pHostFactory } from '../../protocol/runtime/p2p/create-host.js';
 import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
-import type { Store } from '../../protocol/runtime/store/store.js';
+import type { KeyValueStore } from '../../protocol/runtime/store/store.js';
 import { readJson } from '../../protocol/runtime/store/store.js';
 import { runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
 import { Semaphore } from '../../protocol/runtime/waiting/semaphore.js';
 import { allowAllPeersGate } from '../../protocol/trust/gater.js';
 import type { Signer } from '../../protocol/trust/identity.js';
 import { callPeer } from '../../protocol/wire/rpc.js';
-import type { CoordinatorMachineState } from '../directory/seat.js';
+import type { CoordinatorRoleAndListTracker } from '../directory/seat.js';
 import type { PeerRecord } from '../members/peer.js';
 import { peerRecordSchema } from '../members/peer.js';
 import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
-import { isVoter } from './authority.js';
+import { countsTowardCoordinatorQuorum } from './authority.js';
 
 /** Timeout of the whole exchange. A connection and a call take about twelve round trips. */
 const SURVEY_MS = 3000;
 const DIAL_CONCURRENCY = 64;
 
 export interface CoordinatorListPollDeps {
-  seat: CoordinatorMachineState;
+  seat: CoordinatorRoleAndListTracker;
   key: Pick<Signer, 'peerId'>;
   createHost: P2pHostFactory;
   clock: Clock;
   log: Logger;
 }
 
-export async function readVotingMembers(store: Pick<Store, 'iterate'>): Promise<PeerRecord[]> {
+export async function readVotingMembers(store: Pick<KeyValueStore, 'iterate'>): Promise<PeerRecord[]> {
   const records: PeerRecord[] = [];
   for await (const [, bytes] of store.iterate(COORDINATOR_STORE_NAMESPACES.peers))
     records.push(peerRecordSchema.parse(readJson(bytes)));
-  return records.filter(isVoter);
+  return records.filter(countsTowardCoordinatorQuorum);
 }
 
 /**
@@ -83,7 +83,7 @@ export async function pollCoordinatorLists(
 export async function exchangeCoordinatorLists(
   host: Pick<P2pHost, 'openStream'>,
   peer: string,
-  seat: CoordinatorMachineState,
+  seat: CoordinatorRoleAndListTracker,
   signal: AbortSignal,
 ): Promise<void> {
   const { roster } = await callPeer(host, peer, exchangeCoordinatorListCall, { roster: seat.token }, signal);

@@ -4,7 +4,7 @@
  */
 import { Semaphore } from '../../protocol/runtime/waiting/semaphore.js';
 import { REPOSITORY_FAILURE_DOMAIN } from '../../protocol/trust/credential.js';
-import type { Directory } from '../directory/directory.js';
+import type { CoordinatorAccountDirectory } from '../directory/directory.js';
 import type { HolderContentQueries } from '../drains/holder-verifier.js';
 import { versionVectorCovers } from '../drains/receipts.js';
 import type { MemberNodeRegistry } from '../members/registry.js';
@@ -15,7 +15,7 @@ const QUERY_CONCURRENCY = 8;
 
 export interface GameDayDataAuditDeps {
   registry: Pick<MemberNodeRegistry, 'list' | 'get'>;
-  directory: Pick<Directory, 'homedAt' | 'homeOf'>;
+  directory: Pick<CoordinatorAccountDirectory, 'homedAt' | 'homeOf'>;
   queries: Pick<HolderContentQueries, 'held' | 'vector'>;
   /** The files that accounts need, as the repository knows them. */
   needed: () => AsyncIterable<{ blob: string; neededBy: ReadonlySet<string> }>;

@@ -8,10 +8,10 @@ import { describeError } from '../../protocol/runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import { formatDuration } from '../../protocol/runtime/text/amounts.js';
-import type { Directory } from '../directory/directory.js';
+import type { CoordinatorAccountDirectory } from '../directory/directory.js';
 import type { NodeDrainManager } from '../drains/drains.js';
 import type { MemberNodeRegistry } from '../members/registry.js';
-import type { DrainStepProgress, DrainView } from './views.js';
+import type { DashboardDrainProgress, DrainStepProgress } from './views.js';
 
 const SAMPLE_INTERVAL_MS = 2000;
 const SAMPLES_MAX = 30;
@@ -34,7 +34,7 @@ export interface DrainProgressHistory {
 }
 
 /** Computes a drain's progress and remaining time. The steps overlap, so the slowest one determines the estimate. */
-export function estimateDrainProgress({ since, most, looks }: DrainProgressHistory): DrainView {
+export function estimateDrainProgress({ since, most, looks }: DrainProgressHistory): DashboardDrainProgress {
   const last = looks.at(-1);
   let leftMs = 0;
   const stuck: string[] = [];
@@ -63,7 +63,7 @@ export function estimateDrainProgress({ since, most, looks }: DrainProgressHisto
 
 export interface DrainProgressMonitorDeps {
   registry: Pick<MemberNodeRegistry, 'list'>;
-  directory: Pick<Directory, 'homes'>;
+  directory: Pick<CoordinatorAccountDirectory, 'homes'>;
   drains: Pick<NodeDrainManager, 'progress'>;
   clock: Clock;
   log: Logger;
@@ -93,7 +93,7 @@ export class DrainProgressMonitor implements LifecycleService {
     return this.background.stop();
   }
 
-  of(peer: string): DrainView | null {
+  of(peer: string): DashboardDrainProgress | null {
     const watched = this.watched.get(peer);
     return watched === undefined ? null : estimateDrainProgress(watched);
   }

@@ -8,9 +8,9 @@ import { z } from 'zod';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { BackgroundTasks, type LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
-import { readJson, type Store, type StoreOp } from '../../protocol/runtime/store/store.js';
+import { type KeyValueStore, type KeyValueWriteOp, readJson } from '../../protocol/runtime/store/store.js';
 import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
-import { EVENT_KINDS, type NetworkEvent, type NetworkEventPage } from './views.js';
+import { DASHBOARD_EVENT_KINDS, type DashboardNetworkEvent, type DashboardNetworkEventPage } from './views.js';
 
 export const NETWORK_EVENTS_RETAINED_MAX = 20_000;
 const TEXT_CHARS_MAX = 600;
@@ -18,31 +18,31 @@ const TEXT_CHARS_MAX = 600;
 const stored = z.object({
   id: z.number(),
   at: z.number(),
-  kind: z.enum(EVENT_KINDS),
+  kind: z.enum(DASHBOARD_EVENT_KINDS),
   tone: z.enum(['good', 'plain', 'warn', 'bad']),
   text: z.string(),
   reason: z.string().optional(),
   nodes: z.array(z.string()),
 });
 
-export type NewNetworkEvent = Omit<NetworkEvent, 'id' | 'at'>;
+export type NewNetworkEvent = Omit<DashboardNetworkEvent, 'id' | 'at'>;
 
 export interface NetworkEventQuery {
   limit: number;
   before?: number | undefined;
   node?: string | undefined;
-  kind?: NetworkEvent['kind'] | undefined;
+  kind?: DashboardNetworkEvent['kind'] | undefined;
   text?: string | undefined;
 }
 
 export class NetworkEventLog implements LifecycleService {
   /** The events by id, oldest first. */
-  private readonly events = new Map<number, NetworkEvent>();
+  private readonly events = new Map<number, DashboardNetworkEvent>();
   private readonly background: BackgroundTasks;
   lastId = 0;
 
   constructor(
-    private readonly deps: { store: Pick<Store, 'iterate' | 'commit'>; clock: Pick<Clock, 'now'>; log: Logger },
+    private readonly deps: { store: Pick<KeyValueStore, 'iterate' | 'commit'>; clock: Pick<Clock, 'now'>; log: Logger },
     private readonly options = { eventsMax: NETWORK_EVENTS_RETAINED_MAX },
   ) {
     this.background = new BackgroundTasks(deps);
@@ -63,7 +63,7 @@ export class NetworkEventLog implements LifecycleService {
 
   add({ text, reason, ...rest }: NewNetworkEvent): void {
     this.lastId += 1;
-    const event: NetworkEvent = {
+    const event: DashboardNetworkEvent = {
       ...rest,
       id: this.lastId,
       at: this.deps.clock.now(),
@@ -71,7 +71,7 @@ export class NetworkEventLog implements LifecycleService {
       reason: reason?.slice(0, TEXT_CHARS_MAX),
     };
     this.events.set(event.id, event);
-    const ops: StoreOp[] = [
+    const ops: KeyValueWriteOp[] = [
       { ns: COORDINATOR_STORE_NAMESPACES.events, key: keyOf(event.id), value: JSON.stringify(event) },
     ];
     for (const id of this.events.keys()) {
@@ -83,7 +83,7 @@ export class NetworkEventLog implements LifecycleService {
   }
 
   /** Returns a page of matching events, newest first. */
-  find({ limit, before = Number.POSITIVE_INFINITY, node, kind, text }: NetworkEventQuery): NetworkEventPage {
+  find({ limit, before = Number.POSITIVE_INFINITY, node, kind, text }: NetworkEventQuery): DashboardNetworkEventPage {
     const words = text?.toLowerCase();
     const found = [...this.events.values()].filter(
       (event) =>

@@ -4,9 +4,9 @@ import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
 import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import { packageVersion } from '../../protocol/runtime/package.js';
 import { formatDuration, formatUtcDateTime, pluralise } from '../../protocol/runtime/text/amounts.js';
-import type { MemberList } from '../../protocol/trust/members.js';
-import type { Directory } from '../directory/directory.js';
-import type { Invitations } from '../directory/invitations.js';
+import type { NodeMembershipList } from '../../protocol/trust/members.js';
+import type { CoordinatorAccountDirectory } from '../directory/directory.js';
+import type { NodeInvitationService } from '../directory/invitations.js';
 import type { Peer } from '../members/peer.js';
 import type { MemberNodeRegistry } from '../members/registry.js';
 import type { NetworkEventLog, NewNetworkEvent } from './event-log.js';
@@ -58,9 +58,9 @@ export function describePeerChanges(before: Peer | undefined, after: Peer, revok
 
 export interface NetworkEventRecorderDeps {
   registry: Pick<MemberNodeRegistry, 'list' | 'get' | 'onChange'>;
-  directory: Pick<Directory, 'onRehomed'>;
-  invitations: Pick<Invitations, 'onChange'>;
-  members: Pick<MemberList, 'revocationOf'>;
+  directory: Pick<CoordinatorAccountDirectory, 'onRehomed'>;
+  invitations: Pick<NodeInvitationService, 'onChange'>;
+  members: Pick<NodeMembershipList, 'revocationOf'>;
   events: Pick<NetworkEventLog, 'add'>;
   clock: Clock;
 }

@@ -10,15 +10,15 @@ import { describeError, isDomainError } from '../../protocol/runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import { runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
-import type { Directory } from '../directory/directory.js';
+import type { CoordinatorAccountDirectory } from '../directory/directory.js';
 import type { HomeNodeAssigner } from '../homes/homes.js';
 import type { Peer } from '../members/peer.js';
 import type { MemberNodeRegistry } from '../members/registry.js';
 import { GameDayDataAudit, type GameDayDataAuditDeps } from './audit.js';
 import { dashboardErrors } from './errors.js';
 import type { NetworkEventLog, NewNetworkEvent } from './event-log.js';
-import { type GameDayObservations, type GameDayTimeLimits, gradeGameDay } from './grades.js';
-import type { GameDayView } from './views.js';
+import { type GameDayDrillObservations, type GameDayDrillTimeLimits, gradeGameDayDrill } from './grades.js';
+import type { GameDayDrillView } from './views.js';
 
 const POLL_INTERVAL_MS = 200;
 /** Range of the interval between holder checks, which grows as the game day goes on. */
@@ -29,7 +29,7 @@ const OVERTIME_MS = 30 * 60_000;
 
 export interface GameDayDrillRunnerDeps extends GameDayDataAuditDeps {
   registry: Pick<MemberNodeRegistry, 'list' | 'get' | 'find' | 'startedAtMs'>;
-  directory: Pick<Directory, 'homedAt' | 'homeOf' | 'byId'>;
+  directory: Pick<CoordinatorAccountDirectory, 'homedAt' | 'homeOf' | 'byId'>;
   homes: Pick<HomeNodeAssigner, 'resolve'>;
   /** Asks a node to inject the fault, and returns whether it agreed. */
   inflict: (node: string, fault: InjectedFault, signal: AbortSignal) => Promise<boolean>;
@@ -42,17 +42,17 @@ export interface GameDayDrillRunnerOptions {
   isAllowed: boolean;
   copies: number;
   startGraceMs: number;
-  limits: GameDayTimeLimits;
+  limits: GameDayDrillTimeLimits;
 }
 
 interface Game {
-  about: Omit<GameDayView, 'isOver' | 'grades'>;
+  about: Omit<GameDayDrillView, 'isOver' | 'grades'>;
   /** Monotonic time at which the fault takes effect. */
   faultAtMs: number;
-  seen: GameDayObservations;
+  seen: GameDayDrillObservations;
   audit: GameDayDataAudit;
   /** The time limits at the start of the failure drill, so that later option changes do not affect its results. */
-  limits: GameDayTimeLimits;
+  limits: GameDayDrillTimeLimits;
 }
 
 export class GameDayDrillRunner implements LifecycleService {
@@ -73,10 +73,10 @@ export class GameDayDrillRunner implements LifecycleService {
   }
 
   /** Returns the running game day (failure drill), or else the last one. */
-  view(): GameDayView | null {
+  view(): GameDayDrillView | null {
     if (this.game === undefined) return null;
     const { about, seen, limits } = this.game;
-    return { ...about, isOver: seen.isOver, grades: gradeGameDay(seen, limits) };
+    return { ...about, isOver: seen.isOver, grades: gradeGameDayDrill(seen, limits) };
   }
 
   /**
@@ -141,7 +141,7 @@ export class GameDayDrillRunner implements LifecycleService {
     if (game === undefined || game.seen.isOver) return;
     this.observeNode(game);
     game.seen.isOver = true;
-    for (const { promise, verdict, seen } of gradeGameDay(game.seen, game.limits)) {
+    for (const { promise, verdict, seen } of gradeGameDayDrill(game.seen, game.limits)) {
       const tone = verdict === 'kept' ? 'good' : verdict === 'broken' ? 'bad' : 'plain';
       this.recordEvent(game, tone, `"${promise}" was ${verdict}`, seen);
     }
@@ -174,7 +174,7 @@ export class GameDayDrillRunner implements LifecycleService {
     this.observeNode(game);
     const isOut = seen.noticedMs !== undefined && seen.backMs === undefined;
     if (isOut && seen.rehomedMs === undefined) await this.resolveHomes(game);
-    const isGraded = gradeGameDay(seen, limits).every(({ verdict }) => verdict !== 'waiting');
+    const isGraded = gradeGameDayDrill(seen, limits).every(({ verdict }) => verdict !== 'waiting');
     if (!seen.isOver && (isGraded || seen.nowMs > limits.repairMs + OVERTIME_MS)) this.end();
   }
 

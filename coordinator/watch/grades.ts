@@ -3,9 +3,9 @@
  * relative to the fault.
  */
 import { formatDuration, pluralise } from '../../protocol/runtime/text/amounts.js';
-import type { GameDayCheckResult } from './views.js';
+import type { GameDayDrillCheckResult } from './views.js';
 
-export interface GameDayTimeLimits {
+export interface GameDayDrillTimeLimits {
   noticeMs: number;
   rehomeMs: number;
   /** Time allowed for new homes to fetch their logs, and for a returning node to deliver its unreplicated changes. */
@@ -13,7 +13,7 @@ export interface GameDayTimeLimits {
   repairMs: number;
 }
 
-export interface GameDayObservations {
+export interface GameDayDrillObservations {
   nowMs: number;
   isOver: boolean;
   /** Duration of the disconnection. Undefined for a killed node, which must be restarted manually. */
@@ -35,11 +35,14 @@ export interface GameDayObservations {
   mergedMs?: number;
 }
 
-type CheckResult = Omit<GameDayCheckResult, 'promise'>;
+type CheckResult = Omit<GameDayDrillCheckResult, 'promise'>;
 const seconds = (ms: number) => (ms < 90_000 ? `${(ms / 1000).toFixed(1)} s` : formatDuration(ms));
 const untested = (seen: string): CheckResult => ({ verdict: 'not tested', seen });
 
-export function gradeGameDay(seen: GameDayObservations, limits: GameDayTimeLimits): GameDayCheckResult[] {
+export function gradeGameDayDrill(
+  seen: GameDayDrillObservations,
+  limits: GameDayDrillTimeLimits,
+): GameDayDrillCheckResult[] {
   return [
     {
       promise: `The coordinator detects the failure within ${formatDuration(limits.noticeMs)}`,
@@ -53,7 +56,7 @@ export function gradeGameDay(seen: GameDayObservations, limits: GameDayTimeLimit
 }
 
 function gradeDeadline(
-  seen: GameDayObservations,
+  seen: GameDayDrillObservations,
   atMs: number | undefined,
   limitMs: number,
   done: string,
@@ -65,7 +68,7 @@ function gradeDeadline(
   return seen.isOver ? untested(`The game day ended first. ${open}`) : { verdict: 'waiting', seen: open };
 }
 
-function gradeDetection(seen: GameDayObservations, { noticeMs }: GameDayTimeLimits): CheckResult {
+function gradeDetection(seen: GameDayDrillObservations, { noticeMs }: GameDayDrillTimeLimits): CheckResult {
   return gradeDeadline(
     seen,
     seen.noticedMs,
@@ -75,7 +78,7 @@ function gradeDetection(seen: GameDayObservations, { noticeMs }: GameDayTimeLimi
   );
 }
 
-function gradeFailover(seen: GameDayObservations, { rehomeMs }: GameDayTimeLimits): CheckResult {
+function gradeFailover(seen: GameDayDrillObservations, { rehomeMs }: GameDayDrillTimeLimits): CheckResult {
   if (seen.accounts === 0) return untested('No account had this node as its home.');
   if (seen.rehomedMs === undefined && seen.backMs !== undefined && seen.backMs <= rehomeMs) {
     return untested('The node was back before its users had to move.');
@@ -84,7 +87,7 @@ function gradeFailover(seen: GameDayObservations, { rehomeMs }: GameDayTimeLimit
   return gradeDeadline(seen, seen.rehomedMs, rehomeMs, done, `${seen.moved} of ${seen.accounts} accounts have moved.`);
 }
 
-function gradeDurability(seen: GameDayObservations, { rehomeMs, catchUpMs }: GameDayTimeLimits): CheckResult {
+function gradeDurability(seen: GameDayDrillObservations, { rehomeMs, catchUpMs }: GameDayDrillTimeLimits): CheckResult {
   if (seen.accounts + seen.files === 0) return untested('The node held no replicated data.');
   const limitMs = rehomeMs + catchUpMs;
   if (seen.intactMs === undefined && seen.backMs !== undefined && seen.backMs <= limitMs) {
@@ -97,7 +100,7 @@ function gradeDurability(seen: GameDayObservations, { rehomeMs, catchUpMs }: Gam
   return gradeDeadline(seen, seen.intactMs, limitMs, done, open);
 }
 
-function gradeRepair(seen: GameDayObservations, { repairMs }: GameDayTimeLimits): CheckResult {
+function gradeRepair(seen: GameDayDrillObservations, { repairMs }: GameDayDrillTimeLimits): CheckResult {
   if (seen.files === 0) return untested('The node held no replicated files.');
   if (seen.short === 0 && seen.repairedMs === undefined) {
     return gradeDeadline(seen, undefined, repairMs, '', 'The copies are counted when the users have their new homes.');
@@ -111,7 +114,7 @@ function gradeRepair(seen: GameDayObservations, { repairMs }: GameDayTimeLimits)
   return gradeDeadline(seen, seen.repairedMs, repairMs, done, open);
 }
 
-function gradeMerge(seen: GameDayObservations, { catchUpMs }: GameDayTimeLimits): CheckResult {
+function gradeMerge(seen: GameDayDrillObservations, { catchUpMs }: GameDayDrillTimeLimits): CheckResult {
   const limitMs = (seen.cutMs ?? seen.backMs ?? Number.POSITIVE_INFINITY) + catchUpMs;
   const out = seen.cutMs === undefined ? 'The node is down. Start it again.' : 'The node has not come back yet.';
   const open = seen.backMs === undefined ? out : 'The node is back, but the home nodes still lack some of its changes.';

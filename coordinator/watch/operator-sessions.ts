@@ -8,7 +8,7 @@ import { z } from 'zod';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import { type Random, randomHex } from '../../protocol/runtime/random.js';
-import { readJson, type Store } from '../../protocol/runtime/store/store.js';
+import { type KeyValueStore, readJson } from '../../protocol/runtime/store/store.js';
 import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
 import { dashboardErrors } from './errors.js';
 
@@ -22,7 +22,9 @@ export class OperatorSessions implements LifecycleService {
   private readonly links = new Map<string, number>();
   private readonly sessions = new Map<string, number>();
 
-  constructor(private readonly deps: { store: Pick<Store, 'iterate' | 'commit'>; clock: Clock; random: Random }) {}
+  constructor(
+    private readonly deps: { store: Pick<KeyValueStore, 'iterate' | 'commit'>; clock: Clock; random: Random },
+  ) {}
 
   async start(): Promise<void> {
     const found: [string, number][] = [];

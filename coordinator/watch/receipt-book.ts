@@ -1,21 +1,21 @@
 /** Reads and verifies the drain receipts that this coordinator has issued, for the dashboard. */
-import type { Store } from '../../protocol/runtime/store/store.js';
+import type { KeyValueStore } from '../../protocol/runtime/store/store.js';
 import { verifyReceipt } from '../drains/receipts.js';
 import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
 import { dashboardErrors } from './errors.js';
-import type { ReceiptView } from './views.js';
+import type { DashboardDrainReceipt } from './views.js';
 
 /** Maximum number of receipts listed, since each needs a signature check. */
 const LISTED_MAX = 200;
 
 export class DrainReceiptReader {
-  constructor(private readonly deps: { store: Pick<Store, 'get' | 'iterate'>; coordinator: string }) {}
+  constructor(private readonly deps: { store: Pick<KeyValueStore, 'get' | 'iterate'>; coordinator: string }) {}
 
   /** Lists the receipts, newest first. */
-  async list(): Promise<ReceiptView[]> {
+  async list(): Promise<DashboardDrainReceipt[]> {
     const numbers: number[] = [];
     for await (const [key] of this.deps.store.iterate(COORDINATOR_STORE_NAMESPACES.receipts)) numbers.push(Number(key));
-    const listed: ReceiptView[] = [];
+    const listed: DashboardDrainReceipt[] = [];
     for (const number of numbers.sort((a, b) => b - a).slice(0, LISTED_MAX))
       listed.push(this.verify(await this.text(number)));
     return listed;
@@ -35,7 +35,7 @@ export class DrainReceiptReader {
    * Verifies that this coordinator signed a receipt, and returns its summary.
    * @throws `handover/receipt-invalid`
    */
-  verify(text: string): ReceiptView {
+  verify(text: string): DashboardDrainReceipt {
     const { receipt } = verifyReceipt(text, this.deps.coordinator);
     const { number, node, name, issuedAt, accounts, blobs, bytes, copiesLeast } = receipt;
     return { number, node, name, issuedAt, accounts, blobs, bytes, copiesLeast };

@@ -3,7 +3,7 @@ import { parseAddress } from '../../protocol/runtime/addresses.js';
 import type { HomeNodeAssigner } from '../homes/homes.js';
 import { type GeolocationResult, parseLocation } from '../members/location.js';
 import { dashboardErrors } from './errors.js';
-import type { RoutingExplanation } from './views.js';
+import type { UserRoutingExplanation } from './views.js';
 
 const RANKED_MAX = 10;
 const REASONS_MAX = 30;
@@ -12,10 +12,10 @@ const REASONS_MAX = 30;
  * Ranks the nodes for a user at `text`, an IP address or LAT,LON.
  * @throws `dashboard/bad-address`, `coordinator/bad-location`
  */
-export function explainRouting(
+export function explainUserRouting(
   deps: { homes: Pick<HomeNodeAssigner, 'nearest'>; locate: (address: string) => GeolocationResult },
   text: string,
-): RoutingExplanation {
+): UserRoutingExplanation {
   const isPlace = text.includes(',');
   if (!isPlace && parseAddress(text) === undefined) throw dashboardErrors('bad-address', { text });
   const { location, reason } = isPlace ? { location: parseLocation(text), reason: 'as entered' } : deps.locate(text);

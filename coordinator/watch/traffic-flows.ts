@@ -3,7 +3,7 @@
  * of 1024 bits, from which the number of distinct addresses is estimated (linear counting).
  */
 import type { Clock } from '../../protocol/runtime/clock.js';
-import type { MapCoordinates, VisitorTrafficFlow } from './views.js';
+import type { MapCellToNodeUserFlow, MapCoordinates } from './views.js';
 
 const CELL_DEGREES = 5;
 /** Length of a counting period. A user counts for the rest of the current period and all of the next. */
@@ -20,7 +20,7 @@ interface FlowBitmaps {
   former: bigint;
 }
 
-export class TrafficFlowCounter {
+export class GeoTrafficFlowCounter {
   private readonly flows = new Map<string, FlowBitmaps>();
   private period = 0;
 
@@ -40,7 +40,7 @@ export class TrafficFlowCounter {
    * Returns the estimated number of recent visitors routed from each map cell to each node, largest first and limited
    * to `SHOWN_MAX` pairs.
    */
-  list(): VisitorTrafficFlow[] {
+  list(): MapCellToNodeUserFlow[] {
     this.rotate();
     return [...this.flows.values()]
       .map(({ from, to, current, former }) => ({ from, to, visitors: visitorsOf(current | former) }))

@@ -52,7 +52,7 @@ export interface NetworkSummary {
 }
 
 /** A traffic flow: the number of users routed from one map cell to one node. */
-export interface VisitorTrafficFlow {
+export interface MapCellToNodeUserFlow {
   from: MapCoordinates;
   to: string;
   visitors: number;
@@ -65,15 +65,15 @@ export interface DashboardFeedUpdate {
   nodes: (Partial<DashboardNodeRow> & { peerId: string })[];
   gone: string[];
   summary?: NetworkSummary;
-  ways?: VisitorTrafficFlow[];
+  ways?: MapCellToNodeUserFlow[];
 }
 
-export const EVENT_KINDS = ['node', 'accounts', 'operator', 'game day', 'coordinator'] as const;
+export const DASHBOARD_EVENT_KINDS = ['node', 'accounts', 'operator', 'game day', 'coordinator'] as const;
 
-export interface NetworkEvent {
+export interface DashboardNetworkEvent {
   id: number;
   at: number;
-  kind: (typeof EVENT_KINDS)[number];
+  kind: (typeof DASHBOARD_EVENT_KINDS)[number];
   tone: 'good' | 'plain' | 'warn' | 'bad';
   text: string;
   reason?: string | undefined;
@@ -81,8 +81,8 @@ export interface NetworkEvent {
   nodes: string[];
 }
 
-export interface NetworkEventPage {
-  events: NetworkEvent[];
+export interface DashboardNetworkEventPage {
+  events: DashboardNetworkEvent[];
   hasMore: boolean;
 }
 
@@ -104,7 +104,7 @@ export interface DrainStepProgress {
   state: 'waiting' | 'going' | 'done';
 }
 
-export interface DrainView {
+export interface DashboardDrainProgress {
   since: number;
   steps: DrainStepProgress[];
   /** Estimated remaining time, or null if there has been no recent progress. */
@@ -114,10 +114,10 @@ export interface DrainView {
 
 export interface DashboardNodeDetails {
   load: NodeLoadTimeSeries;
-  drain: DrainView | null;
+  drain: DashboardDrainProgress | null;
 }
 
-export interface RoutingExplanation {
+export interface UserRoutingExplanation {
   location: MapCoordinates | null;
   locationReason: string;
   node: string | null;
@@ -135,7 +135,7 @@ export interface InvitationView {
   usedBy?: string;
 }
 
-export interface ReceiptView {
+export interface DashboardDrainReceipt {
   number: number;
   node: string;
   name: string;
@@ -146,20 +146,20 @@ export interface ReceiptView {
   copiesLeast: number;
 }
 
-export interface GameDayCheckResult {
+export interface GameDayDrillCheckResult {
   promise: string;
   verdict: 'waiting' | 'kept' | 'broken' | 'not tested';
   seen: string;
 }
 
-export interface GameDayView {
+export interface GameDayDrillView {
   node: string;
   name: string;
   fault: 'kill' | 'cut';
   seconds: number;
   startedAt: number;
   isOver: boolean;
-  grades: GameDayCheckResult[];
+  grades: GameDayDrillCheckResult[];
 }
 
 export interface OperatorSignInResponse {

@@ -14,14 +14,14 @@ import {
   isAccountPurged,
   isAnonymousAccount,
 } from '../../protocol/account/records.js';
-import type { AccountLog, LeaseSource } from '../../protocol/log/account-log.js';
+import type { AccountLog, AccountLogWriteLeaseSource } from '../../protocol/log/account-log.js';
 import { JumpResistantClock } from '../../protocol/runtime/cautious-clock.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { type DomainError, isDomainError } from '../../protocol/runtime/errors.js';
 import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import { type Logger, silentLogger } from '../../protocol/runtime/logging/logger.js';
 import type { Random } from '../../protocol/runtime/random.js';
-import type { Store } from '../../protocol/runtime/store/store.js';
+import type { KeyValueStore } from '../../protocol/runtime/store/store.js';
 import type { Signer } from '../../protocol/trust/identity.js';
 import { checkEmail, checkPassword, checkUsername } from './account-rules.js';
 import { redactIfPurged, UserAdministration, type UserFilter } from './administration/administration.js';
@@ -46,26 +46,26 @@ import {
   getSessionsNotBefore,
   isSessionRevoked,
   SESSION_LIFETIME_MS_MAX,
-  type Session,
-  type SessionIssuers,
-  Sessions,
+  type SessionTokenClaims,
+  SessionTokenService,
+  type TrustedSessionTokenIssuers,
 } from './auth/session.js';
 import { type DirectoryAccount, retryOnCoordinatorFailover, type UserDirectory } from './directory.js';
 import { accountErrors } from './errors.js';
 import { type AccountScanFilter, HomeAccountScanner } from './homed-accounts.js';
-import type { InstitutionLogs } from './institution/institutions.js';
+import type { InstitutionRoleGroupQuotaLogs } from './institution/institutions.js';
 import type { RoleGroupQuotaStore } from './institution/rights.js';
 import { Quotas } from './quotas.js';
-import { Roles } from './roles.js';
+import { UserRoleAndGroupService } from './roles.js';
 import { DiskQuotaChecker } from './usage.js';
 import { UserLookup } from './user-lookup.js';
 
 export interface AccountsDeps extends Pick<UserAdmissionDeps, 'audit' | 'isOwnUser'> {
   /** Returns this node's storage limit for a user of another institution. Null for its own users or if unlimited. */
   hostedQuota?: (account: string) => number | null;
-  store: Store;
+  store: KeyValueStore;
   accountLog: AccountLog;
-  leases: LeaseSource;
+  leases: AccountLogWriteLeaseSource;
   directory: UserDirectory;
   ids: { next(): string };
   clock: Clock;
@@ -73,14 +73,14 @@ export interface AccountsDeps extends Pick<UserAdmissionDeps, 'audit' | 'isOwnUs
   signer: Signer;
   sealer: Pick<SecretCipher, 'seal' | 'open'>;
   /** Returns the peers that may sign session tokens. Defaults to this node only. */
-  trust?: () => SessionIssuers;
+  trust?: () => TrustedSessionTokenIssuers;
   /** Policy and callbacks for anonymous users. If omitted, anonymous use is disabled. */
   visitors?: Pick<AnonymousUsersDeps, 'mayCome' | 'mayStay' | 'onCome' | 'elsewhere'>;
   userHomes?: RemoteUserAdministrationDeps['userHomes'];
   isErased?: (account: string) => boolean;
   /** Storage for roles, groups and quotas. Defaults to rows in the node's local store. */
   rights?: RoleGroupQuotaStore;
-  institutions?: InstitutionLogs;
+  institutions?: InstitutionRoleGroupQuotaLogs;
   log?: Logger;
   hasher?: PasswordHasher | undefined;
 }
@@ -102,13 +102,13 @@ export interface SignInResult {
 }
 
 export class Accounts implements LifecycleService {
-  readonly sessions: Sessions;
+  readonly sessions: SessionTokenService;
   readonly links: OpenedSharingLinks;
   readonly admins: Admins;
   readonly admission: UserAdmission;
   readonly keys: AccountApiKeys;
   readonly identities: LinkedIdentities;
-  readonly roles: Roles;
+  readonly roles: UserRoleAndGroupService;
   readonly quotas: Quotas;
   readonly usage: DiskQuotaChecker;
   readonly visitors: AnonymousUsers;
@@ -125,11 +125,11 @@ export class Accounts implements LifecycleService {
   ) {
     const { clock, random, signer, leases, store } = deps;
     const trust = deps.trust ?? (() => ({ issuers: [signer.peerId], coordinator: undefined, admits: () => false }));
-    this.sessions = new Sessions({ clock, random, signer, leases, trust }, options);
+    this.sessions = new SessionTokenService({ clock, random, signer, leases, trust }, options);
     this.links = new OpenedSharingLinks(deps.sealer);
     this.admins = new Admins({ store, clock });
     this.admission = new UserAdmission(deps, options.rules);
-    this.roles = new Roles(deps);
+    this.roles = new UserRoleAndGroupService(deps);
     this.quotas = new Quotas({ ...deps, roles: this.roles });
     this.usage = new DiskQuotaChecker({ ...deps, quotas: this.quotas });
     this.visitors = new AnonymousUsers({
@@ -237,7 +237,7 @@ export class Accounts implements LifecycleService {
   async sessionOf(
     token: string,
     whenHere: WaitForLocalAccount = this.mustBeHere,
-  ): Promise<{ session: Session; view: AccountView } | undefined> {
+  ): Promise<{ session: SessionTokenClaims; view: AccountView } | undefined> {
     const session = this.sessions.open(token);
     if (!session || this.deps.isErased?.(session.account)) return undefined;
     if (session.visitor) {
@@ -253,14 +253,17 @@ export class Accounts implements LifecycleService {
     return { session, view };
   }
 
-  async signOut(session: Pick<Session, 'account' | 'id'>): Promise<void> {
+  async signOut(session: Pick<SessionTokenClaims, 'account' | 'id'>): Promise<void> {
     // Retain the revocation for the maximum lifetime: renewed tokens of this session may expire later than this one.
     const expiresAt = this.deps.clock.now() + SESSION_LIFETIME_MS_MAX;
     await this.append(session.account, 'session.revoked', { id: session.id, expiresAt });
   }
 
   /** Issues a new session, which stays valid until the account's sessions are next revoked. */
-  async openSession(account: string, actor?: Session['actor']): Promise<{ token: string; session: Session }> {
+  async openSession(
+    account: string,
+    actor?: SessionTokenClaims['actor'],
+  ): Promise<{ token: string; session: SessionTokenClaims }> {
     return this.sessions.issue(
       account,
       undefined,

@@ -3,14 +3,14 @@
  * Namespace `admin`: account → JSON {grantedAt}.
  */
 import type { Clock } from '../../protocol/runtime/clock.js';
-import type { Store } from '../../protocol/runtime/store/store.js';
+import type { KeyValueStore } from '../../protocol/runtime/store/store.js';
 
 const NS = 'admin';
 
 export class Admins {
   private readonly accounts = new Set<string>();
 
-  constructor(private readonly deps: { store: Store; clock: Clock }) {}
+  constructor(private readonly deps: { store: KeyValueStore; clock: Clock }) {}
 
   async start(): Promise<void> {
     this.accounts.clear();

@@ -4,9 +4,9 @@
  * Unfinished jobs restart, except uploads: only the upload job has the file, so callers wait for it.
  */
 
-import type { AccountLogEntry, DraftEntry, JsonObject } from '../../protocol/account/entry.js';
+import type { AccountLogEntry, DraftLogEntry, JsonObject } from '../../protocol/account/entry.js';
 import { getWriteStamp } from '../../protocol/account/entry.js';
-import { RECORD_KIND_DEFINITIONS, type RecordKind } from '../../protocol/account/kinds.js';
+import { ACCOUNT_RECORD_KIND_DEFINITIONS, type AccountRecordKind } from '../../protocol/account/kinds.js';
 import { type AccountView, isAnonymousAccount } from '../../protocol/account/records.js';
 import type { AccountLog } from '../../protocol/log/account-log.js';
 import { parseSegmentKey } from '../../protocol/log/namespaces.js';
@@ -14,7 +14,7 @@ import { deriveEntityId } from '../../protocol/wire/ids.js';
 import { isUploadJob } from '../data/datasets/job-state.js';
 
 /** Record kinds that describe the account itself and are not copied. */
-const EXCLUDED_KINDS: readonly RecordKind[] = [
+const EXCLUDED_KINDS: readonly AccountRecordKind[] = [
   'account',
   'key',
   'session',
@@ -23,11 +23,11 @@ const EXCLUDED_KINDS: readonly RecordKind[] = [
   'upload',
   'jobNotice',
 ];
-const COPIED_KINDS = (Object.keys(RECORD_KIND_DEFINITIONS) as RecordKind[]).filter(
+const COPIED_KINDS = (Object.keys(ACCOUNT_RECORD_KIND_DEFINITIONS) as AccountRecordKind[]).filter(
   (kind) => !EXCLUDED_KINDS.includes(kind),
 );
 const EXCLUDED_ENTRY_TYPES = new Set(
-  EXCLUDED_KINDS.flatMap((kind) => Object.keys(RECORD_KIND_DEFINITIONS[kind].entries)),
+  EXCLUDED_KINDS.flatMap((kind) => Object.keys(ACCOUNT_RECORD_KIND_DEFINITIONS[kind].entries)),
 );
 const ENTITY_ID = /\b[0-9a-f]{16}\b/g;
 
@@ -40,7 +40,7 @@ export async function prepareAnonymousDataCopy(
   log: Pick<AccountLog, 'vector' | 'entry' | 'view'>,
   from: string,
   to: string,
-): Promise<(now: AccountView) => DraftEntry[]> {
+): Promise<(now: AccountView) => DraftLogEntry[]> {
   const entries = (await readAllEntries(log, from)).filter(({ type }) => !EXCLUDED_ENTRY_TYPES.has(type));
   const view = await log.view(from);
   const ids = new Map<string, string>();

@@ -7,9 +7,9 @@
  * Namespace `visitor`: account → JSON. The rows limit the number of accounts and record when each was last used.
  */
 import { z } from 'zod';
-import type { DraftEntry } from '../../protocol/account/entry.js';
+import type { DraftLogEntry } from '../../protocol/account/entry.js';
 import { type AccountView, isAnonymousAccount } from '../../protocol/account/records.js';
-import type { AccountLog, LeaseSource } from '../../protocol/log/account-log.js';
+import type { AccountLog, AccountLogWriteLeaseSource } from '../../protocol/log/account-log.js';
 import { isLoopbackHost } from '../../protocol/runtime/addresses.js';
 import { type Clock, sleep } from '../../protocol/runtime/clock.js';
 import { isDomainError } from '../../protocol/runtime/errors.js';
@@ -17,11 +17,11 @@ import { EventLoopYielder } from '../../protocol/runtime/event-loop-yielder.js';
 import { BackgroundTasks, type LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import { splitHostPort } from '../../protocol/runtime/p2p/listen.js';
-import { readJson, type Store } from '../../protocol/runtime/store/store.js';
+import { type KeyValueStore, readJson } from '../../protocol/runtime/store/store.js';
 import { waitAtMost } from '../../protocol/runtime/waiting/deadline.js';
 import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
 import { hasUploadInProgress, prepareAnonymousDataCopy } from './anonymous-data-copy.js';
-import { ANONYMOUS_SESSION_LIFETIME_MS, isSessionRevoked, type Session } from './auth/session.js';
+import { ANONYMOUS_SESSION_LIFETIME_MS, isSessionRevoked, type SessionTokenClaims } from './auth/session.js';
 import { accountErrors } from './errors.js';
 
 const NS = 'visitor';
@@ -40,9 +40,9 @@ const row = z.object({
 type Row = z.output<typeof row>;
 
 export interface AnonymousUsersDeps {
-  store: Store;
+  store: KeyValueStore;
   accountLog: AccountLog;
-  leases: LeaseSource;
+  leases: AccountLogWriteLeaseSource;
   ids: { next(): string };
   clock: Clock;
   /** Clock for expiry decisions; see `JumpResistantClock`. It may lag, so last-use times come from `clock`. */
@@ -63,7 +63,7 @@ export interface RemoteAnonymousDataImporter {
 }
 
 /** Yields the ids of the stored anonymous accounts. */
-export async function* listAnonymousAccounts(store: Pick<Store, 'iterate'>): AsyncIterable<string> {
+export async function* listAnonymousAccounts(store: Pick<KeyValueStore, 'iterate'>): AsyncIterable<string> {
   for await (const [account] of store.iterate(NS)) yield account;
 }
 
@@ -129,7 +129,7 @@ export class AnonymousUsers implements LifecycleService {
   }
 
   /** Returns the anonymous account's view, or undefined if the session is no longer valid, such as after sign-up. */
-  async viewOf(session: Session): Promise<AccountView | undefined> {
+  async viewOf(session: SessionTokenClaims): Promise<AccountView | undefined> {
     const { account } = session;
     if (!this.deps.mayStay() || this.deps.leases.current(account) === undefined) return undefined;
     const goesTo = this.rows.get(account)?.goesTo;
@@ -176,7 +176,7 @@ export class AnonymousUsers implements LifecycleService {
   }
 
   /** Moves the anonymous session's data to the account `to`. A slow move continues in the background. */
-  async signedIn(session: Session, to: string): Promise<void> {
+  async signedIn(session: SessionTokenClaims, to: string): Promise<void> {
     const { account } = session;
     if (!session.visitor || account === to) return;
     const view = await this.viewOf(session);
@@ -290,7 +290,7 @@ export class AnonymousUsers implements LifecycleService {
   /** Purges an anonymous account with its datasets and histories, which also makes its jobs obsolete. */
   private async close(account: string): Promise<void> {
     const { accountLog } = this.deps;
-    const write = (drafts: (now: AccountView) => DraftEntry[]) =>
+    const write = (drafts: (now: AccountView) => DraftLogEntry[]) =>
       accountLog.append(account, (now) => {
         const record = now.get('account', account);
         // Skip a user who has signed up but whose row was left behind by a crash or a full disk.
@@ -301,7 +301,7 @@ export class AnonymousUsers implements LifecycleService {
     const deletion = { type: 'account.updated', payload: { id: account, deleted: true } };
     // Purge in batches, as histories can be large. The first batch invalidates the cookie. The account's row remains,
     // so the purge resumes after a crash.
-    let slice: DraftEntry[] = [deletion];
+    let slice: DraftLogEntry[] = [deletion];
     const slices = new EventLoopYielder("purging an anonymous user's data");
     for (const { id, purged } of (await accountLog.view(account)).list('dataset')) {
       if (!purged) slice.push(entry('dataset.purged', id));
@@ -342,6 +342,6 @@ function hasDatasets(view: AccountView): boolean {
   return view.list('dataset')[Symbol.iterator]().next().done !== true;
 }
 
-function entry(type: string, id: string): DraftEntry {
+function entry(type: string, id: string): DraftLogEntry {
   return { type, payload: { id } };
 }

@@ -11,15 +11,23 @@ import type { Clock } from '../../protocol/runtime/clock.js';
 import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import { LruCache } from '../../protocol/runtime/lru-cache.js';
-import type { Store, StoreOp } from '../../protocol/runtime/store/store.js';
-import { NODE_NAMESPACE } from '../namespaces.js';
+import type { KeyValueStore, KeyValueWriteOp } from '../../protocol/runtime/store/store.js';
+import { NODE_DATABASE_NAMESPACES } from '../namespaces.js';
 
-export const AUDIT_TYPES = ['sign-up', 'sign-in', 'sign-in-failed', 'account', 'admin', 'permission', 'read'] as const;
-export type AuditType = (typeof AUDIT_TYPES)[number];
+export const AUDIT_EVENT_TYPES = [
+  'sign-up',
+  'sign-in',
+  'sign-in-failed',
+  'account',
+  'admin',
+  'permission',
+  'read',
+] as const;
+export type AuditEventType = (typeof AUDIT_EVENT_TYPES)[number];
 
 /** An event for the audit log. No field may hold user-written text. A `read` has `actor`, `owner`, `kind` and `id`. */
 export interface AuditEvent {
-  type: AuditType;
+  type: AuditEventType;
   /** The account that acted. Undefined for an anonymous caller, the master key and the command line. */
   actor?: string | undefined;
   /** The account whose data or settings were affected. */
@@ -45,7 +53,7 @@ export interface AuditRecord extends AuditEvent {
 
 export interface AuditQuery {
   limit: number;
-  types?: readonly AuditType[] | undefined;
+  types?: readonly AuditEventType[] | undefined;
   /** Selects the events that mention this id in any field. */
   id?: string | undefined;
   since?: number | undefined;
@@ -53,7 +61,7 @@ export interface AuditQuery {
 }
 
 export interface AuditLogDeps {
-  store: Pick<Store, 'iterate' | 'commit'>;
+  store: Pick<KeyValueStore, 'iterate' | 'commit'>;
   clock: Pick<Clock, 'now'>;
   log: Logger;
 }
@@ -63,11 +71,11 @@ export const AUDIT_EVENTS_MAX = 200_000;
 export const AUDIT_DEDUP_WINDOW_MS = 3_600_000;
 const DEDUP_KEYS_MAX = 10_000;
 const TRIM_BATCH = 5000;
-const NS = NODE_NAMESPACE.audit;
+const NS = NODE_DATABASE_NAMESPACES.audit;
 
 export class AuditLog implements LifecycleService {
   /** The index of the newest stored audit event of each type, counted separately per type. */
-  private readonly positions = new Map<AuditType, number>();
+  private readonly positions = new Map<AuditEventType, number>();
   private readonly suppressedUntil = new LruCache<string, number>(DEDUP_KEYS_MAX);
   private readonly scope = new AsyncLocalStorage<{ actor: AuditActor | undefined }>();
   private openScopes = 0;
@@ -81,7 +89,7 @@ export class AuditLog implements LifecycleService {
   ) {}
 
   async start(): Promise<void> {
-    for (const type of AUDIT_TYPES) {
+    for (const type of AUDIT_EVENT_TYPES) {
       for await (const [key, value] of this.deps.store.iterate(NS, { ...newestFirst(type), limit: 1 })) {
         const position = Number(key.slice(type.length + 1));
         this.positions.set(type, position);
@@ -112,7 +120,7 @@ export class AuditLog implements LifecycleService {
     this.positions.set(event.type, position);
     this.seq += 1;
     const record: AuditRecord = { seq: this.seq, at, ...this.scope.getStore()?.actor, ...event };
-    const ops: StoreOp[] = [{ ns: NS, key: keyOf(event.type, position), value: JSON.stringify(record) }];
+    const ops: KeyValueWriteOp[] = [{ ns: NS, key: keyOf(event.type, position), value: JSON.stringify(record) }];
     const expired = position - this.options.eventsMax;
     if (expired > 0) ops.push({ ns: NS, key: keyOf(event.type, expired), delete: true });
     this.lastWrite = store
@@ -134,7 +142,13 @@ export class AuditLog implements LifecycleService {
   }
 
   /** The newest events that match, newest first. */
-  async find({ limit, types = AUDIT_TYPES, id, since = 0, beforeSeq = Infinity }: AuditQuery): Promise<AuditRecord[]> {
+  async find({
+    limit,
+    types = AUDIT_EVENT_TYPES,
+    id,
+    since = 0,
+    beforeSeq = Infinity,
+  }: AuditQuery): Promise<AuditRecord[]> {
     await this.flush();
     const found: AuditRecord[] = [];
     for (const type of new Set(types)) {
@@ -157,10 +171,10 @@ export class AuditLog implements LifecycleService {
   }
 
   /** Deletes the events up to `position`, which are left over after the limit was lowered or a write failed. */
-  private async trim(type: AuditType, position: number): Promise<void> {
+  private async trim(type: AuditEventType, position: number): Promise<void> {
     const range = { gt: keyOf(type, 0), lte: keyOf(type, Math.max(0, position)), limit: TRIM_BATCH };
     for (;;) {
-      const ops: StoreOp[] = [];
+      const ops: KeyValueWriteOp[] = [];
       for await (const [key] of this.deps.store.iterate(NS, range)) ops.push({ ns: NS, key, delete: true });
       if (ops.length === 0) return;
       await this.deps.store.commit(ops);
@@ -172,10 +186,10 @@ function decode(value: Uint8Array): AuditRecord {
   return JSON.parse(Buffer.from(value).toString('utf8')) as AuditRecord;
 }
 
-function keyOf(type: AuditType, position: number): string {
+function keyOf(type: AuditEventType, position: number): string {
   return `${type}/${String(position).padStart(16, '0')}`;
 }
 
-function newestFirst(type: AuditType) {
+function newestFirst(type: AuditEventType) {
   return { gt: keyOf(type, 0), lte: keyOf(type, Number.MAX_SAFE_INTEGER), reverse: true };
 }

@@ -8,9 +8,9 @@
  * sending unreplicated entries to the new home (`given`).
  */
 import { z } from 'zod';
-import type { LeaseSource, WriteLease } from '../../protocol/log/account-log.js';
+import type { AccountLogWriteLeaseSource, WriteLease } from '../../protocol/log/account-log.js';
 import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
-import { readJson, type Store } from '../../protocol/runtime/store/store.js';
+import { type KeyValueStore, readJson } from '../../protocol/runtime/store/store.js';
 import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
 
 const NS_HELD = 'lease.held';
@@ -30,7 +30,7 @@ const gone = z.object({
 type LostLease = z.output<typeof gone>;
 type HeldLease = WriteLease & { arriving: boolean };
 
-export class HeldLeases implements LeaseSource, LifecycleService {
+export class HeldAccountLeases implements AccountLogWriteLeaseSource, LifecycleService {
   private readonly held = new Map<string, HeldLease>();
   private readonly gone = new Map<string, LostLease>();
   /** Lease grants that are still being written to disk. */
@@ -41,9 +41,9 @@ export class HeldLeases implements LeaseSource, LifecycleService {
 
   constructor(
     private readonly deps: {
-      store: Store;
+      store: KeyValueStore;
       /** Source of the self-signed leases of this node. */
-      own: LeaseSource;
+      own: AccountLogWriteLeaseSource;
       /**
        * Whether this node is home to the account without a grant: it is standalone, or created the account before
        * joining.

@@ -8,7 +8,7 @@ import {
   isAccountPurged,
   isAnonymousAccount,
 } from '../../protocol/account/records.js';
-import type { AccountLog, LeaseSource } from '../../protocol/log/account-log.js';
+import type { AccountLog, AccountLogWriteLeaseSource } from '../../protocol/log/account-log.js';
 import type { StoredAccountSummary } from '../../protocol/log/account-summaries.js';
 import type { AccountTotals } from '../../protocol/log/account-totals.js';
 import { yieldToEventLoop } from '../../protocol/runtime/clock.js';
@@ -30,7 +30,10 @@ export interface AccountScanFilter {
 
 export class HomeAccountScanner {
   constructor(
-    private readonly deps: { accountLog: Pick<AccountLog, 'census' | 'view' | 'ownerOf'>; leases: LeaseSource },
+    private readonly deps: {
+      accountLog: Pick<AccountLog, 'census' | 'view' | 'ownerOf'>;
+      leases: AccountLogWriteLeaseSource;
+    },
   ) {}
 
   /** Yields this node's registered users, oldest first. `includes` adds accounts that have another home node. */

@@ -4,18 +4,22 @@
  * afterwards only renamed accounts are re-read.
  */
 import { type AccountRecord, isAnonymousAccount } from '../../protocol/account/records.js';
-import type { AccountLog, EntriesAppliedEvent, LeaseSource } from '../../protocol/log/account-log.js';
+import type {
+  AccountLog,
+  AccountLogEntriesAppliedEvent,
+  AccountLogWriteLeaseSource,
+} from '../../protocol/log/account-log.js';
 import type { StoredAccountSummary } from '../../protocol/log/account-summaries.js';
 import { Semaphore } from '../../protocol/runtime/waiting/semaphore.js';
 
-export class LocalLoginIndex {
+export class OfflineAccountLoginIndex {
   /** Maps a name to the accounts that use or once used it. Lookups skip stale entries. */
   private readonly names = new Map<string, string[]>();
   /** Accounts whose names must be re-read. Undefined means that the whole index must be rebuilt. */
   private renamed: Set<string> | undefined;
   private readonly mutex = new Semaphore(1);
 
-  constructor(private readonly deps: { accountLog: AccountLog; leases: LeaseSource }) {}
+  constructor(private readonly deps: { accountLog: AccountLog; leases: AccountLogWriteLeaseSource }) {}
 
   /** Finds the account with this login among all logs on this node, including replicas. */
   async accountNamed(login: string): Promise<string | undefined> {
@@ -37,7 +41,7 @@ export class LocalLoginIndex {
     return (await this.deps.accountLog.view(account)).get('account', account);
   }
 
-  applied(entries: EntriesAppliedEvent['entries']): void {
+  applied(entries: AccountLogEntriesAppliedEvent['entries']): void {
     for (const { account, type, payload } of entries) {
       const isRenamed = type === 'account.updated' && (payload.email !== undefined || payload.username !== undefined);
       if (isRenamed || type === 'account.created') this.renamed?.add(account);

@@ -10,7 +10,7 @@
 
 import { accountDirectoryErrors } from '../../protocol/calls/directory-errors.js';
 import { deleteRows } from '../../protocol/runtime/store/delete-rows.js';
-import { readJson, type Store, type StoreOp } from '../../protocol/runtime/store/store.js';
+import { type KeyValueStore, type KeyValueWriteOp, readJson } from '../../protocol/runtime/store/store.js';
 import { Semaphore } from '../../protocol/runtime/waiting/semaphore.js';
 import type { DirectoryAccount, PasswordVerifier, UserDirectory, VerifiedSignIn } from './directory.js';
 
@@ -32,7 +32,7 @@ interface StoredKey {
 export class StandaloneUserDirectory implements UserDirectory {
   private readonly mutex = new Semaphore(1);
 
-  constructor(private readonly deps: { store: Store; peerId: string; onClaimed?: (account: string) => void }) {}
+  constructor(private readonly deps: { store: KeyValueStore; peerId: string; onClaimed?: (account: string) => void }) {}
 
   claim(claim: { account: string; email: string; username: string; passwordHash: string }): Promise<DirectoryAccount> {
     return this.mutex.run(async () => {
@@ -89,7 +89,7 @@ export class StandaloneUserDirectory implements UserDirectory {
         ...(change.username !== undefined ? { username: change.username } : {}),
         ...(change.passwordHash !== undefined ? { passwordHash: change.passwordHash } : {}),
       };
-      const ops: StoreOp[] = [put(after)];
+      const ops: KeyValueWriteOp[] = [put(after)];
       for (const kind of ['email', 'username'] as const) {
         if (after[kind].toLowerCase() === before[kind].toLowerCase()) continue;
         if (await this.owner(kind, after[kind])) throw accountDirectoryErrors(`${kind}-taken`);
@@ -126,11 +126,11 @@ export class StandaloneUserDirectory implements UserDirectory {
   }
 }
 
-function put(record: DirectoryAccount): StoreOp {
+function put(record: DirectoryAccount): KeyValueWriteOp {
   return { ns: NS.account, key: record.account, value: JSON.stringify(record) };
 }
 
-function name(kind: 'email' | 'username', record: DirectoryAccount): StoreOp {
+function name(kind: 'email' | 'username', record: DirectoryAccount): KeyValueWriteOp {
   return { ns: NS[kind], key: record[kind].toLowerCase(), value: record.account };
 }
 

@@ -2,14 +2,14 @@
  * Self-signed leases with epoch 0, for a node that has never joined a network. Any lease from a coordinator has a
  * higher epoch and supersedes them.
  */
-import type { LeaseSource, WriteLease } from '../../protocol/log/account-log.js';
+import type { AccountLogWriteLeaseSource, WriteLease } from '../../protocol/log/account-log.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import type { Signer } from '../../protocol/trust/identity.js';
 import { issueLease } from '../../protocol/trust/lease.js';
 
 const HELD_MAX = 10_000;
 
-export class StandaloneLeases implements LeaseSource {
+export class StandaloneLeases implements AccountLogWriteLeaseSource {
   private readonly held = new Map<string, WriteLease>();
 
   constructor(private readonly deps: { signer: Signer; clock: Clock }) {}

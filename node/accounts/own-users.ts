@@ -1,8 +1,8 @@
 /** Determines whether a user signed up at this node's institution, regardless of the current home node. */
-import type { MemberList } from '../../protocol/trust/members.js';
+import type { NodeMembershipList } from '../../protocol/trust/members.js';
 import { getNodeNumberFromId } from '../../protocol/wire/ids.js';
 
-export interface UserOriginInfo {
+export interface UserSignUpInstitutionFacts {
   /** This node's name and number in its network. Undefined on a standalone node. */
   self: { name: string; nodeNumber: number } | undefined;
   /**
@@ -13,13 +13,13 @@ export interface UserOriginInfo {
   /** PeerId of the node that registered the account, if a lease of the coordinator has named it. */
   origin: string | undefined;
   /** The network's member list. Undefined until the network client has started. */
-  members: Pick<MemberList, 'list' | 'institutionOf'> | undefined;
+  members: Pick<NodeMembershipList, 'list' | 'institutionOf'> | undefined;
 }
 
 /** Whether the user signed up at this node's institution (any node with the same name). False if unknown. */
 export function isOwnInstitutionUser(
   account: string,
-  { self, isFromBeforeJoining, origin, members }: UserOriginInfo,
+  { self, isFromBeforeJoining, origin, members }: UserSignUpInstitutionFacts,
 ): boolean {
   if (self === undefined || isFromBeforeJoining) return true;
   if (origin !== undefined && members !== undefined) return members.institutionOf(origin) === self.name;

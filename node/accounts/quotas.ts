@@ -4,7 +4,7 @@
  * A user's limit is the largest `=` quota assigned to the user or the user's groups (or else the default), adjusted by
  * all `+` and `-` quotas.
  */
-import type { Store } from '../../protocol/runtime/store/store.js';
+import type { KeyValueStore } from '../../protocol/runtime/store/store.js';
 import { accountErrors } from './errors.js';
 import { applicableQuotas, type DefaultQuotaUserKind, defaultQuota } from './institution/quota-choice.js';
 import {
@@ -19,7 +19,7 @@ import {
 } from './institution/rights.js';
 import { appendIdToName } from './institution/rights-entries.js';
 import { RowBackedRoleGroupQuotaStore } from './institution/row-rights.js';
-import { assertNameAvailable, type Roles } from './roles.js';
+import { assertNameAvailable, type UserRoleAndGroupService } from './roles.js';
 
 export { getPersonalQuotaName, PERSONAL_QUOTA_DESCRIPTION } from './institution/rights.js';
 
@@ -32,9 +32,9 @@ export class Quotas {
 
   constructor(
     private readonly deps: {
-      store: Store;
+      store: KeyValueStore;
       ids: { next(): string };
-      roles: Pick<Roles, 'groupsOf'>;
+      roles: Pick<UserRoleAndGroupService, 'groupsOf'>;
       rights?: RoleGroupQuotaStore;
     },
   ) {

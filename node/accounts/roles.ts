@@ -3,7 +3,7 @@
  * (docs/design/decisions/078-institution-log.md); methods that take no account operate on this node's institution. Each
  * user also has a private role with the account's id, and creates roles by sharing (kinds/role.ts).
  */
-import type { Store } from '../../protocol/runtime/store/store.js';
+import type { KeyValueStore } from '../../protocol/runtime/store/store.js';
 import { accountErrors } from './errors.js';
 import {
   buildUserRemovalChanges,
@@ -21,12 +21,12 @@ export type Group = RoleGroupOrQuota<'group'>;
 /** Maximum number of roles, of groups and of quotas, all of which are held in memory. */
 const ENTRIES_MAX = 10_000;
 
-export class Roles {
+export class UserRoleAndGroupService {
   private readonly rights: RoleGroupQuotaStore;
   /** The roles of each account, cached for as long as the snapshot is current. */
   private readonly roleCache = new WeakMap<RoleGroupQuotaSnapshot, Map<string, string[]>>();
 
-  constructor(private readonly deps: { store: Store; ids: { next(): string }; rights?: RoleGroupQuotaStore }) {
+  constructor(private readonly deps: { store: KeyValueStore; ids: { next(): string }; rights?: RoleGroupQuotaStore }) {
     this.rights = deps.rights ?? new RowBackedRoleGroupQuotaStore(deps.store);
   }
 

@@ -4,7 +4,7 @@ import { type AccountView, isAnonymousAccount } from '../../protocol/account/rec
 import type { AccountLog } from '../../protocol/log/account-log.js';
 import { formatGalaxySize } from '../../protocol/runtime/text/amounts.js';
 import { accountErrors } from './errors.js';
-import type { InstitutionLogs } from './institution/institutions.js';
+import type { InstitutionRoleGroupQuotaLogs } from './institution/institutions.js';
 import type { Quotas } from './quotas.js';
 
 export class DiskQuotaChecker {
@@ -12,7 +12,7 @@ export class DiskQuotaChecker {
     private readonly deps: {
       accountLog: Pick<AccountLog, 'view'>;
       quotas: Pick<Quotas, 'limitOf'>;
-      institutions?: Pick<InstitutionLogs, 'refresh'>;
+      institutions?: Pick<InstitutionRoleGroupQuotaLogs, 'refresh'>;
       hostedQuota?: (account: string) => number | null;
     },
   ) {}

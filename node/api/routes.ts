@@ -10,7 +10,7 @@ import { drsRoutes } from './datasets/drs.js';
 import { genomeRoutes } from './datasets/genomes.js';
 import { materializeRoutes } from './datasets/materialize.js';
 import { permissionFormRoutes } from './datasets/permission-forms.js';
-import { taskRoutes } from './datasets/tasks.js';
+import { asyncTaskStatusRoutes } from './datasets/tasks.js';
 import { zipDownloadRoutes } from './histories/archives.js';
 import { historyItemArchiveRoutes } from './histories/content-stores.js';
 import { historyContentsRoutes } from './histories/contents.js';
@@ -25,7 +25,7 @@ import { sharingRoutes } from './histories/sharing.js';
 import { storageDashboardRoutes } from './histories/storage.js';
 import { tagRoutes } from './histories/tags.js';
 import { signInHandOffRoutes } from './http/hand-off.js';
-import type { RouteFile } from './http/route-file.js';
+import type { ApiRouteModuleInstaller } from './http/route-file.js';
 import { interactiveEntryPointRoutes } from './jobs/entry-points.js';
 import { interactiveProxyRoutes } from './jobs/interactive-proxy.js';
 import { jobListRoutes } from './jobs/job-list.js';
@@ -81,7 +81,7 @@ import { workflowExtractionRoutes } from './workflows/workflow-extraction.js';
 import { workflowImportRoutes } from './workflows/workflow-imports.js';
 import { workflowRoutes } from './workflows/workflows.js';
 
-export const ROUTE_FILES: readonly RouteFile[] = [
+export const API_ROUTE_MODULES: readonly ApiRouteModuleInstaller[] = [
   userLegacyRoutes,
   signInHandOffRoutes,
   userRoutes,
@@ -115,7 +115,7 @@ export const ROUTE_FILES: readonly RouteFile[] = [
   datasetDisplayRoutes,
   datasetConversionRoutes,
   drsRoutes,
-  taskRoutes,
+  asyncTaskStatusRoutes,
   zipDownloadRoutes,
   collectionRoutes,
   spreadsheetTemplateRoutes,

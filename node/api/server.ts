@@ -39,24 +39,24 @@ import { abortOnIdleBody, BODY_IDLE_TIMEOUT_MS } from './http/idle-bodies.js';
 import { applyMethodOverride } from './http/method-override.js';
 import { isAccountMovedError, sendAccountMoved } from './http/moved.js';
 import { installFairScheduling } from './http/request-share.js';
-import type { ApiContext, ApiServerOptions } from './http/route-file.js';
+import type { ApiRouteDepsAndOptions, ApiServerOptions } from './http/route-file.js';
 import { installJsonStreaming } from './http/streamed-responses.js';
-import { ROUTE_FILES } from './routes.js';
+import { API_ROUTE_MODULES } from './routes.js';
 import { type ClientBootstrapProvider, createClientBootstrap } from './site/boot.js';
 import { forwardAfterAccountMove, installHomeNodeProxying } from './site/failover.js';
 import { installHealthAndMetricsRoutes } from './site/monitor.js';
-import { getApiResourceName, isUnimplementedResource } from './site/unimplemented.js';
+import { getApiResourceName, isUnimplementedGalaxyApiPath } from './site/unimplemented.js';
 import { installEmailAndTermsCheck } from './users/admission.js';
 
 /** Serves the web client. Injected by the composition root, because adapters do not import each other. */
-export interface WebClientAdapter {
+export interface WebClientServer {
   register(app: FastifyInstance, boot: ClientBootstrapProvider): Promise<void>;
   /** Serves a non-API GET request that matched no route. Returns false if the path is not a known page. */
   page(request: FastifyRequest, reply: FastifyReply, boot: ClientBootstrapProvider): Promise<boolean>;
 }
 
 export interface ApiServerDeps extends ApiDeps {
-  web?: WebClientAdapter | undefined;
+  web?: WebClientServer | undefined;
   /** Tracks whether requests changed anything. If omitted, responses are never marked as having had no effect. */
   effects?: RequestEffectTracker;
 }
@@ -182,7 +182,7 @@ export async function createApiServer(deps: ApiServerDeps, options: ApiServerOpt
   if (effects) app.addHook('preValidation', (request, reply, done) => effects.follow(request, reply, done));
 
   const boot = createClientBootstrap(deps, options);
-  const context: ApiContext = { ...deps, server: options };
+  const context: ApiRouteDepsAndOptions = { ...deps, server: options };
   const served = new Set<string>();
   app.addHook('onRoute', ({ url }) => {
     const resource = getApiResourceName(url);
@@ -199,12 +199,12 @@ export async function createApiServer(deps: ApiServerDeps, options: ApiServerOpt
   if (deps.audit) installAudit(app, deps.audit);
   installFairScheduling(app, clock);
   await deps.web?.register(app, boot);
-  for (const register of [...ROUTE_FILES, ...(options.routes ?? [])]) register(app, context);
+  for (const register of [...API_ROUTE_MODULES, ...(options.routes ?? [])]) register(app, context);
   app.setNotFoundHandler(async (request, reply) => {
     const path = request.url.split('?')[0] ?? '/';
     const isPage = (request.method === 'GET' || request.method === 'HEAD') && !/^\/api(\/|$)/.test(path);
     if (isPage && deps.web && (await deps.web.page(request, reply, boot))) return reply;
-    throw apiErrors(isUnimplementedResource(path, served) ? 'not-implemented' : 'no-endpoint', {
+    throw apiErrors(isUnimplementedGalaxyApiPath(path, served) ? 'not-implemented' : 'no-endpoint', {
       method: request.method,
       path,
     });

@@ -1,7 +1,7 @@
 /** Builds the services that notify users and sign them in. Called by services.ts. */
 
 import { EmailVerification } from '../accounts/admission/email-verification.js';
-import { checkAdmissionOptions } from '../accounts/admission/policy.js';
+import { assertOptionsAllowSignIn } from '../accounts/admission/policy.js';
 import { PasswordResetLinks } from '../accounts/auth/password-links.js';
 import { createMailTransport } from '../accounts/mail/from-options.js';
 import { OutgoingMailQueue } from '../accounts/mail/mail.js';
@@ -13,10 +13,10 @@ import { LandingRequests } from '../data/landings/landings.js';
 import { JobEmailNotifier } from '../jobs/notices.js';
 import type { NodeCore } from './core.js';
 
-export async function createAccountServices(core: NodeCore, siteUrl: () => string) {
+export async function createSignInAndNotifyServices(core: NodeCore, siteUrl: () => string) {
   const { options, lifecycle, key, store, ids, log, accounts, neighbours, guests: leases } = core;
   const { clock, random, logger } = core.runtime;
-  checkAdmissionOptions(options);
+  assertOptionsAllowSignIn(options);
   const mail = lifecycle.add(
     'e-mail',
     new OutgoingMailQueue({ store, clock, log: logger, carrier: await createMailTransport(options) }),

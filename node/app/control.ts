@@ -3,30 +3,30 @@ import { formatBackupStatus, readBackupStatus } from '../../protocol/ops/backup/
 import { createBackupHandlers } from '../../protocol/ops/backup/service.js';
 import { createConfigControlHandlers } from '../../protocol/runtime/config/live-options.js';
 import type { ControlCommandHandler } from '../../protocol/runtime/control.js';
-import { createBundleHandlers } from '../commands/bundles.js';
+import { createBundleControlCommands } from '../commands/bundles.js';
 import { createJobCommandHandlers } from '../commands/jobs.js';
 import { createUserAdminHandlers } from '../commands/user-admin.js';
 import { createPasswordLinkHandlers, createUserCommandHandlers } from '../commands/users.js';
-import { createWorkflowHandlers, listMissingWorkflowTools } from '../commands/workflows.js';
+import { createWorkflowControlCommands, listMissingWorkflowTools } from '../commands/workflows.js';
 import { formatIsolationWarning } from '../jobs/isolation/job-isolation.js';
 import { createTemporaryShutdownCommand } from '../network/away/command.js';
 import { drainCommand } from '../network/drain/command.js';
-import type { Drain } from '../network/drain/drain.js';
-import { RECEIPT_FILE } from '../network/drain/receipt-file.js';
+import type { NodeDrainService } from '../network/drain/drain.js';
+import { DRAIN_RECEIPT_FILE } from '../network/drain/receipt-file.js';
 import type { JoinedNetworkRecord } from '../network/network-record.js';
 import type { NodeStatusReporter } from '../status/node-status.js';
-import type { AdminOverview } from '../status/overview.js';
+import type { NodeAdminOverviewService } from '../status/overview.js';
 import { formatNodeStatus } from '../status/status-text.js';
 import type { NodeCore } from './core.js';
-import { joinCommand } from './join-command.js';
-import type { DomainServices } from './services.js';
+import { createJoinNetworkCommandHandler } from './join-command.js';
+import type { NodeFeatureServices } from './services.js';
 
 export interface NodeControlCommandDeps {
   core: NodeCore;
-  domain: DomainServices;
-  drain: Drain;
+  domain: NodeFeatureServices;
+  drain: NodeDrainService;
   status: NodeStatusReporter;
-  overview: AdminOverview;
+  overview: NodeAdminOverviewService;
   canStop: ControlCommandHandler;
   eraseUser?: ControlCommandHandler;
   /** Starts the network services after the running node has joined a network. */
@@ -53,12 +53,12 @@ export function createNodeControlCommands(deps: NodeControlCommandDeps): Record<
     ...createUserAdminHandlers({ accounts, histories }),
     ...(deps.eraseUser && { 'user-erase': deps.eraseUser }),
     'user-local-only': domain.userPlacement.command,
-    ...createWorkflowHandlers(accounts, toolbox, deps.url),
+    ...createWorkflowControlCommands(accounts, toolbox, deps.url),
     'missing-tools': () => listMissingWorkflowTools(accounts, core.log, toolbox),
     ...createJobCommandHandlers({ jobs, viewWith: (job) => histories.items.viewWithJob(job) }),
-    ...createBundleHandlers(() => neighbours.now.bundles),
+    ...createBundleControlCommands(() => neighbours.now.bundles),
     ...createConfigControlHandlers(core.live),
-    drain: drainCommand({ drain, leaving: () => neighbours.now.leaving, receiptPath: folder.file(RECEIPT_FILE) }),
+    drain: drainCommand({ drain, leaving: () => neighbours.now.leaving, receiptPath: folder.file(DRAIN_RECEIPT_FILE) }),
     away: createTemporaryShutdownCommand({
       absence: () => neighbours.now.absence,
       drainState: () => drain.state,
@@ -68,7 +68,7 @@ export function createNodeControlCommands(deps: NodeControlCommandDeps): Record<
       end: deps.end,
     }),
     'can-stop': deps.canStop,
-    join: joinCommand({ core, takePart: deps.takePart }),
+    join: createJoinNetworkCommandHandler({ core, takePart: deps.takePart }),
     stop: async () => {
       deps.stop();
       return {};

@@ -10,16 +10,16 @@ import { prepareBlobFolder } from '../../protocol/blobs/shared-folder.js';
 import { AccountTombstoneStore } from '../../protocol/erasure/tombstones.js';
 import type { AccountLog } from '../../protocol/log/account-log.js';
 import { bytesToCachedRecordCount } from '../../protocol/log/memory-bound.js';
-import { createSegmentAuthenticator } from '../../protocol/log/segment-trust.js';
+import { createLogSegmentAuthenticator } from '../../protocol/log/segment-trust.js';
 import { openAccountLog } from '../../protocol/log/store-account-log.js';
 import type { HealthAndMetricsService } from '../../protocol/ops/monitor/monitor.js';
-import { EvictedLocalOnlyLogs } from '../../protocol/placement/eviction.js';
-import { PlacementPolicy } from '../../protocol/placement/policy.js';
-import { PlacementRules } from '../../protocol/placement/rules.js';
+import { EvictedLocalOnlyAccountLogs } from '../../protocol/placement/eviction.js';
+import { DataPlacementPolicy } from '../../protocol/placement/policy.js';
+import { SignedDataPlacementRules } from '../../protocol/placement/rules.js';
 import { JumpResistantClock } from '../../protocol/runtime/cautious-clock.js';
 import { type Clock, systemClock } from '../../protocol/runtime/clock.js';
 import type { ConfigSources } from '../../protocol/runtime/config/config.js';
-import { EMPTY_CONFIG_SOURCES, LiveOptions } from '../../protocol/runtime/config/live-options.js';
+import { EMPTY_CONFIG_SOURCES, ReloadableConfig } from '../../protocol/runtime/config/live-options.js';
 import { type DataFolder, type DataFolderInfo, dataFolderErrors } from '../../protocol/runtime/data-folder.js';
 import { type EventLoopProbeFactory, openEventLoopProbe } from '../../protocol/runtime/event-loop.js';
 import { type LifecycleService, ServiceLifecycleManager } from '../../protocol/runtime/lifecycle.js';
@@ -28,11 +28,15 @@ import { createDefaultLibp2pHost, type P2pHostFactory } from '../../protocol/run
 import { type Random, randomHex, systemRandom } from '../../protocol/runtime/random.js';
 import { DataFolderStartHistory } from '../../protocol/runtime/store/lineage.js';
 import { upgradeFolder } from '../../protocol/runtime/store/migrations/upgrade.js';
-import { levelStoreFactory, type Store, type StoreFactory } from '../../protocol/runtime/store/store.js';
+import {
+  type KeyValueStore,
+  type KeyValueStoreFactory,
+  levelStoreFactory,
+} from '../../protocol/runtime/store/store.js';
 import { loadNodeKey, type NodeKey } from '../../protocol/trust/identity.js';
 import { KEY_FILES } from '../../protocol/trust/init-folder.js';
 import { isInstitutionLog } from '../../protocol/trust/institution.js';
-import type { MemberList } from '../../protocol/trust/members.js';
+import type { NodeMembershipList } from '../../protocol/trust/members.js';
 import { EntityIdGenerator } from '../../protocol/wire/ids.js';
 import { Accounts } from '../accounts/accounts.js';
 import { hasAdmissionRestrictions } from '../accounts/admission/policy.js';
@@ -42,28 +46,28 @@ import { AuditLog } from '../accounts/audit-log.js';
 import { loadSecretCipher } from '../accounts/auth/api-keys.js';
 import { ApiKeyEncryptionKeys } from '../accounts/auth/key-ring.js';
 import type { PasswordHasher } from '../accounts/auth/passwords.js';
-import type { SessionIssuers } from '../accounts/auth/session.js';
-import { HeldLeases } from '../accounts/held-leases.js';
+import type { TrustedSessionTokenIssuers } from '../accounts/auth/session.js';
+import { HeldAccountLeases } from '../accounts/held-leases.js';
 import { InstitutionLogLeaseSource } from '../accounts/institution/institution-lease.js';
-import { InstitutionLogs } from '../accounts/institution/institutions.js';
+import { InstitutionRoleGroupQuotaLogs } from '../accounts/institution/institutions.js';
 import { LogBackedRoleGroupQuotaStore } from '../accounts/institution/log-rights.js';
 import { StandaloneUserDirectory } from '../accounts/local-directory.js';
 import { StandaloneLeases } from '../accounts/local-leases.js';
 import { isOwnInstitutionUser } from '../accounts/own-users.js';
 import { JobHandlerPool, type JobHandlerPoolOptions } from '../jobs/handler/handler-pool.js';
 import type { JobExecutor } from '../jobs/run-spec.js';
-import { NODE_NAMESPACE } from '../namespaces.js';
-import { FailoverAwareLeases } from '../network/failover/failover-leases.js';
+import { NODE_DATABASE_NAMESPACES } from '../namespaces.js';
+import { HomeAndTemporaryHomeLeases } from '../network/failover/failover-leases.js';
 import { AccountOriginNodeCache } from '../network/homes/origins.js';
 import { UnmergedLogEntryStore } from '../network/homes/unmerged.js';
-import { SwitchableNetworkClient } from '../network/network-client.js';
+import { StandaloneOrJoinedNetworkClient } from '../network/network-client.js';
 import { type JoinedNetworkRecord, readJoinedNetworkRecord } from '../network/network-record.js';
 import { type LiveNodeOptions, NODE_OPTIONS, type NodeOptions } from '../options.js';
 import type { ReferenceDataFileSystem } from '../toolbox/data-tables/line-files.js';
 import { NODE_MIGRATIONS } from './migrations.js';
 
 /** The clock, randomness, logger and machine interfaces of a node. Tests pass their own. */
-export interface NodeRuntime {
+export interface NodeSystemInterfaces {
   /** File system access to the reference data that data table rows name. Defaults to the real file system. */
   referenceDisk?: ReferenceDataFileSystem;
   clock: Clock;
@@ -72,7 +76,7 @@ export interface NodeRuntime {
   /** The configuration sources that the options were loaded from. A reload reads them again. */
   sources?: ConfigSources;
   createHost?: P2pHostFactory;
-  stores?: StoreFactory;
+  stores?: KeyValueStoreFactory;
   openBlobs?: typeof openBlobStore;
   /** Whether to load the bundled tools. If false, the node has only installed tools and those in `tools.folders`. */
   bundledTools?: boolean;
@@ -102,42 +106,42 @@ const DEFAULT_RUNTIME = {
   visualizations: true,
   followsUsage: false,
   createExecutor: (...given) => new JobHandlerPool(...given),
-} satisfies Partial<NodeRuntime>;
+} satisfies Partial<NodeSystemInterfaces>;
 
 export interface NodeCore {
   /** The current option values. Live options are updated in place. */
   options: NodeOptions;
   live: LiveNodeOptions;
-  runtime: Omit<Required<NodeRuntime>, 'hasher' | 'eventLoop' | 'referenceDisk' | 'fetch'> &
-    Pick<NodeRuntime, 'hasher' | 'referenceDisk' | 'fetch'>;
+  runtime: Omit<Required<NodeSystemInterfaces>, 'hasher' | 'eventLoop' | 'referenceDisk' | 'fetch'> &
+    Pick<NodeSystemInterfaces, 'hasher' | 'referenceDisk' | 'fetch'>;
   folder: DataFolder;
   info: DataFolderInfo;
   key: NodeKey;
-  store: Store;
+  store: KeyValueStore;
   lineage: DataFolderStartHistory;
   tombstones: AccountTombstoneStore;
   ids: EntityIdGenerator;
   log: AccountLog;
   blobs: BlobStore;
-  leases: HeldLeases;
+  leases: HeldAccountLeases;
   /**
    * All leases under which this node may write: those of its own accounts, and of accounts for which it is a temporary
    * home.
    */
-  guests: FailoverAwareLeases;
+  guests: HomeAndTemporaryHomeLeases;
   unmerged: UnmergedLogEntryStore;
   origins: AccountOriginNodeCache;
-  institutions: InstitutionLogs;
+  institutions: InstitutionRoleGroupQuotaLogs;
   /** The placement rules that decide which nodes may hold each account's log and files, and run its jobs. */
-  placement: PlacementPolicy;
-  evicted: EvictedLocalOnlyLogs;
-  neighbours: SwitchableNetworkClient;
+  placement: DataPlacementPolicy;
+  evicted: EvictedLocalOnlyAccountLogs;
+  neighbours: StandaloneOrJoinedNetworkClient;
   localDirectory: StandaloneUserDirectory;
   keyRing: ApiKeyEncryptionKeys;
   accounts: Accounts;
   audit: AuditLog;
   /** The issuers whose sessions this node accepts. */
-  sessionTrust: () => SessionIssuers;
+  sessionTrust: () => TrustedSessionTokenIssuers;
   membership: NetworkMembershipState;
   /** Whether the user signed up at this node's institution, regardless of the account's current home node. */
   isOwnUser: (account: string) => boolean;
@@ -150,7 +154,7 @@ export interface NodeCore {
 /** Tracks whether this node belongs to a network, and holds the network record once it has joined. */
 export class NetworkMembershipState {
   /** The network's member list, once the network client exists. */
-  members: MemberList | undefined;
+  members: NodeMembershipList | undefined;
   private isListed: (peer: string) => boolean = () => false;
 
   constructor(private current: JoinedNetworkRecord | undefined) {}
@@ -173,7 +177,7 @@ export class NetworkMembershipState {
   }
 }
 
-export function systemRuntime(options: NodeOptions): NodeRuntime {
+export function systemRuntime(options: NodeOptions): NodeSystemInterfaces {
   return {
     clock: systemClock,
     eventLoop: openEventLoopProbe,
@@ -187,12 +191,12 @@ export function systemRuntime(options: NodeOptions): NodeRuntime {
 export async function openNodeCore(
   options: NodeOptions,
   folder: DataFolder,
-  given: NodeRuntime = systemRuntime(options),
+  given: NodeSystemInterfaces = systemRuntime(options),
   monitor?: HealthAndMetricsService,
 ): Promise<NodeCore> {
   const runtime = { ...DEFAULT_RUNTIME, ...given };
   const { clock, logger } = runtime;
-  const live = new LiveOptions({ log: logger, clock }, NODE_OPTIONS, options, runtime.sources);
+  const live = new ReloadableConfig({ log: logger, clock }, NODE_OPTIONS, options, runtime.sources);
   const key = await loadNodeKey(folder.file(KEY_FILES.node));
   if (key.peerId !== folder.info.peerId) {
     throw dataFolderErrors('other-owner', { folder: folder.path, found: folder.info.peerId, peer: key.peerId });
@@ -262,7 +266,7 @@ async function openOwnership({ runtime, key, lifecycle }: CoreBase, { store, lin
       // Id ranges are reserved periodically even on an idle node, so these writes must not advance the counter that
       // detects a restore from backup.
       { clock: new JumpResistantClock(clock), random, store: lineage.uncounted, log: logger },
-      { namespace: NODE_NAMESPACE.ids, nodeNumber: membership.record?.nodeNumber },
+      { namespace: NODE_DATABASE_NAMESPACES.ids, nodeNumber: membership.record?.nodeNumber },
     ),
   );
   const tombstones = await AccountTombstoneStore.open(store);
@@ -274,7 +278,7 @@ async function openOwnership({ runtime, key, lifecycle }: CoreBase, { store, lin
   });
   const leases = lifecycle.add(
     'leases',
-    new HeldLeases({
+    new HeldAccountLeases({
       store,
       isErased: tombstones.has,
       own: new StandaloneLeases({ signer: key, clock }),
@@ -283,12 +287,12 @@ async function openOwnership({ runtime, key, lifecycle }: CoreBase, { store, lin
   );
   const guests = lifecycle.add(
     'temporary home leases',
-    new FailoverAwareLeases({ store, held: leases, isErased: tombstones.has }),
+    new HomeAndTemporaryHomeLeases({ store, held: leases, isErased: tombstones.has }),
   );
   for await (const account of localDirectory.accounts()) unclaimed.add(account);
   // Anonymous accounts are not in the directory, and stay on this node when it joins a network.
   for await (const account of listAnonymousAccounts(store)) unclaimed.add(account);
-  const neighbours = new SwitchableNetworkClient({ leases, directory: localDirectory });
+  const neighbours = new StandaloneOrJoinedNetworkClient({ leases, directory: localDirectory });
   membership.useMembers((peer) => neighbours.now.admits(peer));
   return { membership, ids, tombstones, unclaimed, localDirectory, leases, guests, neighbours };
 }
@@ -302,18 +306,18 @@ async function openData(
   const { clock, random, logger } = runtime;
   const coordinator = () => membership.record?.coordinator;
   const origins = new AccountOriginNodeCache({ leases, coordinator });
-  const trust = createSegmentAuthenticator({ signer: key, coordinator, origin: (account) => origins.of(account) });
+  const trust = createLogSegmentAuthenticator({ signer: key, coordinator, origin: (account) => origins.of(account) });
   const unmerged = new UnmergedLogEntryStore({ store, leases });
   const lease = new InstitutionLogLeaseSource({ signer: key, clock, membership });
   const originOf = (account: string) => (unclaimed.has(account) ? key.peerId : origins.of(account));
-  const placement = new PlacementPolicy({
+  const placement = new DataPlacementPolicy({
     self: key.peerId,
-    rules: await PlacementRules.open(store),
+    rules: await SignedDataPlacementRules.open(store),
     store,
     isErased: tombstones.has,
     originOf,
   });
-  const evicted = await EvictedLocalOnlyLogs.open(store, placement);
+  const evicted = await EvictedLocalOnlyAccountLogs.open(store, placement);
   const log = lifecycle.add(
     'account log',
     await openAccountLog(
@@ -345,7 +349,7 @@ async function openData(
 
   const institutions = lifecycle.add(
     'institutions',
-    new InstitutionLogs({ self: key.peerId, store, log, lease, membership, originOf, logger }),
+    new InstitutionRoleGroupQuotaLogs({ self: key.peerId, store, log, lease, membership, originOf, logger }),
   );
   return { origins, unmerged, log, blobs, institutions, placement, evicted };
 }
@@ -360,7 +364,7 @@ function createAccounts(
   const { clock, random, logger } = runtime;
   const keyRing = new ApiKeyEncryptionKeys(sealer, { random });
   if (membership.record) keyRing.use(membership.record.networkKey);
-  const sessionTrust = (): SessionIssuers => {
+  const sessionTrust = (): TrustedSessionTokenIssuers => {
     const coordinator = membership.record?.coordinator;
     return {
       issuers: coordinator ? [coordinator, key.peerId] : [key.peerId],

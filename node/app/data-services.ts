@@ -7,22 +7,22 @@ import { BlobGarbageCollector } from '../../protocol/deletion/deletion.js';
 import { JumpResistantClock } from '../../protocol/runtime/cautious-clock.js';
 import { Semaphore } from '../../protocol/runtime/waiting/semaphore.js';
 import { isInstitutionLog } from '../../protocol/trust/institution.js';
-import { BulkChanges } from '../data/bulk/changes.js';
-import { Collections } from '../data/collections/collections.js';
+import { BulkAccountChangeService } from '../data/bulk/changes.js';
+import { DatasetCollectionService } from '../data/collections/collections.js';
 import type { LiveJobStateTracker } from '../data/datasets/activity.js';
-import { Checksums } from '../data/datasets/checksums.js';
+import { DatasetChecksumService } from '../data/datasets/checksums.js';
 import { Datasets } from '../data/datasets/datasets.js';
 import { LinkedFiles } from '../data/file-sources/linked-files.js';
 import { Histories } from '../data/histories/histories.js';
-import type { LibraryNodeServices } from '../data/libraries/library-finder.js';
+import type { MultiAccountLibraryServices } from '../data/libraries/library-finder.js';
 import { InstitutionLibraryMirror } from '../data/libraries/library-mirror.js';
-import type { NodeAccessPolicy } from '../data/sharing/access.js';
+import type { UserDataAccessSettings } from '../data/sharing/access.js';
 import { Uploads } from '../data/uploads/uploads.js';
 import { createThreadedInspector } from '../formats/datatypes/inspection-thread.js';
-import type { OrphanedJobCanceller } from '../jobs/dispatch/unwanted.js';
+import type { DeletedOutputsJobCanceller } from '../jobs/dispatch/unwanted.js';
 import type { JobManager } from '../jobs/manager.js';
 import { NodeBlobDeletionPolicy } from '../network/deletion/deletion-policy.js';
-import type { Ledger } from '../network/replication/ledger.js';
+import type { ReplicationLedger } from '../network/replication/ledger.js';
 import type { NodeCore } from './core.js';
 import type { ToolServices } from './tool-services.js';
 
@@ -35,7 +35,7 @@ export type FetchAccountBlob = (
 ) => Promise<void>;
 
 interface MaintenanceDeps {
-  ledger: Ledger;
+  ledger: ReplicationLedger;
   jobs: JobManager;
   isDeletionPaused: () => boolean;
 }
@@ -81,11 +81,11 @@ export function createBlobMaintenance(core: NodeCore, { ledger, jobs, isDeletion
 }
 
 /** Builds the dependencies common to all shareable items: histories, pages, workflows, libraries and visualisations. */
-export function createSharingDeps(core: NodeCore) {
+export function createShareableItemDeps(core: NodeCore) {
   const { options, live, ids, log, accounts, neighbours } = core;
   const { clock } = core.runtime;
   const community = live.follow(
-    (): NodeAccessPolicy => ({
+    (): UserDataAccessSettings => ({
       rolesOf: (account, owner) => accounts.roles.of(account, owner),
       isUnconfirmed: (role, owner) => core.institutions.isUnconfirmed(core.institutions.idDefining(role, owner)),
       admitsVisitors: options['sharing.visitors'],
@@ -110,7 +110,7 @@ export function createSharingDeps(core: NodeCore) {
 
 const CONCURRENT_LOG_FETCHES_MAX = 16;
 
-function createLibraryHost({ institutions, neighbours, accounts, placement }: NodeCore): LibraryNodeServices {
+function createLibraryHost({ institutions, neighbours, accounts, placement }: NodeCore): MultiAccountLibraryServices {
   const refresh = async (id: string, maxAgeMs?: number) => {
     if (!isInstitutionLog(id)) await neighbours.now.otherHomes.refresh(id, maxAgeMs);
     await institutions.refresh(id, isInstitutionLog(id) ? maxAgeMs : undefined);
@@ -132,7 +132,7 @@ function createLibraryHost({ institutions, neighbours, accounts, placement }: No
 
 export function createLibraryMaintenance(
   core: NodeCore,
-  libraryHost: LibraryNodeServices,
+  libraryHost: MultiAccountLibraryServices,
   isPaused: () => boolean,
 ): InstitutionLibraryMirror {
   const { log, neighbours } = core;
@@ -148,10 +148,10 @@ export function createLibraryMaintenance(
 }
 
 interface HistoryServicesDeps {
-  sharing: ReturnType<typeof createSharingDeps>;
+  sharing: ReturnType<typeof createShareableItemDeps>;
   datatypes: ToolServices['datatypes'];
   activity: LiveJobStateTracker;
-  unwanted: OrphanedJobCanceller;
+  unwanted: DeletedOutputsJobCanceller;
   bringBlob: FetchAccountBlob;
 }
 
@@ -161,7 +161,10 @@ export function createHistoryServices(core: NodeCore, deps: HistoryServicesDeps)
   const { clock, random, logger } = core.runtime;
   const { sharing, datatypes, activity, unwanted, bringBlob } = deps;
   const whenHere = (account: string) => neighbours.homes.whenHere(account);
-  const changes = lifecycle.add('large changes', new BulkChanges({ log, store, leases, whenHere, ids, clock, logger }));
+  const changes = lifecycle.add(
+    'large changes',
+    new BulkAccountChangeService({ log, store, leases, whenHere, ids, clock, logger }),
+  );
   const histories = new Histories({ ...sharing, activity, changes });
   const datasets = new Datasets({
     log,
@@ -175,8 +178,8 @@ export function createHistoryServices(core: NodeCore, deps: HistoryServicesDeps)
     datatypes: createThreadedInspector({ datatypes, clock }),
     bringBlob,
   });
-  const collections = new Collections({ log, changes, ids, clock, activity, unwanted });
-  const checksums = lifecycle.add('checksums', new Checksums({ log, datasets, clock, logger }));
+  const collections = new DatasetCollectionService({ log, changes, ids, clock, activity, unwanted });
+  const checksums = lifecycle.add('checksums', new DatasetChecksumService({ log, datasets, clock, logger }));
   const uploads = lifecycle.add(
     'uploads',
     new Uploads(

@@ -2,27 +2,27 @@
  * Builds the node's services for erasing accounts. Any service that stores user data outside the account log must be
  * added to `eraseLocalState`.
  */
-import { erasureErrors } from '../../protocol/calls/erasure.js';
+import { accountErasureErrors } from '../../protocol/calls/erasure.js';
 import { ErasedAccountBlobList } from '../../protocol/erasure/erased-files.js';
-import { AccountEraser, type ErasureHooks, getUnerasedBackupInfo } from '../../protocol/erasure/eraser.js';
+import { AccountEraser, type AccountErasureHooks, getUnerasedBackupInfo } from '../../protocol/erasure/eraser.js';
 import { readEmailFromLog } from '../../protocol/erasure/log-rows.js';
 import { deleteRows, keyRangeForId } from '../../protocol/runtime/store/delete-rows.js';
 import { raceWithAbortSignal, runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
 import { runAdminActionOnUser } from '../accounts/administration/user-actions.js';
 import { LOGIN_NAME_NAMESPACES } from '../accounts/local-directory.js';
 import { createUserEraseHandler } from '../commands/user-erase.js';
-import { NODE_NAMESPACE } from '../namespaces.js';
+import { NODE_DATABASE_NAMESPACES } from '../namespaces.js';
 import { createLocalErasureAuthority } from '../network/erasure/authority.js';
-import { removeFromShares } from '../network/erasure/shares.js';
+import { removeErasedAccountFromShares } from '../network/erasure/shares.js';
 import type { NodeCore } from './core.js';
-import type { DomainServices } from './services.js';
+import type { NodeFeatureServices } from './services.js';
 
 /** How long one erasure attempt waits for the account's uploads, jobs and bulk changes to stop. */
 const WORK_WAIT_MS = 30_000;
 
 export type NodeErasureServices = ReturnType<typeof createErasureServices>;
 
-export function createErasureServices(core: NodeCore, domain: DomainServices, isPaused: () => boolean) {
+export function createErasureServices(core: NodeCore, domain: NodeFeatureServices, isPaused: () => boolean) {
   const { store, log, blobs, tombstones, accounts, neighbours, membership, lifecycle } = core;
   const { clock, logger } = core.runtime;
   const files = new ErasedAccountBlobList({ store, log: () => log });
@@ -33,10 +33,11 @@ export function createErasureServices(core: NodeCore, domain: DomainServices, is
     const known = tombstones.get(account);
     const isLocal = known === undefined ? membership.record === undefined : known.token === undefined;
     const authority = isLocal ? local : neighbours.now.erasures;
-    if (authority === undefined) throw erasureErrors('no-coordinator', { reason: 'this node is still connecting' });
+    if (authority === undefined)
+      throw accountErasureErrors('no-coordinator', { reason: 'this node is still connecting' });
     return authority;
   };
-  const holder: ErasureHooks = {
+  const holder: AccountErasureHooks = {
     personalKeys: LOGIN_NAME_NAMESPACES,
     forget: (account, signal) => eraseLocalState(core, domain, files, account, signal),
     unsharedFiles: async (account, ...rest) =>
@@ -76,7 +77,7 @@ export function createErasureServices(core: NodeCore, domain: DomainServices, is
 
 async function eraseLocalState(
   core: NodeCore,
-  domain: DomainServices,
+  domain: NodeFeatureServices,
   files: ErasedAccountBlobList,
   account: string,
   signal: AbortSignal,
@@ -96,9 +97,9 @@ async function eraseLocalState(
   await domain.landings.erase(account);
   const address = await readEmailFromLog(store, account);
   if (address) await domain.mail.erase(address);
-  await deleteRows(store, NODE_NAMESPACE.changes, keyRangeForId(account));
-  await deleteRows(store, NODE_NAMESPACE.unmerged, keyRangeForId(account));
-  await deleteRows(store, NODE_NAMESPACE.jobNotices, {}, (_notice, owner) => owner === account);
-  await removeFromShares({ log, leases: core.leases }, account);
+  await deleteRows(store, NODE_DATABASE_NAMESPACES.changes, keyRangeForId(account));
+  await deleteRows(store, NODE_DATABASE_NAMESPACES.unmerged, keyRangeForId(account));
+  await deleteRows(store, NODE_DATABASE_NAMESPACES.jobNotices, {}, (_notice, owner) => owner === account);
+  await removeErasedAccountFromShares({ log, leases: core.leases }, account);
   for await (const page of files.pages(account)) await domain.judges.release(page);
 }

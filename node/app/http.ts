@@ -11,29 +11,29 @@ import { type ApiServer, createApiServer } from '../api/server.js';
 import { ticketSignInRoutes } from '../api/site/enter.js';
 import { nodeAdminRoutes } from '../api/site/node-admin.js';
 import { nodeStatusRoutes } from '../api/site/node-status.js';
-import { dataPlacementRoutes, rejectForbiddenProxies } from '../api/site/placement.js';
+import { dataPlacementRoutes, enforceDataPlacementOnProxies } from '../api/site/placement.js';
 import { preferredNodeRoutes } from '../api/site/preferred-node.js';
 import { reachabilityRoutes } from '../api/site/reachability.js';
 import { listMissingWorkflowTools } from '../commands/workflows.js';
 import { createNetworkUrlCheck } from '../network/address-check.js';
-import type { WriteConfirmationWaiter } from '../network/replication/second-holder.js';
+import type { WriteReplicationWaiter } from '../network/replication/second-holder.js';
 import type { NodeStatusReporter } from '../status/node-status.js';
-import type { AdminOverview } from '../status/overview.js';
-import type { DataLocationDescriber } from '../status/user-copies.js';
+import type { NodeAdminOverviewService } from '../status/overview.js';
+import type { UserDataLocationDescriber } from '../status/user-copies.js';
 import { createWebFrontend } from '../web/web.js';
 import type { NodeCore } from './core.js';
-import type { DomainServices } from './services.js';
+import type { NodeFeatureServices } from './services.js';
 
 export interface NodeHttpServerDeps {
   core: NodeCore;
-  domain: DomainServices;
+  domain: NodeFeatureServices;
   /** The node's name and PeerId. The name changes when the node joins a network. */
   identity: { name: string; peerId: string };
   status: NodeStatusReporter;
-  overview: AdminOverview;
-  userCopies?: DataLocationDescriber;
+  overview: NodeAdminOverviewService;
+  userCopies?: UserDataLocationDescriber;
   canStop: ControlCommandHandler;
-  secondHolder?: WriteConfirmationWaiter;
+  secondHolder?: WriteReplicationWaiter;
   siteUrl: () => string;
   /** Resolves when the node has started. Incoming requests wait until then. */
   opening: Promise<void>;
@@ -101,7 +101,7 @@ export async function createNodeHttpServer(deps: NodeHttpServerDeps): Promise<Ap
         }),
         preferredNodeRoutes({ prefer: (account, node) => core.neighbours.now.prefer(account, node) }),
         dataPlacementRoutes(domain.userPlacement),
-        rejectForbiddenProxies(core.placement),
+        enforceDataPlacementOnProxies(core.placement),
         trackActiveRequests(deps.onRequest),
       ],
     },

@@ -3,13 +3,13 @@ import { totalmem } from 'node:os';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { JobManagerOptions, ReloadableJobSettings } from '../jobs/manager.js';
 import { loadRouting } from '../jobs/routing/load.js';
-import { formatRoutingProblem } from '../jobs/routing/problems.js';
+import { formatJobRoutingConfigProblem } from '../jobs/routing/problems.js';
 import type { NodeOptions } from '../options.js';
 
 const PROBLEMS_LOGGED_MAX = 20;
 
 /** The options that job limits and routing rules depend on. */
-export const JOB_OPTIONS = [
+export const JOB_LIMIT_AND_ROUTING_OPTION_NAMES = [
   ...['jobs.slots', 'jobs.cores', 'jobs.memoryMb', 'jobs.walltimeMinutes', 'jobs.processesMax'],
   ...['jobs.batchSlots', 'jobs.queueMax', 'jobs.conf', 'jobs.tpv', 'interactive.walltimeMinutes'],
   ...['uploads.sizeMaxBytes', 'uploads.privateHosts', 'uploads.fileSources', 'storage.minFreeBytes'],
@@ -46,7 +46,7 @@ export async function loadJobRules(options: NodeOptions): Promise<ReloadableJobS
 export function logRoutingProblems(log: Logger, { routing }: ReloadableJobSettings): void {
   for (const problem of routing.problems.filter(({ level }) => level !== 'note').slice(0, PROBLEMS_LOGGED_MAX)) {
     log.warn(
-      { problem: formatRoutingProblem(problem) },
+      { problem: formatJobRoutingConfigProblem(problem) },
       'cannot apply a job routing rule: run `galaxy-node config validate` for details',
     );
   }

@@ -3,17 +3,17 @@
 import { deriveEntityId } from '../../protocol/wire/ids.js';
 import { LiveJobStateTracker } from '../data/datasets/activity.js';
 import { createThreadedInspector } from '../formats/datatypes/inspection-thread.js';
-import { OrphanedJobCanceller } from '../jobs/dispatch/unwanted.js';
+import { DeletedOutputsJobCanceller } from '../jobs/dispatch/unwanted.js';
 import { JOB_HANDLER_DEFAULTS } from '../jobs/handler/handler-pool.js';
-import { ContainerConnector } from '../jobs/interactive/connector.js';
+import { ContainerNamespacePortConnector } from '../jobs/interactive/connector.js';
 import { InteractiveTools } from '../jobs/interactive/interactive-tools.js';
 import { JobIsolation } from '../jobs/isolation/job-isolation.js';
-import { JOB_DEFAULTS, JobManager } from '../jobs/manager.js';
+import { JOB_MANAGER_DEFAULT_OPTIONS, JobManager } from '../jobs/manager.js';
 import type { JobEmailNotifier } from '../jobs/notices.js';
 import { WorkerJsIsolate } from '../toolbox/user-tool/isolate.js';
 import { WorkflowRequirementPinner } from '../workflows/invocations/requirements.js';
 import { InvocationScheduler } from '../workflows/invocations/scheduler.js';
-import { StepRunner } from '../workflows/invocations/step-run.js';
+import { WorkflowStepRunner } from '../workflows/invocations/step-run.js';
 import { loadWorkflowDefinition } from '../workflows/versions.js';
 import type { NodeCore } from './core.js';
 import type { FetchAccountBlob } from './data-services.js';
@@ -80,7 +80,7 @@ export async function createJobManager(core: NodeCore, tools: ToolServices): Pro
         derivedId: deriveEntityId,
       },
       live.follow(() => ({
-        ...JOB_DEFAULTS,
+        ...JOB_MANAGER_DEFAULT_OPTIONS,
         dataFolder: folder.path,
         peerId: key.peerId,
         ...getJobLimits(options),
@@ -112,7 +112,7 @@ export function createJobServices(core: NodeCore, tools: ToolServices, { jobs, b
           jobs,
           toolbox,
           clock,
-          connector: (run) => new ContainerConnector({ ...run, path: tools.path }),
+          connector: (run) => new ContainerNamespacePortConnector({ ...run, path: tools.path }),
         }),
       )
     : undefined;
@@ -125,7 +125,7 @@ export function createJobServices(core: NodeCore, tools: ToolServices, { jobs, b
     ids: core.ids,
     definition: loadWorkflowDefinition,
   });
-  const steps = new StepRunner({
+  const steps = new WorkflowStepRunner({
     isUpgraded: () => core.neighbours.now.isUpgraded(),
     needs,
     capabilities,
@@ -154,7 +154,7 @@ export function createJobServices(core: NodeCore, tools: ToolServices, { jobs, b
     }),
   );
   accounts.visitors.onMoved((account) => jobs.takeUp(account));
-  const unwanted = lifecycle.add('unwanted jobs', new OrphanedJobCanceller({ log, leases, jobs, logger }));
+  const unwanted = lifecycle.add('unwanted jobs', new DeletedOutputsJobCanceller({ log, leases, jobs, logger }));
   // History polls compare activity times with log entry times, which may be ahead of the wall clock.
   const activity = new LiveJobStateTracker(
     { jobs, clock: { now: () => log.times.next() }, times: log.times },

@@ -35,7 +35,7 @@ export async function joinNetworkAndSaveRecord(
   );
 }
 
-export function joinCommand(deps: {
+export function createJoinNetworkCommandHandler(deps: {
   core: NodeCore;
   takePart: (record: JoinedNetworkRecord) => Promise<void>;
 }): ControlCommandHandler {

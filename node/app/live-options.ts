@@ -3,7 +3,7 @@
  * composition root (services.ts).
  */
 
-import { checkAdmissionOptions } from '../accounts/admission/policy.js';
+import { assertOptionsAllowSignIn } from '../accounts/admission/policy.js';
 import { createMailTransport } from '../accounts/mail/from-options.js';
 import type { OutgoingMailQueue } from '../accounts/mail/mail.js';
 import type { OpenIdClient } from '../accounts/openid/openid.js';
@@ -13,7 +13,7 @@ import type { JobManager } from '../jobs/manager.js';
 import { NODE_OPTIONS, type NodeOptions } from '../options.js';
 import type { Toolbox } from '../toolbox/tool.js';
 import type { NodeCore } from './core.js';
-import { JOB_OPTIONS, loadJobRules, logRoutingProblems } from './job-options.js';
+import { JOB_LIMIT_AND_ROUTING_OPTION_NAMES, loadJobRules, logRoutingProblems } from './job-options.js';
 
 const MAIL_OPTIONS = (Object.keys(NODE_OPTIONS) as (keyof NodeOptions)[]).filter((name) => name.startsWith('mail.'));
 
@@ -29,7 +29,7 @@ export function registerOptionChangeHandlers(
   { live, folder, runtime, audit }: NodeCore,
   parts: ReconfigurableServices,
 ): void {
-  live.prepare(JOB_OPTIONS, async (next) => {
+  live.prepare(JOB_LIMIT_AND_ROUTING_OPTION_NAMES, async (next) => {
     const rules = await loadJobRules(next);
     return () => {
       logRoutingProblems(runtime.logger, rules);
@@ -48,7 +48,7 @@ export function registerOptionChangeHandlers(
   });
   live.prepare(['openid.providers'], async (next) => () => parts.openId.use(next['openid.providers']));
   live.prepare(['openid.providers', 'accounts.providerOnly'], async (next) => {
-    checkAdmissionOptions(next);
+    assertOptionsAllowSignIn(next);
     return () => {};
   });
   for (const option of Object.keys(NODE_OPTIONS) as (keyof NodeOptions)[]) {

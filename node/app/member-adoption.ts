@@ -4,29 +4,29 @@ import type { AccountView } from '../../protocol/account/records.js';
 import type { CoordinatorAccountCommand } from '../../protocol/calls/register.js';
 import { isDomainError } from '../../protocol/runtime/errors.js';
 import { lastExecutor } from '../jobs/handover/job-handover.js';
-import type { RemoteJobMonitor, RemoteRunsByJob } from '../jobs/handover/remote-runs.js';
+import type { RemoteJobMonitor, RemoteNodesByJobId } from '../jobs/handover/remote-runs.js';
 import type { ToolCapabilityReporter } from '../network/fit/reporter.js';
 import type { HomeChangeListener } from '../network/homes/homes.js';
 import { RecentFilePrefetcher } from '../network/homes/prefetch.js';
-import type { StrandedChangesTracker } from '../network/homes/stranded-changes.js';
-import type { MissingItemExplainer } from '../network/homes/waiting-ids.js';
+import type { StrandedAccountChangesTracker } from '../network/homes/stranded-changes.js';
+import type { UnreachableNodeItemDetector } from '../network/homes/waiting-ids.js';
 import { listNonServingPeers } from '../network/replication/blob-finder.js';
 import type { BlobReplicator } from '../network/replication/blob-replicator.js';
 import type { HolderAbsenceMonitor } from '../network/replication/holder-watch.js';
 import type { DurabilityTracker } from '../network/replication/replication.js';
 import type { NodePeerNetwork } from '../peers/network.js';
 import type { NodeCore } from './core.js';
-import type { DomainServices } from './services.js';
+import type { NodeFeatureServices } from './services.js';
 
 export interface AccountHomeChangeHandlerDeps {
   core: NodeCore;
-  domain: Pick<DomainServices, 'jobs' | 'scheduler'>;
+  domain: Pick<NodeFeatureServices, 'jobs' | 'scheduler'>;
   network: Pick<NodePeerNetwork, 'directory' | 'peers'>;
   replication: Pick<DurabilityTracker, 'adopt'>;
   blobReplicator: Pick<BlobReplicator, 'survey'>;
   holders: Pick<HolderAbsenceMonitor, 'isLost'>;
-  waiting: Pick<StrandedChangesTracker, 'look'>;
-  waitingIds?: Pick<MissingItemExplainer, 'arrives' | 'left'>;
+  waiting: Pick<StrandedAccountChangesTracker, 'look'>;
+  waitingIds?: Pick<UnreachableNodeItemDetector, 'arrives' | 'left'>;
   elsewhere: Pick<RemoteJobMonitor, 'look'>;
   reporter?: () => Pick<ToolCapabilityReporter, 'adopted' | 'released'>;
 }
@@ -88,7 +88,7 @@ export class AccountHomeChangeHandler implements HomeChangeListener {
    * jobs/handover/remote-runs.ts polls or waits for that node. Jobs that an unreachable temporary home never started
    * are omitted, so they start on this node.
    */
-  private findRemoteRuns(view: AccountView): RemoteRunsByJob {
+  private findRemoteRuns(view: AccountView): RemoteNodesByJobId {
     const { peers } = this.deps.network;
     const running = new Map<string, { peer: string; boot: number | undefined; isSilent: boolean }>();
     for (const { id, attempts, standIn } of view.openJobs()) {

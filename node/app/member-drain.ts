@@ -5,31 +5,31 @@ import { createDrainProcedure, type DrainProcedure } from '../network/drain/proc
 import type { AccountHomeManager } from '../network/homes/homes.js';
 import type { BlobReplicator } from '../network/replication/blob-replicator.js';
 import type { HolderAbsenceMonitor } from '../network/replication/holder-watch.js';
-import type { HandoverClient } from '../peers/handover-client.js';
+import type { DrainAndAccountMoveClient } from '../peers/handover-client.js';
 import type { NodePeerNetwork } from '../peers/network.js';
-import type { MemberBundleServices } from './member-bundles.js';
-import type { FailoverServices } from './member-failover.js';
-import type { ToolMatchingServices } from './member-fit.js';
-import type { MemberServicesDeps } from './member-peers.js';
-import type { MemberPlacementServices } from './member-placement.js';
+import type { ToolAndDataBundleServices } from './member-bundles.js';
+import type { ProxyAndFallbackServices } from './member-failover.js';
+import type { ToolAwareHomeServices } from './member-fit.js';
+import type { JoinedNodeServicesDeps } from './member-peers.js';
+import type { NodeDataPlacementServices } from './member-placement.js';
 
 interface DrainedServices {
   network: NodePeerNetwork;
   homes: AccountHomeManager;
-  detour: FailoverServices;
+  detour: ProxyAndFallbackServices;
   holders: HolderAbsenceMonitor;
   blobReplicator: BlobReplicator;
-  bundles: MemberBundleServices;
-  fit: ToolMatchingServices;
-  placement: MemberPlacementServices;
+  bundles: ToolAndDataBundleServices;
+  fit: ToolAwareHomeServices;
+  placement: NodeDataPlacementServices;
   isPaused(): boolean;
   setPaused(paused: boolean): void;
 }
 
-export function createMemberDrain(
-  deps: MemberServicesDeps,
+export function createNodeDrainProcedure(
+  deps: JoinedNodeServicesDeps,
   parts: DrainedServices,
-  handover: HandoverClient,
+  handover: DrainAndAccountMoveClient,
 ): DrainProcedure {
   const { core, ledger, record } = deps;
   const { jobs, uploads } = deps.domain;

@@ -1,18 +1,18 @@
 /** Builds the services for proxying and fallback routing (network/failover/). Part of the composition root. */
 
-import { ProxyPermissionPolicy } from '../../protocol/placement/proxies.js';
-import { FallbackRouter, type RequestProxyServices } from '../network/failover/fallback-router.js';
-import { ProxyRouteSelector } from '../network/failover/proxy-routes.js';
+import { AccountProxyNodePolicy } from '../../protocol/placement/proxies.js';
+import { CoordinatorOutageUserRouter, type RequestProxyServices } from '../network/failover/fallback-router.js';
+import { AccountProxyTargetSelector } from '../network/failover/proxy-routes.js';
 import type { AccountHomeManager } from '../network/homes/homes.js';
 import type { JoinedNetworkRecord } from '../network/network-record.js';
-import { FallbackRoutingRpcEndpoint } from '../peers/fallback-calls.js';
+import { FallbackUserRoutingRpcEndpoint } from '../peers/fallback-calls.js';
 import type { NodePeerNetwork } from '../peers/network.js';
 import type { NodeCore } from './core.js';
-import type { DomainServices } from './services.js';
+import type { NodeFeatureServices } from './services.js';
 
-export interface FailoverServicesDeps {
+export interface ProxyAndFallbackServicesDeps {
   core: NodeCore;
-  domain: DomainServices;
+  domain: NodeFeatureServices;
   record: JoinedNetworkRecord;
   network: NodePeerNetwork;
   homes: AccountHomeManager;
@@ -23,28 +23,28 @@ export interface FailoverServicesDeps {
   digest?: () => { state: string };
 }
 
-export interface FailoverServices extends RequestProxyServices {
-  guide: FallbackRouter;
-  calls: FallbackRoutingRpcEndpoint;
+export interface ProxyAndFallbackServices extends RequestProxyServices {
+  guide: CoordinatorOutageUserRouter;
+  calls: FallbackUserRoutingRpcEndpoint;
 }
 
 const ENTRANCES_MAX = 3;
 
-export function createFailoverServices(deps: FailoverServicesDeps): FailoverServices {
+export function createProxyAndFallbackServices(deps: ProxyAndFallbackServicesDeps): ProxyAndFallbackServices {
   const { core, homes, member, isLeaving } = deps;
   const { key, log, leases, guests } = core;
   const { clock, logger } = core.runtime;
   const { jobs, scheduler, uploads } = deps.domain;
   const { coordinator, credential } = deps.record;
   const { host, peers, lanes, registration, directory } = deps.network;
-  const calls = new FallbackRoutingRpcEndpoint({
+  const calls = new FallbackUserRoutingRpcEndpoint({
     host,
     member,
     whereabouts: (query) => guide.whereabouts(query),
     clock,
     log: logger,
   });
-  const guide: FallbackRouter = new FallbackRouter({
+  const guide: CoordinatorOutageUserRouter = new CoordinatorOutageUserRouter({
     self: key.peerId,
     signer: key,
     coordinator,
@@ -85,10 +85,10 @@ export function createFailoverServices(deps: FailoverServicesDeps): FailoverServ
       },
     },
   });
-  const routes = new ProxyRouteSelector({
+  const routes = new AccountProxyTargetSelector({
     self: key.peerId,
     coordinator,
-    rules: new ProxyPermissionPolicy({ members: deps.network.members, placement: core.placement }),
+    rules: new AccountProxyNodePolicy({ members: deps.network.members, placement: core.placement }),
     guide,
     directory,
     registration,

@@ -10,9 +10,9 @@ import { MissingToolAccountMover, type MissingToolAccountMoverDeps } from '../ne
 import type { AccountHomeManager } from '../network/homes/homes.js';
 import { ToolCatalogRpcEndpoint } from '../peers/catalog-calls.js';
 import type { NodePeerNetwork } from '../peers/network.js';
-import type { MemberServicesDeps } from './member-peers.js';
+import type { JoinedNodeServicesDeps } from './member-peers.js';
 
-export type ToolMatchingServices = ReturnType<typeof createToolMatchingServices>;
+export type ToolAwareHomeServices = ReturnType<typeof createToolAwareHomeServices>;
 
 interface ToolMatchingDeps extends Pick<MissingToolAccountMoverDeps, 'homecoming' | 'isAsking'> {
   network: NodePeerNetwork;
@@ -20,7 +20,7 @@ interface ToolMatchingDeps extends Pick<MissingToolAccountMoverDeps, 'homecoming
   isLeaving(): boolean;
 }
 
-export function createToolMatchingServices({ core, domain, record }: MemberServicesDeps, deps: ToolMatchingDeps) {
+export function createToolAwareHomeServices({ core, domain, record }: JoinedNodeServicesDeps, deps: ToolMatchingDeps) {
   const { homes, homecoming, isAsking, isLeaving } = deps;
   const { host, registration, peers } = deps.network;
   const { log, leases } = core;

@@ -4,17 +4,17 @@ import { type AdminActionOnUser, administerUserCall } from '../../protocol/calls
 import { institutionOfAccount, isInstitutionLog } from '../../protocol/trust/institution.js';
 import { callPeer } from '../../protocol/wire/rpc.js';
 import { isAtLeastVersion030 } from '../../protocol/wire/versions.js';
-import { handleRemoteAdminAction } from '../accounts/administration/user-actions.js';
+import { handleRemoteAdminActionOnUser } from '../accounts/administration/user-actions.js';
 import { InstitutionLogsToReplicate, type InstitutionLogsToReplicateDeps } from '../network/institutions/custody.js';
 import { InstitutionLogFollower } from '../network/institutions/follower.js';
 import { InstitutionNodeIndex } from '../network/institutions/node-index.js';
 import { RemoteUserAdminClient, type RemoteUserAdminClientDeps } from '../network/institutions/user-homes.js';
 import type { HolderAbsenceMonitor } from '../network/replication/holder-watch.js';
 import type { NodePeerNetwork } from '../peers/network.js';
-import type { MemberServicesDeps } from './member-peers.js';
+import type { JoinedNodeServicesDeps } from './member-peers.js';
 
 export function createInstitutionServices(
-  { core, record, gate }: MemberServicesDeps,
+  { core, record, gate }: JoinedNodeServicesDeps,
   { members, peers, lanes }: NodePeerNetwork,
   holders: HolderAbsenceMonitor,
   answerFor: InstitutionLogsToReplicateDeps['answerFor'],
@@ -71,7 +71,7 @@ export function createInstitutionServices(
  * the coordinator is down.
  */
 export function createRemoteUserAdmin(
-  { core, domain, record }: MemberServicesDeps,
+  { core, domain, record }: JoinedNodeServicesDeps,
   { host, members, peers, directory, registration }: NodePeerNetwork,
   otherHomes: RemoteUserAdminClientDeps['otherHomes'],
   searchHome: RemoteUserAdminClientDeps['locate'],
@@ -87,7 +87,7 @@ export function createRemoteUserAdmin(
     return institutions.nameOf(account);
   };
   const administer = (peer: string, account: string, action: AdminActionOnUser) =>
-    handleRemoteAdminAction({ ...domain, accounts, institutionOf }, members.institutionOf(peer), account, action);
+    handleRemoteAdminActionOnUser({ ...domain, accounts, institutionOf }, members.institutionOf(peer), account, action);
   const userHomes = new RemoteUserAdminClient({
     institution: record.name,
     institutionOf,

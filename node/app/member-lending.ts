@@ -5,17 +5,17 @@
 import { type LifecycleService, ServiceLifecycleManager } from '../../protocol/runtime/lifecycle.js';
 import { checkLeaseFor } from '../../protocol/trust/lease.js';
 import type { RemoteJobMonitor } from '../jobs/handover/remote-runs.js';
-import { Lender } from '../jobs/lending/lender.js';
+import { JobSlotLender } from '../jobs/lending/lender.js';
 import { JobOffloader } from '../jobs/lending/offloader.js';
 import type { JoinedNetworkRecord } from '../network/network-record.js';
 import { JobLendingRpcEndpoint } from '../peers/lending-calls.js';
 import type { NodePeerNetwork } from '../peers/network.js';
 import type { NodeCore } from './core.js';
-import type { DomainServices } from './services.js';
+import type { NodeFeatureServices } from './services.js';
 
-export interface LendingServicesDeps {
+export interface JobLendingServicesDeps {
   core: NodeCore;
-  domain: DomainServices;
+  domain: NodeFeatureServices;
   record: JoinedNetworkRecord;
   network: NodePeerNetwork;
   elsewhere: Pick<RemoteJobMonitor, 'look'>;
@@ -27,13 +27,13 @@ export interface LendingServicesDeps {
  * Returns the lending services with their lifecycle names. The lender and the offloader each start when first enabled,
  * and reject work while disabled.
  */
-export function createLendingServices(deps: LendingServicesDeps): [string, LifecycleService][] {
+export function createJobLendingServices(deps: JobLendingServicesDeps): [string, LifecycleService][] {
   const { options, live, runtime } = deps.core;
   const { loans } = deps.domain.jobs.jobSide.keeper;
   const { host } = deps.network;
   const calls = new JobLendingRpcEndpoint({ host, homeOf: deps.homeOf, clock: runtime.clock, log: runtime.logger });
   const parts = new ServiceLifecycleManager({ log: runtime.logger });
-  let lender: Lender | undefined;
+  let lender: JobSlotLender | undefined;
   let offloader: JobOffloader | undefined;
   const startEnabled = () => {
     if (lender === undefined && (options['jobs.offload'] || options['jobs.lend'] || loans.size > 0)) {
@@ -54,11 +54,14 @@ export function createLendingServices(deps: LendingServicesDeps): [string, Lifec
   return [['lending', { start, stop: () => parts.stop() }]];
 }
 
-function createLender({ core, domain, network, record }: LendingServicesDeps, calls: JobLendingRpcEndpoint): Lender {
+function createLender(
+  { core, domain, network, record }: JobLendingServicesDeps,
+  calls: JobLendingRpcEndpoint,
+): JobSlotLender {
   const { options, live } = core;
   const { coordinator } = record;
   const slots = () => options['jobs.lendSlots'] ?? Math.max(1, Math.floor(options['jobs.slots'] / 2));
-  return new Lender(
+  return new JobSlotLender(
     {
       side: domain.jobs.jobSide,
       renew: (attempt, signal) => calls.renew(attempt, signal),
@@ -72,7 +75,7 @@ function createLender({ core, domain, network, record }: LendingServicesDeps, ca
   );
 }
 
-function createOffloader(deps: LendingServicesDeps, calls: JobLendingRpcEndpoint): JobOffloader {
+function createOffloader(deps: JobLendingServicesDeps, calls: JobLendingRpcEndpoint): JobOffloader {
   const { options, live } = deps.core;
   const { peers } = deps.network;
   return new JobOffloader(

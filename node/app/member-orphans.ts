@@ -1,20 +1,23 @@
 /** Builds the service that forwards the log entries of lost nodes. Part of the composition root. */
-import { LostNodeLogForwarder, type LostNodeLogForwarderDeps } from '../network/homes/orphaned-entries.js';
+import {
+  LostNodeAccountLogForwarder,
+  type LostNodeAccountLogForwarderDeps,
+} from '../network/homes/orphaned-entries.js';
 import type { HolderAbsenceMonitor } from '../network/replication/holder-watch.js';
 import type { NodePeerNetwork } from '../peers/network.js';
-import type { MemberServicesDeps } from './member-peers.js';
+import type { JoinedNodeServicesDeps } from './member-peers.js';
 
 export function createLostNodeLogForwarder(
-  { core, record }: MemberServicesDeps,
+  { core, record }: JoinedNodeServicesDeps,
   parts: { network: NodePeerNetwork; holders: HolderAbsenceMonitor; isPaused(): boolean },
-  homeOf: LostNodeLogForwarderDeps['homeOf'],
-): LostNodeLogForwarder {
+  homeOf: LostNodeAccountLogForwarderDeps['homeOf'],
+): LostNodeAccountLogForwarder {
   const { members, peers, lanes } = parts.network;
   const { holders } = parts;
   // Also count nodes that died during their drain, which `HolderAbsenceMonitor` does not report as lost.
   const isLost = (peer: string) =>
     holders.isLost(peer) || (peers.liveness(peer) === 'dead' && peers.status(peer)?.state === 'draining');
-  return new LostNodeLogForwarder({
+  return new LostNodeAccountLogForwarder({
     self: core.key.peerId,
     repository: record.coordinator,
     store: core.store,

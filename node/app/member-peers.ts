@@ -4,42 +4,42 @@ import type { BandwidthThrottle } from '../../protocol/blobs/pace.js';
 import type { CoordinatorAccountCommand, ErasureSyncState } from '../../protocol/calls/register.js';
 import type { DomainError } from '../../protocol/runtime/errors.js';
 import type { ByteStream } from '../../protocol/runtime/p2p/host.js';
-import type { LogWatermarkTracker } from '../network/deletion/log-watermark.js';
+import type { AccountLogWatermarkTracker } from '../network/deletion/log-watermark.js';
 import type { DrainIncomingDataGate } from '../network/drain/gate.js';
 import type { JoinedNetworkRecord } from '../network/network-record.js';
 import { writeJoinedNetworkRecord } from '../network/network-record.js';
-import type { Ledger } from '../network/replication/ledger.js';
+import type { ReplicationLedger } from '../network/replication/ledger.js';
 import type { DurabilityTracker } from '../network/replication/replication.js';
-import type { WriteConfirmationWaiter } from '../network/replication/second-holder.js';
-import type { TransferPlacementRules } from '../peers/lanes.js';
-import { type NodeLoad, NodePeerNetwork } from '../peers/network.js';
+import type { WriteReplicationWaiter } from '../network/replication/second-holder.js';
+import { type NodeHeartbeatLoadReport, NodePeerNetwork } from '../peers/network.js';
 import type { RegistrationWelcome } from '../peers/registration.js';
+import type { TransferDataPlacementRules } from '../peers/replication-channels.js';
 import type { NodeCore } from './core.js';
 import type { NodeErasureServices } from './erasure.js';
-import type { DomainServices } from './services.js';
+import type { NodeFeatureServices } from './services.js';
 
-export interface MemberServicesDeps {
+export interface JoinedNodeServicesDeps {
   core: NodeCore;
-  domain: DomainServices;
+  domain: NodeFeatureServices;
   record: JoinedNetworkRecord;
-  ledger: Ledger;
+  ledger: ReplicationLedger;
   replication: DurabilityTracker;
-  secondHolder?: WriteConfirmationWaiter;
+  secondHolder?: WriteReplicationWaiter;
   gate: DrainIncomingDataGate;
   erasure?: NodeErasureServices | undefined;
-  digest: () => NodeLoad;
+  digest: () => NodeHeartbeatLoadReport;
   acceptTunnel: (stream: ByteStream) => Promise<void>;
   onClone: (refusal: DomainError) => void;
 }
 
 /** Minimum size of a blob that gets its own provider record in the DHT. */
-export const DHT_BLOB_BYTES_MIN = 64 * 2 ** 20;
+export const DHT_ANNOUNCED_BLOB_BYTES_MIN = 64 * 2 ** 20;
 
 /** The state that the libp2p adapter reads from the member services, and the events that it reports to them. */
 export interface PeerNetworkCallbacks {
-  readonly written: LogWatermarkTracker['written'];
+  readonly written: AccountLogWatermarkTracker['written'];
   readonly takesDetours: boolean;
-  readonly placement?: TransferPlacementRules;
+  readonly placement?: TransferDataPlacementRules;
   readonly blobReplicator?: { pace: BandwidthThrottle };
   logPartners(): string[];
   followers?(): string[];
@@ -54,7 +54,7 @@ export interface PeerNetworkCallbacks {
  * built.
  */
 export function createNodePeerNetwork(
-  deps: MemberServicesDeps,
+  deps: JoinedNodeServicesDeps,
   listener: () => PeerNetworkCallbacks | undefined,
 ): Promise<NodePeerNetwork> {
   const { core, record } = deps;
@@ -96,7 +96,7 @@ export function createNodePeerNetwork(
       },
       logPartners: () => listener()?.logPartners() ?? [],
       followers: () => listener()?.followers?.(),
-      isLarge: async (blob) => ((await deps.ledger.blob(blob))?.size ?? 0) >= DHT_BLOB_BYTES_MIN,
+      isLarge: async (blob) => ((await deps.ledger.blob(blob))?.size ?? 0) >= DHT_ANNOUNCED_BLOB_BYTES_MIN,
       // The ledger records an unknown size as 0.
       sizeOf: async (blob) => (await deps.ledger.blob(blob))?.size || undefined,
       acceptTunnel: deps.acceptTunnel,

@@ -1,24 +1,24 @@
 /** Builds the services that apply placement rules on a member node. Part of the composition root. */
-import { type BlobOwner, placementCalls } from '../../protocol/calls/placement.js';
+import { type BlobOwner, dataPlacementCalls } from '../../protocol/calls/placement.js';
 import { BlobPlacementRules } from '../../protocol/placement/blob-rules.js';
 import { LocalOnlyDataEvictor } from '../../protocol/placement/eviction.js';
-import { PlacementRuleExchange } from '../../protocol/placement/exchange.js';
+import { DataPlacementRuleExchange } from '../../protocol/placement/exchange.js';
 import { isDomainError } from '../../protocol/runtime/errors.js';
 import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import { deleteRows, keyRangeForId } from '../../protocol/runtime/store/delete-rows.js';
 import { runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
 import { callPeer } from '../../protocol/wire/rpc.js';
-import { NODE_NAMESPACE } from '../namespaces.js';
-import { LocalOnlyLedgerReconciler } from '../network/placement/local-files.js';
+import { NODE_DATABASE_NAMESPACES } from '../namespaces.js';
+import { LocalOnlyFileCopyReconciler } from '../network/placement/local-files.js';
 import { OutsideInstitutionCopyEraser } from '../network/placement/outside-copies.js';
-import { NodePlacementRulePublisher } from '../network/placement/own-rule.js';
+import { OwnDataPlacementRulePublisher } from '../network/placement/own-rule.js';
 import {
   PlacementRestrictedLogReplicator,
   type PlacementRestrictedLogReplicatorDeps,
 } from '../network/placement/separate-logs.js';
 import type { BlobReplicator } from '../network/replication/blob-replicator.js';
 import type { NodePeerNetwork } from '../peers/network.js';
-import type { MemberServicesDeps } from './member-peers.js';
+import type { JoinedNodeServicesDeps } from './member-peers.js';
 
 const OWNERS_QUERY_TIMEOUT_MS = 10_000;
 
@@ -29,10 +29,10 @@ interface LateBoundServices {
   logPartners(): number;
 }
 
-export type MemberPlacementServices = ReturnType<typeof createPlacementServices>;
+export type NodeDataPlacementServices = ReturnType<typeof createDataPlacementServices>;
 
-export function createPlacementServices(
-  deps: MemberServicesDeps & Pick<PlacementRestrictedLogReplicatorDeps, 'leases'>,
+export function createDataPlacementServices(
+  deps: JoinedNodeServicesDeps & Pick<PlacementRestrictedLogReplicatorDeps, 'leases'>,
   network: NodePeerNetwork,
   later: LateBoundServices,
 ) {
@@ -50,14 +50,14 @@ export function createPlacementServices(
     producersOf: (blob) => deps.domain.jobs.across.producersOf(blob),
   });
   const eviction = createEviction(deps, blobRules);
-  const exchange = new PlacementRuleExchange({
+  const exchange = new DataPlacementRuleExchange({
     host,
     rules: policy.rules,
     answers: eviction.answers(),
     clock,
     log: logger,
   });
-  const ownRule = new NodePlacementRulePublisher(
+  const ownRule = new OwnDataPlacementRulePublisher(
     { rules: policy.rules, signer: core.key, clock, logger },
     live.follow(() => ({
       maySendTo: options['replication.maySendTo'],
@@ -72,7 +72,7 @@ export function createPlacementServices(
     live.follow(() => ({ partners: later.logPartners(), maySendTo: options['replication.maySendTo'] })),
   );
   const onReviewed = (blobs: string[]) => later.blobReplicator().changed(blobs);
-  const localFiles = new LocalOnlyLedgerReconciler({ blobRules, store, log, ledger, onReviewed, clock, logger });
+  const localFiles = new LocalOnlyFileCopyReconciler({ blobRules, store, log, ledger, onReviewed, clock, logger });
   const outsideCopies = createOutsideCopies(deps, network, exchange, storeOf);
   const beforeNetwork: [string, LifecycleService][] = [
     ['own placement rule', ownRule],
@@ -88,7 +88,8 @@ export function createPlacementServices(
 }
 
 async function queryBlobOwners({ host, members }: NodePeerNetwork, blobs: string[]): Promise<BlobOwner[][]> {
-  const ask = (signal: AbortSignal) => callPeer(host, members.coordinator, placementCalls.owners, { blobs }, signal);
+  const ask = (signal: AbortSignal) =>
+    callPeer(host, members.coordinator, dataPlacementCalls.owners, { blobs }, signal);
   try {
     return (await runWithTimeout(host.clock, OWNERS_QUERY_TIMEOUT_MS, undefined, ask)).owners;
   } catch (error) {
@@ -98,7 +99,7 @@ async function queryBlobOwners({ host, members }: NodePeerNetwork, blobs: string
   }
 }
 
-function createEviction({ core, domain }: MemberServicesDeps, blobRules: BlobPlacementRules): LocalOnlyDataEvictor {
+function createEviction({ core, domain }: JoinedNodeServicesDeps, blobRules: BlobPlacementRules): LocalOnlyDataEvictor {
   const { store, log, blobs, evicted, guests } = core;
   const { jobs, judges, usage } = domain;
   const node = {
@@ -111,17 +112,17 @@ function createEviction({ core, domain }: MemberServicesDeps, blobRules: BlobPla
     isNeeded: (blob: string) => judges.isNeeded(blob),
     release: (some: readonly string[]) => judges.release(some),
     forget: async (account: string) => {
-      await deleteRows(store, NODE_NAMESPACE.changes, keyRangeForId(account));
-      await deleteRows(store, NODE_NAMESPACE.unmerged, keyRangeForId(account));
+      await deleteRows(store, NODE_DATABASE_NAMESPACES.changes, keyRangeForId(account));
+      await deleteRows(store, NODE_DATABASE_NAMESPACES.unmerged, keyRangeForId(account));
     },
   };
   return new LocalOnlyDataEvictor({ blobRules, evicted, store, log: () => log, blobs: () => blobs, usage, node });
 }
 
 function createOutsideCopies(
-  { core }: MemberServicesDeps,
+  { core }: JoinedNodeServicesDeps,
   { host, members, peers, lanes }: NodePeerNetwork,
-  exchange: PlacementRuleExchange,
+  exchange: DataPlacementRuleExchange,
   storeOf: (peer: string) => string | undefined,
 ): OutsideInstitutionCopyEraser {
   return new OutsideInstitutionCopyEraser({
@@ -140,11 +141,11 @@ function createOutsideCopies(
       lanes.fetch(blob, signal, undefined, undefined, [{ peer, addresses: peers.status(peer)?.addresses ?? [] }]),
     evictFiles: async (peer, account, blobs, signal) => {
       await exchange.tell(peer, signal);
-      return callPeer(host, peer, placementCalls.evictFiles, { account, blobs }, signal);
+      return callPeer(host, peer, dataPlacementCalls.evictFiles, { account, blobs }, signal);
     },
     evictLog: async (peer, account, vector, signal) => {
       await exchange.tell(peer, signal);
-      return callPeer(host, peer, placementCalls.evictLog, { account, vector }, signal);
+      return callPeer(host, peer, dataPlacementCalls.evictLog, { account, vector }, signal);
     },
     clock: core.runtime.clock,
     logger: core.runtime.logger,

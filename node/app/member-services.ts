@@ -9,39 +9,43 @@ import { checkLease } from '../../protocol/trust/lease.js';
 import { RemoteJobMonitor } from '../jobs/handover/remote-runs.js';
 import { TemporaryShutdown } from '../network/away/absence.js';
 import { ActiveUserTracker } from '../network/away/active-users.js';
-import { LogWatermarkTracker } from '../network/deletion/log-watermark.js';
+import { AccountLogWatermarkTracker } from '../network/deletion/log-watermark.js';
 import type { DrainProcedure } from '../network/drain/procedure.js';
 import { HomeAssignmentSync } from '../network/homes/assignments.js';
 import { AccountFailback } from '../network/homes/failback.js';
 import { AccountHomeManager } from '../network/homes/homes.js';
 import type { RemoteAccountReader } from '../network/homes/other-homes.js';
 import type { RecentFilePrefetcher } from '../network/homes/prefetch.js';
-import { StrandedChangesTracker } from '../network/homes/stranded-changes.js';
-import { MissingItemExplainer } from '../network/homes/waiting-ids.js';
+import { StrandedAccountChangesTracker } from '../network/homes/stranded-changes.js';
+import { UnreachableNodeItemDetector } from '../network/homes/waiting-ids.js';
 import { BlobReplicator } from '../network/replication/blob-replicator.js';
 import { flushToPeers } from '../network/replication/flush-to-peers.js';
 import { HolderAbsenceMonitor } from '../network/replication/holder-watch.js';
 import { createServingFailureDomainLookup } from '../network/replication/holders.js';
 import { HolderCopyAuditor } from '../network/replication/inventories.js';
-import { LogReplicator } from '../network/replication/log-replicator.js';
+import { AccountLogReplicator } from '../network/replication/log-replicator.js';
 import { RestoredHolderDetector } from '../network/replication/restored-holders.js';
 import { AccountRpcEndpoint } from '../peers/account-calls.js';
 import { ErasureClient } from '../peers/erasure-client.js';
-import { HandoverClient } from '../peers/handover-client.js';
+import { DrainAndAccountMoveClient } from '../peers/handover-client.js';
 import { JobHandoverRpcEndpoint } from '../peers/job-calls.js';
 import type { NodePeerNetwork } from '../peers/network.js';
 import { DhtProviderPublisher } from '../peers/providing.js';
 import type { RegistrationWelcome } from '../peers/registration.js';
 import { AccountHomeChangeHandler, createBlobPrefetcher } from './member-adoption.js';
-import { createBundleServices, type MemberBundleServices } from './member-bundles.js';
-import { createMemberDrain } from './member-drain.js';
-import { createFailoverServices, type FailoverServices } from './member-failover.js';
-import { createToolMatchingServices, type ToolMatchingServices } from './member-fit.js';
+import { createToolAndDataBundleServices, type ToolAndDataBundleServices } from './member-bundles.js';
+import { createNodeDrainProcedure } from './member-drain.js';
+import { createProxyAndFallbackServices, type ProxyAndFallbackServices } from './member-failover.js';
+import { createToolAwareHomeServices, type ToolAwareHomeServices } from './member-fit.js';
 import { createInstitutionServices, createRemoteUserAdmin } from './member-institutions.js';
-import { createLendingServices } from './member-lending.js';
+import { createJobLendingServices } from './member-lending.js';
 import { createLostNodeLogForwarder } from './member-orphans.js';
-import { DHT_BLOB_BYTES_MIN, type MemberServicesDeps, type PeerNetworkCallbacks } from './member-peers.js';
-import { createPlacementServices, type MemberPlacementServices } from './member-placement.js';
+import {
+  DHT_ANNOUNCED_BLOB_BYTES_MIN,
+  type JoinedNodeServicesDeps,
+  type PeerNetworkCallbacks,
+} from './member-peers.js';
+import { createDataPlacementServices, type NodeDataPlacementServices } from './member-placement.js';
 import { createRemoteSharingServices, type RemoteSharingServices } from './member-sharing.js';
 
 /**
@@ -63,16 +67,16 @@ const REPLICATION_OPTIONS = [
   'replication.repairBytesPerSecond',
 ] as const;
 
-export class MemberServices implements PeerNetworkCallbacks, LifecycleService {
+export class MemberNodeServices implements PeerNetworkCallbacks, LifecycleService {
   readonly network: NodePeerNetwork;
   readonly homes: AccountHomeManager;
   readonly homecoming: AccountFailback;
-  readonly fit: ToolMatchingServices;
-  readonly detour: FailoverServices;
-  readonly logReplicator: LogReplicator;
+  readonly fit: ToolAwareHomeServices;
+  readonly detour: ProxyAndFallbackServices;
+  readonly logReplicator: AccountLogReplicator;
   readonly blobReplicator: BlobReplicator;
   readonly holders: HolderAbsenceMonitor;
-  readonly bundles: MemberBundleServices;
+  readonly bundles: ToolAndDataBundleServices;
   readonly leaving: DrainProcedure;
   readonly absence: TemporaryShutdown;
   readonly jobCalls: JobHandoverRpcEndpoint;
@@ -80,9 +84,9 @@ export class MemberServices implements PeerNetworkCallbacks, LifecycleService {
   readonly administration: ReturnType<typeof createRemoteUserAdmin>;
   readonly otherHomes: RemoteAccountReader;
   readonly inventories: HolderCopyAuditor;
-  readonly placement: MemberPlacementServices;
+  readonly placement: NodeDataPlacementServices;
   readonly erasures: ErasureClient | undefined;
-  private readonly writtenUntil: LogWatermarkTracker;
+  private readonly writtenUntil: AccountLogWatermarkTracker;
   /** The repository's PeerId and store id, from the last registration with the coordinator. */
   private repository: { peer: string; storeId: string } | undefined;
   private readonly institutions: ReturnType<typeof createInstitutionServices>;
@@ -91,13 +95,13 @@ export class MemberServices implements PeerNetworkCallbacks, LifecycleService {
   private readonly prefetch: RecentFilePrefetcher;
   private readonly assignments: HomeAssignmentSync;
   readonly atWork: ActiveUserTracker;
-  readonly waiting: StrandedChangesTracker;
-  readonly waitingIds: MissingItemExplainer;
+  readonly waiting: StrandedAccountChangesTracker;
+  readonly waitingIds: UnreachableNodeItemDetector;
   private readonly remoteJobs: RemoteJobMonitor;
   private readonly lifecycle: ServiceLifecycleManager;
 
   constructor(
-    private readonly deps: MemberServicesDeps,
+    private readonly deps: JoinedNodeServicesDeps,
     network: NodePeerNetwork,
   ) {
     const { core, ledger, replication, record } = deps;
@@ -111,13 +115,13 @@ export class MemberServices implements PeerNetworkCallbacks, LifecycleService {
     this.institutions = createInstitutionServices(deps, network, this.holders, (id, blobs) =>
       this.adoption.answerFor(id, blobs),
     );
-    this.placement = createPlacementServices({ ...deps, leases: this.institutions.custody }, network, {
+    this.placement = createDataPlacementServices({ ...deps, leases: this.institutions.custody }, network, {
       blobReplicator: () => this.blobReplicator,
       repositoryStore: () => this.repository?.storeId,
-      logPartners: () => getLogPartnerCount(options['replication.copies']),
+      logPartners: () => getAccountLogReplicaPeerCount(options['replication.copies']),
     });
     const { separate, blobRules } = this.placement;
-    this.logReplicator = new LogReplicator(
+    this.logReplicator = new AccountLogReplicator(
       {
         log,
         ledger,
@@ -132,7 +136,7 @@ export class MemberServices implements PeerNetworkCallbacks, LifecycleService {
       live.follow(() => ({
         maySendTo: options['replication.maySendTo'],
         peerId: core.key.peerId,
-        partners: getLogPartnerCount(options['replication.copies']),
+        partners: getAccountLogReplicaPeerCount(options['replication.copies']),
         siblings: options['storage.sharedFolder'] === null ? 0 : SAME_INSTITUTION_PARTNERS,
         paused: options['replication.paused'],
       })),
@@ -163,7 +167,7 @@ export class MemberServices implements PeerNetworkCallbacks, LifecycleService {
         intervalMs: Math.ceil(options['replication.compareHours'] * 3_600_000),
       })),
     );
-    this.writtenUntil = new LogWatermarkTracker({
+    this.writtenUntil = new AccountLogWatermarkTracker({
       log,
       ledger,
       repository: () => this.repository,
@@ -186,14 +190,14 @@ export class MemberServices implements PeerNetworkCallbacks, LifecycleService {
         clock,
         log: logger,
       });
-    this.waiting = new StrandedChangesTracker({
+    this.waiting = new StrandedAccountChangesTracker({
       ask: (account) => network.directory.waiting(account),
       onCame: (account) => this.homes.catchUp(account),
       clock,
       logger,
     });
     const member = (node: number) => network.members.list().find(({ nodeNumber }) => nodeNumber === node)?.peerId;
-    this.waitingIds = new MissingItemExplainer({
+    this.waitingIds = new UnreachableNodeItemDetector({
       self: core.key.peerId,
       log,
       waiting: this.waiting,
@@ -230,7 +234,7 @@ export class MemberServices implements PeerNetworkCallbacks, LifecycleService {
       logger,
     });
     const { registration, directory, lanes, peers, host } = network;
-    const handover = new HandoverClient({
+    const handover = new DrainAndAccountMoveClient({
       host,
       coordinator: record.coordinator,
       registered: () => registration.registered,
@@ -254,9 +258,9 @@ export class MemberServices implements PeerNetworkCallbacks, LifecycleService {
     );
     const { homes, homecoming } = this;
     const isAsking = (account: string) => this.atWork.isAsking(account);
-    this.fit = createToolMatchingServices(deps, { network, homes, homecoming, isAsking, isLeaving });
+    this.fit = createToolAwareHomeServices(deps, { network, homes, homecoming, isAsking, isLeaving });
     const partners = () => this.logReplicator.partners();
-    this.detour = createFailoverServices({ ...deps, network, homes, member, logPartners: partners, isLeaving });
+    this.detour = createProxyAndFallbackServices({ ...deps, network, homes, member, logPartners: partners, isLeaving });
     this.assignments = new HomeAssignmentSync({
       core,
       coordinator: record.coordinator,
@@ -304,8 +308,8 @@ export class MemberServices implements PeerNetworkCallbacks, LifecycleService {
       clock,
       logger,
     });
-    this.bundles = createBundleServices(deps, network, (signal) => this.fit.reporter.flushCatalog(signal));
-    this.leaving = createMemberDrain(deps, this, handover);
+    this.bundles = createToolAndDataBundleServices(deps, network, (signal) => this.fit.reporter.flushCatalog(signal));
+    this.leaving = createNodeDrainProcedure(deps, this, handover);
     this.atWork = new ActiveUserTracker({ clock });
     this.absence = new TemporaryShutdown({
       leases,
@@ -347,7 +351,7 @@ export class MemberServices implements PeerNetworkCallbacks, LifecycleService {
       this.lifecycle.add('network', network);
       this.lifecycle.add('detours', this.detour.guide);
       this.lifecycle.add('remote jobs', this.remoteJobs);
-      const lending = createLendingServices({
+      const lending = createJobLendingServices({
         ...this.deps,
         network,
         elsewhere: this.remoteJobs,
@@ -383,7 +387,7 @@ export class MemberServices implements PeerNetworkCallbacks, LifecycleService {
             clock,
             log,
           },
-          { bytesMin: DHT_BLOB_BYTES_MIN },
+          { bytesMin: DHT_ANNOUNCED_BLOB_BYTES_MIN },
         ),
       );
       await this.lifecycle.start();
@@ -426,7 +430,7 @@ export class MemberServices implements PeerNetworkCallbacks, LifecycleService {
     this.placement.separate.reviewAll();
   }
 
-  get written(): LogWatermarkTracker['written'] {
+  get written(): AccountLogWatermarkTracker['written'] {
     return this.writtenUntil.written;
   }
 
@@ -484,6 +488,6 @@ export class MemberServices implements PeerNetworkCallbacks, LifecycleService {
  * Returns the number of log partners: at least `copies`, because the repository may be down and data is safe only once
  * its log is.
  */
-export function getLogPartnerCount(copies: number): number {
+export function getAccountLogReplicaPeerCount(copies: number): number {
   return Math.max(LOG_PARTNERS_MIN, copies);
 }

@@ -6,33 +6,33 @@ import type { AccountIdOrLogin } from '../../protocol/calls/fallback-routing.js'
 import { isInstitutionLog } from '../../protocol/trust/institution.js';
 import { searchMembersForAccount } from '../network/failover/search.js';
 import { RemoteAccountReader } from '../network/homes/other-homes.js';
-import { LogFreshnessChecker } from '../network/sharing/copy-check.js';
+import { AccountLogCopyRefresher } from '../network/sharing/copy-check.js';
 import { ItemOwnerSearch } from '../network/sharing/owner-search.js';
-import type { FallbackRoutingRpcEndpoint } from '../peers/fallback-calls.js';
+import type { FallbackUserRoutingRpcEndpoint } from '../peers/fallback-calls.js';
 import type { NodePeerNetwork } from '../peers/network.js';
-import { SharingRpcEndpoint } from '../peers/sharing-calls.js';
-import type { MemberServicesDeps } from './member-peers.js';
+import { SharedItemLookupRpcEndpoint } from '../peers/sharing-calls.js';
+import type { JoinedNodeServicesDeps } from './member-peers.js';
 
 export type RemoteSharingServices = ReturnType<typeof createRemoteSharingServices>;
 
 export function createRemoteSharingServices(
-  { core, record: { coordinator } }: MemberServicesDeps,
+  { core, record: { coordinator } }: JoinedNodeServicesDeps,
   {
     network,
     detours,
     member,
-  }: { network: NodePeerNetwork; detours: FallbackRoutingRpcEndpoint; member(node: number): string | undefined },
+  }: { network: NodePeerNetwork; detours: FallbackUserRoutingRpcEndpoint; member(node: number): string | undefined },
 ) {
   const { host, registration, directory, detection, peers: holders, lanes: courier } = network;
   const { placement } = core;
   const { clock, logger } = core.runtime;
   const base = { self: core.key.peerId, coordinator, registration, directory, holders, courier, clock, logger };
-  const calls = new SharingRpcEndpoint({ host, coordinator, accountLog: core.log, clock, log: logger });
+  const calls = new SharedItemLookupRpcEndpoint({ host, coordinator, accountLog: core.log, clock, log: logger });
   const followersOf = (home: string) => detection.get(home)?.announcement?.followers;
   const queryLocation = detours.ask.bind(detours);
   const searchMembers = (query: AccountIdOrLogin, signal = new AbortController().signal) =>
     searchMembersForAccount({ ...base, ask: queryLocation, hints: detours.hints.bind(detours) }, query, signal);
-  const copies = new LogFreshnessChecker({
+  const copies = new AccountLogCopyRefresher({
     ...base,
     log: core.log,
     search: searchMembers,

@@ -3,41 +3,41 @@
  * node.ts at startup, or when a running node joins.
  */
 
-import type { RunRequirement } from '../../protocol/account/needs.js';
+import type { ToolOrDataRequirement } from '../../protocol/account/needs.js';
 import type { IncomingBlobCallback } from '../../protocol/blobs/blob.js';
 import type { ReachabilityCheckResult } from '../../protocol/calls/join.js';
 import { queryDeletableBlobs } from '../../protocol/deletion/ask.js';
 import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import { runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
 import { PROTOCOL_LIMITS } from '../../protocol/wire/limits.js';
-import type { UserHomeClient } from '../accounts/administration/remote-users.js';
+import type { HomeNodeUserAdminClient } from '../accounts/administration/remote-users.js';
 import type { UserDirectory } from '../accounts/directory.js';
 import type { TemporaryShutdown } from '../network/away/absence.js';
-import type { BundleService } from '../network/bundles/bundles.js';
-import type { RemoteDeletionCheck } from '../network/deletion/deletion-policy.js';
+import type { ToolAndDataBundleService } from '../network/bundles/bundles.js';
+import type { NetworkBlobDeletionCheck } from '../network/deletion/deletion-policy.js';
 import type { DrainProcedure } from '../network/drain/procedure.js';
-import type { ErasureAuthority } from '../network/erasure/authority.js';
+import type { AccountErasureAuthority } from '../network/erasure/authority.js';
 import type { AccountFailback } from '../network/homes/failback.js';
 import type { AccountHomeGate } from '../network/homes/home-gate.js';
 import type { AccountHomeManager } from '../network/homes/homes.js';
 import type { RemoteAccountReader } from '../network/homes/other-homes.js';
 import { describeStrandedChanges } from '../network/homes/stranded-changes.js';
-import type { MissingItemExplainer } from '../network/homes/waiting-ids.js';
-import { LibraryLogLookup } from '../network/institutions/library-links.js';
-import type { HomeNodePreference, JoinedNetworkClient, MemberNetworkStats } from '../network/network-client.js';
-import type { NetworkSnapshot } from '../network/network-snapshot.js';
+import type { UnreachableNodeItemDetector } from '../network/homes/waiting-ids.js';
+import { DataLibraryAccountLogLocator } from '../network/institutions/library-links.js';
+import type { HomeNodePreference, JoinedNetworkClient, NodeNetworkMetrics } from '../network/network-client.js';
+import type { PeerNetworkStatusSnapshot } from '../network/network-snapshot.js';
 import type { OutsideInstitutionCopyEraser } from '../network/placement/outside-copies.js';
 import { isBlobHeldByAnyPeer } from '../network/replication/blob-finder.js';
 import type { BlobReplicator } from '../network/replication/blob-replicator.js';
 import type { HolderAbsenceMonitor } from '../network/replication/holder-watch.js';
-import type { LogReplicator } from '../network/replication/log-replicator.js';
+import type { AccountLogReplicator } from '../network/replication/log-replicator.js';
 import type { AccountRpcEndpoint } from '../peers/account-calls.js';
 import type { JobHandoverRpcEndpoint } from '../peers/job-calls.js';
-import type { BlobFetchCounts } from '../peers/lanes.js';
 import type { NodePeerNetwork } from '../peers/network.js';
-import type { FailoverServices } from './member-failover.js';
-import { createNodePeerNetwork, type MemberServicesDeps } from './member-peers.js';
-import { MemberServices } from './member-services.js';
+import type { BlobFetchCounts } from '../peers/replication-channels.js';
+import type { ProxyAndFallbackServices } from './member-failover.js';
+import { createNodePeerNetwork, type JoinedNodeServicesDeps } from './member-peers.js';
+import { MemberNodeServices } from './member-services.js';
 
 /** Time limit for flushing data to peers at shutdown. Short, because an operator or a supervisor is waiting. */
 const FLUSH_TIMEOUT_MS = 10_000;
@@ -48,28 +48,28 @@ export class MemberNetworkClient implements JoinedNetworkClient, LifecycleServic
   readonly network: NodePeerNetwork;
   readonly homes: AccountHomeManager;
   readonly homecoming: AccountFailback;
-  readonly detour: FailoverServices;
-  readonly logReplicator: LogReplicator;
+  readonly detour: ProxyAndFallbackServices;
+  readonly logReplicator: AccountLogReplicator;
   readonly blobReplicator: BlobReplicator;
   readonly holders: HolderAbsenceMonitor;
   readonly leaving: DrainProcedure;
   readonly absence: TemporaryShutdown;
   readonly jobCalls: JobHandoverRpcEndpoint;
   readonly accountCalls: AccountRpcEndpoint;
-  readonly userHomes: UserHomeClient;
-  readonly libraryLinks: LibraryLogLookup;
+  readonly userHomes: HomeNodeUserAdminClient;
+  readonly libraryLinks: DataLibraryAccountLogLocator;
   readonly otherHomes: RemoteAccountReader;
 
-  static async create(deps: MemberServicesDeps): Promise<MemberNetworkClient> {
-    let parts: MemberServices | undefined;
+  static async create(deps: JoinedNodeServicesDeps): Promise<MemberNetworkClient> {
+    let parts: MemberNodeServices | undefined;
     const network = await createNodePeerNetwork(deps, () => parts);
-    parts = new MemberServices(deps, network);
+    parts = new MemberNodeServices(deps, network);
     return new MemberNetworkClient(deps, parts);
   }
 
   private constructor(
-    private readonly deps: MemberServicesDeps,
-    private readonly services: MemberServices,
+    private readonly deps: JoinedNodeServicesDeps,
+    private readonly services: MemberNodeServices,
   ) {
     this.network = services.network;
     this.homes = services.homes;
@@ -83,7 +83,10 @@ export class MemberNetworkClient implements JoinedNetworkClient, LifecycleServic
     this.jobCalls = services.jobCalls;
     this.accountCalls = services.accountCalls;
     this.userHomes = services.administration.userHomes;
-    this.libraryLinks = new LibraryLogLookup({ directory: services.network.directory, clock: deps.core.runtime.clock });
+    this.libraryLinks = new DataLibraryAccountLogLocator({
+      directory: services.network.directory,
+      clock: deps.core.runtime.clock,
+    });
     this.otherHomes = services.otherHomes;
   }
 
@@ -106,15 +109,15 @@ export class MemberNetworkClient implements JoinedNetworkClient, LifecycleServic
     return this.services.stop();
   }
 
-  get erasures(): ErasureAuthority | undefined {
+  get erasures(): AccountErasureAuthority | undefined {
     return this.services.erasures;
   }
 
-  get waitingIds(): MissingItemExplainer {
+  get waitingIds(): UnreachableNodeItemDetector {
     return this.services.waitingIds;
   }
 
-  get bundles(): BundleService {
+  get bundles(): ToolAndDataBundleService {
     return this.services.bundles.commands;
   }
 
@@ -146,15 +149,15 @@ export class MemberNetworkClient implements JoinedNetworkClient, LifecycleServic
     };
   }
 
-  nodesWith(needs: readonly RunRequirement[], signal: AbortSignal): Promise<string[]> {
+  nodesWith(needs: readonly ToolOrDataRequirement[], signal: AbortSignal): Promise<string[]> {
     return this.services.fit.calls.nodesWith(needs, signal);
   }
 
-  async namesOfNodesWith(needs: readonly RunRequirement[], signal: AbortSignal): Promise<string[]> {
+  async namesOfNodesWith(needs: readonly ToolOrDataRequirement[], signal: AbortSignal): Promise<string[]> {
     return [...new Set((await this.nodesWith(needs, signal)).map((peer) => this.network.peers.nameOf(peer)))].sort();
   }
 
-  seekTools(account: string, needs: readonly RunRequirement[]): Promise<void> {
+  seekTools(account: string, needs: readonly ToolOrDataRequirement[]): Promise<void> {
     return this.services.fit.moves.seek(account, needs);
   }
 
@@ -207,7 +210,7 @@ export class MemberNetworkClient implements JoinedNetworkClient, LifecycleServic
   }
 
   /** Returns a snapshot of the libp2p adapter's state, for the node's status page. */
-  facts(): NetworkSnapshot {
+  facts(): PeerNetworkStatusSnapshot {
     const { network } = this;
     return {
       name: this.deps.record.network,
@@ -239,13 +242,13 @@ export class MemberNetworkClient implements JoinedNetworkClient, LifecycleServic
     };
   }
 
-  figures(): MemberNetworkStats {
+  figures(): NodeNetworkMetrics {
     const { host, members } = this.network;
     const credentialExpiresAt = members.get(host.peerId)?.credential.expiresAt;
     return { host: host.figures?.(), sent: this.blobReplicator.sent(), credentialExpiresAt };
   }
 
-  readonly mayDelete: RemoteDeletionCheck = (blobs, holder, signal) =>
+  readonly mayDelete: NetworkBlobDeletionCheck = (blobs, holder, signal) =>
     runWithTimeout(this.deps.core.runtime.clock, PROTOCOL_LIMITS.deletion.deadlineMs, signal, (limit) =>
       queryDeletableBlobs({ host: this.network.host, coordinator: this.deps.record.coordinator }, blobs, holder, limit),
     );

@@ -3,17 +3,17 @@ import { registerBackupMetrics } from '../../protocol/ops/monitor/backups.js';
 import { registerDiskMetrics } from '../../protocol/ops/monitor/disk-metrics.js';
 import type { HealthAndMetricsService } from '../../protocol/ops/monitor/monitor.js';
 import type { NodeReadinessInputs } from '../../protocol/ops/monitor/readiness.js';
-import type { NetworkClientRef, NetworkShutdownControl, NetworkStatus } from '../network/network-client.js';
+import type { NetworkClientRef, NetworkStatus, NodeDepartureControl } from '../network/network-client.js';
 import { registerJobMetrics } from '../status/job-metrics.js';
 import { type NetworkMetricSources, registerNetworkMetrics } from '../status/network-metrics.js';
 import type { NodeCore } from './core.js';
-import type { DomainServices } from './services.js';
+import type { NodeFeatureServices } from './services.js';
 
 export interface NodeMetricsSources {
   core: Pick<NodeCore, 'options' | 'runtime' | 'folder' | 'log' | 'blobs' | 'lifecycle'> & {
-    neighbours: NetworkClientRef<NetworkStatus & NetworkShutdownControl>;
+    neighbours: NetworkClientRef<NetworkStatus & NodeDepartureControl>;
   };
-  domain: Pick<DomainServices, 'jobs' | 'scrub' | 'deletion'>;
+  domain: Pick<NodeFeatureServices, 'jobs' | 'scrub' | 'deletion'>;
   replication: NetworkMetricSources['replication'];
   drain: { readonly state: NodeReadinessInputs['drain'] };
 }

@@ -1,10 +1,10 @@
 /** The migrations of a node's data folder, oldest first. What each format holds is in docs/operate/upgrading.md. */
 
 import { REPLANNED_INVOCATIONS_INDEX_KEY } from '../../protocol/account/kinds/invocation.js';
-import type { StoredRecord } from '../../protocol/account/patch.js';
+import type { StampedAccountRecord } from '../../protocol/account/patch.js';
 import { writeSmallBlobsToFilesStep } from '../../protocol/blobs/format-2.js';
 import { readExternalBlobFolders } from '../../protocol/blobs/shared-folder.js';
-import { dropForgedSegments } from '../../protocol/erasure/forged-segments.js';
+import { dropForgedAccountLogSegments } from '../../protocol/erasure/forged-segments.js';
 import {
   buildAccountIndexesStep,
   dropAccountIndexesStep,
@@ -12,31 +12,31 @@ import {
 } from '../../protocol/log/format-2.js';
 import { findLibraryDowngradeBlockers } from '../../protocol/log/library-obstacles.js';
 import { toPartialPlainRecord } from '../../protocol/log/merge.js';
-import { keyRangeUnder, LOG_NAMESPACE } from '../../protocol/log/namespaces.js';
+import { ACCOUNT_LOG_DB_NAMESPACES, keyRangeUnder } from '../../protocol/log/namespaces.js';
 import { DataFolder } from '../../protocol/runtime/data-folder.js';
 import {
   collectDowngradeBlockers,
-  type Migration,
+  type DataFolderMigration,
   type MigrationStep,
 } from '../../protocol/runtime/store/migrations/migration.js';
-import { readJson, type Store } from '../../protocol/runtime/store/store.js';
+import { type KeyValueStore, readJson } from '../../protocol/runtime/store/store.js';
 import { pluralise } from '../../protocol/runtime/text/amounts.js';
-import { institutionLogId, standaloneLogId } from '../../protocol/trust/institution.js';
+import { getStandaloneInstitutionLogId, institutionLogId } from '../../protocol/trust/institution.js';
 import { exportLegacyRoleGroupQuotaRows } from '../accounts/institution/rights-migration.js';
-import { JOB_NAMESPACES } from '../jobs/namespaces.js';
+import { JOB_DB_NAMESPACES } from '../jobs/namespaces.js';
 import type { JobQueueRecord } from '../jobs/queue/queue.js';
-import { NODE_NAMESPACE } from '../namespaces.js';
+import { NODE_DATABASE_NAMESPACES } from '../namespaces.js';
 import { readJoinedNetworkRecord } from '../network/network-record.js';
 import { findNodePlacementDowngradeBlockers } from '../network/placement/undo.js';
-import { LedgerBlobTable } from '../network/replication/blob-table.js';
+import { BlobHolderConfirmationsTable } from '../network/replication/blob-table.js';
 import { findStandbyChangeDowngradeBlockers } from '../peers/deposits.js';
 
-function ledgerStep(doing: string, change: (table: LedgerBlobTable) => Promise<void>): MigrationStep {
+function ledgerStep(doing: string, change: (table: BlobHolderConfirmationsTable) => Promise<void>): MigrationStep {
   return {
     doing,
     async run({ store, progress }) {
       progress(0, 1);
-      await change(new LedgerBlobTable(store));
+      await change(new BlobHolderConfirmationsTable(store));
       progress(1, 1);
     },
   };
@@ -46,9 +46,9 @@ function ledgerStep(doing: string, change: (table: LedgerBlobTable) => Promise<v
  * Blocks a downgrade while jobs are unfinished. The older version knows neither jobs that outlive the node process nor
  * lending, so it would restart jobs that are still running.
  */
-async function unfinishedJobs(store: Store): Promise<string[]> {
+async function unfinishedJobs(store: KeyValueStore): Promise<string[]> {
   let jobs = 0;
-  for await (const _ of store.iterate(JOB_NAMESPACES.queue)) jobs += 1;
+  for await (const _ of store.iterate(JOB_DB_NAMESPACES.queue)) jobs += 1;
   if (jobs === 0) return [];
   return [
     `it has ${pluralise(jobs, 'unfinished job')} (start the node, let its jobs finish or cancel them, and stop it)`,
@@ -56,8 +56,8 @@ async function unfinishedJobs(store: Store): Promise<string[]> {
 }
 
 /** Blocks a downgrade while a bulk change is unfinished, because the older version would not complete it. */
-async function unfinishedChanges(store: Store): Promise<string[]> {
-  for await (const _ of store.iterate(NODE_NAMESPACE.changes, { limit: 1 })) {
+async function unfinishedChanges(store: KeyValueStore): Promise<string[]> {
+  for await (const _ of store.iterate(NODE_DATABASE_NAMESPACES.changes, { limit: 1 })) {
     return ['a bulk change was interrupted (start the node, give it a minute to finish the change, and stop it)'];
   }
   return [];
@@ -67,11 +67,13 @@ async function unfinishedChanges(store: Store): Promise<string[]> {
  * Blocks a downgrade while queued jobs use reference data. Version 0.2.0 would run them with any local data under the
  * same key, or with an empty path.
  */
-async function jobsWithReferences(store: Store): Promise<string[]> {
+async function jobsWithReferences(store: KeyValueStore): Promise<string[]> {
   let jobs = 0;
-  for await (const [, bytes] of store.iterate(JOB_NAMESPACES.queue)) {
+  for await (const [, bytes] of store.iterate(JOB_DB_NAMESPACES.queue)) {
     const note = readJson<JobQueueRecord>(bytes);
-    const record = readJson<StoredRecord>(await store.get(LOG_NAMESPACE.record, `${note?.account}/job/${note?.job}`));
+    const record = readJson<StampedAccountRecord>(
+      await store.get(ACCOUNT_LOG_DB_NAMESPACES.record, `${note?.account}/job/${note?.job}`),
+    );
     const references = record && toPartialPlainRecord(record).references;
     if (Array.isArray(references) && references.length > 0) jobs += 1;
   }
@@ -81,9 +83,9 @@ async function jobsWithReferences(store: Store): Promise<string[]> {
   ];
 }
 
-async function forkedInvocations(store: Store): Promise<string[]> {
+async function forkedInvocations(store: KeyValueStore): Promise<string[]> {
   for await (const _ of store.iterate(
-    LOG_NAMESPACE.listed,
+    ACCOUNT_LOG_DB_NAMESPACES.listed,
     keyRangeUnder(`${REPLANNED_INVOCATIONS_INDEX_KEY}/invocation`),
   )) {
     return [
@@ -94,7 +96,7 @@ async function forkedInvocations(store: Store): Promise<string[]> {
 }
 
 /** Checks for stored data that 0.2.0 would misread, or whose restrictions it would ignore. */
-const FORMAT_3_OBSTACLES: readonly Migration['obstacles'][] = [
+const FORMAT_3_OBSTACLES: readonly DataFolderMigration['obstacles'][] = [
   jobsWithReferences,
   forkedInvocations,
   findNodePlacementDowngradeBlockers,
@@ -107,7 +109,7 @@ const checkInstitutionLogs: MigrationStep = {
   async run(deps) {
     const coordinator = (await readJoinedNetworkRecord(deps.store))?.coordinator;
     const { peerId } = DataFolder.open(deps.folder.path, 'node').info;
-    await dropForgedSegments(deps, { coordinator, ownLog: standaloneLogId(peerId) });
+    await dropForgedAccountLogSegments(deps, { coordinator, ownLog: getStandaloneInstitutionLogId(peerId) });
   },
 };
 
@@ -119,13 +121,13 @@ const exportRights: MigrationStep = {
     // A node that has not started since it joined still has its roles, groups and quotas in the standalone log.
     await exportLegacyRoleGroupQuotaRows(
       store,
-      [...(name === undefined ? [] : [institutionLogId(name)]), standaloneLogId(peerId)],
+      [...(name === undefined ? [] : [institutionLogId(name)]), getStandaloneInstitutionLogId(peerId)],
       peerId,
     );
   },
 };
 
-export const NODE_MIGRATIONS: readonly Migration[] = [
+export const NODE_MIGRATIONS: readonly DataFolderMigration[] = [
   {
     to: 2,
     versionBefore: '0.1.0',

@@ -6,24 +6,24 @@
 import { acceptTunnel } from '../../protocol/wire/http-tunnel.js';
 import type { ApiServer } from '../api/server.js';
 import type { JobManager } from '../jobs/manager.js';
-import { Drain } from '../network/drain/drain.js';
+import { NodeDrainService } from '../network/drain/drain.js';
 import type { DrainIncomingDataGate } from '../network/drain/gate.js';
 import { waitUntilPagesStopPolling } from '../network/drain/quiet.js';
 import { DrainReceiptFile } from '../network/drain/receipt-file.js';
 import type { JoinedNetworkRecord } from '../network/network-record.js';
-import { Ledger } from '../network/replication/ledger.js';
+import { ReplicationLedger } from '../network/replication/ledger.js';
 import { DurabilityTracker } from '../network/replication/replication.js';
-import { WriteConfirmationWaiter } from '../network/replication/second-holder.js';
+import { WriteReplicationWaiter } from '../network/replication/second-holder.js';
 import type { NodeCore } from './core.js';
 import type { NodeErasureServices } from './erasure.js';
-import type { MemberServicesDeps } from './member-peers.js';
-import type { DomainServices } from './services.js';
+import type { JoinedNodeServicesDeps } from './member-peers.js';
+import type { NodeFeatureServices } from './services.js';
 import type { HttpServerState } from './site.js';
 
 export function createReplication(core: NodeCore, uploadsLeft: () => JobManager['uploadsLeft']) {
   const { options, live, lifecycle, store, log, blobs, neighbours } = core;
   const { clock, logger } = core.runtime;
-  const ledger = lifecycle.add('ledger', new Ledger({ store, clock }, { storeId: core.info.storeId }));
+  const ledger = lifecycle.add('ledger', new ReplicationLedger({ store, clock }, { storeId: core.info.storeId }));
   const replication = lifecycle.add(
     'replication',
     new DurabilityTracker(
@@ -45,7 +45,7 @@ export function createReplication(core: NodeCore, uploadsLeft: () => JobManager[
   );
   const secondHolder = lifecycle.add(
     'second holder',
-    new WriteConfirmationWaiter(
+    new WriteReplicationWaiter(
       { log, ledger, mayPlace: (account, peer) => core.placement.mayPlace(account, peer), clock },
       live.follow(() => ({ waitMs: options['replication.waitSeconds'] * 1000 })),
     ),
@@ -53,10 +53,14 @@ export function createReplication(core: NodeCore, uploadsLeft: () => JobManager[
   return { ledger, replication, secondHolder };
 }
 
-export function openDrain(core: NodeCore, ledger: Ledger, site: Pick<HttpServerState, 'lastPolledAt'>): Promise<Drain> {
+export function openDrain(
+  core: NodeCore,
+  ledger: ReplicationLedger,
+  site: Pick<HttpServerState, 'lastPolledAt'>,
+): Promise<NodeDrainService> {
   const { options, live, folder, store, neighbours } = core;
   const { clock, random, logger } = core.runtime;
-  return Drain.open(
+  return NodeDrainService.open(
     {
       store,
       leaving: () => neighbours.now.leaving,
@@ -80,19 +84,19 @@ export function openDrain(core: NodeCore, ledger: Ledger, site: Pick<HttpServerS
 /** The services of a node that its HTTP, libp2p and control adapters are built on. */
 export interface NodeServices {
   core: NodeCore;
-  domain: DomainServices;
-  ledger: Ledger;
+  domain: NodeFeatureServices;
+  ledger: ReplicationLedger;
   replication: DurabilityTracker;
-  secondHolder: WriteConfirmationWaiter;
+  secondHolder: WriteReplicationWaiter;
   gate: DrainIncomingDataGate;
-  drain: Drain;
+  drain: NodeDrainService;
   erasure: NodeErasureServices;
 }
 
 interface MemberDeps {
   identity: { name: string };
   api: Pick<ApiServer, 'httpServer'>;
-  onClone: MemberServicesDeps['onClone'];
+  onClone: JoinedNodeServicesDeps['onClone'];
 }
 
 /** Starts the network client, when a member starts or a running node joins. */

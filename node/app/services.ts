@@ -3,29 +3,29 @@
  * root (node.ts). The services get `core.guests` as their leases, so that failed-over accounts work like any other.
  */
 
-import type { RunRequirement } from '../../protocol/account/needs.js';
+import type { ToolOrDataRequirement } from '../../protocol/account/needs.js';
 import { Impersonations } from '../accounts/auth/impersonations.js';
 import { SignInTicketRedeemer } from '../accounts/auth/tickets.js';
-import { UserPlacementService } from '../commands/user-placement.js';
-import { GenomeBuilds } from '../data/datasets/genome-builds.js';
-import { Libraries } from '../data/libraries/libraries.js';
-import { Pages } from '../data/pages/pages.js';
+import { UserDataPlacementService } from '../commands/user-placement.js';
+import { CustomGenomeBuilds } from '../data/datasets/genome-builds.js';
+import { DataLibraryService } from '../data/libraries/libraries.js';
+import { GalaxyPageService } from '../data/pages/pages.js';
 import { Tours } from '../data/tours/tours.js';
 import { SavedVisualizations } from '../data/visualizations/saved.js';
 import { getVisualizationFolders, VisualizationPlugins } from '../data/visualizations/visualizations.js';
 import type { JobEmailNotifier } from '../jobs/notices.js';
-import { ToolRequests } from '../jobs/submit/tool-requests.js';
-import type { Ledger } from '../network/replication/ledger.js';
+import { ToolRunRequestService } from '../jobs/submit/tool-requests.js';
+import type { ReplicationLedger } from '../network/replication/ledger.js';
 import { Invocations } from '../workflows/invocations/invocations.js';
 import { loadWorkflowDefinition } from '../workflows/versions.js';
 import { Workflows } from '../workflows/workflows.js';
-import { createAccountServices } from './account-services.js';
+import { createSignInAndNotifyServices } from './account-services.js';
 import type { NodeCore } from './core.js';
 import {
   createBlobMaintenance,
   createHistoryServices,
   createLibraryMaintenance,
-  createSharingDeps,
+  createShareableItemDeps,
   type FetchAccountBlob,
 } from './data-services.js';
 import { createJobManager, createJobServices } from './job-services.js';
@@ -33,19 +33,19 @@ import { registerOptionChangeHandlers } from './live-options.js';
 import { createToolServices } from './tool-services.js';
 import { createUsageTables } from './usage.js';
 
-export interface DomainServicesDeps {
+export interface NodeFeatureServicesDeps {
   core: NodeCore;
-  ledger: Ledger;
+  ledger: ReplicationLedger;
   /** Returns the URL at which browsers reach this Galaxy. */
   siteUrl: () => string;
   /** Whether the deletion of blobs is paused. */
   isDeletionPaused: () => boolean;
 }
 
-export type DomainServices = Awaited<ReturnType<typeof createDomainServices>>;
+export type NodeFeatureServices = Awaited<ReturnType<typeof createNodeFeatureServices>>;
 
 /** Builds the node's domain services, and adds them to the core's lifecycle in start order. */
-export async function createDomainServices({ core, ledger, siteUrl, isDeletionPaused }: DomainServicesDeps) {
+export async function createNodeFeatureServices({ core, ledger, siteUrl, isDeletionPaused }: NodeFeatureServicesDeps) {
   const { ids, log, blobs, accounts, lifecycle, neighbours } = core;
   const { clock, logger } = core.runtime;
   const bringBlob: FetchAccountBlob = (_account, blob, signal, onComing, size) =>
@@ -62,10 +62,10 @@ export async function createDomainServices({ core, ledger, siteUrl, isDeletionPa
     bringBlob,
     notices,
   });
-  const { openId, ...accountServices } = await createAccountServices(core, siteUrl);
+  const { openId, ...accountServices } = await createSignInAndNotifyServices(core, siteUrl);
   const { mail, notifications } = accountServices;
   const maintenance = createBlobMaintenance(core, { ledger, jobs, isDeletionPaused });
-  const sharing = createSharingDeps(core);
+  const sharing = createShareableItemDeps(core);
   const historyServices = createHistoryServices(core, { sharing, datatypes, activity, unwanted, bringBlob });
   lifecycle.add('libraries', createLibraryMaintenance(core, sharing.libraryHost, isDeletionPaused));
   const site = await createSiteServices(core);
@@ -93,13 +93,13 @@ export async function createDomainServices({ core, ledger, siteUrl, isDeletionPa
     ...site,
     audit: core.audit,
     homes: neighbours.homes,
-    seekTools: (account: string, needs: readonly RunRequirement[]) => neighbours.now.seekTools(account, needs),
-    namesOfNodesWith: (needs: readonly RunRequirement[], signal: AbortSignal) =>
+    seekTools: (account: string, needs: readonly ToolOrDataRequirement[]) => neighbours.now.seekTools(account, needs),
+    namesOfNodesWith: (needs: readonly ToolOrDataRequirement[], signal: AbortSignal) =>
       neighbours.now.namesOfNodesWith(needs, signal),
-    toolRequests: new ToolRequests({ log, ids, clock }),
+    toolRequests: new ToolRunRequestService({ log, ids, clock }),
     invocations: new Invocations({ log, ids, clock, definition: loadWorkflowDefinition }),
     impersonations: new Impersonations({ accounts, accountLog: log, notifications, ids, clock, log: logger }),
-    userPlacement: new UserPlacementService({
+    userPlacement: new UserDataPlacementService({
       policy: core.placement,
       signer: core.key,
       accounts,
@@ -108,11 +108,11 @@ export async function createDomainServices({ core, ledger, siteUrl, isDeletionPa
       neighbours,
       clock,
     }),
-    genomeBuilds: new GenomeBuilds({ log, ids, clock, blobs, datasets: historyServices.datasets }),
-    pages: new Pages(sharing),
+    genomeBuilds: new CustomGenomeBuilds({ log, ids, clock, blobs, datasets: historyServices.datasets }),
+    pages: new GalaxyPageService(sharing),
     workflows: new Workflows(sharing),
     libraryHost: sharing.libraryHost,
-    libraries: new Libraries(sharing),
+    libraries: new DataLibraryService(sharing),
     savedVisualizations: new SavedVisualizations(sharing),
   };
 }

@@ -3,11 +3,11 @@
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { createDeferred } from '../../protocol/runtime/waiting/deferred.js';
 import type { RequestStartListener } from '../api/http/active-requests.js';
-import type { NetworkAccountsClient, NetworkClientRef, NetworkRequestRouting } from '../network/network-client.js';
+import type { NetworkAccountsClient, NetworkClientRef, UserRequestIngressSettings } from '../network/network-client.js';
 import type { NodeOptions } from '../options.js';
 
 interface HttpServerStateDeps {
-  neighbours: NetworkClientRef<NetworkAccountsClient & NetworkRequestRouting>;
+  neighbours: NetworkClientRef<NetworkAccountsClient & UserRequestIngressSettings>;
   clock: Clock;
 }
 

@@ -7,8 +7,8 @@ import { formatIsolationWarning } from '../jobs/isolation/job-isolation.js';
 import { countUnreplicatedWork } from '../network/away/absence.js';
 import { createCanStopCommand, describeUnreplicatedWork } from '../network/away/command.js';
 import { NodeStatusReporter } from '../status/node-status.js';
-import { AdminOverview } from '../status/overview.js';
-import { DataLocationDescriber } from '../status/user-copies.js';
+import { NodeAdminOverviewService } from '../status/overview.js';
+import { UserDataLocationDescriber } from '../status/user-copies.js';
 import type { NodeServices } from './network-services.js';
 
 export function createStatusReports(
@@ -36,7 +36,7 @@ export function createStatusReports(
     isGoingAway: () => neighbours.now.absence?.isGoing ?? false,
     drain: () => drain.status(),
   });
-  const userCopies = new DataLocationDescriber({
+  const userCopies = new UserDataLocationDescriber({
     identity,
     networkName: () => membership.record?.network,
     isHome: (account) => core.guests.current(account) !== undefined,
@@ -55,7 +55,7 @@ export function createStatusReports(
     leaving: () => neighbours.now.leaving,
     drainState: () => drain.state,
   });
-  const overview = new AdminOverview({
+  const overview = new NodeAdminOverviewService({
     report: () => status.report({ admin: true }),
     jobs: jobs.watched.keeper,
     onlyHere: () => describeUnreplicatedWork(countUnreplicatedWork(localData)),
@@ -74,7 +74,7 @@ export function createStatusReports(
     }),
     options,
   });
-  const describe = (): NodeDescription => ({
+  const describe = (): NodeStatusDetails => ({
     url: url(),
     name: identity.name,
     peerId: key.peerId,
@@ -88,7 +88,7 @@ export function createStatusReports(
   return { identity, status, canStop, overview, userCopies, describe };
 }
 
-export interface NodeDescription {
+export interface NodeStatusDetails {
   url: string;
   name: string;
   peerId: string;

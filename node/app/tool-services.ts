@@ -2,9 +2,9 @@
 
 import { createDatatypes } from '../formats/datatypes/datatype-registry.js';
 import { DataManagers } from '../jobs/data-managers/data-managers.js';
-import { LocalBundleStore } from '../network/bundles/held.js';
+import { ToolAndDataBundleStore } from '../network/bundles/held.js';
 import type { LocalToolboxAccess } from '../network/bundles/local-tools.js';
-import { RunRequirementChecker } from '../toolbox/capabilities.js';
+import { ToolAndReferenceDataChecker } from '../toolbox/capabilities.js';
 import { createDataTables } from '../toolbox/data-tables/data-tables.js';
 import { ReferenceDataDigests } from '../toolbox/data-tables/reference-data.js';
 import { CondaEnvironmentCreator, needsCondaEnvironment } from '../toolbox/requirements/conda-create.js';
@@ -60,7 +60,7 @@ export async function createToolServices(core: NodeCore) {
   );
   const capabilities = lifecycle.add(
     'capabilities',
-    new RunRequirementChecker({ toolbox, tables, references, clock, log: logger }),
+    new ToolAndReferenceDataChecker({ toolbox, tables, references, clock, log: logger }),
   );
   const conda = new CondaEnvironmentCreator(
     { clock, random: core.runtime.random },
@@ -102,7 +102,7 @@ export async function createToolServices(core: NodeCore) {
   );
   const heldBundles = lifecycle.add(
     'bundles',
-    new LocalBundleStore({ store, log: logger }, { dataFolder: folder.path }),
+    new ToolAndDataBundleStore({ store, log: logger }, { dataFolder: folder.path }),
   );
   const localTools: LocalToolboxAccess = {
     datatypes,

@@ -5,8 +5,8 @@ import type { ControlCommandHandler } from '../../protocol/runtime/control.js';
 import { isDomainError } from '../../protocol/runtime/errors.js';
 import type { Accounts } from '../accounts/accounts.js';
 import { extractEntityIds } from '../accounts/audit-entries.js';
-import { AUDIT_TYPES, type AuditLog, type AuditRecord } from '../accounts/audit-log.js';
-import { commandErrors, parseArguments } from './users.js';
+import { AUDIT_EVENT_TYPES, type AuditLog, type AuditRecord } from '../accounts/audit-log.js';
+import { nodeCliCommandErrors, parseArguments } from './users.js';
 
 export interface AuditCommandDeps {
   audit: AuditLog;
@@ -14,7 +14,7 @@ export interface AuditCommandDeps {
   log: Pick<AccountLog, 'census'>;
 }
 
-export interface AuditReport {
+export interface AuditLogQueryResult {
   /** The matching events, oldest first. */
   events: AuditRecord[];
   /** Whether older events match too. */
@@ -23,7 +23,7 @@ export interface AuditReport {
   users: Record<string, string>;
 }
 
-export type AuditCommands = { audit(args: Record<string, unknown>): Promise<AuditReport> };
+export type AuditCommands = { audit(args: Record<string, unknown>): Promise<AuditLogQueryResult> };
 
 /**
  * Commands left out of the audit log: status queries, which monitoring scripts repeat, and the internal steps of a
@@ -35,7 +35,7 @@ const VIA = 'command';
 
 const auditArgs = z.object({
   limit: z.number().int().min(1).max(10_000),
-  type: z.array(z.enum(AUDIT_TYPES)).optional(),
+  type: z.array(z.enum(AUDIT_EVENT_TYPES)).optional(),
   user: z.string().max(320).optional(),
   since: z.number().optional(),
   before: z.number().int().optional(),
@@ -82,12 +82,12 @@ function recorded(
   };
 }
 
-async function report({ audit, accounts, log }: AuditCommandDeps, args: unknown): Promise<AuditReport> {
+async function report({ audit, accounts, log }: AuditCommandDeps, args: unknown): Promise<AuditLogQueryResult> {
   const { limit, type: types, user, since, before: beforeSeq } = parseArguments(auditArgs, args);
   const id = user === undefined ? undefined : await idOf(accounts, user);
   const found = await audit.find({ limit: limit + 1, types, id, since, beforeSeq });
   const events = found.slice(0, limit).reverse();
-  const users: AuditReport['users'] = {};
+  const users: AuditLogQueryResult['users'] = {};
   for (const account of new Set(events.flatMap(({ actor, owner }) => extractEntityIds([actor, owner])))) {
     const record = await log.census.recordOf(await log.census.of(account));
     if (record?.email && !record.purged) users[account] = record.email;
@@ -98,6 +98,6 @@ async function report({ audit, accounts, log }: AuditCommandDeps, args: unknown)
 async function idOf(accounts: AuditCommandDeps['accounts'], login: string): Promise<string> {
   const id =
     extractEntityIds(login)[0] ?? (await accounts.heldByLogin(login)) ?? (await accounts.byLogin(login))?.account;
-  if (id === undefined) throw commandErrors('no-user', { login });
+  if (id === undefined) throw nodeCliCommandErrors('no-user', { login });
   return id;
 }

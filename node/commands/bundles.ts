@@ -2,9 +2,9 @@
 import { z } from 'zod';
 import type { ControlCommandHandler } from '../../protocol/runtime/control.js';
 import { nameSchema } from '../../protocol/trust/credential.js';
-import type { BundleService } from '../network/bundles/bundles.js';
-import { bundleErrors } from '../network/bundles/errors.js';
-import { commandErrors, parseArguments } from './users.js';
+import type { ToolAndDataBundleService } from '../network/bundles/bundles.js';
+import { toolOrDataBundleErrors } from '../network/bundles/errors.js';
+import { nodeCliCommandErrors, parseArguments } from './users.js';
 
 const flag = z.boolean().default(false);
 const names = z.array(z.string().min(1).max(1000)).max(1000).default([]);
@@ -25,7 +25,7 @@ const subscribeArgs = z.object({
 });
 
 function demand(isMet: boolean, reason: string): void {
-  if (!isMet) throw commandErrors('bad-arguments', { reason });
+  if (!isMet) throw nodeCliCommandErrors('bad-arguments', { reason });
 }
 
 function selection(given: string[], all: boolean): string[] | 'all' {
@@ -34,10 +34,12 @@ function selection(given: string[], all: boolean): string[] | 'all' {
 }
 
 /** Creates the handlers of the `bundle` commands. `current` returns undefined while the node is standalone. */
-export function createBundleHandlers(current: () => BundleService | undefined): Record<string, ControlCommandHandler> {
+export function createBundleControlCommands(
+  current: () => ToolAndDataBundleService | undefined,
+): Record<string, ControlCommandHandler> {
   const bundles = () => {
     const found = current();
-    if (found === undefined) throw bundleErrors('alone');
+    if (found === undefined) throw toolOrDataBundleErrors('alone');
     return found;
   };
   return {

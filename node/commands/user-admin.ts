@@ -11,9 +11,9 @@ import type { PurgeUserDeps } from '../accounts/purge-user.js';
 import { getPersonalQuotaName, PERSONAL_QUOTA_DESCRIPTION, parseQuotaAmount, type Quotas } from '../accounts/quotas.js';
 import { listUserSummaries, summarizeUser, type UserSummary } from '../accounts/user-summary.js';
 import { countAccountJobs } from '../data/datasets/job-queries.js';
-import { commandErrors, parseArguments } from './users.js';
+import { nodeCliCommandErrors, parseArguments } from './users.js';
 
-export interface UserAdminDeps {
+export interface UserAdminCommandDeps {
   accounts: Accounts;
   /** The history service, available only while the node is running. */
   histories?: PurgeUserDeps['histories'];
@@ -52,7 +52,7 @@ export function createUserAdminHandlers({
   accounts,
   histories,
   mayHaveMoved = false,
-}: UserAdminDeps): UserAdminCommands {
+}: UserAdminCommandDeps): UserAdminCommands {
   const summary = async (account: string) =>
     summarizeUser(accounts, (await accounts.administration.user(account)).view) as UserSummary;
 
@@ -63,7 +63,8 @@ export function createUserAdminHandlers({
   };
 
   const writable = (args: unknown): Promise<string> => {
-    if (mayHaveMoved) throw commandErrors('needs-running', { reason: 'the account may have moved to another node' });
+    if (mayHaveMoved)
+      throw nodeCliCommandErrors('needs-running', { reason: 'the account may have moved to another node' });
     return find(parseArguments(z.object({ login }), args).login);
   };
 
@@ -110,7 +111,7 @@ export function createUserAdminHandlers({
     async 'user-delete'(args) {
       const request = parseArguments(z.object({ login, yes: z.boolean() }), args);
       if (histories === undefined)
-        throw commandErrors('needs-running', { reason: "the user's jobs have to be cancelled" });
+        throw nodeCliCommandErrors('needs-running', { reason: "the user's jobs have to be cancelled" });
       const account = await find(request.login);
       await accounts.remote.requireInCharge(account);
       const before = await summary(account);
@@ -119,7 +120,7 @@ export function createUserAdminHandlers({
           histories: pluralise(before.histories, 'history', 'histories'),
           size: formatGalaxySize(before.bytes),
         };
-        throw commandErrors('not-confirmed', { login: before.email, ...usage });
+        throw nodeCliCommandErrors('not-confirmed', { login: before.email, ...usage });
       }
       await runAdminActionOnUser({ accounts }, account, { type: 'disable', disabled: true });
       await accounts.revokeAdmin(account);
@@ -130,7 +131,7 @@ export function createUserAdminHandlers({
       const request = parseArguments(z.object({ login, amount }), args);
       const account = await find(request.login);
       if (request.amount !== null && !accounts.quotas.applyTo(account))
-        throw commandErrors('hosted-quota', { login: request.login });
+        throw nodeCliCommandErrors('hosted-quota', { login: request.login });
       if (request.amount !== null) await setOwnQuota(accounts.quotas, await summary(account), request.amount);
       return summary(account);
     },
@@ -163,9 +164,9 @@ export async function findAdministeredAccount(accounts: Accounts, name: string):
     held = await accounts.heldByLogin(name);
   }
   const account = held ?? (await accounts.byLogin(name))?.account;
-  if (account === undefined) throw commandErrors('no-user', { login: name });
+  if (account === undefined) throw nodeCliCommandErrors('no-user', { login: name });
   if (accounts.isHome(account) || (await accounts.remote.has(account))) return account;
-  throw commandErrors('user-elsewhere', { login: name });
+  throw nodeCliCommandErrors('user-elsewhere', { login: name });
 }
 
 /** Sets or removes a user's individual quota. It is an ordinary Galaxy quota, named after the immutable account id. */
@@ -192,6 +193,6 @@ function listAllQuotas(quotas: Quotas) {
 
 function parseQuotaBytes(text: string): number | null {
   const bytes = parseQuotaAmount(text);
-  if (bytes === undefined) throw commandErrors('bad-amount', { text });
+  if (bytes === undefined) throw nodeCliCommandErrors('bad-amount', { text });
   return bytes;
 }

@@ -16,10 +16,10 @@ import { entityIdSchema } from '../../protocol/wire/ids.js';
 import type { Accounts } from '../accounts/accounts.js';
 import { findMergedAnonymousAccounts } from '../accounts/anonymous-data-copy.js';
 import type { AuditLog } from '../accounts/audit-log.js';
-import type { LibraryNodeServices } from '../data/libraries/library-finder.js';
+import type { MultiAccountLibraryServices } from '../data/libraries/library-finder.js';
 import { moveLibrariesBeforeErasure } from '../data/libraries/rescue.js';
-import type { ErasureAuthority } from '../network/erasure/authority.js';
-import { commandErrors, parseArguments } from './users.js';
+import type { AccountErasureAuthority } from '../network/erasure/authority.js';
+import { nodeCliCommandErrors, parseArguments } from './users.js';
 
 const eraseErrors = defineErrors('erase', {
   'not-confirmed': {
@@ -49,7 +49,7 @@ const eraseArgs = z.object({
 const WAIT_MS = 30_000;
 const POLL_MS = 500;
 
-export interface ErasureReport {
+export interface AccountErasureReport {
   id: string;
   /** Whether every holder has confirmed the erasure. Copies in backups and `upgrade/` folders are not covered. */
   complete: boolean;
@@ -65,18 +65,18 @@ export interface UserEraseDeps {
   clock: Clock;
   tombstones: Pick<AccountTombstoneStore, 'has'>;
   isInDirectory: (account: string) => Promise<boolean>;
-  authorityFor: (account: string) => ErasureAuthority;
+  authorityFor: (account: string) => AccountErasureAuthority;
   /** Fetches the newest log entries of an account whose home is another node. */
   refresh: (account: string) => Promise<void>;
   /** Disables or enables the account at its home. */
   setDisabled?: (account: string, disabled: boolean) => Promise<unknown>;
-  libraryHost?: LibraryNodeServices;
+  libraryHost?: MultiAccountLibraryServices;
 }
 
 export function createUserEraseHandler(deps: UserEraseDeps): ControlCommandHandler {
   // Two erasures at once could give libraries to a user who is being erased.
   const oneAtATime = new Semaphore(1);
-  return async (args, _progress, signal): Promise<ErasureReport> => {
+  return async (args, _progress, signal): Promise<AccountErasureReport> => {
     const { tombstones, clock } = deps;
     const request = parseArguments(eraseArgs, args);
     const id = await findAccount(deps, request.login);
@@ -109,7 +109,7 @@ async function findAccount({ accounts, log, tombstones, isInDirectory }: UserEra
   }
   const held = await accounts.heldByLogin(name);
   const account = held !== undefined && accounts.isHome(held) ? held : (await accounts.byLogin(name))?.account;
-  if (account === undefined) throw commandErrors('no-user', { login: name });
+  if (account === undefined) throw nodeCliCommandErrors('no-user', { login: name });
   return account;
 }
 

@@ -1,7 +1,7 @@
 /** Shows and changes where an account's data may be stored, for `galaxy-node user local-only` and its API routes. */
 import { z } from 'zod';
-import { placementErrors } from '../../protocol/calls/placement.js';
-import type { PlacementPolicy } from '../../protocol/placement/policy.js';
+import { dataPlacementErrors } from '../../protocol/calls/placement.js';
+import type { DataPlacementPolicy } from '../../protocol/placement/policy.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { KeyedMutex } from '../../protocol/runtime/waiting/keyed-mutex.js';
 import type { Signer } from '../../protocol/trust/identity.js';
@@ -12,7 +12,7 @@ import type { Notifications } from '../accounts/notifications/notifications.js';
 import type { NetworkClient, NetworkClientRef } from '../network/network-client.js';
 import type { OutsideHolderErasureStatus } from '../network/placement/outside-copies.js';
 import { findAdministeredAccount } from './user-admin.js';
-import { commandErrors, parseArguments } from './users.js';
+import { nodeCliCommandErrors, parseArguments } from './users.js';
 
 export interface UserDataPlacementReport {
   id: string;
@@ -31,8 +31,8 @@ export interface UserDataPlacementReport {
   outside: OutsideHolderErasureStatus[] | null;
 }
 
-export interface UserPlacementServiceDeps {
-  policy: PlacementPolicy;
+export interface UserDataPlacementServiceDeps {
+  policy: DataPlacementPolicy;
   signer: Signer;
   accounts: Accounts;
   isOwnUser(account: string): boolean;
@@ -43,10 +43,10 @@ export interface UserPlacementServiceDeps {
 
 const commandArgs = z.object({ login: z.string().max(320), localOnly: z.boolean().optional() });
 
-export class UserPlacementService {
+export class UserDataPlacementService {
   private readonly locks = new KeyedMutex();
 
-  constructor(private readonly deps: UserPlacementServiceDeps) {}
+  constructor(private readonly deps: UserDataPlacementServiceDeps) {}
 
   readonly command = async (args: Record<string, unknown>): Promise<UserDataPlacementReport> => {
     const { accounts } = this.deps;
@@ -81,12 +81,12 @@ export class UserPlacementService {
     const { policy, signer, accounts, neighbours, notifications, clock } = this.deps;
     return this.locks.take(account, async () => {
       const isRemote = await accounts.remote.has(account);
-      if (!isRemote && !accounts.isHome(account)) throw commandErrors('user-elsewhere', { login });
-      if (!isRemote && !this.deps.isOwnUser(account)) throw placementErrors('not-own-user', { login });
+      if (!isRemote && !accounts.isHome(account)) throw nodeCliCommandErrors('user-elsewhere', { login });
+      if (!isRemote && !this.deps.isOwnUser(account)) throw dataPlacementErrors('not-own-user', { login });
       const wasLocalOnly = policy.isLocalOnly(account);
       if (isLocalOnly) {
         const network = neighbours.now.facts();
-        if (network && !isAtLeastVersion030(network.coordinatorVersion)) throw placementErrors('older-coordinator');
+        if (network && !isAtLeastVersion030(network.coordinatorVersion)) throw dataPlacementErrors('older-coordinator');
         if (isRemote) await accounts.remote.recall(account);
         await neighbours.now.outsideCopies?.begin(account);
       }

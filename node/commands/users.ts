@@ -9,7 +9,7 @@ import type { Accounts } from '../accounts/accounts.js';
 import { sendAdminActionToHome } from '../accounts/administration/user-actions.js';
 import type { PasswordResetLinks } from '../accounts/auth/password-links.js';
 
-export const commandErrors = defineErrors('command', {
+export const nodeCliCommandErrors = defineErrors('command', {
   'bad-arguments': { kind: 'bad-request', say: 'Invalid arguments: {reason}.', mend: 'See --help.' },
   'no-user': {
     kind: 'not-found',
@@ -82,7 +82,7 @@ export function createUserCommandHandlers(
       const { email, username, admin, password } = parseArguments(createArgs, args);
       const before = await accounts.byLogin(email);
       // Fail for an existing user, so that the caller does not assume that the new password was set.
-      if (before !== undefined && !admin) throw commandErrors('user-exists', { email });
+      if (before !== undefined && !admin) throw nodeCliCommandErrors('user-exists', { email });
       const name = before?.username ?? username ?? nameFrom(email);
       const id = before?.account ?? (await accounts.signUp({ email, username: name, password })).account;
       const wasAdmin = accounts.isAdmin(id);
@@ -92,7 +92,7 @@ export function createUserCommandHandlers(
     async 'user-passwd'(args) {
       const { login, password } = parseArguments(passwdArgs, args);
       const found = await accounts.byLogin(login);
-      if (found === undefined) throw commandErrors('no-user', { login });
+      if (found === undefined) throw nodeCliCommandErrors('no-user', { login });
       const { remote } = accounts;
       await remote?.requireInCharge(found.account);
       if (remote && (await remote.has(found.account))) {
@@ -116,7 +116,7 @@ export function createPasswordLinkHandlers(
     async 'user-link'(args) {
       const { login } = parseArguments(linkArgs, args);
       const found = await accounts.byLogin(login);
-      if (found === undefined) throw commandErrors('no-user', { login });
+      if (found === undefined) throw nodeCliCommandErrors('no-user', { login });
       const { remote } = accounts;
       await remote?.requireInCharge(found.account);
       if (remote && (await remote.has(found.account)))
@@ -139,5 +139,5 @@ function nameFrom(email: string): string {
 export function parseArguments<S extends z.ZodType>(schema: S, args: unknown): z.output<S> {
   const { data, problem } = validateWithSchema(schema, args);
   if (problem === undefined) return data;
-  throw commandErrors('bad-arguments', { reason: formatSchemaProblem(problem) });
+  throw nodeCliCommandErrors('bad-arguments', { reason: formatSchemaProblem(problem) });
 }

@@ -10,8 +10,8 @@ import type { Toolbox } from '../toolbox/tool.js';
 import { flattenWorkflowSteps } from '../workflows/definition.js';
 import { findMissingToolVersion } from '../workflows/missing.js';
 import { resolveStepTool } from '../workflows/step-model.js';
-import { getLatestVersionIds, loadWorkflowDefinition } from '../workflows/versions.js';
-import { commandErrors, parseArguments } from './users.js';
+import { getLatestWorkflowVersionIds, loadWorkflowDefinition } from '../workflows/versions.js';
+import { nodeCliCommandErrors, parseArguments } from './users.js';
 
 export interface CliUserSession {
   /** The node's URL as seen from this machine. */
@@ -30,14 +30,16 @@ export interface WorkflowToolAvailability {
 }
 
 /** Maximum number of tools per availability query, because control socket requests are limited in size. */
-export const TOOLS_PER_QUERY_MAX = 50;
+export const TOOLS_PER_AVAILABILITY_QUERY_MAX = 50;
 
 const sessionArgs = z.object({ login: z.string().nullable() });
 const toolsArgs = z.object({
-  tools: z.array(z.object({ id: z.string().max(1024), version: z.string().max(255) })).max(TOOLS_PER_QUERY_MAX),
+  tools: z
+    .array(z.object({ id: z.string().max(1024), version: z.string().max(255) }))
+    .max(TOOLS_PER_AVAILABILITY_QUERY_MAX),
 });
 
-export interface WorkflowCommands {
+export interface WorkflowControlCommands {
   /**
    * Opens a session for `login`, or for the node's only user if `login` is null.
    * @throws `command/no-user`, `command/which-user`, `accounts/elsewhere`
@@ -46,20 +48,20 @@ export interface WorkflowCommands {
   'tools-there'(args: Record<string, unknown>): Promise<WorkflowToolAvailability>;
 }
 
-export function createWorkflowHandlers(
+export function createWorkflowControlCommands(
   accounts: Pick<Accounts, 'byLogin' | 'list' | 'record' | 'openSession'>,
   toolbox: Toolbox,
   url: () => string,
-): WorkflowCommands {
+): WorkflowControlCommands {
   const accountOf = async (login: string | null) => {
     if (login !== null) {
       const found = await accounts.byLogin(login);
-      if (found === undefined) throw commandErrors('no-user', { login });
+      if (found === undefined) throw nodeCliCommandErrors('no-user', { login });
       return found.account;
     }
     const [only, ...others] = await accounts.list({ deleted: false });
     if (only === undefined || others.length > 0) {
-      throw commandErrors('which-user', { users: only === undefined ? 'no user' : 'more than one user' });
+      throw nodeCliCommandErrors('which-user', { users: only === undefined ? 'no user' : 'more than one user' });
     }
     return only.id;
   };
@@ -67,7 +69,7 @@ export function createWorkflowHandlers(
     async session(args) {
       const { login } = parseArguments(sessionArgs, args);
       const { id, username, deleted } = await accounts.record(await accountOf(login));
-      if (deleted) throw commandErrors('no-user', { login: login ?? username });
+      if (deleted) throw nodeCliCommandErrors('no-user', { login: login ?? username });
       const { token, session } = await accounts.openSession(id);
       return { url: toLocalUrl(url()), username, token, csrf: session.csrf };
     },
@@ -105,7 +107,7 @@ export async function listMissingWorkflowTools(
   const slices = new EventLoopYielder('looking for missing tools');
   for (const { id: account } of await accounts.list({ deleted: false })) {
     const view = await log.view(account);
-    await slices.each(getLatestVersionIds(view), ([workflow, version]) => {
+    await slices.each(getLatestWorkflowVersionIds(view), ([workflow, version]) => {
       const record = view.get('workflow', workflow);
       if (record === undefined || record.deleted) return;
       for (const id of new Set(

@@ -41,4 +41,4 @@ export interface JobConcurrencyLimit {
 }
 
 /** Why a run failed, named as in Galaxy's `resubmit` conditions. */
-export type RunFailureReason = 'memory_limit_reached' | 'walltime_reached' | 'tool_detected_failure' | 'unknown_error';
+export type JobFailureReason = 'memory_limit_reached' | 'walltime_reached' | 'tool_detected_failure' | 'unknown_error';

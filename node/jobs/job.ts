@@ -8,11 +8,11 @@
  */
 
 import type { FileHash, JobOutcome, LinkedFile, SampleSheet } from '../../protocol/account/entries.js';
-import type { DraftEntry, JsonObject } from '../../protocol/account/entry.js';
+import type { DraftLogEntry, JsonObject } from '../../protocol/account/entry.js';
 import type { JobRecord } from '../../protocol/account/records.js';
 import type { JobStateSource } from '../data/datasets/job-state.js';
 import type { RemoteFileRequest } from '../remote/download.js';
-import type { EmptyNestedList } from '../toolbox/tool.js';
+import type { MapOverEmptyListPosition } from '../toolbox/tool.js';
 
 export interface JobQueueEstimate {
   /** The job's 1-based position in the queue. */
@@ -22,7 +22,7 @@ export interface JobQueueEstimate {
 }
 
 /** A range of log text in UTF-16 code units, which is how Galaxy's client counts the text it has received. */
-export interface TextRange {
+export interface JobConsoleTextRange {
   position: number;
   length: number;
 }
@@ -44,7 +44,7 @@ export interface JobService extends JobStateSource {
   /** Returns the job's queue position and estimated wait, or undefined if the job is not queued on this node. */
   prospect?(job: string): JobQueueEstimate | undefined;
   /** Reads a running tool's stdout or stderr. Returns undefined if the job is not running on this node. */
-  liveLog?(job: string, log: 'stdout' | 'stderr', range: TextRange): Promise<string | undefined>;
+  liveLog?(job: string, log: 'stdout' | 'stderr', range: JobConsoleTextRange): Promise<string | undefined>;
   counts(): { queued: number; running: number; slots: number };
   /** Sets the administrator's job lock: jobs are accepted, but only uploads start. A restart clears the lock. */
   lock(active: boolean): void;
@@ -64,7 +64,7 @@ export interface JobSubmitOptions {
    */
   jobs?: readonly string[];
   /** Extra entries to append to the account log together with the first job. */
-  drafts?: readonly DraftEntry[];
+  drafts?: readonly DraftLogEntry[];
   /** Id of the request that submitted the jobs, for logging. */
   request?: string | undefined;
 }
@@ -76,7 +76,7 @@ export interface JobSubmission extends Pick<JobRecord, 'outputChanges' | 'skippe
   state: JsonObject;
   inputs: Record<string, { kind: 'dataset' | 'collection'; id: string }[]>;
   outputs: JobOutputDeclaration[];
-  collections?: JobCollectionDeclaration[];
+  collections?: JobOutputCollectionDeclaration[];
   /** Tags to add to every output of the job. */
   tags?: string[];
   /** The job's outcome if it is known in advance (a skipped step or a job cache hit). The job is then not run. */
@@ -104,7 +104,7 @@ export interface JobOutputDeclaration {
   metadata?: JsonObject;
 }
 
-export interface JobCollectionDeclaration {
+export interface JobOutputCollectionDeclaration {
   name: string;
   label: string;
   collectionType: string;
@@ -124,7 +124,7 @@ export interface ImplicitCollection {
   hidden: boolean;
   /** Element identifiers for each submission, in order. Undefined where the job does not have this output. */
   identifiers: (string[] | undefined)[];
-  emptyLists?: EmptyNestedList[];
+  emptyLists?: MapOverEmptyListPosition[];
   sheet?: SampleSheet | undefined;
   tags?: string[];
 }
@@ -136,7 +136,7 @@ export type UploadSource =
   | ({ kind: 'url' } & RemoteFileRequest);
 
 /** Target of an upload item whose dataset or datasets are only created when the job finishes. */
-export interface UploadItemTarget {
+export interface UploadTargetCreatedAtJobEnd {
   /** Name of the target collection. If omitted, the item becomes a dataset in the history. */
   collection?: string;
   /** Element identifiers from the outermost list inwards. Files extracted from an archive append their own. */
@@ -146,7 +146,7 @@ export interface UploadItemTarget {
 }
 
 /** Describes an uploaded archive whose files are extracted individually. */
-export interface UploadArchiveOptions {
+export interface UploadArchiveExtractionOptions {
   kind: 'archive' | 'bag';
   /** Whether to strip the top-level folder from paths if it contains all of the archive's files. */
   dropsRoot: boolean;
@@ -156,7 +156,7 @@ export interface UploadArchiveOptions {
 export interface UploadExtraFile<Source = UploadSource> {
   path: string;
   source: Source;
-  archive?: UploadArchiveOptions | undefined;
+  archive?: UploadArchiveExtractionOptions | undefined;
 }
 
 export type { FileHash };
@@ -181,10 +181,10 @@ export interface UploadJobItem {
   takesServerName?: boolean | undefined;
   /** If set, the file is linked instead of copied. Identifies the node on whose disk the file stays. */
   link?: Pick<LinkedFile, 'node' | 'nodeName'> | undefined;
-  place?: UploadItemTarget | undefined;
+  place?: UploadTargetCreatedAtJobEnd | undefined;
   /** Target history, or library folder for a library upload. Defaults to the target of the whole upload. */
   history?: string | undefined;
-  archive?: UploadArchiveOptions | undefined;
+  archive?: UploadArchiveExtractionOptions | undefined;
   /** Whether the content is only downloaded when it is first needed. */
   isDeferred?: boolean | undefined;
   /** Whether the dataset is hidden from the user. */

@@ -34,7 +34,7 @@ export interface JobManagerOptions {
   startsClosed: boolean;
 }
 
-export const JOB_DEFAULTS = {
+export const JOB_MANAGER_DEFAULT_OPTIONS = {
   coresPerJob: 1,
   walltimeMs: null,
   logBytesMax: 16 * 2 ** 20,

@@ -9,50 +9,50 @@
 import { rm } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { createDraftEntry } from '../../protocol/account/entries.js';
-import type { DraftEntry } from '../../protocol/account/entry.js';
+import type { DraftLogEntry } from '../../protocol/account/entry.js';
 import type { AccountView, JobRecord } from '../../protocol/account/records.js';
 import type { BlobStore } from '../../protocol/blobs/blob.js';
-import type { AccountLog, LeaseSource } from '../../protocol/log/account-log.js';
+import type { AccountLog, AccountLogWriteLeaseSource } from '../../protocol/log/account-log.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { BackgroundTasks, type LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import { deleteRows } from '../../protocol/runtime/store/delete-rows.js';
-import type { Store } from '../../protocol/runtime/store/store.js';
+import type { KeyValueStore } from '../../protocol/runtime/store/store.js';
 import type { LocalJobState } from '../data/datasets/job-state.js';
-import type { RunRequirementChecker } from '../toolbox/capabilities.js';
+import type { ToolAndReferenceDataChecker } from '../toolbox/capabilities.js';
 import type { DataTables } from '../toolbox/data-tables/data-tables.js';
 import type { Toolbox } from '../toolbox/tool.js';
 import type { CollectionOperationRunnerDeps } from './collection-ops/operator.js';
 import type { DataManagers } from './data-managers/data-managers.js';
 import { JobRecovery } from './dispatch/recovery.js';
 import type { JobRouterDeps } from './dispatch/router.js';
-import type { ProgramResolver } from './dispatch/run-sandbox.js';
+import type { ToolProgramResolver } from './dispatch/run-sandbox.js';
 import { type JobStateChange, JobTracker, type JobTrackerDeps, type JobTrackerOptions } from './dispatch/tracker.js';
 import { jobErrors } from './errors.js';
-import { readLogRange } from './handler/run-log.js';
+import { readJobLogRange } from './handler/run-log.js';
 import { AbandonedJobReporter } from './handover/give-ups.js';
-import { JobHandover } from './handover/job-handover.js';
-import { type HomeNodeClient, JobOutcomeOutbox } from './handover/outbox.js';
-import { ResultConflictResolver } from './handover/result-conflicts.js';
+import { MovedAccountJobHandover } from './handover/job-handover.js';
+import { type HomeNodeJobReportClient, JobOutcomeOutbox } from './handover/outbox.js';
+import { JobResultConflictResolver } from './handover/result-conflicts.js';
 import type { JobIsolation } from './isolation/job-isolation.js';
 import type {
   ImplicitCollection,
+  JobConsoleTextRange,
   JobQueueEstimate,
   JobService,
   JobSubmission,
   JobSubmitOptions,
   SubmittedJob,
-  TextRange,
   UploadJobSubmission,
 } from './job.js';
 import { withJobRequestIds } from './job-log.js';
-import { type JobManagerComponents, returnWaitingJobsToBorrowers } from './lending/job-side.js';
+import { type JobManagerPartsForLending, returnWaitingJobsToBorrowers } from './lending/job-side.js';
 import { createLinkedFiles, type JobManagerOptions, toJobTrackerOptions } from './manager-options.js';
-import { JOB_NAMESPACES } from './namespaces.js';
+import { JOB_DB_NAMESPACES } from './namespaces.js';
 import { buildOutcomeWithoutRun } from './outputs/outcome.js';
 import { JobQueue } from './queue/queue.js';
 import type { JobRoutingResult } from './routing/routing.js';
-import { getRunFolderPaths, type JobExecutor, type ResourceLimitBackend } from './run-spec.js';
+import { getJobRunFolderPaths, type JobExecutor, type ResourceLimitBackend } from './run-spec.js';
 import { PastedTextSpool, uploadedPaths } from './submit/spool.js';
 import { JobSubmitter } from './submit/submitter.js';
 import type { JobPhase, TrackedJob } from './tracked.js';
@@ -61,22 +61,22 @@ export interface JobManagerDeps
   extends Omit<JobRouterDeps, 'executor'>,
     Pick<CollectionOperationRunnerDeps, 'datatypes'> {
   log: AccountLog;
-  store: Store;
-  leases: LeaseSource;
+  store: KeyValueStore;
+  leases: AccountLogWriteLeaseSource;
   blobs: Pick<BlobStore, 'has' | 'adopt' | 'path' | 'read' | 'put' | 'onAdded' | 'keep' | 'room' | 'verify'>;
   toolbox: Pick<Toolbox, 'tool' | 'outputPlan' | 'prepare' | 'evaluate' | 'ofUser' | 'conversions'> &
     Partial<Pick<Toolbox, 'expand'>>;
   tables: Pick<DataTables, 'table'>;
   /** Resolves the environment in which a tool runs, and rejects tools whose programs are not installed. */
-  programs?: ProgramResolver;
+  programs?: ToolProgramResolver;
   /** This node's tools and reference data. If omitted, reference data is not identified and missing tools fail jobs. */
-  capabilities?: RunRequirementChecker | undefined;
+  capabilities?: ToolAndReferenceDataChecker | undefined;
   isolation?: JobIsolation;
   dataManagers?: DataManagers | undefined;
   /** How long an interactive tool may run. */
   interactiveWalltimeMs?: number;
   executor: JobExecutor;
-  home: HomeNodeClient;
+  home: HomeNodeJobReportClient;
   /** Throws if the account has no storage quota left for new outputs. */
   requireRoom?: (account: string) => Promise<void>;
   /** Fetches a blob to this node. Rejects if no holder is reachable. `from` is a peer known to have the blob. */
@@ -92,7 +92,7 @@ export interface JobManagerDeps
   derivedId: (parent: string, name: string) => string;
 }
 
-export { JOB_DEFAULTS, type JobManagerOptions } from './manager-options.js';
+export { JOB_MANAGER_DEFAULT_OPTIONS, type JobManagerOptions } from './manager-options.js';
 
 export type ReloadableJobSettings = Required<Pick<JobManagerDeps, 'routing' | 'interactiveWalltimeMs'>>;
 
@@ -106,9 +106,9 @@ export interface RunningJob {
 
 export class JobManager implements JobService, LifecycleService {
   /** Hands jobs over when an account moves to another home node. */
-  readonly across: JobHandover;
+  readonly across: MovedAccountJobHandover;
   /** The job components used by recovery and, if it is enabled, by lending. */
-  readonly jobSide: JobManagerComponents;
+  readonly jobSide: JobManagerPartsForLending;
   private readonly deps: JobManagerDeps;
   private readonly queue: JobQueue<TrackedJob>;
   private readonly outbox: JobOutcomeOutbox;
@@ -156,9 +156,9 @@ export class JobManager implements JobService, LifecycleService {
     this.keeper = new JobTracker(this.keeperDeps, this.keeperOptions);
     const { queue, outbox, keeper } = this;
     this.submitter = new JobSubmitter({ ...deps, queue, keeper, spool: this.spool }, options.peerId);
-    const conflicts = new ResultConflictResolver({ ...deps, background: this.background });
+    const conflicts = new JobResultConflictResolver({ ...deps, background: this.background });
     this.background.signal.addEventListener('abort', conflicts.listen());
-    this.across = new JobHandover({ ...deps, conflicts, queue, outbox, keeper, tellGaveUp });
+    this.across = new MovedAccountJobHandover({ ...deps, conflicts, queue, outbox, keeper, tellGaveUp });
     this.jobSide = {
       ...deps,
       queue,
@@ -236,7 +236,7 @@ export class JobManager implements JobService, LifecycleService {
         if (record === undefined) throw jobErrors('not-found', { job });
         const item = this.keeper.get(job);
         if (record.outcome || record.cancelled || item?.phase === 'ending') return [];
-        const drafts: DraftEntry[] = [
+        const drafts: DraftLogEntry[] = [
           { type: 'job.cancelled', payload: { id: job, ...(reason ? { reason } : {}) } },
           ...Object.values(record.outputs).map((id) => ({ type: 'dataset.updated', payload: { id, deleted: true } })),
         ];
@@ -308,9 +308,9 @@ export class JobManager implements JobService, LifecycleService {
     return this.keeper.dispatcher.router.route(view, job, this.keeper.get(job.id)?.note);
   }
 
-  async liveLog(job: string, log: 'stdout' | 'stderr', range: TextRange): Promise<string | undefined> {
+  async liveLog(job: string, log: 'stdout' | 'stderr', range: JobConsoleTextRange): Promise<string | undefined> {
     const folder = this.runFolder(job);
-    return folder && readLogRange(getRunFolderPaths(folder)[log], range);
+    return folder && readJobLogRange(getJobRunFolderPaths(folder)[log], range);
   }
 
   /** Returns the folder of the job's current run, or undefined if the job is not running on this node. */
@@ -382,7 +382,12 @@ export class JobManager implements JobService, LifecycleService {
     }
     for (const path of waiting.flatMap(({ note }) => uploadedPaths(note.fetch))) await rm(path, { force: true });
     await dispatcher.until(() => !dispatcher.running().some((item) => item.account === account), signal);
-    await deleteRows(this.deps.store, JOB_NAMESPACES.queue, {}, (_job, note) => JSON.parse(note).account === account);
+    await deleteRows(
+      this.deps.store,
+      JOB_DB_NAMESPACES.queue,
+      {},
+      (_job, note) => JSON.parse(note).account === account,
+    );
     await this.outbox.erase(account, onOutputs);
   }
 

@@ -4,22 +4,22 @@
  * e-mail. A local index of pending notifications avoids scanning every account after a crash.
  */
 
-import type { DraftEntry } from '../../protocol/account/entry.js';
+import type { DraftLogEntry } from '../../protocol/account/entry.js';
 import { JOBS_PER_NOTIFICATION_MAX } from '../../protocol/account/kinds/job-notice.js';
 import type { AccountView, JobRecord } from '../../protocol/account/records.js';
-import type { AccountLog, LeaseSource } from '../../protocol/log/account-log.js';
+import type { AccountLog, AccountLogWriteLeaseSource } from '../../protocol/log/account-log.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { BackgroundTasks, type LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
-import type { Store } from '../../protocol/runtime/store/store.js';
+import type { KeyValueStore } from '../../protocol/runtime/store/store.js';
 import { pluralise } from '../../protocol/runtime/text/amounts.js';
 import type { OutgoingMailQueue } from '../accounts/mail/mail.js';
-import { NODE_NAMESPACE } from '../namespaces.js';
+import { NODE_DATABASE_NAMESPACES } from '../namespaces.js';
 
 export interface JobEmailNotifierDeps {
   log: Pick<AccountLog, 'append' | 'view' | 'onApplied'>;
-  leases: LeaseSource;
-  store: Pick<Store, 'commit' | 'iterate'>;
+  leases: AccountLogWriteLeaseSource;
+  store: Pick<KeyValueStore, 'commit' | 'iterate'>;
   ids: { next(): string };
   mail: Pick<OutgoingMailQueue, 'isOn' | 'send'>;
   url: () => string;
@@ -54,7 +54,7 @@ export class JobEmailNotifier implements LifecycleService {
       if (requested.length > 0 || entries.some(({ type }) => type === 'job.outcome')) this.scheduleCheck(account);
     });
     const accounts = new Set<string>();
-    for await (const [, account] of this.deps.store.iterate(NODE_NAMESPACE.jobNotices)) {
+    for await (const [, account] of this.deps.store.iterate(NODE_DATABASE_NAMESPACES.jobNotices)) {
       accounts.add(Buffer.from(account).toString());
     }
     for (const account of accounts) this.scheduleCheck(account);
@@ -74,15 +74,15 @@ export class JobEmailNotifier implements LifecycleService {
   }
 
   /** Returns the log entries that request a notification, to be appended with the jobs. Empty if e-mail is disabled. */
-  async drafts(account: string, jobs: readonly string[]): Promise<DraftEntry[]> {
+  async drafts(account: string, jobs: readonly string[]): Promise<DraftLogEntry[]> {
     const { store, ids, clock, mail } = this.deps;
-    const drafts: DraftEntry[] = [];
+    const drafts: DraftLogEntry[] = [];
     if (!mail.isOn) return drafts;
     const createdAt = clock.now();
     for (let from = 0; from < jobs.length; from += JOBS_PER_NOTIFICATION_MAX) {
       const id = ids.next();
       const payload = { id, jobs: jobs.slice(from, from + JOBS_PER_NOTIFICATION_MAX), createdAt };
-      await store.commit([{ ns: NODE_NAMESPACE.jobNotices, key: id, value: account }]);
+      await store.commit([{ ns: NODE_DATABASE_NAMESPACES.jobNotices, key: id, value: account }]);
       drafts.push({ type: 'notice.asked', payload });
     }
     return drafts;
@@ -128,7 +128,7 @@ export class JobEmailNotifier implements LifecycleService {
       if (!owner.deleted)
         await mail.send({ id: notice.id, to: owner.email, until, ...composeEmail(view, jobs, url()) });
       await log.append(account, () => [{ type: 'notice.sent', payload: { id: notice.id } }]);
-      await store.commit([{ ns: NODE_NAMESPACE.jobNotices, key: notice.id, delete: true }]);
+      await store.commit([{ ns: NODE_DATABASE_NAMESPACES.jobNotices, key: notice.id, delete: true }]);
       open.delete(id);
     }
   }

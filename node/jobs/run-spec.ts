@@ -2,9 +2,9 @@
  * The specification of a job's run, and the messages that the node and its handler processes exchange about it as JSON
  * over IPC. A run is identified by (job, attempt); messages about other attempts are stale.
  *
- * An untrusted tool only declares `confine: 'sandbox'` (`Tool` and `PreparedCommand`, toolbox/tool.ts). The toolbox's
- * resolver chooses how to confine it on this node. If no confinement is available, the job is rejected at submission
- * and again at preparation. The runner receives the choice as `place`.
+ * An untrusted tool only declares `confine: 'sandbox'` (`Tool` and `RenderedJobCommand`, toolbox/tool.ts). The
+ * toolbox's resolver chooses how to confine it on this node. If no confinement is available, the job is rejected at
+ * submission and again at preparation. The runner receives the choice as `place`.
  */
 
 import { z } from 'zod';
@@ -21,11 +21,16 @@ import type { FileSource } from '../data/file-sources/file-sources.js';
 import type { FileSizeAndMtime } from '../data/file-sources/linked-files.js';
 import type { RemoteFileRequest } from '../remote/download.js';
 import type { ContainerEngine } from '../toolbox/requirements/requirement-engine.js';
-import type { DatasetDiscoveryRule, PreparedCommand } from '../toolbox/tool.js';
+import type { DatasetDiscoveryRule, RenderedJobCommand } from '../toolbox/tool.js';
 import type { JobDestination } from './destination.js';
-import type { FileHash, UploadArchiveOptions, UploadCollectionSpec, UploadItemTarget } from './job.js';
+import type {
+  FileHash,
+  UploadArchiveExtractionOptions,
+  UploadCollectionSpec,
+  UploadTargetCreatedAtJobEnd,
+} from './job.js';
 
-export interface RunOutputSpec {
+export interface JobRunOutputSpec {
   name: string;
   /** Absolute path of the output file, inside the run's `outputs/`. */
   file: string;
@@ -52,7 +57,7 @@ export interface DiscoveredCollectionSpec {
 }
 
 /** A link to a local file, created before the tool runs. */
-export interface RunInputLink {
+export interface JobInputFileLink {
   /** Absolute path of the link, inside the run's folder. */
   path: string;
   target: string;
@@ -61,7 +66,7 @@ export interface RunInputLink {
 }
 
 /** One item of an upload run: a local file that the run only reads, or a file that it downloads. */
-export interface UploadRunItem {
+export interface UploadFileRunSpec {
   name: string;
   source: string;
   /** The remote file to download to `source` first. */
@@ -72,8 +77,8 @@ export interface UploadRunItem {
   /** User-supplied text for the dataset's info field. */
   info?: string;
   /** The dataset's extra files, each with its relative path and its local file. */
-  extra?: { path: string; file: string; remote?: RemoteFileRequest; archive?: UploadArchiveOptions }[];
-  output: RunOutputSpec;
+  extra?: { path: string; file: string; remote?: RemoteFileRequest; archive?: UploadArchiveExtractionOptions }[];
+  output: JobRunOutputSpec;
   /** Whether this is the generated index page of a composite dataset, which is stored unchanged. */
   isPage?: boolean;
   /** Whether a file name that the server suggests replaces `name`. */
@@ -85,24 +90,24 @@ export interface UploadRunItem {
   /** The name of the uploaded file, or else the dataset's original name. */
   createdFrom?: string;
   /** Target of an item that is not one of the job's declared outputs. */
-  place?: UploadItemTarget;
-  archive?: UploadArchiveOptions;
+  place?: UploadTargetCreatedAtJobEnd;
+  archive?: UploadArchiveExtractionOptions;
   hashes?: FileHash[];
   tags?: string[];
   genomeBuild?: string;
 }
 
-export type UploadRunCollection = Pick<UploadCollectionSpec, 'name' | 'collectionType'>;
+export type UploadCollectionNameAndType = Pick<UploadCollectionSpec, 'name' | 'collectionType'>;
 
-export type RunWorkload =
+export type JobRunWorkload =
   | {
       kind: 'command';
-      command: PreparedCommand;
-      outputs: RunOutputSpec[];
+      command: RenderedJobCommand;
+      outputs: JobRunOutputSpec[];
       collections?: DiscoveredCollectionSpec[];
       /** Whether every output is validated against its datatype. */
       validates?: boolean;
-      links?: RunInputLink[];
+      links?: JobInputFileLink[];
       /** Absolute path of the HOME folder for tools that use a shared one. */
       sharedHome?: string;
       /** The administrator's shell code to run before the command. The job fails if this code fails. */
@@ -117,7 +122,7 @@ export type RunWorkload =
        */
       isolation?: JobIsolationSpec;
     }
-  | { kind: 'fetch'; items: UploadRunItem[]; collections?: UploadRunCollection[] };
+  | { kind: 'fetch'; items: UploadFileRunSpec[]; collections?: UploadCollectionNameAndType[] };
 
 /** The sandbox or container in which a tool and its version command run. There is no fallback if it fails. */
 export type SandboxOrContainer = SandboxSpec | ContainerSpec;
@@ -161,14 +166,14 @@ export interface ContainerSpec extends ReadOnlyMounts {
 /** The parts of the file system that an installed tool can access (see isolation/). */
 export interface JobIsolationSpec {
   bubblewrap: BubblewrapInfo;
-  rules: PathAccessRule[];
+  rules: JobSandboxPathAccessRule[];
   /** The paths of the blobs that the job reads. */
   blobs: string[];
   /** The subset of `blobs` for which the job sees a copy with the usual file mode. */
   copied?: string[] | undefined;
 }
 
-export interface PathAccessRule {
+export interface JobSandboxPathAccessRule {
   /** Absolute path to which the access rule applies. It need not exist. */
   path: string;
   access: 'hidden' | 'read' | 'write';
@@ -183,22 +188,22 @@ export interface BubblewrapInfo {
 }
 
 /** Why jobs are not isolated. `cause` is a clause, and `remedy` a sentence. */
-export interface IsolationProblem {
+export interface JobIsolationProblem {
   cause: string;
   remedy: string;
 }
 
-export type IsolationSupport = BubblewrapInfo | IsolationProblem;
+export type JobIsolationSupport = BubblewrapInfo | JobIsolationProblem;
 
-export interface RunSpec {
+export interface JobRunSpec {
   job: string;
   attempt: number;
   /** Id of the request that created the job, for the handler's log. */
   request?: string | undefined;
   /** Absolute path of the run's folder, which is used by this attempt only. */
   folder: string;
-  work: RunWorkload;
-  limits: RunLimits;
+  work: JobRunWorkload;
+  limits: JobRunResourceLimits;
   /** Number of cores announced to the tool. */
   cores: number;
   memoryMb: number;
@@ -226,7 +231,7 @@ export type ResourceLimitBackend =
   | { by: 'prlimit'; program: string }
   | { by: 'none' };
 
-export interface RunLimits {
+export interface JobRunResourceLimits {
   /** Memory limit. Defaults to most of the machine's memory. */
   memoryMbMax?: number | undefined;
   /** Core limit. If omitted, the run shares all cores with the other jobs. */
@@ -293,7 +298,7 @@ const runLog = z.object({
   file: z.string().optional(),
 });
 
-export const runResultSchema = z.object({
+export const jobRunResultSchema = z.object({
   state: z.enum(['ok', 'error', 'stopped']),
   /** Whether the disk was full. The result is then discarded, and the job runs again once there is space. */
   noRoom: z.boolean().optional(),
@@ -318,24 +323,24 @@ export const runResultSchema = z.object({
 });
 
 export type DiscoveredFileResult = z.output<typeof foundFile>;
-export type RunOutputResult = z.output<typeof runOutputResult>;
-export type RunLog = z.output<typeof runLog>;
-export type RunResult = z.output<typeof runResultSchema>;
+export type JobRunOutputResult = z.output<typeof runOutputResult>;
+export type JobRunCapturedLog = z.output<typeof runLog>;
+export type JobRunResult = z.output<typeof jobRunResultSchema>;
 
 /**
  * Messages from the node to a handler. `prepare` creates the run's folder without starting anything; a `run` with
  * `isPrepared` follows unless the start is aborted. `follow` reattaches to a run that another handler started.
  */
-export type MessageToHandler =
-  | { type: 'prepare'; spec: RunSpec }
-  | { type: 'run' | 'follow'; spec: RunSpec; isPrepared?: boolean }
+export type MessageToJobHandlerProcess =
+  | { type: 'prepare'; spec: JobRunSpec }
+  | { type: 'run' | 'follow'; spec: JobRunSpec; isPrepared?: boolean }
   | { type: 'cancel'; job: string; attempt: number }
   | { type: 'log-level'; level: string };
 
 const run = { job: z.string(), attempt: z.number().int().positive() };
 
 /** Schema of the messages from a handler to the node. */
-export const handlerMessageSchema = z.discriminatedUnion('type', [
+export const messageFromJobHandlerSchema = z.discriminatedUnion('type', [
   z.object({ type: z.literal('ready') }),
   z.object({ type: z.literal('beat') }),
   z.object({ type: z.literal('started'), ...run, pid: z.number().int().nullable(), at: z.number().int() }),
@@ -346,10 +351,10 @@ export const handlerMessageSchema = z.discriminatedUnion('type', [
   z.object({ type: z.literal('waiting'), ...run }),
   /** Reports the run's current activity, for display to the user. */
   z.object({ type: z.literal('progress'), ...run, text: z.string().max(1000) }),
-  z.object({ type: z.literal('finished'), ...run, result: runResultSchema }),
+  z.object({ type: z.literal('finished'), ...run, result: jobRunResultSchema }),
 ]);
 
-export type MessageFromHandler = z.output<typeof handlerMessageSchema>;
+export type MessageFromJobHandlerProcess = z.output<typeof messageFromJobHandlerSchema>;
 
 export interface JobRunCallbacks {
   started(at: number): void;
@@ -359,13 +364,13 @@ export interface JobRunCallbacks {
   progress?(text: string): void;
   /** Reports why the run has not started, as a clause. */
   queued?(why: string): void;
-  finished(result: RunResult): void;
+  finished(result: JobRunResult): void;
   /** Called when the run has ended without a result and all its processes are gone. */
   lost(reason: string): void;
 }
 
 /** Slot and handler statistics of a job executor. */
-export interface ExecutorStats {
+export interface JobExecutorStats {
   slotsTaken: number;
   handlers: Record<'starting' | 'serving' | 'late', number>;
   /** Number of handlers that exited or were killed since the node started. */
@@ -380,27 +385,27 @@ export interface JobExecutor {
   /** Whether a run that needs no slot could start. If not implemented, such a run needs a free slot. */
   isReady?(): boolean;
   /** Returns statistics for metrics. Not implemented by executors without handler processes. */
-  figures?(): ExecutorStats;
+  figures?(): JobExecutorStats;
   /** Returns the mechanism that enforces resource limits on runs. */
   bounds?(): ResourceLimitBackend['by'];
   /** Reports whether this machine can isolate runs. Undefined for an executor that starts no processes. */
-  isolationSupport?(): IsolationSupport | undefined;
+  isolationSupport?(): JobIsolationSupport | undefined;
   /** Reattaches to a run from before the node restarted. If not implemented, runs stop when the node does. */
-  follow?(spec: RunSpec, events: JobRunCallbacks): void;
+  follow?(spec: JobRunSpec, events: JobRunCallbacks): void;
   /**
    * Sets up a run, without starting any process, while its start is being fsynced. `run` may follow with the same
    * `work`.
    */
-  prepare?(spec: RunSpec): void;
+  prepare?(spec: JobRunSpec): void;
   /** Starts a run. Returns false, with nothing started, if no handler could accept it. */
-  run(spec: RunSpec, events: JobRunCallbacks): boolean;
+  run(spec: JobRunSpec, events: JobRunCallbacks): boolean;
   cancel(job: string, attempt: number): void;
   /** Registers a listener that is called when slots may have become free. */
   onFree(listener: () => void): () => void;
 }
 
 /** Returns the paths of the standard files and subfolders in a run's folder. */
-export function getRunFolderPaths(folder: string) {
+export function getJobRunFolderPaths(folder: string) {
   return {
     working: `${folder}/working`,
     outputs: `${folder}/outputs`,
@@ -428,4 +433,4 @@ export function getRunFolderPaths(folder: string) {
 }
 
 /** Environment variable set in every process of a run, used to find processes that left the run's process group. */
-export const RUN_MARKER_ENV_VARIABLE = 'GALAXY_JOB_FOLDER';
+export const JOB_PROCESS_MARKER_ENV_VARIABLE = 'GALAXY_JOB_FOLDER';

@@ -17,8 +17,8 @@ export type JobPhase = 'waiting' | 'paused' | 'queued' | 'starting' | 'running' 
  * Reasons to stop a run early, in increasing precedence. `cancelled`: the owner cancelled the job. `abandoned`: another
  * node will run the job again. `overtaken`: another node's outcome is already in the account log.
  */
-export const RUN_ABORT_REASONS = ['cancelled', 'abandoned', 'overtaken'] as const;
-export type RunAbortReason = (typeof RUN_ABORT_REASONS)[number];
+export const JOB_ABORT_REASONS = ['cancelled', 'abandoned', 'overtaken'] as const;
+export type JobAbortReason = (typeof JOB_ABORT_REASONS)[number];
 
 export interface TrackedJob extends QueuedJob {
   phase: JobPhase;
@@ -32,7 +32,7 @@ export interface TrackedJob extends QueuedJob {
   /** Number of consecutive failures to record the job's start. */
   startFailures: number;
   /** Why the run is being stopped early. */
-  unwanted?: RunAbortReason;
+  unwanted?: JobAbortReason;
   note: JobQueueRecord;
   /** The tool id. Empty if the job is not in the account log. */
   tool: string;

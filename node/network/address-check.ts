@@ -6,14 +6,14 @@ import type { Clock } from '../../protocol/runtime/clock.js';
 import { describeError } from '../../protocol/runtime/errors.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import { runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
-import type { NetworkSnapshot } from './network-snapshot.js';
+import type { PeerNetworkStatusSnapshot } from './network-snapshot.js';
 
 const CHECK_TIMEOUT_MS = 2000;
 /** How long a failed check is cached, so that each sign-in does not wait for the timeout again. */
 const FAILURE_CACHE_MS = 30_000;
 
 export interface NetworkUrlCheckDeps {
-  facts(): Pick<NetworkSnapshot, 'url' | 'coordinatorSites'> | undefined;
+  facts(): Pick<PeerNetworkStatusSnapshot, 'url' | 'coordinatorSites'> | undefined;
   fetch: typeof fetch;
   clock: Clock;
   logger: Logger;

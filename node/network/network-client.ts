@@ -5,39 +5,39 @@
  * runs, so consumers take a `NetworkClientRef` of the interface they need and read `now` at each call.
  */
 
-import type { RunRequirement } from '../../protocol/account/needs.js';
+import type { ToolOrDataRequirement } from '../../protocol/account/needs.js';
 import type { IncomingBlobCallback } from '../../protocol/blobs/blob.js';
 import { accountDirectoryErrors } from '../../protocol/calls/directory-errors.js';
 import type { ReachabilityCheckResult } from '../../protocol/calls/join.js';
-import type { LeaseSource } from '../../protocol/log/account-log.js';
+import type { AccountLogWriteLeaseSource } from '../../protocol/log/account-log.js';
 import { defineErrors } from '../../protocol/runtime/errors.js';
 import type { P2pHostStats } from '../../protocol/runtime/p2p/host.js';
-import type { UserHomeClient } from '../accounts/administration/remote-users.js';
+import type { HomeNodeUserAdminClient } from '../accounts/administration/remote-users.js';
 import type { RemoteAnonymousDataImporter } from '../accounts/anonymous-users.js';
-import type { RemotePasswordReset } from '../accounts/auth/password-links.js';
+import type { HomeNodePasswordResetClient } from '../accounts/auth/password-links.js';
 import { DelegatingUserDirectory } from '../accounts/current-directory.js';
 import type { UserDirectory } from '../accounts/directory.js';
 import { accountErrors } from '../accounts/errors.js';
-import type { RemoteOpenIdSignIn } from '../accounts/openid/sign-in.js';
+import type { HomeNodeOpenIdSignInClient } from '../accounts/openid/sign-in.js';
 import type { RemoteLandingRequestClient } from '../data/landings/landings.js';
-import type { RemoteLibraries } from '../data/sharing/copy-restrictions.js';
-import type { RemoteAccounts } from '../data/sharing/owners.js';
-import { type HomeNodeClient, standaloneHomeNodeClient } from '../jobs/handover/outbox.js';
+import type { RemoteLibraryCopyRestrictor } from '../data/sharing/copy-restrictions.js';
+import type { RemoteAccountItemAccess } from '../data/sharing/owners.js';
+import { type HomeNodeJobReportClient, standaloneHomeNodeClient } from '../jobs/handover/outbox.js';
 import type { TemporaryShutdown } from './away/absence.js';
-import type { BundleService } from './bundles/bundles.js';
-import type { RemoteDeletionCheck } from './deletion/deletion-policy.js';
+import type { ToolAndDataBundleService } from './bundles/bundles.js';
+import type { NetworkBlobDeletionCheck } from './deletion/deletion-policy.js';
 import type { DrainProcedure } from './drain/procedure.js';
-import type { ErasureAuthority } from './erasure/authority.js';
+import type { AccountErasureAuthority } from './erasure/authority.js';
 import type { RequestProxyServices } from './failover/fallback-router.js';
 import { type AccountHomeGate, SwitchableAccountHomeGate } from './homes/home-gate.js';
-import type { MissingItemExplainer } from './homes/waiting-ids.js';
-import type { LibraryLogLookup } from './institutions/library-links.js';
-import type { NetworkSnapshot } from './network-snapshot.js';
+import type { UnreachableNodeItemDetector } from './homes/waiting-ids.js';
+import type { DataLibraryAccountLogLocator } from './institutions/library-links.js';
+import type { PeerNetworkStatusSnapshot } from './network-snapshot.js';
 import type { OutsideInstitutionCopyEraser } from './placement/outside-copies.js';
 import type { ReplicationSendStats } from './replication/blob-replicator.js';
 import { SwitchableHolderList } from './replication/current-holders.js';
-import type { HolderList } from './replication/holders.js';
-import type { LogReplicator } from './replication/log-replicator.js';
+import type { ReplicaHolderList } from './replication/holders.js';
+import type { AccountLogReplicator } from './replication/log-replicator.js';
 
 const nodeErrors = defineErrors('node', {
   alone: {
@@ -55,8 +55,8 @@ export interface HomeNodePreference {
   nodes: { id: string; name: string }[];
 }
 
-/** The statistics that a member node exports as metrics, in addition to `NetworkSnapshot`. */
-export interface MemberNetworkStats {
+/** The statistics that a member node exports as metrics, in addition to `PeerNetworkStatusSnapshot`. */
+export interface NodeNetworkMetrics {
   host: P2pHostStats | undefined;
   sent: ReplicationSendStats;
   /** When this node's network credential expires, in ms since the Unix epoch. */
@@ -64,7 +64,7 @@ export interface MemberNetworkStats {
 }
 
 /** Operations that fetch, replicate and delete data that other nodes also hold. */
-export interface NetworkDataClient {
+export interface NetworkDataReplicationClient {
   /**
    * Fetches a blob into this node's store. `from` is a peer that is known to have it. With `size`, small blobs are
    * fetched in batches.
@@ -79,14 +79,14 @@ export interface NetworkDataClient {
   ): Promise<void>;
   /** Queries the other holders and returns whether any of them has the blob. */
   isHeldElsewhere(blob: string, signal: AbortSignal): Promise<boolean>;
-  readonly mayDelete: RemoteDeletionCheck;
+  readonly mayDelete: NetworkBlobDeletionCheck;
   /** Exchanges tools and reference data with other members. Absent on a standalone node. */
-  readonly bundles?: BundleService | undefined;
+  readonly bundles?: ToolAndDataBundleService | undefined;
   /** Starts and tracks account erasures through the coordinator. Absent on a standalone node. */
-  readonly erasures?: ErasureAuthority | undefined;
+  readonly erasures?: AccountErasureAuthority | undefined;
   readonly outsideCopies?: Pick<OutsideInstitutionCopyEraser, 'begin' | 'list'>;
   /** The replication state of entries that other nodes wrote for accounts whose home is this node. */
-  readonly logReplicator: Pick<LogReplicator, 'foreignAtRisk' | 'isForeignSafe'>;
+  readonly logReplicator: Pick<AccountLogReplicator, 'foreignAtRisk' | 'isForeignSafe'>;
   /** Whether replication is paused. */
   isPaused(): boolean;
   setPaused(paused: boolean): void;
@@ -95,18 +95,18 @@ export interface NetworkDataClient {
 /** Network operations on accounts and their home nodes. */
 export interface NetworkAccountsClient {
   /** Remote calls to an account's home node, on behalf of a user who is connected to this node. */
-  readonly accountCalls: RemotePasswordReset &
-    RemoteOpenIdSignIn &
+  readonly accountCalls: HomeNodePasswordResetClient &
+    HomeNodeOpenIdSignInClient &
     RemoteAnonymousDataImporter &
     RemoteLandingRequestClient &
-    RemoteLibraries;
+    RemoteLibraryCopyRestrictor;
   /** Finds the owner of an item at another home, and fetches that account's latest entries. */
-  readonly otherHomes: RemoteAccounts;
+  readonly otherHomes: RemoteAccountItemAccess;
   /** Administers the institution's users on their home nodes. Absent on a standalone node, like `libraryLinks`. */
-  readonly userHomes?: UserHomeClient;
-  readonly libraryLinks?: Pick<LibraryLogLookup, 'of'>;
+  readonly userHomes?: HomeNodeUserAdminClient;
+  readonly libraryLinks?: Pick<DataLibraryAccountLogLocator, 'of'>;
   /** Explains that an unknown id may belong to data that only an unreachable node has. Absent on a standalone node. */
-  readonly waitingIds?: Pick<MissingItemExplainer, 'explain'>;
+  readonly waitingIds?: Pick<UnreachableNodeItemDetector, 'explain'>;
   /** Records the start of an account's request; call the result when it ends. `isWork` is false for a page's GET. */
   asks(account: string, isWork: boolean): () => void;
   /**
@@ -118,25 +118,25 @@ export interface NetworkAccountsClient {
 
 export interface NetworkJobsClient {
   /** Reports finished and abandoned jobs to their account's home. */
-  readonly jobCalls: HomeNodeClient;
+  readonly jobCalls: HomeNodeJobReportClient;
 }
 
 /** Queries about the tools and reference data that other nodes have. */
 export interface NetworkToolsClient {
   /** Returns the PeerIds of the other serving nodes that advertise all of `needs`. Placement rules are not applied. */
-  nodesWith(needs: readonly RunRequirement[], signal: AbortSignal): Promise<string[]>;
+  nodesWith(needs: readonly ToolOrDataRequirement[], signal: AbortSignal): Promise<string[]>;
   /** Returns the distinct display names of the other serving nodes that advertise all of `needs`. */
-  namesOfNodesWith(needs: readonly RunRequirement[], signal: AbortSignal): Promise<string[]>;
+  namesOfNodesWith(needs: readonly ToolOrDataRequirement[], signal: AbortSignal): Promise<string[]>;
   /**
    * Handles a request for tools that this node lacks. If the user's preferred node has one of them, moves the account
    * there, now or as soon as that node is healthy.
    * @throws `homes/moved`, so that the request is repeated on that node
    */
-  seekTools(account: string, needs: readonly RunRequirement[]): Promise<void>;
+  seekTools(account: string, needs: readonly ToolOrDataRequirement[]): Promise<void>;
 }
 
 /** How users' requests reach this node, and which peers may forward them. */
-export interface NetworkRequestRouting {
+export interface UserRequestIngressSettings {
   /** Proxies users' requests to other nodes. Undefined on a standalone node. */
   readonly detour: RequestProxyServices | undefined;
   /** Whether the coordinator is or recently was down, in which case sessions issued by temporary homes are accepted. */
@@ -152,8 +152,8 @@ export interface NetworkStatus {
   addresses(): string[];
   /** Whether all members and the coordinator run 0.3.0 or later. It becomes false again if an older node joins. */
   isUpgraded(): boolean;
-  facts(): NetworkSnapshot | undefined;
-  figures(): MemberNetworkStats | undefined;
+  facts(): PeerNetworkStatusSnapshot | undefined;
+  figures(): NodeNetworkMetrics | undefined;
   /** Number of blobs requested from peers, and how many of them were located through the DHT. */
   readonly fetched: { asked: number; dht: number };
 }
@@ -167,7 +167,7 @@ export interface NetworkStartupSignals {
   whenRegistered(signal: AbortSignal): Promise<ReachabilityCheckResult | undefined>;
 }
 
-export interface NetworkShutdownControl {
+export interface NodeDepartureControl {
   /** The steps and planning of a drain. Undefined on a standalone node. */
   readonly leaving: DrainProcedure | undefined;
   /** Performs the temporary shutdown of `galaxy-node away`. Undefined on a standalone node. */
@@ -179,14 +179,14 @@ export interface NetworkShutdownControl {
 
 /** The complete network client. Only its two implementations and the composition root use the whole interface. */
 export interface NetworkClient
-  extends NetworkDataClient,
+  extends NetworkDataReplicationClient,
     NetworkAccountsClient,
     NetworkJobsClient,
     NetworkToolsClient,
-    NetworkRequestRouting,
+    UserRequestIngressSettings,
     NetworkStatus,
     NetworkStartupSignals,
-    NetworkShutdownControl {}
+    NodeDepartureControl {}
 
 /** A reference to the network client in use, which is replaced when the node joins a network. */
 export interface NetworkClientRef<T> {
@@ -195,7 +195,7 @@ export interface NetworkClientRef<T> {
 
 /** A member's network client, with the objects that consumers retain or subscribe to. */
 export interface JoinedNetworkClient extends NetworkClient {
-  readonly holders: HolderList;
+  readonly holders: ReplicaHolderList;
   /** Decides which accounts this node serves, as their home or as their temporary home. */
   readonly served: AccountHomeGate;
   readonly directory: UserDirectory;
@@ -250,13 +250,13 @@ export const standaloneNetworkClient: NetworkClient = {
   stop: async () => {},
 };
 
-export class SwitchableNetworkClient {
+export class StandaloneOrJoinedNetworkClient {
   readonly holders = new SwitchableHolderList();
   readonly homes: SwitchableAccountHomeGate;
   readonly directory: DelegatingUserDirectory;
   private current = standaloneNetworkClient;
 
-  constructor(deps: { leases: LeaseSource; directory: UserDirectory }) {
+  constructor(deps: { leases: AccountLogWriteLeaseSource; directory: UserDirectory }) {
     this.homes = new SwitchableAccountHomeGate(deps);
     // On a member, epoch 0 marks an account that was created before joining and that the network's directory has not
     // accepted.

@@ -2,9 +2,9 @@
 
 import { z } from 'zod';
 import { defineErrors } from '../../protocol/runtime/errors.js';
-import type { Store } from '../../protocol/runtime/store/store.js';
+import type { KeyValueStore } from '../../protocol/runtime/store/store.js';
 import { formatSchemaProblem, validateWithSchema } from '../../protocol/runtime/text/schema-messages.js';
-import { locationSchema } from '../../protocol/trust/credential.js';
+import { geoCoordinatesSchema } from '../../protocol/trust/credential.js';
 
 const recordErrors = defineErrors('network', {
   'damaged-record': {
@@ -32,7 +32,7 @@ export const joinedNetworkRecordSchema = z.object({
   credential: z.string(),
   nodeNumber: z.number().int().nonnegative(),
   name: z.string(),
-  location: locationSchema.nullable(),
+  location: geoCoordinatesSchema.nullable(),
   joinedAt: z.number(),
 });
 export type JoinedNetworkRecord = z.output<typeof joinedNetworkRecordSchema>;
@@ -41,7 +41,9 @@ export type JoinedNetworkRecord = z.output<typeof joinedNetworkRecordSchema>;
  * Reads the stored network record, or returns undefined on a standalone node.
  * @throws `network/damaged-record`
  */
-export async function readJoinedNetworkRecord(store: Pick<Store, 'get'>): Promise<JoinedNetworkRecord | undefined> {
+export async function readJoinedNetworkRecord(
+  store: Pick<KeyValueStore, 'get'>,
+): Promise<JoinedNetworkRecord | undefined> {
   const bytes = await store.get(NS, KEY);
   if (bytes === undefined) return undefined;
   let value: unknown;
@@ -55,6 +57,6 @@ export async function readJoinedNetworkRecord(store: Pick<Store, 'get'>): Promis
   return data;
 }
 
-export async function writeJoinedNetworkRecord(store: Store, record: JoinedNetworkRecord): Promise<void> {
+export async function writeJoinedNetworkRecord(store: KeyValueStore, record: JoinedNetworkRecord): Promise<void> {
   await store.commit([{ ns: NS, key: KEY, value: JSON.stringify(joinedNetworkRecordSchema.parse(record)) }]);
 }

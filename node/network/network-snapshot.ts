@@ -4,10 +4,10 @@ import type { Liveness } from '../../protocol/membership/liveness.js';
 import type { FastChannelCounters } from '../../protocol/runtime/p2p/host.js';
 import type { BlobRepairTotals } from './replication/blob-replicator.js';
 import type { MissingHolder } from './replication/holder-watch.js';
-import type { Holder } from './replication/holders.js';
+import type { ReplicaHolder } from './replication/holders.js';
 
 /** A snapshot of the peer adapter's state, in plain values that keep no connection alive. */
-export interface NetworkSnapshot {
+export interface PeerNetworkStatusSnapshot {
   name: string;
   /** The network's address for users. */
   url: string;
@@ -25,7 +25,7 @@ export interface NetworkSnapshot {
   reachable: { ok: boolean; reason: string } | undefined;
   /** Connection details for `galaxy-node doctor`. */
   diagnosis?: ConnectionDiagnostics;
-  holders: readonly Holder[];
+  holders: readonly ReplicaHolder[];
   /** Number of failed-over accounts that this node served as a temporary home and has not handed back yet. */
   guests?: number;
   statuses: readonly PeerStatus[];
@@ -33,7 +33,7 @@ export interface NetworkSnapshot {
   /** Returns a peer's liveness, as reported by the coordinator or, while that is down, by the members. */
   livenessOf?: (peer: string) => Liveness | undefined;
   /** Returns the account's known changes that exist only on other nodes and have not reached this home node. */
-  waitingFor?: (account: string) => readonly PendingRemoteChanges[];
+  waitingFor?: (account: string) => readonly UserChangesWaitingOnOtherNode[];
 }
 
 export interface ConnectionDiagnostics {
@@ -54,7 +54,7 @@ export interface ReplicaRepairStatus extends BlobRepairTotals {
   comparedAgoMs?: number | null;
 }
 
-export interface PendingRemoteChanges {
+export interface UserChangesWaitingOnOtherNode {
   /** The name of the node that holds the changes. */
   name: string;
   changes: number;

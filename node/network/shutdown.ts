@@ -7,9 +7,9 @@ import { type Clock, yieldToEventLoop } from '../../protocol/runtime/clock.js';
 import type { ControlCommandHandler } from '../../protocol/runtime/control.js';
 import type { ServiceLifecycleManager } from '../../protocol/runtime/lifecycle.js';
 import { waitAtMost } from '../../protocol/runtime/waiting/deadline.js';
-import type { Drain, DrainState } from './drain/drain.js';
+import type { DrainState, NodeDrainService } from './drain/drain.js';
 import { drainErrors } from './drain/errors.js';
-import type { NetworkClientRef, NetworkShutdownControl } from './network-client.js';
+import type { NetworkClientRef, NodeDepartureControl } from './network-client.js';
 
 /** The commands that exit the process. The exit waits until their responses have been sent. */
 const EXITING_COMMANDS: ReadonlySet<string> = new Set(['drain', 'away']);
@@ -38,8 +38,8 @@ export function chooseSigtermAction(state: SigtermContext): TerminateMode | 'sto
 }
 
 export interface NodeShutdownControllerDeps {
-  drain: Pick<Drain, 'state' | 'done' | 'stop' | 'ensure' | 'outcome'>;
-  neighbours: NetworkClientRef<NetworkShutdownControl>;
+  drain: Pick<NodeDrainService, 'state' | 'done' | 'stop' | 'ensure' | 'outcome'>;
+  neighbours: NetworkClientRef<NodeDepartureControl>;
   lifecycle: Pick<ServiceLifecycleManager, 'stop'>;
   clock: Clock;
 }

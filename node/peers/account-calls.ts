@@ -4,7 +4,7 @@
  */
 
 import type { LandingRequestContent } from '../../protocol/account/kinds/landing.js';
-import { accountCalls, type DatasetRestrictionChange } from '../../protocol/calls/account.js';
+import { type DatasetRestrictionChange, homeNodeAccountCalls } from '../../protocol/calls/account.js';
 import {
   type AdminActionOnUser,
   type AdminActionResult,
@@ -16,16 +16,20 @@ import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
 import { callPeer, defineRpcHandler, serveCalls } from '../../protocol/wire/rpc.js';
 import type { SignInResult } from '../accounts/accounts.js';
 import type { AnonymousUsers, RemoteAnonymousDataImporter } from '../accounts/anonymous-users.js';
-import type { PasswordResetLinks, RemotePasswordReset } from '../accounts/auth/password-links.js';
+import type { HomeNodePasswordResetClient, PasswordResetLinks } from '../accounts/auth/password-links.js';
 import { accountErrors } from '../accounts/errors.js';
-import type { OpenIdSignIn, RemoteOpenIdSignIn } from '../accounts/openid/sign-in.js';
+import type { HomeNodeOpenIdSignInClient, OpenIdSignIn } from '../accounts/openid/sign-in.js';
 import type { LandingRequestQuery, LandingRequests, RemoteLandingRequestClient } from '../data/landings/landings.js';
-import type { CopyPermissionPropagator } from '../data/sharing/copy-restrictions.js';
+import type { DatasetCopyAccessPropagator } from '../data/sharing/copy-restrictions.js';
 import type { AccountLogTransport } from '../network/homes/log-collector.js';
-import type { WriteConfirmationWaiter } from '../network/replication/second-holder.js';
+import type { WriteReplicationWaiter } from '../network/replication/second-holder.js';
 
 export class AccountRpcEndpoint
-  implements RemotePasswordReset, RemoteOpenIdSignIn, RemoteAnonymousDataImporter, RemoteLandingRequestClient
+  implements
+    HomeNodePasswordResetClient,
+    HomeNodeOpenIdSignInClient,
+    RemoteAnonymousDataImporter,
+    RemoteLandingRequestClient
 {
   constructor(
     private readonly deps: {
@@ -34,8 +38,8 @@ export class AccountRpcEndpoint
       entrance: Pick<OpenIdSignIn, 'enter'>;
       visitors: Pick<AnonymousUsers, 'takeIn'>;
       landings: Pick<LandingRequests, 'answer'>;
-      copies?: Pick<CopyPermissionPropagator, 'inLibrariesOf'>;
-      secondHolder?: Pick<WriteConfirmationWaiter, 'wrap'> | undefined;
+      copies?: Pick<DatasetCopyAccessPropagator, 'inLibrariesOf'>;
+      secondHolder?: Pick<WriteReplicationWaiter, 'wrap'> | undefined;
       administer?: (
         peer: string,
         account: string,
@@ -55,27 +59,27 @@ export class AccountRpcEndpoint
   async serve(): Promise<void> {
     const { passwords, entrance, visitors, landings, courier } = this.deps;
     const calls = [
-      defineRpcHandler(accountCalls.sendLink, async ({ account }) => {
+      defineRpcHandler(homeNodeAccountCalls.sendLink, async ({ account }) => {
         this.assertHome(account);
         await passwords.mailTo(account);
         return {};
       }),
-      defineRpcHandler(accountCalls.choosePassword, async ({ account, link, password }) => {
+      defineRpcHandler(homeNodeAccountCalls.choosePassword, async ({ account, link, password }) => {
         // Never forward the call: two nodes that each consider the other the home would loop.
         this.assertHome(account);
         return toSignInResponse(await passwords.choose(link, password));
       }),
-      defineRpcHandler(accountCalls.enter, async ({ account, ...credentials }) => {
+      defineRpcHandler(homeNodeAccountCalls.enter, async ({ account, ...credentials }) => {
         this.assertHome(account);
         return toSignInResponse(await entrance.enter(account, credentials));
       }),
-      defineRpcHandler(accountCalls.takeVisitor, async ({ account, visitor }, { peer, signal }) => {
+      defineRpcHandler(homeNodeAccountCalls.takeVisitor, async ({ account, visitor }, { peer, signal }) => {
         this.assertHome(account);
         await courier.pull(peer, visitor, signal);
         await visitors.takeIn(visitor, account);
         return {};
       }),
-      defineRpcHandler(accountCalls.landing, async (request) => {
+      defineRpcHandler(homeNodeAccountCalls.landing, async (request) => {
         const content = await landings.answer(request);
         return content === undefined ? {} : { content };
       }),
@@ -83,7 +87,7 @@ export class AccountRpcEndpoint
         if (this.deps.administer === undefined) throw accountErrors('elsewhere');
         return this.deps.administer(peer, account, action);
       }),
-      defineRpcHandler(accountCalls.restrictCopies, async ({ account, changes }) => {
+      defineRpcHandler(homeNodeAccountCalls.restrictCopies, async ({ account, changes }) => {
         this.assertHome(account);
         if (this.deps.copies === undefined) throw accountErrors('elsewhere');
         await this.deps.copies.inLibrariesOf(account, changes);
@@ -97,7 +101,7 @@ export class AccountRpcEndpoint
   }
 
   async sendLink(account: string): Promise<void> {
-    await callPeer(this.deps.host, await this.home(account), accountCalls.sendLink, { account });
+    await callPeer(this.deps.host, await this.home(account), homeNodeAccountCalls.sendLink, { account });
   }
 
   async choose(
@@ -106,28 +110,32 @@ export class AccountRpcEndpoint
     password: string,
   ): Promise<{ home: string; handOff: string | undefined }> {
     const home = await this.home(account);
-    const { handOff } = await callPeer(this.deps.host, home, accountCalls.choosePassword, { account, link, password });
+    const { handOff } = await callPeer(this.deps.host, home, homeNodeAccountCalls.choosePassword, {
+      account,
+      link,
+      password,
+    });
     return { home, handOff };
   }
 
   async enter(account: string, credentials: { issuer: string; idToken: string; nonce: string }): Promise<SignInResult> {
     const home = await this.home(account);
-    const { handOff } = await callPeer(this.deps.host, home, accountCalls.enter, { account, ...credentials });
+    const { handOff } = await callPeer(this.deps.host, home, homeNodeAccountCalls.enter, { account, ...credentials });
     return { account, here: false, home, ...(handOff === undefined ? {} : { handOff }) };
   }
 
   async takeVisitor(account: string, visitor: string): Promise<void> {
-    await callPeer(this.deps.host, await this.home(account), accountCalls.takeVisitor, { account, visitor });
+    await callPeer(this.deps.host, await this.home(account), homeNodeAccountCalls.takeVisitor, { account, visitor });
   }
 
   async landing(node: number, request: LandingRequestQuery): Promise<LandingRequestContent | undefined> {
     const peer = this.deps.member(node);
     if (peer === undefined) return undefined;
-    return (await callPeer(this.deps.host, peer, accountCalls.landing, request)).content;
+    return (await callPeer(this.deps.host, peer, homeNodeAccountCalls.landing, request)).content;
   }
 
   async restrictCopies(account: string, changes: DatasetRestrictionChange[]): Promise<void> {
-    await callPeer(this.deps.host, await this.home(account), accountCalls.restrictCopies, { account, changes });
+    await callPeer(this.deps.host, await this.home(account), homeNodeAccountCalls.restrictCopies, { account, changes });
   }
 
   private assertHome(account: string): void {

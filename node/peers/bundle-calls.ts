@@ -1,27 +1,27 @@
 /** A node's client and server of `/galaxy/bundles/1`. Bundle files are transferred by the blob protocol. */
 import {
-  type BundleOfferMode,
-  type BundleOfferResponse,
-  bundleListCall,
-  bundleOfferCall,
+  type ToolOrDataBundleOfferMode,
+  type ToolOrDataBundleOfferResponse,
+  toolAndDataBundleListCall,
+  toolOrDataBundleOfferCall,
 } from '../../protocol/calls/bundles.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
-import type { SignedBundle } from '../../protocol/trust/bundle.js';
+import type { SignedToolOrDataBundle } from '../../protocol/trust/bundle.js';
 import { callPeer, defineRpcHandler, serveCalls } from '../../protocol/wire/rpc.js';
 import { isAtLeastVersion030 } from '../../protocol/wire/versions.js';
 import type {
-  BundleDiscovery,
-  BundleListPage,
-  BundleListRequest,
-  BundlePeer,
-  BundlePeerClient,
+  ToolAndDataBundleDiscovery,
+  ToolAndDataBundleListPage,
+  ToolAndDataBundleListRequest,
+  ToolAndDataBundlePeer,
+  ToolAndDataBundlePeerClient,
 } from '../network/bundles/discovery.js';
-import type { BundleSubscriber } from '../network/bundles/subscriptions.js';
+import type { ToolAndDataBundleSubscriber } from '../network/bundles/subscriptions.js';
 import type { PeerBook } from './peer-book.js';
 
-export class BundleRpcEndpoint implements BundlePeerClient {
+export class ToolAndDataBundleRpcEndpoint implements ToolAndDataBundlePeerClient {
   constructor(
     private readonly deps: {
       host: Pick<P2pHost, 'handle' | 'openStream'>;
@@ -32,18 +32,18 @@ export class BundleRpcEndpoint implements BundlePeerClient {
   ) {}
 
   serve(
-    discovery: Pick<BundleDiscovery, 'page' | 'verify'>,
-    subscriptions: Pick<BundleSubscriber, 'respond'>,
+    discovery: Pick<ToolAndDataBundleDiscovery, 'page' | 'verify'>,
+    subscriptions: Pick<ToolAndDataBundleSubscriber, 'respond'>,
   ): Promise<void> {
     return serveCalls(this.deps, 'bundles', [
-      defineRpcHandler(bundleListCall, async (request) => discovery.page(request)),
-      defineRpcHandler(bundleOfferCall, ({ bundles, mode }, { peer }) =>
+      defineRpcHandler(toolAndDataBundleListCall, async (request) => discovery.page(request)),
+      defineRpcHandler(toolOrDataBundleOfferCall, ({ bundles, mode }, { peer }) =>
         subscriptions.respond(discovery.verify(bundles, peer), mode, peer),
       ),
     ]);
   }
 
-  list(): BundlePeer[] {
+  list(): ToolAndDataBundlePeer[] {
     const { peers } = this.deps;
     return peers.statuses().flatMap(({ peerId: peer, routable, addresses, version }) => {
       const member = peers.get(peer);
@@ -60,16 +60,20 @@ export class BundleRpcEndpoint implements BundlePeerClient {
     return this.deps.peers.onChange(listener);
   }
 
-  bundlesOf(peer: string, request: BundleListRequest, signal: AbortSignal): Promise<BundleListPage> {
-    return callPeer(this.deps.host, peer, bundleListCall, request, signal);
+  bundlesOf(
+    peer: string,
+    request: ToolAndDataBundleListRequest,
+    signal: AbortSignal,
+  ): Promise<ToolAndDataBundleListPage> {
+    return callPeer(this.deps.host, peer, toolAndDataBundleListCall, request, signal);
   }
 
   offer(
     peer: string,
-    bundles: SignedBundle[],
-    mode: BundleOfferMode,
+    bundles: SignedToolOrDataBundle[],
+    mode: ToolOrDataBundleOfferMode,
     signal: AbortSignal,
-  ): Promise<BundleOfferResponse> {
-    return callPeer(this.deps.host, peer, bundleOfferCall, { bundles, mode }, signal);
+  ): Promise<ToolOrDataBundleOfferResponse> {
+    return callPeer(this.deps.host, peer, toolOrDataBundleOfferCall, { bundles, mode }, signal);
   }
 }

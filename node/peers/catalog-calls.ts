@@ -1,16 +1,16 @@
 /** A node's client and server of `/galaxy/catalog/1`, which reports and finds tools and reference data. */
 import type { z } from 'zod';
 import {
-  fingerprintRequirement,
-  type RequirementFingerprint,
+  fingerprintToolOrReference,
   ToolAndReferenceCatalog,
+  type ToolOrReferenceFingerprint,
 } from '../../protocol/account/catalog.js';
-import { getShortNodeHash, type RunRequirement } from '../../protocol/account/needs.js';
+import { getShortNodeHash, type ToolOrDataRequirement } from '../../protocol/account/needs.js';
 import {
-  ACCOUNT_REQUIREMENTS_MAX,
-  type AccountRequirementsReport,
-  catalogCalls,
-  REQUIREMENTS_PER_CALL_MAX,
+  ACCOUNT_TOOL_AND_DATA_NEEDS_MAX,
+  type AccountToolAndDataNeedsReport,
+  TOOLS_AND_REFERENCES_PER_RPC_MAX,
+  toolAndReferenceCatalogCalls,
 } from '../../protocol/calls/catalog.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
@@ -19,17 +19,17 @@ import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
 import { runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
 import { callPeer, defineRpcHandler, type RpcMethodDefinition, serveCalls } from '../../protocol/wire/rpc.js';
 import { isAtLeastVersion030 } from '../../protocol/wire/versions.js';
-import type { ToolCoverageQueries } from '../network/drain/unserved.js';
-import { type HolderList, isHolderReachable, listConnectedNodeIds } from '../network/replication/holders.js';
-import type { CoordinatorRegistration } from './registration.js';
+import type { DrainToolCoverageQueries } from '../network/drain/unserved.js';
+import { isHolderReachable, listConnectedNodeIds, type ReplicaHolderList } from '../network/replication/holders.js';
+import type { NodeRegistrationClient } from './registration.js';
 
 export interface ToolCatalogRpcEndpointDeps {
   host: Pick<P2pHost, 'peerId' | 'handle' | 'openStream'>;
   coordinator: string;
-  registration: Pick<CoordinatorRegistration, 'registered' | 'coordinatorVersion'>;
-  peers: Pick<HolderList, 'list'>;
+  registration: Pick<NodeRegistrationClient, 'registered' | 'coordinatorVersion'>;
+  peers: Pick<ReplicaHolderList, 'list'>;
   catalog(): ToolAndReferenceCatalog;
-  newerDigest(need: RunRequirement): string | undefined;
+  newerDigest(need: ToolOrDataRequirement): string | undefined;
   isLeaving(): boolean;
   clock: Clock;
   log: Logger;
@@ -37,16 +37,16 @@ export interface ToolCatalogRpcEndpointDeps {
 
 const RESPONSE_TIMEOUT_MS = 3000;
 
-export class ToolCatalogRpcEndpoint implements ToolCoverageQueries, LifecycleService {
+export class ToolCatalogRpcEndpoint implements DrainToolCoverageQueries, LifecycleService {
   constructor(private readonly deps: ToolCatalogRpcEndpointDeps) {}
 
   async start(): Promise<void> {
     const { host, catalog, isLeaving } = this.deps;
     await serveCalls(this.deps, 'catalog', [
-      defineRpcHandler(catalogCalls.nodesWith, async ({ needs }) => ({
+      defineRpcHandler(toolAndReferenceCatalogCalls.nodesWith, async ({ needs }) => ({
         nodes: isLeaving() || ToolAndReferenceCatalog.lacking(needs)(catalog()).length > 0 ? [] : [host.peerId],
       })),
-      defineRpcHandler(catalogCalls.newerDigests, async ({ needs }) => ({
+      defineRpcHandler(toolAndReferenceCatalogCalls.newerDigests, async ({ needs }) => ({
         digests: needs.map((need) => this.deps.newerDigest(need) ?? null),
       })),
     ]);
@@ -61,11 +61,11 @@ export class ToolCatalogRpcEndpoint implements ToolCoverageQueries, LifecycleSer
   /**
    * Finds the nodes that have all of `needs`. Queries the coordinator or, if it does not respond, this node's contacts.
    */
-  async nodesWith(needs: readonly RunRequirement[], signal: AbortSignal): Promise<string[]> {
-    const left = needs.map(fingerprintRequirement);
-    let nodes = await this.nodesWithAll(left.splice(0, REQUIREMENTS_PER_CALL_MAX), signal);
+  async nodesWith(needs: readonly ToolOrDataRequirement[], signal: AbortSignal): Promise<string[]> {
+    const left = needs.map(fingerprintToolOrReference);
+    let nodes = await this.nodesWithAll(left.splice(0, TOOLS_AND_REFERENCES_PER_RPC_MAX), signal);
     while (left.length > 0) {
-      const also = new Set(await this.nodesWithAll(left.splice(0, REQUIREMENTS_PER_CALL_MAX), signal));
+      const also = new Set(await this.nodesWithAll(left.splice(0, TOOLS_AND_REFERENCES_PER_RPC_MAX), signal));
       nodes = nodes.filter((node) => also.has(node));
     }
     return nodes;
@@ -75,11 +75,13 @@ export class ToolCatalogRpcEndpoint implements ToolCoverageQueries, LifecycleSer
    * Queries a node, given by its short PeerId hash, for a newer digest of each tool or reference data requirement.
    * Returns an empty list if it does not respond.
    */
-  async newerDigests(node: string, needs: RunRequirement[], signal: AbortSignal): Promise<(string | null)[]> {
+  async newerDigests(node: string, needs: ToolOrDataRequirement[], signal: AbortSignal): Promise<(string | null)[]> {
     const { host, peers, log } = this.deps;
     const peer = peers.list().find((one) => isHolderReachable(one) && getShortNodeHash(one.peer) === node)?.peer;
     try {
-      return peer ? (await callPeer(host, peer, catalogCalls.newerDigests, { needs }, signal)).digests : [];
+      return peer
+        ? (await callPeer(host, peer, toolAndReferenceCatalogCalls.newerDigests, { needs }, signal)).digests
+        : [];
     } catch (err) {
       signal.throwIfAborted();
       log.debug({ peer, err }, 'failed to query a peer for newer digests of the jobs that it accepted');
@@ -88,37 +90,37 @@ export class ToolCatalogRpcEndpoint implements ToolCoverageQueries, LifecycleSer
   }
 
   async advertise({ bytes }: ToolAndReferenceCatalog, signal: AbortSignal): Promise<void> {
-    await this.callCoordinator(catalogCalls.advertise, { catalog: bytes.toString('base64') }, signal);
+    await this.callCoordinator(toolAndReferenceCatalogCalls.advertise, { catalog: bytes.toString('base64') }, signal);
   }
 
-  async report(reports: AccountRequirementsReport[], signal: AbortSignal): Promise<void> {
-    await this.callCoordinator(catalogCalls.report, { reports }, signal);
+  async report(reports: AccountToolAndDataNeedsReport[], signal: AbortSignal): Promise<void> {
+    await this.callCoordinator(toolAndReferenceCatalogCalls.report, { reports }, signal);
   }
 
-  async requested(account: string, wanted: readonly RunRequirement[], signal: AbortSignal): Promise<boolean> {
-    const needs = wanted.slice(0, ACCOUNT_REQUIREMENTS_MAX).map(fingerprintRequirement);
-    return (await this.callCoordinator(catalogCalls.requested, { account, needs }, signal)).moves;
+  async requested(account: string, wanted: readonly ToolOrDataRequirement[], signal: AbortSignal): Promise<boolean> {
+    const needs = wanted.slice(0, ACCOUNT_TOOL_AND_DATA_NEEDS_MAX).map(fingerprintToolOrReference);
+    return (await this.callCoordinator(toolAndReferenceCatalogCalls.requested, { account, needs }, signal)).moves;
   }
 
   moves(accounts: string[], signal: AbortSignal) {
-    return this.callCoordinator(catalogCalls.moves, { accounts }, signal);
+    return this.callCoordinator(toolAndReferenceCatalogCalls.moves, { accounts }, signal);
   }
 
-  unique(needs: RequirementFingerprint[], signal?: AbortSignal) {
-    return this.callCoordinator(catalogCalls.unique, { needs }, signal);
+  unique(needs: ToolOrReferenceFingerprint[], signal?: AbortSignal) {
+    return this.callCoordinator(toolAndReferenceCatalogCalls.unique, { needs }, signal);
   }
 
   async unserved(accounts: string[], signal?: AbortSignal) {
-    return (await this.callCoordinator(catalogCalls.unserved, { accounts }, signal)).accounts;
+    return (await this.callCoordinator(toolAndReferenceCatalogCalls.unserved, { accounts }, signal)).accounts;
   }
 
-  private async nodesWithAll(needs: RequirementFingerprint[], signal: AbortSignal): Promise<string[]> {
+  private async nodesWithAll(needs: ToolOrReferenceFingerprint[], signal: AbortSignal): Promise<string[]> {
     const { host, coordinator, peers, clock, log } = this.deps;
     const queryOne = async (peer: string) => {
       try {
         return (
           await runWithTimeout(clock, RESPONSE_TIMEOUT_MS, signal, (limit) =>
-            callPeer(host, peer, catalogCalls.nodesWith, { needs }, limit),
+            callPeer(host, peer, toolAndReferenceCatalogCalls.nodesWith, { needs }, limit),
           )
         ).nodes;
       } catch (error) {

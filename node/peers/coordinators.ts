@@ -6,8 +6,8 @@
 import {
   directoryChangeEscrowCalls,
   exchangeCoordinatorListCall,
-  firstStandbyPage,
   standbyErrors,
+  takeFirstStandbySyncPage,
 } from '../../protocol/calls/standby.js';
 import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
 import { describeError } from '../../protocol/runtime/errors.js';
@@ -15,7 +15,7 @@ import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import { BackgroundTasks } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
-import type { Store } from '../../protocol/runtime/store/store.js';
+import type { KeyValueStore } from '../../protocol/runtime/store/store.js';
 import { Semaphore } from '../../protocol/runtime/waiting/semaphore.js';
 import type { SignedCoordinatorList } from '../../protocol/trust/coordinator-list.js';
 import {
@@ -26,18 +26,18 @@ import {
   SOLE_COORDINATOR_MACHINE_NUMBER,
   verifyCoordinatorList,
 } from '../../protocol/trust/coordinator-list.js';
-import type { MemberList } from '../../protocol/trust/members.js';
+import type { NodeMembershipList } from '../../protocol/trust/members.js';
 import type { RpcHandler } from '../../protocol/wire/rpc.js';
 import { callPeer, defineRpcHandler, serveCalls } from '../../protocol/wire/rpc.js';
-import { NODE_NAMESPACE } from '../namespaces.js';
-import { StandbyChangeStore } from './deposits.js';
+import { NODE_DATABASE_NAMESPACES } from '../namespaces.js';
+import { StandbyDirectoryChangeEscrow } from './deposits.js';
 
 const KEY = 'newest';
 
 export interface CoordinatorListTrackerDeps {
   host: Pick<P2pHost, 'handle' | 'openStream' | 'onPeer' | 'connectedPeers' | 'disconnect'>;
-  members: Pick<MemberList, 'network' | 'coordinator' | 'get'>;
-  store: Store;
+  members: Pick<NodeMembershipList, 'network' | 'coordinator' | 'get'>;
+  store: KeyValueStore;
   /** Called when a newer coordinator list has been stored, or the coordinator has contacted this node. */
   onFound(): void;
   clock: Clock;
@@ -51,19 +51,19 @@ export class CoordinatorListTracker implements LifecycleService {
    * coordinator cannot add a change after its successor has fetched them.
    */
   private readonly mutex = new Semaphore(1);
-  private readonly deposits: StandbyChangeStore;
+  private readonly deposits: StandbyDirectoryChangeEscrow;
   private readonly background: BackgroundTasks;
   private failures = 0;
   private release: Cancel | undefined;
 
   constructor(private readonly deps: CoordinatorListTrackerDeps) {
-    this.deposits = new StandbyChangeStore(deps.store);
+    this.deposits = new StandbyDirectoryChangeEscrow(deps.store);
     this.background = new BackgroundTasks(deps);
   }
 
   async start(): Promise<void> {
     const { store, members, host } = this.deps;
-    const stored = await store.get(NODE_NAMESPACE.roster, KEY);
+    const stored = await store.get(NODE_DATABASE_NAMESPACES.roster, KEY);
     this.roster = stored && verifyCoordinatorList(Buffer.from(stored).toString('utf8'), members);
     await this.deposits.start();
     await serveCalls(this.deps, 'standby', this.createHandlers());
@@ -139,7 +139,7 @@ export class CoordinatorListTracker implements LifecycleService {
         return {};
       }),
       defineRpcHandler(directoryChangeEscrowCalls.collect, async ({ roster, after }, { peer }) => ({
-        deposits: await fenced(roster, peer, () => firstStandbyPage(deposits.after(after))),
+        deposits: await fenced(roster, peer, () => takeFirstStandbySyncPage(deposits.after(after))),
       })),
       defineRpcHandler(directoryChangeEscrowCalls.release, async ({ roster, through }, { peer }) => {
         await fenced(roster, peer, () => deposits.release(through));
@@ -159,7 +159,7 @@ export class CoordinatorListTracker implements LifecycleService {
     const before = this.roster;
     const roster = token === before?.token ? before : verifyCoordinatorList(token, members);
     if (!isNewerCoordinatorList(roster, before)) return roster.term;
-    await store.commit([{ ns: NODE_NAMESPACE.roster, key: KEY, value: token }]);
+    await store.commit([{ ns: NODE_DATABASE_NAMESPACES.roster, key: KEY, value: token }]);
     this.roster = roster;
     this.failures = 0;
     log.info({ term: roster.term, seat: roster.active }, "stored a newer list of the coordinator's addresses");

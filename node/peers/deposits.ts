@@ -7,17 +7,17 @@ import type { EncryptedDirectoryChange } from '../../protocol/calls/standby.js';
 import { standbyErrors } from '../../protocol/calls/standby.js';
 import { toSortableKey } from '../../protocol/log/namespaces.js';
 import { deleteRows } from '../../protocol/runtime/store/delete-rows.js';
-import type { Store } from '../../protocol/runtime/store/store.js';
-import { NODE_NAMESPACE } from '../namespaces.js';
+import type { KeyValueStore } from '../../protocol/runtime/store/store.js';
+import { NODE_DATABASE_NAMESPACES } from '../namespaces.js';
 
-const NS = NODE_NAMESPACE.deposits;
+const NS = NODE_DATABASE_NAMESPACES.deposits;
 const CHARS_MAX = 128 * 2 ** 20;
 
 /** The encrypted directory changes stored for an offline standby. Not safe for concurrent calls. */
-export class StandbyChangeStore {
+export class StandbyDirectoryChangeEscrow {
   private chars = 0;
 
-  constructor(private readonly store: Store) {}
+  constructor(private readonly store: KeyValueStore) {}
 
   async start(): Promise<void> {
     this.chars = 0;
@@ -50,7 +50,7 @@ export class StandbyChangeStore {
  * Blocks a downgrade while this node stores changes for the standby, because 0.2.0 would not return them after a
  * takeover.
  */
-export async function findStandbyChangeDowngradeBlockers(store: Store): Promise<string[]> {
+export async function findStandbyChangeDowngradeBlockers(store: KeyValueStore): Promise<string[]> {
   for await (const _ of store.iterate(NS, { limit: 1 })) {
     return [
       "it stores changes for the coordinator's standby (start the node, and let the standby catch up or remove it)",

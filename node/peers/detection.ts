@@ -7,12 +7,15 @@ import {
   decodeMembershipGossip,
   encodeMembershipGossip,
   isSignificantFreeSpaceChange,
-  issueAnnouncement,
+  issueMembershipAnnouncement,
   type MemberAnnouncement,
   membershipGossipTopic,
   verifyMemberAnnouncement,
 } from '../../protocol/membership/announcement.js';
-import { MemberAnnouncementStore, syncAnnouncementsCall } from '../../protocol/membership/announcement-store.js';
+import {
+  SignedNodeAnnouncementStore,
+  syncNodeAnnouncementsCall,
+} from '../../protocol/membership/announcement-store.js';
 import {
   FAILURE_DETECTOR_TICK_MS,
   FailureDetector,
@@ -30,7 +33,7 @@ import type { Random } from '../../protocol/runtime/random.js';
 import { runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
 import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
 import type { Signer } from '../../protocol/trust/identity.js';
-import type { MemberList } from '../../protocol/trust/members.js';
+import type { NodeMembershipList } from '../../protocol/trust/members.js';
 import { callPeer, defineRpcHandler, type RpcHandler } from '../../protocol/wire/rpc.js';
 import type { PeerConnectionManager } from './contacts.js';
 
@@ -49,30 +52,30 @@ const GOSSIP_FIRST_MS = 100;
 /** Maximum number of response pages in one state exchange with a peer. The rest follows in the next exchange. */
 const EXCHANGE_PAGES_MAX = 40;
 
-export type OwnAnnouncedStatus = Omit<MemberAnnouncement, 'peer' | 'refutation' | 'sequence' | 'leaves'>;
+export type OwnAnnouncedNodeStatus = Omit<MemberAnnouncement, 'peer' | 'refutation' | 'sequence' | 'leaves'>;
 
 export interface FailureDetectionServiceDeps {
   host: Pick<P2pHost, 'peerId' | 'clock' | 'subscribe' | 'publish' | 'openStream' | 'onPeer' | 'connectedPeers'>;
   signer: Signer;
-  members: Pick<MemberList, 'admits' | 'get' | 'onChange'>;
+  members: Pick<NodeMembershipList, 'admits' | 'get' | 'onChange'>;
   contacts: Pick<PeerConnectionManager, 'onChosen' | 'onLost'>;
   clock: Clock;
   random: Random;
   log: Logger;
   /** Returns the status that this node announces to the members. */
-  saying: () => OwnAnnouncedStatus;
+  saying: () => OwnAnnouncedNodeStatus;
 }
 
 export class FailureDetectionService implements LifecycleService {
   private readonly detector: FailureDetector;
-  private readonly standings = new MemberAnnouncementStore();
+  private readonly standings = new SignedNodeAnnouncementStore();
   private readonly background: BackgroundTasks;
   private readonly cancels: Cancel[] = [];
   private readonly listeners = new Listeners<string>();
   private sequence = 0;
   private refutation = 0;
   private isLeaving = false;
-  private announced: { saying: OwnAnnouncedStatus; token: string; at: number } | undefined;
+  private announced: { saying: OwnAnnouncedNodeStatus; token: string; at: number } | undefined;
 
   constructor(
     private readonly deps: FailureDetectionServiceDeps,
@@ -154,7 +157,7 @@ export class FailureDetectionService implements LifecycleService {
 
   /** Returns the handler for state exchanges, to be served under `/galaxy/members/1`. */
   call(): RpcHandler {
-    return defineRpcHandler(syncAnnouncementsCall, async ({ announcement, accusations, groups }, { peer }) => {
+    return defineRpcHandler(syncNodeAnnouncementsCall, async ({ announcement, accusations, groups }, { peer }) => {
       this.learn(announcement, true);
       for (const one of accusations) this.applyEffects(this.detector.accused(peer, one));
       const { announcements, hasMore } = this.standings.beyond(groups);
@@ -262,7 +265,7 @@ export class FailureDetectionService implements LifecycleService {
         const { announcements, accusations, hasMore } = await callPeer(
           host,
           peer,
-          syncAnnouncementsCall,
+          syncNodeAnnouncementsCall,
           request,
           signal,
           clock,
@@ -313,7 +316,7 @@ export class FailureDetectionService implements LifecycleService {
     const saying = this.deps.saying();
     const { sequence, refutation, isLeaving: leaves } = this;
     const content = { network: this.options.network, ...saying, refutation, sequence, ...(leaves ? { leaves } : {}) };
-    const token = issueAnnouncement(this.deps.signer, content);
+    const token = issueMembershipAnnouncement(this.deps.signer, content);
     // Store this node's own announcement too, or its membership digest would never match those of its peers.
     this.standings.keep({ peer: this.deps.host.peerId, ...content }, token);
     this.announced = { saying, token, at: this.deps.clock.monotonic() };

@@ -1,10 +1,10 @@
 /** Synchronises this node's tombstones with the coordinator, and reports the local progress of each erasure. */
 import type { z } from 'zod';
 import {
-  erasureCalls,
-  erasureErrors,
+  ACCOUNT_TOMBSTONES_PAGE_MAX,
+  accountErasureCalls,
+  accountErasureErrors,
   type HolderErasureStatus,
-  TOMBSTONES_PAGE_MAX,
   type UnerasedBackups,
 } from '../../protocol/calls/erasure.js';
 import type { ErasureSyncState } from '../../protocol/calls/register.js';
@@ -18,10 +18,10 @@ import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
 import { getExponentialDelayMs } from '../../protocol/runtime/waiting/backoff.js';
 import { WakeupSignal } from '../../protocol/runtime/waiting/wakeup.js';
-import { checkTombstone, signErasureOrder } from '../../protocol/trust/erasure.js';
+import { signErasureOrder, verifyAccountTombstone } from '../../protocol/trust/erasure.js';
 import type { Signer } from '../../protocol/trust/identity.js';
 import { callPeer, type RpcMethodDefinition } from '../../protocol/wire/rpc.js';
-import type { ErasureAuthority } from '../network/erasure/authority.js';
+import type { AccountErasureAuthority } from '../network/erasure/authority.js';
 
 export interface ErasureClientDeps {
   host: Pick<P2pHost, 'openStream' | 'isConnected'>;
@@ -43,7 +43,7 @@ export interface ErasureClientDeps {
   log: Logger;
 }
 
-export class ErasureClient implements ErasureAuthority, LifecycleService {
+export class ErasureClient implements AccountErasureAuthority, LifecycleService {
   private readonly background: BackgroundTasks;
   private readonly wakeup: WakeupSignal;
   /**
@@ -112,25 +112,27 @@ export class ErasureClient implements ErasureAuthority, LifecycleService {
   }
 
   check(account: string): Promise<{ libraries: number; entries: number }> {
-    return this.callCoordinator(erasureCalls.check, { account });
+    return this.callCoordinator(accountErasureCalls.check, { account });
   }
 
   async order(account: string): Promise<void> {
     const { signer, tombstones, coordinator } = this.deps;
-    const { tombstone } = await this.callCoordinator(erasureCalls.order, { order: signErasureOrder(signer, account) });
-    await tombstones.add([checkTombstone(tombstone, coordinator)]);
+    const { tombstone } = await this.callCoordinator(accountErasureCalls.order, {
+      order: signErasureOrder(signer, account),
+    });
+    await tombstones.add([verifyAccountTombstone(tombstone, coordinator)]);
   }
 
   async unsharedFiles(account: string, after: string | undefined): Promise<string[] | null> {
     // Before this node has confirmed, the coordinator's list may lack files that only this node knew of.
     if (!this.confirmed.has(account)) return null;
-    return (await this.callCoordinator(erasureCalls.files, { account, after })).blobs;
+    return (await this.callCoordinator(accountErasureCalls.files, { account, after })).blobs;
   }
 
   async holders(account: string): Promise<HolderErasureStatus[]> {
     const all: HolderErasureStatus[] = [];
     for (;;) {
-      const { holders } = await this.callCoordinator(erasureCalls.holders, { account, offset: all.length });
+      const { holders } = await this.callCoordinator(accountErasureCalls.holders, { account, offset: all.length });
       if (holders.length === 0) return all;
       all.push(...holders);
     }
@@ -147,15 +149,17 @@ export class ErasureClient implements ErasureAuthority, LifecycleService {
     const localOnly = new Map(tombstones.countersigned().map((one) => [one.token, one]));
     let after: string | undefined;
     do {
-      const { tombstones: tokens } = await this.callCoordinator(erasureCalls.list, { after });
-      const page = tokens.map((token) => localOnly.get(token) ?? checkTombstone(token, coordinator));
+      const { tombstones: tokens } = await this.callCoordinator(accountErasureCalls.list, { after });
+      const page = tokens.map((token) => localOnly.get(token) ?? verifyAccountTombstone(token, coordinator));
       await tombstones.add(page);
       for (const token of tokens) localOnly.delete(token);
       after = page.at(-1)?.account;
     } while (after !== undefined);
     const lost = [...localOnly.keys()];
     while (lost.length > 0)
-      await this.callCoordinator(erasureCalls.restore, { tombstones: lost.splice(0, TOMBSTONES_PAGE_MAX) });
+      await this.callCoordinator(accountErasureCalls.restore, {
+        tombstones: lost.splice(0, ACCOUNT_TOMBSTONES_PAGE_MAX),
+      });
   }
 
   /** Reports the pending erasure progress to the coordinator. Returns false if it must be retried. */
@@ -171,14 +175,14 @@ export class ErasureClient implements ErasureAuthority, LifecycleService {
     const repositoryStore = await storeWithLogUntil(this.changedAt);
     if (repositoryStore === undefined || isPaused()) return false;
     while (due.length > 0) {
-      const accounts = due.splice(0, TOMBSTONES_PAGE_MAX);
+      const accounts = due.splice(0, ACCOUNT_TOMBSTONES_PAGE_MAX);
       for (const one of accounts) {
         for await (const blobs of files.pages(one.account)) {
-          await this.callCoordinator(erasureCalls.addFiles, { account: one.account, blobs });
+          await this.callCoordinator(accountErasureCalls.addFiles, { account: one.account, blobs });
           one.hadFiles = true;
         }
       }
-      await this.callCoordinator(erasureCalls.confirm, { accounts, repositoryStore, untouched: untouched() });
+      await this.callCoordinator(accountErasureCalls.confirm, { accounts, repositoryStore, untouched: untouched() });
       for (const one of accounts) confirmed.set(one.account, one);
     }
     onProgress();
@@ -190,9 +194,12 @@ export class ErasureClient implements ErasureAuthority, LifecycleService {
     request: z.input<Req>,
   ) {
     const { host, coordinator } = this.deps;
-    if (!host.isConnected(coordinator)) throw erasureErrors('no-coordinator', { reason: 'it cannot be reached' });
+    if (!host.isConnected(coordinator))
+      throw accountErasureErrors('no-coordinator', { reason: 'it cannot be reached' });
     if (this.news === undefined) {
-      throw erasureErrors('no-coordinator', { reason: 'it runs an older version or has not admitted this node' });
+      throw accountErasureErrors('no-coordinator', {
+        reason: 'it runs an older version or has not admitted this node',
+      });
     }
     return callPeer(host, coordinator, def, request, this.background.signal);
   }

@@ -12,7 +12,7 @@ import type { Clock } from '../../protocol/runtime/clock.js';
 import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
-import type { ProxyDeps } from '../../protocol/wire/http-proxy.js';
+import type { HttpProxyDeps } from '../../protocol/wire/http-proxy.js';
 import { KeyedSemaphore, TunnelAgent } from '../../protocol/wire/http-tunnel.js';
 import { getNodeNumberFromId } from '../../protocol/wire/ids.js';
 import { callPeer, defineRpcHandler, serveCalls } from '../../protocol/wire/rpc.js';
@@ -22,8 +22,8 @@ const CONCURRENT_REQUESTS_MAX = 256;
 const REQUESTS_WAITING_MAX = 1024;
 const HINTS_MAX = 4;
 
-export class FallbackRoutingRpcEndpoint implements LifecycleService {
-  readonly tunnel: ProxyDeps;
+export class FallbackUserRoutingRpcEndpoint implements LifecycleService {
+  readonly tunnel: HttpProxyDeps;
 
   constructor(
     private readonly deps: {

@@ -4,9 +4,9 @@
  */
 import type { z } from 'zod';
 import {
+  type DrainInventoryComparisonResponse,
   type DrainInventoryItem,
-  handoverCalls,
-  type InventoryComparisonResponse,
+  nodeDrainCalls,
 } from '../../protocol/calls/handover.js';
 import { DomainError } from '../../protocol/runtime/errors.js';
 import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
@@ -18,7 +18,7 @@ import type { AssignedHomeNode } from '../network/homes/hand-over.js';
 // Register the error definitions, so that the coordinator's rejections can be rebuilt from their codes.
 import '../../protocol/calls/directory-errors.js';
 
-export class HandoverClient implements CoordinatorDrainApi {
+export class DrainAndAccountMoveClient implements CoordinatorDrainApi {
   constructor(
     private readonly deps: {
       host: Pick<P2pHost, 'openStream' | 'isConnected'>;
@@ -35,32 +35,32 @@ export class HandoverClient implements CoordinatorDrainApi {
   }
 
   terms(signal: AbortSignal): Promise<{ copies: number; domains: number }> {
-    return this.callCoordinator(handoverCalls.terms, {}, signal);
+    return this.callCoordinator(nodeDrainCalls.terms, {}, signal);
   }
 
   announce(
     acceptCopies: number | undefined,
     signal: AbortSignal,
   ): Promise<{ copies: number; domains: number; accounts: number }> {
-    return this.callCoordinator(handoverCalls.announce, acceptCopies === undefined ? {} : { acceptCopies }, signal);
+    return this.callCoordinator(nodeDrainCalls.announce, acceptCopies === undefined ? {} : { acceptCopies }, signal);
   }
 
   async away(forMs: number, signal: AbortSignal): Promise<number> {
-    return (await this.callCoordinator(handoverCalls.away, { forMs }, signal)).until;
+    return (await this.callCoordinator(nodeDrainCalls.away, { forMs }, signal)).until;
   }
 
   async rehome(account: string, signal: AbortSignal): Promise<AssignedHomeNode> {
     await this.deps.beforeMove?.(signal);
-    return this.callCoordinator(handoverCalls.rehome, { account }, signal);
+    return this.callCoordinator(nodeDrainCalls.rehome, { account }, signal);
   }
 
   async mayGoHome(accounts: string[], signal: AbortSignal): Promise<string[]> {
-    return (await this.callCoordinator(handoverCalls.mayGoHome, { accounts }, signal)).accounts;
+    return (await this.callCoordinator(nodeDrainCalls.mayGoHome, { accounts }, signal)).accounts;
   }
 
   async goHome(account: string, signal: AbortSignal): Promise<AssignedHomeNode> {
     await this.deps.beforeMove?.(signal);
-    return this.callCoordinator(handoverCalls.goHome, { account }, signal);
+    return this.callCoordinator(nodeDrainCalls.goHome, { account }, signal);
   }
 
   async inventory(
@@ -69,19 +69,19 @@ export class HandoverClient implements CoordinatorDrainApi {
     last: boolean,
     signal: AbortSignal,
   ): Promise<number> {
-    return (await this.callCoordinator(handoverCalls.inventory, { page, items: [...items], last }, signal)).items;
+    return (await this.callCoordinator(nodeDrainCalls.inventory, { page, items: [...items], last }, signal)).items;
   }
 
-  compare(root: string, round: number, signal: AbortSignal): Promise<InventoryComparisonResponse> {
-    return this.callCoordinator(handoverCalls.compare, { root, round }, signal);
+  compare(root: string, round: number, signal: AbortSignal): Promise<DrainInventoryComparisonResponse> {
+    return this.callCoordinator(nodeDrainCalls.compare, { root, round }, signal);
   }
 
   async receipt(root: string, signal: AbortSignal): Promise<string> {
-    return (await this.callCoordinator(handoverCalls.receipt, { root }, signal)).receipt;
+    return (await this.callCoordinator(nodeDrainCalls.receipt, { root }, signal)).receipt;
   }
 
   async cancel(signal: AbortSignal): Promise<void> {
-    await this.callCoordinator(handoverCalls.cancel, {}, signal);
+    await this.callCoordinator(nodeDrainCalls.cancel, {}, signal);
   }
 
   private async callCoordinator<Req extends z.ZodType, Res extends z.ZodType>(

@@ -10,16 +10,16 @@ import {
   heartbeatTopic,
   validateHeartbeat,
 } from '../../protocol/membership/heartbeat.js';
-import { PeerTable } from '../../protocol/membership/peer-table.js';
+import { PeerLivenessTable } from '../../protocol/membership/peer-table.js';
 import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
 import { BackgroundTasks, type LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
-import type { MemberList } from '../../protocol/trust/members.js';
+import type { NodeMembershipList } from '../../protocol/trust/members.js';
 
 export interface LegacyGossipHeartbeatsDeps {
   host: Pick<P2pHost, 'subscribe' | 'publish' | 'peerId'>;
-  members: Pick<MemberList, 'admits' | 'list' | 'onChange' | 'get'>;
+  members: Pick<NodeMembershipList, 'admits' | 'list' | 'onChange' | 'get'>;
   clock: Clock;
   log: Logger;
   /** Returns this node's current status for a heartbeat. */
@@ -31,7 +31,7 @@ export interface LegacyGossipHeartbeatsDeps {
 const TICK_MS = 1000;
 
 export class LegacyGossipHeartbeats implements LifecycleService {
-  readonly table: PeerTable;
+  readonly table: PeerLivenessTable;
   private readonly background: BackgroundTasks;
   private readonly cancels: Cancel[] = [];
   private sequence = 0;
@@ -42,7 +42,7 @@ export class LegacyGossipHeartbeats implements LifecycleService {
     private readonly options: { network: string; onlyForOlder?: boolean },
   ) {
     this.background = new BackgroundTasks({ log: deps.log });
-    this.table = new PeerTable({ log: deps.log }, { tickMs: TICK_MS }, deps.clock.monotonic());
+    this.table = new PeerLivenessTable({ log: deps.log }, { tickMs: TICK_MS }, deps.clock.monotonic());
   }
 
   async start(): Promise<void> {

@@ -10,15 +10,15 @@ import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
 import { withoutControlCharacters } from '../../protocol/runtime/text/text.js';
 import { callPeer, defineRpcHandler, serveCalls } from '../../protocol/wire/rpc.js';
-import type { JobHandover } from '../jobs/handover/job-handover.js';
-import type { HomeNodeClient } from '../jobs/handover/outbox.js';
+import type { MovedAccountJobHandover } from '../jobs/handover/job-handover.js';
+import type { HomeNodeJobReportClient } from '../jobs/handover/outbox.js';
 import type { RemoteJob, RemoteJobStatus } from '../jobs/handover/remote-runs.js';
 
-export class JobHandoverRpcEndpoint implements HomeNodeClient {
+export class JobHandoverRpcEndpoint implements HomeNodeJobReportClient {
   constructor(
     private readonly deps: {
       host: Pick<P2pHost, 'handle' | 'openStream'>;
-      across: Pick<JobHandover, 'acceptOutcome' | 'acceptGaveUp' | 'wordsOn'>;
+      across: Pick<MovedAccountJobHandover, 'acceptOutcome' | 'acceptGaveUp' | 'wordsOn'>;
       /** Returns the PeerId of the account's home node. Rejects or returns undefined if it is unknown. */
       homeOf: (account: string) => Promise<string | undefined>;
       clock: Clock;

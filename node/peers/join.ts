@@ -11,17 +11,17 @@ import { defineErrors, getErrorMessage } from '../../protocol/runtime/errors.js'
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import { createDefaultLibp2pHost, type P2pHostFactory } from '../../protocol/runtime/p2p/create-host.js';
 import { packageVersion } from '../../protocol/runtime/package.js';
-import type { Store } from '../../protocol/runtime/store/store.js';
+import type { KeyValueStore } from '../../protocol/runtime/store/store.js';
 import { runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
-import { checkCredential } from '../../protocol/trust/credential.js';
+import { verifyMemberCredential } from '../../protocol/trust/credential.js';
 import { createSinglePeerGate } from '../../protocol/trust/gater.js';
 import type { NodeKey } from '../../protocol/trust/identity.js';
 import { assertInvitationNotExpired, parseInvitation } from '../../protocol/trust/invitation.js';
-import { MemberList } from '../../protocol/trust/members.js';
+import { NodeMembershipList } from '../../protocol/trust/members.js';
 import { CLOCK_SKEW_MAX_MS, PROTOCOL_LIMITS } from '../../protocol/wire/limits.js';
 import { callPeer } from '../../protocol/wire/rpc.js';
 import { OLDEST_PEER_VERSION } from '../../protocol/wire/versions.js';
-import { NODE_NAMESPACE } from '../namespaces.js';
+import { NODE_DATABASE_NAMESPACES } from '../namespaces.js';
 import {
   type JoinedNetworkRecord,
   readJoinedNetworkRecord,
@@ -64,7 +64,7 @@ export interface NetworkJoinResult {
 }
 
 export async function joinNetwork(
-  deps: { key: NodeKey; store: Store; clock: Clock; log: Logger; createHost?: P2pHostFactory },
+  deps: { key: NodeKey; store: KeyValueStore; clock: Clock; log: Logger; createHost?: P2pHostFactory },
   line: string,
   about: {
     listen: readonly string[];
@@ -123,16 +123,16 @@ export async function joinNetwork(
     if (skew > CLOCK_SKEW_MAX_MS) throw joinErrors('clock-off', { seconds: Math.round(skew / 1000) });
     if (response.coordinator !== invitation.coordinator)
       throw joinErrors('wrong-answer', { reason: 'it names another coordinator' });
-    const credential = checkCredential(response.credential, {
+    const credential = verifyMemberCredential(response.credential, {
       network: invitation.network,
       coordinator: response.coordinator,
     });
     if (credential.peerId !== key.peerId)
       throw joinErrors('wrong-answer', { reason: 'the credential is for another node' });
     reportStep(3, 'saving the credential and the member list');
-    const members = new MemberList(
+    const members = new NodeMembershipList(
       { store, log },
-      { network: invitation.network, coordinator: response.coordinator, namespace: NODE_NAMESPACE.members },
+      { network: invitation.network, coordinator: response.coordinator, namespace: NODE_DATABASE_NAMESPACES.members },
     );
     await members.start();
     await members.merge([response.credential, ...response.members]);
@@ -169,7 +169,7 @@ export async function joinNetwork(
  * Adds any revocation to the member list. Returns false if the query failed.
  */
 export async function checkOwnRevocation(
-  deps: { key: NodeKey; members: MemberList; clock: Clock; log: Logger; createHost?: P2pHostFactory },
+  deps: { key: NodeKey; members: NodeMembershipList; clock: Clock; log: Logger; createHost?: P2pHostFactory },
   record: Pick<JoinedNetworkRecord, 'network' | 'coordinator' | 'lobby' | 'credential'>,
   signal: AbortSignal,
 ): Promise<boolean> {

@@ -1,13 +1,13 @@
 /** Client and server of `/galaxy/lending/1`, between a job's home node and the node that lends it a job slot. */
 
 import {
-  type LendingJobOffer,
+  type JobOfferToLender,
+  type JobSlotAvailabilityRequest,
+  type JobSlotAvailabilityResponse,
   type LendingRejection,
-  type LendingSlotRequest,
-  type LendingSlotResponse,
   type LentJobAttemptRef,
   offerJobCall,
-  queryLendingSlotCall,
+  queryJobSlotAvailabilityCall,
   recallLentJobCall,
   renewLentJobCall,
 } from '../../protocol/calls/lending.js';
@@ -16,10 +16,10 @@ import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
 import { withoutControlCharacters } from '../../protocol/runtime/text/text.js';
 import { callPeer, defineRpcHandler, serveCalls } from '../../protocol/wire/rpc.js';
-import type { Lender } from '../jobs/lending/lender.js';
-import type { LenderClient } from '../jobs/lending/lent-jobs.js';
+import type { JobSlotLender } from '../jobs/lending/lender.js';
+import type { JobSlotLenderClient } from '../jobs/lending/lent-jobs.js';
 
-export class JobLendingRpcEndpoint implements LenderClient {
+export class JobLendingRpcEndpoint implements JobSlotLenderClient {
   constructor(
     private readonly deps: {
       host: Pick<P2pHost, 'handle' | 'openStream'>;
@@ -30,9 +30,9 @@ export class JobLendingRpcEndpoint implements LenderClient {
     },
   ) {}
 
-  async serve(lender: Pick<Lender, 'slot' | 'offer' | 'recall' | 'isOver'>): Promise<void> {
+  async serve(lender: Pick<JobSlotLender, 'slot' | 'offer' | 'recall' | 'isOver'>): Promise<void> {
     await serveCalls(this.deps, 'lending', [
-      defineRpcHandler(queryLendingSlotCall, async (request, { peer }) => lender.slot(peer, request)),
+      defineRpcHandler(queryJobSlotAvailabilityCall, async (request, { peer }) => lender.slot(peer, request)),
       defineRpcHandler(offerJobCall, async (offer, { peer }) => {
         const refusal = await lender.offer(peer, offer);
         return refusal === undefined ? {} : { refusal };
@@ -45,12 +45,16 @@ export class JobLendingRpcEndpoint implements LenderClient {
     ]);
   }
 
-  async slot(peer: string, request: LendingSlotRequest, signal: AbortSignal): Promise<LendingSlotResponse> {
-    const response = await callPeer(this.deps.host, peer, queryLendingSlotCall, request, signal);
+  async slot(
+    peer: string,
+    request: JobSlotAvailabilityRequest,
+    signal: AbortSignal,
+  ): Promise<JobSlotAvailabilityResponse> {
+    const response = await callPeer(this.deps.host, peer, queryJobSlotAvailabilityCall, request, signal);
     return 'refusal' in response ? { refusal: printable(response.refusal) } : response;
   }
 
-  async offer(peer: string, offer: LendingJobOffer, signal: AbortSignal): Promise<LendingRejection | undefined> {
+  async offer(peer: string, offer: JobOfferToLender, signal: AbortSignal): Promise<LendingRejection | undefined> {
     const { refusal } = await callPeer(this.deps.host, peer, offerJobCall, offer, signal);
     return refusal && printable(refusal);
   }

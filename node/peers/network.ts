@@ -5,7 +5,7 @@
  */
 
 import type { BlobStore } from '../../protocol/blobs/blob.js';
-import { FastTransferChannel } from '../../protocol/blobs/fast-lane.js';
+import { FastTransferChannel } from '../../protocol/blobs/fast-channel.js';
 import type { BandwidthThrottle } from '../../protocol/blobs/pace.js';
 import type { ServableExternalBlobs } from '../../protocol/blobs/serve.js';
 import { fetchMemberList } from '../../protocol/calls/fetch-members.js';
@@ -13,8 +13,8 @@ import type { ReachabilityCheckResult } from '../../protocol/calls/join.js';
 import type { ErasureSyncState } from '../../protocol/calls/register.js';
 import {
   type CoordinatorAccountCommand,
-  HELLO_BOOT_HISTORY_MAX,
-  LOG_HEADS_PER_HEARTBEAT_MAX,
+  HEARTBEAT_ACCOUNT_LOG_HEADS_MAX,
+  NODE_REGISTRATION_PAST_BOOTS_MAX,
 } from '../../protocol/calls/register.js';
 import { PEER_ADDRESSES_MAX } from '../../protocol/calls/shapes.js';
 import type { AccountLog } from '../../protocol/log/account-log.js';
@@ -23,7 +23,7 @@ import { getLivenessTimeouts } from '../../protocol/membership/liveness.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import type { DataFolderInfo } from '../../protocol/runtime/data-folder.js';
 import type { DomainError } from '../../protocol/runtime/errors.js';
-import { getPublicUrlHint } from '../../protocol/runtime/http/public-url.js';
+import { getRejectedPublicUrlHint } from '../../protocol/runtime/http/public-url.js';
 import { BackgroundTasks, type LifecycleService, ServiceLifecycleManager } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { P2pHostFactory } from '../../protocol/runtime/p2p/create-host.js';
@@ -31,17 +31,17 @@ import type { ByteStream, ConnectionGate, P2pHost } from '../../protocol/runtime
 import { packageVersion } from '../../protocol/runtime/package.js';
 import type { Random } from '../../protocol/runtime/random.js';
 import type { DataFolderStartHistory } from '../../protocol/runtime/store/lineage.js';
-import type { Store } from '../../protocol/runtime/store/store.js';
+import type { KeyValueStore } from '../../protocol/runtime/store/store.js';
 import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
 import { getActiveCoordinatorEntry, getStandbyCoordinatorEntry } from '../../protocol/trust/coordinator-list.js';
 import { createMembersOnlyGate, disconnectUnadmittedPeers } from '../../protocol/trust/gater.js';
 import type { NodeKey } from '../../protocol/trust/identity.js';
 import { checkLeaseFor } from '../../protocol/trust/lease.js';
-import { MemberList } from '../../protocol/trust/members.js';
-import { PEERS_MAX } from '../../protocol/wire/limits.js';
+import { NodeMembershipList } from '../../protocol/trust/members.js';
+import { TRACKED_PEERS_MAX } from '../../protocol/wire/limits.js';
 import { OLDEST_PEER_VERSION } from '../../protocol/wire/versions.js';
-import type { HeldLeases } from '../accounts/held-leases.js';
-import { NODE_NAMESPACE } from '../namespaces.js';
+import type { HeldAccountLeases } from '../accounts/held-leases.js';
+import { NODE_DATABASE_NAMESPACES } from '../namespaces.js';
 import type { DrainIncomingDataGate } from '../network/drain/gate.js';
 import type { JoinedNetworkRecord } from '../network/network-record.js';
 import { rankLikelyHolders } from '../network/replication/placement.js';
@@ -51,31 +51,31 @@ import { FailureDetectionService } from './detection.js';
 import { GameDayFaultInjector } from './faults.js';
 import { LegacyGossipHeartbeats } from './heartbeats.js';
 import { checkOwnRevocation } from './join.js';
-import type { TransferPlacementRules } from './lanes.js';
-import { ReplicationTransport } from './lanes.js';
 import { AccountOriginValidator } from './origin-check.js';
 import { PeerBook } from './peer-book.js';
 import { PeerAccessPolicy, type PeerAccessPolicyOptions } from './peer-rights.js';
-import { servePeers } from './peer-services.js';
+import { servePeerProtocols } from './peer-services.js';
 import {
-  CoordinatorRegistration,
   type HeartbeatFields,
+  NodeRegistrationClient,
   type RegistrationHello,
   type RegistrationWelcome,
 } from './registration.js';
 import { AccountDirectoryClient } from './remote-directory.js';
+import type { TransferDataPlacementRules } from './replication-channels.js';
+import { ReplicationTransport } from './replication-channels.js';
 import { StandbyTakeoverRetrier } from './takeover-wait.js';
-import { UnreportedSegmentHeads } from './written-heads.js';
+import { UnreportedAccountLogHeads } from './written-heads.js';
 
 /** The load and state that a node reports in each heartbeat. */
-export interface NodeLoad extends Omit<HeartbeatFields, 'logPartners' | 'heads'> {
+export interface NodeHeartbeatLoadReport extends Omit<HeartbeatFields, 'logPartners' | 'heads'> {
   /** Age of the oldest data that is not safe, ms. */
   atRiskAgeMs: number;
 }
 
 export interface NodePeerNetworkDeps {
   key: NodeKey;
-  store: Store;
+  store: KeyValueStore;
   clock: Clock;
   random: Random;
   log: Logger;
@@ -84,10 +84,10 @@ export interface NodePeerNetworkDeps {
   blobs: BlobStore;
   published?: ServableExternalBlobs | undefined;
   pacePublished?: BandwidthThrottle | undefined;
-  leases: HeldLeases;
+  leases: HeldAccountLeases;
   /** Returns the node that created an account, according to the leases known to this node. */
   originOf: (account: string) => string | undefined;
-  placement?: () => TransferPlacementRules | undefined;
+  placement?: () => TransferDataPlacementRules | undefined;
   /** Decides which incoming data this node rejects during a drain. */
   gate: Pick<DrainIncomingDataGate, 'refusal'>;
   info: DataFolderInfo;
@@ -96,7 +96,7 @@ export interface NodePeerNetworkDeps {
   peersFile: string;
   record: JoinedNetworkRecord;
   /** Returns this node's current load and state, for heartbeats. */
-  digest: () => NodeLoad;
+  digest: () => NodeHeartbeatLoadReport;
   logPartners: () => string[];
   /** The log partners that have caught up. */
   followers?: () => string[] | undefined;
@@ -137,9 +137,9 @@ const LIKELY_HOLDERS_MAX = 16;
 const WITNESS = 'witness';
 
 export class NodePeerNetwork implements LifecycleService {
-  readonly members: MemberList;
+  readonly members: NodeMembershipList;
   readonly peers: PeerBook;
-  readonly registration: CoordinatorRegistration;
+  readonly registration: NodeRegistrationClient;
   readonly coordinators: CoordinatorListTracker;
   readonly directory: AccountDirectoryClient;
   readonly lanes: ReplicationTransport;
@@ -149,7 +149,7 @@ export class NodePeerNetwork implements LifecycleService {
   readonly fastLane: FastTransferChannel;
   private readonly origins: AccountOriginValidator;
   private readonly lifecycle: ServiceLifecycleManager;
-  private readonly heads: UnreportedSegmentHeads;
+  private readonly heads: UnreportedAccountLogHeads;
   private readonly background: BackgroundTasks;
   private record: JoinedNetworkRecord;
   private reached: ReachabilityCheckResult | undefined;
@@ -157,9 +157,9 @@ export class NodePeerNetwork implements LifecycleService {
 
   static async create(deps: NodePeerNetworkDeps, options: NodePeerNetworkOptions): Promise<NodePeerNetwork> {
     const { key, store, clock, log, record } = deps;
-    const members = new MemberList(
+    const members = new NodeMembershipList(
       { store, log },
-      { network: record.network, coordinator: record.coordinator, namespace: NODE_NAMESPACE.members },
+      { network: record.network, coordinator: record.coordinator, namespace: NODE_DATABASE_NAMESPACES.members },
     );
     const membersOnly = createMembersOnlyGate({ members, clock });
     const admitting: ConnectionGate = {
@@ -172,7 +172,7 @@ export class NodePeerNetwork implements LifecycleService {
     const { listen, announce, fastLane = false } = options;
     const host = await deps.createHost(
       { key, gate: faults.around(connecting), log, clock },
-      { listen, announce, fastLane, gossip: true, dht: true, peersMax: PEERS_MAX },
+      { listen, announce, fastLane, gossip: true, dht: true, peersMax: TRACKED_PEERS_MAX },
     );
     const network: NodePeerNetwork = new NodePeerNetwork(deps, options, members, admitting, host, faults);
     return network;
@@ -181,7 +181,7 @@ export class NodePeerNetwork implements LifecycleService {
   private constructor(
     private readonly deps: NodePeerNetworkDeps,
     private readonly options: NodePeerNetworkOptions,
-    members: MemberList,
+    members: NodeMembershipList,
     private readonly admitting: ConnectionGate,
     connected: P2pHost,
     private readonly faults: GameDayFaultInjector,
@@ -191,7 +191,10 @@ export class NodePeerNetwork implements LifecycleService {
     this.record = record;
     this.lifecycle = new ServiceLifecycleManager({ log });
     this.background = new BackgroundTasks({ log });
-    this.heads = new UnreportedSegmentHeads({ accountLog: deps.accountLog, onWritten: () => this.registration.news() });
+    this.heads = new UnreportedAccountLogHeads({
+      accountLog: deps.accountLog,
+      onWritten: () => this.registration.news(),
+    });
     const host = dialOnDemand(connected, () => this.peers.contacts);
     this.host = host;
     const counts = () => !this.registration.registered;
@@ -323,7 +326,7 @@ export class NodePeerNetwork implements LifecycleService {
       clock,
       log,
     });
-    this.registration = new CoordinatorRegistration(
+    this.registration = new NodeRegistrationClient(
       {
         host,
         members,
@@ -341,7 +344,7 @@ export class NodePeerNetwork implements LifecycleService {
           ...withoutAge(deps.digest()),
           logPartners: deps.logPartners().slice(0, 8),
           heads: this.heads
-            .take(LOG_HEADS_PER_HEARTBEAT_MAX)
+            .take(HEARTBEAT_ACCOUNT_LOG_HEADS_MAX)
             .filter(({ account }) => !deps.placement?.()?.policy.isLocalOnly(account)),
           mark: lineage.now.mark,
         }),
@@ -356,7 +359,7 @@ export class NodePeerNetwork implements LifecycleService {
         onReachable: (reachable) => {
           if (!reachable.ok && reachable.reason !== this.reached?.reason) {
             const { reason } = reachable;
-            log.warn({ reason, mend: getPublicUrlHint(reason) }, 'the coordinator cannot use the public URL');
+            log.warn({ reason, mend: getRejectedPublicUrlHint(reason) }, 'the coordinator cannot use the public URL');
           }
           this.reached = reachable;
           this.urlChecks.tell(reachable);
@@ -436,7 +439,7 @@ export class NodePeerNetwork implements LifecycleService {
       boot: info.boot,
       bootNonce: lineage.now.nonce,
       storeId: info.storeId,
-      starts: [...lineage.earlierStarts(HELLO_BOOT_HISTORY_MAX, requestedStart)],
+      starts: [...lineage.earlierStarts(NODE_REGISTRATION_PAST_BOOTS_MAX, requestedStart)],
       mark: lineage.now.mark,
       ...(witness === undefined ? {} : { witness }),
       roster: this.coordinators.roster?.token,
@@ -457,7 +460,7 @@ export class NodePeerNetwork implements LifecycleService {
     const isHome = (account: string) => this.deps.leases.current(account) !== undefined;
     const placement = this.deps.placement?.();
     const rights = new PeerAccessPolicy({ members, peers, gate, clock, coordinator, isHome, placement }, this.options);
-    await servePeers({
+    await servePeerProtocols({
       published: this.deps.published,
       pacePublished: this.deps.pacePublished,
       placement,
@@ -534,6 +537,9 @@ export class NodePeerNetwork implements LifecycleService {
 }
 
 /** Removes the age of the at-risk data, which the heartbeat to the coordinator does not include. */
-function withoutAge({ atRiskAgeMs: _, ...load }: NodeLoad): Omit<NodeLoad, 'atRiskAgeMs'> {
+function withoutAge({
+  atRiskAgeMs: _,
+  ...load
+}: NodeHeartbeatLoadReport): Omit<NodeHeartbeatLoadReport, 'atRiskAgeMs'> {
   return load;
 }

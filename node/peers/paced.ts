@@ -8,7 +8,7 @@ import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
 
 const PAUSE_PER_MEMBER_MS = 1;
 
-export class MemberScanThrottle {
+export class NodeListScanThrottle {
   private cancelPause: Cancel | undefined;
   private isDue = false;
 

@@ -16,17 +16,17 @@ import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { Random } from '../../protocol/runtime/random.js';
 import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
 import { REPOSITORY_FAILURE_DOMAIN } from '../../protocol/trust/credential.js';
-import type { MemberList } from '../../protocol/trust/members.js';
-import { PEERS_MAX } from '../../protocol/wire/limits.js';
+import type { NodeMembershipList } from '../../protocol/trust/members.js';
+import { TRACKED_PEERS_MAX } from '../../protocol/wire/limits.js';
 import { isAtLeastVersion030, isMemberReadyForVersion030 } from '../../protocol/wire/versions.js';
-import type { Holder, HolderList } from '../network/replication/holders.js';
+import type { ReplicaHolder, ReplicaHolderList } from '../network/replication/holders.js';
 import { PeerConnectionManager } from './contacts.js';
 import type { FailureDetectionService } from './detection.js';
-import { MemberScanThrottle } from './paced.js';
+import { NodeListScanThrottle } from './paced.js';
 
 /** Maximum size of `peers.json`. One peer's status takes about 500 bytes. */
 const FILE_BYTES_MAX = 16 * 2 ** 20;
-const peerFile = z.object({ peers: z.array(peerStatusSchema).max(PEERS_MAX) });
+const peerFile = z.object({ peers: z.array(peerStatusSchema).max(TRACKED_PEERS_MAX) });
 
 /** The members' own failure detection results, which apply only while the coordinator is unreachable (`counts`). */
 export interface GossipLivenessView {
@@ -38,7 +38,7 @@ export interface GossipLivenessView {
 
 export interface PeerBookDeps {
   host: ConstructorParameters<typeof PeerConnectionManager>[0]['host'];
-  members: MemberList;
+  members: NodeMembershipList;
   /** The path of `peers.json` in the data folder: a cache of peer addresses, which an operator may read or delete. */
   file: string;
   clock: Clock;
@@ -48,7 +48,7 @@ export interface PeerBookDeps {
   word?: () => GossipLivenessView;
 }
 
-export class PeerBook implements HolderList, LifecycleService {
+export class PeerBook implements ReplicaHolderList, LifecycleService {
   readonly contacts: PeerConnectionManager;
   private readonly known = new Map<string, PeerStatus>();
   private readonly listeners = new Listeners();
@@ -60,7 +60,7 @@ export class PeerBook implements HolderList, LifecycleService {
   private isUpdated = false;
   /** Whether all members run 0.3.0 or later. Cached, because computing it scans all members. */
   private areAllUpgraded: boolean | undefined;
-  private readonly review: MemberScanThrottle;
+  private readonly review: NodeListScanThrottle;
   /** The repository's PeerId. The repository does not report its free space, and rejects data when it is full. */
   private repository: string | undefined;
 
@@ -75,7 +75,7 @@ export class PeerBook implements HolderList, LifecycleService {
       members: () => this.listDialable(),
       onChange: () => this.review.request(),
     });
-    this.review = new MemberScanThrottle({
+    this.review = new NodeListScanThrottle({
       clock,
       members: () => deps.members.size,
       work: () => {
@@ -118,7 +118,7 @@ export class PeerBook implements HolderList, LifecycleService {
   update(statuses: readonly PeerStatus[]): void {
     for (const status of statuses) {
       if (status.peerId === this.deps.host.peerId) continue;
-      if (!this.known.has(status.peerId) && this.known.size >= PEERS_MAX) continue;
+      if (!this.known.has(status.peerId) && this.known.size >= TRACKED_PEERS_MAX) continue;
       if (isMemberReadyForVersion030(this.known.get(status.peerId)) !== isMemberReadyForVersion030(status))
         this.areAllUpgraded = undefined;
       this.known.set(status.peerId, status);
@@ -205,13 +205,13 @@ export class PeerBook implements HolderList, LifecycleService {
     return this.nameOf(this.deps.host.peerId);
   }
 
-  list(): Holder[] {
+  list(): ReplicaHolder[] {
     const peers = this.deps.members.list().map(({ peerId }) => peerId);
     if (this.repository !== undefined) peers.push(this.repository);
     return peers.flatMap((peer) => this.get(peer) ?? []);
   }
 
-  get(peer: string): Holder | undefined {
+  get(peer: string): ReplicaHolder | undefined {
     const { host, members, clock } = this.deps;
     if (peer === this.repository) {
       return {

@@ -7,18 +7,18 @@ import type { BlobAccessPolicy } from '../../protocol/blobs/access.js';
 import type { BlobPlacementRules } from '../../protocol/placement/blob-rules.js';
 import type { AccountOrBlobOwner } from '../../protocol/placement/policy.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
-import type { MemberList } from '../../protocol/trust/members.js';
+import type { NodeMembershipList } from '../../protocol/trust/members.js';
 import type { DrainIncomingDataGate } from '../network/drain/gate.js';
-import type { TransferPlacementRules } from './lanes.js';
 import type { PeerBook } from './peer-book.js';
+import type { TransferDataPlacementRules } from './replication-channels.js';
 
 export interface PeerAccessPolicyDeps {
-  members: Pick<MemberList, 'admits'>;
+  members: Pick<NodeMembershipList, 'admits'>;
   peers: Pick<PeerBook, 'nameOf'>;
   gate: Pick<DrainIncomingDataGate, 'refusal'>;
   clock: Pick<Clock, 'now'>;
   isHome?: (account: string) => boolean;
-  placement?: Pick<TransferPlacementRules, 'policy' | 'blobRules'> | undefined;
+  placement?: Pick<TransferDataPlacementRules, 'policy' | 'blobRules'> | undefined;
   /** The coordinator's PeerId. */
   coordinator: string;
 }

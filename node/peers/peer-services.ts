@@ -3,35 +3,39 @@
  * them.
  */
 import type { BlobStore } from '../../protocol/blobs/blob.js';
-import type { FastTransferChannel } from '../../protocol/blobs/fast-lane.js';
+import type { FastTransferChannel } from '../../protocol/blobs/fast-channel.js';
 import type { BandwidthThrottle } from '../../protocol/blobs/pace.js';
 import { type ServableExternalBlobs, serveBlobs } from '../../protocol/blobs/serve.js';
-import { fetchMemberListCall, indirectProbeCall, MEMBERS_PAGE_CHARS } from '../../protocol/calls/members.js';
+import {
+  fetchMemberListCall,
+  indirectProbeCall,
+  MEMBER_NODE_LIST_PAGE_CHARS_MAX,
+} from '../../protocol/calls/members.js';
 import type { AccountLog } from '../../protocol/log/account-log.js';
 import { serveAccountLogProtocol } from '../../protocol/log/exchange.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { ByteStream, P2pHost } from '../../protocol/runtime/p2p/host.js';
-import type { Store } from '../../protocol/runtime/store/store.js';
+import type { KeyValueStore } from '../../protocol/runtime/store/store.js';
 import { runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
-import type { MemberList } from '../../protocol/trust/members.js';
-import { PROTOCOL_LIMITS, PROTOCOLS } from '../../protocol/wire/limits.js';
+import type { NodeMembershipList } from '../../protocol/trust/members.js';
+import { LIBP2P_PROTOCOLS, PROTOCOL_LIMITS } from '../../protocol/wire/limits.js';
 import { callPeer, defineRpcHandler, serveCalls } from '../../protocol/wire/rpc.js';
 import type { FailureDetectionService } from './detection.js';
 import type { GameDayFaultInjector } from './faults.js';
-import type { TransferPlacementRules } from './lanes.js';
 import type { AccountOriginValidator } from './origin-check.js';
 import type { PeerBook } from './peer-book.js';
 import type { PeerAccessPolicy } from './peer-rights.js';
+import type { TransferDataPlacementRules } from './replication-channels.js';
 
-export interface PeerServicesDeps {
+export interface PeerProtocolServersDeps {
   host: P2pHost;
   fastLane: FastTransferChannel;
   coordinator: string;
-  members: MemberList;
+  members: NodeMembershipList;
   peers: Pick<PeerBook, 'status'>;
   rights: PeerAccessPolicy;
-  placement?: TransferPlacementRules | undefined;
+  placement?: TransferDataPlacementRules | undefined;
   origins: Pick<AccountOriginValidator, 'whyNot'>;
   detection: Pick<FailureDetectionService, 'call'>;
   faults: Pick<GameDayFaultInjector, 'call'>;
@@ -40,7 +44,7 @@ export interface PeerServicesDeps {
   /** The files of bundles, which every member may fetch. */
   published?: ServableExternalBlobs | undefined;
   pacePublished?: BandwidthThrottle | undefined;
-  store: Store;
+  store: KeyValueStore;
   storeId: string;
   /** Serves the HTTP requests that arrive on a tunnel stream from the coordinator or a member. */
   acceptTunnel: (stream: ByteStream) => Promise<void>;
@@ -53,13 +57,13 @@ export interface PeerServicesDeps {
 /** Timeout for probing another node on a peer's behalf. */
 const REACH_MS = 2000;
 
-export async function servePeers(deps: PeerServicesDeps): Promise<void> {
+export async function servePeerProtocols(deps: PeerProtocolServersDeps): Promise<void> {
   const { host, fastLane, members, rights, placement, blobs, store, storeId, clock, log } = deps;
   await serveCalls({ host, clock, log }, 'members', [
     defineRpcHandler(fetchMemberListCall, async ({ version, after }) => {
       const ours = members.version();
       if (ours.digest === version.digest) return { version: ours, tokens: [] };
-      const { tokens, next } = members.page(after, MEMBERS_PAGE_CHARS);
+      const { tokens, next } = members.page(after, MEMBER_NODE_LIST_PAGE_CHARS_MAX);
       return { version: ours, tokens, ...(next === undefined ? {} : { next }) };
     }),
     defineRpcHandler(indirectProbeCall, async ({ peer }, { signal }) => ({
@@ -92,7 +96,7 @@ export async function servePeers(deps: PeerServicesDeps): Promise<void> {
   const whyNotGiven = async (peer: string, blob: string) => placement?.blobRules.whyNotGiven(blob, peer);
   const access = { ...rights.toBlobs(), whyNotGiven };
   await serveBlobs({ host, fastLane, blobs, published, access, clock, log }, { storeId });
-  await host.handle(PROTOCOLS.http, PROTOCOL_LIMITS.http, async (stream) => {
+  await host.handle(LIBP2P_PROTOCOLS.http, PROTOCOL_LIMITS.http, async (stream) => {
     if (stream.remotePeer !== deps.coordinator && !deps.takesDetours?.()) {
       stream.abort(new Error('only the coordinator may open an HTTP tunnel to this node'));
       return;
@@ -105,7 +109,7 @@ export async function servePeers(deps: PeerServicesDeps): Promise<void> {
  * Whether a peer responds to a call. An open connection is not enough, because a broken one can look open for a long
  * time.
  */
-async function probePeer(deps: PeerServicesDeps, peer: string, signal: AbortSignal): Promise<boolean> {
+async function probePeer(deps: PeerProtocolServersDeps, peer: string, signal: AbortSignal): Promise<boolean> {
   const { host, members, peers, clock } = deps;
   if (!members.admits(peer, clock.now())) return false;
   try {

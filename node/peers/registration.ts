@@ -13,10 +13,10 @@ import {
   type ErasureSyncState,
   type NodeRegistrationHelloMessage,
   nodeRegistrationChannel,
+  type nodeRegistrationWelcomeSchema,
+  type nodeToCoordinatorHeartbeatSchema,
   type nodeToCoordinatorSchema,
   type PeerStatus,
-  type registerHeartbeatSchema,
-  type registerWelcomeSchema,
 } from '../../protocol/calls/register.js';
 import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
 import {
@@ -35,12 +35,12 @@ import { backoffMs } from '../../protocol/runtime/waiting/backoff.js';
 import { raceWithAbortSignal, startDeadline } from '../../protocol/runtime/waiting/deadline.js';
 import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
 import { WakeupSignal } from '../../protocol/runtime/waiting/wakeup.js';
-import type { MemberList } from '../../protocol/trust/members.js';
+import type { NodeMembershipList } from '../../protocol/trust/members.js';
 import { type MessageChannel, openChannel } from '../../protocol/wire/channel.js';
 import { PROTOCOL_LIMITS } from '../../protocol/wire/limits.js';
-import { compareVersions, FIRST_VERSION } from '../../protocol/wire/versions.js';
+import { compareVersions, FIRST_RELEASE_VERSION } from '../../protocol/wire/versions.js';
 
-export const registrationErrors = defineErrors('registration', {
+export const nodeRegistrationClientErrors = defineErrors('registration', {
   lost: {
     kind: 'unavailable',
     say: 'The connection to the coordinator was lost: {reason}.',
@@ -59,13 +59,13 @@ export const registrationErrors = defineErrors('registration', {
 });
 
 export type RegistrationHello = Omit<NodeRegistrationHelloMessage, 'kind' | 'time' | 'members'>;
-export type RegistrationWelcome = z.output<typeof registerWelcomeSchema>;
-export type HeartbeatFields = Omit<z.input<typeof registerHeartbeatSchema>, 'kind' | 'sequence'>;
+export type RegistrationWelcome = z.output<typeof nodeRegistrationWelcomeSchema>;
+export type HeartbeatFields = Omit<z.input<typeof nodeToCoordinatorHeartbeatSchema>, 'kind' | 'sequence'>;
 type Channel = MessageChannel<typeof nodeToCoordinatorSchema, typeof nodeRegistrationChannel.down>;
 
-export interface CoordinatorRegistrationDeps {
+export interface NodeRegistrationClientDeps {
   host: Pick<P2pHost, 'peerId' | 'connect' | 'openStream' | 'isConnected'> & Partial<Pick<P2pHost, 'disconnect'>>;
-  members: MemberList;
+  members: NodeMembershipList;
   clock: Clock;
   random: Random;
   log: Logger;
@@ -137,7 +137,7 @@ function getRequestedStart(message: CoordinatorToNodeMessage | undefined): strin
   return typeof start === 'string' ? start : undefined;
 }
 
-export class CoordinatorRegistration implements LifecycleService {
+export class NodeRegistrationClient implements LifecycleService {
   private readonly background: BackgroundTasks;
   private readonly listeners = new Listeners<boolean>();
   private readonly wakeup: WakeupSignal;
@@ -164,7 +164,7 @@ export class CoordinatorRegistration implements LifecycleService {
   private remoteVersion: string | undefined;
 
   constructor(
-    private readonly deps: CoordinatorRegistrationDeps,
+    private readonly deps: NodeRegistrationClientDeps,
     private readonly options: { heartbeatMs: number },
   ) {
     this.background = new BackgroundTasks({ log: deps.log });
@@ -286,9 +286,9 @@ export class CoordinatorRegistration implements LifecycleService {
       limit.cancel();
       if (first?.kind === 'refused') throw this.refusedBy(first);
       if (first?.kind !== 'welcome')
-        throw registrationErrors('lost', { reason: 'the coordinator did not confirm the registration' });
+        throw nodeRegistrationClientErrors('lost', { reason: 'the coordinator did not confirm the registration' });
       await this.deps.checkTerm?.(first);
-      this.checkVersion(first.version ?? FIRST_VERSION, oldest);
+      this.checkVersion(first.version ?? FIRST_RELEASE_VERSION, oldest);
       this.problem = undefined;
       this.isWelcome = true;
       this.aheadMs = clock.now() - first.time;
@@ -301,7 +301,7 @@ export class CoordinatorRegistration implements LifecycleService {
         this.recordMessage();
         await this.handleMessage(message, stream);
       }
-      throw registrationErrors('lost', { reason: 'the coordinator closed it' });
+      throw nodeRegistrationClientErrors('lost', { reason: 'the coordinator closed it' });
     } catch (error) {
       if ((limit.signal.aborted && !signal.aborted) || isDomainError(error, 'standby/superseded')) this.disconnect();
       throw error;
@@ -416,7 +416,7 @@ export class CoordinatorRegistration implements LifecycleService {
 
   private ownRevocation(): DomainError | undefined {
     const revocation = this.deps.members.revocationOf(this.deps.host.peerId);
-    return revocation && registrationErrors('revoked', { reason: revocation.reason });
+    return revocation && nodeRegistrationClientErrors('revoked', { reason: revocation.reason });
   }
 
   /** Converts the coordinator's rejection to an error, and stores it for display until a registration succeeds. */

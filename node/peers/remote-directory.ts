@@ -11,7 +11,7 @@ import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
 import type { RpcMethodDefinition } from '../../protocol/wire/rpc.js';
 import { callPeer } from '../../protocol/wire/rpc.js';
 import type { DirectoryAccount, UserDirectory } from '../accounts/directory.js';
-import type { StrandedChanges } from '../network/homes/stranded-changes.js';
+import type { StrandedAccountChanges } from '../network/homes/stranded-changes.js';
 import type { StandbyTakeoverRetrier } from './takeover-wait.js';
 
 export interface AccountHomeLocation {
@@ -156,7 +156,7 @@ export class AccountDirectoryClient implements UserDirectory {
   }
 
   /** Returns the account's changes that still exist only on the other nodes that wrote them. */
-  async waiting(account: string): Promise<StrandedChanges[]> {
+  async waiting(account: string): Promise<StrandedAccountChanges[]> {
     const { waiting } = await this.callDirectory(accountDirectoryCalls.waiting, { account });
     return waiting.map(({ name, changes, things }) => ({ name, changes, things }));
   }

@@ -1,8 +1,12 @@
 /** A node's client and server of `/galaxy/sharing/1`, which finds the owners of shared items. */
-import { PUBLISHED_INDEX_KEY } from '../../protocol/account/kind.js';
+import { PUBLISHED_RECORDS_INDEX_KEY } from '../../protocol/account/kind.js';
 import { SHAREABLE_ITEM_KINDS } from '../../protocol/account/records.js';
 import { SHARING_OWNERS_LISTED_MAX } from '../../protocol/calls/directory.js';
-import { type ExpectedLogPositions, type SharedItemOwnerQuery, sharingCalls } from '../../protocol/calls/sharing.js';
+import {
+  type ExpectedAccountLogPositions,
+  type SharedItemOwnerQuery,
+  sharedItemFailoverCalls,
+} from '../../protocol/calls/sharing.js';
 import type { AccountLog } from '../../protocol/log/account-log.js';
 import { listSharingOwners } from '../../protocol/log/shareable.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
@@ -11,7 +15,7 @@ import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
 import { callPeer, defineRpcHandler, serveCalls } from '../../protocol/wire/rpc.js';
 
-export class SharingRpcEndpoint implements LifecycleService {
+export class SharedItemLookupRpcEndpoint implements LifecycleService {
   constructor(
     private readonly deps: {
       host: Pick<P2pHost, 'handle' | 'openStream'>;
@@ -24,16 +28,18 @@ export class SharingRpcEndpoint implements LifecycleService {
 
   async start(): Promise<void> {
     await serveCalls(this.deps, 'sharing', [
-      defineRpcHandler(sharingCalls.owners, async (query) => ({ owners: await this.findLocalOwners(query) })),
+      defineRpcHandler(sharedItemFailoverCalls.owners, async (query) => ({
+        owners: await this.findLocalOwners(query),
+      })),
     ]);
   }
 
   async owners(peer: string, query: SharedItemOwnerQuery, signal: AbortSignal): Promise<string[]> {
-    return (await callPeer(this.deps.host, peer, sharingCalls.owners, query, signal)).owners;
+    return (await callPeer(this.deps.host, peer, sharedItemFailoverCalls.owners, query, signal)).owners;
   }
 
-  extent(account: string, signal: AbortSignal): Promise<ExpectedLogPositions> {
-    return callPeer(this.deps.host, this.deps.coordinator, sharingCalls.extent, { account }, signal);
+  extent(account: string, signal: AbortSignal): Promise<ExpectedAccountLogPositions> {
+    return callPeer(this.deps.host, this.deps.coordinator, sharedItemFailoverCalls.extent, { account }, signal);
   }
 
   private async findLocalOwners(query: SharedItemOwnerQuery): Promise<string[]> {
@@ -43,7 +49,7 @@ export class SharingRpcEndpoint implements LifecycleService {
     if (query.of === 'published')
       return listSharingOwners(
         accountLog,
-        PUBLISHED_INDEX_KEY,
+        PUBLISHED_RECORDS_INDEX_KEY,
         ['library', ...SHAREABLE_ITEM_KINDS],
         SHARING_OWNERS_LISTED_MAX,
       );

@@ -3,12 +3,12 @@
  * (coordinator/repository/heads.ts).
  */
 
-import { type ChangedObject, getChangedObjects } from '../../protocol/account/changed-objects.js';
+import { type ChangedAccountObjectRef, getChangedObjects } from '../../protocol/account/changed-objects.js';
 import { formatSegmentKey } from '../../protocol/account/entry.js';
 import {
   type AccountLogHead,
-  CHANGED_ITEMS_PER_HEAD_MAX,
   HEARTBEAT_CHANGED_ITEMS_MAX,
+  HEARTBEAT_CHANGES_PER_ACCOUNT_MAX,
 } from '../../protocol/calls/register.js';
 import type { AccountLog } from '../../protocol/log/account-log.js';
 import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
@@ -20,10 +20,10 @@ const SEGMENTS_MAX = 50_000;
 
 interface PendingHead extends Omit<AccountLogHead, 'things'> {
   /** The changed items, keyed by kind and id, with the most recently changed last. */
-  things: Map<string, ChangedObject & { seq: number }>;
+  things: Map<string, ChangedAccountObjectRef & { seq: number }>;
 }
 
-export class UnreportedSegmentHeads implements LifecycleService {
+export class UnreportedAccountLogHeads implements LifecycleService {
   private readonly changed = new Map<string, PendingHead>();
   private release: (() => void) | undefined;
 
@@ -48,7 +48,7 @@ export class UnreportedSegmentHeads implements LifecycleService {
           written.things.delete(name);
           written.things.set(name, { ...thing, seq });
         }
-        while (written.things.size > CHANGED_ITEMS_PER_HEAD_MAX)
+        while (written.things.size > HEARTBEAT_CHANGES_PER_ACCOUNT_MAX)
           written.things.delete(written.things.keys().next().value as string);
       }
       if (this.changed.size > SEGMENTS_MAX) this.changed.delete(this.changed.keys().next().value as string);

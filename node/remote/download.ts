@@ -17,7 +17,7 @@ import {
   type DownloadOptions,
   type DownloadRange,
   describeDownloadFailure,
-  type OpenDownload,
+  type OpenDownloadConnection,
   REMOTE_FILE_CHANGED_MESSAGE,
   type RemoteFileRequest,
   resolveAllowedHostAddresses,
@@ -136,14 +136,17 @@ class RemoteFile {
   }
 
   /** Yields exactly the bytes of the span, over as many connections as it takes. */
-  async *read({ from, to }: DownloadRange, onStart?: (transfer: OpenDownload) => void): AsyncGenerator<Buffer> {
+  async *read(
+    { from, to }: DownloadRange,
+    onStart?: (transfer: OpenDownloadConnection) => void,
+  ): AsyncGenerator<Buffer> {
     const { onProgress, onSize, signal } = this.options;
     let size: number | undefined;
     let version: string | undefined;
     let arrived = 0;
     let failures = 0;
     for (let tries = 0; ; tries++) {
-      let transfer: OpenDownload | undefined;
+      let transfer: OpenDownloadConnection | undefined;
       try {
         transfer = await this.open({ from: from + arrived, to, version: arrived > 0 ? version : undefined });
         if (arrived === 0) {
@@ -175,7 +178,7 @@ class RemoteFile {
     }
   }
 
-  private async open(span: DownloadRange): Promise<OpenDownload> {
+  private async open(span: DownloadRange): Promise<OpenDownloadConnection> {
     const { deps, remote, options, pauses } = this;
     const request = { ...options, publicHeaders: rangeHeaders(span), beforeRequest: (url: URL) => this.awaitHost(url) };
     for (let refusals = 0; ; refusals++) {

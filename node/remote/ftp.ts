@@ -12,7 +12,7 @@ import {
   DOWNLOAD_IDLE_TIMEOUT_MS,
   type DownloadRange,
   describeDownloadFailure,
-  type OpenDownload,
+  type OpenDownloadConnection,
   REMOTE_FILE_CHANGED_MESSAGE,
   TransientDownloadError,
 } from './transfer.js';
@@ -27,7 +27,7 @@ export async function openFtp(
   addresses: readonly string[],
   span: DownloadRange,
   signal: AbortSignal,
-): Promise<OpenDownload> {
+): Promise<OpenDownloadConnection> {
   if (span.to !== undefined) throw new Error('a part of a file can be fetched only over http or https');
   const { user, password, path } = partsOf(url);
   const client = new Client(DOWNLOAD_IDLE_TIMEOUT_MS);
@@ -37,7 +37,7 @@ export async function openFtp(
     client.close();
   };
   signal.addEventListener('abort', close);
-  let file: Pick<OpenDownload, 'size' | 'version'>;
+  let file: Pick<OpenDownloadConnection, 'size' | 'version'>;
   try {
     await connect(client, addresses, Number(url.port || DEFAULT_PORT), signal);
     await client.login(user, password);
@@ -103,7 +103,7 @@ async function enterPassiveMode(ftp: FTPContext, signal: AbortSignal): Promise<F
 }
 
 /** SIZE, MDTM and REST are extensions (RFC 3659). A transfer is resumed only if the server has all three. */
-async function describeFile(client: Client, path: string): Promise<Pick<OpenDownload, 'size' | 'version'>> {
+async function describeFile(client: Client, path: string): Promise<Pick<OpenDownloadConnection, 'size' | 'version'>> {
   const size = await ifSupported(client.size(path));
   const modified = await ifSupported(client.send(`MDTM ${path}`));
   const restart = await ifSupported(client.send('REST 0'));

@@ -9,7 +9,7 @@ import {
   type DownloadDeps,
   type DownloadOptions,
   type DownloadRange,
-  type OpenDownload,
+  type OpenDownloadConnection,
   REMOTE_FILE_CHANGED_MESSAGE,
   type RemoteFileRequest,
   resolveAllowedHostAddresses,
@@ -81,7 +81,7 @@ export function responseToDownload(
   response: IncomingMessage,
   span: DownloadRange,
   keepsGzip = false,
-): OpenDownload {
+): OpenDownloadConnection {
   const { statusCode: status = 0, headers } = response;
   const isSpan = isWhole(span)
     ? status === 200

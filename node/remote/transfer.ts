@@ -50,7 +50,7 @@ export interface DownloadRange {
 }
 
 /** An open connection that delivers a byte range of a file. */
-export interface OpenDownload {
+export interface OpenDownloadConnection {
   body: AsyncIterable<Buffer>;
   /** The length of the range, if the server reports it. */
   size: number | undefined;

@@ -7,7 +7,7 @@ import { crc32, createInflateRaw } from 'node:zlib';
 import { parseDownloadUrl, parseHttpUrl } from './allowed-hosts.js';
 import { pipeThroughDecoder } from './content-coding.js';
 
-export interface ZipMember {
+export interface RemoteZipEntryLocation {
   archive: URL;
   headerOffset: number;
   compressedSize: number;
@@ -31,7 +31,7 @@ const DESCRIPTOR_SIGNATURE = 0x08074b50;
 const FLAG = { encrypted: 1, hasDescriptor: 8 };
 const METHOD = { stored: 0, deflated: 8 };
 
-export function parseZipMemberUrl(text: string): ZipMember | undefined {
+export function parseZipMemberUrl(text: string): RemoteZipEntryLocation | undefined {
   const [, source = '', offset, size] = MEMBER_URL.exec(text.trim()) ?? [];
   const archive = parseHttpUrl(source);
   return archive && { archive, headerOffset: Number(offset), compressedSize: Number(size) };
@@ -44,7 +44,7 @@ export function resolveDownloadUrl(link: string): URL | undefined {
 
 /** Streams a zip member and verifies its checksum, which also detects a wrong size in the URL or a changed archive. */
 export async function* readZipMember(
-  { headerOffset, compressedSize }: ZipMember,
+  { headerOffset, compressedSize }: RemoteZipEntryLocation,
   read: (from: number, length: number) => AsyncIterable<Buffer>,
 ): AsyncGenerator<Buffer> {
   const header = await buffer(read(headerOffset, HEADER.bytes));

@@ -1,9 +1,9 @@
 /** Derives health issues from a node's status report, most severe first, each with a suggested fix. No I/O. */
-import type { NotReadyReason } from '../../protocol/ops/monitor/readiness.js';
-import { getPublicUrlHint } from '../../protocol/runtime/http/public-url.js';
+import type { ServerNotReadyReason } from '../../protocol/ops/monitor/readiness.js';
+import { getRejectedPublicUrlHint } from '../../protocol/runtime/http/public-url.js';
 import { formatBytes, formatDuration, pluralise } from '../../protocol/runtime/text/amounts.js';
 import { formatIsolationWarning } from '../jobs/isolation/job-isolation.js';
-import type { IsolationProblem } from '../jobs/run-spec.js';
+import type { JobIsolationProblem } from '../jobs/run-spec.js';
 import type { NodeStatusReport } from './node-status.js';
 
 export interface NodeHealthIssue {
@@ -27,13 +27,13 @@ const AT_RISK_WITH_HOURS_MS = 24 * 3_600_000;
  */
 export interface NodeHealthInputs {
   /** The reasons why /readyz reports the node as not ready. */
-  unready: readonly NotReadyReason[];
+  unready: readonly ServerNotReadyReason[];
   /** Free disk space available for user data, above `minFreeBytes`. */
   roomBytes: number;
   minFreeBytes: number;
   unloadedTools: number;
   areJobsLocked: boolean;
-  isolationProblem?: IsolationProblem | undefined;
+  isolationProblem?: JobIsolationProblem | undefined;
   /** Whether `replication.hours` is set. */
   hasHours: boolean;
   /** Age of the oldest file that has no copy on another holder. */
@@ -43,7 +43,7 @@ export interface NodeHealthInputs {
 }
 
 const CHECK_DISK = 'Check that the disk is mounted and can be written, and read the log.';
-const FAULTS: Partial<Record<NotReadyReason, [what: string, mend: string]>> = {
+const FAULTS: Partial<Record<ServerNotReadyReason, [what: string, mend: string]>> = {
   'disk-full': ['The disk is full, so new data is refused.', 'Free some space.'],
   'store-not-writable': ['The last write to the store failed, so changes are refused.', CHECK_DISK],
   'store-stalled': ['A write to the store has stalled, so changes are delayed.', CHECK_DISK],
@@ -112,7 +112,7 @@ export function findNodeHealthIssues(
     }
     if (network.reachable?.ok === false) {
       const { reason } = network.reachable;
-      note('notice', `The public URL failed its check: ${reason}.`, getPublicUrlHint(reason));
+      note('notice', `The public URL failed its check: ${reason}.`, getRejectedPublicUrlHint(reason));
     }
     const gone = peers.filter(({ liveness, awayUntil }) => liveness === 'dead' && awayUntil === undefined);
     if (gone.length > 0) {

@@ -6,7 +6,7 @@ import { registerP2pMetrics } from '../../protocol/ops/monitor/host-metrics.js';
 import type { Metrics } from '../../protocol/ops/monitor/metrics.js';
 import { booleanToGauge, countByLabel, msToSeconds, toMetricSamples } from '../../protocol/ops/monitor/samples.js';
 import type { NetworkClientRef, NetworkStatus } from '../network/network-client.js';
-import type { NetworkSnapshot } from '../network/network-snapshot.js';
+import type { PeerNetworkStatusSnapshot } from '../network/network-snapshot.js';
 import type { DurabilityTracker } from '../network/replication/replication.js';
 
 export interface NetworkMetricSources {
@@ -99,7 +99,7 @@ export function registerNetworkMetrics(metrics: Metrics, { neighbours, replicati
   registerP2pMetrics(metrics, () => stats()?.host);
 }
 
-function membersByState(info: NetworkSnapshot | undefined) {
+function membersByState(info: PeerNetworkStatusSnapshot | undefined) {
   if (info === undefined) return [];
   const away = new Set(info.statuses.filter(({ awayUntil }) => awayUntil !== undefined).map(({ peerId }) => peerId));
   const nodes = info.holders.filter(({ kind }) => kind === 'node');

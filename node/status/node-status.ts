@@ -10,9 +10,9 @@ import {
   getDatasetContent,
   getHistoryItemNumber,
 } from '../../protocol/account/records.js';
-import type { ScrubStatus } from '../../protocol/blobs/scrub.js';
+import type { BlobScrubStatus } from '../../protocol/blobs/scrub.js';
 import type { PeerStatus } from '../../protocol/calls/register.js';
-import type { BlobDeletionStatus } from '../../protocol/deletion/deletion.js';
+import type { BlobGarbageCollectionStatus } from '../../protocol/deletion/deletion.js';
 import type { Liveness } from '../../protocol/membership/liveness.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { compareVersions } from '../../protocol/wire/versions.js';
@@ -21,7 +21,11 @@ import { type LiveJobStates, NO_LIVE_JOB_STATES } from '../data/datasets/item-in
 import { listHistoryItems } from '../data/datasets/listing.js';
 import { refreshHistoryIndexes } from '../data/histories/account-indexes.js';
 import type { DrainStatus } from '../network/drain/report.js';
-import type { NetworkSnapshot, PendingRemoteChanges, ReplicaRepairStatus } from '../network/network-snapshot.js';
+import type {
+  PeerNetworkStatusSnapshot,
+  ReplicaRepairStatus,
+  UserChangesWaitingOnOtherNode,
+} from '../network/network-snapshot.js';
 import type { DatasetDurability, ReplicationStatus } from '../network/replication/replication.js';
 
 export interface NodeStatusReporterDeps {
@@ -34,15 +38,15 @@ export interface NodeStatusReporterDeps {
   blobs: { usage(): { blobs: number; bytes: number; freeBytes: number } };
   /** Job activity tracker. Without it, listing the latest datasets scans their whole history. */
   activity?: LiveJobStates;
-  deletion?: { status(): BlobDeletionStatus };
-  scrub?: { status(): ScrubStatus };
+  deletion?: { status(): BlobGarbageCollectionStatus };
+  scrub?: { status(): BlobScrubStatus };
   replication: {
     status(): ReplicationStatus;
     durability(view: AccountView, dataset: DatasetRecord): Promise<DatasetDurability>;
   };
   secondHolder?: { isAvailable(account?: string): boolean };
   /** Returns the network's state, or undefined on a standalone node. */
-  network: () => NetworkSnapshot | undefined;
+  network: () => PeerNetworkStatusSnapshot | undefined;
   /** Whether the node is shutting down for a temporary absence. */
   isGoingAway?: () => boolean;
   /** Returns the drain's status, or undefined if the node cannot drain yet. */
@@ -120,13 +124,13 @@ export interface NodeStatusReport {
   };
   disk: { objects: number; bytes: number; freeBytes: number };
   /** The amount of unreferenced data awaiting deletion, and the members that delay it. */
-  deletion: BlobDeletionStatus | null;
+  deletion: BlobGarbageCollectionStatus | null;
   /** Damaged files found by the scrub, and the age of its last complete pass. */
-  scrub: ScrubStatus | null;
+  scrub: BlobScrubStatus | null;
   /** Progress of replacing lost or possibly lost copies. Null on a standalone node. */
   repair: ReplicaRepairStatus | null;
   drain: Omit<DrainStatus, 'receipt'> | null;
-  waitingElsewhere: PendingRemoteChanges[];
+  waitingElsewhere: UserChangesWaitingOnOtherNode[];
 }
 
 export interface DatasetReplicationInfo {
@@ -257,7 +261,7 @@ export class NodeStatusReporter {
 
 /** Combines each holder with its status from the coordinator. Lists the repository first, then nodes by name. */
 export function buildPeerReports(
-  { holders, statuses, livenessOf }: Pick<NetworkSnapshot, 'holders' | 'statuses' | 'livenessOf'>,
+  { holders, statuses, livenessOf }: Pick<PeerNetworkStatusSnapshot, 'holders' | 'statuses' | 'livenessOf'>,
   admin: boolean,
 ): PeerStatusReport[] {
   const byId = new Map(statuses.map((status) => [status.peerId, status]));
@@ -288,7 +292,7 @@ export function buildPeerReports(
     });
 }
 
-function versionsOf(own: string, { coordinatorVersion }: NetworkSnapshot) {
+function versionsOf(own: string, { coordinatorVersion }: PeerNetworkStatusSnapshot) {
   if (coordinatorVersion === undefined) return {};
   return { coordinatorVersion, isBehind: compareVersions(own, coordinatorVersion) < 0 };
 }

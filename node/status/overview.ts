@@ -18,7 +18,7 @@ export const WEB_EDITABLE_OPTIONS = [
   'jobs.slots',
 ] as const;
 
-export interface AdminOverviewDeps {
+export interface NodeAdminOverviewServiceDeps {
   report: () => NodeStatusReport;
   jobs: { all(): Iterable<TrackedJob>; onChange(listener: (change: JobStateChange) => void): unknown };
   /** Describes the data that exists only on this node. Returns an empty string if the machine can be switched off. */
@@ -27,7 +27,7 @@ export interface AdminOverviewDeps {
   options: Pick<NodeOptions, (typeof WEB_EDITABLE_OPTIONS)[number] | 'storage.minFreeBytes'>;
 }
 
-export interface AdminOverviewReport {
+export interface NodeAdminOverviewReport {
   health: { say: string; concerns: NodeHealthIssue[] };
   /** Whether the machine can be switched off (`may`), with an explanation (`say`). */
   stop: { may: boolean; say: string };
@@ -37,16 +37,16 @@ export interface AdminOverviewReport {
   switches: Record<string, unknown>;
 }
 
-export class AdminOverview {
+export class NodeAdminOverviewService {
   private readonly ended = { ok: 0, error: 0 };
 
-  constructor(private readonly deps: AdminOverviewDeps) {
+  constructor(private readonly deps: NodeAdminOverviewServiceDeps) {
     deps.jobs.onChange(({ state }) => {
       if (state === 'ok' || state === 'error') this.ended[state] += 1;
     });
   }
 
-  report(): AdminOverviewReport {
+  report(): NodeAdminOverviewReport {
     const { options } = this.deps;
     const report = this.deps.report();
     const concerns = findNodeHealthIssues(report, {
@@ -69,7 +69,7 @@ export class AdminOverview {
     };
   }
 
-  private stop(isAlone: boolean): AdminOverviewReport['stop'] {
+  private stop(isAlone: boolean): NodeAdminOverviewReport['stop'] {
     if (isAlone) return { may: true, say: 'Yes. The node keeps its data and resumes at the next start.' };
     const left = this.deps.onlyHere();
     if (left === '') return { may: true, say: 'Yes. All user data on this node has a copy elsewhere.' };

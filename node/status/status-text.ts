@@ -1,9 +1,9 @@
 /** Formats the node's status report as text for `galaxy-node status`. */
 
-import type { ScrubStatus } from '../../protocol/blobs/scrub.js';
+import type { BlobScrubStatus } from '../../protocol/blobs/scrub.js';
 import { formatDeletionStatus } from '../../protocol/deletion/deletion-text.js';
 import { sanitiseForDisplay } from '../../protocol/runtime/errors.js';
-import { getPublicUrlHint } from '../../protocol/runtime/http/public-url.js';
+import { getRejectedPublicUrlHint } from '../../protocol/runtime/http/public-url.js';
 import { formatBytes, formatDuration, formatUtcDateTime, pluralise } from '../../protocol/runtime/text/amounts.js';
 import type { ReplicaRepairStatus } from '../network/network-snapshot.js';
 import type { NodeStatusReport } from './node-status.js';
@@ -46,7 +46,7 @@ export function formatNodeStatus(
     if (network.reachable?.ok === false) {
       const { reason } = network.reachable;
       lines.push(
-        `The coordinator proxies this node's users, because the public URL failed its check: ${sanitiseForDisplay(reason)}. ${getPublicUrlHint(reason)}`,
+        `The coordinator proxies this node's users, because the public URL failed its check: ${sanitiseForDisplay(reason)}. ${getRejectedPublicUrlHint(reason)}`,
       );
     }
     lines.push(...formatVersionMismatch(node.version, network.coordinatorVersion));
@@ -98,7 +98,7 @@ function comparisonText({ comparedAgoMs }: ReplicaRepairStatus): string[] {
   ];
 }
 
-function scrubText({ damaged, unreadable, healed, checkedAgoMs }: ScrubStatus): string[] {
+function scrubText({ damaged, unreadable, healed, checkedAgoMs }: BlobScrubStatus): string[] {
   const lines = [
     checkedAgoMs === null
       ? 'Scrub: the first pass is in progress'

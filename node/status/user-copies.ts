@@ -1,9 +1,9 @@
 /** Describes which node serves a user and where the user's data is stored, for the home page and dataset details. */
 import { type AccountView, type DatasetRecord, getDatasetContent } from '../../protocol/account/records.js';
 import { pluralise } from '../../protocol/runtime/text/amounts.js';
-import { findHolder, type HolderList } from '../network/replication/holders.js';
+import { findHolder, type ReplicaHolderList } from '../network/replication/holders.js';
 import type { DurabilityTracker } from '../network/replication/replication.js';
-import type { WriteConfirmationWaiter } from '../network/replication/second-holder.js';
+import type { WriteReplicationWaiter } from '../network/replication/second-holder.js';
 import type { NodeStatusReporter } from './node-status.js';
 
 /**
@@ -13,7 +13,7 @@ import type { NodeStatusReporter } from './node-status.js';
 const DATASETS_MAX = 500;
 const LIST = new Intl.ListFormat('en-GB');
 
-export interface DataLocationDescriberDeps {
+export interface UserDataLocationDescriberDeps {
   identity: { name: string };
   /** Returns the network's name, or undefined on a standalone node. */
   networkName: () => string | undefined;
@@ -21,14 +21,14 @@ export interface DataLocationDescriberDeps {
   isLocalOnly: (account: string) => boolean;
   isPaused: () => boolean;
   blobs: { has(blob: string): boolean };
-  holders: HolderList;
+  holders: ReplicaHolderList;
   replication: Pick<DurabilityTracker, 'durability'>;
-  secondHolder: Pick<WriteConfirmationWaiter, 'isAvailable'>;
+  secondHolder: Pick<WriteReplicationWaiter, 'isAvailable'>;
   status: Pick<NodeStatusReporter, 'datasets' | 'report'>;
 }
 
-export class DataLocationDescriber {
-  constructor(private readonly deps: DataLocationDescriberDeps) {}
+export class UserDataLocationDescriber {
+  constructor(private readonly deps: UserDataLocationDescriberDeps) {}
 
   /** Returns the home page's paragraphs as plain text. `view` is undefined for a caller without an account. */
   async welcome(view: AccountView | undefined): Promise<string[]> {

@@ -1,14 +1,15 @@
 /**
- * Checks the tools and reference data of this node against the requirements (`RunRequirement`) of jobs and workflows.
+ * Checks the tools and reference data of this node against the requirements (`ToolOrDataRequirement`) of jobs and
+ * workflows.
  */
 import {
-  BUNDLED_TOOL_DIGEST,
-  describeRunRequirement,
+  BUILT_IN_TOOL_CODE_DIGEST,
+  describeToolOrDataRequirement,
   getDigestWithoutNode,
-  getNodeHashFromDigest,
-  getRunRequirementKey,
+  getRequirementOriginNodeHash,
+  getToolOrDataRequirementKey,
   NODE_LOCAL_DIGEST_PREFIX,
-  type RunRequirement,
+  type ToolOrDataRequirement,
 } from '../../protocol/account/needs.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { EventLoopYielder } from '../../protocol/runtime/event-loop-yielder.js';
@@ -23,7 +24,7 @@ import { getLegacyToolVersions } from './parameters/former.js';
 import type { Tool, Toolbox } from './tool.js';
 import { toolCodeDigest } from './tool-digest.js';
 
-export interface RunRequirementCheckerDeps {
+export interface ToolAndReferenceDataCheckerDeps {
   toolbox: Pick<Toolbox, 'tool' | 'tools' | 'lacks'>;
   tables: Pick<DataTables, 'table' | 'names'>;
   references: ReferenceDataDigests;
@@ -32,9 +33,9 @@ export interface RunRequirementCheckerDeps {
 }
 
 /** A required tool or reference data that this node cannot provide. */
-export interface UnmetRunRequirement {
-  need: RunRequirement;
-  /** Description of the missing tool or reference data, as returned by `RunRequirementChecker.lack`. */
+export interface MissingToolOrReferenceData {
+  need: ToolOrDataRequirement;
+  /** Description of the missing tool or reference data, as returned by `ToolAndReferenceDataChecker.lack`. */
   text: string;
   /** Looks up a user-defined tool, which the toolbox does not contain. */
   findTool?: (() => Tool | undefined) | undefined;
@@ -56,14 +57,14 @@ const UNMET_REASONS: Record<Exclude<ReferenceDataAvailability, 'present'>, strin
   unreadable: 'whose files this node cannot read',
 };
 
-export class RunRequirementChecker implements LifecycleService {
+export class ToolAndReferenceDataChecker implements LifecycleService {
   readonly references: ReferenceDataDigests;
   private readonly listeners = new Listeners();
   /**
    * Unmet tool and reference data requirements, with their listeners. Each is checked once, however many jobs wait for
    * it.
    */
-  private readonly watched = new Map<string, { lack: UnmetRunRequirement; listeners: Listeners }>();
+  private readonly watched = new Map<string, { lack: MissingToolOrReferenceData; listeners: Listeners }>();
   private readonly watchWakeup: WakeupSignal;
   private readonly background: BackgroundTasks;
   private readonly wakeup: WakeupSignal;
@@ -75,7 +76,7 @@ export class RunRequirementChecker implements LifecycleService {
   /** The tools and data tables at the last poll. Compared by identity: a file change replaces the object. */
   private seen: (Tool | DataTable)[] = [];
 
-  constructor(private readonly deps: RunRequirementCheckerDeps) {
+  constructor(private readonly deps: ToolAndReferenceDataCheckerDeps) {
     this.references = deps.references;
     this.background = new BackgroundTasks(deps);
     this.wakeup = new WakeupSignal(deps.clock);
@@ -109,7 +110,7 @@ export class RunRequirementChecker implements LifecycleService {
     await Promise.all([this.background.stop(), this.references.stop()]);
   }
 
-  has(need: RunRequirement): boolean {
+  has(need: ToolOrDataRequirement): boolean {
     return this.lack(need) === undefined;
   }
 
@@ -117,24 +118,25 @@ export class RunRequirementChecker implements LifecycleService {
    * Describes why a tool or reference data requirement is unmet, as a phrase to follow "waits for". Undefined if it is
    * met.
    */
-  lack(need: RunRequirement, findTool?: UnmetRunRequirement['findTool']): string | undefined {
+  lack(need: ToolOrDataRequirement, findTool?: MissingToolOrReferenceData['findTool']): string | undefined {
     if (need.kind === 'tool') {
       const { toolbox } = this.deps;
       const tool = findTool ? findTool() : toolbox.tool(need.id, need.version || undefined);
-      if (tool === undefined) return `${describeRunRequirement(need)}, ${UNMET_REASONS.missing}`;
+      if (tool === undefined) return `${describeToolOrDataRequirement(need)}, ${UNMET_REASONS.missing}`;
       if (!this.hasCode(tool, need.digest)) {
-        return `${describeRunRequirement(need)}, whose wrapper or scripts on this node differ from those at the time of submission`;
+        return `${describeToolOrDataRequirement(need)}, whose wrapper or scripts on this node differ from those at the time of submission`;
       }
       const programs = toolbox.lacks?.(tool);
       return (
-        programs && `${describeRunRequirement(need)}, which cannot run on this node: ${programs.replace(/\.$/, '')}`
+        programs &&
+        `${describeToolOrDataRequirement(need)}, which cannot run on this node: ${programs.replace(/\.$/, '')}`
       );
     }
     const state = this.references.stateOf(need);
     if (state === 'different' && need.digest?.startsWith(NODE_LOCAL_DIGEST_PREFIX)) {
-      return `${describeRunRequirement(need)}, whose content on this node is not known to match the content at the time of submission`;
+      return `${describeToolOrDataRequirement(need)}, whose content on this node is not known to match the content at the time of submission`;
     }
-    return state === 'present' ? undefined : `${describeRunRequirement(need)}, ${UNMET_REASONS[state]}`;
+    return state === 'present' ? undefined : `${describeToolOrDataRequirement(need)}, ${UNMET_REASONS[state]}`;
   }
 
   /**
@@ -143,7 +145,7 @@ export class RunRequirementChecker implements LifecycleService {
    */
   codeOf(tool: Tool): string | undefined {
     if (tool.confine !== undefined || tool.action === 'operation' || tool.action === 'internal') return undefined;
-    const code = `${tool.bundled ? BUNDLED_TOOL_DIGEST : toolCodeDigest(tool)}@${this.references.node}`;
+    const code = `${tool.bundled ? BUILT_IN_TOOL_CODE_DIGEST : toolCodeDigest(tool)}@${this.references.node}`;
     const before = this.codes.get(tool);
     this.codes.set(tool, code);
     if (before !== undefined && before !== code) this.listeners.tell();
@@ -155,7 +157,7 @@ export class RunRequirementChecker implements LifecycleService {
    * the job, so that its administrator can fix a tool while jobs are queued.
    */
   hasCode(tool: Tool, digest: string | undefined): boolean {
-    if (digest === undefined || getNodeHashFromDigest({ digest }) === this.references.node) return true;
+    if (digest === undefined || getRequirementOriginNodeHash({ digest }) === this.references.node) return true;
     return getDigestWithoutNode({ digest }) === getDigestWithoutNode({ digest: this.codeOf(tool) });
   }
 
@@ -163,8 +165,8 @@ export class RunRequirementChecker implements LifecycleService {
    * Returns the updated digest of a job requirement that this node recorded, after the tool was edited or the reference
    * data was hashed. Undefined if there is no update.
    */
-  newerDigest(need: RunRequirement): string | undefined {
-    if (getNodeHashFromDigest(need) !== this.references.node) return undefined;
+  newerDigest(need: ToolOrDataRequirement): string | undefined {
+    if (getRequirementOriginNodeHash(need) !== this.references.node) return undefined;
     if (need.kind === 'reference') return this.references.contentFor(need);
     const tool = this.deps.toolbox.tool(need.id, need.version);
     const code = tool && this.codeOf(tool);
@@ -182,9 +184,9 @@ export class RunRequirementChecker implements LifecycleService {
   }
 
   firstLack(
-    needs: readonly RunRequirement[],
-    findTool?: UnmetRunRequirement['findTool'],
-  ): UnmetRunRequirement | undefined {
+    needs: readonly ToolOrDataRequirement[],
+    findTool?: MissingToolOrReferenceData['findTool'],
+  ): MissingToolOrReferenceData | undefined {
     for (const need of needs) {
       const text = this.lack(need, findTool);
       if (text !== undefined) return { need, text, findTool };
@@ -196,8 +198,8 @@ export class RunRequirementChecker implements LifecycleService {
    * Calls the listener when the requirement is met, or is unmet for a different reason. Returns an unsubscribe
    * function.
    */
-  watch(lack: UnmetRunRequirement, listener: () => void): () => void {
-    const key = getRunRequirementKey(lack.need) + lack.text;
+  watch(lack: MissingToolOrReferenceData, listener: () => void): () => void {
+    const key = getToolOrDataRequirementKey(lack.need) + lack.text;
     const entry = this.watched.get(key) ?? { lack, listeners: new Listeners() };
     if (this.watched.size === 0) this.watchWakeup.wake();
     this.watched.set(key, entry);
@@ -212,19 +214,19 @@ export class RunRequirementChecker implements LifecycleService {
    * Lists the tools and reference data that this node can provide. Each data table row appears once without a digest
    * and once with each known digest.
    */
-  list(): RunRequirement[] {
+  list(): ToolOrDataRequirement[] {
     const tools = this.runnableTools().flatMap((tool) =>
       [tool.version, ...getLegacyToolVersions(tool)].map(
-        (version): RunRequirement => ({ kind: 'tool', id: tool.id, version, digest: this.codes.get(tool) }),
+        (version): ToolOrDataRequirement => ({ kind: 'tool', id: tool.id, version, digest: this.codes.get(tool) }),
       ),
     );
     const keys = this.tables().flatMap((table) =>
       [...groupRowsByKey(table).keys()].map((key) => ({ table: table.name, key })),
     );
     const references = [...keys, ...this.references.identified()].map(
-      (one): RunRequirement => ({ kind: 'reference', ...one }),
+      (one): ToolOrDataRequirement => ({ kind: 'reference', ...one }),
     );
-    return [...new Map([...tools, ...references].map((need) => [getRunRequirementKey(need), need])).values()];
+    return [...new Map([...tools, ...references].map((need) => [getToolOrDataRequirementKey(need), need])).values()];
   }
 
   /** Calls the listener whenever the result of `list` may have changed. Returns an unsubscribe function. */

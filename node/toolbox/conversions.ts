@@ -13,18 +13,18 @@ import type {
   DatatypeConverter,
   ExpandedJobParameters,
   ImplicitConversion,
-  ToolContext,
   ToolDataset,
   ToolInputCollection,
   ToolInputCollectionElement,
+  ToolParameterDataLookup,
 } from './tool.js';
 
 /**
  * Input and output names recorded for every implicit conversion. former-names.ts maps them for converters that use
  * other names.
  */
-export const CONVERTER_INPUT = 'input1';
-export const CONVERTER_OUTPUT = 'output1';
+export const DATATYPE_CONVERTER_INPUT_NAME = 'input1';
+export const DATATYPE_CONVERTER_OUTPUT_NAME = 'output1';
 
 const DECOMPRESS_GZIP = 'CONVERTER_gz_to_uncompressed';
 const DECOMPRESS_BZIP2 = 'CONVERTER_bz2_to_uncompressed';
@@ -175,7 +175,7 @@ export function createUnconvertibleCheck(
 export function findRequiredConversions(
   parameters: readonly LoadedToolParameter[],
   job: ExpandedJobParameters,
-  context: ToolContext,
+  context: ToolParameterDataLookup,
   find: FindConverter,
   checkUnconvertible: (formats: readonly string[], extension: string) => string | undefined = () => undefined,
 ): ImplicitConversion[] {
@@ -198,7 +198,7 @@ export function findRequiredConversions(
 
 export function resolveInputDatasets(
   references: ExpandedJobParameters['inputs'][string],
-  context: ToolContext,
+  context: ToolParameterDataLookup,
 ): ToolDataset[] {
   return references.flatMap(({ kind, id }) => {
     if (kind === 'collection') return context.collection(id)?.elements.map(({ dataset }) => dataset) ?? [];
@@ -241,10 +241,10 @@ export function predictConvertedDataset({ source, to }: ImplicitConversion): Too
  */
 export function substituteConvertedInputs(
   job: ExpandedJobParameters,
-  context: ToolContext,
+  context: ToolParameterDataLookup,
   conversions: readonly ImplicitConversion[],
   getConverted: (conversion: ImplicitConversion) => ToolDataset,
-): { job: ExpandedJobParameters; context: ToolContext } {
+): { job: ExpandedJobParameters; context: ToolParameterDataLookup } {
   if (conversions.length === 0) return { job, context };
   const datasets = new Map<string, ToolDataset>();
   const collections = new Map<string, ToolInputCollection>();

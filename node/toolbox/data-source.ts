@@ -5,10 +5,10 @@
 import type { JsonObject } from '../../protocol/account/entry.js';
 import type { LoadedTool, LoadedToolParameter } from './loaded.js';
 import { noSanitize } from './parameters/sanitizer.js';
-import type { DataSourceToolConfig, DataSourceTranslation } from './tool.js';
+import type { DataSourceParameterTranslation, DataSourceToolConfig } from './tool.js';
 
 /** The parameters that a data source site sends back, by name. */
-export type DataSourceResponse = Readonly<Record<string, string>>;
+export type DataSourceToolCallbackParams = Readonly<Record<string, string>>;
 
 /** Builds the URL that sends the user to the data source. `toAbsoluteUrl` resolves a path on this node. */
 export function buildDataSourceUrl(source: DataSourceToolConfig, toAbsoluteUrl: (path: string) => string): string {
@@ -22,16 +22,16 @@ export function buildDataSourceUrl(source: DataSourceToolConfig, toAbsoluteUrl: 
 /** Returns the data source's response parameters plus their translations into Galaxy's names and values. */
 export function translateDataSourceResponse(
   source: DataSourceToolConfig,
-  response: DataSourceResponse,
-): DataSourceResponse {
+  response: DataSourceToolCallbackParams,
+): DataSourceToolCallbackParams {
   const translated = new Map(Object.entries(response));
   for (const translation of source.words) translated.set(translation.name, translateParameter(translation, response));
   return Object.fromEntries(translated);
 }
 
 function translateParameter(
-  { from, missing, values, appended }: DataSourceTranslation,
-  response: DataSourceResponse,
+  { from, missing, values, appended }: DataSourceParameterTranslation,
+  response: DataSourceToolCallbackParams,
 ): string {
   const given = getParameter(response, from, missing);
   let text = values.find(([theirs]) => theirs === given)?.[1] ?? given;
@@ -42,7 +42,7 @@ function translateParameter(
   return text;
 }
 
-function getParameter(response: DataSourceResponse, name: string, otherwise: string): string {
+function getParameter(response: DataSourceToolCallbackParams, name: string, otherwise: string): string {
   return Object.hasOwn(response, name) ? (response[name] ?? otherwise) : otherwise;
 }
 

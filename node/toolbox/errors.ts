@@ -160,15 +160,15 @@ export const toolErrors = defineErrors('toolbox', {
 });
 
 /** A location in a wrapper or macro file. */
-export interface WrapperLocation {
+export interface WrapperSourcePosition {
   file: string;
   line: number;
   column?: number;
 }
 
-export const unsupportedFeatureError = (what: string, { file, line }: WrapperLocation) =>
+export const unsupportedFeatureError = (what: string, { file, line }: WrapperSourcePosition) =>
   toolErrors('unsupported', { file, line, what });
-export const invalidWrapperError = (reason: string, { file, line, column }: WrapperLocation) =>
+export const invalidWrapperError = (reason: string, { file, line, column }: WrapperSourcePosition) =>
   toolErrors('wrapper', { file, line, reason, ...(column === undefined ? {} : { column }) });
 
 /**

@@ -3,30 +3,30 @@
  * metadata of every tool stays in memory; the body is loaded only for tools in use.
  */
 
-import type { CompiledExpression, CompiledTemplate } from './cheetah/template.js';
-import type { WrapperLocation } from './errors.js';
-import type { OutputAction } from './outputs/output-actions.js';
-import type { ValidateDataset } from './parameters/dataset-validator.js';
-import type { DynamicOptions } from './parameters/options-xml.js';
+import type { CompiledCheetahTemplate, EvaluablePythonExpression } from './cheetah/template.js';
+import type { WrapperSourcePosition } from './errors.js';
+import type { ToolOutputMetadataAction } from './outputs/output-actions.js';
+import type { ToolInputDatasetValidator } from './parameters/dataset-validator.js';
+import type { DynamicSelectOptionsSpec } from './parameters/options-xml.js';
 import type { TextSanitizer } from './parameters/sanitizer.js';
-import type { ValueValidator } from './parameters/validator.js';
-import type { ValidatorModel } from './parameters/validator-model.js';
+import type { ToolParameterValueValidator } from './parameters/validator.js';
+import type { ToolParameterValidatorModel } from './parameters/validator-model.js';
 import type { WrapperWarning } from './problem.js';
 import type { DatasetDiscoveryRule, Tool, ToolFailureRule, ToolOutput, ToolParameter } from './tool.js';
-import type { TextOrExpression } from './user-tool/expression.js';
+import type { TextOrJsExpression } from './user-tool/expression.js';
 import type { ToolPythonHook } from './wrapper/code-xml.js';
 import type { ToolProfileBehaviour } from './wrapper/profile.js';
 import type { ToolTest } from './wrapper/test-case.js';
 
 export interface LoadedToolParameter extends ToolParameter {
-  spot: WrapperLocation;
-  validators: ValueValidator[];
+  spot: WrapperSourcePosition;
+  validators: ToolParameterValueValidator[];
   /** The constraints of `validators` as plain data. */
-  validatorModels?: ValidatorModel[];
-  datasetValidators?: ValidateDataset[];
+  validatorModels?: ToolParameterValidatorModel[];
+  datasetValidators?: ToolInputDatasetValidator[];
   sanitize: TextSanitizer;
   /** Choices that depend on tables, datasets or other parameters. */
-  dynamic?: DynamicOptions;
+  dynamic?: DynamicSelectOptionsSpec;
   /** Whether a text parameter is optional only because no validator rejects the empty string. */
   optionalInferred?: boolean;
   /** Whether templates see an empty selection as None (since profile 23.0). */
@@ -49,11 +49,11 @@ export interface LoadedToolOutput extends ToolOutput {
   discover: DatasetDiscoveryRule[];
   /** The error that prevents this output from being created. Jobs whose filters exclude the output still run. */
   refusal?: Error;
-  actions: OutputAction[];
-  labelTemplate: CompiledTemplate | undefined;
-  filterExpressions: CompiledExpression[];
+  actions: ToolOutputMetadataAction[];
+  labelTemplate: CompiledCheetahTemplate | undefined;
+  filterExpressions: EvaluablePythonExpression[];
   /** `change_format` rules by parameter value: a rule applies if `input` renders to `value`. */
-  changeByValue: { input: CompiledTemplate; value: string; format: string }[];
+  changeByValue: { input: CompiledCheetahTemplate; value: string; format: string }[];
   /** `change_format` rules with `input_dataset`: a rule applies if that dataset's attribute equals `value`. */
   changeByDataset: { input: string; attribute: string; value: string; format: string }[];
 }
@@ -64,7 +64,7 @@ export type ToolConfigFile =
       name: string;
       /** File name in the working folder. If undefined, a path is generated. */
       filename: string | undefined;
-      template: CompiledTemplate;
+      template: CompiledCheetahTemplate;
     }
   | {
       /** A config file that contains the values of all parameters as JSON. */
@@ -73,12 +73,12 @@ export type ToolConfigFile =
       filename: string | undefined;
       /** How datasets are represented in the JSON file. */
       dataStyle: 'none' | 'paths' | 'staging_path_and_source_path';
-      spot: WrapperLocation;
+      spot: WrapperSourcePosition;
     };
 
 export interface ToolEnvironmentVariable {
   name: string;
-  template: CompiledTemplate;
+  template: CompiledCheetahTemplate;
   strip: boolean;
 }
 
@@ -94,24 +94,29 @@ export interface ToolMetadata extends Omit<Tool, 'section' | 'inputs' | 'outputs
   creators: ToolAuthorInfo[];
   notes: WrapperWarning[];
   /** Location where the wrapper declares itself a data manager. Absent for other tools. */
-  managesData?: WrapperLocation;
+  managesData?: WrapperSourcePosition;
 }
 
 /** The parts of a tool needed to show its form and run it. Parsed from the wrapper on first use. */
-export interface ToolBody {
+export interface ToolFormAndCommandDefinition {
   inputs: LoadedToolParameter[];
   outputs: LoadedToolOutput[];
   /** File in which the tool may describe its outputs, relative to the working folder. */
   providedMetadataFile: string;
   command:
-    | { template: CompiledTemplate; interpreter: string | undefined; strict: boolean; spot: WrapperLocation }
+    | {
+        template: CompiledCheetahTemplate;
+        interpreter: string | undefined;
+        strict: boolean;
+        spot: WrapperSourcePosition;
+      }
     | undefined;
   /**
    * The command of a GalaxyUserTool, used instead of `command`: text with JavaScript that is evaluated for each job.
    */
   userCommand?: UserToolCommand | undefined;
   /** The JavaScript of an expression tool, which has no `command`. */
-  expression?: { code: string; spot: WrapperLocation } | undefined;
+  expression?: { code: string; spot: WrapperSourcePosition } | undefined;
   hooks?: ToolPythonHook[] | undefined;
   configFiles: ToolConfigFile[];
   environment: ToolEnvironmentVariable[];
@@ -119,7 +124,7 @@ export interface ToolBody {
   rules: ToolProfileBehaviour;
   /** Whether HOME is a per-job folder or is shared by all jobs. */
   home: 'job' | 'shared';
-  versionCommand: { text: string; interpreter: string | undefined; spot: WrapperLocation } | undefined;
+  versionCommand: { text: string; interpreter: string | undefined; spot: WrapperSourcePosition } | undefined;
   /** `<template>` macros: text that templates include by name. */
   templates: Record<string, string>;
   /** The source of all job templates with macros expanded. Used to determine which node data the templates can read. */
@@ -128,7 +133,7 @@ export interface ToolBody {
   tests: ToolTest[];
 }
 
-export interface LoadedTool extends ToolMetadata, ToolBody {
+export interface LoadedTool extends ToolMetadata, ToolFormAndCommandDefinition {
   section: { id: string; name: string };
   source: string;
 }
@@ -140,8 +145,8 @@ export function asLoadedTool(tool: Tool): LoadedTool {
 
 /** The parsed command and config files of a user-defined tool, before their expressions are evaluated. */
 export interface UserToolCommand {
-  parts: TextOrExpression[];
-  configFiles: { name: string; filename: string | undefined; parts: TextOrExpression[] }[];
+  parts: TextOrJsExpression[];
+  configFiles: { name: string; filename: string | undefined; parts: TextOrJsExpression[] }[];
   /** JavaScript libraries available to all expressions, each with its source location. */
   libraries: { code: string; file: string; line: number }[];
 }

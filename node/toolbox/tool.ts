@@ -121,12 +121,12 @@ export interface DatasetDiscoveryRule {
 export interface DataSourceToolConfig {
   url: string;
   /** Query parameters sent to the external site. */
-  parameters: DataSourceParameter[];
+  parameters: DataSourceToolParameter[];
   /** Translations of the parameters that the site sends back. */
-  words: DataSourceTranslation[];
+  words: DataSourceParameterTranslation[];
 }
 
-export interface DataSourceParameter {
+export interface DataSourceToolParameter {
   name: string;
   value: string;
   /** Whether the value is a path on this node that must be sent as an absolute URL. */
@@ -137,7 +137,7 @@ export interface DataSourceParameter {
  * Translates a data source parameter into Galaxy's terms: for example the name `db` to `dbkey`, or the value `sequence`
  * to `fasta`.
  */
-export interface DataSourceTranslation {
+export interface DataSourceParameterTranslation {
   name: string;
   from: string;
   missing: string;
@@ -232,7 +232,7 @@ export interface ToolInputCollection {
 }
 
 /** The datasets, collections and data tables that parameters are resolved against. Supplied by the API layer. */
-export interface ToolContext {
+export interface ToolParameterDataLookup {
   dataset(id: string): ToolDataset | undefined;
   /** Looks up a collection by id, including nested collections. */
   collection(id: string): ToolInputCollection | undefined;
@@ -289,7 +289,7 @@ export interface MapOverStructure {
   collectionType: string;
   /** For each job, its element identifiers from the outermost list inwards. */
   identifiers: string[][];
-  emptyLists?: EmptyNestedList[];
+  emptyLists?: MapOverEmptyListPosition[];
   /** The mapped-over inputs. For linked inputs, `shape` is the output structure that the input alone would produce. */
   over: { path: string; id: string; shape?: { collectionType: string; identifiers: string[][] } }[];
 }
@@ -307,7 +307,7 @@ export interface JobExpansionOptions {
 /**
  * An empty nested list. It creates no job, but keeps its position in the outputs, ahead of the job at index `before`.
  */
-export interface EmptyNestedList {
+export interface MapOverEmptyListPosition {
   identifiers: string[];
   before: number;
 }
@@ -325,7 +325,7 @@ export interface ToolRequestExpansion {
 }
 
 /** An output dataset of a job, as determined before the job runs. */
-export interface PlannedOutput {
+export interface PlannedJobOutputDataset {
   name: string;
   label: string;
   /** The datatype, or `auto`/`_sniff_` to detect it from the content. */
@@ -342,7 +342,7 @@ export interface PlannedOutput {
   precreateFolder?: boolean | undefined;
 }
 
-export interface PlannedCollection {
+export interface PlannedJobOutputCollection {
   name: string;
   label: string;
   collectionType: string;
@@ -356,12 +356,12 @@ export interface PlannedCollection {
 
 export interface JobOutputPlan {
   /** All output datasets, including the elements of static collections under generated names. */
-  outputs: PlannedOutput[];
-  collections: PlannedCollection[];
+  outputs: PlannedJobOutputDataset[];
+  collections: PlannedJobOutputCollection[];
 }
 
 /** A job's rendered command, config files and environment. Serialisable, because the runner is in another process. */
-export interface PreparedCommand {
+export interface RenderedJobCommand {
   /** The script file for `sh`. Expects the job's folder as its working directory. */
   script: string;
   /** The command line shown to users. Defaults to `script`. */
@@ -418,7 +418,7 @@ export interface Toolbox {
   /** Describes the tool's requirements that are missing on this node. Undefined if the tool can run. */
   lacks?(tool: Tool): string | undefined;
   /** Returns how each package that the tool requires is resolved. */
-  packages?(tool: Tool): readonly ResolvedPackage[];
+  packages?(tool: Tool): readonly ResolvedToolRequirement[];
   /** Returns the BioContainers image that provides the tool's packages on this node. */
   packageImage?(tool: Tool): ChosenContainerImage | undefined;
   /**
@@ -433,14 +433,23 @@ export interface Toolbox {
    * Validates a request's inputs and expands them into jobs. Accepts Galaxy's legacy (`queries_0|input2`) and nested
    * formats, including batches and `{values: [...]}`.
    */
-  expand(tool: Tool, inputs: JsonObject, context: ToolContext, options?: JobExpansionOptions): ToolRequestExpansion;
-  outputPlan(tool: Tool, job: ExpandedJobParameters, context: ToolContext): JobOutputPlan;
+  expand(
+    tool: Tool,
+    inputs: JsonObject,
+    context: ToolParameterDataLookup,
+    options?: JobExpansionOptions,
+  ): ToolRequestExpansion;
+  outputPlan(tool: Tool, job: ExpandedJobParameters, context: ToolParameterDataLookup): JobOutputPlan;
   /** Returns only the output datasets of `outputPlan`. */
-  plan(tool: Tool, job: ExpandedJobParameters, context: ToolContext): PlannedOutput[];
+  plan(tool: Tool, job: ExpandedJobParameters, context: ToolParameterDataLookup): PlannedJobOutputDataset[];
   /** Returns only the output collections of `outputPlan`. */
-  planCollections(tool: Tool, job: ExpandedJobParameters, context: ToolContext): PlannedCollection[];
+  planCollections(
+    tool: Tool,
+    job: ExpandedJobParameters,
+    context: ToolParameterDataLookup,
+  ): PlannedJobOutputCollection[];
   /** Lists the implicit datatype conversions that the job's inputs are known to need (conversions.ts). */
-  conversions?(tool: Tool, job: ExpandedJobParameters, context: ToolContext): ImplicitConversion[];
+  conversions?(tool: Tool, job: ExpandedJobParameters, context: ToolParameterDataLookup): ImplicitConversion[];
   /** Lists the single-step conversions of a datatype that this node can run. */
   convertersOf?(extension: string): DatatypeConverter[];
   /**
@@ -450,7 +459,7 @@ export interface Toolbox {
   prepare(
     tool: Tool,
     job: ExpandedJobParameters,
-    context: ToolContext,
+    context: ToolParameterDataLookup,
     files: {
       /** Returns the file path of an input dataset, given its id. */
       inputPath(dataset: string): string;
@@ -466,7 +475,7 @@ export interface Toolbox {
       /** Resolves a symlink that is yet to be created in the job's folder, so that a template can read its target. */
       linkTarget?(path: string): string | undefined;
     },
-  ): PreparedCommand;
+  ): RenderedJobCommand;
   /**
    * Asynchronous `prepare` for tools whose command contains JavaScript. Returns undefined for other tools.
    * @throws `toolbox/expression`
@@ -474,9 +483,9 @@ export interface Toolbox {
   evaluate?(
     tool: Tool,
     job: ExpandedJobParameters,
-    context: ToolContext,
+    context: ToolParameterDataLookup,
     files: { inputPath(dataset: string): string; workFolder: string; cores?: number; memoryMb?: number },
-  ): Promise<PreparedCommand> | undefined;
+  ): Promise<RenderedJobCommand> | undefined;
   /**
    * Computes the output values of an expression tool, by name.
    * @throws `toolbox/expression`, `toolbox/expression-failed`
@@ -484,13 +493,13 @@ export interface Toolbox {
   compute?(
     tool: Tool,
     job: ExpandedJobParameters,
-    context: ToolContext,
+    context: ToolParameterDataLookup,
     readStart: DatasetHeadReader,
   ): Promise<JsonObject>;
   /**
    * Fetches `<options from_url>` choices: all of them for a form, or only those in active conditional cases for a run.
    */
-  loadChoices?(tool: Tool, run?: { inputs: JsonObject; context: ToolContext }): Promise<void>;
+  loadChoices?(tool: Tool, run?: { inputs: JsonObject; context: ToolParameterDataLookup }): Promise<void>;
   /**
    * Loads a user-defined tool (GalaxyUserTool). Returns undefined if user tools are disabled, and throws if the
    * definition is invalid.
@@ -504,7 +513,7 @@ export interface Toolbox {
    */
   checkExpressions?(tool: Tool): Promise<void>;
   /** Builds Galaxy's form model for GET/POST /api/tools/{id}/build. `inputs` holds the values entered so far. */
-  form(tool: Tool, context: ToolContext, inputs: JsonObject): JsonObject;
+  form(tool: Tool, context: ToolParameterDataLookup, inputs: JsonObject): JsonObject;
   /** Returns the tests declared in the tool's wrapper. */
   tests?(tool: Tool): readonly ToolTest[];
   /** Serialises a tool for GET /api/tools/{id}. `ioDetails` adds its inputs and outputs. */
@@ -515,7 +524,7 @@ export interface Toolbox {
   icon?(tool: Tool): Promise<Uint8Array | undefined>;
 }
 
-export interface ResolvedPackage {
+export interface ResolvedToolRequirement {
   name: string;
   version: string | undefined;
   by: 'path' | 'environment' | 'container' | 'conda' | 'nothing';

@@ -30,12 +30,12 @@ import { getInputsWithLegacyOptions, isLegacyToolVersion, migrateToolState } fro
 import { buildParameterDefinitions } from './parameters/parameter-definitions.js';
 import { expandToolRequest } from './parameters/parameters.js';
 import { UrlSelectOptionsLoader } from './parameters/remote-choices.js';
-import { createRequestStepBudget } from './parameters/scope.js';
+import { createToolRequestInterpreterBudget } from './parameters/scope.js';
 import { type ToolLoadProblem, toToolLoadProblem } from './problem.js';
 import { runValidationHooks } from './rendering/code-hooks.js';
 import { prepareCommand } from './rendering/command.js';
 import { addMissingSoftwareNotice } from './requirements/requirement-notice.js';
-import type { RequirementResolver } from './requirements/requirements.js';
+import type { ToolDependencyResolver } from './requirements/requirements.js';
 import { type InstalledShedRepository, type RequestedPanelSection, ToolShedRepositoryStore } from './shed/installed.js';
 import {
   assignShedToolSections,
@@ -44,9 +44,9 @@ import {
   getVersionlessToolId,
   indexToolsByShortId,
 } from './shed-tools.js';
-import type { ExpandedJobParameters, JobOutputPlan, Tool, Toolbox, ToolContext } from './tool.js';
+import type { ExpandedJobParameters, JobOutputPlan, Tool, Toolbox, ToolParameterDataLookup } from './tool.js';
 import { parseShedToolId } from './tool-address.js';
-import { checkExpressions, prepareUserToolCommand } from './user-tool/command.js';
+import { checkUserToolExpressionSyntax, prepareUserToolCommand } from './user-tool/command.js';
 import { getDynamicToolId, normalizeToolClass } from './user-tool/dynamic-tools.js';
 import type { JavaScriptIsolate } from './user-tool/evaluation.js';
 import { evaluateExpressionTool } from './user-tool/expression-tool.js';
@@ -54,7 +54,7 @@ import { WorkerJsIsolate } from './user-tool/isolate.js';
 import { UserToolCache } from './user-tool/user-tool-cache.js';
 import { DATA_MANAGERS_SECTION, readDataManagerConfig } from './wrapper/data-manager-conf.js';
 import { WrapperLoadCache } from './wrapper/load-cache.js';
-import { getMacroImportRootFolder, SourceFileCache, type WrapperSourceFile } from './wrapper/sources.js';
+import { getMacroImportRootFolder, ToolWrapperFileCache, type WrapperSourceFile } from './wrapper/sources.js';
 import {
   DEFAULT_PANEL_SECTION,
   listWrapperFiles,
@@ -68,7 +68,7 @@ export interface ToolboxDeps {
   datatypes: Pick<Datatypes, 'accepts' | 'get'>;
   log: Logger;
   /** Resolves tool requirements, so that missing ones can be shown with each tool. */
-  programs?: Pick<RequirementResolver, 'lacks' | 'resolve'> & Partial<Pick<RequirementResolver, 'packageImage'>>;
+  programs?: Pick<ToolDependencyResolver, 'lacks' | 'resolve'> & Partial<Pick<ToolDependencyResolver, 'packageImage'>>;
   /** Evaluates the expressions of user-defined tools. Defaults to a worker thread that starts on demand. */
   isolate?: JavaScriptIsolate;
   /** Called before a reload to rescan environments, so that a newly installed tool finds its programs immediately. */
@@ -168,11 +168,11 @@ export async function createToolbox(deps: ToolboxDeps, options: ToolboxOptions):
   const isInstalled = (tool: string) => catalogue.versions.has(tool);
   const converterFor = createConverterFinder(deps.datatypes, isInstalled);
   const checkUnconvertible = createUnconvertibleCheck(deps.datatypes);
-  const conversions = (tool: Tool, job: ExpandedJobParameters, context: ToolContext) =>
+  const conversions = (tool: Tool, job: ExpandedJobParameters, context: ToolParameterDataLookup) =>
     findRequiredConversions(loaded(tool).inputs, job, context, converterFor, checkUnconvertible);
   const edamFormat = (extension: string) => deps.datatypes.get(extension)?.edamFormat;
-  const planDeps = (context: ToolContext) => ({ context, accepts, edamFormat, log });
-  const outputPlan = (tool: Tool, job: ExpandedJobParameters, context: ToolContext): JobOutputPlan => {
+  const planDeps = (context: ToolParameterDataLookup) => ({ context, accepts, edamFormat, log });
+  const outputPlan = (tool: Tool, job: ExpandedJobParameters, context: ToolParameterDataLookup): JobOutputPlan => {
     if (tool.dataSource) return planOutputs(addDataSourceInputs(loaded(tool), job.state), job, planDeps(context));
     const given = substituteConvertedInputs(job, context, conversions(tool, job, context), predictConvertedDataset);
     return planOutputs(loaded(tool), given.job, planDeps(given.context));
@@ -207,7 +207,12 @@ export async function createToolbox(deps: ToolboxDeps, options: ToolboxOptions):
       deps.afterReload?.();
     },
     tests: (tool) => loaded(tool).tests,
-    expand(tool, inputs, context, { effort = createRequestStepBudget(), keepsInvalid = false, isWorkflowStep } = {}) {
+    expand(
+      tool,
+      inputs,
+      context,
+      { effort = createToolRequestInterpreterBudget(), keepsInvalid = false, isWorkflowStep } = {},
+    ) {
       const expansion = expandToolRequest(
         getInputsWithLegacyOptions(loaded(tool), inputs),
         migrateToolState(tool, inputs),
@@ -260,7 +265,7 @@ export async function createToolbox(deps: ToolboxDeps, options: ToolboxOptions):
     },
     async checkExpressions(tool) {
       const { userCommand } = loaded(tool);
-      if (userCommand) await checkExpressions(isolate, userCommand);
+      if (userCommand) await checkUserToolExpressionSyntax(isolate, userCommand);
     },
     form: (tool, context, inputs) => {
       const versions = (catalogue.versions.get(getVersionlessToolId(tool)) ?? [tool]).map(({ version }) => version);
@@ -314,7 +319,7 @@ async function loadCatalogue(
   const note = (problem: ToolLoadProblem) => {
     if (problems.length < PROBLEMS_MAX) problems.push(problem);
   };
-  const library = new SourceFileCache();
+  const library = new ToolWrapperFileCache();
   const tools = new Map<string, LoadedTool>();
   const sections: ToolboxSection[] = [];
   const sectionRequests = new Map<string, RequestedPanelSection | undefined>();
@@ -373,7 +378,7 @@ async function loadCatalogue(
 /** Yields the files in order, with read-ahead. An unreadable file is reported to `failed` and skipped. */
 async function* readAll(
   files: readonly string[],
-  library: SourceFileCache,
+  library: ToolWrapperFileCache,
   failed: (file: string, error: unknown) => void,
 ): AsyncGenerator<WrapperSourceFile> {
   const pending: Promise<WrapperSourceFile | undefined>[] = [];

@@ -122,7 +122,7 @@ This node is independent of, and not endorsed by, the Galaxy Project.</p>`,
   );
 }
 
-export interface ClientInstallNotice {
+export interface WebClientInstallNotice {
   /** One sentence on the state of the web client's installation. */
   what: string;
   /** Why the last download attempt failed, with a suggested fix. */
@@ -132,7 +132,7 @@ export interface ClientInstallNotice {
 /** Renders the self-refreshing page that is shown until the web client is installed. */
 export function renderClientInstallPage(
   node: { name: string },
-  { what, problem }: ClientInstallNotice,
+  { what, problem }: WebClientInstallNotice,
   refreshSeconds: number,
 ): string {
   return plainPage(

@@ -22,7 +22,6 @@ import {
 import {
   buildInlineScripts,
   CHARTS_SCRIPT_PATH,
-  type ClientInstallNotice,
   HOME_NODE_REDIRECT_SCRIPT_PATH,
   renderChartPage,
   renderClientInstallPage,
@@ -32,6 +31,7 @@ import {
   SIGN_IN_RELOAD_SCRIPT_PATH,
   TOOL_LANDING_SCRIPT_PATH,
   UPLOAD_ERRORS_SCRIPT_PATH,
+  type WebClientInstallNotice,
 } from './pages.js';
 import { buildChartFrameCsp, buildNodePageCsp, buildWebClientCsp } from './policies.js';
 
@@ -241,7 +241,7 @@ function pathOf(request: FastifyRequest): string {
   return (request.url.split('?')[0] ?? '/').replace(/(.)\/$/, '$1');
 }
 
-function describeInstallState(state: Exclude<WebClientInstallState, { is: 'ready' }>): ClientInstallNotice {
+function describeInstallState(state: Exclude<WebClientInstallState, { is: 'ready' }>): WebClientInstallNotice {
   switch (state.is) {
     case 'looking':
       return { what: 'Looking for the web client.' };

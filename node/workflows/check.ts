@@ -1,10 +1,10 @@
 /** Validates a workflow before it is saved, whatever its source format. Errors name the offending step. */
-import { INPUT_LIMITS } from '../../protocol/runtime/input/limits.js';
+import { UNTRUSTED_INPUT_LIMITS } from '../../protocol/runtime/input/limits.js';
 import { ORDER_ONLY_CONNECTION, type WorkflowDefinition, type WorkflowStep } from './definition.js';
 import { workflowErrors } from './errors.js';
 
 /** Maximum number of steps in a workflow, including its subworkflows. */
-export const WORKFLOW_STEPS_MAX = INPUT_LIMITS.workflow.max.steps;
+export const WORKFLOW_STEPS_MAX = UNTRUSTED_INPUT_LIMITS.workflow.max.steps;
 
 type Named = Pick<Partial<WorkflowStep>, 'label' | 'tool'>;
 

@@ -18,10 +18,16 @@ export interface WorkflowDefinition {
   rest: JsonObject;
 }
 
-export type StepType = 'data_input' | 'data_collection_input' | 'parameter_input' | 'tool' | 'subworkflow' | 'pause';
+export type WorkflowStepType =
+  | 'data_input'
+  | 'data_collection_input'
+  | 'parameter_input'
+  | 'tool'
+  | 'subworkflow'
+  | 'pause';
 
 export interface WorkflowStep {
-  type: StepType;
+  type: WorkflowStepType;
   uuid: string;
   label: string | undefined;
   annotation: string;

@@ -6,25 +6,25 @@ import {
   iterateNestedCollections,
 } from '../data/collections/traversal.js';
 import { findDataReferencePaths } from '../data/provenance/job-references.js';
-import { getCopiedFromChain, type HistoryItemRecord, RelatedCopyIndex } from '../data/provenance/lineage.js';
+import { getCopiedFromChain, HistoryItemCopyIndex, type HistoryItemRecord } from '../data/provenance/lineage.js';
 
 /** One run of a tool: a single job, or all jobs of a run over a collection. */
-export interface ExtractedToolStep {
+export interface ExtractedWorkflowToolStep {
   jobs: [JobRecord, ...JobRecord[]];
   /** Ids of the step's output datasets and collections, by output name. */
   outputs: Map<string, string>;
 }
 
-export interface ExtractedStepOutput {
-  step: ExtractedToolStep | HistoryItemRecord;
+export interface ExtractedWorkflowStepOutput {
+  step: ExtractedWorkflowToolStep | HistoryItemRecord;
   output: string;
 }
 
 /**
  * Groups jobs into workflow steps. Selecting any job of a run that was mapped over a collection selects the whole run.
  */
-export function groupJobsIntoSteps(view: AccountView, jobs: readonly JobRecord[]): ExtractedToolStep[] {
-  const stepOf = new Map<string, ExtractedToolStep>();
+export function groupJobsIntoSteps(view: AccountView, jobs: readonly JobRecord[]): ExtractedWorkflowToolStep[] {
+  const stepOf = new Map<string, ExtractedWorkflowToolStep>();
   for (const history of new Set(jobs.map((job) => job.history))) {
     for (const whole of view.items(history).collections) {
       // Skip a copy whose original is in the same account, because the original may cover the same jobs.
@@ -33,7 +33,7 @@ export function groupJobsIntoSteps(view: AccountView, jobs: readonly JobRecord[]
       const [first, ...others] = parts.flatMap(({ job }) => view.get('job', job ?? '') ?? []);
       const output = parts[0]?.output;
       if (first === undefined || output === undefined) continue;
-      const step: ExtractedToolStep = stepOf.get(first.id) ?? { jobs: [first, ...others], outputs: new Map() };
+      const step: ExtractedWorkflowToolStep = stepOf.get(first.id) ?? { jobs: [first, ...others], outputs: new Map() };
       if (!step.outputs.has(output)) step.outputs.set(output, whole.id);
       for (const { id } of step.jobs) stepOf.set(id, step);
     }
@@ -46,7 +46,7 @@ export function groupJobsIntoSteps(view: AccountView, jobs: readonly JobRecord[]
 }
 
 interface Container {
-  source: ExtractedStepOutput;
+  source: ExtractedWorkflowStepOutput;
   /** Ids of the collection's datasets and nested collections. */
   parts: ReadonlySet<string>;
   /** Ids of the earliest originals from which the collection's datasets were copied. */
@@ -58,16 +58,16 @@ interface Container {
  * original.
  */
 export class StepOutputsByHistoryItem {
-  private readonly known: RelatedCopyIndex;
-  private readonly whole = new Map<string, ExtractedStepOutput>();
+  private readonly known: HistoryItemCopyIndex;
+  private readonly whole = new Map<string, ExtractedWorkflowStepOutput>();
   /** The collections that contain each dataset, keyed by the id of the dataset's earliest original. */
   private readonly containers = new Map<string, Container[]>();
 
   constructor(private readonly view: AccountView) {
-    this.known = new RelatedCopyIndex(view);
+    this.known = new HistoryItemCopyIndex(view);
   }
 
-  add(id: string, source: ExtractedStepOutput): void {
+  add(id: string, source: ExtractedWorkflowStepOutput): void {
     if (this.whole.has(id)) return;
     this.whole.set(id, source);
     this.known.add(id);
@@ -88,7 +88,7 @@ export class StepOutputsByHistoryItem {
   /**
    * Returns the step outputs to connect to a parameter. Empty unless every item used for that parameter has a source.
    */
-  feeding({ jobs }: ExtractedToolStep, parameter: string): ExtractedStepOutput[] {
+  feeding({ jobs }: ExtractedWorkflowToolStep, parameter: string): ExtractedWorkflowStepOutput[] {
     const idsOf = (job: JobRecord) => (job.inputs[parameter] ?? []).map(({ id }) => this.known.find(id) ?? id);
     const given = idsOf(jobs[0]);
     const all = new Set(jobs.flatMap(idsOf));
@@ -103,7 +103,7 @@ export class StepOutputsByHistoryItem {
     const isNamed = findDataReferencePaths(jobs[0].params, (reference) => 'element_identifier' in reference).has(
       parameter,
     );
-    const sources = new Set<ExtractedStepOutput>();
+    const sources = new Set<ExtractedWorkflowStepOutput>();
     for (const id of given) {
       const [original = ''] = this.view.get('dataset', id) ? this.originalsIn(id) : [];
       const enclosing = (

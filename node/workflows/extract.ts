@@ -5,7 +5,7 @@ import type { AccountView } from '../../protocol/account/records.js';
 import { isUploadJob } from '../data/datasets/job-state.js';
 import { findDataReferencePaths, UNAVAILABLE_INPUT_REF } from '../data/provenance/job-references.js';
 import { findHistoryItem, getCopiedFromChain, type HistoryItemRecord } from '../data/provenance/lineage.js';
-import { type ExtractedToolStep, groupJobsIntoSteps, StepOutputsByHistoryItem } from './extract-steps.js';
+import { type ExtractedWorkflowToolStep, groupJobsIntoSteps, StepOutputsByHistoryItem } from './extract-steps.js';
 
 export interface WorkflowExtractionRequest {
   name: string;
@@ -29,7 +29,7 @@ export function extractWorkflowFromJobs(view: AccountView, request: WorkflowExtr
   const sources = new StepOutputsByHistoryItem(view);
   const { steps, add } = canvas();
   /** Step numbers assigned so far; undefined while a step's sources are still being placed. */
-  const numbers = new Map<ExtractedToolStep | HistoryItemRecord, number | undefined>();
+  const numbers = new Map<ExtractedWorkflowToolStep | HistoryItemRecord, number | undefined>();
   const labels = new Set<string>();
   const jobs = request.jobs.flatMap((id) => view.get('job', id) ?? []).sort((a, b) => a.createdAt - b.createdAt);
   const uploaded = jobs
@@ -54,7 +54,7 @@ export function extractWorkflowFromJobs(view: AccountView, request: WorkflowExtr
   );
   for (const step of tools) for (const [output, id] of step.outputs) sources.add(id, { step, output });
   // Ids and times do not order imported, copied or rerun jobs reliably, so each step places its sources first.
-  const place = (step: ExtractedToolStep | HistoryItemRecord): number | undefined => {
+  const place = (step: ExtractedWorkflowToolStep | HistoryItemRecord): number | undefined => {
     if (numbers.has(step) || !('jobs' in step)) return numbers.get(step);
     numbers.set(step, undefined);
     const [job] = step.jobs;

@@ -2,7 +2,7 @@
 import type { AccountView, JobRecord } from '../../protocol/account/records.js';
 import { EventLoopYielder } from '../../protocol/runtime/event-loop-yielder.js';
 import { getProducingJobIds, iterateCollectionDatasets } from '../data/collections/traversal.js';
-import type { HistoryItemInfo } from '../data/datasets/item-info.js';
+import type { ComputedHistoryItemState } from '../data/datasets/item-info.js';
 import { isUploadJob } from '../data/datasets/job-state.js';
 
 export interface WorkflowExtractionCandidate {
@@ -11,17 +11,17 @@ export interface WorkflowExtractionCandidate {
   job?: JobRecord;
   /** Set if the tool was mapped over a collection: one of the output collections, and the number of jobs. */
   mapped?: { collection: string; jobs: number };
-  items: HistoryItemInfo[];
+  items: ComputedHistoryItemState[];
 }
 
 /** Groups a history's items into candidate workflow steps and inputs, in history order. */
 export async function findExtractionCandidates(
   view: AccountView,
-  items: readonly HistoryItemInfo[],
+  items: readonly ComputedHistoryItemState[],
 ): Promise<WorkflowExtractionCandidate[]> {
   const slices = new EventLoopYielder('finding the steps of a history');
   const found = new Map<string, WorkflowExtractionCandidate>();
-  const put = (key: string, origin: Omit<WorkflowExtractionCandidate, 'items'>, item: HistoryItemInfo) => {
+  const put = (key: string, origin: Omit<WorkflowExtractionCandidate, 'items'>, item: ComputedHistoryItemState) => {
     const known = found.get(key);
     if (known) known.items.push(item);
     else found.set(key, { ...origin, items: [item] });

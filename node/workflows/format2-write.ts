@@ -4,7 +4,7 @@
  */
 
 import type { JsonObject, JsonValue } from '../../protocol/account/entry.js';
-import { stringifyUserYaml } from '../formats/yaml.js';
+import { stringifyYamlWithJsonFallback } from '../formats/yaml.js';
 import { isInputStepType } from './check.js';
 import {
   ORDER_ONLY_CONNECTION,
@@ -33,7 +33,7 @@ const NOT_COPIED = new Set([
 ]);
 
 export function toFormat2Yaml(definition: WorkflowDefinition): string {
-  return stringifyUserYaml(toFormat2(definition));
+  return stringifyYamlWithJsonFallback(toFormat2(definition));
 }
 
 export function toFormat2(definition: WorkflowDefinition): JsonObject {

@@ -5,8 +5,8 @@
 
 import { z } from 'zod';
 import type { JsonObject } from '../../protocol/account/entry.js';
-import { checkJsonValue } from '../../protocol/runtime/input/json.js';
-import { InputBudget } from '../../protocol/runtime/input/limits.js';
+import { assertJsonWithinBudget } from '../../protocol/runtime/input/json.js';
+import { InputLimitTracker } from '../../protocol/runtime/input/limits.js';
 import { validateWithSchema } from '../../protocol/runtime/text/schema-messages.js';
 import { createBadStepError } from './check.js';
 import { ORDER_ONLY_CONNECTION } from './definition.js';
@@ -28,7 +28,7 @@ type StepIndices = ReadonlyMap<string, number>;
 /** The named workflows in a `$graph` that steps can use as subworkflows, and the size budget charged for each use. */
 interface Graph {
   named: ReadonlyMap<string, Fields>;
-  budget: InputBudget;
+  budget: InputLimitTracker;
 }
 
 const sourceNames = z.array(z.union([z.string(), z.number().transform(String)]));
@@ -44,8 +44,8 @@ export function isFormat2(given: unknown): given is Fields {
  * Converts a Format 2 workflow to .ga format.
  * @throws `workflows/not-a-workflow`, `workflows/bad-step`, `input/over-limit`
  */
-export function convertFormat2ToGa(given: Fields, budget = new InputBudget('workflow', 'The workflow')): object {
-  checkJsonValue(given, budget);
+export function convertFormat2ToGa(given: Fields, budget = new InputLimitTracker('workflow', 'The workflow')): object {
+  assertJsonWithinBudget(given, budget);
   if (!Array.isArray(given.$graph)) return workflow(given, { named: new Map(), budget }, 0);
   const named = new Map(given.$graph.filter(isObject).map((one) => [scalarText(one.id ?? ''), one]));
   const main = named.get('main') ?? [...named.values()].at(-1);
@@ -198,7 +198,7 @@ function step(
   if (depth >= DEPTH_MAX)
     throw createBadStepError(id, { label: name === undefined ? undefined : scalarText(name) }, 'is nested too deeply');
   const inner = typeof run === 'string' ? graph.named.get(localName(run)) : run;
-  if (typeof run === 'string') checkJsonValue(inner, graph.budget);
+  if (typeof run === 'string') assertJsonWithinBudget(inner, graph.budget);
   if (isObject(inner) && ('@import' in inner || '$import' in inner)) {
     const reason = 'imports another file ("@import"), which a server cannot read: put its content under "run"';
     throw workflowErrors('bad-step', { step: subject, reason });

@@ -4,7 +4,7 @@
  */
 
 import type { JsonObject } from '../../protocol/account/entry.js';
-import { migrateOutputName, migrateParameterPath, migrateToolState } from '../toolbox/parameters/former.js';
+import { migrateLegacyToolOutputName, migrateParameterPath, migrateToolState } from '../toolbox/parameters/former.js';
 import { shortToolId } from '../toolbox/tool-address.js';
 import type { WorkflowDefinition, WorkflowStep } from './definition.js';
 
@@ -23,22 +23,22 @@ export function migrateLegacyParamAndOutputNames({ steps }: WorkflowDefinition):
     const tool = toolOf(step);
     step.state = migrateToolState(tool, step.state);
     if (step.tool?.standInFor) step.tool.standInFor.state = step.state;
-    for (const one of [...step.outputs, ...step.actions]) one.output = migrateOutputName(tool, one.output);
+    for (const one of [...step.outputs, ...step.actions]) one.output = migrateLegacyToolOutputName(tool, one.output);
     for (const one of step.connections) {
       one.input = migrateParameterPath(tool, one.input);
       const source = steps[one.from.step];
       // An output of a subworkflow that has no label is called `step:name`.
       const [, inner, name = ''] = (source?.subworkflow && /^(\d+):(.+)$/.exec(one.from.output)) || [];
       one.from.output = inner
-        ? `${inner}:${getCurrentStepOutputName(source?.subworkflow?.steps[Number(inner)], name)}`
-        : getCurrentStepOutputName(source, one.from.output);
+        ? `${inner}:${migrateLegacyStepOutputName(source?.subworkflow?.steps[Number(inner)], name)}`
+        : migrateLegacyStepOutputName(source, one.from.output);
     }
     if (step.subworkflow) migrateLegacyParamAndOutputNames(step.subworkflow);
   }
 }
 
-export function getCurrentStepOutputName(step: WorkflowStep | undefined, name: string): string {
-  return migrateOutputName(toolOf(step), name);
+export function migrateLegacyStepOutputName(step: WorkflowStep | undefined, name: string): string {
+  return migrateLegacyToolOutputName(toolOf(step), name);
 }
 
 /** Converts the parameters that a request gives for a step from legacy names to current ones. */

@@ -52,7 +52,7 @@ export function restoreNonEditorFields(saved: WorkflowDefinition, before: Workfl
   return { ...saved, steps, rest: { ...(release ? { release } : {}), ...(report ? { report } : {}), ...saved.rest } };
 }
 
-export function isFromEditor({ steps }: Record<string, unknown>): boolean {
+export function isWorkflowEditorPayload({ steps }: Record<string, unknown>): boolean {
   return typeof steps === 'object' && Object.values(steps ?? {}).some(isEditorStep);
 }
 

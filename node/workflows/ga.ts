@@ -20,10 +20,10 @@ import {
 import type {
   PostJobAction,
   StepConnection,
-  StepType,
   WorkflowDefinition,
   WorkflowOutput,
   WorkflowStep,
+  WorkflowStepType,
 } from './definition.js';
 import { ORDER_ONLY_CONNECTION } from './definition.js';
 import { workflowErrors } from './errors.js';
@@ -36,7 +36,7 @@ export const SUBWORKFLOW_DEPTH_MAX = 20;
  * Maximum length of a supplied UUID when used as a hash seed. It can be any text, and is hashed for each derived UUID.
  */
 const SEED_CHARS_MAX = 100;
-const STEP_TYPES: readonly StepType[] = [
+const STEP_TYPES: readonly WorkflowStepType[] = [
   'data_input',
   'data_collection_input',
   'parameter_input',
@@ -188,7 +188,7 @@ function readLevel(given: unknown, context: ParseContext, depth: number): Workfl
 }
 
 function readStep(given: StepFields, index: number, context: ParseContext, depth: number): WorkflowStep {
-  const type = (given.type ?? 'tool') as StepType;
+  const type = (given.type ?? 'tool') as WorkflowStepType;
   if (!STEP_TYPES.includes(type)) throw createBadStepError(index, getRawLabel(given), `has the unknown type "${type}"`);
   const state = parseStepToolState(given.tool_state);
   if (state === undefined)

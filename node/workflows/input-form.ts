@@ -1,6 +1,6 @@
 /** The forms in which Galaxy's editor configures a workflow input. input-state.ts parses their values. */
 import type { JsonObject, JsonValue } from '../../protocol/account/entry.js';
-import type { StepType } from './definition.js';
+import type { WorkflowStepType } from './definition.js';
 import { formatInputChoices, WORKFLOW_PARAMETER_TYPES, type WorkflowParameterType } from './input-state.js';
 
 const TYPE_LABELS: Record<WorkflowParameterType, string> = {
@@ -26,7 +26,11 @@ const COLLECTIONS: [label: string, value: string][] = [
 ];
 
 /** Builds the editor's form for a workflow input step. `extensions` are the datatypes offered as formats. */
-export function buildInputStepForm(type: StepType, state: JsonObject, extensions: readonly string[]): JsonObject {
+export function buildInputStepForm(
+  type: WorkflowStepType,
+  state: JsonObject,
+  extensions: readonly string[],
+): JsonObject {
   if (type === 'parameter_input') return { title: 'Input parameter', inputs: [definitionField(state)] };
   const shared = [
     yesOrNo('optional', 'Optional', state.optional === true),

@@ -3,13 +3,13 @@
  * editor's forms send it as nested conditionals, which this file converts.
  */
 import type { JsonObject, JsonValue } from '../../protocol/account/entry.js';
-import type { StepType } from './definition.js';
+import type { WorkflowStepType } from './definition.js';
 
 export const WORKFLOW_PARAMETER_TYPES = ['text', 'integer', 'float', 'boolean', 'color', 'directory_uri'] as const;
 export type WorkflowParameterType = (typeof WORKFLOW_PARAMETER_TYPES)[number];
 
 /** Normalises an input step's state, given either as stored in a file or as sent by the editor's form. */
-export function normalizeInputStepState(type: StepType, state: JsonObject): JsonObject {
+export function normalizeInputStepState(type: WorkflowStepType, state: JsonObject): JsonObject {
   if (type === 'parameter_input') return parameterState(state);
   if (type !== 'data_input' && type !== 'data_collection_input') return state;
   const { optional, format, tag, ...others } = state;

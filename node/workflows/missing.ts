@@ -2,9 +2,9 @@
 import type { Toolbox } from '../toolbox/tool.js';
 import { parseShedToolId, stripToolIdVersion } from '../toolbox/tool-address.js';
 import type { WorkflowDefinition, WorkflowStep } from './definition.js';
-import { type EditorStepModelDeps, resolveStepTool } from './step-model.js';
+import { resolveStepTool, type WorkflowEditorStepModelDeps } from './step-model.js';
 
-type Deps = Pick<EditorStepModelDeps, 'toolbox' | 'ownTool'>;
+type Deps = Pick<WorkflowEditorStepModelDeps, 'toolbox' | 'ownTool'>;
 
 /** Returns a warning for each tool version that is substituted for the requested one, including in subworkflows. */
 export function getVersionSubstitutions({ steps }: WorkflowDefinition, deps: Deps): string[] {

@@ -7,7 +7,7 @@ import { createBadStepError } from './check.js';
 import type { WorkflowStep } from './definition.js';
 
 /** A step with its original number (`key`), by which connections refer to it. */
-export interface NumberedStep {
+export interface NumberedWorkflowStep {
   key: number;
   step: WorkflowStep;
   /** How the steps of this step's subworkflow were renumbered. */
@@ -22,7 +22,7 @@ export type StepRenumbering = (key: number) => number;
  * @throws `workflows/bad-step` for a cycle or a missing source step
  */
 export function sortStepsTopologically(
-  given: readonly NumberedStep[],
+  given: readonly NumberedWorkflowStep[],
   comments: readonly JsonValue[],
 ): { steps: WorkflowStep[]; comments: JsonValue[]; indexOf: StepRenumbering } {
   const known = new Map(given.map((one, place) => [one.key, { ...one, place }]));
@@ -73,7 +73,7 @@ export function sortStepsTopologically(
 /**
  * Renumbers an unlabelled input or output of a subworkflow, whose name contains its step number, as in `3:out_file1`.
  */
-function portName(owner: NumberedStep | undefined, name: string): string {
+function portName(owner: NumberedWorkflowStep | undefined, name: string): string {
   const number = /^\d+(?=:|$)/.exec(name)?.[0];
   if (number === undefined || owner?.within === undefined) return name;
   const index = owner.within(Number(number));

@@ -2,8 +2,8 @@
  * Parses a workflow in any accepted form: .ga or Format 2, as text, as JSON, or in a client's `yaml_content` wrapper.
  */
 import { isDomainError } from '../../protocol/runtime/errors.js';
-import { checkJsonText, checkJsonValue } from '../../protocol/runtime/input/json.js';
-import { InputBudget } from '../../protocol/runtime/input/limits.js';
+import { assertJsonTextWithinBudget, assertJsonWithinBudget } from '../../protocol/runtime/input/json.js';
+import { InputLimitTracker } from '../../protocol/runtime/input/limits.js';
 import { parseUserYaml } from '../formats/yaml.js';
 import { isObject } from '../toolbox/parameters/data-reference.js';
 import type { WorkflowDefinition } from './definition.js';
@@ -30,18 +30,18 @@ export function readWorkflow(
     find &&
     ((id, step) => {
       const found = find(id, step);
-      checkJsonValue(serializeGaWorkflow(found), budget);
+      assertJsonWithinBudget(serializeGaWorkflow(found), budget);
       return found;
     });
   if (isFormat2(value)) return parseGaWorkflow(convertFormat2ToGa(value, budget), findCounted);
   rejectUndeclaredFormat2(value);
   const file = stripEditorFields(value);
-  checkJsonValue(file, budget);
+  assertJsonWithinBudget(file, budget);
   return parseGaWorkflow(withSharedSubworkflows(file, budget), findCounted);
 }
 
-export function createWorkflowSizeBudget(): InputBudget {
-  return new InputBudget('workflow', SUBJECT);
+export function createWorkflowSizeBudget(): InputLimitTracker {
+  return new InputLimitTracker('workflow', SUBJECT);
 }
 
 /**
@@ -63,7 +63,7 @@ function rejectUndeclaredFormat2(file: unknown): void {
 /**
  * Inlines the subworkflows that a .ga file stores once under `subworkflows` and references as `content_id: "#name"`.
  */
-function withSharedSubworkflows(file: unknown, budget: InputBudget): unknown {
+function withSharedSubworkflows(file: unknown, budget: InputLimitTracker): unknown {
   if (!isObject(file)) return file;
   const { subworkflows, ...main } = file;
   if (!isObject(subworkflows)) return file;
@@ -73,7 +73,7 @@ function withSharedSubworkflows(file: unknown, budget: InputBudget): unknown {
     const steps = Object.entries(workflow.steps ?? {}).map(([key, step]) => {
       if (!isObject(step) || step.type !== 'subworkflow') return [key, step];
       const named = shared.get(step.content_id);
-      checkJsonValue(named, budget);
+      assertJsonWithinBudget(named, budget);
       return [key, { ...step, subworkflow: expand(step.subworkflow ?? named, depth + 1) }];
     });
     return { ...workflow, steps: Object.fromEntries(steps) };
@@ -85,7 +85,7 @@ function readText(text: string): unknown {
   if (text.trim() === '') throw workflowErrors('not-a-workflow', { reason: 'it is empty' });
   try {
     if (!/^\s*[{[]/.test(text)) return parseUserYaml(text, SUBJECT);
-    checkJsonText(text, createWorkflowSizeBudget());
+    assertJsonTextWithinBudget(text, createWorkflowSizeBudget());
     return JSON.parse(text);
   } catch (cause) {
     if (isDomainError(cause)) throw cause;

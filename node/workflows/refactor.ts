@@ -3,10 +3,10 @@ import { z } from 'zod';
 import type { JsonObject } from '../../protocol/account/entry.js';
 import { createBadStepError, formatStepName } from './check.js';
 import type { WorkflowDefinition, WorkflowStep } from './definition.js';
-import { StepRefactorer } from './editing/step-changes.js';
+import { WorkflowStepRefactorer } from './editing/step-changes.js';
 import { workflowErrors } from './errors.js';
 import { convertFormat2Input } from './format2-inputs.js';
-import type { EditorStepModelDeps } from './step-model.js';
+import type { WorkflowEditorStepModelDeps } from './step-model.js';
 
 const position = z.object({ left: z.number(), top: z.number() }).nullish();
 const step = z.union([z.object({ order_index: z.number().int().nonnegative() }), z.object({ label: z.string() })]);
@@ -14,7 +14,7 @@ const input = step.and(z.object({ input_name: z.string() }));
 const output = step.and(z.object({ output_name: z.string().nullish() }));
 const state = z.record(z.string(), z.json()).nullish();
 
-export const refactorActionSchema = z.discriminatedUnion('action_type', [
+export const workflowRefactorActionSchema = z.discriminatedUnion('action_type', [
   z.object({ action_type: z.literal('update_name'), name: z.string().trim().min(1).max(1024) }),
   z.object({ action_type: z.literal('update_annotation'), annotation: z.string().max(65_535) }),
   z.object({ action_type: z.literal('update_license'), license: z.string().max(255).nullable() }),
@@ -56,15 +56,15 @@ export const refactorActionSchema = z.discriminatedUnion('action_type', [
   z.object({ action_type: z.literal('fill_defaults') }),
   z.object({ action_type: z.literal('remove_unlabeled_workflow_outputs') }),
 ]);
-export type RefactorAction = z.output<typeof refactorActionSchema>;
+export type WorkflowRefactorAction = z.output<typeof workflowRefactorActionSchema>;
 
 export interface WorkflowRefactorDeps {
   /** Access to the toolbox. If absent, the values and connections of tool steps are not adjusted. */
-  tools?: EditorStepModelDeps;
+  tools?: WorkflowEditorStepModelDeps;
   /** Charges a value that an action reads or produces to the request's size budget. */
   count?(value: unknown): void;
   /** Called after each action, with messages about its side effects. */
-  report?(action: RefactorAction, messages: JsonObject[]): void;
+  report?(action: WorkflowRefactorAction, messages: JsonObject[]): void;
   /** Returns the newest version of a tool that this node offers. */
   newestVersion(tool: string): string | undefined;
   /** Returns a workflow's latest version, given the id stored in a subworkflow step. */
@@ -80,12 +80,12 @@ export interface WorkflowRefactorDeps {
 export function applyRefactorActions(
   file: JsonObject,
   before: WorkflowDefinition,
-  actions: readonly RefactorAction[],
+  actions: readonly WorkflowRefactorAction[],
   deps: WorkflowRefactorDeps,
 ): JsonObject {
   const steps = Object.values(file.steps as JsonObject) as JsonObject[];
   const done = { ...file };
-  const changes = new StepRefactorer(deps.tools, steps, deps.count);
+  const changes = new WorkflowStepRefactorer(deps.tools, steps, deps.count);
   const indexOf = (wanted: z.output<typeof step>): number => {
     const index = 'label' in wanted ? steps.findIndex(({ label }) => label === wanted.label) : wanted.order_index;
     if (steps[index]) return index;

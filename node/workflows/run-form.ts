@@ -6,11 +6,11 @@ import type { LoadedToolParameter } from '../toolbox/loaded.js';
 import { isObject } from '../toolbox/parameters/data-reference.js';
 import { ParameterModelBuilder } from '../toolbox/parameters/parameter-model.js';
 import { indexSubmittedInputs } from '../toolbox/parameters/parameters.js';
-import type { ToolContext, ToolSelectOption } from '../toolbox/tool.js';
+import type { ToolParameterDataLookup, ToolSelectOption } from '../toolbox/tool.js';
 import type { WorkflowDefinition, WorkflowStep } from './definition.js';
 import { isTrue, normalizeInputChoices, type WorkflowInputChoice } from './input-state.js';
 import { isDataDefault } from './step-defaults.js';
-import { type EditorStepModelDeps, resolveStepTool } from './step-model.js';
+import { resolveStepTool, type WorkflowEditorStepModelDeps } from './step-model.js';
 import { buildToolStepForm } from './tool-form.js';
 
 /**
@@ -19,7 +19,7 @@ import { buildToolStepForm } from './tool-form.js';
 export function buildRunFormInput(
   { steps }: Pick<WorkflowDefinition, 'steps'>,
   index: number,
-  deps: { datatypes: Pick<Datatypes, 'accepts' | 'get'>; context: ToolContext },
+  deps: { datatypes: Pick<Datatypes, 'accepts' | 'get'>; context: ToolParameterDataLookup },
   formats: readonly string[],
   choices?: readonly WorkflowInputChoice[],
 ): JsonObject[] {
@@ -33,9 +33,9 @@ export function buildRunFormInput(
 }
 
 /** Returns a tool step's form fields by path. For a conditional, only the selected case's fields are included. */
-export type StepFieldLookup = (step: WorkflowStep) => ReadonlyMap<string, JsonObject>;
+export type WorkflowStepFormFieldLookup = (step: WorkflowStep) => ReadonlyMap<string, JsonObject>;
 
-export function createStepFieldLookup(deps: EditorStepModelDeps): StepFieldLookup {
+export function createWorkflowStepFormFieldLookup(deps: WorkflowEditorStepModelDeps): WorkflowStepFormFieldLookup {
   // No input has been chosen yet, so choices must not come from a dataset that happens to be in the history.
   const context = { ...deps.context, choices: () => [], collections: () => [] };
   const known = new Map<WorkflowStep, Map<string, JsonObject>>();
@@ -55,7 +55,7 @@ export function createStepFieldLookup(deps: EditorStepModelDeps): StepFieldLooku
 export function getConnectedSelectOptions(
   { steps }: WorkflowDefinition,
   index: number,
-  fieldsOf: StepFieldLookup,
+  fieldsOf: WorkflowStepFormFieldLookup,
 ): WorkflowInputChoice[] | undefined {
   const lists = steps.flatMap((step) =>
     step.connections.flatMap(({ from, input, inner = -1 }): WorkflowInputChoice[][] => {
@@ -78,7 +78,7 @@ export function getConnectedSelectOptions(
 /** Returns the form fields for the runtime values of a subworkflow's tools, named as in a request: `2|lines`. */
 export function getSubworkflowRuntimeFields(
   { subworkflow }: WorkflowStep,
-  fieldsOf: StepFieldLookup,
+  fieldsOf: WorkflowStepFormFieldLookup,
   prefix = '',
 ): JsonObject[] {
   return (subworkflow?.steps ?? []).flatMap((step, index) => [

@@ -7,26 +7,26 @@
 import type { JsonObject } from '../../protocol/account/entry.js';
 import type { Datatypes } from '../formats/datatypes/datatypes.js';
 import { createParameterFinder } from '../toolbox/parameters/finder.js';
-import type { Tool, Toolbox, ToolContext } from '../toolbox/tool.js';
+import type { Tool, Toolbox, ToolParameterDataLookup } from '../toolbox/tool.js';
 import { parseShedToolId, shortToolId } from '../toolbox/tool-address.js';
 import { isInputStepType } from './check.js';
-import type { StepType, WorkflowDefinition, WorkflowStep } from './definition.js';
+import type { WorkflowDefinition, WorkflowStep, WorkflowStepType } from './definition.js';
 import { inferStepOutputTypes } from './editing/output-types.js';
 import { buildInputStepForm } from './input-form.js';
 import { findUnmatchedValues } from './step-parameters.js';
 import { findSubstituteTool } from './substitute-tools.js';
-import { buildToolStepForm, type StepInput } from './tool-form.js';
+import { buildToolStepForm, type WorkflowEditorStepInput } from './tool-form.js';
 
-export interface EditorStepModelDeps {
+export interface WorkflowEditorStepModelDeps {
   toolbox: Toolbox;
   datatypes: Pick<Datatypes, 'all'>;
   /** Tool context without a history, because workflows are edited without data. */
-  context: ToolContext;
+  context: ToolParameterDataLookup;
   /** Looks up a user-defined tool by its UUID. */
   ownTool(uuid: string): Tool | undefined;
 }
 
-export type StepOutput = {
+export type WorkflowEditorStepOutput = {
   name: string;
   /** Datatypes of the output. Absent for a parameter output, which has a `type` instead. */
   extensions?: string[];
@@ -40,25 +40,25 @@ export type StepOutput = {
   multiple?: boolean;
 };
 
-export interface EditorStepModel {
+export interface WorkflowEditorStepModel {
   name: string;
   tool: Tool | undefined;
   state: JsonObject;
   form: JsonObject;
-  inputs: (StepInput | SubworkflowInput)[];
-  outputs: StepOutput[];
+  inputs: (WorkflowEditorStepInput | SubworkflowInput)[];
+  outputs: WorkflowEditorStepOutput[];
   /** Why the step cannot run. */
   errors: string | undefined;
   /** Warnings about tool versions that are substituted for the requested ones. */
   changes: string[];
 }
 
-export type SubworkflowInput = Omit<StepInput, 'collection_types'> & {
+export type SubworkflowInput = Omit<WorkflowEditorStepInput, 'collection_types'> & {
   input_subworkflow_step_id: number;
   collection_type?: string;
 };
 
-const NAMES: Record<Exclude<StepType, 'tool' | 'subworkflow'>, string> = {
+const NAMES: Record<Exclude<WorkflowStepType, 'tool' | 'subworkflow'>, string> = {
   data_input: 'Input dataset',
   data_collection_input: 'Input dataset collection',
   parameter_input: 'Input parameter',
@@ -68,26 +68,29 @@ const NAMES: Record<Exclude<StepType, 'tool' | 'subworkflow'>, string> = {
 /** Returns the display name for a step that has no label. */
 export function getDefaultStepTitle(
   { type, tool, subworkflow }: Pick<WorkflowStep, 'type' | 'tool' | 'subworkflow'>,
-  deps: Pick<EditorStepModelDeps, 'toolbox' | 'ownTool'>,
+  deps: Pick<WorkflowEditorStepModelDeps, 'toolbox' | 'ownTool'>,
 ): string {
   if (type === 'subworkflow') return subworkflow?.name ?? '';
   return type === 'tool' ? (resolveStepTool({ tool }, deps).tool?.name ?? tool?.id ?? '') : NAMES[type];
 }
 
 /** The fields of a workflow step that are needed to build its editor model. */
-export type EditorStepModelSource = Pick<
+export type WorkflowStepFieldsForEditor = Pick<
   WorkflowStep,
   'type' | 'label' | 'tool' | 'subworkflow' | 'state' | 'connections'
 >;
 
-export function buildEditorStepModel(step: EditorStepModelSource, deps: EditorStepModelDeps): EditorStepModel {
+export function buildEditorStepModel(
+  step: WorkflowStepFieldsForEditor,
+  deps: WorkflowEditorStepModelDeps,
+): WorkflowEditorStepModel {
   const { type, subworkflow, state } = step;
   const plain = { tool: undefined, state, form: {}, errors: undefined, changes: [] };
   if (type === 'tool') return toolModel(step, deps);
   if (type === 'subworkflow') return { ...plain, ...nestedModel(subworkflow as WorkflowDefinition, deps) };
   const name = NAMES[type];
   if (type === 'pause') {
-    const input: StepInput = {
+    const input: WorkflowEditorStepInput = {
       name: 'input',
       label: 'Dataset for review',
       multiple: false,
@@ -108,7 +111,7 @@ export function buildEditorStepModel(step: EditorStepModelSource, deps: EditorSt
   };
 }
 
-function inputOutput({ type, label, state }: EditorStepModelSource): StepOutput {
+function inputOutput({ type, label, state }: WorkflowStepFieldsForEditor): WorkflowEditorStepOutput {
   const optional = state.optional === true;
   if (type === 'parameter_input') {
     const kind = String(state.parameter_type ?? 'text');
@@ -132,7 +135,7 @@ function inputOutput({ type, label, state }: EditorStepModelSource): StepOutput 
  */
 export function resolveStepTool(
   { tool: named }: Pick<WorkflowStep, 'tool'>,
-  { toolbox, ownTool }: { toolbox: Pick<Toolbox, 'tool'>; ownTool: EditorStepModelDeps['ownTool'] },
+  { toolbox, ownTool }: { toolbox: Pick<Toolbox, 'tool'>; ownTool: WorkflowEditorStepModelDeps['ownTool'] },
 ): { tool: Tool | undefined; change?: string } {
   if (named === undefined) return { tool: undefined };
   const own = named.uuid === undefined ? undefined : ownTool(named.uuid);
@@ -146,7 +149,7 @@ export function resolveStepTool(
   return { tool, change };
 }
 
-function toolModel(step: EditorStepModelSource, deps: EditorStepModelDeps): EditorStepModel {
+function toolModel(step: WorkflowStepFieldsForEditor, deps: WorkflowEditorStepModelDeps): WorkflowEditorStepModel {
   const { tool, change } = resolveStepTool(step, deps);
   if (tool === undefined) {
     const id = step.tool?.id ?? '';
@@ -167,7 +170,11 @@ function toolModel(step: EditorStepModelSource, deps: EditorStepModelDeps): Edit
 }
 
 /** Returns the outputs that a tool produces with these parameters, as far as that is known without data. */
-function toolOutputs(tool: Tool, state: JsonObject, { toolbox, context }: EditorStepModelDeps): StepOutput[] {
+function toolOutputs(
+  tool: Tool,
+  state: JsonObject,
+  { toolbox, context }: WorkflowEditorStepModelDeps,
+): WorkflowEditorStepOutput[] {
   const extensions = new Map<string, string>();
   try {
     const { outputs, collections } = toolbox.outputPlan(tool, { state, inputs: {} }, context);
@@ -197,8 +204,8 @@ function toolOutputs(tool: Tool, state: JsonObject, { toolbox, context }: Editor
 /** Builds the model of a subworkflow step from the nested workflow's input steps and workflow outputs. */
 function nestedModel(
   { name, steps }: WorkflowDefinition,
-  deps: EditorStepModelDeps,
-): Pick<EditorStepModel, 'name' | 'inputs' | 'outputs' | 'errors' | 'changes' | 'form'> {
+  deps: WorkflowEditorStepModelDeps,
+): Pick<WorkflowEditorStepModel, 'name' | 'inputs' | 'outputs' | 'errors' | 'changes' | 'form'> {
   const models = steps.map((step) => buildEditorStepModel(step, deps));
   const inputs = steps.flatMap((step, index): SubworkflowInput[] => {
     if (!isInputStepType(step.type)) return [];
@@ -237,7 +244,7 @@ function nestedModel(
 /** Returns the tools that a workflow or its subworkflows need and that are not installed on this node. */
 export function findMissingWorkflowTools(
   { steps }: WorkflowDefinition,
-  deps: Pick<EditorStepModelDeps, 'toolbox' | 'ownTool'>,
+  deps: Pick<WorkflowEditorStepModelDeps, 'toolbox' | 'ownTool'>,
 ): { id: string; version: string }[] {
   const missing = new Map<string, { id: string; version: string }>();
   for (const { tool, subworkflow, ...step } of steps) {

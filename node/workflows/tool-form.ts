@@ -5,7 +5,7 @@
 import type { JsonObject, JsonValue } from '../../protocol/account/entry.js';
 import { isObject } from '../toolbox/parameters/data-reference.js';
 import { buildNestedFormState } from '../toolbox/parameters/parameter-model.js';
-import type { Tool, Toolbox, ToolContext } from '../toolbox/tool.js';
+import type { Tool, Toolbox, ToolParameterDataLookup } from '../toolbox/tool.js';
 
 export type StepValuePlaceholder = 'ConnectedValue' | 'RuntimeValue';
 
@@ -13,7 +13,7 @@ export type StepValuePlaceholder = 'ConnectedValue' | 'RuntimeValue';
  * A connectable step input, in the format of Galaxy's editor. A type alias, because interfaces are not assignable to
  * JSON types.
  */
-export type StepInput = {
+export type WorkflowEditorStepInput = {
   name: string;
   label: string;
   multiple: boolean;
@@ -29,7 +29,7 @@ export interface ToolStepForm {
   form: JsonObject;
   /** The nested tool state, with a value for every parameter. */
   state: JsonObject;
-  inputs: StepInput[];
+  inputs: WorkflowEditorStepInput[];
   /** Form fields of the selected cases, by path. `errors` holds their validation errors, also by path. */
   fields: Map<string, JsonObject>;
   errors: JsonObject;
@@ -42,13 +42,13 @@ export interface ToolStepForm {
 export function buildToolStepForm(
   toolbox: Pick<Toolbox, 'form'>,
   tool: Tool,
-  context: ToolContext,
+  context: ToolParameterDataLookup,
   given: JsonObject,
   connected: ReadonlySet<string> = new Set(),
 ): ToolStepForm {
   const open = new Map<string, StepValuePlaceholder>();
   const form = toolbox.form(tool, context, withoutPlaceholders(given, open, ''));
-  const inputs: StepInput[] = [];
+  const inputs: WorkflowEditorStepInput[] = [];
   const fields = new Map<string, JsonObject>();
   const state = buildNestedFormState(form.inputs as JsonObject[], (model, path): JsonValue => {
     fields.set(path, model);
@@ -63,7 +63,7 @@ export function buildToolStepForm(
   return { form: { ...form, errors: {} }, state, inputs, fields, errors: isObject(form.errors) ? form.errors : {} };
 }
 
-function inputOf(model: JsonObject, name: string): StepInput {
+function inputOf(model: JsonObject, name: string): WorkflowEditorStepInput {
   const { type, label, multiple, optional, extensions, collection_types: collections } = model;
   const common = {
     name,

@@ -4,8 +4,8 @@
  */
 
 import { gunzipSync, gzipSync } from 'node:zlib';
-import type { DraftEntry } from '../../protocol/account/entry.js';
-import { WORKFLOW_UUIDS_MAX } from '../../protocol/account/kinds/workflow.js';
+import type { DraftLogEntry } from '../../protocol/account/entry.js';
+import { UUIDS_PER_WORKFLOW_VERSION_MAX } from '../../protocol/account/kinds/workflow.js';
 import type { AccountView, WorkflowVersionRecord } from '../../protocol/account/records.js';
 import type { WorkflowDefinition } from './definition.js';
 import { workflowErrors } from './errors.js';
@@ -72,7 +72,7 @@ export function groupVersionsByWorkflow(view: AccountView): Map<string, Workflow
 }
 
 /** Returns the id of each workflow's latest version, by workflow id. */
-export function getLatestVersionIds(view: AccountView): ReadonlyMap<string, string> {
+export function getLatestWorkflowVersionIds(view: AccountView): ReadonlyMap<string, string> {
   const newest = new Map<string, string>();
   for (const one of view.list('workflowVersion')) if (hasAllDefinitionParts(one)) newest.set(one.workflow, one.id);
   return newest;
@@ -86,7 +86,7 @@ export function buildWorkflowVersionDrafts(
   { id, workflow, createdAt }: { id: string; workflow: string; createdAt: number },
   definition: WorkflowDefinition,
   previous?: WorkflowDefinition,
-): DraftEntry[] {
+): DraftLogEntry[] {
   const json = Buffer.from(JSON.stringify(serializeGaWorkflow(definition)), 'utf8');
   if (json.length > WORKFLOW_BYTES_MAX) {
     throw workflowErrors('too-large', { bytes: json.length, max: WORKFLOW_BYTES_MAX });
@@ -96,7 +96,8 @@ export function buildWorkflowVersionDrafts(
     compressed.slice(part * PART_CHARS, (part + 1) * PART_CHARS),
   );
   const uuids = uuidsIn(definition);
-  const isNamed = uuids.length <= WORKFLOW_UUIDS_MAX && uuids.every((uuid) => WORKFLOW_UUID_PATTERN.test(uuid));
+  const isNamed =
+    uuids.length <= UUIDS_PER_WORKFLOW_VERSION_MAX && uuids.every((uuid) => WORKFLOW_UUID_PATTERN.test(uuid));
   return [
     ...parts.map((one, part) => ({
       type: 'workflow.definition',

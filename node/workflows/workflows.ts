@@ -5,11 +5,11 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { LogEntryPayload } from '../../protocol/account/entries.js';
-import type { DraftEntry, JsonObject } from '../../protocol/account/entry.js';
+import type { DraftLogEntry, JsonObject } from '../../protocol/account/entry.js';
 import type { AccountView, WorkflowRecord, WorkflowVersionRecord } from '../../protocol/account/records.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { normalizeTag } from '../data/datasets/tag-text.js';
-import type { RecordWithOwner } from '../data/sharing/owners.js';
+import type { ShareableItemWithOwner } from '../data/sharing/owners.js';
 import { ShareableItems, type ShareableItemsDeps } from '../data/sharing/shareables.js';
 import { deriveUuidFromText } from '../formats/uuid.js';
 import type { WorkflowDefinition } from './definition.js';
@@ -36,9 +36,9 @@ export interface Workflow {
   versions: readonly WorkflowVersionRecord[];
 }
 
-export type WorkflowChange = Omit<LogEntryPayload<'workflow.updated'>, 'id'>;
+export type WorkflowUpdateFields = Omit<LogEntryPayload<'workflow.updated'>, 'id'>;
 
-type NewWorkflow = Pick<WorkflowChange, 'published' | 'importable' | 'hidden'> & { source?: string | undefined };
+type NewWorkflow = Pick<WorkflowUpdateFields, 'published' | 'importable' | 'hidden'> & { source?: string | undefined };
 type Version = Parameters<typeof buildWorkflowVersionDrafts>[0];
 
 const WORKFLOWS_MAX = 10_000;
@@ -144,7 +144,10 @@ export class Workflows {
    * Finds a stored version identical to the definition, or returns the drafts that create it as a new workflow.
    * @throws The same errors as `create`
    */
-  kept(now: AccountView, definition: WorkflowDefinition): { workflow: string; version: string; drafts: DraftEntry[] } {
+  kept(
+    now: AccountView,
+    definition: WorkflowDefinition,
+  ): { workflow: string; version: string; drafts: DraftLogEntry[] } {
     const uuid = definition.uuid.toLowerCase();
     const wanted = serializeGaWorkflow(definition);
     for (const one of now.list('workflowVersion')) {
@@ -168,7 +171,7 @@ export class Workflows {
     version: Version,
     definition: WorkflowDefinition,
     given: NewWorkflow,
-  ): DraftEntry[] {
+  ): DraftLogEntry[] {
     const { source, hidden, ...shown } = given;
     const id = version.workflow;
     let known = 0;
@@ -194,7 +197,7 @@ export class Workflows {
   async update(
     account: string,
     id: string,
-    change: WorkflowChange,
+    change: WorkflowUpdateFields,
     definition?: WorkflowDefinition,
   ): Promise<Workflow> {
     if (change.name !== undefined && change.name.trim() === '') throw workflowErrors('no-name');
@@ -227,7 +230,7 @@ export class Workflows {
   async readable(
     reader: Parameters<ShareableItems<'workflow'>['readable']>[0],
     named: string,
-  ): Promise<RecordWithOwner<'workflow'>> {
+  ): Promise<ShareableItemWithOwner<'workflow'>> {
     return this.shown.readable(reader, this.idOf(reader.view, named));
   }
 }

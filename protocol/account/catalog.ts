@@ -4,42 +4,44 @@
  * collision can misroute work but never causes a wrong result.
  */
 import { hash } from 'node:crypto';
-import { getDigestWithoutNode, getNodeHashFromDigest, type RunRequirement } from './needs.js';
+import { getDigestWithoutNode, getRequirementOriginNodeHash, type ToolOrDataRequirement } from './needs.js';
 
 /**
  * A hash of a required tool or reference data, as two or four words of 8 hex digits. The first identifies the tool or
  * data table key, the second its version or content. A tool with pinned code has two more, for the code and the node
  * that accepted the work; a catalog must match one of those two.
  */
-export type RequirementFingerprint = string;
+export type ToolOrReferenceFingerprint = string;
 
-export const CATALOG_FINGERPRINT_BYTES = 8;
+export const ADVERTISED_TOOL_HASH_BYTES = 8;
 const ANY_VARIANT = '00000000';
 const NODE_NAME = '00000000';
 
 /** Computes a requirement's fingerprint. An empty tool version or a missing digest acts as a wildcard. */
-export function fingerprintRequirement(need: RunRequirement): RequirementFingerprint {
+export function fingerprintToolOrReference(need: ToolOrDataRequirement): ToolOrReferenceFingerprint {
   const name = need.kind === 'tool' ? [need.kind, need.id] : [need.kind, need.table, need.key];
   const variant = need.kind === 'tool' ? need.version : need.digest;
   const word = (...parts: string[]) => hash('sha256', JSON.stringify(parts)).slice(0, 8);
   const plain = word(...name) + (variant ? word(...name, variant) : ANY_VARIANT);
   const code = need.kind === 'tool' && getDigestWithoutNode(need);
-  return code ? plain + word(...name, need.version, code) + word('node', getNodeHashFromDigest(need) ?? '') : plain;
+  return code
+    ? plain + word(...name, need.version, code) + word('node', getRequirementOriginNodeHash(need) ?? '')
+    : plain;
 }
 
 /**
  * Removes the part of a tool's fingerprint that pins its wrapper and scripts, so that any installation of the same tool
  * version matches.
  */
-export function withoutToolCodeFingerprint(need: RequirementFingerprint): RequirementFingerprint {
-  return need.slice(0, 2 * CATALOG_FINGERPRINT_BYTES);
+export function withoutToolCodeFingerprint(need: ToolOrReferenceFingerprint): ToolOrReferenceFingerprint {
+  return need.slice(0, 2 * ADVERTISED_TOOL_HASH_BYTES);
 }
 
 /**
  * Splits the fingerprint of a required tool or reference data into the entries to look up in a node's catalog: the
  * version or content, then the tool's code and the node at which the work was submitted.
  */
-function toCatalogEntries(need: RequirementFingerprint): string[] {
+function toCatalogEntries(need: ToolOrReferenceFingerprint): string[] {
   const [name = '', variant, code, node] = need.match(/.{8}/g) ?? [];
   return code ? [name + variant, name + code, NODE_NAME + node] : [need];
 }
@@ -50,19 +52,19 @@ export class ToolAndReferenceCatalog {
 
   constructor(readonly bytes: Buffer) {
     this.entries = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
-    this.size = Math.floor(bytes.length / CATALOG_FINGERPRINT_BYTES);
+    this.size = Math.floor(bytes.length / ADVERTISED_TOOL_HASH_BYTES);
   }
 
-  static of(needs: readonly RunRequirement[]): ToolAndReferenceCatalog {
+  static of(needs: readonly ToolOrDataRequirement[]): ToolAndReferenceCatalog {
     return new ToolAndReferenceCatalog(
-      Buffer.from([...new Set(needs.map(fingerprintRequirement).flatMap(toCatalogEntries))].sort().join(''), 'hex'),
+      Buffer.from([...new Set(needs.map(fingerprintToolOrReference).flatMap(toCatalogEntries))].sort().join(''), 'hex'),
     );
   }
 
   /** Returns a function that lists which of `needs` a catalog lacks. It parses them once for any number of catalogs. */
   static lacking(
-    needs: readonly RequirementFingerprint[],
-  ): (catalog: ToolAndReferenceCatalog | undefined) => RequirementFingerprint[] {
+    needs: readonly ToolOrReferenceFingerprint[],
+  ): (catalog: ToolAndReferenceCatalog | undefined) => ToolOrReferenceFingerprint[] {
     const parsed = needs.map((need) => {
       const [required, ...alternatives] = toCatalogEntries(need).map((entry) => ({
         name: Number.parseInt(entry.slice(0, 8), 16),
@@ -77,7 +79,7 @@ export class ToolAndReferenceCatalog {
     return (catalog) => parsed.filter(({ isIn }) => !isIn(catalog)).map(({ need }) => need);
   }
 
-  has(need: RequirementFingerprint): boolean {
+  has(need: ToolOrReferenceFingerprint): boolean {
     return ToolAndReferenceCatalog.lacking([need])(this).length === 0;
   }
 
@@ -86,7 +88,7 @@ export class ToolAndReferenceCatalog {
     let high = this.size;
     while (low < high) {
       const middle = (low + high) >> 1;
-      const offset = middle * CATALOG_FINGERPRINT_BYTES;
+      const offset = middle * ADVERTISED_TOOL_HASH_BYTES;
       let order = this.entries.getUint32(offset) - name;
       if (order === 0 && variant !== 0) order = this.entries.getUint32(offset + 4) - variant;
       if (order === 0) return true;

@@ -5,26 +5,26 @@
 
 import { getLogEntryDefinition } from './entries.js';
 import type { AccountLogEntry } from './entry.js';
-import { CHANGED_OBJECT_KINDS, type ChangedObject, type ChangedObjectKind } from './kind.js';
+import { CHANGED_OBJECT_KINDS, type ChangedAccountObjectRef, type ChangedObjectKind } from './kind.js';
 
-export { CHANGED_OBJECT_KINDS, type ChangedObject, type ChangedObjectKind } from './kind.js';
+export { CHANGED_OBJECT_KINDS, type ChangedAccountObjectRef, type ChangedObjectKind } from './kind.js';
 
 /** The number of changed objects in each category. */
-export type ChangedObjectCounts = Record<ChangedObjectKind, number>;
+export type ChangedUserItemCounts = Record<ChangedObjectKind, number>;
 
 export function getChangedObjects({
   account,
   type,
   payload,
-}: Pick<AccountLogEntry, 'account' | 'type' | 'payload'>): ChangedObject[] {
+}: Pick<AccountLogEntry, 'account' | 'type' | 'payload'>): ChangedAccountObjectRef[] {
   const thing = getLogEntryDefinition(type)?.thing;
   if (thing === undefined || thing === 'nothing') return [];
   if (typeof thing === 'function') return thing(payload, account);
   return [{ kind: thing, id: thing === 'settings' ? account : String(payload.id) }];
 }
 
-export function countChangedObjects(objects: Iterable<ChangedObject>): ChangedObjectCounts {
-  const counts: ChangedObjectCounts = { dataset: 0, collection: 0, history: 0, job: 0, settings: 0 };
+export function countChangedObjects(objects: Iterable<ChangedAccountObjectRef>): ChangedUserItemCounts {
+  const counts: ChangedUserItemCounts = { dataset: 0, collection: 0, history: 0, job: 0, settings: 0 };
   const seen = new Set<string>();
   for (const { kind, id } of objects) {
     const name = `${kind}/${id}`;
@@ -43,7 +43,7 @@ const PLURALS: Record<ChangedObjectKind, [one: string, many: string]> = {
 };
 
 /** Formats the counts, for example "2 datasets and 1 history". Returns an empty string if all are zero. */
-export function describeChangedObjects(counts: ChangedObjectCounts): string {
+export function describeChangedObjects(counts: ChangedUserItemCounts): string {
   const parts = CHANGED_OBJECT_KINDS.filter((kind) => counts[kind] > 0).map((kind) => {
     const [one, many] = PLURALS[kind];
     return counts[kind] === 1 ? one : `${counts[kind]} ${many}`;

@@ -4,13 +4,13 @@ import { z } from 'zod';
 import { jsonObject, type ReferencedBlob, timestampSchema } from './kind.js';
 
 /** One file of a dataset's content. `path` is relative and only for extra and metadata files. */
-export const contentFileSchema = z.object({
+export const datasetContentFileSchema = z.object({
   role: z.enum(['primary', 'extra', 'metadata']),
   path: z.string().max(4096),
   blob: z.string().max(128),
   size: z.number().int().nonnegative(),
 });
-export type ContentFile = z.output<typeof contentFileSchema>;
+export type DatasetContentFile = z.output<typeof datasetContentFileSchema>;
 
 /**
  * A primary file that is linked instead of copied, from a folder configured on one node. It is not a blob and is not
@@ -67,7 +67,7 @@ export const datasetContentSchema = z.object({
   state: z.enum(['ok', 'empty', 'error', 'failed_metadata', 'discarded']),
   extension: z.string().max(255),
   /** The dataset's files, primary file first unless it is `linked`. Empty if the job failed before writing output. */
-  files: z.array(contentFileSchema).max(1000),
+  files: z.array(datasetContentFileSchema).max(1000),
   linked: linkedFileSchema.optional(),
   origin: uploadOriginSchema.optional(),
   /** Present if the content has not been fetched. There are then no files, regardless of `state`. */
@@ -108,7 +108,7 @@ export function getLinkedFileIndexKeys(contents: readonly (Pick<DatasetContent, 
   return contents.flatMap((one) => (one?.linked === undefined ? [] : [getLinkedFileIndexKey(one.linked.node)]));
 }
 
-export function getFileBlobs(files: readonly ContentFile[] | undefined): ReferencedBlob[] {
+export function getFileBlobs(files: readonly DatasetContentFile[] | undefined): ReferencedBlob[] {
   return (files ?? []).map(({ blob, size }) => ({ blob, size }));
 }
 

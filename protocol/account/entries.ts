@@ -6,21 +6,21 @@
  * The log holds neither derived data (sizes, counts, dataset states) nor node-local state (queue, admins).
  */
 import { z } from 'zod';
-import type { AccountLogEntry, DraftEntry, JsonObject } from './entry.js';
-import type { LogEntryDefinition, ReferencedBlob } from './kind.js';
-import { RECORD_KIND_DEFINITIONS, type RecordKind } from './kinds.js';
-import type { RecordPatch } from './patch.js';
+import type { AccountLogEntry, DraftLogEntry, JsonObject } from './entry.js';
+import type { AccountLogEntryDefinition, ReferencedBlob } from './kind.js';
+import { ACCOUNT_RECORD_KIND_DEFINITIONS, type AccountRecordKind } from './kinds.js';
+import type { AccountRecordPatch } from './patch.js';
 
 export type {
-  ContentFile,
   DatasetContent,
+  DatasetContentFile,
   DatasetPrimaryFile,
   FileHash,
   LinkedFile,
   RecomputedMetadata,
 } from './content.js';
 export {
-  contentFileSchema,
+  datasetContentFileSchema,
   datasetContentSchema,
   deferredUploadSchema,
   GALAXY_HASH_ALGORITHM_NAMES,
@@ -31,18 +31,18 @@ export {
   uploadOriginSchema,
 } from './content.js';
 export { entityId } from './kind.js';
-export { collectionElement, type SampleSheet, sampleSheet } from './kinds/collection.js';
+export { collectionElementSchema, type SampleSheet, sampleSheetSchema } from './kinds/collection.js';
 export { type JobOutcome, jobOutcomeState } from './kinds/job.js';
 
 type UnionToIntersection<U> = (U extends unknown ? (one: U) => void : never) extends (all: infer I) => void ? I : never;
-type Definitions = UnionToIntersection<(typeof RECORD_KIND_DEFINITIONS)[RecordKind]['entries']>;
+type Definitions = UnionToIntersection<(typeof ACCOUNT_RECORD_KIND_DEFINITIONS)[AccountRecordKind]['entries']>;
 export type LogEntryType = keyof Definitions;
 export type LogEntryPayload<T extends LogEntryType> = z.output<Definitions[T]['schema']>;
 
 /** All log entry definitions, keyed by entry type. */
 export const LOG_ENTRY_DEFINITIONS = Object.assign(
   {},
-  ...Object.values(RECORD_KIND_DEFINITIONS).map(({ entries }) => entries),
+  ...Object.values(ACCOUNT_RECORD_KIND_DEFINITIONS).map(({ entries }) => entries),
 ) as Definitions;
 
 export const logEntrySchemas = Object.fromEntries(
@@ -52,7 +52,7 @@ export const logEntrySchemas = Object.fromEntries(
 };
 
 /** Creates a draft entry. The compiler checks the payload against the entry type's schema. */
-export function createDraftEntry<T extends LogEntryType>(type: T, payload: LogEntryPayload<T>): DraftEntry {
+export function createDraftEntry<T extends LogEntryType>(type: T, payload: LogEntryPayload<T>): DraftLogEntry {
   return { type, payload: payload as JsonObject };
 }
 
@@ -71,17 +71,17 @@ const compiled = new Map<LogEntryType, z.ZodObject>();
 export function getCompiledEntrySchema(type: LogEntryType): z.ZodObject {
   let schema = compiled.get(type);
   if (schema === undefined) {
-    schema = z.compile((LOG_ENTRY_DEFINITIONS[type] as LogEntryDefinition).schema);
+    schema = z.compile((LOG_ENTRY_DEFINITIONS[type] as AccountLogEntryDefinition).schema);
     compiled.set(type, schema);
   }
   return schema;
 }
 
 /** Converts an entry to record patches. An unknown type or an invalid payload yields none. */
-export function entryToPatches(type: string, payload: JsonObject): RecordPatch[] {
+export function logEntryToRecordPatches(type: string, payload: JsonObject): AccountRecordPatch[] {
   if (!isLogEntryType(type)) return [];
   const parsed = getCompiledEntrySchema(type).safeParse(payload);
-  return parsed.success ? (LOG_ENTRY_DEFINITIONS[type] as LogEntryDefinition).patches(parsed.data) : [];
+  return parsed.success ? (LOG_ENTRY_DEFINITIONS[type] as AccountLogEntryDefinition).patches(parsed.data) : [];
 }
 
 /** Returns all blobs that an entry references. */
@@ -90,6 +90,6 @@ export function getReferencedBlobs({ type, payload }: Pick<AccountLogEntry, 'typ
   return blobs === undefined || blobs === 'none' ? [] : blobs(payload);
 }
 
-export function getLogEntryDefinition(type: string): LogEntryDefinition | undefined {
-  return isLogEntryType(type) ? (LOG_ENTRY_DEFINITIONS[type] as LogEntryDefinition) : undefined;
+export function getLogEntryDefinition(type: string): AccountLogEntryDefinition | undefined {
+  return isLogEntryType(type) ? (LOG_ENTRY_DEFINITIONS[type] as AccountLogEntryDefinition) : undefined;
 }

@@ -22,13 +22,13 @@ export type LogWriterId = string;
  */
 export type LeaseEpoch = number;
 
-export interface SegmentKey {
+export interface AccountLogSegmentKey {
   account: string;
   epoch: LeaseEpoch;
   writer: LogWriterId;
 }
 
-export interface AccountLogEntry extends SegmentKey {
+export interface AccountLogEntry extends AccountLogSegmentKey {
   /** Position in the segment, starting at 1, without gaps. */
   seq: number;
   time: HybridTime;
@@ -40,7 +40,7 @@ export interface AccountLogEntry extends SegmentKey {
 }
 
 /** An entry that has not been appended yet, so it has no segment, sequence number or timestamp. */
-export interface DraftEntry {
+export interface DraftLogEntry {
   type: string;
   payload: JsonObject;
 }
@@ -59,6 +59,6 @@ export function getStampTime(stamp: WriteStamp): HybridTime {
   return stamp.slice(0, 16);
 }
 
-export function formatSegmentKey(key: SegmentKey): string {
+export function formatSegmentKey(key: AccountLogSegmentKey): string {
   return `${key.account}/${String(key.epoch).padStart(16, '0')}/${key.writer}`;
 }

@@ -6,7 +6,7 @@
 import { z } from 'zod';
 import type { JsonObject, JsonValue } from './entry.js';
 import { deepCopyJson, isJson } from './json.js';
-import type { RecordPatch } from './patch.js';
+import type { AccountRecordPatch } from './patch.js';
 
 /** Schema for an entity id: 16 lower-case hex digits. See protocol/wire/ids.ts. */
 export const entityId = z.string().regex(/^[0-9a-f]{16}$/);
@@ -37,7 +37,7 @@ export const splitListPartFields = { part: z.number().int().nonnegative().max(99
 export const CHANGED_OBJECT_KINDS = ['dataset', 'collection', 'history', 'job', 'settings'] as const;
 export type ChangedObjectKind = (typeof CHANGED_OBJECT_KINDS)[number];
 
-export interface ChangedObject {
+export interface ChangedAccountObjectRef {
   kind: ChangedObjectKind;
   id: string;
 }
@@ -53,28 +53,30 @@ export interface JobOutputFiles {
   outputs: { [output: string]: { files: readonly { blob: string; size: number }[] } };
 }
 
-export interface LogEntryDefinition<S extends z.ZodObject = z.ZodObject> {
+export interface AccountLogEntryDefinition<S extends z.ZodObject = z.ZodObject> {
   /** A description of the entry type, for docs/design/protocol/log.md. */
   said: string;
   schema: S;
   /** Returns the patches that the entry applies to records. */
-  patches(payload: z.output<S>): RecordPatch[];
+  patches(payload: z.output<S>): AccountRecordPatch[];
   /**
    * The user-visible object (dataset, history, …) that a log entry of this type changes: a category, `nothing`, or a
    * function that lists the objects.
    */
-  thing: ChangedObjectKind | 'nothing' | ((payload: z.output<S>, account: string) => ChangedObject[]);
+  thing: ChangedObjectKind | 'nothing' | ((payload: z.output<S>, account: string) => ChangedAccountObjectRef[]);
   /** Lists the blobs that the entry references, which are then replicated and retained. */
   blobs: 'none' | ((payload: z.output<S>) => ReferencedBlob[]);
 }
 
 /** Identity function that infers the payload type of an entry definition from its schema. */
-export function defineLogEntryType<S extends z.ZodObject>(definition: LogEntryDefinition<S>): LogEntryDefinition<S> {
+export function defineLogEntryType<S extends z.ZodObject>(
+  definition: AccountLogEntryDefinition<S>,
+): AccountLogEntryDefinition<S> {
   return definition;
 }
 
 /** Fields common to all records. */
-export interface BaseRecord {
+export interface AccountLogRecordBase {
   id: string;
   /**
    * When this node last applied a change to the record, in ms. Monotonic per node; a burst of changes may share a
@@ -86,26 +88,26 @@ export interface BaseRecord {
 }
 
 /** The `listedFor` index key for published records. */
-export const PUBLISHED_INDEX_KEY = 'everybody';
+export const PUBLISHED_RECORDS_INDEX_KEY = 'everybody';
 
 /** The precedence of a job run: the highest [epoch, attempt] wins. */
 export type JobAttemptRank = [epoch: number, attempt: number];
 
 type RequiredKeys<R> = { [K in keyof R]-?: object extends Pick<R, K> ? never : K }[keyof R];
 
-export interface RecordKindDefinition<
-  R extends BaseRecord,
+export interface AccountRecordKindDefinition<
+  R extends AccountLogRecordBase,
   Created = unknown,
-  E extends { [type: string]: LogEntryDefinition } = { [type: string]: LogEntryDefinition },
+  E extends { [type: string]: AccountLogEntryDefinition } = { [type: string]: AccountLogEntryDefinition },
 > {
   /** Default values for required fields that the creation entry does not set. */
-  defaults: Pick<R, Exclude<RequiredKeys<R>, keyof Created | keyof BaseRecord>>;
+  defaults: Pick<R, Exclude<RequiredKeys<R>, keyof Created | keyof AccountLogRecordBase>>;
   entries: E;
   /** Whether other users can request such a record by id alone, which requires an index from id to owner. */
   isShareable?: true;
   /**
-   * Returns the index keys under which a shareable record is listed: account ids, `PUBLISHED_INDEX_KEY`, or a node with
-   * linked files.
+   * Returns the index keys under which a shareable record is listed: account ids, `PUBLISHED_RECORDS_INDEX_KEY`, or a
+   * node with linked files.
    */
   listedFor?(record: R): string[];
   /**
@@ -121,9 +123,10 @@ export interface RecordKindDefinition<
 }
 
 /** Defines a kind of record of type `R`, whose creation entry has the payload `Created`. */
-export function defineRecordKind<R extends BaseRecord, Created>() {
-  return <E extends { [type: string]: LogEntryDefinition }>(definition: RecordKindDefinition<R, Created, E>) =>
-    definition;
+export function defineRecordKind<R extends AccountLogRecordBase, Created>() {
+  return <E extends { [type: string]: AccountLogEntryDefinition }>(
+    definition: AccountRecordKindDefinition<R, Created, E>,
+  ) => definition;
 }
 
 /** Builds a patch that sets each payload field except `id`, with last-writer-wins. Undefined fields are skipped. */
@@ -131,7 +134,7 @@ export function createUpsertPatch(
   kind: string,
   payload: { id: string },
   options: { creates?: boolean; omit?: string[] } = {},
-): RecordPatch {
+): AccountRecordPatch {
   const last: JsonObject = {};
   for (const field of Object.keys(payload)) {
     const value = (payload as JsonObject)[field];

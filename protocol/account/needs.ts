@@ -21,9 +21,9 @@ export type RequiredDataTableRow = z.output<typeof requiredDataTableRowSchema>;
  */
 export const toolCodeDigestSchema = z.string().max(64);
 /** The fixed code digest of all bundled tools, so that pending jobs can still run after an upgrade. */
-export const BUNDLED_TOOL_DIGEST = 'bundled';
+export const BUILT_IN_TOOL_CODE_DIGEST = 'bundled';
 
-export const runRequirementSchema = z.discriminatedUnion('kind', [
+export const toolOrDataRequirementSchema = z.discriminatedUnion('kind', [
   z.object({
     kind: z.literal('tool'),
     id: z.string().max(255),
@@ -32,10 +32,10 @@ export const runRequirementSchema = z.discriminatedUnion('kind', [
   }),
   requiredDataTableRowSchema.extend({ kind: z.literal('reference') }),
 ]);
-export type RunRequirement = z.output<typeof runRequirementSchema>;
+export type ToolOrDataRequirement = z.output<typeof toolOrDataRequirementSchema>;
 
 /** Returns a canonical key for a requirement, identical on all nodes. */
-export function getRunRequirementKey(need: RunRequirement): string {
+export function getToolOrDataRequirementKey(need: ToolOrDataRequirement): string {
   const name = need.kind === 'tool' ? [need.id, need.version] : [need.table, need.key];
   return JSON.stringify([need.kind, ...name, need.digest ?? '']);
 }
@@ -49,17 +49,17 @@ export function getShortNodeHash(peerId: string): string {
  * Returns the NODE part of a `DIGEST@NODE` value: the hash of the node at which the work was submitted. Only that node
  * can replace the digest.
  */
-export function getNodeHashFromDigest({ digest }: Pick<RunRequirement, 'digest'>): string | undefined {
+export function getRequirementOriginNodeHash({ digest }: Pick<ToolOrDataRequirement, 'digest'>): string | undefined {
   return digest?.split('@')[1];
 }
 
 /** Returns the digest without its `@NODE` suffix. */
-export function getDigestWithoutNode({ digest }: Pick<RunRequirement, 'digest'>): string | undefined {
+export function getDigestWithoutNode({ digest }: Pick<ToolOrDataRequirement, 'digest'>): string | undefined {
   return digest?.split('@')[0];
 }
 
 /** Describes a requirement as a noun phrase for user-facing messages. */
-export function describeRunRequirement(need: RunRequirement): string {
+export function describeToolOrDataRequirement(need: ToolOrDataRequirement): string {
   return need.kind === 'tool'
     ? `version ${need.version} of the tool "${need.id}"`
     : `the reference data "${need.key}" (${need.table})`;
@@ -85,7 +85,7 @@ export const requiredDataTableRowsSchema = z.array(requiredDataTableRowSchema).m
  * including those of subworkflows.
  */
 export const workflowStepRequirementsSchema = z
-  .array(z.object({ need: runRequirementSchema, steps: z.array(z.number().int().nonnegative()).max(10_000) }))
+  .array(z.object({ need: toolOrDataRequirementSchema, steps: z.array(z.number().int().nonnegative()).max(10_000) }))
   .max(10_000);
 export type WorkflowStepRequirements = z.output<typeof workflowStepRequirementsSchema>;
 
@@ -98,14 +98,14 @@ interface JobTool {
   toolCode?: string | undefined;
 }
 
-export function getRequiredTool({ tool, toolVersion, toolCode }: JobTool): RunRequirement {
+export function getRequiredTool({ tool, toolVersion, toolCode }: JobTool): ToolOrDataRequirement {
   return { kind: 'tool', id: tool, version: toolVersion, ...(toolCode && { digest: toolCode }) };
 }
 
 export function getJobRunRequirements(
   job: JobTool & { references?: RequiredDataTableRow[] | undefined },
-): RunRequirement[] {
-  const references = (job.references ?? []).map((one): RunRequirement => ({ kind: 'reference', ...one }));
+): ToolOrDataRequirement[] {
+  const references = (job.references ?? []).map((one): ToolOrDataRequirement => ({ kind: 'reference', ...one }));
   return NEEDS_NO_TOOL.test(job.tool) ? references : [getRequiredTool(job), ...references];
 }
 
@@ -115,6 +115,6 @@ export function getJobRunRequirements(
  */
 export function getInvocationRequirements(invocation: {
   needs?: WorkflowStepRequirements | undefined;
-}): RunRequirement[] {
+}): ToolOrDataRequirement[] {
   return (invocation.needs ?? []).map(({ need }) => need);
 }

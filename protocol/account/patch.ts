@@ -11,7 +11,7 @@ import type { JsonObject, JsonValue, WriteStamp } from './entry.js';
 
 export type FieldMergeRule = 'last' | 'keys' | 'once' | 'best';
 
-export interface RecordPatch {
+export interface AccountRecordPatch {
   kind: string;
   id: string;
   /** Whether the patch creates the record. A record is stored but hidden until its creation arrives. */
@@ -30,7 +30,7 @@ export interface AttemptRankedFieldValue {
 }
 
 /** The stored form of a record, in which each value carries the stamp used to resolve conflicts. */
-export interface StoredRecord {
+export interface StampedAccountRecord {
   kind: string;
   id: string;
   /** The stamp of the earliest creation entry. Absent if only updates have arrived so far. */

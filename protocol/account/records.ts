@@ -4,11 +4,16 @@ import { CLOCK_ERROR_THRESHOLD_MS } from '../runtime/cautious-clock.js';
 import type { AccountViewChangeFeed } from './changes.js';
 import { type DatasetContent, getPrimaryFile } from './content.js';
 import type { JsonObject } from './entry.js';
-import type { BaseRecord, ReferencedBlob } from './kind.js';
+import type { AccountLogRecordBase, ReferencedBlob } from './kind.js';
 import type { CollectionRecord } from './kinds/collection.js';
 import type { DatasetRecord } from './kinds/dataset.js';
 import type { JobRecord } from './kinds/job.js';
-import { getRecordKind, RECORD_KIND_DEFINITIONS, type RecordKind, type RecordsByKind } from './kinds.js';
+import {
+  ACCOUNT_RECORD_KIND_DEFINITIONS,
+  type AccountRecordKind,
+  type AccountRecordsByKind,
+  getRecordKind,
+} from './kinds.js';
 
 export type { AccountRecord, ApiKeyRecord, RevokedSessionRecord } from './kinds/account.js';
 export { isAnonymousAccount } from './kinds/account.js';
@@ -27,14 +32,14 @@ export type { HandedOverUploadRecord } from './kinds/upload.js';
 export type { UserToolRecord } from './kinds/user-tool.js';
 export type { VisualizationRecord, VisualizationRevisionRecord } from './kinds/visualization.js';
 export type { WorkflowRecord, WorkflowVersionRecord } from './kinds/workflow.js';
-export type { RecordKind, RecordsByKind } from './kinds.js';
+export type { AccountRecordKind, AccountRecordsByKind } from './kinds.js';
 
 /** The in-memory state of one account. Reads are synchronous and reflect every append started on this node. */
 export interface AccountView {
   readonly account: string;
-  get<K extends RecordKind>(kind: K, id: string): RecordsByKind[K] | undefined;
+  get<K extends AccountRecordKind>(kind: K, id: string): AccountRecordsByKind[K] | undefined;
   /** Lists the records of a kind in creation order: by id, or by log position for revisions. */
-  list<K extends RecordKind>(kind: K): Iterable<RecordsByKind[K]>;
+  list<K extends AccountRecordKind>(kind: K): Iterable<AccountRecordsByKind[K]>;
   /** Returns a history's datasets and collections, unordered. Datasets are loaded on first access. */
   items(history: string): { datasets: DatasetRecord[]; collections: CollectionRecord[] };
   /** Returns a history's item ids without loading records. Includes items whose creation entry has not arrived. */
@@ -106,7 +111,7 @@ function withMoreFiles(
 /** Yields every blob that the account's records currently need, possibly with duplicates. */
 export function* listNeededBlobs(view: AccountView): Generator<ReferencedBlob, void, undefined> {
   const outcomeOf = (job: string) => view.get('job', job)?.outcome;
-  for (const kind of Object.keys(RECORD_KIND_DEFINITIONS) as RecordKind[]) {
+  for (const kind of Object.keys(ACCOUNT_RECORD_KIND_DEFINITIONS) as AccountRecordKind[]) {
     const needs = getRecordKind(kind)?.needs;
     if (needs) for (const record of view.list(kind)) yield* needs(record, outcomeOf);
   }
@@ -129,7 +134,7 @@ export function getHistoryItemNumber(item: { hid: number; settledHid?: number })
  * Returns the records' latest modification time for display. Capped at the time this node applied the change, because a
  * fast clock advances all later timestamps of an account into the future.
  */
-export function getLastChangeTime(...records: readonly Pick<BaseRecord, 'writtenAt' | 'applied'>[]): number {
+export function getLastChangeTime(...records: readonly Pick<AccountLogRecordBase, 'writtenAt' | 'applied'>[]): number {
   return Math.max(...records.map(({ writtenAt, applied }) => Math.min(writtenAt, applied)));
 }
 

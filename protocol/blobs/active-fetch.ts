@@ -12,16 +12,16 @@ import { Listeners } from '../runtime/waiting/listeners.js';
 import { type FrameReader, writeFrame } from '../wire/bulk.js';
 import {
   BLOB_CHUNK_BYTES,
+  BLOB_CHUNK_REQUESTS_PER_SOURCE,
   BLOB_FETCH_HEDGE_DELAY_MS,
+  BLOB_FETCH_SOURCES_MAX,
   BLOB_GET_CHUNKS_MAX,
-  BLOB_GET_CONCURRENCY,
-  BLOB_SOURCE_CONCURRENCY,
-  BLOB_SOURCES_MAX,
+  CONCURRENT_SOURCES_PER_BLOB_FETCH,
   FAST_CHANNEL_BYTES_MIN,
   PROTOCOL_LIMITS,
 } from '../wire/limits.js';
 import type { CorruptDataReport } from './access.js';
-import { Bitmap } from './bitmap.js';
+import { BlobChunkBitmap } from './bitmap.js';
 import type {
   BlobId,
   BlobRef,
@@ -32,20 +32,20 @@ import type {
   PartialBlob,
 } from './blob.js';
 import { blobErrors } from './errors.js';
-import { type FastTransferChannel, isTransferConnectionError } from './fast-lane.js';
+import { type FastTransferChannel, isTransferConnectionError } from './fast-channel.js';
 import { ChunkFetchScheduler, type ChunkRange } from './fetch-plan.js';
-import { createBlobProtocolError, encodeBlobRequest, readChunkHeader, readGetReply } from './frames.js';
-import { chunkCount, chunkLength, manifestLength, verifyManifest } from './manifest.js';
+import { createBlobProtocolError, encodeBlobRequest, readBlobGetReply, readChunkHeader } from './frames.js';
+import { chunkCount, chunkLength, getBlobManifestByteLength, verifyManifest } from './manifest.js';
 import type { SmallBlobClient } from './small-gets.js';
 import {
-  type BlobSource,
   type BlobSourceConnection,
+  type BlobSourcePeer,
   dialSource,
   PendingFastChannel,
   withSourceConnection,
 } from './source-connection.js';
 
-export type { BlobSource };
+export type { BlobSourcePeer };
 
 export interface BlobFetchDeps {
   host: Pick<P2pHost, 'openStream' | 'connect' | 'isConnected'>;
@@ -77,7 +77,7 @@ export class ActiveBlobFetch implements IncomingBlob {
   private settle: { resolve: (ref: BlobRef) => void; reject: (error: unknown) => void } | undefined;
   private readonly stop = new AbortController();
   private readonly known = new Set<string>();
-  private readonly reserve: BlobSource[] = [];
+  private readonly reserve: BlobSourcePeer[] = [];
   private readonly running = new Map<string, Promise<void>>();
   private readonly reasons = new Map<string, string>();
   private callers = 0;
@@ -108,9 +108,9 @@ export class ActiveBlobFetch implements IncomingBlob {
     this.ended.catch(() => {});
   }
 
-  addSources(sources: readonly BlobSource[]): void {
+  addSources(sources: readonly BlobSourcePeer[]): void {
     for (const source of sources) {
-      if (this.known.has(source.peer) || this.known.size >= BLOB_SOURCES_MAX) continue;
+      if (this.known.has(source.peer) || this.known.size >= BLOB_FETCH_SOURCES_MAX) continue;
       this.known.add(source.peer);
       this.reserve.push(source);
     }
@@ -211,7 +211,7 @@ export class ActiveBlobFetch implements IncomingBlob {
       return;
     }
     const left = this.plan?.left ?? 0;
-    const wanted = Math.max(1, Math.min(BLOB_SOURCE_CONCURRENCY, Math.floor(left / CHUNKS_PER_SOURCE_MIN)));
+    const wanted = Math.max(1, Math.min(CONCURRENT_SOURCES_PER_BLOB_FETCH, Math.floor(left / CHUNKS_PER_SOURCE_MIN)));
     while (this.running.size < wanted && this.reserve.length > 0) this.startNext();
     if (this.running.size === 0) this.fail(this.unavailable());
   }
@@ -225,7 +225,7 @@ export class ActiveBlobFetch implements IncomingBlob {
 
   private startAnother(): void {
     const isFetching = this.isStarted && !this.isFinishing && this.settle !== undefined;
-    if (isFetching && this.running.size < BLOB_SOURCE_CONCURRENCY) this.startNext();
+    if (isFetching && this.running.size < CONCURRENT_SOURCES_PER_BLOB_FETCH) this.startNext();
   }
 
   private startNext(): void {
@@ -245,7 +245,7 @@ export class ActiveBlobFetch implements IncomingBlob {
     this.running.set(peer, work);
   }
 
-  private async fetchBatched(source: BlobSource, smallGets: SmallBlobClient): Promise<void> {
+  private async fetchBatched(source: BlobSourcePeer, smallGets: SmallBlobClient): Promise<void> {
     const response = await smallGets.get(source, this.id, this.stop.signal, () => {
       this.hasProgressed = true;
     });
@@ -257,7 +257,7 @@ export class ActiveBlobFetch implements IncomingBlob {
   }
 
   /** Dials a source and fetches chunks from it. Throws if the source fails. */
-  private async fetchFromSource(source: BlobSource, isLaneWanted = true): Promise<void> {
+  private async fetchFromSource(source: BlobSourcePeer, isLaneWanted = true): Promise<void> {
     const { clock, fastLane } = this.deps;
     const { peer } = source;
     const { signal } = this.stop;
@@ -295,7 +295,7 @@ export class ActiveBlobFetch implements IncomingBlob {
     const reply = await this.reply(reader, FIRST_CHUNKS);
     const given = Math.min(FIRST_CHUNKS, chunkCount(reply.size));
     if (reply.count !== given) throw createBlobProtocolError('received fewer chunks than requested');
-    await this.acceptManifest(peer, await reader.readExactly(manifestLength(reply.size)));
+    await this.acceptManifest(peer, await reader.readExactly(getBlobManifestByteLength(reply.size)));
     const run = { start: 0, count: reply.count };
     this.plan?.claim(peer, run);
     await this.receive(peer, reader, run);
@@ -337,7 +337,7 @@ export class ActiveBlobFetch implements IncomingBlob {
     }
     const { size, chunks } = this.partial.manifest;
     this.size = size;
-    this.plan = new ChunkFetchScheduler(Bitmap.of(chunks.length, this.partial.missing()).inverted());
+    this.plan = new ChunkFetchScheduler(BlobChunkBitmap.of(chunks.length, this.partial.missing()).inverted());
     this.hasProgressed = true;
     this.advance();
     this.progress.tell();
@@ -346,7 +346,7 @@ export class ActiveBlobFetch implements IncomingBlob {
   /** Fetches chunks on this stream until the blob is complete or the fast channel `lane` is ready to take over. */
   private async fetchChunks({ peer, stream, reader }: BlobSourceConnection, lane?: PendingFastChannel): Promise<void> {
     const requested: ChunkRange[] = [];
-    let depth = BLOB_GET_CONCURRENCY;
+    let depth = BLOB_CHUNK_REQUESTS_PER_SOURCE;
     while (!this.stop.signal.aborted) {
       while (requested.length < depth && lane?.stream === undefined) {
         const run = this.plan?.take(peer, lane?.isAwaited ? 1 : this.runLength());
@@ -376,7 +376,7 @@ export class ActiveBlobFetch implements IncomingBlob {
   }
 
   private async reply(reader: FrameReader, countMax: number) {
-    const reply = await readGetReply(reader, countMax);
+    const reply = await readBlobGetReply(reader, countMax);
     if (reply.refusal !== undefined) throw blobErrors('refused', { ...reply.refusal });
     this.checkSize(reply.size);
     return reply;

@@ -20,12 +20,12 @@ import { type DiskOperations, writeReadOnlyFile } from './disk.js';
 import { hashSmallBlob } from './manifest.js';
 
 export const BLOB_RECREATE_FAILED_REASON = 'its file could not be recreated';
-export const SMALL_BLOB_SYNC_DELAY_MS = 60_000;
+export const SMALL_BLOB_FSYNC_DELAY_MS = 60_000;
 /**
  * Limits on unsynced small blobs, which bound startup and shutdown work. Flushing starts at half the limit. Above the
  * limit, each new file is synced immediately.
  */
-export const UNSYNCED_SMALL_BLOB_LIMITS = { blobs: 16_384, bytes: 64 * 2 ** 20 };
+export const SMALL_BLOB_FSYNC_BACKLOG_LIMITS = { blobs: 16_384, bytes: 64 * 2 ** 20 };
 /** Time limit for flushing at shutdown. Remaining files are flushed at the next start. */
 const STOP_MS = 5000;
 /** Maximum number of blobs per flush round. A round shares its folder syncs and one store batch. */
@@ -33,7 +33,7 @@ const ROUND_MAX = 2048;
 /** Maximum concurrent fsyncs. Node has four I/O threads, and the store needs one. */
 const SYNC_CONCURRENCY = 3;
 
-export interface SmallBlobSyncQueueDeps {
+export interface SmallBlobFsyncQueueDeps {
   index: Pick<BlobIndex, 'has' | 'size' | 'noteDamage' | 'rowIds' | 'row' | 'dropRows'>;
   keeping: Pick<BlobDeletionLock, 'whileKept'>;
   disk: DiskOperations;
@@ -47,7 +47,7 @@ interface Entry extends BlobRef {
   dueMs: number;
 }
 
-export class SmallBlobSyncQueue {
+export class SmallBlobFsyncQueue {
   /** Unsynced blobs, oldest first. */
   private readonly entries = new Map<BlobId, Entry>();
   private bytes = 0;
@@ -58,8 +58,8 @@ export class SmallBlobSyncQueue {
   private stopByMs: number | undefined;
 
   constructor(
-    private readonly deps: SmallBlobSyncQueueDeps,
-    private readonly max = UNSYNCED_SMALL_BLOB_LIMITS,
+    private readonly deps: SmallBlobFsyncQueueDeps,
+    private readonly max = SMALL_BLOB_FSYNC_BACKLOG_LIMITS,
   ) {}
 
   get hasRoom(): boolean {
@@ -69,7 +69,7 @@ export class SmallBlobSyncQueue {
   /** Queues a blob for syncing, after its file was written and its record and content row were committed. */
   add({ blob, size }: BlobRef): void {
     this.forget(blob);
-    this.entries.set(blob, { blob, size, dueMs: this.deps.clock.monotonic() + SMALL_BLOB_SYNC_DELAY_MS });
+    this.entries.set(blob, { blob, size, dueMs: this.deps.clock.monotonic() + SMALL_BLOB_FSYNC_DELAY_MS });
     this.bytes += size;
     this.schedule();
   }
@@ -128,12 +128,12 @@ export class SmallBlobSyncQueue {
         this.flushing = undefined;
         // After a failed flush, pause until another blob is written, which proves that the disk is writable. A full
         // queue receives no new blobs, so it retries on a timer instead.
-        if (!succeeded) this.pausedUntilMs = clock.monotonic() + SMALL_BLOB_SYNC_DELAY_MS;
+        if (!succeeded) this.pausedUntilMs = clock.monotonic() + SMALL_BLOB_FSYNC_DELAY_MS;
         if (succeeded || !this.hasRoom) this.schedule();
       });
     };
     if (this.isFilledTo(0.5) && clock.monotonic() >= this.pausedUntilMs) begin();
-    else this.cancelTimer ??= clock.after(SMALL_BLOB_SYNC_DELAY_MS, begin);
+    else this.cancelTimer ??= clock.after(SMALL_BLOB_FSYNC_DELAY_MS, begin);
   }
 
   /** Flushes all blobs that are due. Returns false if one could not be flushed. */

@@ -1,6 +1,6 @@
 /** Tracks which chunks of a blob are present. The lowest bit of byte 0 is chunk 0; padding bits are zero. */
 
-export class Bitmap {
+export class BlobChunkBitmap {
   private constructor(
     readonly length: number,
     /** The bits as they are stored and sent. */
@@ -8,24 +8,24 @@ export class Bitmap {
     private set: number,
   ) {}
 
-  static empty(length: number): Bitmap {
-    return new Bitmap(length, new Uint8Array(getBitmapByteLength(length)), 0);
+  static empty(length: number): BlobChunkBitmap {
+    return new BlobChunkBitmap(length, new Uint8Array(getBitmapByteLength(length)), 0);
   }
 
-  static of(length: number, present: Iterable<number>): Bitmap {
-    const bitmap = Bitmap.empty(length);
+  static of(length: number, present: Iterable<number>): BlobChunkBitmap {
+    const bitmap = BlobChunkBitmap.empty(length);
     for (const index of present) bitmap.add(index);
     return bitmap;
   }
 
   /** Parses a serialised bitmap. Returns undefined if the bytes are not valid for that length. */
-  static parse(length: number, bytes: Uint8Array): Bitmap | undefined {
+  static parse(length: number, bytes: Uint8Array): BlobChunkBitmap | undefined {
     if (bytes.length !== getBitmapByteLength(length)) return undefined;
     const spare = bytes.length * 8 - length;
     if (spare > 0 && (bytes[bytes.length - 1] as number) >>> (8 - spare) !== 0) return undefined;
     let set = 0;
     for (const byte of bytes) for (let rest = byte; rest !== 0; rest &= rest - 1) set += 1;
-    return new Bitmap(length, Uint8Array.from(bytes), set);
+    return new BlobChunkBitmap(length, Uint8Array.from(bytes), set);
   }
 
   get count(): number {
@@ -64,12 +64,12 @@ export class Bitmap {
   }
 
   /** Returns a copy with every bit flipped. */
-  inverted(): Bitmap {
-    return Bitmap.of(this.length, this.missing());
+  inverted(): BlobChunkBitmap {
+    return BlobChunkBitmap.of(this.length, this.missing());
   }
 
-  copy(): Bitmap {
-    return new Bitmap(this.length, Uint8Array.from(this.bytes), this.set);
+  copy(): BlobChunkBitmap {
+    return new BlobChunkBitmap(this.length, Uint8Array.from(this.bytes), this.set);
   }
 }
 

@@ -14,7 +14,7 @@ import type { Logger } from '../runtime/logging/logger.js';
 import { type Random, randomHex, systemRandom } from '../runtime/random.js';
 import { Listeners } from '../runtime/waiting/listeners.js';
 import { Semaphore } from '../runtime/waiting/semaphore.js';
-import type { SmallBlobSyncQueue } from './backlog.js';
+import type { SmallBlobFsyncQueue } from './backlog.js';
 import type { BlobId, BlobRef } from './blob.js';
 import type { BlobIndex } from './blob-index.js';
 import type { BlobDeletionLock } from './deletion-lock.js';
@@ -47,7 +47,7 @@ export interface SmallBlobToCommit extends BlobRef {
 
 /** Enables deferred syncing of small blobs. Without it, they are synced before being recorded, like other blobs. */
 export interface DeferredFsyncDeps {
-  backlog: Pick<SmallBlobSyncQueue, 'hasRoom' | 'add' | 'forget'>;
+  backlog: Pick<SmallBlobFsyncQueue, 'hasRoom' | 'add' | 'forget'>;
   create: NonNullable<DiskOperations['create']>;
 }
 

@@ -4,14 +4,14 @@
  * split. A small blob's content is also stored in a row until its file is synced (backlog.ts).
  */
 import { z } from 'zod';
-import type { Store, StoreOp } from '../runtime/store/store.js';
+import type { KeyValueStore, KeyValueWriteOp } from '../runtime/store/store.js';
 import type { BlobId, BlobRef, DamagedBlob, RetainedBlob } from './blob.js';
 import { blobErrors } from './errors.js';
-import { hashSmallBlob, manifestLength } from './manifest.js';
+import { getBlobManifestByteLength, hashSmallBlob } from './manifest.js';
 import type { SmallFileIo } from './small-files.js';
 
-export const BLOB_NAMESPACE = 'blob';
-export const MANIFEST_NAMESPACE = 'blob-manifest';
+export const BLOB_INDEX_DB_NAMESPACE = 'blob';
+export const BLOB_MANIFEST_DB_NAMESPACE = 'blob-manifest';
 export const BLOB_CONTENT_NAMESPACE = 'blob-bytes';
 /** Maximum size of a small blob, for which writing the content twice is cheaper than syncing its file and folder. */
 export const SMALL_BLOB_BYTES_MAX = 32 * 1024;
@@ -36,7 +36,7 @@ export interface NewBlob extends BlobRef {
 }
 
 export interface BlobIndexDeps {
-  store: Pick<Store, 'get' | 'iterate' | 'commit'> & Partial<Pick<Store, 'getSync'>>;
+  store: Pick<KeyValueStore, 'get' | 'iterate' | 'commit'> & Partial<Pick<KeyValueStore, 'getSync'>>;
   files?: Pick<SmallFileIo, 'either'>;
 }
 
@@ -49,7 +49,7 @@ export class BlobIndex {
 
   static async load(deps: BlobIndexDeps): Promise<BlobIndex> {
     const index = new BlobIndex(deps);
-    for await (const [id, value] of deps.store.iterate(BLOB_NAMESPACE)) {
+    for await (const [id, value] of deps.store.iterate(BLOB_INDEX_DB_NAMESPACE)) {
       const record = readRecord(id, value);
       if (record.state === 'here') index.remember(id, record.size);
       else index.damages.set(id, { id, size: record.size, reason: record.reason ?? 'unknown' });
@@ -87,13 +87,13 @@ export class BlobIndex {
 
   /** Records new blobs in one fsynced batch. */
   async record(blobs: readonly NewBlob[], addedAt: number): Promise<void> {
-    const ops: StoreOp[] = [];
+    const ops: KeyValueWriteOp[] = [];
     for (const { blob, size, manifest, bytes } of blobs) {
       if (bytes !== undefined) ops.push({ ns: BLOB_CONTENT_NAMESPACE, key: blob, value: bytes });
-      ops.push({ ns: BLOB_NAMESPACE, key: blob, value: JSON.stringify({ size, addedAt, state: 'here' }) });
+      ops.push({ ns: BLOB_INDEX_DB_NAMESPACE, key: blob, value: JSON.stringify({ size, addedAt, state: 'here' }) });
       for (let start = 0, piece = 0; start < manifest.length; start += PIECE_BYTES, piece++) {
         const value = manifest.subarray(start, start + PIECE_BYTES);
-        ops.push({ ns: MANIFEST_NAMESPACE, key: pieceKey(blob, piece), value });
+        ops.push({ ns: BLOB_MANIFEST_DB_NAMESPACE, key: pieceKey(blob, piece), value });
       }
     }
     await this.deps.store.commit(ops);
@@ -106,10 +106,10 @@ export class BlobIndex {
   async manifestBytes(id: BlobId): Promise<Uint8Array> {
     const size = this.sizes.get(id);
     if (size === undefined) throw blobErrors('not-found', { blob: id });
-    const length = manifestLength(size);
+    const length = getBlobManifestByteLength(size);
     const pieces: Uint8Array[] = [];
     for (let start = 0, piece = 0; start < length; start += PIECE_BYTES, piece++) {
-      const bytes = await this.get(MANIFEST_NAMESPACE, pieceKey(id, piece), size);
+      const bytes = await this.get(BLOB_MANIFEST_DB_NAMESPACE, pieceKey(id, piece), size);
       if (bytes === undefined) throw blobErrors('bad-manifest', { blob: id, reason: 'part of it is missing' });
       pieces.push(bytes);
     }
@@ -134,7 +134,7 @@ export class BlobIndex {
   /** Returns when the blob was stored or its retention was last renewed. Undefined if the blob is absent. */
   async keptAt(id: BlobId): Promise<number | undefined> {
     const size = this.sizes.get(id);
-    const value = size === undefined ? undefined : await this.get(BLOB_NAMESPACE, id, size);
+    const value = size === undefined ? undefined : await this.get(BLOB_INDEX_DB_NAMESPACE, id, size);
     return value && readRecord(id, value).addedAt;
   }
 
@@ -145,12 +145,12 @@ export class BlobIndex {
       const keptAt = await this.keptAt(id);
       if (keptAt !== undefined && Math.abs(now - keptAt) >= RENEWAL_INTERVAL_MS) due.push(id);
     }
-    const ops = due.flatMap((id): StoreOp[] => {
+    const ops = due.flatMap((id): KeyValueWriteOp[] => {
       const size = this.sizes.get(id);
       // The blob was quarantined after its record was read.
       if (size === undefined) return [];
       const record: BlobRecord = { size, addedAt: now, state: 'here' };
-      return [{ ns: BLOB_NAMESPACE, key: id, value: JSON.stringify(record) }];
+      return [{ ns: BLOB_INDEX_DB_NAMESPACE, key: id, value: JSON.stringify(record) }];
     });
     if (ops.length > 0) await this.deps.store.commit(ops);
   }
@@ -179,7 +179,7 @@ export class BlobIndex {
   /** Marks a blob as quarantined. The record is retained to show that this node should have the blob. */
   async recordDamage(damage: DamagedBlob, addedAt: number): Promise<void> {
     const record: BlobRecord = { size: damage.size, addedAt, state: 'quarantined', reason: damage.reason };
-    await this.deps.store.commit([{ ns: BLOB_NAMESPACE, key: damage.id, value: JSON.stringify(record) }]);
+    await this.deps.store.commit([{ ns: BLOB_INDEX_DB_NAMESPACE, key: damage.id, value: JSON.stringify(record) }]);
     this.noteDamage(damage);
   }
 
@@ -194,7 +194,7 @@ export class BlobIndex {
   /** Lists blobs in id order. Blobs added during iteration may or may not be included. */
   async *list(after?: BlobId): AsyncGenerator<RetainedBlob, void, undefined> {
     const range = after === undefined ? {} : { gt: after };
-    for await (const [blob, value] of this.deps.store.iterate(BLOB_NAMESPACE, range)) {
+    for await (const [blob, value] of this.deps.store.iterate(BLOB_INDEX_DB_NAMESPACE, range)) {
       const size = this.sizes.get(blob);
       if (size !== undefined) yield { blob, size, keptAt: readRecord(blob, value).addedAt };
     }
@@ -218,7 +218,7 @@ export class BlobIndex {
 
 /** Returns the blob, intact or damaged, that a store row records. Undefined if the row is not a blob record. */
 export function parseBlobRecordRow({ ns, key }: { ns: string; key: string }, value: Uint8Array): BlobRef | undefined {
-  return ns === BLOB_NAMESPACE ? { blob: key, size: readRecord(key, value).size } : undefined;
+  return ns === BLOB_INDEX_DB_NAMESPACE ? { blob: key, size: readRecord(key, value).size } : undefined;
 }
 
 /** Returns the id of the small blob whose content a store row holds. Undefined for other rows. */
@@ -238,11 +238,11 @@ function readRecord(id: BlobId, value: Uint8Array): BlobRecord {
   }
 }
 
-function removalOps(id: BlobId, size: number): StoreOp[] {
-  const ops: StoreOp[] = [{ ns: BLOB_NAMESPACE, key: id, delete: true }];
+function removalOps(id: BlobId, size: number): KeyValueWriteOp[] {
+  const ops: KeyValueWriteOp[] = [{ ns: BLOB_INDEX_DB_NAMESPACE, key: id, delete: true }];
   if (size <= SMALL_BLOB_BYTES_MAX) ops.push({ ns: BLOB_CONTENT_NAMESPACE, key: id, delete: true });
-  for (let start = 0, piece = 0; start < manifestLength(size); start += PIECE_BYTES, piece++) {
-    ops.push({ ns: MANIFEST_NAMESPACE, key: pieceKey(id, piece), delete: true });
+  for (let start = 0, piece = 0; start < getBlobManifestByteLength(size); start += PIECE_BYTES, piece++) {
+    ops.push({ ns: BLOB_MANIFEST_DB_NAMESPACE, key: pieceKey(id, piece), delete: true });
   }
   return ops;
 }

@@ -15,12 +15,12 @@ import { isDomainError } from '../runtime/errors.js';
 import type { Logger } from '../runtime/logging/logger.js';
 import type { Random } from '../runtime/random.js';
 import { Semaphore } from '../runtime/waiting/semaphore.js';
-import { SmallBlobSyncQueue } from './backlog.js';
+import { SmallBlobFsyncQueue } from './backlog.js';
 import type {
-  BlobFile,
   BlobHashedCallback,
   BlobId,
   BlobManifest,
+  BlobReadHandle,
   BlobRecheckResult,
   BlobRef,
   BlobStore,
@@ -31,7 +31,7 @@ import type {
 } from './blob.js';
 import { BlobCommitter } from './blob-committer.js';
 import { BlobIndex, type BlobIndexDeps, SMALL_BLOB_BYTES_MAX } from './blob-index.js';
-import { type Bucket, BucketBlobStorage } from './bucket-storage.js';
+import { BucketBlobStorage, type ObjectStorageClient } from './bucket-storage.js';
 import { BlobDeletionLock } from './deletion-lock.js';
 import { DirectIoWriter, supportsDirectWrites } from './direct-writes.js';
 import { type DiskOperations, getErrnoCode, systemDisk } from './disk.js';
@@ -61,7 +61,7 @@ export interface BlobStoreDeps {
   /** Replaces the real disk, for tests that simulate a full one. */
   disk?: DiskOperations;
   /** Object storage for the blobs. If set, the folder is only a cache, and a blob's path may not exist. */
-  bucket?: Bucket | undefined;
+  bucket?: ObjectStorageClient | undefined;
 }
 
 export interface BlobStoreOptions extends DiskSpaceOptions {
@@ -86,7 +86,7 @@ export async function openBlobStore(deps: BlobStoreDeps, options: BlobStoreOptio
   const offsite =
     bucket &&
     new BucketBlobStorage({ bucket, index, path, clock, log }, { cacheBytes: options.cacheBytes ?? CACHE_BYTES });
-  const backlog: SmallBlobSyncQueue = new SmallBlobSyncQueue({
+  const backlog: SmallBlobFsyncQueue = new SmallBlobFsyncQueue({
     index,
     keeping,
     disk,
@@ -128,7 +128,7 @@ class FileBlobStore implements BlobStore {
   private readonly writes = new Semaphore(WRITE_CONCURRENCY);
   private readonly direct: DirectIoWriter | undefined;
   private readonly intake: BlobImporter;
-  readonly open?: (id: BlobId) => Promise<BlobFile>;
+  readonly open?: (id: BlobId) => Promise<BlobReadHandle>;
   readonly problem?: () => string | null;
   readonly comparison?: () => { isUnderWay: boolean; missing: number };
   readonly verify?: BlobIntegrityChecker['verify'];
@@ -148,7 +148,7 @@ class FileBlobStore implements BlobStore {
       index: BlobIndex;
       keeping: BlobDeletionLock;
       shelf: BlobCommitter;
-      backlog: SmallBlobSyncQueue;
+      backlog: SmallBlobFsyncQueue;
       offsite: BucketBlobStorage | undefined;
     },
     private readonly options: BlobStoreOptions,
@@ -435,7 +435,7 @@ class FileBlobStore implements BlobStore {
     );
   }
 
-  private async openBlob(id: BlobId): Promise<BlobFile> {
+  private async openBlob(id: BlobId): Promise<BlobReadHandle> {
     const { shelf, offsite } = this.deps;
     try {
       const file = await open(shelf.path(id), 'r');

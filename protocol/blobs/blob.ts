@@ -64,7 +64,7 @@ export interface IncomingBlob {
 export type IncomingBlobCallback = (incoming: IncomingBlob) => void;
 
 /** A readable handle to a blob's file or bucket object. */
-export interface BlobFile {
+export interface BlobReadHandle {
   read(buffer: Uint8Array, offset: number, length: number, position: number): Promise<{ bytesRead: number }>;
   close(): Promise<void>;
 }
@@ -92,7 +92,7 @@ export interface BlobStore extends LifecycleService {
    */
   path(id: BlobId): string;
   /** Opens a blob from the local cache or the bucket. Only available with a bucket. */
-  open?(id: BlobId): Promise<BlobFile>;
+  open?(id: BlobId): Promise<BlobReadHandle>;
   /** Returns why the bucket cannot accept new blobs, or null if it can. Only available with a bucket. */
   problem?(): string | null;
   /**

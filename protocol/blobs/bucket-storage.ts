@@ -12,14 +12,14 @@ import { describeError } from '../runtime/errors.js';
 import { BackgroundTasks } from '../runtime/lifecycle.js';
 import type { Logger } from '../runtime/logging/logger.js';
 import { Semaphore } from '../runtime/waiting/semaphore.js';
-import type { BlobFile, BlobId, BlobRef } from './blob.js';
+import type { BlobId, BlobReadHandle, BlobRef } from './blob.js';
 import type { BlobIndex } from './blob-index.js';
 import { blobErrors } from './errors.js';
 import { computeBlobId } from './manifest.js';
 import { hashBlobContent } from './recover.js';
 
 /** An object storage client. Every method rejects if the response is missing or unexpected. */
-export interface Bucket {
+export interface ObjectStorageClient {
   /** Uploads a file. Resolves when the bucket has stored the whole object. */
   put(name: string, file: string, size: number, signal: AbortSignal): Promise<void>;
   read(name: string, range: { start: number; end: number }, signal: AbortSignal): Promise<Uint8Array>;
@@ -37,7 +37,7 @@ export interface BucketBlobStorageOptions {
 }
 
 export interface BucketBlobStorageDeps {
-  bucket: Bucket;
+  bucket: ObjectStorageClient;
   index: BlobIndex;
   path: (id: BlobId) => string;
   clock: Clock;
@@ -132,7 +132,7 @@ export class BucketBlobStorage {
     await this.callBucket((signal) => this.deps.bucket.remove(id, signal));
   }
 
-  open(id: BlobId, size: number): BlobFile {
+  open(id: BlobId, size: number): BlobReadHandle {
     let block: { start: number; bytes: Promise<Uint8Array> } | undefined;
     const blockAt = (position: number): Promise<Uint8Array> => {
       const start = position - (position % BLOCK_BYTES);

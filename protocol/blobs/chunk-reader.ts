@@ -5,10 +5,10 @@
 import { open } from 'node:fs/promises';
 import type { ByteStream } from '../runtime/p2p/host.js';
 import { BLOB_CHUNK_BYTES } from '../wire/limits.js';
-import type { BlobFile, BlobId, BlobManifest, BlobStore } from './blob.js';
+import type { BlobId, BlobManifest, BlobReadHandle, BlobStore } from './blob.js';
 import { getErrnoCode } from './disk.js';
 import { blobErrors } from './errors.js';
-import type { ChunkMessage } from './frames.js';
+import type { BlobChunkMessage } from './frames.js';
 import { chunkLength, isValidChunk } from './manifest.js';
 import { readFully } from './recover.js';
 
@@ -16,12 +16,12 @@ export type ReadableBlobs = Pick<BlobStore, 'path' | 'open' | 'readSmall' | 'man
 
 interface OpenBlob {
   id: BlobId;
-  file: Promise<BlobFile | undefined>;
+  file: Promise<BlobReadHandle | undefined>;
   reads: number;
   isCurrent: boolean;
 }
 
-export class ChunkReader {
+export class VerifyingBlobChunkReader {
   private current: OpenBlob | undefined;
   /** Reusable chunk buffers. The pool never exceeds the read-ahead depth. */
   private readonly spare: Uint8Array[] = [];
@@ -59,7 +59,9 @@ export class ChunkReader {
    */
   reusing({ copiesWrites }: Pick<ByteStream, 'copiesWrites'>) {
     const { spare } = this;
-    return async function* (pieces: AsyncIterable<ChunkMessage>): AsyncGenerator<ChunkMessage, void, undefined> {
+    return async function* (
+      pieces: AsyncIterable<BlobChunkMessage>,
+    ): AsyncGenerator<BlobChunkMessage, void, undefined> {
       for await (const piece of pieces) {
         yield piece;
         const { content } = piece;
@@ -84,7 +86,7 @@ export class ChunkReader {
     const path = this.blobs.path(id);
     // Ignore close errors: the reads have already reported any problem with the file.
     if (this.current !== undefined) retire(this.current).catch(() => {});
-    const opened: Promise<BlobFile> = this.blobs.open?.(id) ?? open(path, 'r');
+    const opened: Promise<BlobReadHandle> = this.blobs.open?.(id) ?? open(path, 'r');
     const file = opened.catch((error: unknown) => {
       if (getErrnoCode(error) === 'ENOENT') return undefined;
       throw error;

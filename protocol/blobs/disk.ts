@@ -2,7 +2,7 @@
 import { statfsSync } from 'node:fs';
 import { type FileHandle, open, unlink } from 'node:fs/promises';
 import { isDomainError } from '../runtime/errors.js';
-import { syncPath } from '../runtime/folders.js';
+import { fsyncPath } from '../runtime/folders.js';
 import type { BufferOrBuffers } from './blob.js';
 import { blobErrors } from './errors.js';
 
@@ -40,7 +40,7 @@ export const systemDisk: DiskOperations & Required<Pick<DiskOperations, 'create'
       parts = withoutFirst(parts, bytesWritten);
     }
   },
-  syncFolder: syncPath,
+  syncFolder: fsyncPath,
   async create(path, bytes) {
     const file = await open(path, 'wx', READ_ONLY_FILE_MODE);
     try {

@@ -3,7 +3,7 @@
  * are reassigned. When none are left, idle sources duplicate outstanding requests, so that the slowest source does not
  * delay completion. Chunks that readers wait for have priority, and assignment continues from there.
  */
-import type { Bitmap } from './bitmap.js';
+import type { BlobChunkBitmap } from './bitmap.js';
 
 /** Maximum number of sources from which the same chunk is requested. */
 const SOURCES_PER_CHUNK_MAX = 2;
@@ -12,7 +12,7 @@ const SOURCES_PER_CHUNK_MAX = 2;
  * A chunk that a reader waits for is also requested from another source once this many other chunks have arrived first.
  * A timeout instead of a count would fetch everything twice on a slow link.
  */
-export const HEDGE_AFTER_CHUNKS = 24;
+export const CHUNKS_BEFORE_DUPLICATE_FETCH = 24;
 
 export interface ChunkRange {
   start: number;
@@ -22,8 +22,8 @@ export interface ChunkRange {
 export class ChunkFetchScheduler {
   private cursor = 0;
   /** Chunks that were received or assigned at least once. */
-  private readonly assigned: Bitmap;
-  private readonly received: Bitmap;
+  private readonly assigned: BlobChunkBitmap;
+  private readonly received: BlobChunkBitmap;
   /** The sources of each assigned chunk that has not arrived, oldest first. */
   private readonly outstanding = new Map<number, string[]>();
   /** For each outstanding chunk, the number of received chunks at the time of its last assignment. */
@@ -31,7 +31,7 @@ export class ChunkFetchScheduler {
   private returned: number[] = [];
   private readonly wanted = new Set<{ chunk: number }>();
 
-  constructor(present: Bitmap) {
+  constructor(present: BlobChunkBitmap) {
     this.assigned = present.copy();
     this.received = present.copy();
   }
@@ -101,7 +101,7 @@ export class ChunkFetchScheduler {
   private takeWanted(source: string, countMax: number): ChunkRange | undefined {
     const isOvertaken = (chunk: number) =>
       this.outstanding.get(chunk)?.includes(source) === false &&
-      this.received.count - (this.assignedAt.get(chunk) ?? 0) >= HEDGE_AFTER_CHUNKS;
+      this.received.count - (this.assignedAt.get(chunk) ?? 0) >= CHUNKS_BEFORE_DUPLICATE_FETCH;
     for (const { chunk } of this.wanted) {
       if (!this.assigned.has(chunk)) {
         this.cursor = chunk;

@@ -4,15 +4,19 @@
  */
 import type { LifecycleService } from '../runtime/lifecycle.js';
 import { Semaphore } from '../runtime/waiting/semaphore.js';
-import { BLOB_FETCH_CONCURRENCY, BLOB_FETCHES_MAX, SMALL_BLOB_FETCH_CONCURRENCY } from '../wire/limits.js';
-import { ActiveBlobFetch, type BlobFetchDeps, type BlobSource } from './active-fetch.js';
+import {
+  ACTIVE_AND_QUEUED_BLOB_FETCHES_MAX,
+  BLOB_FETCH_CONCURRENCY,
+  SMALL_BLOB_FETCH_CONCURRENCY,
+} from '../wire/limits.js';
+import { ActiveBlobFetch, type BlobFetchDeps, type BlobSourcePeer } from './active-fetch.js';
 import type { BlobId, BlobRef, IncomingBlobCallback } from './blob.js';
 import { blobErrors } from './errors.js';
 import { canBatchBlobFetch } from './fetch-many.js';
 import { isBlobId } from './manifest.js';
 import { SmallBlobClient } from './small-gets.js';
 
-export type { BlobFetchDeps, BlobSource };
+export type { BlobFetchDeps, BlobSourcePeer };
 
 export interface BlobFetchRequest {
   id: BlobId;
@@ -21,7 +25,7 @@ export interface BlobFetchRequest {
   /** An estimated size, which lets a small blob be fetched over a shared stream. A wrong estimate only costs time. */
   sizeHint?: number | undefined;
   /** The peers to fetch from, in order of preference. */
-  sources: readonly BlobSource[];
+  sources: readonly BlobSourcePeer[];
   /** Lets the caller read the blob while it is being fetched. */
   onComing?: IncomingBlobCallback | undefined;
 }
@@ -51,7 +55,8 @@ export class BlobFetcher implements LifecycleService {
     const size = this.deps.blobs.size(id);
     if (size !== undefined) return { blob: id, size };
     const running = this.activeFetches.get(id);
-    if (running === undefined && this.activeFetches.size >= BLOB_FETCHES_MAX) throw blobErrors('too-many');
+    if (running === undefined && this.activeFetches.size >= ACTIVE_AND_QUEUED_BLOB_FETCHES_MAX)
+      throw blobErrors('too-many');
     running?.addSources(request.sources);
     const flight = running ?? this.launch(request);
     if (request.onComing !== undefined) flight.addReader(request.onComing);
@@ -59,7 +64,7 @@ export class BlobFetcher implements LifecycleService {
   }
 
   /** Adds sources to the blob's fetch, if one is in progress. */
-  addSources(id: BlobId, sources: readonly BlobSource[]): void {
+  addSources(id: BlobId, sources: readonly BlobSourcePeer[]): void {
     this.activeFetches.get(id)?.addSources(sources);
   }
 

@@ -1,7 +1,7 @@
 /** Downgrades blob storage from format 2 to what version 0.1.0 can read. */
 import { rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { createFoldersDurably, syncPath } from '../runtime/folders.js';
+import { createFoldersDurably, fsyncPath } from '../runtime/folders.js';
 import type { MigrationStep } from '../runtime/store/migrations/migration.js';
 import { recreateBlobFile, syncAndVerifyFile } from './backlog.js';
 import { BLOB_CONTENT_NAMESPACE } from './blob-index.js';
@@ -32,7 +32,7 @@ export const writeSmallBlobsToFilesStep: MigrationStep = {
         await recreateBlobFile(systemDisk, { file, aside, bytes });
       written.push(blob);
     }
-    for (const subfolder of subfolders) await syncPath(subfolder);
+    for (const subfolder of subfolders) await fsyncPath(subfolder);
     while (written.length > 0) {
       await store.commit(
         written.splice(0, DELETE_BATCH_SIZE).map((key) => ({ ns: BLOB_CONTENT_NAMESPACE, key, delete: true })),

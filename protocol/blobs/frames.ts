@@ -17,10 +17,10 @@ import {
   type BlobRefusal,
   BlobRequest,
 } from '../wire/messages/blob.pb.js';
-import { Bitmap } from './bitmap.js';
+import { BlobChunkBitmap } from './bitmap.js';
 import type { BlobId } from './blob.js';
 import { blobErrors } from './errors.js';
-import { BLOB_BYTES_MAX, chunkCount, isBlobId, manifestLength } from './manifest.js';
+import { BLOB_BYTES_MAX, chunkCount, getBlobManifestByteLength, isBlobId } from './manifest.js';
 
 /** Target packet size. Small chunks and their headers are batched up to this size. */
 const PACKET_BYTES = 64 * 1024;
@@ -41,7 +41,7 @@ export interface OfferedBlob {
 
 export type BlobOfferDecision =
   | { kind: 'held' }
-  | { kind: 'missing'; missing: Bitmap }
+  | { kind: 'missing'; missing: BlobChunkBitmap }
   | { kind: 'refused'; refusal: BlobRefusal };
 
 interface Decoder<T> {
@@ -110,14 +110,14 @@ export async function readOfferReply(
   const verdicts = reply.verdicts.map(({ missing, refusal }, index): BlobOfferDecision => {
     if (refusal !== undefined) return { kind: 'refused', refusal: truncateRefusal(refusal) };
     if (missing === undefined) return { kind: 'held' };
-    const bitmap = Bitmap.parse(chunkCount(sizes[index] as number), missing);
+    const bitmap = BlobChunkBitmap.parse(chunkCount(sizes[index] as number), missing);
     if (bitmap === undefined) throw createBlobProtocolError('the chunk bitmap has the wrong length');
     return { kind: 'missing', missing: bitmap };
   });
   return { storeId: validateStoreId(reply.storeId), verdicts };
 }
 
-export interface ChunkMessage {
+export interface BlobChunkMessage {
   item: number;
   chunk: number;
   /** The chunk's data, or the reason why the sender aborted this blob. */
@@ -125,7 +125,7 @@ export interface ChunkMessage {
 }
 
 /** Encodes the header frame that precedes a chunk's data. */
-export function encodeChunkHeader({ item, chunk, content }: ChunkMessage): Uint8Array {
+export function encodeChunkHeader({ item, chunk, content }: BlobChunkMessage): Uint8Array {
   return encodeFrame(
     BlobPiece.encode(content instanceof Uint8Array ? { item, chunk } : { item, chunk, givenUp: content }),
   );
@@ -149,8 +149,8 @@ function decodeChunkHeader(reader: FrameReader, frame: Uint8Array): BlobPiece {
 
 /** An it-pipe transform that drops the remaining chunks of a blob after it was aborted. */
 export async function* skipAbortedBlobs(
-  pieces: AsyncIterable<ChunkMessage>,
-): AsyncGenerator<ChunkMessage, void, undefined> {
+  pieces: AsyncIterable<BlobChunkMessage>,
+): AsyncGenerator<BlobChunkMessage, void, undefined> {
   const aborted = new Set<number>();
   for await (const piece of pieces) {
     if (aborted.has(piece.item)) continue;
@@ -161,7 +161,7 @@ export async function* skipAbortedBlobs(
 
 /** An it-pipe transform that frames chunks and batches small ones into packets. */
 export async function* batchIntoPackets(
-  pieces: AsyncIterable<ChunkMessage>,
+  pieces: AsyncIterable<BlobChunkMessage>,
 ): AsyncGenerator<Uint8Array, void, undefined> {
   let parts: Uint8Array[] = [];
   let length = 0;
@@ -205,11 +205,11 @@ export async function readPushConfirmations(reader: FrameReader): Promise<BlobPu
   );
 }
 
-export function encodeGetReply(reply: { refusal?: BlobRefusal; size: number; count: number }): Uint8Array {
+export function encodeBlobGetReply(reply: { refusal?: BlobRefusal; size: number; count: number }): Uint8Array {
   return BlobGetReply.encode(reply);
 }
 
-export async function readGetReply(reader: FrameReader, countMax: number): Promise<BlobGetReply> {
+export async function readBlobGetReply(reader: FrameReader, countMax: number): Promise<BlobGetReply> {
   const reply = decodeHeader(reader, BlobGetReply, await nextFrame(reader));
   if (reply.refusal !== undefined) return { ...reply, refusal: truncateRefusal(reply.refusal) };
   if (!isSize(reply.size)) throw createBlobProtocolError(`invalid blob size ${reply.size}`);
@@ -217,13 +217,16 @@ export async function readGetReply(reader: FrameReader, countMax: number): Promi
   return reply;
 }
 
-export function encodeHaveReply(storeId: string, held: Bitmap): Uint8Array {
+export function encodeBlobHaveReply(storeId: string, held: BlobChunkBitmap): Uint8Array {
   return BlobHaveReply.encode({ storeId, held: asUnshared(held.bytes) });
 }
 
-export async function readHaveReply(reader: FrameReader, ids: number): Promise<{ storeId: string; held: Bitmap }> {
+export async function readBlobHaveReply(
+  reader: FrameReader,
+  ids: number,
+): Promise<{ storeId: string; held: BlobChunkBitmap }> {
   const { storeId, held } = await readMessage(reader, BlobHaveReply);
-  const bitmap = Bitmap.parse(ids, held);
+  const bitmap = BlobChunkBitmap.parse(ids, held);
   if (bitmap === undefined) throw createBlobProtocolError('the bitmap of held blobs has the wrong length');
   return { storeId: validateStoreId(storeId), held: bitmap };
 }
@@ -269,7 +272,7 @@ function decode<T>(codec: Decoder<T>, frame: Uint8Array, limits: Record<string, 
 
 function validateOfferItem({ id, size, manifest }: { id: string; size: number; manifest?: Uint8Array }): OfferedBlob {
   if (!isSize(size)) throw createBlobProtocolError(`invalid blob size ${size}`);
-  if (manifest !== undefined && manifest.length !== manifestLength(size))
+  if (manifest !== undefined && manifest.length !== getBlobManifestByteLength(size))
     throw createBlobProtocolError('the manifest has the wrong length');
   return { id: validateBlobId(id), size, manifest };
 }

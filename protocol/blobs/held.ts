@@ -5,9 +5,9 @@ import { asError } from '../runtime/errors.js';
 import type { P2pHost } from '../runtime/p2p/host.js';
 import { runWithTimeout } from '../runtime/waiting/deadline.js';
 import { abortStreamOnSignal, FrameReader, writeFrame } from '../wire/bulk.js';
-import { BLOB_HAVE_IDS_MAX, PROTOCOL_LIMITS, PROTOCOLS } from '../wire/limits.js';
+import { BLOB_HAVE_IDS_MAX, LIBP2P_PROTOCOLS, PROTOCOL_LIMITS } from '../wire/limits.js';
 import type { BlobId } from './blob.js';
-import { encodeBlobRequest, readHaveReply } from './frames.js';
+import { encodeBlobRequest, readBlobHaveReply } from './frames.js';
 import { IdleTimeoutStream } from './guarded-stream.js';
 
 export interface HeldBlobsReport {
@@ -25,7 +25,7 @@ export async function queryHeldBlobs(
   signal?: AbortSignal,
 ): Promise<HeldBlobsReport> {
   const inner = await runWithTimeout(deps.clock, PROTOCOL_LIMITS.blob.deadlineMs, signal, (limit) =>
-    deps.host.openStream(request.peer, PROTOCOLS.blob, limit),
+    deps.host.openStream(request.peer, LIBP2P_PROTOCOLS.blob, limit),
   );
   const stream = new IdleTimeoutStream(inner, deps.clock, PROTOCOL_LIMITS.blob.deadlineMs);
   const unwatch = abortStreamOnSignal(stream, signal);
@@ -36,7 +36,7 @@ export async function queryHeldBlobs(
     for (let start = 0; start === 0 || start < request.ids.length; start += BLOB_HAVE_IDS_MAX) {
       const ids = request.ids.slice(start, start + BLOB_HAVE_IDS_MAX);
       await writeFrame(stream, encodeBlobRequest({ kind: 'have', ids }));
-      const reply = await readHaveReply(reader, ids.length);
+      const reply = await readBlobHaveReply(reader, ids.length);
       storeId = reply.storeId;
       for (const index of reply.held.present()) held.add(ids[index] as BlobId);
     }

@@ -14,8 +14,8 @@ import { SMALL_BLOB_BYTES_MAX } from './blob-index.js';
 import { makeIterableAbortable, splitIntoChunks } from './chunker.js';
 import { type DiskOperations, getErrnoCode, mapDiskFullError } from './disk.js';
 import { blobErrors } from './errors.js';
-import { computeBlobId, encodeManifest, hashSmallBlob } from './manifest.js';
-import { type HashedFile, HashList, hashFileHandle, readFully } from './recover.js';
+import { computeBlobId, encodeBlobManifest, hashSmallBlob } from './manifest.js';
+import { type HashedFile, hashFileHandle, PackedHashBuffer, readFully } from './recover.js';
 import { SAFE_READ_OPEN_FLAGS, type SmallFileIo } from './small-files.js';
 import type { DiskSpaceReservation, DiskSpaceTracker } from './space.js';
 
@@ -104,7 +104,7 @@ export class BlobImporter {
     chunks: AsyncIterable<Uint8Array>,
     reservation: DiskSpaceReservation,
   ): Promise<HashedFile> {
-    const hashes = new HashList();
+    const hashes = new PackedHashBuffer();
     let size = 0;
     let handle: FileHandle | undefined;
     const write = async (chunk: Uint8Array) => {
@@ -130,7 +130,7 @@ export class BlobImporter {
         if (last !== undefined) await write(last);
         await end();
       });
-      return { size, manifest: encodeManifest(size, hashes.bytes()) };
+      return { size, manifest: encodeBlobManifest(size, hashes.bytes()) };
     } finally {
       await handle?.close();
     }

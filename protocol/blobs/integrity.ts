@@ -10,8 +10,8 @@ import { isDomainError } from '../runtime/errors.js';
 import type { BlobConsumerKind, BlobId, BlobStore } from './blob.js';
 import { splitIntoChunks } from './chunker.js';
 import { getErrnoCode } from './disk.js';
-import { computeBlobId, encodeManifest } from './manifest.js';
-import { HashList } from './recover.js';
+import { computeBlobId, encodeBlobManifest } from './manifest.js';
+import { PackedHashBuffer } from './recover.js';
 
 const MIB = 2 ** 20;
 /** Files up to these sizes are hashed before every use, since disk corruption does not change the modification time. */
@@ -34,14 +34,14 @@ export async function verifyBlobContent(
   blob: BlobId,
   onChunk: (bytes: number) => Promise<void> | void,
 ): Promise<boolean> {
-  const hashes = new HashList();
+  const hashes = new PackedHashBuffer();
   let size = 0;
   for await (const chunk of splitIntoChunks(blobs.read(blob))) {
     hashes.add(blake3(chunk));
     size += chunk.length;
     await onChunk(chunk.length);
   }
-  return computeBlobId(encodeManifest(size, hashes.bytes())) === blob;
+  return computeBlobId(encodeBlobManifest(size, hashes.bytes())) === blob;
 }
 
 /** Whether the blob is stored locally and passes verification. If not, it has to be fetched. */

@@ -17,7 +17,7 @@ const BLAKE3_CODE = 0x1e;
 const CID_HEAD = Uint8Array.of(1, RAW_CODEC, BLAKE3_CODE, BLAKE3_BYTES);
 
 const MAGIC = 0x47424d31;
-export const MANIFEST_HEADER_BYTES = 16;
+export const BLOB_MANIFEST_HEADER_BYTES = 16;
 /** Maximum blob size: 16 TiB, which gives a 512 MiB manifest. */
 export const BLOB_BYTES_MAX = 2 ** 44;
 
@@ -39,20 +39,20 @@ export function chunkLength(size: number, chunk: number): number {
   return Math.min(BLOB_CHUNK_BYTES, size - chunk * BLOB_CHUNK_BYTES);
 }
 
-export function manifestLength(size: number): number {
-  return MANIFEST_HEADER_BYTES + chunkCount(size) * BLAKE3_BYTES;
+export function getBlobManifestByteLength(size: number): number {
+  return BLOB_MANIFEST_HEADER_BYTES + chunkCount(size) * BLAKE3_BYTES;
 }
 
 /** Encodes a manifest from the blob's size and its concatenated chunk hashes. */
-export function encodeManifest(size: number, hashes: Uint8Array): Uint8Array {
+export function encodeBlobManifest(size: number, hashes: Uint8Array): Uint8Array {
   if (!isBlobSize(size)) throw new RangeError(`invalid blob size ${size}`);
   if (hashes.length !== chunkCount(size) * BLAKE3_BYTES) throw new RangeError('expected exactly one hash per chunk');
-  const bytes = new Uint8Array(MANIFEST_HEADER_BYTES + hashes.length);
+  const bytes = new Uint8Array(BLOB_MANIFEST_HEADER_BYTES + hashes.length);
   const view = new DataView(bytes.buffer);
   view.setUint32(0, MAGIC);
   view.setBigUint64(4, BigInt(size));
   view.setUint32(12, BLOB_CHUNK_BYTES);
-  bytes.set(hashes, MANIFEST_HEADER_BYTES);
+  bytes.set(hashes, BLOB_MANIFEST_HEADER_BYTES);
   return bytes;
 }
 
@@ -63,7 +63,7 @@ export function manifestToBytes(manifest: BlobManifest): Uint8Array {
     if (hash.length !== BLAKE3_BYTES) throw new RangeError('a chunk hash must be 32 bytes long');
     hashes.set(hash, index * BLAKE3_BYTES);
   });
-  return encodeManifest(manifest.size, hashes);
+  return encodeBlobManifest(manifest.size, hashes);
 }
 
 export function computeBlobId(manifestBytes: Uint8Array): BlobId {
@@ -72,7 +72,7 @@ export function computeBlobId(manifestBytes: Uint8Array): BlobId {
 
 /** Computes the id and manifest of content that fits in one chunk. */
 export function hashSmallBlob(bytes: Uint8Array): BlobRef & { manifest: Uint8Array } {
-  const manifest = encodeManifest(bytes.length, bytes.length === 0 ? bytes : blake3(bytes));
+  const manifest = encodeBlobManifest(bytes.length, bytes.length === 0 ? bytes : blake3(bytes));
   return { blob: computeBlobId(manifest), size: bytes.length, manifest };
 }
 
@@ -82,7 +82,7 @@ export function hashSmallBlob(bytes: Uint8Array): BlobRef & { manifest: Uint8Arr
  */
 export function parseManifest(bytes: Uint8Array, id: BlobId = '?'): BlobManifest {
   const bad = (reason: string) => blobErrors('bad-manifest', { blob: id, reason });
-  if (bytes.length < MANIFEST_HEADER_BYTES) throw bad('it is too short');
+  if (bytes.length < BLOB_MANIFEST_HEADER_BYTES) throw bad('it is too short');
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   if (view.getUint32(0) !== MAGIC) throw bad('its format is unknown');
   const size = view.getBigUint64(4);
@@ -90,9 +90,10 @@ export function parseManifest(bytes: Uint8Array, id: BlobId = '?'): BlobManifest
   const chunkSize = view.getUint32(12);
   if (chunkSize !== BLOB_CHUNK_BYTES) throw bad(`its chunk size of ${chunkSize} bytes is not supported`);
   const count = chunkCount(Number(size));
-  if (bytes.length !== MANIFEST_HEADER_BYTES + count * BLAKE3_BYTES) throw bad('it does not have one hash per chunk');
+  if (bytes.length !== BLOB_MANIFEST_HEADER_BYTES + count * BLAKE3_BYTES)
+    throw bad('it does not have one hash per chunk');
   const chunks = Array.from({ length: count }, (_, index) => {
-    const start = MANIFEST_HEADER_BYTES + index * BLAKE3_BYTES;
+    const start = BLOB_MANIFEST_HEADER_BYTES + index * BLAKE3_BYTES;
     return bytes.subarray(start, start + BLAKE3_BYTES);
   });
   return { size: Number(size), chunkSize, chunks };

@@ -8,7 +8,7 @@ import { chmod, type FileHandle, open, readFile, rm, stat } from 'node:fs/promis
 import { dirname } from 'node:path';
 import type { Semaphore } from '../runtime/waiting/semaphore.js';
 import { BLOB_CHUNK_BYTES } from '../wire/limits.js';
-import { Bitmap, getBitmapByteLength } from './bitmap.js';
+import { BlobChunkBitmap, getBitmapByteLength } from './bitmap.js';
 import type { BlobId, BlobManifest, BufferOrBuffers, PartialBlob } from './blob.js';
 import type { BlobCommitter } from './blob-committer.js';
 import type { DirectIoWriter } from './direct-writes.js';
@@ -42,20 +42,20 @@ export interface PartialBlobPaths {
 }
 
 /** Returns the chunks saved by an earlier attempt, or an empty bitmap if its files are inconsistent. */
-export async function readSavedChunkBitmap(paths: PartialBlobPaths, manifest: BlobManifest): Promise<Bitmap> {
+export async function readSavedChunkBitmap(paths: PartialBlobPaths, manifest: BlobManifest): Promise<BlobChunkBitmap> {
   const chunks = manifest.chunks.length;
-  const nothing = Bitmap.empty(chunks);
+  const nothing = BlobChunkBitmap.empty(chunks);
   if (paths.bitmap === undefined) return nothing;
   try {
     const { size } = await stat(paths.data);
     if (size !== manifest.size) return nothing;
-    return Bitmap.parse(chunks, await readFile(paths.bitmap)) ?? nothing;
+    return BlobChunkBitmap.parse(chunks, await readFile(paths.bitmap)) ?? nothing;
   } catch {
     return nothing;
   }
 }
 
-export function countReceivedBytes(bitmap: Bitmap, size: number): number {
+export function countReceivedBytes(bitmap: BlobChunkBitmap, size: number): number {
   let bytes = bitmap.count * BLOB_CHUNK_BYTES;
   const last = bitmap.length - 1;
   if (bitmap.has(last)) bytes += chunkLength(size, last) - BLOB_CHUNK_BYTES;
@@ -83,7 +83,7 @@ export class PartialBlobFile implements PartialBlob {
     readonly manifest: BlobManifest,
     private readonly manifestBytes: Uint8Array,
     private readonly paths: PartialBlobPaths,
-    private readonly chunks: Bitmap,
+    private readonly chunks: BlobChunkBitmap,
     private readonly reservation: DiskSpaceReservation,
   ) {}
 

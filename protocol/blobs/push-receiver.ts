@@ -10,14 +10,14 @@ import type { Logger } from '../runtime/logging/logger.js';
 import type { ByteStream } from '../runtime/p2p/host.js';
 import { type FrameReader, writeFrame } from '../wire/bulk.js';
 import {
+  BLOB_AWAITING_FSYNC_BYTES_MAX,
   BLOB_OFFER_ITEMS_MAX,
-  BLOB_UNSYNCED_BYTES_MAX,
-  BLOB_UNSYNCED_MAX,
   BLOB_UNWRITTEN_BYTES_MAX,
   BLOB_UNWRITTEN_CHUNKS_MAX,
+  BLOBS_AWAITING_FSYNC_MAX,
 } from '../wire/limits.js';
 import type { BlobAccessDecision, BlobAccessPolicy, CorruptDataReport } from './access.js';
-import { Bitmap } from './bitmap.js';
+import { BlobChunkBitmap } from './bitmap.js';
 import type { BlobStore, PartialBlob } from './blob.js';
 import { blobErrors } from './errors.js';
 import {
@@ -31,7 +31,7 @@ import {
   readBufferedChunkHeader,
   readChunkHeader,
 } from './frames.js';
-import { chunkLength, manifestLength } from './manifest.js';
+import { chunkLength, getBlobManifestByteLength } from './manifest.js';
 import { BackpressureWindow } from './window.js';
 
 export interface BlobPushReceiverDeps {
@@ -47,7 +47,7 @@ interface IncomingItem {
   index: number;
   partial: PartialBlob;
   /** Chunks that the sender has yet to send. */
-  expected: Bitmap;
+  expected: BlobChunkBitmap;
   unsent: number;
   unwritten: number;
   failed: boolean;
@@ -62,8 +62,8 @@ export class BlobPushReceiver {
   });
   /** Limits concurrent syncs separately from writes, so that receiving continues while the disk syncs. */
   private readonly finishing = new BackpressureWindow({
-    bytesMax: BLOB_UNSYNCED_BYTES_MAX,
-    worksMax: BLOB_UNSYNCED_MAX,
+    bytesMax: BLOB_AWAITING_FSYNC_BYTES_MAX,
+    worksMax: BLOBS_AWAITING_FSYNC_MAX,
   });
   private unconfirmed: BlobPushConfirmation[] = [];
   private confirming: Promise<void> = Promise.resolve();
@@ -123,17 +123,17 @@ export class BlobPushReceiver {
     else if (!permission.allowed)
       early = refuse(blobErrors('not-allowed', { blob: item.id, reason: permission.reason }));
     if (early !== undefined) {
-      if (item.manifest === undefined) await this.skip(manifestLength(item.size));
+      if (item.manifest === undefined) await this.skip(getBlobManifestByteLength(item.size));
       return early;
     }
-    const manifest = item.manifest ?? (await this.wire.reader.readExactly(manifestLength(item.size)));
+    const manifest = item.manifest ?? (await this.wire.reader.readExactly(getBlobManifestByteLength(item.size)));
     try {
       const partial = await blobs.partial(item.id, manifest, { isCold: true });
       if (partial.manifest.size !== item.size) {
         await partial.release();
         return refuse(blobErrors('bad-manifest', { blob: item.id, reason: 'its size differs from the offered size' }));
       }
-      const missing = Bitmap.of(partial.manifest.chunks.length, partial.missing());
+      const missing = BlobChunkBitmap.of(partial.manifest.chunks.length, partial.missing());
       const unsent = missing.count;
       this.incoming.set(index, { index, partial, expected: missing.copy(), unsent, unwritten: unsent, failed: false });
       return { kind: 'missing', missing };

@@ -17,18 +17,18 @@ import {
   BLOB_READ_AHEAD_BYTES_MAX,
   BLOB_READ_AHEAD_CHUNKS_MAX,
   FAST_CHANNEL_BYTES_MIN,
+  LIBP2P_PROTOCOLS,
   PROTOCOL_LIMITS,
-  PROTOCOLS,
 } from '../wire/limits.js';
-import type { Bitmap } from './bitmap.js';
+import type { BlobChunkBitmap } from './bitmap.js';
 import type { BlobId, BlobManifest, BlobRef, BlobStore } from './blob.js';
 import { SMALL_BLOB_BYTES_MAX } from './blob-index.js';
-import { ChunkReader } from './chunk-reader.js';
+import { VerifyingBlobChunkReader } from './chunk-reader.js';
 import { blobErrors } from './errors.js';
-import type { FastTransferChannel } from './fast-lane.js';
+import type { FastTransferChannel } from './fast-channel.js';
 import {
+  type BlobChunkMessage,
   batchIntoPackets,
-  type ChunkMessage,
   createBlobProtocolError,
   encodeBlobRequest,
   encodeChunkHeader,
@@ -39,7 +39,7 @@ import {
   skipAbortedBlobs,
 } from './frames.js';
 import { IdleTimeoutStream } from './guarded-stream.js';
-import { chunkCount, chunkLength, isValidChunk, manifestLength, manifestToBytes } from './manifest.js';
+import { chunkCount, chunkLength, getBlobManifestByteLength, isValidChunk, manifestToBytes } from './manifest.js';
 import { type BandwidthThrottle, throttlePackets } from './pace.js';
 import { type ReadAheadTask, readAhead } from './read-ahead.js';
 
@@ -76,7 +76,7 @@ export async function pushBlobs(deps: BlobPushDeps, request: BlobPushRequest, si
     const isLarge = first.reduce((sum, { size }) => sum + size, 0) >= FAST_CHANNEL_BYTES_MIN;
     const stream = await runWithTimeout(deps.clock, PROTOCOL_LIMITS.blob.deadlineMs, signal, async (limit) => {
       const lane = isLarge ? await deps.fastLane?.open(request.peer, 'sender', limit) : undefined;
-      return lane ?? deps.host.openStream(request.peer, PROTOCOLS.blob, limit);
+      return lane ?? deps.host.openStream(request.peer, LIBP2P_PROTOCOLS.blob, limit);
     });
     return new Push(deps, request, stream, signal);
   };
@@ -138,7 +138,7 @@ interface OfferedItem {
 class Push {
   private readonly stream: ByteStream;
   private readonly reader: FrameReader;
-  private readonly chunks: ChunkReader;
+  private readonly chunks: VerifyingBlobChunkReader;
   private readonly unwatch: () => void;
 
   constructor(
@@ -149,7 +149,7 @@ class Push {
   ) {
     this.stream = new IdleTimeoutStream(inner, deps.clock, PROTOCOL_LIMITS.blob.deadlineMs);
     this.reader = new FrameReader(this.stream);
-    this.chunks = new ChunkReader(deps.blobs);
+    this.chunks = new VerifyingBlobChunkReader(deps.blobs);
     this.unwatch = abortStreamOnSignal(this.stream, signal);
   }
 
@@ -159,7 +159,7 @@ class Push {
       this.reader,
       offered.map(({ size }) => size),
     );
-    const unsent = new Map<number, Bitmap>();
+    const unsent = new Map<number, BlobChunkBitmap>();
     for (const [index, verdict] of verdicts.entries()) {
       const { id } = offered[index] as OfferedItem;
       if (verdict.kind === 'missing') unsent.set(index, verdict.missing);
@@ -182,7 +182,7 @@ class Push {
    */
   private async *packets(
     offered: readonly OfferedItem[],
-    unsent: Map<number, Bitmap>,
+    unsent: Map<number, BlobChunkBitmap>,
     failed: ReadonlySet<number>,
   ): AsyncGenerator<Uint8Array, void, undefined> {
     const small = [...unsent.keys()].filter(
@@ -206,7 +206,7 @@ class Push {
     }
     yield* pipe(
       this.missing(offered, unsent, failed),
-      readAhead<ChunkMessage>({ bytesMax: BLOB_READ_AHEAD_BYTES_MAX, worksMax: BLOB_READ_AHEAD_CHUNKS_MAX }),
+      readAhead<BlobChunkMessage>({ bytesMax: BLOB_READ_AHEAD_BYTES_MAX, worksMax: BLOB_READ_AHEAD_CHUNKS_MAX }),
       skipAbortedBlobs,
       this.chunks.reusing(this.stream),
       batchIntoPackets,
@@ -233,7 +233,7 @@ class Push {
   private async sendOffer(batch: readonly BlobRef[]): Promise<OfferedItem[]> {
     let inlineBytes = 0;
     const read = batch.map(async ({ blob: id, size }): Promise<OfferedItem | undefined> => {
-      inlineBytes += manifestLength(size);
+      inlineBytes += getBlobManifestByteLength(size);
       const isInline = inlineBytes <= BLOB_OFFER_MANIFEST_BYTES_MAX;
       try {
         return { id, size, manifest: isInline ? await this.deps.blobs.manifest(id) : undefined };
@@ -258,9 +258,9 @@ class Push {
    */
   private *missing(
     offered: readonly OfferedItem[],
-    unsent: ReadonlyMap<number, Bitmap>,
+    unsent: ReadonlyMap<number, BlobChunkBitmap>,
     failed: ReadonlySet<number>,
-  ): Generator<ReadAheadTask<ChunkMessage>, void, undefined> {
+  ): Generator<ReadAheadTask<BlobChunkMessage>, void, undefined> {
     for (const [item, chunks] of unsent) {
       const { id, size, manifest: known } = offered[item] as OfferedItem;
       let manifest: Promise<BlobManifest> | undefined = known && Promise.resolve(known);
@@ -272,7 +272,7 @@ class Push {
           yield { bytes: 0, run: async () => ({ item, chunk, content }) };
           break;
         }
-        const run = async (): Promise<ChunkMessage> => {
+        const run = async (): Promise<BlobChunkMessage> => {
           try {
             manifest ??= this.deps.blobs.manifest(id);
             return { item, chunk, content: await this.chunks.read(id, await manifest, chunk) };

@@ -10,37 +10,37 @@ import { dirname, join } from 'node:path';
 import { blake3 } from '../runtime/blake3.js';
 import type { Clock } from '../runtime/clock.js';
 import { getErrorMessage, isDomainError } from '../runtime/errors.js';
-import { syncPath } from '../runtime/folders.js';
+import { fsyncPath } from '../runtime/folders.js';
 import type { Logger } from '../runtime/logging/logger.js';
 import { BLOB_CHUNK_BYTES } from '../wire/limits.js';
-import { BLOB_RECREATE_FAILED_REASON, type SmallBlobSyncQueue } from './backlog.js';
-import type { BlobFile, BlobId, BlobRecheckResult } from './blob.js';
+import { BLOB_RECREATE_FAILED_REASON, type SmallBlobFsyncQueue } from './backlog.js';
+import type { BlobId, BlobReadHandle, BlobRecheckResult } from './blob.js';
 import { BlobCommitter, type RemoteBlobStorage } from './blob-committer.js';
 import type { BlobIndex } from './blob-index.js';
-import { computeBlobId, encodeManifest, hashSmallBlob, isBlobId } from './manifest.js';
+import { computeBlobId, encodeBlobManifest, hashSmallBlob, isBlobId } from './manifest.js';
 
 /** Age after which an abandoned partial fetch is deleted. */
 const PARTIAL_AGE_MAX_MS = 7 * 24 * 3_600_000;
 
-export interface BlobRecoveryDeps {
+export interface BlobStoreCrashRecoveryDeps {
   /** The bucket, if any. Blobs without a local file are then assumed to be in the bucket. */
   offsite?: RemoteBlobStorage | undefined;
   index: BlobIndex;
   shelf: BlobCommitter;
-  backlog?: Pick<SmallBlobSyncQueue, 'recover'>;
+  backlog?: Pick<SmallBlobFsyncQueue, 'recover'>;
   clock: Clock;
   log: Logger;
 }
 
 /** Recovers the blob folder after a crash. Returns the recorded blobs that have no local file. */
-export async function recoverBlobStore(deps: BlobRecoveryDeps, folder: string): Promise<ReadonlySet<BlobId>> {
+export async function recoverBlobStore(deps: BlobStoreCrashRecoveryDeps, folder: string): Promise<ReadonlySet<BlobId>> {
   for (const name of await readdir(join(folder, 'tmp'))) await rm(join(folder, 'tmp', name), { force: true });
   await deps.backlog?.recover();
   await dropStalePartials(deps, join(folder, 'partial'));
   return compareWithRecords(deps, folder);
 }
 
-async function dropStalePartials(deps: BlobRecoveryDeps, folder: string): Promise<void> {
+async function dropStalePartials(deps: BlobStoreCrashRecoveryDeps, folder: string): Promise<void> {
   const names = new Set(await readdir(folder));
   for (const name of names) {
     const file = join(folder, name);
@@ -56,7 +56,7 @@ async function dropStalePartials(deps: BlobRecoveryDeps, folder: string): Promis
   }
 }
 
-async function compareWithRecords(deps: BlobRecoveryDeps, folder: string): Promise<ReadonlySet<BlobId>> {
+async function compareWithRecords(deps: BlobStoreCrashRecoveryDeps, folder: string): Promise<ReadonlySet<BlobId>> {
   const missing = new Set(deps.index.ids());
   for (const subfolder of BlobCommitter.fans()) {
     for (const name of await readdir(join(folder, subfolder))) {
@@ -79,15 +79,15 @@ async function compareWithRecords(deps: BlobRecoveryDeps, folder: string): Promi
   return missing;
 }
 
-async function indexOrQuarantine(deps: BlobRecoveryDeps, id: BlobId): Promise<void> {
+async function indexOrQuarantine(deps: BlobStoreCrashRecoveryDeps, id: BlobId): Promise<void> {
   const file = deps.shelf.path(id);
   let reason: string;
   try {
     const { size, manifest } = await hashFile(file);
     if (computeBlobId(manifest) === id) {
       // The process may have crashed before syncing the file and its folder.
-      await syncPath(file);
-      await syncPath(dirname(file));
+      await fsyncPath(file);
+      await fsyncPath(dirname(file));
       await deps.offsite?.put({ blob: id, size }, file);
       await deps.index.record([{ blob: id, size, manifest }], deps.clock.now());
       deps.log.info({ blob: id, bytes: size }, 'indexed an intact blob file that had no record');
@@ -110,7 +110,7 @@ async function indexOrQuarantine(deps: BlobRecoveryDeps, id: BlobId): Promise<vo
  * mounted late.
  */
 export async function restoreBlobIfIntact(
-  deps: Pick<BlobRecoveryDeps, 'index' | 'shelf' | 'log'>,
+  deps: Pick<BlobStoreCrashRecoveryDeps, 'index' | 'shelf' | 'log'>,
   id: BlobId,
 ): Promise<BlobRecheckResult> {
   const { index, shelf, log } = deps;
@@ -155,12 +155,12 @@ export async function hashFileHandle(file: FileHandle, signal?: AbortSignal): Pr
 }
 
 export async function hashBlobContent(
-  file: Pick<BlobFile, 'read'>,
+  file: Pick<BlobReadHandle, 'read'>,
   expected: number,
   signal?: AbortSignal,
 ): Promise<HashedFile> {
   const buffer = new Uint8Array(Math.min(BLOB_CHUNK_BYTES, Math.max(1, expected)));
-  const hashes = new HashList();
+  const hashes = new PackedHashBuffer();
   let size = 0;
   while (true) {
     signal?.throwIfAborted();
@@ -170,11 +170,15 @@ export async function hashBlobContent(
     size += length;
     if (length < BLOB_CHUNK_BYTES) break;
   }
-  return { size, manifest: encodeManifest(size, hashes.bytes()) };
+  return { size, manifest: encodeBlobManifest(size, hashes.bytes()) };
 }
 
 /** Fills the buffer unless the file ends first; returns how much was read. */
-export async function readFully(file: Pick<BlobFile, 'read'>, buffer: Uint8Array, position: number): Promise<number> {
+export async function readFully(
+  file: Pick<BlobReadHandle, 'read'>,
+  buffer: Uint8Array,
+  position: number,
+): Promise<number> {
   let done = 0;
   while (done < buffer.length) {
     const { bytesRead } = await file.read(buffer, done, buffer.length - done, position + done);
@@ -185,7 +189,7 @@ export async function readFully(file: Pick<BlobFile, 'read'>, buffer: Uint8Array
 }
 
 /** A growable buffer of concatenated 32-byte hashes. It needs a quarter of the memory of separate arrays. */
-export class HashList {
+export class PackedHashBuffer {
   private buffer = new Uint8Array(32 * 4);
   private length = 0;
 

@@ -12,13 +12,13 @@ import { type Clock, sleep } from '../runtime/clock.js';
 import { describeError, isDomainError } from '../runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../runtime/lifecycle.js';
 import type { Logger } from '../runtime/logging/logger.js';
-import { readJson, type Store } from '../runtime/store/store.js';
+import { type KeyValueStore, readJson } from '../runtime/store/store.js';
 import { WakeupSignal } from '../runtime/waiting/wakeup.js';
 import type { BlobId, BlobStore, RetainedBlob } from './blob.js';
 import { getErrnoCode } from './disk.js';
 import { verifyBlobContent } from './integrity.js';
 
-export interface ScrubStatus {
+export interface BlobScrubStatus {
   /** Damaged blobs, which are not served until they have been fetched again. */
   damaged: { objects: number; bytes: number };
   /** Number of files that could not be read. They are left in place and retried. */
@@ -31,7 +31,7 @@ export interface ScrubStatus {
 
 export interface BlobScrubberDeps {
   blobs: Pick<BlobStore, 'list' | 'read' | 'has' | 'quarantine' | 'reinstate' | 'damaged' | 'usage'>;
-  store: Pick<Store, 'get' | 'commit'>;
+  store: Pick<KeyValueStore, 'get' | 'commit'>;
   /** Fetches a replacement for a damaged blob from another holder. */
   heal: (blob: BlobId, signal: AbortSignal) => Promise<unknown>;
   /** Whether another holder currently confirms that it has the blob. */
@@ -68,7 +68,7 @@ const roundSchema = z.object({
 });
 type Round = z.output<typeof roundSchema>;
 
-export interface ScrubProgress {
+export interface BlobScrubProgress {
   now: number;
   begunAt: number;
   withinMs: number;
@@ -79,7 +79,7 @@ export interface ScrubProgress {
 }
 
 /** Returns how long the scrub should pause before its next read. */
-export function getScrubPauseMs({ now, begunAt, withinMs, done, total, isBusy }: ScrubProgress): number {
+export function getScrubPauseMs({ now, begunAt, withinMs, done, total, isBusy }: BlobScrubProgress): number {
   const share = Math.min(1, done / Math.max(1, total));
   const aheadMs = begunAt + withinMs * TARGET_FRACTION * share - now;
   const isLate = begunAt + withinMs * share < now;
@@ -117,7 +117,7 @@ export class BlobScrubber implements LifecycleService {
     return this.background.stop();
   }
 
-  status(): ScrubStatus {
+  status(): BlobScrubStatus {
     const damaged = this.deps.blobs.damaged();
     const { checkedAt } = this.round;
     return {

@@ -8,22 +8,27 @@ import { isDomainError } from '../runtime/errors.js';
 import type { Logger } from '../runtime/logging/logger.js';
 import type { ByteStream, P2pHost } from '../runtime/p2p/host.js';
 import { FrameReader, toStreamSink, writeFrame } from '../wire/bulk.js';
-import { BLOB_READ_AHEAD_BYTES_MAX, BLOB_READ_AHEAD_CHUNKS_MAX, PROTOCOL_LIMITS, PROTOCOLS } from '../wire/limits.js';
+import {
+  BLOB_READ_AHEAD_BYTES_MAX,
+  BLOB_READ_AHEAD_CHUNKS_MAX,
+  LIBP2P_PROTOCOLS,
+  PROTOCOL_LIMITS,
+} from '../wire/limits.js';
 import type { BlobRefusal } from '../wire/messages/blob.pb.js';
 import { PeerRateLimiter } from '../wire/quota.js';
 import type { BlobAccessPolicy, CorruptDataReport } from './access.js';
-import { Bitmap } from './bitmap.js';
+import { BlobChunkBitmap } from './bitmap.js';
 import type { BlobId, BlobManifest, BlobStore } from './blob.js';
-import { ChunkReader } from './chunk-reader.js';
+import { VerifyingBlobChunkReader } from './chunk-reader.js';
 import { blobErrors } from './errors.js';
-import type { FastTransferChannel } from './fast-lane.js';
+import type { FastTransferChannel } from './fast-channel.js';
 import type { ChunkRange } from './fetch-plan.js';
 import {
+  type BlobChunkMessage,
   type BlobProtocolRequest,
   batchIntoPackets,
-  type ChunkMessage,
-  encodeGetReply,
-  encodeHaveReply,
+  encodeBlobGetReply,
+  encodeBlobHaveReply,
   errorToBlobRefusal,
   readBlobRequest,
   skipAbortedBlobs,
@@ -69,7 +74,7 @@ export async function serveBlobs(deps: BlobServerDeps, options: BlobServerOption
     const session = new BlobSession(deps, options, stream);
     await session.run(() => quota.take(stream.remotePeer, deps.clock.monotonic()));
   };
-  await deps.host.handle(PROTOCOLS.blob, PROTOCOL_LIMITS.blob, handleStream);
+  await deps.host.handle(LIBP2P_PROTOCOLS.blob, PROTOCOL_LIMITS.blob, handleStream);
   await deps.fastLane?.serve(handleStream);
 }
 
@@ -77,8 +82,8 @@ type GetRequest = Extract<BlobProtocolRequest, { kind: 'get' }>;
 
 class BlobSession {
   private readonly reader: FrameReader;
-  private readonly chunks: ChunkReader;
-  private readonly publishedChunks: ChunkReader | undefined;
+  private readonly chunks: VerifyingBlobChunkReader;
+  private readonly publishedChunks: VerifyingBlobChunkReader | undefined;
   private last: { id: BlobId; manifest: BlobManifest } | undefined;
 
   constructor(
@@ -87,8 +92,8 @@ class BlobSession {
     private readonly stream: ByteStream,
   ) {
     this.reader = new FrameReader(stream);
-    this.chunks = new ChunkReader(deps.blobs);
-    this.publishedChunks = deps.published && new ChunkReader(deps.published.blobs);
+    this.chunks = new VerifyingBlobChunkReader(deps.blobs);
+    this.publishedChunks = deps.published && new VerifyingBlobChunkReader(deps.published.blobs);
   }
 
   async run(takeQuota: () => boolean): Promise<void> {
@@ -112,9 +117,9 @@ class BlobSession {
     for (const id of request.ids) if (await this.isServed(id)) served.push(id);
     // Renew the blobs' retention, because the peer will count them as copies.
     const kept = await this.deps.blobs.keep(served);
-    const held = Bitmap.empty(request.ids.length);
+    const held = BlobChunkBitmap.empty(request.ids.length);
     for (const [index, id] of request.ids.entries()) if (kept.has(id)) held.add(index);
-    await writeFrame(stream, encodeHaveReply(this.options.storeId, held));
+    await writeFrame(stream, encodeBlobHaveReply(this.options.storeId, held));
   }
 
   private async isServed(id: BlobId): Promise<boolean> {
@@ -133,14 +138,14 @@ class BlobSession {
       const reason = files ? undefined : await this.deps.access.whyNotGiven?.(this.stream.remotePeer, id);
       if (reason !== undefined) throw blobErrors('not-allowed', { blob: id, reason });
     } catch (error) {
-      return writeFrame(this.stream, encodeGetReply({ refusal: this.toRefusal(id, error), size: 0, count: 0 }));
+      return writeFrame(this.stream, encodeBlobGetReply({ refusal: this.toRefusal(id, error), size: 0, count: 0 }));
     }
     const given = Math.max(0, Math.min(count, manifest.chunks.length - start));
-    await writeFrame(this.stream, encodeGetReply({ size: manifest.size, count: given }));
+    await writeFrame(this.stream, encodeBlobGetReply({ size: manifest.size, count: given }));
     if (isManifestWanted) await this.stream.write(manifestToBytes(manifest));
     await pipe(
       this.reads(chunks, id, manifest, { start, count: given }),
-      readAhead<ChunkMessage>({ bytesMax: BLOB_READ_AHEAD_BYTES_MAX, worksMax: BLOB_READ_AHEAD_CHUNKS_MAX }),
+      readAhead<BlobChunkMessage>({ bytesMax: BLOB_READ_AHEAD_BYTES_MAX, worksMax: BLOB_READ_AHEAD_CHUNKS_MAX }),
       skipAbortedBlobs,
       chunks.reusing(this.stream),
       batchIntoPackets,
@@ -161,11 +166,11 @@ class BlobSession {
 
   /** Yields a read task per chunk. A damaged chunk produces an error message instead of data. */
   private *reads(
-    chunks: ChunkReader,
+    chunks: VerifyingBlobChunkReader,
     id: BlobId,
     manifest: BlobManifest,
     { start, count }: ChunkRange,
-  ): Generator<ReadAheadTask<ChunkMessage>, void, undefined> {
+  ): Generator<ReadAheadTask<BlobChunkMessage>, void, undefined> {
     for (let chunk = start; chunk < start + count; chunk++) {
       yield {
         bytes: chunkLength(manifest.size, chunk),

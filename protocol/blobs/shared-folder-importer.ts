@@ -21,14 +21,21 @@ import type { BlobCommitter } from './blob-committer.js';
 import type { BlobIndex } from './blob-index.js';
 import { type DiskOperations, getErrnoCode } from './disk.js';
 import { blobErrors } from './errors.js';
-import { chunkLength, computeBlobId, isBlobId, isValidChunk, manifestLength, verifyManifest } from './manifest.js';
+import {
+  chunkLength,
+  computeBlobId,
+  getBlobManifestByteLength,
+  isBlobId,
+  isValidChunk,
+  verifyManifest,
+} from './manifest.js';
 import { type HashedFile, hashFileHandle, readFully } from './recover.js';
-import { MANIFESTS_FOLDER_NAME, NODE_SUBFOLDER_PREFIX } from './shared-folder.js';
+import { BLOB_MANIFESTS_FOLDER_NAME, NODE_BLOB_SUBFOLDER_PREFIX } from './shared-folder.js';
 
 /**
  * Minimum blob size for publishing a manifest in the shared folder. Smaller blobs are hashed without noticeable delay.
  */
-export const SHARED_MANIFEST_BLOB_BYTES_MIN = 8 * BLOB_CHUNK_BYTES;
+export const PUBLISH_MANIFEST_BLOB_BYTES_MIN = 8 * BLOB_CHUNK_BYTES;
 const SIBLINGS_MAX = 256;
 const IMPORTS_MAX = 4096;
 const LARGE_CONCURRENCY = 4;
@@ -73,8 +80,8 @@ export class SharedFolderBlobImporter {
   /** Updates the manifests published in the shared folder to match this node's blobs. */
   async start(): Promise<void> {
     const { index } = this.deps;
-    await mkdir(join(this.folder, MANIFESTS_FOLDER_NAME), { recursive: true });
-    const stale = new Set(await readdir(join(this.folder, MANIFESTS_FOLDER_NAME)));
+    await mkdir(join(this.folder, BLOB_MANIFESTS_FOLDER_NAME), { recursive: true });
+    const stale = new Set(await readdir(join(this.folder, BLOB_MANIFESTS_FOLDER_NAME)));
     for (const blob of [...index.ids()]) {
       if (!stale.delete(blob)) await this.added({ blob, size: index.size(blob) ?? 0 });
     }
@@ -92,11 +99,11 @@ export class SharedFolderBlobImporter {
    * them.
    */
   async added({ blob, size }: BlobRef): Promise<void> {
-    if (size < SHARED_MANIFEST_BLOB_BYTES_MIN) return;
+    if (size < PUBLISH_MANIFEST_BLOB_BYTES_MIN) return;
     const tempPath = this.deps.tempFile();
     try {
       await writeFile(tempPath, await this.deps.index.manifestBytes(blob));
-      await rename(tempPath, join(this.folder, MANIFESTS_FOLDER_NAME, blob));
+      await rename(tempPath, join(this.folder, BLOB_MANIFESTS_FOLDER_NAME, blob));
     } catch (error) {
       this.deps.log.warn({ blob, reason: describeError(error) }, 'failed to publish a manifest in the shared folder');
       await rm(tempPath, { force: true }).catch(() => {});
@@ -105,7 +112,7 @@ export class SharedFolderBlobImporter {
 
   /** Deletes a published manifest. If that fails, the next start removes it. */
   async removed(blob: BlobId): Promise<void> {
-    await rm(join(this.folder, MANIFESTS_FOLDER_NAME, blob), { force: true }).catch(() => {});
+    await rm(join(this.folder, BLOB_MANIFESTS_FOLDER_NAME, blob), { force: true }).catch(() => {});
   }
 
   /**
@@ -174,7 +181,7 @@ export class SharedFolderBlobImporter {
       return [];
     });
     return names
-      .filter((name) => name.startsWith(NODE_SUBFOLDER_PREFIX) && name !== basename(this.folder))
+      .filter((name) => name.startsWith(NODE_BLOB_SUBFOLDER_PREFIX) && name !== basename(this.folder))
       .slice(0, SIBLINGS_MAX)
       .map((name) => join(share, name));
   }
@@ -185,7 +192,7 @@ export class SharedFolderBlobImporter {
     found: Stats,
     offer: IncomingBlobCallback,
   ): Promise<'link' | 'copy'> {
-    const isLarge = found.size >= SHARED_MANIFEST_BLOB_BYTES_MIN;
+    const isLarge = found.size >= PUBLISH_MANIFEST_BLOB_BYTES_MIN;
     const attempt = new AbortController();
     if (this.isStopped) throw blobErrors('stopped');
     this.attempts.add(attempt);
@@ -262,8 +269,8 @@ function fileIn(subfolder: string, id: BlobId): string {
 }
 
 async function readManifest(subfolder: string, id: BlobId, size: number): Promise<BlobManifest | undefined> {
-  return withFile(join(subfolder, MANIFESTS_FOLDER_NAME, id), async (handle) => {
-    if ((await handle.stat()).size !== manifestLength(size)) return undefined;
+  return withFile(join(subfolder, BLOB_MANIFESTS_FOLDER_NAME, id), async (handle) => {
+    if ((await handle.stat()).size !== getBlobManifestByteLength(size)) return undefined;
     return verifyManifest(id, await handle.readFile());
   }).catch(() => undefined);
 }

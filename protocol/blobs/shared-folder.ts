@@ -22,13 +22,13 @@ import { basename, dirname, join, resolve, sep } from 'node:path';
 import { z } from 'zod';
 import { writeDurably } from '../runtime/data-folder.js';
 import { defineErrors, describeError, isDomainError } from '../runtime/errors.js';
-import { createFoldersDurably, syncPath } from '../runtime/folders.js';
+import { createFoldersDurably, fsyncPath } from '../runtime/folders.js';
 import type { Logger } from '../runtime/logging/logger.js';
 import { type Random, randomHex } from '../runtime/random.js';
 import { BlobCommitter } from './blob-committer.js';
 import { getErrnoCode } from './disk.js';
 
-export const sharedFolderErrors = defineErrors('shared-folder', {
+export const sharedBlobFolderErrors = defineErrors('shared-folder', {
   missing: {
     kind: 'unavailable',
     say: 'The shared folder {folder} does not exist or is not a folder.',
@@ -57,8 +57,8 @@ export const sharedFolderErrors = defineErrors('shared-folder', {
 });
 
 /** Name prefix of the nodes' subfolders in the shared folder. Other entries are ignored. */
-export const NODE_SUBFOLDER_PREFIX = 'node-';
-export const MANIFESTS_FOLDER_NAME = 'manifests';
+export const NODE_BLOB_SUBFOLDER_PREFIX = 'node-';
+export const BLOB_MANIFESTS_FOLDER_NAME = 'manifests';
 const NOTE = 'shared-folder.json';
 
 export { NOTE as SHARE_NOTE };
@@ -87,7 +87,7 @@ export async function prepareBlobFolder(
   const local = resolve(dataFolder, 'blobs');
   const recorded = await readLocationFile(join(dataFolder, NOTE));
   if (sharedFolder === null && recorded.length === 0) return local;
-  const wanted = sharedFolder === null ? local : resolve(sharedFolder, `${NODE_SUBFOLDER_PREFIX}${peerId}`);
+  const wanted = sharedFolder === null ? local : resolve(sharedFolder, `${NODE_BLOB_SUBFOLDER_PREFIX}${peerId}`);
   const save = (folders: string[]) => writeDurably(dataFolder, NOTE, `${JSON.stringify({ folders })}\n`);
   try {
     // Detect a share that is mounted under a new path, or a subfolder that the operator has moved.
@@ -96,7 +96,7 @@ export async function prepareBlobFolder(
     const missing: string[] = [];
     for (const folder of recorded) ((await isFolder(folder)) ? former : missing).push(folder);
     // A renamed shared folder explains at most one missing blob folder. Any other means that files are unavailable.
-    if (missing.length > (isRenamed ? 1 : 0)) throw sharedFolderErrors('files-away', { folder: missing[0] ?? '' });
+    if (missing.length > (isRenamed ? 1 : 0)) throw sharedBlobFolderErrors('files-away', { folder: missing[0] ?? '' });
     if (sharedFolder !== null) await checkShare(sharedFolder, dataFolder);
     await createFoldersDurably(join(wanted, 'tmp'));
     if (wanted !== local && !recorded.includes(wanted)) save([...former, wanted]);
@@ -112,7 +112,7 @@ export async function prepareBlobFolder(
     return wanted;
   } catch (cause) {
     if (isDomainError(cause)) throw cause;
-    throw sharedFolderErrors('unusable', { folder: wanted, reason: describeError(cause) }, { cause });
+    throw sharedBlobFolderErrors('unusable', { folder: wanted, reason: describeError(cause) }, { cause });
   }
 }
 
@@ -130,7 +130,7 @@ export function readExternalBlobFolders(dataFolder: string): Promise<string[]> {
  */
 export async function listBlobFolders(dataFolder: string): Promise<string[]> {
   const recorded = await readLocationFile(join(dataFolder, NOTE));
-  for (const folder of recorded) if (!(await isFolder(folder))) throw sharedFolderErrors('files-away', { folder });
+  for (const folder of recorded) if (!(await isFolder(folder))) throw sharedBlobFolderErrors('files-away', { folder });
   return [...recorded, resolve(dataFolder, 'blobs')];
 }
 
@@ -144,15 +144,15 @@ async function readLocationFile(file: string): Promise<string[]> {
     return locationSchema.parse(JSON.parse(await readFile(file, 'utf8'))).folders;
   } catch (cause) {
     if (getErrnoCode(cause) === 'ENOENT') return [];
-    throw sharedFolderErrors('bad-note', { file }, { cause });
+    throw sharedBlobFolderErrors('bad-note', { file }, { cause });
   }
 }
 
 /** Validates the shared folder. Never creates it, which would fill the disk beneath an unmounted mount point. */
 async function checkShare(folder: string, dataFolder: string): Promise<void> {
-  if (!(await isFolder(folder))) throw sharedFolderErrors('missing', { folder });
+  if (!(await isFolder(folder))) throw sharedBlobFolderErrors('missing', { folder });
   if (`${await realpath(folder)}${sep}`.startsWith(`${await realpath(dataFolder)}${sep}`)) {
-    throw sharedFolderErrors('in-data-folder', { folder });
+    throw sharedBlobFolderErrors('in-data-folder', { folder });
   }
 }
 
@@ -193,8 +193,8 @@ async function moveFiles({ log, random }: Deps, from: string, to: string): Promi
     if (files === 0) log.info({ from, to }, 'moving blob files; startup continues afterwards');
     await mkdir(join(to, part), { recursive: true });
     for (const path of paths) await duplicate(path, join(to, 'tmp', randomHex(random, 12)), join(to, part));
-    await syncPath(join(to, part));
-    await syncPath(to);
+    await fsyncPath(join(to, part));
+    await fsyncPath(to);
     for (const path of paths) await rm(path);
     files += paths.length;
   }
@@ -205,7 +205,7 @@ async function duplicate(path: string, tempPath: string, folder: string): Promis
   try {
     await link(path, tempPath).catch(async () => {
       await copyFile(path, tempPath);
-      await syncPath(tempPath);
+      await fsyncPath(tempPath);
     });
     await rename(tempPath, join(folder, basename(path)));
   } finally {
@@ -216,9 +216,9 @@ async function duplicate(path: string, tempPath: string, folder: string): Promis
 
 /** Removes an emptied blob folder. Unknown files, and the folders that contain them, are left in place. */
 async function removeEmptied(folder: string): Promise<void> {
-  for (const part of ['tmp', 'partial', MANIFESTS_FOLDER_NAME])
+  for (const part of ['tmp', 'partial', BLOB_MANIFESTS_FOLDER_NAME])
     await rm(join(folder, part), { recursive: true, force: true });
   for (const part of [...BlobCommitter.fans(), 'quarantine']) await rmdir(join(folder, part)).catch(() => {});
   await rmdir(folder).catch(() => {});
-  await syncPath(dirname(folder));
+  await fsyncPath(dirname(folder));
 }

@@ -18,12 +18,12 @@ import type { BlobRefusal } from '../wire/messages/blob.pb.js';
 import { PeerRateLimiter } from '../wire/quota.js';
 import type { BlobId } from './blob.js';
 import { blobErrors } from './errors.js';
-import { createBlobProtocolError, encodeBlobRequest, readChunkHeader, readGetReply } from './frames.js';
-import { chunkCount, chunkLength, manifestLength } from './manifest.js';
+import { createBlobProtocolError, encodeBlobRequest, readBlobGetReply, readChunkHeader } from './frames.js';
+import { chunkCount, chunkLength, getBlobManifestByteLength } from './manifest.js';
 import {
-  type BlobSource,
   type BlobSourceConnection,
   type BlobSourceDialDeps,
+  type BlobSourcePeer,
   dialSource,
   withSourceConnection,
 } from './source-connection.js';
@@ -54,7 +54,12 @@ export class SmallBlobClient {
    * Requests a small blob. `onProgress` is called for each earlier response on the same stream.
    * @throws Host and stream errors, or the signal's reason
    */
-  async get(source: BlobSource, id: BlobId, signal: AbortSignal, onProgress: () => void): Promise<SmallBlobResponse> {
+  async get(
+    source: BlobSourcePeer,
+    id: BlobId,
+    signal: AbortSignal,
+    onProgress: () => void,
+  ): Promise<SmallBlobResponse> {
     const { clock } = this.deps;
     while (!this.quota.take(source.peer, clock.monotonic())) await sleep(clock, QUOTA_PAUSE_MS, signal);
     signal.throwIfAborted();
@@ -65,7 +70,7 @@ export class SmallBlobClient {
     await Promise.all([...this.pipelines].map((pipeline) => pipeline.stop()));
   }
 
-  private pipelineTo(source: BlobSource): Pipeline {
+  private pipelineTo(source: BlobSourcePeer): Pipeline {
     const open = [...this.pipelines].filter(({ peer, isOpen }) => peer === source.peer && isOpen);
     const [shortest] = open.sort((a, b) => a.length - b.length);
     if (shortest && (shortest.length < BUSY_REQUESTS || open.length >= PIPELINED_BLOB_STREAMS_MAX)) return shortest;
@@ -94,7 +99,7 @@ class Pipeline {
   private stream: ByteStream | undefined;
   private isEnding = false;
 
-  constructor(deps: BlobSourceDialDeps, source: BlobSource) {
+  constructor(deps: BlobSourceDialDeps, source: BlobSourcePeer) {
     const { signal } = this.stopping;
     this.peer = source.peer;
     this.clock = deps.clock;
@@ -155,7 +160,7 @@ class Pipeline {
 }
 
 async function readResponse(reader: FrameReader): Promise<SmallBlobResponse> {
-  const { refusal, size, count } = await readGetReply(reader, 1);
+  const { refusal, size, count } = await readBlobGetReply(reader, 1);
   if (refusal !== undefined) return { is: 'refused', refusal };
   if (count !== Math.min(1, chunkCount(size))) throw createBlobProtocolError('received fewer chunks than requested');
   const isLarge = size > PIPELINED_BLOB_BYTES_MAX;
@@ -164,7 +169,7 @@ async function readResponse(reader: FrameReader): Promise<SmallBlobResponse> {
     for await (const _ of reader.stream(length));
     return new Uint8Array();
   };
-  const manifest = await read(manifestLength(size));
+  const manifest = await read(getBlobManifestByteLength(size));
   if (count === 0) return { is: 'given', manifest, bytes: new Uint8Array() };
   const piece = await readChunkHeader(reader);
   if (piece.givenUp !== undefined) return { is: 'refused', refusal: piece.givenUp };

@@ -4,12 +4,12 @@ import { asError } from '../runtime/errors.js';
 import type { ByteStream, P2pHost } from '../runtime/p2p/host.js';
 import { runWithTimeout } from '../runtime/waiting/deadline.js';
 import { abortStreamOnSignal, FrameReader } from '../wire/bulk.js';
-import { BLOB_STREAM_CLOSE_TIMEOUT_MS, PROTOCOL_LIMITS, PROTOCOLS } from '../wire/limits.js';
-import type { FastTransferChannel } from './fast-lane.js';
+import { BLOB_STREAM_CLOSE_TIMEOUT_MS, LIBP2P_PROTOCOLS, PROTOCOL_LIMITS } from '../wire/limits.js';
+import type { FastTransferChannel } from './fast-channel.js';
 import { createBlobProtocolError } from './frames.js';
 import { IdleTimeoutStream } from './guarded-stream.js';
 
-export interface BlobSource {
+export interface BlobSourcePeer {
   peer: string;
   /** Addresses to dial if the peer is not connected. */
   addresses?: readonly string[];
@@ -58,12 +58,12 @@ export class PendingFastChannel {
 
 export function dialSource(
   { host, clock }: BlobSourceDialDeps,
-  { peer, addresses }: BlobSource,
+  { peer, addresses }: BlobSourcePeer,
   signal: AbortSignal,
 ): Promise<ByteStream> {
   return runWithTimeout(clock, PROTOCOL_LIMITS.blob.deadlineMs, signal, async (limit) => {
     if (!host.isConnected(peer)) await host.connect(peer, addresses ?? [], limit);
-    return host.openStream(peer, PROTOCOLS.blob, limit);
+    return host.openStream(peer, LIBP2P_PROTOCOLS.blob, limit);
   });
 }
 

@@ -15,7 +15,7 @@ const restrictionChange = z.object({ dataset: entityId, access: roleIdsSchema })
 export type DatasetRestrictionChange = z.output<typeof restrictionChange>;
 export const DATASET_RESTRICTIONS_PER_CALL = 100;
 
-export const accountCalls = {
+export const homeNodeAccountCalls = {
   /** E-mails the account's owner a password reset link, if the home node can send e-mail. */
   sendLink: defineCall({
     protocol: 'account',

@@ -3,16 +3,16 @@
  * docs/design/protocol/bundles.md.
  */
 import { z } from 'zod';
-import { bundleId, signedBundle } from '../trust/bundle.js';
+import { signedToolOrDataBundleSchema, toolOrDataBundleIdSchema } from '../trust/bundle.js';
 import { nameSchema } from '../trust/credential.js';
-import { BUNDLES_PER_MESSAGE } from '../wire/limits.js';
+import { TOOL_AND_DATA_BUNDLES_PER_MESSAGE } from '../wire/limits.js';
 import { defineCall } from '../wire/rpc.js';
 import { shortTextSchema } from './shapes.js';
 
-const bundles = z.array(signedBundle).max(BUNDLES_PER_MESSAGE);
+const bundles = z.array(signedToolOrDataBundleSchema).max(TOOL_AND_DATA_BUNDLES_PER_MESSAGE);
 const cursor = z.string().max(200);
 
-export const bundleListCall = defineCall({
+export const toolAndDataBundleListCall = defineCall({
   protocol: 'bundles',
   name: 'list',
   request: z.object({ institution: nameSchema.optional(), after: cursor.optional() }),
@@ -24,19 +24,25 @@ export const bundleListCall = defineCall({
  * an offer.
  */
 const offerMode = z.enum(['preview', 'offer', 'poll']);
-export type BundleOfferMode = z.output<typeof offerMode>;
+export type ToolOrDataBundleOfferMode = z.output<typeof offerMode>;
 
 const offerResponse = z.object({
   /** The state of each offered bundle. Bundles that the node neither has nor subscribes to are omitted. */
   bundles: z
-    .array(z.object({ id: bundleId, state: z.enum(['held', 'wanted', 'refused']), reason: shortTextSchema.optional() }))
-    .max(BUNDLES_PER_MESSAGE),
+    .array(
+      z.object({
+        id: toolOrDataBundleIdSchema,
+        state: z.enum(['held', 'wanted', 'refused']),
+        reason: shortTextSchema.optional(),
+      }),
+    )
+    .max(TOOL_AND_DATA_BUNDLES_PER_MESSAGE),
   /** Bytes received so far of the bundle being fetched. A drain waits only while this changes. */
   receivedBytes: z.number().int().nonnegative(),
 });
-export type BundleOfferResponse = z.output<typeof offerResponse>;
+export type ToolOrDataBundleOfferResponse = z.output<typeof offerResponse>;
 
-export const bundleOfferCall = defineCall({
+export const toolOrDataBundleOfferCall = defineCall({
   protocol: 'bundles',
   name: 'offer',
   request: z.object({ bundles, mode: offerMode }),

@@ -3,48 +3,50 @@
  * docs/design/protocol/catalog.md.
  */
 import { z } from 'zod';
-import { CATALOG_FINGERPRINT_BYTES } from '../account/catalog.js';
-import { runRequirementSchema } from '../account/needs.js';
-import { PEERS_MAX } from '../wire/limits.js';
+import { ADVERTISED_TOOL_HASH_BYTES } from '../account/catalog.js';
+import { toolOrDataRequirementSchema } from '../account/needs.js';
+import { TRACKED_PEERS_MAX } from '../wire/limits.js';
 import { defineCall } from '../wire/rpc.js';
 import { entityId, peerId } from './shapes.js';
 
 const protocol = 'catalog';
 
-export const CATALOG_ENTRIES_MAX = 90_000;
+export const NODE_TOOLS_AND_REFERENCES_MAX = 90_000;
 /** Maximum length of each list of an account's required tools and reference data. */
-export const ACCOUNT_REQUIREMENTS_MAX = 128;
-export const REQUIREMENTS_PER_CALL_MAX = 256;
-export const CATALOG_ACCOUNTS_PER_CALL_MAX = 50;
+export const ACCOUNT_TOOL_AND_DATA_NEEDS_MAX = 128;
+export const TOOLS_AND_REFERENCES_PER_RPC_MAX = 256;
+export const TOOL_NEEDS_ACCOUNTS_PER_RPC_MAX = 50;
 
 const fingerprints = (max: number) => z.array(z.string().regex(/^(?:[0-9a-f]{16}){1,2}$/)).max(max);
-const needs = fingerprints(REQUIREMENTS_PER_CALL_MAX);
-const accounts = z.array(entityId).max(CATALOG_ACCOUNTS_PER_CALL_MAX);
+const needs = fingerprints(TOOLS_AND_REFERENCES_PER_RPC_MAX);
+const accounts = z.array(entityId).max(TOOL_NEEDS_ACCOUNTS_PER_RPC_MAX);
 
 const demandReport = z.object({
   account: entityId,
   /** Requirements of the account's unfinished jobs and workflow invocations. */
-  open: fingerprints(ACCOUNT_REQUIREMENTS_MAX),
+  open: fingerprints(ACCOUNT_TOOL_AND_DATA_NEEDS_MAX),
   /**
    * The tools and reference data required by one job or step that is ready to run. Empty unless the calling node lacks
    * a requirement of the account's unfinished work.
    */
-  next: fingerprints(ACCOUNT_REQUIREMENTS_MAX),
+  next: fingerprints(ACCOUNT_TOOL_AND_DATA_NEEDS_MAX),
   /** Requirements of the work submitted since the last report. */
-  used: fingerprints(ACCOUNT_REQUIREMENTS_MAX),
+  used: fingerprints(ACCOUNT_TOOL_AND_DATA_NEEDS_MAX),
   /** Whether unfinished work has pinned versions or digests that a 0.2.0 node would ignore. */
   isPinned: z.boolean(),
   /** Whether unfinished work reads reference data, for which a 0.2.0 node would use any data with the same key. */
   readsReferences: z.boolean(),
 });
-export type AccountRequirementsReport = z.output<typeof demandReport>;
+export type AccountToolAndDataNeedsReport = z.output<typeof demandReport>;
 
-export const catalogCalls = {
+export const toolAndReferenceCatalogCalls = {
   /** Replaces the caller's catalog, given in base64. */
   advertise: defineCall({
     protocol,
     name: 'advertise',
-    request: z.object({ catalog: z.string().max((CATALOG_ENTRIES_MAX * CATALOG_FINGERPRINT_BYTES * 4) / 3) }),
+    request: z.object({
+      catalog: z.string().max((NODE_TOOLS_AND_REFERENCES_MAX * ADVERTISED_TOOL_HASH_BYTES * 4) / 3),
+    }),
     response: z.object({}),
   }),
   /** Lists the other serving nodes that meet all of `needs`. When sent to a node, it reports only on itself. */
@@ -52,7 +54,7 @@ export const catalogCalls = {
     protocol,
     name: 'nodes-with',
     request: z.object({ needs }),
-    response: z.object({ nodes: z.array(peerId).max(PEERS_MAX) }),
+    response: z.object({ nodes: z.array(peerId).max(TRACKED_PEERS_MAX) }),
   }),
   /**
    * Asks the node at which a job or workflow was submitted whether the digests that it pinned for tools or reference
@@ -61,14 +63,14 @@ export const catalogCalls = {
   newerDigests: defineCall({
     protocol,
     name: 'newer-digests',
-    request: z.object({ needs: z.array(runRequirementSchema).max(REQUIREMENTS_PER_CALL_MAX) }),
-    response: z.object({ digests: z.array(z.string().max(64).nullable()).max(REQUIREMENTS_PER_CALL_MAX) }),
+    request: z.object({ needs: z.array(toolOrDataRequirementSchema).max(TOOLS_AND_REFERENCES_PER_RPC_MAX) }),
+    response: z.object({ digests: z.array(z.string().max(64).nullable()).max(TOOLS_AND_REFERENCES_PER_RPC_MAX) }),
   }),
   /** Reports accounts' requirements to the coordinator. Accounts whose home is not the caller are ignored. */
   report: defineCall({
     protocol,
     name: 'report',
-    request: z.object({ reports: z.array(demandReport).max(CATALOG_ACCOUNTS_PER_CALL_MAX) }),
+    request: z.object({ reports: z.array(demandReport).max(TOOL_NEEDS_ACCOUNTS_PER_RPC_MAX) }),
     response: z.object({}),
   }),
   /**
@@ -78,7 +80,7 @@ export const catalogCalls = {
   requested: defineCall({
     protocol,
     name: 'requested',
-    request: z.object({ account: entityId, needs: fingerprints(ACCOUNT_REQUIREMENTS_MAX) }),
+    request: z.object({ account: entityId, needs: fingerprints(ACCOUNT_TOOL_AND_DATA_NEEDS_MAX) }),
     response: z.object({ moves: z.boolean() }),
   }),
   /** Returns the accounts that should move because the caller lacks a requirement: `now`, or possibly `later`. */
@@ -105,7 +107,7 @@ export const catalogCalls = {
     response: z.object({
       accounts: z
         .array(z.object({ account: entityId, username: z.string().max(255), needs }))
-        .max(CATALOG_ACCOUNTS_PER_CALL_MAX),
+        .max(TOOL_NEEDS_ACCOUNTS_PER_RPC_MAX),
     }),
   }),
 } as const;

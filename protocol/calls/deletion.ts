@@ -9,7 +9,7 @@ import { shortTextSchema, unixMillisSchema } from './shapes.js';
 /** Maximum number of blobs in one request. */
 export const DELETION_CHECK_BLOBS_MAX = 1000;
 /** Maximum number of nodes that a response names as blocking deletion. */
-export const DELETION_BLOCKERS_LISTED_MAX = 10;
+export const BLOB_DELETION_BLOCKERS_LISTED_MAX = 10;
 
 export const checkBlobDeletionCall = defineCall({
   protocol: 'deletion',
@@ -36,11 +36,11 @@ export const checkBlobDeletionCall = defineCall({
           z.object({
             may: z.literal('stay'),
             because: z.literal('reports'),
-            of: z.number().int().min(1).max(DELETION_BLOCKERS_LISTED_MAX),
+            of: z.number().int().min(1).max(BLOB_DELETION_BLOCKERS_LISTED_MAX),
           }),
         ]),
       )
       .max(DELETION_CHECK_BLOBS_MAX),
-    late: z.array(shortTextSchema).max(DELETION_BLOCKERS_LISTED_MAX),
+    late: z.array(shortTextSchema).max(BLOB_DELETION_BLOCKERS_LISTED_MAX),
   }),
 });

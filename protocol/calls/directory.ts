@@ -13,7 +13,7 @@ import './directory-errors.js';
 const login = username;
 const protocol = 'directory';
 /** Maximum number of API key hashes in one `revocations` request. */
-export const REVOCATION_CHECK_KEYS_MAX = 200;
+export const REVOCATION_CHECK_API_KEYS_MAX = 200;
 
 /** Maximum number of accounts in a `sharedWith` or `published` response. */
 export const SHARING_OWNERS_LISTED_MAX = 200;
@@ -147,10 +147,10 @@ export const accountDirectoryCalls = {
   revocations: defineCall({
     protocol,
     name: 'revocations',
-    request: z.object({ account: entityId, hashes: z.array(sha256HexSchema).max(REVOCATION_CHECK_KEYS_MAX) }),
+    request: z.object({ account: entityId, hashes: z.array(sha256HexSchema).max(REVOCATION_CHECK_API_KEYS_MAX) }),
     /** The revoked hashes among those requested, and the time before which sessions are invalid. */
     response: z.object({
-      revoked: z.array(sha256HexSchema).max(REVOCATION_CHECK_KEYS_MAX),
+      revoked: z.array(sha256HexSchema).max(REVOCATION_CHECK_API_KEYS_MAX),
       sessionsNotBefore: z.number().int().nonnegative(),
     }),
   }),

@@ -7,7 +7,7 @@ import { defineErrors } from '../runtime/errors.js';
 import { defineCall } from '../wire/rpc.js';
 import { entityId, peerId, shortTextSchema, signedTokenSchema, unixMillisSchema } from './shapes.js';
 
-export const erasureErrors = defineErrors('erasure', {
+export const accountErasureErrors = defineErrors('erasure', {
   'other-institution': {
     kind: 'forbidden',
     say: 'Only {institution} may erase this user; nothing was changed.',
@@ -35,7 +35,7 @@ export const erasureErrors = defineErrors('erasure', {
   },
 });
 
-export const TOMBSTONES_PAGE_MAX = 200;
+export const ACCOUNT_TOMBSTONES_PAGE_MAX = 200;
 export const ERASURE_FILES_PAGE_MAX = 1000;
 export const ERASURE_HOLDERS_PAGE_MAX = 500;
 
@@ -43,7 +43,7 @@ const protocol = 'deletion';
 const count = z.number().int().nonnegative();
 const blob = z.string().regex(/^bafkr4i[a-z2-7]{52}$/);
 const blobs = z.array(blob).max(ERASURE_FILES_PAGE_MAX);
-const tombstones = z.array(signedTokenSchema).max(TOMBSTONES_PAGE_MAX);
+const tombstones = z.array(signedTokenSchema).max(ACCOUNT_TOMBSTONES_PAGE_MAX);
 
 /** Backups and pre-upgrade copies of a data folder, which an erasure does not affect. */
 export const unerasedBackupsSchema = z.object({ lastBackupAt: unixMillisSchema.nullable(), upgradeCopies: count });
@@ -71,7 +71,7 @@ const holderStatus = z.object({
 });
 export type HolderErasureStatus = z.output<typeof holderStatus>;
 
-export const erasureCalls = {
+export const accountErasureCalls = {
   /** Dry run: checks that the caller may erase the account, and counts its data in the repository. */
   check: defineCall({
     protocol,
@@ -114,7 +114,7 @@ export const erasureCalls = {
     protocol,
     name: 'erasure-confirm',
     request: z.object({
-      accounts: z.array(progress).max(TOMBSTONES_PAGE_MAX),
+      accounts: z.array(progress).max(ACCOUNT_TOMBSTONES_PAGE_MAX),
       repositoryStore: z.string().max(64),
       untouched: unerasedBackupsSchema,
     }),

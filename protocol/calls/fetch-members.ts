@@ -2,7 +2,7 @@
 import { describeError } from '../runtime/errors.js';
 import type { Logger } from '../runtime/logging/logger.js';
 import type { P2pHost } from '../runtime/p2p/host.js';
-import type { MemberList } from '../trust/members.js';
+import type { NodeMembershipList } from '../trust/members.js';
 import { callPeer } from '../wire/rpc.js';
 import { fetchMemberListCall } from './members.js';
 
@@ -10,7 +10,7 @@ import { fetchMemberListCall } from './members.js';
 const PAGES_MAX = 100;
 
 export async function fetchMemberList(
-  deps: { host: Pick<P2pHost, 'openStream'>; members: MemberList; log: Logger },
+  deps: { host: Pick<P2pHost, 'openStream'>; members: NodeMembershipList; log: Logger },
   peer: string,
   signal?: AbortSignal,
 ): Promise<void> {

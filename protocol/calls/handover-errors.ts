@@ -1,7 +1,7 @@
 /** Errors of `/galaxy/handover/1` and of receipt verification. */
 import { defineErrors } from '../runtime/errors.js';
 
-export const handoverErrors = defineErrors('handover', {
+export const drainAndReceiptErrors = defineErrors('handover', {
   'not-draining': {
     kind: 'conflict',
     say: 'The node has not announced a drain.',

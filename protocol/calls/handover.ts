@@ -19,21 +19,21 @@ export const NODE_ABSENCE_MS_MAX = 24 * 3600 * 1000;
  * Time that a node has to hand over its accounts after announcing a temporary absence. The coordinator keeps routing to
  * it meanwhile.
  */
-export const ABSENCE_HANDOVER_TIMEOUT_MS = 30_000;
+export const ABSENCE_ACCOUNT_HANDOVER_TIMEOUT_MS = 30_000;
 
-export const INVENTORY_PAGE_MAX = 5000;
+export const DRAIN_INVENTORY_PAGE_ITEMS_MAX = 5000;
 /** Maximum number of items in an inventory. A node with more cannot be drained. */
-export const INVENTORY_ITEMS_MAX = 1_000_000;
-export const INVENTORY_PAGES_MAX = 20_000;
+export const DRAIN_INVENTORY_ITEMS_MAX = 1_000_000;
+export const DRAIN_INVENTORY_PAGES_MAX = 20_000;
 /** Maximum number of under-replicated items listed when a comparison has finished. */
-export const AT_RISK_ITEMS_LISTED_MAX = 1000;
+export const DRAIN_RESULT_AT_RISK_ITEMS_MAX = 1000;
 /** Maximum number of under-replicated items listed while a comparison is running. */
-export const AT_RISK_ITEMS_INTERIM_LISTED_MAX = 100;
-export const INVENTORY_KINDS = ['account', 'blob'] as const;
+export const DRAIN_PROGRESS_AT_RISK_ITEMS_MAX = 100;
+export const DRAIN_INVENTORY_ITEM_KINDS = ['account', 'blob'] as const;
 
 export const drainInventoryItemSchema = z.object({
   /** The item's kind. Inventories list accounts before blobs, each ordered by id without duplicates. */
-  kind: z.enum(INVENTORY_KINDS),
+  kind: z.enum(DRAIN_INVENTORY_ITEM_KINDS),
   id: z.string().regex(/^[0-9A-Za-z-]{1,128}$/),
   /** A blob's size; 0 for an account. */
   bytes: z.number().int().nonnegative(),
@@ -45,7 +45,7 @@ export const drainInventoryItemSchema = z.object({
 export type DrainInventoryItem = z.output<typeof drainInventoryItemSchema>;
 
 export const underReplicatedItemSchema = z.object({
-  kind: z.enum(INVENTORY_KINDS),
+  kind: z.enum(DRAIN_INVENTORY_ITEM_KINDS),
   id: z.string().max(128),
   reason: shortTextSchema,
 });
@@ -65,7 +65,7 @@ const newHome = z.object({
 /** Maximum number of accounts in one failback query. */
 export const FAILBACK_ACCOUNTS_PER_CALL_MAX = 200;
 
-export const handoverCalls = {
+export const nodeDrainCalls = {
   /** Announces a drain. From then on the caller gets no new users and does not count as a holder. */
   announce: defineCall({
     protocol,
@@ -134,7 +134,7 @@ export const handoverCalls = {
     name: 'inventory',
     request: z.object({
       page: z.number().int().nonnegative(),
-      items: z.array(drainInventoryItemSchema).max(INVENTORY_PAGE_MAX),
+      items: z.array(drainInventoryItemSchema).max(DRAIN_INVENTORY_PAGE_ITEMS_MAX),
       last: z.boolean(),
     }),
     response: z.object({ items: z.number().int().nonnegative() }),
@@ -158,7 +158,7 @@ export const handoverCalls = {
       checked: amount,
       total: amount,
       /** The under-replicated items found so far. */
-      missing: amount.extend({ first: z.array(underReplicatedItemSchema).max(AT_RISK_ITEMS_LISTED_MAX) }),
+      missing: amount.extend({ first: z.array(underReplicatedItemSchema).max(DRAIN_RESULT_AT_RISK_ITEMS_MAX) }),
     }),
   }),
   /**
@@ -179,7 +179,7 @@ export const handoverCalls = {
 export const DRAIN_RECEIPT_TOKEN_KIND = 'receipt';
 export { signedTokenSchema as receiptToken };
 
-export type InventoryComparisonResponse = z.output<typeof handoverCalls.compare.response>;
+export type DrainInventoryComparisonResponse = z.output<typeof nodeDrainCalls.compare.response>;
 
 /**
  * Serialises an item as a leaf of the inventory's Merkle tree (protocol/blobs/inventory.ts). Lines sort like their

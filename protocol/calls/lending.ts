@@ -7,7 +7,7 @@ import { z } from 'zod';
 import { datasetContentSchema } from '../account/content.js';
 import { logEntrySchemas } from '../account/entries.js';
 import { jsonObject } from '../account/kind.js';
-import { collectionElement } from '../account/kinds/collection.js';
+import { collectionElementSchema } from '../account/kinds/collection.js';
 import { requiredDataTableRowsSchema, toolCodeDigestSchema } from '../account/needs.js';
 import { defineCall } from '../wire/rpc.js';
 import { entityId, shortTextSchema, signedTokenSchema } from './shapes.js';
@@ -63,7 +63,7 @@ export const lentJobRecordsSchema = z.object({
     )
     .max(LENT_JOB_ITEMS_MAX),
   collections: z
-    .array(collectionFields.extend({ elements: z.array(collectionElement).max(10_000) }))
+    .array(collectionFields.extend({ elements: z.array(collectionElementSchema).max(10_000) }))
     .max(LENT_JOB_ITEMS_MAX),
 });
 export type LentJobRecords = z.output<typeof lentJobRecordsSchema>;
@@ -86,13 +86,13 @@ const slotRequest = z.object({
   references: requiredDataTableRowsSchema.optional(),
   files: z.array(z.object({ blob: z.string().max(128), size: z.number().int().nonnegative() })).max(LENT_JOB_ITEMS_MAX),
 });
-export type LendingSlotRequest = z.output<typeof slotRequest>;
+export type JobSlotAvailabilityRequest = z.output<typeof slotRequest>;
 
 const slotResponse = z.union([z.object({ refusal }), z.object({ lackingBytes: z.number().nonnegative(), toolDigest })]);
-export type LendingSlotResponse = z.output<typeof slotResponse>;
+export type JobSlotAvailabilityResponse = z.output<typeof slotResponse>;
 
 /** Asks a peer, without commitment, whether it would accept such a job now and how many input bytes it lacks. */
-export const queryLendingSlotCall = defineCall({
+export const queryJobSlotAvailabilityCall = defineCall({
   protocol: 'lending',
   name: 'slot',
   request: slotRequest,
@@ -115,7 +115,7 @@ const offer = z.object({
   isUnchecked: z.boolean().optional(),
   toolDigest,
 });
-export type LendingJobOffer = z.output<typeof offer>;
+export type JobOfferToLender = z.output<typeof offer>;
 
 /** Asks a peer to run a job. Unless it rejects the job, the peer has fsynced it before responding. */
 export const offerJobCall = defineCall({

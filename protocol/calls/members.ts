@@ -14,7 +14,7 @@ export const memberListVersionSchema = z.object({
 });
 
 /** Maximum total length of the tokens in one response. */
-export const MEMBERS_PAGE_CHARS = 512 * 1024;
+export const MEMBER_NODE_LIST_PAGE_CHARS_MAX = 512 * 1024;
 
 export const fetchMemberListCall = defineCall({
   protocol: 'members',

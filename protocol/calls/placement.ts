@@ -4,11 +4,11 @@
  */
 import { z } from 'zod';
 import { defineErrors } from '../runtime/errors.js';
-import { TOKEN_CHARS_MAX } from '../trust/signed.js';
+import { SIGNED_TOKEN_CHARS_MAX } from '../trust/signed.js';
 import { defineCall } from '../wire/rpc.js';
 import { entityId, peerId, sha256HexSchema } from './shapes.js';
 
-export const placementErrors = defineErrors('placement', {
+export const dataPlacementErrors = defineErrors('placement', {
   forbidden: {
     kind: 'forbidden',
     say: 'Placement rules do not allow this: {reason}.',
@@ -47,17 +47,17 @@ export const placementErrors = defineErrors('placement', {
 });
 
 const protocol = 'placement';
-export const PLACEMENT_RULES_PAGE_MAX = 500;
-export const PLACEMENT_BLOBS_PAGE_MAX = 500;
+export const DATA_PLACEMENT_RULES_PAGE_MAX = 500;
+export const DATA_PLACEMENT_BLOBS_PAGE_MAX = 500;
 /** Maximum number of owning accounts, each with different placement rules, that are listed for one blob. */
 export const OWNERS_PER_BLOB_MAX = 16;
 
-const blobs = z.array(z.string().regex(/^bafkr4i[a-z2-7]{52}$/)).max(PLACEMENT_BLOBS_PAGE_MAX);
+const blobs = z.array(z.string().regex(/^bafkr4i[a-z2-7]{52}$/)).max(DATA_PLACEMENT_BLOBS_PAGE_MAX);
 const count = z.number().int().nonnegative();
 const owner = z.object({ account: entityId, origin: peerId.optional() });
 export type BlobOwner = z.output<typeof owner>;
 
-export const placementCalls = {
+export const dataPlacementCalls = {
   /**
    * Sends signed placement rules for the peer to store. The response has a digest of all rules that the peer then
    * holds.
@@ -65,7 +65,7 @@ export const placementCalls = {
   rules: defineCall({
     protocol,
     name: 'rules',
-    request: z.object({ tokens: z.array(z.string().max(TOKEN_CHARS_MAX)).max(PLACEMENT_RULES_PAGE_MAX) }),
+    request: z.object({ tokens: z.array(z.string().max(SIGNED_TOKEN_CHARS_MAX)).max(DATA_PLACEMENT_RULES_PAGE_MAX) }),
     response: z.object({ digest: sha256HexSchema }),
   }),
   /** Lists the accounts that reference each blob. Only the repository serves this call. */
@@ -73,7 +73,7 @@ export const placementCalls = {
     protocol,
     name: 'owners',
     request: z.object({ blobs }),
-    response: z.object({ owners: z.array(z.array(owner).max(OWNERS_PER_BLOB_MAX)).max(PLACEMENT_BLOBS_PAGE_MAX) }),
+    response: z.object({ owners: z.array(z.array(owner).max(OWNERS_PER_BLOB_MAX)).max(DATA_PLACEMENT_BLOBS_PAGE_MAX) }),
   }),
   /** Erases files of a local-only account. `shared` counts those that stay because another account has them too. */
   evictFiles: defineCall({

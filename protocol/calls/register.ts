@@ -31,7 +31,7 @@ const mark = z.number().int().nonnegative();
  * Maximum number of earlier process starts that a node lists when it registers: the newest, the last that the
  * coordinator accepted, and any that it requested.
  */
-export const HELLO_BOOT_HISTORY_MAX = 20;
+export const NODE_REGISTRATION_PAST_BOOTS_MAX = 20;
 
 export const peerLoadSchema = z.object({
   state: z.enum(['joining', 'serving', 'draining', 'drained']),
@@ -47,7 +47,7 @@ export const peerLoadSchema = z.object({
   sequence: z.number().int().nonnegative(),
 });
 
-export const registerHelloSchema = z.object({
+export const nodeRegistrationHelloSchema = z.object({
   kind: z.literal('hello'),
   /** The node's boot counter, which it fsyncs before sending. */
   boot: z.number().int().positive(),
@@ -58,7 +58,7 @@ export const registerHelloSchema = z.object({
    * Earlier process starts on this data folder with their write counters, from which the coordinator detects a restored
    * or copied folder. Older versions omit it. See protocol/runtime/store/lineage.ts.
    */
-  starts: z.array(z.object({ nonce, mark })).max(HELLO_BOOT_HISTORY_MAX).optional(),
+  starts: z.array(z.object({ nonce, mark })).max(NODE_REGISTRATION_PAST_BOOTS_MAX).optional(),
   /**
    * This process's write counter, which advances as it stores data. Used to detect a data folder restored from a
    * backup.
@@ -82,12 +82,12 @@ export const registerHelloSchema = z.object({
   credential: signedTokenSchema,
   members: memberListVersionSchema,
 });
-export type NodeRegistrationHelloMessage = z.output<typeof registerHelloSchema>;
+export type NodeRegistrationHelloMessage = z.output<typeof nodeRegistrationHelloSchema>;
 
-export const LOG_HEADS_PER_HEARTBEAT_MAX = 500;
+export const HEARTBEAT_ACCOUNT_LOG_HEADS_MAX = 500;
 
 /** Maximum number of changed items reported for one account in a heartbeat. */
-export const CHANGED_ITEMS_PER_HEAD_MAX = 100;
+export const HEARTBEAT_CHANGES_PER_ACCOUNT_MAX = 100;
 export const HEARTBEAT_CHANGED_ITEMS_MAX = 5000;
 
 /** The last entry that the sender wrote for an account. */
@@ -102,12 +102,12 @@ export const accountLogHeadSchema = z.object({
    */
   things: z
     .array(z.object({ kind: z.enum(CHANGED_OBJECT_KINDS), id: entityId, seq: z.number().int().positive() }))
-    .max(CHANGED_ITEMS_PER_HEAD_MAX)
+    .max(HEARTBEAT_CHANGES_PER_ACCOUNT_MAX)
     .optional(),
 });
 export type AccountLogHead = z.output<typeof accountLogHeadSchema>;
 
-export const registerHeartbeatSchema = peerLoadSchema.extend({
+export const nodeToCoordinatorHeartbeatSchema = peerLoadSchema.extend({
   kind: z.literal('digest'),
   publicUrl: publicUrl.nullable(),
   /** Peers that follow this node's journal. */
@@ -115,7 +115,7 @@ export const registerHeartbeatSchema = peerLoadSchema.extend({
   /**
    * The latest log position of each account changed since the previous heartbeat, which reveals unreplicated entries.
    */
-  heads: z.array(accountLogHeadSchema).max(LOG_HEADS_PER_HEARTBEAT_MAX),
+  heads: z.array(accountLogHeadSchema).max(HEARTBEAT_ACCOUNT_LOG_HEADS_MAX),
   mark: mark.optional(),
   /**
    * The node's watermark for blob deletion. Up to the time `until`, the repository (`storeId`) has all log entries that
@@ -134,8 +134,8 @@ export const coordinatorCommandResultSchema = z.object({
 
 /** Messages from a node to the coordinator. */
 export const nodeToCoordinatorSchema = z.discriminatedUnion('kind', [
-  registerHelloSchema,
-  registerHeartbeatSchema,
+  nodeRegistrationHelloSchema,
+  nodeToCoordinatorHeartbeatSchema,
   coordinatorCommandResultSchema,
 ]);
 export type NodeToCoordinatorMessage = z.output<typeof nodeToCoordinatorSchema>;
@@ -147,7 +147,7 @@ export type NodeToCoordinatorMessage = z.output<typeof nodeToCoordinatorSchema>;
 const erasureState = z.object({ digest: z.string().max(64), progress: mark });
 export type ErasureSyncState = z.output<typeof erasureState>;
 
-export const registerWelcomeSchema = z.object({
+export const nodeRegistrationWelcomeSchema = z.object({
   kind: z.literal('welcome'),
   /** The coordinator's version. Version 0.1.0 omits it. */
   version: version.optional(),
@@ -172,7 +172,7 @@ export const registerWelcomeSchema = z.object({
   members: memberListVersionSchema,
 });
 
-export const registerRejectionSchema = z.object({
+export const nodeRegistrationRejectionSchema = z.object({
   kind: z.literal('refused'),
   code: z.string().max(128),
   data: z.record(z.string().max(64), z.union([shortTextSchema, z.number(), z.boolean()])),
@@ -236,8 +236,8 @@ export type CoordinatorAccountCommand = z.output<typeof coordinatorCommandSchema
 
 /** Messages from the coordinator to a node. */
 export const coordinatorToNodeSchema = z.discriminatedUnion('kind', [
-  registerWelcomeSchema,
-  registerRejectionSchema,
+  nodeRegistrationWelcomeSchema,
+  nodeRegistrationRejectionSchema,
   z.object({
     kind: z.literal('members'),
     version: memberListVersionSchema,

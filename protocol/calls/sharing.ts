@@ -22,9 +22,9 @@ const logExtent = z.object({
   /** False if the home node may have written more entries while the coordinator could not reach it. */
   isComplete: z.boolean(),
 });
-export type ExpectedLogPositions = z.output<typeof logExtent>;
+export type ExpectedAccountLogPositions = z.output<typeof logExtent>;
 
-export const sharingCalls = {
+export const sharedItemFailoverCalls = {
   /** Lists the matching owners according to the called node's logs. The caller verifies each owner's log itself. */
   owners: defineCall({
     protocol,

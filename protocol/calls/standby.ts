@@ -71,22 +71,22 @@ export const standbyErrors = defineErrors('standby', {
   },
 });
 
-export const STANDBY_PAGE_ITEMS = 1000;
+export const STANDBY_SYNC_PAGE_ITEMS = 1000;
 /** Approximate page size: a page ends with the item that exceeds it. */
-export const STANDBY_PAGE_CHARS = 512 * 1024;
+export const STANDBY_SYNC_PAGE_CHARS = 512 * 1024;
 
 const protocol = 'standby';
 const count = z.number().int().nonnegative();
 const name = z.string().max(128);
 const empty = z.object({});
-const page = <T extends z.ZodType>(item: T) => z.array(item).max(STANDBY_PAGE_ITEMS);
+const page = <T extends z.ZodType>(item: T) => z.array(item).max(STANDBY_SYNC_PAGE_ITEMS);
 
 /** A row of the coordinator's store. A null value deletes it. */
 const row = z.object({ ns: name, key: z.string().max(1024), value: z.string().nullable() });
-export type DirectoryRow = z.output<typeof row>;
-export const directoryRowsSchema = page(row);
+export type CoordinatorDirectoryRow = z.output<typeof row>;
+export const coordinatorDirectoryRowsSchema = page(row);
 
-const deposit = z.object({ number: count, sealed: z.string().max(STANDBY_PAGE_CHARS) });
+const deposit = z.object({ number: count, sealed: z.string().max(STANDBY_SYNC_PAGE_CHARS) });
 export type EncryptedDirectoryChange = z.output<typeof deposit>;
 
 /** Exchanges coordinator lists with a member or the active coordinator. Both sides keep the newer one. */
@@ -137,7 +137,7 @@ const changes = <T extends z.ZodType>(item: T) =>
   z.object({ items: page(item).nullable(), next: cursor, more: z.boolean() });
 
 const repositoryChange = z.object({ kind: z.enum(['log', 'file']), id: name });
-export type RepositoryChange = z.output<typeof repositoryChange>;
+export type CoordinatorRepositoryChange = z.output<typeof repositoryChange>;
 
 const lag = z.object({ changes: count, ms: count }).nullable();
 /** How far the standby lags behind a feed. Null during a full comparison. */
@@ -158,9 +158,14 @@ export const standbyReplicationCalls = {
     protocol,
     name: 'rows',
     request: z.object({ ns: name, after: row.shape.key }),
-    response: z.object({ rows: directoryRowsSchema }),
+    response: z.object({ rows: coordinatorDirectoryRowsSchema }),
   }),
-  merge: defineCall({ protocol, name: 'merge', request: z.object({ rows: directoryRowsSchema }), response: empty }),
+  merge: defineCall({
+    protocol,
+    name: 'merge',
+    request: z.object({ rows: coordinatorDirectoryRowsSchema }),
+    response: empty,
+  }),
   directory: defineCall({
     protocol,
     name: 'directory-changes',
@@ -187,19 +192,19 @@ export const standbyReplicationCalls = {
 } as const;
 
 /** Splits items into pages that fit a message. */
-export async function* splitIntoStandbyPages<T>(items: AsyncIterable<T> | Iterable<T>): AsyncGenerator<T[]> {
+export async function* splitIntoStandbySyncPages<T>(items: AsyncIterable<T> | Iterable<T>): AsyncGenerator<T[]> {
   const pageItems: T[] = [];
   let chars = 0;
   for await (const item of items) {
     chars += JSON.stringify(item).length;
-    if (pageItems.push(item) < STANDBY_PAGE_ITEMS && chars < STANDBY_PAGE_CHARS) continue;
+    if (pageItems.push(item) < STANDBY_SYNC_PAGE_ITEMS && chars < STANDBY_SYNC_PAGE_CHARS) continue;
     yield pageItems.splice(0);
     chars = 0;
   }
   if (pageItems.length > 0) yield pageItems;
 }
 
-export async function firstStandbyPage<T>(items: AsyncIterable<T> | Iterable<T>): Promise<T[]> {
-  for await (const first of splitIntoStandbyPages(items)) return first;
+export async function takeFirstStandbySyncPage<T>(items: AsyncIterable<T> | Iterable<T>): Promise<T[]> {
+  for await (const first of splitIntoStandbySyncPages(items)) return first;
   return [];
 }

@@ -3,7 +3,7 @@
  * this pure function. docs/design/decisions/024-deleting-bytes.md explains why it cannot lose the last copy of a
  * referenced blob.
  */
-import { DELETION_BLOCKERS_LISTED_MAX } from '../calls/deletion.js';
+import { BLOB_DELETION_BLOCKERS_LISTED_MAX } from '../calls/deletion.js';
 import { CLOCK_SKEW_MAX_MS } from '../wire/limits.js';
 
 export const DAY_MS = 24 * 3_600_000;
@@ -11,9 +11,9 @@ export const DAY_MS = 24 * 3_600_000;
  * Minimum grace period. It exceeds the time from the start of an upload or import to the entry that references the
  * blob.
  */
-export const DELETION_GRACE_DAYS_MIN = 1;
+export const BLOB_DELETION_GRACE_DAYS_MIN = 1;
 /** Maximum delay between reading another user's dataset, just before its purge, and logging a copy of it. */
-export const DATASET_COPY_LOG_DELAY_MS_MAX = 3_600_000;
+export const DATASET_READ_TO_COPY_DELAY_MS_MAX = 3_600_000;
 
 const ERASED_GRACE_MS = 5000;
 
@@ -26,7 +26,7 @@ export interface BlobRetentionInfo {
 }
 
 /** A network member and the time up to which all its writes are known. */
-export interface MemberWriteWatermark {
+export interface NodeWriteWatermark {
   name: string;
   /**
    * The time up to which the member has reported that all its log entries are in the repository. Undefined if it has
@@ -44,7 +44,7 @@ export interface BlobDeletionContext {
    */
   busySince: number | undefined;
   /** The reports of all other members that may reference the blob, oldest first. See `sortReportsOldestFirst`. */
-  reports: readonly MemberWriteWatermark[];
+  reports: readonly NodeWriteWatermark[];
 }
 
 export type BlobDeletionDecision =
@@ -63,12 +63,16 @@ export function decideBlobDeletion(
   const { now, graceMs, busySince, reports } = context;
   if (isNeeded) return { may: 'stay', because: 'needed' };
   const lastUse = Math.max(endedAt ?? 0, keptAt);
-  const until = lastUse + Math.max(graceMs, DELETION_GRACE_DAYS_MIN * DAY_MS);
+  const until = lastUse + Math.max(graceMs, BLOB_DELETION_GRACE_DAYS_MIN * DAY_MS);
   if (now < until) return { may: 'stay', because: 'grace', until };
   if (busySince !== undefined && lastUse >= busySince - CLOCK_SKEW_MAX_MS) return { may: 'stay', because: 'work' };
   const of: string[] = [];
   for (const { name, until: reported } of reports) {
-    if ((reported ?? 0) > lastUse + DATASET_COPY_LOG_DELAY_MS_MAX || of.length === DELETION_BLOCKERS_LISTED_MAX) break;
+    if (
+      (reported ?? 0) > lastUse + DATASET_READ_TO_COPY_DELAY_MS_MAX ||
+      of.length === BLOB_DELETION_BLOCKERS_LISTED_MAX
+    )
+      break;
     of.push(name);
   }
   return of.length > 0 ? { may: 'stay', because: 'reports', of } : { may: 'go' };
@@ -87,7 +91,7 @@ export function decideErasedBlobDeletion(
   return busySince !== undefined && keptAt >= busySince ? { may: 'stay', because: 'work' } : { may: 'go' };
 }
 
-export interface DeletionClock {
+export interface BlobDeletionClock {
   now(): number;
   /** Corrects a timestamp that a fast clock put in the future. See `JumpResistantClock`. */
   past?(time: number): number;
@@ -96,13 +100,13 @@ export interface DeletionClock {
 /** Corrects future timestamps written by a fast clock, which would otherwise delay the blob's deletion. */
 export function clampFutureTimestamps<T extends { keptAt: number; endedAt?: number | undefined }>(
   info: T,
-  clock: DeletionClock,
+  clock: BlobDeletionClock,
 ): T {
   const past = (time: number) => clock.past?.(time) ?? time;
   return { ...info, keptAt: past(info.keptAt), ...(info.endedAt !== undefined && { endedAt: past(info.endedAt) }) };
 }
 
 /** Sorts member reports, oldest first. */
-export function sortReportsOldestFirst(reports: readonly MemberWriteWatermark[]): MemberWriteWatermark[] {
+export function sortReportsOldestFirst(reports: readonly NodeWriteWatermark[]): NodeWriteWatermark[] {
   return [...reports].sort((a, b) => (a.until ?? 0) - (b.until ?? 0) || (a.name < b.name ? -1 : 1));
 }

@@ -1,11 +1,11 @@
 /** Formats the status lines about unreferenced blobs, for nodes and the repository. */
 import { formatBytes, pluralise } from '../runtime/text/amounts.js';
-import type { BlobDeletionStatus } from './deletion.js';
+import type { BlobGarbageCollectionStatus } from './deletion.js';
 
 const NAMED_MAX = 10;
 
 /** Formats the deletion status. Returns no lines if nothing is pending and there is no error. */
-export function formatDeletionStatus({ waiting, heldUp, problem }: BlobDeletionStatus): string[] {
+export function formatDeletionStatus({ waiting, heldUp, problem }: BlobGarbageCollectionStatus): string[] {
   const lines: string[] = [];
   if (waiting.objects > 0) {
     lines.push(

@@ -37,7 +37,7 @@ export interface ObjectAndByteCount {
   bytes: number;
 }
 
-export interface BlobDeletionStatus {
+export interface BlobGarbageCollectionStatus {
   /** Unreferenced blobs that were still stored at the last pass. */
   waiting: ObjectAndByteCount;
   /** Blobs past their grace period whose deletion waits for reports from the nodes in `by`, largest share first. */
@@ -61,7 +61,7 @@ export interface BlobGarbageCollectorDeps {
 
 export class BlobGarbageCollector implements LifecycleService {
   private readonly background: BackgroundTasks;
-  private found: Pick<BlobDeletionStatus, 'waiting' | 'heldUp'> = createEmptyCounts();
+  private found: Pick<BlobGarbageCollectionStatus, 'waiting' | 'heldUp'> = createEmptyCounts();
   private readonly deleted: ObjectAndByteCount = { objects: 0, bytes: 0 };
   private lookedAt: number | null = null;
   private problem: string | null = null;
@@ -91,7 +91,7 @@ export class BlobGarbageCollector implements LifecycleService {
     await this.background.stop();
   }
 
-  status(): BlobDeletionStatus {
+  status(): BlobGarbageCollectionStatus {
     return { ...this.found, deleted: { ...this.deleted }, lookedAt: this.lookedAt, problem: this.problem };
   }
 
@@ -142,7 +142,7 @@ export class BlobGarbageCollector implements LifecycleService {
   }
 }
 
-function createEmptyCounts(): Pick<BlobDeletionStatus, 'waiting' | 'heldUp'> {
+function createEmptyCounts(): Pick<BlobGarbageCollectionStatus, 'waiting' | 'heldUp'> {
   return { waiting: { objects: 0, bytes: 0 }, heldUp: { objects: 0, bytes: 0, by: [] } };
 }
 

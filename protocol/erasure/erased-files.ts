@@ -6,17 +6,17 @@ import { ERASURE_FILES_PAGE_MAX } from '../calls/erasure.js';
 import type { AccountLog } from '../log/account-log.js';
 import { keyRangeUnder } from '../log/namespaces.js';
 import { deleteRows } from '../runtime/store/delete-rows.js';
-import type { Store, StoreOp } from '../runtime/store/store.js';
+import type { KeyValueStore, KeyValueWriteOp } from '../runtime/store/store.js';
 
-export const ERASED_FILES_NAMESPACE = 'erasure.file';
+export const ERASED_ACCOUNT_BLOBS_DB_NAMESPACE = 'erasure.file';
 
 export class ErasedAccountBlobList {
-  constructor(private readonly deps: { store: Store; log: () => Pick<AccountLog, 'needs'> }) {}
+  constructor(private readonly deps: { store: KeyValueStore; log: () => Pick<AccountLog, 'needs'> }) {}
 
   async add(account: string, blobs: AsyncIterable<string> | Iterable<string>): Promise<void> {
-    const ops: StoreOp[] = [];
+    const ops: KeyValueWriteOp[] = [];
     for await (const blob of blobs) {
-      ops.push({ ns: ERASED_FILES_NAMESPACE, key: `${account}/${blob}`, value: '' });
+      ops.push({ ns: ERASED_ACCOUNT_BLOBS_DB_NAMESPACE, key: `${account}/${blob}`, value: '' });
       if (ops.length === ERASURE_FILES_PAGE_MAX) await this.deps.store.commit(ops.splice(0));
     }
     await this.deps.store.commit(ops);
@@ -42,12 +42,12 @@ export class ErasedAccountBlobList {
   }
 
   drop(account: string): Promise<void> {
-    return deleteRows(this.deps.store, ERASED_FILES_NAMESPACE, keyRangeUnder(account));
+    return deleteRows(this.deps.store, ERASED_ACCOUNT_BLOBS_DB_NAMESPACE, keyRangeUnder(account));
   }
 
   private async *list(account: string, after = ''): AsyncIterable<string> {
     const { gte: prefix, lt } = keyRangeUnder(account);
-    for await (const [key] of this.deps.store.iterate(ERASED_FILES_NAMESPACE, { gt: prefix + after, lt }))
+    for await (const [key] of this.deps.store.iterate(ERASED_ACCOUNT_BLOBS_DB_NAMESPACE, { gt: prefix + after, lt }))
       yield key.slice(prefix.length);
   }
 }

@@ -16,7 +16,7 @@ import { BackgroundTasks, type LifecycleService } from '../runtime/lifecycle.js'
 import type { Logger } from '../runtime/logging/logger.js';
 import { deleteRows, keyRangeForId } from '../runtime/store/delete-rows.js';
 import { listRollbackCopies } from '../runtime/store/migrations/rollback-copy.js';
-import type { Store } from '../runtime/store/store.js';
+import type { KeyValueStore } from '../runtime/store/store.js';
 import { getExponentialDelayMs } from '../runtime/waiting/backoff.js';
 import { WakeupSignal } from '../runtime/waiting/wakeup.js';
 import type { ErasedAccountBlobList } from './erased-files.js';
@@ -26,7 +26,7 @@ import type { AccountErasureState, AccountTombstoneStore } from './tombstones.js
 export const ERASURE_RETRY_BACKOFF = { firstMs: 1000, mostMs: 60_000 };
 
 /** The erasure operations that nodes and the coordinator implement differently. */
-export interface ErasureHooks {
+export interface AccountErasureHooks {
   /** Store namespaces whose keys contain e-mail addresses or names. */
   personalKeys: readonly string[];
   /** Stops the account's work and deletes its data outside the log. */
@@ -43,11 +43,11 @@ export interface ErasureHooks {
 export interface AccountEraserDeps {
   tombstones: AccountTombstoneStore;
   files: Pick<ErasedAccountBlobList, 'add'>;
-  store: Store;
+  store: KeyValueStore;
   log: () => Pick<AccountLog, 'unload'>;
   blobs: () => Pick<BlobStore, 'has' | 'remove' | 'removeRemnants'>;
   usage: { refresh(): Promise<unknown> };
-  holder: ErasureHooks;
+  holder: AccountErasureHooks;
   clock: Clock;
   logger: Logger;
 }

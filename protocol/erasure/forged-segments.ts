@@ -3,30 +3,33 @@
  * that check and deletes the segments that fail it, so that no member can plant roles at a holder before the holder is
  * upgraded.
  */
-import { LOG_NAMESPACE } from '../log/namespaces.js';
-import { segmentRowSchema } from '../log/rows.js';
+import { ACCOUNT_LOG_DB_NAMESPACES } from '../log/namespaces.js';
+import { accountLogSegmentRowSchema } from '../log/rows.js';
 import { isDomainError } from '../runtime/errors.js';
 import type { MigrationStepDeps } from '../runtime/store/migrations/migration.js';
-import { readJson, type StoreOp } from '../runtime/store/store.js';
-import { checkInstitutionLease, isInstitutionLog, isStandaloneLog } from '../trust/institution.js';
+import { type KeyValueWriteOp, readJson } from '../runtime/store/store.js';
+import { checkInstitutionLease, isInstitutionLog, isStandaloneInstitutionLog } from '../trust/institution.js';
 import { checkLease } from '../trust/lease.js';
 import { deleteAccountLog } from './log-rows.js';
 
 /**
  * Deletes forged segments before the records are rebuilt. Also deletes obsolete standalone logs other than `ownLog`.
  */
-export async function dropForgedSegments(
+export async function dropForgedAccountLogSegments(
   { store, log }: Pick<MigrationStepDeps, 'store' | 'log'>,
   { coordinator, ownLog }: { coordinator: string | undefined; ownLog?: string },
 ): Promise<void> {
-  const { segment, position, entry, head } = LOG_NAMESPACE;
+  const { segment, position, entry, head } = ACCOUNT_LOG_DB_NAMESPACES;
   for await (const [name, bytes] of store.iterate(segment)) {
     const [id = ''] = name.split('/');
-    if (isStandaloneLog(id) && id !== ownLog) {
+    if (isStandaloneInstitutionLog(id) && id !== ownLog) {
       await deleteAccountLog(store, id);
-    } else if (isInstitutionLog(id) && !isGenuine(segmentRowSchema.parse(readJson(bytes)).lease, coordinator)) {
+    } else if (
+      isInstitutionLog(id) &&
+      !isGenuine(accountLogSegmentRowSchema.parse(readJson(bytes)).lease, coordinator)
+    ) {
       log.warn({ segment: name }, 'deleted an institution log segment written by a node outside the institution');
-      const ops: StoreOp[] = [];
+      const ops: KeyValueWriteOp[] = [];
       for (const ns of [segment, position, entry, head]) {
         for await (const [key] of store.iterate(ns, { gte: name, lt: `${name}0` })) ops.push({ ns, key, delete: true });
       }

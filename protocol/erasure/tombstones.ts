@@ -6,13 +6,13 @@
 import { hash } from 'node:crypto';
 import { z } from 'zod';
 import { confirmedErasureStageSchema } from '../calls/erasure.js';
-import { LOG_NAMESPACE } from '../log/namespaces.js';
-import { readJson, type Store } from '../runtime/store/store.js';
+import { ACCOUNT_LOG_DB_NAMESPACES } from '../log/namespaces.js';
+import { type KeyValueStore, readJson } from '../runtime/store/store.js';
 import { Listeners } from '../runtime/waiting/listeners.js';
 import { Semaphore } from '../runtime/waiting/semaphore.js';
 import type { AccountTombstone } from '../trust/erasure.js';
 
-export const TOMBSTONES_NAMESPACE = 'erasure.tombstone';
+export const ACCOUNT_TOMBSTONES_DB_NAMESPACE = 'erasure.tombstone';
 
 const row = z.object({
   account: z.string(),
@@ -29,14 +29,14 @@ export class AccountTombstoneStore {
   private readonly writing = new Semaphore(1);
   private cachedDigest: string | undefined;
 
-  private constructor(private readonly store: Store) {}
+  private constructor(private readonly store: KeyValueStore) {}
 
-  static async open(store: Store): Promise<AccountTombstoneStore> {
+  static async open(store: KeyValueStore): Promise<AccountTombstoneStore> {
     const tombstones = new AccountTombstoneStore(store);
-    for await (const [account, bytes] of store.iterate(TOMBSTONES_NAMESPACE)) {
+    for await (const [account, bytes] of store.iterate(ACCOUNT_TOMBSTONES_DB_NAMESPACE)) {
       const erasure = row.parse(readJson(bytes));
       // Older versions ignore tombstones, so the log may have been replicated back while one of them was running.
-      const hasLog = (await store.get(LOG_NAMESPACE.account, account)) !== undefined;
+      const hasLog = (await store.get(ACCOUNT_LOG_DB_NAMESPACES.account, account)) !== undefined;
       tombstones.erasures.set(account, hasLog ? { ...erasure, stage: 'ordered' } : erasure);
     }
     return tombstones;
@@ -98,7 +98,7 @@ export class AccountTombstoneStore {
   private async save(erasures: readonly AccountErasureState[]): Promise<void> {
     if (erasures.length === 0) return;
     await this.store.commit(
-      erasures.map((one) => ({ ns: TOMBSTONES_NAMESPACE, key: one.account, value: JSON.stringify(one) })),
+      erasures.map((one) => ({ ns: ACCOUNT_TOMBSTONES_DB_NAMESPACE, key: one.account, value: JSON.stringify(one) })),
     );
     for (const one of erasures) this.erasures.set(one.account, one);
     this.cachedDigest = undefined;

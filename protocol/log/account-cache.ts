@@ -8,12 +8,12 @@ import type { Clock } from '../runtime/clock.js';
 import { isDomainError } from '../runtime/errors.js';
 import { BackgroundTasks } from '../runtime/lifecycle.js';
 import type { Logger } from '../runtime/logging/logger.js';
-import type { Store } from '../runtime/store/store.js';
+import type { KeyValueStore } from '../runtime/store/store.js';
 import { loadAccount, verifyAccountLog } from './account-loader.js';
-import { type AccountState, createAccountRowOp, type SegmentState } from './account-state.js';
+import { type AccountLogSegmentState, createAccountRowOp, type InMemoryAccountLogState } from './account-state.js';
 import { ChangeTimestampSource } from './change-times.js';
-import { AccountEvictionPolicy } from './residents.js';
-import type { LogRowReader } from './rows.js';
+import { AccountCacheEvictionPolicy } from './residents.js';
+import type { AccountLogRowParser } from './rows.js';
 import type { MaterialisedAccountView } from './view.js';
 
 /**
@@ -23,13 +23,13 @@ import type { MaterialisedAccountView } from './view.js';
 const RECORDS_PER_CHECKED = 4;
 
 /** Why an account is loaded. `pass` is a read during a scan of many accounts. */
-export type AccountAccessMode = 'read' | 'write' | 'pass';
+export type AccountCacheLoadReason = 'read' | 'write' | 'pass';
 
 export interface AccountCacheDeps {
-  store: Pick<Store, 'get' | 'getSync' | 'iterate' | 'commit'>;
+  store: Pick<KeyValueStore, 'get' | 'getSync' | 'iterate' | 'commit'>;
   clock: Pick<Clock, 'now'>;
   log: Logger;
-  rows: LogRowReader;
+  rows: AccountLogRowParser;
   /** Resolves when the stored state can be trusted after a failed write. Rejects while the disk is not writable. */
   ready: () => Promise<void>;
   /** Whether the last write failed. Stored data may then be read, but must not be the basis of new writes. */
@@ -48,10 +48,10 @@ const EMPTY_STORE: AccountCacheDeps['store'] = {
 
 export class AccountCache {
   private generation = 0;
-  private readonly residents: AccountEvictionPolicy;
+  private readonly residents: AccountCacheEvictionPolicy;
   private readonly loading = new Map<string, Promise<void>>();
   private readonly evicted = new Map<string, WeakRef<MaterialisedAccountView>>();
-  private readonly stateByView = new WeakMap<MaterialisedAccountView, AccountState>();
+  private readonly stateByView = new WeakMap<MaterialisedAccountView, InMemoryAccountLogState>();
   private readonly collected = new FinalizationRegistry<string>((account) => {
     if (this.evicted.get(account)?.deref() === undefined) this.evicted.delete(account);
   });
@@ -70,7 +70,7 @@ export class AccountCache {
   ) {
     this.background = new BackgroundTasks({ log: deps.log });
     this.times = new ChangeTimestampSource(deps);
-    this.residents = new AccountEvictionPolicy(
+    this.residents = new AccountCacheEvictionPolicy(
       { clock: deps.clock, onEvicted: (state) => this.retainWeakly(state) },
       options,
     );
@@ -84,7 +84,7 @@ export class AccountCache {
    * Returns an account's state, loading it if necessary. Pair each call with `release`. Only writers wait for recovery
    * from a failed write.
    */
-  async acquire(account: string, purpose: AccountAccessMode): Promise<AccountState> {
+  async acquire(account: string, purpose: AccountCacheLoadReason): Promise<InMemoryAccountLogState> {
     for (;;) {
       if (purpose === 'write') await this.deps.ready();
       if (this.damaged.has(account) && !this.deps.isErased?.(account)) throw this.damaged.get(account);
@@ -105,7 +105,7 @@ export class AccountCache {
     }
   }
 
-  release(state: AccountState): void {
+  release(state: InMemoryAccountLogState): void {
     state.users--;
     this.residents.released(state);
   }
@@ -115,7 +115,7 @@ export class AccountCache {
     this.evicted.delete(account);
   }
 
-  isCurrent(state: AccountState): boolean {
+  isCurrent(state: InMemoryAccountLogState): boolean {
     return state.generation === this.generation;
   }
 
@@ -131,7 +131,7 @@ export class AccountCache {
   }
 
   /** Returns the timestamp for the next applied change. See `ChangeTimestampSource`. */
-  nextApplied(state?: AccountState): number {
+  nextApplied(state?: InMemoryAccountLogState): number {
     return this.times.next(state?.clock.lastMs);
   }
 
@@ -191,7 +191,7 @@ export class AccountCache {
 
   private async verifyInBackground(
     account: string,
-    segments: ReadonlyMap<string, SegmentState>,
+    segments: ReadonlyMap<string, AccountLogSegmentState>,
     signal: AbortSignal,
   ): Promise<void> {
     const { generation } = this;
@@ -210,7 +210,7 @@ export class AccountCache {
     }
   }
 
-  private revive(account: string): AccountState | undefined {
+  private revive(account: string): InMemoryAccountLogState | undefined {
     const view = this.evicted.get(account)?.deref();
     const state = view && this.stateByView.get(view);
     if (!state || !this.isCurrent(state)) return undefined;
@@ -220,7 +220,7 @@ export class AccountCache {
     return state;
   }
 
-  private retainWeakly({ account, view }: AccountState): void {
+  private retainWeakly({ account, view }: InMemoryAccountLogState): void {
     this.evicted.set(account, new WeakRef(view));
     this.collected.register(view, account, view);
   }

@@ -6,35 +6,46 @@
  */
 
 import type { AccountLogEntry, HybridTime, JsonValue } from '../account/entry.js';
-import type { StoredRecord } from '../account/patch.js';
+import type { StampedAccountRecord } from '../account/patch.js';
 import type { Clock } from '../runtime/clock.js';
 import { sanitiseForDisplay } from '../runtime/errors.js';
-import type { Store, StoreOp } from '../runtime/store/store.js';
-import { type AccountState, createAccountRowOp, restoreSegmentState, type SegmentState } from './account-state.js';
+import type { KeyValueStore, KeyValueWriteOp } from '../runtime/store/store.js';
+import {
+  type AccountLogSegmentState,
+  createAccountRowOp,
+  type InMemoryAccountLogState,
+  restoreAccountLogSegmentState,
+} from './account-state.js';
 import { type AccountTotals, addRecordToTotals, createEmptyAccountTotals } from './account-totals.js';
 import { findBlobsInUnknownFields, rebuildBlobReferenceRows } from './blob-needs.js';
 import { canonicalJson } from './canonical.js';
 import { HYBRID_TIME_ZERO, HybridClock } from './hybrid-clock.js';
-import { getEntryStoreKey, getRecordStoreKey, keyRangeUnder, LOG_NAMESPACE, parseSegmentKey } from './namespaces.js';
-import { RecordIndex } from './record-index.js';
-import { createIndexDeletionOps, createIndexUpdateOps, readRecordIndex } from './record-index-rows.js';
-import { applyEntryToRecords, REDUCER_VERSION } from './reduce.js';
 import {
+  ACCOUNT_LOG_DB_NAMESPACES,
+  getEntryStoreKey,
+  getRecordStoreKey,
+  keyRangeUnder,
+  parseSegmentKey,
+} from './namespaces.js';
+import { AccountRecordIndex } from './record-index.js';
+import { createIndexUpdateOps, createRecordIndexDeletionOps, readRecordIndex } from './record-index-rows.js';
+import { ACCOUNT_LOG_REDUCER_VERSION, applyLogEntryToAccountRecords } from './reduce.js';
+import {
+  type AccountLogRowParser,
   type AccountRow,
+  accountLogSegmentRowSchema,
   accountRowSchema,
   createRecordPutOp,
-  type LogRowReader,
-  segmentPositionRowSchema,
-  segmentRowSchema,
+  logSegmentPositionRowSchema,
 } from './rows.js';
-import { decodeEntry, extendChainHash, hashSegmentHeader } from './segment.js';
+import { decodeAccountLogEntry, extendChainHash, hashSegmentHeader } from './segment.js';
 import { createSharingIndexOps } from './shareable.js';
 import { MaterialisedAccountView, type PersistedAccountViewData } from './view.js';
 
 export interface AccountLoaderDeps {
-  store: Pick<Store, 'get' | 'getSync' | 'iterate' | 'commit'>;
+  store: Pick<KeyValueStore, 'get' | 'getSync' | 'iterate' | 'commit'>;
   clock: Pick<Clock, 'now'>;
-  rows: LogRowReader;
+  rows: AccountLogRowParser;
 }
 
 export interface AccountLoadRequest {
@@ -56,14 +67,14 @@ export interface AccountLoadRequest {
 }
 
 export interface AccountLoadResult {
-  state: AccountState;
+  state: InMemoryAccountLogState;
   /** The number of rows written by a rebuild for another reducer version. Undefined if there was no rebuild. */
   refolded: number | undefined;
   applied: number;
   /** A snapshot of the segments to verify in the background, if the log was too long to verify while loading. */
-  unchecked: ReadonlyMap<string, SegmentState> | undefined;
+  unchecked: ReadonlyMap<string, AccountLogSegmentState> | undefined;
   /** A write that adds the missing totals to the account's row. It must precede any other write to the account. */
-  unsavedRow: StoreOp | undefined;
+  unsavedRow: KeyValueWriteOp | undefined;
 }
 
 /** Maximum number of entries verified during loading, which takes about 0.1 s. */
@@ -76,17 +87,17 @@ const INLINE_VERIFY_ENTRIES_MAX = 10_000;
 export async function loadAccount(deps: AccountLoaderDeps, request: AccountLoadRequest): Promise<AccountLoadResult> {
   const { account, generation } = request;
   const { store, rows } = deps;
-  const bytes = await store.get(LOG_NAMESPACE.account, account);
-  const row = bytes && rows.json(accountRowSchema, LOG_NAMESPACE.account, account, bytes);
+  const bytes = await store.get(ACCOUNT_LOG_DB_NAMESPACES.account, account);
+  const row = bytes && rows.json(accountRowSchema, ACCOUNT_LOG_DB_NAMESPACES.account, account, bytes);
   const segments = await loadSegments(deps, account);
   if (segments.size === 0 && (row !== undefined || (await hasRecords(deps, account)))) {
-    throw rows.corrupt(LOG_NAMESPACE.segment, account, 'the account has records but no segment');
+    throw rows.corrupt(ACCOUNT_LOG_DB_NAMESPACES.segment, account, 'the account has records but no segment');
   }
   let entries = 0;
   for (const { chain } of segments.values()) entries += chain.seq;
   const isShort = entries <= INLINE_VERIFY_ENTRIES_MAX;
   // Without the account row, the reducer version and totals are unknown, so the records must be rebuilt.
-  const isFolded = row?.reducer === REDUCER_VERSION;
+  const isFolded = row?.reducer === ACCOUNT_LOG_REDUCER_VERSION;
   if (request.check && (segments.size === 0 || (isShort && isFolded))) await check(deps, account, segments);
   let opened: OpenedView;
   if (segments.size === 0) opened = openEmpty(deps, request);
@@ -111,21 +122,23 @@ export async function loadAccount(deps: AccountLoaderDeps, request: AccountLoadR
 export async function verifyAccountLog(
   deps: AccountLoaderDeps,
   account: string,
-  segments: ReadonlyMap<string, SegmentState>,
+  segments: ReadonlyMap<string, AccountLogSegmentState>,
   signal: AbortSignal,
 ): Promise<void> {
   await walkEntries(deps, account, segments, { signal, mayGrow: true });
 }
 
 /** Snapshots the segments. A shallow copy suffices, because appends replace `chain` instead of mutating it. */
-function snapshotSegments(segments: ReadonlyMap<string, SegmentState>): ReadonlyMap<string, SegmentState> {
+function snapshotSegments(
+  segments: ReadonlyMap<string, AccountLogSegmentState>,
+): ReadonlyMap<string, AccountLogSegmentState> {
   return new Map(Array.from(segments, ([text, segment]) => [text, { ...segment }]));
 }
 
 interface OpenedView {
   view: MaterialisedAccountView;
   tally: AccountTotals;
-  unsavedRow?: StoreOp;
+  unsavedRow?: KeyValueWriteOp;
   lastOutlines: number;
   clockLast?: HybridTime;
   applied?: number;
@@ -135,16 +148,16 @@ interface OpenedView {
 async function check(
   deps: AccountLoaderDeps,
   account: string,
-  segments: ReadonlyMap<string, SegmentState>,
+  segments: ReadonlyMap<string, AccountLogSegmentState>,
 ): Promise<void> {
   await walkEntries(deps, account, segments);
-  for await (const [key, bytes] of deps.store.iterate(LOG_NAMESPACE.record, keyRangeUnder(account)))
+  for await (const [key, bytes] of deps.store.iterate(ACCOUNT_LOG_DB_NAMESPACES.record, keyRangeUnder(account)))
     deps.rows.record(key, bytes);
 }
 
 /** Opens a view for a new account. It is store-backed like any other, since the account may grow large. */
 function openEmpty(deps: AccountLoaderDeps, request: AccountLoadRequest): OpenedView {
-  const stored = { outlines: new RecordIndex(), times: new Map(), read: createRecordReader(deps, request) };
+  const stored = { outlines: new AccountRecordIndex(), times: new Map(), read: createRecordReader(deps, request) };
   return {
     view: MaterialisedAccountView.stored(request.account, stored, request.recordsMax),
     tally: createEmptyAccountTotals(),
@@ -164,7 +177,7 @@ async function openStored(deps: AccountLoaderDeps, request: AccountLoadRequest, 
   );
   if (row.tally !== undefined) return { view, tally: row.tally, lastOutlines: last };
   const tally = { ...createEmptyAccountTotals(), bytes: view.usedBytes() };
-  for await (const [key, bytes] of deps.store.iterate(LOG_NAMESPACE.record, keyRangeUnder(account))) {
+  for await (const [key, bytes] of deps.store.iterate(ACCOUNT_LOG_DB_NAMESPACES.record, keyRangeUnder(account))) {
     addRecordToTotals(tally, deps.rows.record(key, bytes), 1);
   }
   return { view, tally, lastOutlines: last, unsavedRow: createAccountRowOp(account, row.clock, row.applied, tally) };
@@ -177,28 +190,32 @@ async function openStored(deps: AccountLoaderDeps, request: AccountLoadRequest, 
 async function rebuildView(
   deps: AccountLoaderDeps,
   request: AccountLoadRequest,
-  { row, segments, isFolded }: { row: AccountRow | undefined; segments: Map<string, SegmentState>; isFolded: boolean },
+  {
+    row,
+    segments,
+    isFolded,
+  }: { row: AccountRow | undefined; segments: Map<string, AccountLogSegmentState>; isFolded: boolean },
 ): Promise<OpenedView> {
   const { account } = request;
   const existing = await loadRecords(deps, account);
   let records = existing;
   let clockLast = row?.clock ?? HYBRID_TIME_ZERO;
   let applied = Math.max(request.applied, (row?.applied ?? 0) + 1);
-  const ops: StoreOp[] = await createIndexDeletionOps(deps.store, account);
+  const ops: KeyValueWriteOp[] = await createRecordIndexDeletionOps(deps.store, account);
   let refolded: number | undefined;
   if (!isFolded) {
-    const rebuilt = new Map<string, StoredRecord>();
+    const rebuilt = new Map<string, StampedAccountRecord>();
     const unread = new Set<string>();
     const visit = (entry: AccountLogEntry) => {
       for (const blob of findBlobsInUnknownFields(entry)) unread.add(blob);
       if (entry.time > clockLast) clockLast = entry.time;
-      applyEntryToRecords(rebuilt, entry);
+      applyLogEntryToAccountRecords(rebuilt, entry);
     };
     await walkEntries(deps, account, segments, { visit });
     for (const record of existing.values()) if (record.applied >= applied) applied = record.applied + 1;
     const changed = replaceRecords(account, existing, rebuilt, applied);
     refolded = changed.length;
-    const view = (all: ReadonlyMap<string, StoredRecord>) => new MaterialisedAccountView(account, all.values());
+    const view = (all: ReadonlyMap<string, StampedAccountRecord>) => new MaterialisedAccountView(account, all.values());
     ops.push(...changed, ...rebuildBlobReferenceRows(view(existing), view(rebuilt), unread, applied));
     records = rebuilt;
   }
@@ -221,40 +238,42 @@ function createRecordReader(
   return (kind, id) => {
     onRead?.();
     const key = getRecordStoreKey(account, kind, id);
-    const bytes = store.getSync(LOG_NAMESPACE.record, key);
-    if (bytes === undefined) throw rows.corrupt(LOG_NAMESPACE.record, key, 'it is missing');
+    const bytes = store.getSync(ACCOUNT_LOG_DB_NAMESPACES.record, key);
+    if (bytes === undefined) throw rows.corrupt(ACCOUNT_LOG_DB_NAMESPACES.record, key, 'it is missing');
     return rows.record(key, bytes);
   };
 }
 
 async function hasRecords({ store }: AccountLoaderDeps, account: string): Promise<boolean> {
-  for await (const _ of store.iterate(LOG_NAMESPACE.record, { ...keyRangeUnder(account), limit: 1 })) return true;
+  for await (const _ of store.iterate(ACCOUNT_LOG_DB_NAMESPACES.record, { ...keyRangeUnder(account), limit: 1 }))
+    return true;
   return false;
 }
 
-async function loadSegments(deps: AccountLoaderDeps, account: string): Promise<Map<string, SegmentState>> {
+async function loadSegments(deps: AccountLoaderDeps, account: string): Promise<Map<string, AccountLogSegmentState>> {
   const { store, rows } = deps;
   const headers = new Map<string, Uint8Array>();
-  for await (const [text, bytes] of store.iterate(LOG_NAMESPACE.segment, keyRangeUnder(account)))
+  for await (const [text, bytes] of store.iterate(ACCOUNT_LOG_DB_NAMESPACES.segment, keyRangeUnder(account)))
     headers.set(text, bytes);
-  const segments = new Map<string, SegmentState>();
-  for await (const [text, bytes] of store.iterate(LOG_NAMESPACE.position, keyRangeUnder(account))) {
+  const segments = new Map<string, AccountLogSegmentState>();
+  for await (const [text, bytes] of store.iterate(ACCOUNT_LOG_DB_NAMESPACES.position, keyRangeUnder(account))) {
     const key = parseSegmentKey(text);
-    if (key === undefined) throw rows.corrupt(LOG_NAMESPACE.position, text, 'its key is not a valid segment key');
+    if (key === undefined)
+      throw rows.corrupt(ACCOUNT_LOG_DB_NAMESPACES.position, text, 'its key is not a valid segment key');
     const header = headers.get(text);
-    if (header === undefined) throw rows.corrupt(LOG_NAMESPACE.segment, text, 'it is missing');
+    if (header === undefined) throw rows.corrupt(ACCOUNT_LOG_DB_NAMESPACES.segment, text, 'it is missing');
     headers.delete(text);
-    const position = rows.json(segmentPositionRowSchema, LOG_NAMESPACE.position, text, bytes);
-    const segment = rows.json(segmentRowSchema, LOG_NAMESPACE.segment, text, header);
-    segments.set(text, restoreSegmentState(key, segment, position));
+    const position = rows.json(logSegmentPositionRowSchema, ACCOUNT_LOG_DB_NAMESPACES.position, text, bytes);
+    const segment = rows.json(accountLogSegmentRowSchema, ACCOUNT_LOG_DB_NAMESPACES.segment, text, header);
+    segments.set(text, restoreAccountLogSegmentState(key, segment, position));
   }
-  for (const text of headers.keys()) throw rows.corrupt(LOG_NAMESPACE.position, text, 'it is missing');
+  for (const text of headers.keys()) throw rows.corrupt(ACCOUNT_LOG_DB_NAMESPACES.position, text, 'it is missing');
   return segments;
 }
 
-async function loadRecords(deps: AccountLoaderDeps, account: string): Promise<Map<string, StoredRecord>> {
-  const records = new Map<string, StoredRecord>();
-  for await (const [key, bytes] of deps.store.iterate(LOG_NAMESPACE.record, keyRangeUnder(account))) {
+async function loadRecords(deps: AccountLoaderDeps, account: string): Promise<Map<string, StampedAccountRecord>> {
+  const records = new Map<string, StampedAccountRecord>();
+  for await (const [key, bytes] of deps.store.iterate(ACCOUNT_LOG_DB_NAMESPACES.record, keyRangeUnder(account))) {
     const record = deps.rows.record(key, bytes);
     records.set(`${record.kind}/${record.id}`, record);
   }
@@ -273,11 +292,11 @@ interface WalkOptions {
 async function walkEntries(
   deps: AccountLoaderDeps,
   account: string,
-  segments: ReadonlyMap<string, SegmentState>,
+  segments: ReadonlyMap<string, AccountLogSegmentState>,
   { visit, signal, mayGrow = false }: WalkOptions = {},
 ): Promise<void> {
   const { rows } = deps;
-  const ns = LOG_NAMESPACE.entry;
+  const ns = ACCOUNT_LOG_DB_NAMESPACES.entry;
   const reached = new Map<string, { seq: number; hash: Uint8Array }>();
   for (const segment of segments.values()) reached.set(segment.text, { seq: 0, hash: hashSegmentHeader(segment) });
   for await (const [key, row] of deps.store.iterate(ns, keyRangeUnder(account))) {
@@ -287,7 +306,7 @@ async function walkEntries(
     const at = reached.get(text);
     if (segment === undefined || at === undefined) {
       if (mayGrow) continue;
-      throw rows.corrupt(LOG_NAMESPACE.segment, text, 'it is missing');
+      throw rows.corrupt(ACCOUNT_LOG_DB_NAMESPACES.segment, text, 'it is missing');
     }
     if (mayGrow && at.seq === segment.chain.seq) continue;
     const expected = getEntryStoreKey(text, at.seq + 1);
@@ -300,7 +319,7 @@ async function walkEntries(
     at.hash = hash;
     if (visit === undefined) continue;
     try {
-      visit(decodeEntry(segment.key, bytes));
+      visit(decodeAccountLogEntry(segment.key, bytes));
     } catch (error) {
       throw rows.corrupt(ns, key, sanitiseForDisplay((error as Error).message), error);
     }
@@ -309,7 +328,7 @@ async function walkEntries(
     const at = reached.get(segment.text) as { seq: number; hash: Uint8Array };
     if (at.seq < segment.chain.seq) throw rows.corrupt(ns, getEntryStoreKey(segment.text, at.seq + 1), 'it is missing');
     if (Buffer.compare(at.hash, segment.chain.hash) !== 0) {
-      throw rows.corrupt(LOG_NAMESPACE.position, segment.text, 'its hash does not match the entries');
+      throw rows.corrupt(ACCOUNT_LOG_DB_NAMESPACES.position, segment.text, 'its hash does not match the entries');
     }
   }
 }
@@ -320,11 +339,11 @@ async function walkEntries(
  */
 function replaceRecords(
   account: string,
-  existing: ReadonlyMap<string, StoredRecord>,
-  rebuilt: Map<string, StoredRecord>,
+  existing: ReadonlyMap<string, StampedAccountRecord>,
+  rebuilt: Map<string, StampedAccountRecord>,
   applied: number,
-): StoreOp[] {
-  const ops: StoreOp[] = [];
+): KeyValueWriteOp[] {
+  const ops: KeyValueWriteOp[] = [];
   for (const [name, record] of rebuilt) {
     const before = existing.get(name);
     // Index unchanged records too, because older versions had no sharing indexes.
@@ -338,13 +357,17 @@ function replaceRecords(
   }
   for (const [name, record] of existing) {
     if (rebuilt.has(name)) continue;
-    ops.push({ ns: LOG_NAMESPACE.record, key: getRecordStoreKey(account, record.kind, record.id), delete: true });
+    ops.push({
+      ns: ACCOUNT_LOG_DB_NAMESPACES.record,
+      key: getRecordStoreKey(account, record.kind, record.id),
+      delete: true,
+    });
     ops.push(...createSharingIndexOps(account, record, undefined));
   }
   return ops;
 }
 
-function sameContent(a: StoredRecord, b: StoredRecord): boolean {
-  const text = (record: StoredRecord) => canonicalJson({ ...record, applied: 0 } as unknown as JsonValue);
+function sameContent(a: StampedAccountRecord, b: StampedAccountRecord): boolean {
+  const text = (record: StampedAccountRecord) => canonicalJson({ ...record, applied: 0 } as unknown as JsonValue);
   return text(a) === text(b);
 }

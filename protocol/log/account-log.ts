@@ -4,15 +4,15 @@
  * batch.
  */
 
-import type { AccountLogEntry, DraftEntry, LogWriterId, SegmentKey } from '../account/entry.js';
-import type { AccountView, RecordKind } from '../account/records.js';
+import type { AccountLogEntry, AccountLogSegmentKey, DraftLogEntry, LogWriterId } from '../account/entry.js';
+import type { AccountRecordKind, AccountView } from '../account/records.js';
 import type { LifecycleService } from '../runtime/lifecycle.js';
-import type { StoreOp } from '../runtime/store/store.js';
+import type { KeyValueWriteOp } from '../runtime/store/store.js';
 import type { AccountSummaryReader } from './account-summaries.js';
 import type { BlobReferenceIndex } from './blob-needs.js';
 import type { ChangeTimestampSource } from './change-times.js';
-import type { SegmentEntryBatch, SegmentPosition, VersionVector } from './segment.js';
-import type { SharedRecordRef } from './shareable.js';
+import type { AccountLogSegmentPosition, LogSegmentEntryBatch, VersionVector } from './segment.js';
+import type { UserSharedItemRef } from './shareable.js';
 
 /**
  * A lease this process may write under. `token` is the signed lease (protocol/trust/lease.ts) that goes with the
@@ -27,7 +27,7 @@ export interface WriteLease {
 }
 
 /** Provides the leases under which this process may write. Queried synchronously at each append. */
-export interface LeaseSource {
+export interface AccountLogWriteLeaseSource {
   /**
    * Returns the account's lease. Undefined if this node is not its home, in which case appends fail with
    * `log/not-home`.
@@ -38,15 +38,15 @@ export interface LeaseSource {
 /**
  * One item of a writer's journal, which lists a process's entries across all accounts in write order, for replication.
  */
-export interface JournalItem {
+export interface AccountLogJournalItem {
   position: number;
-  key: SegmentKey;
+  key: AccountLogSegmentKey;
   seq: number;
   /** Set if the account was erased, so that this journal position no longer has an entry. */
   isErased?: true;
 }
 
-export interface EntriesAppliedEvent {
+export interface AccountLogEntriesAppliedEvent {
   account: string;
   /** The entries that were new to this node, in the order applied. */
   entries: AccountLogEntry[];
@@ -78,14 +78,17 @@ export interface AccountLog extends LifecycleService {
    */
   append(
     account: string,
-    build: (view: AccountView) => DraftEntry[] | { drafts: DraftEntry[]; also: StoreOp[] },
+    build: (view: AccountView) => DraftLogEntry[] | { drafts: DraftLogEntry[]; also: KeyValueWriteOp[] },
   ): Promise<{ entries: AccountLogEntry[]; view: AccountView }>;
   /** Lists the accounts with a locally stored segment, in id order, starting after the given id. */
   accounts(after?: string): AsyncIterable<string>;
   /** Returns the account that owns a shareable record, or undefined if no local account does. */
   ownerOf(id: string): Promise<string | undefined>;
-  /** Lists the records of a kind that are shared with an account, or published (`PUBLISHED_INDEX_KEY`), in id order. */
-  listedFor(audience: string, kind: RecordKind): AsyncIterable<SharedRecordRef>;
+  /**
+   * Lists the records of a kind that are shared with an account, or published (`PUBLISHED_RECORDS_INDEX_KEY`), in id
+   * order.
+   */
+  listedFor(audience: string, kind: AccountRecordKind): AsyncIterable<UserSharedItemRef>;
   vector(account: string): Promise<VersionVector>;
   /** The nodes that have written to the account, the one with the highest epoch first. */
   writingNodes?(account: string): Promise<string[]>;
@@ -95,17 +98,22 @@ export interface AccountLog extends LifecycleService {
    * signed head may be later.
    * @returns An empty batch if there are no further entries, or undefined if the segment is unknown.
    */
-  read(key: SegmentKey, from: number, maxBytes: number, through?: number): Promise<SegmentEntryBatch | undefined>;
+  read(
+    key: AccountLogSegmentKey,
+    from: number,
+    maxBytes: number,
+    through?: number,
+  ): Promise<LogSegmentEntryBatch | undefined>;
   /**
    * Verifies the lease, head and hash chain of a peer's entries, then stores and applies the new ones. Idempotent.
    * @throws `log/untrusted`, `log/chain-broken` (same key and seq with another hash), `log/gap` (with the local
    * position)
    */
-  receive(run: SegmentEntryBatch): Promise<SegmentPosition>;
+  receive(run: LogSegmentEntryBatch): Promise<AccountLogSegmentPosition>;
   /** Reads and decodes one entry. */
-  entry(key: SegmentKey, seq: number): Promise<AccountLogEntry | undefined>;
+  entry(key: AccountLogSegmentKey, seq: number): Promise<AccountLogEntry | undefined>;
   /** The journal of one writer, from `position` on (1 is the first). */
-  journal(writer: LogWriterId, position: number, limit: number): Promise<JournalItem[]>;
+  journal(writer: LogWriterId, position: number, limit: number): Promise<AccountLogJournalItem[]>;
   /** Lists the local journals, of this process and of earlier starts, with the last position of each. */
   writers(): Promise<{ writer: LogWriterId; last: number }[]>;
   /**
@@ -114,7 +122,7 @@ export interface AccountLog extends LifecycleService {
    */
   writtenBy(applied: number): { writer: LogWriterId; position: number };
   /** Closes this process's segment of the account. Appends fail with `log/sealed` until there is a newer lease. */
-  seal(account: string): Promise<SegmentPosition | undefined>;
+  seal(account: string): Promise<AccountLogSegmentPosition | undefined>;
   /** Reverts `seal` after a cancelled handover. The segment continues under the same lease. */
   unseal(account: string): void;
   /**
@@ -127,5 +135,5 @@ export interface AccountLog extends LifecycleService {
   /** The source of `applied` timestamps, for polling and for changes that are not logged. */
   readonly times: Pick<ChangeTimestampSource, 'next' | 'tell'> & { readonly ceiling?: number };
   /** Registers a listener that is called after each batch of entries is fsynced. */
-  onApplied(listener: (applied: EntriesAppliedEvent) => void): () => void;
+  onApplied(listener: (applied: AccountLogEntriesAppliedEvent) => void): () => void;
 }

@@ -2,11 +2,11 @@
  * Accounts stored by another reducer version lack this version's index rows. Queries across all accounts use this
  * module to wait until each such account has been loaded, which rebuilds it.
  */
-import type { Store } from '../runtime/store/store.js';
+import type { KeyValueStore } from '../runtime/store/store.js';
 import { accountLogErrors } from './errors.js';
-import { LOG_NAMESPACE } from './namespaces.js';
-import { REDUCER_VERSION } from './reduce.js';
-import { accountRowSchema, type LogRowReader } from './rows.js';
+import { ACCOUNT_LOG_DB_NAMESPACES } from './namespaces.js';
+import { ACCOUNT_LOG_REDUCER_VERSION } from './reduce.js';
+import { type AccountLogRowParser, accountRowSchema } from './rows.js';
 
 export class OutdatedAccountRebuilder {
   private done: Promise<void> | undefined;
@@ -14,8 +14,8 @@ export class OutdatedAccountRebuilder {
 
   constructor(
     private readonly deps: {
-      store: Pick<Store, 'iterate'>;
-      rows: LogRowReader;
+      store: Pick<KeyValueStore, 'iterate'>;
+      rows: AccountLogRowParser;
       /** Loads an account, which rebuilds it if it is from another reducer version. */
       load: (account: string) => Promise<unknown>;
       /** Whether an account is erased. Erased accounts are never rebuilt, so they are skipped. */
@@ -59,9 +59,12 @@ export class OutdatedAccountRebuilder {
   private async old(): Promise<string[]> {
     const { store, rows } = this.deps;
     const old: string[] = [];
-    for await (const [account, bytes] of store.iterate(LOG_NAMESPACE.account)) {
+    for await (const [account, bytes] of store.iterate(ACCOUNT_LOG_DB_NAMESPACES.account)) {
       if (this.deps.isErased?.(account)) continue;
-      if (rows.json(accountRowSchema, LOG_NAMESPACE.account, account, bytes).reducer !== REDUCER_VERSION)
+      if (
+        rows.json(accountRowSchema, ACCOUNT_LOG_DB_NAMESPACES.account, account, bytes).reducer !==
+        ACCOUNT_LOG_REDUCER_VERSION
+      )
         old.push(account);
     }
     return old;

@@ -1,28 +1,28 @@
 /**
  * The in-memory state of one account: its view, clock and segment positions. Memory is ahead of the disk by the pending
  * commits; if one fails, the state is discarded.
- * All entries go through `stageEntries`, which updates the view and returns the matching store operations, so that the
- * two cannot diverge.
+ * All entries go through `applyAccountLogEntriesInMemory`, which updates the view and returns the matching store
+ * operations, so that the two cannot diverge.
  */
-import { entryToPatches } from '../account/entries.js';
-import { formatSegmentKey, getWriteStamp, type HybridTime, type SegmentKey } from '../account/entry.js';
-import type { StoredRecord } from '../account/patch.js';
-import type { StoreOp } from '../runtime/store/store.js';
+import { logEntryToRecordPatches } from '../account/entries.js';
+import { type AccountLogSegmentKey, formatSegmentKey, getWriteStamp, type HybridTime } from '../account/entry.js';
+import type { StampedAccountRecord } from '../account/patch.js';
+import type { KeyValueWriteOp } from '../runtime/store/store.js';
 import { type AccountTotals, updateAccountTotals } from './account-totals.js';
 import { BlobReferenceDiff } from './blob-needs.js';
 import { deepFreeze } from './canonical.js';
 import type { HybridClock } from './hybrid-clock.js';
-import { getEntryStoreKey, LOG_NAMESPACE } from './namespaces.js';
+import { ACCOUNT_LOG_DB_NAMESPACES, getEntryStoreKey } from './namespaces.js';
 import { createIndexUpdateOps } from './record-index-rows.js';
-import { REDUCER_VERSION } from './reduce.js';
+import { ACCOUNT_LOG_REDUCER_VERSION } from './reduce.js';
 import {
+  type AccountLogSegmentRow,
   type AccountRow,
   createJsonPutOp,
   createRecordPutOp,
-  type SegmentPositionRow,
-  type SegmentRow,
+  type LogSegmentPositionRow,
 } from './rows.js';
-import { type HashChainedEntry, type HashChainTip, hashSegmentHeader, toHex } from './segment.js';
+import { type HashChainedLogEntry, type HashChainTip, hashSegmentHeader, toHex } from './segment.js';
 import { createSharingIndexOps } from './shareable.js';
 import type { MaterialisedAccountView } from './view.js';
 
@@ -30,7 +30,7 @@ import type { MaterialisedAccountView } from './view.js';
  * Maximum bytes of entries between the signed checkpoints (heads) stored for a segment, unless one received batch was
  * larger. Entries can be served only up to such a checkpoint.
  */
-export const SIGNED_HEAD_SPACING_BYTES = 256 * 1024;
+export const ACCOUNT_LOG_CHECKPOINT_GAP_BYTES = 256 * 1024;
 /**
  * Maximum number of log entries between stored signed checkpoints (heads). A receiver applies them all in one event
  * loop turn (short-runs.ts).
@@ -42,8 +42,8 @@ interface HeadMark {
   bytes: number;
 }
 
-export interface SegmentState extends SegmentRow {
-  readonly key: SegmentKey;
+export interface AccountLogSegmentState extends AccountLogSegmentRow {
+  readonly key: AccountLogSegmentKey;
   readonly text: string;
   /** The end of the hash chain. An empty segment has `seq` 0 and the header's hash. */
   chain: HashChainTip;
@@ -54,21 +54,24 @@ export interface SegmentState extends SegmentRow {
   committed: Promise<void>;
 }
 
-export interface AccountState {
+export interface InMemoryAccountLogState {
   readonly account: string;
   /** The cache generation in which this state was loaded. The state is stale once the generation changes. */
   readonly generation: number;
   readonly view: MaterialisedAccountView;
   readonly tally: AccountTotals;
   readonly clock: HybridClock;
-  readonly segments: Map<string, SegmentState>;
+  readonly segments: Map<string, AccountLogSegmentState>;
   /** The sequence number of the account's last record index row. */
   lastOutlines: number;
   /** The number of operations using this state. It is not evicted while this is above zero. */
   users: number;
 }
 
-export function createSegmentState(key: SegmentKey, row: SegmentRow): SegmentState {
+export function createAccountLogSegmentState(
+  key: AccountLogSegmentKey,
+  row: AccountLogSegmentRow,
+): AccountLogSegmentState {
   const hash = hashSegmentHeader({ key, lease: row.lease, base: row.base });
   return {
     key,
@@ -80,8 +83,12 @@ export function createSegmentState(key: SegmentKey, row: SegmentRow): SegmentSta
   };
 }
 
-export function restoreSegmentState(key: SegmentKey, row: SegmentRow, position: SegmentPositionRow): SegmentState {
-  const segment = createSegmentState(key, row);
+export function restoreAccountLogSegmentState(
+  key: AccountLogSegmentKey,
+  row: AccountLogSegmentRow,
+  position: LogSegmentPositionRow,
+): AccountLogSegmentState {
+  const segment = createAccountLogSegmentState(key, row);
   segment.chain = { seq: position.seq, hash: Buffer.from(position.hash, 'hex'), time: position.time };
   segment.bytes = position.bytes;
   segment.head = position.head;
@@ -94,24 +101,24 @@ export function restoreSegmentState(key: SegmentKey, row: SegmentRow, position: 
  * another node's segment, `head` is the signed head that covers the last entry. Synchronous, so that nothing can
  * interleave.
  */
-export function stageEntries(
-  state: AccountState,
-  segment: SegmentState,
-  entries: readonly HashChainedEntry[],
+export function applyAccountLogEntriesInMemory(
+  state: InMemoryAccountLogState,
+  segment: AccountLogSegmentState,
+  entries: readonly HashChainedLogEntry[],
   applied: number,
   head?: string,
-): { ops: StoreOp[]; needed: string[] } {
-  const ops: StoreOp[] = [];
+): { ops: KeyValueWriteOp[]; needed: string[] } {
+  const ops: KeyValueWriteOp[] = [];
   const needs = new BlobReferenceDiff(state.view);
   if (!state.segments.has(segment.text)) {
     state.segments.set(segment.text, segment);
-    const row: SegmentRow = { lease: segment.lease, node: segment.node, base: segment.base };
-    ops.push(createJsonPutOp(LOG_NAMESPACE.segment, segment.text, row));
+    const row: AccountLogSegmentRow = { lease: segment.lease, node: segment.node, base: segment.base };
+    ops.push(createJsonPutOp(ACCOUNT_LOG_DB_NAMESPACES.segment, segment.text, row));
   }
-  const changed = new Map<string, { before: StoredRecord | undefined; record: StoredRecord }>();
+  const changed = new Map<string, { before: StampedAccountRecord | undefined; record: StampedAccountRecord }>();
   for (const { entry, bytes, hash } of entries) {
     ops.push({
-      ns: LOG_NAMESPACE.entry,
+      ns: ACCOUNT_LOG_DB_NAMESPACES.entry,
       key: getEntryStoreKey(segment.text, entry.seq),
       value: Buffer.concat([hash, bytes]),
     });
@@ -120,7 +127,7 @@ export function stageEntries(
     const stamp = getWriteStamp(entry);
     // Only entries from other nodes can contain blob ids in fields that this version does not know.
     if (head !== undefined) needs.read(entry);
-    for (const patch of entryToPatches(entry.type, deepFreeze(entry.payload))) {
+    for (const patch of logEntryToRecordPatches(entry.type, deepFreeze(entry.payload))) {
       needs.willApply(patch);
       const before = state.view.storedOf(patch.kind, patch.id);
       const record = state.view.apply(patch, stamp, applied);
@@ -140,14 +147,20 @@ export function stageEntries(
   return { ops, needed };
 }
 
-/** Returns the store operations for the view's pending index changes. Commit them with `AccountStateManager.commit`. */
-export function takeIndexUpdateOps(state: AccountState): StoreOp[] {
+/**
+ * Returns the store operations for the view's pending index changes. Commit them with
+ * `InMemoryAccountLogManager.commit`.
+ */
+export function takeIndexUpdateOps(state: InMemoryAccountLogState): KeyValueWriteOp[] {
   const { ops, last } = createIndexUpdateOps(state.account, state.view.takeNews(), state.lastOutlines);
   state.lastOutlines = last;
   return ops;
 }
 
-export function createAccountStateOp({ account, clock, tally, view }: AccountState, applied: number): StoreOp {
+export function createAccountStateOp(
+  { account, clock, tally, view }: InMemoryAccountLogState,
+  applied: number,
+): KeyValueWriteOp {
   return createAccountRowOp(account, clock.last, applied, tally, view.shownTimes.substitute);
 }
 
@@ -157,13 +170,13 @@ export function createAccountRowOp(
   applied: number,
   tally?: AccountTotals,
   substitute?: number,
-): StoreOp {
-  const row: AccountRow = { reducer: REDUCER_VERSION, clock, applied, outlines: 1, tally, substitute };
-  return createJsonPutOp(LOG_NAMESPACE.account, account, row);
+): KeyValueWriteOp {
+  const row: AccountRow = { reducer: ACCOUNT_LOG_REDUCER_VERSION, clock, applied, outlines: 1, tally, substitute };
+  return createJsonPutOp(ACCOUNT_LOG_DB_NAMESPACES.account, account, row);
 }
 
-function putPosition(segment: SegmentState): StoreOp {
-  const row: SegmentPositionRow = {
+function putPosition(segment: AccountLogSegmentState): KeyValueWriteOp {
+  const row: LogSegmentPositionRow = {
     seq: segment.chain.seq,
     hash: toHex(segment.chain.hash),
     time: segment.chain.time,
@@ -171,17 +184,19 @@ function putPosition(segment: SegmentState): StoreOp {
     ...(segment.head ? { head: segment.head } : {}),
     ...(segment.checkpoint ? { checkpoint: segment.checkpoint } : {}),
   };
-  return createJsonPutOp(LOG_NAMESPACE.position, segment.text, row);
+  return createJsonPutOp(ACCOUNT_LOG_DB_NAMESPACES.position, segment.text, row);
 }
 
-function storeHead(segment: SegmentState, token: string): StoreOp[] {
+function storeHead(segment: AccountLogSegmentState, token: string): KeyValueWriteOp[] {
   const { seq } = segment.chain;
-  const ops: StoreOp[] = [{ ns: LOG_NAMESPACE.head, key: getEntryStoreKey(segment.text, seq), value: token }];
+  const ops: KeyValueWriteOp[] = [
+    { ns: ACCOUNT_LOG_DB_NAMESPACES.head, key: getEntryStoreKey(segment.text, seq), value: token },
+  ];
   const before = segment.head;
   if (before && before.seq !== seq) {
     const kept = segment.checkpoint ?? { seq: 0, bytes: 0 };
-    if (segment.bytes - kept.bytes <= SIGNED_HEAD_SPACING_BYTES && seq - kept.seq <= HEAD_SPACING_ENTRIES) {
-      ops.push({ ns: LOG_NAMESPACE.head, key: getEntryStoreKey(segment.text, before.seq), delete: true });
+    if (segment.bytes - kept.bytes <= ACCOUNT_LOG_CHECKPOINT_GAP_BYTES && seq - kept.seq <= HEAD_SPACING_ENTRIES) {
+      ops.push({ ns: ACCOUNT_LOG_DB_NAMESPACES.head, key: getEntryStoreKey(segment.text, before.seq), delete: true });
     } else segment.checkpoint = before;
   }
   segment.head = { seq, bytes: segment.bytes };

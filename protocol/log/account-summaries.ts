@@ -4,13 +4,13 @@
  */
 import type { AccountRecord, AccountView } from '../account/records.js';
 import { isDomainError } from '../runtime/errors.js';
-import type { Store } from '../runtime/store/store.js';
+import type { KeyValueStore } from '../runtime/store/store.js';
 import type { OutdatedAccountRebuilder } from './account-rebuilder.js';
 import type { AccountTotals } from './account-totals.js';
 import { toPlainRecord } from './merge.js';
-import { getRecordStoreKey, LOG_NAMESPACE } from './namespaces.js';
-import { REDUCER_VERSION } from './reduce.js';
-import { type AccountRow, accountRowSchema, type LogRowReader } from './rows.js';
+import { ACCOUNT_LOG_DB_NAMESPACES, getRecordStoreKey } from './namespaces.js';
+import { ACCOUNT_LOG_REDUCER_VERSION } from './reduce.js';
+import { type AccountLogRowParser, type AccountRow, accountRowSchema } from './rows.js';
 
 export interface StoredAccountSummary {
   account: string;
@@ -23,8 +23,8 @@ export interface StoredAccountSummary {
 }
 
 export interface AccountSummaryReaderDeps {
-  store: Pick<Store, 'get' | 'getSync' | 'iterate'>;
-  rows: LogRowReader;
+  store: Pick<KeyValueStore, 'get' | 'getSync' | 'iterate'>;
+  rows: AccountLogRowParser;
   refolding: Pick<OutdatedAccountRebuilder, 'noneIsOld'>;
   /** Loads an account without evicting active ones. */
   view: (account: string) => Promise<AccountView>;
@@ -36,7 +36,7 @@ export class AccountSummaryReader {
   /** Lists the summary of every account, in id order. */
   async *all(): AsyncIterable<StoredAccountSummary> {
     let isAnyOld = false;
-    for await (const [account, bytes] of this.deps.store.iterate(LOG_NAMESPACE.account)) {
+    for await (const [account, bytes] of this.deps.store.iterate(ACCOUNT_LOG_DB_NAMESPACES.account)) {
       const row = this.parseCurrentRow(account, bytes);
       if (row === undefined) isAnyOld = true;
       yield toSummary(account, row);
@@ -45,7 +45,7 @@ export class AccountSummaryReader {
   }
 
   async of(account: string): Promise<StoredAccountSummary> {
-    const bytes = await this.deps.store.get(LOG_NAMESPACE.account, account);
+    const bytes = await this.deps.store.get(ACCOUNT_LOG_DB_NAMESPACES.account, account);
     return toSummary(account, bytes && this.parseCurrentRow(account, bytes));
   }
 
@@ -57,7 +57,7 @@ export class AccountSummaryReader {
   /** Lists each account that has a segment from a writer outside the given set. */
   async *writtenByOthers(writers: ReadonlySet<string>): AsyncIterable<string> {
     let last: string | undefined;
-    for await (const [segment] of this.deps.store.iterate(LOG_NAMESPACE.position)) {
+    for await (const [segment] of this.deps.store.iterate(ACCOUNT_LOG_DB_NAMESPACES.position)) {
       const [account = '', , writer = ''] = segment.split('/');
       if (account === last || writers.has(writer)) continue;
       last = account;
@@ -73,7 +73,7 @@ export class AccountSummaryReader {
     const { store, rows, view } = this.deps;
     if (tally === undefined) return (await view(account)).get('account', account);
     const key = getRecordStoreKey(account, 'account', account);
-    const bytes = store.getSync(LOG_NAMESPACE.record, key);
+    const bytes = store.getSync(ACCOUNT_LOG_DB_NAMESPACES.record, key);
     return bytes && (toPlainRecord(rows.record(key, bytes)) as unknown as AccountRecord | undefined);
   }
 
@@ -83,8 +83,8 @@ export class AccountSummaryReader {
    */
   private parseCurrentRow(account: string, bytes: Uint8Array): AccountRow | undefined {
     try {
-      const row = this.deps.rows.json(accountRowSchema, LOG_NAMESPACE.account, account, bytes);
-      return row.reducer === REDUCER_VERSION ? row : undefined;
+      const row = this.deps.rows.json(accountRowSchema, ACCOUNT_LOG_DB_NAMESPACES.account, account, bytes);
+      return row.reducer === ACCOUNT_LOG_REDUCER_VERSION ? row : undefined;
     } catch (error) {
       if (isDomainError(error, 'log/corrupt')) return undefined;
       throw error;

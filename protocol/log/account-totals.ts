@@ -5,7 +5,7 @@
  */
 import { z } from 'zod';
 import { isInvocationInProgress } from '../account/kinds/invocation.js';
-import type { StoredRecord } from '../account/patch.js';
+import type { StampedAccountRecord } from '../account/patch.js';
 import type { InvocationRecord } from '../account/records.js';
 import { toPlainRecord } from './merge.js';
 
@@ -34,7 +34,7 @@ export function createEmptyAccountTotals(): AccountTotals {
 }
 
 /** Adds a record to the totals or subtracts it. Records whose creation entry has not arrived are ignored. */
-export function addRecordToTotals(tally: AccountTotals, record: StoredRecord | undefined, by: 1 | -1): void {
+export function addRecordToTotals(tally: AccountTotals, record: StampedAccountRecord | undefined, by: 1 | -1): void {
   if (record?.created === undefined) return;
   if (record.kind === 'dataset') tally.datasets += by;
   else if (record.kind === 'job') {
@@ -51,7 +51,7 @@ export function addRecordToTotals(tally: AccountTotals, record: StoredRecord | u
 /** Updates the totals for a batch that was applied to `view`. `isOwn` is true if this process wrote the entries. */
 export function updateAccountTotals(
   { tally, view }: { tally: AccountTotals; view: { readonly size: number; usedBytes(): number } },
-  changes: Iterable<{ before: StoredRecord | undefined; record: StoredRecord }>,
+  changes: Iterable<{ before: StampedAccountRecord | undefined; record: StampedAccountRecord }>,
   isOwn: boolean,
 ): void {
   for (const { before, record } of changes) {

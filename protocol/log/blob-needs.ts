@@ -6,15 +6,15 @@
  */
 import { getLogEntryDefinition } from '../account/entries.js';
 import type { AccountLogEntry } from '../account/entry.js';
-import type { BaseRecord, JobOutputFiles } from '../account/kind.js';
+import type { AccountLogRecordBase, JobOutputFiles } from '../account/kind.js';
 import { getRecordKind } from '../account/kinds.js';
-import type { RecordPatch } from '../account/patch.js';
-import type { Store, StoreOp } from '../runtime/store/store.js';
+import type { AccountRecordPatch } from '../account/patch.js';
+import type { KeyValueStore, KeyValueWriteOp } from '../runtime/store/store.js';
 import { Listeners } from '../runtime/waiting/listeners.js';
 import type { OutdatedAccountRebuilder } from './account-rebuilder.js';
 import { toPartialPlainRecord } from './merge.js';
-import { keyRangeUnder, LOG_NAMESPACE } from './namespaces.js';
-import { REDUCER_VERSION } from './reduce.js';
+import { ACCOUNT_LOG_DB_NAMESPACES, keyRangeUnder } from './namespaces.js';
+import { ACCOUNT_LOG_REDUCER_VERSION } from './reduce.js';
 import type { MaterialisedAccountView } from './view.js';
 
 export interface BlobReferenceInfo {
@@ -40,7 +40,7 @@ export class BlobReferenceDiff {
   constructor(private readonly view: MaterialisedAccountView) {}
 
   /** Captures the current references of the records that a patch affects. Call before applying the patch. */
-  willApply(patch: RecordPatch): void {
+  willApply(patch: AccountRecordPatch): void {
     for (const name of getAffectedRecords(this.view, patch)) {
       if (!this.before.has(name)) this.before.set(name, getRecordBlobs(this.view, name));
     }
@@ -51,9 +51,9 @@ export class BlobReferenceDiff {
   }
 
   /** Returns the index updates and the newly referenced blobs. Call after applying the last patch. */
-  ops(at: number): { ops: StoreOp[]; needed: string[] } {
+  ops(at: number): { ops: KeyValueWriteOp[]; needed: string[] } {
     const { account } = this.view;
-    const ops: StoreOp[] = [];
+    const ops: KeyValueWriteOp[] = [];
     const needed = [...this.unread];
     for (const [name, before] of this.before) {
       const after = getRecordBlobs(this.view, name);
@@ -75,8 +75,8 @@ export function rebuildBlobReferenceRows(
   after: MaterialisedAccountView,
   unread: Iterable<string>,
   at: number,
-): StoreOp[] {
-  const ops: StoreOp[] = [];
+): KeyValueWriteOp[] {
+  const ops: KeyValueWriteOp[] = [];
   const all = getAllRecordBlobs(after);
   for (const [name, needs] of getAllRecordBlobs(before)) {
     for (const blob of needs) if (!all.get(name)?.has(blob)) ops.push(row(after.account, name, blob, at));
@@ -91,7 +91,10 @@ export class BlobReferenceIndex {
   private readonly listeners = new Listeners<readonly string[]>();
 
   constructor(
-    private readonly deps: { store: Pick<Store, 'iterate'>; refolding: Pick<OutdatedAccountRebuilder, 'whenSaved'> },
+    private readonly deps: {
+      store: Pick<KeyValueStore, 'iterate'>;
+      refolding: Pick<OutdatedAccountRebuilder, 'whenSaved'>;
+    },
   ) {}
 
   /**
@@ -102,10 +105,10 @@ export class BlobReferenceIndex {
     await this.deps.refolding.whenSaved();
     const neededBy = new Set<string>();
     let endedAt: number | undefined;
-    for await (const [key, value] of this.deps.store.iterate(LOG_NAMESPACE.blob, keyRangeUnder(blob))) {
+    for await (const [key, value] of this.deps.store.iterate(ACCOUNT_LOG_DB_NAMESPACES.blob, keyRangeUnder(blob))) {
       const [, account = '', kind, id] = key.split('/');
       // Skip another version's placeholder rows: the rebuild has replaced them with current ones.
-      if (kind === UNPARSED_KIND && id !== String(REDUCER_VERSION)) continue;
+      if (kind === UNPARSED_KIND && id !== String(ACCOUNT_LOG_REDUCER_VERSION)) continue;
       if (value.length === 0) neededBy.add(account);
       else endedAt = Math.max(endedAt ?? 0, Number(Buffer.from(value).toString('latin1')));
     }
@@ -119,9 +122,9 @@ export class BlobReferenceIndex {
   async *all(): AsyncGenerator<{ blob: string; neededBy: ReadonlySet<string> }, void, undefined> {
     await this.deps.refolding.whenSaved();
     let last: { blob: string; neededBy: Set<string> } | undefined;
-    for await (const [key, value] of this.deps.store.iterate(LOG_NAMESPACE.blob)) {
+    for await (const [key, value] of this.deps.store.iterate(ACCOUNT_LOG_DB_NAMESPACES.blob)) {
       const [blob = '', account = '', kind, id] = key.split('/');
-      if (value.length > 0 || (kind === UNPARSED_KIND && id !== String(REDUCER_VERSION))) continue;
+      if (value.length > 0 || (kind === UNPARSED_KIND && id !== String(ACCOUNT_LOG_REDUCER_VERSION))) continue;
       if (last?.blob !== blob) {
         if (last !== undefined) yield last;
         last = { blob, neededBy: new Set() };
@@ -159,13 +162,13 @@ export function extractBlobIds(text: string): Set<string> {
   return new Set(text.match(BLOB_IDS));
 }
 
-function row(account: string, name: string, blob: string, endedAt: number | undefined): StoreOp {
+function row(account: string, name: string, blob: string, endedAt: number | undefined): KeyValueWriteOp {
   const value = endedAt === undefined ? '' : String(endedAt);
-  return { ns: LOG_NAMESPACE.blob, key: `${blob}/${account}/${name}`, value };
+  return { ns: ACCOUNT_LOG_DB_NAMESPACES.blob, key: `${blob}/${account}/${name}`, value };
 }
 
-function unreadRow(account: string, blob: string): StoreOp {
-  return row(account, `${UNPARSED_KIND}/${REDUCER_VERSION}`, blob, undefined);
+function unreadRow(account: string, blob: string): KeyValueWriteOp {
+  return row(account, `${UNPARSED_KIND}/${ACCOUNT_LOG_REDUCER_VERSION}`, blob, undefined);
 }
 
 /**
@@ -173,7 +176,7 @@ function unreadRow(account: string, blob: string): StoreOp {
  */
 function getAffectedRecords(
   view: MaterialisedAccountView,
-  { kind, id, creates, once, best, keys }: RecordPatch,
+  { kind, id, creates, once, best, keys }: AccountRecordPatch,
 ): string[] {
   const mayMatter = creates || once !== undefined || best !== undefined || keys?.keptResults !== undefined;
   if (!mayMatter || getRecordKind(kind)?.needs === undefined) return [];
@@ -186,7 +189,8 @@ function getRecordBlobs(view: MaterialisedAccountView, name: string): BlobIdSet 
   const record = view.storedOf(kind, id);
   if (record === undefined) return new Set();
   const outcomeOf = (job: string) => view.storedOf('job', job)?.best.outcome?.value as JobOutputFiles | undefined;
-  const needs = getRecordKind(kind)?.needs?.(toPartialPlainRecord(record) as Partial<BaseRecord>, outcomeOf) ?? [];
+  const needs =
+    getRecordKind(kind)?.needs?.(toPartialPlainRecord(record) as Partial<AccountLogRecordBase>, outcomeOf) ?? [];
   // Ignore malformed blob ids, which only a faulty node writes and no blob can have.
   return new Set(needs.map(({ blob }) => blob).filter((blob) => BLOB_ID.test(blob)));
 }

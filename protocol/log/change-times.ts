@@ -16,7 +16,7 @@ const OWN_LEAD_MS = 300;
  * Maximum lead of change timestamps over the clock. Under half a second, because a new home node adds its lead to that
  * of the former one.
  */
-export const TIMESTAMP_LEAD_MS_MAX = 480;
+export const UPDATE_TIME_CLOCK_LEAD_MS_MAX = 480;
 /**
  * Timestamps are reset if they lead the clock by more than this. A smaller lead is left to expire, so as not to disturb
  * scripts that filter by time.
@@ -67,7 +67,8 @@ export class ChangeTimestampSource {
   tell(time: number): number {
     if (time < this.last || this.isReported) return time;
     const now = this.now();
-    if (now === this.increasedAt && this.last >= Math.max(now, this.followed) + TIMESTAMP_LEAD_MS_MAX) return time - 1;
+    if (now === this.increasedAt && this.last >= Math.max(now, this.followed) + UPDATE_TIME_CLOCK_LEAD_MS_MAX)
+      return time - 1;
     this.isReported = true;
     return time;
   }
@@ -77,7 +78,7 @@ export class ChangeTimestampSource {
     if (this.last > now + REWIND_AFTER_MS) {
       // Restart slightly ahead of the corrected clock, because timestamps issued before the clock went wrong may have
       // led it by that much.
-      this.last = now + TIMESTAMP_LEAD_MS_MAX;
+      this.last = now + UPDATE_TIME_CLOCK_LEAD_MS_MAX;
       this.followed = this.last;
       this.isReported = true;
       this.deps.onRewind?.(now);

@@ -1,12 +1,12 @@
 /** Validates draft entries before they are appended, since entries are replicated and permanent. */
 import { getCompiledEntrySchema, isLogEntryType } from '../account/entries.js';
-import type { DraftEntry, JsonObject } from '../account/entry.js';
+import type { DraftLogEntry, JsonObject } from '../account/entry.js';
 import { sanitiseForDisplay } from '../runtime/errors.js';
-import { ENTRY_PAYLOAD_BYTES_MAX } from '../wire/limits.js';
+import { ACCOUNT_LOG_ENTRY_PAYLOAD_BYTES_MAX } from '../wire/limits.js';
 import { accountLogErrors } from './errors.js';
-import { encodeEntryPayload, isWithinDepthLimit, PAYLOAD_DEPTH_MAX } from './segment.js';
+import { encodeLogEntryPayload, isWithinDepthLimit, LOG_ENTRY_PAYLOAD_DEPTH_MAX } from './segment.js';
 
-export interface ValidatedDraftEntry {
+export interface ValidatedDraftLogEntry {
   type: string;
   /** The payload encoded as JSON, which shares no memory with the caller's object. */
   bytes: Uint8Array;
@@ -16,12 +16,12 @@ export interface ValidatedDraftEntry {
  * Validates and serialises a draft entry.
  * @throws `log/invalid-entry`, `log/too-large`
  */
-export function validateDraftEntry({ type, payload }: DraftEntry): ValidatedDraftEntry {
+export function validateDraftEntry({ type, payload }: DraftLogEntry): ValidatedDraftLogEntry {
   if (!isLogEntryType(type)) throw accountLogErrors('invalid-entry', { type, reason: 'the entry type is unknown' });
   if (!isWithinDepthLimit(payload)) {
     throw accountLogErrors('invalid-entry', {
       type,
-      reason: `it is nested more than ${PAYLOAD_DEPTH_MAX} levels deep`,
+      reason: `it is nested more than ${LOG_ENTRY_PAYLOAD_DEPTH_MAX} levels deep`,
     });
   }
   const parsed = getCompiledEntrySchema(type).safeParse(payload);
@@ -38,9 +38,13 @@ export function validateDraftEntry({ type, payload }: DraftEntry): ValidatedDraf
   const unknown = Object.keys(payload).find((field) => payload[field] !== undefined && !Object.hasOwn(data, field));
   if (unknown !== undefined)
     throw accountLogErrors('invalid-entry', { type, reason: `the field "${unknown}" is unknown` });
-  const bytes = encodeEntryPayload(data);
-  if (bytes.byteLength > ENTRY_PAYLOAD_BYTES_MAX) {
-    throw accountLogErrors('too-large', { type, bytes: bytes.byteLength, bytesMax: ENTRY_PAYLOAD_BYTES_MAX });
+  const bytes = encodeLogEntryPayload(data);
+  if (bytes.byteLength > ACCOUNT_LOG_ENTRY_PAYLOAD_BYTES_MAX) {
+    throw accountLogErrors('too-large', {
+      type,
+      bytes: bytes.byteLength,
+      bytesMax: ACCOUNT_LOG_ENTRY_PAYLOAD_BYTES_MAX,
+    });
   }
   return { type, bytes };
 }

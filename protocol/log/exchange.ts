@@ -5,12 +5,12 @@
  */
 
 import { z } from 'zod';
-import { formatSegmentKey, type SegmentKey } from '../account/entry.js';
+import { type AccountLogSegmentKey, formatSegmentKey } from '../account/entry.js';
 import { type Clock, yieldToEventLoop } from '../runtime/clock.js';
 import { defineErrors, isDomainError } from '../runtime/errors.js';
 import type { Logger } from '../runtime/logging/logger.js';
 import type { P2pHost } from '../runtime/p2p/host.js';
-import type { Store } from '../runtime/store/store.js';
+import type { KeyValueStore } from '../runtime/store/store.js';
 import { KeyedMutex } from '../runtime/waiting/keyed-mutex.js';
 import { isInstitutionLog } from '../trust/institution.js';
 import { checkLease } from '../trust/lease.js';
@@ -20,16 +20,16 @@ import type { AccountLog } from './account-log.js';
 import { accountLogErrors } from './errors.js';
 import { parseSegmentKey } from './namespaces.js';
 import {
-  ENTRY_BATCH_LENGTH_MAX,
-  SEGMENT_TOKEN_LENGTH_MAX,
-  type SegmentEntryBatch,
-  segmentKeySchema,
+  ACCOUNT_LOG_BATCH_ENTRIES_MAX,
+  accountLogSegmentKeySchema,
+  LOG_SEGMENT_TOKEN_LENGTH_MAX,
+  type LogSegmentEntryBatch,
   type VersionVector,
   versionVectorSchema,
 } from './segment.js';
-import { ENTRY_BATCHES_PER_MESSAGE_MAX, splitEntryBatches } from './short-runs.js';
+import { ACCOUNT_LOG_BATCHES_PER_MESSAGE_MAX, splitEntryBatches } from './short-runs.js';
 
-export const logExchangeErrors = defineErrors('exchange', {
+export const accountLogExchangeErrors = defineErrors('exchange', {
   'not-allowed': {
     kind: 'forbidden',
     say: 'Access to this account log was denied: {reason}.',
@@ -54,7 +54,7 @@ export const logExchangeErrors = defineErrors('exchange', {
 
 const protocol = 'log';
 
-export { ENTRY_BATCHES_PER_MESSAGE_MAX };
+export { ACCOUNT_LOG_BATCHES_PER_MESSAGE_MAX };
 
 /** Maximum concurrent origin checks. Each may query the directory, so this equals the directory's stream limit. */
 const ORIGIN_CHECK_CONCURRENCY = PROTOCOL_LIMITS.directory.outboundStreamsMax;
@@ -69,12 +69,12 @@ const storeId = z.string().regex(/^[0-9a-f]{32}$/);
 const position = z.number().int().nonnegative();
 
 const wireRun = z.object({
-  key: segmentKeySchema,
-  lease: z.string().min(1).max(SEGMENT_TOKEN_LENGTH_MAX),
+  key: accountLogSegmentKeySchema,
+  lease: z.string().min(1).max(LOG_SEGMENT_TOKEN_LENGTH_MAX),
   base: versionVectorSchema,
   from: z.number().int().positive(),
-  entries: z.array(base64).max(ENTRY_BATCH_LENGTH_MAX),
-  head: z.string().min(1).max(SEGMENT_TOKEN_LENGTH_MAX),
+  entries: z.array(base64).max(ACCOUNT_LOG_BATCH_ENTRIES_MAX),
+  head: z.string().min(1).max(LOG_SEGMENT_TOKEN_LENGTH_MAX),
 });
 
 export const accountLogRpcCalls = {
@@ -86,7 +86,7 @@ export const accountLogRpcCalls = {
       writer: writerId,
       after: position,
       through: position,
-      runs: z.array(wireRun).max(ENTRY_BATCHES_PER_MESSAGE_MAX),
+      runs: z.array(wireRun).max(ACCOUNT_LOG_BATCHES_PER_MESSAGE_MAX),
       /** The number of journal positions that have no entry because their account was erased. */
       erased: position.optional(),
     }),
@@ -103,7 +103,7 @@ export const accountLogRpcCalls = {
   offer: defineCall({
     protocol,
     name: 'offer',
-    request: z.object({ runs: z.array(wireRun).max(ENTRY_BATCHES_PER_MESSAGE_MAX) }),
+    request: z.object({ runs: z.array(wireRun).max(ACCOUNT_LOG_BATCHES_PER_MESSAGE_MAX) }),
     response: z.object({ storeId }),
   }),
   /** Returns the peer's version vector for an account. */
@@ -117,8 +117,12 @@ export const accountLogRpcCalls = {
   read: defineCall({
     protocol,
     name: 'read',
-    request: z.object({ key: segmentKeySchema, from: z.number().int().positive(), short: z.boolean().optional() }),
-    response: z.object({ run: wireRun, more: z.array(wireRun).max(ENTRY_BATCHES_PER_MESSAGE_MAX).optional() }),
+    request: z.object({
+      key: accountLogSegmentKeySchema,
+      from: z.number().int().positive(),
+      short: z.boolean().optional(),
+    }),
+    response: z.object({ run: wireRun, more: z.array(wireRun).max(ACCOUNT_LOG_BATCHES_PER_MESSAGE_MAX).optional() }),
   }),
   /** Lists the accounts whose logs the peer stores, in id order. Used by a repository that has lost its data. */
   accounts: defineCall({
@@ -132,11 +136,11 @@ export const accountLogRpcCalls = {
 /**
  * Maximum entry bytes per read response. Leaves space for base64 overhead and for the segment's header and signature.
  */
-export const LOG_READ_BYTES_MAX = PROTOCOL_LIMITS.log.messageBytesMax / 4;
+export const ACCOUNT_LOG_READ_BYTES_MAX = PROTOCOL_LIMITS.log.messageBytesMax / 4;
 
 const NS_FOLLOWED = 'log.followed';
 
-export interface LogExchangePolicy {
+export interface AccountLogExchangePermissions {
   /** Returns why the peer may not read the account's entries, or undefined if it may. */
   mayRead(peer: string, account: string): string | undefined;
   /**
@@ -166,11 +170,11 @@ export interface LogExchangePolicy {
 export async function serveAccountLogProtocol(deps: {
   host: Pick<P2pHost, 'handle'>;
   log: AccountLog;
-  store: Pick<Store, 'get' | 'commit'>;
+  store: Pick<KeyValueStore, 'get' | 'commit'>;
   clock: Clock;
   logger: Logger;
   storeId: string;
-  policy: LogExchangePolicy;
+  policy: AccountLogExchangePermissions;
 }): Promise<void> {
   const { log, store, policy } = deps;
   const pushing = new KeyedMutex();
@@ -180,7 +184,7 @@ export async function serveAccountLogProtocol(deps: {
   };
   const receiveRuns = async (peer: string, runs: z.output<typeof wireRun>[], offered?: readonly string[]) => {
     const reason = policy.mayPush(peer, offered);
-    if (reason !== undefined) throw logExchangeErrors('not-allowed', { reason });
+    if (reason !== undefined) throw accountLogExchangeErrors('not-allowed', { reason });
     const origins = [...new Map(runs.map((run) => [`${formatSegmentKey(run.key)} ${run.lease}`, run])).values()];
     for (let first = 0; first < origins.length; first += ORIGIN_CHECK_CONCURRENCY) {
       const batch = origins.slice(first, first + ORIGIN_CHECK_CONCURRENCY);
@@ -205,7 +209,7 @@ export async function serveAccountLogProtocol(deps: {
         // there.
         if (after > stored) return { position: stored, storeId: deps.storeId };
         const problem = findPushProblem({ writer, after, through, runs, erased });
-        if (problem !== undefined) throw logExchangeErrors('incomplete', { writer, reason: problem });
+        if (problem !== undefined) throw accountLogExchangeErrors('incomplete', { writer, reason: problem });
         await receiveRuns(peer, runs);
         if (through > stored) {
           await store.commit([{ ns: NS_FOLLOWED, key: `${peer}/${writer}`, value: JSON.stringify(through) }]);
@@ -225,14 +229,14 @@ export async function serveAccountLogProtocol(deps: {
     defineRpcHandler(accountLogRpcCalls.vector, async ({ account }, { peer }) => {
       const reason = policy.mayRead(peer, account);
       const mayCompare = () => policy.mayCompare !== undefined && policy.mayCompare(peer, account) === undefined;
-      if (reason !== undefined && !mayCompare()) throw logExchangeErrors('not-allowed', { reason });
+      if (reason !== undefined && !mayCompare()) throw accountLogExchangeErrors('not-allowed', { reason });
       return { vector: await log.vector(account), storeId: deps.storeId };
     }),
     defineRpcHandler(accountLogRpcCalls.read, async ({ key, from, short }, { peer }) => {
       await policy.requirePlace?.(peer, key.account);
       assertAllowed(policy.mayRead(peer, key.account));
-      const run = await log.read(key, from, LOG_READ_BYTES_MAX);
-      if (run === undefined || run.entries.length === 0) throw logExchangeErrors('not-held');
+      const run = await log.read(key, from, ACCOUNT_LOG_READ_BYTES_MAX);
+      if (run === undefined || run.entries.length === 0) throw accountLogExchangeErrors('not-held');
       const [first = run, ...more] = short ? await splitEntryBatches(log, [run]) : [];
       return { run: toWire(first), ...(more.length > 0 && { more: more.map(toWire) }) };
     }),
@@ -249,20 +253,21 @@ export async function serveAccountLogProtocol(deps: {
 }
 
 /** The result of sending an account's log to a holder. */
-export interface LogTransferResult {
+export interface AccountLogTransferResult {
   storeId: string;
   /** The number of entries sent; 0 if the holder was up to date. */
   entries: number;
 }
 
 /** The client side of `/galaxy/log/1`. */
-export class LogExchangeClient {
+export class AccountLogExchangeClient {
   constructor(
     private readonly deps: {
       host: Pick<P2pHost, 'openStream'>;
       log: AccountLog;
       /**
-       * Like `LogExchangePolicy.mayStore`, for pulled entries. If absent, any segment with a valid lease is accepted.
+       * Like `AccountLogExchangePermissions.mayStore`, for pulled entries. If absent, any segment with a valid lease is
+       * accepted.
        */
       mayStore?: (segment: { account: string; node: string }) => Promise<string | undefined>;
     },
@@ -270,7 +275,7 @@ export class LogExchangeClient {
 
   async push(
     peer: string,
-    push: { writer: string; after: number; through: number; runs: SegmentEntryBatch[]; erased?: number },
+    push: { writer: string; after: number; through: number; runs: LogSegmentEntryBatch[]; erased?: number },
     signal: AbortSignal,
   ): Promise<{ position: number; storeId: string }> {
     const runs = await splitEntryBatches(this.deps.log, push.runs);
@@ -293,7 +298,10 @@ export class LogExchangeClient {
     const response = await callPeer(this.deps.host, peer, accountLogRpcCalls.vector, { account }, signal);
     const foreign = Object.keys(response.vector).find((name) => !name.startsWith(`${account}/`));
     if (foreign !== undefined) {
-      throw logExchangeErrors('wrong-answer', { account, reason: `it includes segment ${foreign} of another account` });
+      throw accountLogExchangeErrors('wrong-answer', {
+        account,
+        reason: `it includes segment ${foreign} of another account`,
+      });
     }
     return response;
   }
@@ -342,7 +350,7 @@ export class LogExchangeClient {
         try {
           const seq = await this.pullRun(peer, requireSegmentKey(name), have + 1, signal);
           if (seq <= have)
-            throw logExchangeErrors('wrong-answer', { account, reason: `it has no new entries of ${name}` });
+            throw accountLogExchangeErrors('wrong-answer', { account, reason: `it has no new entries of ${name}` });
           entries += seq - have;
           have = seq;
         } catch (error) {
@@ -356,7 +364,7 @@ export class LogExchangeClient {
     return entries;
   }
 
-  private async pullRun(peer: string, key: SegmentKey, from: number, signal: AbortSignal): Promise<number> {
+  private async pullRun(peer: string, key: AccountLogSegmentKey, from: number, signal: AbortSignal): Promise<number> {
     const { run, more = [] } = await callPeer(
       this.deps.host,
       peer,
@@ -368,7 +376,7 @@ export class LogExchangeClient {
     const other = [run, ...more].find((one) => formatSegmentKey(one.key) !== name);
     if (other !== undefined) {
       const reason = `requested ${name} but received ${formatSegmentKey(other.key)}`;
-      throw logExchangeErrors('wrong-answer', { account: key.account, reason });
+      throw accountLogExchangeErrors('wrong-answer', { account: key.account, reason });
     }
     const { mayStore, log } = this.deps;
     // Checking the first batch suffices, because `receive` rejects later ones with a different lease.
@@ -382,7 +390,7 @@ export class LogExchangeClient {
   }
 
   /** Sends a holder all entries of the account that it is missing. */
-  async offerAccount(peer: string, account: string, signal: AbortSignal): Promise<LogTransferResult> {
+  async offerAccount(peer: string, account: string, signal: AbortSignal): Promise<AccountLogTransferResult> {
     const { vector: theirs, storeId } = await this.vector(peer, account, signal);
     const ours = await this.deps.log.vector(account);
     let entries = 0;
@@ -390,7 +398,7 @@ export class LogExchangeClient {
       const wanted = ours[name]?.seq ?? 0;
       let have = theirs[name]?.seq ?? 0;
       while (have < wanted) {
-        const run = await this.deps.log.read(requireSegmentKey(name), have + 1, LOG_READ_BYTES_MAX);
+        const run = await this.deps.log.read(requireSegmentKey(name), have + 1, ACCOUNT_LOG_READ_BYTES_MAX);
         if (run === undefined || run.entries.length === 0) break;
         const runs = await splitEntryBatches(this.deps.log, [run]);
         await callPeer(this.deps.host, peer, accountLogRpcCalls.offer, { runs: runs.map(toWire) }, signal);
@@ -463,7 +471,7 @@ function* splitIntoBatches<Run extends { entries: readonly unknown[] }>(runs: re
 }
 
 function assertAllowed(reason: string | undefined): void {
-  if (reason !== undefined) throw logExchangeErrors('not-allowed', { reason });
+  if (reason !== undefined) throw accountLogExchangeErrors('not-allowed', { reason });
 }
 
 /** Whether the error rejects only one segment, so that the others can still be pulled. */
@@ -471,16 +479,16 @@ function isSegmentRejection(error: unknown): boolean {
   return isDomainError(error) && /^(log|exchange)\//.test(error.code) && error.code !== 'log/stopped';
 }
 
-function toWire(run: SegmentEntryBatch): z.input<typeof wireRun> {
+function toWire(run: LogSegmentEntryBatch): z.input<typeof wireRun> {
   return { ...run, entries: run.entries.map((bytes) => Buffer.from(bytes).toString('base64')) };
 }
 
-function fromWire(run: z.output<typeof wireRun>): SegmentEntryBatch {
+function fromWire(run: z.output<typeof wireRun>): LogSegmentEntryBatch {
   return { ...run, entries: run.entries.map((text) => new Uint8Array(Buffer.from(text, 'base64'))) };
 }
 
 /** The inverse of `formatSegmentKey`; the vector's schema has checked the shape. */
-function requireSegmentKey(name: string): SegmentKey {
+function requireSegmentKey(name: string): AccountLogSegmentKey {
   const key = parseSegmentKey(name);
   if (key === undefined) throw new Error(`${name} is not a segment key`);
   return key;

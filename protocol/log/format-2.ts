@@ -4,13 +4,13 @@
  */
 import { describeError, isDomainError } from '../runtime/errors.js';
 import type { MigrationStep } from '../runtime/store/migrations/migration.js';
-import { STORE_FOLDER_NAME } from '../runtime/store/migrations/store-format.js';
-import { readJson, type Store, type StoreOp } from '../runtime/store/store.js';
+import { LEVELDB_FOLDER_NAME } from '../runtime/store/migrations/store-format.js';
+import { type KeyValueStore, type KeyValueWriteOp, readJson } from '../runtime/store/store.js';
 import { checkLease } from '../trust/lease.js';
 import { loadAccount } from './account-loader.js';
-import { LOG_NAMESPACE } from './namespaces.js';
-import { REDUCER_VERSION } from './reduce.js';
-import { accountRowSchema, createJsonPutOp, LogRowReader, segmentRowSchema } from './rows.js';
+import { ACCOUNT_LOG_DB_NAMESPACES } from './namespaces.js';
+import { ACCOUNT_LOG_REDUCER_VERSION } from './reduce.js';
+import { AccountLogRowParser, accountLogSegmentRowSchema, accountRowSchema, createJsonPutOp } from './rows.js';
 
 const BATCH_ROWS = 4096;
 /** A reducer version that no release uses, which forces every release to rebuild the account. */
@@ -19,16 +19,17 @@ const NEEDS_REBUILD = 0;
 export const buildAccountIndexesStep: MigrationStep = {
   doing: 'indexing the accounts',
   async run({ store, folder, clock, log, progress }) {
-    const rows = new LogRowReader({ folder: folder.file(STORE_FOLDER_NAME) });
+    const rows = new AccountLogRowParser({ folder: folder.file(LEVELDB_FOLDER_NAME) });
     let total = 0;
-    for await (const _ of store.iterate(LOG_NAMESPACE.account)) total += 1;
+    for await (const _ of store.iterate(ACCOUNT_LOG_DB_NAMESPACES.account)) total += 1;
     let done = 0;
     progress(done, total);
-    for await (const [account, bytes] of store.iterate(LOG_NAMESPACE.account)) {
+    for await (const [account, bytes] of store.iterate(ACCOUNT_LOG_DB_NAMESPACES.account)) {
       try {
-        const { reducer, outlines } = rows.json(accountRowSchema, LOG_NAMESPACE.account, account, bytes);
+        const { reducer, outlines } = rows.json(accountRowSchema, ACCOUNT_LOG_DB_NAMESPACES.account, account, bytes);
         const request = { account, generation: 0, check: false, save: true, applied: clock.now() };
-        if (reducer !== REDUCER_VERSION || outlines !== 1) await loadAccount({ store, clock, rows }, request);
+        if (reducer !== ACCOUNT_LOG_REDUCER_VERSION || outlines !== 1)
+          await loadAccount({ store, clock, rows }, request);
       } catch (error) {
         // A corrupt account stays unreadable, as before, but must not block the upgrade for other users.
         if (!isDomainError(error, 'log/corrupt')) throw error;
@@ -47,7 +48,7 @@ export const buildAccountIndexesStep: MigrationStep = {
 export const dropAccountIndexesStep: MigrationStep = {
   doing: 'removing the account indexes',
   async run({ store, progress }) {
-    const { account, outline, changed, owner, listed, blob } = LOG_NAMESPACE;
+    const { account, outline, changed, owner, listed, blob } = ACCOUNT_LOG_DB_NAMESPACES;
     const deleteFrom = (ns: string) => (key: string) => ({ ns, key, delete: true as const });
     const edits: [string, Edit][] = [
       // Mark the accounts for rebuilding first, so that nothing relies on the rows deleted next.
@@ -64,15 +65,15 @@ export const dropAccountIndexesStep: MigrationStep = {
   },
 };
 
-type Edit = (key: string, value: Uint8Array) => StoreOp | undefined;
+type Edit = (key: string, value: Uint8Array) => KeyValueWriteOp | undefined;
 
-function markForRebuild(account: string, value: Uint8Array): StoreOp {
+function markForRebuild(account: string, value: Uint8Array): KeyValueWriteOp {
   const { clock, applied } = accountRowSchema.parse(readJson(value));
-  return createJsonPutOp(LOG_NAMESPACE.account, account, { reducer: NEEDS_REBUILD, clock, applied });
+  return createJsonPutOp(ACCOUNT_LOG_DB_NAMESPACES.account, account, { reducer: NEEDS_REBUILD, clock, applied });
 }
 
-async function editAll(store: Store, ns: string, edit: Edit): Promise<void> {
-  let ops: StoreOp[] = [];
+async function editAll(store: KeyValueStore, ns: string, edit: Edit): Promise<void> {
+  let ops: KeyValueWriteOp[] = [];
   for await (const [key, value] of store.iterate(ns)) {
     const op = edit(key, value);
     if (op === undefined || ops.push(op) < BATCH_ROWS) continue;
@@ -85,9 +86,9 @@ async function editAll(store: Store, ns: string, edit: Edit): Promise<void> {
 /**
  * Returns the reasons why the logs prevent a downgrade to format 1, which rejects segments written by a temporary home.
  */
-export async function findLogDowngradeBlockers(store: Pick<Store, 'iterate'>): Promise<string[]> {
-  for await (const [, bytes] of store.iterate(LOG_NAMESPACE.segment)) {
-    const { lease } = segmentRowSchema.parse(readJson(bytes));
+export async function findLogDowngradeBlockers(store: Pick<KeyValueStore, 'iterate'>): Promise<string[]> {
+  for await (const [, bytes] of store.iterate(ACCOUNT_LOG_DB_NAMESPACES.segment)) {
+    const { lease } = accountLogSegmentRowSchema.parse(readJson(bytes));
     try {
       checkLease(lease, { coordinator: undefined });
     } catch (error) {

@@ -9,7 +9,7 @@ interface Mark {
   before: number;
 }
 
-export class JournalTimeIndex {
+export class JournalPositionsByApplyTime {
   private marks: Mark[] = [];
   private end = 0;
 

@@ -6,8 +6,8 @@
 
 import { getStampTime, type JsonObject, type JsonValue, type WriteStamp } from '../account/entry.js';
 import { UNSAFE_PROTO_KEY } from '../account/json.js';
-import { getRecordDefaults, getRecordKind } from '../account/kinds.js';
-import type { AttemptRankedFieldValue, RecordPatch, StoredRecord } from '../account/patch.js';
+import { getAccountRecordDefaults, getRecordKind } from '../account/kinds.js';
+import type { AccountRecordPatch, AttemptRankedFieldValue, StampedAccountRecord } from '../account/patch.js';
 import { canonicalJson } from './canonical.js';
 import { parseHybridTime } from './hybrid-clock.js';
 
@@ -15,8 +15,12 @@ import { parseHybridTime } from './hybrid-clock.js';
  * Merges a patch into a record. Returns a new object, or `record` itself if nothing changes. The caller must update
  * `applied`.
  */
-export function mergePatch(record: StoredRecord | undefined, patch: RecordPatch, stamp: WriteStamp): StoredRecord {
-  const next: StoredRecord = record
+export function mergePatch(
+  record: StampedAccountRecord | undefined,
+  patch: AccountRecordPatch,
+  stamp: WriteStamp,
+): StampedAccountRecord {
+  const next: StampedAccountRecord = record
     ? { ...record }
     : { kind: patch.kind, id: patch.id, last: {}, keys: {}, once: {}, best: {}, applied: 0 };
   let changed = record === undefined;
@@ -52,7 +56,7 @@ export function mergePatch(record: StoredRecord | undefined, patch: RecordPatch,
     next.best = { ...next.best, [field]: merged };
     changed = true;
   }
-  return changed ? next : (record as StoredRecord);
+  return changed ? next : (record as StampedAccountRecord);
 }
 
 /** Returns an own property only, since user-chosen keys may be names such as `constructor`. */
@@ -80,7 +84,7 @@ function isLater(stamp: WriteStamp, value: JsonValue, [heldStamp, heldValue]: [W
   return canonicalJson(value) > canonicalJson(heldValue);
 }
 
-type Best = StoredRecord['best'][string];
+type Best = StampedAccountRecord['best'][string];
 
 /** Merges a candidate into a `best` field. Returns the existing value itself if nothing changes. */
 function mergeBest(current: Best | undefined, candidate: AttemptRankedFieldValue): Best {
@@ -112,7 +116,7 @@ const PART = /^(.+)\.(\d+)$/;
  * Reassembles the lists that were written in parts. Parts below the highest rank are from a superseded run and are
  * ignored.
  */
-export function assembleListParts(record: Pick<StoredRecord, 'best'>): {
+export function assembleListParts(record: Pick<StampedAccountRecord, 'best'>): {
   [field: string]: { rank: [number, number]; items: JsonValue[] };
 } {
   const found: { field: string; number: number; best: Best }[] = [];
@@ -134,13 +138,13 @@ function compareRanks(a: [number, number], b: [number, number]): number {
 }
 
 /** Converts a stored record to plain values. Returns undefined until its creation entry has arrived. */
-export function toPlainRecord(record: StoredRecord): JsonObject | undefined {
+export function toPlainRecord(record: StampedAccountRecord): JsonObject | undefined {
   return record.created === undefined ? undefined : toPartialPlainRecord(record);
 }
 
 /** Converts a stored record to plain values, even if its creation entry has not arrived. */
-export function toPartialPlainRecord(record: StoredRecord): JsonObject {
-  const plain: JsonObject = getRecordDefaults(record.kind);
+export function toPartialPlainRecord(record: StampedAccountRecord): JsonObject {
+  const plain: JsonObject = getAccountRecordDefaults(record.kind);
   const { last } = record;
   for (const field of Object.keys(last)) plain[field] = (last[field] as Stamped[string])[1];
   for (const [field, entries] of Object.entries(record.keys)) {
@@ -167,7 +171,7 @@ export function toPartialPlainRecord(record: StoredRecord): JsonObject {
   return plain;
 }
 
-function writtenAt({ created, last, keys, best }: StoredRecord): number {
+function writtenAt({ created, last, keys, best }: StampedAccountRecord): number {
   let newest = created ?? '';
   newest = newestIn(last, newest);
   for (const fields of Object.values(keys)) newest = newestIn(fields, newest);

@@ -20,9 +20,9 @@
  *
  * Numbers in keys are decimal with 16 digits, so that keys sort as numbers do.
  */
-import { formatSegmentKey, type SegmentKey } from '../account/entry.js';
+import { type AccountLogSegmentKey, formatSegmentKey } from '../account/entry.js';
 
-export const LOG_NAMESPACE = {
+export const ACCOUNT_LOG_DB_NAMESPACES = {
   segment: 'log.segment',
   position: 'log.position',
   entry: 'log.entry',
@@ -38,7 +38,7 @@ export const LOG_NAMESPACE = {
   blob: 'log.blob',
 } as const;
 
-export const LOG_NAMESPACES: ReadonlySet<string> = new Set(Object.values(LOG_NAMESPACE));
+export const ACCOUNT_LOG_DB_NAMESPACE_SET: ReadonlySet<string> = new Set(Object.values(ACCOUNT_LOG_DB_NAMESPACES));
 
 export function toSortableKey(value: number): string {
   return String(value).padStart(16, '0');
@@ -58,9 +58,13 @@ export function keyRangeUnder(parent: string): { gte: string; lt: string } {
 }
 
 /** Parses the output of `formatSegmentKey`. Returns undefined for any other text. */
-export function parseSegmentKey(text: string): SegmentKey | undefined {
+export function parseSegmentKey(text: string): AccountLogSegmentKey | undefined {
   const match = /^([0-9a-f]{16})\/(\d{16})\/([0-9a-f]{16})$/.exec(text);
   if (!match) return undefined;
-  const key: SegmentKey = { account: match[1] as string, epoch: Number(match[2]), writer: match[3] as string };
+  const key: AccountLogSegmentKey = {
+    account: match[1] as string,
+    epoch: Number(match[2]),
+    writer: match[3] as string,
+  };
   return formatSegmentKey(key) === text ? key : undefined;
 }

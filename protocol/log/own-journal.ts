@@ -3,31 +3,31 @@
  * one process and is retired after a failed write.
  */
 
-import type { LogWriterId, SegmentKey } from '../account/entry.js';
+import type { AccountLogSegmentKey, LogWriterId } from '../account/entry.js';
 import { type Random, randomHex } from '../runtime/random.js';
-import type { Store, StoreOp } from '../runtime/store/store.js';
-import { JournalTimeIndex } from './journal-marks.js';
-import { LOG_NAMESPACE, toSortableKey } from './namespaces.js';
+import type { KeyValueStore, KeyValueWriteOp } from '../runtime/store/store.js';
+import { JournalPositionsByApplyTime } from './journal-marks.js';
+import { ACCOUNT_LOG_DB_NAMESPACES, toSortableKey } from './namespaces.js';
 import { createJsonPutOp } from './rows.js';
 
 const WRITER_BYTES = 8;
 const ATTEMPTS_MAX = 20;
 
-export interface LocalWriterJournalDeps {
-  store: Pick<Store, 'get'>;
+export interface OwnAccountLogWriteJournalDeps {
+  store: Pick<KeyValueStore, 'get'>;
   random: Random;
 }
 
-export class LocalWriterJournal {
-  private marks = new JournalTimeIndex();
+export class OwnAccountLogWriteJournal {
+  private marks = new JournalPositionsByApplyTime();
 
   private constructor(
-    private readonly deps: LocalWriterJournalDeps,
+    private readonly deps: OwnAccountLogWriteJournalDeps,
     private current: LogWriterId,
   ) {}
 
-  static async open(deps: LocalWriterJournalDeps): Promise<LocalWriterJournal> {
-    return new LocalWriterJournal(deps, await drawWriter(deps));
+  static async open(deps: OwnAccountLogWriteJournalDeps): Promise<OwnAccountLogWriteJournal> {
+    return new OwnAccountLogWriteJournal(deps, await drawWriter(deps));
   }
 
   get writer(): LogWriterId {
@@ -35,14 +35,18 @@ export class LocalWriterJournal {
   }
 
   /** Assigns journal positions to entries, and returns the store operations to commit with them. */
-  add(entries: readonly (SegmentKey & { seq: number })[], applied: number): StoreOp[] {
+  add(entries: readonly (AccountLogSegmentKey & { seq: number })[], applied: number): KeyValueWriteOp[] {
     const { writer } = this;
     let position = this.marks.last;
     const ops = entries.map(({ account, epoch, seq }) =>
-      createJsonPutOp(LOG_NAMESPACE.journal, `${writer}/${toSortableKey(++position)}`, { account, epoch, seq }),
+      createJsonPutOp(ACCOUNT_LOG_DB_NAMESPACES.journal, `${writer}/${toSortableKey(++position)}`, {
+        account,
+        epoch,
+        seq,
+      }),
     );
     this.marks.add(applied, position);
-    return [...ops, createJournalEndOp(writer, position)];
+    return [...ops, createWriterJournalPositionOp(writer, position)];
   }
 
   /** Returns the journal position that covers all writes applied up to the given time. */
@@ -63,18 +67,18 @@ export class LocalWriterJournal {
   /** Switches to a new writer id with an empty journal. */
   goOnAs(writer: LogWriterId): void {
     this.current = writer;
-    this.marks = new JournalTimeIndex();
+    this.marks = new JournalPositionsByApplyTime();
   }
 }
 
-export function createJournalEndOp(writer: LogWriterId, last: number): StoreOp {
-  return createJsonPutOp(LOG_NAMESPACE.writer, writer, { last });
+export function createWriterJournalPositionOp(writer: LogWriterId, last: number): KeyValueWriteOp {
+  return createJsonPutOp(ACCOUNT_LOG_DB_NAMESPACES.writer, writer, { last });
 }
 
-async function drawWriter({ store, random }: LocalWriterJournalDeps): Promise<LogWriterId> {
+async function drawWriter({ store, random }: OwnAccountLogWriteJournalDeps): Promise<LogWriterId> {
   for (let attempts = 0; attempts < ATTEMPTS_MAX; attempts++) {
     const writer = randomHex(random, WRITER_BYTES);
-    if ((await store.get(LOG_NAMESPACE.writer, writer)) === undefined) return writer;
+    if ((await store.get(ACCOUNT_LOG_DB_NAMESPACES.writer, writer)) === undefined) return writer;
   }
   throw new Error('failed to generate an unused writer id');
 }

@@ -4,11 +4,11 @@
  * small ones if there are many.
  */
 import { EventLoopYielder } from '../runtime/event-loop-yielder.js';
-import type { Store, StoreOp } from '../runtime/store/store.js';
-import { keyRangeUnder, LOG_NAMESPACE, toSortableKey } from './namespaces.js';
-import { addRecordSummaries, RecordIndex, type RecordSummary } from './record-index.js';
-import { createJsonPutOp, type LogRowReader } from './rows.js';
-import type { PendingIndexUpdates } from './view.js';
+import type { KeyValueStore, KeyValueWriteOp } from '../runtime/store/store.js';
+import { ACCOUNT_LOG_DB_NAMESPACES, keyRangeUnder, toSortableKey } from './namespaces.js';
+import { AccountRecordIndex, type AccountRecordSummary, addRecordSummaries } from './record-index.js';
+import { type AccountLogRowParser, createJsonPutOp } from './rows.js';
+import type { PendingAccountIndexUpdates } from './view.js';
 
 /** Number of small rows above which loading compacts them. */
 const SMALL_ROWS_MAX = 64;
@@ -17,53 +17,53 @@ const OUTLINES_PER_ROW = 10_000;
 /** Number of merged summaries that count as one step towards yielding to the event loop. */
 const OUTLINES_PER_STEP = 50;
 
-type OutlinesByKind = PendingIndexUpdates['outlines'];
+type OutlinesByKind = PendingAccountIndexUpdates['outlines'];
 
 interface SmallRow {
   key: string;
-  found: [kind: string, RecordSummary[]][];
+  found: [kind: string, AccountRecordSummary[]][];
 }
 
-export interface StoredRecordIndex {
-  outlines: RecordIndex;
+export interface StoredAccountRecordIndex {
+  outlines: AccountRecordIndex;
   times: Map<string, number>;
   /** The sequence number of the last index row. */
   last: number;
   /** Optional operations that compact small rows. They must precede any other write to the account. */
-  joining: StoreOp[];
+  joining: KeyValueWriteOp[];
 }
 
 /** Converts a view's index changes to store operations. `last` is the number of the latest existing row. */
 export function createIndexUpdateOps(
   account: string,
-  { outlines, times }: PendingIndexUpdates,
+  { outlines, times }: PendingAccountIndexUpdates,
   last: number,
-): { ops: StoreOp[]; last: number } {
-  const ops: StoreOp[] = [];
+): { ops: KeyValueWriteOp[]; last: number } {
+  const ops: KeyValueWriteOp[] = [];
   for (const batch of splitIntoRows(outlines))
-    ops.push(createJsonPutOp(LOG_NAMESPACE.outline, rowKey(account, ++last), batch));
+    ops.push(createJsonPutOp(ACCOUNT_LOG_DB_NAMESPACES.outline, rowKey(account, ++last), batch));
   for (const [name, applied] of times) {
-    ops.push({ ns: LOG_NAMESPACE.changed, key: `${account}/${name}`, value: String(applied) });
+    ops.push({ ns: ACCOUNT_LOG_DB_NAMESPACES.changed, key: `${account}/${name}`, value: String(applied) });
   }
   return { ops, last };
 }
 
 export async function readRecordIndex(
-  { store, rows }: { store: Pick<Store, 'iterate'>; rows: LogRowReader },
+  { store, rows }: { store: Pick<KeyValueStore, 'iterate'>; rows: AccountLogRowParser },
   account: string,
-): Promise<StoredRecordIndex> {
-  const outlines = new RecordIndex();
+): Promise<StoredAccountRecordIndex> {
+  const outlines = new AccountRecordIndex();
   const times = new Map<string, number>();
   let last = 0;
   let small: SmallRow[] = [];
-  for await (const [key, bytes] of store.iterate(LOG_NAMESPACE.outline, keyRangeUnder(account))) {
+  for await (const [key, bytes] of store.iterate(ACCOUNT_LOG_DB_NAMESPACES.outline, keyRangeUnder(account))) {
     const all = rows.outlines(key, bytes);
     for (const [kind, batch] of all) outlines.load(kind, batch);
     last = Number(key.slice(account.length + 1));
     if (all.reduce((size, [, batch]) => size + batch.length, 0) >= OUTLINES_PER_ROW) small = [];
     else small.push({ key, found: all });
   }
-  const ns = LOG_NAMESPACE.changed;
+  const ns = ACCOUNT_LOG_DB_NAMESPACES.changed;
   for await (const [key, bytes] of store.iterate(ns, keyRangeUnder(account))) {
     const applied = Number(Buffer.from(bytes).toString('latin1'));
     if (!Number.isSafeInteger(applied)) throw rows.corrupt(ns, key, 'it is not a timestamp');
@@ -78,11 +78,11 @@ async function compactRows(
   account: string,
   small: readonly SmallRow[],
   last: number,
-): Promise<Pick<StoredRecordIndex, 'last' | 'joining'>> {
-  const ns = LOG_NAMESPACE.outline;
+): Promise<Pick<StoredAccountRecordIndex, 'last' | 'joining'>> {
+  const ns = ACCOUNT_LOG_DB_NAMESPACES.outline;
   const slices = new EventLoopYielder('opening an account');
   const joined: OutlinesByKind = new Map();
-  const joining: StoreOp[] = [];
+  const joining: KeyValueWriteOp[] = [];
   for (const { key, found } of small) {
     joining.push({ ns, key, delete: true });
     for (const [kind, batch] of found) {
@@ -99,16 +99,19 @@ async function compactRows(
 }
 
 /** Returns the operations that delete an account's record index, before a rebuild. */
-export async function createIndexDeletionOps(store: Pick<Store, 'iterate'>, account: string): Promise<StoreOp[]> {
-  const ops: StoreOp[] = [];
-  for (const ns of [LOG_NAMESPACE.outline, LOG_NAMESPACE.changed]) {
+export async function createRecordIndexDeletionOps(
+  store: Pick<KeyValueStore, 'iterate'>,
+  account: string,
+): Promise<KeyValueWriteOp[]> {
+  const ops: KeyValueWriteOp[] = [];
+  for (const ns of [ACCOUNT_LOG_DB_NAMESPACES.outline, ACCOUNT_LOG_DB_NAMESPACES.changed]) {
     for await (const [key] of store.iterate(ns, keyRangeUnder(account))) ops.push({ ns, key, delete: true });
   }
   return ops;
 }
 
-function* splitIntoRows(outlines: OutlinesByKind): Generator<{ [kind: string]: RecordSummary[] }> {
-  let piece: { [kind: string]: RecordSummary[] } = {};
+function* splitIntoRows(outlines: OutlinesByKind): Generator<{ [kind: string]: AccountRecordSummary[] }> {
+  let piece: { [kind: string]: AccountRecordSummary[] } = {};
   let size = 0;
   for (const [kind, ofKind] of outlines) {
     for (const one of ofKind.values()) {

@@ -6,12 +6,12 @@
  */
 import type { JobOutputFiles } from '../account/kind.js';
 import type { DatasetRecord } from '../account/kinds/dataset.js';
-import { RECORD_KIND_DEFINITIONS } from '../account/kinds.js';
-import type { StoredRecord } from '../account/patch.js';
+import { ACCOUNT_RECORD_KIND_DEFINITIONS } from '../account/kinds.js';
+import type { StampedAccountRecord } from '../account/patch.js';
 import { type IndexedHistoryItemKind, LazyHistoryItemIndex } from './item-index.js';
 import { assembleListParts, toPartialPlainRecord } from './merge.js';
 
-export interface RecordSummary {
+export interface AccountRecordSummary {
   id: string;
   /** Set while the record's creation entry has not arrived. The record is stored but not visible. */
   hidden?: true;
@@ -45,11 +45,11 @@ export function isHistoryItemKind(kind: string): kind is 'dataset' | 'collection
 }
 
 export function summariseRecord(
-  record: StoredRecord,
+  record: StampedAccountRecord,
   outcomeOf: (job: string) => JobOutputFiles | undefined,
-): RecordSummary {
+): AccountRecordSummary {
   const { kind, id, created, last, best } = record;
-  const summary: RecordSummary = { id };
+  const summary: AccountRecordSummary = { id };
   if (created === undefined) summary.hidden = true;
   if (kind === 'job' && best.outcome === undefined) summary.open = true;
   if (best.outcome?.rivals !== undefined) summary.hasRivals = true;
@@ -67,7 +67,10 @@ export function summariseRecord(
   if (from.length > 0) summary.from = from;
   if (kind === 'dataset' && !summary.hidden) {
     const needs =
-      RECORD_KIND_DEFINITIONS.dataset.needs?.(toPartialPlainRecord(record) as Partial<DatasetRecord>, outcomeOf) ?? [];
+      ACCOUNT_RECORD_KIND_DEFINITIONS.dataset.needs?.(
+        toPartialPlainRecord(record) as Partial<DatasetRecord>,
+        outcomeOf,
+      ) ?? [];
     const files = needs.flatMap(({ blob, size }) => (size ? [[blob.slice(-BLOB_SUFFIX_LENGTH), size] as const] : []));
     if (files.length > 0) summary.files = files;
   }
@@ -75,11 +78,11 @@ export function summariseRecord(
 }
 
 export function addRecordSummaries(
-  kinds: Map<string, Map<string, RecordSummary>>,
+  kinds: Map<string, Map<string, AccountRecordSummary>>,
   kind: string,
-  batch: readonly RecordSummary[],
+  batch: readonly AccountRecordSummary[],
 ): void {
-  const ofKind = kinds.get(kind) ?? new Map<string, RecordSummary>();
+  const ofKind = kinds.get(kind) ?? new Map<string, AccountRecordSummary>();
   kinds.set(kind, ofKind);
   for (const one of batch) ofKind.set(one.id, one);
 }
@@ -106,8 +109,8 @@ interface HistoryIndex {
 }
 
 /** The record summaries of one account, with lazily built secondary indexes for API queries. */
-export class RecordIndex {
-  private readonly kinds = new Map<string, Map<string, RecordSummary>>();
+export class AccountRecordIndex {
+  private readonly kinds = new Map<string, Map<string, AccountRecordSummary>>();
   private readonly visible = new Map<string, SortedIds>();
   private readonly histories = new LazyHistoryItemIndex<HistoryIndex>(this.items(), indexItem);
   /** Maps each `kind/id` to the records that derive from it. */
@@ -117,7 +120,7 @@ export class RecordIndex {
   private withRivals: Set<string> | undefined;
 
   /** Loads stored summaries, with later ones replacing earlier ones. Call only before the first query. */
-  load(kind: string, batch: readonly RecordSummary[]): void {
+  load(kind: string, batch: readonly AccountRecordSummary[]): void {
     addRecordSummaries(this.kinds, kind, batch);
   }
 
@@ -128,12 +131,12 @@ export class RecordIndex {
     return size;
   }
 
-  get(kind: string, id: string): RecordSummary | undefined {
+  get(kind: string, id: string): AccountRecordSummary | undefined {
     return this.kinds.get(kind)?.get(id);
   }
 
   /** Adds or updates a summary. Returns false if it is unchanged. */
-  set(kind: string, summary: RecordSummary): boolean {
+  set(kind: string, summary: AccountRecordSummary): boolean {
     let ofKind = this.kinds.get(kind);
     if (!ofKind) {
       ofKind = new Map();
@@ -243,14 +246,14 @@ export class RecordIndex {
     return this.histories.build(INDEX_BATCH_SIZE) || this.dependents.build(INDEX_BATCH_SIZE);
   }
 
-  private *items(): Iterator<[IndexedHistoryItemKind, RecordSummary]> {
+  private *items(): Iterator<[IndexedHistoryItemKind, AccountRecordSummary]> {
     for (const [kind, summaries] of this.kinds) {
       if (isHistoryItemKind(kind)) for (const one of summaries.values()) yield [kind, one];
     }
   }
 }
 
-function isOpen({ open, hidden }: RecordSummary): boolean {
+function isOpen({ open, hidden }: AccountRecordSummary): boolean {
   return open === true && !hidden;
 }
 
@@ -281,8 +284,8 @@ class SortedIds {
 function indexItem(
   histories: Map<string, HistoryIndex>,
   kind: 'dataset' | 'collection',
-  before: RecordSummary | undefined,
-  { id, history, nested, hid = 0, hidMax = hid }: RecordSummary,
+  before: AccountRecordSummary | undefined,
+  { id, history, nested, hid = 0, hidMax = hid }: AccountRecordSummary,
 ): void {
   const members = kind === 'dataset' ? 'datasets' : 'collections';
   if (before?.history !== undefined && before.history !== history) histories.get(before.history)?.[members].delete(id);
@@ -306,8 +309,8 @@ type Dependents = Map<string, string | Set<string>>;
 function indexSources(
   dependents: Dependents,
   kind: string,
-  before: RecordSummary | undefined,
-  summary: RecordSummary,
+  before: AccountRecordSummary | undefined,
+  summary: AccountRecordSummary,
 ): void {
   const name = `${kind}/${summary.id}`;
   for (const source of before?.from ?? []) {
@@ -323,7 +326,7 @@ function indexSources(
   }
 }
 
-function countUses(uses: UsageCounts, { hidden, tags = [], files = [] }: RecordSummary, by: 1 | -1): void {
+function countUses(uses: UsageCounts, { hidden, tags = [], files = [] }: AccountRecordSummary, by: 1 | -1): void {
   if (hidden) return;
   for (const tag of tags) {
     const count = (uses.tags.get(tag) ?? 0) + by;
@@ -345,7 +348,7 @@ function countUses(uses: UsageCounts, { hidden, tags = [], files = [] }: RecordS
   }
 }
 
-function isSame(a: RecordSummary, b: RecordSummary): boolean {
+function isSame(a: AccountRecordSummary, b: AccountRecordSummary): boolean {
   return (
     a.hidden === b.hidden &&
     a.history === b.history &&
@@ -365,7 +368,7 @@ function areSame(a: readonly unknown[] = [], b: readonly unknown[] = []): boolea
 }
 
 /** Returns the `kind/id` of the records from which a dataset's or collection's state derives. */
-function getSources(record: StoredRecord): string[] {
+function getSources(record: StampedAccountRecord): string[] {
   const job = getStringField(record, 'job');
   const sources = job === undefined ? [] : [`job/${job}`];
   const elements = record.last.elements?.[1];
@@ -379,7 +382,7 @@ function getSources(record: StoredRecord): string[] {
   return sources;
 }
 
-function getStringField(record: StoredRecord, field: string): string | undefined {
+function getStringField(record: StampedAccountRecord, field: string): string | undefined {
   const value = record.last[field]?.[1];
   return typeof value === 'string' ? value : undefined;
 }

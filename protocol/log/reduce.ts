@@ -2,9 +2,9 @@
  * Reduces entries to records as a pure function, for rebuilding views and for tests. The result does not depend on the
  * order or duplication of entries.
  */
-import { entryToPatches } from '../account/entries.js';
+import { logEntryToRecordPatches } from '../account/entries.js';
 import { type AccountLogEntry, getWriteStamp } from '../account/entry.js';
-import type { StoredRecord } from '../account/patch.js';
+import type { StampedAccountRecord } from '../account/patch.js';
 import { deepFreeze } from './canonical.js';
 import { mergePatch } from './merge.js';
 
@@ -12,27 +12,30 @@ import { mergePatch } from './merge.js';
  * Increase this whenever the same entries produce different records or index rows. Records stored by another version
  * are rebuilt from the entries.
  */
-export const REDUCER_VERSION = 12;
+export const ACCOUNT_LOG_REDUCER_VERSION = 12;
 
-export type ReducibleEntry = Pick<AccountLogEntry, 'time' | 'writer' | 'type' | 'payload'>;
+export type ReducibleAccountLogEntry = Pick<AccountLogEntry, 'time' | 'writer' | 'type' | 'payload'>;
 
 /**
  * Applies entries to a copy of `into`. Returns the records by `kind/id`, including those whose creation entry has not
  * arrived.
  */
-export function reduceEntries(
-  entries: Iterable<ReducibleEntry>,
-  into: ReadonlyMap<string, StoredRecord> = new Map(),
-): Map<string, StoredRecord> {
+export function reduceLogEntriesToRecords(
+  entries: Iterable<ReducibleAccountLogEntry>,
+  into: ReadonlyMap<string, StampedAccountRecord> = new Map(),
+): Map<string, StampedAccountRecord> {
   const records = new Map(into);
-  for (const entry of entries) applyEntryToRecords(records, entry);
+  for (const entry of entries) applyLogEntryToAccountRecords(records, entry);
   return records;
 }
 
 /** Applies one entry to `records` in place, for callers that stream entries from disk. */
-export function applyEntryToRecords(records: Map<string, StoredRecord>, entry: ReducibleEntry): void {
+export function applyLogEntryToAccountRecords(
+  records: Map<string, StampedAccountRecord>,
+  entry: ReducibleAccountLogEntry,
+): void {
   const stamp = getWriteStamp(entry);
-  for (const patch of entryToPatches(entry.type, deepFreeze(entry.payload))) {
+  for (const patch of logEntryToRecordPatches(entry.type, deepFreeze(entry.payload))) {
     const name = `${patch.kind}/${patch.id}`;
     records.set(name, mergePatch(records.get(name), patch, stamp));
   }

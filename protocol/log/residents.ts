@@ -9,7 +9,7 @@
  * A single LRU queue was rejected: an oversized account would evict all others, and then itself, on every request.
  */
 import type { Clock } from '../runtime/clock.js';
-import type { AccountState } from './account-state.js';
+import type { InMemoryAccountLogState } from './account-state.js';
 
 /** The fixed memory overhead of a cached account, in records. */
 const ACCOUNT_WEIGHT = 8;
@@ -21,7 +21,7 @@ const LARGE_RECORDS = 10_000;
 const IN_USE_MS = 60_000;
 
 interface Resident {
-  readonly state: AccountState;
+  readonly state: InMemoryAccountLogState;
   line: LruQueue;
   weight: number;
   usedAt: number;
@@ -33,7 +33,7 @@ class LruQueue {
   weight = 0;
 }
 
-export class AccountEvictionPolicy {
+export class AccountCacheEvictionPolicy {
   private readonly all = new Map<string, Resident>();
   private readonly passing = new LruQueue();
   private readonly small = new LruQueue();
@@ -42,23 +42,23 @@ export class AccountEvictionPolicy {
   private readonly grown = new Set<string>();
 
   constructor(
-    private readonly deps: { clock: Pick<Clock, 'now'>; onEvicted: (state: AccountState) => void },
+    private readonly deps: { clock: Pick<Clock, 'now'>; onEvicted: (state: InMemoryAccountLogState) => void },
     private readonly options: { viewRecordsMax: number },
   ) {}
 
-  get(account: string): AccountState | undefined {
+  get(account: string): InMemoryAccountLogState | undefined {
     return this.all.get(account)?.state;
   }
 
   /** Caches an account as loaded only for a scan, so that it is evicted first, until `used` is called. */
-  add(state: AccountState): void {
+  add(state: InMemoryAccountLogState): void {
     const resident = { state, line: this.passing, weight: 0, usedAt: 0 };
     this.all.set(state.account, resident);
     this.passing.residents.add(resident);
     this.weigh(resident);
   }
 
-  used(state: AccountState): void {
+  used(state: InMemoryAccountLogState): void {
     const resident = this.all.get(state.account);
     if (resident === undefined) return;
     const isLarge = state.view.size >= Math.min(LARGE_RECORDS, this.options.viewRecordsMax / 2);
@@ -74,7 +74,7 @@ export class AccountEvictionPolicy {
   }
 
   /** Called when an operation on an account finishes. Evicts accounts if the cache is over its limit. */
-  released(state: AccountState): void {
+  released(state: InMemoryAccountLogState): void {
     const released = this.all.get(state.account);
     if (released?.state !== state) return;
     this.weigh(released);
@@ -93,7 +93,7 @@ export class AccountEvictionPolicy {
     this.all.delete(account);
   }
 
-  states(): AccountState[] {
+  states(): InMemoryAccountLogState[] {
     return Array.from(this.all.values(), ({ state }) => state);
   }
 

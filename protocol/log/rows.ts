@@ -3,30 +3,30 @@
  * never overwritten, since it may be the only remaining copy of a user's work.
  */
 import { z } from 'zod';
-import type { StoredRecord } from '../account/patch.js';
+import type { StampedAccountRecord } from '../account/patch.js';
 import { BLAKE3_BYTES } from '../runtime/blake3.js';
 import { type DomainError, sanitiseForDisplay } from '../runtime/errors.js';
-import type { StoreOp } from '../runtime/store/store.js';
+import type { KeyValueWriteOp } from '../runtime/store/store.js';
 import { accountTotalsSchema } from './account-totals.js';
 import { accountLogErrors } from './errors.js';
-import { getRecordStoreKey, LOG_NAMESPACE } from './namespaces.js';
-import type { RecordSummary } from './record-index.js';
+import { ACCOUNT_LOG_DB_NAMESPACES, getRecordStoreKey } from './namespaces.js';
+import type { AccountRecordSummary } from './record-index.js';
 import { versionVectorSchema } from './segment.js';
 
 const count = z.number().int().nonnegative();
 const hex16 = z.string().regex(/^[0-9a-f]{16}$/);
 
-export const segmentRowSchema = z.object({
+export const accountLogSegmentRowSchema = z.object({
   lease: z.string(),
   /** PeerId of the lease holder, which signs the segment's heads. */
   node: z.string(),
   base: versionVectorSchema,
 });
-export type SegmentRow = z.output<typeof segmentRowSchema>;
+export type AccountLogSegmentRow = z.output<typeof accountLogSegmentRowSchema>;
 
 const headMark = z.object({ seq: count, bytes: count });
 
-export const segmentPositionRowSchema = z.object({
+export const logSegmentPositionRowSchema = z.object({
   seq: z.number().int().positive(),
   hash: z.string().regex(/^[0-9a-f]{64}$/),
   /** The time of the last entry. */
@@ -39,7 +39,7 @@ export const segmentPositionRowSchema = z.object({
   head: headMark.optional(),
   checkpoint: headMark.optional(),
 });
-export type SegmentPositionRow = z.output<typeof segmentPositionRowSchema>;
+export type LogSegmentPositionRow = z.output<typeof logSegmentPositionRowSchema>;
 
 export const accountRowSchema = z.object({
   reducer: z.number().int(),
@@ -54,21 +54,21 @@ export const accountRowSchema = z.object({
 });
 export type AccountRow = z.output<typeof accountRowSchema>;
 
-export const journalRowSchema = z.object({ account: hex16, epoch: count, seq: z.number().int().positive() });
-export type JournalRow = z.output<typeof journalRowSchema>;
+export const accountLogJournalRowSchema = z.object({ account: hex16, epoch: count, seq: z.number().int().positive() });
+export type AccountLogJournalRow = z.output<typeof accountLogJournalRowSchema>;
 
-export const journalEndRowSchema = z.object({ last: count });
+export const logJournalLastPositionSchema = z.object({ last: count });
 
-export function createJsonPutOp(ns: string, key: string, value: object): StoreOp {
+export function createJsonPutOp(ns: string, key: string, value: object): KeyValueWriteOp {
   return { ns, key, value: JSON.stringify(value) };
 }
 
-export function createRecordPutOp(account: string, record: StoredRecord): StoreOp {
-  return createJsonPutOp(LOG_NAMESPACE.record, getRecordStoreKey(account, record.kind, record.id), record);
+export function createRecordPutOp(account: string, record: StampedAccountRecord): KeyValueWriteOp {
+  return createJsonPutOp(ACCOUNT_LOG_DB_NAMESPACES.record, getRecordStoreKey(account, record.kind, record.id), record);
 }
 
 /** Parses and validates the account log's store rows. */
-export class LogRowReader {
+export class AccountLogRowParser {
   constructor(private readonly options: { folder: string }) {}
 
   corrupt(ns: string, key: string, reason: string, cause?: unknown): DomainError {
@@ -82,9 +82,9 @@ export class LogRowReader {
   }
 
   /** Parses a record row. Validates without zod for speed, since a view has tens of thousands of records. */
-  record(key: string, bytes: Uint8Array): StoredRecord {
-    const ns = LOG_NAMESPACE.record;
-    const value = this.parse(ns, key, bytes) as Partial<StoredRecord> | null;
+  record(key: string, bytes: Uint8Array): StampedAccountRecord {
+    const ns = ACCOUNT_LOG_DB_NAMESPACES.record;
+    const value = this.parse(ns, key, bytes) as Partial<StampedAccountRecord> | null;
     const isRecord =
       isObject(value) &&
       key.endsWith(`/${value.kind}/${value.id}`) &&
@@ -95,14 +95,14 @@ export class LogRowReader {
       Number.isSafeInteger(value.applied) &&
       (value.created === undefined || typeof value.created === 'string');
     if (!isRecord) throw this.corrupt(ns, key, 'it is not a valid record');
-    return value as StoredRecord;
+    return value as StampedAccountRecord;
   }
 
   /** Parses a record index row, validating without zod for speed. */
-  outlines(key: string, bytes: Uint8Array): [kind: string, RecordSummary[]][] {
-    const ns = LOG_NAMESPACE.outline;
+  outlines(key: string, bytes: Uint8Array): [kind: string, AccountRecordSummary[]][] {
+    const ns = ACCOUNT_LOG_DB_NAMESPACES.outline;
     const value = this.parse(ns, key, bytes);
-    const all: [string, RecordSummary[]][] = [];
+    const all: [string, AccountRecordSummary[]][] = [];
     for (const [kind, outlines] of isObject(value) ? Object.entries(value) : [['', undefined]]) {
       if (!Array.isArray(outlines)) throw this.corrupt(ns, key, 'it is not a valid record index row');
       for (const outline of outlines) {
@@ -114,7 +114,7 @@ export class LogRowReader {
   }
 
   entry(key: string, row: Uint8Array): { hash: Uint8Array; bytes: Uint8Array } {
-    if (row.byteLength <= BLAKE3_BYTES) throw this.corrupt(LOG_NAMESPACE.entry, key, 'it is too short');
+    if (row.byteLength <= BLAKE3_BYTES) throw this.corrupt(ACCOUNT_LOG_DB_NAMESPACES.entry, key, 'it is too short');
     return { hash: row.subarray(0, BLAKE3_BYTES), bytes: row.subarray(BLAKE3_BYTES) };
   }
 

@@ -1,32 +1,32 @@
 /**
- * Validates a batch ("run") of entries from a peer before anything is stored. `authenticateEntryBatch` verifies the
+ * Validates a batch ("run") of entries from a peer before anything is stored. `authenticateLogEntryBatch` verifies the
  * writer's lease and signature, and `verifyChainContinuity` verifies that the entries continue the local copy.
  */
 
 import { formatSegmentKey } from '../account/entry.js';
 import { requiresHomeNode } from '../account/home-only.js';
 import { type DomainError, describeError, sanitiseForDisplay } from '../runtime/errors.js';
-import type { SegmentState } from './account-state.js';
+import type { AccountLogSegmentState } from './account-state.js';
 import { accountLogErrors } from './errors.js';
 import {
+  ACCOUNT_LOG_BATCH_BYTES_MAX,
+  type AccountLogSegmentHead,
   decodeChainedEntries,
-  ENTRY_BATCH_BYTES_MAX,
-  type HashChainedEntry,
+  type HashChainedLogEntry,
   type HashChainTip,
   hashSegmentHeader,
-  type SegmentEntryBatch,
-  type SegmentHead,
-  segmentEntryBatchSchema,
+  type LogSegmentEntryBatch,
+  logSegmentEntryBatchSchema,
   toHex,
 } from './segment.js';
-import type { SegmentAuthenticator } from './trust.js';
+import type { AccountLogSegmentAuthenticator } from './trust.js';
 
 /** A batch of entries whose lease and signed head have been verified. */
-export interface AuthenticatedEntryBatch extends Omit<SegmentEntryBatch, 'head'> {
+export interface AuthenticatedEntryBatch extends Omit<LogSegmentEntryBatch, 'head'> {
   text: string;
   node: string;
   isGuest?: boolean | undefined;
-  head: SegmentHead;
+  head: AccountLogSegmentHead;
   headToken: string;
 }
 
@@ -34,11 +34,11 @@ export interface AuthenticatedEntryBatch extends Omit<SegmentEntryBatch, 'head'>
  * Verifies the shape, size, lease and signed head of a batch of entries.
  * @throws `log/untrusted`
  */
-export function authenticateEntryBatch(
-  trust: Pick<SegmentAuthenticator, 'checkLease' | 'openHead'>,
-  input: SegmentEntryBatch,
+export function authenticateLogEntryBatch(
+  trust: Pick<AccountLogSegmentAuthenticator, 'checkLease' | 'openHead'>,
+  input: LogSegmentEntryBatch,
 ): AuthenticatedEntryBatch {
-  const parsed = segmentEntryBatchSchema.safeParse(input);
+  const parsed = logSegmentEntryBatchSchema.safeParse(input);
   if (!parsed.success) {
     const issue = parsed.error.issues[0];
     throw untrusted('?', `${issue?.path.join('.') || 'it'}: ${sanitiseForDisplay(issue?.message ?? 'not valid')}`);
@@ -46,8 +46,8 @@ export function authenticateEntryBatch(
   const run = parsed.data;
   const text = formatSegmentKey(run.key);
   const bytes = run.entries.reduce((sum, entry) => sum + entry.byteLength, 0);
-  if (bytes > ENTRY_BATCH_BYTES_MAX)
-    throw untrusted(text, `the batch has ${bytes} bytes, and the limit is ${ENTRY_BATCH_BYTES_MAX}`);
+  if (bytes > ACCOUNT_LOG_BATCH_BYTES_MAX)
+    throw untrusted(text, `the batch has ${bytes} bytes, and the limit is ${ACCOUNT_LOG_BATCH_BYTES_MAX}`);
   const { node, isGuest } = verifyOrReject(text, 'the lease', () => trust.checkLease(run.lease, run.key));
   const { payload: head, signer } = verifyOrReject(text, 'the signed head', () => trust.openHead(run.head));
   if (signer !== node) throw untrusted(text, 'the head is not signed by the lease holder');
@@ -59,7 +59,7 @@ export function authenticateEntryBatch(
 
 export type HashChainCheckResult =
   | { refused: DomainError; alarm: boolean; fresh?: undefined }
-  | { refused?: undefined; fresh: HashChainedEntry[] };
+  | { refused?: undefined; fresh: HashChainedLogEntry[] };
 
 export interface HashChainCheckContext {
   /** Whether this process writes the segment, in which case no peer can have more of it. */
@@ -71,7 +71,7 @@ export interface HashChainCheckContext {
 /** Checks a batch against the local, fully committed `segment`. Returns a rejection, or the new entries in `fresh`. */
 export async function verifyChainContinuity(
   run: AuthenticatedEntryBatch,
-  segment: SegmentState | undefined,
+  segment: AccountLogSegmentState | undefined,
   context: HashChainCheckContext,
 ): Promise<HashChainCheckResult> {
   const { key, text, head } = run;

@@ -1,17 +1,17 @@
 /** Implements the log's lease checks and head signatures with signed tokens. */
 
-import type { SegmentKey } from '../account/entry.js';
+import type { AccountLogSegmentKey } from '../account/entry.js';
 import type { Signer } from '../trust/identity.js';
 import { checkInstitutionLease, isInstitutionLog } from '../trust/institution.js';
 import { signToken, verifySignedToken } from '../trust/signed.js';
-import { checkSegmentLease } from '../trust/temporary-home-lease.js';
+import { verifyLogSegmentLease } from '../trust/temporary-home-lease.js';
 import { accountLogErrors } from './errors.js';
-import { segmentHeadSchema } from './segment.js';
-import type { SegmentAuthenticator } from './trust.js';
+import { accountLogSegmentHeadSchema } from './segment.js';
+import type { AccountLogSegmentAuthenticator } from './trust.js';
 
 const HEAD = 'head';
 
-export interface SegmentAuthenticatorDeps {
+export interface LogSegmentAuthenticatorDeps {
   signer: Signer;
   /** PeerId of the network's coordinator; undefined while this process belongs to no network. */
   coordinator: () => string | undefined;
@@ -19,17 +19,17 @@ export interface SegmentAuthenticatorDeps {
   origin?: (account: string) => string | undefined;
 }
 
-export function createSegmentAuthenticator({
+export function createLogSegmentAuthenticator({
   signer,
   coordinator,
   origin,
-}: SegmentAuthenticatorDeps): SegmentAuthenticator {
+}: LogSegmentAuthenticatorDeps): AccountLogSegmentAuthenticator {
   return {
     self: signer.peerId,
     signHead: ({ account, epoch, writer, seq, hash }) => signToken(signer, HEAD, { account, epoch, writer, seq, hash }),
-    openHead: (token) => verifySignedToken(token, HEAD, segmentHeadSchema),
-    checkLease(token: string, key: SegmentKey) {
-      const { lease, standIn } = checkSegmentLease(token, { coordinator: coordinator() });
+    openHead: (token) => verifySignedToken(token, HEAD, accountLogSegmentHeadSchema),
+    checkLease(token: string, key: AccountLogSegmentKey) {
+      const { lease, standIn } = verifyLogSegmentLease(token, { coordinator: coordinator() });
       if (lease.account !== key.account || lease.epoch !== key.epoch) {
         throw accountLogErrors('wrong-lease', { account: key.account, epoch: key.epoch });
       }

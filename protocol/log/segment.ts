@@ -6,52 +6,52 @@
 import { z } from 'zod';
 import {
   type AccountLogEntry,
+  type AccountLogSegmentKey,
   formatSegmentKey,
   type HybridTime,
   type JsonObject,
-  type SegmentKey,
 } from '../account/entry.js';
 import { blake3 } from '../runtime/blake3.js';
 import { sanitiseForDisplay } from '../runtime/errors.js';
 import { isWithinJsonLimits } from '../runtime/json-bounds.js';
-import { ENTRY_PAYLOAD_BYTES_MAX, PROTOCOL_LIMITS } from '../wire/limits.js';
+import { ACCOUNT_LOG_ENTRY_PAYLOAD_BYTES_MAX, PROTOCOL_LIMITS } from '../wire/limits.js';
 import { LogEntry, SegmentHeader as SegmentHeaderMessage } from '../wire/messages/log.pb.js';
 import { parseHybridTime } from './hybrid-clock.js';
 import { parseSegmentKey } from './namespaces.js';
 
 /** Maximum size of an encoded entry: the payload plus its envelope. */
-export const ENTRY_BYTES_MAX = ENTRY_PAYLOAD_BYTES_MAX + 1024;
-export const ENTRY_TYPE_LENGTH_MAX = 128;
-export const PAYLOAD_DEPTH_MAX = 100;
+export const ACCOUNT_LOG_ENTRY_BYTES_MAX = ACCOUNT_LOG_ENTRY_PAYLOAD_BYTES_MAX + 1024;
+export const LOG_ENTRY_TYPE_LENGTH_MAX = 128;
+export const LOG_ENTRY_PAYLOAD_DEPTH_MAX = 100;
 /**
  * Maximum entry bytes per batch, so that it fits in one message as base64, together with the segment's header and
  * signature.
  */
-export const ENTRY_BATCH_BYTES_MAX = (PROTOCOL_LIMITS.log.messageBytesMax / 8) * 5;
+export const ACCOUNT_LOG_BATCH_BYTES_MAX = (PROTOCOL_LIMITS.log.messageBytesMax / 8) * 5;
 /** Maximum number of entries per batch, which limits batches of tiny entries. */
-export const ENTRY_BATCH_LENGTH_MAX = 100_000;
-export const PARENT_SEGMENTS_MAX = 1000;
-export const SEGMENT_TOKEN_LENGTH_MAX = 16 * 1024;
+export const ACCOUNT_LOG_BATCH_ENTRIES_MAX = 100_000;
+export const LOG_SEGMENT_PARENTS_MAX = 1000;
+export const LOG_SEGMENT_TOKEN_LENGTH_MAX = 16 * 1024;
 
-export interface SegmentHeader {
-  key: SegmentKey;
+export interface AccountLogSegmentHeader {
+  key: AccountLogSegmentKey;
   lease: string;
   base: VersionVector;
 }
 
 /** The payload of a signed `head` token: a segment's key, length and chain hash. */
-export interface SegmentHead extends SegmentKey, SegmentPosition {}
+export interface AccountLogSegmentHead extends AccountLogSegmentKey, AccountLogSegmentPosition {}
 
 const hex16 = z.string().regex(/^[0-9a-f]{16}$/);
 const hash = z.string().regex(/^[0-9a-f]{64}$/);
 
-export const segmentKeySchema = z.object({
+export const accountLogSegmentKeySchema = z.object({
   account: hex16,
   epoch: z.number().int().nonnegative().max(Number.MAX_SAFE_INTEGER),
   writer: hex16,
 });
 
-export const segmentHeadSchema: z.ZodType<SegmentHead> = segmentKeySchema.extend({
+export const accountLogSegmentHeadSchema: z.ZodType<AccountLogSegmentHead> = accountLogSegmentKeySchema.extend({
   seq: z.number().int().positive(),
   hash,
 });
@@ -61,22 +61,22 @@ export const versionVectorSchema: z.ZodType<VersionVector> = z.record(
   z.object({ seq: z.number().int().positive(), hash }),
 );
 
-export const segmentEntryBatchSchema: z.ZodType<SegmentEntryBatch> = z.object({
-  key: segmentKeySchema,
-  lease: z.string().min(1).max(SEGMENT_TOKEN_LENGTH_MAX),
+export const logSegmentEntryBatchSchema: z.ZodType<LogSegmentEntryBatch> = z.object({
+  key: accountLogSegmentKeySchema,
+  lease: z.string().min(1).max(LOG_SEGMENT_TOKEN_LENGTH_MAX),
   base: versionVectorSchema.refine(
-    (base) => Object.keys(base).length <= PARENT_SEGMENTS_MAX,
+    (base) => Object.keys(base).length <= LOG_SEGMENT_PARENTS_MAX,
     'too many segments in the base',
   ),
   from: z.number().int().positive(),
-  entries: z.array(z.instanceof(Uint8Array<ArrayBufferLike>)).max(ENTRY_BATCH_LENGTH_MAX),
-  head: z.string().min(1).max(SEGMENT_TOKEN_LENGTH_MAX),
+  entries: z.array(z.instanceof(Uint8Array<ArrayBufferLike>)).max(ACCOUNT_LOG_BATCH_ENTRIES_MAX),
+  head: z.string().min(1).max(LOG_SEGMENT_TOKEN_LENGTH_MAX),
 });
 
-export function hashSegmentHeader(header: SegmentHeader): Uint8Array {
+export function hashSegmentHeader(header: AccountLogSegmentHeader): Uint8Array {
   const base = Object.keys(header.base)
     .sort()
-    .map((segment) => ({ segment, ...(header.base[segment] as SegmentPosition) }));
+    .map((segment) => ({ segment, ...(header.base[segment] as AccountLogSegmentPosition) }));
   return blake3(SegmentHeaderMessage.encode({ ...header.key, lease: header.lease, base }));
 }
 
@@ -89,27 +89,27 @@ export function toHex(bytes: Uint8Array): string {
 }
 
 /** Serialises a payload as JSON, so that no reference to the caller's object is retained. */
-export function encodeEntryPayload(payload: JsonObject): Uint8Array {
+export function encodeLogEntryPayload(payload: JsonObject): Uint8Array {
   return Buffer.from(JSON.stringify(payload));
 }
 
-export function decodeEntryPayload(bytes: Uint8Array): unknown {
+export function decodeLogEntryPayload(bytes: Uint8Array): unknown {
   const buffer = bytes instanceof Buffer ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   return JSON.parse(buffer.toString());
 }
 
-type EntryEnvelope = Omit<AccountLogEntry, keyof SegmentKey | 'payload'>;
+type EntryEnvelope = Omit<AccountLogEntry, keyof AccountLogSegmentKey | 'payload'>;
 
 /** Assembles an entry field by field, because spreading two objects is ten times slower in Node 20. */
 export function assembleLogEntry(
-  { account, epoch, writer }: SegmentKey,
+  { account, epoch, writer }: AccountLogSegmentKey,
   { seq, time, type, version }: EntryEnvelope,
   payload: JsonObject,
 ): AccountLogEntry {
   return { account, epoch, writer, seq, time, type, version, payload };
 }
 
-export function encodeEntry(entry: EntryEnvelope, payload: Uint8Array): Uint8Array {
+export function encodeAccountLogEntry(entry: EntryEnvelope, payload: Uint8Array): Uint8Array {
   return LogEntry.encode({
     seq: entry.seq,
     time: entry.time,
@@ -123,16 +123,17 @@ export function encodeEntry(entry: EntryEnvelope, payload: Uint8Array): Uint8Arr
  * Decodes and validates an entry.
  * @throws An `Error` that describes the problem
  */
-export function decodeEntry(key: SegmentKey, bytes: Uint8Array): AccountLogEntry {
-  if (bytes.byteLength > ENTRY_BYTES_MAX) throw new Error(`it is too large (${bytes.byteLength} bytes)`);
+export function decodeAccountLogEntry(key: AccountLogSegmentKey, bytes: Uint8Array): AccountLogEntry {
+  if (bytes.byteLength > ACCOUNT_LOG_ENTRY_BYTES_MAX) throw new Error(`it is too large (${bytes.byteLength} bytes)`);
   const { seq, time, type, version, payload } = LogEntry.decode(bytes);
   if (!Number.isSafeInteger(seq) || seq < 1) throw new Error('its sequence number is not a positive integer');
   if (parseHybridTime(time) === undefined) throw new Error('its timestamp is invalid');
-  if (type.length === 0 || type.length > ENTRY_TYPE_LENGTH_MAX) throw new Error('its type is empty or too long');
-  const value = decodeEntryPayload(payload);
+  if (type.length === 0 || type.length > LOG_ENTRY_TYPE_LENGTH_MAX) throw new Error('its type is empty or too long');
+  const value = decodeLogEntryPayload(payload);
   if (typeof value !== 'object' || value === null || Array.isArray(value))
     throw new Error('its payload is not an object');
-  if (!isWithinDepthLimit(value)) throw new Error(`its payload is nested more than ${PAYLOAD_DEPTH_MAX} levels deep`);
+  if (!isWithinDepthLimit(value))
+    throw new Error(`its payload is nested more than ${LOG_ENTRY_PAYLOAD_DEPTH_MAX} levels deep`);
   return assembleLogEntry(key, { seq, time, type, version }, value as JsonObject);
 }
 
@@ -140,7 +141,7 @@ export function decodeEntry(key: SegmentKey, bytes: Uint8Array): AccountLogEntry
  * Whether a value is within the nesting limit. Entries are processed recursively, so deep nesting could overflow the
  * stack.
  */
-export function isWithinDepthLimit(value: unknown, depthMax = PAYLOAD_DEPTH_MAX): boolean {
+export function isWithinDepthLimit(value: unknown, depthMax = LOG_ENTRY_PAYLOAD_DEPTH_MAX): boolean {
   return isWithinJsonLimits(value, { depthMax });
 }
 
@@ -152,7 +153,7 @@ export interface HashChainTip {
   time: HybridTime;
 }
 
-export interface HashChainedEntry {
+export interface HashChainedLogEntry {
   entry: AccountLogEntry;
   bytes: Uint8Array;
   hash: Uint8Array;
@@ -163,17 +164,17 @@ export interface HashChainedEntry {
  * misnumbered or not later than its predecessor (stamps must be unique).
  */
 export function decodeChainedEntries(
-  key: SegmentKey,
+  key: AccountLogSegmentKey,
   state: HashChainTip,
   list: readonly Uint8Array[],
-): { entries: HashChainedEntry[] } | { reason: string } {
-  const entries: HashChainedEntry[] = [];
+): { entries: HashChainedLogEntry[] } | { reason: string } {
+  const entries: HashChainedLogEntry[] = [];
   let { seq, hash: previous, time } = state;
   for (const bytes of list) {
     seq++;
     let entry: AccountLogEntry;
     try {
-      entry = decodeEntry(key, bytes);
+      entry = decodeAccountLogEntry(key, bytes);
     } catch (error) {
       return { reason: `entry ${seq} cannot be read: ${sanitiseForDisplay((error as Error).message)}` };
     }
@@ -191,7 +192,7 @@ export function decodeChainedEntries(
  * a Git commit. Listing all segments would make the base grow with every restart.
  */
 export function computeParentSegmentPositions(
-  segments: Iterable<{ key: SegmentKey; base: VersionVector; position: SegmentPosition }>,
+  segments: Iterable<{ key: AccountLogSegmentKey; base: VersionVector; position: AccountLogSegmentPosition }>,
 ): VersionVector {
   const all = [...segments];
   const covered = new Map<string, number>();
@@ -200,28 +201,28 @@ export function computeParentSegmentPositions(
       if (seq > (covered.get(segment) ?? 0)) covered.set(segment, seq);
     }
   }
-  const frontier: [string, SegmentPosition][] = [];
+  const frontier: [string, AccountLogSegmentPosition][] = [];
   for (const { key, position } of all) {
     const text = formatSegmentKey(key);
     if (position.seq > (covered.get(text) ?? 0)) frontier.push([text, { seq: position.seq, hash: position.hash }]);
   }
   // Key order is epoch order, so the newest segments are retained if there are too many.
   frontier.sort(([a], [b]) => (a < b ? -1 : 1));
-  return Object.fromEntries(frontier.slice(-PARENT_SEGMENTS_MAX));
+  return Object.fromEntries(frontier.slice(-LOG_SEGMENT_PARENTS_MAX));
 }
 
-export interface SegmentPosition {
+export interface AccountLogSegmentPosition {
   seq: number;
   /** Hash of the chain at `seq`, 64 hex digits. */
   hash: string;
 }
 
 /** A version vector: maps each segment key to the position up to which its entries are contiguous and fsynced. */
-export type VersionVector = Record<string, SegmentPosition>;
+export type VersionVector = Record<string, AccountLogSegmentPosition>;
 
 /** A batch of consecutive entries of one segment, as sent between peers. The entries are exactly the hashed bytes. */
-export interface SegmentEntryBatch {
-  key: SegmentKey;
+export interface LogSegmentEntryBatch {
+  key: AccountLogSegmentKey;
   /** The segment's lease, signed by the coordinator or, for epoch 0, by the node itself. */
   lease: string;
   /** The positions of the earlier segments that the writer had when it opened this one. */

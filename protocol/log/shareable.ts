@@ -3,16 +3,16 @@
  * are written in the same batch as the record, so lookups need not load unrelated accounts.
  */
 
-import type { BaseRecord, RecordKindDefinition } from '../account/kind.js';
-import { getRecordKind, type RecordKind } from '../account/kinds.js';
-import type { StoredRecord } from '../account/patch.js';
-import type { Store, StoreOp } from '../runtime/store/store.js';
+import type { AccountLogRecordBase, AccountRecordKindDefinition } from '../account/kind.js';
+import { type AccountRecordKind, getRecordKind } from '../account/kinds.js';
+import type { StampedAccountRecord } from '../account/patch.js';
+import type { KeyValueStore, KeyValueWriteOp } from '../runtime/store/store.js';
 import type { OutdatedAccountRebuilder } from './account-rebuilder.js';
 import { toPlainRecord } from './merge.js';
-import { keyRangeUnder, LOG_NAMESPACE } from './namespaces.js';
+import { ACCOUNT_LOG_DB_NAMESPACES, keyRangeUnder } from './namespaces.js';
 
-export interface SharedRecordRef {
-  kind: RecordKind;
+export interface UserSharedItemRef {
+  kind: AccountRecordKind;
   id: string;
   account: string;
 }
@@ -20,39 +20,43 @@ export interface SharedRecordRef {
 /** Returns the updates to the owner and sharing indexes for a changed record. */
 export function createSharingIndexOps(
   account: string,
-  before: StoredRecord | undefined,
-  after: StoredRecord | undefined,
-): StoreOp[] {
+  before: StampedAccountRecord | undefined,
+  after: StampedAccountRecord | undefined,
+): KeyValueWriteOp[] {
   const record = after ?? before;
   const definition = record && getRecordKind(record.kind);
   if (!record || !definition?.isShareable) return [];
-  const ops: StoreOp[] = [];
+  const ops: KeyValueWriteOp[] = [];
   if (after?.created !== undefined && before?.created === undefined) {
-    ops.push({ ns: LOG_NAMESPACE.owner, key: record.id, value: account });
+    ops.push({ ns: ACCOUNT_LOG_DB_NAMESPACES.owner, key: record.id, value: account });
   }
   const [old, now] = [listedFor(definition, before), listedFor(definition, after)];
   const key = (name: string) => `${name}/${record.kind}/${record.id}`;
-  for (const name of now) if (!old.has(name)) ops.push({ ns: LOG_NAMESPACE.listed, key: key(name), value: account });
-  for (const name of old) if (!now.has(name)) ops.push({ ns: LOG_NAMESPACE.listed, key: key(name), delete: true });
+  for (const name of now)
+    if (!old.has(name)) ops.push({ ns: ACCOUNT_LOG_DB_NAMESPACES.listed, key: key(name), value: account });
+  for (const name of old)
+    if (!now.has(name)) ops.push({ ns: ACCOUNT_LOG_DB_NAMESPACES.listed, key: key(name), delete: true });
   return ops;
 }
 
 /** Queries the owner and sharing indexes. */
 export class OwnerAndSharingIndex {
-  constructor(private readonly deps: { store: Pick<Store, 'get' | 'iterate'>; refolding: OutdatedAccountRebuilder }) {}
+  constructor(
+    private readonly deps: { store: Pick<KeyValueStore, 'get' | 'iterate'>; refolding: OutdatedAccountRebuilder },
+  ) {}
 
   async ownerOf(id: string): Promise<string | undefined> {
     // Owners never change, so only a missing row requires waiting for outdated accounts to be rebuilt.
-    const known = await this.deps.store.get(LOG_NAMESPACE.owner, id);
+    const known = await this.deps.store.get(ACCOUNT_LOG_DB_NAMESPACES.owner, id);
     if (known !== undefined) return decodeText(known);
     await this.deps.refolding.whenDone();
-    return decodeText(await this.deps.store.get(LOG_NAMESPACE.owner, id));
+    return decodeText(await this.deps.store.get(ACCOUNT_LOG_DB_NAMESPACES.owner, id));
   }
 
-  async *listedFor(audience: string, kind: RecordKind): AsyncIterable<SharedRecordRef> {
+  async *listedFor(audience: string, kind: AccountRecordKind): AsyncIterable<UserSharedItemRef> {
     await this.deps.refolding.whenDone();
     const range = keyRangeUnder(`${audience}/${kind}`);
-    for await (const [key, account] of this.deps.store.iterate(LOG_NAMESPACE.listed, range)) {
+    for await (const [key, account] of this.deps.store.iterate(ACCOUNT_LOG_DB_NAMESPACES.listed, range)) {
       yield { kind, id: key.slice(range.gte.length), account: decodeText(account) ?? '' };
     }
   }
@@ -65,7 +69,7 @@ const SCANNED_ROWS_MAX = 10_000;
 export async function listSharingOwners(
   log: Pick<OwnerAndSharingIndex, 'listedFor'>,
   audience: string,
-  kinds: readonly RecordKind[],
+  kinds: readonly AccountRecordKind[],
   max: number,
 ): Promise<string[]> {
   const owners = new Set<string>();
@@ -85,9 +89,9 @@ function decodeText(bytes: Uint8Array | undefined): string | undefined {
 }
 
 function listedFor(
-  definition: RecordKindDefinition<BaseRecord>,
-  record: StoredRecord | undefined,
+  definition: AccountRecordKindDefinition<AccountLogRecordBase>,
+  record: StampedAccountRecord | undefined,
 ): ReadonlySet<string> {
   if (definition.listedFor === undefined || record?.created === undefined) return new Set();
-  return new Set(definition.listedFor(toPlainRecord(record) as unknown as BaseRecord));
+  return new Set(definition.listedFor(toPlainRecord(record) as unknown as AccountLogRecordBase));
 }

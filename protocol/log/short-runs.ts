@@ -4,17 +4,17 @@
  */
 import { PROTOCOL_LIMITS } from '../wire/limits.js';
 import type { AccountLog } from './account-log.js';
-import type { SegmentEntryBatch } from './segment.js';
+import type { LogSegmentEntryBatch } from './segment.js';
 
 /** Maximum number of entries in a short batch. Verifying and applying them takes about 20 ms. */
 const SHORT_ENTRIES = 128;
 const SHORT_BYTES = 64 * 1024;
-export const ENTRY_BATCHES_PER_MESSAGE_MAX = 512;
+export const ACCOUNT_LOG_BATCHES_PER_MESSAGE_MAX = 512;
 /** The space in a message for the segment headers (lease and parent segments), which each batch of entries repeats. */
 const REPEATED_BYTES_MAX = PROTOCOL_LIMITS.log.messageBytesMax / 8;
 
 /** Estimates a batch's encoded size excluding its entries. */
-export function getBatchOverheadBytes({ lease, base, head }: SegmentEntryBatch): number {
+export function getBatchOverheadBytes({ lease, base, head }: LogSegmentEntryBatch): number {
   return lease.length + head.length + JSON.stringify(base).length + 200;
 }
 
@@ -23,10 +23,10 @@ export function getBatchOverheadBytes({ lease, base, head }: SegmentEntryBatch):
  */
 export async function splitEntryBatches(
   log: Pick<AccountLog, 'read'>,
-  runs: readonly SegmentEntryBatch[],
-): Promise<SegmentEntryBatch[]> {
-  const short: SegmentEntryBatch[] = [];
-  let cutsLeft = ENTRY_BATCHES_PER_MESSAGE_MAX - runs.length;
+  runs: readonly LogSegmentEntryBatch[],
+): Promise<LogSegmentEntryBatch[]> {
+  const short: LogSegmentEntryBatch[] = [];
+  let cutsLeft = ACCOUNT_LOG_BATCHES_PER_MESSAGE_MAX - runs.length;
   let bytesLeft = REPEATED_BYTES_MAX;
   for (const whole of runs) {
     let rest = whole;
@@ -44,6 +44,6 @@ export async function splitEntryBatches(
   return short;
 }
 
-function isShort({ entries }: SegmentEntryBatch): boolean {
+function isShort({ entries }: LogSegmentEntryBatch): boolean {
   return entries.length <= SHORT_ENTRIES && entries.reduce((sum, one) => sum + one.byteLength, 0) <= SHORT_BYTES;
 }

@@ -8,69 +8,75 @@
 import { LOG_ENTRY_SCHEMA_VERSION } from '../account/entries.js';
 import {
   type AccountLogEntry,
-  type DraftEntry,
+  type AccountLogSegmentKey,
+  type DraftLogEntry,
   formatSegmentKey,
   type JsonObject,
   type LogWriterId,
-  type SegmentKey,
 } from '../account/entry.js';
 import { requiresHomeNode } from '../account/home-only.js';
-import type { AccountView, RecordKind } from '../account/records.js';
+import type { AccountRecordKind, AccountView } from '../account/records.js';
 import type { Clock } from '../runtime/clock.js';
 import type { Logger } from '../runtime/logging/logger.js';
 import type { Random } from '../runtime/random.js';
-import type { Store, StoreOp } from '../runtime/store/store.js';
+import type { KeyValueStore, KeyValueWriteOp } from '../runtime/store/store.js';
 import { KeyedMutex } from '../runtime/waiting/keyed-mutex.js';
 import { Listeners } from '../runtime/waiting/listeners.js';
-import type { AccountLog, EntriesAppliedEvent, JournalItem, LeaseSource, WriteLease } from './account-log.js';
+import type {
+  AccountLog,
+  AccountLogEntriesAppliedEvent,
+  AccountLogJournalItem,
+  AccountLogWriteLeaseSource,
+  WriteLease,
+} from './account-log.js';
 import { OutdatedAccountRebuilder } from './account-rebuilder.js';
 import {
-  type AccountState,
+  type AccountLogSegmentState,
+  applyAccountLogEntriesInMemory,
+  createAccountLogSegmentState,
   createAccountStateOp,
-  createSegmentState,
-  type SegmentState,
-  stageEntries,
+  type InMemoryAccountLogState,
   takeIndexUpdateOps,
 } from './account-state.js';
 import { AccountSummaryReader } from './account-summaries.js';
 import { BlobReferenceIndex } from './blob-needs.js';
-import { TIMESTAMP_LEAD_MS_MAX } from './change-times.js';
-import { type ValidatedDraftEntry, validateDraftEntry } from './draft-check.js';
+import { UPDATE_TIME_CLOCK_LEAD_MS_MAX } from './change-times.js';
+import { type ValidatedDraftLogEntry, validateDraftEntry } from './draft-check.js';
 import { accountLogErrors } from './errors.js';
 import { FutureTimestampWarner } from './future-dates.js';
 import { ReplicationLogReader } from './log-reader.js';
 import { ACCOUNT_CACHE_BYTES_DEFAULT, bytesToCachedRecordCount } from './memory-bound.js';
-import { LOG_NAMESPACES } from './namespaces.js';
-import { LocalWriterJournal } from './own-journal.js';
-import { LogRowReader } from './rows.js';
-import { type AuthenticatedEntryBatch, authenticateEntryBatch, verifyChainContinuity } from './run-check.js';
+import { ACCOUNT_LOG_DB_NAMESPACE_SET } from './namespaces.js';
+import { OwnAccountLogWriteJournal } from './own-journal.js';
+import { AccountLogRowParser } from './rows.js';
+import { type AuthenticatedEntryBatch, authenticateLogEntryBatch, verifyChainContinuity } from './run-check.js';
 import {
+  type AccountLogSegmentPosition,
   assembleLogEntry,
   computeParentSegmentPositions,
-  decodeEntryPayload,
-  encodeEntry,
+  decodeLogEntryPayload,
+  encodeAccountLogEntry,
   extendChainHash,
-  type HashChainedEntry,
-  type SegmentEntryBatch,
-  type SegmentPosition,
+  type HashChainedLogEntry,
+  type LogSegmentEntryBatch,
   toHex,
   type VersionVector,
 } from './segment.js';
-import { OwnerAndSharingIndex, type SharedRecordRef } from './shareable.js';
-import type { SegmentAuthenticator } from './trust.js';
-import { AccountStateManager } from './working-memory.js';
+import { OwnerAndSharingIndex, type UserSharedItemRef } from './shareable.js';
+import type { AccountLogSegmentAuthenticator } from './trust.js';
+import { InMemoryAccountLogManager } from './working-memory.js';
 
 export interface AccountLogDeps {
-  store: Store;
+  store: KeyValueStore;
   clock: Clock;
   random: Random;
   log: Logger;
-  leases: LeaseSource;
-  trust: SegmentAuthenticator;
+  leases: AccountLogWriteLeaseSource;
+  trust: AccountLogSegmentAuthenticator;
   /** An erased account reads as empty, and entries that peers send for it are acknowledged and dropped. */
   isErased?: ((account: string) => boolean) | undefined;
   /** Returns extra operations to commit together with received entries that `node` wrote. */
-  withReceived?: (key: SegmentKey, node: string, entries: readonly AccountLogEntry[]) => StoreOp[];
+  withReceived?: (key: AccountLogSegmentKey, node: string, entries: readonly AccountLogEntry[]) => KeyValueWriteOp[];
 }
 
 export interface AccountLogOptions {
@@ -82,21 +88,21 @@ export interface AccountLogOptions {
 
 type Build = Parameters<AccountLog['append']>[1];
 
-function runBuild(build: Build, view: AccountView): { drafts: DraftEntry[]; also: StoreOp[] } {
+function runBuild(build: Build, view: AccountView): { drafts: DraftLogEntry[]; also: KeyValueWriteOp[] } {
   const result = build(view);
   return Array.isArray(result) ? { drafts: result, also: [] } : result;
 }
 
 export async function openAccountLog(deps: AccountLogDeps, options: AccountLogOptions): Promise<AccountLog> {
-  return new StoreAccountLog(deps, options, await LocalWriterJournal.open(deps));
+  return new StoreAccountLog(deps, options, await OwnAccountLogWriteJournal.open(deps));
 }
 
 class StoreAccountLog implements AccountLog {
   readonly needs: BlobReferenceIndex;
   readonly census: AccountSummaryReader;
-  private readonly rows: LogRowReader;
+  private readonly rows: AccountLogRowParser;
   private readonly reader: ReplicationLogReader;
-  private readonly memory: AccountStateManager;
+  private readonly memory: InMemoryAccountLogManager;
   private readonly shareable: OwnerAndSharingIndex;
   private readonly futureDates: FutureTimestampWarner;
   private readonly sealed = new Map<string, number>();
@@ -104,18 +110,18 @@ class StoreAccountLog implements AccountLog {
   private readonly unloaded = new Set<string>();
   /** Serialises the receiving of entries per segment. */
   private readonly segmentLocks = new KeyedMutex();
-  private readonly listeners = new Listeners<EntriesAppliedEvent>();
+  private readonly listeners = new Listeners<AccountLogEntriesAppliedEvent>();
 
   constructor(
     private readonly deps: AccountLogDeps,
     options: AccountLogOptions,
-    private readonly ownJournal: LocalWriterJournal,
+    private readonly ownJournal: OwnAccountLogWriteJournal,
   ) {
     const { isErased } = deps;
     this.futureDates = new FutureTimestampWarner(deps);
-    this.rows = new LogRowReader({ folder: options.folder });
+    this.rows = new AccountLogRowParser({ folder: options.folder });
     this.reader = new ReplicationLogReader({ store: deps.store, rows: this.rows, trust: deps.trust, isErased });
-    this.memory = new AccountStateManager(
+    this.memory = new InMemoryAccountLogManager(
       { store: deps.store, clock: deps.clock, log: deps.log, rows: this.rows, journal: ownJournal, isErased },
       { viewRecordsMax: options.viewRecordsMax ?? bytesToCachedRecordCount(ACCOUNT_CACHE_BYTES_DEFAULT) },
     );
@@ -152,7 +158,8 @@ class StoreAccountLog implements AccountLog {
       const lease = this.leaseFor(account);
       const { drafts, also } = runBuild(build, state.view);
       for (const op of also) {
-        if (LOG_NAMESPACES.has(op.ns)) throw new Error(`namespace ${op.ns} is reserved for the account log`);
+        if (ACCOUNT_LOG_DB_NAMESPACE_SET.has(op.ns))
+          throw new Error(`namespace ${op.ns} is reserved for the account log`);
       }
       if (lease.standIn !== undefined && drafts.some(requiresHomeNode)) throw accountLogErrors('home-only');
       const payloads = drafts.map(validateDraftEntry);
@@ -178,7 +185,7 @@ class StoreAccountLog implements AccountLog {
     build: Build,
     error: unknown,
   ): Promise<{ entries: AccountLogEntry[]; view: AccountView }> {
-    const checkEmpty = async (state: AccountState) => {
+    const checkEmpty = async (state: InMemoryAccountLogState) => {
       this.leaseFor(account);
       const { drafts, also } = runBuild(build, state.view);
       if (drafts.length + also.length > 0) throw error;
@@ -195,7 +202,7 @@ class StoreAccountLog implements AccountLog {
     return this.shareable.ownerOf(id);
   }
 
-  listedFor(whom: string, kind: RecordKind): AsyncIterable<SharedRecordRef> {
+  listedFor(whom: string, kind: AccountRecordKind): AsyncIterable<UserSharedItemRef> {
     return this.shareable.listedFor(whom, kind);
   }
 
@@ -208,15 +215,20 @@ class StoreAccountLog implements AccountLog {
     return [...new Set(segments.sort((a, b) => b.key.epoch - a.key.epoch).map(({ node }) => node))];
   }
 
-  read(key: SegmentKey, from: number, maxBytes: number, through?: number): Promise<SegmentEntryBatch | undefined> {
+  read(
+    key: AccountLogSegmentKey,
+    from: number,
+    maxBytes: number,
+    through?: number,
+  ): Promise<LogSegmentEntryBatch | undefined> {
     return this.reader.run(key, from, maxBytes, through);
   }
 
-  entry(key: SegmentKey, seq: number): Promise<AccountLogEntry | undefined> {
+  entry(key: AccountLogSegmentKey, seq: number): Promise<AccountLogEntry | undefined> {
     return this.reader.entry(key, seq);
   }
 
-  journal(writer: LogWriterId, position: number, limit: number): Promise<JournalItem[]> {
+  journal(writer: LogWriterId, position: number, limit: number): Promise<AccountLogJournalItem[]> {
     return this.reader.journal(writer, position, limit);
   }
 
@@ -228,15 +240,15 @@ class StoreAccountLog implements AccountLog {
     return this.reader.writers();
   }
 
-  async receive(run: SegmentEntryBatch): Promise<SegmentPosition> {
-    const offered = authenticateEntryBatch(this.deps.trust, run);
+  async receive(run: LogSegmentEntryBatch): Promise<AccountLogSegmentPosition> {
+    const offered = authenticateLogEntryBatch(this.deps.trust, run);
     // Acknowledge and drop the entries. A rejection would block the sender's journal for all other accounts.
     if (this.deps.isErased?.(run.key.account)) return { seq: offered.head.seq, hash: offered.head.hash };
     const take = () => this.memory.work(offered.key.account, (state) => this.storeBatch(state, offered));
     return this.segmentLocks.take(offered.text, take);
   }
 
-  async seal(account: string): Promise<SegmentPosition | undefined> {
+  async seal(account: string): Promise<AccountLogSegmentPosition | undefined> {
     return this.memory.work(account, async (state) => {
       const own = [...state.segments.values()].filter((segment) => segment.key.writer === this.writer);
       const segment = own.sort((a, b) => a.key.epoch - b.key.epoch).at(-1);
@@ -272,7 +284,7 @@ class StoreAccountLog implements AccountLog {
       state.clock.keepPace();
       // Skip ahead by the maximum lead, because the change timestamps that the former home node showed to clients may
       // exceed those of its log entries.
-      this.times.next(state.clock.lastMs + TIMESTAMP_LEAD_MS_MAX + 1);
+      this.times.next(state.clock.lastMs + UPDATE_TIME_CLOCK_LEAD_MS_MAX + 1);
       const applied = this.memory.nextApplied(state);
       state.view.bumpHistories(applied);
       const ops = [...takeIndexUpdateOps(state), createAccountStateOp(state, applied)];
@@ -280,7 +292,7 @@ class StoreAccountLog implements AccountLog {
     });
   }
 
-  onApplied(listener: (applied: EntriesAppliedEvent) => void): () => void {
+  onApplied(listener: (applied: AccountLogEntriesAppliedEvent) => void): () => void {
     return this.listeners.add(listener);
   }
 
@@ -292,18 +304,18 @@ class StoreAccountLog implements AccountLog {
     return lease;
   }
 
-  private stageOwn(state: AccountState, lease: WriteLease, payloads: ValidatedDraftEntry[]) {
-    const key: SegmentKey = { account: state.account, epoch: lease.epoch, writer: this.writer };
+  private stageOwn(state: InMemoryAccountLogState, lease: WriteLease, payloads: ValidatedDraftLogEntry[]) {
+    const key: AccountLogSegmentKey = { account: state.account, epoch: lease.epoch, writer: this.writer };
     const segment = state.segments.get(formatSegmentKey(key)) ?? this.openSegment(state, key, lease);
-    const chained: HashChainedEntry[] = [];
+    const chained: HashChainedLogEntry[] = [];
     let { seq, hash } = segment.chain;
     for (const draft of payloads) {
       const envelope = { seq: ++seq, time: state.clock.tick(), type: draft.type, version: LOG_ENTRY_SCHEMA_VERSION };
-      const bytes = encodeEntry(envelope, draft.bytes);
+      const bytes = encodeAccountLogEntry(envelope, draft.bytes);
       hash = extendChainHash(hash, bytes);
       // Decode the payload from its bytes, so that this node applies exactly what other nodes will.
       chained.push({
-        entry: assembleLogEntry(key, envelope, decodeEntryPayload(draft.bytes) as JsonObject),
+        entry: assembleLogEntry(key, envelope, decodeLogEntryPayload(draft.bytes) as JsonObject),
         bytes,
         hash,
       });
@@ -311,17 +323,21 @@ class StoreAccountLog implements AccountLog {
     const entries = chained.map(({ entry }) => entry);
     const applied = this.memory.nextApplied(state);
     const journal = this.ownJournal.add(entries, applied);
-    const { ops, needed } = stageEntries(state, segment, chained, applied);
+    const { ops, needed } = applyAccountLogEntriesInMemory(state, segment, chained, applied);
     return { segment, entries, ops: ops.concat(journal), needed };
   }
 
-  private openSegment(state: AccountState, key: SegmentKey, lease: WriteLease): SegmentState {
+  private openSegment(
+    state: InMemoryAccountLogState,
+    key: AccountLogSegmentKey,
+    lease: WriteLease,
+  ): AccountLogSegmentState {
     const known = [...state.segments.values()].map(({ key, base, chain }) => ({
       key,
       base,
       position: { seq: chain.seq, hash: toHex(chain.hash) },
     }));
-    return createSegmentState(key, {
+    return createAccountLogSegmentState(key, {
       lease: lease.token,
       node: this.deps.trust.self,
       base: computeParentSegmentPositions(known),
@@ -329,7 +345,10 @@ class StoreAccountLog implements AccountLog {
   }
 
   /** Stores a batch whose lease and head have been verified. The caller holds the segment's lock. */
-  private async storeBatch(state: AccountState, run: AuthenticatedEntryBatch): Promise<SegmentPosition> {
+  private async storeBatch(
+    state: InMemoryAccountLogState,
+    run: AuthenticatedEntryBatch,
+  ): Promise<AccountLogSegmentPosition> {
     let segment = state.segments.get(run.text);
     // Wait for pending commits, since the comparison reads entries from disk.
     await segment?.committed;
@@ -346,7 +365,8 @@ class StoreAccountLog implements AccountLog {
     }
     this.memory.assertCurrent(state);
     segment =
-      state.segments.get(run.text) ?? createSegmentState(run.key, { lease: run.lease, node: run.node, base: run.base });
+      state.segments.get(run.text) ??
+      createAccountLogSegmentState(run.key, { lease: run.lease, node: run.node, base: run.base });
     const fresh = this.deps.isErased?.(account) ? [] : decision.fresh;
     if (fresh.length > 0) {
       const target = segment;
@@ -355,7 +375,9 @@ class StoreAccountLog implements AccountLog {
       const entries = fresh.map(({ entry }) => entry);
       const also = this.deps.withReceived?.(run.key, run.node, entries) ?? [];
       const applied = this.memory.nextApplied(state);
-      const { ops, needed } = this.memory.whole(() => stageEntries(state, target, fresh, applied, run.headToken));
+      const { ops, needed } = this.memory.whole(() =>
+        applyAccountLogEntriesInMemory(state, target, fresh, applied, run.headToken),
+      );
       this.needs.tell(needed);
       await this.memory.commit(state, target, [...ops, ...also]);
       this.emit({ account, entries, own: false });
@@ -363,7 +385,7 @@ class StoreAccountLog implements AccountLog {
     return { seq: segment.chain.seq, hash: toHex(segment.chain.hash) };
   }
 
-  private emit(applied: EntriesAppliedEvent): void {
+  private emit(applied: AccountLogEntriesAppliedEvent): void {
     // The change is already saved, so a listener's error must not fail the append.
     this.listeners.tell(applied, (error) =>
       this.deps.log.error({ account: applied.account, err: error }, 'a listener of the account log failed'),

@@ -3,13 +3,13 @@
  * number of tracked records.
  */
 import type { AccountViewChangeFeed, ChangedHistoryItemIds, HistoryItemLocation } from '../account/changes.js';
-import { isHistoryItemKind, type RecordIndex } from './record-index.js';
+import { type AccountRecordIndex, isHistoryItemKind } from './record-index.js';
 
 export class ViewChangeTracker implements AccountViewChangeFeed {
   private readonly itemSubscribers = new Map<string, ChangedHistoryItemIds[]>();
   private readonly jobSubscribers: Set<string>[] = [];
 
-  constructor(private readonly outlines: RecordIndex) {}
+  constructor(private readonly outlines: AccountRecordIndex) {}
 
   get isFollowed(): boolean {
     return this.itemSubscribers.size > 0 || this.jobSubscribers.length > 0;

@@ -8,21 +8,21 @@
 import type { AccountViewChangeFeed } from '../account/changes.js';
 import type { JsonObject, WriteStamp } from '../account/entry.js';
 import type { JobOutputFiles } from '../account/kind.js';
-import { RECORD_KIND_DEFINITIONS } from '../account/kinds.js';
-import type { RecordPatch, StoredRecord } from '../account/patch.js';
+import { ACCOUNT_RECORD_KIND_DEFINITIONS } from '../account/kinds.js';
+import type { AccountRecordPatch, StampedAccountRecord } from '../account/patch.js';
 import type {
+  AccountRecordKind,
+  AccountRecordsByKind,
   AccountView,
   CollectionRecord,
   DatasetRecord,
   JobRecord,
-  RecordKind,
-  RecordsByKind,
 } from '../account/records.js';
 import { canonicalJson, deepFreeze } from './canonical.js';
 import type { ChangeTimestampSource } from './change-times.js';
 import { FutureTimestampMask } from './future-timestamp-mask.js';
 import { mergePatch, toPlainRecord } from './merge.js';
-import { isHistoryItemKind, RecordIndex, type RecordSummary, summariseRecord } from './record-index.js';
+import { AccountRecordIndex, type AccountRecordSummary, isHistoryItemKind, summariseRecord } from './record-index.js';
 import { ViewChangeTracker } from './view-change-tracker.js';
 
 /** Default number of cached records above which saved ones are evicted. */
@@ -36,28 +36,28 @@ const FOLLOWED_PER_RECORD = 5;
  * Revision kinds, whose last record is the current one. They are listed in log order, because ids depend on node
  * clocks.
  */
-const REVISIONS: ReadonlySet<RecordKind> = new Set(['workflowVersion', 'pageRevision', 'visualizationRevision']);
+const REVISIONS: ReadonlySet<AccountRecordKind> = new Set(['workflowVersion', 'pageRevision', 'visualizationRevision']);
 
 interface Slot {
-  record: StoredRecord;
-  plain?: RecordsByKind[RecordKind];
+  record: StampedAccountRecord;
+  plain?: AccountRecordsByKind[AccountRecordKind];
   /** The number of the batch that writes the record; 0 when it was read from the disk. */
   batch: number;
 }
 
 /** Index changes that must be written together with the changed records. */
-export interface PendingIndexUpdates {
-  outlines: Map<string, Map<string, RecordSummary>>;
+export interface PendingAccountIndexUpdates {
+  outlines: Map<string, Map<string, AccountRecordSummary>>;
   /** The last change time of each affected history and collection, keyed by `kind/id`. */
   times: Map<string, number>;
 }
 
 /** The persisted data from which an account's view is opened. */
 export interface PersistedAccountViewData {
-  outlines: RecordIndex;
+  outlines: AccountRecordIndex;
   times: Map<string, number>;
   /** Reads an indexed record. Throws if it is missing. */
-  read: (kind: string, id: string) => StoredRecord;
+  read: (kind: string, id: string) => StampedAccountRecord;
 }
 
 export class MaterialisedAccountView implements AccountView {
@@ -65,10 +65,10 @@ export class MaterialisedAccountView implements AccountView {
   private readonly slots = new Map<string, Map<string, Slot>>();
   private loaded = 0;
   private recordsMax = RECORDS_MAX;
-  private outlines = new RecordIndex();
+  private outlines = new AccountRecordIndex();
   private changeTracker: ViewChangeTracker | undefined;
   private times = new Map<string, number>();
-  private news: PendingIndexUpdates = { outlines: new Map(), times: new Map() };
+  private news: PendingAccountIndexUpdates = { outlines: new Map(), times: new Map() };
   private read: PersistedAccountViewData['read'] | undefined;
   /** The number of the batch that receives new changes. The store saves batches in order. */
   private batch = 1;
@@ -82,7 +82,7 @@ export class MaterialisedAccountView implements AccountView {
 
   constructor(
     readonly account: string,
-    records: Iterable<StoredRecord> = [],
+    records: Iterable<StampedAccountRecord> = [],
   ) {
     const all = [...records];
     for (const record of all) this.put(deepFreeze(record));
@@ -140,18 +140,18 @@ export class MaterialisedAccountView implements AccountView {
     return this.changeTracker;
   }
 
-  get<K extends RecordKind>(kind: K, id: string): RecordsByKind[K] | undefined {
+  get<K extends AccountRecordKind>(kind: K, id: string): AccountRecordsByKind[K] | undefined {
     if (this.successor) return this.successor.get(kind, id);
     const outline = this.outlines.get(kind, id);
     if (outline === undefined || outline.hidden) return undefined;
-    return this.plain(kind, outline) as RecordsByKind[K];
+    return this.plain(kind, outline) as AccountRecordsByKind[K];
   }
 
-  *list<K extends RecordKind>(kind: K): Iterable<RecordsByKind[K]> {
+  *list<K extends AccountRecordKind>(kind: K): Iterable<AccountRecordsByKind[K]> {
     if (this.successor) return yield* this.successor.list(kind);
     const ids = REVISIONS.has(kind) ? this.inLogOrder(kind) : this.outlines.inOrder(kind);
     const length = ids.length;
-    for (let index = 0; index < length; index++) yield this.get(kind, ids[index] as string) as RecordsByKind[K];
+    for (let index = 0; index < length; index++) yield this.get(kind, ids[index] as string) as AccountRecordsByKind[K];
   }
 
   items(history: string): { datasets: DatasetRecord[]; collections: CollectionRecord[] } {
@@ -212,7 +212,7 @@ export class MaterialisedAccountView implements AccountView {
   }
 
   /** Yields every stored record, unordered. Complete only for a view that is entirely in memory. */
-  *stored(): Iterable<StoredRecord> {
+  *stored(): Iterable<StampedAccountRecord> {
     for (const slots of this.slots.values()) for (const slot of slots.values()) yield slot.record;
   }
 
@@ -223,12 +223,12 @@ export class MaterialisedAccountView implements AccountView {
     return dependents.filter((name) => name.startsWith('dataset/')).map((name) => name.slice('dataset/'.length));
   }
 
-  storedOf(kind: string, id: string): StoredRecord | undefined {
+  storedOf(kind: string, id: string): StampedAccountRecord | undefined {
     return this.slot(kind, id)?.record;
   }
 
   /** Merges a patch. Returns the record when the patch changed it. */
-  apply(patch: RecordPatch, stamp: WriteStamp, applied: number): StoredRecord | undefined {
+  apply(patch: AccountRecordPatch, stamp: WriteStamp, applied: number): StampedAccountRecord | undefined {
     const before = this.storedOf(patch.kind, patch.id);
     const merged = mergePatch(before, patch, stamp);
     if (merged === before) return undefined;
@@ -246,7 +246,7 @@ export class MaterialisedAccountView implements AccountView {
   }
 
   /** Returns and clears the pending index changes. Call `saved` once they are on disk. */
-  takeNews(): PendingIndexUpdates {
+  takeNews(): PendingAccountIndexUpdates {
     const { news } = this;
     this.news = { outlines: new Map(), times: new Map() };
     this.batch += 1;
@@ -259,7 +259,7 @@ export class MaterialisedAccountView implements AccountView {
     this.trim();
   }
 
-  private inLogOrder(kind: RecordKind): string[] {
+  private inLogOrder(kind: AccountRecordKind): string[] {
     const stamped = this.outlines.inOrder(kind).map((id) => ({ id, stamp: this.storedOf(kind, id)?.created ?? '' }));
     return stamped.sort((a, b) => Number(a.stamp > b.stamp) - Number(a.stamp < b.stamp)).map(({ id }) => id);
   }
@@ -275,7 +275,7 @@ export class MaterialisedAccountView implements AccountView {
     return this.cacheRecord(this.read(kind, id), 0);
   }
 
-  private cacheRecord(record: StoredRecord, batch: number): Slot {
+  private cacheRecord(record: StampedAccountRecord, batch: number): Slot {
     let ofKind = this.slots.get(record.kind);
     if (!ofKind) {
       ofKind = new Map();
@@ -303,15 +303,15 @@ export class MaterialisedAccountView implements AccountView {
     this.pinned = this.loaded;
   }
 
-  private put(record: StoredRecord): void {
+  private put(record: StampedAccountRecord): void {
     this.cacheRecord(record, this.batch);
     this.reindex(record);
     if (record.kind !== 'job' || record.best.outcome === undefined) return;
     // Reindex the job's output datasets, whose content comes from its outcome.
-    for (const id of this.madeBy(record.id)) this.reindex(this.storedOf('dataset', id) as StoredRecord);
+    for (const id of this.madeBy(record.id)) this.reindex(this.storedOf('dataset', id) as StampedAccountRecord);
   }
 
-  private reindex(record: StoredRecord): void {
+  private reindex(record: StampedAccountRecord): void {
     const { kind, id } = record;
     const outline = summariseRecord(
       record,
@@ -319,7 +319,7 @@ export class MaterialisedAccountView implements AccountView {
     );
     if (!this.outlines.set(kind, outline)) return;
     const { outlines } = this.news;
-    const ofKind = outlines.get(kind) ?? new Map<string, RecordSummary>();
+    const ofKind = outlines.get(kind) ?? new Map<string, AccountRecordSummary>();
     outlines.set(kind, ofKind.set(id, outline));
   }
 
@@ -343,7 +343,7 @@ export class MaterialisedAccountView implements AccountView {
   }
 
   /** Marks an item's former history as changed. An item can move if two writers created it with the same id. */
-  private touchFormerHistory({ kind, id, last }: StoredRecord, applied: number): void {
+  private touchFormerHistory({ kind, id, last }: StampedAccountRecord, applied: number): void {
     const history = last.history?.[1];
     if (!isHistoryItemKind(kind) || typeof history !== 'string') return;
     this.changeTracker?.note(kind, id, history);
@@ -363,19 +363,19 @@ export class MaterialisedAccountView implements AccountView {
     if (slot) slot.plain = undefined;
   }
 
-  private plain(kind: RecordKind, outline: RecordSummary): RecordsByKind[RecordKind] {
+  private plain(kind: AccountRecordKind, outline: AccountRecordSummary): AccountRecordsByKind[AccountRecordKind] {
     const slot = this.slot(kind, outline.id);
     if (slot === undefined) throw new Error(`${kind} ${outline.id} is indexed but has no record`);
     if (slot.plain === undefined) {
       const plain = toPlainRecord(slot.record) as JsonObject;
       plain.applied = this.shownTimes.notBefore(this.getAppliedTime(slot.record, outline), Number(plain.writtenAt));
       // Entries are validated before they are applied, so a created record has its kind's shape.
-      slot.plain = deepFreeze(plain) as unknown as RecordsByKind[RecordKind];
+      slot.plain = deepFreeze(plain) as unknown as AccountRecordsByKind[AccountRecordKind];
     }
     return slot.plain;
   }
 
-  private getAppliedTime({ kind, id, applied }: StoredRecord, { from = [] }: RecordSummary): number {
+  private getAppliedTime({ kind, id, applied }: StampedAccountRecord, { from = [] }: AccountRecordSummary): number {
     if (kind !== 'dataset') return Math.max(this.shownTimes.of(applied), this.getChangeTime(`${kind}/${id}`));
     const sources = from.map((name) => {
       const [sourceKind, sourceId] = name.split('/') as [string, string];
@@ -388,20 +388,20 @@ export class MaterialisedAccountView implements AccountView {
   get appliedMax(): number {
     let max = 0;
     for (const { applied } of this.stored()) max = Math.max(max, applied);
-    for (const kind of Object.keys(RECORD_KIND_DEFINITIONS) as RecordKind[])
+    for (const kind of Object.keys(ACCOUNT_RECORD_KIND_DEFINITIONS) as AccountRecordKind[])
       for (const { applied } of this.list(kind)) max = Math.max(max, applied);
     return max;
   }
 
   /** @deprecated Kept for programs written against 0.1.0. Sets a record's change timestamp. */
-  bump(kind: RecordKind, id: string, applied: number): StoredRecord {
+  bump(kind: AccountRecordKind, id: string, applied: number): StampedAccountRecord {
     const record = this.storedOf(kind, id);
     if (!record) throw new Error(`no ${kind} ${id}`);
     return this.replace({ ...record, applied });
   }
 
   /** @deprecated Kept for programs written against 0.1.0. Sets a record without merging. */
-  replace(record: StoredRecord): StoredRecord {
+  replace(record: StampedAccountRecord): StampedAccountRecord {
     this.put(deepFreeze(record));
     this.touch(record.kind, record.id, record.applied, new Set());
     return record;
@@ -411,7 +411,7 @@ export class MaterialisedAccountView implements AccountView {
 /** Returns canonical JSON of all visible records, without `applied`. It is equal on all nodes with the same entries. */
 export function viewToCanonicalJson(view: AccountView): string {
   const visible: JsonObject = {};
-  for (const kind of Object.keys(RECORD_KIND_DEFINITIONS) as RecordKind[]) {
+  for (const kind of Object.keys(ACCOUNT_RECORD_KIND_DEFINITIONS) as AccountRecordKind[]) {
     const records: JsonObject = {};
     for (const { applied: _, ...record } of view.list(kind)) records[record.id] = record as unknown as JsonObject;
     visible[kind] = records;

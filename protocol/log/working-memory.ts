@@ -7,13 +7,13 @@
  */
 import type { Clock } from '../runtime/clock.js';
 import type { Logger } from '../runtime/logging/logger.js';
-import type { Store, StoreOp } from '../runtime/store/store.js';
-import { type AccountAccessMode, AccountCache } from './account-cache.js';
-import type { AccountState, SegmentState } from './account-state.js';
+import type { KeyValueStore, KeyValueWriteOp } from '../runtime/store/store.js';
+import { AccountCache, type AccountCacheLoadReason } from './account-cache.js';
+import type { AccountLogSegmentState, InMemoryAccountLogState } from './account-state.js';
 import type { ChangeTimestampSource } from './change-times.js';
 import { accountLogErrors } from './errors.js';
-import { createJournalEndOp, type LocalWriterJournal } from './own-journal.js';
-import type { LogRowReader } from './rows.js';
+import { createWriterJournalPositionOp, type OwnAccountLogWriteJournal } from './own-journal.js';
+import type { AccountLogRowParser } from './rows.js';
 
 /** Maximum attempts per operation. A retry happens only after another failed write. */
 const ATTEMPTS_MAX = 20;
@@ -23,16 +23,16 @@ const ACCOUNT_ID = /^[0-9a-f]{16}$/;
 /** Thrown to restart an operation whose account state was discarded during an await. */
 class StaleStateError extends Error {}
 
-export interface AccountStateManagerDeps {
-  store: Store;
+export interface InMemoryAccountLogManagerDeps {
+  store: KeyValueStore;
   clock: Clock;
   log: Logger;
-  rows: LogRowReader;
-  journal: LocalWriterJournal;
+  rows: AccountLogRowParser;
+  journal: OwnAccountLogWriteJournal;
   isErased?: ((account: string) => boolean) | undefined;
 }
 
-export class AccountStateManager {
+export class InMemoryAccountLogManager {
   private readonly cache: AccountCache;
   private readonly running = new Set<Promise<unknown>>();
   private readonly unsubscribe: () => void;
@@ -41,7 +41,7 @@ export class AccountStateManager {
   private stopped = false;
 
   constructor(
-    private readonly deps: AccountStateManagerDeps,
+    private readonly deps: InMemoryAccountLogManagerDeps,
     options: { viewRecordsMax: number },
   ) {
     const { store, clock, log, rows, isErased } = deps;
@@ -77,12 +77,12 @@ export class AccountStateManager {
     return this.cache.times;
   }
 
-  nextApplied(state: AccountState): number {
+  nextApplied(state: InMemoryAccountLogState): number {
     return this.cache.nextApplied(state);
   }
 
   /** Call after an await. Restarts the operation if the state was discarded meanwhile. */
-  assertCurrent(state: AccountState): void {
+  assertCurrent(state: InMemoryAccountLogState): void {
     if (!this.cache.isCurrent(state)) throw new StaleStateError();
   }
 
@@ -90,7 +90,11 @@ export class AccountStateManager {
    * Loads and pins an account's state, and runs the callback. The state is guaranteed current until the callback's
    * first await.
    */
-  work<T>(account: string, run: (state: AccountState) => Promise<T>, purpose: AccountAccessMode = 'write'): Promise<T> {
+  work<T>(
+    account: string,
+    run: (state: InMemoryAccountLogState) => Promise<T>,
+    purpose: AccountCacheLoadReason = 'write',
+  ): Promise<T> {
     const promise = this.tryWork(account, run, purpose);
     const settled = promise.then(
       () => {},
@@ -111,7 +115,11 @@ export class AccountStateManager {
     }
   }
 
-  async commit(state: AccountState, segment: SegmentState | undefined, ops: StoreOp[]): Promise<void> {
+  async commit(
+    state: InMemoryAccountLogState,
+    segment: AccountLogSegmentState | undefined,
+    ops: KeyValueWriteOp[],
+  ): Promise<void> {
     const committed = this.deps.store.commit(ops);
     if (segment) {
       segment.committed = committed;
@@ -139,8 +147,8 @@ export class AccountStateManager {
 
   private async tryWork<T>(
     account: string,
-    run: (state: AccountState) => Promise<T>,
-    purpose: AccountAccessMode,
+    run: (state: InMemoryAccountLogState) => Promise<T>,
+    purpose: AccountCacheLoadReason,
   ): Promise<T> {
     if (this.stopped) throw accountLogErrors('stopped');
     if (!ACCOUNT_ID.test(account)) throw new Error(`not an account id: ${account}`);
@@ -170,7 +178,7 @@ export class AccountStateManager {
   private async recover(): Promise<void> {
     const { store, log, journal } = this.deps;
     const writer = await journal.drawWriter();
-    await store.commit([createJournalEndOp(writer, 0)]);
+    await store.commit([createWriterJournalPositionOp(writer, 0)]);
     // Accounts loaded before the store reopened may lack a batch that did reach the disk.
     this.cache.forget();
     journal.goOnAs(writer);

@@ -9,14 +9,14 @@ import { defineCall } from '../wire/rpc.js';
 import { type MemberAnnouncement, peerFailureAccusationSchema } from './announcement.js';
 
 /** Number of hash buckets that are compared separately, so that one change does not transfer the whole list. */
-export const ANNOUNCEMENT_BUCKET_COUNT = 64;
+export const NODE_ANNOUNCEMENT_SYNC_BUCKETS = 64;
 /** Maximum total length of the announcements in one response. */
 const RESPONSE_CHARS_MAX = 512 * 1024;
 
 const token = z.string().min(1).max(8192);
 const accusations = z.array(peerFailureAccusationSchema).max(2000);
 
-export const syncAnnouncementsCall = defineCall({
+export const syncNodeAnnouncementsCall = defineCall({
   protocol: 'members',
   name: 'standings',
   request: z.object({
@@ -24,7 +24,7 @@ export const syncAnnouncementsCall = defineCall({
     announcement: token,
     accusations,
     /** The digest of each of the caller's buckets of announcements. */
-    groups: z.array(z.string().max(16)).length(ANNOUNCEMENT_BUCKET_COUNT),
+    groups: z.array(z.string().max(16)).length(NODE_ANNOUNCEMENT_SYNC_BUCKETS),
   }),
   response: z.object({
     announcements: z.array(token).max(10_000),
@@ -56,10 +56,10 @@ class Group {
   }
 }
 
-export class MemberAnnouncementStore {
+export class SignedNodeAnnouncementStore {
   private readonly heard = new Map<string, SignedAnnouncement>();
   private readonly tokens = new Set<string>();
-  private readonly grouped = Array.from({ length: ANNOUNCEMENT_BUCKET_COUNT }, () => new Group());
+  private readonly grouped = Array.from({ length: NODE_ANNOUNCEMENT_SYNC_BUCKETS }, () => new Group());
 
   get(peer: string): MemberAnnouncement | undefined {
     return this.heard.get(peer)?.announcement;
@@ -109,7 +109,7 @@ export class MemberAnnouncementStore {
 }
 
 function groupOf(peer: string): number {
-  return (createHash('sha256').update(peer).digest()[0] ?? 0) % ANNOUNCEMENT_BUCKET_COUNT;
+  return (createHash('sha256').update(peer).digest()[0] ?? 0) % NODE_ANNOUNCEMENT_SYNC_BUCKETS;
 }
 
 /**

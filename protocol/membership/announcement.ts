@@ -8,7 +8,7 @@ import { networkNameSchema } from '../trust/credential.js';
 import { peerIdSchema, type Signer } from '../trust/identity.js';
 import { signToken, verifySignedToken } from '../trust/signed.js';
 import { GOSSIP_BYTES_MAX } from '../wire/limits.js';
-import { membershipErrors } from './errors.js';
+import { membershipGossipErrors } from './errors.js';
 import { NODE_STATES } from './heartbeat.js';
 
 const KIND = 'announcement';
@@ -46,7 +46,7 @@ export interface MemberAnnouncement extends Omit<AnnouncementPayload, 'network'>
   peer: string;
 }
 
-export function issueAnnouncement(signer: Signer, fields: AnnouncementPayload): string {
+export function issueMembershipAnnouncement(signer: Signer, fields: AnnouncementPayload): string {
   return signToken(signer, KIND, announcementSchema.parse(fields));
 }
 
@@ -58,7 +58,7 @@ export function issueAnnouncement(signer: Signer, fields: AnnouncementPayload): 
 export function verifyMemberAnnouncement(token: string, network: string): MemberAnnouncement {
   const { payload, signer } = verifySignedToken(token, KIND, announcementSchema);
   const { network: found, ...fields } = payload;
-  if (found !== network) throw membershipErrors('malformed-change', { reason: 'it belongs to another network' });
+  if (found !== network) throw membershipGossipErrors('malformed-change', { reason: 'it belongs to another network' });
   return { peer: signer, ...fields };
 }
 
@@ -102,11 +102,11 @@ export function decodeMembershipGossip(bytes: Uint8Array): MembershipGossipMessa
   try {
     value = JSON.parse(Buffer.from(bytes).toString('utf8'));
   } catch {
-    throw membershipErrors('malformed-change', { reason: 'it is not JSON' });
+    throw membershipGossipErrors('malformed-change', { reason: 'it is not JSON' });
   }
   const parsed = changeSchema.safeParse(value);
   if (parsed.success) return parsed.data;
-  throw membershipErrors('malformed-change', { reason: parsed.error.issues[0]?.message ?? 'not valid' });
+  throw membershipGossipErrors('malformed-change', { reason: parsed.error.issues[0]?.message ?? 'not valid' });
 }
 
 /**

@@ -15,7 +15,12 @@
  * cannot follow its decisions.
  */
 import type { PeerFailureAccusation } from './announcement.js';
-import { createLocalTimerHealth, type Liveness, type LocalTimerHealth, updateLocalTimerHealth } from './liveness.js';
+import {
+  createProcessTimerPunctuality,
+  type Liveness,
+  type ProcessTimerPunctuality,
+  updateProcessTimerPunctuality,
+} from './liveness.js';
 
 /** How often `tick` is called, ms. */
 export const FAILURE_DETECTOR_TICK_MS = 250;
@@ -116,7 +121,7 @@ export class FailureDetector {
   private contacts: ReadonlySet<string> = new Set();
   /** Contacts already probed in this round. */
   private readonly visited = new Set<string>();
-  private observer: LocalTimerHealth;
+  private observer: ProcessTimerPunctuality;
   private localMs = 0;
   private probedAt = 0;
   private answeredAt = 0;
@@ -129,7 +134,7 @@ export class FailureDetector {
     private readonly options: FailureDetectorOptions,
     nowMs: number,
   ) {
-    this.observer = createLocalTimerHealth(nowMs);
+    this.observer = createProcessTimerPunctuality(nowMs);
   }
 
   /** Whether an announcement is newer than the known one. The gossip validator relays only those that are. */
@@ -236,7 +241,7 @@ export class FailureDetector {
    */
   tick(nowMs: number): FailureDetectorAction[] {
     const elapsedMs = nowMs - this.observer.tickAt;
-    this.observer = updateLocalTimerHealth(this.observer, nowMs, FAILURE_DETECTOR_TICK_MS);
+    this.observer = updateProcessTimerPunctuality(this.observer, nowMs, FAILURE_DETECTOR_TICK_MS);
     this.localMs += Math.min(elapsedMs, 1.5 * FAILURE_DETECTOR_TICK_MS);
     const effects = this.warn(nowMs);
     if (this.localMs - this.probedAt >= PROBE_EVERY_MS) {
@@ -273,7 +278,7 @@ export class FailureDetector {
   }
 
   /** This process's local health: how punctually its timers fire. */
-  get health(): LocalTimerHealth {
+  get health(): ProcessTimerPunctuality {
     return this.observer;
   }
 

@@ -1,7 +1,7 @@
 /** Errors for invalid membership gossip. */
 import { defineErrors } from '../runtime/errors.js';
 
-export const membershipErrors = defineErrors('membership', {
+export const membershipGossipErrors = defineErrors('membership', {
   'malformed-digest': {
     kind: 'untrusted',
     say: 'A heartbeat cannot be read: {reason}.',

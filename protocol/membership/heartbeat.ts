@@ -3,10 +3,10 @@
  * from others. It carries only hints, so losing one is harmless.
  */
 import { z } from 'zod';
-import { locationSchema, timeSchema } from '../trust/credential.js';
+import { geoCoordinatesSchema, timestampMsSchema } from '../trust/credential.js';
 import { peerIdSchema } from '../trust/identity.js';
 import { CLOCK_SKEW_MAX_MS, GOSSIP_HEARTBEAT_BYTES_MAX } from '../wire/limits.js';
-import { membershipErrors } from './errors.js';
+import { membershipGossipErrors } from './errors.js';
 
 /** The states that a node reports for itself. Its liveness is determined by its peers (liveness.ts). */
 export const NODE_STATES = ['joining', 'serving', 'draining', 'drained'] as const;
@@ -26,7 +26,7 @@ export const gossipHeartbeatSchema = z.object({
     .url({ protocol: /^https?$/ })
     .max(300)
     .nullable(),
-  location: locationSchema.nullable(),
+  location: geoCoordinatesSchema.nullable(),
   /** Maximum number of concurrent jobs. */
   slots: count,
   queued: count,
@@ -38,7 +38,7 @@ export const gossipHeartbeatSchema = z.object({
   version: z.string().min(1).max(40),
   hearsCoordinator: z.boolean(),
   /** Milliseconds since 1970 by the sender's clock. */
-  sentAt: timeSchema,
+  sentAt: timestampMsSchema,
   /** Set if the sender uses announcements (announcement.ts) and needs no heartbeats. Older versions omit it. */
   announces: z.boolean().optional(),
 });
@@ -56,7 +56,7 @@ export function encodeHeartbeat(digest: GossipHeartbeat): Uint8Array {
  * @throws `membership/malformed-digest`
  */
 export function decodeHeartbeat(bytes: Uint8Array): GossipHeartbeat {
-  const malformed = (reason: string) => membershipErrors('malformed-digest', { reason });
+  const malformed = (reason: string) => membershipGossipErrors('malformed-digest', { reason });
   if (bytes.byteLength > GOSSIP_HEARTBEAT_BYTES_MAX) throw malformed(`it is too large (${bytes.byteLength} bytes)`);
   let value: unknown;
   try {

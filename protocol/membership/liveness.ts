@@ -25,7 +25,7 @@ export interface LivenessParameters {
 }
 
 /** How punctually this process's timers fire. A `score` of 0 is healthy. */
-export interface LocalTimerHealth {
+export interface ProcessTimerPunctuality {
   score: number;
   /** Monotonic time of the last tick. */
   tickAt: number;
@@ -40,12 +40,16 @@ export function getLivenessTimeouts(members: number): LivenessParameters {
   return { timeoutMs, suspicionMs: timeoutMs };
 }
 
-export function createLocalTimerHealth(nowMs: number): LocalTimerHealth {
+export function createProcessTimerPunctuality(nowMs: number): ProcessTimerPunctuality {
   return { score: 0, tickAt: nowMs, lateAt: nowMs };
 }
 
 /** Updates the local health score on each tick of a timer with period `intervalMs`. */
-export function updateLocalTimerHealth(health: LocalTimerHealth, nowMs: number, intervalMs: number): LocalTimerHealth {
+export function updateProcessTimerPunctuality(
+  health: ProcessTimerPunctuality,
+  nowMs: number,
+  intervalMs: number,
+): ProcessTimerPunctuality {
   const lateMs = nowMs - health.tickAt - intervalMs;
   if (lateMs <= intervalMs / 2) return { ...health, score: Math.max(0, health.score - 1), tickAt: nowMs };
   const missed = 1 + Math.floor(lateMs / intervalMs);
@@ -57,7 +61,7 @@ export function assessLiveness(
   heardAt: number,
   nowMs: number,
   parameters: LivenessParameters,
-  observer: LocalTimerHealth,
+  observer: ProcessTimerPunctuality,
 ): LivenessAssessment {
   const silentMs = Math.max(0, nowMs - heardAt);
   // Count only the silence since this process last lagged.

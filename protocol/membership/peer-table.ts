@@ -4,17 +4,17 @@
  */
 import type { Logger } from '../runtime/logging/logger.js';
 import { Listeners } from '../runtime/waiting/listeners.js';
-import { PEERS_MAX } from '../wire/limits.js';
+import { TRACKED_PEERS_MAX } from '../wire/limits.js';
 import { type GossipHeartbeat, isNewerHeartbeat } from './heartbeat.js';
 import {
   assessLiveness,
-  createLocalTimerHealth,
+  createProcessTimerPunctuality,
   getLivenessTimeouts,
   type Liveness,
   type LivenessAssessment,
   type LivenessParameters,
-  type LocalTimerHealth,
-  updateLocalTimerHealth,
+  type ProcessTimerPunctuality,
+  updateProcessTimerPunctuality,
 } from './liveness.js';
 
 export interface PeerHeartbeatRecord {
@@ -40,7 +40,7 @@ export interface PeerLivenessChange {
   digest: GossipHeartbeat;
 }
 
-export interface PeerTableOptions {
+export interface PeerLivenessTableOptions {
   /** How often `tick` is called, ms. */
   tickMs: number;
   peersMax?: number;
@@ -50,19 +50,19 @@ export interface PeerTableOptions {
 
 export type HeartbeatUpdateResult = 'new' | 'newer' | 'restarted' | 'stale';
 
-export class PeerTable {
+export class PeerLivenessTable {
   private readonly peers = new Map<string, PeerHeartbeatRecord>();
   private readonly listeners = new Listeners<PeerLivenessChange>();
-  private observer: LocalTimerHealth;
+  private observer: ProcessTimerPunctuality;
   private readonly max: number;
 
   constructor(
     private readonly deps: { log: Logger },
-    private readonly options: PeerTableOptions,
+    private readonly options: PeerLivenessTableOptions,
     nowMs: number,
   ) {
-    this.observer = createLocalTimerHealth(nowMs);
-    this.max = options.peersMax ?? PEERS_MAX;
+    this.observer = createProcessTimerPunctuality(nowMs);
+    this.max = options.peersMax ?? TRACKED_PEERS_MAX;
   }
 
   /** Records a validated heartbeat. One that is not newer than the last is ignored. */
@@ -82,7 +82,7 @@ export class PeerTable {
 
   /** Re-evaluates the liveness of all peers. Call it every `tickMs`. */
   tick(nowMs: number): void {
-    this.observer = updateLocalTimerHealth(this.observer, nowMs, this.options.tickMs);
+    this.observer = updateProcessTimerPunctuality(this.observer, nowMs, this.options.tickMs);
     for (const [peer, record] of this.peers) {
       const assessment = this.judge(record, nowMs);
       const from = record.liveness;
@@ -126,7 +126,7 @@ export class PeerTable {
     return this.peers.size;
   }
 
-  get health(): LocalTimerHealth {
+  get health(): ProcessTimerPunctuality {
     return this.observer;
   }
 

@@ -3,10 +3,10 @@
  * content is one blob, so otherwise the strictest owner would block replication of everyone's empty files. A node that
  * holds a blob without its owner's log asks the repository for the owners.
  */
-import { type BlobOwner, OWNERS_PER_BLOB_MAX, PLACEMENT_BLOBS_PAGE_MAX } from '../calls/placement.js';
-import { keyRangeUnder, LOG_NAMESPACE } from '../log/namespaces.js';
-import type { Store } from '../runtime/store/store.js';
-import type { PlacementPolicy } from './policy.js';
+import { type BlobOwner, DATA_PLACEMENT_BLOBS_PAGE_MAX, OWNERS_PER_BLOB_MAX } from '../calls/placement.js';
+import { ACCOUNT_LOG_DB_NAMESPACES, keyRangeUnder } from '../log/namespaces.js';
+import type { KeyValueStore } from '../runtime/store/store.js';
+import type { DataPlacementPolicy } from './policy.js';
 
 export interface BlobPlacementRule {
   /** The institution that the blob must not leave, if only local-only accounts reference it. */
@@ -19,8 +19,8 @@ export interface BlobPlacementRule {
 }
 
 export interface BlobPlacementRulesDeps {
-  policy: PlacementPolicy;
-  store: Pick<Store, 'iterate'>;
+  policy: DataPlacementPolicy;
+  store: Pick<KeyValueStore, 'iterate'>;
   /** Asks the repository for the owners of a page of blobs. Absent on the repository itself. */
   askOwners?(blobs: string[]): Promise<BlobOwner[][]>;
   /**
@@ -36,7 +36,7 @@ const UNKNOWN_OWNER: BlobPlacementRule = {
 };
 
 export class BlobPlacementRules {
-  readonly policy: PlacementPolicy;
+  readonly policy: DataPlacementPolicy;
   /** The next owner query, which collects blobs while the previous one is in progress. */
   private nextQuery: { blobs: string[]; owners: Promise<BlobOwner[][]> } | undefined;
   private lastQuery: Promise<unknown> = Promise.resolve();
@@ -52,7 +52,7 @@ export class BlobPlacementRules {
   async localOwners(blob: string): Promise<BlobOwner[]> {
     const { policy, store } = this.deps;
     const [needing, former] = [new Map<string, BlobOwner>(), new Map<string, BlobOwner>()];
-    for await (const [key, endedAt] of store.iterate(LOG_NAMESPACE.blob, keyRangeUnder(blob))) {
+    for await (const [key, endedAt] of store.iterate(ACCOUNT_LOG_DB_NAMESPACES.blob, keyRangeUnder(blob))) {
       const [, account = ''] = key.split('/');
       await policy.learn(account);
       const origin = policy.originOf(account);
@@ -90,7 +90,7 @@ export class BlobPlacementRules {
 
   /** Returns all owners of one blob. Concurrent calls are batched into one repository query. */
   async ownersOf(blob: string): Promise<BlobOwner[]> {
-    if (this.nextQuery === undefined || this.nextQuery.blobs.length >= PLACEMENT_BLOBS_PAGE_MAX) {
+    if (this.nextQuery === undefined || this.nextQuery.blobs.length >= DATA_PLACEMENT_BLOBS_PAGE_MAX) {
       const blobs: string[] = [];
       const owners = this.lastQuery.then(() => {
         if (this.nextQuery?.blobs === blobs) this.nextQuery = undefined;
@@ -115,7 +115,7 @@ export class BlobPlacementRules {
       rules.set(blob, owners.length > 0 ? this.ruleFor(owners) : UNKNOWN_OWNER);
     }
     while (unknown.length > 0) {
-      const page = unknown.splice(0, PLACEMENT_BLOBS_PAGE_MAX);
+      const page = unknown.splice(0, DATA_PLACEMENT_BLOBS_PAGE_MAX);
       const owners = await this.deps.askOwners?.(page).catch(() => undefined);
       if (owners === undefined) break;
       const unnamed = this.ruleForUnnamed();

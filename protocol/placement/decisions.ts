@@ -6,14 +6,14 @@
 /** Names of institutions. Null allows all. */
 export type InstitutionAllowList = readonly string[] | null;
 
-export interface PlacementOwnerInfo {
+export interface DataOwnerPlacementRules {
   /** The institution at which the user registered, or undefined if unknown. */
   institution: string | undefined;
   maySendTo: InstitutionAllowList;
   isLocalOnly: boolean;
 }
 
-export interface PlacementNodeInfo {
+export interface DataPlacementNodeTraits {
   institution: string | undefined;
   /** Whether the node's version enforces placement rules. An older one could pass the data to any member. */
   knowsRules: boolean;
@@ -24,8 +24,8 @@ export interface PlacementNodeInfo {
 }
 
 export function findStorageRuleViolation(
-  owner: PlacementOwnerInfo,
-  node: PlacementNodeInfo | 'repository',
+  owner: DataOwnerPlacementRules,
+  node: DataPlacementNodeTraits | 'repository',
 ): string | undefined {
   const isOwn = node !== 'repository' && isOwnNode(owner, node);
   const ownerName = owner.institution ?? 'its institution';
@@ -50,7 +50,7 @@ export function findStorageRuleViolation(
  * allowed.
  */
 export function findStandbyRuleViolation(
-  owner: PlacementOwnerInfo,
+  owner: DataOwnerPlacementRules,
   institution: string | undefined,
 ): string | undefined {
   const reason = findStorageRuleViolation(owner, 'repository');
@@ -64,7 +64,10 @@ export function findStandbyRuleViolation(
   });
 }
 
-export function findHostingRuleViolation(owner: PlacementOwnerInfo, node: PlacementNodeInfo): string | undefined {
+export function findHostingRuleViolation(
+  owner: DataOwnerPlacementRules,
+  node: DataPlacementNodeTraits,
+): string | undefined {
   const reason = findStorageRuleViolation(owner, node);
   if (reason !== undefined || isOwnNode(owner, node) || allows(node.hosts, owner.institution)) return reason;
   return `${node.institution} does not host users of ${owner.institution ?? 'other institutions'} (hosting.institutions)`;
@@ -75,7 +78,7 @@ export function intersectAllowLists(lists: readonly InstitutionAllowList[]): Ins
   return lists.reduce((all, list) => (all === null ? list : all.filter((name) => allows(list, name))), null);
 }
 
-function isOwnNode(owner: PlacementOwnerInfo, node: PlacementNodeInfo): boolean {
+function isOwnNode(owner: DataOwnerPlacementRules, node: DataPlacementNodeTraits): boolean {
   return node.isOrigin || (owner.institution !== undefined && owner.institution === node.institution);
 }
 

@@ -4,18 +4,18 @@
  */
 import { z } from 'zod';
 import type { BlobStore } from '../blobs/blob.js';
-import { placementCalls, placementErrors } from '../calls/placement.js';
+import { dataPlacementCalls, dataPlacementErrors } from '../calls/placement.js';
 import { deleteAccountLog, listBlobsInLog } from '../erasure/log-rows.js';
 import type { AccountLog } from '../log/account-log.js';
 import { USAGE_CHECKPOINT_NAMESPACE } from '../ops/usage/checkpoints.js';
 import { deleteRows, keyRangeForId } from '../runtime/store/delete-rows.js';
-import { readJson, type Store } from '../runtime/store/store.js';
+import { type KeyValueStore, readJson } from '../runtime/store/store.js';
 import { KeyedMutex } from '../runtime/waiting/keyed-mutex.js';
 import { defineRpcHandler } from '../wire/rpc.js';
 import type { BlobPlacementRules } from './blob-rules.js';
-import type { PlacementPolicy } from './policy.js';
+import type { DataPlacementPolicy } from './policy.js';
 
-export const EVICTED_LOGS_NAMESPACE = 'placement.evicted';
+export const EVICTED_ACCOUNT_LOGS_NAMESPACE = 'placement.evicted';
 
 /**
  * Records that an account's log was erased from this holder. `serial` identifies the placement rule that required it,
@@ -25,17 +25,20 @@ const mark = z.object({ serial: z.number(), isFinished: z.boolean(), times: z.nu
 type Mark = z.output<typeof mark>;
 
 /** The accounts whose log this holder has erased. The log treats them as absent while they stay local-only. */
-export class EvictedLocalOnlyLogs {
+export class EvictedLocalOnlyAccountLogs {
   readonly marks = new Map<string, Mark>();
 
   private constructor(
-    private readonly store: Store,
-    private readonly policy: Pick<PlacementPolicy, 'ruleOf'>,
+    private readonly store: KeyValueStore,
+    private readonly policy: Pick<DataPlacementPolicy, 'ruleOf'>,
   ) {}
 
-  static async open(store: Store, policy: Pick<PlacementPolicy, 'ruleOf'>): Promise<EvictedLocalOnlyLogs> {
-    const evicted = new EvictedLocalOnlyLogs(store, policy);
-    for await (const [account, bytes] of store.iterate(EVICTED_LOGS_NAMESPACE))
+  static async open(
+    store: KeyValueStore,
+    policy: Pick<DataPlacementPolicy, 'ruleOf'>,
+  ): Promise<EvictedLocalOnlyAccountLogs> {
+    const evicted = new EvictedLocalOnlyAccountLogs(store, policy);
+    for await (const [account, bytes] of store.iterate(EVICTED_ACCOUNT_LOGS_NAMESPACE))
       evicted.marks.set(account, mark.parse(readJson(bytes)));
     return evicted;
   }
@@ -51,15 +54,15 @@ export class EvictedLocalOnlyLogs {
   }
 
   async set(account: string, next: Mark): Promise<void> {
-    await this.store.commit([{ ns: EVICTED_LOGS_NAMESPACE, key: account, value: JSON.stringify(next) }]);
+    await this.store.commit([{ ns: EVICTED_ACCOUNT_LOGS_NAMESPACE, key: account, value: JSON.stringify(next) }]);
     this.marks.set(account, next);
   }
 }
 
 export interface LocalOnlyDataEvictorDeps {
   blobRules: BlobPlacementRules;
-  evicted: EvictedLocalOnlyLogs;
-  store: Store;
+  evicted: EvictedLocalOnlyAccountLogs;
+  store: KeyValueStore;
   log: () => Pick<AccountLog, 'vector' | 'unload'>;
   blobs: () => Pick<BlobStore, 'has' | 'remove' | 'removeRemnants'>;
   usage: { refresh(): Promise<unknown> };
@@ -88,13 +91,13 @@ export class LocalOnlyDataEvictor {
 
   answers() {
     return [
-      defineRpcHandler(placementCalls.evictFiles, ({ account, blobs }, { peer }) =>
+      defineRpcHandler(dataPlacementCalls.evictFiles, ({ account, blobs }, { peer }) =>
         this.ifAllowed(account, peer, async () => ({ shared: await this.evictFiles(account, blobs) })),
       ),
-      defineRpcHandler(placementCalls.evictLog, async ({ account, vector }, { peer }) => {
+      defineRpcHandler(dataPlacementCalls.evictLog, async ({ account, vector }, { peer }) => {
         await this.ifAllowed(account, peer, (serial) => this.evictLog(account, vector, serial));
         if ((await this.deps.isErasedAtStandby?.()) === false) {
-          throw placementErrors('not-yet', { reason: "the coordinator's standby has not erased its copy" });
+          throw dataPlacementErrors('not-yet', { reason: "the coordinator's standby has not erased its copy" });
         }
         return {};
       }),
@@ -109,7 +112,7 @@ export class LocalOnlyDataEvictor {
     const { blobRules, store, log } = this.deps;
     const rule = blobRules.policy.ruleOf(account);
     if (!rule?.isLocalOnly)
-      throw placementErrors('not-yet', { reason: 'the local-only rule has not been received yet' });
+      throw dataPlacementErrors('not-yet', { reason: 'the local-only rule has not been received yet' });
     for await (const blob of listBlobsInLog(store, account)) await this.evictFiles(account, [blob]);
     const vector = Object.entries(await log().vector(account)).map(([name, { seq }]) => [name, seq] as const);
     await this.evictLog(account, Object.fromEntries(vector), rule.serial);
@@ -121,12 +124,12 @@ export class LocalOnlyDataEvictor {
       await policy.require(account, peer);
       const rule = policy.ruleOf(account);
       if (!rule?.isLocalOnly || policy.mayPlace(account, policy.self)) {
-        throw placementErrors('forbidden', {
+        throw dataPlacementErrors('forbidden', {
           reason: 'this holder is allowed to store the account, so its copy is not erased',
         });
       }
       const reason = this.deps.node?.whyBusy(account);
-      if (reason !== undefined) throw placementErrors('not-yet', { reason });
+      if (reason !== undefined) throw dataPlacementErrors('not-yet', { reason });
       return work(rule.serial);
     });
   }
@@ -144,7 +147,7 @@ export class LocalOnlyDataEvictor {
       this.needsCompaction ||= blobs.has(blob);
       const isGone =
         (!blobs.has(blob) || (await blobs.remove(blob, mayDelete))) && ((await blobs.removeRemnants?.(blob)) ?? true);
-      if (!isGone) throw placementErrors('not-yet', { reason: 'a file is in use' });
+      if (!isGone) throw dataPlacementErrors('not-yet', { reason: 'a file is in use' });
     }
     return ids.filter((blob) => blobs.has(blob)).length;
   }
@@ -153,7 +156,7 @@ export class LocalOnlyDataEvictor {
     const { evicted, log } = this.deps;
     const segments = Object.entries(await log().vector(account));
     if (segments.some(([name, { seq }]) => (theirs[name] ?? 0) < seq)) {
-      throw placementErrors('not-yet', { reason: 'this holder has entries that the institution lacks' });
+      throw dataPlacementErrors('not-yet', { reason: 'this holder has entries that the institution lacks' });
     }
     const { times = 0, isFinished = true } = evicted.marks.get(account) ?? {};
     const hasLog = segments.length > 0;

@@ -2,7 +2,7 @@
  * Distributes placement rules: each process sends all its rules to a peer that connects, and new rules to all connected
  * peers. A restored coordinator thus recovers them from any member. If there are no rules, nothing is sent.
  */
-import { PLACEMENT_RULES_PAGE_MAX, placementCalls } from '../calls/placement.js';
+import { DATA_PLACEMENT_RULES_PAGE_MAX, dataPlacementCalls } from '../calls/placement.js';
 import { type Clock, sleep } from '../runtime/clock.js';
 import { describeError, isDomainError } from '../runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../runtime/lifecycle.js';
@@ -13,20 +13,20 @@ import { raceWithAbortSignal } from '../runtime/waiting/deadline.js';
 import { KeyedMutex } from '../runtime/waiting/keyed-mutex.js';
 import { PROTOCOL_LIMITS } from '../wire/limits.js';
 import { callPeer, defineRpcHandler, serveCalls } from '../wire/rpc.js';
-import type { PlacementRules } from './rules.js';
+import type { SignedDataPlacementRules } from './rules.js';
 
 const RETRY = { firstMs: 250, mostMs: 30_000 };
 
-export interface PlacementRuleExchangeDeps {
+export interface DataPlacementRuleExchangeDeps {
   host: Pick<P2pHost, 'handle' | 'openStream' | 'onPeer' | 'connectedPeers' | 'isConnected'>;
-  rules: PlacementRules;
+  rules: SignedDataPlacementRules;
   /** Handlers for the protocol's other calls. */
   answers: Parameters<typeof serveCalls>[2];
   clock: Clock;
   log: Logger;
 }
 
-export class PlacementRuleExchange implements LifecycleService {
+export class DataPlacementRuleExchange implements LifecycleService {
   /** The revision of the placement rules that each peer has received on its current connection. */
   private readonly sent = new Map<string, number>();
   private readonly updating = new Set<string>();
@@ -34,13 +34,13 @@ export class PlacementRuleExchange implements LifecycleService {
   private readonly background: BackgroundTasks;
   private readonly releases: (() => void)[] = [];
 
-  constructor(private readonly deps: PlacementRuleExchangeDeps) {
+  constructor(private readonly deps: DataPlacementRuleExchangeDeps) {
     this.background = new BackgroundTasks(deps);
   }
 
   async start(): Promise<void> {
     const { host, rules, answers } = this.deps;
-    const take = defineRpcHandler(placementCalls.rules, async ({ tokens }) => {
+    const take = defineRpcHandler(dataPlacementCalls.rules, async ({ tokens }) => {
       await rules.merge(tokens);
       return { digest: rules.digest };
     });
@@ -110,7 +110,7 @@ export class PlacementRuleExchange implements LifecycleService {
     try {
       // Start with an empty page to compare digests, since a connecting peer usually has all placement rules already.
       for (const tokens of since === undefined && pages.length > 1 ? [[], ...pages] : pages) {
-        if ((await callPeer(host, peer, placementCalls.rules, { tokens }, signal)).digest === digest) break;
+        if ((await callPeer(host, peer, dataPlacementCalls.rules, { tokens }, signal)).digest === digest) break;
       }
     } catch (error) {
       if (!isDomainError(error, 'host/not-supported')) throw error;
@@ -123,7 +123,10 @@ function pagesOf(tokens: readonly string[]): string[][] {
   const pages: string[][] = [];
   let chars = Number.POSITIVE_INFINITY;
   for (const token of tokens) {
-    if (chars > PROTOCOL_LIMITS.placement.messageBytesMax / 8 || pages.at(-1)?.length === PLACEMENT_RULES_PAGE_MAX) {
+    if (
+      chars > PROTOCOL_LIMITS.placement.messageBytesMax / 8 ||
+      pages.at(-1)?.length === DATA_PLACEMENT_RULES_PAGE_MAX
+    ) {
       pages.push([]);
       chars = 0;
     }

@@ -3,39 +3,39 @@
  * This file is the policy that nodes and the coordinator query. It gathers the inputs for each decision from the signed
  * rules, the member list and the account's leases.
  */
-import { type BlobOwner, placementErrors } from '../calls/placement.js';
-import { keyRangeUnder, LOG_NAMESPACE } from '../log/namespaces.js';
-import { segmentRowSchema } from '../log/rows.js';
-import { readJson, type Store } from '../runtime/store/store.js';
+import { type BlobOwner, dataPlacementErrors } from '../calls/placement.js';
+import { ACCOUNT_LOG_DB_NAMESPACES, keyRangeUnder } from '../log/namespaces.js';
+import { accountLogSegmentRowSchema } from '../log/rows.js';
+import { type KeyValueStore, readJson } from '../runtime/store/store.js';
 import type { CoordinatorListEntry } from '../trust/coordinator-list.js';
 import { isInstitutionLog } from '../trust/institution.js';
-import type { MemberList } from '../trust/members.js';
-import { checkSegmentLease } from '../trust/temporary-home-lease.js';
+import type { NodeMembershipList } from '../trust/members.js';
+import { verifyLogSegmentLease } from '../trust/temporary-home-lease.js';
 import { getNodeNumberFromId } from '../wire/ids.js';
 import { isAtLeastVersion030 } from '../wire/versions.js';
 import {
+  type DataOwnerPlacementRules,
+  type DataPlacementNodeTraits,
   findHostingRuleViolation,
   findStandbyRuleViolation,
   findStorageRuleViolation,
   type InstitutionAllowList,
   intersectAllowLists,
-  type PlacementNodeInfo,
-  type PlacementOwnerInfo,
 } from './decisions.js';
-import { getLatestAccountPlacementRule, type PlacementRules } from './rules.js';
+import { getLatestAccountPlacementRule, type SignedDataPlacementRules } from './rules.js';
 
-export interface PlacementMembershipView {
-  members: Pick<MemberList, 'coordinator' | 'institutionOf' | 'byNumber' | 'version'>;
+export interface NodeMembershipForDataPlacement {
+  members: Pick<NodeMembershipList, 'coordinator' | 'institutionOf' | 'byNumber' | 'version'>;
   statusOf(peer: string): { state: string; version?: string | undefined } | undefined;
   /** The coordinator's standby. Only the coordinator sends data to it. */
   standby?(): Pick<CoordinatorListEntry, 'peerId' | 'institution'> | undefined;
 }
 
-export interface PlacementPolicyDeps {
+export interface DataPlacementPolicyDeps {
   /** This process's PeerId. */
   self: string;
-  rules: PlacementRules;
-  store: Pick<Store, 'iterate'>;
+  rules: SignedDataPlacementRules;
+  store: Pick<KeyValueStore, 'iterate'>;
   isErased(account: string): boolean;
   /** The node that created an account, if that is known without reading its log. */
   originOf?(account: string): string | undefined;
@@ -52,20 +52,20 @@ interface MemberIndex {
 /** An account, with the node that created it if the caller knows that. */
 export type AccountOrBlobOwner = string | BlobOwner;
 
-export class PlacementPolicy {
+export class DataPlacementPolicy {
   readonly self: string;
-  readonly rules: PlacementRules;
-  private network: PlacementMembershipView | undefined;
+  readonly rules: SignedDataPlacementRules;
+  private network: NodeMembershipForDataPlacement | undefined;
   /** Account → the node that created it, cached from the stored logs. */
   private readonly origins = new Map<string, string>();
   private cachedIndex: MemberIndex | undefined;
 
-  constructor(private readonly deps: PlacementPolicyDeps) {
+  constructor(private readonly deps: DataPlacementPolicyDeps) {
     this.self = deps.self;
     this.rules = deps.rules;
   }
 
-  use(network: PlacementMembershipView): void {
+  use(network: NodeMembershipForDataPlacement): void {
     this.network = network;
   }
 
@@ -98,7 +98,7 @@ export class PlacementPolicy {
   async require(account: string, peer: string): Promise<void> {
     await this.learn(account);
     const reason = this.whyNot(account, peer);
-    if (reason !== undefined) throw placementErrors('forbidden', { reason });
+    if (reason !== undefined) throw dataPlacementErrors('forbidden', { reason });
   }
 
   /**
@@ -108,11 +108,11 @@ export class PlacementPolicy {
   async learn(account: string): Promise<void> {
     if (this.isUnused || this.network === undefined || this.origins.has(account)) return;
     const { coordinator } = this.network.members;
-    for await (const [, bytes] of this.deps.store.iterate(LOG_NAMESPACE.segment, {
+    for await (const [, bytes] of this.deps.store.iterate(ACCOUNT_LOG_DB_NAMESPACES.segment, {
       ...keyRangeUnder(account),
       reverse: true,
     })) {
-      const { lease } = checkSegmentLease(segmentRowSchema.parse(readJson(bytes)).lease, { coordinator });
+      const { lease } = verifyLogSegmentLease(accountLogSegmentRowSchema.parse(readJson(bytes)).lease, { coordinator });
       const origin = lease.epoch === 0 ? lease.node : lease.origin;
       if (origin === undefined) continue;
       this.origins.set(account, origin);
@@ -171,7 +171,7 @@ export class PlacementPolicy {
     return false;
   }
 
-  factsOf(owner: AccountOrBlobOwner): PlacementOwnerInfo {
+  factsOf(owner: AccountOrBlobOwner): DataOwnerPlacementRules {
     const rule = this.ruleOf(owner);
     const institution = this.institutionOfPeer(this.originOf(owner) ?? rule?.signer);
     return { institution, maySendTo: this.maySendTo(institution), isLocalOnly: rule?.isLocalOnly ?? false };
@@ -190,7 +190,7 @@ export class PlacementPolicy {
     return intersectAllowLists(remaining.map(listOf)) ?? intersectAllowLists(signers.map(listOf));
   }
 
-  private getNodeInfo(owner: AccountOrBlobOwner, peer: string): PlacementNodeInfo {
+  private getNodeInfo(owner: AccountOrBlobOwner, peer: string): DataPlacementNodeTraits {
     const { mayHoldFrom = null, hosts = null } = this.rules.nodes.get(peer) ?? {};
     const isOrigin = peer === (this.originOf(owner) ?? this.ruleOf(owner)?.signer);
     return {

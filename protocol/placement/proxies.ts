@@ -2,8 +2,8 @@
  * Decides which members may proxy an account's requests. The proxy, the coordinator and the home all apply these rules.
  */
 import { defineErrors } from '../runtime/errors.js';
-import type { MemberList } from '../trust/members.js';
-import type { AccountOrBlobOwner, PlacementPolicy } from './policy.js';
+import type { NodeMembershipList } from '../trust/members.js';
+import type { AccountOrBlobOwner, DataPlacementPolicy } from './policy.js';
 
 export const entranceErrors = defineErrors('entrance', {
   'not-approved': {
@@ -38,13 +38,13 @@ export const entranceErrors = defineErrors('entrance', {
   },
 });
 
-export interface ProxyPermissionPolicyDeps {
-  members: Pick<MemberList, 'get' | 'list' | 'institutionOf'>;
-  placement: Pick<PlacementPolicy, 'factsOf' | 'whyNot'>;
+export interface AccountProxyNodePolicyDeps {
+  members: Pick<NodeMembershipList, 'get' | 'list' | 'institutionOf'>;
+  placement: Pick<DataPlacementPolicy, 'factsOf' | 'whyNot'>;
 }
 
-export class ProxyPermissionPolicy {
-  constructor(private readonly deps: ProxyPermissionPolicyDeps) {}
+export class AccountProxyNodePolicy {
+  constructor(private readonly deps: AccountProxyNodePolicyDeps) {}
 
   get hasEntrances(): boolean {
     return this.deps.members.list().some(({ entrance }) => entrance);

@@ -6,15 +6,15 @@
  */
 import { hash } from 'node:crypto';
 import { z } from 'zod';
-import { placementErrors } from '../calls/placement.js';
+import { dataPlacementErrors } from '../calls/placement.js';
 import { entityId, unixMillisSchema } from '../calls/shapes.js';
-import type { Store } from '../runtime/store/store.js';
+import type { KeyValueStore } from '../runtime/store/store.js';
 import { Listeners } from '../runtime/waiting/listeners.js';
 import { Semaphore } from '../runtime/waiting/semaphore.js';
 import type { Signer } from '../trust/identity.js';
 import { signToken, verifySignedToken } from '../trust/signed.js';
 
-export const PLACEMENT_RULES_NAMESPACE = 'placement.rule';
+export const DATA_PLACEMENT_RULES_DB_NAMESPACE = 'placement.rule';
 const KIND = 'placement';
 const RULE_CHARS_MAX = 64 * 2 ** 20;
 
@@ -28,21 +28,21 @@ const nodeRule = z.object({
 const accountRule = z.object({ account: entityId, isLocalOnly: z.boolean(), serial: unixMillisSchema });
 const rule = z.union([accountRule, nodeRule]);
 
-export type NodePlacementRule = z.output<typeof nodeRule>;
-export type AccountPlacementRule = z.output<typeof accountRule>;
+export type NodeDataPlacementRule = z.output<typeof nodeRule>;
+export type AccountDataPlacementRule = z.output<typeof accountRule>;
 
 interface SignedRule {
   key: string;
   token: string;
   signer: string;
-  payload: NodePlacementRule | AccountPlacementRule;
+  payload: NodeDataPlacementRule | AccountDataPlacementRule;
 }
 
-export class PlacementRules {
+export class SignedDataPlacementRules {
   /** Each node's placement rule, by PeerId. */
-  readonly nodes = new Map<string, NodePlacementRule>();
+  readonly nodes = new Map<string, NodeDataPlacementRule>();
   /** The placement rules of individual accounts, by account and then by signer. */
-  readonly accounts = new Map<string, Map<string, AccountPlacementRule>>();
+  readonly accounts = new Map<string, Map<string, AccountDataPlacementRule>>();
   /** Number of placement rules that this process has loaded or received. 0 in a network without any. */
   revision = 0;
   private readonly signed = new Map<string, SignedRule & { revision: number }>();
@@ -52,12 +52,12 @@ export class PlacementRules {
   private chars = 0;
   private cachedDigest: string | undefined;
 
-  private constructor(private readonly store: Pick<Store, 'commit'>) {}
+  private constructor(private readonly store: Pick<KeyValueStore, 'commit'>) {}
 
-  static async open(store: Pick<Store, 'iterate' | 'commit'>): Promise<PlacementRules> {
-    const rules = new PlacementRules(store);
-    for await (const [, bytes] of store.iterate(PLACEMENT_RULES_NAMESPACE))
-      rules.put(verifyPlacementRule(Buffer.from(bytes).toString('utf8')));
+  static async open(store: Pick<KeyValueStore, 'iterate' | 'commit'>): Promise<SignedDataPlacementRules> {
+    const rules = new SignedDataPlacementRules(store);
+    for await (const [, bytes] of store.iterate(DATA_PLACEMENT_RULES_DB_NAMESPACE))
+      rules.put(verifyDataPlacementRule(Buffer.from(bytes).toString('utf8')));
     return rules;
   }
 
@@ -77,7 +77,7 @@ export class PlacementRules {
    */
   issue(
     signer: Signer,
-    content: Omit<NodePlacementRule, 'serial'> | Omit<AccountPlacementRule, 'serial'>,
+    content: Omit<NodeDataPlacementRule, 'serial'> | Omit<AccountDataPlacementRule, 'serial'>,
     now: number,
   ): Promise<void> {
     return this.writing.run(() => {
@@ -104,13 +104,13 @@ export class PlacementRules {
 
   private async save(tokens: readonly string[]): Promise<void> {
     const fresh = new Map<string, SignedRule>();
-    for (const one of tokens.filter((token) => !this.tokens.has(token)).map(verifyPlacementRule)) {
+    for (const one of tokens.filter((token) => !this.tokens.has(token)).map(verifyDataPlacementRule)) {
       if (supersedes(one, fresh.get(one.key) ?? this.signed.get(one.key))) fresh.set(one.key, one);
     }
     if (fresh.size === 0) return;
-    if (this.chars > RULE_CHARS_MAX) throw placementErrors('too-many-rules');
+    if (this.chars > RULE_CHARS_MAX) throw dataPlacementErrors('too-many-rules');
     await this.store.commit(
-      [...fresh].map(([key, { token }]) => ({ ns: PLACEMENT_RULES_NAMESPACE, key, value: token })),
+      [...fresh].map(([key, { token }]) => ({ ns: DATA_PLACEMENT_RULES_DB_NAMESPACE, key, value: token })),
     );
     for (const one of fresh.values()) this.put(one);
     this.listeners.tell();
@@ -131,14 +131,14 @@ export class PlacementRules {
 
 /** Returns an account's latest placement rule, with its signer. Of two with the same serial, the stricter one wins. */
 export function getLatestAccountPlacementRule(
-  rules: Iterable<[string, AccountPlacementRule]>,
-): (AccountPlacementRule & { signer: string }) | undefined {
+  rules: Iterable<[string, AccountDataPlacementRule]>,
+): (AccountDataPlacementRule & { signer: string }) | undefined {
   return Array.from(rules, ([signer, one]) => ({ ...one, signer })).sort(
     (a, b) => b.serial - a.serial || Number(b.isLocalOnly) - Number(a.isLocalOnly),
   )[0];
 }
 
-export function verifyPlacementRule(token: string): SignedRule {
+export function verifyDataPlacementRule(token: string): SignedRule {
   const { payload, signer } = verifySignedToken(token, KIND, rule);
   return { key: `${signer}/${'account' in payload ? payload.account : ''}`, token, signer, payload };
 }

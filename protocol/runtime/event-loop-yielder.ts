@@ -3,12 +3,12 @@
  * counted in steps and not timed, so they are the same on every machine and in the simulator.
  */
 import { yieldToEventLoop } from './clock.js';
-import { markTaskActivity } from './work-marks.js';
+import { markTaskForEventLoopMonitor } from './work-marks.js';
 
 /** Number of steps between yields. If each step reads a record from disk, a batch takes about 8 ms. */
-export const STEPS_PER_YIELD = 100;
+export const ITERATIONS_PER_EVENT_LOOP_YIELD = 100;
 /** Number of sort comparisons between yields. A comparison costs about a twentieth of a step. */
-const COMPARISONS_PER_TURN = 20 * STEPS_PER_YIELD;
+const COMPARISONS_PER_TURN = 20 * ITERATIONS_PER_EVENT_LOOP_YIELD;
 
 export class EventLoopYielder {
   private steps = 0;
@@ -19,13 +19,13 @@ export class EventLoopYielder {
   /** Counts steps and returns whether the caller should now await `pause`. */
   isDue(steps = 1): boolean {
     this.steps += steps;
-    return this.steps >= STEPS_PER_YIELD;
+    return this.steps >= ITERATIONS_PER_EVENT_LOOP_YIELD;
   }
 
   async pause(): Promise<void> {
     this.steps = 0;
     await yieldToEventLoop();
-    markTaskActivity(this.name, 'runs');
+    markTaskForEventLoopMonitor(this.name, 'runs');
   }
 
   /** Visits each item, yielding regularly. The work of a lazy iterable is spread out too. */
@@ -47,9 +47,9 @@ export class EventLoopYielder {
   /** A stable merge sort that yields regularly. The order equals that of `Array.prototype.sort`. */
   async sorted<T>(items: readonly T[], compare: (a: T, b: T) => number): Promise<T[]> {
     let runs: T[][] = [];
-    for (let first = 0; first < items.length; first += STEPS_PER_YIELD) {
+    for (let first = 0; first < items.length; first += ITERATIONS_PER_EVENT_LOOP_YIELD) {
       if (first > 0) await this.pause();
-      runs.push(items.slice(first, first + STEPS_PER_YIELD).sort(compare));
+      runs.push(items.slice(first, first + ITERATIONS_PER_EVENT_LOOP_YIELD).sort(compare));
     }
     while (runs.length > 1) {
       const longer: T[][] = [];
@@ -68,7 +68,7 @@ export class EventLoopYielder {
     let [l, r] = [0, 0];
     while (l < left.length && r < right.length) {
       all.push((compare(left[l] as T, right[r] as T) <= 0 ? left[l++] : right[r++]) as T);
-      if (this.isDue(STEPS_PER_YIELD / COMPARISONS_PER_TURN)) await this.pause();
+      if (this.isDue(ITERATIONS_PER_EVENT_LOOP_YIELD / COMPARISONS_PER_TURN)) await this.pause();
     }
     return all.concat(left.slice(l), right.slice(r));
   }

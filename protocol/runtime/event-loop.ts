@@ -1,6 +1,6 @@
 /** An injectable view of the event loop: the main thread's CPU time, and the end of each callback. */
 import { closeSync, openSync, readSync } from 'node:fs';
-import { onTaskActivity, type TaskActivityMark } from './work-marks.js';
+import { type EventLoopTaskMark, onEventLoopTaskMark } from './work-marks.js';
 
 export interface EventLoopProbe {
   /** Returns the main thread's CPU time in milliseconds, excluding time spent suspended or waiting for a core. */
@@ -10,11 +10,11 @@ export interface EventLoopProbe {
   close(): void;
 }
 
-export type EventLoopProbeFactory = (listener: (mark: TaskActivityMark) => void) => EventLoopProbe;
+export type EventLoopProbeFactory = (listener: (mark: EventLoopTaskMark) => void) => EventLoopProbe;
 
 export const openEventLoopProbe: EventLoopProbeFactory = (listener) => {
   const file = openThreadTimes();
-  const release = onTaskActivity(listener);
+  const release = onEventLoopTaskMark(listener);
   const buffer = Buffer.alloc(64);
   const threadMs = (from: number) =>
     Number.parseInt(buffer.toString('latin1', 0, readSync(from, buffer, 0, buffer.length, 0)), 10) / 1e6;

@@ -3,7 +3,7 @@ import { mkdir, open } from 'node:fs/promises';
 import { dirname } from 'node:path';
 
 /** Fsyncs a file or folder. */
-export async function syncPath(path: string): Promise<void> {
+export async function fsyncPath(path: string): Promise<void> {
   const handle = await open(path, 'r');
   try {
     await handle.sync();
@@ -17,5 +17,5 @@ export async function createFoldersDurably(folder: string, mode?: number): Promi
   const first = await mkdir(folder, { recursive: true, mode });
   if (first === undefined) return;
   for (let created = folder; created.length >= first.length; created = dirname(created))
-    await syncPath(dirname(created));
+    await fsyncPath(dirname(created));
 }

@@ -4,7 +4,7 @@
  */
 import { setMaxListeners } from 'node:events';
 import type { Logger } from './logging/logger.js';
-import { markTaskActivity } from './work-marks.js';
+import { markTaskForEventLoopMonitor } from './work-marks.js';
 
 export interface LifecycleService {
   start?(): Promise<void>;
@@ -88,14 +88,14 @@ export class BackgroundTasks {
 
   run(name: string, work: (signal: AbortSignal) => Promise<void>): void {
     if (this.controller.signal.aborted) return;
-    markTaskActivity(name, 'runs');
+    markTaskForEventLoopMonitor(name, 'runs');
     const promise: Promise<void> = (async () => work(this.controller.signal))()
       .catch((error: unknown) => {
         if (!this.controller.signal.aborted) this.deps.log.error({ work: name, err: error }, 'background task failed');
       })
       .finally(() => {
         this.running.delete(promise);
-        markTaskActivity(name, 'ends');
+        markTaskForEventLoopMonitor(name, 'ends');
       });
     this.running.add(promise);
   }

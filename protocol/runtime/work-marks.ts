@@ -4,7 +4,7 @@
  */
 import { channel } from 'node:diagnostics_channel';
 
-export interface TaskActivityMark {
+export interface EventLoopTaskMark {
   /** The task's label for the log: constant text, optionally with peer or file ids. */
   name: string;
   edge: 'runs' | 'ends';
@@ -12,13 +12,13 @@ export interface TaskActivityMark {
 
 const marks = channel('distributed-galaxy:work');
 
-export function markTaskActivity(name: string, edge: TaskActivityMark['edge']): void {
-  if (marks.hasSubscribers) marks.publish({ name, edge } satisfies TaskActivityMark);
+export function markTaskForEventLoopMonitor(name: string, edge: EventLoopTaskMark['edge']): void {
+  if (marks.hasSubscribers) marks.publish({ name, edge } satisfies EventLoopTaskMark);
 }
 
 /** Subscribes to task activity marks. Returns a function that unsubscribes. */
-export function onTaskActivity(listener: (mark: TaskActivityMark) => void): () => void {
-  const onMessage = (mark: unknown) => listener(mark as TaskActivityMark);
+export function onEventLoopTaskMark(listener: (mark: EventLoopTaskMark) => void): () => void {
+  const onMessage = (mark: unknown) => listener(mark as EventLoopTaskMark);
   marks.subscribe(onMessage);
   return () => void marks.unsubscribe(onMessage);
 }

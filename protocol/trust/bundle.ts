@@ -6,7 +6,7 @@
 import { z } from 'zod';
 import { hasControlCharacters } from '../runtime/text/text.js';
 import { BUNDLE_MANIFEST_BYTES_MAX } from '../wire/limits.js';
-import { checkCredential } from './credential.js';
+import { verifyMemberCredential } from './credential.js';
 import { trustErrors } from './errors.js';
 import type { Signer } from './identity.js';
 import { signToken, verifySignedToken } from './signed.js';
@@ -14,10 +14,10 @@ import { signToken, verifySignedToken } from './signed.js';
 const KIND = 'bundle';
 
 /** The blob id of the bundle's manifest. */
-export const bundleId = z.string().regex(/^bafkr4i[a-z2-7]{52}$/);
+export const toolOrDataBundleIdSchema = z.string().regex(/^bafkr4i[a-z2-7]{52}$/);
 
-export const bundleSummary = z.object({
-  id: bundleId,
+export const toolOrDataBundleSummarySchema = z.object({
+  id: toolOrDataBundleIdSchema,
   name: z
     .string()
     .max(700)
@@ -28,32 +28,39 @@ export const bundleSummary = z.object({
   bytes: z.number().int().nonnegative(),
   isCode: z.boolean(),
 });
-export type BundleSummary = z.output<typeof bundleSummary>;
+export type ToolOrDataBundleSummary = z.output<typeof toolOrDataBundleSummarySchema>;
 
-export const signedBundle = z.object({ statement: z.string().max(4096), credential: z.string().max(4096) });
-export type SignedBundle = z.output<typeof signedBundle>;
+export const signedToolOrDataBundleSchema = z.object({
+  statement: z.string().max(4096),
+  credential: z.string().max(4096),
+});
+export type SignedToolOrDataBundle = z.output<typeof signedToolOrDataBundleSchema>;
 
-export interface PublishedBundle extends BundleSummary {
+export interface PublishedToolOrDataBundle extends ToolOrDataBundleSummary {
   institution: string;
   /** The PeerId of the node that signed. */
   publisher: string;
-  signed: SignedBundle;
+  signed: SignedToolOrDataBundle;
 }
 
-export function signBundle(signer: Signer, credential: string, summary: BundleSummary): SignedBundle {
-  return { statement: signToken(signer, KIND, bundleSummary.parse(summary)), credential };
+export function signToolOrDataBundle(
+  signer: Signer,
+  credential: string,
+  summary: ToolOrDataBundleSummary,
+): SignedToolOrDataBundle {
+  return { statement: signToken(signer, KIND, toolOrDataBundleSummarySchema.parse(summary)), credential };
 }
 
 /**
  * Verifies a bundle's signature. The caller must check whether the publisher was revoked.
- * @throws The errors of `checkCredential`.
+ * @throws The errors of `verifyMemberCredential`.
  */
 export function verifyBundleSignature(
-  signed: SignedBundle,
+  signed: SignedToolOrDataBundle,
   expected: { network: string; coordinator: string },
-): PublishedBundle {
-  const { name: institution, peerId } = checkCredential(signed.credential, expected);
-  const { payload, signer } = verifySignedToken(signed.statement, KIND, bundleSummary);
+): PublishedToolOrDataBundle {
+  const { name: institution, peerId } = verifyMemberCredential(signed.credential, expected);
+  const { payload, signer } = verifySignedToken(signed.statement, KIND, toolOrDataBundleSummarySchema);
   if (signer !== peerId) throw trustErrors('wrong-signer', { kind: KIND, signer });
   return { ...payload, institution, publisher: signer, signed };
 }

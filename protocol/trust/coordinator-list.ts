@@ -10,7 +10,7 @@ import { COORDINATOR_TERM_MAX } from './epoch.js';
 import { trustErrors } from './errors.js';
 import type { Signer } from './identity.js';
 import { peerIdSchema } from './identity.js';
-import { signToken, TOKEN_CHARS_MAX, verifySignedToken } from './signed.js';
+import { SIGNED_TOKEN_CHARS_MAX, signToken, verifySignedToken } from './signed.js';
 
 const KIND = 'roster';
 const ADDRESSES_MAX = 32;
@@ -54,7 +54,7 @@ const rosterSchema = z.object({
 export type CoordinatorListContent = z.output<typeof rosterSchema>;
 export type SignedCoordinatorList = CoordinatorListContent & { token: string };
 
-export const coordinatorListTokenSchema = z.string().min(1).max(TOKEN_CHARS_MAX);
+export const coordinatorListTokenSchema = z.string().min(1).max(SIGNED_TOKEN_CHARS_MAX);
 
 export function issueCoordinatorList(signer: Signer, content: CoordinatorListContent): SignedCoordinatorList {
   const checked = rosterSchema.parse(content);

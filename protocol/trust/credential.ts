@@ -10,9 +10,9 @@ import { peerIdSchema, type Signer } from './identity.js';
 import { signToken, verifySignedToken } from './signed.js';
 
 const DAY_MS = 24 * 3600 * 1000;
-export const CREDENTIAL_LIFETIME_MS = 90 * DAY_MS;
-export const CREDENTIAL_RENEW_AFTER_MS = CREDENTIAL_LIFETIME_MS / 3;
-export const CREDENTIAL_GRACE_MS = 30 * DAY_MS;
+export const MEMBER_CREDENTIAL_LIFETIME_MS = 90 * DAY_MS;
+export const MEMBER_CREDENTIAL_RENEW_AFTER_MS = MEMBER_CREDENTIAL_LIFETIME_MS / 3;
+export const MEMBER_CREDENTIAL_GRACE_MS = 30 * DAY_MS;
 /** The highest node number that a coordinator assigns. Standalone nodes pick random numbers above it. */
 export const NODE_NUMBER_MAX = 2 ** 17 - 1;
 
@@ -21,9 +21,9 @@ const KIND = 'credential';
 export const networkNameSchema = z
   .string()
   .regex(/^[a-z0-9][a-z0-9-]{0,62}$/, 'must be lower-case letters, digits and -');
-export const timeSchema = z.number().int().nonnegative().max(Number.MAX_SAFE_INTEGER);
-export const locationSchema = z.object({ lat: z.number().min(-90).max(90), lon: z.number().min(-180).max(180) });
-export type GeoCoordinates = z.output<typeof locationSchema>;
+export const timestampMsSchema = z.number().int().nonnegative().max(Number.MAX_SAFE_INTEGER);
+export const geoCoordinatesSchema = z.object({ lat: z.number().min(-90).max(90), lon: z.number().min(-180).max(180) });
+export type GeoCoordinates = z.output<typeof geoCoordinatesSchema>;
 export const nameSchema = z.string().min(1).max(200);
 /**
  * The failure domain of the coordinator's repository. The name is reserved, because copies in one domain count once.
@@ -35,19 +35,19 @@ export const memberCredentialSchema = z.object({
   peerId: peerIdSchema,
   name: nameSchema,
   nodeNumber: z.number().int().min(0).max(NODE_NUMBER_MAX),
-  location: locationSchema.nullable(),
+  location: geoCoordinatesSchema.nullable(),
   /**
    * Set if the operator has approved the node as an entrance, which may proxy any user's requests. Versions before
    * 0.3.0 ignore the field.
    */
   entrance: z.literal(true).optional(),
   /** Issue time in Unix milliseconds. */
-  issuedAt: timeSchema,
-  expiresAt: timeSchema,
+  issuedAt: timestampMsSchema,
+  expiresAt: timestampMsSchema,
 });
 export type MemberCredential = z.output<typeof memberCredentialSchema>;
 
-export function issueCredential(
+export function issueMemberCredential(
   signer: Signer,
   subject: Omit<MemberCredential, 'issuedAt' | 'expiresAt'>,
   now: number,
@@ -55,7 +55,7 @@ export function issueCredential(
   const credential = memberCredentialSchema.parse({
     ...subject,
     issuedAt: now,
-    expiresAt: now + CREDENTIAL_LIFETIME_MS,
+    expiresAt: now + MEMBER_CREDENTIAL_LIFETIME_MS,
   });
   return { token: signToken(signer, KIND, credential), credential };
 }
@@ -64,7 +64,10 @@ export function issueCredential(
  * Verifies a credential's signature and network, but not its expiry (see `getCredentialValidity`).
  * @throws `trust/malformed`, `trust/wrong-kind`, `trust/bad-signature`, `trust/wrong-signer`, `trust/wrong-network`
  */
-export function checkCredential(token: string, expected: { network: string; coordinator: string }): MemberCredential {
+export function verifyMemberCredential(
+  token: string,
+  expected: { network: string; coordinator: string },
+): MemberCredential {
   const { payload, signer } = verifySignedToken(token, KIND, memberCredentialSchema);
   if (signer !== expected.coordinator) throw trustErrors('wrong-signer', { kind: KIND, signer });
   if (payload.network !== expected.network) {
@@ -79,10 +82,10 @@ export function checkCredential(token: string, expected: { network: string; coor
  * - `grace`: expired but accepted, because the coordinator has been unreachable since then and could not renew it.
  * - `early`: issued in the future, beyond the allowed clock skew. `expired`: no longer accepted.
  */
-export type CredentialState = 'fresh' | 'renew' | 'grace' | 'early' | 'expired';
+export type MemberCredentialState = 'fresh' | 'renew' | 'grace' | 'early' | 'expired';
 
-export interface CredentialValidity {
-  state: CredentialState;
+export interface MemberCredentialValidity {
+  state: MemberCredentialState;
   honoured: boolean;
   reason: string;
 }
@@ -95,15 +98,15 @@ export function getCredentialValidity(
   credential: Pick<MemberCredential, 'issuedAt' | 'expiresAt'>,
   now: number,
   coordinatorHeardAt: number,
-): CredentialValidity {
+): MemberCredentialValidity {
   const { issuedAt, expiresAt } = credential;
   if (issuedAt > now + CLOCK_SKEW_MAX_MS) return { state: 'early', honoured: false, reason: 'issued in the future' };
   if (now < expiresAt) {
-    return now - issuedAt >= CREDENTIAL_RENEW_AFTER_MS
+    return now - issuedAt >= MEMBER_CREDENTIAL_RENEW_AFTER_MS
       ? { state: 'renew', honoured: true, reason: 'due for renewal' }
       : { state: 'fresh', honoured: true, reason: 'valid' };
   }
-  if (now >= expiresAt + CREDENTIAL_GRACE_MS) {
+  if (now >= expiresAt + MEMBER_CREDENTIAL_GRACE_MS) {
     return { state: 'expired', honoured: false, reason: 'expired, and its grace period is over' };
   }
   return coordinatorHeardAt < expiresAt

@@ -8,7 +8,7 @@ const COUNT = 2 ** 32;
 export const COORDINATOR_TERM_MAX = 2 ** 20;
 
 /** Extracts the term from an epoch or revocation number. */
-export function getTermFromEpoch(number: number): number {
+export function getCoordinatorTermFromEpoch(number: number): number {
   return Math.floor(number / COUNT);
 }
 

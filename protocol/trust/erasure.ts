@@ -4,7 +4,7 @@
  */
 import { z } from 'zod';
 import { entityIdSchema } from '../wire/ids.js';
-import { timeSchema } from './credential.js';
+import { timestampMsSchema } from './credential.js';
 import { trustErrors } from './errors.js';
 import type { Signer } from './identity.js';
 import { signToken, verifySignedToken } from './signed.js';
@@ -12,7 +12,11 @@ import { signToken, verifySignedToken } from './signed.js';
 const ORDER = 'erasure-order';
 const TOMBSTONE = 'tombstone';
 const orderSchema = z.strictObject({ account: entityIdSchema });
-const tombstoneSchema = z.object({ order: z.string(), orderedAt: timeSchema, round: z.number().int().nonnegative() });
+const tombstoneSchema = z.object({
+  order: z.string(),
+  orderedAt: timestampMsSchema,
+  round: z.number().int().nonnegative(),
+});
 
 export interface AccountTombstone {
   account: string;
@@ -31,7 +35,7 @@ export function signErasureOrder(node: Signer, account: string): string {
  * Verifies that `node` signed an erasure order, and returns its account.
  * @throws `trust/wrong-signer`, and the errors of `verifySignedToken`
  */
-export function checkErasureOrder(order: string, node: string): string {
+export function verifySignedErasureOrder(order: string, node: string): string {
   const { payload, signer } = verifySignedToken(order, ORDER, orderSchema);
   if (signer !== node) throw trustErrors('wrong-signer', { kind: ORDER, signer });
   return payload.account;
@@ -50,7 +54,7 @@ export function signNextErasureRound(coordinator: Signer, tombstone: string): st
  * Verifies the signatures of a tombstone and of the order inside it.
  * @throws `trust/wrong-signer`, and the errors of `verifySignedToken`
  */
-export function checkTombstone(token: string, coordinator: string): AccountTombstone {
+export function verifyAccountTombstone(token: string, coordinator: string): AccountTombstone {
   const { payload, signer } = verifySignedToken(token, TOMBSTONE, tombstoneSchema);
   if (signer !== coordinator) throw trustErrors('wrong-signer', { kind: TOMBSTONE, signer });
   const { account } = verifySignedToken(payload.order, ORDER, orderSchema).payload;

@@ -5,16 +5,16 @@
 import type { Clock } from '../runtime/clock.js';
 import type { Logger } from '../runtime/logging/logger.js';
 import type { ConnectionGate, P2pHost } from '../runtime/p2p/host.js';
-import type { MemberList } from './members.js';
+import type { NodeMembershipList } from './members.js';
 
 /** The part of the member list that a connection gate uses. */
-export interface PeerAdmissionCheck {
+export interface ConnectionGateMembershipCheck {
   admits(peer: string, now: number): boolean;
 }
 
 /** Creates a gate that admits the coordinator and members with a valid credential. */
 export function createMembersOnlyGate(deps: {
-  members: PeerAdmissionCheck;
+  members: ConnectionGateMembershipCheck;
   clock: Pick<Clock, 'now'>;
 }): ConnectionGate {
   return { admits: (peer) => deps.members.admits(peer, deps.clock.now()) };
@@ -37,7 +37,7 @@ const CHECK_INTERVAL_MS = 60_000;
 export function disconnectUnadmittedPeers(deps: {
   host: Pick<P2pHost, 'connectedPeers' | 'disconnect' | 'onPeer'>;
   gate: ConnectionGate;
-  members: Pick<MemberList, 'onChange'>;
+  members: Pick<NodeMembershipList, 'onChange'>;
   clock: Pick<Clock, 'every'>;
   log: Logger;
 }): () => void {

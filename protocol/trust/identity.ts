@@ -21,7 +21,7 @@ import {
 import type { Ed25519PrivateKey } from '@libp2p/interface';
 import { peerIdFromPrivateKey, peerIdFromString } from '@libp2p/peer-id';
 import { z } from 'zod';
-import { syncPath } from '../runtime/folders.js';
+import { fsyncPath } from '../runtime/folders.js';
 import { trustErrors } from './errors.js';
 
 /** Signs data on behalf of a PeerId. */
@@ -104,7 +104,7 @@ async function writeNodeKey(key: NodeKey, file: string): Promise<NodeKey> {
     }
     // Use a hard link, which unlike a rename fails if another process has already created the file.
     await link(partial, file);
-    await syncPath(dirname(file));
+    await fsyncPath(dirname(file));
     return key;
   } catch (cause) {
     if (hasCode(cause, 'EEXIST')) throw trustErrors('key-exists', { file }, { cause });

@@ -10,8 +10,8 @@ import { hash } from 'node:crypto';
 import { getNodeNumberFromId } from '../wire/ids.js';
 import { memberCredentialSchema } from './credential.js';
 import { trustErrors } from './errors.js';
-import type { Lease } from './lease.js';
-import type { MemberList } from './members.js';
+import type { HomeNodeLease } from './lease.js';
+import type { NodeMembershipList } from './members.js';
 import { VerifiedTokenCache } from './token-cache.js';
 
 /**
@@ -30,16 +30,16 @@ export function institutionLogId(name: string): string {
  * Returns the id of the log that holds a standalone node's roles, groups and quotas until it joins a network and learns
  * its institution's name.
  */
-export function standaloneLogId(peerId: string): string {
+export function getStandaloneInstitutionLogId(peerId: string): string {
   return STANDALONE_PREFIX + hash('sha256', peerId).slice(0, 12);
 }
 
-export function isStandaloneLog(id: string): boolean {
+export function isStandaloneInstitutionLog(id: string): boolean {
   return id.startsWith(STANDALONE_PREFIX);
 }
 
 export function isInstitutionLog(id: string): boolean {
-  return id.startsWith(MEMBER_PREFIX) || isStandaloneLog(id);
+  return id.startsWith(MEMBER_PREFIX) || isStandaloneInstitutionLog(id);
 }
 
 /**
@@ -47,9 +47,9 @@ export function isInstitutionLog(id: string): boolean {
  * because segments are kept for ever.
  * @throws `trust/wrong-signer`, and the errors of `verifySignedToken`
  */
-export function checkInstitutionLease(lease: Lease, trust: { coordinator: string | undefined }): void {
+export function checkInstitutionLease(lease: HomeNodeLease, trust: { coordinator: string | undefined }): void {
   const { account, epoch, node } = lease;
-  if (epoch === 0 && account === standaloneLogId(node)) return;
+  if (epoch === 0 && account === getStandaloneInstitutionLogId(node)) return;
   const credential =
     lease.credential === undefined
       ? undefined
@@ -64,7 +64,7 @@ export function checkInstitutionLease(lease: Lease, trust: { coordinator: string
  */
 export function institutionOfAccount(
   { account, origin }: { account: string; origin?: string | undefined },
-  members: Pick<MemberList, 'byNumber' | 'institutionOf'>,
+  members: Pick<NodeMembershipList, 'byNumber' | 'institutionOf'>,
 ): string | undefined {
   return origin === undefined ? members.byNumber(getNodeNumberFromId(account))?.name : members.institutionOf(origin);
 }

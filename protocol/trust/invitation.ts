@@ -5,7 +5,7 @@
 import { createHash } from 'node:crypto';
 import { z } from 'zod';
 import { isDomainError } from '../runtime/errors.js';
-import { locationSchema, nameSchema, networkNameSchema, timeSchema } from './credential.js';
+import { geoCoordinatesSchema, nameSchema, networkNameSchema, timestampMsSchema } from './credential.js';
 import { trustErrors } from './errors.js';
 import { peerIdSchema, type Signer } from './identity.js';
 import { signToken, verifySignedToken } from './signed.js';
@@ -24,8 +24,8 @@ export const invitationSchema = z.object({
   /** The single-use secret: 16 to 64 random bytes in hex. */
   secret: z.string().regex(/^[0-9a-f]{32,128}$/),
   name: nameSchema,
-  location: locationSchema.nullable(),
-  expiresAt: timeSchema,
+  location: geoCoordinatesSchema.nullable(),
+  expiresAt: timestampMsSchema,
 });
 export type Invitation = z.output<typeof invitationSchema>;
 

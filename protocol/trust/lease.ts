@@ -3,7 +3,7 @@
  * epochs are issued by the coordinator. Leases do not expire, but are superseded by a higher epoch.
  */
 import { z } from 'zod';
-import { timeSchema } from './credential.js';
+import { timestampMsSchema } from './credential.js';
 import { trustErrors } from './errors.js';
 import { peerIdSchema, type Signer } from './identity.js';
 import { signToken } from './signed.js';
@@ -11,7 +11,7 @@ import { VerifiedTokenCache } from './token-cache.js';
 
 const KIND = 'lease';
 
-export const leaseSchema = z.object({
+export const homeNodeLeaseSchema = z.object({
   /** The account's id. */
   account: z.string().regex(/^[0-9a-f]{16}$/),
   epoch: z.number().int().min(0).max(Number.MAX_SAFE_INTEGER),
@@ -25,30 +25,30 @@ export const leaseSchema = z.object({
   preferred: peerIdSchema.optional(),
   /** The node's credential, in a lease for its institution's log (institution.ts). */
   credential: z.string().max(4096).optional(),
-  issuedAt: timeSchema,
+  issuedAt: timestampMsSchema,
 });
-export type Lease = z.output<typeof leaseSchema>;
+export type HomeNodeLease = z.output<typeof homeNodeLeaseSchema>;
 
 /** Cache of verified leases, since a lease accompanies every batch of log entries. */
-const leases = new VerifiedTokenCache(KIND, leaseSchema);
+const leases = new VerifiedTokenCache(KIND, homeNodeLeaseSchema);
 
-export function issueLease(signer: Signer, lease: Omit<Lease, 'issuedAt'>, now: number): string {
+export function issueLease(signer: Signer, lease: Omit<HomeNodeLease, 'issuedAt'>, now: number): string {
   if (lease.epoch === 0 && signer.peerId !== lease.node) {
     throw new Error('a lease of epoch 0 must be signed by the node that it names');
   }
-  return signToken(signer, KIND, leaseSchema.parse({ ...lease, issuedAt: now }));
+  return signToken(signer, KIND, homeNodeLeaseSchema.parse({ ...lease, issuedAt: now }));
 }
 
 /**
  * Verifies a lease. If `coordinator` is undefined (a standalone node), only epoch 0 leases are valid.
  * @throws `trust/malformed`, `trust/wrong-kind`, `trust/bad-signature`, `trust/wrong-signer`
  */
-export function checkLease(token: string, trust: { coordinator: string | undefined }): Lease {
+export function checkLease(token: string, trust: { coordinator: string | undefined }): HomeNodeLease {
   return leases.open(token, ({ payload, signer }) => {
     const issuer = payload.epoch === 0 ? payload.node : trust.coordinator;
     if (signer !== issuer) throw trustErrors('wrong-signer', { kind: KIND, signer });
     return true;
-  }) as Lease;
+  }) as HomeNodeLease;
 }
 
 /**
@@ -58,7 +58,7 @@ export function checkLease(token: string, trust: { coordinator: string | undefin
 export function checkLeaseFor(
   token: string,
   expected: { account: string; node: string; coordinator: string | undefined },
-): Lease {
+): HomeNodeLease {
   const lease = checkLease(token, expected);
   if (lease.account !== expected.account || lease.node !== expected.node) {
     throw trustErrors('other-lease', { account: expected.account, node: expected.node });

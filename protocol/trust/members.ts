@@ -6,24 +6,24 @@
 import { createHash } from 'node:crypto';
 import { type DomainError, isDomainError } from '../runtime/errors.js';
 import type { Logger } from '../runtime/logging/logger.js';
-import type { Store, StoreOp } from '../runtime/store/store.js';
+import type { KeyValueStore, KeyValueWriteOp } from '../runtime/store/store.js';
 import { Listeners } from '../runtime/waiting/listeners.js';
 import { Semaphore } from '../runtime/waiting/semaphore.js';
 import {
-  type CredentialValidity,
-  checkCredential,
   getCredentialValidity,
   type MemberCredential,
+  type MemberCredentialValidity,
+  verifyMemberCredential,
 } from './credential.js';
 import { trustErrors } from './errors.js';
 import { checkRevocation, type MemberRevocation } from './revocation.js';
 
-export interface MemberListDeps {
-  store: Store;
+export interface NodeMembershipListDeps {
+  store: KeyValueStore;
   log: Logger;
 }
 
-export interface MemberListOptions {
+export interface NodeMembershipListOptions {
   network: string;
   /** PeerId of the coordinator, which is the only valid signer and is always admitted. */
   coordinator: string;
@@ -32,18 +32,18 @@ export interface MemberListOptions {
   membersMax?: number;
 }
 
-export interface Member {
+export interface MemberNodeCredential {
   credential: MemberCredential;
   token: string;
 }
 
-export interface SignedRevocation {
+export interface SignedNodeRevocation {
   revocation: MemberRevocation;
   token: string;
 }
 
 /** A summary of the member list. It is equal for equal content, regardless of merge order. */
-export interface MemberListVersion {
+export interface NodeMembershipListVersion {
   /** SHA-256 over all items, hex. */
   digest: string;
   members: number;
@@ -51,14 +51,14 @@ export interface MemberListVersion {
   revocation: number;
 }
 
-export interface MemberListChange {
+export interface NodeMembershipListChange {
   /** The newly added tokens, to forward to other peers. */
   tokens: string[];
   /** PeerIds whose admission may have changed. */
   peers: string[];
 }
 
-export type PeerAdmissionResult =
+export type PeerMembershipCheckResult =
   | { admitted: true; reason: string }
   | { admitted: false; reason: 'not a member' | 'revoked' | 'expired' | 'early' };
 
@@ -66,23 +66,23 @@ const MEMBERS_MAX = 10_000;
 /** Maximum length of a credential or revocation. Longer tokens are rejected without parsing. */
 const ITEM_CHARS_MAX = 4096;
 
-type Item = { kind: 'member'; item: Member } | { kind: 'revoked'; item: SignedRevocation };
+type Item = { kind: 'member'; item: MemberNodeCredential } | { kind: 'revoked'; item: SignedNodeRevocation };
 
-export class MemberList {
-  private readonly members = new Map<string, Member>();
-  private readonly revocations = new Map<string, SignedRevocation>();
+export class NodeMembershipList {
+  private readonly members = new Map<string, MemberNodeCredential>();
+  private readonly revocations = new Map<string, SignedNodeRevocation>();
   private readonly numbers = new Map<number, string>();
   /** The tokens of all current credentials and revocations. */
   private readonly known = new Set<string>();
-  private readonly listeners = new Listeners<MemberListChange>();
+  private readonly listeners = new Listeners<NodeMembershipListChange>();
   private readonly merging = new Semaphore(1);
-  private versionNow: MemberListVersion | undefined;
+  private versionNow: NodeMembershipListVersion | undefined;
   private heardAt = 0;
   private readonly max: number;
 
   constructor(
-    private readonly deps: MemberListDeps,
-    private readonly options: MemberListOptions,
+    private readonly deps: NodeMembershipListDeps,
+    private readonly options: NodeMembershipListOptions,
   ) {
     this.max = options.membersMax ?? MEMBERS_MAX;
   }
@@ -118,7 +118,7 @@ export class MemberList {
     this.heardAt = Math.max(this.heardAt, now);
   }
 
-  get(peer: string): Member | undefined {
+  get(peer: string): MemberNodeCredential | undefined {
     return this.members.get(peer);
   }
 
@@ -154,7 +154,7 @@ export class MemberList {
     return this.admission(peer, now).admitted;
   }
 
-  admission(peer: string, now: number): PeerAdmissionResult {
+  admission(peer: string, now: number): PeerMembershipCheckResult {
     if (peer === this.options.coordinator) return { admitted: true, reason: 'the coordinator' };
     if (this.revocations.has(peer)) return { admitted: false, reason: 'revoked' };
     const member = this.members.get(peer);
@@ -164,11 +164,11 @@ export class MemberList {
     return { admitted: false, reason: standing.state === 'early' ? 'early' : 'expired' };
   }
 
-  standing(credential: MemberCredential, now: number): CredentialValidity {
+  standing(credential: MemberCredential, now: number): MemberCredentialValidity {
     return getCredentialValidity(credential, now, this.heardAt);
   }
 
-  version(): MemberListVersion {
+  version(): NodeMembershipListVersion {
     if (this.versionNow === undefined) {
       const digest = createHash('sha256');
       for (const token of this.tokens()) digest.update(token).update('\n');
@@ -205,7 +205,7 @@ export class MemberList {
     return this.merging.run(() => this.mergeNow(tokens));
   }
 
-  onChange(listener: (change: MemberListChange) => void): () => void {
+  onChange(listener: (change: NodeMembershipListChange) => void): () => void {
     return this.listeners.add(listener);
   }
 
@@ -237,7 +237,7 @@ export class MemberList {
     await this.deps.store.commit([...accepted.values()].flatMap((item) => this.opsFor(item)));
     for (const item of accepted.values()) this.put(item);
     this.versionNow = undefined;
-    const change: MemberListChange = {
+    const change: NodeMembershipListChange = {
       tokens: [...accepted.values()].map((item) => item.item.token),
       peers: [...new Set([...accepted.values()].map(peerOf))],
     };
@@ -250,7 +250,7 @@ export class MemberList {
       throw trustErrors('malformed', { kind: 'member item', reason: `it has ${token.length} characters` });
     }
     try {
-      return { kind: 'member', item: { credential: checkCredential(token, this.options), token } };
+      return { kind: 'member', item: { credential: verifyMemberCredential(token, this.options), token } };
     } catch (error) {
       if (!isDomainError(error, 'trust/wrong-kind')) throw error;
       return { kind: 'revoked', item: { revocation: checkRevocation(token, this.options), token } };
@@ -286,9 +286,9 @@ export class MemberList {
     }
   }
 
-  private opsFor(item: Item): StoreOp[] {
+  private opsFor(item: Item): KeyValueWriteOp[] {
     const ns = this.options.namespace;
-    const ops: StoreOp[] = [{ ns, key: keyOf(item), value: item.item.token }];
+    const ops: KeyValueWriteOp[] = [{ ns, key: keyOf(item), value: item.item.token }];
     if (item.kind === 'revoked') ops.push({ ns, key: memberStoreKey(item.item.revocation.peerId), delete: true });
     return ops;
   }

@@ -3,7 +3,7 @@
  * and node number. Revocations are numbered (see epoch.ts), so that a node can report the latest that it knows.
  */
 import { z } from 'zod';
-import { nameSchema, networkNameSchema, timeSchema } from './credential.js';
+import { nameSchema, networkNameSchema, timestampMsSchema } from './credential.js';
 import { trustErrors } from './errors.js';
 import { peerIdSchema, type Signer } from './identity.js';
 import { signToken, verifySignedToken } from './signed.js';
@@ -18,7 +18,7 @@ export const memberRevocationSchema = z.object({
   /** The revoked member's name, for display. */
   name: nameSchema,
   reason: z.string().max(500),
-  issuedAt: timeSchema,
+  issuedAt: timestampMsSchema,
 });
 export type MemberRevocation = z.output<typeof memberRevocationSchema>;
 

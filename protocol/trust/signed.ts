@@ -10,7 +10,7 @@ import { trustErrors } from './errors.js';
 import { isPeerId, type Signer, verifySignature } from './identity.js';
 
 /** Maximum token length. Longer tokens are rejected without parsing. */
-export const TOKEN_CHARS_MAX = 64 * 1024;
+export const SIGNED_TOKEN_CHARS_MAX = 64 * 1024;
 
 const SIGNATURE_BYTES = 64;
 const TYPE_PREFIX = 'galaxy-';
@@ -27,7 +27,7 @@ export function signToken<T extends object>(signer: Signer, kind: string, payloa
   const head = encodeJson({ alg: 'EdDSA', typ: TYPE_PREFIX + kind, kid: signer.peerId });
   const signed = `${head}.${encodeJson(payload)}`;
   const token = `${signed}.${Buffer.from(signer.sign(Buffer.from(signed))).toString('base64url')}`;
-  if (token.length > TOKEN_CHARS_MAX)
+  if (token.length > SIGNED_TOKEN_CHARS_MAX)
     throw new Error(`a ${kind} of ${token.length} characters exceeds the token size limit`);
   return token;
 }
@@ -42,7 +42,7 @@ export function verifySignedToken<S extends z.ZodType>(
   schema: S,
 ): { payload: z.output<S>; signer: string } {
   const malformed = (reason: string) => trustErrors('malformed', { kind, reason });
-  if (token.length > TOKEN_CHARS_MAX) throw malformed(`it has ${token.length} characters`);
+  if (token.length > SIGNED_TOKEN_CHARS_MAX) throw malformed(`it has ${token.length} characters`);
   const parts = token.split('.');
   const [head, body, signature] = parts;
   if (head === undefined || body === undefined || signature === undefined || parts.length !== 3) {

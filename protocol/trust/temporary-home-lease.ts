@@ -7,7 +7,7 @@ import { isDomainError } from '../runtime/errors.js';
 import { memberCredentialSchema } from './credential.js';
 import { trustErrors } from './errors.js';
 import type { Signer } from './identity.js';
-import { checkLease, type Lease } from './lease.js';
+import { checkLease, type HomeNodeLease } from './lease.js';
 import { signToken, verifySignedToken } from './signed.js';
 
 const KIND = 'guest-lease';
@@ -15,9 +15,9 @@ const KIND = 'guest-lease';
 const temporaryHomeLeaseSchema = z.object({ lease: z.string().max(2048), credential: z.string().max(8192) });
 
 /** The verified lease from a segment's header. */
-export interface SegmentLease {
+export interface VerifiedLogSegmentLease {
   /** The home node's lease. */
-  lease: Lease;
+  lease: HomeNodeLease;
   token: string;
   /** PeerId of the temporary home that wrote the segment. Absent if the home node wrote it. */
   standIn?: string;
@@ -31,7 +31,10 @@ export function issueTemporaryHomeLease(signer: Signer, enclosed: z.input<typeof
  * Verifies a home lease or a temporary home lease.
  * @throws The errors of `checkLease`.
  */
-export function checkSegmentLease(token: string, trust: { coordinator: string | undefined }): SegmentLease {
+export function verifyLogSegmentLease(
+  token: string,
+  trust: { coordinator: string | undefined },
+): VerifiedLogSegmentLease {
   try {
     return { lease: checkLease(token, trust), token };
   } catch (error) {

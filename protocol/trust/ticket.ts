@@ -5,7 +5,7 @@
 import { createHash } from 'node:crypto';
 import { z } from 'zod';
 import { CLOCK_SKEW_MAX_MS } from '../wire/limits.js';
-import { timeSchema } from './credential.js';
+import { timestampMsSchema } from './credential.js';
 import { trustErrors } from './errors.js';
 import { peerIdSchema, type Signer } from './identity.js';
 import { signToken, verifySignedToken } from './signed.js';
@@ -24,8 +24,8 @@ export const signInTicketSchema = z.object({
   nonceHash: hex(64).nullable(),
   /** The user signed in with a password. Coordinators before 0.3.0 omit it. */
   byPassword: z.boolean().optional(),
-  issuedAt: timeSchema,
-  expiresAt: timeSchema,
+  issuedAt: timestampMsSchema,
+  expiresAt: timestampMsSchema,
   /** The last acknowledged position of each segment (segment key → seq), for read-your-writes consistency. */
   vector: z
     .record(z.string().max(80), z.number().int().nonnegative())

@@ -11,7 +11,7 @@ import { startDeadline } from '../runtime/waiting/deadline.js';
 import { Semaphore } from '../runtime/waiting/semaphore.js';
 import { abortStreamOnSignal, FrameReader, writeFrame } from './bulk.js';
 import { wireErrors } from './errors.js';
-import { CHANNEL_QUEUED_MESSAGES_MAX, PROTOCOL_LIMITS, PROTOCOLS, type ProtocolName } from './limits.js';
+import { CHANNEL_QUEUED_MESSAGES_MAX, LIBP2P_PROTOCOLS, PROTOCOL_LIMITS, type ProtocolName } from './limits.js';
 import { PeerRateLimiter } from './quota.js';
 import { decodeJsonMessage, encodeJsonMessage, validateWireMessage } from './rpc.js';
 
@@ -138,7 +138,7 @@ export async function openChannel<Up extends z.ZodType, Down extends z.ZodType>(
 ): Promise<MessageChannel<Up, Down>> {
   const limit = startDeadline(clock, PROTOCOL_LIMITS[def.protocol].deadlineMs, signal);
   try {
-    const stream = await host.openStream(peer, PROTOCOLS[def.protocol], limit.signal);
+    const stream = await host.openStream(peer, LIBP2P_PROTOCOLS[def.protocol], limit.signal);
     return new MessageChannel(stream, { protocol: def.protocol, sends: def.up, receives: def.down, clock });
   } finally {
     limit.cancel();
@@ -156,7 +156,7 @@ export async function serveChannel<Up extends z.ZodType, Down extends z.ZodType>
 ): Promise<void> {
   const limits = PROTOCOL_LIMITS[def.protocol];
   const quota = new PeerRateLimiter({ perMinute: limits.callsPerMinuteMax });
-  await deps.host.handle(PROTOCOLS[def.protocol], limits, async (stream) => {
+  await deps.host.handle(LIBP2P_PROTOCOLS[def.protocol], limits, async (stream) => {
     if (!quota.take(stream.remotePeer, deps.clock.monotonic())) {
       throw wireErrors('too-many', { protocol: def.protocol, limit: limits.callsPerMinuteMax, unit: 'a minute' });
     }

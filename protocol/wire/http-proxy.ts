@@ -15,15 +15,15 @@ import { REQUEST_ID_HEADER } from '../runtime/http/request-id.js';
 import { runWithTimeout } from '../runtime/waiting/deadline.js';
 import type { KeyedSemaphore, TunnelAgent } from './http-tunnel.js';
 import { PROTOCOL_LIMITS } from './limits.js';
-import { ReplayableRequestBody, ReplayBufferBudget } from './replayable-body.js';
+import { ReplayableRequestBody, RequestReplayMemoryBudget } from './replayable-body.js';
 
-export type ProxyOutcome =
+export type HttpProxyOutcome =
   | { kind: 'answered' }
   | { kind: 'moved' }
   | { kind: 'unreached'; error: Error }
   | { kind: 'broken'; error: Error };
 
-export interface ProxyTarget {
+export interface HttpProxyTargetNode {
   peerId: string;
   /** The node's name, used for the `X-Galaxy-Node` header if the response lacks it. */
   name: string;
@@ -37,7 +37,7 @@ export interface ForwardedRequestOrigin {
   entrance?: string | undefined;
 }
 
-export interface ProxyOptions {
+export interface HttpProxyRequestOptions {
   /** Additional response headers, such as the affinity cookie. */
   extra?: Record<string, string>;
   /** Whether to withhold a "moved" response from the client, so that the caller can retry on another node. */
@@ -48,7 +48,7 @@ export interface ProxyOptions {
   body?: Pick<ReplayableRequestBody, 'sendTo' | 'stop' | 'release'>;
 }
 
-export interface ProxyDeps {
+export interface HttpProxyDeps {
   agent: TunnelAgent;
   places: KeyedSemaphore;
   clock: Clock;
@@ -66,7 +66,7 @@ const HOP_BY_HOP = new Set([
   'transfer-encoding',
   'upgrade',
 ]);
-const NO_BUFFERING = new ReplayBufferBudget({ eachMax: 0, allMax: 0 });
+const NO_BUFFERING = new RequestReplayMemoryBudget({ eachMax: 0, allMax: 0 });
 const ENTRANCE_HEADER = 'x-galaxy-entrance';
 const PROXY_HEADERS = new Set([
   ENTRANCE_HEADER,
@@ -79,13 +79,13 @@ const PROXY_HEADERS = new Set([
 ]);
 
 export function proxyRequestToNode(
-  deps: ProxyDeps,
+  deps: HttpProxyDeps,
   request: IncomingMessage,
   response: ServerResponse,
-  target: ProxyTarget,
+  target: HttpProxyTargetNode,
   forwarded: ForwardedRequestOrigin,
-  options: ProxyOptions = {},
-): Promise<ProxyOutcome> {
+  options: HttpProxyRequestOptions = {},
+): Promise<HttpProxyOutcome> {
   const { clock, places } = deps;
   // Deadlines are costly, so create one only if the request has to wait for a slot.
   const slot = places.hasRoom(target.peerId)
@@ -100,18 +100,18 @@ export function proxyRequestToNode(
 }
 
 function send(
-  deps: ProxyDeps,
+  deps: HttpProxyDeps,
   request: IncomingMessage,
   response: ServerResponse,
-  target: ProxyTarget,
+  target: HttpProxyTargetNode,
   forwarded: ForwardedRequestOrigin,
   {
     extra = {},
     holdMoved = false,
     isRelay = false,
     body = new ReplayableRequestBody(request, NO_BUFFERING),
-  }: ProxyOptions,
-): Promise<ProxyOutcome> {
+  }: HttpProxyRequestOptions,
+): Promise<HttpProxyOutcome> {
   return new Promise((resolve) => {
     let reached = false;
     let isSettled = false;
@@ -127,7 +127,7 @@ function send(
     });
     const abandon = () => response.writableFinished || upstream.destroy(new Error('the client disconnected'));
     response.once('close', abandon);
-    const settle = (outcome: ProxyOutcome) => {
+    const settle = (outcome: HttpProxyOutcome) => {
       isSettled = true;
       response.off('close', abandon);
       resolve(outcome);
@@ -224,7 +224,7 @@ function headersForNode(
 
 function headersForClient(
   upstreamResponse: IncomingMessage,
-  target: ProxyTarget,
+  target: HttpProxyTargetNode,
   extra: Record<string, string>,
 ): http.OutgoingHttpHeaders {
   const headers: http.OutgoingHttpHeaders = {};

@@ -11,7 +11,7 @@ import { asError, defineErrors } from '../runtime/errors.js';
 import type { ByteStream, P2pHost } from '../runtime/p2p/host.js';
 import { runWithTimeout } from '../runtime/waiting/deadline.js';
 import { Semaphore } from '../runtime/waiting/semaphore.js';
-import { PROTOCOL_LIMITS, PROTOCOLS } from './limits.js';
+import { LIBP2P_PROTOCOLS, PROTOCOL_LIMITS } from './limits.js';
 
 export const tunnelErrors = defineErrors('tunnel', {
   busy: {
@@ -164,7 +164,7 @@ export class TunnelAgent extends http.Agent {
     const done = callback as (error: Error | null, socket?: Duplex) => void;
     const { host, clock } = this.deps;
     runWithTimeout(clock, PROTOCOL_LIMITS.http.deadlineMs / 4, undefined, (limit) =>
-      host.openStream(String(options.host), PROTOCOLS.http, limit),
+      host.openStream(String(options.host), LIBP2P_PROTOCOLS.http, limit),
     ).then(
       (stream) => done(null, toDuplex(stream, this.deps)),
       (error: unknown) => done(asError(error)),

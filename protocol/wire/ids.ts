@@ -13,7 +13,7 @@ import { type Cancel, type Clock, sleep } from '../runtime/clock.js';
 import { BackgroundTasks } from '../runtime/lifecycle.js';
 import type { Logger } from '../runtime/logging/logger.js';
 import type { Random } from '../runtime/random.js';
-import { readJson, type Store } from '../runtime/store/store.js';
+import { type KeyValueStore, readJson } from '../runtime/store/store.js';
 import { wireErrors } from './errors.js';
 
 export type EntityId = string;
@@ -31,7 +31,7 @@ const RETRY_MS = 1000;
 export interface EntityIdGeneratorDeps {
   clock: Clock;
   random: Random;
-  store: Pick<Store, 'get' | 'commit'>;
+  store: Pick<KeyValueStore, 'get' | 'commit'>;
   log: Logger;
 }
 

@@ -3,7 +3,7 @@
  * limits for every protocol. Sizes are in bytes and times in milliseconds.
  */
 
-export const PROTOCOLS = {
+export const LIBP2P_PROTOCOLS = {
   join: '/galaxy/join/1',
   members: '/galaxy/members/1',
   register: '/galaxy/register/1',
@@ -24,7 +24,7 @@ export const PROTOCOLS = {
   standby: '/galaxy/standby/1',
 } as const;
 
-export type ProtocolName = keyof typeof PROTOCOLS;
+export type ProtocolName = keyof typeof LIBP2P_PROTOCOLS;
 
 export interface ProtocolLimits {
   /** Maximum size of one framed message. */
@@ -172,20 +172,20 @@ export const PROTOCOL_LIMITS: Record<ProtocolName, ProtocolLimits> = {
 /** The size of a blob chunk. It must never change, because blob ids depend on it. */
 export const BLOB_CHUNK_BYTES = 1 * MiB;
 /** Maximum size of a log entry's JSON payload. */
-export const ENTRY_PAYLOAD_BYTES_MAX = 64 * KiB;
+export const ACCOUNT_LOG_ENTRY_PAYLOAD_BYTES_MAX = 64 * KiB;
 /** Maximum nesting depth of a message: that of a log entry plus its envelope. */
-export const MESSAGE_DEPTH_MAX = 128;
+export const PEER_MESSAGE_NESTING_DEPTH_MAX = 128;
 /** Maximum number of fields per object in a message. It exceeds the largest version vector that fits in one. */
-export const MESSAGE_FIELDS_MAX = 32_768;
+export const PEER_MESSAGE_OBJECT_FIELDS_MAX = 32_768;
 /** Maximum size of a JSON request body in the HTTP API. */
 export const API_BODY_BYTES_MAX = 16 * MiB;
 /** Maximum clock difference at which a node can still register with the coordinator. */
 export const CLOCK_SKEW_MAX_MS = 60_000;
 
 /** Idle time after which the client closes a pooled RPC stream. The server waits twice as long. */
-export const CALL_STREAM_IDLE_MS = 30_000;
+export const RPC_STREAM_IDLE_TIMEOUT_MS = 30_000;
 /** Maximum number of calls waiting for a free stream, per peer and protocol. */
-export const CALLS_WAITING_MAX = 1000;
+export const QUEUED_RPC_CALLS_PER_PEER_MAX = 1000;
 /** Maximum number of messages queued for sending on a channel. Further sends are rejected. */
 export const CHANNEL_QUEUED_MESSAGES_MAX = 256;
 /** Maximum size of a gossip message. */
@@ -193,11 +193,11 @@ export const GOSSIP_BYTES_MAX = 16 * KiB;
 /** Maximum size of an encoded gossip heartbeat. */
 export const GOSSIP_HEARTBEAT_BYTES_MAX = 2 * KiB;
 /** Maximum number of peers whose heartbeats or rate limits are tracked. */
-export const PEERS_MAX = 10_000;
+export const TRACKED_PEERS_MAX = 10_000;
 
 /** Maximum number of tool and reference data bundles on one node. */
-export const BUNDLES_MAX = 10_000;
-export const BUNDLES_PER_MESSAGE = 100;
+export const TOOL_AND_DATA_BUNDLES_PER_NODE_MAX = 10_000;
+export const TOOL_AND_DATA_BUNDLES_PER_MESSAGE = 100;
 export const BUNDLE_MANIFEST_BYTES_MAX = 8 * MiB;
 
 /** Maximum number of blobs in one push offer. */
@@ -211,27 +211,27 @@ export const BLOB_OFFER_MANIFEST_BYTES_MAX = 1 * MiB;
 /** Maximum number of blob chunks in one `get` request. */
 export const BLOB_GET_CHUNKS_MAX = 16;
 /** Number of pipelined chunk requests per source. */
-export const BLOB_GET_CONCURRENCY = 2;
+export const BLOB_CHUNK_REQUESTS_PER_SOURCE = 2;
 /** Maximum number of blob ids in one `have` request, which asks a peer which blobs it holds. */
 export const BLOB_HAVE_IDS_MAX = 4096;
 /** Maximum bytes per stream that are received but not yet written. `BLOB_UNWRITTEN_CHUNKS_MAX` limits the chunks. */
 export const BLOB_UNWRITTEN_BYTES_MAX = 8 * MiB;
 export const BLOB_UNWRITTEN_CHUNKS_MAX = 128;
-/** Maximum bytes of complete blobs per stream that await their fsync. `BLOB_UNSYNCED_MAX` limits the blobs. */
-export const BLOB_UNSYNCED_BYTES_MAX = 64 * MiB;
-export const BLOB_UNSYNCED_MAX = 512;
+/** Maximum bytes of complete blobs per stream that await their fsync. `BLOBS_AWAITING_FSYNC_MAX` limits the blobs. */
+export const BLOB_AWAITING_FSYNC_BYTES_MAX = 64 * MiB;
+export const BLOBS_AWAITING_FSYNC_MAX = 512;
 /** Maximum bytes per stream that are read but not yet sent. `BLOB_READ_AHEAD_CHUNKS_MAX` limits the chunks. */
 export const BLOB_READ_AHEAD_BYTES_MAX = 4 * MiB;
 export const BLOB_READ_AHEAD_CHUNKS_MAX = 32;
 /** Maximum number of sources that one fetch uses concurrently. */
-export const BLOB_SOURCE_CONCURRENCY = 4;
+export const CONCURRENT_SOURCES_PER_BLOB_FETCH = 4;
 /** Maximum number of candidate sources per fetch. */
-export const BLOB_SOURCES_MAX = 64;
+export const BLOB_FETCH_SOURCES_MAX = 64;
 /** Time without progress after which a fetch also tries the next source. */
 export const BLOB_FETCH_HEDGE_DELAY_MS = 1000;
-/** Maximum number of concurrent fetches. More are queued, up to `BLOB_FETCHES_MAX` in total. */
+/** Maximum number of concurrent fetches. More are queued, up to `ACTIVE_AND_QUEUED_BLOB_FETCHES_MAX` in total. */
 export const BLOB_FETCH_CONCURRENCY = 24;
-export const BLOB_FETCHES_MAX = 10_000;
+export const ACTIVE_AND_QUEUED_BLOB_FETCHES_MAX = 10_000;
 /** Maximum size of a blob that is fetched over a shared, pipelined stream. */
 export const PIPELINED_BLOB_BYTES_MAX = 256 * KiB;
 /** Maximum number of concurrent small blob fetches, in addition to ordinary fetches. */

@@ -1,5 +1,5 @@
 /** A token bucket rate limiter per peer. */
-import { PEERS_MAX } from './limits.js';
+import { TRACKED_PEERS_MAX } from './limits.js';
 
 export class PeerRateLimiter {
   private readonly buckets = new Map<string, { left: number; at: number }>();
@@ -15,7 +15,7 @@ export class PeerRateLimiter {
     // Reinsert the bucket, so that the map stays in least-recently-used order.
     this.buckets.delete(peer);
     this.buckets.set(peer, { left: allowed ? left - 1 : left, at: nowMs });
-    if (this.buckets.size > (this.options.peersMax ?? PEERS_MAX)) {
+    if (this.buckets.size > (this.options.peersMax ?? TRACKED_PEERS_MAX)) {
       const oldest = this.buckets.keys().next().value;
       if (oldest !== undefined) this.buckets.delete(oldest);
     }

@@ -6,21 +6,21 @@
 import type { IncomingMessage } from 'node:http';
 import type { Writable } from 'node:stream';
 
-export interface ReplayBufferLimits {
+export interface RequestReplayLimits {
   /** Maximum number of buffered bytes per request body. */
   eachMax: number;
   /** Maximum number of buffered bytes across all requests in progress. */
   allMax: number;
 }
 
-export const DEFAULT_REPLAY_BUFFER_LIMITS: ReplayBufferLimits = { eachMax: 2 ** 20, allMax: 64 * 2 ** 20 };
+export const DEFAULT_REQUEST_REPLAY_LIMITS: RequestReplayLimits = { eachMax: 2 ** 20, allMax: 64 * 2 ** 20 };
 const FIRST_BYTES = 4096;
 
 /** The memory budget that all buffered request bodies share. */
-export class ReplayBufferBudget {
+export class RequestReplayMemoryBudget {
   private taken = 0;
 
-  constructor(readonly limits: ReplayBufferLimits = DEFAULT_REPLAY_BUFFER_LIMITS) {}
+  constructor(readonly limits: RequestReplayLimits = DEFAULT_REQUEST_REPLAY_LIMITS) {}
 
   take(bytes: number): boolean {
     if (this.taken + bytes > this.limits.allMax) return false;
@@ -47,7 +47,7 @@ export class ReplayableRequestBody {
 
   constructor(
     private readonly request: IncomingMessage,
-    private readonly budget: ReplayBufferBudget,
+    private readonly budget: RequestReplayMemoryBudget,
   ) {
     this.isBuffered = Number(request.headers['content-length'] ?? 0) <= budget.limits.eachMax;
   }

@@ -16,17 +16,17 @@ import type { ByteStream, P2pHost } from '../runtime/p2p/host.js';
 import { formatSchemaProblem, validateWithSchema } from '../runtime/text/schema-messages.js';
 import { raceWithAbortSignal, startDeadline } from '../runtime/waiting/deadline.js';
 import { Semaphore } from '../runtime/waiting/semaphore.js';
-import { markTaskActivity } from '../runtime/work-marks.js';
+import { markTaskForEventLoopMonitor } from '../runtime/work-marks.js';
 import { abortStreamOnSignal, FrameReader, writeFrame } from './bulk.js';
 import { wireErrors } from './errors.js';
 import {
-  CALL_STREAM_IDLE_MS,
-  CALLS_WAITING_MAX,
-  MESSAGE_DEPTH_MAX,
-  MESSAGE_FIELDS_MAX,
+  LIBP2P_PROTOCOLS,
+  PEER_MESSAGE_NESTING_DEPTH_MAX,
+  PEER_MESSAGE_OBJECT_FIELDS_MAX,
   PROTOCOL_LIMITS,
-  PROTOCOLS,
   type ProtocolName,
+  QUEUED_RPC_CALLS_PER_PEER_MAX,
+  RPC_STREAM_IDLE_TIMEOUT_MS,
 } from './limits.js';
 import { PeerRateLimiter } from './quota.js';
 
@@ -111,7 +111,7 @@ export async function serveCalls(
       const call = byName.get(method);
       if (call === undefined) throw wireErrors('unknown-method', { protocol, method });
       const work = `call ${protocol}/${call.def.name}`;
-      markTaskActivity(work, 'runs');
+      markTaskForEventLoopMonitor(work, 'runs');
       const body = validateWireMessage(protocol, call.def.request, request.body);
       const gone = () =>
         ended.aborted
@@ -123,7 +123,7 @@ export async function serveCalls(
         result = await raceWithAbortSignal(call.handle(body, { peer, signal: limit.signal }), limit.signal, gone);
       } finally {
         limit.cancel();
-        markTaskActivity(work, 'ends');
+        markTaskForEventLoopMonitor(work, 'ends');
       }
       const bytes = encodeJsonMessage({ ok: validateWireMessage(protocol, call.def.response, result) ?? null });
       if (bytes.byteLength > limits.messageBytesMax) {
@@ -139,11 +139,11 @@ export async function serveCalls(
     }
   };
 
-  await deps.host.handle(PROTOCOLS[protocol], limits, async (stream, ended) => {
+  await deps.host.handle(LIBP2P_PROTOCOLS[protocol], limits, async (stream, ended) => {
     const reader = new FrameReader(stream);
     while (true) {
       // Wait twice as long as the client, so that it never sends a call on a stream that the server is closing.
-      const cancelIdle = deps.clock.after(2 * CALL_STREAM_IDLE_MS, () => stream.abort(new Error('idle')));
+      const cancelIdle = deps.clock.after(2 * RPC_STREAM_IDLE_TIMEOUT_MS, () => stream.abort(new Error('idle')));
       let frame: Uint8Array | undefined;
       try {
         frame = await reader.readFrame(limits.messageBytesMax);
@@ -237,8 +237,11 @@ class StreamPool {
     private readonly clock: Clock,
     private readonly onEmpty: () => void,
   ) {
-    const full = () => wireErrors('too-many', { protocol, limit: CALLS_WAITING_MAX, unit: 'waiting' });
-    this.permits = new Semaphore(PROTOCOL_LIMITS[protocol].outboundStreamsMax, { max: CALLS_WAITING_MAX, full });
+    const full = () => wireErrors('too-many', { protocol, limit: QUEUED_RPC_CALLS_PER_PEER_MAX, unit: 'waiting' });
+    this.permits = new Semaphore(PROTOCOL_LIMITS[protocol].outboundStreamsMax, {
+      max: QUEUED_RPC_CALLS_PER_PEER_MAX,
+      full,
+    });
   }
 
   async take(signal: AbortSignal): Promise<PooledStream> {
@@ -248,7 +251,7 @@ class StreamPool {
       if (!pooled.stream.closed) return pooled;
     }
     try {
-      const stream = await this.host.openStream(this.peer, PROTOCOLS[this.protocol], signal);
+      const stream = await this.host.openStream(this.peer, LIBP2P_PROTOCOLS[this.protocol], signal);
       return { stream, reader: new FrameReader(stream) };
     } catch (error) {
       this.free();
@@ -260,7 +263,7 @@ class StreamPool {
     if (!reusable || pooled.stream.closed) {
       pooled.stream.abort(new Error('the call did not complete cleanly'));
     } else {
-      pooled.cancelIdle = this.clock.after(CALL_STREAM_IDLE_MS, () => {
+      pooled.cancelIdle = this.clock.after(RPC_STREAM_IDLE_TIMEOUT_MS, () => {
         this.idle.splice(this.idle.indexOf(pooled), 1);
         pooled.stream.abort(new Error('idle'));
         this.forgetIfEmpty();
@@ -316,7 +319,10 @@ export function decodeJsonMessage(protocol: ProtocolName, bytes: Uint8Array): un
   } catch (cause) {
     throw wireErrors('malformed', { protocol, reason: 'it is not JSON' }, { cause });
   }
-  if (isWithinJsonLimits(value, { depthMax: MESSAGE_DEPTH_MAX, fieldsMax: MESSAGE_FIELDS_MAX })) return value;
+  if (
+    isWithinJsonLimits(value, { depthMax: PEER_MESSAGE_NESTING_DEPTH_MAX, fieldsMax: PEER_MESSAGE_OBJECT_FIELDS_MAX })
+  )
+    return value;
   throw wireErrors('malformed', { protocol, reason: 'it is nested too deeply, or has too many fields' });
 }
 

@@ -8,7 +8,7 @@ export const OLDEST_PEER_VERSION = '0.1.0';
 /**
  * The first release. It reports no minimum peer version, and its coordinator does not report its own version either.
  */
-export const FIRST_VERSION = '0.1.0';
+export const FIRST_RELEASE_VERSION = '0.1.0';
 
 /** The first version that supports placement rules, institution logs and ranking successful results above failures. */
 const UPGRADED_VERSION = '0.3.0';
@@ -29,21 +29,24 @@ export function isMemberReadyForVersion030(
   return ['joined', 'drained', 'revoked'].includes(member.state) || isAtLeastVersion030(member.version);
 }
 
-export interface VersionRange {
+export interface SupportedPeerVersionRange {
   version: string;
   /** The oldest supported peer version. Undefined means no minimum. */
   oldest?: string | undefined;
 }
 
 /** A version incompatibility: the side that must upgrade, its version and the minimum version required. */
-export interface VersionMismatch {
+export interface PeerVersionMismatch {
   behind: 'own' | 'other';
   version: string;
   needed: string;
 }
 
 /** Returns the incompatibility between two peers' versions, or undefined if they are compatible. */
-export function findVersionMismatch(own: VersionRange, other: VersionRange): VersionMismatch | undefined {
+export function findVersionMismatch(
+  own: SupportedPeerVersionRange,
+  other: SupportedPeerVersionRange,
+): PeerVersionMismatch | undefined {
   if (own.oldest !== undefined && compareVersions(other.version, own.oldest) < 0) {
     return { behind: 'other', version: other.version, needed: own.oldest };
   }

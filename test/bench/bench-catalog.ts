@@ -1,15 +1,15 @@
 /** Measures what tool advertising costs a node and the coordinator. No two nodes have the same catalog. */
 import { createUnmetRequirementCounter } from '../../coordinator/homes/fit.js';
-import { chooseBestNode, type RoutingCandidateNode } from '../../coordinator/members/routing.js';
-import { fingerprintRequirement, ToolAndReferenceCatalog } from '../../protocol/account/catalog.js';
-import type { RunRequirement } from '../../protocol/account/needs.js';
+import { chooseBestNodeForUser, type UserRoutingCandidateNode } from '../../coordinator/members/routing.js';
+import { fingerprintToolOrReference, ToolAndReferenceCatalog } from '../../protocol/account/catalog.js';
+import type { ToolOrDataRequirement } from '../../protocol/account/needs.js';
 import { encodeJsonMessage } from '../../protocol/wire/rpc.js';
 import { type BenchResultRow, BenchResults } from './rows.js';
 
 const OPEN_NEEDS = 10;
 const RECENT_NEEDS = 30;
 
-const tool = (number: number): RunRequirement => ({
+const tool = (number: number): ToolOrDataRequirement => ({
   kind: 'tool',
   id: `toolshed.example/repos/iuc/${number}`,
   version: '1.0',
@@ -43,11 +43,11 @@ export function benchCatalog({
     add('at the coordinator', catalogs.reduce((sum, { bytes }) => sum + bytes.length, 0) / 1e6, 'MB');
     const known = { of: (peer: string) => catalogs[Number(peer)], isOld: () => false };
     for (let run = 0; run < runs; run++) {
-      const open = toolsFrom(Math.floor(count / 2) + run, OPEN_NEEDS).map(fingerprintRequirement);
-      const recent = toolsFrom(tools + run, RECENT_NEEDS).map(fingerprintRequirement);
+      const open = toolsFrom(Math.floor(count / 2) + run, OPEN_NEEDS).map(fingerprintToolOrReference);
+      const recent = toolsFrom(tools + run, RECENT_NEEDS).map(fingerprintToolOrReference);
       timed('choice of a home', () => {
         const gapOf = createUnmetRequirementCounter({ open, recent }, known);
-        return chooseBestNode(
+        return chooseBestNodeForUser(
           {},
           catalogs.map((_, node) => ({ ...idleNode(String(node)), gap: gapOf(String(node)) })),
         );
@@ -57,6 +57,6 @@ export function benchCatalog({
   return figures.medians();
 }
 
-function idleNode(peerId: string): RoutingCandidateNode {
+function idleNode(peerId: string): UserRoutingCandidateNode {
   return { peerId, name: peerId, state: 'serving', routable: true, slots: 4, queued: 0, running: 0, assigned: 0 };
 }

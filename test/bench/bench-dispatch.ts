@@ -12,19 +12,19 @@ import { fileURLToPath } from 'node:url';
 import { JOB_HANDLER_DEFAULTS, JobHandlerPool } from '../../node/jobs/handler/handler-pool.js';
 import { standaloneHomeNodeClient } from '../../node/jobs/handover/outbox.js';
 import type { JobSubmission } from '../../node/jobs/job.js';
-import { JOB_DEFAULTS, JobManager } from '../../node/jobs/manager.js';
-import { JOB_NAMESPACES } from '../../node/jobs/namespaces.js';
-import type { JobExecutor, JobRunCallbacks, RunSpec } from '../../node/jobs/run-spec.js';
+import { JOB_MANAGER_DEFAULT_OPTIONS, JobManager } from '../../node/jobs/manager.js';
+import { JOB_DB_NAMESPACES } from '../../node/jobs/namespaces.js';
+import type { JobExecutor, JobRunCallbacks, JobRunSpec } from '../../node/jobs/run-spec.js';
 import { quoteForShell } from '../../node/jobs/runners/enclosed.js';
 import type { Tool, Toolbox } from '../../node/toolbox/tool.js';
 import { openBlobStore } from '../../protocol/blobs/blob-store.js';
-import type { LeaseSource } from '../../protocol/log/account-log.js';
-import { createSegmentAuthenticator } from '../../protocol/log/segment-trust.js';
+import type { AccountLogWriteLeaseSource } from '../../protocol/log/account-log.js';
+import { createLogSegmentAuthenticator } from '../../protocol/log/segment-trust.js';
 import { openAccountLog } from '../../protocol/log/store-account-log.js';
 import { sleep, systemClock } from '../../protocol/runtime/clock.js';
 import { silentLogger } from '../../protocol/runtime/logging/logger.js';
 import { systemRandom } from '../../protocol/runtime/random.js';
-import { openStore, type Store } from '../../protocol/runtime/store/store.js';
+import { type KeyValueStore, openStore } from '../../protocol/runtime/store/store.js';
 import { NodeKey } from '../../protocol/trust/identity.js';
 import { issueLease } from '../../protocol/trust/lease.js';
 import { deriveEntityId } from '../../protocol/wire/ids.js';
@@ -118,7 +118,7 @@ async function probe(bench: Bench): Promise<{ submitted: number; pickedUp: numbe
 
 interface Bench {
   jobs: JobManager;
-  store: Store;
+  store: KeyValueStore;
   receipts: JobPickupRecorder;
   /** Time at which the node learned that a handler had started each job. */
   started: JobEventTimes;
@@ -228,10 +228,10 @@ async function withJobs<T>(
   const log = silentLogger;
   const key = await NodeKey.generate();
   const token = issueLease(key, { account: ACCOUNT, epoch: 0, node: key.peerId }, clock.now());
-  const leases: LeaseSource = { current: (account) => ({ account, epoch: 0, token }) };
+  const leases: AccountLogWriteLeaseSource = { current: (account) => ({ account, epoch: 0, token }) };
   const storeFolder = join(folder, 'store');
   const store = await openStore(storeFolder);
-  const trust = createSegmentAuthenticator({ signer: key, coordinator: () => undefined });
+  const trust = createLogSegmentAuthenticator({ signer: key, coordinator: () => undefined });
   const accountLog = await openAccountLog({ store, clock, random, log, leases, trust }, { folder: storeFolder });
   const blobs = await openBlobStore(
     { store, clock, random, log },
@@ -262,7 +262,7 @@ async function withJobs<T>(
       derivedId: deriveEntityId,
     },
     {
-      ...JOB_DEFAULTS,
+      ...JOB_MANAGER_DEFAULT_OPTIONS,
       dataFolder: folder,
       peerId: key.peerId,
       queueMax: 1_000_000,
@@ -307,7 +307,7 @@ class PollingExecutor implements JobExecutor {
 
   constructor(
     private readonly inner: JobHandlerPool,
-    private readonly store: Store,
+    private readonly store: KeyValueStore,
     private readonly pollMs: number,
   ) {}
 
@@ -332,7 +332,7 @@ class PollingExecutor implements JobExecutor {
     return this.open ? this.inner.free() : 0;
   }
 
-  run(spec: RunSpec, events: JobRunCallbacks): boolean {
+  run(spec: JobRunSpec, events: JobRunCallbacks): boolean {
     return this.inner.run(spec, events);
   }
 
@@ -348,7 +348,7 @@ class PollingExecutor implements JobExecutor {
   private async poll(): Promise<void> {
     // Every row is read at every poll, as Galaxy does: a job that found no free slot gets its turn at the next.
     let rows = 0;
-    for await (const _ of this.store.iterate(JOB_NAMESPACES.queue)) rows++;
+    for await (const _ of this.store.iterate(JOB_DB_NAMESPACES.queue)) rows++;
     if (rows === 0) return;
     this.open = true;
     for (const listener of this.listeners) listener();

@@ -3,7 +3,7 @@
  * histories and the newest datasets are readable. Stores, logs and libp2p hosts are real; the former home is down. In
  * the case `log partner` the new home already has the log; in `stranger` it must fetch the log from that partner.
  */
-import type { DraftEntry } from '../../protocol/account/entry.js';
+import type { DraftLogEntry } from '../../protocol/account/entry.js';
 import { sleep, systemClock } from '../../protocol/runtime/clock.js';
 import { HOMES_TEST_ACCOUNT_ID, HomesTestCluster, type TestNode } from '../support/homes-cluster.js';
 import { generateAccountLogEntries } from './open/entries.js';
@@ -65,7 +65,7 @@ async function fill(
   const { epoch, token } = world.lease(HOMES_TEST_ACCOUNT_ID, 1, home);
   await home.leases.grant(HOMES_TEST_ACCOUNT_ID, epoch, token);
   const key = { account: HOMES_TEST_ACCOUNT_ID, epoch, writer: home.log.writer };
-  let drafts: DraftEntry[] = [];
+  let drafts: DraftLogEntry[] = [];
   let replicated = 0;
   const flush = async () => {
     signal.throwIfAborted();

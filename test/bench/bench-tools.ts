@@ -8,12 +8,12 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { z } from 'zod';
 import { createDatatypes } from '../../node/formats/datatypes/datatype-registry.js';
-import { type CompiledTemplate, compileTemplate } from '../../node/toolbox/cheetah/template.js';
+import { type CompiledCheetahTemplate, compileTemplate } from '../../node/toolbox/cheetah/template.js';
 import { createToolbox } from '../../node/toolbox/toolbox.js';
 import {
   createHashedSourceFile,
   getMacroImportRootFolder,
-  SourceFileCache,
+  ToolWrapperFileCache,
 } from '../../node/toolbox/wrapper/sources.js';
 import { expandWrapper } from '../../node/toolbox/wrapper/wrapper-file.js';
 import { childElement, getTextWithLocation } from '../../node/toolbox/wrapper/wrapper-xml.js';
@@ -169,7 +169,7 @@ async function residentBytes(pid: number): Promise<number> {
 interface Case {
   source: string;
   job: RenderedSampleJob;
-  template: CompiledTemplate;
+  template: CompiledCheetahTemplate;
 }
 
 /** Benchmarks the command templates of generated and bundled wrappers, with the variables of a filled-in tool form. */
@@ -265,7 +265,7 @@ const SOURCE_LOCATION = { file: 'command', line: 1 };
 async function createCase(job: RenderedSampleJob, folder: string): Promise<Case> {
   const { file } = job.tool;
   const wrapper = createHashedSourceFile(file, await readFile(file));
-  const { root } = await expandWrapper(wrapper, getMacroImportRootFolder(folder, 'folder'), new SourceFileCache());
+  const { root } = await expandWrapper(wrapper, getMacroImportRootFolder(folder, 'folder'), new ToolWrapperFileCache());
   const command = childElement(root, 'command');
   if (!command) throw new Error(`${file} has no command`);
   const { text } = getTextWithLocation(command);

@@ -3,7 +3,11 @@ import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { runJsonCommand } from '../../bin/demo/network.js';
 import { createDuckDbProcessRunner, UsageQueryEngine } from '../../protocol/ops/usage/engine.js';
-import { readUsageFolderState, USAGE_MERGE_BATCH_LIMITS, UsageFolderWriter } from '../../protocol/ops/usage/files.js';
+import {
+  readUsageStatsFolderState,
+  USAGE_MERGE_BATCH_LIMITS,
+  UsageStatsFolderWriter,
+} from '../../protocol/ops/usage/files.js';
 import { getUsageRetentionWindow, USAGE_FOLDER } from '../../protocol/ops/usage/layout.js';
 import { listUsageReports } from '../../protocol/ops/usage/named-reports.js';
 import { USAGE_FILE_FORMAT_VERSION, USAGE_TABLE_NAMES } from '../../protocol/ops/usage/tables.js';
@@ -34,7 +38,7 @@ export async function benchUsage(options: UsageBenchOptions): Promise<{ rows: Be
   try {
     if (!existsSync(data)) await command('init');
     const folder = join(data, USAGE_FOLDER);
-    if (!(await readUsageFolderState(folder))?.isFilled) await fill(folder, options);
+    if (!(await readUsageStatsFolderState(folder))?.isFilled) await fill(folder, options);
     const total = await command(
       'query',
       `SELECT ${USAGE_TABLE_NAMES.map((t) => `(SELECT count(*) FROM ${t})`).join(' + ')}`,
@@ -60,7 +64,7 @@ export async function benchUsage(options: UsageBenchOptions): Promise<{ rows: Be
 }
 
 async function fill(folder: string, { records, days, say, signal }: UsageBenchOptions): Promise<void> {
-  const files = new UsageFolderWriter({ engine: new UsageQueryEngine(createDuckDbProcessRunner(clock)) }, folder);
+  const files = new UsageStatsFolderWriter({ engine: new UsageQueryEngine(createDuckDbProcessRunner(clock)) }, folder);
   await files.beginAnew({
     format: USAGE_FILE_FORMAT_VERSION,
     source: 'bench',

@@ -10,7 +10,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { quoteForShell } from '../../node/jobs/runners/enclosed.js';
 import { sleep, systemClock } from '../../protocol/runtime/clock.js';
-import { openStore, type Store } from '../../protocol/runtime/store/store.js';
+import { type KeyValueStore, openStore } from '../../protocol/runtime/store/store.js';
 import type { BaselineJob } from './floor-handler.js';
 import { JobEventTimes, listenOnNamedPipe } from './job-event-times.js';
 import { getSystemMonotonicMs } from './job-pickup-recorder.js';
@@ -27,7 +27,7 @@ export const WARM_UP_JOBS = 10;
 export type MetricTimings = [metric: string, ms: number][];
 
 /** Returns the duration of one synced store commit, in ms. */
-export async function timeStoreCommit(store: Store, key: string): Promise<number> {
+export async function timeStoreCommit(store: KeyValueStore, key: string): Promise<number> {
   const from = systemClock.monotonic();
   await store.commit([{ ns: 'bench', key, value: 'x'.repeat(COMMIT_BYTES) }]);
   return systemClock.monotonic() - from;

@@ -7,10 +7,10 @@ import '../../protocol/runtime/polyfill.js';
 import { BlobReplicator } from '../../node/network/replication/blob-replicator.js';
 import {
   createServingFailureDomainLookup,
-  type Holder,
-  type HolderList,
+  type ReplicaHolder,
+  type ReplicaHolderList,
 } from '../../node/network/replication/holders.js';
-import { Ledger } from '../../node/network/replication/ledger.js';
+import { ReplicationLedger } from '../../node/network/replication/ledger.js';
 import { systemClock, yieldToEventLoop } from '../../protocol/runtime/clock.js';
 import { silentLogger } from '../../protocol/runtime/logging/logger.js';
 import { systemRandom } from '../../protocol/runtime/random.js';
@@ -25,7 +25,7 @@ const TRACKED_AT_ONCE = 10_000;
 const [command, folder = '', count = '0'] = process.argv.slice(2);
 const store = await openStore(folder);
 const clock = systemClock;
-const ledger = new Ledger({ store, clock });
+const ledger = new ReplicationLedger({ store, clock });
 
 if (command === 'fill') {
   await ledger.start();
@@ -50,17 +50,19 @@ async function measure(): Promise<LedgerMeasurements> {
   const started = clock.monotonic();
   await ledger.start();
   const start = clock.monotonic() - started;
-  const all: Holder[] = ['repository', ...Array.from({ length: NODES }, (_, at) => `node ${at}`)].map((peer) => ({
-    peer,
-    domain: peer,
-    kind: peer === 'repository' ? 'repository' : 'node',
-    capacityBytes: 1e12,
-    freeBytes: 1e12,
-    serving: true,
-    connected: true,
-  }));
+  const all: ReplicaHolder[] = ['repository', ...Array.from({ length: NODES }, (_, at) => `node ${at}`)].map(
+    (peer) => ({
+      peer,
+      domain: peer,
+      kind: peer === 'repository' ? 'repository' : 'node',
+      capacityBytes: 1e12,
+      freeBytes: 1e12,
+      serving: true,
+      connected: true,
+    }),
+  );
   let notify = () => {};
-  const holders: HolderList = {
+  const holders: ReplicaHolderList = {
     list: () => all,
     onChange: (listener) => {
       notify = listener;
@@ -87,7 +89,7 @@ async function measure(): Promise<LedgerMeasurements> {
     if (safe.blobs !== Number(count)) throw new Error(`${safe.blobs} of ${count} blobs are safe`);
   });
   const connect = await measureCpu(CONNECTS, async (turn) => {
-    all.push({ ...(all[1] as Holder), peer: `new ${turn}`, domain: `new ${turn}` });
+    all.push({ ...(all[1] as ReplicaHolder), peer: `new ${turn}`, domain: `new ${turn}` });
     notify();
     await settle();
   });

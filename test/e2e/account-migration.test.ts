@@ -9,7 +9,7 @@ import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { DemoNetwork } from '../../bin/demo/network.js';
-import { type ApiClientResponse, SimulatedUser } from '../../bin/demo/simulated-user.js';
+import { type GalaxyApiResponse, SimulatedUser } from '../../bin/demo/simulated-user.js';
 import { sendControlCommand } from '../../protocol/runtime/control.js';
 import { killAllPrograms, runProgramToExit, scratchFolder } from '../support/processes.js';
 import { CHEAP_HASHING_SETTING, eventually, signUpTestUser } from '../support/stand-alone.js';
@@ -66,7 +66,7 @@ async function read(visitor: SimulatedUser, paths: readonly string[]): Promise<R
   return seen;
 }
 
-function contentOf({ headers, body, url }: ApiClientResponse): unknown {
+function contentOf({ headers, body, url }: GalaxyApiResponse): unknown {
   const type = String(headers['content-type']);
   if (type.startsWith('application/json')) return normalise(JSON.parse(body.toString('utf8')));
   const text = body.toString('utf8');
@@ -366,7 +366,7 @@ describe('through the network’s address', () => {
     const counts = await Promise.all(whole.map(async (path) => (await ada.api<unknown[]>(path)).length));
     const written: string[] = [];
     /** Whether the request succeeded. Any other response must be 503 with Retry-After. */
-    const hasSucceeded = (response: ApiClientResponse) => {
+    const hasSucceeded = (response: GalaxyApiResponse) => {
       if (response.status === 200) return true;
       expect([response.status, response.headers['retry-after']]).toEqual([503, expect.any(String)]);
       return false;

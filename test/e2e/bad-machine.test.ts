@@ -5,7 +5,7 @@ import { mkdirSync, rmSync, statfsSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { join } from 'node:path';
 import { afterAll, afterEach, describe, expect, it } from 'vitest';
-import { CommandFailed, DemoNetwork, runJsonCommand } from '../../bin/demo/network.js';
+import { DemoCommandFailedError, DemoNetwork, runJsonCommand } from '../../bin/demo/network.js';
 import { joinCall } from '../../protocol/calls/join.js';
 import { systemClock as clock, createTimeoutSignal } from '../../protocol/runtime/clock.js';
 import { sendControlCommand } from '../../protocol/runtime/control.js';
@@ -15,7 +15,7 @@ import { allowAllPeersGate } from '../../protocol/trust/gater.js';
 import { NodeKey } from '../../protocol/trust/identity.js';
 import { parseInvitation } from '../../protocol/trust/invitation.js';
 import { FrameReader, writeFrame } from '../../protocol/wire/bulk.js';
-import { PROTOCOL_LIMITS, PROTOCOLS } from '../../protocol/wire/limits.js';
+import { LIBP2P_PROTOCOLS, PROTOCOL_LIMITS } from '../../protocol/wire/limits.js';
 import { callPeer } from '../../protocol/wire/rpc.js';
 import { PROCESS_HANG_MS } from '../support/deadlines.js';
 import { killAllPrograms, runProgram, scratchFolder } from '../support/processes.js';
@@ -154,7 +154,7 @@ describe('an oversized message', () => {
     await host.start();
     try {
       await host.connect(coordinator, ready.lobby as string[], createTimeoutSignal(PROCESS_HANG_MS));
-      const stream = await host.openStream(coordinator, PROTOCOLS.join, createTimeoutSignal(PROCESS_HANG_MS));
+      const stream = await host.openStream(coordinator, LIBP2P_PROTOCOLS.join, createTimeoutSignal(PROCESS_HANG_MS));
       const reader = new FrameReader(stream);
       await writeFrame(stream, new Uint8Array(PROTOCOL_LIMITS.join.messageBytesMax + 1)).catch(() => {});
       const reply = Buffer.from((await reader.readFrame(PROTOCOL_LIMITS.join.messageBytesMax)) ?? []).toString('utf8');
@@ -208,8 +208,8 @@ describe('a clock that is off by more than 60 s', () => {
       () => undefined,
       (reason: unknown) => reason,
     );
-    expect(error).toBeInstanceOf(CommandFailed);
-    expect((error as CommandFailed).message).toMatch(/clock.* (119|120|121) s/i);
+    expect(error).toBeInstanceOf(DemoCommandFailedError);
+    expect((error as DemoCommandFailedError).message).toMatch(/clock.* (119|120|121) s/i);
     expect(await state()).toBeNull();
     await wrong.stop();
 

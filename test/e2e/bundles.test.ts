@@ -7,7 +7,7 @@ import { afterAll, beforeAll, expect, it } from 'vitest';
 import { DEMO_INSTITUTIONS, DemoNetwork, runJsonCommand } from '../../bin/demo/network.js';
 import { SimulatedUser } from '../../bin/demo/simulated-user.js';
 import { eventually } from '../../bin/demo/waits.js';
-import type { BundleListing } from '../../node/network/bundles/bundles.js';
+import type { ToolAndDataBundleListing } from '../../node/network/bundles/bundles.js';
 import { addDataTableRow } from '../../node/toolbox/data-tables/data-table-row.js';
 import { createDataTables } from '../../node/toolbox/data-tables/data-tables.js';
 import { type ControlProgressCallback, sendControlCommand } from '../../protocol/runtime/control.js';
@@ -43,7 +43,7 @@ function write(path: string, content: string | Buffer, mode = 0o644): string {
 }
 
 const bundle = (id: Id, verb: string, args = {}, onProgress?: ControlProgressCallback) =>
-  sendControlCommand(at(id), `bundle-${verb}`, args, onProgress) as Promise<BundleListing>;
+  sendControlCommand(at(id), `bundle-${verb}`, args, onProgress) as Promise<ToolAndDataBundleListing>;
 const publish = async (id: Id, ...names: string[]) => (await bundle(id, 'publish', { names })).bundles;
 const install = async (id: Id, name: string, more = {}) =>
   (await bundle(id, 'install', { names: [name], ...more })).bundles[0];

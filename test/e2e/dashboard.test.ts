@@ -10,7 +10,12 @@ import { type AddressInfo, createServer } from 'node:net';
 import { join } from 'node:path';
 import type { Page } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, onTestFinished } from 'vitest';
-import { DEMO_INSTITUTIONS, DemoNetwork, runJsonCommand, STOCKHOLM_CLIENT_NETWORK } from '../../bin/demo/network.js';
+import {
+  DEMO_INSTITUTIONS,
+  DEMO_STOCKHOLM_CLIENT_SUBNET,
+  DemoNetwork,
+  runJsonCommand,
+} from '../../bin/demo/network.js';
 import { SimulatedUser } from '../../bin/demo/simulated-user.js';
 import type { UsageReportRunner } from '../../protocol/ops/usage/report.js';
 import { TestBrowser } from '../support/chromium.js';
@@ -79,7 +84,7 @@ describe('the operator of a real network', () => {
     ]);
     await Promise.all([...network.nodes.keys()].map((id) => network.join(id)));
     await eventually('all serve', async () => (await network.peers()).every(({ state }) => state === 'serving'));
-    const ada = new SimulatedUser(network.networkUrl, { from: STOCKHOLM_CLIENT_NETWORK.address });
+    const ada = new SimulatedUser(network.networkUrl, { from: DEMO_STOCKHOLM_CLIENT_SUBNET.address });
     await ada.signUp('ada@example.org', 'ada', 'difference engine');
     await ada.waitForDataset((await ada.paste((await ada.currentHistory()).id, 'a line\n')).id);
   });
@@ -128,9 +133,9 @@ describe('the operator of a real network', () => {
     await page.getByLabel('IP address').fill('-33.9,151.2');
     await press('Explain');
     await shows(`The visitor goes to ${melbourne.name}`);
-    await page.getByLabel('IP address').fill(STOCKHOLM_CLIENT_NETWORK.address);
+    await page.getByLabel('IP address').fill(DEMO_STOCKHOLM_CLIENT_SUBNET.address);
     await press('Explain');
-    await shows(`the locations table has ${STOCKHOLM_CLIENT_NETWORK.network}`);
+    await shows(`the locations table has ${DEMO_STOCKHOLM_CLIENT_SUBNET.network}`);
     expect(await findDashboardViewProblems(browser, 'routing')).toEqual([]);
   });
 

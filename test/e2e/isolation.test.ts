@@ -5,7 +5,7 @@ import { createServer } from 'node:net';
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect } from 'vitest';
 import type { SimulatedUser } from '../../bin/demo/simulated-user.js';
-import { findRunProcesses } from '../../node/jobs/handler/process-sweep.js';
+import { findJobProcessesUnderFolder } from '../../node/jobs/handler/process-sweep.js';
 import { findDataFoldersOfPeer } from '../../node/jobs/isolation/machine-paths.js';
 import { DataFolder } from '../../protocol/runtime/data-folder.js';
 import { packageRoot } from '../../protocol/runtime/package.js';
@@ -235,7 +235,7 @@ describe('an isolated job', () => {
     );
     await eventually('the job starts', () => existsSync(at('waits')));
     await visitor.api(`/api/jobs/${id}`, { method: 'DELETE', json: {}, headers: { origin: node.url } });
-    await eventually('its processes end', () => findRunProcesses(data).length === 0);
+    await eventually('its processes end', () => findJobProcessesUnderFolder(data).length === 0);
     expect(existsSync(at('cleaned'))).toBe(true);
   });
 

@@ -3,8 +3,8 @@ import { randomBytes } from 'node:crypto';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import {
-  CommandFailed,
   DEMO_INSTITUTIONS,
+  DemoCommandFailedError,
   DemoNetwork,
   type RunningDemoNode,
   runJsonCommand,
@@ -63,13 +63,13 @@ interface NodeReport {
 
 const report = async (id: string) => (await sendControlCommand(network.folderOf(id), 'status', {})) as NodeReport;
 
-async function expectCommandFailure(work: Promise<unknown>): Promise<CommandFailed> {
+async function expectCommandFailure(work: Promise<unknown>): Promise<DemoCommandFailedError> {
   const error = await work.then(
     () => undefined,
     (reason: unknown) => reason,
   );
-  expect(error).toBeInstanceOf(CommandFailed);
-  return error as CommandFailed;
+  expect(error).toBeInstanceOf(DemoCommandFailedError);
+  return error as DemoCommandFailedError;
 }
 
 beforeAll(async () => {

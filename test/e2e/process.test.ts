@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { afterAll, afterEach, describe, expect, it } from 'vitest';
 import { SimulatedUser } from '../../bin/demo/simulated-user.js';
-import { findRunProcesses } from '../../node/jobs/handler/process-sweep.js';
+import { findJobProcessesUnderFolder } from '../../node/jobs/handler/process-sweep.js';
 import { killAllPrograms, runProgramToExit, type SpawnedProgram, scratchFolder } from '../support/processes.js';
 import {
   CHEAP_HASHING_SETTING,
@@ -96,7 +96,7 @@ describe('a node that is killed', () => {
 
     const second = await start(folder, options, first.url);
     await eventually('the handler of the killed node is gone', () => handlers.every((pid) => !isAlive(pid)));
-    expect(findRunProcesses(folder)).not.toEqual([]);
+    expect(findJobProcessesUnderFolder(folder)).not.toEqual([]);
     expect((await visitor.api(`/api/jobs/${job}`)).state).toBe('running');
     writeFileSync(gate, '');
     expect((await visitor.waitForDataset(output)).state).toBe('ok');
@@ -109,7 +109,7 @@ describe('a node that is killed', () => {
     ]);
     expect((await second.program.stop()).code).toBe(0);
     expect(lines(witness)).toBe(1);
-    await eventually('nothing of the jobs is left', () => findRunProcesses(folder).length === 0);
+    await eventually('nothing of the jobs is left', () => findJobProcessesUnderFolder(folder).length === 0);
   });
 
   it('keeps sessions, API keys and histories across a clean restart and a crash', async () => {

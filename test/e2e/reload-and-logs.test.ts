@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { parse } from 'yaml';
 import { SimulatedUser } from '../../bin/demo/simulated-user.js';
-import { findRunProcesses } from '../../node/jobs/handler/process-sweep.js';
+import { findJobProcessesUnderFolder } from '../../node/jobs/handler/process-sweep.js';
 import { sendControlCommand } from '../../protocol/runtime/control.js';
 import { waitForActivationLink } from '../support/activation-link.js';
 import { OPENID_TEST_CLIENT, type OpenIdProviderServer, startOpenIdProvider } from '../support/openid-provider.js';
@@ -150,7 +150,7 @@ it('SIGHUP loads a new tool and adds job slots without interrupting a running jo
   );
   hangUp();
   await eventually('both jobs run', () => runs().length === 2);
-  expect(runs().map((folder) => findRunProcesses(folder).length > 0)).toEqual([true, true]);
+  expect(runs().map((folder) => findJobProcessesUnderFolder(folder).length > 0)).toEqual([true, true]);
   expect(await logged(node, { msg: 'changed options take effect after a restart' })).toMatchObject({
     options: ['jobs.handlers'],
   });

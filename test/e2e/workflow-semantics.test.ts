@@ -3,7 +3,7 @@ import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import type { RequestFailed, SimulatedUser } from '../../bin/demo/simulated-user.js';
+import type { GalaxyApiRequestError, SimulatedUser } from '../../bin/demo/simulated-user.js';
 import {
   eventually,
   type StandaloneTestNode,
@@ -313,7 +313,7 @@ describe('failures', () => {
       last: say({}, { tool_version: '2', state: { options: { invert: true } } }),
     };
     expect(
-      await run({ file: await file('A') }, steps).catch(({ answer }: RequestFailed) => String(answer.body)),
+      await run({ file: await file('A') }, steps).catch(({ answer }: GalaxyApiRequestError) => String(answer.body)),
     ).toMatch(/reads.*mm10.*options\|invert/);
   });
 
@@ -325,10 +325,10 @@ describe('failures', () => {
     ['RenameDatasetAction', { run: inner, out: { out: { rename: 'new' } } }],
   ])('rejects a step whose "%s" would be silently ignored', async (name, last) => {
     const answer = await run({ file: await file('A'), no: false }, { last }).catch(
-      (error: RequestFailed) => error.answer,
+      (error: GalaxyApiRequestError) => error.answer,
     );
     expect(answer).toMatchObject({ status: 400 });
-    expect(String((answer as RequestFailed['answer']).body)).toContain(name);
+    expect(String((answer as GalaxyApiRequestError['answer']).body)).toContain(name);
   });
 
   it("uses the step's default for an optional input that the form left empty", async () => {

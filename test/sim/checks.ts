@@ -4,7 +4,7 @@
  */
 
 import type { JsonValue } from '../../protocol/account/entry.js';
-import { RECORD_KIND_DEFINITIONS, type RecordKind } from '../../protocol/account/kinds.js';
+import { ACCOUNT_RECORD_KIND_DEFINITIONS, type AccountRecordKind } from '../../protocol/account/kinds.js';
 import { wasJobUnableToRun } from '../../protocol/account/outcome-rank.js';
 import { type AccountView, getDatasetContent, getHistoryItemNumber } from '../../protocol/account/records.js';
 import { canonicalJson } from '../../protocol/log/canonical.js';
@@ -192,7 +192,7 @@ export async function checkAccountViewsEqual(world: SimCluster, user: SimUser): 
 
 function serializeRecords(view: AccountView): Map<string, string> {
   const all = new Map<string, string>();
-  for (const kind of Object.keys(RECORD_KIND_DEFINITIONS) as RecordKind[]) {
+  for (const kind of Object.keys(ACCOUNT_RECORD_KIND_DEFINITIONS) as AccountRecordKind[]) {
     for (const { applied: _local, ...record } of view.list(kind)) {
       all.set(`${kind} ${record.id}`, canonicalJson(record as unknown as JsonValue));
     }

@@ -5,14 +5,14 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { createDatatypes } from '../../node/formats/datatypes/datatype-registry.js';
 import {
-  getRunFolderPaths,
+  getJobRunFolderPaths,
   type JobExecutor,
   type JobRunCallbacks,
-  type RunResult,
-  type RunSpec,
+  type JobRunResult,
+  type JobRunSpec,
 } from '../../node/jobs/run-spec.js';
 import { runUploadJob } from '../../node/jobs/upload/fetch-run.js';
-import { computeBlobId, encodeManifest } from '../../protocol/blobs/manifest.js';
+import { computeBlobId, encodeBlobManifest } from '../../protocol/blobs/manifest.js';
 import { blake3 } from '../../protocol/runtime/blake3.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import type { SimRandom } from './random.js';
@@ -22,7 +22,7 @@ const datatypes = createDatatypes();
 /** The shell's exit code for a program that does not start. */
 export const BROKEN_PROGRAM_EXIT_CODE = 127;
 
-type PartialRunResult = Pick<RunResult, 'state' | 'outputs'> & Partial<RunResult>;
+type PartialRunResult = Pick<JobRunResult, 'state' | 'outputs'> & Partial<JobRunResult>;
 
 export class SimExecutor implements JobExecutor {
   private readonly running = new Map<string, { end: (state: 'stopped') => void }>();
@@ -41,7 +41,7 @@ export class SimExecutor implements JobExecutor {
     return this.options.slots - this.running.size;
   }
 
-  run(spec: RunSpec, events: JobRunCallbacks): boolean {
+  run(spec: JobRunSpec, events: JobRunCallbacks): boolean {
     if (this.free() <= 0) return false;
     void this.simulateRun(spec, events);
     return true;
@@ -56,7 +56,7 @@ export class SimExecutor implements JobExecutor {
     return () => this.listeners.delete(listener);
   }
 
-  private async simulateRun(spec: RunSpec, events: JobRunCallbacks): Promise<void> {
+  private async simulateRun(spec: JobRunSpec, events: JobRunCallbacks): Promise<void> {
     const { clock, chance } = this.deps;
     const key = `${spec.job}/${spec.attempt}`;
     const startedAt = clock.now();
@@ -74,9 +74,9 @@ export class SimExecutor implements JobExecutor {
     for (const listener of [...this.listeners]) listener();
   }
 
-  private async produceOutputs(spec: RunSpec): Promise<PartialRunResult> {
+  private async produceOutputs(spec: JobRunSpec): Promise<PartialRunResult> {
     const { folder, work } = spec;
-    mkdirSync(getRunFolderPaths(folder).outputs, { recursive: true });
+    mkdirSync(getJobRunFolderPaths(folder).outputs, { recursive: true });
     if (work.kind === 'fetch') {
       const deps = { datatypes, clock: this.deps.clock, indexed: async <T>(result: T) => result, tell: () => {} };
       return runUploadJob(deps, spec, work, new AbortController().signal);
@@ -108,5 +108,5 @@ export class SimExecutor implements JobExecutor {
 /** Computes the blob id of a text that fits in one chunk. */
 export function computeTextBlobId(text: string): string {
   const bytes = Buffer.from(text);
-  return computeBlobId(encodeManifest(bytes.length, blake3(bytes)));
+  return computeBlobId(encodeBlobManifest(bytes.length, blake3(bytes)));
 }

@@ -2,7 +2,7 @@
  * Injects temporary machine and network faults, each as one trace step. Faults that destroy data are in losses.ts. Each
  * simulation omits some kinds at random, because faults that always occur together can mask each other.
  */
-import { LOG_NAMESPACE } from '../../protocol/log/namespaces.js';
+import { ACCOUNT_LOG_DB_NAMESPACES } from '../../protocol/log/namespaces.js';
 import { isDomainError } from '../../protocol/runtime/errors.js';
 import { InvariantViolation } from './checks.js';
 import { DataLossInjector } from './losses.js';
@@ -71,7 +71,7 @@ export class FaultInjector {
     this.kinds = kinds.filter(() => !chance.is(OMIT_PROBABILITY));
     world.forEveryNode((node) => {
       node.onCommit = (ops) => {
-        const [account, , writer] = ops.find(({ ns }) => ns === LOG_NAMESPACE.entry)?.key.split('/') ?? [];
+        const [account, , writer] = ops.find(({ ns }) => ns === ACCOUNT_LOG_DB_NAMESPACES.entry)?.key.split('/') ?? [];
         if (account === undefined || !node.isServing) return;
         if (writer !== node.parts.log.writtenBy(Number.POSITIVE_INFINITY).writer) this.uploadDuringMerge(node, account);
       };

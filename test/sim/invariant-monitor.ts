@@ -3,7 +3,7 @@
  * directly instead of trusting the nodes, and caches where each item was last found.
  */
 import { BLOB_CONTENT_NAMESPACE } from '../../protocol/blobs/blob-index.js';
-import { LOG_NAMESPACE } from '../../protocol/log/namespaces.js';
+import { ACCOUNT_LOG_DB_NAMESPACES } from '../../protocol/log/namespaces.js';
 import { InvariantViolation } from './checks.js';
 import type { SimMachine } from './machine.js';
 import type { SimRandom } from './random.js';
@@ -83,7 +83,7 @@ export class InvariantMonitor {
     const others = [...this.world.machines.filter((one) => one !== node), ...this.lost];
     const having = [
       others.filter((one) => one.hasBlob(blob) || this.damaged.get(blob)?.machine === one),
-      ...rows.map((row) => others.filter((one) => one.hasRow(LOG_NAMESPACE.entry, row))),
+      ...rows.map((row) => others.filter((one) => one.hasRow(ACCOUNT_LOG_DB_NAMESPACES.entry, row))),
     ];
     const least = Math.min(...having.map(({ length }) => length));
     if (least >= COPIES) return;
@@ -157,7 +157,7 @@ export class InvariantMonitor {
       return at !== undefined;
     };
     for (const item of this.entries.values()) {
-      if (!isKept(item, (machine) => machine.hasRow(LOG_NAMESPACE.entry, item.row))) return item;
+      if (!isKept(item, (machine) => machine.hasRow(ACCOUNT_LOG_DB_NAMESPACES.entry, item.row))) return item;
     }
     for (const [blob, item] of this.blobs) if (!isKept(item, (machine) => this.isIntactAt(machine, blob))) return item;
     return undefined;

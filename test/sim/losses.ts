@@ -4,7 +4,7 @@
  */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { NODE_NAMESPACE } from '../../node/namespaces.js';
+import { NODE_DATABASE_NAMESPACES } from '../../node/namespaces.js';
 import { describeError, isDomainError } from '../../protocol/runtime/errors.js';
 import { InvariantViolation } from './checks.js';
 import type { SimMachine, SimMachineBackup } from './machine.js';
@@ -44,7 +44,7 @@ export class DataLossInjector {
     node.command('drain').catch((error: unknown) => {
       // A node that exits after recording the drain must resume it by itself. An unrecorded drain may be dropped.
       const isInterrupted = !isDomainError(error) || error.code === 'drain/interrupted';
-      if (isInterrupted && node.hasRow(NODE_NAMESPACE.drain, 'state')) return;
+      if (isInterrupted && node.hasRow(NODE_DATABASE_NAMESPACES.drain, 'state')) return;
       if (this.draining === node) this.draining = undefined;
       world.trace.step(`${node.name} is not drained: ${describeError(error)}`);
     });

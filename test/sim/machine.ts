@@ -25,7 +25,12 @@ import { keyRangeUnder } from '../../protocol/log/namespaces.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { P2pHostFactory } from '../../protocol/runtime/p2p/create-host.js';
-import { type Store, type StoreFactory, type StoreOp, storeErrors } from '../../protocol/runtime/store/store.js';
+import {
+  type KeyValueStore,
+  type KeyValueStoreFactory,
+  type KeyValueWriteOp,
+  keyValueStoreErrors,
+} from '../../protocol/runtime/store/store.js';
 import { PowerLossDisk } from '../support/forgetful-disk.js';
 import { MemoryStore, MemoryStoreRows } from '../support/memory-store.js';
 import type { SimNetwork } from './network.js';
@@ -92,7 +97,7 @@ export abstract class SimMachine {
   diesAtWrite = false;
   onDeath: () => void = () => {};
   /** Called when the process begins a write to its store. */
-  onCommit: (ops: readonly StoreOp[]) => void = () => {};
+  onCommit: (ops: readonly KeyValueWriteOp[]) => void = () => {};
   /** Time at which the data folder was last restored from a backup, or -1. */
   restoredAt = -1;
   protected process: SimProcess | undefined;
@@ -246,7 +251,7 @@ export abstract class SimMachine {
     random: SimRandom;
     logger: Logger;
     createHost: P2pHostFactory;
-    stores: StoreFactory;
+    stores: KeyValueStoreFactory;
     openBlobs: typeof openBlobStore;
     hasher: PasswordHasher;
   } {
@@ -296,13 +301,13 @@ export abstract class SimMachine {
     return new Promise(() => {});
   }
 
-  private stores(process: SimProcess): StoreFactory {
+  private stores(process: SimProcess): KeyValueStoreFactory {
     const { rows } = this;
-    let open: Store | undefined;
+    let open: KeyValueStore | undefined;
     return {
       refuseDamaged: () => {},
       open: async (folder) => {
-        if (open !== undefined) throw storeErrors('locked', { folder });
+        if (open !== undefined) throw keyValueStoreErrors('locked', { folder });
         open = new MemoryStore(rows, (save) => this.write(process, folder, save));
         const commit = open.commit.bind(open);
         open.commit = (ops, ...rest) => {
@@ -319,7 +324,7 @@ export abstract class SimMachine {
     await new Promise<void>((resolve) =>
       process.clock.after(chance.int(this.diskMs.min, this.diskMs.max + 1), resolve),
     );
-    if (this.isFull) throw storeErrors('full', { folder });
+    if (this.isFull) throw keyValueStoreErrors('full', { folder });
     if (this.diesAtWrite) {
       const isSaved = chance.is(0.5);
       if (isSaved) save();

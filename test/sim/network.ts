@@ -7,13 +7,13 @@
 import type { Clock } from '../../protocol/runtime/clock.js';
 import type { P2pHostFactory } from '../../protocol/runtime/p2p/create-host.js';
 import type {
+  ConcurrentP2pStreamLimits,
   ConnectionGate,
   GossipValidationResult,
   P2pHost,
   StreamHandler,
-  StreamLimits,
 } from '../../protocol/runtime/p2p/host.js';
-import { hostErrors } from '../../protocol/runtime/p2p/host-errors.js';
+import { p2pHostErrors } from '../../protocol/runtime/p2p/host-errors.js';
 import { raceWithAbortSignal } from '../../protocol/runtime/waiting/deadline.js';
 import type { SimRandom } from './random.js';
 import { SimStream, type SimStreamFrame } from './stream.js';
@@ -258,7 +258,7 @@ class LinkEnd {
 }
 
 interface ProtocolRegistration {
-  limits: StreamLimits;
+  limits: ConcurrentP2pStreamLimits;
   handler: StreamHandler;
   open: Map<string, number>;
 }
@@ -316,7 +316,7 @@ export class SimHost implements P2pHost {
 
   async start(): Promise<void> {
     if (this.running) return;
-    if (this.isDead) throw hostErrors('stopped');
+    if (this.isDead) throw p2pHostErrors('stopped');
     this.running = true;
     for (const address of this.own) this.network.listen(this, stripPeerId(address));
   }
@@ -350,13 +350,13 @@ export class SimHost implements P2pHost {
 
   private async dial(peer: string, addresses: readonly string[]): Promise<void> {
     const { network } = this;
-    if (!this.running) throw hostErrors('stopped');
+    if (!this.running) throw p2pHostErrors('stopped');
     if (this.isConnected(peer)) return;
-    if (!this.gate.admits(peer)) throw hostErrors('not-admitted', { peer });
+    if (!this.gate.admits(peer)) throw p2pHostErrors('not-admitted', { peer });
     for (const address of addresses) {
       const named = /\/p2p\/([^/]+)$/.exec(address)?.[1];
       if (!/^\/(ip4|ip6|dns4?|dns6)\/[^/]+\/tcp\/\d+/.test(address) || (named !== undefined && named !== peer)) {
-        throw hostErrors('bad-address', { address, peer });
+        throw p2pHostErrors('bad-address', { address, peer });
       }
     }
     const endpoints = (addresses.length > 0 ? addresses : (this.known.get(peer) ?? [])).map(stripPeerId);
@@ -369,7 +369,7 @@ export class SimHost implements P2pHost {
       if (isSilent) {
         // A dial across a partition gets no response and times out.
         await this.wait(Math.max(0, DIAL_MS - (network.time.monotonic() - startedAt)));
-        throw hostErrors('unreachable', { peer, reason: 'the connection timed out' });
+        throw p2pHostErrors('unreachable', { peer, reason: 'the connection timed out' });
       }
       await this.wait(network.delay());
       if (remote === undefined || !remote.running) continue;
@@ -377,12 +377,12 @@ export class SimHost implements P2pHost {
         reason = 'a different peer is listening at that address';
         continue;
       }
-      if (!remote.gate.admits(this.peerId)) throw hostErrors('refused', { peer });
-      if (!this.running) throw hostErrors('stopped');
+      if (!remote.gate.admits(this.peerId)) throw p2pHostErrors('refused', { peer });
+      if (!this.running) throw p2pHostErrors('stopped');
       network.join(this, remote);
       return;
     }
-    throw hostErrors('unreachable', { peer, reason });
+    throw p2pHostErrors('unreachable', { peer, reason });
   }
 
   private canReceiveFrom(remote: SimHost): boolean {
@@ -436,7 +436,7 @@ export class SimHost implements P2pHost {
 
   async openStream(peer: string, protocol: string, signal: AbortSignal): Promise<SimStream> {
     const end = this.connections.get(peer)?.[0];
-    if (end === undefined) throw hostErrors('not-connected', { peer });
+    if (end === undefined) throw p2pHostErrors('not-connected', { peer });
     signal.throwIfAborted();
     const id = this.network.nextStream();
     let lost = () => {};
@@ -460,14 +460,14 @@ export class SimHost implements P2pHost {
     try {
       const result = await raceWithAbortSignal(response, signal);
       lost = () => {};
-      if (result === 'not-supported') throw hostErrors('not-supported', { peer, protocol });
+      if (result === 'not-supported') throw p2pHostErrors('not-supported', { peer, protocol });
       if (result === 'too-many') throw new Error('too many streams');
       return stream;
     } catch (cause) {
       stream.abort(new Error('the stream could not be opened'));
       if (signal.aborted && (signal.reason as Error)?.name !== 'TimeoutError') throw signal.reason;
       if ((cause as { code?: string }).code === 'host/not-supported') throw cause;
-      throw hostErrors('stream-failed', { peer, protocol, reason: (cause as Error).message }, { cause });
+      throw p2pHostErrors('stream-failed', { peer, protocol, reason: (cause as Error).message }, { cause });
     }
   }
 
@@ -498,7 +498,7 @@ export class SimHost implements P2pHost {
     }
   }
 
-  async handle(protocol: string, limits: StreamLimits, handler: StreamHandler): Promise<void> {
+  async handle(protocol: string, limits: ConcurrentP2pStreamLimits, handler: StreamHandler): Promise<void> {
     this.served.set(protocol, { limits, handler, open: new Map() });
   }
 
@@ -552,5 +552,5 @@ function stripPeerId(address: string): string {
 
 function unreachable(peer: string, signal: AbortSignal): unknown {
   if ((signal.reason as Error)?.name !== 'TimeoutError') return signal.reason;
-  return hostErrors('unreachable', { peer, reason: 'the connection timed out' });
+  return p2pHostErrors('unreachable', { peer, reason: 'the connection timed out' });
 }

@@ -4,8 +4,8 @@ import { appendFileSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { privateKeyToProtobuf } from '@libp2p/crypto/keys';
 import type { NodeHttpServerDeps } from '../../node/app/http.js';
-import { NODE_NAMESPACE } from '../../node/namespaces.js';
-import { createNode, type EmbeddedNodeServices, type GalaxyNode, type NodeAdapterFactories } from '../../node/node.js';
+import { NODE_DATABASE_NAMESPACES } from '../../node/namespaces.js';
+import { createNode, type EmbeddedNodeServices, type GalaxyNode, type NodeServerFactories } from '../../node/node.js';
 import { NODE_OPTIONS, type NodeOptions } from '../../node/options.js';
 import { BUNDLED_TOOLS_FOLDER } from '../../node/toolbox/toolbox.js';
 import { loadConfig } from '../../protocol/runtime/config/config.js';
@@ -63,7 +63,7 @@ export class NodeMachine extends SimMachine {
   /** Fixed duration for jobs that start on this node. Random if undefined. */
   runMs: number | undefined;
   /** Factory for the node's HTTP server. Without it, the node gets a stub. */
-  createDoors: NodeAdapterFactories['createDoors'] | undefined;
+  createDoors: NodeServerFactories['createDoors'] | undefined;
   private node: GalaxyNode | undefined;
   private built: NodeHttpServerDeps | undefined;
   private commands: Record<string, ControlCommandHandler> = {};
@@ -158,7 +158,7 @@ export class NodeMachine extends SimMachine {
       passwordHashing: CHEAP_PASSWORD_HASHING,
       ...this.options,
     };
-    const entries: NodeAdapterFactories = {
+    const entries: NodeServerFactories = {
       createDoors: async () => ({
         start: async () => ({ url: `http://${options.listen}`, host: this.address, port: 8080 }),
         stop: async () => {
@@ -219,7 +219,7 @@ export class NodeMachine extends SimMachine {
 
   /** Whether the disk records a completed drain. */
   get hasReceipt(): boolean {
-    return JSON.parse(this.rowsOf(NODE_NAMESPACE.drain).state ?? '{}').phase === 'drained';
+    return JSON.parse(this.rowsOf(NODE_DATABASE_NAMESPACES.drain).state ?? '{}').phase === 'drained';
   }
 
   /** Performs `galaxy-node rejoin` on a data folder that was restored from a backup. */

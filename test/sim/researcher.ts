@@ -2,7 +2,7 @@
  * A user in a random simulation. Adds an API key to `SimUser`, and waits for a second holder after writes, as the API
  * does.
  */
-import { LOG_NAMESPACE } from '../../protocol/log/namespaces.js';
+import { ACCOUNT_LOG_DB_NAMESPACES } from '../../protocol/log/namespaces.js';
 import { getNodeNumberFromId } from '../../protocol/wire/ids.js';
 import { InvariantViolation, requireSingleHomeNode } from './checks.js';
 import { computeTextBlobId } from './executor.js';
@@ -146,7 +146,10 @@ export class SimResearcher extends SimUser {
 
   private requireSecondHolder(node: NodeMachine, row: string): void {
     const { machines, watch } = this.world;
-    if ([...machines, ...watch.lost].some((other) => other !== node && other.hasRow(LOG_NAMESPACE.entry, row))) return;
+    if (
+      [...machines, ...watch.lost].some((other) => other !== node && other.hasRow(ACCOUNT_LOG_DB_NAMESPACES.entry, row))
+    )
+      return;
     watch.report(
       new InvariantViolation(SECOND_HOLDER, `only ${node.name} has the entry ${row} of ${this.name}`, [node.name]),
     );

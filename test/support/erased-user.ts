@@ -1,6 +1,6 @@
 /** A user whose data can be recognised in any file, for the tests of `galaxy-node user erase`. */
 import type { SimulatedUser } from '../../bin/demo/simulated-user.js';
-import type { ErasureReport } from '../../node/commands/user-erase.js';
+import type { AccountErasureReport } from '../../node/commands/user-erase.js';
 import { sendControlCommand } from '../../protocol/runtime/control.js';
 import { eventually, signUpTestUser } from './stand-alone.js';
 import { tusCreate, tusSend } from './tus.js';
@@ -53,7 +53,7 @@ export async function createMarkedUserData(user: ErasureTestUser): Promise<strin
 }
 
 export function runUserEraseCommand(folder: string, args: { login: string; yes?: boolean; librariesTo?: string }) {
-  return sendControlCommand(folder, 'user-erase', args) as Promise<ErasureReport>;
+  return sendControlCommand(folder, 'user-erase', args) as Promise<AccountErasureReport>;
 }
 
 async function untilState(visitor: SimulatedUser, dataset: string, wanted: string): Promise<void> {

@@ -5,21 +5,21 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { HeldLeases } from '../../node/accounts/held-leases.js';
+import { HeldAccountLeases } from '../../node/accounts/held-leases.js';
 import { AccountHomeManager } from '../../node/network/homes/homes.js';
 import { BlobReplicator } from '../../node/network/replication/blob-replicator.js';
-import type { Holder, HolderList } from '../../node/network/replication/holders.js';
-import { Ledger } from '../../node/network/replication/ledger.js';
-import { LogReplicator } from '../../node/network/replication/log-replicator.js';
+import type { ReplicaHolder, ReplicaHolderList } from '../../node/network/replication/holders.js';
+import { ReplicationLedger } from '../../node/network/replication/ledger.js';
+import { AccountLogReplicator } from '../../node/network/replication/log-replicator.js';
 import { DurabilityTracker } from '../../node/network/replication/replication.js';
-import { ReplicationTransport } from '../../node/peers/lanes.js';
+import { ReplicationTransport } from '../../node/peers/replication-channels.js';
 import { getHistoryItemNumber } from '../../protocol/account/records.js';
 import type { BlobStore } from '../../protocol/blobs/blob.js';
 import { openBlobStore } from '../../protocol/blobs/blob-store.js';
 import { serveBlobs } from '../../protocol/blobs/serve.js';
 import type { AccountLog } from '../../protocol/log/account-log.js';
 import { serveAccountLogProtocol } from '../../protocol/log/exchange.js';
-import { createSegmentAuthenticator } from '../../protocol/log/segment-trust.js';
+import { createLogSegmentAuthenticator } from '../../protocol/log/segment-trust.js';
 import { openAccountLog } from '../../protocol/log/store-account-log.js';
 import { systemClock as clock } from '../../protocol/runtime/clock.js';
 import { silentLogger as logger } from '../../protocol/runtime/logging/logger.js';
@@ -116,14 +116,14 @@ export class HomesTestCluster {
   }
 }
 
-export class TestNode implements HolderList {
+export class TestNode implements ReplicaHolderList {
   host!: P2pHost;
   log!: AccountLog;
   blobs!: BlobStore;
-  leases!: HeldLeases;
-  ledger!: Ledger;
+  leases!: HeldAccountLeases;
+  ledger!: ReplicationLedger;
   homes!: AccountHomeManager;
-  logReplicator!: LogReplicator;
+  logReplicator!: AccountLogReplicator;
   blobReplicator!: BlobReplicator;
   lanes!: ReplicationTransport;
   isRunning = false;
@@ -149,9 +149,9 @@ export class TestNode implements HolderList {
   async start(): Promise<void> {
     const { key, world } = this;
     const store = await openStore(join(this.folder, 'store'));
-    this.leases = new HeldLeases({ store, own: { current: () => undefined }, isOwn: () => false });
+    this.leases = new HeldAccountLeases({ store, own: { current: () => undefined }, isOwn: () => false });
     await this.leases.start();
-    const trust = createSegmentAuthenticator({ signer: key, coordinator: () => world.coordinator.peerId });
+    const trust = createLogSegmentAuthenticator({ signer: key, coordinator: () => world.coordinator.peerId });
     const log = await openAccountLog({ store, clock, random, log: logger, leases: this.leases, trust }, { folder: '' });
     this.log = log;
     const blobs = await openBlobStore(
@@ -179,7 +179,7 @@ export class TestNode implements HolderList {
       clock,
       log: logger,
     });
-    this.ledger = new Ledger({ store, clock });
+    this.ledger = new ReplicationLedger({ store, clock });
     const { ledger, lanes, leases } = this;
     const replication = new DurabilityTracker(
       {
@@ -197,7 +197,7 @@ export class TestNode implements HolderList {
     );
     const placement = { domain: this.name, maySendTo: null };
     const deps = { ledger, holders: this, clock, random, logger };
-    this.logReplicator = new LogReplicator(
+    this.logReplicator = new AccountLogReplicator(
       { ...deps, log, leases, lane: lanes },
       { ...placement, peerId: key.peerId, partners: 2, paused: false },
     );
@@ -265,7 +265,7 @@ export class TestNode implements HolderList {
     await this.start();
   }
 
-  list(): Holder[] {
+  list(): ReplicaHolder[] {
     return this.world.nodes
       .filter((node) => node !== this)
       .map((node) => ({

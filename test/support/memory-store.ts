@@ -2,7 +2,12 @@
  * An in-memory store. By default it responds immediately, which suits tests with a manual clock. With a simulated disk
  * it uses group commit like the real store: one batch is in flight, and later writes join the next.
  */
-import { type Store, type StoreKeyRange, type StoreOp, storeErrors } from '../../protocol/runtime/store/store.js';
+import {
+  type KeyValueStore,
+  type KeyValueWriteOp,
+  keyValueStoreErrors,
+  type StoreKeyRange,
+} from '../../protocol/runtime/store/store.js';
 
 interface Namespace {
   rows: Map<string, Uint8Array>;
@@ -18,7 +23,7 @@ export class MemoryStoreRows {
     return this.namespaces.get(ns)?.rows.get(key);
   }
 
-  apply(ops: readonly StoreOp[]): void {
+  apply(ops: readonly KeyValueWriteOp[]): void {
     for (const op of ops) {
       let ns = this.namespaces.get(op.ns);
       if (ns === undefined) {
@@ -64,7 +69,7 @@ function position(keys: readonly string[], key: string, after: boolean): number 
 }
 
 interface PendingCommit {
-  ops: readonly StoreOp[];
+  ops: readonly KeyValueWriteOp[];
   resolve: () => void;
   reject: (error: unknown) => void;
 }
@@ -81,7 +86,7 @@ function slice(keys: readonly string[], { gt, gte, lt, lte, reverse, limit = -1 
   return reverse ? keys.slice(to - count, to).reverse() : keys.slice(from, from + count);
 }
 
-export class MemoryStore implements Store {
+export class MemoryStore implements KeyValueStore {
   /** If set, commits fail with this error. */
   failure: Error | undefined;
   commits = 0;
@@ -101,7 +106,7 @@ export class MemoryStore implements Store {
   }
 
   getSync(ns: string, key: string): Uint8Array | undefined {
-    if (this.isClosed) throw storeErrors('failed', { folder: 'memory', reason: 'it is closed' });
+    if (this.isClosed) throw keyValueStoreErrors('failed', { folder: 'memory', reason: 'it is closed' });
     return this.rows.get(ns, key);
   }
 
@@ -109,9 +114,9 @@ export class MemoryStore implements Store {
     yield* this.rows.range(ns, range);
   }
 
-  async commit(ops: readonly StoreOp[]): Promise<void> {
+  async commit(ops: readonly KeyValueWriteOp[]): Promise<void> {
     if (ops.length === 0) return;
-    if (this.isClosed) throw storeErrors('failed', { folder: 'memory', reason: 'it is closed' });
+    if (this.isClosed) throw keyValueStoreErrors('failed', { folder: 'memory', reason: 'it is closed' });
     if (this.disk === undefined) {
       if (this.failure !== undefined) throw this.fail(this.failure);
       this.commits += 1;

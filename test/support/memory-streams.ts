@@ -1,5 +1,5 @@
 /** In-process streams between hosts: pull-based, with limited buffers and a hook for fault injection. */
-import type { ByteStream, P2pHost, StreamHandler, StreamLimits } from '../../protocol/runtime/p2p/host.js';
+import type { ByteStream, ConcurrentP2pStreamLimits, P2pHost, StreamHandler } from '../../protocol/runtime/p2p/host.js';
 
 const BUFFER_BYTES_MAX = 1024 * 1024;
 
@@ -184,7 +184,7 @@ export class MemoryNetwork {
         if (this.unreachable.has(peer)) throw new Error(`${peer} cannot be reached`);
         this.connected.add(`${peerId} ${peer}`);
       },
-      handle: async (protocol: string, _limits: StreamLimits, handler: StreamHandler) => {
+      handle: async (protocol: string, _limits: ConcurrentP2pStreamLimits, handler: StreamHandler) => {
         this.handlers.set(`${peerId} ${protocol}`, handler);
       },
       openStream: async (peer, protocol) => this.open(peerId, peer, protocol),

@@ -3,7 +3,7 @@
  * shows them like real nodes, and a thousand of them are cheap.
  */
 import { join } from 'node:path';
-import { type CoordinatorAdapters, createCoordinatorAdapters } from '../../coordinator/app/adapters.js';
+import { type CoordinatorServers, createCoordinatorServers } from '../../coordinator/app/adapters.js';
 import { type CoordinatorCore, createCoordinatorCore } from '../../coordinator/app/core.js';
 import type { PeerLoad } from '../../coordinator/members/peer.js';
 import { COORDINATOR_OPTIONS, type CoordinatorOptions } from '../../coordinator/options.js';
@@ -11,14 +11,14 @@ import { openBlobStore } from '../../protocol/blobs/blob-store.js';
 import type { UsageReportRunner } from '../../protocol/ops/usage/report.js';
 import { type Clock, systemClock } from '../../protocol/runtime/clock.js';
 import { loadConfig } from '../../protocol/runtime/config/config.js';
-import { LiveOptions } from '../../protocol/runtime/config/live-options.js';
+import { ReloadableConfig } from '../../protocol/runtime/config/live-options.js';
 import { DataFolder } from '../../protocol/runtime/data-folder.js';
 import { ServiceLifecycleManager } from '../../protocol/runtime/lifecycle.js';
 import { silentLogger as log } from '../../protocol/runtime/logging/logger.js';
 import { createDefaultLibp2pHost } from '../../protocol/runtime/p2p/create-host.js';
 import { systemRandom as random } from '../../protocol/runtime/random.js';
 import { levelStoreFactory } from '../../protocol/runtime/store/store.js';
-import { issueCredential } from '../../protocol/trust/credential.js';
+import { issueMemberCredential } from '../../protocol/trust/credential.js';
 import { NodeKey } from '../../protocol/trust/identity.js';
 import { scratchFolder } from './processes.js';
 
@@ -31,7 +31,7 @@ export class SimulatedNetwork {
 
   private constructor(
     readonly core: CoordinatorCore,
-    readonly doors: CoordinatorAdapters,
+    readonly doors: CoordinatorServers,
     readonly stop: () => Promise<void>,
   ) {}
 
@@ -61,9 +61,9 @@ export class SimulatedNetwork {
     const core = await createCoordinatorCore(options, {
       ...{ folder, key, log, clock: given.clock ?? systemClock, random, fetch, opened, storeFolder, lifecycle },
       ...{ createHost: createDefaultLibp2pHost, openBlobs: openBlobStore, onRenewed: () => {} },
-      live: new LiveOptions({ log, clock: systemClock }, COORDINATOR_OPTIONS, options),
+      live: new ReloadableConfig({ log, clock: systemClock }, COORDINATOR_OPTIONS, options),
     });
-    const adapters = createCoordinatorAdapters({ core, lifecycle, reports: given.reports });
+    const adapters = createCoordinatorServers({ core, lifecycle, reports: given.reports });
     await lifecycle.start();
     return new SimulatedNetwork(core, adapters, () => lifecycle.stop().then(scratch.remove));
   }
@@ -76,7 +76,7 @@ export class SimulatedNetwork {
     for (const { name, ...location } of nodes) {
       const { peerId } = await NodeKey.generate();
       const member = { network: options.networkName, peerId, name, nodeNumber: ++this.members, location };
-      tokens.push(issueCredential(key, member, clock.now()).token);
+      tokens.push(issueMemberCredential(key, member, clock.now()).token);
       peers.push(peerId);
     }
     await members.merge(tokens);

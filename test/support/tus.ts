@@ -1,6 +1,6 @@
 /** Individual steps of a resumable upload (TUS 1.0), for tests that interrupt it. */
 import type { Readable } from 'node:stream';
-import type { ApiClientResponse, SimulatedUser } from '../../bin/demo/simulated-user.js';
+import type { GalaxyApiResponse, SimulatedUser } from '../../bin/demo/simulated-user.js';
 
 const PATH = '/api/upload/resumable_upload/';
 const VERSION = { 'tus-resumable': '1.0.0' };
@@ -22,7 +22,7 @@ export function tusSend(
   offset: number,
   body: Buffer | Readable,
   length?: number,
-): Promise<ApiClientResponse> {
+): Promise<GalaxyApiResponse> {
   return visitor.fetch(upload, {
     method: 'PATCH',
     headers: {

@@ -6,14 +6,14 @@ import { EventEmitter } from 'node:events';
 import type { Argument, Command, Option } from 'commander';
 import type { OptionSpecs } from '../../../protocol/runtime/config/config.js';
 
-export interface CompletionWord {
+export interface ShellCompletionWord {
   word: string;
   about: string;
 }
 
 /** The completions for one position on a command line. `settings` are option names followed by `=` and a value. */
-export type CompletionCandidates =
-  | { is: 'words' | 'settings'; words: CompletionWord[] }
+export type ShellCompletionCandidates =
+  | { is: 'words' | 'settings'; words: ShellCompletionWord[] }
   | { is: 'files' | 'folders' | 'text' };
 
 export interface CliFlagInfo {
@@ -22,14 +22,14 @@ export interface CliFlagInfo {
   names: string[];
   about: string;
   /** Completions for the flag's value, or undefined if the flag takes no value. */
-  value: CompletionCandidates | undefined;
+  value: ShellCompletionCandidates | undefined;
 }
 
 export interface CliArgumentInfo {
   term: string;
   about: string;
   isRepeated: boolean;
-  value: CompletionCandidates;
+  value: ShellCompletionCandidates;
 }
 
 export interface CliCommandInfo {
@@ -90,8 +90,8 @@ export function flattenCommandTree(tree: CliCommandInfo): CliCommandInfo[] {
 function inferCandidates(
   placeholder: string,
   choices: readonly string[] | undefined,
-  options: CompletionWord[],
-): CompletionCandidates {
+  options: ShellCompletionWord[],
+): ShellCompletionCandidates {
   if (choices !== undefined) return { is: 'words', words: choices.map((word) => ({ word, about: '' })) };
   if (placeholder === 'option') return { is: 'words', words: options };
   if (placeholder === 'option=value') {

@@ -7,9 +7,9 @@
  */
 import {
   type CliCommandInfo,
-  type CompletionCandidates,
-  type CompletionWord,
   flattenCommandTree,
+  type ShellCompletionCandidates,
+  type ShellCompletionWord,
 } from './command-tree.js';
 
 export const COMPLETION_SHELLS = ['bash', 'zsh', 'fish'] as const;
@@ -22,7 +22,7 @@ interface CompletionTable {
   /** The name of the generated shell completion function. */
   own: string;
   /** Completion candidates by position. Positions with identical candidates share a row. */
-  rows: { places: string[]; offer: CompletionCandidates }[];
+  rows: { places: string[]; offer: ShellCompletionCandidates }[];
   /** Full names of all subcommands. */
   commands: string[];
 }
@@ -51,9 +51,9 @@ function buildTable(tree: CliCommandInfo): CompletionTable {
   };
 }
 
-function listPositions(command: CliCommandInfo): [string, CompletionCandidates][] {
+function listPositions(command: CliCommandInfo): [string, ShellCompletionCandidates][] {
   const flags = command.flags.flatMap(({ names, about }) => names.map((word) => ({ word, about })));
-  const places: [string, CompletionCandidates][] = [['flags', { is: 'words', words: flags }]];
+  const places: [string, ShellCompletionCandidates][] = [['flags', { is: 'words', words: flags }]];
   for (const { names, value } of command.flags) {
     if (value !== undefined) for (const name of names) places.push([name, value]);
   }
@@ -65,7 +65,7 @@ function listPositions(command: CliCommandInfo): [string, CompletionCandidates][
   return places;
 }
 
-function getWords(offer: CompletionCandidates): CompletionWord[] {
+function getWords(offer: ShellCompletionCandidates): ShellCompletionWord[] {
   return 'words' in offer ? offer.words : [];
 }
 
@@ -81,7 +81,10 @@ function shellQuote(text: string): string {
 }
 
 /** Renders the completion table as shell functions that work in both bash and zsh. */
-function tableFunctions({ own, rows, commands }: CompletionTable, entry: (word: CompletionWord) => string): string {
+function tableFunctions(
+  { own, rows, commands }: CompletionTable,
+  entry: (word: ShellCompletionWord) => string,
+): string {
   const cases = rows.map(({ places, offer }) => {
     const offered = getWords(offer).map((word) => shellQuote(entry(word)));
     return `    ${places.map(shellQuote).join('|')})\n      kind=${offer.is} offered=(${offered.join(' ')}) ;;`;
@@ -150,7 +153,7 @@ complete -F ${own} ${program}
 
 function zsh(table: CompletionTable): string {
   const { program, own } = table;
-  const entry = ({ word, about }: CompletionWord) =>
+  const entry = ({ word, about }: ShellCompletionWord) =>
     `${word.replaceAll(':', '\\:')}${about === '' ? '' : `:${shortenDescription(about)}`}`;
   return `#compdef ${program}
 # Completion of ${program} for zsh.

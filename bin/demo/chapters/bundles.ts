@@ -38,7 +38,7 @@ const WORKFLOW = {
   ],
 };
 
-export const bundlesChapter: DemoChapter = {
+export const toolAndDataBundlesDemoChapter: DemoChapter = {
   step: '12 bundles',
   title: 'A tool and a genome outlive their node',
   telling: () =>
@@ -51,7 +51,7 @@ export const bundlesChapter: DemoChapter = {
     const bea = new SimulatedUser(network.networkUrl);
     const before = { account: '', rights: '', invocation: '', sha256: '' };
     await scene.check(
-      bundlesChapter,
+      toolAndDataBundlesDemoChapter,
       'Basel joins with its own tool and genome; Bea gets a quota and a library',
       async () => {
         const basel = await network.startNode('basel', BASEL_INSTITUTION);
@@ -67,7 +67,7 @@ export const bundlesChapter: DemoChapter = {
       },
     );
     await scene.check(
-      bundlesChapter,
+      toolAndDataBundlesDemoChapter,
       "Bea's workflow runs once at Basel; a second run pauses before the tool",
       async () => {
         const { id: history } = await bea.currentHistory();
@@ -80,7 +80,7 @@ export const bundlesChapter: DemoChapter = {
       },
     );
     await scene.check(
-      bundlesChapter,
+      toolAndDataBundlesDemoChapter,
       'Melbourne subscribes; Basel publishes the tool and genome, drains and exits',
       async (count) => {
         const basel = network.node('basel');
@@ -98,15 +98,19 @@ export const bundlesChapter: DemoChapter = {
         count(GENOME.length);
       },
     );
-    await scene.check(bundlesChapter, "Bea's workflow finishes at Melbourne with the same output", async () => {
-      await eventually('Bea reaches her new home node', WAIT_MS, async () => {
-        await bea.followHome(network.networkUrl, before.account);
-        return (await bea.whoAmI()).id === before.account;
-      });
-      assertEqual(network.nodeAt(bea.base)[0], 'melbourne', "Bea's new home node");
-      assertEqual(await finish(bea, before.invocation), before.sha256, 'the result');
-    });
-    await scene.check(bundlesChapter, "Bea's quota and library are unchanged", async () => {
+    await scene.check(
+      toolAndDataBundlesDemoChapter,
+      "Bea's workflow finishes at Melbourne with the same output",
+      async () => {
+        await eventually('Bea reaches her new home node', WAIT_MS, async () => {
+          await bea.followHome(network.networkUrl, before.account);
+          return (await bea.whoAmI()).id === before.account;
+        });
+        assertEqual(network.nodeAt(bea.base)[0], 'melbourne', "Bea's new home node");
+        assertEqual(await finish(bea, before.invocation), before.sha256, 'the result');
+      },
+    );
+    await scene.check(toolAndDataBundlesDemoChapter, "Bea's quota and library are unchanged", async () => {
       assertEqual(await describeRights(bea), before.rights, "Bea's quota and library");
     });
   },

@@ -9,7 +9,7 @@ import {
 import { assertEqual, eventually, pause } from '../waits.js';
 
 const JOB_MS = 90_000;
-export const UNREPLICATED_DATASET_TEXT = 'written while copying was paused\n';
+export const DEMO_UNREPLICATED_DATASET_TEXT = 'written while copying was paused\n';
 /**
  * Time for the home node to report its log position to the coordinator, which it does every second. The user can be
  * warned only about changes that were reported.
@@ -37,7 +37,7 @@ export const crashChapter: DemoChapter = {
       async () => {
         await scene.untilSafe(id);
         await home.command('config', 'set', 'replication.paused', 'true');
-        const late = await visitor.paste(scene.history, UNREPLICATED_DATASET_TEXT, { name: 'late' });
+        const late = await visitor.paste(scene.history, DEMO_UNREPLICATED_DATASET_TEXT, { name: 'late' });
         const done = await visitor.waitForDataset(late.id, JOB_MS);
         assertEqual(done.state, 'ok', done.misc_info);
         scene.dead = { id, place: home.place, late: late.id };

@@ -18,7 +18,7 @@ import { assertEqual, eventually, pause, rejectAfterTimeout } from '../waits.js'
 const EXIT_MS = 120_000;
 const HALF_MS = 180_000;
 
-export const drainChapter: DemoChapter = {
+export const nodeDrainDemoChapter: DemoChapter = {
   step: '4 drain',
   title: 'The home node leaves',
   telling: () =>
@@ -34,7 +34,7 @@ export const drainChapter: DemoChapter = {
     const uppsala = network.node('uppsala');
     const contents = async () => (await visitor.contents(scene.history)).map(({ id, hid }) => `${hid}:${id}`);
     await scene.check(
-      drainChapter,
+      nodeDrainDemoChapter,
       `a workflow of ${DEMO_WORKFLOW_JOB_COUNT} jobs is half done; a ${DEMO_LONG_JOB_SECONDS} s job runs`,
       async () => {
         scene.invocation = await startDemoWorkflow(scene);
@@ -47,7 +47,7 @@ export const drainChapter: DemoChapter = {
     );
     const before = await contents().catch(() => []);
     await scene.check(
-      drainChapter,
+      nodeDrainDemoChapter,
       'Uppsala drains while a page is open; the page and the API keep working',
       async () => {
         const command = runProgram('galaxy-node', ['drain', '--json', '--data', uppsala.folder]);
@@ -75,16 +75,20 @@ export const drainChapter: DemoChapter = {
         );
       },
     );
-    await scene.check(drainChapter, 'the user is on another node with the same account, history and ids', async () => {
-      await scene.followed(() => visitor.currentHistory());
-      if (new URL(visitor.base).host === new URL(uppsala.ready.url).host)
-        throw new Error('the user is still on Uppsala');
-      assertEqual((await visitor.whoAmI()).id, scene.account, 'the signed-in account');
-      assertEqual((await visitor.currentHistory()).id, scene.history, 'the current history');
-      assertEqual((await contents()).join(), before.join(), 'the history changed');
-    });
     await scene.check(
-      drainChapter,
+      nodeDrainDemoChapter,
+      'the user is on another node with the same account, history and ids',
+      async () => {
+        await scene.followed(() => visitor.currentHistory());
+        if (new URL(visitor.base).host === new URL(uppsala.ready.url).host)
+          throw new Error('the user is still on Uppsala');
+        assertEqual((await visitor.whoAmI()).id, scene.account, 'the signed-in account');
+        assertEqual((await visitor.currentHistory()).id, scene.history, 'the current history');
+        assertEqual((await contents()).join(), before.join(), 'the history changed');
+      },
+    );
+    await scene.check(
+      nodeDrainDemoChapter,
       'the long job finished exactly once, and the workflow reached its pause step',
       async () => {
         await eventually('the jobs before the pause step have finished', 60_000, async () => {
@@ -104,11 +108,11 @@ export const drainChapter: DemoChapter = {
         hashes.set(after ?? '', sha256);
       },
     );
-    await scene.check(drainChapter, 'Uppsala exits 0', async () => {
+    await scene.check(nodeDrainDemoChapter, 'Uppsala exits 0', async () => {
       const { code } = await rejectAfterTimeout(uppsala.program.exited, EXIT_MS, 'the node did not exit');
       assertEqual(code, 0, uppsala.program.errors.slice(-2).join(' '));
     });
-    await scene.check(drainChapter, 'the drain receipt verifies, but not with one byte changed', async () => {
+    await scene.check(nodeDrainDemoChapter, 'the drain receipt verifies, but not with one byte changed', async () => {
       const receipt = join(uppsala.folder, 'receipt.txt');
       const verified = await runJsonCommand('galaxy-coordinator', ['receipt', 'verify', receipt]);
       if (!verified.receipt) throw new Error('the response contains no receipt');
@@ -120,7 +124,7 @@ export const drainChapter: DemoChapter = {
       if (code === 0) throw new Error('a changed receipt was accepted');
     });
     await scene.check(
-      drainChapter,
+      nodeDrainDemoChapter,
       "without Uppsala's data folder, every dataset still downloads unchanged",
       async (count) => {
         await rename(uppsala.folder, join(scene.folder, 'uppsala-moved-away'));

@@ -18,7 +18,7 @@ interface JobExplanation {
   attempts: Record<string, { executor: string }>;
 }
 
-export const lendingChapter: DemoChapter = {
+export const jobSlotLendingDemoChapter: DemoChapter = {
   step: '11 lending',
   title: 'A peer lends a job slot',
   telling: (scene) =>
@@ -33,28 +33,32 @@ export const lendingChapter: DemoChapter = {
       (await sendControlCommand(network.node(homeId).folder, 'job-explain', { job })) as JobExplanation;
     const jobs: { job: string; output: string; executor: string }[] = [];
     let sha256 = '';
-    await scene.check(lendingChapter, `the second job runs at ${place.name} instead of waiting`, async () => {
-      await Promise.all([homeId, otherId].map(upgrade));
-      await scene.serving(2, WAIT_MS);
-      const input = await scene.followed(() => visitor.paste(history, 'a helping hand\n', { name: 'to be lent' }));
-      await visitor.waitForDataset(input.id, WAIT_MS);
-      ({ sha256 } = await visitor.download(input.id));
-      for (const [sleep_time, { peerId }] of [
-        [SECONDS.here, home],
-        [SECONDS.there, other],
-      ] as const) {
-        const inputs = { sleep_time, input1: { src: 'hda', id: input.id } };
-        const run = await visitor.runTool(history, 'cat_data_and_sleep', inputs);
-        jobs.push({ job: run.jobs[0]?.id ?? '', output: run.outputs[0]?.id ?? '', executor: peerId });
-      }
-      await eventually('the second job runs on the lender', WAIT_MS, async () => {
-        const { state, reason } = await explain(jobs[1]?.job ?? '');
-        const there = await network.node(otherId).status();
-        return state === 'running' && reason.includes(place.name) && there.jobs.running === 1;
-      });
-    });
     await scene.check(
-      lendingChapter,
+      jobSlotLendingDemoChapter,
+      `the second job runs at ${place.name} instead of waiting`,
+      async () => {
+        await Promise.all([homeId, otherId].map(upgrade));
+        await scene.serving(2, WAIT_MS);
+        const input = await scene.followed(() => visitor.paste(history, 'a helping hand\n', { name: 'to be lent' }));
+        await visitor.waitForDataset(input.id, WAIT_MS);
+        ({ sha256 } = await visitor.download(input.id));
+        for (const [sleep_time, { peerId }] of [
+          [SECONDS.here, home],
+          [SECONDS.there, other],
+        ] as const) {
+          const inputs = { sleep_time, input1: { src: 'hda', id: input.id } };
+          const run = await visitor.runTool(history, 'cat_data_and_sleep', inputs);
+          jobs.push({ job: run.jobs[0]?.id ?? '', output: run.outputs[0]?.id ?? '', executor: peerId });
+        }
+        await eventually('the second job runs on the lender', WAIT_MS, async () => {
+          const { state, reason } = await explain(jobs[1]?.job ?? '');
+          const there = await network.node(otherId).status();
+          return state === 'running' && reason.includes(place.name) && there.jobs.running === 1;
+        });
+      },
+    );
+    await scene.check(
+      jobSlotLendingDemoChapter,
       'both nodes restart; each job runs once, and the user gets both outputs',
       async () => {
         await Promise.all([homeId, otherId].map(upgrade));

@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto';
 import type { DemoChapter, DemoContext } from '../context.js';
 import { assertDemoWorkflowResult } from '../long-workflow.js';
 import { assertEqual, eventually } from '../waits.js';
-import { UNREPLICATED_DATASET_TEXT } from './crash.js';
+import { DEMO_UNREPLICATED_DATASET_TEXT } from './crash.js';
 
 export const recoveryChapter: DemoChapter = {
   step: '7 recovery',
@@ -25,7 +25,7 @@ export const recoveryChapter: DemoChapter = {
       const { sha256 } = await visitor.download(late);
       assertEqual(
         sha256,
-        createHash('sha256').update(UNREPLICATED_DATASET_TEXT).digest('hex'),
+        createHash('sha256').update(DEMO_UNREPLICATED_DATASET_TEXT).digest('hex'),
         'the hash of the recovered dataset',
       );
       hashes.set(late, sha256);

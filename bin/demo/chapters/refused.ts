@@ -5,8 +5,8 @@ import { systemClock as clock } from '../../../protocol/runtime/clock.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { parseInvitation } from '../../../protocol/trust/invitation.js';
 import type { DemoChapter, DemoContext } from '../context.js';
-import { diffDiskSnapshots, takeDiskSnapshot, waitForStableDiskSnapshot } from '../disk-snapshot.js';
-import { CommandFailed, type DemoInstitution, runJsonCommand } from '../network.js';
+import { diffFileFingerprints, fingerprintFolderFiles, waitForStableFileFingerprints } from '../disk-snapshot.js';
+import { DemoCommandFailedError, type DemoInstitution, runJsonCommand } from '../network.js';
 import { NonMemberPeer } from '../non-member-peer.js';
 import { runProgramToExit } from '../processes.js';
 import { assertEqual, eventually, pause } from '../waits.js';
@@ -38,10 +38,10 @@ export const rejectedPeersChapter: DemoChapter = {
       // Ignore the registry rows of regular members, whose status can change at any time. The `guest` node is under
       // test.
       const steady = members().flatMap((id) => (id === 'guest' ? [] : [network.node(id).ready.peerId]));
-      const before = await waitForStableDiskSnapshot(folders, scene.folder, QUIET_MS, steady);
+      const before = await waitForStableFileFingerprints(folders, scene.folder, QUIET_MS, steady);
       await act();
       await pause(WRITE_SETTLE_MS);
-      const changes = diffDiskSnapshots(before, await takeDiskSnapshot(folders, scene.folder), steady);
+      const changes = diffFileFingerprints(before, await fingerprintFolderFiles(folders, scene.folder), steady);
       if (changes.length > 0) throw new Error(`something was stored: ${changes.join('; ')}`);
     }
 
@@ -156,6 +156,6 @@ async function mustFail(work: Promise<unknown>, otherwise: string): Promise<unkn
 
 async function assertRejectedWith(work: Promise<unknown>, code: string): Promise<void> {
   const error = await mustFail(work, 'the join request was accepted');
-  if (!(error instanceof CommandFailed) && !isDomainError(error)) throw error;
+  if (!(error instanceof DemoCommandFailedError) && !isDomainError(error)) throw error;
   assertEqual(error.code, code, 'the error code');
 }

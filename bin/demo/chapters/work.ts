@@ -9,7 +9,7 @@ import { assertEqual } from '../waits.js';
 const UPLOAD_MS = 120_000;
 const TOOL_MS = 180_000;
 
-export const userWorkChapter: DemoChapter = {
+export const uploadAndRunToolsDemoChapter: DemoChapter = {
   step: '2 work',
   title: 'A biologist works',
   telling: () =>
@@ -18,55 +18,69 @@ export const userWorkChapter: DemoChapter = {
 
   async play(scene: DemoContext): Promise<void> {
     const { network, visitor, hashes } = scene;
-    await scene.check(userWorkChapter, 'a user near Stockholm is sent to Uppsala and signs up there', async () => {
-      visitor.base = network.networkUrl;
-      await visitor.open('/');
-      assertEqual(scene.home()[0], 'uppsala', "the user's home node");
-      await visitor.signUp(DEMO_ACCOUNT.email, DEMO_ACCOUNT.username, DEMO_ACCOUNT.password);
-      assertEqual(scene.home()[0], 'uppsala', "the user's home node");
-      scene.account = (await visitor.whoAmI()).id;
-      scene.history = (await visitor.currentHistory()).id;
-      await visitor.rename(scene.history, 'Phage lambda');
-    });
-    const uploads: DatasetSummary[] = [];
-    await scene.check(userWorkChapter, 'the user uploads a genome, reads and 200 MB of random bytes', async (count) => {
-      const data = join(packageRoot(), 'test', 'data');
-      await writeRandomFile(scene.randomFile, DEMO_RANDOM_FILE_BYTES);
-      for (const [file, name, ext] of [
-        [join(data, 'lambda_virus.fa.gz'), 'lambda genome', 'fasta.gz'],
-        [join(data, 'reads_1.fq.gz'), 'reads', 'fastqsanger.gz'],
-        [scene.randomFile, 'random bytes', 'data'],
-      ] as const) {
-        const bar = scene.narrator.progress(`uploading ${name}`);
-        const progress = (sent: number, total: number) => bar.update(sent, total);
-        const dataset = await visitor.uploadFile(scene.history, file, name, { ext, progress });
-        bar.end();
-        uploads.push(dataset);
-        const done = await visitor.waitForDataset(dataset.id, UPLOAD_MS);
-        assertEqual(done.state, 'ok', `${name}: ${done.misc_info}`);
-        const { sha256, bytes } = await visitor.download(dataset.id);
-        assertEqual(sha256, await sha256OfFile(file), `${name} came back changed`);
-        hashes.set(dataset.id, sha256);
-        count(bytes);
-      }
-    });
-    await scene.check(userWorkChapter, 'the user runs two tools, one on the output of the other', async () => {
-      const genome = uploads[0] as DatasetSummary;
-      const first = await visitor.runTool(scene.history, 'cat1', { input1: { src: 'hda', id: genome.id } });
-      const joined = first.outputs[0] as DatasetSummary;
-      const second = await visitor.runTool(scene.history, 'Show beginning1', {
-        input: { src: 'hda', id: joined.id },
-        lineNum: 5,
-      });
-      for (const { id } of [...first.outputs, ...second.outputs]) {
-        const done = await visitor.waitForDataset(id, TOOL_MS);
-        assertEqual(done.state, 'ok', `${done.name}: ${done.misc_info}`);
-        hashes.set(id, (await visitor.download(id)).sha256);
-      }
-    });
-    await scene.check(userWorkChapter, "all of the user's data becomes safe", () => scene.untilSafe('uppsala'));
     await scene.check(
-      userWorkChapter,
+      uploadAndRunToolsDemoChapter,
+      'a user near Stockholm is sent to Uppsala and signs up there',
+      async () => {
+        visitor.base = network.networkUrl;
+        await visitor.open('/');
+        assertEqual(scene.home()[0], 'uppsala', "the user's home node");
+        await visitor.signUp(DEMO_ACCOUNT.email, DEMO_ACCOUNT.username, DEMO_ACCOUNT.password);
+        assertEqual(scene.home()[0], 'uppsala', "the user's home node");
+        scene.account = (await visitor.whoAmI()).id;
+        scene.history = (await visitor.currentHistory()).id;
+        await visitor.rename(scene.history, 'Phage lambda');
+      },
+    );
+    const uploads: DatasetSummary[] = [];
+    await scene.check(
+      uploadAndRunToolsDemoChapter,
+      'the user uploads a genome, reads and 200 MB of random bytes',
+      async (count) => {
+        const data = join(packageRoot(), 'test', 'data');
+        await writeRandomFile(scene.randomFile, DEMO_RANDOM_FILE_BYTES);
+        for (const [file, name, ext] of [
+          [join(data, 'lambda_virus.fa.gz'), 'lambda genome', 'fasta.gz'],
+          [join(data, 'reads_1.fq.gz'), 'reads', 'fastqsanger.gz'],
+          [scene.randomFile, 'random bytes', 'data'],
+        ] as const) {
+          const bar = scene.narrator.progress(`uploading ${name}`);
+          const progress = (sent: number, total: number) => bar.update(sent, total);
+          const dataset = await visitor.uploadFile(scene.history, file, name, { ext, progress });
+          bar.end();
+          uploads.push(dataset);
+          const done = await visitor.waitForDataset(dataset.id, UPLOAD_MS);
+          assertEqual(done.state, 'ok', `${name}: ${done.misc_info}`);
+          const { sha256, bytes } = await visitor.download(dataset.id);
+          assertEqual(sha256, await sha256OfFile(file), `${name} came back changed`);
+          hashes.set(dataset.id, sha256);
+          count(bytes);
+        }
+      },
+    );
+    await scene.check(
+      uploadAndRunToolsDemoChapter,
+      'the user runs two tools, one on the output of the other',
+      async () => {
+        const genome = uploads[0] as DatasetSummary;
+        const first = await visitor.runTool(scene.history, 'cat1', { input1: { src: 'hda', id: genome.id } });
+        const joined = first.outputs[0] as DatasetSummary;
+        const second = await visitor.runTool(scene.history, 'Show beginning1', {
+          input: { src: 'hda', id: joined.id },
+          lineNum: 5,
+        });
+        for (const { id } of [...first.outputs, ...second.outputs]) {
+          const done = await visitor.waitForDataset(id, TOOL_MS);
+          assertEqual(done.state, 'ok', `${done.name}: ${done.misc_info}`);
+          hashes.set(id, (await visitor.download(id)).sha256);
+        }
+      },
+    );
+    await scene.check(uploadAndRunToolsDemoChapter, "all of the user's data becomes safe", () =>
+      scene.untilSafe('uppsala'),
+    );
+    await scene.check(
+      uploadAndRunToolsDemoChapter,
       'files with matching hashes are stored in the repository and on a peer',
       async () => {
         const repository = await hashBlobFiles(network.folderOf('coordinator'));

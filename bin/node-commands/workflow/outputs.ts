@@ -7,7 +7,7 @@ import { dirname, join } from 'node:path';
 import { sanitizePathSegment, UniquePathAllocator } from '../../../node/data/datasets/archive-paths.js';
 import { isInputStepType } from '../../../node/workflows/check.js';
 import type { WorkflowDefinition } from '../../../node/workflows/definition.js';
-import type { ApiClient } from '../api-client.js';
+import type { GalaxyApiClient } from '../api-client.js';
 import type { InvocationResponse } from './progress.js';
 
 export interface SavedWorkflowOutput {
@@ -48,7 +48,7 @@ export function selectOutputsToSave(
 }
 
 export async function saveOutputs(
-  client: ApiClient,
+  client: GalaxyApiClient,
   wanted: ReturnType<typeof selectOutputsToSave>,
   folder: string,
   onProgress: (done: number, total: number, name: string) => void,

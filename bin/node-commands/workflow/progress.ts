@@ -47,7 +47,7 @@ const ACTIVE_JOB_STATES = new Set(['new', 'resubmitted', 'upload', 'waiting', 'q
 const SUCCESSFUL_JOB_STATES = new Set(['ok', 'skipped']);
 const FINAL_INVOCATION_STATES = new Set(['scheduled', 'completed', 'cancelled', 'failed']);
 
-export function computeRunProgress(
+export function computeInvocationProgress(
   { steps: definitions }: WorkflowDefinition,
   { state, steps }: Pick<InvocationResponse, 'state' | 'steps'>,
   jobs: readonly StepJobStateCounts[],

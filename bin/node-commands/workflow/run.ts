@@ -11,12 +11,12 @@ import { serializeGaWorkflow } from '../../../node/workflows/ga.js';
 import { sleep, systemClock } from '../../../protocol/runtime/clock.js';
 import { sendControlCommand } from '../../../protocol/runtime/control.js';
 import type { ProgressBar } from '../../cli/progress.js';
-import { ApiClient, RequestFailed } from '../api-client.js';
+import { GalaxyApiClient, GalaxyApiRequestError } from '../api-client.js';
 import { workflowCommandErrors } from './errors.js';
 import type { PlannedCollectionElement, PlannedWorkflowInput } from './inputs.js';
 import { type SavedWorkflowOutput, saveOutputs, selectOutputsToSave } from './outputs.js';
 import {
-  computeRunProgress,
+  computeInvocationProgress,
   findLastErrorLine,
   formatInvocationMessages,
   type InvocationResponse,
@@ -24,7 +24,7 @@ import {
   type WorkflowRunProgress,
 } from './progress.js';
 
-export interface WorkflowRunRequest {
+export interface CliWorkflowRunRequest {
   definition: WorkflowDefinition;
   inputs: readonly PlannedWorkflowInput[];
   user: string | undefined;
@@ -64,13 +64,13 @@ const NESTING_MAX = 20;
  */
 export async function runWorkflow(
   folder: string,
-  wish: WorkflowRunRequest,
+  wish: CliWorkflowRunRequest,
   telling: WorkflowRunReporter,
   signal: AbortSignal,
 ): Promise<WorkflowRunResult> {
   if (wish.output !== undefined) requireEmpty(wish.output);
   const session = (await sendControlCommand(folder, 'session', { login: wish.user ?? null })) as CliUserSession;
-  const client = new ApiClient(session.url);
+  const client = new GalaxyApiClient(session.url);
   client.useSession(session.token);
   try {
     return await new WorkflowRunner(client, wish, telling, signal).run();
@@ -91,8 +91,8 @@ class WorkflowRunner {
   private readonly aborted: Promise<never>;
 
   constructor(
-    private readonly client: ApiClient,
-    private readonly request: WorkflowRunRequest,
+    private readonly client: GalaxyApiClient,
+    private readonly request: CliWorkflowRunRequest,
     private readonly reporter: WorkflowRunReporter,
     private readonly signal: AbortSignal,
   ) {
@@ -215,7 +215,7 @@ class WorkflowRunner {
         // Fetch the invocation first, so that the job summary covers every step that it lists.
         const invocation = await this.details(id);
         const jobs = await this.client.api<StepJobStateCounts[]>(`/api/invocations/${id}/step_jobs_summary`);
-        const progress = computeRunProgress(this.request.definition, invocation, jobs);
+        const progress = computeInvocationProgress(this.request.definition, invocation, jobs);
         bar.update(progress.done, progress.total, progress.at ?? 'all steps');
         if (progress.isOver) return progress;
         for (const step of progress.waiting) {
@@ -287,7 +287,7 @@ class WorkflowRunner {
 
 /** Converts a failed API request into a one-line command error. Other errors are returned unchanged. */
 function toCommandError(error: unknown): unknown {
-  if (!(error instanceof RequestFailed)) return error;
+  if (!(error instanceof GalaxyApiRequestError)) return error;
   let reason = error.message;
   try {
     reason = error.answer.json<{ err_msg?: string }>().err_msg ?? reason;

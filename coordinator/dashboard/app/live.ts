@@ -5,7 +5,12 @@
  */
 import { ref, shallowRef } from 'vue';
 import { sleep } from '../../../protocol/runtime/clock.js';
-import type { DashboardFeedUpdate, DashboardNodeRow, NetworkSummary, VisitorTrafficFlow } from '../../watch/views.js';
+import type {
+  DashboardFeedUpdate,
+  DashboardNodeRow,
+  MapCellToNodeUserFlow,
+  NetworkSummary,
+} from '../../watch/views.js';
 import { clock } from './clock.js';
 import { sendApiRequest } from './session.js';
 
@@ -15,7 +20,7 @@ const RETRY_MS = { first: 500, most: 5000 };
 
 export const nodes = shallowRef<ReadonlyMap<string, DashboardNodeRow>>(new Map());
 export const summary = shallowRef<NetworkSummary>();
-export const ways = shallowRef<readonly VisitorTrafficFlow[]>([]);
+export const ways = shallowRef<readonly MapCellToNodeUserFlow[]>([]);
 /** The coordinator's time at the last update. */
 export const now = ref(0);
 /** The connection error to display, or an empty string while updates are arriving. */

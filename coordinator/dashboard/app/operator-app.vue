@@ -1,13 +1,14 @@
 <script setup lang="ts">
 /** The dashboard's shell: sign-in, navigation by URL fragment, and the connection status. */
 import { computed, nextTick, ref, useTemplateRef, watch, watchEffect } from 'vue';
-import { useAction } from './asking.js';
+import { formatTimeOfDay } from './format.js';
 import icon from './icon.svg';
 import { connectionError, nodes, now, subscribeToDashboardFeed, summary } from './live.js';
+import { getNodeStatus, NODE_STATUS_STYLES, STATUS_ICON_PATHS } from './node-status.js';
 import ProblemNote from './parts/problem-note.vue';
 import StateMark from './parts/state-mark.vue';
+import { useAction } from './requests.js';
 import { key, signIn, signOut } from './session.js';
-import { getNodeStatus, NODE_STATUS_STYLES, STATUS_ICON_PATHS } from './standing.js';
 import EventsView from './views/events-view.vue';
 import GameDayView from './views/game-day-view.vue';
 import InvitationsView from './views/invitations-view.vue';
@@ -16,7 +17,6 @@ import OverviewView from './views/overview-view.vue';
 import ReceiptsView from './views/receipts-view.vue';
 import ReportsView from './views/reports-view.vue';
 import RoutingView from './views/routing-view.vue';
-import { formatTimeOfDay } from './words.js';
 
 const OVERVIEW = { path: '', title: 'Overview', view: OverviewView };
 const PAGES = [

@@ -6,7 +6,7 @@ import { geoNaturalEarth1, geoPath } from 'd3-geo';
 import { feature, mesh } from 'topojson-client';
 import atlasText from 'world-atlas/countries-110m.json?raw';
 import type { DashboardNodeRow, MapCoordinates } from '../../watch/views.js';
-import { getNodeStatus, type NodeDisplayStatus, STATUSES_BY_SEVERITY } from './standing.js';
+import { getNodeStatus, type NodeDisplayStatus, STATUSES_BY_SEVERITY } from './node-status.js';
 
 type Topology = Parameters<typeof mesh>[0];
 type Shape = Topology['objects'][string];

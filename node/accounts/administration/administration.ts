@@ -6,11 +6,11 @@
 import { createDraftEntry } from '../../../protocol/account/entries.js';
 import type { AccountRecord, AccountView } from '../../../protocol/account/records.js';
 import { readJson } from '../../../protocol/runtime/store/store.js';
-import { NODE_NAMESPACE } from '../../namespaces.js';
+import { NODE_DATABASE_NAMESPACES } from '../../namespaces.js';
 import type { Accounts, AccountsDeps } from '../accounts.js';
 import { isEmailUnverified } from '../admission/admission.js';
 import { getNextSessionCutoff } from '../auth/revocations.js';
-import { getSessionsNotBefore, isSessionRevoked, type Session } from '../auth/session.js';
+import { getSessionsNotBefore, isSessionRevoked, type SessionTokenClaims } from '../auth/session.js';
 import { accountErrors } from '../errors.js';
 
 export interface UserAdministrationDeps extends Pick<AccountsDeps, 'accountLog' | 'clock' | 'store'> {
@@ -82,7 +82,7 @@ export class UserAdministration {
 
   /** Whether an impersonating administrator is still signed in and still administers this node and the user. */
   async mayAct(
-    { account, session: id, issuedAt, cutoff }: NonNullable<Session['actor']>,
+    { account, session: id, issuedAt, cutoff }: NonNullable<SessionTokenClaims['actor']>,
     user: string,
   ): Promise<boolean> {
     const { accounts } = this.deps;
@@ -111,7 +111,7 @@ export class UserAdministration {
   async setGuestDeleted(account: string, deleted: boolean): Promise<void> {
     const { accounts, accountLog, store } = this.deps;
     await accounts.viewOf(account);
-    const row = { ns: NODE_NAMESPACE.disabledGuests, key: account };
+    const row = { ns: NODE_DATABASE_NAMESPACES.disabledGuests, key: account };
     const ownCutoff = readJson<number>(await store.get(row.ns, row.key));
     const sessionsNotBefore = await getNextSessionCutoff(this.deps, account, 1);
     await accountLog.append(account, (view) => {
@@ -149,7 +149,7 @@ export class UserAdministration {
     await accounts.roles.removeUser(account);
     await accounts.quotas.removeUser(account);
     await accounts.visitors.signedUp(account);
-    await this.deps.store.commit([{ ns: NODE_NAMESPACE.disabledGuests, key: account, delete: true }]);
+    await this.deps.store.commit([{ ns: NODE_DATABASE_NAMESPACES.disabledGuests, key: account, delete: true }]);
   }
 }
 

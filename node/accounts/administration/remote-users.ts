@@ -4,13 +4,13 @@
  */
 import type { AccountView } from '../../../protocol/account/records.js';
 import type { AdminActionOnUser } from '../../../protocol/calls/administration.js';
-import type { AccountLog, LeaseSource } from '../../../protocol/log/account-log.js';
+import type { AccountLog, AccountLogWriteLeaseSource } from '../../../protocol/log/account-log.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { hashApiKey } from '../auth/api-keys.js';
 import type { UserDirectory } from '../directory.js';
 import { accountErrors } from '../errors.js';
 
-export interface UserHomeClient {
+export interface HomeNodeUserAdminClient {
   isOwnUser(account: string): Promise<boolean>;
   /** Whether the user belongs to another institution that still has a node. */
   isAdministeredElsewhere(account: string): Promise<boolean>;
@@ -26,10 +26,10 @@ export interface UserHomeClient {
 
 export interface RemoteUserAdministrationDeps {
   accountLog: Pick<AccountLog, 'view'>;
-  leases: LeaseSource;
+  leases: AccountLogWriteLeaseSource;
   directory: Pick<UserDirectory, 'byKeyHash'>;
   /** Returns the client for users' home nodes. Undefined while the node is standalone or stopped. */
-  userHomes?: () => UserHomeClient | undefined;
+  userHomes?: () => HomeNodeUserAdminClient | undefined;
 }
 
 export class RemoteUserAdministration {
@@ -84,7 +84,7 @@ export class RemoteUserAdministration {
     if (await this.isGuest(account)) throw accountErrors('other-institution');
   }
 
-  private homes(): UserHomeClient {
+  private homes(): HomeNodeUserAdminClient {
     const homes = this.deps.userHomes?.();
     if (homes === undefined) throw accountErrors('elsewhere');
     return homes;

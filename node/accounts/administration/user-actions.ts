@@ -76,7 +76,7 @@ interface HomeDeps extends AdminActionOnUserDeps {
  * Handles a user action sent by another node. `institution` comes from the calling node's credential.
  * @throws `accounts/other-institution`
  */
-export async function handleRemoteAdminAction(
+export async function handleRemoteAdminActionOnUser(
   deps: HomeDeps,
   institution: string | undefined,
   account: string,

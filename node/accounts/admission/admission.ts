@@ -6,7 +6,7 @@
  * replicate it unchanged. No route lets a user choose the name of a preference.
  */
 import { hash } from 'node:crypto';
-import type { DraftEntry, JsonObject } from '../../../protocol/account/entry.js';
+import type { DraftLogEntry, JsonObject } from '../../../protocol/account/entry.js';
 import type { AccountRecord } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
@@ -16,14 +16,14 @@ import {
   getAdmissionError,
   needsEmailVerification,
   OPEN_ADMISSION_RULES,
-  type UserAdmissionRequest,
+  type SignUpOrSignInPolicyRequest,
   type UserAdmissionRules,
 } from './policy.js';
 
-export const RESERVED_PREFERENCE_PREFIX = 'admission:';
-const UNVERIFIED = `${RESERVED_PREFERENCE_PREFIX}unverified`;
+export const SIGN_UP_STATUS_PREFERENCE_PREFIX = 'admission:';
+const UNVERIFIED = `${SIGN_UP_STATUS_PREFERENCE_PREFIX}unverified`;
 
-export type PendingAdmissionStep = 'verify-email' | 'accept-terms';
+export type PendingSignUpRequirement = 'verify-email' | 'accept-terms';
 type WithPreferences = Pick<AccountRecord, 'preferences'>;
 
 export interface UserAdmissionDeps {
@@ -42,7 +42,7 @@ export class UserAdmission {
   ) {}
 
   /** Throws if the admission policy rejects the request. `account` is omitted for a sign-up. */
-  require(request: UserAdmissionRequest, account?: string): void {
+  require(request: SignUpOrSignInPolicyRequest, account?: string): void {
     const rejection = getAdmissionError(this.rulesFor(account), request);
     if (rejection !== undefined) throw rejection;
   }
@@ -52,7 +52,7 @@ export class UserAdmission {
   }
 
   /** The entries that must be written together with a new account. */
-  draftsForNew(account: string, source: EmailAddressSource): DraftEntry[] {
+  draftsForNew(account: string, source: EmailAddressSource): DraftLogEntry[] {
     return needsEmailVerification(this.rules, source) ? [preferenceDraft(account, { [UNVERIFIED]: true })] : [];
   }
 
@@ -60,7 +60,7 @@ export class UserAdmission {
     return this.rules['accounts.verifyEmail'] && isEmailUnverified(record);
   }
 
-  pendingStep(record: WithPreferences): PendingAdmissionStep | undefined {
+  pendingStep(record: WithPreferences): PendingSignUpRequirement | undefined {
     if (this.awaitsVerification(record)) return 'verify-email';
     const url = this.rules['accounts.termsUrl'];
     return url === null || record.preferences[termsPreference(url)] ? undefined : 'accept-terms';
@@ -97,9 +97,9 @@ export function isEmailUnverified({ preferences }: WithPreferences): boolean {
  * Returns the preference key that records acceptance of the terms at `url`. Different nodes may have different terms.
  */
 function termsPreference(url: string): string {
-  return `${RESERVED_PREFERENCE_PREFIX}terms:${hash('sha256', url).slice(0, 16)}`;
+  return `${SIGN_UP_STATUS_PREFERENCE_PREFIX}terms:${hash('sha256', url).slice(0, 16)}`;
 }
 
-function preferenceDraft(id: string, preferences: JsonObject): DraftEntry {
+function preferenceDraft(id: string, preferences: JsonObject): DraftLogEntry {
   return { type: 'account.updated', payload: { id, preferences } };
 }

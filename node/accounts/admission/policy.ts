@@ -26,7 +26,7 @@ export const OPEN_ADMISSION_RULES: UserAdmissionRules = {
 /** The source of an e-mail address. A `verifying-provider` also stated that it has verified the address. */
 export type EmailAddressSource = 'user' | 'provider' | 'verifying-provider' | 'admin';
 
-export type UserAdmissionRequest =
+export type SignUpOrSignInPolicyRequest =
   | { action: 'sign-up' | 'change-email'; email: string; source: EmailAddressSource }
   | { action: 'use-password' | 'unlink-identity' };
 
@@ -36,7 +36,10 @@ export const emailDomainSchema = z
   .regex(/^(\*\.)?[\p{L}\p{N}-]+(\.[\p{L}\p{N}-]+)*$/u, 'must be a domain such as uni.example or *.uni.example');
 
 /** Returns the error with which the rules reject a request, or undefined. Administrators may assign any address. */
-export function getAdmissionError(rules: UserAdmissionRules, request: UserAdmissionRequest): DomainError | undefined {
+export function getAdmissionError(
+  rules: UserAdmissionRules,
+  request: SignUpOrSignInPolicyRequest,
+): DomainError | undefined {
   const providerOnly = rules['accounts.providerOnly'];
   if (!('email' in request)) return providerOnly ? accountErrors('provider-only') : undefined;
   const { action, email, source } = request;
@@ -66,7 +69,9 @@ export function hasAdmissionRestrictions(rules: UserAdmissionRules): boolean {
  * Rejects options with which no user could sign in.
  * @throws `accounts/no-provider`
  */
-export function checkAdmissionOptions(options: UserAdmissionRules & { 'openid.providers': readonly unknown[] }): void {
+export function assertOptionsAllowSignIn(
+  options: UserAdmissionRules & { 'openid.providers': readonly unknown[] },
+): void {
   if (options['accounts.providerOnly'] && options['openid.providers'].length === 0) throw accountErrors('no-provider');
 }
 

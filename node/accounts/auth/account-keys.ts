@@ -4,7 +4,7 @@
  */
 
 import type { AccountView, ApiKeyRecord } from '../../../protocol/account/records.js';
-import type { AccountLog, LeaseSource } from '../../../protocol/log/account-log.js';
+import type { AccountLog, AccountLogWriteLeaseSource } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import type { Random } from '../../../protocol/runtime/random.js';
 import { KeyedMutex } from '../../../protocol/runtime/waiting/keyed-mutex.js';
@@ -16,7 +16,7 @@ export type WaitForLocalAccount = (account: string) => Promise<void>;
 
 export interface AccountApiKeysDeps {
   accountLog: AccountLog;
-  leases: LeaseSource;
+  leases: AccountLogWriteLeaseSource;
   directory: Pick<UserDirectory, 'putKey' | 'byKeyHash'>;
   ids: { next(): string };
   clock: Clock;
@@ -130,6 +130,6 @@ export function listActiveApiKeys(view: AccountView): ApiKeyRecord[] {
 }
 
 /** Whether the coordinator has granted this node the account's lease, which makes a directory lookup unnecessary. */
-export function hasCoordinatorLease(leases: LeaseSource, account: string): boolean {
+export function hasCoordinatorLease(leases: AccountLogWriteLeaseSource, account: string): boolean {
   return (leases.current(account)?.epoch ?? 0) > 0;
 }

@@ -6,7 +6,7 @@
 import { createCipheriv, createDecipheriv, createHmac, hash } from 'node:crypto';
 import { link, open, readFile, rm, stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { syncPath } from '../../../protocol/runtime/folders.js';
+import { fsyncPath } from '../../../protocol/runtime/folders.js';
 import { type Random, randomHex } from '../../../protocol/runtime/random.js';
 import { accountErrors } from '../errors.js';
 
@@ -89,7 +89,7 @@ export async function loadSecretCipher(file: string, deps: { random: Random }): 
       });
       await rm(partial, { force: true });
       // Sync the folder, or a power cut could lose the file and make every encrypted API key unreadable.
-      await syncPath(dirname(file));
+      await fsyncPath(dirname(file));
     } else if (exists.mode % 0o100 !== 0) {
       throw keyFileError('other users of this machine can read it; run `chmod 600` on it');
     }

@@ -5,7 +5,7 @@
  */
 import { getClientIpOrSubnet } from '../../../protocol/runtime/addresses.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
-import type { FailedAttemptAllowance } from '../../../protocol/runtime/waiting/password-attempt-limiter.js';
+import type { RemainingPasswordAttempts } from '../../../protocol/runtime/waiting/password-attempt-limiter.js';
 
 const WINDOW_MS = 5 * 60_000;
 const PER_LOGIN_MAX = 10;
@@ -23,7 +23,7 @@ export class SignInThrottle {
     return this.allowances(login, address).every(({ left }) => left() > 0);
   }
 
-  allowances(login: string, address: string): FailedAttemptAllowance[] {
+  allowances(login: string, address: string): RemainingPasswordAttempts[] {
     const { ofLogin, ofAddress } = keysOf(login, address);
     return [
       { key: ofLogin, left: () => PER_LOGIN_MAX - this.count(ofLogin) },

@@ -8,7 +8,7 @@ import type { Clock } from '../../../protocol/runtime/clock.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import type { Accounts } from '../accounts.js';
 import { accountErrors } from '../errors.js';
-import type { Session } from './session.js';
+import type { SessionTokenClaims } from './session.js';
 
 export class Impersonations {
   constructor(
@@ -38,7 +38,7 @@ export class Impersonations {
    * @throws `accounts/not-found`, `accounts/elsewhere`, `accounts/deleted`, `accounts/acts`,
    * `accounts/other-institution`
    */
-  async begin(own: Session, account: string): Promise<string> {
+  async begin(own: SessionTokenClaims, account: string): Promise<string> {
     const { accounts, accountLog, ids, clock, log } = this.deps;
     if (own.actor !== undefined || account === own.account) throw accountErrors('acts');
     if ((await accounts.record(account)).deleted) throw accountErrors('deleted');
@@ -72,7 +72,7 @@ export class Impersonations {
   }
 
   /** Ends an impersonation and returns a new session token for the administrator's own account. */
-  async end(session: Session): Promise<string | undefined> {
+  async end(session: SessionTokenClaims): Promise<string | undefined> {
     const { accounts, accountLog, clock, log } = this.deps;
     const { account, actor } = session;
     if (actor === undefined) return undefined;

@@ -3,7 +3,11 @@
  *
  * Verifies passwords against the directory or, while it is unreachable, against the logs of this node's accounts.
  */
-import type { AccountLog, EntriesAppliedEvent, LeaseSource } from '../../../protocol/log/account-log.js';
+import type {
+  AccountLog,
+  AccountLogEntriesAppliedEvent,
+  AccountLogWriteLeaseSource,
+} from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { PasswordAttemptLimiter } from '../../../protocol/runtime/waiting/password-attempt-limiter.js';
@@ -11,13 +15,13 @@ import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
 import type { Signer } from '../../../protocol/trust/identity.js';
 import type { DirectoryAccount, UserDirectory, VerifiedSignIn } from '../directory.js';
 import { accountErrors } from '../errors.js';
-import { LocalLoginIndex } from '../homed-names.js';
+import { OfflineAccountLoginIndex } from '../homed-names.js';
 import { SignInThrottle } from './attempts.js';
-import { type PasswordHasher, type PasswordHashingOptions, Passwords } from './passwords.js';
+import { type PasswordHasher, type PasswordHashingOptions, PasswordHashingService } from './passwords.js';
 
 /**
  * Maximum number of concurrent password checks, and separately of concurrent hashings of new passwords. Both together
- * fit the queues of `Passwords` and the user directory.
+ * fit the queues of `PasswordHashingService` and the user directory.
  */
 const CONCURRENT_MAX = 16;
 const WAITING_MAX = 1024;
@@ -26,27 +30,27 @@ const WAIT_MS = 60_000;
 export interface LoginVerifierDeps {
   directory: Pick<UserDirectory, 'signIn'>;
   accountLog: AccountLog;
-  leases: LeaseSource;
+  leases: AccountLogWriteLeaseSource;
   signer: Signer;
   clock: Clock;
   hasher?: PasswordHasher | undefined;
 }
 
 export class LoginVerifier {
-  private readonly passwords: Passwords;
+  private readonly passwords: PasswordHashingService;
   private readonly attempts: SignInThrottle;
   private readonly guesses: PasswordAttemptLimiter;
   private readonly newHashes = new Semaphore(CONCURRENT_MAX, {
     max: WAITING_MAX / 2,
     full: () => accountErrors('busy'),
   });
-  readonly homed: LocalLoginIndex;
+  readonly homed: OfflineAccountLoginIndex;
 
   constructor(
     private readonly deps: LoginVerifierDeps,
     hashing: PasswordHashingOptions,
   ) {
-    this.passwords = new Passwords(hashing, deps.hasher);
+    this.passwords = new PasswordHashingService(hashing, deps.hasher);
     this.attempts = new SignInThrottle(deps);
     this.guesses = new PasswordAttemptLimiter(deps, {
       atOnceMax: CONCURRENT_MAX,
@@ -56,10 +60,10 @@ export class LoginVerifier {
       busy: () => accountErrors('busy'),
       spent: () => accountErrors('too-many-attempts'),
     });
-    this.homed = new LocalLoginIndex(deps);
+    this.homed = new OfflineAccountLoginIndex(deps);
   }
 
-  applied(entries: EntriesAppliedEvent['entries']): void {
+  applied(entries: AccountLogEntriesAppliedEvent['entries']): void {
     this.homed.applied(entries);
   }
 

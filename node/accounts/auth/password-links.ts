@@ -5,7 +5,7 @@
  */
 import { createHash } from 'node:crypto';
 import { z } from 'zod';
-import type { LeaseSource } from '../../../protocol/log/account-log.js';
+import type { AccountLogWriteLeaseSource } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
@@ -15,7 +15,7 @@ import { signToken, verifySignedToken } from '../../../protocol/trust/signed.js'
 import type { Accounts, SignInResult } from '../accounts.js';
 import { accountErrors } from '../errors.js';
 import type { OutgoingMailQueue } from '../mail/mail.js';
-import { canSignForAccount, type SessionIssuers } from './session.js';
+import { canSignForAccount, type TrustedSessionTokenIssuers } from './session.js';
 
 const KIND = 'new-password';
 const HOUR_MS = 3_600_000;
@@ -31,7 +31,7 @@ const tokenSchema = z.object({
 });
 
 /** Client that forwards password reset requests to the account's home node. */
-export interface RemotePasswordReset {
+export interface HomeNodePasswordResetClient {
   sendLink(account: string): Promise<void>;
   choose(account: string, token: string, password: string): Promise<{ home: string; handOff: string | undefined }>;
 }
@@ -40,10 +40,10 @@ export interface PasswordResetLinksDeps {
   accounts: Pick<Accounts, 'byLogin' | 'record' | 'isHome' | 'changePassword' | 'signedIn'> &
     Partial<Pick<Accounts, 'admission'>>;
   mail: Pick<OutgoingMailQueue, 'isOn' | 'send'>;
-  leases: LeaseSource;
+  leases: AccountLogWriteLeaseSource;
   signer: Signer;
-  trust: () => SessionIssuers;
-  elsewhere: () => RemotePasswordReset;
+  trust: () => TrustedSessionTokenIssuers;
+  elsewhere: () => HomeNodePasswordResetClient;
   /** Returns the configured base URL for links. It is never taken from request headers. */
   url: () => string;
   clock: Clock;

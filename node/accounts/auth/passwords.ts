@@ -21,7 +21,7 @@ export interface PasswordHashingOptions {
   parallelism: number;
 }
 
-export class Passwords {
+export class PasswordHashingService {
   private readonly hashes = new Semaphore(CONCURRENT_MAX, { max: WAITING_MAX, full: () => accountErrors('busy') });
   private dummyHash: Promise<string> | undefined;
 

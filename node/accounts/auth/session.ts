@@ -7,7 +7,7 @@
  */
 import { z } from 'zod';
 import type { AccountView } from '../../../protocol/account/records.js';
-import type { LeaseSource, WriteLease } from '../../../protocol/log/account-log.js';
+import type { AccountLogWriteLeaseSource, WriteLease } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { type Random, randomHex } from '../../../protocol/runtime/random.js';
@@ -51,9 +51,9 @@ const sessionSchema = z.object({
   /** Set if the token was issued by a temporary home, which has no lease from the coordinator. */
   byStandIn: z.literal(true).optional(),
 });
-export type Session = z.output<typeof sessionSchema>;
+export type SessionTokenClaims = z.output<typeof sessionSchema>;
 
-export interface SessionIssuers {
+export interface TrustedSessionTokenIssuers {
   /** PeerIds trusted to issue sessions for any account: the coordinator and this node. */
   issuers: readonly string[];
   /** PeerId of the coordinator, which signs leases. Undefined on a standalone node. */
@@ -64,20 +64,20 @@ export interface SessionIssuers {
   takesDetours?: boolean;
 }
 
-export interface SessionDeps {
+export interface SessionTokenServiceDeps {
   clock: Clock;
   random: Random;
   signer: Signer;
-  leases: LeaseSource;
+  leases: AccountLogWriteLeaseSource;
   /** Returns the trusted issuers. Called on every check, because a node may join a network while running. */
-  trust: () => SessionIssuers;
+  trust: () => TrustedSessionTokenIssuers;
 }
 
-export class Sessions {
+export class SessionTokenService {
   private readonly tokens = new VerifiedTokenCache(KIND, sessionSchema);
 
   constructor(
-    private readonly deps: SessionDeps,
+    private readonly deps: SessionTokenServiceDeps,
     private readonly options: { sessionHours: number },
   ) {}
 
@@ -88,10 +88,10 @@ export class Sessions {
   /** Issues a token for a new session, or extends the session given as `renews`. */
   issue(
     account: string,
-    renews?: Session,
+    renews?: SessionTokenClaims,
     actor = renews?.actor,
     cutoff = renews?.cutoff,
-  ): { token: string; session: Session } {
+  ): { token: string; session: SessionTokenClaims } {
     return this.sign(account, this.lifeMs, renews, {
       ...(actor && { actor }),
       ...(cutoff !== undefined && { cutoff }),
@@ -99,19 +99,19 @@ export class Sessions {
   }
 
   /** Issues or renews a session for an anonymous user. */
-  issueVisitor(account: string, renews?: Session): { token: string; session: Session } {
+  issueVisitor(account: string, renews?: SessionTokenClaims): { token: string; session: SessionTokenClaims } {
     return this.sign(account, ANONYMOUS_SESSION_LIFETIME_MS, renews, { visitor: true });
   }
 
   private sign(
     account: string,
     lifeMs: number,
-    renews: Session | undefined,
-    kind: Pick<Session, 'visitor' | 'actor' | 'cutoff'>,
-  ): { token: string; session: Session } {
+    renews: SessionTokenClaims | undefined,
+    kind: Pick<SessionTokenClaims, 'visitor' | 'actor' | 'cutoff'>,
+  ): { token: string; session: SessionTokenClaims } {
     const issuedAt = this.deps.clock.now();
     const lease = this.deps.leases.current(account);
-    const session: Session = {
+    const session: SessionTokenClaims = {
       account,
       id: renews?.id ?? randomHex(this.deps.random, 8),
       issuedAt,
@@ -124,7 +124,7 @@ export class Sessions {
   }
 
   /** Returns the session in a token, or undefined if the token is invalid, expired or from an untrusted issuer. */
-  open(token: string): Session | undefined {
+  open(token: string): SessionTokenClaims | undefined {
     try {
       return this.tokens.open(token, (opened) => this.isValid(opened));
     } catch (error) {
@@ -133,7 +133,7 @@ export class Sessions {
     }
   }
 
-  private isValid({ payload, signer }: VerifiedToken<Session>): boolean {
+  private isValid({ payload, signer }: VerifiedToken<SessionTokenClaims>): boolean {
     const now = this.deps.clock.now();
     if (payload.expiresAt <= now || payload.issuedAt > now + CLOCK_SKEW_MAX_MS) return false;
     if (
@@ -147,7 +147,7 @@ export class Sessions {
   }
 
   /** Whether the session should be renewed, which is after a quarter of its lifetime. */
-  isDue(session: Session): boolean {
+  isDue(session: SessionTokenClaims): boolean {
     // The home node reissues a temporary home's token, which is accepted only for a short time.
     if (session.byStandIn && this.deps.leases.current(session.account)?.standIn === undefined) return true;
     return (
@@ -157,7 +157,7 @@ export class Sessions {
 }
 
 /** Returns the session fields that prove to other nodes that the issuer is authorised for the account. */
-function authorityOf(lease: WriteLease | undefined): Pick<Session, 'lease' | 'byStandIn'> {
+function authorityOf(lease: WriteLease | undefined): Pick<SessionTokenClaims, 'lease' | 'byStandIn'> {
   if (lease?.standIn !== undefined) return { byStandIn: true };
   // Epoch 0 is a standalone node's self-signed lease, which no other node would accept.
   return lease && lease.epoch > 0 ? { lease: lease.token } : {};
@@ -167,7 +167,7 @@ function authorityOf(lease: WriteLease | undefined): Pick<Session, 'lease' | 'by
 export function canSignForAccount(
   signer: string,
   { account, lease: token }: { account: string; lease?: string | undefined },
-  trust: SessionIssuers,
+  trust: TrustedSessionTokenIssuers,
 ): boolean {
   if (trust.issuers.includes(signer)) return true;
   if (token === undefined || trust.coordinator === undefined || !trust.admits(signer)) return false;
@@ -177,7 +177,7 @@ export function canSignForAccount(
 
 /** Whether the session was revoked, either individually or by the account's session cutoff. */
 export function isSessionRevoked(
-  session: Pick<Session, 'account' | 'id' | 'issuedAt' | 'cutoff'>,
+  session: Pick<SessionTokenClaims, 'account' | 'id' | 'issuedAt' | 'cutoff'>,
   view: AccountView,
 ): boolean {
   if (view.get('session', session.id)?.revoked) return true;

@@ -4,7 +4,7 @@
  */
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import type { LifecycleService } from '../../../protocol/runtime/lifecycle.js';
-import type { Store, StoreOp } from '../../../protocol/runtime/store/store.js';
+import type { KeyValueStore, KeyValueWriteOp } from '../../../protocol/runtime/store/store.js';
 import { trustErrors } from '../../../protocol/trust/errors.js';
 import { type SignInTicket, verifySignInTicket } from '../../../protocol/trust/ticket.js';
 import { CLOCK_SKEW_MAX_MS } from '../../../protocol/wire/limits.js';
@@ -20,7 +20,7 @@ export class SignInTicketRedeemer implements LifecycleService {
 
   constructor(
     private readonly deps: {
-      store: Pick<Store, 'commit' | 'iterate'>;
+      store: Pick<KeyValueStore, 'commit' | 'iterate'>;
       clock: Clock;
       /** This node's PeerId. */
       peerId: string;
@@ -60,9 +60,9 @@ export class SignInTicketRedeemer implements LifecycleService {
     return ticket;
   }
 
-  private forgetOld(): StoreOp[] {
+  private forgetOld(): KeyValueWriteOp[] {
     const now = this.deps.clock.now();
-    const ops: StoreOp[] = [];
+    const ops: KeyValueWriteOp[] = [];
     for (const [id, validUntil] of this.spent) {
       if (validUntil > now) continue;
       this.spent.delete(id);

@@ -1,17 +1,17 @@
 /** Finds the node and the institution at which a user signed up, regardless of the current home node. */
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import { parseSegmentKey } from '../../../protocol/log/namespaces.js';
-import type { MemberList } from '../../../protocol/trust/members.js';
-import { checkSegmentLease } from '../../../protocol/trust/temporary-home-lease.js';
+import type { NodeMembershipList } from '../../../protocol/trust/members.js';
+import { verifyLogSegmentLease } from '../../../protocol/trust/temporary-home-lease.js';
 import { getNodeNumberFromId } from '../../../protocol/wire/ids.js';
 
-export interface UserAffiliationsDeps {
+export interface UserSignUpOriginLookupDeps {
   /** This node's PeerId. */
   self: string;
   membership: {
     /** This node's membership record. Undefined on a standalone node. */
     readonly record: { name: string; nodeNumber: number; coordinator: string; credential: string } | undefined;
-    readonly members: Pick<MemberList, 'byNumber' | 'institutionOf'> | undefined;
+    readonly members: Pick<NodeMembershipList, 'byNumber' | 'institutionOf'> | undefined;
   };
   /** Returns the node that registered an account, if that is this node or is named in a lease that this node holds. */
   originOf: (account: string) => string | undefined;
@@ -20,10 +20,10 @@ export interface UserAffiliationsDeps {
 
 const LEARNED_MAX = 100_000;
 
-export class UserAffiliations {
+export class UserSignUpOriginLookup {
   private readonly learned = new Map<string, string>();
 
-  constructor(private readonly deps: UserAffiliationsDeps) {}
+  constructor(private readonly deps: UserSignUpOriginLookupDeps) {}
 
   /** PeerId of the node at which the user signed up. */
   nodeOf(account: string): string | undefined {
@@ -54,7 +54,7 @@ export class UserAffiliations {
       const key = parseSegmentKey(segment);
       const header = key && (await log.read(key, (vector[segment]?.seq ?? 0) + 1, 1));
       if (header === undefined) continue;
-      const { lease } = checkSegmentLease(header.lease, { coordinator: membership.record?.coordinator });
+      const { lease } = verifyLogSegmentLease(header.lease, { coordinator: membership.record?.coordinator });
       const origin = lease.epoch === 0 ? lease.node : lease.origin;
       if (origin === undefined) continue;
       if (this.learned.size >= LEARNED_MAX) this.learned.clear();

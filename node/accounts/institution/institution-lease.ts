@@ -1,13 +1,17 @@
 /** Decides which institution's log this node writes, and issues the lease for it. */
-import type { LeaseSource, WriteLease } from '../../../protocol/log/account-log.js';
+import type { AccountLogWriteLeaseSource, WriteLease } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import type { Signer } from '../../../protocol/trust/identity.js';
-import { institutionLogId, isStandaloneLog, standaloneLogId } from '../../../protocol/trust/institution.js';
+import {
+  getStandaloneInstitutionLogId,
+  institutionLogId,
+  isStandaloneInstitutionLog,
+} from '../../../protocol/trust/institution.js';
 import { issueLease } from '../../../protocol/trust/lease.js';
 import { accountErrors } from '../errors.js';
-import type { UserAffiliationsDeps } from './affiliations.js';
+import type { UserSignUpOriginLookupDeps } from './affiliations.js';
 
-export class InstitutionLogLeaseSource implements LeaseSource {
+export class InstitutionLogLeaseSource implements AccountLogWriteLeaseSource {
   readonly standaloneId: string;
   /**
    * Whether the institution log that this node wrote while standalone has been copied into the log of the institution
@@ -22,8 +26,10 @@ export class InstitutionLogLeaseSource implements LeaseSource {
   private lease: WriteLease | undefined;
   private named: { name: string; id: string } | undefined;
 
-  constructor(private readonly deps: { signer: Signer; clock: Clock; membership: UserAffiliationsDeps['membership'] }) {
-    this.standaloneId = standaloneLogId(deps.signer.peerId);
+  constructor(
+    private readonly deps: { signer: Signer; clock: Clock; membership: UserSignUpOriginLookupDeps['membership'] },
+  ) {
+    this.standaloneId = getStandaloneInstitutionLogId(deps.signer.peerId);
   }
 
   get id(): string {
@@ -52,6 +58,6 @@ export class InstitutionLogLeaseSource implements LeaseSource {
    * Whether the id names a standalone log that is no longer in use. Such a log reads as empty and is not replicated.
    */
   isRetired(account: string): boolean {
-    return isStandaloneLog(account) && (account !== this.standaloneId || this.isStandaloneRetired);
+    return isStandaloneInstitutionLog(account) && (account !== this.standaloneId || this.isStandaloneRetired);
   }
 }

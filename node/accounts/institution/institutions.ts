@@ -10,9 +10,9 @@ import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtim
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
 import { institutionLogId, isInstitutionLog } from '../../../protocol/trust/institution.js';
-import { UserAffiliations, type UserAffiliationsDeps } from './affiliations.js';
+import { UserSignUpOriginLookup, type UserSignUpOriginLookupDeps } from './affiliations.js';
 import type { InstitutionLogLeaseSource } from './institution-lease.js';
-import { migrateStandaloneInstitutionLog, type StandaloneLogDeps } from './standalone-log.js';
+import { migrateStandaloneInstitutionLog, type StandaloneLogMigrationDeps } from './standalone-log.js';
 
 /** Fetches entries of an institution's log from other members. */
 export interface InstitutionLogFetcher {
@@ -24,12 +24,14 @@ export interface InstitutionLogFetcher {
   hasUpgradedNode(id: string): boolean;
 }
 
-export interface InstitutionLogsDeps extends StandaloneLogDeps, Omit<UserAffiliationsDeps, 'log'> {
+export interface InstitutionRoleGroupQuotaLogsDeps
+  extends StandaloneLogMigrationDeps,
+    Omit<UserSignUpOriginLookupDeps, 'log'> {
   logger: Logger;
 }
 
-export class InstitutionLogs implements LifecycleService {
-  readonly affiliations: UserAffiliations;
+export class InstitutionRoleGroupQuotaLogs implements LifecycleService {
+  readonly affiliations: UserSignUpOriginLookup;
   readonly lease: InstitutionLogLeaseSource;
   /** Fetches institution logs from other members. Undefined until the network client has started. */
   fetcher: InstitutionLogFetcher | undefined;
@@ -40,8 +42,8 @@ export class InstitutionLogs implements LifecycleService {
   private readonly background: BackgroundTasks;
   private unsubscribe: (() => void) | undefined;
 
-  constructor(private readonly deps: InstitutionLogsDeps) {
-    this.affiliations = new UserAffiliations(deps);
+  constructor(private readonly deps: InstitutionRoleGroupQuotaLogsDeps) {
+    this.affiliations = new UserSignUpOriginLookup(deps);
     this.lease = deps.lease;
     this.ownId = deps.lease.id;
     this.background = new BackgroundTasks({ log: deps.logger });

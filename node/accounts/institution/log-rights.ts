@@ -1,7 +1,7 @@
 /** Stores roles, groups and quotas in the institution logs. */
-import type { Store } from '../../../protocol/runtime/store/store.js';
+import type { KeyValueStore } from '../../../protocol/runtime/store/store.js';
 import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
-import type { InstitutionLogs } from './institutions.js';
+import type { InstitutionRoleGroupQuotaLogs } from './institutions.js';
 import {
   ROLE_GROUP_QUOTA_KINDS,
   type RoleGroupQuotaChange,
@@ -17,7 +17,9 @@ export class LogBackedRoleGroupQuotaStore implements RoleGroupQuotaStore {
   private readonly writing = new Semaphore(1);
   private started: Promise<void> | undefined;
 
-  constructor(private readonly deps: { self: string; store: Store; institutions: InstitutionLogs }) {
+  constructor(
+    private readonly deps: { self: string; store: KeyValueStore; institutions: InstitutionRoleGroupQuotaLogs },
+  ) {
     deps.institutions.onChange((id) => this.snapshots.delete(id));
   }
 

@@ -2,9 +2,9 @@
  * Converts between roles, groups and quotas and the entries and records of an institution's log. All functions are
  * pure.
  */
-import type { DraftEntry, JsonObject } from '../../../protocol/account/entry.js';
-import { type ListPositionsByMemberId, MEMBERSHIP_LIST_FIELDS } from '../../../protocol/account/kinds/rights.js';
-import type { AccountView, RecordsByKind } from '../../../protocol/account/records.js';
+import type { DraftLogEntry, JsonObject } from '../../../protocol/account/entry.js';
+import { USER_ROLE_GROUP_LIST_FIELDS, type UserRoleOrGroupPositions } from '../../../protocol/account/kinds/rights.js';
+import type { AccountRecordsByKind, AccountView } from '../../../protocol/account/records.js';
 import {
   buildRoleGroupQuotaSnapshot,
   ROLE_GROUP_QUOTA_SCHEMAS,
@@ -18,7 +18,7 @@ const ENTRY_TYPES = { role: 'institution_role.saved', group: 'group.saved', quot
 export type RoleGroupQuotaRecordKind =
   (typeof ROLE_GROUP_QUOTA_RECORD_KINDS)[keyof typeof ROLE_GROUP_QUOTA_RECORD_KINDS];
 
-type MemberFields = { [F in (typeof MEMBERSHIP_LIST_FIELDS)[number]]?: ListPositionsByMemberId };
+type MemberFields = { [F in (typeof USER_ROLE_GROUP_LIST_FIELDS)[number]]?: UserRoleOrGroupPositions };
 
 /** Maximum number of member changes per log entry, which keeps an entry well below its limit of 64 KiB. */
 const MEMBERS_PER_ENTRY = 1000;
@@ -31,12 +31,12 @@ export function isRoleGroupQuotaEntry(type: string): boolean {
 export function buildRoleGroupQuotaEntries(
   view: Pick<AccountView, 'get'>,
   { kind, id, before, after }: RoleGroupQuotaChange,
-): DraftEntry[] {
+): DraftLogEntry[] {
   const draft = (fields: JsonObject) => ({ type: ENTRY_TYPES[kind], payload: { ...fields, id } });
   if (after === undefined) return [draft({ purged: true })];
   const old = (before ?? {}) as JsonObject;
   const fields: JsonObject = before === undefined ? { isNew: true } : {};
-  const members: DraftEntry[] = [];
+  const members: DraftLogEntry[] = [];
   for (const [field, value] of Object.entries(after)) {
     if (Array.isArray(value)) {
       const record: MemberFields | undefined = view.get(ROLE_GROUP_QUOTA_RECORD_KINDS[kind], id);
@@ -51,7 +51,7 @@ export function buildRoleGroupQuotaEntries(
   return Object.keys(fields).length > 0 ? [draft(fields), ...members] : members;
 }
 
-function memberChanges(stored: ListPositionsByMemberId, before: ReadonlySet<string>, after: ReadonlySet<string>) {
+function memberChanges(stored: UserRoleOrGroupPositions, before: ReadonlySet<string>, after: ReadonlySet<string>) {
   const next = Object.values(stored).reduce((end, position) => Math.max(end, position + 1), 0);
   const removed = [...before].filter((id) => !after.has(id));
   const added = [...after].filter((id) => !before.has(id));
@@ -60,7 +60,7 @@ function memberChanges(stored: ListPositionsByMemberId, before: ReadonlySet<stri
 
 /** Builds the roles, groups and quotas from a log's records, with names as displayed on the node `self`. */
 export function readRoleGroupQuotaRecords(
-  list: (kind: RoleGroupQuotaRecordKind) => Iterable<RecordsByKind[RoleGroupQuotaRecordKind]>,
+  list: (kind: RoleGroupQuotaRecordKind) => Iterable<AccountRecordsByKind[RoleGroupQuotaRecordKind]>,
   self: string,
 ): RoleGroupQuotaSnapshot {
   return buildRoleGroupQuotaSnapshot((kind) => {
@@ -73,9 +73,9 @@ export function readRoleGroupQuotaRecords(
 }
 
 function memberLists(record: MemberFields) {
-  const inOrder = (members: ListPositionsByMemberId) =>
+  const inOrder = (members: UserRoleOrGroupPositions) =>
     Object.keys(members).sort((a, b) => (members[a] ?? 0) - (members[b] ?? 0) || (a < b ? -1 : 1));
-  return Object.fromEntries(MEMBERSHIP_LIST_FIELDS.map((field) => [field, inOrder(record[field] ?? {})]));
+  return Object.fromEntries(USER_ROLE_GROUP_LIST_FIELDS.map((field) => [field, inOrder(record[field] ?? {})]));
 }
 
 /**

@@ -5,12 +5,12 @@
  * imports only what changed under the older version, and so does not revert what other nodes of the institution did
  * meanwhile.
  */
-import type { StoredRecord } from '../../../protocol/account/patch.js';
-import type { RecordsByKind } from '../../../protocol/account/records.js';
+import type { StampedAccountRecord } from '../../../protocol/account/patch.js';
+import type { AccountRecordsByKind } from '../../../protocol/account/records.js';
 import { toPlainRecord } from '../../../protocol/log/merge.js';
-import { keyRangeUnder, LOG_NAMESPACE } from '../../../protocol/log/namespaces.js';
-import { readJson, type Store, type StoreOp } from '../../../protocol/runtime/store/store.js';
-import type { InstitutionLogs } from './institutions.js';
+import { ACCOUNT_LOG_DB_NAMESPACES, keyRangeUnder } from '../../../protocol/log/namespaces.js';
+import { type KeyValueStore, type KeyValueWriteOp, readJson } from '../../../protocol/runtime/store/store.js';
+import type { InstitutionRoleGroupQuotaLogs } from './institutions.js';
 import { defaultQuota } from './quota-choice.js';
 import {
   getPersonalQuotaName,
@@ -37,8 +37,8 @@ const TEXT_LENGTH_MAX = 3000;
  */
 export async function importLegacyRoleGroupQuotaRows(deps: {
   self: string;
-  store: Store;
-  institutions: Pick<InstitutionLogs, 'append'>;
+  store: KeyValueStore;
+  institutions: Pick<InstitutionRoleGroupQuotaLogs, 'append'>;
 }): Promise<void> {
   const rows = await readRoleGroupQuotaRows(deps.store);
   const baseline = await readRoleGroupQuotaRows(deps.store, BASELINE);
@@ -75,7 +75,7 @@ function imported(row: RoleGroupOrQuota | undefined, self: string): RoleGroupOrQ
 
 /** Writes the roles, groups and quotas in these logs as store rows, for a downgrade of the node `self`. */
 export async function exportLegacyRoleGroupQuotaRows(
-  store: Store,
+  store: KeyValueStore,
   logs: readonly string[],
   self: string,
 ): Promise<void> {
@@ -84,7 +84,7 @@ export async function exportLegacyRoleGroupQuotaRows(
   if (ROLE_GROUP_QUOTA_KINDS.some((kind) => baseline[kind].size > 0)) return;
   const rights = await storedRights(store, logs, self);
   const rows = { role: rights.role.values(), group: rights.group.values(), quota: quotasOfNode(rights, self) };
-  const ops: StoreOp[] = [];
+  const ops: KeyValueWriteOp[] = [];
   for (const kind of ROLE_GROUP_QUOTA_KINDS) {
     for (const { importedFrom: _, ...after } of rows[kind]) {
       const change = { kind, id: after.id, after };
@@ -107,17 +107,21 @@ function quotasOfNode(rights: RoleGroupQuotaSnapshot, self: string): RoleGroupOr
   });
 }
 
-async function storedRights(store: Store, logs: readonly string[], self: string): Promise<RoleGroupQuotaSnapshot> {
-  const records = new Map<string, StoredRecord>();
+async function storedRights(
+  store: KeyValueStore,
+  logs: readonly string[],
+  self: string,
+): Promise<RoleGroupQuotaSnapshot> {
+  const records = new Map<string, StampedAccountRecord>();
   for (const prefix of logs.flatMap((id) =>
     Object.values(ROLE_GROUP_QUOTA_RECORD_KINDS).map((kind) => `${id}/${kind}`),
   )) {
-    for await (const [, bytes] of store.iterate(LOG_NAMESPACE.record, keyRangeUnder(prefix))) {
-      const record = readJson(bytes) as StoredRecord;
+    for await (const [, bytes] of store.iterate(ACCOUNT_LOG_DB_NAMESPACES.record, keyRangeUnder(prefix))) {
+      const record = readJson(bytes) as StampedAccountRecord;
       records.set(record.id, record);
     }
   }
   const list = (kind: string): unknown[] =>
     [...records.values()].flatMap((one) => (one.kind === kind && toPlainRecord(one)) || []);
-  return readRoleGroupQuotaRecords((kind) => list(kind) as RecordsByKind[RoleGroupQuotaRecordKind][], self);
+  return readRoleGroupQuotaRecords((kind) => list(kind) as AccountRecordsByKind[RoleGroupQuotaRecordKind][], self);
 }

@@ -2,7 +2,7 @@
  * Roles, groups and quotas as rows of the node's store: id → JSON, in the namespaces `role`, `group` and `quota`. This
  * is the format of 0.2.0. It also serves programs that construct `Roles` or `Quotas` without an institution's log.
  */
-import { readJson, type Store, type StoreOp } from '../../../protocol/runtime/store/store.js';
+import { type KeyValueStore, type KeyValueWriteOp, readJson } from '../../../protocol/runtime/store/store.js';
 import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
 import {
   buildRoleGroupQuotaSnapshot,
@@ -17,7 +17,7 @@ import {
 
 /** Reads all roles, groups and quotas from store rows. `prefix` is prepended to the three namespaces. */
 export async function readRoleGroupQuotaRows(
-  store: Pick<Store, 'iterate'>,
+  store: Pick<KeyValueStore, 'iterate'>,
   prefix = '',
 ): Promise<RoleGroupQuotaSnapshot> {
   const rows: Record<RoleGroupQuotaKind, RoleGroupOrQuota[]> = { role: [], group: [], quota: [] };
@@ -28,7 +28,7 @@ export async function readRoleGroupQuotaRows(
   return buildRoleGroupQuotaSnapshot((kind) => rows[kind]);
 }
 
-export function toRoleGroupQuotaStoreOp({ kind, id: key, after }: RoleGroupQuotaChange, prefix = ''): StoreOp {
+export function toRoleGroupQuotaStoreOp({ kind, id: key, after }: RoleGroupQuotaChange, prefix = ''): KeyValueWriteOp {
   const ns = prefix + kind;
   return after === undefined ? { ns, key, delete: true } : { ns, key, value: JSON.stringify(after) };
 }
@@ -37,7 +37,7 @@ export class RowBackedRoleGroupQuotaStore implements RoleGroupQuotaStore {
   private rights = buildRoleGroupQuotaSnapshot(() => []);
   private readonly writing = new Semaphore(1);
 
-  constructor(private readonly store: Store) {}
+  constructor(private readonly store: KeyValueStore) {}
 
   async start(): Promise<void> {
     this.rights = await readRoleGroupQuotaRows(this.store);

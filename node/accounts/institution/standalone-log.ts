@@ -2,12 +2,12 @@
  * Copies what a node wrote while it was standalone into the log of the institution that it has joined. The entries have
  * to be written again, because the id of a log and the credential of its writer are part of each segment's hash chain.
  */
-import type { DraftEntry } from '../../../protocol/account/entry.js';
+import type { DraftLogEntry } from '../../../protocol/account/entry.js';
 import { deleteDerivedLogRows } from '../../../protocol/erasure/log-rows.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import { parseSegmentKey } from '../../../protocol/log/namespaces.js';
-import { readJson, type Store } from '../../../protocol/runtime/store/store.js';
-import { NODE_NAMESPACE } from '../../namespaces.js';
+import { type KeyValueStore, readJson } from '../../../protocol/runtime/store/store.js';
+import { NODE_DATABASE_NAMESPACES } from '../../namespaces.js';
 import type { InstitutionLogLeaseSource } from './institution-lease.js';
 import { isRoleGroupQuotaEntry } from './rights-entries.js';
 
@@ -20,18 +20,18 @@ const ENTRIES_PER_BATCH = 200;
  */
 type Progress = number | 'copied' | 'retired';
 
-export interface StandaloneLogDeps {
+export interface StandaloneLogMigrationDeps {
   self: string;
-  store: Store;
+  store: KeyValueStore;
   log: AccountLog;
   lease: InstitutionLogLeaseSource;
 }
 
 /** Copies the standalone log into the institution's log after joining, then retires it. Resumes after a crash. */
-export async function migrateStandaloneInstitutionLog(deps: StandaloneLogDeps): Promise<void> {
+export async function migrateStandaloneInstitutionLog(deps: StandaloneLogMigrationDeps): Promise<void> {
   const { store, log, lease } = deps;
   if (lease.id === lease.standaloneId) return;
-  const progress = readJson<Progress>(await store.get(NODE_NAMESPACE.institution, KEY)) ?? 0;
+  const progress = readJson<Progress>(await store.get(NODE_DATABASE_NAMESPACES.institution, KEY)) ?? 0;
   const isUsed = typeof progress === 'number' ? (await copy(deps, progress)) > 0 : progress === 'copied';
   lease.isStandaloneRetired = true;
   await log.unload?.(lease.standaloneId);
@@ -41,10 +41,10 @@ export async function migrateStandaloneInstitutionLog(deps: StandaloneLogDeps): 
   await store.commit([progressOp('retired')]);
 }
 
-async function copy({ self, log, lease }: StandaloneLogDeps, copied: number): Promise<number> {
+async function copy({ self, log, lease }: StandaloneLogMigrationDeps, copied: number): Promise<number> {
   // Appends that began before the node joined must be on disk before they can be read.
   await log.seal(lease.standaloneId);
-  const drafts: DraftEntry[] = [];
+  const drafts: DraftLogEntry[] = [];
   const write = (progress: Progress) =>
     log.append(lease.id, () => ({ drafts: drafts.splice(0), also: [progressOp(progress)] }));
   let count = 0;
@@ -58,7 +58,7 @@ async function copy({ self, log, lease }: StandaloneLogDeps, copied: number): Pr
 }
 
 /** Yields a standalone log's entries in order. Its segments are sequential, so their first entries give the order. */
-async function* entriesInOrder(log: AccountLog, id: string): AsyncIterable<DraftEntry> {
+async function* entriesInOrder(log: AccountLog, id: string): AsyncIterable<DraftLogEntry> {
   const segments = [];
   for (const [name, { seq: last }] of Object.entries(await log.vector(id))) {
     const key = parseSegmentKey(name);
@@ -74,5 +74,5 @@ async function* entriesInOrder(log: AccountLog, id: string): AsyncIterable<Draft
 }
 
 function progressOp(progress: Progress) {
-  return { ns: NODE_NAMESPACE.institution, key: KEY, value: JSON.stringify(progress) };
+  return { ns: NODE_DATABASE_NAMESPACES.institution, key: KEY, value: JSON.stringify(progress) };
 }

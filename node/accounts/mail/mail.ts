@@ -10,10 +10,10 @@ import { defineErrors } from '../../../protocol/runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { deleteRows } from '../../../protocol/runtime/store/delete-rows.js';
-import type { Store } from '../../../protocol/runtime/store/store.js';
+import type { KeyValueStore } from '../../../protocol/runtime/store/store.js';
 import { getExponentialDelayMs } from '../../../protocol/runtime/waiting/backoff.js';
 import { raceWithAbortSignal } from '../../../protocol/runtime/waiting/deadline.js';
-import { NODE_NAMESPACE } from '../../namespaces.js';
+import { NODE_DATABASE_NAMESPACES } from '../../namespaces.js';
 
 export const mailErrors = defineErrors('mail', {
   off: {
@@ -60,7 +60,7 @@ export class OutgoingMailQueue implements LifecycleService {
 
   constructor(
     private readonly deps: {
-      store: Pick<Store, 'commit' | 'iterate'>;
+      store: Pick<KeyValueStore, 'commit' | 'iterate'>;
       clock: Clock;
       log: Logger;
       /** The mail transport. Undefined if this node does not send e-mail. */
@@ -89,7 +89,7 @@ export class OutgoingMailQueue implements LifecycleService {
   }
 
   private async load(): Promise<void> {
-    for await (const [key, bytes] of this.deps.store.iterate(NODE_NAMESPACE.mail)) {
+    for await (const [key, bytes] of this.deps.store.iterate(NODE_DATABASE_NAMESPACES.mail)) {
       const found = letter.safeParse(JSON.parse(Buffer.from(bytes).toString()));
       if (found.success && !this.waiting.has(key)) this.waiting.set(key, { letter: found.data, tries: 0, due: 0 });
     }
@@ -119,7 +119,7 @@ export class OutgoingMailQueue implements LifecycleService {
     // Reserve the queue slot before the await, so that concurrent sends cannot exceed the limit.
     this.waiting.set(message.id, { ...item, due: Number.POSITIVE_INFINITY });
     try {
-      const row = { ns: NODE_NAMESPACE.mail, key: message.id, value: JSON.stringify(item.letter) };
+      const row = { ns: NODE_DATABASE_NAMESPACES.mail, key: message.id, value: JSON.stringify(item.letter) };
       if (persist) await this.deps.store.commit([row]);
     } catch (error) {
       if (before) this.waiting.set(message.id, before);
@@ -136,7 +136,7 @@ export class OutgoingMailQueue implements LifecycleService {
       [to, replyTo].some((one) => one?.toLowerCase() === address.toLowerCase());
     // Search the in-memory queue too, because address verification e-mails are never written to disk.
     for (const [id, item] of this.waiting) if (matches(item.letter)) this.waiting.delete(id);
-    return deleteRows(this.deps.store, NODE_NAMESPACE.mail, {}, (_id, value) =>
+    return deleteRows(this.deps.store, NODE_DATABASE_NAMESPACES.mail, {}, (_id, value) =>
       matches(letter.safeParse(JSON.parse(value)).data),
     );
   }
@@ -185,6 +185,6 @@ export class OutgoingMailQueue implements LifecycleService {
     // A newer message with the same id may have replaced this one in the meantime.
     if (this.waiting.get(id) !== item) return;
     this.waiting.delete(id);
-    await store.commit([{ ns: NODE_NAMESPACE.mail, key: id, delete: true }]);
+    await store.commit([{ ns: NODE_DATABASE_NAMESPACES.mail, key: id, delete: true }]);
   }
 }

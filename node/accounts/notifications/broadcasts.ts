@@ -3,11 +3,11 @@ import { z } from 'zod';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { defineErrors } from '../../../protocol/runtime/errors.js';
 import type { LifecycleService } from '../../../protocol/runtime/lifecycle.js';
-import type { Store } from '../../../protocol/runtime/store/store.js';
-import { NODE_NAMESPACE } from '../../namespaces.js';
+import type { KeyValueStore } from '../../../protocol/runtime/store/store.js';
+import { NODE_DATABASE_NAMESPACES } from '../../namespaces.js';
 import { broadcastContentSchema, isCurrentlyPublished, notificationVariantSchema } from './schemas.js';
 
-export const broadcastErrors = defineErrors('broadcasts', {
+export const broadcastNotificationErrors = defineErrors('broadcasts', {
   'not-found': { kind: 'not-found', say: 'There is no broadcast with id {id}.', mend: '' },
   'too-many': {
     kind: 'conflict',
@@ -34,11 +34,11 @@ export class BroadcastNotifications implements LifecycleService {
   private readonly all = new Map<string, BroadcastNotification>();
 
   constructor(
-    private readonly deps: { store: Pick<Store, 'commit' | 'iterate'>; ids: { next(): string }; clock: Clock },
+    private readonly deps: { store: Pick<KeyValueStore, 'commit' | 'iterate'>; ids: { next(): string }; clock: Clock },
   ) {}
 
   async start(): Promise<void> {
-    for await (const [id, value] of this.deps.store.iterate(NODE_NAMESPACE.broadcasts)) {
+    for await (const [id, value] of this.deps.store.iterate(NODE_DATABASE_NAMESPACES.broadcasts)) {
       const found = row.safeParse(JSON.parse(Buffer.from(value).toString()));
       if (found.success) this.all.set(id, found.data);
     }
@@ -58,7 +58,7 @@ export class BroadcastNotifications implements LifecycleService {
    */
   get(id: string, options: { waiting: boolean }): BroadcastNotification {
     const found = this.list(options).find((one) => one.id === id);
-    if (found === undefined) throw broadcastErrors('not-found', { id });
+    if (found === undefined) throw broadcastNotificationErrors('not-found', { id });
     return found;
   }
 
@@ -71,8 +71,8 @@ export class BroadcastNotifications implements LifecycleService {
     if (this.all.size >= BROADCASTS_MAX) {
       const expired = [...this.all.values()].filter(({ expiresAt }) => expiresAt !== null && expiresAt <= now);
       const oldest = expired.sort((a, b) => a.createdAt - b.createdAt)[0];
-      if (oldest === undefined) throw broadcastErrors('too-many', { max: BROADCASTS_MAX });
-      await this.deps.store.commit([{ ns: NODE_NAMESPACE.broadcasts, key: oldest.id, delete: true }]);
+      if (oldest === undefined) throw broadcastNotificationErrors('too-many', { max: BROADCASTS_MAX });
+      await this.deps.store.commit([{ ns: NODE_DATABASE_NAMESPACES.broadcasts, key: oldest.id, delete: true }]);
       this.all.delete(oldest.id);
     }
     return this.put({ ...fields, id: this.deps.ids.next(), createdAt: now, updatedAt: now });
@@ -87,7 +87,9 @@ export class BroadcastNotifications implements LifecycleService {
   }
 
   private async put(one: BroadcastNotification): Promise<BroadcastNotification> {
-    await this.deps.store.commit([{ ns: NODE_NAMESPACE.broadcasts, key: one.id, value: JSON.stringify(one) }]);
+    await this.deps.store.commit([
+      { ns: NODE_DATABASE_NAMESPACES.broadcasts, key: one.id, value: JSON.stringify(one) },
+    ]);
     this.all.set(one.id, one);
     return one;
   }

@@ -51,7 +51,7 @@ export type OpenIdSignInOutcome =
   | { what: 'new'; keep: string; token: string };
 
 /** Client that forwards an ID token to the account's home node, which verifies it again. */
-export interface RemoteOpenIdSignIn {
+export interface HomeNodeOpenIdSignInClient {
   enter(account: string, assertion: { issuer: string; idToken: string; nonce: string }): Promise<SignInResult>;
 }
 
@@ -64,7 +64,7 @@ export class OpenIdSignIn {
         Partial<Pick<Accounts, 'admission' | 'revokeAccess' | 'changePassword'>>;
       /** Encrypts the flow state with the network-wide key, because the browser may return to a different node. */
       sealer: Pick<SecretCipher, 'seal' | 'open'>;
-      elsewhere: () => RemoteOpenIdSignIn;
+      elsewhere: () => HomeNodeOpenIdSignInClient;
       clock: Clock;
       random: Random;
       log: Logger;

@@ -2,7 +2,7 @@
 
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
-import { sampleSheet } from '../../../protocol/account/entries.js';
+import { sampleSheetSchema } from '../../../protocol/account/entries.js';
 import type { AccountView } from '../../../protocol/account/records.js';
 import type { CollectionElementInfo } from '../../data/collections/collections.js';
 import {
@@ -12,17 +12,17 @@ import {
 } from '../../data/collections/new-collection.js';
 import { validateSampleSheet } from '../../data/collections/sample-sheet.js';
 import { sampleSheetColumnsSchema } from '../../data/collections/sample-sheet-columns.js';
-import type { CollectionInfo } from '../../data/datasets/item-info.js';
-import type { LibraryFolderWithView } from '../../data/libraries/libraries.js';
+import type { ComputedCollectionState } from '../../data/datasets/item-info.js';
+import type { LibraryFolderWithAccountView } from '../../data/libraries/libraries.js';
 import { unescapeActiveMarkup } from '../../formats/markup/inert-text.js';
 import { requireUserOrAnonymousAccount } from '../http/auth.js';
-import type { ApiDeps, Routes } from '../http/context.js';
+import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { LazyJsonList } from '../http/long-json.js';
-import { pagingParams } from '../http/queries.js';
-import { requestTagsSchema } from '../http/tag-texts.js';
+import { pagingQuerySchemas } from '../http/queries.js';
+import { normalizedTagListSchema } from '../http/tag-texts.js';
 import { booleanParam, entityId, entityIdParam, parseRequestInput } from '../http/validation.js';
-import { collectionElement, collectionSummary } from '../serializers/collection.js';
+import { collectionSummary, serializeCollectionElement } from '../serializers/collection.js';
 import { serializeCollectionLazily } from '../serializers/long-collection.js';
 
 interface ElementBody {
@@ -42,7 +42,7 @@ function elementSchema(depth: number): z.ZodType<ElementBody> {
     name: z.string().max(1024),
     src: z.enum(['hda', 'hdca', 'ldda', 'new_collection']),
     id: entityId.nullish(),
-    tags: requestTagsSchema.nullish(),
+    tags: normalizedTagListSchema.nullish(),
     collection_type: z.string().max(255).nullish(),
     element_identifiers: (depth > 0
       ? z.array(elementSchema(depth - 1)).max(COLLECTION_ELEMENTS_MAX)
@@ -58,21 +58,21 @@ export const newCollectionSchema = z.object({
   history_id: entityId.optional(),
   copy_elements: booleanParam.optional(),
   hide_source_items: booleanParam.optional(),
-  tags: requestTagsSchema.optional(),
+  tags: normalizedTagListSchema.optional(),
   column_definitions: sampleSheetColumnsSchema.nullish(),
-  rows: sampleSheet.shape.rows.nullish(),
+  rows: sampleSheetSchema.shape.rows.nullish(),
 });
 
 /** Default name for a collection created without one. */
 const UNNAMED = 'Unnamed collection';
 
 const showQuery = z.object({ view: z.enum(['collection', 'element', 'element-reference']).optional() });
-const contentsQuery = z.object(pagingParams);
+const contentsQuery = z.object(pagingQuerySchemas);
 
 type CreationUses = 'histories' | 'collections' | 'libraries';
 type Uses = CreationUses | 'toolbox';
 
-export const collectionRoutes: Routes<Uses> = (app, deps) => {
+export const collectionRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   const { collections } = deps;
   const readable = (request: FastifyRequest) => getReadableCollection(deps, request);
 
@@ -105,7 +105,7 @@ export const collectionRoutes: Routes<Uses> = (app, deps) => {
     const facts = parent === outer ? whole : collections.within(view, outer, parent);
     // Omit the elements of nested collections; the client requests them when the user opens one.
     const elements = collections.eachElement(view, facts, offset, limit === undefined ? undefined : offset + limit);
-    return new LazyJsonList(elements, (one) => collectionElement(one, outer, facts.record.sheet));
+    return new LazyJsonList(elements, (one) => serializeCollectionElement(one, outer, facts.record.sheet));
   });
 
   app.get('/api/dataset_collections/:id/attributes', async (request) => {
@@ -143,13 +143,13 @@ export const collectionRoutes: Routes<Uses> = (app, deps) => {
   app.get('/api/dataset_collection_element/:id', async (request) => {
     const { view } = requireUserOrAnonymousAccount(request);
     const found = collections.element(view, entityIdParam(request.params));
-    return collectionElement(found.element, found.outer);
+    return serializeCollectionElement(found.element, found.outer);
   });
 };
 
 const collectionChange = z.object({
   name: z.string().overwrite(unescapeActiveMarkup).min(1).max(1024).nullish(),
-  tags: requestTagsSchema.nullish(),
+  tags: normalizedTagListSchema.nullish(),
   deleted: booleanParam.nullish(),
   visible: booleanParam.nullish(),
 });
@@ -176,7 +176,7 @@ export async function updateCollection(
 export async function getReadableCollection(
   { histories, collections }: Pick<ApiDeps, 'histories' | 'collections'>,
   request: FastifyRequest,
-): Promise<{ view: AccountView; facts: CollectionInfo }> {
+): Promise<{ view: AccountView; facts: ComputedCollectionState }> {
   const id = entityIdParam(request.params);
   const view =
     (await histories.items.collectionHolder(request.caller, id)) ?? requireUserOrAnonymousAccount(request).view;
@@ -211,7 +211,7 @@ export async function createCollection(
 export async function createLibraryCollection(
   { collections, libraries, datasets }: Pick<ApiDeps, 'collections' | 'libraries' | 'datasets'>,
   caller: ReturnType<typeof requireUserOrAnonymousAccount>,
-  place: LibraryFolderWithView,
+  place: LibraryFolderWithAccountView,
   body: z.output<typeof newCollectionSchema>,
 ) {
   const copies = new Map<string, string>();

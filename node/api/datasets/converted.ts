@@ -7,19 +7,19 @@ import { z } from 'zod';
 import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
 import { deriveEntityId } from '../../../protocol/wire/ids.js';
 import { datasetErrors } from '../../data/datasets/errors.js';
-import type { DatasetInfo } from '../../data/datasets/item-info.js';
+import type { ComputedDatasetState } from '../../data/datasets/item-info.js';
 import { findJobsByTool } from '../../data/datasets/job-queries.js';
-import { CONVERTER_INPUT, CONVERTER_OUTPUT } from '../../toolbox/conversions.js';
-import type { ApiDeps, Routes } from '../http/context.js';
+import { DATATYPE_CONVERTER_INPUT_NAME, DATATYPE_CONVERTER_OUTPUT_NAME } from '../../toolbox/conversions.js';
+import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { fieldSelectionParams } from '../http/queries.js';
 import { entityIdParam, parseRequestInput } from '../http/validation.js';
-import { datasetDetailed } from '../serializers/dataset.js';
+import { serializeDatasetDetails } from '../serializers/dataset.js';
 import { selectHistoryItemFields } from '../serializers/item-keys.js';
 
 type Uses = 'histories' | 'datasets' | 'datatypes' | 'toolbox' | 'jobs';
 
-export const datasetConversionRoutes: Routes<Uses> = (app, deps) => {
+export const datasetConversionRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   const { histories, datasets, datatypes } = deps;
 
   const source = async ({ caller, params }: FastifyRequest) => {
@@ -45,7 +45,12 @@ export const datasetConversionRoutes: Routes<Uses> = (app, deps) => {
     const known = (await listConversions(deps, view, facts)).findLast(({ extension }) => extension === ext);
     const found = known ?? (await convert(deps, request, view, facts, { to: ext, job }));
     if (!histories.items.mayRead(request.caller, view, found.record)) throw datasetErrors('not-accessible');
-    return selectHistoryItemFields(found, () => datasetDetailed(found, datatypes, view.account), wanted, 'detailed');
+    return selectHistoryItemFields(
+      found,
+      () => serializeDatasetDetails(found, datatypes, view.account),
+      wanted,
+      'detailed',
+    );
   });
 };
 
@@ -53,8 +58,8 @@ export const datasetConversionRoutes: Routes<Uses> = (app, deps) => {
 async function listConversions(
   { datasets, toolbox }: Pick<ApiDeps, 'datasets' | 'toolbox'>,
   view: AccountView,
-  { id, extension }: DatasetInfo,
-): Promise<DatasetInfo[]> {
+  { id, extension }: ComputedDatasetState,
+): Promise<ComputedDatasetState[]> {
   const tools = (toolbox.convertersOf?.(extension) ?? []).map(({ tool }) => tool);
   const usesDataset = ({ inputs, cancelled }: JobRecord) =>
     !cancelled &&
@@ -78,9 +83,9 @@ async function convert(
   { histories, datasets, toolbox, jobs }: Pick<ApiDeps, Uses>,
   { caller }: FastifyRequest,
   view: AccountView,
-  facts: DatasetInfo,
+  facts: ComputedDatasetState,
   { to, job }: { to: string; job: string },
-): Promise<DatasetInfo> {
+): Promise<ComputedDatasetState> {
   const { id, record, genomeBuild } = facts;
   const converters = toolbox.convertersOf?.(facts.extension) ?? [];
   const converter = converters.find((one) => one.to === to);
@@ -102,11 +107,11 @@ async function convert(
     tool: tool.id,
     toolVersion: tool.version,
     history: history.id,
-    state: { [CONVERTER_INPUT]: { src: 'hda', id } },
-    inputs: { [CONVERTER_INPUT]: [{ kind: 'dataset' as const, id }] },
+    state: { [DATATYPE_CONVERTER_INPUT_NAME]: { src: 'hda', id } },
+    inputs: { [DATATYPE_CONVERTER_INPUT_NAME]: [{ kind: 'dataset' as const, id }] },
     outputs: [
       {
-        name: CONVERTER_OUTPUT,
+        name: DATATYPE_CONVERTER_OUTPUT_NAME,
         label: record.name,
         extension: to,
         hidden: true,
@@ -116,5 +121,5 @@ async function convert(
   };
   await jobs.submit(view.account, [submission], [], { jobs: [job], request: caller.request });
   // Another request may have made the job first.
-  return datasets.get(view, view.get('job', job)?.outputs[CONVERTER_OUTPUT] ?? '');
+  return datasets.get(view, view.get('job', job)?.outputs[DATATYPE_CONVERTER_OUTPUT_NAME] ?? '');
 }

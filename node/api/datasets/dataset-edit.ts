@@ -8,9 +8,9 @@ import { describeError, isDomainError } from '../../../protocol/runtime/errors.j
 import { computeAttributeChange, getEditableAttributes } from '../../data/datasets/attributes.js';
 import type { DatasetChange } from '../../data/datasets/datasets.js';
 import { datasetErrors } from '../../data/datasets/errors.js';
-import type { DatasetInfo } from '../../data/datasets/item-info.js';
+import type { ComputedDatasetState } from '../../data/datasets/item-info.js';
 import { isAnonymousCaller, requireUserOrAnonymousAccount } from '../http/auth.js';
-import type { ApiDeps, Routes } from '../http/context.js';
+import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { entityId, parseRequestInput } from '../http/validation.js';
 import { buildDatasetEditForms, CONVERSION_UNSUPPORTED_MESSAGE } from '../serializers/dataset-edit.js';
@@ -39,7 +39,7 @@ interface EditResponse {
 type Uses = 'histories' | 'datasets' | 'datatypes' | 'accounts' | 'tables';
 type Form = z.output<typeof editBody>;
 
-export const datasetEditRoutes: Routes<Uses> = (app, deps) => {
+export const datasetEditRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   const { datasets, datatypes } = deps;
 
   app.get('/dataset/get_edit', async (request) => {
@@ -67,7 +67,7 @@ export const datasetEditRoutes: Routes<Uses> = (app, deps) => {
 function edit(
   { accounts, histories, datasets, datatypes }: Pick<ApiDeps, Uses>,
   caller: ReturnType<typeof requireUserOrAnonymousAccount>,
-  facts: DatasetInfo,
+  facts: ComputedDatasetState,
   form: Form,
 ) {
   const { account } = caller;
@@ -107,7 +107,7 @@ function edit(
 }
 
 /** Returns only the attributes that the form changed, because saved values override later auto-detection. */
-function attributesChange(facts: DatasetInfo, form: Form, datatypes: ApiDeps['datatypes']): DatasetChange {
+function attributesChange(facts: ComputedDatasetState, form: Form, datatypes: ApiDeps['datatypes']): DatasetChange {
   const { name, info, annotation, dbkey } = parseRequestInput(attributesForm, form);
   const { change: metadata, problem } = computeAttributeChange(
     facts,
@@ -125,7 +125,7 @@ function attributesChange(facts: DatasetInfo, form: Form, datatypes: ApiDeps['da
   };
 }
 
-function requireEditable(facts: DatasetInfo): DatasetInfo {
+function requireEditable(facts: ComputedDatasetState): ComputedDatasetState {
   if (facts.purged) throw datasetErrors('is-purged', { name: facts.record.name });
   return facts;
 }

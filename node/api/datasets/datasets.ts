@@ -8,39 +8,39 @@ import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import { GALAXY_HASH_ALGORITHM_NAMES } from '../../../protocol/account/entries.js';
 import type { AccountView } from '../../../protocol/account/records.js';
-import type { HashFunction } from '../../data/datasets/checksums.js';
+import type { ChecksumAlgorithm } from '../../data/datasets/checksums.js';
 import type { HistoryContentsQuery } from '../../data/datasets/contents.js';
 import type { DatasetChange } from '../../data/datasets/datasets.js';
-import type { DatasetInfo } from '../../data/datasets/item-info.js';
+import type { ComputedDatasetState } from '../../data/datasets/item-info.js';
 import { TERMINAL_JOB_STATES } from '../../data/datasets/job-state.js';
 import { DatasetRowReader } from '../../data/datasets/row-reader.js';
 import { unescapeActiveMarkup } from '../../formats/markup/inert-text.js';
 import { requireUserOrAnonymousAccount } from '../http/auth.js';
-import type { ApiDeps, Routes } from '../http/context.js';
+import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { LazyJsonList } from '../http/long-json.js';
-import { fieldSelectionParams, filterParams, pagingParams } from '../http/queries.js';
-import { requestTagsSchema } from '../http/tag-texts.js';
+import { fieldSelectionParams, listFilterQuerySchemas, pagingQuerySchemas } from '../http/queries.js';
+import { normalizedTagListSchema } from '../http/tag-texts.js';
 import { sendJsonString } from '../http/text.js';
 import { booleanParam, entityId, entityIdParam, parseRequestInput } from '../http/validation.js';
 import { isWebClient } from '../http/web-client.js';
 import { getDatatypeClassName } from '../libraries/library-datasets.js';
-import { datasetDetailed } from '../serializers/dataset.js';
+import { serializeDatasetDetails } from '../serializers/dataset.js';
 import {
   getDatasetCopyChain,
   listDatasetExtraFiles,
   serializeDatasetHashes,
-  storageDetails,
+  serializeDatasetStorageDetails,
 } from '../serializers/dataset-details.js';
 import { selectHistoryItemFields } from '../serializers/item-keys.js';
-import { buildJobParametersDisplay, getApiJobState, jobMetrics } from '../serializers/job.js';
+import { buildJobParametersDisplay, getApiJobState, serializeJobMetrics } from '../serializers/job.js';
 import { serializeLibraryAssociation } from '../serializers/library.js';
 import { serializeCollectionLazily } from '../serializers/long-collection.js';
 import { readRawDatasetRows } from './raw-data.js';
 
 const listQuery = z.object({
-  ...filterParams,
-  ...pagingParams,
+  ...listFilterQuerySchemas,
+  ...pagingQuerySchemas,
   ...fieldSelectionParams,
   history_id: entityId.optional(),
 });
@@ -57,7 +57,7 @@ export const datasetUpdateSchema = z.object({
   annotation: z.string().overwrite(unescapeActiveMarkup).max(65_535).nullish(),
   info: z.string().overwrite(unescapeActiveMarkup).max(4096).nullish(),
   misc_info: z.string().overwrite(unescapeActiveMarkup).max(4096).nullish(),
-  tags: requestTagsSchema.nullish(),
+  tags: normalizedTagListSchema.nullish(),
   deleted: booleanParam.optional(),
   purged: booleanParam.optional(),
   visible: booleanParam.optional(),
@@ -79,7 +79,7 @@ const hashRequest = z.object({
   hash_function: z
     .enum(['MD5', 'SHA-1', 'SHA-256', 'SHA-512'])
     .transform((name) =>
-      (Object.keys(GALAXY_HASH_ALGORITHM_NAMES) as HashFunction[]).find(
+      (Object.keys(GALAXY_HASH_ALGORITHM_NAMES) as ChecksumAlgorithm[]).find(
         (one) => GALAXY_HASH_ALGORITHM_NAMES[one] === name,
       ),
     )
@@ -93,7 +93,7 @@ const CHECKSUM_WAIT_MS = 2_000;
 
 type Uses = 'histories' | 'libraries' | 'checksums' | 'jobs' | 'datasets' | 'collections' | 'datatypes' | 'toolbox';
 
-export const datasetRoutes: Routes<Uses | 'userCopies' | 'accounts'> = (app, deps) => {
+export const datasetRoutes: ApiRouteRegistrar<Uses | 'userCopies' | 'accounts'> = (app, deps) => {
   const { histories, libraries, datasets, collections, datatypes } = deps;
   const rows = new DatasetRowReader();
 
@@ -119,7 +119,7 @@ export const datasetRoutes: Routes<Uses | 'userCopies' | 'accounts'> = (app, dep
     return new LazyJsonList(found.items, (item) => {
       const detailed = () =>
         item.kind === 'dataset'
-          ? datasetDetailed(item, datatypes, account)
+          ? serializeDatasetDetails(item, datatypes, account)
           : serializeCollectionLazily(collections, view, item);
       return selectHistoryItemFields(
         item,
@@ -163,7 +163,12 @@ export const datasetRoutes: Routes<Uses | 'userCopies' | 'accounts'> = (app, dep
     if (query.data_type !== undefined) {
       throw apiErrors('not-implemented', { method: 'GET', path: `datasets with data_type=${query.data_type}` });
     }
-    return selectHistoryItemFields(found, () => datasetDetailed(found, datatypes, view.account), query, 'detailed');
+    return selectHistoryItemFields(
+      found,
+      () => serializeDatasetDetails(found, datatypes, view.account),
+      query,
+      'detailed',
+    );
   });
 
   app.put('/api/datasets/:id', async (request) => {
@@ -181,7 +186,7 @@ export const datasetRoutes: Routes<Uses | 'userCopies' | 'accounts'> = (app, dep
     const purge =
       parseRequestInput(deletion, request.query).purge ?? parseRequestInput(deletion, request.body).purge ?? false;
     const removed = await datasets.delete(account, entityIdParam(request.params), { purge });
-    return reply.code(200).send(datasetDetailed(removed, datatypes, account));
+    return reply.code(200).send(serializeDatasetDetails(removed, datatypes, account));
   });
 
   app.get('/api/datasets/:id/storage', async (request) => {
@@ -189,12 +194,12 @@ export const datasetRoutes: Routes<Uses | 'userCopies' | 'accounts'> = (app, dep
     // Report whether the reader has a quota, because the client's storage panel shows the reader's own.
     const hasQuota =
       request.caller.view !== undefined && deps.accounts.usage.limitOf(request.caller.view) !== undefined;
-    return storageDetails(dataset, await deps.userCopies?.storage(view, dataset.record), hasQuota);
+    return serializeDatasetStorageDetails(dataset, await deps.userCopies?.storage(view, dataset.record), hasQuota);
   });
 
   app.get('/api/datasets/:id/metrics', async (request) => {
     const { job } = (await facts(request)).facts;
-    return job === undefined ? [] : jobMetrics(job, { distinct: isWebClient(request) });
+    return job === undefined ? [] : serializeJobMetrics(job, { distinct: isWebClient(request) });
   });
 
   app.get('/api/datasets/:id/parameters_display', async (request) => {
@@ -250,7 +255,7 @@ export const datasetRoutes: Routes<Uses | 'userCopies' | 'accounts'> = (app, dep
 };
 
 /** Maps a dataset state to the data availability value that visualisations expect. */
-function dataState(state: DatasetInfo['state']): string {
+function dataState(state: ComputedDatasetState['state']): string {
   if (state === 'ok') return 'data';
   if (state === 'error' || state === 'failed_metadata') return 'error';
   return ['empty', 'discarded'].includes(state) ? 'no data' : 'pending';
@@ -274,7 +279,7 @@ export async function updateDataset(
   const updated = change.purged
     ? await datasets.delete(account, id, { purge: true })
     : await datasets.update(account, id, coreChange(change));
-  return datasetDetailed(updated, datatypes, account);
+  return serializeDatasetDetails(updated, datatypes, account);
 }
 
 function coreChange(change: z.output<typeof datasetUpdateSchema>): DatasetChange {

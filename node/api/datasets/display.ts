@@ -9,7 +9,7 @@ import { z } from 'zod';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import type { OpenDataset } from '../../data/datasets/datasets.js';
 import { decodeText } from '../../formats/datatypes/text-encoding.js';
-import type { ApiDeps, Routes } from '../http/context.js';
+import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { toGalaxyErrorBody, toGalaxyErrorResponse } from '../http/errors.js';
 import { type HttpByteRange, matchesIfNoneMatch, matchesIfRange, parseRange } from '../http/ranges.js';
 import { booleanParam, entityId, entityIdParam, parseRequestInput } from '../http/validation.js';
@@ -44,7 +44,7 @@ const SCRIPT_OR_STYLE = /(java|ecma|j|live)script|^text\/css/i;
 
 type Uses = 'histories' | 'datasets';
 
-export const datasetDisplayRoutes: Routes<Uses> = (app, deps) => {
+export const datasetDisplayRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   const paths = [
     '/datasets/:id/display',
     '/api/datasets/:id/display',

@@ -8,10 +8,10 @@ import { GALAXY_HASH_ALGORITHM_NAMES } from '../../../protocol/account/entries.j
 import type { AccountView } from '../../../protocol/account/records.js';
 import { getKnownChecksums } from '../../data/datasets/checksums.js';
 import { datasetErrors } from '../../data/datasets/errors.js';
-import type { DatasetInfo } from '../../data/datasets/item-info.js';
+import type { ComputedDatasetState } from '../../data/datasets/item-info.js';
 import { findContainingLibrary } from '../../data/sharing/access.js';
 import { GALAXY_VERSION } from '../../version.js';
-import type { ApiDeps, Routes } from '../http/context.js';
+import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { getRequestBaseUrl } from '../http/request-address.js';
 import { entityId, parseRequestInput } from '../http/validation.js';
@@ -26,7 +26,7 @@ const RETRY_SECONDS = 30;
 /** Galaxy's error code for "accepted, retry later". */
 const RETRY_LATER_CODE = 202_001;
 
-export const drsRoutes: Routes<Uses> = (app, deps) => {
+export const drsRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   const { options } = deps;
 
   app.get('/ga4gh/drs/v1/service-info', async (request) => {
@@ -72,7 +72,7 @@ export const drsRoutes: Routes<Uses> = (app, deps) => {
 async function resolveObject(
   { histories, datasets }: Pick<ApiDeps, 'histories' | 'datasets'>,
   request: FastifyRequest,
-): Promise<{ id: string; view: AccountView; facts: DatasetInfo }> {
+): Promise<{ id: string; view: AccountView; facts: ComputedDatasetState }> {
   const { id } = request.params as { id: string };
   const [, kind, dataset] = /^(hda|ldda)-(.*)$/.exec(id) ?? [];
   if (kind === undefined) {

@@ -9,14 +9,14 @@ import type { AccountView } from '../../../protocol/account/records.js';
 import { listCustomBuilds } from '../../data/datasets/genome-builds.js';
 import {
   findGenomeFasta,
+  GENOME_REGION_BASES_MAX,
   readFastaIndex,
   readSequence,
-  SEQUENCE_READ_BASES_MAX,
 } from '../../toolbox/data-tables/genome-sequence.js';
 import { listKnownGenomeBuilds } from '../../toolbox/data-tables/known-builds.js';
-import type { ToolContext } from '../../toolbox/tool.js';
+import type { ToolParameterDataLookup } from '../../toolbox/tool.js';
 import { requireAccount } from '../http/auth.js';
-import type { Routes } from '../http/context.js';
+import type { ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { integerParam, parseRequestInput } from '../http/validation.js';
 import { createDisconnectSignal } from './display.js';
@@ -24,7 +24,7 @@ import { createDisconnectSignal } from './display.js';
 /** Lists genome builds as [label, key] pairs, with the user's custom builds before the node's. */
 export function listGenomeBuildOptions(
   view: AccountView | undefined,
-  tables?: ToolContext['tables'],
+  tables?: ToolParameterDataLookup['tables'],
 ): [label: string, build: string][] {
   const own = view ? listCustomBuilds(view) : [];
   return [
@@ -48,7 +48,7 @@ const sequenceQuery = z.object({
   high: position.optional(),
 });
 
-export const genomeRoutes: Routes<'genomeBuilds' | 'tables'> = (app, { genomeBuilds: own, tables }) => {
+export const genomeRoutes: ApiRouteRegistrar<'genomeBuilds' | 'tables'> = (app, { genomeBuilds: own, tables }) => {
   const installed = (request: FastifyRequest) => {
     requireAccount(request);
     const { id } = request.params as { id: string };
@@ -69,11 +69,11 @@ export const genomeRoutes: Routes<'genomeBuilds' | 'tables'> = (app, { genomeBui
 
   app.get('/api/genomes/:id/sequences', async (request, reply) => {
     const { id, fasta } = installed(request);
-    const { chrom, low, high = low + SEQUENCE_READ_BASES_MAX } = parseRequestInput(sequenceQuery, request.query);
-    if (high < low || high - low > SEQUENCE_READ_BASES_MAX) {
+    const { chrom, low, high = low + GENOME_REGION_BASES_MAX } = parseRequestInput(sequenceQuery, request.query);
+    if (high < low || high - low > GENOME_REGION_BASES_MAX) {
       throw apiErrors('bad-parameter', {
         parameter: 'high',
-        reason: `must be at most ${SEQUENCE_READ_BASES_MAX} bases after low`,
+        reason: `must be at most ${GENOME_REGION_BASES_MAX} bases after low`,
       });
     }
     const sequence = await readSequence(fasta, chrom, { low, high }).catch(missing(id));

@@ -3,12 +3,12 @@ import { z } from 'zod';
 import { datasetErrors } from '../../data/datasets/errors.js';
 import { toDeferredDownloadItem } from '../../jobs/submit/deferred.js';
 import { requireAccount } from '../http/auth.js';
-import type { ApiCaller, Routes } from '../http/context.js';
+import type { ApiCaller, ApiRouteRegistrar } from '../http/context.js';
 import { entityId, entityIdParam, parseRequestInput } from '../http/validation.js';
 
 const body = z.object({ source: z.enum(['hda', 'ldda']), content: entityId });
 
-export const materializeRoutes: Routes<'datasets' | 'histories' | 'libraries' | 'jobs'> = (app, deps) => {
+export const materializeRoutes: ApiRouteRegistrar<'datasets' | 'histories' | 'libraries' | 'jobs'> = (app, deps) => {
   const { datasets, histories, libraries, jobs } = deps;
 
   const found = async (caller: ApiCaller, source: 'hda' | 'ldda', id: string) => {

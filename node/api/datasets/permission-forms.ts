@@ -2,7 +2,7 @@
 import { z } from 'zod';
 import type { AccountView } from '../../../protocol/account/records.js';
 import { requireAccount } from '../http/auth.js';
-import type { ApiDeps, Routes } from '../http/context.js';
+import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { entityId, parseRequestInput } from '../http/validation.js';
 import { listSelectableRoles } from '../users/roles.js';
@@ -15,7 +15,7 @@ const permissionsForm = z.object({
 });
 const named = z.object({ id: entityId });
 
-export const permissionFormRoutes: Routes<'histories' | 'accounts'> = (app, { histories, accounts }) => {
+export const permissionFormRoutes: ApiRouteRegistrar<'histories' | 'accounts'> = (app, { histories, accounts }) => {
   app.get('/history/permissions', async (request) => {
     const caller = requireAccount(request);
     const record = await histories.changeable(caller, parseRequestInput(named, request.query).id);

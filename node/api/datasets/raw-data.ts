@@ -3,8 +3,8 @@ import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { JsonValue } from '../../../protocol/account/entry.js';
 import type { AccountView } from '../../../protocol/account/records.js';
-import { createRowConverter, DATA_PROVIDERS } from '../../data/datasets/data-providers.js';
-import type { DatasetInfo } from '../../data/datasets/item-info.js';
+import { createDatasetLineToRowConverter, DATASET_ROW_PROVIDER_NAMES } from '../../data/datasets/data-providers.js';
+import type { ComputedDatasetState } from '../../data/datasets/item-info.js';
 import { type DatasetRowReader, datasetRowErrors } from '../../data/datasets/row-reader.js';
 import type { ApiDeps } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
@@ -22,7 +22,7 @@ const texts = list.pipe(z.array(z.string().max(1000)).max(COLUMNS_MAX));
 const count = z.coerce.number().int().min(0).max(Number.MAX_SAFE_INTEGER);
 
 const rawQuery = z.object({
-  provider: z.enum(DATA_PROVIDERS).default('dataset-column'),
+  provider: z.enum(DATASET_ROW_PROVIDER_NAMES).default('dataset-column'),
   offset: count.default(0),
   limit: count.optional(),
   // The misspelling `indeces` matches Galaxy's API.
@@ -43,7 +43,7 @@ export async function readRawDatasetRows(
   { datasets }: Pick<ApiDeps, 'datasets'>,
   rows: DatasetRowReader,
   view: AccountView,
-  facts: DatasetInfo,
+  facts: ComputedDatasetState,
   request: FastifyRequest,
 ): Promise<{ data: JsonValue[] }> {
   for (const parameter of UNSUPPORTED_PARAMETERS) {
@@ -56,7 +56,7 @@ export async function readRawDatasetRows(
   if (!/^(text\/|application\/(json|xml))/.test(open.mimetype)) {
     throw datasetRowErrors('no-text', { name, extension: facts.extension });
   }
-  const shape = createRowConverter(query.provider, facts.metadata, {
+  const shape = createDatasetLineToRowConverter(query.provider, facts.metadata, {
     indices: query.indeces,
     count: query.column_count,
     types: query.column_types,

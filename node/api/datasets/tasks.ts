@@ -2,7 +2,7 @@
 import type { FastifyRequest } from 'fastify';
 import { getJobOutcomeMessage } from '../../data/datasets/item-info.js';
 import { requireUserOrAnonymousAccount } from '../http/auth.js';
-import type { Routes } from '../http/context.js';
+import type { ApiRouteRegistrar } from '../http/context.js';
 import { sendJsonString } from '../http/text.js';
 import { entityIdParam } from '../http/validation.js';
 
@@ -12,7 +12,7 @@ interface Task {
   result: string;
 }
 
-export const taskRoutes: Routes<'histories' | 'checksums'> = (app, { histories, checksums }) => {
+export const asyncTaskStatusRoutes: ApiRouteRegistrar<'histories' | 'checksums'> = (app, { histories, checksums }) => {
   /** Looks up the task in the request path. As in Galaxy, an unknown id is reported as pending. */
   const taskOf = async (request: FastifyRequest): Promise<Task> => {
     const { view } = requireUserOrAnonymousAccount(request);

@@ -9,7 +9,7 @@ import { isLoopbackHost, isPublicAddress, parseAddress } from '../../../protocol
 import { TUS_UPLOAD_URL_PATH } from '../../data/uploads/uploads.js';
 import { isUnproxiedRequest } from '../http/administration.js';
 import { isHttpsRequest, SHARING_LINKS_COOKIE } from '../http/auth.js';
-import type { ApiContext } from '../http/route-file.js';
+import type { ApiRouteDepsAndOptions } from '../http/route-file.js';
 import type { ProxyRequestContext } from './forwarding.js';
 import { hasKeyInUrl, isAddressedToNetwork } from './requests.js';
 
@@ -20,7 +20,7 @@ const FOLLOWING_CLIENTS = /^(python-requests|bioblend|wget)\//i;
 /** Host names that the public DNS does not resolve. */
 const INTERNAL_NAMES = /^[^.]+$|\.(internal|local|localdomain|lan|home\.arpa)$/;
 
-type Deps = Pick<ApiContext, 'options'> & Partial<Pick<ApiContext, 'server'>>;
+type Deps = Pick<ApiRouteDepsAndOptions, 'options'> & Partial<Pick<ApiRouteDepsAndOptions, 'server'>>;
 
 /** Returns this node's URL if a transfer should bypass the proxy. `bytes` is undefined if the size is unknown. */
 export function getDirectTransferUrl(request: FastifyRequest, { options, server }: Deps, bytes: number | undefined) {
@@ -55,7 +55,7 @@ export function redirectUploadChunk(
   return true;
 }
 
-export function installDirectDownloads(app: FastifyInstance, context: ApiContext): void {
+export function installDirectDownloads(app: FastifyInstance, context: ApiRouteDepsAndOptions): void {
   app.addHook('onSend', (request, reply, payload, done) => {
     const isDownload = request.method === 'GET' && reply.statusCode < 300 && reply.hasHeader('content-disposition');
     if (!isDownload || !(payload instanceof Readable) || !request.url.startsWith('/')) return done();

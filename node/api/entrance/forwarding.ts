@@ -9,24 +9,24 @@ import type { AccountIdOrLogin } from '../../../protocol/calls/fallback-routing.
 import { entranceErrors } from '../../../protocol/placement/proxies.js';
 import { sleep } from '../../../protocol/runtime/clock.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
-import { isSafeToRetryRequest, type ProxyOutcome, proxyRequestToNode } from '../../../protocol/wire/http-proxy.js';
-import { DEFAULT_REPLAY_BUFFER_LIMITS, type ReplayableRequestBody } from '../../../protocol/wire/replayable-body.js';
-import { fallbackRoutingErrors } from '../../network/failover/errors.js';
+import { type HttpProxyOutcome, isSafeToRetryRequest, proxyRequestToNode } from '../../../protocol/wire/http-proxy.js';
+import { DEFAULT_REQUEST_REPLAY_LIMITS, type ReplayableRequestBody } from '../../../protocol/wire/replayable-body.js';
+import { fallbackUserRoutingErrors } from '../../network/failover/errors.js';
 import type { RequestProxyServices } from '../../network/failover/fallback-router.js';
-import type { ProxyRoute, ProxyRouteQuery } from '../../network/failover/proxy-routes.js';
+import type { AccountProxyDecision, AccountProxyTargetQuery } from '../../network/failover/proxy-routes.js';
 import { accountHomeErrors } from '../../network/homes/home-errors.js';
 import { ACCOUNT_ARRIVAL_WAIT_MS } from '../../network/homes/homes.js';
 import { isUnproxiedRequest } from '../http/administration.js';
 import { isHttpsRequest, isStateChangingRequest } from '../http/auth.js';
 import { isPageLoad, recordHomeNodeUrl, toSafeRedirectPath } from '../http/moved.js';
-import type { ApiContext } from '../http/route-file.js';
+import type { ApiRouteDepsAndOptions } from '../http/route-file.js';
 import { getRequestHost, hasKeyInUrl } from './requests.js';
 import { isInteractiveToolRequest } from './tool-origin.js';
 
 export type ForwardableBody = Pick<ReplayableRequestBody, 'isWhole' | 'sendTo' | 'stop' | 'release'>;
 
 export interface ProxyRequestContext {
-  context: ApiContext;
+  context: ApiRouteDepsAndOptions;
   detour: RequestProxyServices;
   request: FastifyRequest;
   reply: FastifyReply;
@@ -94,7 +94,7 @@ async function relayBack(exchange: ProxyRequestContext, user: AccountIdOrLogin):
  * Proxies the request to a peer once. Any result but `answered` means that a retry is safe.
  * @throws `detour/broken`, `tunnel/busy`
  */
-export async function proxyToPeer(exchange: ProxyRequestContext, peerId: string): Promise<ProxyOutcome['kind']> {
+export async function proxyToPeer(exchange: ProxyRequestContext, peerId: string): Promise<HttpProxyOutcome['kind']> {
   const { context, detour, request, reply, body } = exchange;
   const isRelay = peerId === detour.routes?.coordinator;
   const target = { peerId, name: isRelay ? 'coordinator' : detour.nameOf(peerId) };
@@ -109,7 +109,7 @@ export async function proxyToPeer(exchange: ProxyRequestContext, peerId: string)
   }
   if (outcome.kind === 'unreached' && isDomainError(outcome.error, 'tunnel/busy')) throw outcome.error;
   if (outcome.kind === 'broken' && (!isSafeToRetryRequest(request) || isStateChangingRequest(request))) {
-    throw fallbackRoutingErrors('broken', { node: isRelay ? 'the coordinator' : target.name });
+    throw fallbackUserRoutingErrors('broken', { node: isRelay ? 'the coordinator' : target.name });
   }
   return outcome.kind;
 }
@@ -123,7 +123,10 @@ export function createForwardableBody({ raw: { headers } }: FastifyRequest, text
 }
 
 /** Chooses the node to serve a request. Falls back to `guide` if an embedding program supplies no `routes`. */
-async function chooseRoute({ routes, guide }: RequestProxyServices, query: ProxyRouteQuery): Promise<ProxyRoute> {
+async function chooseRoute(
+  { routes, guide }: RequestProxyServices,
+  query: AccountProxyTargetQuery,
+): Promise<AccountProxyDecision> {
   if (routes !== undefined) return routes.choose(query);
   const peer = await guide.wayTo(query.whom, query.client);
   return peer === undefined ? { to: 'here' } : { to: 'peer', peer };
@@ -132,7 +135,7 @@ async function chooseRoute({ routes, guide }: RequestProxyServices, query: Proxy
 function mayBeLarge({ headers }: FastifyRequest): boolean {
   return (
     headers['transfer-encoding'] !== undefined ||
-    Number(headers['content-length']) > DEFAULT_REPLAY_BUFFER_LIMITS.eachMax
+    Number(headers['content-length']) > DEFAULT_REQUEST_REPLAY_LIMITS.eachMax
   );
 }
 

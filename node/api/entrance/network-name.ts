@@ -20,7 +20,7 @@ const NETWORK_COOKIE = 'galaxy_network';
  * Handles a request addressed to the network's host name. Returns whether a response was sent.
  * @throws `entrance/not-approved`, `entrance/no-coordinator`
  */
-export async function handleNetworkHostRequest(exchange: ProxyRequestContext): Promise<boolean> {
+export async function handleNetworkHostnameRequest(exchange: ProxyRequestContext): Promise<boolean> {
   const { context, detour, request, reply } = exchange;
   const { routes } = detour;
   // Never relay monitoring requests, because a load balancer checks each machine individually.

@@ -4,7 +4,7 @@ import { z } from 'zod';
 import type { AccountIdOrLogin } from '../../../protocol/calls/fallback-routing.js';
 import { accountOfApiKey } from '../../accounts/auth/api-keys.js';
 import { getRequestApiKey, isMasterKey, SESSION_COOKIE } from '../http/auth.js';
-import type { ApiContext } from '../http/route-file.js';
+import type { ApiRouteDepsAndOptions } from '../http/route-file.js';
 import { parseBasicAuth } from '../users/user-keys.js';
 
 const BASIC_AUTH_PATH = '/api/authenticate/baseauth';
@@ -17,7 +17,7 @@ export function parseLoginField(fields: unknown): AccountIdOrLogin | undefined {
 /** The account that the request names by its key, its HTTP Basic login or its session. */
 export function getRequestUserRef(
   request: FastifyRequest,
-  { accounts, options }: ApiContext,
+  { accounts, options }: ApiRouteDepsAndOptions,
 ): AccountIdOrLogin | undefined {
   if (request.routeOptions.url === BASIC_AUTH_PATH) return parseLoginField(parseBasicAuth(request));
   const key = getRequestApiKey(request);
@@ -50,14 +50,17 @@ export function isAddressedTo(request: FastifyRequest, url: string | null | unde
 }
 
 /** Whether the request is addressed to the network's shared host name rather than to this node's own. */
-export function isAddressedToNetwork(request: FastifyRequest, { server }: Pick<ApiContext, 'server'>): boolean {
+export function isAddressedToNetwork(
+  request: FastifyRequest,
+  { server }: Pick<ApiRouteDepsAndOptions, 'server'>,
+): boolean {
   return isAddressedTo(request, server.networkUrl?.());
 }
 
 /** Whether the network's address is unreachable for this browser. False if the request arrived at that address. */
-export async function isNetworkAddressDown(
+export async function isNetworkWideUrlUnreachable(
   request: FastifyRequest,
-  context: Pick<ApiContext, 'server'>,
+  context: Pick<ApiRouteDepsAndOptions, 'server'>,
 ): Promise<boolean> {
   return !isAddressedToNetwork(request, context) && ((await context.server.isNetworkUrlDown?.()) ?? false);
 }

@@ -5,7 +5,7 @@ import { getTunnelPeer } from '../../../protocol/wire/http-proxy.js';
 import { INTERACTIVE_TOOL_PATH_ROOT } from '../../jobs/interactive/addresses.js';
 import { isAnonymousCaller } from '../http/auth.js';
 import { isPageLoad, toSafeRedirectPath } from '../http/moved.js';
-import type { ApiContext } from '../http/route-file.js';
+import type { ApiRouteDepsAndOptions } from '../http/route-file.js';
 import { hasKeyInUrl, isAddressedTo, isAddressedToNetwork } from './requests.js';
 
 export function isInteractiveToolRequest(request: FastifyRequest): boolean {
@@ -13,7 +13,7 @@ export function isInteractiveToolRequest(request: FastifyRequest): boolean {
 }
 
 /** Redirects or rejects interactive tool requests that arrive on a shared origin. Install after authentication. */
-export function installToolOriginGuard(app: FastifyInstance, context: ApiContext): void {
+export function installToolOriginGuard(app: FastifyInstance, context: ApiRouteDepsAndOptions): void {
   const { options, server } = context;
   app.addHook('onRequest', (request, reply, done) => {
     if (!isInteractiveToolRequest(request)) return done();
@@ -34,7 +34,7 @@ export function installToolOriginGuard(app: FastifyInstance, context: ApiContext
 }
 
 /** Whether the request uses the dedicated host name for interactive tools, on which nothing is proxied. */
-export function isInteractiveToolHost(request: FastifyRequest, context: ApiContext): boolean {
+export function isInteractiveToolHost(request: FastifyRequest, context: ApiRouteDepsAndOptions): boolean {
   const { options } = context;
   if (getTunnelPeer(request.raw) !== undefined || !isAddressedTo(request, options['interactive.publicUrl']))
     return false;
@@ -45,7 +45,7 @@ export function isInteractiveToolHost(request: FastifyRequest, context: ApiConte
  * Whether the request's origin also serves other nodes' users. The gateway of a network without entrances is exempt,
  * because it is the only route to the tools of a node without a public URL.
  */
-function isSharedOrigin(request: FastifyRequest, context: ApiContext): boolean {
+function isSharedOrigin(request: FastifyRequest, context: ApiRouteDepsAndOptions): boolean {
   const routes = context.server.detour?.()?.routes;
   if (routes === undefined) return false;
   const peer = getTunnelPeer(request.raw);

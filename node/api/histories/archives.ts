@@ -11,25 +11,25 @@ import {
 } from '../../data/datasets/archive-paths.js';
 import type { HistoryContentsQuery } from '../../data/datasets/contents.js';
 import { coalesceChunks } from '../../formats/archives/coalesce.js';
-import { streamZipArchive, type ZipMember } from '../../formats/archives/zip-writer.js';
+import { streamZipArchive, type ZipEntryToWrite } from '../../formats/archives/zip-writer.js';
 import { getReadableCollection } from '../datasets/collections.js';
 import { createDisconnectSignal, formatContentDisposition } from '../datasets/display.js';
-import type { ApiDeps, Routes } from '../http/context.js';
+import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
-import { filterParams, pagingParams } from '../http/queries.js';
+import { listFilterQuerySchemas, pagingQuerySchemas } from '../http/queries.js';
 import { booleanParam, entityIdParam, parseRequestInput } from '../http/validation.js';
 
 type Uses = 'histories' | 'datasets' | 'collections';
 
 const archiveQuery = z.object({
-  ...filterParams,
-  ...pagingParams,
+  ...listFilterQuerySchemas,
+  ...pagingQuerySchemas,
   filename: z.string().max(255).optional(),
   format: z.enum(['zip', 'tgz']).optional(),
   dry_run: booleanParam.optional(),
 });
 
-export const zipDownloadRoutes: Routes<Uses> = (app, deps) => {
+export const zipDownloadRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   const { histories, datasets } = deps;
 
   const download = async (request: FastifyRequest, reply: FastifyReply, view: AccountView, history?: string) =>
@@ -129,7 +129,7 @@ export function sendZip(
     signal,
   );
   const members = files.map(
-    ({ id, path, view: holder = view }, index): ZipMember => ({
+    ({ id, path, view: holder = view }, index): ZipEntryToWrite => ({
       path,
       size: datasets.get(holder, id).size,
       open: async () => {

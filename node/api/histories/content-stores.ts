@@ -5,25 +5,25 @@ import { z } from 'zod';
 import type { AccountView } from '../../../protocol/account/records.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import { buildHistoryArchiveMembers } from '../../data/model-store/export.js';
-import { type ExportRequest, encodeExportId } from '../../data/model-store/exports.js';
+import { type ArchiveExportRequest, encodeExportId } from '../../data/model-store/exports.js';
 import { createDisconnectSignal } from '../datasets/display.js';
 import { requireAccount, requireUserOrAnonymousAccount } from '../http/auth.js';
-import type { ApiDeps, Routes } from '../http/context.js';
+import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { fieldSelectionParams } from '../http/queries.js';
 import { getCallerFairShare } from '../http/request-share.js';
 import { entityIdParam, integerParam, parseRequestInput } from '../http/validation.js';
 import { serializeHistoryItem } from './contents.js';
-import { type HistoryImportDepKeys, loadModelStoreFromBody, modelStoreBodySchema } from './history-import.js';
+import { type HistoryImportDepKeys, loadModelStoreFromBody, modelStoreImportRequestSchema } from './history-import.js';
 import {
   parseArchiveRequest,
   rejectFileSourceExport,
   reserveExportSlot,
-  sendArchive,
+  sendExportArchive,
   toPreparedDownload,
 } from './store-download.js';
 
 type Uses = HistoryImportDepKeys | 'datasets' | 'collections' | 'datatypes';
-type Item = ExportRequest & { of: 'item' };
+type Item = ArchiveExportRequest & { of: 'item' };
 
 const exportsQuery = z.object({
   limit: integerParam({ min: 1, max: 10_000 }).nullish(),
@@ -32,13 +32,13 @@ const exportsQuery = z.object({
 
 const KINDS = { datasets: 'dataset', dataset_collections: 'collection' } as const;
 
-export const historyItemArchiveRoutes: Routes<Uses> = (app, deps) => {
+export const historyItemArchiveRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   const { histories, datasets, collections } = deps;
 
   app.post('/api/histories/:history/contents_from_store', async (request, reply) => {
     const caller = requireUserOrAnonymousAccount(request);
     const history = await histories.target(caller.view, entityIdParam(request.params, 'history'));
-    const body = parseRequestInput(modelStoreBodySchema, request.body);
+    const body = parseRequestInput(modelStoreImportRequestSchema, request.body);
     const wanted = parseRequestInput(z.object(fieldSelectionParams), request.query);
     const store = await loadModelStoreFromBody(
       deps,
@@ -107,5 +107,5 @@ export async function sendHistoryItemArchive(
   );
   const { name } = item.record;
   const description = `The Galaxy ${wanted.kind} "${name}"`;
-  return sendArchive(deps, reply, view, { name, description, format: wanted.format, members });
+  return sendExportArchive(deps, reply, view, { name, description, format: wanted.format, members });
 }

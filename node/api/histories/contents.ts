@@ -3,22 +3,22 @@
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { HistoryItemBulkOperation, HistoryItemRef } from '../../data/datasets/bulk.js';
-import { type HistoryContentsQuery, UPDATE_TIME_SLACK_MS } from '../../data/datasets/contents.js';
+import { type HistoryContentsQuery, UPDATE_TIME_FILTER_MARGIN_MS } from '../../data/datasets/contents.js';
 import { BULK_ITEMS_MAX } from '../../data/datasets/datasets.js';
 import { datasetErrors } from '../../data/datasets/errors.js';
-import type { HistoryItemInfo } from '../../data/datasets/item-info.js';
+import type { ComputedHistoryItemState } from '../../data/datasets/item-info.js';
 import type { HistoryWithOwner } from '../../data/sharing/owners.js';
 import { createCollection, newCollectionSchema, updateCollection } from '../datasets/collections.js';
 import { datasetUpdateSchema, updateDataset } from '../datasets/datasets.js';
 import { requireUserOrAnonymousAccount } from '../http/auth.js';
-import type { ApiDeps, Routes } from '../http/context.js';
+import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { LazyJsonList } from '../http/long-json.js';
-import { commaListSchema, fieldSelectionParams, filterParams, pagingParams } from '../http/queries.js';
-import { requestTagsSchema } from '../http/tag-texts.js';
+import { commaListSchema, fieldSelectionParams, listFilterQuerySchemas, pagingQuerySchemas } from '../http/queries.js';
+import { normalizedTagListSchema } from '../http/tag-texts.js';
 import { booleanParam, entityId, entityIdParam, parseRequestInput, parseRequestList } from '../http/validation.js';
 import { parseLibraryFolderId } from '../libraries/library-folders.js';
-import { datasetDetailed, serializeRestrictedDataset } from '../serializers/dataset.js';
+import { serializeDatasetDetails, serializeRestrictedDataset } from '../serializers/dataset.js';
 import { listDatasetExtraFiles } from '../serializers/dataset-details.js';
 import { selectHistoryItemFields } from '../serializers/item-keys.js';
 import type { ResponseFieldSelection } from '../serializers/keys.js';
@@ -34,8 +34,8 @@ const contentType = z
   .transform((type): ContentType => (type.startsWith('dataset_collection') ? 'dataset_collection' : 'dataset'));
 
 const listQuery = z.object({
-  ...filterParams,
-  ...pagingParams,
+  ...listFilterQuerySchemas,
+  ...pagingQuerySchemas,
   ...fieldSelectionParams,
   v: z.string().max(10).optional(),
   details: z
@@ -81,12 +81,12 @@ const bulkBody = z.object({
     .object({
       datatype: z.string().max(255).optional(),
       dbkey: z.string().max(255).optional(),
-      tags: requestTagsSchema.optional(),
+      tags: normalizedTagListSchema.optional(),
     })
     .nullish(),
 });
 
-export const historyContentsRoutes: Routes<Uses> = (app, deps) => {
+export const historyContentsRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   const { histories, datasets, collections, libraries } = deps;
 
   const readable = (request: FastifyRequest) =>
@@ -156,14 +156,14 @@ export const historyContentsRoutes: Routes<Uses> = (app, deps) => {
         const folder = await libraries.folder(caller, parseLibraryFolderId(body.content));
         const copies = await libraries.copyOut(caller, folder, history.id);
         return copies.map((record) =>
-          datasetDetailed(datasets.facts(caller.view, record), deps.datatypes, caller.account),
+          serializeDatasetDetails(datasets.facts(caller.view, record), deps.datatypes, caller.account),
         );
       }
       if (body.source === 'library' || body.source === 'ldda') {
         const place = await libraries.dataset(caller, parseRequestInput(entityId, body.content));
         const [record] = await libraries.copyDatasets(caller, place, [place.dataset], history.id);
         const copy = datasets.get(caller.view, record?.id ?? '');
-        return datasetDetailed(copy, deps.datatypes, caller.account);
+        return serializeDatasetDetails(copy, deps.datatypes, caller.account);
       }
       if (body.source !== 'hda') {
         throw apiErrors('not-implemented', { method: 'POST', path: `contents from ${body.source}` });
@@ -177,7 +177,7 @@ export const historyContentsRoutes: Routes<Uses> = (app, deps) => {
         history.id,
         histories.items.readableBy(caller, source),
       );
-      return datasetDetailed(copy, deps.datatypes, caller.account);
+      return serializeDatasetDetails(copy, deps.datatypes, caller.account);
     });
   }
 
@@ -245,7 +245,7 @@ export const historyContentsRoutes: Routes<Uses> = (app, deps) => {
       if (typeIn(request) === 'dataset') {
         datasets.get(caller.view, id, history.id);
         const facts = await datasets.delete(caller.account, id, { purge, stopsJob: wanted.stop_job });
-        return datasetDetailed(facts, deps.datatypes, caller.account);
+        return serializeDatasetDetails(facts, deps.datatypes, caller.account);
       }
       await collections.read(caller.view, id, history.id);
       const facts = await collections.delete(caller.account, id, { purge, recursive: wanted.recursive ?? false });
@@ -287,13 +287,13 @@ const ITEM_PATHS: readonly [string, ContentType | undefined][] = [
 export function serializeHistoryItem(
   deps: Pick<ApiDeps, 'collections' | 'datatypes'>,
   view: HistoryWithOwner['view'],
-  item: HistoryItemInfo,
+  item: ComputedHistoryItemState,
   wanted: ResponseFieldSelection,
   full: boolean,
 ) {
   const detailed = () =>
     item.kind === 'dataset'
-      ? datasetDetailed(item, deps.datatypes, view.account)
+      ? serializeDatasetDetails(item, deps.datatypes, view.account)
       : serializeCollectionLazily(deps.collections, view, item);
   if (full && wanted.keys === undefined && wanted.view === undefined) return detailed();
   return selectHistoryItemFields(item, detailed, wanted, 'summary');
@@ -304,17 +304,17 @@ export function serializeHistoryItem(
  * item's list and detail views, and a summary erases the details. On page load it requests details of recent changes
  * and then a summary list, so recently changed items must be detailed in both responses.
  */
-function detailChooser(query: z.output<typeof listQuery>, now: number): (item: HistoryItemInfo) => boolean {
+function detailChooser(query: z.output<typeof listQuery>, now: number): (item: ComputedHistoryItemState) => boolean {
   if (query.details === 'all') return () => true;
   const ids = new Set((query.details ?? '').split(','));
-  const recent = query.v === 'dev' ? now - 2 * UPDATE_TIME_SLACK_MS : Number.POSITIVE_INFINITY;
+  const recent = query.v === 'dev' ? now - 2 * UPDATE_TIME_FILTER_MARGIN_MS : Number.POSITIVE_INFINITY;
   return (item) => ids.has(item.id) || (item.updatedAt >= recent && datasetCount(item) <= RECENT_ELEMENTS_MAX);
 }
 
 /** Largest recently changed collection to list in detail. Details include all elements, which the client can page. */
 const RECENT_ELEMENTS_MAX = 100;
 
-function datasetCount(item: HistoryItemInfo): number {
+function datasetCount(item: ComputedHistoryItemState): number {
   return item.kind === 'dataset' ? 1 : Object.values(item.states).reduce((sum, count) => sum + count, 0);
 }
 

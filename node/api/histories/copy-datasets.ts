@@ -5,7 +5,7 @@ import type { HistoryRecord } from '../../../protocol/account/records.js';
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
 import type { HistoryItemRef } from '../../data/datasets/bulk.js';
 import { requireAccount } from '../http/auth.js';
-import type { ApiDeps, Routes } from '../http/context.js';
+import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { repeatedFieldSchema, sendFormPage } from '../http/form-page.js';
 import { entityId, entityIdParam, parseRequestInput } from '../http/validation.js';
@@ -37,7 +37,7 @@ const copyBody = z.object({
   target_history_name: z.string().trim().max(255).nullish(),
 });
 
-export const copyDatasetsRoutes: Routes<Uses> = (app, deps) => {
+export const copyDatasetsRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   app.get('/dataset/copy_datasets', async (request, reply) => {
     const caller = requireAccount(request);
     return show(deps, caller, reply, parseRequestInput(shownQuery, request.query).source_history);

@@ -7,32 +7,32 @@
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { AccountView, HistoryRecord } from '../../../protocol/account/records.js';
-import type { HistoryChange, HistoryQuery } from '../../data/histories/histories.js';
+import type { HistoryChange, HistoryListQuery } from '../../data/histories/histories.js';
 import { isQueryBySize } from '../../data/histories/selection.js';
 import type { HistoryWithOwner } from '../../data/sharing/owners.js';
 import { unescapeActiveMarkup } from '../../formats/markup/inert-text.js';
 import { createDisconnectSignal } from '../datasets/display.js';
 import { requireAccount, requireAdmin, requireUserOrAnonymousAccount } from '../http/auth.js';
-import type { ApiDeps, Routes } from '../http/context.js';
+import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { readForm } from '../http/form-body.js';
-import { fieldSelectionParams, filterParams, pagingParams, purgeFlagSchema } from '../http/queries.js';
+import { fieldSelectionParams, listFilterQuerySchemas, pagingQuerySchemas, purgeFlagSchema } from '../http/queries.js';
 import { getCallerFairShare } from '../http/request-share.js';
-import { requestTagsSchema } from '../http/tag-texts.js';
+import { normalizedTagListSchema } from '../http/tag-texts.js';
 import { booleanParam, entityId, entityIdParam, parseRequestInput } from '../http/validation.js';
 import { historyDetailed, historySummary, historyWithoutStateIds } from '../serializers/history.js';
-import { includesStateIds } from '../serializers/history-response.js';
+import { wantsHistoryStateIdsField } from '../serializers/history-response.js';
 import { type ResponseFieldSelection, selectResponseFields } from '../serializers/keys.js';
 import {
   type HistoryImportDepKeys,
   importHistoryArchive,
-  modelStoreBodySchema,
+  modelStoreImportRequestSchema,
   requireModelStoreSource,
 } from './history-import.js';
 import { createHistoryResponder, getHistoryOwnerFlag } from './history-reply.js';
 
 const listQuery = z.object({
-  ...filterParams,
-  ...pagingParams,
+  ...listFilterQuerySchemas,
+  ...pagingQuerySchemas,
   ...fieldSelectionParams,
   all: booleanParam.optional(),
   deleted: booleanParam.optional(),
@@ -57,7 +57,7 @@ const creation = z.object({
 const change = z.object({
   name: name.min(1).optional(),
   annotation: annotation.optional(),
-  tags: requestTagsSchema.nullish(),
+  tags: normalizedTagListSchema.nullish(),
   deleted: booleanParam.optional(),
   purged: booleanParam.optional(),
   published: booleanParam.optional(),
@@ -68,7 +68,7 @@ const change = z.object({
 
 const batch = z.object({ ids: z.array(entityId).min(1).max(1000), purge: booleanParam.optional() });
 
-export const historyRoutes: Routes<HistoryImportDepKeys> = (app, deps) => {
+export const historyRoutes: ApiRouteRegistrar<HistoryImportDepKeys> = (app, deps) => {
   const { histories } = deps;
   const respond = createHistoryResponder(histories);
   const serializeAll = async (
@@ -77,7 +77,7 @@ export const historyRoutes: Routes<HistoryImportDepKeys> = (app, deps) => {
     wanted: ResponseFieldSelection,
   ) => {
     await histories.catchUpAll(found);
-    const detailed = includesStateIds(wanted, 'summary') ? historyDetailed : historyWithoutStateIds;
+    const detailed = wantsHistoryStateIdsField(wanted, 'summary') ? historyDetailed : historyWithoutStateIds;
     return found.map(({ view, record: { id } }) => {
       const record = histories.own(view, id);
       const stats = histories.stats(view, record);
@@ -98,7 +98,7 @@ export const historyRoutes: Routes<HistoryImportDepKeys> = (app, deps) => {
       { view: 'detailed' },
     );
 
-  const listFor = async (request: FastifyRequest, query: z.output<typeof listQuery>, wanted: HistoryQuery) => {
+  const listFor = async (request: FastifyRequest, query: z.output<typeof listQuery>, wanted: HistoryListQuery) => {
     if (query.all) {
       requireAdmin(request);
       return histories.everyones(wanted);
@@ -191,7 +191,7 @@ export const historyRoutes: Routes<HistoryImportDepKeys> = (app, deps) => {
 
   const fromStore = async (request: FastifyRequest, reply: FastifyReply) => {
     const caller = requireAccount(request);
-    const fields = parseRequestInput(modelStoreBodySchema, request.body);
+    const fields = parseRequestInput(modelStoreImportRequestSchema, request.body);
     requireModelStoreSource(fields);
     return importHistoryArchive(
       deps,
@@ -280,7 +280,7 @@ export const historyRoutes: Routes<HistoryImportDepKeys> = (app, deps) => {
 async function listOwnHistories(
   histories: ApiDeps['histories'],
   view: AccountView,
-  query: HistoryQuery,
+  query: HistoryListQuery,
 ): Promise<{ histories: HistoryWithOwner[]; total: number }> {
   if (isQueryBySize(query)) await histories.catchUp(view, view.list('history'));
   const { histories: records, total } = histories.list(view, query);
@@ -291,7 +291,7 @@ function ownerName(view: AccountView): string | null {
   return view.get('account', view.account)?.username || null;
 }
 
-function coreQuery(query: z.output<typeof listQuery>): HistoryQuery {
+function coreQuery(query: z.output<typeof listQuery>): HistoryListQuery {
   const { q, qv, deleted, limit, offset, search, sort_by, sort_desc } = query;
   const sorted = sort_by === undefined ? undefined : `${sort_by}-${(sort_desc ?? true) ? 'dsc' : 'asc'}`;
   const order = query.order ?? sorted;

@@ -7,11 +7,11 @@ import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import { historyErrors } from '../../data/histories/errors.js';
 import { buildHistoryArchiveMembers } from '../../data/model-store/export.js';
-import { decodeExportId, type ExportRequest, encodeExportId } from '../../data/model-store/exports.js';
+import { type ArchiveExportRequest, decodeExportId, encodeExportId } from '../../data/model-store/exports.js';
 import type { ReadPermissionCheck } from '../../data/provenance/lineage.js';
 import { type AccessRequester, getSharingLinkKey } from '../../data/sharing/access.js';
 import { requireUserOrAnonymousAccount } from '../http/auth.js';
-import type { ApiDeps, Routes } from '../http/context.js';
+import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { getRequestBaseUrl } from '../http/request-address.js';
 import { booleanParam, entityIdParam, parseRequestInput } from '../http/validation.js';
 import { type InvocationArchiveDepKeys, sendInvocationExport } from '../workflows/invocation-archives.js';
@@ -21,7 +21,7 @@ import {
   parseArchiveRequest,
   rejectFileSourceExport,
   reserveExportSlot,
-  sendArchive,
+  sendExportArchive,
   toPreparedDownload,
 } from './store-download.js';
 
@@ -36,7 +36,10 @@ const requestId = z.object({ id: z.string().min(1).max(64) });
 const linkQuery = z.object({ slug: z.string().max(1024).optional() });
 const exportParams = z.object({ export: z.string().min(1).max(64) });
 
-export const historyArchiveRoutes: Routes<InvocationArchiveDepKeys | 'options' | 'identity'> = (app, deps) => {
+export const historyArchiveRoutes: ApiRouteRegistrar<InvocationArchiveDepKeys | 'options' | 'identity'> = (
+  app,
+  deps,
+) => {
   const { histories } = deps;
 
   app.post('/api/histories/:id/prepare_store_download', async (request) => {
@@ -150,7 +153,7 @@ async function send(
   request: FastifyRequest,
   reply: FastifyReply,
   view: AccountView,
-  wanted: ExportRequest,
+  wanted: ArchiveExportRequest,
   mayRead?: ReadPermissionCheck,
 ): Promise<unknown> {
   const { histories, datasets } = deps;
@@ -165,5 +168,5 @@ async function send(
   );
   const { name, annotation } = history;
   const description = annotation || `The Galaxy history "${name}" with its datasets`;
-  return sendArchive(deps, reply, view, { name, description, format: wanted.format, members });
+  return sendExportArchive(deps, reply, view, { name, description, format: wanted.format, members });
 }

@@ -2,7 +2,7 @@
 import type { components } from '@galaxyproject/galaxy-api-client';
 import { z } from 'zod';
 import { buildHistoryGraph, type HistoryGraphNode, type HistoryGraphNodeRef } from '../../data/histories/graph.js';
-import type { ApiDeps, Routes } from '../http/context.js';
+import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { booleanParam, entityId, entityIdParam, integerParam, parseRequestInput } from '../http/validation.js';
 import { findToolForJob } from '../serializers/job.js';
@@ -24,7 +24,7 @@ const query = z.object({
   seed_scope_id: entityId.optional(),
 });
 
-export const historyGraphRoutes: Routes<'histories' | 'datasets' | 'toolbox'> = (app, deps) => {
+export const historyGraphRoutes: ApiRouteRegistrar<'histories' | 'datasets' | 'toolbox'> = (app, deps) => {
   const { histories, datasets, toolbox } = deps;
 
   app.get('/api/histories/:id/graph', async ({ caller, params, query: rawQuery }) => {

@@ -1,7 +1,7 @@
 /** Reads Galaxy export archives from a form, an earlier upload or a URL, and imports them as histories. */
 
 import { z } from 'zod';
-import { UNLIMITED_RESOURCE_SHARE } from '../../../protocol/runtime/input/shares.js';
+import { UNLIMITED_CPU_AND_MEMORY_SHARE } from '../../../protocol/runtime/input/shares.js';
 import { randomHex } from '../../../protocol/runtime/random.js';
 import { isFileSourceUri, parseFileSourceUri } from '../../data/file-sources/file-sources.js';
 import { readFromFileSource } from '../../data/file-sources/sources.js';
@@ -21,7 +21,7 @@ import type { ApiDeps } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { type FormBody, parseJsonField, releaseUploadedFiles } from '../http/form-body.js';
 import { parseRequestInput } from '../http/validation.js';
-import { jobSummary } from '../serializers/job.js';
+import { serializeJobSummary } from '../serializers/job.js';
 import { getCallerFileSources } from '../uploads/allowed-sources.js';
 import { uploadReferenceSchema } from '../uploads/fetch-request.js';
 import { parseUrlUploadSource } from '../uploads/upload-source.js';
@@ -41,13 +41,13 @@ const SOURCE_CHARS_MAX = 16 * 1024 ** 2;
 const source = z.string().max(SOURCE_CHARS_MAX).nullish();
 
 /** Request fields common to all endpoints that import a model store (a Galaxy export archive). */
-export const modelStoreBodySchema = z.looseObject({
+export const modelStoreImportRequestSchema = z.looseObject({
   store_content_uri: z.string().min(1).max(SOURCE_CHARS_MAX).nullish(),
   store_dict: z.record(z.string(), z.unknown()).nullish(),
   model_store_format: z.string().max(50).nullish(),
   discarded_data: z.enum(['forbid', 'allow', 'force']).nullish(),
 });
-export type ModelStoreBody = z.output<typeof modelStoreBodySchema>;
+export type ModelStoreImportRequestBody = z.output<typeof modelStoreImportRequestSchema>;
 
 /**
  * Loads the model store given by `store_content_uri` or `store_dict`.
@@ -56,15 +56,18 @@ export type ModelStoreBody = z.output<typeof modelStoreBodySchema>;
 export function loadModelStoreFromBody(
   deps: Pick<ApiDeps, HistoryImportDepKeys>,
   caller: { account: string },
-  body: ModelStoreBody,
+  body: ModelStoreImportRequestBody,
   signal: AbortSignal,
-  share = UNLIMITED_RESOURCE_SHARE,
+  share = UNLIMITED_CPU_AND_MEMORY_SHARE,
 ): Promise<ParsedModelStore> {
   requireModelStoreSource(body);
   return loadModelStoreFromForm(deps, caller, { fields: body, files: new Map() }, signal, { share });
 }
 
-export function requireModelStoreSource({ store_content_uri: uri, store_dict: content }: ModelStoreBody): void {
+export function requireModelStoreSource({
+  store_content_uri: uri,
+  store_dict: content,
+}: ModelStoreImportRequestBody): void {
   if (!uri && !content) {
     throw apiErrors('bad-parameter', { parameter: 'store_content_uri', reason: 'or store_dict is required' });
   }
@@ -76,13 +79,13 @@ export async function importHistoryArchive(
   caller: ReturnType<typeof requireAccount>,
   form: FormBody,
   signal: AbortSignal,
-  share = UNLIMITED_RESOURCE_SHARE,
+  share = UNLIMITED_CPU_AND_MEMORY_SHARE,
 ) {
   const { account, view } = caller;
   const store = await loadModelStoreFromForm(deps, caller, form, signal, { share, isNewHistory: true });
   const job = randomHex(deps.random, 8);
   const { discarded_data: discarded } = parseRequestInput(
-    modelStoreBodySchema.pick({ discarded_data: true }),
+    modelStoreImportRequestSchema.pick({ discarded_data: true }),
     form.fields,
   );
   const history = await deps.histories.imports.asHistory(account, store, {
@@ -92,7 +95,7 @@ export async function importHistoryArchive(
   });
   const record = view.get('job', job);
   return {
-    ...(record ? jobSummary({ view, record, local: deps.jobs.local(job) }) : { id: job }),
+    ...(record ? serializeJobSummary({ view, record, local: deps.jobs.local(job) }) : { id: job }),
     history_id: history.id,
     message: `The history "${history.name}" was imported.`,
   };
@@ -111,7 +114,7 @@ export async function loadModelStoreFromForm(
 ): Promise<ParsedModelStore> {
   try {
     await deps.accounts.usage.requireRoom(account);
-    const storeDict = parseRequestInput(modelStoreBodySchema.pick({ store_dict: true }), fields).store_dict;
+    const storeDict = parseRequestInput(modelStoreImportRequestSchema.pick({ store_dict: true }), fields).store_dict;
     if (storeDict && !fields.store_content_uri) return parseModelStoreObject(storeDict);
     const file = files.get('archive_file') ?? (await obtainArchiveFile(deps, account, fields, signal));
     files.set('archive_file', file);

@@ -8,7 +8,7 @@ import { refreshJobIndex, selectJobs } from '../../data/datasets/job-queries.js'
 import { getJobState } from '../../data/datasets/job-state.js';
 import { parseTime } from '../../data/histories/query.js';
 import { requireUserOrAnonymousAccount } from '../http/auth.js';
-import type { Routes } from '../http/context.js';
+import type { ApiRouteRegistrar } from '../http/context.js';
 import { booleanParam, entityId, parseRequestInput } from '../http/validation.js';
 import { historyWithoutStateIds } from '../serializers/history.js';
 import { formatGalaxyTime } from '../serializers/time.js';
@@ -24,7 +24,7 @@ const renamed = z.object({ name: z.string().trim().min(1).max(255) });
 /** Largest history for which a browser's poll includes `state_ids`. Scripts may poll like browsers and need them. */
 const POLLED_IDS_MAX = 1000;
 
-export const historyLegacyRoutes: Routes<'histories' | 'jobs'> = (app, { histories, jobs }) => {
+export const historyLegacyRoutes: ApiRouteRegistrar<'histories' | 'jobs'> = (app, { histories, jobs }) => {
   const respond = createHistoryResponder(histories);
 
   app.get('/history/current_history_json', async (request, reply) => {

@@ -5,10 +5,10 @@ import type { JobRecord } from '../../../protocol/account/records.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import type { HistoryItemBulkOperation, HistoryItemRef } from '../../data/datasets/bulk.js';
 import { BULK_ITEMS_MAX } from '../../data/datasets/datasets.js';
-import type { CollectionInfo } from '../../data/datasets/item-info.js';
+import type { ComputedCollectionState } from '../../data/datasets/item-info.js';
 import { iterateHistoryRecords } from '../../data/histories/item-walk.js';
 import { requireUserOrAnonymousAccount } from '../http/auth.js';
-import type { Routes } from '../http/context.js';
+import type { ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { LazyJsonList } from '../http/long-json.js';
 import { commaListSchema } from '../http/queries.js';
@@ -31,13 +31,13 @@ const copyBody = z.object({ dbkey: z.string().min(1).max(255) });
 
 type Uses = 'histories' | 'datasets' | 'collections' | 'toolbox' | 'jobs' | 'invocations';
 
-export const historySummaryRoutes: Routes<Uses> = (app, deps) => {
+export const historySummaryRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   const { histories, datasets, collections, toolbox, jobs, invocations } = deps;
   const stateOfJob = (record: JobRecord) => {
     const state = getApiJobState({ record, local: jobs.local(record.id) });
     return { id: record.id, model: 'Job', populated_state: 'ok', states: { [state]: 1 } };
   };
-  const statesOfJobs = ({ id, jobs: states, population }: CollectionInfo) => {
+  const statesOfJobs = ({ id, jobs: states, population }: ComputedCollectionState) => {
     return { id, model: 'ImplicitCollectionJobs', populated_state: population.is, states };
   };
 

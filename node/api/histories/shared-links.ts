@@ -6,7 +6,7 @@ import { z } from 'zod';
 import { getSharingLinkKey } from '../../data/sharing/access.js';
 import { serializeGaWorkflow } from '../../workflows/ga.js';
 import { rememberSharingLink } from '../http/auth.js';
-import type { Routes } from '../http/context.js';
+import type { ApiRouteRegistrar } from '../http/context.js';
 import { renderInterstitialPage } from '../http/entry-page.js';
 import { apiErrors } from '../http/errors.js';
 import { parseRequestInput } from '../http/validation.js';
@@ -15,7 +15,7 @@ const link = z.object({ user: z.string().max(255), slug: z.string().max(255) });
 
 type Uses = 'histories' | 'pages' | 'savedVisualizations' | 'workflows' | 'accounts' | 'options';
 
-export const sharedLinkRoutes: Routes<Uses> = (app, deps) => {
+export const sharedLinkRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   for (const { letter, things, what, page, list } of [
     { letter: 'h', things: () => deps.histories, what: 'history', page: 'history', list: 'histories' },
     { letter: 'p', things: () => deps.pages.shown, what: 'page', page: 'page', list: 'pages' },

@@ -6,9 +6,9 @@ import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { AccountView, ShareableItemKind } from '../../../protocol/account/records.js';
 import type { ShareableItems, ShareRecipient, SharingSettingsChange } from '../../data/sharing/shareables.js';
-import type { DatasetPermissions, HistoryShareResult, ShareOption } from '../../data/sharing/sharing.js';
+import type { DatasetPermissions, HistoryShareResult, SharedDatasetAccessOption } from '../../data/sharing/sharing.js';
 import { requireAccount, requireAuthenticated } from '../http/auth.js';
-import type { ApiCaller, ApiDeps, Routes } from '../http/context.js';
+import type { ApiCaller, ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { booleanParam, entityId, entityIdParam, parseRequestInput, stringListParam } from '../http/validation.js';
 import { sharingStatus } from '../serializers/history.js';
@@ -46,7 +46,7 @@ interface Sharable {
     account: string,
     id: string,
     people: readonly ShareRecipient[],
-    option: ShareOption | undefined,
+    option: SharedDatasetAccessOption | undefined,
   ): Promise<HistoryShareResult | undefined>;
 }
 
@@ -59,7 +59,7 @@ const LINK_ACCESS: Record<string, SharingSettingsChange> = {
 
 type Uses = 'histories' | 'datasets' | 'accounts' | 'pages' | 'savedVisualizations' | 'workflows';
 
-export const sharingRoutes: Routes<Uses> = (app, deps) => {
+export const sharingRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   const { histories, accounts } = deps;
   const { sharing } = histories;
 

@@ -6,7 +6,7 @@ import { type AccountView, getLastChangeTime } from '../../../protocol/account/r
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import { requireAccount } from '../http/auth.js';
-import type { ApiDeps, Routes } from '../http/context.js';
+import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { entityId, integerParam, parseRequestInput } from '../http/validation.js';
 import { formatGalaxyTime } from '../serializers/time.js';
 
@@ -22,7 +22,7 @@ const cleanupBody = z.object({ item_ids: z.array(entityId).max(10_000) });
 
 const LISTING_TASK = 'listing deleted and archived items';
 
-export const storageDashboardRoutes: Routes<Uses> = (app, deps) => {
+export const storageDashboardRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   const lists: [path: string, items: (view: AccountView) => Promise<Item[]>][] = [
     ['datasets/discarded', (view) => discardedDatasets(deps, view)],
     ['histories/discarded', (view) => storedHistories(deps, view, 'deleted')],

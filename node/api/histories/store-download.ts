@@ -6,11 +6,11 @@ import type { FastifyReply } from 'fastify';
 import { z } from 'zod';
 import type { AccountView } from '../../../protocol/account/records.js';
 import { historyErrors } from '../../data/histories/errors.js';
-import type { ArchiveExportOptions, ModelStoreMember } from '../../data/model-store/export.js';
+import type { ArchiveExportOptions, ExportArchiveFile } from '../../data/model-store/export.js';
 import type { ArchiveFormat } from '../../data/model-store/exports.js';
 import { RoCrateBuilder, type RoCrateDatasetDescriber, type RoCrateRoot } from '../../data/model-store/ro-crate.js';
 import { coalesceChunks } from '../../formats/archives/coalesce.js';
-import { computeTarLength, streamTarArchive, type TarMember } from '../../formats/archives/tar.js';
+import { computeTarLength, streamTarArchive, type TarFileToWrite } from '../../formats/archives/tar.js';
 import { streamZipArchive } from '../../formats/archives/zip-writer.js';
 import { createDisconnectSignal, formatContentDisposition } from '../datasets/display.js';
 import type { ApiDeps } from '../http/context.js';
@@ -25,13 +25,13 @@ export const ARCHIVE_FORMATS = {
   'rocrate.zip': 'zip',
 } as const satisfies Record<string, ArchiveFormat>;
 
-export const exportOptionsSchema = z.object({
+export const archiveExportOptionsSchema = z.object({
   include_files: booleanParam.nullish(),
   include_deleted: booleanParam.nullish(),
   include_hidden: booleanParam.nullish(),
 });
 
-export function toExportOptions(input: z.output<typeof exportOptionsSchema>): ArchiveExportOptions {
+export function toExportOptions(input: z.output<typeof archiveExportOptionsSchema>): ArchiveExportOptions {
   return {
     includeFiles: input.include_files ?? true,
     includeDeleted: input.include_deleted ?? false,
@@ -39,7 +39,7 @@ export function toExportOptions(input: z.output<typeof exportOptionsSchema>): Ar
   };
 }
 
-const archiveBody = exportOptionsSchema.extend({
+const archiveBody = archiveExportOptionsSchema.extend({
   model_store_format: z.enum(['tgz', 'tar.gz', 'tar', 'rocrate.zip']).nullish(),
 });
 
@@ -79,7 +79,7 @@ export function buildRoCrateRoot(
   return { ...input, published: new Date(clock.now()).toISOString(), owner };
 }
 
-export function createDatasetDescriber(
+export function createRoCrateDatasetDescriber(
   { datasets, datatypes }: Pick<ApiDeps, 'datasets' | 'datatypes'>,
   view: AccountView,
 ): RoCrateDatasetDescriber {
@@ -90,18 +90,18 @@ export function createDatasetDescriber(
 }
 
 /** Sends an export archive. The zip format is an RO-Crate, so it also gets a metadata file. */
-export function sendArchive(
+export function sendExportArchive(
   deps: Pick<ApiDeps, 'datasets' | 'datatypes' | 'clock'>,
   reply: FastifyReply,
   view: AccountView,
-  input: { name: string; description: string; format: ArchiveFormat; members: readonly ModelStoreMember[] },
+  input: { name: string; description: string; format: ArchiveFormat; members: readonly ExportArchiveFile[] },
 ): unknown {
   const { name, description, format, members } = input;
   if (format !== 'zip') return sendModelStore(deps, reply, view, { name, format, members });
   const crate = new RoCrateBuilder(
     buildRoCrateRoot(deps, view, { name, description }),
     members,
-    createDatasetDescriber(deps, view),
+    createRoCrateDatasetDescriber(deps, view),
   );
   return sendModelStore(deps, reply, view, { name, format, members: [crate.member(), ...members] });
 }
@@ -110,7 +110,7 @@ export function sendModelStore(
   { datasets }: Pick<ApiDeps, 'datasets'>,
   reply: FastifyReply,
   view: AccountView,
-  { name, format, members }: { name: string; format: ArchiveFormat; members: readonly ModelStoreMember[] },
+  { name, format, members }: { name: string; format: ArchiveFormat; members: readonly ExportArchiveFile[] },
 ): unknown {
   const signal = createDisconnectSignal(reply);
   const reach = datasets.fetchAhead(
@@ -118,7 +118,7 @@ export function sendModelStore(
     signal,
   );
   const opened = members.map(
-    (member, index): TarMember => ({
+    (member, index): TarFileToWrite => ({
       path: member.path,
       size: member.size,
       open: async () => {

@@ -5,9 +5,9 @@ import { z } from 'zod';
 import { deriveEntityId } from '../../../protocol/wire/ids.js';
 import { normalizeTag } from '../../data/datasets/tag-text.js';
 import { requireAccount } from '../http/auth.js';
-import type { ApiCaller, Routes } from '../http/context.js';
+import type { ApiCaller, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
-import { requestTagsSchema, TAGS_MAX } from '../http/tag-texts.js';
+import { normalizedTagListSchema, TAGS_MAX } from '../http/tag-texts.js';
 import { entityId, entityIdParam, parseRequestInput } from '../http/validation.js';
 
 type Tag = components['schemas']['ItemTagsResponse'];
@@ -35,10 +35,10 @@ const allBody = z.object({
     'StoredWorkflow',
   ]),
   item_id: entityId,
-  item_tags: requestTagsSchema.nullish(),
+  item_tags: normalizedTagListSchema.nullish(),
 });
 
-export const tagRoutes: Routes<Uses> = (app, deps) => {
+export const tagRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   const change = ({ account }: Owner, kind: 'history' | 'dataset' | 'collection', id: string) => {
     return (update: (tags: readonly string[]) => string[]) => deps.histories.retag(account, kind, id, update);
   };

@@ -1,5 +1,5 @@
 /** Reports when requests start and finish, so that the node does not move an account while its user is active. */
-import type { RouteFile } from './route-file.js';
+import type { ApiRouteModuleInstaller } from './route-file.js';
 
 export interface ActiveRequestInfo {
   account: string | undefined;
@@ -12,7 +12,7 @@ export interface ActiveRequestInfo {
 /** Called when a request starts. The returned function is called once, when the request finishes or is aborted. */
 export type RequestStartListener = (info: ActiveRequestInfo) => () => void;
 
-export function trackActiveRequests(onRequest: RequestStartListener): RouteFile {
+export function trackActiveRequests(onRequest: RequestStartListener): ApiRouteModuleInstaller {
   return (app) => {
     app.addHook('onRequest', ({ caller, method }, { raw }, done) => {
       // If the client disconnected during authentication, no `close` event will follow.

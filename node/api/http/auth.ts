@@ -19,7 +19,7 @@ import { type Random, randomHex } from '../../../protocol/runtime/random.js';
 import { getTunnelPeer } from '../../../protocol/wire/http-proxy.js';
 import type { SignInResult } from '../../accounts/accounts.js';
 import type { WaitForLocalAccount } from '../../accounts/auth/account-keys.js';
-import { ANONYMOUS_SESSION_LIFETIME_MS, type Session } from '../../accounts/auth/session.js';
+import { ANONYMOUS_SESSION_LIFETIME_MS, type SessionTokenClaims } from '../../accounts/auth/session.js';
 import { isAdministrationRequest, isUnproxiedRequest } from './administration.js';
 import type { ApiCaller, ApiDeps } from './context.js';
 import { apiErrors } from './errors.js';
@@ -51,7 +51,7 @@ const SIGN_IN_PATHS = /^\/(user|authnz)\//;
 declare module 'fastify' {
   interface FastifyRequest {
     /** The caller's session, if the request was authenticated by cookie. */
-    session: Session | undefined;
+    session: SessionTokenClaims | undefined;
     /** The client's IP address, for throttling failed attempts. Computed on access. */
     readonly clientAddress: string;
     /** Whether the request was allowed only because of admin rights. The audit log records such requests. */
@@ -419,7 +419,7 @@ async function startAnonymousSession(deps: AuthDeps, request: FastifyRequest, re
 async function setAnonymousCaller(
   { accounts }: AuthDeps,
   request: FastifyRequest,
-  { account }: Session,
+  { account }: SessionTokenClaims,
   known: AccountView | undefined,
 ): Promise<void> {
   const exists = known?.get('account', account) !== undefined;

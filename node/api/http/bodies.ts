@@ -7,9 +7,9 @@ import type { Readable } from 'node:stream';
 import multipart from '@fastify/multipart';
 import type { FastifyInstance, FastifyRequest } from 'fastify';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
-import { checkJsonText, checkJsonValue } from '../../../protocol/runtime/input/json.js';
-import type { InputBudget } from '../../../protocol/runtime/input/limits.js';
-import { DEFAULT_REPLAY_BUFFER_LIMITS } from '../../../protocol/wire/replayable-body.js';
+import { assertJsonTextWithinBudget, assertJsonWithinBudget } from '../../../protocol/runtime/input/json.js';
+import type { InputLimitTracker } from '../../../protocol/runtime/input/limits.js';
+import { DEFAULT_REQUEST_REPLAY_LIMITS } from '../../../protocol/wire/replayable-body.js';
 import { apiErrors, FORM_FIELDS_MAX, FORM_PARTS_MAX, formatTooManyFields } from './errors.js';
 import { createBodyParseBudget, getCallerFairShare } from './request-share.js';
 import { JSON_DEPTH_MAX } from './validation.js';
@@ -28,12 +28,12 @@ export async function installBodyParsers(app: FastifyInstance, fileBytesMax: num
   // `readForm` takes every part as a stream and applies the limits in force.
   await app.register(multipart, { limits: { parts: 4 * FORM_PARTS_MAX, fileSize: fileBytesMax } });
   app.removeContentTypeParser(['application/json', 'text/plain']);
-  const addParser = (type: string, decode: (text: string, reader: BodyReader) => unknown) =>
+  const addParser = (type: string, decode: (text: string, reader: LimitedRequestBodyReader) => unknown) =>
     app.addContentTypeParser(type, async (request: FastifyRequest, payload: Readable) => {
-      const reader = new BodyReader(request);
+      const reader = new LimitedRequestBodyReader(request);
       reader.budget.check('bytes', Number(request.headers['content-length'] ?? 0));
       const text = await reader.text(payload);
-      if (text.length <= DEFAULT_REPLAY_BUFFER_LIMITS.eachMax) bufferedBodies.set(request, text);
+      if (text.length <= DEFAULT_REQUEST_REPLAY_LIMITS.eachMax) bufferedBodies.set(request, text);
       return decode(text, reader);
     });
   // Galaxy's clients often send the JSON type without a body.
@@ -51,8 +51,8 @@ export async function installBodyParsers(app: FastifyInstance, fileBytesMax: num
 }
 
 /** Reads a request's body, or the text fields of its multipart form, within the caller's size limits. */
-export class BodyReader {
-  readonly budget: InputBudget;
+export class LimitedRequestBodyReader {
+  readonly budget: InputLimitTracker;
   private bytes = 0;
 
   constructor(private readonly request: FastifyRequest) {
@@ -82,7 +82,7 @@ export class BodyReader {
   json(text: string): Promise<unknown> {
     const { request } = this;
     // Fastify's parser skips a byte order mark, and refuses keys that would change a prototype.
-    checkJsonText(text.trimStart(), this.budget, JSON_DEPTH_MAX);
+    assertJsonTextWithinBudget(text.trimStart(), this.budget, JSON_DEPTH_MAX);
     const parseJson = request.server.getDefaultJsonParser('error', 'error');
     return new Promise((resolve, reject) => {
       parseJson(request, text, (error, value) => (error ? reject(error) : resolve(value)));
@@ -90,12 +90,12 @@ export class BodyReader {
   }
 }
 
-function formFields(text: string, budget: InputBudget): Record<string, unknown> {
+function formFields(text: string, budget: InputLimitTracker): Record<string, unknown> {
   if (text.split('&', FORM_FIELDS_MAX + 1).length > FORM_FIELDS_MAX) {
     throw apiErrors('too-large', { limit: formatTooManyFields(FORM_FIELDS_MAX) });
   }
   const fields = parse(withSpaces(text), '&', '=', { maxKeys: FORM_FIELDS_MAX });
-  checkJsonValue(fields, budget);
+  assertJsonWithinBudget(fields, budget);
   return fields;
 }
 

@@ -1,6 +1,6 @@
 /** Delays each response until the log entries that its request wrote are replicated to a second holder. */
 import type { FastifyInstance, FastifyRequest } from 'fastify';
-import type { WriteConfirmationWaiter } from '../../network/replication/second-holder.js';
+import type { WriteReplicationWaiter } from '../../network/replication/second-holder.js';
 import { isStateChangingRequest } from './auth.js';
 
 /**
@@ -8,7 +8,7 @@ import { isStateChangingRequest } from './auth.js';
  */
 export function installWaitForReplication(
   app: FastifyInstance,
-  secondHolder: Pick<WriteConfirmationWaiter, 'mark' | 'wait'>,
+  secondHolder: Pick<WriteReplicationWaiter, 'mark' | 'wait'>,
 ): void {
   const marks = new WeakMap<FastifyRequest, number>();
   const held = new WeakSet<FastifyRequest>();

@@ -6,7 +6,7 @@
  */
 
 import type { FastifyInstance } from 'fastify';
-import type { RunRequirement } from '../../../protocol/account/needs.js';
+import type { ToolOrDataRequirement } from '../../../protocol/account/needs.js';
 import type { AccountView } from '../../../protocol/account/records.js';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
@@ -22,14 +22,14 @@ import type { OutgoingMailQueue } from '../../accounts/mail/mail.js';
 import type { BroadcastNotifications } from '../../accounts/notifications/broadcasts.js';
 import type { Notifications } from '../../accounts/notifications/notifications.js';
 import type { OpenIdSignIn } from '../../accounts/openid/sign-in.js';
-import type { Collections } from '../../data/collections/collections.js';
-import type { Checksums } from '../../data/datasets/checksums.js';
+import type { DatasetCollectionService } from '../../data/collections/collections.js';
+import type { DatasetChecksumService } from '../../data/datasets/checksums.js';
 import type { Datasets } from '../../data/datasets/datasets.js';
-import type { GenomeBuilds } from '../../data/datasets/genome-builds.js';
+import type { CustomGenomeBuilds } from '../../data/datasets/genome-builds.js';
 import type { Histories } from '../../data/histories/histories.js';
 import type { LandingRequests } from '../../data/landings/landings.js';
-import type { Libraries } from '../../data/libraries/libraries.js';
-import type { Pages } from '../../data/pages/pages.js';
+import type { DataLibraryService } from '../../data/libraries/libraries.js';
+import type { GalaxyPageService } from '../../data/pages/pages.js';
 import type { Tours } from '../../data/tours/tours.js';
 import type { Uploads } from '../../data/uploads/uploads.js';
 import type { SavedVisualizations } from '../../data/visualizations/saved.js';
@@ -38,9 +38,9 @@ import type { Datatypes } from '../../formats/datatypes/datatypes.js';
 import type { InteractiveTools } from '../../jobs/interactive/interactive-tools.js';
 import type { JobService } from '../../jobs/job.js';
 import type { JobEmailNotifier } from '../../jobs/notices.js';
-import type { ToolRequests } from '../../jobs/submit/tool-requests.js';
+import type { ToolRunRequestService } from '../../jobs/submit/tool-requests.js';
 import type { NodeOptions } from '../../options.js';
-import type { DataLocationDescriber } from '../../status/user-copies.js';
+import type { UserDataLocationDescriber } from '../../status/user-copies.js';
 import type { DataTables } from '../../toolbox/data-tables/data-tables.js';
 import type { ToolShedInstallService } from '../../toolbox/shed/shed-service.js';
 import type { Toolbox } from '../../toolbox/tool.js';
@@ -59,9 +59,9 @@ export interface ApiDeps {
   /** Returns the configured base URL for external links, such as in e-mail. Never derived from a request. */
   siteUrl: () => string;
   /** Moves a hosted account back to the user's own node if only that node has the needed tools; see seek-tools.ts. */
-  seekTools?: (account: string, needs: readonly RunRequirement[]) => Promise<void>;
+  seekTools?: (account: string, needs: readonly ToolOrDataRequirement[]) => Promise<void>;
   /** Returns the names of the other online nodes that have all the tools and data in `needs`. */
-  namesOfNodesWith?: (needs: readonly RunRequirement[], signal: AbortSignal) => Promise<string[]>;
+  namesOfNodesWith?: (needs: readonly ToolOrDataRequirement[], signal: AbortSignal) => Promise<string[]>;
   /** Name and PeerId of this node, sent in the `X-Galaxy-Node` header of every response. */
   identity: { name: string; peerId: string };
   accounts: Accounts;
@@ -77,12 +77,12 @@ export interface ApiDeps {
   mail: Pick<OutgoingMailQueue, 'isOn' | 'send'>;
   histories: Histories;
   datasets: Datasets;
-  checksums: Checksums;
-  userCopies?: Pick<DataLocationDescriber, 'storage'> | undefined;
-  collections: Collections;
+  checksums: DatasetChecksumService;
+  userCopies?: Pick<UserDataLocationDescriber, 'storage'> | undefined;
+  collections: DatasetCollectionService;
   uploads: Uploads;
   datatypes: Datatypes;
-  genomeBuilds: GenomeBuilds;
+  genomeBuilds: CustomGenomeBuilds;
   toolbox: Toolbox;
   userTools: UserTools;
   dynamicTools: Pick<DynamicTools, 'list' | 'get' | 'create' | 'deactivate'>;
@@ -92,15 +92,15 @@ export interface ApiDeps {
   jobs: JobService;
   /** The interactive tools service. Undefined if interactive tools are disabled. */
   interactive?: InteractiveTools | undefined;
-  toolRequests: ToolRequests;
+  toolRequests: ToolRunRequestService;
   landings: LandingRequests;
   invocations: Invocations;
   workflowNeeds?: Pick<WorkflowRequirementPinner, 'pin'>;
   scheduler?: Pick<InvocationScheduler, 'whyWaiting'>;
   notices: Pick<JobEmailNotifier, 'ask'>;
-  pages: Pages;
+  pages: GalaxyPageService;
   workflows: Workflows;
-  libraries: Libraries;
+  libraries: DataLibraryService;
   blobs: BlobStore;
   savedVisualizations: SavedVisualizations;
   tours: Pick<Tours, 'list' | 'get' | 'reload'>;
@@ -132,7 +132,7 @@ export interface ApiCaller {
   links?: ReadonlySet<string> | undefined;
 }
 
-export type Routes<K extends keyof ApiDeps> = (app: FastifyInstance, deps: Pick<ApiDeps, K>) => void;
+export type ApiRouteRegistrar<K extends keyof ApiDeps> = (app: FastifyInstance, deps: Pick<ApiDeps, K>) => void;
 
 declare module 'fastify' {
   interface FastifyRequest {

@@ -4,9 +4,9 @@
  */
 
 import type { FastifyRequest } from 'fastify';
-import { checkJsonValue, parseUserJson } from '../../../protocol/runtime/input/json.js';
+import { assertJsonWithinBudget, parseUserJson } from '../../../protocol/runtime/input/json.js';
 import type { UploadedFile, Uploads } from '../../data/uploads/uploads.js';
-import { BodyReader } from './bodies.js';
+import { LimitedRequestBodyReader } from './bodies.js';
 import { apiErrors, FORM_PARTS_MAX, formatTooManyFields, TOO_MANY_FILES_REASON } from './errors.js';
 import { getCallerFairShare } from './request-share.js';
 import { JSON_DEPTH_MAX } from './validation.js';
@@ -40,7 +40,7 @@ export async function readForm(
     return { fields: body as Record<string, unknown>, files };
   }
   const fields: Record<string, unknown> = Object.create(null) as Record<string, unknown>;
-  const reader = new BodyReader(request);
+  const reader = new LimitedRequestBodyReader(request);
   const count = { fields: 0, files: 0 };
   try {
     for await (const part of request.files(ALL_PARTS_AS_STREAMS)) {
@@ -56,7 +56,7 @@ export async function readForm(
       if (++count.fields > FORM_PARTS_MAX) throw apiErrors('too-large', { limit: formatTooManyFields(FORM_PARTS_MAX) });
       const text = await reader.text(part.file);
       const isJson = mimetype.startsWith('application/json');
-      if (!isJson) checkJsonValue({ [name]: text }, reader.budget);
+      if (!isJson) assertJsonWithinBudget({ [name]: text }, reader.budget);
       fields[name] = isJson ? await reader.json(text) : text;
     }
     await getCallerFairShare(request).turn();

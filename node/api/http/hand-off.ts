@@ -11,10 +11,10 @@
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import { issueReturnUrlToken, SIGN_IN_HAND_OFF_PATH } from '../../../protocol/trust/return-url.js';
-import { TOKEN_CHARS_MAX } from '../../../protocol/trust/signed.js';
+import { SIGNED_TOKEN_CHARS_MAX } from '../../../protocol/trust/signed.js';
 import { cookieOptions } from './auth.js';
 import { isPageLoad, toSafeRedirectPath } from './moved.js';
-import type { ApiContext, RouteFile } from './route-file.js';
+import type { ApiRouteDepsAndOptions, ApiRouteModuleInstaller } from './route-file.js';
 import { parseRequestInput } from './validation.js';
 
 /** Cookie that holds the sign-in hand-off token. */
@@ -32,8 +32,8 @@ const query = z.object({
   state: z.string().regex(/^[0-9a-f]{64}$/),
 });
 
-type HandOffDeps = Pick<ApiContext, 'options' | 'clock'> & {
-  server: Pick<ApiContext['server'], 'networkUrl' | 'signer'>;
+type HandOffDeps = Pick<ApiRouteDepsAndOptions, 'options' | 'clock'> & {
+  server: Pick<ApiRouteDepsAndOptions['server'], 'networkUrl' | 'signer'>;
 };
 
 /**
@@ -48,7 +48,7 @@ export function beginSignInHandOff(
   handOff: string,
   to: string,
 ): { url: string; plain: boolean } | undefined {
-  if (handOff.length > Math.min(COOKIE_CHARS_MAX, TOKEN_CHARS_MAX)) return undefined;
+  if (handOff.length > Math.min(COOKIE_CHARS_MAX, SIGNED_TOKEN_CHARS_MAX)) return undefined;
   const url = buildHandOffUrl(request, deps, to);
   if (url === undefined) return undefined;
   reply.setCookie(HAND_OFF_COOKIE, handOff, {
@@ -86,7 +86,7 @@ export function installSignInHandOff(app: FastifyInstance, deps: HandOffDeps): v
 }
 
 /** The route to which the network's address returns the browser during a sign-in hand-off. */
-export const signInHandOffRoutes: RouteFile = (app, { options, identity, server }) => {
+export const signInHandOffRoutes: ApiRouteModuleInstaller = (app, { options, identity, server }) => {
   app.get(SIGN_IN_HAND_OFF_PATH, { exposeHeadRoute: false, config: { public: true } }, async (request, reply) => {
     const params = parseRequestInput(query, request.query);
     const to = toSafeRedirectPath(params.to);

@@ -5,12 +5,12 @@ import { booleanParam, integerParam, stringListParam } from './validation.js';
 /** The largest `limit` that a client may request in a list query. */
 const ROWS_MAX = 100_000;
 
-export const pagingParams = {
+export const pagingQuerySchemas = {
   limit: integerParam({ min: 0, max: ROWS_MAX }).optional(),
   offset: integerParam({ min: 0, max: Number.MAX_SAFE_INTEGER }).optional(),
 };
 
-export const filterParams = {
+export const listFilterQuerySchemas = {
   q: stringListParam.optional(),
   qv: stringListParam.optional(),
   order: z.string().max(500).optional(),

@@ -3,20 +3,20 @@ import type { Socket } from 'node:net';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import { getClientIpOrSubnet } from '../../../protocol/runtime/addresses.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
-import { InputBudget } from '../../../protocol/runtime/input/limits.js';
+import { InputLimitTracker } from '../../../protocol/runtime/input/limits.js';
 import {
-  type CallerResourceShare,
-  FairShareScheduler,
-  UNLIMITED_RESOURCE_SHARE,
+  type ApiCallerCpuAndMemoryShare,
+  ApiCallerFairShareScheduler,
+  UNLIMITED_CPU_AND_MEMORY_SHARE,
 } from '../../../protocol/runtime/input/shares.js';
 import { isAnonymousCaller } from './auth.js';
 
-const requestShares = new WeakMap<FastifyRequest, CallerResourceShare>();
+const requestShares = new WeakMap<FastifyRequest, ApiCallerCpuAndMemoryShare>();
 const openResponses = new WeakMap<Socket, Set<() => void>>();
 
 /** Installs per-caller fair scheduling of requests. Call after `installAuth` and before adding routes. */
 export function installFairScheduling(app: FastifyInstance, clock: Clock): void {
-  const shares = new FairShareScheduler({ clock });
+  const shares = new ApiCallerFairShareScheduler({ clock });
   const handlerResults = new WeakMap<FastifyRequest, Promise<unknown>>();
   app.addHook('onRequest', (request, { raw }, done) => {
     const share = shares.open(callerName(request));
@@ -64,12 +64,15 @@ function finishResponses(this: Socket): void {
   for (const finish of openResponses.get(this) ?? []) finish();
 }
 
-export function getCallerFairShare(request: FastifyRequest): CallerResourceShare {
-  return requestShares.get(request) ?? UNLIMITED_RESOURCE_SHARE;
+export function getCallerFairShare(request: FastifyRequest): ApiCallerCpuAndMemoryShare {
+  return requestShares.get(request) ?? UNLIMITED_CPU_AND_MEMORY_SHARE;
 }
 
-export function createBodyParseBudget({ caller }: FastifyRequest): InputBudget {
-  return new InputBudget(caller && isAnonymousCaller(caller) ? 'anonymous' : 'request', 'The body of the request');
+export function createBodyParseBudget({ caller }: FastifyRequest): InputLimitTracker {
+  return new InputLimitTracker(
+    caller && isAnonymousCaller(caller) ? 'anonymous' : 'request',
+    'The body of the request',
+  );
 }
 
 /** Returns the caller's fair-share key. Anonymous users are keyed by IP address, because new sessions cost nothing. */

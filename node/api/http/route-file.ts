@@ -1,12 +1,12 @@
 /** Types shared by the API server, the route list and the route modules. */
 
 import type { FastifyInstance } from 'fastify';
-import type { MonitorHttpHooks } from '../../../protocol/ops/monitor/monitor.js';
+import type { HealthAndMetricsHttpHooks } from '../../../protocol/ops/monitor/monitor.js';
 import type { HttpConnectionLimits } from '../../../protocol/runtime/http/connection-limiter.js';
 import type { Signer } from '../../../protocol/trust/identity.js';
 import type { RequestProxyServices } from '../../network/failover/fallback-router.js';
-import type { MissingItemExplainer } from '../../network/homes/waiting-ids.js';
-import type { WriteConfirmationWaiter } from '../../network/replication/second-holder.js';
+import type { UnreachableNodeItemDetector } from '../../network/homes/waiting-ids.js';
+import type { WriteReplicationWaiter } from '../../network/replication/second-holder.js';
 import type { AuthOptions } from './auth.js';
 import type { ApiDeps } from './context.js';
 
@@ -29,18 +29,18 @@ export interface ApiServerOptions extends AuthOptions {
   /** Resolves when startup is complete. Requests wait for it, because the server listens before all services are up. */
   opening?: Promise<void>;
   /** Answers /healthz, /readyz and /metrics. */
-  monitor?: MonitorHttpHooks | undefined;
+  monitor?: HealthAndMetricsHttpHooks | undefined;
   /** Delays responses until their writes are replicated to a second holder. If omitted, responses do not wait. */
-  secondHolder?: Pick<WriteConfirmationWaiter, 'mark' | 'wait' | 'noteUpload'> | undefined;
+  secondHolder?: Pick<WriteReplicationWaiter, 'mark' | 'wait' | 'noteUpload'> | undefined;
   /** Explains errors for ids whose data is still only on an unreachable node. Undefined on a standalone node. */
-  waitingIds?: () => Pick<MissingItemExplainer, 'explain'> | undefined;
-  /** Additional route modules to register besides `ROUTE_FILES`. */
-  routes?: readonly RouteFile[];
+  waitingIds?: () => Pick<UnreachableNodeItemDetector, 'explain'> | undefined;
+  /** Additional route modules to register besides `API_ROUTE_MODULES`. */
+  routes?: readonly ApiRouteModuleInstaller[];
 }
 
 /** The dependencies and server options passed to each route module. */
-export interface ApiContext extends ApiDeps {
+export interface ApiRouteDepsAndOptions extends ApiDeps {
   server: ApiServerOptions;
 }
 
-export type RouteFile = (app: FastifyInstance, context: ApiContext) => void;
+export type ApiRouteModuleInstaller = (app: FastifyInstance, context: ApiRouteDepsAndOptions) => void;

@@ -4,7 +4,7 @@
  * repeats the request there.
  */
 import type { FastifyRequest } from 'fastify';
-import type { RunRequirement } from '../../../protocol/account/needs.js';
+import type { ToolOrDataRequirement } from '../../../protocol/account/needs.js';
 import { parseShedToolId } from '../../toolbox/tool-address.js';
 import type { WorkflowDefinition } from '../../workflows/definition.js';
 import type { ApiDeps } from './context.js';
@@ -22,7 +22,7 @@ export async function failBackIfToolsMissing(
   tools: readonly NamedTool[],
 ): Promise<void> {
   if (caller.account === undefined) return;
-  const lacking = tools.flatMap(({ id, version: named }): RunRequirement[] => {
+  const lacking = tools.flatMap(({ id, version: named }): ToolOrDataRequirement[] => {
     const version = named && named !== 'latest' ? named : undefined;
     const tool = deps.toolbox.tool(id, version);
     if (tool !== undefined && deps.toolbox.lacks?.(tool) === undefined) return [];
@@ -36,7 +36,7 @@ export async function failBackIfToolsMissing(
 /** A sentence, without its full stop, that tells a user which other nodes have a tool. */
 export async function describeToolLocations(
   deps: Pick<ApiDeps, 'namesOfNodesWith'>,
-  need: RunRequirement,
+  need: ToolOrDataRequirement,
   signal: AbortSignal,
 ): Promise<string> {
   const names = (await deps.namesOfNodesWith?.([need], signal)) ?? [];

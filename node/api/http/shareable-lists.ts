@@ -7,7 +7,7 @@ import {
   type VisualizationRecord,
   type WorkflowRecord,
 } from '../../../protocol/account/records.js';
-import type { RecordWithOwner } from '../../data/sharing/owners.js';
+import type { ShareableItemWithOwner } from '../../data/sharing/owners.js';
 import type { ShareableItems } from '../../data/sharing/shareables.js';
 import type { ApiCaller } from './context.js';
 import { apiErrors } from './errors.js';
@@ -31,7 +31,7 @@ export async function listVisibleShareables<K extends ShareableItemKind>(
   if (user !== undefined && user !== caller.account && !caller.admin) throw apiErrors('admin-needed');
   const own = caller.view && (show_own || (!show_published && !show_shared)) ? [caller.view] : [];
   const isPart = own.length > 0;
-  const others: RecordWithOwner<K>[] = [
+  const others: ShareableItemWithOwner<K>[] = [
     ...(show_published ? await items.published(caller, { isPart }) : []),
     ...(show_shared && caller.account !== undefined
       ? await items.sharedWith(caller.account, { isPart: isPart || show_published })

@@ -5,7 +5,7 @@ import { normalizeTag } from '../../data/datasets/tag-text.js';
 const TAG_CHARS_MAX = 255;
 export const TAGS_MAX = 200;
 
-export const requestTagsSchema = z
+export const normalizedTagListSchema = z
   .array(z.string().max(TAG_CHARS_MAX))
   .max(TAGS_MAX)
   .transform((tags, context) => {

@@ -1,22 +1,22 @@
 /** /api/entry_points: the web servers of a user's own interactive tools. */
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
-import { interactiveErrors } from '../../jobs/interactive/errors.js';
+import { interactiveToolErrors } from '../../jobs/interactive/errors.js';
 import type { InteractiveEntryPoint, InteractiveTools } from '../../jobs/interactive/interactive-tools.js';
 import { requireUserOrAnonymousAccount } from '../http/auth.js';
-import type { Routes } from '../http/context.js';
+import type { ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { booleanParam, entityId, entityIdParam, parseRequestInput } from '../http/validation.js';
 import { formatGalaxyTime } from '../serializers/time.js';
 
 const listQuery = z.object({ running: booleanParam.optional(), job_id: entityId.optional() });
 
-export const interactiveEntryPointRoutes: Routes<'interactive'> = (app, { interactive }) => {
+export const interactiveEntryPointRoutes: ApiRouteRegistrar<'interactive'> = (app, { interactive }) => {
   const requireEntryPoint = (request: FastifyRequest) => {
     const { account, view } = requireUserOrAnonymousAccount(request);
     const id = entityIdParam(request.params);
     const entry = interactive?.open(view).find((one) => one.id === id);
-    if (interactive === undefined || entry === undefined) throw interactiveErrors('unknown');
+    if (interactive === undefined || entry === undefined) throw interactiveToolErrors('unknown');
     return { account, entry, tools: interactive };
   };
 

@@ -10,12 +10,12 @@ import {
   INTERACTIVE_TOOL_PATH_ROOT,
   parseEntryPointUrl,
 } from '../../jobs/interactive/addresses.js';
-import { interactiveErrors } from '../../jobs/interactive/errors.js';
+import { interactiveToolErrors } from '../../jobs/interactive/errors.js';
 import {
   filterHeadersForBrowser,
   filterHeadersForTool,
-  rewritePathForTool,
-  type ToolProxyRoute,
+  type InteractiveToolProxyRoute,
+  rewriteInteractiveToolUrlPath,
 } from '../../jobs/interactive/proxy-headers.js';
 import { type AuthDeps, type AuthOptions, rejectCrossSiteRequest, requireAccount } from '../http/auth.js';
 import type { ApiDeps } from '../http/context.js';
@@ -34,7 +34,7 @@ export function interactiveProxyRoutes(app: FastifyInstance, deps: ProxyDeps): v
   const isWebSocketRequest = interactive === undefined ? () => false : routeWebSockets(app, INTERACTIVE_TOOL_PATH_ROOT);
   const serve = async (request: FastifyRequest, reply: FastifyReply) => {
     const address = parseEntryPointUrl(request.url);
-    if (interactive === undefined || address === undefined) throw interactiveErrors('unknown');
+    if (interactive === undefined || address === undefined) throw interactiveToolErrors('unknown');
     const { view } = requireOwner(request);
     const isWebSocket = isWebSocketRequest(request.raw);
     // A WebSocket handshake is a GET, which skips the CSRF check, so check its origin explicitly.
@@ -44,11 +44,11 @@ export function interactiveProxyRoutes(app: FastifyInstance, deps: ProxyDeps): v
     // Redirect to add the trailing slash, which the tool's relative links need.
     if (!address.rest.startsWith('/')) return reply.redirect(`${prefix}/${address.rest}`, 307);
     const way = { prefix, point: entry.point, origin: getRequestBaseUrl(request, options.publicUrl) };
-    const path = rewritePathForTool(address.rest, way);
+    const path = rewriteInteractiveToolUrlPath(address.rest, way);
     const socket = await interactive.connect(entry);
     await proxyToTool(request, reply, { socket, way, path, isWebSocket }).catch((cause: unknown) => {
       socket.destroy();
-      throw interactiveErrors(
+      throw interactiveToolErrors(
         'not-ready',
         { reason: 'it accepted the connection but sent no HTTP response' },
         { cause },
@@ -67,7 +67,7 @@ export function interactiveProxyRoutes(app: FastifyInstance, deps: ProxyDeps): v
 function requireOwner(request: FastifyRequest) {
   const owner = requireAccount(request);
   const named = request.headers['run-as'] ?? (request.query as Record<string, unknown>).run_as;
-  if (owner.isActing || (owner.via !== 'session' && named)) throw interactiveErrors('owner-only');
+  if (owner.isActing || (owner.via !== 'session' && named)) throw interactiveToolErrors('owner-only');
   return owner;
 }
 
@@ -75,7 +75,12 @@ function requireOwner(request: FastifyRequest) {
 function proxyToTool(
   { raw }: FastifyRequest,
   reply: FastifyReply,
-  { socket, way, path, isWebSocket }: { socket: Socket; way: ToolProxyRoute; path: string; isWebSocket: boolean },
+  {
+    socket,
+    way,
+    path,
+    isWebSocket,
+  }: { socket: Socket; way: InteractiveToolProxyRoute; path: string; isWebSocket: boolean },
 ): Promise<void> {
   return new Promise((resolve, reject) => {
     if (raw.socket.destroyed) throw new Error('the client disconnected');

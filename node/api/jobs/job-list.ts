@@ -11,16 +11,16 @@ import { shortToolId } from '../../toolbox/tool-address.js';
 import type { Invocations } from '../../workflows/invocations/invocations.js';
 import { getAllInvocationJobs } from '../../workflows/invocations/progress.js';
 import { requireAccountOrMasterKey } from '../http/auth.js';
-import type { ApiCaller, Routes } from '../http/context.js';
+import type { ApiCaller, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { LazyJsonList } from '../http/long-json.js';
-import { pagingParams } from '../http/queries.js';
+import { pagingQuerySchemas } from '../http/queries.js';
 import { booleanParam, entityId, parseRequestInput, stringListParam } from '../http/validation.js';
-import { getApiJobState, type JobWithContext, jobSummary, serializeAdminJobRow } from '../serializers/job.js';
+import { getApiJobState, type JobWithContext, serializeAdminJobRow, serializeJobSummary } from '../serializers/job.js';
 import { iterateVisibleAccountViews } from '../users/users.js';
 
 const listQuery = z.object({
-  ...pagingParams,
+  ...pagingQuerySchemas,
   state: stringListParam.optional(),
   tool_id: stringListParam.optional(),
   tool_id_like: stringListParam.optional(),
@@ -44,7 +44,10 @@ const JOBS_DEFAULT = 500;
 const OPEN_STATES: ReadonlySet<string> = new Set(['new', 'waiting', 'upload', 'queued', 'running', 'paused']);
 const DAY_MS = 24 * 60 * 60 * 1000;
 
-export const jobListRoutes: Routes<'jobs' | 'accounts' | 'invocations'> = (app, { jobs, accounts, invocations }) => {
+export const jobListRoutes: ApiRouteRegistrar<'jobs' | 'accounts' | 'invocations'> = (
+  app,
+  { jobs, accounts, invocations },
+) => {
   app.get('/api/jobs', async (request) => {
     const caller = requireAccountOrMasterKey(request);
     const query = parseRequestInput(listQuery, request.query);
@@ -93,7 +96,7 @@ export const jobListRoutes: Routes<'jobs' | 'accounts' | 'invocations'> = (app, 
       found = (await slices.sorted(found, order)).slice(0, offset + limit);
     }
     return new LazyJsonList(applyOffsetAndLimit(await slices.sorted(found, order), offset, limit), (facts) => ({
-      ...(isFull ? serializeAdminJobRow(facts) : jobSummary(facts)),
+      ...(isFull ? serializeAdminJobRow(facts) : serializeJobSummary(facts)),
       ...(query.user_details || isFull
         ? { user_email: facts.view.get('account', facts.view.account)?.email ?? null }
         : {}),

@@ -6,13 +6,13 @@
 import { Readable } from 'node:stream';
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
-import { describeRunRequirement, type RunRequirement } from '../../../protocol/account/needs.js';
+import { describeToolOrDataRequirement, type ToolOrDataRequirement } from '../../../protocol/account/needs.js';
 import type { AccountView } from '../../../protocol/account/records.js';
 import { findJobsByTool } from '../../data/datasets/job-queries.js';
 import { TERMINAL_JOB_STATES } from '../../data/datasets/job-state.js';
 import {
+  areAllJobOutputsUndeleted,
   hasMatchingUnchangedInputs,
-  hasUndeletedOutputs,
   normalizeJobInputs,
 } from '../../data/datasets/same-inputs.js';
 import { buildRerunParams, chooseRerunHistory } from '../../data/provenance/job-views.js';
@@ -23,7 +23,7 @@ import { createToolContext, preloadFormOptions } from '../../jobs/submit/tool-co
 import { shortToolId } from '../../toolbox/tool-address.js';
 import { createDisconnectSignal } from '../datasets/display.js';
 import { requireAccountOrMasterKey, requireUserOrAnonymousAccount } from '../http/auth.js';
-import type { Routes } from '../http/context.js';
+import type { ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { parseJsonField } from '../http/form-body.js';
 import { describeToolLocations, failBackIfToolsMissing } from '../http/seek-tools.js';
@@ -35,10 +35,10 @@ import {
   getApiJobState,
   getDisplayedStderr,
   type JobWithContext,
-  jobDetails,
-  jobMetrics,
   listJobInputs,
   serializeFullJob,
+  serializeJobDetails,
+  serializeJobMetrics,
   serializeJobWaitInfo,
 } from '../serializers/job.js';
 
@@ -81,7 +81,7 @@ type Uses =
   | 'seekTools'
   | 'namesOfNodesWith';
 
-export const jobRoutes: Routes<Uses> = (app, deps) => {
+export const jobRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   const { histories, jobs, toolbox, datasets, mail, options, siteUrl, clock } = deps;
   const factsOf = (view: AccountView, id: string): JobWithContext => {
     const record = view.get('job', id);
@@ -129,16 +129,18 @@ export const jobRoutes: Routes<Uses> = (app, deps) => {
     const same = await findJobsByTool(view, tools, (record) => {
       const state = getApiJobState({ record, local: jobs.local(record.id) });
       const fits = states ? states.includes(state) : !['error', 'failed', 'deleted', 'paused'].includes(state);
-      return fits && hasUndeletedOutputs(view, record) && hasMatchingUnchangedInputs(view, record, wanted);
+      return fits && areAllJobOutputsUndeleted(view, record) && hasMatchingUnchangedInputs(view, record, wanted);
     });
-    return same.slice(0, SEARCH_HITS_MAX).map((record) => jobDetails({ view, record, local: jobs.local(record.id) }));
+    return same
+      .slice(0, SEARCH_HITS_MAX)
+      .map((record) => serializeJobDetails({ view, record, local: jobs.local(record.id) }));
   });
 
   app.get('/api/jobs/:id', async (request) => {
     const { full } = parseRequestInput(showQuery, request.query);
     const found = await facts(request);
     const shown = {
-      ...(full ? serializeFullJob(found) : jobDetails(found)),
+      ...(full ? serializeFullJob(found) : serializeJobDetails(found)),
       ...serializeJobWaitInfo(found, jobs.prospect?.(found.record.id)),
     };
     const { account, admin } = request.caller;
@@ -172,7 +174,7 @@ export const jobRoutes: Routes<Uses> = (app, deps) => {
   });
 
   app.get('/api/jobs/:id/metrics', async (request) =>
-    jobMetrics((await facts(request)).record, { distinct: isWebClient(request) }),
+    serializeJobMetrics((await facts(request)).record, { distinct: isWebClient(request) }),
   );
 
   app.get('/api/jobs/:id/parameters_display', async (request) => {
@@ -243,12 +245,12 @@ export const jobRoutes: Routes<Uses> = (app, deps) => {
 
   app.get('/api/jobs/:id/build_for_rerun', async (request, reply) => {
     const { view: owner, record } = await facts(request);
-    const used = { kind: 'tool', id: record.tool, version: record.toolVersion } satisfies RunRequirement;
+    const used = { kind: 'tool', id: record.tool, version: record.toolVersion } satisfies ToolOrDataRequirement;
     await failBackIfToolsMissing(deps, request, [used]);
     const tool = findToolForJob(toolbox, record);
     if (tool === undefined) {
       const where = await describeToolLocations(deps, used, createDisconnectSignal(reply));
-      throw apiErrors('tool-elsewhere', { tool: describeRunRequirement(used), node: deps.identity.name, where });
+      throw apiErrors('tool-elsewhere', { tool: describeToolOrDataRequirement(used), node: deps.identity.name, where });
     }
     if (tool.action === 'internal') {
       throw apiErrors('bad-parameter', {

@@ -6,16 +6,20 @@
 
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
-import type { ItemWithPermissions, Libraries, LibraryWithView } from '../../data/libraries/libraries.js';
+import type {
+  DataLibraryService,
+  ItemWithPermissions,
+  LibraryWithAccountView,
+} from '../../data/libraries/libraries.js';
 import { unescapeActiveMarkup } from '../../formats/markup/inert-text.js';
 import { createDisconnectSignal } from '../datasets/display.js';
 import {
   type HistoryImportDepKeys,
   loadModelStoreFromBody,
-  modelStoreBodySchema,
+  modelStoreImportRequestSchema,
 } from '../histories/history-import.js';
 import { requireAccount, requireAdmin, requireAuthenticated } from '../http/auth.js';
-import type { ApiCaller, Routes } from '../http/context.js';
+import type { ApiCaller, ApiRouteRegistrar } from '../http/context.js';
 import { getCallerFairShare } from '../http/request-share.js';
 import { booleanParam, entityIdParam, parseRequestInput } from '../http/validation.js';
 import { type LibraryItemRights, libraryLegacySummary, librarySummary } from '../serializers/library.js';
@@ -26,9 +30,9 @@ const creation = z.object({ name: z.string().max(1024), description: text, synop
 const change = creation.partial().extend({ name: z.string().max(1024).nullish() });
 export const undeleteFlagSchema = z.object({ undelete: booleanParam.nullish() });
 
-export const libraryRoutes: Routes<'libraries' | HistoryImportDepKeys> = (app, deps) => {
+export const libraryRoutes: ApiRouteRegistrar<'libraries' | HistoryImportDepKeys> = (app, deps) => {
   const { libraries, accounts, clock } = deps;
-  const summary = (caller: ApiCaller, owned: LibraryWithView) =>
+  const summary = (caller: ApiCaller, owned: LibraryWithAccountView) =>
     librarySummary(owned, getLibraryItemRights(libraries, caller, owned, owned.library), clock.now());
   const one = (request: FastifyRequest) => libraries.get(request.caller, entityIdParam(request.params));
 
@@ -64,7 +68,7 @@ export const libraryRoutes: Routes<'libraries' | HistoryImportDepKeys> = (app, d
 
   app.post('/api/libraries/from_store', async (request, reply) => {
     const caller = await creator(request);
-    const body = parseRequestInput(modelStoreBodySchema, request.body);
+    const body = parseRequestInput(modelStoreImportRequestSchema, request.body);
     const store = await loadModelStoreFromBody(
       deps,
       caller,
@@ -98,7 +102,7 @@ export const libraryRoutes: Routes<'libraries' | HistoryImportDepKeys> = (app, d
     return summary(caller, await libraries.update(caller, await one(request), { deleted: !undelete }));
   });
 
-  const permissions = ({ view, library }: LibraryWithView) => ({
+  const permissions = ({ view, library }: LibraryWithAccountView) => ({
     access_library_role_list: toRoleNameIdPairs(accounts, view, library.access),
     modify_library_role_list: toRoleNameIdPairs(accounts, view, library.modify),
     manage_library_role_list: toRoleNameIdPairs(accounts, view, library.manage),
@@ -124,9 +128,9 @@ export const libraryRoutes: Routes<'libraries' | HistoryImportDepKeys> = (app, d
 };
 
 export function getLibraryItemRights(
-  libraries: Libraries,
+  libraries: DataLibraryService,
   caller: ApiCaller,
-  { view }: Pick<LibraryWithView, 'view'>,
+  { view }: Pick<LibraryWithAccountView, 'view'>,
   item: ItemWithPermissions,
 ): LibraryItemRights {
   return {

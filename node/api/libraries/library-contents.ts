@@ -3,19 +3,19 @@ import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { LibraryFolderRecord } from '../../../protocol/account/records.js';
 import { getLinkedFilePath } from '../../data/file-sources/linked-files.js';
-import { groupFoldersByParent, type LibraryFolderWithView } from '../../data/libraries/libraries.js';
+import { groupFoldersByParent, type LibraryFolderWithAccountView } from '../../data/libraries/libraries.js';
 import type { UploadedFile } from '../../data/uploads/uploads.js';
 import { getUploadLinkUri, getUploadSourceNode } from '../../jobs/submit/submission.js';
 import type { PlannedUploadItem } from '../../jobs/upload/planned-item.js';
 import { createLibraryCollection, newCollectionSchema } from '../datasets/collections.js';
 import { requireAccount, requireAuthenticated } from '../http/auth.js';
-import type { ApiCaller, ApiDeps, Routes } from '../http/context.js';
+import type { ApiCaller, ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { parseJsonField, readForm, releaseUploadedFiles } from '../http/form-body.js';
-import { requestTagsSchema } from '../http/tag-texts.js';
+import { normalizedTagListSchema } from '../http/tag-texts.js';
 import { booleanParam, entityIdParam, parseRequestInput } from '../http/validation.js';
-import { serializeLibraryDataset, toApiFolderId } from '../serializers/library.js';
+import { serializeLibraryDataset, toApiLibraryFolderId } from '../serializers/library.js';
 import { linkDataOnlySchema } from '../uploads/fetch-request.js';
-import type { ServerFile } from '../uploads/server-files.js';
+import type { FileSourceFileToUpload } from '../uploads/server-files.js';
 import { planLegacyUpload } from '../uploads/upload-form.js';
 import { resolveUploadItems, submitUpload, type UploadDepKeys } from '../uploads/uploads.js';
 import { getDatatypeClassName, getLibraryDatasetEditor } from './library-datasets.js';
@@ -33,8 +33,8 @@ const tagList = z
   .string()
   .max(10_000)
   .transform((text) => text.split(','))
-  .pipe(requestTagsSchema)
-  .or(requestTagsSchema);
+  .pipe(normalizedTagListSchema)
+  .or(normalizedTagListSchema);
 const creation = z.object({
   create_type: z.enum(['file', 'folder', 'collection']),
   folder_id: z.string().max(64),
@@ -55,7 +55,7 @@ const deletion = z.object({ purged: booleanParam.nullish(), purge: booleanParam.
 /** Maximum number of items in a recursive listing. Larger libraries must be listed folder by folder. */
 const ITEMS_MAX = 100_000;
 
-export const libraryContentsRoutes: Routes<Uses> = (app, deps) => {
+export const libraryContentsRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   const { libraries, datasets } = deps;
   const url = (library: string, id: string) => `/api/libraries/${library}/contents/${id}`;
 
@@ -68,7 +68,7 @@ export const libraryContentsRoutes: Routes<Uses> = (app, deps) => {
       if (found.length < ITEMS_MAX) found.push({ id, type, name, url: url(library.id, id) });
     };
     const walk = (folder: Pick<LibraryFolderRecord, 'id'>, path: string) => {
-      add('folder', toApiFolderId(folder.id), path || '/');
+      add('folder', toApiLibraryFolderId(folder.id), path || '/');
       for (const inner of children.get(folder.id) ?? []) if (!inner.deleted) walk(inner, `${path}/${inner.name}`);
       for (const dataset of view.items(folder.id).datasets) {
         if (!dataset.deleted && libraries.mayRead(caller, view, dataset)) {
@@ -95,7 +95,7 @@ export const libraryContentsRoutes: Routes<Uses> = (app, deps) => {
       if (body.create_type === 'folder') {
         const given = { name: body.name ?? '', description: body.description ?? undefined };
         const created = (await libraries.createFolder(caller, folder, given)).folder;
-        const id = toApiFolderId(created.id);
+        const id = toApiLibraryFolderId(created.id);
         return [{ id, name: created.name, url: url(library.id, id) }];
       }
       if (body.create_type === 'collection') {
@@ -165,7 +165,7 @@ interface Request {
 async function uploadInto(
   deps: Pick<ApiDeps, Uses>,
   caller: ApiCaller & { account: string },
-  place: LibraryFolderWithView,
+  place: LibraryFolderWithAccountView,
   { body, fields, files }: Request,
 ) {
   const tags = parseRequestInput(tagList, parseJsonField(fields.tags, 'tags') ?? []);
@@ -189,7 +189,7 @@ async function uploadInto(
   return submitUpload(deps, owner, { history: place.folder.id, tool: 'upload1', items }, files);
 }
 
-function plannedFrom({ uri, name }: ServerFile, body: Request['body']): PlannedUploadItem {
+function plannedFrom({ uri, name }: FileSourceFileToUpload, body: Request['body']): PlannedUploadItem {
   const { file_type, dbkey, link_data_only: link } = body;
   return {
     ...(link == null ? {} : { link }),

@@ -3,14 +3,14 @@
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { DatasetChange } from '../../data/datasets/datasets.js';
-import type { DatasetInfo } from '../../data/datasets/item-info.js';
-import type { Libraries, LibraryDataset } from '../../data/libraries/libraries.js';
+import type { ComputedDatasetState } from '../../data/datasets/item-info.js';
+import type { DataLibraryService, LibraryDataset } from '../../data/libraries/libraries.js';
 import { getRequiredRoles } from '../../data/sharing/restrictions.js';
 import { unescapeActiveMarkup } from '../../formats/markup/inert-text.js';
 import { requireAuthenticated } from '../http/auth.js';
-import type { ApiCaller, ApiDeps, Routes } from '../http/context.js';
+import type { ApiCaller, ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
-import { requestTagsSchema } from '../http/tag-texts.js';
+import { normalizedTagListSchema } from '../http/tag-texts.js';
 import { entityIdParam, parseRequestInput } from '../http/validation.js';
 import { libraryDatasetDetails } from '../serializers/library.js';
 import { getLibraryItemRights, undeleteFlagSchema } from './libraries.js';
@@ -22,16 +22,15 @@ const change = z.object({
   message: z.string().overwrite(unescapeActiveMarkup).max(4096).nullish(),
   file_ext: z.string().max(255).nullish(),
   genome_build: z.string().min(1).max(255).nullish(),
-  tags: requestTagsSchema.nullish(),
+  tags: normalizedTagListSchema.nullish(),
 });
 
-export const libraryDatasetRoutes: Routes<'libraries' | 'accounts' | 'datasets' | 'datatypes' | 'histories'> = (
-  app,
-  deps,
-) => {
+export const libraryDatasetRoutes: ApiRouteRegistrar<
+  'libraries' | 'accounts' | 'datasets' | 'datatypes' | 'histories'
+> = (app, deps) => {
   const { libraries, accounts, datasets } = deps;
   const one = (request: FastifyRequest) => libraries.dataset(request.caller, entityIdParam(request.params));
-  const page = (caller: ApiCaller, place: LibraryDataset, facts: DatasetInfo) =>
+  const page = (caller: ApiCaller, place: LibraryDataset, facts: ComputedDatasetState) =>
     libraryDatasetDetails(
       place,
       facts,
@@ -76,7 +75,7 @@ export const libraryDatasetRoutes: Routes<'libraries' | 'accounts' | 'datasets' 
     return page(caller, place, facts);
   });
 
-  const permissions = ({ view }: LibraryDataset, { record }: DatasetInfo) => ({
+  const permissions = ({ view }: LibraryDataset, { record }: ComputedDatasetState) => ({
     access_dataset_roles: toRoleNameIdPairs(accounts, view, getRequiredRoles(view, record)),
     modify_item_roles: toRoleNameIdPairs(accounts, view, record.modify),
     manage_dataset_roles: toRoleNameIdPairs(accounts, view, record.manage),
@@ -129,13 +128,16 @@ export function getLibraryDatasetEditor(
  * @throws `libraries/not-allowed`
  */
 export function requireModifyPermission(
-  libraries: Libraries,
+  libraries: DataLibraryService,
   caller: ApiCaller,
   { view, dataset }: LibraryDataset,
 ): void {
   libraries.require(caller, view, dataset, 'modify', 'change this dataset');
 }
 
-export function getDatatypeClassName({ datatypes }: Pick<ApiDeps, 'datatypes'>, { extension }: DatasetInfo): string {
+export function getDatatypeClassName(
+  { datatypes }: Pick<ApiDeps, 'datatypes'>,
+  { extension }: ComputedDatasetState,
+): string {
   return datatypes.get(extension)?.className ?? 'galaxy.datatypes.data.Data';
 }

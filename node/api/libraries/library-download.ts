@@ -12,7 +12,7 @@ import {
 } from '../../data/datasets/archive-paths.js';
 import { createDisconnectSignal, formatContentDisposition } from '../datasets/display.js';
 import { sendZip } from '../histories/archives.js';
-import type { Routes } from '../http/context.js';
+import type { ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { entityId, parseRequestInput, stringListParam } from '../http/validation.js';
 import { parseLibraryFolderId } from './library-folders.js';
@@ -30,7 +30,7 @@ const query = z.object({
 });
 const format = z.object({ format: z.enum(['zip', 'uncompressed']) });
 
-export const libraryDownloadRoutes: Routes<'libraries' | 'datasets'> = (app, deps) => {
+export const libraryDownloadRoutes: ApiRouteRegistrar<'libraries' | 'datasets'> = (app, deps) => {
   const { libraries, datasets } = deps;
 
   app.get('/api/libraries/datasets/download/:format', async (request, reply) => {

@@ -8,11 +8,11 @@ import type { DatasetCopySource } from '../../data/libraries/dataset-copies.js';
 import {
   getLibraryFolderPath,
   groupFoldersByParent,
-  type LibraryFolderWithView,
+  type LibraryFolderWithAccountView,
 } from '../../data/libraries/libraries.js';
 import { escapeActiveMarkup, unescapeActiveMarkup } from '../../formats/markup/inert-text.js';
 import { requireAuthenticated } from '../http/auth.js';
-import type { ApiCaller, ApiDeps, Routes } from '../http/context.js';
+import type { ApiCaller, ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { booleanParam, entityId, integerParam, parseRequestInput } from '../http/validation.js';
 import {
@@ -21,7 +21,7 @@ import {
   serializeLibraryFileRow,
   serializeLibraryFolderDetails,
   serializeLibraryFolderRow,
-  toApiFolderId,
+  toApiLibraryFolderId,
 } from '../serializers/library.js';
 import { getLibraryItemRights, undeleteFlagSchema } from './libraries.js';
 import { listAvailableRoles, parseLibraryPermissions, toRoleNameIdPairs } from './library-roles.js';
@@ -60,7 +60,7 @@ type Uses = 'libraries' | 'accounts' | 'datasets' | 'datatypes' | 'histories' | 
 
 const UPLOAD_WAIT_MS = 30_000;
 
-export const libraryFolderRoutes: Routes<Uses> = (app, deps) => {
+export const libraryFolderRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   const { libraries, accounts, datasets } = deps;
 
   const one = (request: FastifyRequest) =>
@@ -99,7 +99,7 @@ export const libraryFolderRoutes: Routes<Uses> = (app, deps) => {
     return getLibraryFolderDetails(await libraries.updateFolder(caller, await one(request), { deleted: !undelete }));
   });
 
-  const permissions = ({ view, folder }: LibraryFolderWithView) => ({
+  const permissions = ({ view, folder }: LibraryFolderWithAccountView) => ({
     modify_folder_role_list: toRoleNameIdPairs(accounts, view, folder.modify),
     manage_folder_role_list: toRoleNameIdPairs(accounts, view, folder.manage),
     add_library_item_role_list: toRoleNameIdPairs(accounts, view, folder.add),
@@ -150,7 +150,7 @@ export const libraryFolderRoutes: Routes<Uses> = (app, deps) => {
         parent_library_id: library.id,
         folder_name: folder.name,
         folder_description: escapeActiveMarkup(folder.description ?? ''),
-        full_path: getLibraryFolderPath(view, folder).map(({ id, name }) => [toApiFolderId(id), name]),
+        full_path: getLibraryFolderPath(view, folder).map(({ id, name }) => [toApiLibraryFolderId(id), name]),
         total_rows: all.length,
         can_add_library_item: can.add,
         can_modify_folder: can.modify,
@@ -234,7 +234,7 @@ async function waitForUpload(
   });
 }
 
-export function getLibraryFolderDetails(owned: LibraryFolderWithView) {
+export function getLibraryFolderDetails(owned: LibraryFolderWithAccountView) {
   const { view, folder } = owned;
   const folders = groupFoldersByParent(view).get(folder.id) ?? [];
   return serializeLibraryFolderDetails(owned, folders.length + view.items(folder.id).datasets.length);

@@ -16,7 +16,7 @@ import {
   resolveStepOutput,
 } from '../../workflows/invocations/progress.js';
 import { listWorkflowVersions } from '../../workflows/versions.js';
-import { findToolForJob, jobParams } from './job.js';
+import { findToolForJob, serializeJobParams } from './job.js';
 
 const SPECIFICATION = 'https://w3id.org/ieee/ieee-2791-schema/2791object.json';
 
@@ -84,7 +84,11 @@ export function buildBioComputeObject(
       environment_variables: {},
     },
     parametric_domain: executed.flatMap(({ job }, index) =>
-      Object.entries(jobParams(job.params)).map(([param, value]) => ({ param, value, step: String(index + 1) })),
+      Object.entries(serializeJobParams(job.params)).map(([param, value]) => ({
+        param,
+        value,
+        step: String(index + 1),
+      })),
     ),
     io_domain: {
       input_subdomain: toUris(Object.values(record.inputs)).map((uri) => ({ uri })),

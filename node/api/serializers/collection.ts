@@ -3,10 +3,10 @@ import type { components } from '@galaxyproject/galaxy-api-client';
 import type { SampleSheet } from '../../../protocol/account/entries.js';
 import { getCreationTime } from '../../../protocol/account/records.js';
 import type { CollectionElementInfo } from '../../data/collections/collections.js';
-import type { CollectionInfo, HistoryItemInfo } from '../../data/datasets/item-info.js';
-import { type DatasetInfo, TERMINAL_DATASET_STATES } from '../../data/datasets/item-info.js';
+import type { ComputedCollectionState, ComputedHistoryItemState } from '../../data/datasets/item-info.js';
+import { type ComputedDatasetState, TERMINAL_DATASET_STATES } from '../../data/datasets/item-info.js';
 import { escapeActiveMarkup } from '../../formats/markup/inert-text.js';
-import { datasetSummary, type HDASummary } from './dataset.js';
+import { type HDASummary, serializeDatasetSummary } from './dataset.js';
 import { formatGalaxyTime } from './time.js';
 
 export type HDCASummary = components['schemas']['HDCASummary'];
@@ -14,7 +14,7 @@ export type HDCADetailed = components['schemas']['HDCADetailed'];
 type Element = components['schemas']['DCESummary'];
 type JobStateSummary = components['schemas']['HDCJobStateSummary'];
 
-export function collectionSummary(facts: CollectionInfo): HDCASummary {
+export function collectionSummary(facts: ComputedCollectionState): HDCASummary {
   const { record, population } = facts;
   const url = `/api/histories/${record.history}/contents/dataset_collections/${facts.id}`;
   return {
@@ -49,12 +49,12 @@ export function collectionSummary(facts: CollectionInfo): HDCASummary {
 }
 
 /** Identifies the jobs behind a collection. An implicit collection's own id names its job group in `GET /api/jobs`. */
-function jobSource({ record }: CollectionInfo): Pick<HDCASummary, 'job_source_id' | 'job_source_type'> {
+function jobSource({ record }: ComputedCollectionState): Pick<HDCASummary, 'job_source_id' | 'job_source_type'> {
   if (record.implicit) return { job_source_id: record.id, job_source_type: 'ImplicitCollectionJobs' };
   return { job_source_id: record.job ?? null, job_source_type: record.job === undefined ? null : 'Job' };
 }
 
-function jobStateSummary({ jobs }: CollectionInfo): JobStateSummary {
+function jobStateSummary({ jobs }: ComputedCollectionState): JobStateSummary {
   const summary: JobStateSummary = { ...NO_JOBS };
   for (const [state, count] of Object.entries(jobs)) {
     summary.all_jobs += count;
@@ -84,7 +84,7 @@ const NO_JOBS: JobStateSummary = {
 
 /** Serialises a collection with its elements. The extra `state` field is for planemo, which checks uploads with it. */
 export function collectionDetailed(
-  facts: CollectionInfo,
+  facts: ComputedCollectionState,
   elements: readonly CollectionElementInfo[],
 ): HDCADetailed & { state: string } {
   return {
@@ -93,12 +93,16 @@ export function collectionDetailed(
     populated: isPopulated(facts),
     implicit_collection_jobs_id: facts.record.implicit ? facts.id : null,
     column_definitions: (facts.record.sheet?.columns ?? null) as HDCADetailed['column_definitions'],
-    elements: elements.map((element) => collectionElement(element, facts.id, facts.record.sheet)),
+    elements: elements.map((element) => serializeCollectionElement(element, facts.id, facts.record.sheet)),
   };
 }
 
 /** Serialises a collection element. `outer` is the id of the top-level collection in the history. */
-export function collectionElement(element: CollectionElementInfo, outer: string, sheet?: SampleSheet): Element {
+export function serializeCollectionElement(
+  element: CollectionElementInfo,
+  outer: string,
+  sheet?: SampleSheet,
+): Element {
   const { dataset, collection } = element;
   return {
     id: element.id,
@@ -116,7 +120,7 @@ export function collectionElement(element: CollectionElementInfo, outer: string,
 }
 
 function innerCollection(
-  facts: CollectionInfo,
+  facts: ComputedCollectionState,
   elements: readonly CollectionElementInfo[],
   outer: string,
 ): components['schemas']['DCObject'] {
@@ -130,7 +134,7 @@ function innerCollection(
     elements_deleted: facts.elementsDeleted,
     elements_states: facts.states,
     contents_url: contentsUrl(outer, facts.id),
-    elements: elements.map((element) => collectionElement(element, outer)),
+    elements: elements.map((element) => serializeCollectionElement(element, outer)),
   };
 }
 
@@ -138,15 +142,15 @@ function contentsUrl(outer: string, id: string): string {
   return `/api/dataset_collections/${outer}/contents/${id}`;
 }
 
-function isPopulated({ population, states }: CollectionInfo): boolean {
+function isPopulated({ population, states }: ComputedCollectionState): boolean {
   return (
     population.is === 'ok' &&
-    Object.keys(states).every((state) => TERMINAL_DATASET_STATES.has(state as DatasetInfo['state']))
+    Object.keys(states).every((state) => TERMINAL_DATASET_STATES.has(state as ComputedDatasetState['state']))
   );
 }
 
-function elementObject(facts: DatasetInfo): NonNullable<Element['object']> {
-  return Object.assign(datasetSummary(facts), {
+function elementObject(facts: ComputedDatasetState): NonNullable<Element['object']> {
+  return Object.assign(serializeDatasetSummary(facts), {
     model_class: 'HistoryDatasetAssociation',
     hda_ldda: 'hda',
     accessible: true,
@@ -156,6 +160,6 @@ function elementObject(facts: DatasetInfo): NonNullable<Element['object']> {
   } as const);
 }
 
-export function historyItemSummary(item: HistoryItemInfo): HDASummary | HDCASummary {
-  return item.kind === 'dataset' ? datasetSummary(item) : collectionSummary(item);
+export function historyItemSummary(item: ComputedHistoryItemState): HDASummary | HDCASummary {
+  return item.kind === 'dataset' ? serializeDatasetSummary(item) : collectionSummary(item);
 }

@@ -3,7 +3,7 @@ import type { components } from '@galaxyproject/galaxy-api-client';
 import { GALAXY_HASH_ALGORITHM_NAMES, type LinkedFile } from '../../../protocol/account/entries.js';
 import type { AccountView } from '../../../protocol/account/records.js';
 import { getKnownChecksums } from '../../data/datasets/checksums.js';
-import type { DatasetInfo } from '../../data/datasets/item-info.js';
+import type { ComputedDatasetState } from '../../data/datasets/item-info.js';
 
 type StorageDetails = components['schemas']['DatasetStorageDetails'];
 type DatasetHash = components['schemas']['DatasetHash'];
@@ -14,7 +14,11 @@ const CHAIN_MAX = 100;
 
 const UNCOUNTED = { name: 'this Galaxy', description: 'No information about copies of this dataset is available.' };
 
-export function storageDetails(facts: DatasetInfo, copies = UNCOUNTED, hasQuota = false): StorageDetails {
+export function serializeDatasetStorageDetails(
+  facts: ComputedDatasetState,
+  copies = UNCOUNTED,
+  hasQuota = false,
+): StorageDetails {
   const linked = facts.content?.linked;
   return {
     ...(linked ? storageOfLink(linked) : { object_store_id: 'blobs', ...copies }),
@@ -35,7 +39,7 @@ export function storageDetails(facts: DatasetInfo, copies = UNCOUNTED, hasQuota 
   };
 }
 
-export function serializeDatasetHashes(facts: Pick<DatasetInfo, 'id' | 'content' | 'record'>): DatasetHash[] {
+export function serializeDatasetHashes(facts: Pick<ComputedDatasetState, 'id' | 'content' | 'record'>): DatasetHash[] {
   return getKnownChecksums(facts).map(({ algorithm, value, path = null }) => ({
     model_class: 'DatasetHash',
     id: facts.id,
@@ -45,7 +49,10 @@ export function serializeDatasetHashes(facts: Pick<DatasetInfo, 'id' | 'content'
   }));
 }
 
-export function serializeDatasetSources({ id, content }: Pick<DatasetInfo, 'id' | 'content'>): DatasetSource[] {
+export function serializeDatasetSources({
+  id,
+  content,
+}: Pick<ComputedDatasetState, 'id' | 'content'>): DatasetSource[] {
   const uri = content?.origin?.uri;
   return uri === undefined ? [] : [{ id, source_uri: uri, extra_files_path: null, transform: null }];
 }
@@ -58,7 +65,10 @@ function storageOfLink({ nodeName, uri }: LinkedFile) {
   };
 }
 
-export function getDatasetCopyChain(view: Pick<AccountView, 'account' | 'get'>, facts: DatasetInfo): ChainEntry[] {
+export function getDatasetCopyChain(
+  view: Pick<AccountView, 'account' | 'get'>,
+  facts: ComputedDatasetState,
+): ChainEntry[] {
   const chain: ChainEntry[] = [];
   let from = facts.record.copiedFrom;
   while (from !== undefined && chain.length < CHAIN_MAX) {
@@ -71,7 +81,7 @@ export function getDatasetCopyChain(view: Pick<AccountView, 'account' | 'get'>, 
   return chain;
 }
 
-export function listDatasetExtraFiles(facts: DatasetInfo): { class: 'File'; path: string }[] {
+export function listDatasetExtraFiles(facts: ComputedDatasetState): { class: 'File'; path: string }[] {
   const files = facts.content?.files ?? [];
   return files.filter(({ role }) => role === 'extra').map(({ path }) => ({ class: 'File', path }));
 }

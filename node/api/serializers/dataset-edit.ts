@@ -5,7 +5,7 @@ import {
   getDatasetColumnCount,
   getEditableAttributes,
 } from '../../data/datasets/attributes.js';
-import type { DatasetInfo } from '../../data/datasets/item-info.js';
+import type { ComputedDatasetState } from '../../data/datasets/item-info.js';
 import type { Datatypes } from '../../formats/datatypes/datatypes.js';
 
 type Option = [label: string, value: string];
@@ -45,7 +45,7 @@ const COLUMNS_OFFERED_MAX = 250;
 const COLUMNS_UNKNOWN = 12;
 
 export function buildDatasetEditForms(
-  facts: DatasetInfo,
+  facts: ComputedDatasetState,
   datatypes: Pick<Datatypes, 'get' | 'all'>,
   builds: readonly Option[],
   permissions: Input[],
@@ -100,7 +100,10 @@ function chosenBuild(value: string, builds: readonly Option[]): Pick<Input, 'val
   return { value, options: known ? [...builds] : [[value, value], ...builds] };
 }
 
-function attributeInput({ name, label, kind, optional, usual }: EditableMetadataAttribute, facts: DatasetInfo): Input {
+function attributeInput(
+  { name, label, kind, optional, usual }: EditableMetadataAttribute,
+  facts: ComputedDatasetState,
+): Input {
   const value = facts.metadata[name] ?? usual ?? null;
   if (kind === 'count') return { type: 'integer', name, label, optional, value };
   const known = getDatasetColumnCount(facts) ?? COLUMNS_UNKNOWN;

@@ -4,7 +4,7 @@ import type { components } from '@galaxyproject/galaxy-api-client';
 import type { JsonValue } from '../../../protocol/account/entry.js';
 import { getCreationTime } from '../../../protocol/account/records.js';
 import { escapeHtml } from '../../../protocol/runtime/text/text.js';
-import type { DatasetInfo } from '../../data/datasets/item-info.js';
+import type { ComputedDatasetState } from '../../data/datasets/item-info.js';
 import { isUploadJob } from '../../data/datasets/job-state.js';
 import { splitFields } from '../../formats/datatypes/columns.js';
 import type { Datatypes } from '../../formats/datatypes/datatypes.js';
@@ -18,11 +18,11 @@ export type HDADetailed = components['schemas']['HDADetailed'];
 /** Datatype-specific metadata fields, such as `metadata_columns`. */
 type MetadataFields = { [field: `metadata_${string}`]: JsonValue };
 
-export function datasetUrl(facts: DatasetInfo): string {
+export function datasetUrl(facts: ComputedDatasetState): string {
   return `/api/histories/${facts.record.history}/contents/${facts.id}`;
 }
 
-export function datasetSummary(facts: DatasetInfo): HDASummary {
+export function serializeDatasetSummary(facts: ComputedDatasetState): HDASummary {
   const { record } = facts;
   return {
     id: facts.id,
@@ -50,13 +50,13 @@ export function datasetSummary(facts: DatasetInfo): HDASummary {
 }
 
 /** Serialises a dataset in a shared history that the caller may not read, revealing nothing about its content. */
-export function serializeRestrictedDataset(facts: DatasetInfo) {
-  const { id, hid, name, history_id, history_content_type, state, deleted, visible } = datasetSummary(facts);
+export function serializeRestrictedDataset(facts: ComputedDatasetState) {
+  const { id, hid, name, history_id, history_content_type, state, deleted, visible } = serializeDatasetSummary(facts);
   return { accessible: false, id, hid, name, history_id, history_content_type, state, deleted, visible };
 }
 
-export function datasetDetailed(
-  facts: DatasetInfo,
+export function serializeDatasetDetails(
+  facts: ComputedDatasetState,
   datatypes: Pick<Datatypes, 'get'>,
   owner: string,
 ): HDADetailed & MetadataFields {
@@ -64,7 +64,7 @@ export function datasetDetailed(
   const url = datasetUrl(facts);
   const validation = content?.validation?.extension === facts.extension ? content.validation : undefined;
   // Use `Object.assign`: V8 is six times slower for a literal that starts with a spread and adds this many fields.
-  return Object.assign(datasetSummary(facts), metadataFields(facts), {
+  return Object.assign(serializeDatasetSummary(facts), metadataFields(facts), {
     type: 'file',
     api_type: 'file',
     model_class: 'HistoryDatasetAssociation',
@@ -109,18 +109,18 @@ export function withOutputName<T extends object>(output: T, outputName: string):
   return { ...output, output_name: outputName };
 }
 
-function metadataFields(facts: DatasetInfo): MetadataFields {
+function metadataFields(facts: ComputedDatasetState): MetadataFields {
   const fields: MetadataFields = { metadata_dbkey: facts.genomeBuild };
   for (const [name, value] of Object.entries(facts.metadata)) fields[`metadata_${name}`] = value;
   return fields;
 }
 
-function blurbOf(facts: DatasetInfo): string | null {
+function blurbOf(facts: ComputedDatasetState): string | null {
   return facts.state === 'queued' || facts.state === 'running' ? facts.state : null;
 }
 
 /** Renders a dataset's peek as an HTML table. All content is escaped, because the client inserts it as HTML. */
-export function renderDatasetPeek(peek: string, facts: Pick<DatasetInfo, 'metadata'>): string {
+export function renderDatasetPeek(peek: string, facts: Pick<ComputedDatasetState, 'metadata'>): string {
   const lines = peek.split('\n');
   if (lines.at(-1) === '') lines.pop();
   const columns = facts.metadata.columns;

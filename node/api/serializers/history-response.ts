@@ -9,7 +9,10 @@ import { historySummary, historyWithoutStateIds } from './history.js';
 import { type ResponseFieldSelection, selectResponseFields } from './keys.js';
 
 /** Whether the requested history fields include `state_ids`. `defaultView` applies if the request selects no fields. */
-export function includesStateIds({ view, keys }: ResponseFieldSelection, defaultView: 'summary' | 'detailed'): boolean {
+export function wantsHistoryStateIdsField(
+  { view, keys }: ResponseFieldSelection,
+  defaultView: 'summary' | 'detailed',
+): boolean {
   const named = view ?? (keys === undefined ? defaultView : 'summary');
   return named !== 'summary' || (keys?.includes('state_ids') ?? false);
 }
@@ -24,7 +27,7 @@ export function serializeHistoryJson(
 ): Buffer {
   const detailed = () => Object.assign(historyWithoutStateIds(view, record, stats), { owner });
   const rest = JSON.stringify(selectResponseFields(historySummary(record, stats), detailed, wanted, 'detailed'));
-  if (!includesStateIds(wanted, 'detailed')) return Buffer.from(rest);
+  if (!wantsHistoryStateIdsField(wanted, 'detailed')) return Buffer.from(rest);
   const pieces: Buffer[] = [];
   let text = `${rest.slice(0, -1)}${rest === '{}' ? '' : ','}"state_ids":{`;
   for (const [index, state] of DATASET_STATES.entries()) {

@@ -6,11 +6,11 @@
 import { createHash } from 'node:crypto';
 import type { components } from '@galaxyproject/galaxy-api-client';
 import {
+  type AccountRecordsByKind,
   type AccountView,
   getCreationTime,
   type HistoryRecord,
   isAnonymousAccount,
-  type RecordsByKind,
   type ShareableItemKind,
 } from '../../../protocol/account/records.js';
 import type { HistoryStats } from '../../data/histories/stats.js';
@@ -100,7 +100,7 @@ export function historyWithoutStateIds(
 
 /** Serialises the sharing settings of a history, page, visualisation or workflow for its owner. */
 export function sharingStatus(view: AccountView, kind: ShareableItemKind, id: string): SharingStatus {
-  const record = view.get(kind, id) as RecordsByKind[ShareableItemKind];
+  const record = view.get(kind, id) as AccountRecordsByKind[ShareableItemKind];
   const owner = view.get('account', view.account);
   const username = owner?.username ?? null;
   return {

@@ -26,8 +26,8 @@ import {
   resolveInvocation,
   resolveStepOutput,
 } from '../../workflows/invocations/progress.js';
-import { getLatestVersionIds, loadWorkflowDefinition } from '../../workflows/versions.js';
-import { getApiJobState, jobSummary } from './job.js';
+import { getLatestWorkflowVersionIds, loadWorkflowDefinition } from '../../workflows/versions.js';
+import { getApiJobState, serializeJobSummary } from './job.js';
 import { formatGalaxyTime } from './time.js';
 
 type Schemas = components['schemas'];
@@ -53,7 +53,10 @@ export function invocationState({ ended }: InvocationRecord, isNew = false): Inv
 export function invocationSummary(
   view: AccountView,
   record: InvocationRecord,
-  { isNew = false, newest = getLatestVersionIds(view) }: { isNew?: boolean; newest?: ReadonlyMap<string, string> } = {},
+  {
+    isNew = false,
+    newest = getLatestWorkflowVersionIds(view),
+  }: { isNew?: boolean; newest?: ReadonlyMap<string, string> } = {},
 ): InvocationSummary {
   return {
     id: record.id,
@@ -185,7 +188,7 @@ export function invocationStep(
     jobs: withJobs
       ? ids.flatMap((id) => {
           const job = view.get('job', id);
-          return job ? [jobSummary({ view, record: job, local: jobs.local(id) })] : [];
+          return job ? [serializeJobSummary({ view, record: job, local: jobs.local(id) })] : [];
         })
       : [],
     outputs: Object.fromEntries(
@@ -304,7 +307,7 @@ export function buildInvocationRerunRequest({
     inputs[step.label ?? index] = given.kind === 'value' ? given.value : { src: srcOf(given), id: given.id };
   }
   return {
-    workflow_id: getInvokedWorkflowId(view, record, getLatestVersionIds(view)),
+    workflow_id: getInvokedWorkflowId(view, record, getLatestWorkflowVersionIds(view)),
     history_id: record.history,
     instance: true,
     inputs,

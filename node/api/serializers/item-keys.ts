@@ -1,11 +1,11 @@
 /** Applies `view` and `keys` to a dataset or a collection. */
-import type { HistoryItemInfo } from '../../data/datasets/item-info.js';
+import type { ComputedHistoryItemState } from '../../data/datasets/item-info.js';
 import { historyItemSummary } from './collection.js';
 import { type ResponseFieldSelection, selectResponseFields } from './keys.js';
 
 /** Selects the requested fields of a history item. A dataset's `size` is in no view, so `keys` must name it. */
 export function selectHistoryItemFields<D extends object>(
-  item: HistoryItemInfo,
+  item: ComputedHistoryItemState,
   detailed: () => D,
   wanted: ResponseFieldSelection,
   defaultView: 'summary' | 'detailed',

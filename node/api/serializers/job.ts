@@ -41,7 +41,7 @@ export function findToolForJob(
   return toolbox.tool(tool, toolVersion) ?? toolbox.tool(tool);
 }
 
-export function jobSummary(facts: JobWithContext): JobSummary & { tool_version: string } {
+export function serializeJobSummary(facts: JobWithContext): JobSummary & { tool_version: string } {
   const { record } = facts;
   return {
     model_class: 'Job',
@@ -61,7 +61,7 @@ export function jobSummary(facts: JobWithContext): JobSummary & { tool_version: 
 export function serializeAdminJobRow(facts: JobWithContext) {
   const { outcome, attempts } = facts.record;
   return {
-    ...jobSummary(facts),
+    ...serializeJobSummary(facts),
     command_line: outcome?.commandLine ?? null,
     external_id: String(outcome?.metrics?.external_id ?? facts.record.id),
     handler: outcome?.executor ?? Object.values(attempts).at(-1)?.executor ?? null,
@@ -71,17 +71,19 @@ export function serializeAdminJobRow(facts: JobWithContext) {
   };
 }
 
-export function jobDetails(facts: JobWithContext): EncodedJobDetails & { user_id: string; user_email: string | null } {
+export function serializeJobDetails(
+  facts: JobWithContext,
+): EncodedJobDetails & { user_id: string; user_email: string | null } {
   const { record, view } = facts;
   return {
-    ...jobSummary(facts),
+    ...serializeJobSummary(facts),
     command_version: record.outcome?.toolVersion ?? '',
     copied_from_job_id: record.copiedFrom ?? null,
     command_line: record.outcome ? redactNodePaths(record.outcome.commandLine) : null,
     user_id: view.account,
     user_email: view.get('account', view.account)?.email ?? null,
-    params: jobParams(record.params),
-    inputs: jobInputs(view, record),
+    params: serializeJobParams(record.params),
+    inputs: serializeJobInputs(view, record),
     outputs: Object.fromEntries(Object.entries(record.outputs).map(([name, id]) => [name, datasetRef(view, id)])),
     output_collections: Object.fromEntries(
       Object.entries(record.outputCollections ?? {}).map(([name, id]) => [name, { id, src: 'hdca' as const }]),
@@ -93,7 +95,7 @@ export function serializeFullJob(facts: JobWithContext): FullJobResponse {
   const { outcome } = facts.record;
   const waiting = outcome === undefined ? facts.local?.reason : undefined;
   return {
-    ...jobDetails(facts),
+    ...serializeJobDetails(facts),
     // The output fields are always strings, because scripts search them without checking for null.
     stdout: outcome?.stdout ?? '',
     stderr: getDisplayedStderr(outcome),
@@ -109,7 +111,7 @@ export function serializeFullJob(facts: JobWithContext): FullJobResponse {
       exact,
     })),
     job_messages: jobMessages(outcome?.message),
-    job_metrics: jobMetrics(facts.record),
+    job_metrics: serializeJobMetrics(facts.record),
     handler: outcome?.executor ?? null,
   };
 }
@@ -128,12 +130,12 @@ export function getDisplayedStderr(outcome: JobRecord['outcome']): string {
 }
 
 /** Encodes each job parameter as a JSON string, as Galaxy does. */
-export function jobParams(state: JsonObject): Record<string, string> {
+export function serializeJobParams(state: JsonObject): Record<string, string> {
   return Object.fromEntries(Object.entries(state).map(([name, value]) => [name, JSON.stringify(value)]));
 }
 
 /** Serialises a job's inputs. As in Galaxy, an input with several datasets appears as `input1`, `input2`, … */
-export function jobInputs(view: AccountView, record: JobRecord): Record<string, DatasetRef> {
+export function serializeJobInputs(view: AccountView, record: JobRecord): Record<string, DatasetRef> {
   const inputs: Record<string, DatasetRef> = {};
   for (const { name, ref } of listJobInputs(view, record)) inputs[name] = ref;
   return inputs;
@@ -275,7 +277,10 @@ const METRIC_TITLES: Record<string, string> = {
  * Serialises a job's metrics. As in version 0.1.0, start, end and runtime appear twice: formatted and as plain numbers.
  * `distinct` omits the second form, for tables and sums.
  */
-export function jobMetrics(record: JobRecord, { distinct = false } = {}): components['schemas']['JobMetricCollection'] {
+export function serializeJobMetrics(
+  record: JobRecord,
+  { distinct = false } = {},
+): components['schemas']['JobMetricCollection'] {
   const { outcome } = record;
   const metrics: components['schemas']['JobMetric'][] = [];
   const add = (name: string, title: string, value: string, raw: JsonValue) =>

@@ -2,12 +2,12 @@
 import type { components } from '@galaxyproject/galaxy-api-client';
 import { getCreationTime, getLastChangeTime, isAccountPurged } from '../../../protocol/account/records.js';
 import { formatDuration } from '../../../protocol/runtime/text/amounts.js';
-import type { DatasetInfo } from '../../data/datasets/item-info.js';
+import type { ComputedDatasetState } from '../../data/datasets/item-info.js';
 import {
   getLibraryFolderPath,
   type LibraryDataset,
-  type LibraryFolderWithView,
-  type LibraryWithView,
+  type LibraryFolderWithAccountView,
+  type LibraryWithAccountView,
 } from '../../data/libraries/libraries.js';
 import { escapeActiveMarkup } from '../../formats/markup/inert-text.js';
 import { renderDatasetPeek } from './dataset.js';
@@ -23,12 +23,12 @@ export interface LibraryItemRights {
   manage: boolean;
 }
 
-export function toApiFolderId(id: string): string {
+export function toApiLibraryFolderId(id: string): string {
   return `F${id}`;
 }
 
 export function librarySummary(
-  { library }: LibraryWithView,
+  { library }: LibraryWithAccountView,
   can: LibraryItemRights,
   now: number,
 ): Schemas['LibrarySummary'] {
@@ -42,33 +42,35 @@ export function librarySummary(
   };
 }
 
-export function libraryLegacySummary({ library }: Pick<LibraryWithView, 'library'>): Schemas['LibraryLegacySummary'] {
+export function libraryLegacySummary({
+  library,
+}: Pick<LibraryWithAccountView, 'library'>): Schemas['LibraryLegacySummary'] {
   return {
     model_class: 'Library',
     id: library.id,
     name: library.name,
     description: escapeActiveMarkup(library.description ?? ''),
     synopsis: escapeActiveMarkup(library.synopsis ?? ''),
-    root_folder_id: toApiFolderId(library.root),
+    root_folder_id: toApiLibraryFolderId(library.root),
     create_time: formatGalaxyTime(getCreationTime(library)),
     deleted: library.deleted ?? false,
   };
 }
 
 export function serializeLibraryFolderDetails(
-  place: LibraryFolderWithView,
+  place: LibraryFolderWithAccountView,
   count: number,
 ): Schemas['LibraryFolderDetails'] {
   const { view, library, folder } = place;
   return {
     model_class: 'LibraryFolder',
-    id: toApiFolderId(folder.id),
+    id: toApiLibraryFolderId(folder.id),
     name: folder.name,
     description: escapeActiveMarkup(folder.description ?? ''),
     deleted: folder.deleted ?? false,
     genome_build: '?',
     item_count: count,
-    parent_id: folder.parent === undefined ? null : toApiFolderId(folder.parent),
+    parent_id: folder.parent === undefined ? null : toApiLibraryFolderId(folder.parent),
     parent_library_id: library.id,
     library_path: getLibraryFolderPath(view, folder)
       .slice(1)
@@ -78,12 +80,12 @@ export function serializeLibraryFolderDetails(
 }
 
 export function serializeLibraryFolderRow(
-  { folder }: LibraryFolderWithView,
+  { folder }: LibraryFolderWithAccountView,
   can: LibraryItemRights,
 ): Schemas['FolderLibraryFolderItem'] {
   return {
     type: 'folder',
-    id: toApiFolderId(folder.id),
+    id: toApiLibraryFolderId(folder.id),
     name: folder.name,
     description: escapeActiveMarkup(folder.description ?? ''),
     deleted: folder.deleted ?? false,
@@ -95,7 +97,7 @@ export function serializeLibraryFolderRow(
 }
 
 export function serializeLibraryFileRow(
-  facts: DatasetInfo,
+  facts: ComputedDatasetState,
   reader: string | undefined,
   can: LibraryItemRights,
 ): Schemas['FileLibraryFolderItem'] {
@@ -124,7 +126,7 @@ export function serializeLibraryFileRow(
 }
 
 /** Returns the fields common to all responses about a library dataset. */
-function common({ view, library, folder }: LibraryDataset, facts: DatasetInfo, className: string) {
+function common({ view, library, folder }: LibraryDataset, facts: ComputedDatasetState, className: string) {
   const { record, content } = facts;
   const metadata = Object.entries(facts.metadata).map(([name, value]) => [`metadata_${name}`, value] as const);
   return {
@@ -134,7 +136,7 @@ function common({ view, library, folder }: LibraryDataset, facts: DatasetInfo, c
     state: facts.state,
     deleted: facts.deleted,
     parent_library_id: library.id,
-    folder_id: toApiFolderId(folder.id),
+    folder_id: toApiLibraryFolderId(folder.id),
     created_from_basename: content?.createdFrom ?? null,
     data_type: className,
     date_uploaded: formatGalaxyTime(record.createdAt),
@@ -153,7 +155,7 @@ function common({ view, library, folder }: LibraryDataset, facts: DatasetInfo, c
 }
 
 /** Serialises a library dataset. `tags` is one comma-separated string, which scripts rely on. */
-export function serializeLibraryDataset(place: LibraryDataset, facts: DatasetInfo, className: string) {
+export function serializeLibraryDataset(place: LibraryDataset, facts: ComputedDatasetState, className: string) {
   return {
     ...common(place, facts, className),
     model_class: 'LibraryDataset' as const,
@@ -165,7 +167,7 @@ export function serializeLibraryDataset(place: LibraryDataset, facts: DatasetInf
 
 export function serializeLibraryAssociation(
   place: LibraryDataset,
-  facts: DatasetInfo,
+  facts: ComputedDatasetState,
   className: string,
 ): Schemas['LibraryContentsCreateDatasetResponse'] {
   return {
@@ -180,11 +182,11 @@ export function serializeLibraryAssociation(
 
 export function libraryDatasetDetails(
   place: LibraryDataset,
-  facts: DatasetInfo,
+  facts: ComputedDatasetState,
   className: string,
   can: LibraryItemRights,
 ) {
-  const path = getLibraryFolderPath(place.view, place.folder).map(({ id, name }) => [toApiFolderId(id), name]);
+  const path = getLibraryFolderPath(place.view, place.folder).map(({ id, name }) => [toApiLibraryFolderId(id), name]);
   return {
     ...common(place, facts, className),
     model_class: 'LibraryDataset' as const,

@@ -3,7 +3,7 @@
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import type { AccountView } from '../../../protocol/account/records.js';
 import { findProducingJob } from '../../data/provenance/lineage.js';
-import { getDisplayedStderr, jobParams } from './job.js';
+import { getDisplayedStderr, serializeJobParams } from './job.js';
 
 /** Maximum depth of provenance in one response. Clients must request a longer chain in parts. */
 const DEPTH_MAX = 50;
@@ -25,7 +25,7 @@ function describe(view: Pick<AccountView, 'get'>, id: string, depth: number, bud
   const brief: JsonObject = { id, uuid: dataset?.uuid ?? null };
   budget.steps -= 1;
   if (depth === 0 || budget.steps <= 0) return brief;
-  const parameters: JsonObject = job === undefined ? {} : { ...jobParams(job.params) };
+  const parameters: JsonObject = job === undefined ? {} : { ...serializeJobParams(job.params) };
   for (const [name, inputs] of Object.entries(job?.inputs ?? {})) {
     const followed = inputs
       .filter(({ kind }) => kind === 'dataset')

@@ -1,10 +1,10 @@
 /** Serialises a tool's requirements and their resolution status in Galaxy's format. */
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import { isContainerType } from '../../toolbox/requirements/requirements.js';
-import type { ResolvedPackage, Tool } from '../../toolbox/tool.js';
+import type { ResolvedToolRequirement, Tool } from '../../toolbox/tool.js';
 
 /** Serialises a tool's package requirements, excluding containers. */
-export function toolRequirements(tool: Tool): JsonObject[] {
+export function serializeToolPackageRequirements(tool: Tool): JsonObject[] {
   return tool.requirements
     .filter(({ type }) => !isContainerType(type))
     .map(({ name, version, type }) => ({ name, version: version ?? null, type, specs: [] }));
@@ -20,7 +20,7 @@ export const NULL_DEPENDENCY_STATUS: JsonObject = {
   cacheable: false,
 };
 
-export function serializeDependencyStatus({ name, version, by, exact = false }: ResolvedPackage): JsonObject {
+export function serializeDependencyStatus({ name, version, by, exact = false }: ResolvedToolRequirement): JsonObject {
   const common = { name, version: version ?? null, cacheable: false };
   if (by === 'nothing') return { ...NULL_DEPENDENCY_STATUS, ...common };
   return {

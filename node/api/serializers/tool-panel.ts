@@ -1,6 +1,6 @@
 /** The tool panel, in the two forms that Galaxy's clients ask for. */
 import type { JsonObject } from '../../../protocol/account/entry.js';
-import { NOT_INSTALLED_SECTION } from '../../toolbox/requirements/requirement-notice.js';
+import { NOT_INSTALLED_TOOL_PANEL_SECTION } from '../../toolbox/requirements/requirement-notice.js';
 import type { Tool, Toolbox } from '../../toolbox/tool.js';
 
 /** Id of the panel section with test tools. It is hidden in the web client but listed for scripts, as in 0.1.0. */
@@ -46,7 +46,7 @@ function visibleSections(toolbox: Toolbox, isAdmin: boolean, withTestTools: bool
       lacking.push(...shown.filter((tool) => !runs.includes(tool)));
       return { id, name, tools: runs };
     });
-  return [...sections, { ...NOT_INSTALLED_SECTION, tools: lacking }].filter(({ tools }) => tools.length > 0);
+  return [...sections, { ...NOT_INSTALLED_TOOL_PANEL_SECTION, tools: lacking }].filter(({ tools }) => tools.length > 0);
 }
 
 /** Whether a tool appears in listings. Hidden tools never do, and data managers only for administrators. */

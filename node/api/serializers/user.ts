@@ -8,7 +8,7 @@ import {
   isAnonymousAccount,
 } from '../../../protocol/account/records.js';
 import type { Accounts } from '../../accounts/accounts.js';
-import { isEmailUnverified, RESERVED_PREFERENCE_PREFIX } from '../../accounts/admission/admission.js';
+import { isEmailUnverified, SIGN_UP_STATUS_PREFERENCE_PREFIX } from '../../accounts/admission/admission.js';
 import { formatGalaxySize, formatGalaxyTime } from './time.js';
 
 type Schemas = components['schemas'];
@@ -79,7 +79,7 @@ export function serializeBasicUser(record: AccountRecord): BasicUserResponse {
 function shownPreferences(record: AccountRecord): Record<string, unknown> {
   return Object.fromEntries(
     Object.entries(record.preferences).filter(
-      ([name, value]) => value !== null && !name.startsWith(RESERVED_PREFERENCE_PREFIX),
+      ([name, value]) => value !== null && !name.startsWith(SIGN_UP_STATUS_PREFERENCE_PREFIX),
     ),
   );
 }

@@ -10,16 +10,16 @@ import type { PostJobAction, WorkflowDefinition, WorkflowStep } from '../../work
 import { workflowErrors } from '../../workflows/errors.js';
 import {
   buildRunFormInput,
-  createStepFieldLookup,
+  createWorkflowStepFormFieldLookup,
   getConnectedSelectOptions,
   getSubworkflowRuntimeFields,
 } from '../../workflows/run-form.js';
 import { isDataDefault } from '../../workflows/step-defaults.js';
 import {
   buildEditorStepModel,
-  type EditorStepModel,
-  type EditorStepModelDeps,
   findMissingWorkflowTools,
+  type WorkflowEditorStepModel,
+  type WorkflowEditorStepModelDeps,
 } from '../../workflows/step-model.js';
 import type { Workflow } from '../../workflows/workflows.js';
 
@@ -31,7 +31,7 @@ export function buildWorkflowRunForm(
   view: AccountView,
   { record, versions }: Workflow,
   { version, definition }: { version: number; definition: WorkflowDefinition },
-  deps: EditorStepModelDeps & { datatypes: Pick<Datatypes, 'all' | 'accepts' | 'get'> },
+  deps: WorkflowEditorStepModelDeps & { datatypes: Pick<Datatypes, 'all' | 'accepts' | 'get'> },
 ): JsonObject {
   const { steps } = definition;
   if (steps.length === 0) throw workflowErrors('cannot-run', { reason: 'it has no steps' });
@@ -41,9 +41,9 @@ export function buildWorkflowRunForm(
     throw workflowErrors('tools-missing', { tools, install: buildToolInstallHint(missing.map(({ id }) => id)) });
   }
   const models = steps.map((step) => buildEditorStepModel(step, deps));
-  const fieldsOf = createStepFieldLookup(deps);
+  const fieldsOf = createWorkflowStepFormFieldLookup(deps);
   const shown = steps.map((step, index): JsonObject => {
-    const model = models[index] as EditorStepModel;
+    const model = models[index] as WorkflowEditorStepModel;
     const annotation = isDataDefault(step.state.default)
       ? `${step.annotation} Leave this empty to use the workflow's default data.`.trim()
       : step.annotation;
@@ -94,7 +94,7 @@ export function buildWorkflowRunForm(
 /** Returns the datatypes accepted by the steps that are connected to a workflow input. */
 function getAcceptedFormats(
   steps: readonly WorkflowStep[],
-  models: readonly EditorStepModel[],
+  models: readonly WorkflowEditorStepModel[],
   index: number,
 ): string[] {
   const found = steps.flatMap(({ connections }, to) =>
@@ -127,7 +127,7 @@ export function listReplacementParameters({ actions, subworkflow }: WorkflowStep
   return [...new Set([...own, ...inner.flatMap(listReplacementParameters).filter((name) => !labels.has(name))])];
 }
 
-export function previewWorkflow({ name, steps }: WorkflowDefinition, deps: EditorStepModelDeps): JsonObject {
+export function previewWorkflow({ name, steps }: WorkflowDefinition, deps: WorkflowEditorStepModelDeps): JsonObject {
   return {
     name,
     steps: steps.map((step, index): JsonObject => {

@@ -13,7 +13,7 @@ import { isInputStepType } from '../../workflows/check.js';
 import type { WorkflowDefinition, WorkflowStep } from '../../workflows/definition.js';
 import { serializePostJobActions } from '../../workflows/ga.js';
 import { parseTrsUrl } from '../../workflows/registries.js';
-import { buildEditorStepModel, type EditorStepModelDeps } from '../../workflows/step-model.js';
+import { buildEditorStepModel, type WorkflowEditorStepModelDeps } from '../../workflows/step-model.js';
 import { loadWorkflowDefinition } from '../../workflows/versions.js';
 import type { Workflow } from '../../workflows/workflows.js';
 import { emailHash } from './history.js';
@@ -137,7 +137,7 @@ export function getSubworkflowContentId({ subworkflow, rest }: WorkflowStep): st
 /** Serialises a workflow for the client's editor (`download?style=editor`). */
 export function serializeWorkflowForEditor(
   { version, definition }: { version: number; definition: WorkflowDefinition },
-  deps: EditorStepModelDeps,
+  deps: WorkflowEditorStepModelDeps,
 ): JsonObject {
   const { name, annotation, tags, comments, report, rest, steps } = definition;
   const upgrades: { [index: string]: JsonObject } = {};

@@ -17,7 +17,7 @@ import { completeSignIn, cookieOptions, SESSION_COOKIE } from '../http/auth.js';
 import { renderInterstitialPage } from '../http/entry-page.js';
 import { clearHandOffCookies } from '../http/hand-off.js';
 import { clearRedirectCounter, toSafeRedirectPath } from '../http/moved.js';
-import type { RouteFile } from '../http/route-file.js';
+import type { ApiRouteModuleInstaller } from '../http/route-file.js';
 import { parseRequestInput } from '../http/validation.js';
 
 export const TICKET_SIGN_IN_PATH = '/galaxy-node/enter';
@@ -42,7 +42,7 @@ export function ticketSignInRoutes({
   tickets,
   homes,
   arrivalWaitMs = ACCOUNT_ARRIVAL_WAIT_MS,
-}: TicketSignInDeps): RouteFile {
+}: TicketSignInDeps): ApiRouteModuleInstaller {
   return (app, { accounts, audit, identity, options, random, clock, log, server }) => {
     app.get(TICKET_SIGN_IN_PATH, { exposeHeadRoute: false, config: { public: true } }, async (request, reply) => {
       const params = parseRequestInput(query, request.query);

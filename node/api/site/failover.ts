@@ -7,7 +7,7 @@ import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import type { AccountIdOrLogin } from '../../../protocol/calls/fallback-routing.js';
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
 import { getTunnelPeer } from '../../../protocol/wire/http-proxy.js';
-import { ReplayableRequestBody, ReplayBufferBudget } from '../../../protocol/wire/replayable-body.js';
+import { ReplayableRequestBody, RequestReplayMemoryBudget } from '../../../protocol/wire/replayable-body.js';
 import type { RequestProxyServices } from '../../network/failover/fallback-router.js';
 import { accountHomeErrors } from '../../network/homes/home-errors.js';
 import { redirectUploadChunk } from '../entrance/direct-transfers.js';
@@ -17,21 +17,21 @@ import {
   forwardToHomeNode,
   type ProxyRequestContext,
 } from '../entrance/forwarding.js';
-import { handleNetworkHostRequest } from '../entrance/network-name.js';
+import { handleNetworkHostnameRequest } from '../entrance/network-name.js';
 import { getRequestUserRef, hasApiCredentials, isAddressedToNetwork, parseLoginField } from '../entrance/requests.js';
 import { isInteractiveToolHost } from '../entrance/tool-origin.js';
 import { isAdministrationRequest, isUnproxiedRequest, markForHomeRouting } from '../http/administration.js';
 import { getBufferedBody } from '../http/bodies.js';
 import { renderInterstitialPage } from '../http/entry-page.js';
 import { isPageLoad, toSafeRedirectPath } from '../http/moved.js';
-import type { ApiContext } from '../http/route-file.js';
+import type { ApiRouteDepsAndOptions } from '../http/route-file.js';
 
 const PAGE_RETRY_SECONDS = 5;
-const NO_BUFFERING = new ReplayBufferBudget({ eachMax: 0, allMax: 0 });
+const NO_BUFFERING = new RequestReplayMemoryBudget({ eachMax: 0, allMax: 0 });
 
 /** Installs the hooks that proxy requests to an account's home node. Call before `installAuth`. */
-export function installHomeNodeProxying(app: FastifyInstance, context: ApiContext): void {
-  const share = new ReplayBufferBudget();
+export function installHomeNodeProxying(app: FastifyInstance, context: ApiRouteDepsAndOptions): void {
+  const share = new RequestReplayMemoryBudget();
 
   app.addHook('onRequest', async (request, reply) => {
     const detour = getProxyServices(request, context);
@@ -62,7 +62,11 @@ export function installHomeNodeProxying(app: FastifyInstance, context: ApiContex
  * Proxies a request whose account moved away while it was being served. The caller must have checked that the request
  * changed nothing. Returns false if the request was neither proxied nor redirected.
  */
-export async function forwardAfterAccountMove(context: ApiContext, request: FastifyRequest, reply: FastifyReply) {
+export async function forwardAfterAccountMove(
+  context: ApiRouteDepsAndOptions,
+  request: FastifyRequest,
+  reply: FastifyReply,
+) {
   const detour = getProxyServices(request, context);
   if (detour === undefined || !isAlwaysProxied(request, context)) return false;
   const user = getRequestUserRef(request, context);
@@ -75,7 +79,7 @@ export async function forwardAfterAccountMove(context: ApiContext, request: Fast
   return 'account' in user && redirectUploadChunk(exchange, user.account);
 }
 
-function getProxyServices(request: FastifyRequest, context: ApiContext): RequestProxyServices | undefined {
+function getProxyServices(request: FastifyRequest, context: ApiRouteDepsAndOptions): RequestProxyServices | undefined {
   return isInteractiveToolHost(request, context) ? undefined : context.server.detour?.();
 }
 
@@ -85,7 +89,7 @@ async function route(exchange: ProxyRequestContext): Promise<boolean> {
   const peer = getTunnelPeer(request.raw);
   if (peer === undefined && isAddressedToNetwork(request, context)) {
     markForHomeRouting(request);
-    if (await handleNetworkHostRequest(exchange)) return true;
+    if (await handleNetworkHostnameRequest(exchange)) return true;
   }
   const { routes, guide } = detour;
   if (peer !== undefined && routes !== undefined && peer !== routes.coordinator) {
@@ -100,14 +104,18 @@ async function route(exchange: ProxyRequestContext): Promise<boolean> {
   return forwardToHomeNode(exchange, user, isAlways);
 }
 
-function administersHere(request: FastifyRequest, { accounts }: ApiContext, user: AccountIdOrLogin): boolean {
+function administersHere(
+  request: FastifyRequest,
+  { accounts }: ApiRouteDepsAndOptions,
+  user: AccountIdOrLogin,
+): boolean {
   return 'account' in user && accounts.isAdmin(user.account) && isAdministrationRequest(request);
 }
 
 /**
  * Whether to proxy the request even while the coordinator is up. Browsers at a node's own URL are redirected instead.
  */
-function isAlwaysProxied(request: FastifyRequest, context: ApiContext): boolean {
+function isAlwaysProxied(request: FastifyRequest, context: ApiRouteDepsAndOptions): boolean {
   return isUnproxiedRequest(request) && (hasApiCredentials(request) || isAddressedToNetwork(request, context));
 }
 

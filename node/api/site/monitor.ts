@@ -1,10 +1,10 @@
 /** Serves /healthz, /readyz and /metrics on the node's main port, and collects metrics for all other requests. */
 import type { FastifyInstance } from 'fastify';
-import { createEventLoopHooks } from '../../../protocol/ops/monitor/loop-hooks.js';
-import { MONITOR_PATHS, type MonitorHttpHooks } from '../../../protocol/ops/monitor/monitor.js';
+import { createEventLoopMonitorHttpHooks } from '../../../protocol/ops/monitor/loop-hooks.js';
+import { type HealthAndMetricsHttpHooks, MONITOR_PATHS } from '../../../protocol/ops/monitor/monitor.js';
 
 /** Installs the monitoring routes and hooks. Call before adding other hooks, so that rejected requests are counted. */
-export function installHealthAndMetricsRoutes(app: FastifyInstance, monitor: MonitorHttpHooks): void {
+export function installHealthAndMetricsRoutes(app: FastifyInstance, monitor: HealthAndMetricsHttpHooks): void {
   for (const path of MONITOR_PATHS) {
     // Public routes wait neither for startup nor for authentication.
     app.all(path, { config: { public: true } }, async (request, reply) => {
@@ -12,7 +12,7 @@ export function installHealthAndMetricsRoutes(app: FastifyInstance, monitor: Mon
       return reply.code(status).headers(headers).send(body);
     });
   }
-  const { preHandler, onSend } = createEventLoopHooks(monitor.loop);
+  const { preHandler, onSend } = createEventLoopMonitorHttpHooks(monitor.loop);
   app.addHook('preHandler', preHandler).addHook('onSend', onSend);
   const { countRequest } = monitor;
   if (countRequest === undefined) return;

@@ -1,16 +1,16 @@
 /** Routes behind the administrator's view of the /node page and its settings: /api/node/admin. */
 import { z } from 'zod';
 import type { Clock } from '../../../protocol/runtime/clock.js';
-import type { OptionChangeResult } from '../../../protocol/runtime/config/live-options.js';
+import type { ConfigOptionChangeResult } from '../../../protocol/runtime/config/live-options.js';
 import { runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
 import type { UserSummary } from '../../accounts/user-summary.js';
-import { type AdminOverview, WEB_EDITABLE_OPTIONS } from '../../status/overview.js';
+import { type NodeAdminOverviewService, WEB_EDITABLE_OPTIONS } from '../../status/overview.js';
 import { requireAdmin } from '../http/auth.js';
-import type { RouteFile } from '../http/route-file.js';
+import type { ApiRouteModuleInstaller } from '../http/route-file.js';
 import { parseRequestInput } from '../http/validation.js';
 
-export interface NodeAdminDeps {
-  overview: Pick<AdminOverview, 'report'>;
+export interface NodeAdminRoutesDeps {
+  overview: Pick<NodeAdminOverviewService, 'report'>;
   /** Returns the result of `galaxy-node can-stop`. */
   canStop: (signal: AbortSignal) => Promise<unknown>;
   clock: Clock;
@@ -22,7 +22,7 @@ export interface NodeAdminDeps {
     name: (typeof WEB_EDITABLE_OPTIONS)[number],
     value: unknown,
     by: string,
-  ) => Promise<Pick<OptionChangeResult, 'overruledBy'>>;
+  ) => Promise<Pick<ConfigOptionChangeResult, 'overruledBy'>>;
 }
 
 const switchBody = z.object({
@@ -39,7 +39,7 @@ export function nodeAdminRoutes({
   missingTools,
   setOption,
   clock,
-}: NodeAdminDeps): RouteFile {
+}: NodeAdminRoutesDeps): ApiRouteModuleInstaller {
   return (app) => {
     const handlers = {
       '/api/node/admin': async () => overview.report(),

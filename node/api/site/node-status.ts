@@ -3,12 +3,12 @@ import { z } from 'zod';
 import type { NodeStatusReporter } from '../../status/node-status.js';
 import { requireAccount, requireAuthenticated } from '../http/auth.js';
 import { apiErrors } from '../http/errors.js';
-import type { RouteFile } from '../http/route-file.js';
+import type { ApiRouteModuleInstaller } from '../http/route-file.js';
 import { entityId, entityIdParam, parseRequestInput } from '../http/validation.js';
 
 const listQuery = z.object({ history: entityId.optional() });
 
-export function nodeStatusRoutes({ status }: { status: NodeStatusReporter }): RouteFile {
+export function nodeStatusRoutes({ status }: { status: NodeStatusReporter }): ApiRouteModuleInstaller {
   return (app) => {
     app.get('/api/node/status', async (request, reply) => {
       const caller = requireAuthenticated(request);

@@ -2,22 +2,22 @@
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import { isAccountPurged } from '../../../protocol/account/records.js';
-import { placementErrors } from '../../../protocol/calls/placement.js';
-import type { PlacementPolicy } from '../../../protocol/placement/policy.js';
+import { dataPlacementErrors } from '../../../protocol/calls/placement.js';
+import type { DataPlacementPolicy } from '../../../protocol/placement/policy.js';
 import { createForbiddenProxyError } from '../../../protocol/placement/proxies.js';
 import { getProxyingPeers } from '../../../protocol/wire/http-proxy.js';
 import { entityIdSchema } from '../../../protocol/wire/ids.js';
 import { accountErrors } from '../../accounts/errors.js';
-import type { UserPlacementService } from '../../commands/user-placement.js';
+import type { UserDataPlacementService } from '../../commands/user-placement.js';
 import { hasKeyInUrl } from '../entrance/requests.js';
 import { requireAccount, requireAdmin } from '../http/auth.js';
-import type { RouteFile } from '../http/route-file.js';
+import type { ApiRouteModuleInstaller } from '../http/route-file.js';
 import { parseRequestInput } from '../http/validation.js';
 
 const user = z.object({ user_id: entityIdSchema });
 const change = z.strictObject({ localOnly: z.boolean() });
 
-export function dataPlacementRoutes(users: UserPlacementService): RouteFile {
+export function dataPlacementRoutes(users: UserDataPlacementService): ApiRouteModuleInstaller {
   return (app, { accounts }) => {
     const administered = async (request: FastifyRequest) => {
       requireAdmin(request);
@@ -40,7 +40,7 @@ export function dataPlacementRoutes(users: UserPlacementService): RouteFile {
  * Enforces placement rules on proxied requests, because a proxy can read the traffic. Users whose rules forbid the
  * proxy are sent to the node's own URL, and their shared data is withheld from readers who use that proxy.
  */
-export function rejectForbiddenProxies(policy: PlacementPolicy): RouteFile {
+export function enforceDataPlacementOnProxies(policy: DataPlacementPolicy): ApiRouteModuleInstaller {
   return (app, { options }) => {
     app.addHook('onRequest', (request, reply, done) => {
       const proxies = getProxyingPeers(request.raw).filter((peer) => peer !== policy.self);
@@ -56,7 +56,7 @@ export function rejectForbiddenProxies(policy: PlacementPolicy): RouteFile {
       if (account === undefined || proxy === undefined) return done();
       const url = options.publicUrl?.replace(/\/$/, '');
       if (policy.isLocalOnly(account)) {
-        if (url === undefined) return done(placementErrors('not-proxied'));
+        if (url === undefined) return done(dataPlacementErrors('not-proxied'));
         if (!hasKeyInUrl(request))
           return void reply.header('cache-control', 'no-store').redirect(url + request.url, 307);
       }

@@ -5,12 +5,12 @@ import { z } from 'zod';
 import { peerId } from '../../../protocol/calls/shapes.js';
 import type { NetworkAccountsClient } from '../../network/network-client.js';
 import { requireAccount } from '../http/auth.js';
-import type { RouteFile } from '../http/route-file.js';
+import type { ApiRouteModuleInstaller } from '../http/route-file.js';
 import { parseRequestInput } from '../http/validation.js';
 
 const choice = z.object({ node: peerId });
 
-export function preferredNodeRoutes({ prefer }: Pick<NetworkAccountsClient, 'prefer'>): RouteFile {
+export function preferredNodeRoutes({ prefer }: Pick<NetworkAccountsClient, 'prefer'>): ApiRouteModuleInstaller {
   return (app) => {
     app.get('/api/node/preferred', async (request, reply) => {
       reply.header('cache-control', 'no-store');

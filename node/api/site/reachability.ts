@@ -7,7 +7,7 @@ import { REACHABILITY_PATH, REACHABILITY_TOKEN_KIND } from '../../../protocol/ca
 import { defineErrors } from '../../../protocol/runtime/errors.js';
 import type { Signer } from '../../../protocol/trust/identity.js';
 import { signToken } from '../../../protocol/trust/signed.js';
-import type { RouteFile } from '../http/route-file.js';
+import type { ApiRouteModuleInstaller } from '../http/route-file.js';
 import { parseRequestInput } from '../http/validation.js';
 
 const reachabilityErrors = defineErrors('reachability', {
@@ -26,7 +26,7 @@ const MINUTE_MS = 60_000;
  */
 const SIGNED_PER_MINUTE_MAX = 3000;
 
-export function reachabilityRoutes({ signer }: { signer: Signer }): RouteFile {
+export function reachabilityRoutes({ signer }: { signer: Signer }): ApiRouteModuleInstaller {
   return (app, { clock }) => {
     let since = clock.monotonic();
     let signed = 0;

@@ -3,14 +3,14 @@ import type { components } from '@galaxyproject/galaxy-api-client';
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import { requireAdmin } from '../http/auth.js';
-import type { Routes } from '../http/context.js';
+import type { ApiRouteRegistrar } from '../http/context.js';
 import { parseRequestInput } from '../http/validation.js';
 
 type Schemas = components['schemas'];
 
 const params = z.object({ id: z.string().max(255) });
 
-export const tourRoutes: Routes<'tours'> = (app, { tours }) => {
+export const tourRoutes: ApiRouteRegistrar<'tours'> = (app, { tours }) => {
   const idIn = (request: FastifyRequest) => parseRequestInput(params, request.params).id;
 
   app.get(

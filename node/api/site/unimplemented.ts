@@ -38,11 +38,11 @@ export function emptyListRoutes(app: FastifyInstance): void {
  * Whether the path is under a Galaxy resource for which this node has no routes at all. An unknown path under an
  * implemented resource may be the caller's mistake, so it does not count.
  */
-export function isUnimplementedResource(path: string, served: ReadonlySet<string>): boolean {
-  return isGalaxyResource(path) && !served.has(getApiResourceName(path) ?? '');
+export function isUnimplementedGalaxyApiPath(path: string, served: ReadonlySet<string>): boolean {
+  return isKnownGalaxyApiPath(path) && !served.has(getApiResourceName(path) ?? '');
 }
 
-export function isGalaxyResource(path: string): boolean {
+export function isKnownGalaxyApiPath(path: string): boolean {
   return RESOURCES.has(getApiResourceName(path) ?? '');
 }
 

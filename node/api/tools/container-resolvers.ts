@@ -6,13 +6,13 @@
 import { z } from 'zod';
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import type { ContainerImageSource } from '../../toolbox/requirements/image-choice.js';
-import { configuredImage, getToolContainers } from '../../toolbox/requirements/requirements.js';
+import { findConfiguredContainerImage, getToolContainers } from '../../toolbox/requirements/requirements.js';
 import type { Tool } from '../../toolbox/tool.js';
 import { requireAdmin } from '../http/auth.js';
-import type { Routes } from '../http/context.js';
+import type { ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { booleanParam, integerParam, parseRequestInput, stringListParam } from '../http/validation.js';
-import { NULL_DEPENDENCY_STATUS, toolRequirements } from '../serializers/requirement.js';
+import { NULL_DEPENDENCY_STATUS, serializeToolPackageRequirements } from '../serializers/requirement.js';
 import { uniqueToolsById } from './tool-dependencies.js';
 
 interface Image {
@@ -41,7 +41,7 @@ const query = z.object({
 
 type ResolveQuery = z.output<typeof query>;
 
-export const containerResolverRoutes: Routes<'toolbox' | 'options'> = (app, { toolbox, options }) => {
+export const containerResolverRoutes: ApiRouteRegistrar<'toolbox' | 'options'> = (app, { toolbox, options }) => {
   const images = options['tools.container']?.images ?? {};
   const ofPackages = (from: ContainerImageSource, type: Image['type']) => (tool: Tool) => {
     const chosen = toolbox.packageImage?.(tool);
@@ -54,7 +54,7 @@ export const containerResolverRoutes: Routes<'toolbox' | 'options'> = (app, { to
       type: 'mapping',
       model: 'MappingContainerResolver',
       images(tool) {
-        const identifier = configuredImage(toolbox.packages?.(tool) ?? [], images);
+        const identifier = findConfiguredContainerImage(toolbox.packages?.(tool) ?? [], images);
         return identifier === undefined ? [] : [{ type: 'docker', identifier }];
       },
     },
@@ -70,7 +70,7 @@ export const containerResolverRoutes: Routes<'toolbox' | 'options'> = (app, { to
   const resolve = (tool: Tool, wanted: ResolveQuery): JsonObject => ({
     tool_id: tool.id,
     status: statusOf(tool, resolvers, wanted),
-    requirements: toolRequirements(tool),
+    requirements: serializeToolPackageRequirements(tool),
   });
 
   const one = (wanted: ResolveQuery): JsonObject => {

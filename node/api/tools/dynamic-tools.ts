@@ -4,7 +4,7 @@ import { z } from 'zod';
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import { type DynamicTool, getDynamicToolId } from '../../toolbox/user-tool/dynamic-tools.js';
 import { requireAdmin } from '../http/auth.js';
-import type { Routes } from '../http/context.js';
+import type { ApiRouteRegistrar } from '../http/context.js';
 import { parseRequestInput } from '../http/validation.js';
 import { formatGalaxyTime } from '../serializers/time.js';
 
@@ -17,7 +17,7 @@ const createBody = z.object({
   hidden: z.boolean().nullish(),
 });
 
-export const dynamicToolRoutes: Routes<'dynamicTools'> = (app, { dynamicTools }) => {
+export const dynamicToolRoutes: ApiRouteRegistrar<'dynamicTools'> = (app, { dynamicTools }) => {
   const idIn = (request: FastifyRequest) => parseRequestInput(params, request.params).id;
 
   app.get('/api/dynamic_tools', async () => dynamicTools.list().map(serializeTool));

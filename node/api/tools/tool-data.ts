@@ -16,7 +16,7 @@ import {
   removeDataTableRow,
 } from '../../toolbox/data-tables/table-fields.js';
 import { requireAccount, requireAdmin } from '../http/auth.js';
-import type { Routes } from '../http/context.js';
+import type { ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { parseRange } from '../http/ranges.js';
 import { parseRequestInput } from '../http/validation.js';
@@ -28,7 +28,7 @@ const fieldParams = tableParams.extend({ field: z.string().max(4096) });
 const fileParams = fieldParams.extend({ file: z.string().max(4096) });
 const removed = z.object({ values: z.string().min(1).max(100_000) });
 
-export const toolDataRoutes: Routes<'tables'> = (app, { tables }) => {
+export const toolDataRoutes: ApiRouteRegistrar<'tables'> = (app, { tables }) => {
   const tableOf = (params: unknown): DataTable => {
     const { table: name } = parseRequestInput(tableParams, params);
     const table = tables.table(name);

@@ -7,11 +7,11 @@ import type { JsonObject } from '../../../protocol/account/entry.js';
 import { shedErrors } from '../../toolbox/shed/errors.js';
 import type { Tool } from '../../toolbox/tool.js';
 import { requireAdmin } from '../http/auth.js';
-import type { Routes } from '../http/context.js';
+import type { ApiRouteRegistrar } from '../http/context.js';
 import { requireFound } from '../http/errors.js';
 import { commaListSchema } from '../http/queries.js';
 import { parseRequestInput } from '../http/validation.js';
-import { serializeDependencyStatus, toolRequirements } from '../serializers/requirement.js';
+import { serializeDependencyStatus, serializeToolPackageRequirements } from '../serializers/requirement.js';
 
 const summaryQuery = z.object({
   index_by: z.enum(['requirements', 'tools']).default('requirements'),
@@ -20,7 +20,7 @@ const summaryQuery = z.object({
 });
 const installBody = z.object({ tool_ids: z.array(z.string().max(1024)).min(1).max(1000) });
 
-export const toolDependencyRoutes: Routes<'toolbox' | 'sheds'> = (app, { toolbox, sheds }) => {
+export const toolDependencyRoutes: ApiRouteRegistrar<'toolbox' | 'sheds'> = (app, { toolbox, sheds }) => {
   app.get('/api/dependency_resolvers/toolbox', async (request) => {
     requireAdmin(request);
     const { index_by: by, tool_ids: wanted, resolver_type: resolver } = parseRequestInput(summaryQuery, request.query);
@@ -30,7 +30,7 @@ export const toolDependencyRoutes: Routes<'toolbox' | 'sheds'> = (app, { toolbox
       const packages = toolbox.packages?.(tool) ?? [];
       if (packages.length === 0) continue;
       if (resolver !== undefined && !packages.some((one) => one.by === resolver)) continue;
-      const requirements = toolRequirements(tool);
+      const requirements = serializeToolPackageRequirements(tool);
       const key = by === 'tools' ? tool.id : JSON.stringify(requirements);
       const row = rows.get(key);
       if (row) row.tool_ids.push(tool.id);

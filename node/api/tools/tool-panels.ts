@@ -1,5 +1,5 @@
 /** Routes for /api/tool_panels. The only panel view is the default one, with the toolbox's sections. */
-import type { Routes } from '../http/context.js';
+import type { ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { isWebClient } from '../http/web-client.js';
 import { serializeToolPanelView } from '../serializers/tool-panel.js';
@@ -16,7 +16,7 @@ const DEFAULT_VIEW = {
 /** EDAM panel views, which the client always requests. They are empty, because this node lacks EDAM's term names. */
 const EMPTY_VIEWS = new Set(['ontology:edam_operations', 'ontology:edam_topics']);
 
-export const toolPanelRoutes: Routes<'toolbox'> = (app, { toolbox }) => {
+export const toolPanelRoutes: ApiRouteRegistrar<'toolbox'> = (app, { toolbox }) => {
   app.get('/api/tool_panels', async () => ({ default_panel_view: 'default', views: { default: DEFAULT_VIEW } }));
   app.get('/api/tool_panels/:view', async (request) => {
     const { view } = request.params as { view: string };

@@ -6,7 +6,7 @@ import { z } from 'zod';
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import type { ToolRequestRecord } from '../../../protocol/account/records.js';
 import { requireUserOrAnonymousAccount } from '../http/auth.js';
-import type { Routes } from '../http/context.js';
+import type { ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { sendJsonString } from '../http/text.js';
 import { booleanParam, entityId, entityIdParam, parseRequestInput } from '../http/validation.js';
@@ -35,7 +35,7 @@ const jobBody = z.object({
   use_cached_jobs: booleanParam.nullish(),
 });
 
-export const toolRequestRoutes: Routes<Uses> = (app, deps) => {
+export const toolRequestRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   const { histories, toolRequests } = deps;
 
   app.post('/api/jobs', async (request, reply) => {

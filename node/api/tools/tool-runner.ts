@@ -10,10 +10,14 @@ import { z } from 'zod';
 import { buildContentSecurityPolicy, CSP_HEADER } from '../../../protocol/runtime/http/content-policy.js';
 import { createToolContext } from '../../jobs/submit/tool-context.js';
 import { getBareHostname, parseDownloadUrl } from '../../remote/allowed-hosts.js';
-import { buildDataSourceUrl, type DataSourceResponse, translateDataSourceResponse } from '../../toolbox/data-source.js';
+import {
+  buildDataSourceUrl,
+  type DataSourceToolCallbackParams,
+  translateDataSourceResponse,
+} from '../../toolbox/data-source.js';
 import type { Tool } from '../../toolbox/tool.js';
 import { isAnonymousCaller, requireAccount } from '../http/auth.js';
-import type { ApiDeps, Routes } from '../http/context.js';
+import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { renderInterstitialPage } from '../http/entry-page.js';
 import { apiErrors } from '../http/errors.js';
 import { getRequestBaseUrl } from '../http/request-address.js';
@@ -36,7 +40,7 @@ const siteParamsSchema = z.record(
   z.union([z.string(), z.array(z.string()).transform((all) => all.at(-1) ?? '')]),
 );
 
-export const dataSourceToolRoutes: Routes<Uses> = (app, deps) => {
+export const dataSourceToolRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   const { toolbox, options } = deps;
   const sourceTool = (id: unknown) => {
     const tool = typeof id === 'string' ? toolbox.tool(id) : undefined;
@@ -97,8 +101,8 @@ async function importFromSite(
   deps: Pick<ApiDeps, Uses>,
   request: FastifyRequest,
   tool: Tool,
-  siteParams: DataSourceResponse,
-  translated: DataSourceResponse,
+  siteParams: DataSourceToolCallbackParams,
+  translated: DataSourceToolCallbackParams,
 ): Promise<void> {
   const caller = requireAccount(request);
   const history = await deps.histories.target(caller.view, undefined);
@@ -133,7 +137,7 @@ function sendConfirmationPage(
   request: FastifyRequest,
   reply: FastifyReply,
   tool: Tool,
-  translated: DataSourceResponse,
+  translated: DataSourceToolCallbackParams,
 ): FastifyReply {
   const url = new URL(request.url, 'http://node');
   url.searchParams.set(TOKEN_PARAM, getReturnToken(request, tool.id));

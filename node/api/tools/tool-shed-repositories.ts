@@ -14,7 +14,7 @@ import {
 } from '../../toolbox/shed/names.js';
 import type { ToolShedInstallStatus } from '../../toolbox/shed/shed-service.js';
 import { requireAdmin } from '../http/auth.js';
-import type { Routes } from '../http/context.js';
+import type { ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors, requireFound } from '../http/errors.js';
 import { booleanParam, entityId, parseRequestInput } from '../http/validation.js';
 
@@ -45,7 +45,7 @@ const installBody = named.extend({
 });
 const withId = z.object({ id: entityId });
 
-export const toolShedRepositoryRoutes: Routes<'sheds'> = (app, { sheds }) => {
+export const toolShedRepositoryRoutes: ApiRouteRegistrar<'sheds'> = (app, { sheds }) => {
   const byId = async (given: unknown) => {
     const { id } = parseRequestInput(withId, given);
     return requireFound(await sheds.get(id), 'repository', id);

@@ -10,24 +10,24 @@ import type { JsonObject } from '../../../protocol/account/entry.js';
 import type { AccountView } from '../../../protocol/account/records.js';
 import type { ToolRunResult } from '../../jobs/submit/run-tool.js';
 import { createToolContext, preloadFormOptions } from '../../jobs/submit/tool-context.js';
-import { CONVERTER_INPUT } from '../../toolbox/conversions.js';
+import { DATATYPE_CONVERTER_INPUT_NAME } from '../../toolbox/conversions.js';
 import { buildParameterSchema } from '../../toolbox/parameters/parameter-schema.js';
 import { getVersionlessToolId } from '../../toolbox/shed-tools.js';
 import type { Tool, Toolbox } from '../../toolbox/tool.js';
 import { shortToolId, stripToolIdVersion } from '../../toolbox/tool-address.js';
 import { isYaml } from '../../toolbox/wrapper/wrapper-file.js';
 import { requireAdmin, requireUserOrAnonymousAccount } from '../http/auth.js';
-import type { ApiDeps, Routes } from '../http/context.js';
+import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { parseJsonField, readForm, releaseUploadedFiles } from '../http/form-body.js';
 import { LazyJsonList } from '../http/long-json.js';
 import { matchesIfNoneMatch } from '../http/ranges.js';
 import { booleanParam, entityId, parseRequestInput } from '../http/validation.js';
 import { isWebClient } from '../http/web-client.js';
-import { datasetDetailed, withOutputName } from '../serializers/dataset.js';
-import { jobSummary } from '../serializers/job.js';
+import { serializeDatasetDetails, withOutputName } from '../serializers/dataset.js';
+import { serializeJobSummary } from '../serializers/job.js';
 import { serializeCollectionLazily } from '../serializers/long-collection.js';
-import { serializeDependencyStatus, toolRequirements } from '../serializers/requirement.js';
+import { serializeDependencyStatus, serializeToolPackageRequirements } from '../serializers/requirement.js';
 import { getHiddenSectionToolIds, isToolListed, serializeToolPanelSections } from '../serializers/tool-panel.js';
 import { serializeToolTest } from '../serializers/tool-tests.js';
 import { planLegacyUpload } from '../uploads/upload-form.js';
@@ -100,7 +100,7 @@ const runBody = z.object({
 /** Maximum number of tool search results. */
 const HITS_MAX = 200;
 
-export const toolRoutes: Routes<Uses> = (app, deps) => {
+export const toolRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   const { toolbox, histories, datasets, collections } = deps;
 
   app.get('/api/tools', async (request) => {
@@ -129,7 +129,7 @@ export const toolRoutes: Routes<Uses> = (app, deps) => {
   });
 
   app.get('/api/tools/tests_summary', async () => ({}));
-  app.get('/api/tools/all_requirements', async () => toolbox.tools().flatMap(toolRequirements));
+  app.get('/api/tools/all_requirements', async () => toolbox.tools().flatMap(serializeToolPackageRequirements));
 
   app.post('/api/tools', async (request, reply) => {
     const caller = requireUserOrAnonymousAccount(request);
@@ -183,7 +183,7 @@ export const toolRoutes: Routes<Uses> = (app, deps) => {
           .header('language', isYaml(tool.file) ? 'yaml' : 'xml')
           .send(tool.source);
       case 'requirements':
-        return toolbox.packages?.(tool).map(serializeDependencyStatus) ?? toolRequirements(tool);
+        return toolbox.packages?.(tool).map(serializeDependencyStatus) ?? serializeToolPackageRequirements(tool);
       case 'inputs':
         return toolbox.definitions?.(tool) ?? [];
       case 'parameter_request_schema':
@@ -219,7 +219,7 @@ export const toolRoutes: Routes<Uses> = (app, deps) => {
       const from = src === 'hda' ? datasets.get(caller.view, source).record : collections.record(caller.view, source);
       const history = await histories.target(caller.view, wanted ?? from.history);
       const values = { batch: src === 'hdca', values: [{ src, id: source }] };
-      const result = await runTool(reply, deps, caller, history.id, tool, { [CONVERTER_INPUT]: values });
+      const result = await runTool(reply, deps, caller, history.id, tool, { [DATATYPE_CONVERTER_INPUT_NAME]: values });
       return result === undefined ? reply : serializeToolRun(deps, caller.account, caller.view, result);
     }
     if (part === 'install_dependencies') {
@@ -345,10 +345,10 @@ function serializeToolRun(
   const records = submitted.flatMap(({ job }) => view.get('job', job) ?? []);
   return {
     outputs: new LazyJsonList(outputs, ([name, id]) =>
-      withOutputName(datasetDetailed(datasets.get(view, id), datatypes, account), name),
+      withOutputName(serializeDatasetDetails(datasets.get(view, id), datatypes, account), name),
     ),
     output_collections: shaped(submitted.flatMap((one) => collectionsOf(one.collections))),
-    jobs: new LazyJsonList(records, (record) => jobSummary({ view, record, local: jobs.local(record.id) })),
+    jobs: new LazyJsonList(records, (record) => serializeJobSummary({ view, record, local: jobs.local(record.id) })),
     implicit_collections: shaped(collectionsOf(implicit)),
     produces_entry_points:
       first !== undefined && toolbox.tool(first.tool, first.toolVersion)?.entryPoints !== undefined,

@@ -7,7 +7,7 @@ import { createToolContext } from '../../jobs/submit/tool-context.js';
 import { buildRuntimeInputsSchema } from '../../toolbox/parameters/parameter-schema.js';
 import type { UserTool } from '../../toolbox/user-tool/user-tools.js';
 import { requireAccount } from '../http/auth.js';
-import type { Routes } from '../http/context.js';
+import type { ApiRouteRegistrar } from '../http/context.js';
 import { booleanParam, entityId, parseRequestInput } from '../http/validation.js';
 import { formatGalaxyTime } from '../serializers/time.js';
 
@@ -24,7 +24,7 @@ const createBody = z.object({
   hidden: z.boolean().nullish(),
 });
 
-export const unprivilegedToolRoutes: Routes<Uses> = (app, deps) => {
+export const unprivilegedToolRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   const { userTools, toolbox, histories } = deps;
   const uuidIn = (request: FastifyRequest) => (request.params as { uuid: string }).uuid.toLowerCase();
 

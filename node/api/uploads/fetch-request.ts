@@ -5,17 +5,22 @@
  */
 
 import { z } from 'zod';
-import { sampleSheet } from '../../../protocol/account/entries.js';
+import { sampleSheetSchema } from '../../../protocol/account/entries.js';
 import { splitCollectionType } from '../../data/collections/new-collection.js';
 import { validateSampleSheet } from '../../data/collections/sample-sheet.js';
 import { sampleSheetColumnsSchema } from '../../data/collections/sample-sheet-columns.js';
 import { uploadErrors } from '../../data/datasets/errors.js';
 import { BASE64_URL_SCHEME, getStorableUri } from '../../data/datasets/origin-uri.js';
 import { compositeFiles, matchCompositeFiles, renderCompositeIndexPage } from '../../formats/datatypes/composite.js';
-import type { FileHash, UploadArchiveOptions, UploadCollectionSpec, UploadExtraFile } from '../../jobs/job.js';
+import type {
+  FileHash,
+  UploadArchiveExtractionOptions,
+  UploadCollectionSpec,
+  UploadExtraFile,
+} from '../../jobs/job.js';
 import { UPLOAD_ITEMS_MAX } from '../../jobs/submit/submission.js';
 import type { PlannedUploadItem, PlannedUploadSource, PlannedUploadTarget } from '../../jobs/upload/planned-item.js';
-import { requestTagsSchema } from '../http/tag-texts.js';
+import { normalizedTagListSchema } from '../http/tag-texts.js';
 import { acceptJsonString, booleanParam, parseRequestInput } from '../http/validation.js';
 import { getDefaultUploadName, parseUploadSource, uploadSourceFields } from './upload-source.js';
 
@@ -51,7 +56,7 @@ const within = {
   fuzzy_root: booleanParam.nullish(),
 };
 const label = z.union([z.string().max(1024), z.number(), z.boolean()]).nullish();
-const tags = requestTagsSchema.nullish();
+const tags = normalizedTagListSchema.nullish();
 /** Schema of `link_data_only`: a boolean, or `link_to_files` / `copy_files` as server folder imports send it. */
 export const linkDataOnlySchema = z.union([
   booleanParam,
@@ -85,7 +90,7 @@ const element = z.looseObject({
 });
 type Element = z.output<typeof element>;
 
-const rowElement = z.looseObject({ name: label, row: sampleSheet.shape.rows.valueType.nullish() });
+const rowElement = z.looseObject({ name: label, row: sampleSheetSchema.shape.rows.valueType.nullish() });
 
 const extraFile = z.object({
   ...uploadSourceFields,
@@ -126,7 +131,7 @@ const target = z.looseObject({
   name: label,
   tags,
   column_definitions: sampleSheetColumnsSchema.nullish(),
-  rows: sampleSheet.shape.rows.nullish(),
+  rows: sampleSheetSchema.shape.rows.nullish(),
 });
 
 const fetchBody = z.object({
@@ -161,7 +166,7 @@ export function planFetchTargets(body: unknown): PlannedFetchUpload {
 }
 
 /** Parses a fetch request and returns only its items. */
-export function planFetchItems(body: unknown): PlannedUploadItem[] {
+export function planFetchUploadItems(body: unknown): PlannedUploadItem[] {
   return planFetchTargets(body).items;
 }
 
@@ -349,11 +354,14 @@ function explicitOptions(one: UploadOptions): UploadOptions {
   return Object.fromEntries(given.map((name) => [name, one[name]]));
 }
 
-const ARCHIVES: Record<string, UploadArchiveOptions['kind'] | undefined> = { archive: 'archive', bagit_archive: 'bag' };
+const ARCHIVES: Record<string, UploadArchiveExtractionOptions['kind'] | undefined> = {
+  archive: 'archive',
+  bagit_archive: 'bag',
+};
 
 function archiveOf(
   one: Pick<Element, 'elements_from' | 'items_from' | 'fuzzy_root'>,
-): UploadArchiveOptions | undefined {
+): UploadArchiveExtractionOptions | undefined {
   const from = one.elements_from ?? one.items_from;
   if (!from) return undefined;
   const kind = Object.hasOwn(ARCHIVES, from) ? ARCHIVES[from] : undefined;

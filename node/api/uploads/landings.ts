@@ -10,7 +10,7 @@ import type { LandingRequestKind } from '../../data/landings/landings.js';
 import { findToolStateProblem } from '../../data/landings/tool-state.js';
 import { createDisconnectSignal } from '../datasets/display.js';
 import { requireAccount } from '../http/auth.js';
-import type { ApiDeps, Routes } from '../http/context.js';
+import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { booleanParam, entityId, parseRequestInput } from '../http/validation.js';
 import { findTool } from '../tools/run-tool.js';
@@ -48,7 +48,7 @@ const filesBody = z.strictObject({ ...common, request_state: urlDataInputListSch
 const fetchState = z.looseObject({ request_json: z.looseObject({ targets: z.array(z.json()) }) });
 const claimBody = z.object({ client_secret: z.string().max(1024).nullish() });
 
-export const landingRequestRoutes: Routes<Uses> = (app, deps) => {
+export const landingRequestRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   const { landings } = deps;
 
   const create = async (

@@ -13,7 +13,7 @@ import { describeHttpStatus, followRedirects } from '../../remote/http.js';
 import { describeDownloadFailure } from '../../remote/transfer.js';
 import { createDisconnectSignal } from '../datasets/display.js';
 import { requireAccount } from '../http/auth.js';
-import type { Routes } from '../http/context.js';
+import type { ApiRouteRegistrar } from '../http/context.js';
 import { parseRequestInput } from '../http/validation.js';
 
 const REQUEST_MS = 10 * 60_000;
@@ -38,7 +38,7 @@ const requestHeaders = z.object({
   'sec-fetch-site': z.literal('same-origin').optional(),
 });
 
-export const remoteUrlProxyRoutes: Routes<'options' | 'clock'> = (app, { options, clock }) => {
+export const remoteUrlProxyRoutes: ApiRouteRegistrar<'options' | 'clock'> = (app, { options, clock }) => {
   const open = new Set<{ account: string }>();
 
   app.route({

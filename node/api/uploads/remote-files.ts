@@ -11,7 +11,7 @@ import {
 } from '../../data/file-sources/file-sources.js';
 import { listFileSource } from '../../data/file-sources/sources.js';
 import { requireAccount } from '../http/auth.js';
-import type { Routes } from '../http/context.js';
+import type { ApiRouteRegistrar } from '../http/context.js';
 import { booleanParam, integerParam, parseRequestInput, stringListParam } from '../http/validation.js';
 import { getCallerFileSources } from './allowed-sources.js';
 
@@ -36,7 +36,7 @@ const listQuery = z.object({
  */
 const KIND = 'rfs';
 
-export const remoteFileRoutes: Routes<'options' | 'clock'> = (app, deps) => {
+export const remoteFileRoutes: ApiRouteRegistrar<'options' | 'clock'> = (app, deps) => {
   const { clock } = deps;
 
   app.get('/api/remote_files/plugins', async (request) => {

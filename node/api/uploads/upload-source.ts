@@ -3,7 +3,7 @@ import { z } from 'zod';
 import { uploadErrors } from '../../data/datasets/errors.js';
 import { BASE64_URL_SCHEME } from '../../data/datasets/origin-uri.js';
 import { isFileSourceUri } from '../../data/file-sources/file-sources.js';
-import { shortenUrl } from '../../jobs/upload/plan.js';
+import { truncateUrlForMessage } from '../../jobs/upload/plan.js';
 import type { PlannedUploadSource } from '../../jobs/upload/planned-item.js';
 import { parseDownloadUrl } from '../../remote/allowed-hosts.js';
 import { resolveDownloadUrl } from '../../remote/zip-member.js';
@@ -78,7 +78,7 @@ export function parseUrlUploadSource(text: string, headers: Record<string, strin
   if (isFileSourceUri(trimmed)) return { kind: 'url', url: trimmed };
   if (trimmed.length > 10_000 || resolveDownloadUrl(trimmed) === undefined) {
     throw uploadErrors('by-url', {
-      url: shortenUrl(text),
+      url: truncateUrlForMessage(text),
       reason: 'it does not begin with http://, https://, ftp://, gxfiles:// or base64://',
     });
   }

@@ -13,15 +13,15 @@ import type { PlannedUploadItem } from '../../jobs/upload/planned-item.js';
 import { submitWithFiles } from '../../jobs/upload/submit-files.js';
 import { getDirectTransferUrl } from '../entrance/direct-transfers.js';
 import { isAnonymousCaller, requireUserOrAnonymousAccount } from '../http/auth.js';
-import type { ApiDeps, Routes } from '../http/context.js';
+import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { parseJsonField, readForm, releaseUploadedFiles } from '../http/form-body.js';
-import type { ApiContext } from '../http/route-file.js';
+import type { ApiRouteDepsAndOptions } from '../http/route-file.js';
 import { entityId, parseRequestInput } from '../http/validation.js';
 import { prepareLibraryFetch } from '../libraries/library-uploads.js';
 import { collectionDetailed } from '../serializers/collection.js';
-import { datasetDetailed, withOutputName } from '../serializers/dataset.js';
-import { jobSummary } from '../serializers/job.js';
+import { serializeDatasetDetails, withOutputName } from '../serializers/dataset.js';
+import { serializeJobSummary } from '../serializers/job.js';
 import { type FileSourceAccessDeps, getCallerFileSources } from './allowed-sources.js';
 import { planFetchTargets, uploadReferenceSchema } from './fetch-request.js';
 import { expandServerFileTargets } from './server-files.js';
@@ -40,7 +40,7 @@ export type UploadDepKeys =
 
 const destination = z.object({ history_id: entityId.optional() });
 
-export const uploadRoutes: Routes<UploadDepKeys | 'accounts' | 'libraries'> = (app, deps) => {
+export const uploadRoutes: ApiRouteRegistrar<UploadDepKeys | 'accounts' | 'libraries'> = (app, deps) => {
   const { uploads, histories } = deps;
 
   void app.register(async (scope) => {
@@ -160,7 +160,7 @@ export async function resolveUploadItems(
 }
 
 type UploadDeps = Pick<ApiDeps, 'jobs' | 'datasets' | 'collections' | 'datatypes'> &
-  Partial<Pick<ApiContext, 'server'>>;
+  Partial<Pick<ApiRouteDepsAndOptions, 'server'>>;
 
 /** The size of an upload, or infinity if the node has yet to fetch a part of it. */
 function sizeOfUpload({ items }: UploadJobSubmission, files: ReadonlyMap<string, UploadedFile>): number {
@@ -188,13 +188,13 @@ export async function submitUpload(
   const record = view.get('job', job);
   return {
     outputs: Object.entries(outputs).map(([name, id]) =>
-      withOutputName(datasetDetailed(datasets.get(view, id), datatypes, account), name),
+      withOutputName(serializeDatasetDetails(datasets.get(view, id), datatypes, account), name),
     ),
     output_collections: Object.entries(created).map(([name, id]) => {
       const facts = collections.get(view, id);
       return withOutputName(collectionDetailed(facts, collections.elements(view, facts)), name);
     }),
-    jobs: record === undefined ? [] : [jobSummary({ view, record, local: jobs.local(job) })],
+    jobs: record === undefined ? [] : [serializeJobSummary({ view, record, local: jobs.local(job) })],
     implicit_collections: [],
     produces_entry_points: false,
   };

@@ -6,8 +6,8 @@ import { z } from 'zod';
 import { sampleSheetColumnsSchema } from '../../data/collections/sample-sheet-columns.js';
 import {
   buildUploadWorkbookTemplate,
-  FETCH_COLLECTION_TYPES,
   parseUploadWorkbook,
+  WORKBOOK_UPLOAD_COLLECTION_TYPES,
   WORKBOOK_UPLOAD_TYPES,
 } from '../../data/workbooks/fetch-workbook.js';
 import {
@@ -22,7 +22,7 @@ import { type WorkbookTemplate, writeWorkbookTemplate } from '../../data/workboo
 import { getReadableCollection } from '../datasets/collections.js';
 import { formatContentDisposition } from '../datasets/display.js';
 import { requireAccountOrMasterKey } from '../http/auth.js';
-import type { Routes } from '../http/context.js';
+import type { ApiRouteRegistrar } from '../http/context.js';
 import { getCallerFairShare } from '../http/request-share.js';
 import { parseRequestInput } from '../http/validation.js';
 
@@ -39,7 +39,7 @@ const prefix_values = z
 const fileName = z.object({ filename: z.string().max(255).nullish() });
 const fetchQuery = fileName.extend({
   type: z.enum(WORKBOOK_UPLOAD_TYPES).default('datasets'),
-  collection_type: z.enum(FETCH_COLLECTION_TYPES).default('list'),
+  collection_type: z.enum(WORKBOOK_UPLOAD_COLLECTION_TYPES).default('list'),
 });
 const fetchBody = z.object({
   content,
@@ -68,7 +68,7 @@ const sheetContent = z.object({
 const elementsBody = z.object({ column_definitions, prefix_values });
 const elementsContent = z.object({ column_definitions, content });
 
-export const spreadsheetTemplateRoutes: Routes<'histories' | 'collections'> = (app, deps) => {
+export const spreadsheetTemplateRoutes: ApiRouteRegistrar<'histories' | 'collections'> = (app, deps) => {
   app.get('/api/tools/fetch/workbook', async (request, reply) => {
     const { type, collection_type: collectionType, filename } = parseRequestInput(fetchQuery, request.query);
     return download(reply, buildUploadWorkbookTemplate(type, collectionType), filename || 'galaxy_import.xlsx');

@@ -4,7 +4,7 @@ import { pluralise } from '../../../protocol/runtime/text/amounts.js';
 import { runAdminActionOnUser } from '../../accounts/administration/user-actions.js';
 import type { Group, Role } from '../../accounts/roles.js';
 import { requireAdmin } from '../http/auth.js';
-import type { ApiDeps, Routes } from '../http/context.js';
+import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors, requireFound } from '../http/errors.js';
 import { booleanParam, entityId, parseRequestInput } from '../http/validation.js';
 import { formatGalaxySize } from '../serializers/time.js';
@@ -37,7 +37,10 @@ const groupForm = members.extend({ name, auto_create_role: booleanParam.nullish(
 /** Maximum number of unlisted members to look up for a form. Further members are not shown and are left unchanged. */
 const OTHERS_SHOWN_MAX = 100;
 
-export const adminFormRoutes: Routes<'accounts' | 'passwords' | 'log'> = (app, { accounts, passwords, log }) => {
+export const adminFormRoutes: ApiRouteRegistrar<'accounts' | 'passwords' | 'log'> = (
+  app,
+  { accounts, passwords, log },
+) => {
   for (const { path, isNew, show, save } of [
     ...userForms(accounts, passwords, log),
     ...groupForms(accounts),

@@ -5,7 +5,7 @@ import { z } from 'zod';
 import type { AccountRecord } from '../../../protocol/account/records.js';
 import { isEmailUnverified } from '../../accounts/admission/admission.js';
 import { requireAdmin } from '../http/auth.js';
-import type { Routes } from '../http/context.js';
+import type { ApiRouteRegistrar } from '../http/context.js';
 import { integerParam, parseRequestInput } from '../http/validation.js';
 import { formatGalaxySize, formatGalaxyTime } from '../serializers/time.js';
 
@@ -21,7 +21,7 @@ const query = z.object({
 });
 const lock = z.object({ active: z.boolean() });
 
-export const adminGridRoutes: Routes<Uses> = (app, deps) => {
+export const adminGridRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   const { accounts, tables, datatypes, toolbox, jobs } = deps;
   const { roles, quotas } = accounts;
   const groupNames = (ids: readonly string[]) => ids.map((id) => roles.group(id)?.name ?? id).join(', ');

@@ -5,7 +5,7 @@ import { renderFormPage } from '../http/form-page.js';
 export const TERMS_PATH = '/user/accept_terms';
 export const RESEND_VERIFICATION_PATH = '/user/resend_verification';
 
-export function renderVerificationPage({ email, csrf }: { email: string; csrf: string }): string {
+export function renderEmailVerificationPage({ email, csrf }: { email: string; csrf: string }): string {
   return renderFormPage(
     'Confirm your e-mail address',
     `<p>To start working, open the link in the message to <strong>${escapeHtml(email)}</strong>.</p>

@@ -5,20 +5,20 @@
 import type { FastifyInstance, FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
-import type { PendingAdmissionStep } from '../../accounts/admission/admission.js';
+import type { PendingSignUpRequirement } from '../../accounts/admission/admission.js';
 import { EMAIL_VERIFICATION_PATH } from '../../accounts/admission/email-verification.js';
 import { accountErrors } from '../../accounts/errors.js';
 import { isAnonymousCaller, rejectCrossSiteForm, requireAccount, requireAdmin } from '../http/auth.js';
 import type { ApiCaller, ApiDeps } from '../http/context.js';
 import { sendFormPage } from '../http/form-page.js';
 import { isPageLoad, toSafeRedirectPath } from '../http/moved.js';
-import type { ApiContext, RouteFile } from '../http/route-file.js';
+import type { ApiRouteDepsAndOptions, ApiRouteModuleInstaller } from '../http/route-file.js';
 import { entityIdParam, parseRequestInput } from '../http/validation.js';
 import {
   RESEND_VERIFICATION_PATH,
+  renderEmailVerificationPage,
   renderMessagePage,
   renderTermsPage,
-  renderVerificationPage,
   TERMS_PATH,
 } from './admission-pages.js';
 
@@ -48,7 +48,7 @@ export function installEmailAndTermsCheck(app: FastifyInstance, deps: Pick<ApiDe
 
 /** Sends the verification e-mail after sign-up. A failure is only logged, because the user can request another. */
 export async function sendSignUpVerification(
-  context: ApiContext,
+  context: ApiRouteDepsAndOptions,
   request: FastifyRequest,
   account: string,
 ): Promise<void> {
@@ -57,7 +57,7 @@ export async function sendSignUpVerification(
   });
 }
 
-export const emailAndTermsRoutes: RouteFile = (app, context) => {
+export const emailAndTermsRoutes: ApiRouteModuleInstaller = (app, context) => {
   const { accounts, verification, options, identity, server } = context;
 
   app.get(STEP_PATH, SKIP_EMAIL_AND_TERMS_CHECK, async (request, reply) => {
@@ -67,7 +67,7 @@ export const emailAndTermsRoutes: RouteFile = (app, context) => {
     const { account, csrf } = request.session;
     const page =
       step === 'verify-email'
-        ? renderVerificationPage({ email: (await accounts.record(account)).email, csrf })
+        ? renderEmailVerificationPage({ email: (await accounts.record(account)).email, csrf })
         : renderTermsPage({ institution: identity.name, url: options['accounts.termsUrl'] ?? '', to, csrf });
     return sendFormPage(reply, page);
   });
@@ -131,7 +131,7 @@ export const emailAndTermsRoutes: RouteFile = (app, context) => {
   });
 };
 
-function pendingStep({ accounts }: Pick<ApiDeps, 'accounts'>, caller: ApiCaller): PendingAdmissionStep | undefined {
+function pendingStep({ accounts }: Pick<ApiDeps, 'accounts'>, caller: ApiCaller): PendingSignUpRequirement | undefined {
   if (isAnonymousCaller(caller) || caller.actingAdmin !== undefined) return undefined;
   const record = caller.view?.get('account', caller.view.account);
   const step = record && accounts.admission.pendingStep(record);

@@ -4,7 +4,7 @@ import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { GenomeBuildRecord } from '../../../protocol/account/records.js';
 import { listCustomBuilds } from '../../data/datasets/genome-builds.js';
-import type { Routes } from '../http/context.js';
+import type { ApiRouteRegistrar } from '../http/context.js';
 import { entityId, entityIdParam, parseRequestInput } from '../http/validation.js';
 import { requireSelfOrAdmin, requireSelfOrInstitutionAdmin } from './users.js';
 
@@ -17,7 +17,10 @@ const buildBody = z.object({
   'len|value': z.string().min(1),
 });
 
-export const customGenomeBuildRoutes: Routes<'accounts' | 'histories' | 'datasets' | 'genomeBuilds'> = (app, deps) => {
+export const customGenomeBuildRoutes: ApiRouteRegistrar<'accounts' | 'histories' | 'datasets' | 'genomeBuilds'> = (
+  app,
+  deps,
+) => {
   const { accounts, histories, datasets, genomeBuilds } = deps;
   const owner = async (request: FastifyRequest) =>
     accounts.servedViewOf(await requireSelfOrInstitutionAdmin(request, accounts));

@@ -2,7 +2,7 @@
 import type { components } from '@galaxyproject/galaxy-api-client';
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
-import type { Routes } from '../http/context.js';
+import type { ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { parseRequestInput } from '../http/validation.js';
 import { requireSelfOrAdmin, requireSelfOrInstitutionAdmin } from './users.js';
@@ -27,7 +27,7 @@ const stored = z.object({
 /** Maximum number of favourites of each type. */
 const FAVORITES_MAX = 500;
 
-export const favoriteRoutes: Routes<'accounts'> = (app, { accounts }) => {
+export const favoriteRoutes: ApiRouteRegistrar<'accounts'> = (app, { accounts }) => {
   const updateFavorites = async (
     request: FastifyRequest,
     change: (now: Favorites) => Favorites,

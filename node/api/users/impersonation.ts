@@ -5,12 +5,12 @@
 import { z } from 'zod';
 import { requireAdmin, setSessionCookie } from '../http/auth.js';
 import { apiErrors } from '../http/errors.js';
-import type { RouteFile } from '../http/route-file.js';
+import type { ApiRouteModuleInstaller } from '../http/route-file.js';
 import { entityId, parseRequestInput } from '../http/validation.js';
 
 export const END_IMPERSONATION_PATH = '/admin/own_account';
 
-export const impersonationRoutes: RouteFile = (app, context) => {
+export const impersonationRoutes: ApiRouteModuleInstaller = (app, context) => {
   const { options, impersonations } = context;
 
   app.get('/admin/impersonate', { exposeHeadRoute: false }, async (request, reply) => {

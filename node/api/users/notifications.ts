@@ -15,7 +15,7 @@ import {
   notificationVariantSchema,
 } from '../../accounts/notifications/schemas.js';
 import { requireAccount, requireAdmin } from '../http/auth.js';
-import type { ApiDeps, Routes } from '../http/context.js';
+import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { entityId, entityIdParam, integerParam, parseRequestInput } from '../http/validation.js';
 import { formatGalaxyTime } from '../serializers/time.js';
@@ -66,7 +66,7 @@ const SHOWN_MAX = 1000;
 
 type Uses = 'accounts' | 'notifications' | 'broadcasts' | 'mail' | 'clock';
 
-export const notificationRoutes: Routes<Uses> = (app, deps) => {
+export const notificationRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   const { accounts, notifications, broadcasts, mail, clock } = deps;
 
   app.get('/api/notifications', async (request): Promise<Schemas['UserNotificationListResponse']> => {

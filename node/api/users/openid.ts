@@ -6,12 +6,12 @@ import { describeError, isDomainError } from '../../../protocol/runtime/errors.j
 import type { SignInResult } from '../../accounts/accounts.js';
 import { listLinkedIdentities } from '../../accounts/auth/identities.js';
 import { accountErrors } from '../../accounts/errors.js';
-import { isNetworkAddressDown } from '../entrance/requests.js';
+import { isNetworkWideUrlUnreachable } from '../entrance/requests.js';
 import { completeSignIn, cookieOptions, isAnonymousCaller, requireAccount } from '../http/auth.js';
 import { renderInterstitialPage } from '../http/entry-page.js';
 import { readForm, releaseUploadedFiles } from '../http/form-body.js';
 import { beginSignInHandOff, deferSignInHandOff, getVerifiedOwnUrl } from '../http/hand-off.js';
-import type { RouteFile } from '../http/route-file.js';
+import type { ApiRouteModuleInstaller } from '../http/route-file.js';
 import { parseRequestInput } from '../http/validation.js';
 import { sendSignUpVerification } from './admission.js';
 import { parseLocalRedirectPath } from './user-legacy.js';
@@ -20,7 +20,7 @@ const COOKIE = 'galaxyopenid';
 const COOKIE_SECONDS = 600;
 const loginForm = z.object({ next: z.string().max(2048).nullish() });
 
-export const openIdRoutes: RouteFile = (app, context) => {
+export const openIdRoutes: ApiRouteModuleInstaller = (app, context) => {
   const { entrance, identities, options, server, siteUrl, uploads, log } = context;
   const providerOf = (request: FastifyRequest) => (request.params as { provider: string }).provider;
   const cookie = (request: FastifyRequest) => ({ ...cookieOptions(request, options.publicUrl), path: '/authnz' });
@@ -33,7 +33,7 @@ export const openIdRoutes: RouteFile = (app, context) => {
   /** Completes the sign-in and returns the next URL, which on a member node passes through the network's address. */
   const finishSignIn = async (request: FastifyRequest, reply: FastifyReply, signedIn: SignInResult, to: string) => {
     const { here, handOff } = signedIn;
-    const staysHere = handOff === undefined || (here && (await isNetworkAddressDown(request, context)));
+    const staysHere = handOff === undefined || (here && (await isNetworkWideUrlUnreachable(request, context)));
     const handOffTarget = staysHere ? undefined : beginSignInHandOff(request, reply, context, handOff, to);
     if (!here && handOffTarget === undefined) throw accountErrors('elsewhere');
     await completeSignIn(request, reply, signedIn, context);

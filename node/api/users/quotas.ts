@@ -4,7 +4,7 @@ import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import { parseQuotaAmount, type Quota } from '../../accounts/quotas.js';
 import { requireAdmin } from '../http/auth.js';
-import type { ApiDeps, Routes } from '../http/context.js';
+import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors, requireDeleted, requireFound } from '../http/errors.js';
 import { purgeFlagSchema } from '../http/queries.js';
 import { sendJsonString } from '../http/text.js';
@@ -39,7 +39,7 @@ const change = z.object({
   in_groups: members,
 });
 
-export const quotaRoutes: Routes<'accounts'> = (app, { accounts }) => {
+export const quotaRoutes: ApiRouteRegistrar<'accounts'> = (app, { accounts }) => {
   const { quotas } = accounts;
 
   const named = (request: FastifyRequest): Quota => {

@@ -5,7 +5,7 @@ import { z } from 'zod';
 import type { AccountView } from '../../../protocol/account/records.js';
 import type { Group, Role } from '../../accounts/roles.js';
 import { requireAdmin, requireAuthenticated } from '../http/auth.js';
-import type { ApiDeps, Routes } from '../http/context.js';
+import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors, requireDeleted, requireFound } from '../http/errors.js';
 import { booleanParam, entityId, entityIdParam, parseRequestInput } from '../http/validation.js';
 
@@ -24,7 +24,7 @@ const roleBody = z.object({
 const groupBody = z.object({ name, user_ids: members, role_ids: members, auto_create_role: booleanParam.nullish() });
 const groupChange = z.object({ name: name.nullish(), user_ids: members, role_ids: members });
 
-export const roleRoutes: Routes<'accounts'> = (app, { accounts }) => {
+export const roleRoutes: ApiRouteRegistrar<'accounts'> = (app, { accounts }) => {
   const { roles } = accounts;
   // A group may list a user's private role, as in Galaxy. `Roles.of` ignores it, so the user's data stays private.
   const anyRole = async (id: string) => {

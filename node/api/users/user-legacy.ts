@@ -8,7 +8,7 @@ import type { SignInResult } from '../../accounts/accounts.js';
 import { runAdminActionOnUser } from '../../accounts/administration/user-actions.js';
 import { SignInThrottle } from '../../accounts/auth/attempts.js';
 import { accountErrors } from '../../accounts/errors.js';
-import { isNetworkAddressDown } from '../entrance/requests.js';
+import { isNetworkWideUrlUnreachable } from '../entrance/requests.js';
 import { isAdminPage, isUnproxiedRequest } from '../http/administration.js';
 import {
   clearSessionCookie,
@@ -22,7 +22,7 @@ import {
 } from '../http/auth.js';
 import { apiErrors } from '../http/errors.js';
 import { beginSignInHandOff, clearHandOffCookies, deferSignInHandOff } from '../http/hand-off.js';
-import type { RouteFile } from '../http/route-file.js';
+import type { ApiRouteModuleInstaller } from '../http/route-file.js';
 import { booleanParam, parseRequestInput } from '../http/validation.js';
 import { SKIP_EMAIL_AND_TERMS_CHECK, sendSignUpVerification } from './admission.js';
 
@@ -54,7 +54,7 @@ const logoutQuery = z.object({
   show_login: booleanParam.optional(),
 });
 
-export const userLegacyRoutes: RouteFile = (app, context) => {
+export const userLegacyRoutes: ApiRouteModuleInstaller = (app, context) => {
   const { accounts, passwords, impersonations, options, server, clock } = context;
   const resetThrottle = new SignInThrottle({ clock });
   const background = new BackgroundTasks({ log: context.log });
@@ -77,7 +77,7 @@ export const userLegacyRoutes: RouteFile = (app, context) => {
       if (!here) throw accountErrors('elsewhere');
       return to ?? null;
     }
-    if (here && (await isNetworkAddressDown(request, context))) return to ?? null;
+    if (here && (await isNetworkWideUrlUnreachable(request, context))) return to ?? null;
     const handOffTarget = beginSignInHandOff(request, reply, context, handOff, to ?? '/');
     // Without a verified return address, the user stays on this node or signs in again at the network's address.
     if (handOffTarget === undefined) return here ? (to ?? null) : `${network}/network/go`;

@@ -2,13 +2,13 @@
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import { applyOffsetAndLimit } from '../../data/histories/query.js';
-import { getPageRevision, type PageText } from '../../data/pages/pages.js';
+import { type GalaxyPageContent, getPageRevision } from '../../data/pages/pages.js';
 import { unescapeActiveMarkup } from '../../formats/markup/inert-text.js';
 import { buildReportPageText } from '../../workflows/invocations/report.js';
 import { requireAccount } from '../http/auth.js';
-import type { Routes } from '../http/context.js';
+import type { ApiRouteRegistrar } from '../http/context.js';
 import { filterAndSortShareables, listVisibleShareables } from '../http/shareable-lists.js';
-import { requestTagsSchema } from '../http/tag-texts.js';
+import { normalizedTagListSchema } from '../http/tag-texts.js';
 import { booleanParam, entityId, entityIdParam, integerParam, parseRequestInput } from '../http/validation.js';
 import { pageDetails, pageRevisionDetails, pageRevisionSummary, pageSummary } from '../serializers/page.js';
 
@@ -35,10 +35,13 @@ const fields = {
   edit_source: z.string().max(255).nullish(),
 };
 const createBody = z.object({ ...fields, history_id: entityId.nullish(), invocation_id: entityId.nullish() });
-const updateBody = z.object({ ...fields, tags: requestTagsSchema.nullish() });
+const updateBody = z.object({ ...fields, tags: normalizedTagListSchema.nullish() });
 const revisionsQuery = z.object({ sort_desc: booleanParam.optional() });
 
-export const pageRoutes: Routes<'pages' | 'histories' | 'invocations'> = (app, { pages, histories, invocations }) => {
+export const pageRoutes: ApiRouteRegistrar<'pages' | 'histories' | 'invocations'> = (
+  app,
+  { pages, histories, invocations },
+) => {
   const readable = (request: FastifyRequest) => pages.shown.readable(request.caller, entityIdParam(request.params));
   const own = async (request: FastifyRequest) => {
     const caller = requireAccount(request);
@@ -71,7 +74,7 @@ export const pageRoutes: Routes<'pages' | 'histories' | 'invocations'> = (app, {
     const report = invocation && !rest.content ? buildReportPageText(invocations.get(view, invocation)) : undefined;
     const format = report === undefined ? (rest.content_format ?? 'html') : 'markdown';
     const text = { text: report ?? rest.content ?? '', format, source: rest.edit_source };
-    return pageDetails(view, await pages.create(account, omitNullish(given), omitNullish(text) as PageText));
+    return pageDetails(view, await pages.create(account, omitNullish(given), omitNullish(text) as GalaxyPageContent));
   });
 
   app.get('/api/pages/:id', async (request) => {
@@ -84,7 +87,7 @@ export const pageRoutes: Routes<'pages' | 'histories' | 'invocations'> = (app, {
     const page = pages.get(view, entityIdParam(request.params));
     const { content, content_format, edit_source: source, ...change } = parseRequestInput(updateBody, request.body);
     const format = content_format ?? page.revisions.at(-1)?.format ?? 'markdown';
-    const text = content == null ? undefined : (omitNullish({ text: content, format, source }) as PageText);
+    const text = content == null ? undefined : (omitNullish({ text: content, format, source }) as GalaxyPageContent);
     return pageDetails(view, await pages.update(account, page.record.id, omitNullish(change), text));
   });
 

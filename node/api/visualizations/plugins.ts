@@ -1,11 +1,14 @@
 /** /api/plugins: the visualisations of this node, and the page in which one shows a dataset. */
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
-import type { DatasetInfo } from '../../data/datasets/item-info.js';
-import { buildInitialPluginConfig, createReferenceGenomeLookup } from '../../data/visualizations/initial-config.js';
+import type { ComputedDatasetState } from '../../data/datasets/item-info.js';
+import {
+  buildInitialVisualizationConfig,
+  createReferenceGenomeLookup,
+} from '../../data/visualizations/initial-config.js';
 import { canPluginShowDatatype } from '../../data/visualizations/plugin-xml.js';
 import { requireUserOrAnonymousAccount } from '../http/auth.js';
-import type { ApiDeps, Routes } from '../http/context.js';
+import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { booleanParam, entityId, parseRequestInput } from '../http/validation.js';
 import { serializeVisualizationPlugin, type VisualizationPluginResponse } from '../serializers/plugin.js';
@@ -20,7 +23,7 @@ const DATASETS_MAX = 500;
 
 type Uses = 'histories' | 'datasets' | 'visualizations' | 'tables';
 
-export const visualizationPluginRoutes: Routes<Uses> = (app, deps) => {
+export const visualizationPluginRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   const { visualizations, datasets, histories } = deps;
   const serialize = (plugin: Parameters<typeof serializeVisualizationPlugin>[0]) =>
     serializeVisualizationPlugin(plugin, visualizations.logo(plugin.name));
@@ -46,7 +49,7 @@ export const visualizationPluginRoutes: Routes<Uses> = (app, deps) => {
       order: 'hid-dsc',
     });
     const shown = items
-      .filter((item): item is DatasetInfo => item.kind === 'dataset')
+      .filter((item): item is ComputedDatasetState => item.kind === 'dataset')
       .filter((facts) => isReadable(facts) && canPluginShowDatatype(plugin, facts.extension));
     return { hdas: shown.map(({ id, hid, record }) => ({ id, hid, name: record.name })) };
   });
@@ -60,7 +63,7 @@ export const visualizationPluginRoutes: Routes<Uses> = (app, deps) => {
       }
       const { view, facts } = await datasetOf(deps, request, id);
       const mayRead = ({ record }: typeof facts) => histories.items.mayRead(request.caller, view, record);
-      const config = buildInitialPluginConfig(
+      const config = buildInitialVisualizationConfig(
         plugin.name,
         facts,
         createReferenceGenomeLookup(datasets, view, mayRead),
@@ -72,7 +75,7 @@ export const visualizationPluginRoutes: Routes<Uses> = (app, deps) => {
 };
 
 /** Whether the dataset has content to visualise: it is finished, not purged and not linked on another node. */
-function isReadable({ state, purged, staysAt }: DatasetInfo): boolean {
+function isReadable({ state, purged, staysAt }: ComputedDatasetState): boolean {
   return (state === 'ok' || state === 'failed_metadata') && !purged && staysAt === undefined;
 }
 

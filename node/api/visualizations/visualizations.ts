@@ -16,7 +16,7 @@ import { savedVisualizationErrors } from '../../data/visualizations/saved.js';
 import { unescapeActiveMarkup } from '../../formats/markup/inert-text.js';
 import { listGenomeBuildOptions } from '../datasets/genomes.js';
 import { requireAccount } from '../http/auth.js';
-import type { Routes } from '../http/context.js';
+import type { ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { filterAndSortShareables, listVisibleShareables } from '../http/shareable-lists.js';
 import {
@@ -73,7 +73,10 @@ const editBody = z.object({
 
 type Uses = 'visualizations' | 'savedVisualizations' | 'histories';
 
-export const visualizationRoutes: Routes<Uses> = (app, { visualizations, savedVisualizations: saved, histories }) => {
+export const visualizationRoutes: ApiRouteRegistrar<Uses> = (
+  app,
+  { visualizations, savedVisualizations: saved, histories },
+) => {
   const pluginOf = (name: string) => {
     const plugin = visualizations.get(name);
     return plugin && serializeVisualizationPlugin(plugin, visualizations.logo(name));

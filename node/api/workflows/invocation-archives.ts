@@ -7,7 +7,11 @@ import { z } from 'zod';
 import type { AccountView } from '../../../protocol/account/records.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import { buildHistoryArchiveMembers } from '../../data/model-store/export.js';
-import { type ExportRequest, encodeExportId, type InvocationExportFormat } from '../../data/model-store/exports.js';
+import {
+  type ArchiveExportRequest,
+  encodeExportId,
+  type InvocationExportFormat,
+} from '../../data/model-store/exports.js';
 import { RoCrateBuilder } from '../../data/model-store/ro-crate.js';
 import {
   buildInvocationExportData,
@@ -20,13 +24,13 @@ import { createDisconnectSignal, formatContentDisposition } from '../datasets/di
 import {
   type HistoryImportDepKeys,
   loadModelStoreFromBody,
-  modelStoreBodySchema,
+  modelStoreImportRequestSchema,
 } from '../histories/history-import.js';
 import {
   ARCHIVE_FORMATS,
+  archiveExportOptionsSchema,
   buildRoCrateRoot,
-  createDatasetDescriber,
-  exportOptionsSchema,
+  createRoCrateDatasetDescriber,
   rejectFileSourceExport,
   reserveExportSlot,
   sendModelStore,
@@ -34,7 +38,7 @@ import {
   toPreparedDownload,
 } from '../histories/store-download.js';
 import { requireAccount } from '../http/auth.js';
-import type { ApiDeps, Routes } from '../http/context.js';
+import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { getCallerFairShare } from '../http/request-share.js';
 import { booleanParam, entityId, entityIdParam, parseRequestInput } from '../http/validation.js';
 import { buildBioComputeObject } from '../serializers/biocompute.js';
@@ -49,20 +53,19 @@ const FORMATS = { ...ARCHIVE_FORMATS, 'bco.json': 'bco.json' } as const satisfie
   InvocationExportFormat
 >;
 
-const body = exportOptionsSchema.extend({
+const body = archiveExportOptionsSchema.extend({
   model_store_format: z.enum(['tgz', 'tar.gz', 'tar', 'rocrate.zip', 'bco.json']).nullish(),
 });
 
-const fromStoreBody = modelStoreBodySchema.extend({
+const fromStoreBody = modelStoreImportRequestSchema.extend({
   history_id: entityId,
   view: z.enum(['collection', 'element']).nullish(),
   step_details: booleanParam.nullish(),
 });
 
-export const invocationArchiveRoutes: Routes<InvocationArchiveDepKeys | HistoryImportDepKeys | 'workflows'> = (
-  app,
-  deps,
-) => {
+export const invocationArchiveRoutes: ApiRouteRegistrar<
+  InvocationArchiveDepKeys | HistoryImportDepKeys | 'workflows'
+> = (app, deps) => {
   const { invocations, histories, workflows } = deps;
 
   app.post('/api/invocations/from_store', async (request, reply) => {
@@ -113,7 +116,7 @@ export async function sendInvocationExport(
   deps: Pick<ApiDeps, InvocationArchiveDepKeys>,
   reply: FastifyReply,
   view: AccountView,
-  wanted: ExportRequest & { of: 'invocation' },
+  wanted: ArchiveExportRequest & { of: 'invocation' },
 ): Promise<unknown> {
   const { invocations, histories, datasets, collections, toolbox } = deps;
   const invocation = invocations.get(view, wanted.invocation);
@@ -152,7 +155,7 @@ export async function sendInvocationExport(
       definition.annotation || `A run of the Galaxy workflow "${definition.name}", with its inputs and outputs`,
     license: typeof license === 'string' ? license : undefined,
   });
-  const crate = new RoCrateBuilder(root, members, createDatasetDescriber(deps, view));
+  const crate = new RoCrateBuilder(root, members, createRoCrateDatasetDescriber(deps, view));
   addInvocationToRoCrate(crate, invocation, { workflow, toolbox });
   const all = [crate.member(), workflow, ...members];
   return sendModelStore(deps, reply, view, { name: definition.name, format, members: all });

@@ -2,10 +2,10 @@
 
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
-import type { DraftEntry, JsonObject, JsonValue } from '../../../protocol/account/entry.js';
+import type { DraftLogEntry, JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import type { AccountView, InvocationInput } from '../../../protocol/account/records.js';
-import { checkJsonValue } from '../../../protocol/runtime/input/json.js';
-import { InputBudget } from '../../../protocol/runtime/input/limits.js';
+import { assertJsonWithinBudget } from '../../../protocol/runtime/input/json.js';
+import { InputLimitTracker } from '../../../protocol/runtime/input/limits.js';
 import { deriveEntityId } from '../../../protocol/wire/ids.js';
 import { createToolContext } from '../../jobs/submit/tool-context.js';
 import { checkUploadCollectionShape } from '../../jobs/upload/plan.js';
@@ -17,7 +17,7 @@ import { shouldDeleteIntermediates } from '../../workflows/invocations/cleanup.j
 import { applyDefaultInputData } from '../../workflows/invocations/default-data.js';
 import { invocationErrors } from '../../workflows/invocations/errors.js';
 import type { NewInvocation } from '../../workflows/invocations/invocations.js';
-import { expandInvocationRequest, type RequestedWorkflowRun } from '../../workflows/invocations/request.js';
+import { expandInvocationRequest, type NormalizedInvocationRequest } from '../../workflows/invocations/request.js';
 import { findStepTool } from '../../workflows/invocations/step-run.js';
 import { validateWorkflowParameters } from '../../workflows/invocations/validate-steps.js';
 import { isDataDefault } from '../../workflows/step-defaults.js';
@@ -65,7 +65,7 @@ export type InvocationRequestDepKeys =
 export interface PreparedInvocations {
   invocations: NewInvocation[];
   /** Log entries that must be written to the caller's account before the invocations. */
-  drafts: DraftEntry[];
+  drafts: DraftLogEntry[];
   isBatch: boolean;
 }
 
@@ -130,7 +130,7 @@ export async function prepareInvocations(
   };
 }
 
-function runsIn(payload: Body, definition: WorkflowDefinition): RequestedWorkflowRun[] {
+function runsIn(payload: Body, definition: WorkflowDefinition): NormalizedInvocationRequest[] {
   if (payload.parameters && payload.step_parameters) {
     throw apiErrors('bad-parameter', { parameter: 'step_parameters', reason: 'cannot be combined with parameters' });
   }
@@ -214,7 +214,7 @@ async function historyFor(
   { account, view }: { account: string; view: AccountView },
   payload: Body,
   workflow: string,
-  { chosen }: RequestedWorkflowRun,
+  { chosen }: NormalizedInvocationRequest,
 ): Promise<string> {
   const { history, history_id: id, new_history_name: name } = payload;
   if ([history, id, name].filter((one) => one != null).length > 1) {
@@ -240,7 +240,7 @@ async function checkDataInputs(
   deps: Pick<ApiDeps, 'histories'>,
   caller: ReturnType<typeof requireAccount>,
   { steps }: WorkflowDefinition,
-  { inputs }: RequestedWorkflowRun,
+  { inputs }: NormalizedInvocationRequest,
 ): Promise<void> {
   for (const [index, value] of Object.entries(inputs)) {
     const step = steps[Number(index)];
@@ -287,15 +287,15 @@ function wrongKind(
 async function checkRemoteData(
   deps: Pick<ApiDeps, InvocationRequestDepKeys>,
   caller: ReturnType<typeof requireAccount>,
-  runs: readonly RequestedWorkflowRun[],
+  runs: readonly NormalizedInvocationRequest[],
 ): Promise<void> {
   // Share one size budget across all runs, because a batch repeats the workflow's default data for each.
-  const budget = new InputBudget('request', 'The data to fetch');
+  const budget = new InputLimitTracker('request', 'The data to fetch');
   for (const { inputs, parameters } of runs) {
     for (const value of [inputs, ...Object.values(parameters)].flatMap(Object.values)) {
       const remote = remoteInput(value);
       if (remote === undefined) continue;
-      checkJsonValue(remote, budget);
+      assertJsonWithinBudget(remote, budget);
       await plannedFetch(deps, caller, remote);
     }
   }
@@ -306,7 +306,7 @@ async function resolveRunData(
   deps: Pick<ApiDeps, InvocationRequestDepKeys>,
   request: FastifyRequest,
   { steps }: WorkflowDefinition,
-  run: RequestedWorkflowRun,
+  run: NormalizedInvocationRequest,
   to: { history: string; isCopied: boolean },
 ): Promise<Pick<NewInvocation, 'inputs' | 'parameters' | 'fetched'>> {
   const fetched: NewInvocation['fetched'] = [];
@@ -407,7 +407,7 @@ function foreignVersion(
   version: string,
   workflow: string,
   definition: WorkflowDefinition,
-): DraftEntry[] {
+): DraftLogEntry[] {
   const id = deriveEntityId(caller.account, version);
   if (view.account === caller.account || caller.view.get('workflowVersion', id)) return [];
   return buildWorkflowVersionDrafts(

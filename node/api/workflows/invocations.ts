@@ -15,9 +15,9 @@ import {
   type Invocation,
 } from '../../workflows/invocations/progress.js';
 import { buildInvocationReport } from '../../workflows/invocations/report.js';
-import { getLatestVersionIds } from '../../workflows/versions.js';
+import { getLatestWorkflowVersionIds } from '../../workflows/versions.js';
 import { requireAccount, requireAccountOrMasterKey, requireAuthenticated } from '../http/auth.js';
-import type { ApiCaller, ApiDeps, Routes } from '../http/context.js';
+import type { ApiCaller, ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { booleanParam, entityId, entityIdParam, integerParam, parseRequestInput } from '../http/validation.js';
 import { buildBioComputeObject } from '../serializers/biocompute.js';
@@ -30,7 +30,7 @@ import {
   summarizeInvocationJobs,
   summarizeStepJobs,
 } from '../serializers/invocation.js';
-import { jobMetrics } from '../serializers/job.js';
+import { serializeJobMetrics } from '../serializers/job.js';
 import { formatGalaxyTime } from '../serializers/time.js';
 import { iterateVisibleAccountViews } from '../users/users.js';
 import { type InvocationRequestDepKeys, prepareInvocations } from './invocation-request.js';
@@ -59,7 +59,7 @@ const reviewBody = z.object({ action: booleanParam });
 
 type Uses = InvocationRequestDepKeys | 'jobs' | 'invocations' | 'accounts' | 'datatypes' | 'siteUrl' | 'scheduler';
 
-export const invocationRoutes: Routes<Uses> = (app, deps) => {
+export const invocationRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   const { invocations, jobs, histories, accounts } = deps;
   /** Loads the invocation in the request path, if the caller may access it. */
   const found = async (request: FastifyRequest): Promise<Invocation> => {
@@ -190,7 +190,7 @@ export const invocationRoutes: Routes<Uses> = (app, deps) => {
           const job = one.view.get('job', id);
           if (job === undefined) return [];
           const place = { job_id: id, tool_id: job.tool, step_index: index, step_label: step.label ?? null };
-          return jobMetrics(job, { distinct: true }).map((metric) => ({ ...metric, ...place }));
+          return serializeJobMetrics(job, { distinct: true }).map((metric) => ({ ...metric, ...place }));
         }),
       ),
     ),
@@ -254,7 +254,7 @@ async function list(deps: Pick<ApiDeps, 'invocations' | 'jobs' | 'accounts'>, ca
   if (isSorted && !query.sort_desc) all.reverse();
   const shown = applyOffsetAndLimit(all, query.offset ?? undefined, query.limit ?? undefined);
   const newestIn = new Map(
-    [...new Set(shown.map(({ view }) => view))].map((view) => [view, getLatestVersionIds(view)]),
+    [...new Set(shown.map(({ view }) => view))].map((view) => [view, getLatestWorkflowVersionIds(view)]),
   );
   const answers = shown.map(({ view, record }) => {
     const options = { withJobs: query.step_details ?? false, newest: newestIn.get(view) ?? new Map() };

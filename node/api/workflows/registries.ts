@@ -10,7 +10,7 @@ import {
 } from '../../workflows/registries.js';
 import { createDisconnectSignal } from '../datasets/display.js';
 import { requireAccount } from '../http/auth.js';
-import type { Routes } from '../http/context.js';
+import type { ApiRouteRegistrar } from '../http/context.js';
 import { parseJsonField } from '../http/form-body.js';
 import { getCallerFairShare } from '../http/request-share.js';
 import { booleanParam, parseRequestInput } from '../http/validation.js';
@@ -19,7 +19,7 @@ import { fetchWorkflowText } from './workflow-imports.js';
 const search = z.object({ trs_server: z.string().max(255), query: z.string().max(1000).default('') });
 const place = z.object({ server: z.string().max(255), tool: z.string().max(2000) });
 
-export const workflowRegistryRoutes: Routes<'options' | 'clock'> = (app, deps) => {
+export const workflowRegistryRoutes: ApiRouteRegistrar<'options' | 'clock'> = (app, deps) => {
   const known = () => deps.options['workflows.registries'];
 
   app.get('/api/trs_consume/servers', async () =>

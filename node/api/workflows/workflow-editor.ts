@@ -5,7 +5,7 @@ import { resolveWorkflowDefinition } from '../../workflows/from-editor.js';
 import { normalizeInputStepState, unflattenFormFields } from '../../workflows/input-state.js';
 import { buildEditorStepModel } from '../../workflows/step-model.js';
 import { requireAccount } from '../http/auth.js';
-import type { Routes } from '../http/context.js';
+import type { ApiRouteRegistrar } from '../http/context.js';
 import { parseJsonField } from '../http/form-body.js';
 import { parseRequestInput } from '../http/validation.js';
 import { createEditorStepModelDeps, type WorkflowDepKeys } from './workflows.js';
@@ -21,7 +21,7 @@ const moduleBody = z.looseObject({
   inputs: z.unknown().optional(),
 });
 
-export const workflowEditorRoutes: Routes<WorkflowDepKeys> = (app, deps) => {
+export const workflowEditorRoutes: ApiRouteRegistrar<WorkflowDepKeys> = (app, deps) => {
   app.post('/api/workflows/build_module', async (request) => {
     const { view } = requireAccount(request);
     const body = parseRequestInput(moduleBody, request.body);

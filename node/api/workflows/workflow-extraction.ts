@@ -13,7 +13,7 @@ import { findExtractionCandidates } from '../../workflows/extractable.js';
 import { readWorkflow } from '../../workflows/read.js';
 import type { Workflow } from '../../workflows/workflows.js';
 import { requireAccount } from '../http/auth.js';
-import type { ApiDeps, Routes } from '../http/context.js';
+import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { repeatedFieldSchema, sendFormPage } from '../http/form-page.js';
 import { LazyJsonList } from '../http/long-json.js';
@@ -59,7 +59,7 @@ const form = z.looseObject({
   hdca_ids: repeatedFieldSchema(entityId, STEPS_MAX),
 });
 
-export const workflowExtractionRoutes: Routes<Uses> = (app, deps) => {
+export const workflowExtractionRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   const { histories } = deps;
 
   app.get('/api/histories/:id/extraction_summary', async (request) => {

@@ -25,7 +25,7 @@ import { WORKFLOW_BYTES_MAX } from '../../workflows/versions.js';
 import type { Workflow } from '../../workflows/workflows.js';
 import { createDisconnectSignal } from '../datasets/display.js';
 import { requireAccount, requireAdmin } from '../http/auth.js';
-import type { ApiDeps, Routes } from '../http/context.js';
+import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { type FormBody, parseJsonField, readForm, releaseUploadedFiles } from '../http/form-body.js';
 import { getCallerFairShare } from '../http/request-share.js';
@@ -63,7 +63,7 @@ const created = z.object({
   workflow_annotation: z.string().max(65_535).nullish(),
 });
 
-export const workflowImportRoutes: Routes<Uses> = (app, deps) => {
+export const workflowImportRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   const { workflows } = deps;
 
   app.post('/api/workflows', async (request, reply) => {

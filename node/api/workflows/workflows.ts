@@ -7,7 +7,7 @@
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { AccountView } from '../../../protocol/account/records.js';
-import { checkJsonValue } from '../../../protocol/runtime/input/json.js';
+import { assertJsonWithinBudget } from '../../../protocol/runtime/input/json.js';
 import { applyOffsetAndLimit } from '../../data/histories/query.js';
 import { unescapeActiveMarkup } from '../../formats/markup/inert-text.js';
 import { createToolContext } from '../../jobs/submit/tool-context.js';
@@ -18,7 +18,7 @@ import { toFormat2, toFormat2Yaml } from '../../workflows/format2-write.js';
 import {
   createSubworkflowResolver,
   getLatestWorkflowVersion,
-  isFromEditor,
+  isWorkflowEditorPayload,
   resolveWorkflowDefinition,
   restoreNonEditorFields,
 } from '../../workflows/from-editor.js';
@@ -26,15 +26,19 @@ import { serializeGaWorkflow } from '../../workflows/ga.js';
 import { findMissingShedRepositories } from '../../workflows/missing.js';
 import { renderWorkflowSvg } from '../../workflows/picture.js';
 import { createWorkflowSizeBudget, readWorkflow } from '../../workflows/read.js';
-import { applyRefactorActions, refactorActionSchema } from '../../workflows/refactor.js';
-import { type EditorStepModelDeps, findMissingWorkflowTools, getDefaultStepTitle } from '../../workflows/step-model.js';
-import type { Workflow, WorkflowChange } from '../../workflows/workflows.js';
+import { applyRefactorActions, workflowRefactorActionSchema } from '../../workflows/refactor.js';
+import {
+  findMissingWorkflowTools,
+  getDefaultStepTitle,
+  type WorkflowEditorStepModelDeps,
+} from '../../workflows/step-model.js';
+import type { Workflow, WorkflowUpdateFields } from '../../workflows/workflows.js';
 import { requireAccount } from '../http/auth.js';
-import type { ApiCaller, ApiDeps, Routes } from '../http/context.js';
+import type { ApiCaller, ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { failBackIfToolsMissing, listWorkflowToolRefs } from '../http/seek-tools.js';
 import { createSearchPredicate, getSearchableFields, listVisibleShareables } from '../http/shareable-lists.js';
-import { requestTagsSchema } from '../http/tag-texts.js';
+import { normalizedTagListSchema } from '../http/tag-texts.js';
 import { sendJsonString } from '../http/text.js';
 import { booleanParam, entityId, integerParam, parseRequestInput } from '../http/validation.js';
 import { invocationState } from '../serializers/invocation.js';
@@ -97,7 +101,7 @@ const changeBody = z.looseObject({
   workflow: z.record(z.string(), z.unknown()).nullish(),
   name: z.string().max(1024).nullish(),
   annotation: z.string().overwrite(unescapeActiveMarkup).max(65_535).nullish(),
-  tags: requestTagsSchema.nullish(),
+  tags: normalizedTagListSchema.nullish(),
   hidden: booleanParam.nullish(),
   published: booleanParam.nullish(),
   importable: booleanParam.nullish(),
@@ -106,7 +110,7 @@ const changeBody = z.looseObject({
 });
 
 const refactorBody = z.object({
-  actions: z.array(refactorActionSchema).max(1000),
+  actions: z.array(workflowRefactorActionSchema).max(1000),
   dry_run: booleanParam.nullish(),
   style: z.string().max(100).nullish(),
 });
@@ -122,7 +126,7 @@ export function parseWorkflowIdParam(request: FastifyRequest): string {
   return parseRequestInput(idParam, request.params).id;
 }
 
-export const workflowRoutes: Routes<WorkflowDepKeys> = (app, deps) => {
+export const workflowRoutes: ApiRouteRegistrar<WorkflowDepKeys> = (app, deps) => {
   const { workflows } = deps;
 
   app.get('/api/workflows', async (request, reply) => {
@@ -274,7 +278,7 @@ export const workflowRoutes: Routes<WorkflowDepKeys> = (app, deps) => {
     // One action may upgrade every step, so charge each upgrade against the workflow size limit as it happens.
     const budget = createWorkflowSizeBudget();
     const counted = <T>(found: T): T => {
-      checkJsonValue(found, budget);
+      assertJsonWithinBudget(found, budget);
       return found;
     };
     const executions: object[] = [];
@@ -333,7 +337,7 @@ export function createEditorStepModelDeps(
   deps: Pick<ApiDeps, 'toolbox' | 'userTools' | 'datatypes' | 'blobs' | 'tables'>,
   caller: ApiCaller,
   history = '',
-): EditorStepModelDeps & Pick<ApiDeps, 'datatypes'> {
+): WorkflowEditorStepModelDeps & Pick<ApiDeps, 'datatypes'> {
   const { toolbox, datatypes, userTools } = deps;
   const { view } = caller;
   return {
@@ -395,7 +399,7 @@ function buildUpdatedDefinition(
   // Comments may be sent without the steps.
   const base = sent.steps === undefined ? serializeGaWorkflow(before) : { name: before.name };
   const read = readWorkflow({ ...base, ...sent, uuid: undefined }, createSubworkflowResolver(view, before));
-  const definition = isFromEditor(sent) ? restoreNonEditorFields(read, before) : read;
+  const definition = isWorkflowEditorPayload(sent) ? restoreNonEditorFields(read, before) : read;
   return { ...definition, steps: definition.steps.map((step) => withDefaultToolVersion(deps, step)) };
 }
 
@@ -407,7 +411,7 @@ export function withDefaultToolVersion(
   return { ...step, tool: { ...step.tool, version: toolbox.tool(step.tool.id)?.version ?? '' } };
 }
 
-function changeOf(sent: z.output<typeof changeBody>): WorkflowChange {
+function changeOf(sent: z.output<typeof changeBody>): WorkflowUpdateFields {
   const { name, annotation, tags, hidden, published, importable } = sent;
   const panel = sent.show_in_tool_panel ?? sent.menu_entry;
   const change = {
@@ -419,7 +423,7 @@ function changeOf(sent: z.output<typeof changeBody>): WorkflowChange {
     importable,
     showInToolPanel: panel,
   };
-  return Object.fromEntries(Object.entries(change).filter(([, value]) => value != null)) as WorkflowChange;
+  return Object.fromEntries(Object.entries(change).filter(([, value]) => value != null)) as WorkflowUpdateFields;
 }
 
 interface Listed {

@@ -1,7 +1,7 @@
 /** Builds and formats the output of `galaxy-node tool list`, grouped by section. */
 import { asLoadedTool } from '../../toolbox/loaded.js';
 import type { ToolLoadProblem } from '../../toolbox/problem.js';
-import type { RequirementResolution } from '../../toolbox/requirements/requirements.js';
+import type { ToolDependencyResolution } from '../../toolbox/requirements/requirements.js';
 import { listMissingRequirements } from './tool-show.js';
 import type { OfflineToolbox } from './toolbox-offline.js';
 
@@ -43,7 +43,7 @@ export function listTools({ toolbox, resolver, origin }: OfflineToolbox): ToolLi
   return { tools, problems: toolbox.problems() };
 }
 
-function programsOf(resolution: RequirementResolution): Pick<ToolListRow, 'missing' | 'programsFrom'> {
+function programsOf(resolution: ToolDependencyResolution): Pick<ToolListRow, 'missing' | 'programsFrom'> {
   const { container, packages } = resolution;
   const programsFrom = [
     ...(container === undefined ? [] : [container.engine]),

@@ -2,8 +2,8 @@
 import { pluralise } from '../../../protocol/runtime/text/amounts.js';
 import { asLoadedTool, type LoadedToolParameter } from '../../toolbox/loaded.js';
 import type { ContainerImageSource } from '../../toolbox/requirements/image-choice.js';
-import type { RequirementResolution } from '../../toolbox/requirements/requirements.js';
-import type { ResolvedPackage } from '../../toolbox/tool.js';
+import type { ToolDependencyResolution } from '../../toolbox/requirements/requirements.js';
+import type { ResolvedToolRequirement } from '../../toolbox/tool.js';
 import type { OfflineToolbox } from './toolbox-offline.js';
 
 export interface ToolShowReport {
@@ -18,7 +18,7 @@ export interface ToolShowReport {
   profile: string;
   inputs: ShownParameter[];
   outputs: { name: string; kind: string; format: string; label: string | null }[];
-  packages: RequirementResolution['packages'];
+  packages: ToolDependencyResolution['packages'];
   container: string | null;
   /** How the tool's container image was found. */
   imageFrom?: ContainerImageSource;
@@ -74,7 +74,7 @@ export function buildToolShowReport(
 }
 
 /** Returns the names of the missing packages, container engine or image that prevent a tool from running. */
-export function listMissingRequirements({ missing, missingEngine, missingImage }: RequirementResolution): string[] {
+export function listMissingRequirements({ missing, missingEngine, missingImage }: ToolDependencyResolution): string[] {
   return [...missing.map(({ name }) => name), missingEngine, missingImage].filter((name) => name !== undefined);
 }
 
@@ -126,7 +126,7 @@ export function formatToolShowReport(tool: ToolShowReport): string[] {
   return lines;
 }
 
-function sourceOf({ by, programs, prefix }: ResolvedPackage): string {
+function sourceOf({ by, programs, prefix }: ResolvedToolRequirement): string {
   switch (by) {
     case 'path':
       return programs.length === 0 ? 'no program to check' : `on PATH: ${programs.join(', ')}`;

@@ -14,7 +14,7 @@ import { defineDataTablesFromSampleConfigs } from '../../toolbox/data-tables/sam
 import type { ToolLoadProblem } from '../../toolbox/problem.js';
 import { getJobSearchPath } from '../../toolbox/requirements/job-path.js';
 import { createRequirementResolver, type ToolDependencyOptions } from '../../toolbox/requirements/programs.js';
-import type { RequirementResolver } from '../../toolbox/requirements/requirements.js';
+import type { ToolDependencyResolver } from '../../toolbox/requirements/requirements.js';
 import type { Toolbox } from '../../toolbox/tool.js';
 import { TOOL_FOLDERS } from '../../toolbox/tool-folders.js';
 import { BUNDLED_TOOLS_FOLDER, createToolbox } from '../../toolbox/toolbox.js';
@@ -26,7 +26,7 @@ import { findUnmetRequirements, type UnmetToolRequirement } from './unmet-requir
 
 export interface OfflineToolbox {
   toolbox: Toolbox;
-  resolver: RequirementResolver;
+  resolver: ToolDependencyResolver;
   /** Classifies a wrapper by its location. A file outside the configured and installed folders is bundled. */
   origin(file: string): 'bundled' | 'configured' | 'installed';
 }
@@ -59,7 +59,7 @@ async function resolverOf(
   options: ToolDependencyOptions,
   log: Logger,
   dataFolder: string,
-): Promise<RequirementResolver> {
+): Promise<ToolDependencyResolver> {
   const machine = { path: getJobSearchPath(), environment: process.env, dataFolder };
   const { programs, stock } = createRequirementResolver({ clock: systemClock, log }, options, machine);
   await stock.look();

@@ -2,7 +2,7 @@
 import type { DataTables } from '../../toolbox/data-tables/data-tables.js';
 import type { LoadedToolParameter } from '../../toolbox/loaded.js';
 import { asLoadedTool } from '../../toolbox/loaded.js';
-import type { RequirementResolver } from '../../toolbox/requirements/requirements.js';
+import type { ToolDependencyResolver } from '../../toolbox/requirements/requirements.js';
 import type { Tool } from '../../toolbox/tool.js';
 
 export interface UnmetToolRequirement {
@@ -15,7 +15,7 @@ export interface UnmetToolRequirement {
 
 export function findUnmetRequirements(
   tools: readonly Tool[],
-  { programs, tables }: { programs: Pick<RequirementResolver, 'lacks'>; tables: DataTables },
+  { programs, tables }: { programs: Pick<ToolDependencyResolver, 'lacks'>; tables: DataTables },
 ): UnmetToolRequirement[] {
   const found = new Map<string, UnmetToolRequirement>();
   const note = (kind: UnmetToolRequirement['kind'], what: string, hint: string, tool: string) => {

@@ -6,7 +6,7 @@ import { createDataTables, type DataTables } from '../../toolbox/data-tables/dat
 import type { LoadedToolParameter } from '../../toolbox/loaded.js';
 import { isObject } from '../../toolbox/parameters/data-reference.js';
 import { createParameterFinder } from '../../toolbox/parameters/finder.js';
-import { followStatePath } from '../../toolbox/parameters/scope.js';
+import { followToolStatePath } from '../../toolbox/parameters/scope.js';
 import type { ToolShedInstaller, ToolShedInstallRequest } from '../../toolbox/shed/installer.js';
 import {
   changesetRevisionSchema,
@@ -20,7 +20,7 @@ import {
 import type { ToolShedFetchOptions } from '../../toolbox/shed/repository-files.js';
 import type { Tool, Toolbox } from '../../toolbox/tool.js';
 import { flattenWorkflowSteps, type WorkflowDefinition, type WorkflowStep } from '../../workflows/definition.js';
-import { buildStateWithoutData } from '../../workflows/invocations/step-state.js';
+import { buildStepStateWithoutDatasets } from '../../workflows/invocations/step-state.js';
 import { findMissingToolVersion } from '../../workflows/missing.js';
 import { resolveStepTool } from '../../workflows/step-model.js';
 import {
@@ -140,7 +140,7 @@ export async function checkWorkflowReadiness(
 function missingData(step: WorkflowStep, toolbox: Toolbox, tables: DataTables): WorkflowReadiness['missingData'] {
   const tool = installedFor(step, toolbox);
   if (tool === undefined) return [];
-  const state = buildStateWithoutData(
+  const state = buildStepStateWithoutDatasets(
     step.state,
     {},
     new Map(step.connections.map(({ input }) => [input, []])),
@@ -152,7 +152,7 @@ function missingData(step: WorkflowStep, toolbox: Toolbox, tables: DataTables): 
     const source = (finder(path)[0] as LoadedToolParameter | undefined)?.dynamic?.source;
     if (source?.kind !== 'table') return [];
     const { rows = [], columns = new Map([['value', 0]]) } = tables.table(source.table) ?? {};
-    const values = [state[path] ?? followStatePath(state, path.split('|'))]
+    const values = [state[path] ?? followToolStatePath(state, path.split('|'))]
       .flat()
       .filter((one) => typeof one === 'string' && one !== '')
       .map(String);

@@ -10,11 +10,11 @@ import type { ToolTestAssertion } from '../../toolbox/wrapper/test-case.js';
 import { parseXmlBoolean } from '../../toolbox/wrapper/wrapper-xml.js';
 import { listArchiveMembersSync } from './archive.js';
 import { checkAssertionBounds, InvalidAssertionBoundError, isAssertionNegated } from './bounds.js';
-import { escapeTestRegex, TestRegexError, ToolTestRegex } from './pattern.js';
+import { escapeTestRegex, ToolTestRegex, ToolTestRegexError } from './pattern.js';
 import { splitTestLines, ToolTestFile, UnreadableTestFileError } from './test-file.js';
 import { findXmlElements, parseOutputXml, serializeXmlNode, XmlAssertionError, type XmlNode } from './xml-path.js';
 
-export interface AssertionResults {
+export interface ToolTestAssertionResults {
   problems: string[];
   /** The unsupported assertions that were skipped, each with the reason. */
   notRun: string[];
@@ -24,8 +24,11 @@ type Attributes = Readonly<Record<string, string>>;
 type Check = (file: ToolTestFile, attributes: Attributes, children: readonly ToolTestAssertion[]) => string[];
 
 /** Checks all assertions against a file. Nested assertions apply to the content that their parent selected. */
-export function checkAssertions(file: ToolTestFile, assertions: readonly ToolTestAssertion[]): AssertionResults {
-  const all: AssertionResults = { problems: [], notRun: [] };
+export function checkAssertions(
+  file: ToolTestFile,
+  assertions: readonly ToolTestAssertion[],
+): ToolTestAssertionResults {
+  const all: ToolTestAssertionResults = { problems: [], notRun: [] };
   for (const { name, attributes, children } of assertions) {
     const needed =
       findMissingLibrary(name) ??
@@ -45,7 +48,7 @@ export function checkAssertions(file: ToolTestFile, assertions: readonly ToolTes
   return all;
 }
 
-export function listSupportedAssertions(): string[] {
+export function listSupportedToolTestAssertions(): string[] {
   return [...CHECKS.keys()];
 }
 
@@ -57,7 +60,7 @@ function run(name: string, file: ToolTestFile, attributes: Attributes, children:
 function isFault(error: unknown): error is Error {
   return (
     error instanceof UnreadableTestFileError ||
-    error instanceof TestRegexError ||
+    error instanceof ToolTestRegexError ||
     error instanceof InvalidAssertionBoundError ||
     error instanceof XmlAssertionError
   );

@@ -7,7 +7,7 @@ import { createHash, getHashes } from 'node:crypto';
 import { pluralise } from '../../../protocol/runtime/text/amounts.js';
 import type { ToolTestDatasetChecks } from '../../toolbox/wrapper/test-case.js';
 import { diffLines } from './line-diff.js';
-import { TestRegexError, ToolTestRegex } from './pattern.js';
+import { ToolTestRegex, ToolTestRegexError } from './pattern.js';
 import { type ToolTestFile, UnreadableTestFileError } from './test-file.js';
 
 export type FileComparisonOptions = Pick<
@@ -31,7 +31,8 @@ export function compareFiles(
     if (options.compare === 'image_diff') return { needs: 'compare="image_diff" needs an image library' };
     return problem === undefined ? {} : { problem };
   } catch (error) {
-    if (error instanceof UnreadableTestFileError || error instanceof TestRegexError) return { problem: error.message };
+    if (error instanceof UnreadableTestFileError || error instanceof ToolTestRegexError)
+      return { problem: error.message };
     throw error;
   }
 }

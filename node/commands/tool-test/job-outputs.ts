@@ -2,7 +2,7 @@
 import type { AccountView, CollectionRecord, DatasetRecord, JobRecord } from '../../../protocol/account/records.js';
 import { getDatasetContent, getMergedMetadata } from '../../../protocol/account/records.js';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
-import { discoveredDatasetId } from '../../jobs/outputs/found.js';
+import { discoveredDatasetId } from '../../jobs/outputs/discovered-list.js';
 import type { TestOutputDataset } from './verify.js';
 
 export class ToolTestJobOutputs {

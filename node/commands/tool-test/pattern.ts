@@ -6,13 +6,13 @@ import { describeError } from '../../../protocol/runtime/errors.js';
 import { RegexInput, runRegex } from '../../toolbox/cheetah/regex-machine.js';
 import { compileRegexCached, type RegexProgram } from '../../toolbox/cheetah/regex-program.js';
 import { REGEX_FLAGS } from '../../toolbox/cheetah/regex-syntax.js';
-import type { EvaluationMeter } from '../../toolbox/cheetah/values.js';
+import type { TemplateEvaluationMeter } from '../../toolbox/cheetah/values.js';
 
 /** Maximum number of regex engine steps, which is about a minute of matching. */
 const STEPS_MAX = 40_000_000;
 
 /** Thrown for an invalid regular expression or one that exceeds the step limit. The test fails with this message. */
-export class TestRegexError extends Error {}
+export class ToolTestRegexError extends Error {}
 
 export class ToolTestRegex {
   private readonly program: RegexProgram;
@@ -23,7 +23,7 @@ export class ToolTestRegex {
     try {
       this.program = compileRegexCached(source, options.multiline ? REGEX_FLAGS.M : 0);
     } catch (error) {
-      throw new TestRegexError(`"${source}" is not a regular expression: ${describeError(error)}`);
+      throw new ToolTestRegexError(`"${source}" is not a regular expression: ${describeError(error)}`);
     }
   }
 
@@ -52,7 +52,7 @@ export class ToolTestRegex {
     try {
       return runRegex(this.program, input, at, search, {}, meter);
     } catch (error) {
-      throw new TestRegexError(`"${this.source}" could not be matched: ${describeError(error)}`);
+      throw new ToolTestRegexError(`"${this.source}" could not be matched: ${describeError(error)}`);
     }
   }
 }
@@ -62,7 +62,7 @@ export function escapeTestRegex(text: string): string {
   return text.replace(/[^A-Za-z0-9_]/gu, (char) => (char === '\n' ? '\\n' : `\\${char}`));
 }
 
-class Steps implements Pick<EvaluationMeter, 'step'> {
+class Steps implements Pick<TemplateEvaluationMeter, 'step'> {
   private steps = 0;
 
   step(count = 1): void {

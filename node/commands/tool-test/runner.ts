@@ -11,7 +11,7 @@ import type { Clock } from '../../../protocol/runtime/clock.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
 import { startDeadline } from '../../../protocol/runtime/waiting/deadline.js';
 import type { JobService } from '../../jobs/job.js';
-import { readDiscoveredOutputList } from '../../jobs/outputs/found.js';
+import { readDiscoveredOutputList } from '../../jobs/outputs/discovered-list.js';
 import { createToolContext } from '../../jobs/submit/tool-context.js';
 import { planToolRunAsync } from '../../jobs/submit/tool-run.js';
 import type { DataTables } from '../../toolbox/data-tables/data-tables.js';
@@ -25,7 +25,7 @@ import { TestInputStager, type TestInputStagerDeps, TestInputStagingError } from
 import { TestDataLocator } from './test-data.js';
 import { ToolTestFile } from './test-file.js';
 import { fillInputPlaceholders, planTestInputs } from './test-inputs.js';
-import { emptyOutputCheckResult, type OutputCheckResult, verifyTestOutputDataset } from './verify.js';
+import { createEmptyTestOutputCheckResult, type ToolTestOutputCheckResult, verifyTestOutputDataset } from './verify.js';
 
 export interface ToolTestDeps extends TestInputStagerDeps {
   jobs: Pick<JobService, 'submit' | 'submitFetch' | 'cancel' | 'onChange'>;
@@ -108,7 +108,7 @@ export class ToolTestRunner {
       const late = limit.signal.aborted && !signal.aborted;
       result =
         error instanceof TestInputStagingError && error.kind === 'not-run'
-          ? { ...emptyOutputCheckResult(), notRun: [error.message] }
+          ? { ...createEmptyTestOutputCheckResult(), notRun: [error.message] }
           : late
             ? { problems: [`the test did not finish within ${allowedMs / 1000} s`], notRun: [] }
             : { problems: [describeError(error)], notRun: [], broken: !(error instanceof TestInputStagingError) };
@@ -140,7 +140,7 @@ export class ToolTestRunner {
       return { problems, notRun: [], broken: true };
     }
     const planned = planTestInputs(tool.inputs, test.inputs);
-    if (planned.notRun.length > 0) return { ...emptyOutputCheckResult(), notRun: planned.notRun };
+    if (planned.notRun.length > 0) return { ...createEmptyTestOutputCheckResult(), notRun: planned.notRun };
     if (planned.unknown.length > 0 && tool.rules.testNamesStrict) {
       return {
         problems: [`the test sets parameters that the tool does not have: ${planned.unknown.join(', ')}`],
@@ -158,7 +158,7 @@ export class ToolTestRunner {
     }) as JsonObject;
     const refused = (reason: string): AttemptResult =>
       test.expectFailure
-        ? { ...emptyOutputCheckResult(), inputs }
+        ? { ...createEmptyTestOutputCheckResult(), inputs }
         : { problems: [`the tool refused the inputs: ${reason}`], notRun: [], inputs };
     const view = await this.staging.view();
     let submitted: Awaited<ReturnType<JobService['submit']>>;
@@ -208,7 +208,7 @@ export class ToolTestRunner {
     const [first] = records;
     if (first === undefined) return { problems: ['no job was submitted'], notRun: [], broken: true };
     const jobInfo = await this.getJobInfo(records.find(({ outcome }) => outcome?.state !== 'ok') ?? first);
-    const result: AttemptResult = { ...emptyOutputCheckResult(), job: jobInfo };
+    const result: AttemptResult = { ...createEmptyTestOutputCheckResult(), job: jobInfo };
     this.verifyExitStatus(test, records, jobInfo, result);
     this.verifyTexts(test, jobInfo, first.outcome, result);
     // Check the outputs of a failed job only if the test expects the failure.
@@ -386,7 +386,7 @@ interface Context {
   inOrder: boolean;
 }
 
-interface AttemptResult extends OutputCheckResult {
+interface AttemptResult extends ToolTestOutputCheckResult {
   inputs?: JsonValue;
   job?: ToolTestJobInfo;
   /** True if the test could not be executed, as opposed to producing wrong output. */
@@ -398,7 +398,7 @@ function isInOrder(expected: readonly string[], found: readonly string[]): boole
   return places.every((place, index) => index === 0 || place > (places[index - 1] ?? -1));
 }
 
-function add(result: AttemptResult, { problems, notRun }: OutputCheckResult): void {
+function add(result: AttemptResult, { problems, notRun }: ToolTestOutputCheckResult): void {
   result.problems.push(...problems);
   result.notRun.push(...notRun);
 }

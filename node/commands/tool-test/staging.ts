@@ -10,14 +10,14 @@ import type { AccountView } from '../../../protocol/account/records.js';
 import { getDatasetContent } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import { raceWithAbortSignal } from '../../../protocol/runtime/waiting/deadline.js';
-import type { Collections } from '../../data/collections/collections.js';
+import type { DatasetCollectionService } from '../../data/collections/collections.js';
 import type { NewCollectionElement } from '../../data/collections/new-collection.js';
 import type { Datasets } from '../../data/datasets/datasets.js';
 import { TERMINAL_JOB_STATES } from '../../data/datasets/job-state.js';
 import { COMPRESSION_HEAD_BYTES, detectCompression, readPrefix } from '../../formats/datatypes/prefix.js';
 import type { JobService } from '../../jobs/job.js';
 import type { TestDataLocator } from './test-data.js';
-import type { TestInputCollection, TestInputFile } from './test-inputs.js';
+import type { PlannedToolTestCollection, ToolTestInputFile } from './test-inputs.js';
 
 /** Thrown when a test's input is missing, remote or cannot be uploaded. */
 export class TestInputStagingError extends Error {
@@ -33,7 +33,7 @@ export interface TestInputStagerDeps {
   jobs: Pick<JobService, 'submitFetch' | 'onChange'>;
   log: Pick<AccountLog, 'view'>;
   datasets: Pick<Datasets, 'update'>;
-  collections: Pick<Collections, 'create'>;
+  collections: Pick<DatasetCollectionService, 'create'>;
 }
 
 export class TestInputStager {
@@ -68,7 +68,7 @@ export class TestInputStager {
   }
 
   /** Uploads a test file if necessary and returns its dataset id. `signal` aborts only this caller's wait. */
-  async file(wanted: TestInputFile, data: TestDataLocator, signal: AbortSignal): Promise<string> {
+  async file(wanted: ToolTestInputFile, data: TestDataLocator, signal: AbortSignal): Promise<string> {
     const path = data.find(wanted.file);
     if (path === undefined) {
       if (wanted.location !== undefined) {
@@ -91,7 +91,7 @@ export class TestInputStager {
   }
 
   /** Uploads the elements, creates the collection and returns its id. */
-  async collection(wanted: TestInputCollection, data: TestDataLocator, signal: AbortSignal): Promise<string> {
+  async collection(wanted: PlannedToolTestCollection, data: TestDataLocator, signal: AbortSignal): Promise<string> {
     const elements = await this.elements(wanted, data, signal);
     const { account, history } = this.options;
     const collection = await this.deps.collections.create(account, {
@@ -106,19 +106,19 @@ export class TestInputStager {
   }
 
   private elements(
-    wanted: TestInputCollection,
+    wanted: PlannedToolTestCollection,
     data: TestDataLocator,
     signal: AbortSignal,
   ): Promise<NewCollectionElement[]> {
     return Promise.all(
       wanted.elements.map(async ({ identifier, file, collection }): Promise<NewCollectionElement> => {
         if (collection) return { identifier, elements: await this.elements(collection, data, signal) };
-        return { identifier, dataset: await this.file(file as TestInputFile, data, signal) };
+        return { identifier, dataset: await this.file(file as ToolTestInputFile, data, signal) };
       }),
     );
   }
 
-  private async upload(path: string, wanted: TestInputFile): Promise<string> {
+  private async upload(path: string, wanted: ToolTestInputFile): Promise<string> {
     const { account, history, folder } = this.options;
     await mkdir(folder, { recursive: true, mode: 0o700 });
     this.copies += 1;

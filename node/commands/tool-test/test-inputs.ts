@@ -9,7 +9,7 @@ import type { LoadedToolParameter } from '../../toolbox/loaded.js';
 import type { ToolTestInput, ToolTestInputCollection } from '../../toolbox/wrapper/test-case.js';
 
 /** An input file that must be uploaded before the test runs. */
-export interface TestInputFile {
+export interface ToolTestInputFile {
   /** The file's path, relative to test-data. */
   file: string;
   name: string;
@@ -21,17 +21,17 @@ export interface TestInputFile {
   edits: { type: string; value: string }[];
 }
 
-export interface TestInputCollection {
+export interface PlannedToolTestCollection {
   type: string;
   name: string;
-  elements: { identifier: string; file?: TestInputFile; collection?: TestInputCollection }[];
+  elements: { identifier: string; file?: ToolTestInputFile; collection?: PlannedToolTestCollection }[];
 }
 
 /** A test's tool state, with placeholders such as `{__test_file: 0}` for the entries of `files` and `collections`. */
-export interface TestInputPlan {
+export interface ToolTestInputPlan {
   state: JsonObject;
-  files: TestInputFile[];
-  collections: TestInputCollection[];
+  files: ToolTestInputFile[];
+  collections: PlannedToolTestCollection[];
   /** Reasons why this node cannot run the test. */
   notRun: string[];
   /** Names of test inputs that match no tool parameter. */
@@ -47,7 +47,7 @@ const INSTANCES_MAX = 1001;
 export function planTestInputs(
   parameters: readonly LoadedToolParameter[],
   inputs: readonly ToolTestInput[],
-): TestInputPlan {
+): ToolTestInputPlan {
   const planner = new Planner(inputs);
   const state = planner.group(parameters, []);
   return {
@@ -79,8 +79,8 @@ export function fillInputPlaceholders(
 }
 
 class Planner {
-  readonly files: TestInputFile[] = [];
-  readonly collections: TestInputCollection[] = [];
+  readonly files: ToolTestInputFile[] = [];
+  readonly collections: PlannedToolTestCollection[] = [];
   readonly notRun: string[] = [];
   readonly used = new Set<ToolTestInput>();
 
@@ -196,7 +196,7 @@ class Planner {
     return { [COLLECTION]: this.collections.length - 1 };
   }
 
-  private wanted({ type, name, elements }: ToolTestInputCollection): TestInputCollection {
+  private wanted({ type, name, elements }: ToolTestInputCollection): PlannedToolTestCollection {
     return {
       type,
       name,
@@ -223,7 +223,7 @@ class Planner {
 function wantedFile(
   { ftype, dbkey, location, attributes, metadata, edits }: ToolTestInput,
   file: string,
-): TestInputFile {
+): ToolTestInputFile {
   const tags = (attributes.tags ?? '').split(',').filter((tag) => tag.trim() !== '');
   const named = edits.find(({ type }) => type === 'name')?.value;
   const name = attributes.name ?? named ?? file.split('/').at(-1) ?? file;

@@ -24,12 +24,12 @@ export interface TestOutputDataset {
   extraFiles: ReadonlyMap<string, string>;
 }
 
-export interface OutputCheckResult {
+export interface ToolTestOutputCheckResult {
   problems: string[];
   notRun: string[];
 }
 
-export function emptyOutputCheckResult(): OutputCheckResult {
+export function createEmptyTestOutputCheckResult(): ToolTestOutputCheckResult {
   return { problems: [], notRun: [] };
 }
 
@@ -38,8 +38,8 @@ export async function verifyTestOutputDataset(
   expected: ToolTestDatasetChecks,
   produced: TestOutputDataset,
   context: { data: TestDataLocator; signal: AbortSignal },
-): Promise<OutputCheckResult> {
-  const result = emptyOutputCheckResult();
+): Promise<ToolTestOutputCheckResult> {
+  const result = createEmptyTestOutputCheckResult();
   const { ftype, metadata } = expected;
   if (ftype !== undefined && ftype !== produced.extension) {
     result.problems.push(`${what}: its datatype is ${produced.extension}, not ${ftype}`);
@@ -72,7 +72,7 @@ async function verifyFolder(
   expected: ToolTestDatasetChecks,
   { extraFiles }: TestOutputDataset,
   context: { data: TestDataLocator; signal: AbortSignal },
-  result: OutputCheckResult,
+  result: ToolTestOutputCheckResult,
 ): Promise<void> {
   const folder = expected.file === undefined ? undefined : context.data.find(expected.file);
   const files = folder === undefined ? [] : context.data.filesBelow(folder);
@@ -98,7 +98,7 @@ export async function verifyTestOutputFile(
   expected: ToolTestDatasetChecks,
   path: string,
   context: { data: TestDataLocator; signal: AbortSignal; extension: string | undefined },
-  result: OutputCheckResult,
+  result: ToolTestOutputCheckResult,
 ): Promise<void> {
   const produced = new ToolTestFile(path, what);
   const problem = (text: string) => result.problems.push(`${what}: ${text}`);
@@ -127,7 +127,7 @@ async function compareWith(
   expected: ToolTestDatasetChecks,
   produced: ToolTestFile,
   context: { data: TestDataLocator; signal: AbortSignal; extension: string | undefined },
-  result: OutputCheckResult,
+  result: ToolTestOutputCheckResult,
 ): Promise<void> {
   const local = context.data.find(name);
   if (local === undefined) {

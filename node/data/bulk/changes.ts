@@ -6,33 +6,33 @@
  * that the change has started, and each later batch deletes the slice that it writes. After a crash or a failed write,
  * the store therefore holds exactly the remaining slices, which are written as soon as possible. They are dropped if
  * the account has had another home node since, because the user may have made newer changes there. Namespace `changes`:
- * `account/change/0` → `storedBulkChangeHeaderSchema`; `account/change/number` → `storedBulkChangeSliceSchema`. Slices
+ * `account/change/0` → `startedBulkChangeRowSchema`; `account/change/number` → `pendingBulkChangeBatchSchema`. Slices
  * without a header row belong to a change that never started.
  */
 import { requiresHomeNode } from '../../../protocol/account/home-only.js';
 import type { AccountView } from '../../../protocol/account/records.js';
-import type { AccountLog, LeaseSource } from '../../../protocol/log/account-log.js';
+import type { AccountLog, AccountLogWriteLeaseSource } from '../../../protocol/log/account-log.js';
 import { validateDraftEntry } from '../../../protocol/log/draft-check.js';
 import { accountLogErrors } from '../../../protocol/log/errors.js';
 import { keyRangeUnder, toSortableKey } from '../../../protocol/log/namespaces.js';
 import { type Clock, sleep, yieldToEventLoop } from '../../../protocol/runtime/clock.js';
 import { defineErrors, describeError, isDomainError } from '../../../protocol/runtime/errors.js';
-import { EventLoopYielder, STEPS_PER_YIELD } from '../../../protocol/runtime/event-loop-yielder.js';
+import { EventLoopYielder, ITERATIONS_PER_EVENT_LOOP_YIELD } from '../../../protocol/runtime/event-loop-yielder.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
-import { readJson, type Store, type StoreOp } from '../../../protocol/runtime/store/store.js';
-import { NODE_NAMESPACE } from '../../namespaces.js';
+import { type KeyValueStore, type KeyValueWriteOp, readJson } from '../../../protocol/runtime/store/store.js';
+import { NODE_DATABASE_NAMESPACES } from '../../namespaces.js';
 import {
-  BULK_SLICE_WEIGHT_MAX,
-  type BulkChangePlan,
-  type BulkChangeStep,
-  belongsWithPreviousStep,
-  buildDeletedFlagSteps,
-  convertStepsToDrafts,
+  type AccountLogBulkChangePlan,
+  BULK_CHANGE_BATCH_WRITE_COST_MAX,
+  type BulkChangeDraftLogEntry,
+  buildDeletedFlagLogDrafts,
+  convertBulkChangeToLogDrafts,
   getLogEntryWriteCost,
-  isCreationStep,
-  storedBulkChangeHeaderSchema,
-  storedBulkChangeSliceSchema,
+  isItemCreationEntry,
+  mustBatchWithPreviousEntry,
+  pendingBulkChangeBatchSchema,
+  startedBulkChangeRowSchema,
 } from './plan.js';
 
 const changeErrors = defineErrors('changes', {
@@ -43,31 +43,31 @@ const changeErrors = defineErrors('changes', {
   },
 });
 
-export interface BulkChangeWriter {
+export interface BulkAccountChangeWriter {
   /**
    * Writes the planned change to the account log, and resolves once all entries are fsynced.
    * @throws `changes/cut-short`, and any error from the plan or from `AccountLog.append`
    */
-  write(account: string, plan: BulkChangePlan): Promise<AccountView>;
+  write(account: string, plan: AccountLogBulkChangePlan): Promise<AccountView>;
 }
 
 /** Returns `deps.changes`, or, for services used outside a node, a writer that uses one append for any size. */
-export function getBulkChangeWriter(deps: {
+export function getBulkAccountChangeWriter(deps: {
   log: Pick<AccountLog, 'append'>;
-  changes?: BulkChangeWriter | undefined;
-}): BulkChangeWriter {
-  const whole = (plan: BulkChangePlan) => (now: AccountView) =>
-    convertStepsToDrafts(
+  changes?: BulkAccountChangeWriter | undefined;
+}): BulkAccountChangeWriter {
+  const whole = (plan: AccountLogBulkChangePlan) => (now: AccountView) =>
+    convertBulkChangeToLogDrafts(
       now,
       [...plan.steps(now)].filter((step) => step !== undefined),
     );
   return deps.changes ?? { write: async (account, plan) => (await deps.log.append(account, whole(plan))).view };
 }
 
-export interface BulkChangesDeps {
+export interface BulkAccountChangeServiceDeps {
   log: Pick<AccountLog, 'append'>;
-  store: Pick<Store, 'iterate' | 'get' | 'commit'>;
-  leases: LeaseSource;
+  store: Pick<KeyValueStore, 'iterate' | 'get' | 'commit'>;
+  leases: AccountLogWriteLeaseSource;
   /**
    * Resolves once this node is known to be the account's home node.
    * @throws `homes/moved`, or another error while the home node is unknown
@@ -80,23 +80,23 @@ export interface BulkChangesDeps {
 
 /** A partly evaluated plan that turned out to be larger than one slice. */
 interface StartedPlan {
-  steps: Iterable<BulkChangeStep | undefined>;
+  steps: Iterable<BulkChangeDraftLogEntry | undefined>;
   firstHid: number;
 }
 
-const NS = NODE_NAMESPACE.changes;
+const NS = NODE_DATABASE_NAMESPACES.changes;
 const RETRY_DELAY_MS = 5000;
 /** Approximate limit on the slice text saved in one commit, because other users' commits wait for that commit. */
 const CHARS_PER_COMMIT = 512 * 1024;
 
-export class BulkChanges implements BulkChangeWriter, LifecycleService {
+export class BulkAccountChangeService implements BulkAccountChangeWriter, LifecycleService {
   private readonly background: BackgroundTasks;
   /** Unfinished changes left by an earlier process, as `account/change` keys. */
   private readonly unfinished = new Set<string>();
   /** Completion promises of the large changes being planned or written, mapped to their account ids. */
   private readonly inProgress = new Map<Promise<void>, string>();
 
-  constructor(private readonly deps: BulkChangesDeps) {
+  constructor(private readonly deps: BulkAccountChangeServiceDeps) {
     this.background = new BackgroundTasks({ log: deps.logger });
   }
 
@@ -114,13 +114,13 @@ export class BulkChanges implements BulkChangeWriter, LifecycleService {
     return this.background.stop();
   }
 
-  async write(account: string, plan: BulkChangePlan): Promise<AccountView> {
+  async write(account: string, plan: AccountLogBulkChangePlan): Promise<AccountView> {
     let begun: StartedPlan | undefined;
     let end = () => {};
     const appended = this.deps.log.append(account, (now) => {
       const steps = plan.steps(now)[Symbol.iterator]();
       const { taken, isAll } = takeFirstSlice(steps);
-      if (isAll) return convertStepsToDrafts(now, taken);
+      if (isAll) return convertBulkChangeToLogDrafts(now, taken);
       begun = { steps: resumed(taken, steps), firstHid: nextHid(now, plan) };
       end = this.begin(account);
       return [];
@@ -166,7 +166,7 @@ export class BulkChanges implements BulkChangeWriter, LifecycleService {
 
   private async writeSlices(
     account: string,
-    plan: BulkChangePlan,
+    plan: AccountLogBulkChangePlan,
     { steps, firstHid }: StartedPlan,
   ): Promise<AccountView> {
     const { log, leases, ids } = this.deps;
@@ -184,12 +184,17 @@ export class BulkChanges implements BulkChangeWriter, LifecycleService {
         const epoch = leases.current(account)?.epoch ?? -1;
         shift = nextHid(now, plan) - firstHid;
         const begun = later.length === 0 ? [] : [{ ns: NS, key: head, value: JSON.stringify({ epoch, shift }) }];
-        return { drafts: convertStepsToDrafts(now, first, shift), also: [...rest, ...begun] };
+        return { drafts: convertBulkChangeToLogDrafts(now, first, shift), also: [...rest, ...begun] };
       }));
       for (const [index, key] of keys.entries()) {
         await slices.pause();
         const done = key === keys.at(-1) ? [key, head] : [key];
-        view = await this.writeSlice(account, done, JSON.parse(later[index] as string) as BulkChangeStep[], shift);
+        view = await this.writeSlice(
+          account,
+          done,
+          JSON.parse(later[index] as string) as BulkChangeDraftLogEntry[],
+          shift,
+        );
       }
       return view;
     } catch (error) {
@@ -203,8 +208,8 @@ export class BulkChanges implements BulkChangeWriter, LifecycleService {
    * Commits the store rows in batches. The last batch is returned instead, to be committed with the bulk change's first
    * log entries.
    */
-  private async storeMost(rows: readonly (StoreOp & { value: string })[]): Promise<StoreOp[]> {
-    let some: StoreOp[] = [];
+  private async storeMost(rows: readonly (KeyValueWriteOp & { value: string })[]): Promise<KeyValueWriteOp[]> {
+    let some: KeyValueWriteOp[] = [];
     let chars = 0;
     for (const row of rows) {
       if (chars >= CHARS_PER_COMMIT) {
@@ -223,21 +228,22 @@ export class BulkChanges implements BulkChangeWriter, LifecycleService {
    */
   private async splitIntoSlices(
     account: string,
-    { makes }: BulkChangePlan,
-    steps: Iterable<BulkChangeStep | undefined>,
+    { makes }: AccountLogBulkChangePlan,
+    steps: Iterable<BulkChangeDraftLogEntry | undefined>,
     slices: EventLoopYielder,
   ) {
     const isFailedOver = this.deps.leases.current(account)?.standIn !== undefined;
     const texts: string[] = [];
-    let opening: BulkChangeStep[] = [];
-    let slice: BulkChangeStep[] = [];
+    let opening: BulkChangeDraftLogEntry[] = [];
+    let slice: BulkChangeDraftLogEntry[] = [];
     let weight = 0;
     for (const step of steps) {
       const cost = step === undefined ? 1 : getLogEntryWriteCost(validateDraftEntry(step).bytes.byteLength);
       if (step !== undefined && isFailedOver && requiresHomeNode(step)) throw accountLogErrors('home-only');
-      if (step !== undefined && isCreationStep(makes, step)) opening = [step, ...buildDeletedFlagSteps(makes, true)];
+      if (step !== undefined && isItemCreationEntry(makes, step))
+        opening = [step, ...buildDeletedFlagLogDrafts(makes, true)];
       else if (step !== undefined) {
-        if (weight + cost > BULK_SLICE_WEIGHT_MAX && slice.length > 0 && !belongsWithPreviousStep(step)) {
+        if (weight + cost > BULK_CHANGE_BATCH_WRITE_COST_MAX && slice.length > 0 && !mustBatchWithPreviousEntry(step)) {
           texts.push(JSON.stringify(slice));
           [slice, weight] = [[], 0];
         }
@@ -246,15 +252,20 @@ export class BulkChanges implements BulkChangeWriter, LifecycleService {
       }
       if (slices.isDue(cost)) await slices.pause();
     }
-    const [first = '[]', ...later] = [...texts, JSON.stringify([...slice, ...buildDeletedFlagSteps(makes, false)])];
+    const [first = '[]', ...later] = [...texts, JSON.stringify([...slice, ...buildDeletedFlagLogDrafts(makes, false)])];
     await slices.pause();
-    return { first: [...opening, ...(JSON.parse(first) as BulkChangeStep[])], later };
+    return { first: [...opening, ...(JSON.parse(first) as BulkChangeDraftLogEntry[])], later };
   }
 
   /** Appends one slice to the account log, and deletes the store rows with the keys `done` in the same batch. */
-  private async writeSlice(account: string, done: readonly string[], steps: readonly BulkChangeStep[], shift: number) {
+  private async writeSlice(
+    account: string,
+    done: readonly string[],
+    steps: readonly BulkChangeDraftLogEntry[],
+    shift: number,
+  ) {
     const { view } = await this.deps.log.append(account, (now) => ({
-      drafts: convertStepsToDrafts(now, steps, shift),
+      drafts: convertBulkChangeToLogDrafts(now, steps, shift),
       also: done.map(removal),
     }));
     return view;
@@ -286,13 +297,13 @@ export class BulkChanges implements BulkChangeWriter, LifecycleService {
     for await (const [key] of store.iterate(NS, keyRangeUnder(change))) if (key !== head) keys.push(key);
     const begun = await store.get(NS, head);
     if (begun === undefined) return keys.length === 0 ? undefined : store.commit(keys.map(removal));
-    const { epoch, shift } = storedBulkChangeHeaderSchema.parse(readJson(begun));
+    const { epoch, shift } = startedBulkChangeRowSchema.parse(readJson(begun));
     for (const [index, key] of keys.entries()) {
       const bytes = await store.get(NS, key);
       if (bytes === undefined) continue;
       await slices.pause();
       signal.throwIfAborted();
-      const steps = storedBulkChangeSliceSchema.parse(readJson(bytes));
+      const steps = pendingBulkChangeBatchSchema.parse(readJson(bytes));
       try {
         await this.deps.whenHere(account);
         if (leases.current(account)?.epoch !== epoch) throw accountLogErrors('not-home', { account });
@@ -318,11 +329,11 @@ function keyOf(change: string, index: number): string {
   return `${change}/${toSortableKey(index)}`;
 }
 
-function removal(key: string): StoreOp {
+function removal(key: string): KeyValueWriteOp {
   return { ns: NS, key, delete: true };
 }
 
-function nextHid(view: AccountView, { numbersIn }: BulkChangePlan): number {
+function nextHid(view: AccountView, { numbersIn }: AccountLogBulkChangePlan): number {
   return numbersIn === undefined ? 0 : view.nextHid(numbersIn);
 }
 
@@ -330,9 +341,16 @@ function nextHid(view: AccountView, { numbersIn }: BulkChangePlan): number {
  * Takes as many steps of a bulk change as fit in one slice (a batch of log entries) and one event-loop turn. `isAll` is
  * true if no steps remain.
  */
-function takeFirstSlice(steps: Iterator<BulkChangeStep | undefined>): { taken: BulkChangeStep[]; isAll: boolean } {
-  const taken: BulkChangeStep[] = [];
-  for (let looked = 0, weight = 0; looked <= 2 * STEPS_PER_YIELD && weight <= BULK_SLICE_WEIGHT_MAX; looked++) {
+function takeFirstSlice(steps: Iterator<BulkChangeDraftLogEntry | undefined>): {
+  taken: BulkChangeDraftLogEntry[];
+  isAll: boolean;
+} {
+  const taken: BulkChangeDraftLogEntry[] = [];
+  for (
+    let looked = 0, weight = 0;
+    looked <= 2 * ITERATIONS_PER_EVENT_LOOP_YIELD && weight <= BULK_CHANGE_BATCH_WRITE_COST_MAX;
+    looked++
+  ) {
     const { done, value } = steps.next();
     if (done) return { taken, isAll: true };
     if (value === undefined) continue;
@@ -343,9 +361,9 @@ function takeFirstSlice(steps: Iterator<BulkChangeStep | undefined>): { taken: B
 }
 
 function* resumed(
-  taken: readonly BulkChangeStep[],
-  rest: Iterator<BulkChangeStep | undefined>,
-): Iterable<BulkChangeStep | undefined> {
+  taken: readonly BulkChangeDraftLogEntry[],
+  rest: Iterator<BulkChangeDraftLogEntry | undefined>,
+): Iterable<BulkChangeDraftLogEntry | undefined> {
   yield* taken;
   for (let next = rest.next(); !next.done; next = rest.next()) yield next.value;
 }

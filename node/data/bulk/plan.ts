@@ -1,6 +1,6 @@
 /** Describes a bulk change as a sequence of steps, and defines how the steps are split into slices. No I/O. */
 import { z } from 'zod';
-import type { DraftEntry, JsonObject } from '../../../protocol/account/entry.js';
+import type { DraftLogEntry, JsonObject } from '../../../protocol/account/entry.js';
 import type { AccountView } from '../../../protocol/account/records.js';
 
 const retag = z.object({ add: z.array(z.string()), remove: z.array(z.string()) });
@@ -9,18 +9,18 @@ const retag = z.object({ add: z.array(z.string()), remove: z.array(z.string()) }
  * One log entry of a bulk change. New tags depend on the item's current tags, so `retag` is only applied when the slice
  * is written.
  */
-export interface BulkChangeStep extends DraftEntry {
+export interface BulkChangeDraftLogEntry extends DraftLogEntry {
   retag?: z.output<typeof retag> | undefined;
 }
 
-export interface BulkChangePlan {
+export interface AccountLogBulkChangePlan {
   /** Constant label of the operation, for log messages. */
   name: string;
   /**
    * Generates the steps of the change. Called once; throws to reject the whole change. Yields `undefined` for each item
    * that is inspected but not changed, because other requests can only run between two values.
    */
-  steps(view: AccountView): Iterable<BulkChangeStep | undefined>;
+  steps(view: AccountView): Iterable<BulkChangeDraftLogEntry | undefined>;
   /** The history or collection that the steps create. It is marked deleted while incomplete, so that it is not used. */
   makes?: { kind: 'history' | 'collection'; id: string };
   /**
@@ -31,14 +31,14 @@ export interface BulkChangePlan {
 }
 
 /** Schema of the store row which records that a bulk change has started. */
-export const storedBulkChangeHeaderSchema = z.object({
+export const startedBulkChangeRowSchema = z.object({
   epoch: z.number(),
   /** Offset to add to the planned hids: the number of hids assigned to other items during planning. */
   shift: z.number(),
 });
 
 /** Schema of a stored slice: a batch of a bulk change's entries that has not yet been written to the account log. */
-export const storedBulkChangeSliceSchema = z.array(
+export const pendingBulkChangeBatchSchema = z.array(
   z.object({
     type: z.string(),
     payload: z.custom<JsonObject>((value) => typeof value === 'object' && value !== null),
@@ -50,7 +50,7 @@ export const storedBulkChangeSliceSchema = z.array(
  * Maximum weight of one slice (batch) of a bulk change, where a small log entry weighs 1. Writing this much takes about
  * 5 to 10 ms, which delays other users' requests on each event-loop turn.
  */
-export const BULK_SLICE_WEIGHT_MAX = 64;
+export const BULK_CHANGE_BATCH_WRITE_COST_MAX = 64;
 /** Number of bytes in an entry that cost as much to write as one additional entry. */
 const BYTES_PER_WEIGHT = 512;
 
@@ -62,19 +62,29 @@ export function getLogEntryWriteCost(bytes: number): number {
  * Whether the step must be in the same slice as the previous step. Otherwise an imported job without its outcome would
  * be run, or a dataset would lack files.
  */
-export function belongsWithPreviousStep({ type }: BulkChangeStep): boolean {
+export function mustBatchWithPreviousEntry({ type }: BulkChangeDraftLogEntry): boolean {
   return type === 'job.outcome' || type === 'dataset.files';
 }
 
-export function isCreationStep(created: BulkChangePlan['makes'], { type, payload }: BulkChangeStep): boolean {
+export function isItemCreationEntry(
+  created: AccountLogBulkChangePlan['makes'],
+  { type, payload }: BulkChangeDraftLogEntry,
+): boolean {
   return created !== undefined && type === `${created.kind}.created` && payload.id === created.id;
 }
 
-export function buildDeletedFlagSteps(created: BulkChangePlan['makes'], deleted: boolean): BulkChangeStep[] {
+export function buildDeletedFlagLogDrafts(
+  created: AccountLogBulkChangePlan['makes'],
+  deleted: boolean,
+): BulkChangeDraftLogEntry[] {
   return created === undefined ? [] : [{ type: `${created.kind}.updated`, payload: { id: created.id, deleted } }];
 }
 
-export function convertStepsToDrafts(now: AccountView, steps: readonly BulkChangeStep[], shift = 0): DraftEntry[] {
+export function convertBulkChangeToLogDrafts(
+  now: AccountView,
+  steps: readonly BulkChangeDraftLogEntry[],
+  shift = 0,
+): DraftLogEntry[] {
   return steps.map(({ type, payload, retag }) => {
     if (retag !== undefined) {
       const before = now.get(type === 'dataset.updated' ? 'dataset' : 'collection', String(payload.id))?.tags ?? [];

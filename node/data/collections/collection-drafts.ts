@@ -1,12 +1,12 @@
 /** Builds the log entries for the elements of a new or copied collection, at any nesting depth. No I/O. */
 
 import { createDraftEntry, type LogEntryPayload, type SampleSheet } from '../../../protocol/account/entries.js';
-import type { DraftEntry, JsonObject, JsonValue } from '../../../protocol/account/entry.js';
+import type { DraftLogEntry, JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import type { AccountView, CollectionRecord } from '../../../protocol/account/records.js';
 import { deriveEntityId } from '../../../protocol/wire/ids.js';
 import { getJsonByteLength } from '../datasets/outcome-size.js';
-import { ENTRY_PART_BYTES_MAX, splitIntoEntryParts } from '../datasets/portions.js';
-import { COLLECTION_NESTING_MAX, listCollectionSlots } from './traversal.js';
+import { ACCOUNT_LOG_ENTRY_LIST_BYTES_MAX, splitToFitLogEntries } from '../datasets/portions.js';
+import { COLLECTION_NESTING_MAX, listPositionedCollectionElements } from './traversal.js';
 
 /** Maximum number of elements in one log entry, as allowed by the schemas in entries.ts. */
 const ELEMENTS_PER_PART = 1000;
@@ -29,14 +29,16 @@ export type CollectionElementTree = ({ identifier: string } & (
 ))[];
 
 /** A collection element with its path of identifiers, from the outermost list down to the element. */
-export interface ElementWithPath extends Item {
+export interface CollectionElementWithPath extends Item {
   identifiers: readonly string[];
 }
 
 const EMPTY_LIST = 'empty list';
 
 /** Returns the placeholder element for an empty nested list. */
-export function createEmptyListElement({ identifiers }: Pick<ElementWithPath, 'identifiers'>): ElementWithPath {
+export function createEmptyListElement({
+  identifiers,
+}: Pick<CollectionElementWithPath, 'identifiers'>): CollectionElementWithPath {
   return { identifiers, kind: 'collection', id: EMPTY_LIST };
 }
 
@@ -50,9 +52,9 @@ export interface InheritedCollectionFields {
 }
 
 /** Builds the `collection.created` entry, followed by separate row entries if the sample sheet is too large for it. */
-export function buildNewCollectionDrafts(created: LogEntryPayload<'collection.created'>): DraftEntry[] {
+export function buildNewCollectionDrafts(created: LogEntryPayload<'collection.created'>): DraftLogEntry[] {
   const { id, sheet } = created;
-  if (sheet === undefined || getJsonByteLength(sheet) <= ENTRY_PART_BYTES_MAX)
+  if (sheet === undefined || getJsonByteLength(sheet) <= ACCOUNT_LOG_ENTRY_LIST_BYTES_MAX)
     return [createDraftEntry('collection.created', created)];
   const rowCount = Object.keys(sheet.rows).length;
   return [
@@ -62,9 +64,9 @@ export function buildNewCollectionDrafts(created: LogEntryPayload<'collection.cr
 }
 
 /** Splits the rows of a sample sheet into entries small enough for the account log. */
-export function buildSheetRowDrafts(id: string, byIdentifier: SampleSheet['rows']): DraftEntry[] {
+export function buildSheetRowDrafts(id: string, byIdentifier: SampleSheet['rows']): DraftLogEntry[] {
   const rows = Object.entries(byIdentifier).map(([identifier, values]) => ({ identifier, values }));
-  return splitIntoEntryParts(rows, ROWS_PER_PART).map((portion, part) =>
+  return splitToFitLogEntries(rows, ROWS_PER_PART).map((portion, part) =>
     createDraftEntry('collection.rows', { id, part, rows: portion }),
   );
 }
@@ -75,7 +77,7 @@ export function buildElementTreeDrafts(
   level: CollectionElementTree,
   base: InheritedCollectionFields,
   precedence: JsonObject = AT_CREATION,
-): DraftEntry[] {
+): DraftLogEntry[] {
   return [...generateElementTreeDrafts(id, level, base, precedence)];
 }
 
@@ -85,7 +87,7 @@ export function* generateElementTreeDrafts(
   level: CollectionElementTree,
   base: InheritedCollectionFields,
   precedence: JsonObject = AT_CREATION,
-): Iterable<DraftEntry> {
+): Iterable<DraftLogEntry> {
   const inner = { ...base, collectionType: base.collectionType.split(':').slice(1).join(':') || 'list' };
   const elements: JsonValue[] = [];
   for (const one of level) {
@@ -110,8 +112,12 @@ export function deriveNestedCollectionId(parent: string, identifier: string): st
 }
 
 /** Splits elements into `collection.elements` entries. Returns at least one, so an empty collection is recorded too. */
-export function buildElementDrafts(id: string, elements: readonly JsonValue[], precedence: JsonObject): DraftEntry[] {
-  const parts = splitIntoEntryParts(elements, ELEMENTS_PER_PART);
+export function buildElementDrafts(
+  id: string,
+  elements: readonly JsonValue[],
+  precedence: JsonObject,
+): DraftLogEntry[] {
+  const parts = splitToFitLogEntries(elements, ELEMENTS_PER_PART);
   return (parts.length > 0 ? parts : [[]]).map((portion, part) => ({
     type: 'collection.elements',
     payload: { id, part, ...precedence, elements: portion },
@@ -122,8 +128,8 @@ export function buildElementDrafts(id: string, elements: readonly JsonValue[], p
  * Builds the nested element tree from identifier paths. Nested lists come first, in order of first appearance. If two
  * elements have the same path, the last one wins.
  */
-export function buildElementTree(members: readonly ElementWithPath[]): CollectionElementTree {
-  const lists = new Map<string, ElementWithPath[]>();
+export function buildElementTree(members: readonly CollectionElementWithPath[]): CollectionElementTree {
+  const lists = new Map<string, CollectionElementWithPath[]>();
   const items = new Map<string, Item>();
   for (const { identifiers, kind, id } of members) {
     const [identifier = '', ...rest] = identifiers;
@@ -153,7 +159,7 @@ export function mapCollectionDatasets(
   depth = 0,
 ): CollectionElementTree | undefined {
   const level: CollectionElementTree = [];
-  for (const { identifier, dataset, collection } of listCollectionSlots(view, record)) {
+  for (const { identifier, dataset, collection } of listPositionedCollectionElements(view, record)) {
     const other = dataset && replace(dataset.id);
     const inner =
       collection && depth < COLLECTION_NESTING_MAX

@@ -9,17 +9,17 @@ import type { AccountView, CollectionRecord } from '../../../protocol/account/re
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
-import { type BulkChangeWriter, getBulkChangeWriter } from '../bulk/changes.js';
-import type { BulkChangeStep } from '../bulk/plan.js';
+import { type BulkAccountChangeWriter, getBulkAccountChangeWriter } from '../bulk/changes.js';
+import type { BulkChangeDraftLogEntry } from '../bulk/plan.js';
 import { splitLongFileLists } from '../datasets/content-files.js';
 import { buildDatasetCopyDraft } from '../datasets/copies.js';
-import type { RecordDeletionListener } from '../datasets/deletion-listener.js';
+import type { ItemDeletionListener } from '../datasets/deletion-listener.js';
 import { datasetErrors } from '../datasets/errors.js';
 import {
-  type CollectionInfo,
-  type DatasetInfo,
-  getCollectionInfo,
-  getDatasetInfo,
+  type ComputedCollectionState,
+  type ComputedDatasetState,
+  getComputedCollectionState,
+  getComputedDatasetState,
   type LiveJobStates,
 } from '../datasets/item-info.js';
 import { preloadCollectionElements } from '../datasets/long-lists.js';
@@ -41,22 +41,22 @@ import {
 } from './new-collection.js';
 import {
   COLLECTION_NESTING_MAX,
-  type CollectionSlot,
+  type CollectionElementAtPosition,
   countMissingSheetRows,
-  findCollectionSlot,
+  findCollectionElementById,
   iterateCollectionDatasets,
-  iterateCollectionSlots,
+  iterateCollectionElementRange,
   iterateNestedCollections,
-  listCollectionSlots,
+  listPositionedCollectionElements,
 } from './traversal.js';
 
-export interface CollectionsDeps {
+export interface DatasetCollectionServiceDeps {
   log: Pick<AccountLog, 'append'>;
-  changes?: BulkChangeWriter;
+  changes?: BulkAccountChangeWriter;
   ids: IdSource;
   clock: Clock;
   activity: LiveJobStates;
-  unwanted: RecordDeletionListener;
+  unwanted: ItemDeletionListener;
 }
 
 export interface NewCollection {
@@ -82,26 +82,26 @@ export interface CollectionElementInfo {
   index: number;
   /** Id of this element of this collection. It is derived, because elements are not separate records. */
   id: string;
-  dataset?: DatasetInfo;
-  collection?: CollectionInfo;
+  dataset?: ComputedDatasetState;
+  collection?: ComputedCollectionState;
   /** Elements of the nested collection, if they were requested. */
   elements?: CollectionElementInfo[];
 }
 
-export class Collections {
-  constructor(private readonly deps: CollectionsDeps) {}
+export class DatasetCollectionService {
+  constructor(private readonly deps: DatasetCollectionServiceDeps) {}
 
   /** Returns a copy of this service that writes to a substitute log, such as a data library's. */
-  through(log: CollectionsDeps['log']): Collections {
-    return new Collections({ ...this.deps, log, changes: undefined });
+  through(log: DatasetCollectionServiceDeps['log']): DatasetCollectionService {
+    return new DatasetCollectionService({ ...this.deps, log, changes: undefined });
   }
 
   /**
    * Returns a collection with its computed state.
    * @throws `datasets/collection-not-found`, `datasets/not-in-history`
    */
-  get(view: AccountView | undefined, id: string, history?: string): CollectionInfo {
-    return getCollectionInfo(view as AccountView, requireCollection(view, id, history), this.deps.activity);
+  get(view: AccountView | undefined, id: string, history?: string): ComputedCollectionState {
+    return getComputedCollectionState(view as AccountView, requireCollection(view, id, history), this.deps.activity);
   }
 
   /** Like `get`, but returns only the collection's record, without reading its elements. */
@@ -110,7 +110,7 @@ export class Collections {
   }
 
   /** Like `get`, but loads the elements of a large collection in batches that yield to the event loop. */
-  async read(view: AccountView, id: string, history?: string): Promise<CollectionInfo> {
+  async read(view: AccountView, id: string, history?: string): Promise<ComputedCollectionState> {
     await preloadCollectionElements(
       view,
       requireCollection(view, id, history),
@@ -120,12 +120,12 @@ export class Collections {
   }
 
   /** Returns the collections that directly contain the dataset. */
-  async holding(view: AccountView, dataset: string): Promise<CollectionInfo[]> {
+  async holding(view: AccountView, dataset: string): Promise<ComputedCollectionState[]> {
     const ids: string[] = [];
     await new EventLoopYielder('searching collections').each(view.list('collection'), ({ id, elements }) => {
       if (elements.some((element) => element.id === dataset)) ids.push(id);
     });
-    const found: CollectionInfo[] = [];
+    const found: ComputedCollectionState[] = [];
     for (const id of ids) found.push(await this.read(view, id));
     return found;
   }
@@ -134,10 +134,10 @@ export class Collections {
    * Returns the collection `id`, which must be `outer` or nested in it at any depth.
    * @throws `datasets/collection-not-found`
    */
-  within(view: AccountView | undefined, outer: string, id: string): CollectionInfo {
+  within(view: AccountView | undefined, outer: string, id: string): ComputedCollectionState {
     const record = requireCollection(view, outer);
     for (const one of iterateNestedCollections(view as AccountView, record)) {
-      if (one.id === id) return getCollectionInfo(view as AccountView, one, this.deps.activity);
+      if (one.id === id) return getComputedCollectionState(view as AccountView, one, this.deps.activity);
     }
     throw datasetErrors('collection-not-found', { id });
   }
@@ -145,23 +145,23 @@ export class Collections {
   /** Returns a collection's elements, expanding `depth` levels of nested collections (all by default). */
   elements(
     view: AccountView,
-    { record }: Pick<CollectionInfo, 'record'>,
+    { record }: Pick<ComputedCollectionState, 'record'>,
     depth = COLLECTION_NESTING_MAX,
   ): CollectionElementInfo[] {
-    return listCollectionSlots(view, record).map((place) => this.describe(view, place, depth));
+    return listPositionedCollectionElements(view, record).map((place) => this.describe(view, place, depth));
   }
 
   /** Iterates over the elements from index `from` to `to` (exclusive), without expanding nested collections. */
   eachElement(
     view: AccountView,
-    { record }: Pick<CollectionInfo, 'record'>,
+    { record }: Pick<ComputedCollectionState, 'record'>,
     from?: number,
     to?: number,
   ): Iterable<CollectionElementInfo> {
-    const describe = (place: CollectionSlot) => this.describe(view, place, 0);
+    const describe = (place: CollectionElementAtPosition) => this.describe(view, place, 0);
     return {
       *[Symbol.iterator]() {
-        for (const place of iterateCollectionSlots(view, record, from, to)) yield describe(place);
+        for (const place of iterateCollectionElementRange(view, record, from, to)) yield describe(place);
       },
     };
   }
@@ -171,21 +171,21 @@ export class Collections {
    * @throws `datasets/element-not-found`
    */
   element(view: AccountView, id: string): { element: CollectionElementInfo; outer: string } {
-    const found = findCollectionSlot(view, id);
+    const found = findCollectionElementById(view, id);
     if (found === undefined) throw datasetErrors('element-not-found', { id });
     return { element: this.describe(view, found.place, COLLECTION_NESTING_MAX), outer: found.outer.id };
   }
 
   private describe(
     view: AccountView,
-    { id, index, identifier, dataset, collection }: CollectionSlot,
+    { id, index, identifier, dataset, collection }: CollectionElementAtPosition,
     depth: number,
   ): CollectionElementInfo {
     const { activity } = this.deps;
     const place = { id, index, identifier };
-    if (dataset) return { ...place, dataset: getDatasetInfo(view, dataset, activity) };
+    if (dataset) return { ...place, dataset: getComputedDatasetState(view, dataset, activity) };
     if (collection === undefined) return place;
-    const facts = getCollectionInfo(view, collection, activity);
+    const facts = getComputedCollectionState(view, collection, activity);
     return depth > 0
       ? { ...place, collection: facts, elements: this.elements(view, facts, depth - 1) }
       : { ...place, collection: facts };
@@ -195,7 +195,7 @@ export class Collections {
    * Creates a collection in a history.
    * @throws `datasets/not-found`, `datasets/purged`, `datasets/not-ready`, and the errors of `resolveNewElements`
    */
-  create(account: string, request: NewCollection): Promise<CollectionInfo> {
+  create(account: string, request: NewCollection): Promise<ComputedCollectionState> {
     return this.writeCollection(account, request.history, (now, id) => this.steps(now, id, request));
   }
 
@@ -207,7 +207,7 @@ export class Collections {
     account: string,
     source: string,
     options: { history: string; copyElements: boolean; from?: CollectionCopySource },
-  ): Promise<CollectionInfo> {
+  ): Promise<ComputedCollectionState> {
     return this.writeCollection(account, options.history, (now, id) => {
       const from = options.from ?? { view: now };
       const record = requireCollection(from.view, source);
@@ -237,10 +237,10 @@ export class Collections {
   private async writeCollection(
     account: string,
     history: string,
-    steps: (now: AccountView, id: string) => Iterable<BulkChangeStep | undefined>,
-  ): Promise<CollectionInfo> {
+    steps: (now: AccountView, id: string) => Iterable<BulkChangeDraftLogEntry | undefined>,
+  ): Promise<ComputedCollectionState> {
     const id = this.deps.ids.next();
-    const view = await getBulkChangeWriter(this.deps).write(account, {
+    const view = await getBulkAccountChangeWriter(this.deps).write(account, {
       name: 'creating a collection',
       makes: { kind: 'collection', id },
       numbersIn: history,
@@ -254,7 +254,7 @@ export class Collections {
     id: string,
     request: NewCollection,
     { view: source, mayRead, original }: CollectionCopySource & { original?: CollectionRecord } = { view: now },
-  ): Iterable<BulkChangeStep | undefined> {
+  ): Iterable<BulkChangeDraftLogEntry | undefined> {
     const { history, name, type } = request;
     const { ids, clock } = this.deps;
     const at = clock.now();
@@ -266,7 +266,10 @@ export class Collections {
       identifier,
       dataset,
       tags,
-    }: Extract<ResolvedCollectionElement, { dataset: string }>): Generator<BulkChangeStep | undefined, string> {
+    }: Extract<ResolvedCollectionElement, { dataset: string }>): Generator<
+      BulkChangeDraftLogEntry | undefined,
+      string
+    > {
       const record = source.get('dataset', dataset);
       if (record === undefined) throw datasetErrors('not-found', { id: dataset });
       if (!sharesJob && !mayRead?.('dataset', dataset)) throw datasetErrors('not-accessible');
@@ -287,7 +290,7 @@ export class Collections {
     }
     function* levelOf(
       elements: readonly ResolvedCollectionElement[],
-    ): Generator<BulkChangeStep | undefined, CollectionElementTree> {
+    ): Generator<BulkChangeDraftLogEntry | undefined, CollectionElementTree> {
       const level: CollectionElementTree = [];
       for (const element of elements) {
         const { identifier } = element;
@@ -323,7 +326,7 @@ export class Collections {
     account: string,
     id: string,
     change: Omit<LogEntryPayload<'collection.updated'>, 'id'>,
-  ): Promise<CollectionInfo> {
+  ): Promise<ComputedCollectionState> {
     const { view } = await this.deps.log.append(account, (now) => {
       requireMutableHistory(now, requireCollection(now, id).history);
       const fields: JsonObject = {};
@@ -334,10 +337,14 @@ export class Collections {
   }
 
   /** Marks a collection as deleted. `recursive` also deletes its datasets; `purge` purges them. */
-  async delete(account: string, id: string, options: { recursive: boolean; purge: boolean }): Promise<CollectionInfo> {
-    const view = await getBulkChangeWriter(this.deps).write(account, {
+  async delete(
+    account: string,
+    id: string,
+    options: { recursive: boolean; purge: boolean },
+  ): Promise<ComputedCollectionState> {
+    const view = await getBulkAccountChangeWriter(this.deps).write(account, {
       name: 'deleting a collection',
-      *steps(now): Iterable<BulkChangeStep> {
+      *steps(now): Iterable<BulkChangeDraftLogEntry> {
         const record = requireCollection(now, id);
         requireMutableHistory(now, record.history);
         yield { type: 'collection.updated', payload: { id, deleted: true } };

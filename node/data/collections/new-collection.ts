@@ -2,7 +2,7 @@
 import type { AccountView } from '../../../protocol/account/records.js';
 import { isSampleSheetType } from '../../toolbox/parameters/collection-type.js';
 import { datasetErrors } from '../datasets/errors.js';
-import { listCollectionSlots } from './traversal.js';
+import { listPositionedCollectionElements } from './traversal.js';
 
 export type NewCollectionElement = { identifier: string } /** `tags` are added to the dataset, or to its copy. */ & (
   | { dataset: string; tags?: readonly string[] }
@@ -132,10 +132,12 @@ class ElementResolver {
 export function getElementsForCopy(view: AccountView, id: string): NewCollectionElement[] {
   const record = view.get('collection', id);
   if (record === undefined) throw datasetErrors('collection-not-found', { id });
-  return listCollectionSlots(view, record).flatMap(({ identifier, dataset, collection }): NewCollectionElement[] => {
-    if (dataset) return [{ identifier, dataset: dataset.id }];
-    return collection ? [{ identifier, collection: collection.id }] : [];
-  });
+  return listPositionedCollectionElements(view, record).flatMap(
+    ({ identifier, dataset, collection }): NewCollectionElement[] => {
+      if (dataset) return [{ identifier, dataset: dataset.id }];
+      return collection ? [{ identifier, collection: collection.id }] : [];
+    },
+  );
 }
 
 function checkNames(identifiers: readonly string[], rank: string): void {

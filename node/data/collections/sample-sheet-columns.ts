@@ -5,7 +5,7 @@
  */
 
 import { z } from 'zod';
-import { type SampleSheet, sampleSheet } from '../../../protocol/account/entries.js';
+import { type SampleSheet, sampleSheetSchema } from '../../../protocol/account/entries.js';
 import { InterpreterStepBudget, InvalidPatternError, StepLimitedRegex } from '../../toolbox/cheetah/pattern.js';
 import { enforceRegexBudget } from '../../toolbox/parameters/pattern-limit.js';
 import { parseValidator } from '../../toolbox/parameters/validator.js';
@@ -46,7 +46,7 @@ const columnValidator = z.discriminatedUnion('type', [
 ]);
 type ColumnValidator = z.output<typeof columnValidator>;
 
-const column = sampleSheet.shape.columns.element
+const column = sampleSheetSchema.shape.columns.element
   .extend({ validators: z.array(columnValidator).max(20).nullish() })
   .strict()
   .superRefine(({ type, default_value: value }, context) => {

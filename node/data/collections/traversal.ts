@@ -7,7 +7,7 @@ import { createHash } from 'node:crypto';
 import type { AccountView, CollectionRecord, DatasetRecord } from '../../../protocol/account/records.js';
 
 /** One position in a collection, with the dataset or nested collection at that position. */
-export interface CollectionSlot {
+export interface CollectionElementAtPosition {
   /** The element's id. It is a hash, computed on access because few callers need it. */
   readonly id: string;
   index: number;
@@ -20,20 +20,23 @@ export interface CollectionSlot {
 /** Maximum depth to which nested collections are traversed. */
 export const COLLECTION_NESTING_MAX = 8;
 
-export function listCollectionSlots(view: AccountView, record: CollectionRecord): CollectionSlot[] {
-  return [...iterateCollectionSlots(view, record)];
+export function listPositionedCollectionElements(
+  view: AccountView,
+  record: CollectionRecord,
+): CollectionElementAtPosition[] {
+  return [...iterateCollectionElementRange(view, record)];
 }
 
 /** Lazily iterates over a collection's elements from index `from` to `to` (exclusive). */
-export function* iterateCollectionSlots(
+export function* iterateCollectionElementRange(
   view: AccountView,
   record: CollectionRecord,
   from = 0,
   to?: number,
-): Iterable<CollectionSlot> {
+): Iterable<CollectionElementAtPosition> {
   for (const [at, { identifier, kind, id }] of record.elements.slice(from, to).entries()) {
     const index = from + at;
-    const place: CollectionSlot = {
+    const place: CollectionElementAtPosition = {
       get id() {
         return elementIdCache.get(record)?.[index] ?? deriveElementId(record.id, index);
       },
@@ -83,13 +86,13 @@ export function* iterateNestedCollections(
 }
 
 /** Finds an element by id in any collection of the account, along with its top-level collection. */
-export function findCollectionSlot(
+export function findCollectionElementById(
   view: AccountView,
   id: string,
-): { place: CollectionSlot; outer: CollectionRecord } | undefined {
+): { place: CollectionElementAtPosition; outer: CollectionRecord } | undefined {
   for (const record of view.list('collection')) {
     const index = idsOf(record).indexOf(id);
-    const [place] = index < 0 ? [] : iterateCollectionSlots(view, record, index, index + 1);
+    const [place] = index < 0 ? [] : iterateCollectionElementRange(view, record, index, index + 1);
     if (place) return { place, outer: outermost(view, record) };
   }
   return undefined;

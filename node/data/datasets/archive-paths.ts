@@ -3,8 +3,8 @@
  */
 import { getPrimaryFile } from '../../../protocol/account/entries.js';
 import type { AccountView } from '../../../protocol/account/records.js';
-import { COLLECTION_NESTING_MAX, listCollectionSlots } from '../collections/traversal.js';
-import type { DatasetInfo, HistoryItemInfo } from './item-info.js';
+import { COLLECTION_NESTING_MAX, listPositionedCollectionElements } from '../collections/traversal.js';
+import type { ComputedDatasetState, ComputedHistoryItemState } from './item-info.js';
 
 /** Maximum length of a file name, in characters. */
 const NAME_CHARS_MAX = 150;
@@ -40,14 +40,14 @@ export class UniquePathAllocator {
 /** Returns an archive path, such as `name/element/forward.fastq`, for each dataset with content in a collection. */
 export function getCollectionArchivePaths(
   view: AccountView,
-  item: Extract<HistoryItemInfo, { kind: 'collection' }>,
-  facts: (id: string) => DatasetInfo,
+  item: Extract<ComputedHistoryItemState, { kind: 'collection' }>,
+  facts: (id: string) => ComputedDatasetState,
   paths = new UniquePathAllocator(),
   prefix = '',
 ): DatasetWithArchivePath[] {
   const found: DatasetWithArchivePath[] = [];
   const visit = (record: typeof item.record, folder: string, depth: number) => {
-    for (const { identifier, dataset, collection } of listCollectionSlots(view, record)) {
+    for (const { identifier, dataset, collection } of listPositionedCollectionElements(view, record)) {
       const name = sanitizePathSegment(identifier);
       if (collection && depth < COLLECTION_NESTING_MAX) visit(collection, `${folder}${name}/`, depth + 1);
       if (dataset && hasReadableContent(facts(dataset.id))) {
@@ -62,8 +62,8 @@ export function getCollectionArchivePaths(
 /** Lazily yields the archive paths of each history item: datasets by hid and name, collections as folders. */
 export function* iterateHistoryArchivePaths(
   view: AccountView,
-  items: Iterable<HistoryItemInfo>,
-  facts: (id: string) => DatasetInfo,
+  items: Iterable<ComputedHistoryItemState>,
+  facts: (id: string) => ComputedDatasetState,
   folder: string,
 ): Iterable<DatasetWithArchivePath[]> {
   const paths = new UniquePathAllocator();
@@ -79,11 +79,11 @@ export function* iterateHistoryArchivePaths(
 }
 
 /** Whether the dataset has content that this node can read. Linked files on another node do not count. */
-export function hasReadableContent({ purged, content, state, staysAt }: DatasetInfo): boolean {
+export function hasReadableContent({ purged, content, state, staysAt }: ComputedDatasetState): boolean {
   if (purged || staysAt !== undefined) return false;
   return (state === 'ok' || state === 'empty') && getPrimaryFile(content) !== undefined;
 }
 
-function getFileSuffix({ extension }: DatasetInfo, name: string): string {
+function getFileSuffix({ extension }: ComputedDatasetState, name: string): string {
   return name.toLowerCase().endsWith(`.${extension.toLowerCase()}`) ? '' : `.${sanitizePathSegment(extension)}`;
 }

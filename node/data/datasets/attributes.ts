@@ -4,7 +4,7 @@
  */
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import type { Datatypes } from '../../formats/datatypes/datatypes.js';
-import type { DatasetInfo } from './item-info.js';
+import type { ComputedDatasetState } from './item-info.js';
 
 export interface EditableMetadataAttribute {
   name: string;
@@ -41,7 +41,7 @@ export function getEditableAttributes(
   ];
 }
 
-export function getDatasetColumnCount({ metadata }: Pick<DatasetInfo, 'metadata'>): number | undefined {
+export function getDatasetColumnCount({ metadata }: Pick<ComputedDatasetState, 'metadata'>): number | undefined {
   return typeof metadata.columns === 'number' ? metadata.columns : undefined;
 }
 
@@ -54,7 +54,7 @@ export type MetadataAttributeChange =
  * string means unset. Names that are not attributes of the datatype are ignored.
  */
 export function computeAttributeChange(
-  facts: Pick<DatasetInfo, 'metadata'>,
+  facts: Pick<ComputedDatasetState, 'metadata'>,
   attributes: readonly EditableMetadataAttribute[],
   requested: Readonly<Record<string, unknown>>,
 ): MetadataAttributeChange {

@@ -1,9 +1,9 @@
 /** Bulk operations on history items: builds the log entries for each item, or the reason why it fails. No I/O. */
 
 import type { RecomputedMetadata } from '../../../protocol/account/entries.js';
-import type { DraftEntry, JsonObject } from '../../../protocol/account/entry.js';
+import type { DraftLogEntry, JsonObject } from '../../../protocol/account/entry.js';
 import type { AccountView, CollectionRecord, DatasetRecord } from '../../../protocol/account/records.js';
-import type { BulkChangeStep } from '../bulk/plan.js';
+import type { BulkChangeDraftLogEntry } from '../bulk/plan.js';
 import { iterateCollectionDatasets } from '../collections/traversal.js';
 import { buildInspectionFields } from './inspection.js';
 
@@ -13,7 +13,7 @@ export type HistoryItemBulkOperation =
   | { operation: 'change_dbkey'; dbkey: string }
   | { operation: 'add_tags' | 'remove_tags'; tags: readonly string[] };
 
-export interface BulkResult {
+export interface HistoryBulkOperationResult {
   successes: number;
   errors: { item: { kind: 'dataset' | 'collection'; id: string }; message: string }[];
 }
@@ -23,20 +23,20 @@ export interface HistoryItemRef {
   id: string;
 }
 
-export function buildDatasetDeletionDrafts(record: DatasetRecord, purge: boolean): DraftEntry[] {
-  const drafts: DraftEntry[] = [];
+export function buildDatasetDeletionDrafts(record: DatasetRecord, purge: boolean): DraftLogEntry[] {
+  const drafts: DraftLogEntry[] = [];
   if (!record.deleted) drafts.push({ type: 'dataset.updated', payload: { id: record.id, deleted: true } });
   if (purge && !record.purged) drafts.push({ type: 'dataset.purged', payload: { id: record.id } });
   return drafts;
 }
 
 /** Generates the steps of a bulk operation on history items. Items that fail are appended to `errors`. */
-export function* generateBulkSteps(
+export function* generateHistoryBulkEditSteps(
   view: AccountView,
   { history, items, action }: { history: string; items: readonly HistoryItemRef[]; action: HistoryItemBulkOperation },
   inspected: ReadonlyMap<string, RecomputedMetadata | string>,
-  errors: BulkResult['errors'],
-): Iterable<BulkChangeStep | undefined> {
+  errors: HistoryBulkOperationResult['errors'],
+): Iterable<BulkChangeDraftLogEntry | undefined> {
   const tags = 'tags' in action ? [...action.tags] : undefined;
   const retag = tags && (action.operation === 'add_tags' ? { add: tags, remove: [] } : { add: [], remove: tags });
   const isDeep = ['purge', 'change_datatype', 'change_dbkey'].includes(action.operation);
@@ -44,7 +44,7 @@ export function* generateBulkSteps(
     const collection = isDeep && item.kind === 'collection' ? view.get('collection', item.id) : undefined;
     // Load the collection's elements one at a time, yielding in between, so that they are cached for the call below.
     if (collection) for (const _ of iterateCollectionDatasets(view, collection)) yield;
-    const outcome = buildBulkItemDrafts(view, history, item, action, inspected);
+    const outcome = buildBulkHistoryItemLogEntries(view, history, item, action, inspected);
     if (typeof outcome === 'string') errors.push({ item, message: outcome });
     if (typeof outcome === 'string' || outcome.length === 0) yield;
     else for (const draft of outcome) yield { ...draft, retag };
@@ -52,17 +52,17 @@ export function* generateBulkSteps(
 }
 
 /** Returns the log entries that apply the operation to one item, or an error message. */
-export function buildBulkItemDrafts(
+export function buildBulkHistoryItemLogEntries(
   view: AccountView,
   history: string,
   item: HistoryItemRef,
   action: HistoryItemBulkOperation,
   /** Result of inspecting each dataset's content, or a message explaining why its datatype cannot be changed. */
   inspected: ReadonlyMap<string, RecomputedMetadata | string>,
-): DraftEntry[] | string {
+): DraftLogEntry[] | string {
   const record = view.get(item.kind, item.id);
   if (record === undefined || record.history !== history) return 'The item is not in this history.';
-  const change = (fields: JsonObject): DraftEntry[] => [
+  const change = (fields: JsonObject): DraftLogEntry[] => [
     { type: item.kind === 'dataset' ? 'dataset.updated' : 'collection.updated', payload: { id: item.id, ...fields } },
   ];
   const purged = 'purged' in record && record.purged;
@@ -88,7 +88,7 @@ export function buildBulkItemDrafts(
         return changeAllElements(view, record, (dataset) => changeDatatype(dataset, action, inspected));
       return changeDatatype(record, action, inspected);
     case 'change_dbkey': {
-      const asBuild = ({ id, purged }: DatasetRecord): DraftEntry[] | string =>
+      const asBuild = ({ id, purged }: DatasetRecord): DraftLogEntry[] | string =>
         purged ? 'The dataset was purged.' : [{ type: 'dataset.updated', payload: { id, genomeBuild: action.dbkey } }];
       return 'elements' in record ? changeAllElements(view, record, asBuild) : asBuild(record);
     }
@@ -103,7 +103,7 @@ function changeDatatype(
   record: DatasetRecord,
   { datatype }: { datatype: string },
   inspections: ReadonlyMap<string, RecomputedMetadata | string>,
-): DraftEntry[] | string {
+): DraftLogEntry[] | string {
   const inspected = inspections.get(record.id);
   if (typeof inspected === 'string') return inspected;
   if (record.purged) return 'The dataset was purged.';
@@ -120,9 +120,9 @@ function changeDatatype(
 function changeAllElements(
   view: AccountView,
   record: CollectionRecord,
-  change: (dataset: DatasetRecord) => DraftEntry[] | string,
-): DraftEntry[] | string {
-  const drafts: DraftEntry[] = [];
+  change: (dataset: DatasetRecord) => DraftLogEntry[] | string,
+): DraftLogEntry[] | string {
+  const drafts: DraftLogEntry[] = [];
   for (const dataset of new Set(iterateCollectionDatasets(view, record))) {
     const one = change(dataset);
     if (typeof one === 'string') return `Element "${dataset.name}": ${one}`;

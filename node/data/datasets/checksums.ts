@@ -15,12 +15,12 @@ import { waitAtMost } from '../../../protocol/runtime/waiting/deadline.js';
 import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
 import { deriveEntityId } from '../../../protocol/wire/ids.js';
 import { datasetErrors } from './errors.js';
-import type { DatasetInfo } from './item-info.js';
+import type { ComputedDatasetState } from './item-info.js';
 
-export type HashFunction = FileHash['algorithm'];
+export type ChecksumAlgorithm = FileHash['algorithm'];
 
 export interface Checksum {
-  algorithm: HashFunction;
+  algorithm: ChecksumAlgorithm;
   value: string;
   /** Path of the extra file that was hashed; undefined for the dataset's primary file. */
   path?: string;
@@ -44,7 +44,7 @@ interface ContentReader {
   ): Promise<{ file: { blob: string }; stream(): AsyncIterable<Uint8Array> }>;
 }
 
-export interface ChecksumsDeps {
+export interface DatasetChecksumServiceDeps {
   log: Pick<AccountLog, 'append'>;
   datasets: ContentReader;
   clock: Clock;
@@ -52,7 +52,7 @@ export interface ChecksumsDeps {
 }
 
 interface ChecksumRequest {
-  algorithm: HashFunction;
+  algorithm: ChecksumAlgorithm;
   path?: string | undefined;
 }
 
@@ -65,13 +65,13 @@ const WAITING_MAX = 1000;
 /** Maximum number of finished tasks retained for clients that are still polling. */
 const FINISHED_MAX = 1000;
 
-export class Checksums implements LifecycleService {
+export class DatasetChecksumService implements LifecycleService {
   private readonly running = new Map<string, RunningTask>();
   private readonly finished = new Map<string, ChecksumTask>();
   private readonly background: BackgroundTasks;
   private readonly semaphore = new Semaphore(1);
 
-  constructor(private readonly deps: ChecksumsDeps) {
+  constructor(private readonly deps: DatasetChecksumServiceDeps) {
     this.background = new BackgroundTasks({ log: deps.logger });
   }
 
@@ -83,7 +83,12 @@ export class Checksums implements LifecycleService {
    * Starts a checksum task, or joins an identical one, and waits up to `ms` for it. `view` is the owner's account.
    * @throws `datasets/too-many-checksums`, and errors of `Datasets.open` that occur during the wait
    */
-  async ask(view: AccountView, facts: DatasetInfo, request: ChecksumRequest, ms: number): Promise<ChecksumTask> {
+  async ask(
+    view: AccountView,
+    facts: ComputedDatasetState,
+    request: ChecksumRequest,
+    ms: number,
+  ): Promise<ChecksumTask> {
     const { algorithm, path } = request;
     const id = deriveEntityId(view.account, 'checksum', facts.id, algorithm, path ?? '');
     const known = getKnownChecksums(facts).find((one) => one.algorithm === algorithm && one.path === path);
@@ -97,7 +102,12 @@ export class Checksums implements LifecycleService {
     return this.running.get(id)?.task ?? this.finished.get(id);
   }
 
-  private begin(id: string, view: AccountView, { id: dataset }: DatasetInfo, request: ChecksumRequest): RunningTask {
+  private begin(
+    id: string,
+    view: AccountView,
+    { id: dataset }: ComputedDatasetState,
+    request: ChecksumRequest,
+  ): RunningTask {
     if (this.running.size >= WAITING_MAX) throw datasetErrors('too-many-checksums', { max: WAITING_MAX });
     const task: ChecksumTask = { id, dataset, state: 'STARTED', result: '' };
     const done = this.semaphore.run(async () => {
@@ -157,7 +167,7 @@ export class Checksums implements LifecycleService {
 }
 
 /** Returns a dataset's known checksums: those verified at upload, and those computed since. */
-export function getKnownChecksums({ content, record }: Pick<DatasetInfo, 'content' | 'record'>): Checksum[] {
+export function getKnownChecksums({ content, record }: Pick<ComputedDatasetState, 'content' | 'record'>): Checksum[] {
   const uploaded: Checksum[] = (content?.origin?.hashes ?? []).map(({ algorithm, value }) => ({ algorithm, value }));
   const { hashes } = record;
   if (hashes === undefined || content === undefined) return uploaded;
@@ -177,8 +187,8 @@ export function getKnownChecksums({ content, record }: Pick<DatasetInfo, 'conten
   return [...uploaded, ...computed.filter(isNew)];
 }
 
-const HASH_FUNCTIONS = Object.keys(GALAXY_HASH_ALGORITHM_NAMES) as HashFunction[];
+const HASH_FUNCTIONS = Object.keys(GALAXY_HASH_ALGORITHM_NAMES) as ChecksumAlgorithm[];
 
-function keyOf(algorithm: HashFunction, blob: string): string {
+function keyOf(algorithm: ChecksumAlgorithm, blob: string): string {
   return `${algorithm} ${blob}`;
 }

@@ -1,14 +1,14 @@
 /** Filtering and ordering of history contents and of the list of all datasets. */
 import type { AccountView } from '../../../protocol/account/records.js';
 import { applyOffsetAndLimit, compileFilters, compileOrder, type QueryFields } from '../histories/query.js';
-import { DATASET_STATES, type HistoryItemInfo } from './item-info.js';
+import { type ComputedHistoryItemState, DATASET_STATES } from './item-info.js';
 import { type DatasetIndexRow, type HistoryIndexRow, toHistoryIndexRow } from './item-row.js';
 
 /**
  * Margin subtracted from `update_time-ge` and `-gt` filters. The client polls for changes since its last response, by
  * its own clock; without the margin, changes from replication or a merge would never appear in an open page.
  */
-export const UPDATE_TIME_SLACK_MS = 60_000;
+export const UPDATE_TIME_FILTER_MARGIN_MS = 60_000;
 
 export interface HistoryContentsQuery {
   q?: readonly string[];
@@ -24,7 +24,7 @@ export interface HistoryContentsQuery {
 }
 
 export interface HistoryContentsPage {
-  items: HistoryItemInfo[];
+  items: ComputedHistoryItemState[];
   /** Number of matching items, before limit and offset are applied. */
   total: number;
   /** Total size of all matching items, in bytes. */
@@ -51,11 +51,11 @@ export interface CompiledHistoryContentsQuery {
   limit: number | undefined;
 }
 
-export function getHistoryContentType(item: Pick<HistoryItemInfo, 'kind'>): 'dataset' | 'dataset_collection' {
+export function getHistoryContentType(item: Pick<ComputedHistoryItemState, 'kind'>): 'dataset' | 'dataset_collection' {
   return item.kind === 'dataset' ? 'dataset' : 'dataset_collection';
 }
 
-export function formatItemTypeId(item: Pick<HistoryItemInfo, 'kind' | 'id'>): string {
+export function formatItemTypeId(item: Pick<ComputedHistoryItemState, 'kind' | 'id'>): string {
   return `${getHistoryContentType(item)}-${item.id}`;
 }
 
@@ -101,7 +101,7 @@ const FIELDS: QueryFields<HistoryIndexRow> = {
   visible: { kind: 'flag', of: (row) => row.visible },
   size: { kind: 'number', of: (row) => row.size, order: 'dsc' },
   create_time: { kind: 'time', of: (row) => row.createdAt, order: 'dsc' },
-  update_time: { kind: 'time', of: (row) => row.updatedAt, slackMs: UPDATE_TIME_SLACK_MS, order: 'dsc' },
+  update_time: { kind: 'time', of: (row) => row.updatedAt, slackMs: UPDATE_TIME_FILTER_MARGIN_MS, order: 'dsc' },
 };
 
 const RANGE_FILTER = /^(hid|update_time)-(ge|gt|le|lt)$/;
@@ -152,7 +152,7 @@ export function paginateRows(
 }
 
 export function selectHistoryItems(
-  items: readonly HistoryItemInfo[],
+  items: readonly ComputedHistoryItemState[],
   query: HistoryContentsQuery,
   view?: AccountView,
 ): HistoryContentsPage {
@@ -164,7 +164,7 @@ export function selectHistoryItems(
   const wanted = compileHistoryContentsQuery(query, fields);
   const byRow = new Map(items.map((item) => [toHistoryIndexRow(item), item]));
   const { rows, total, size } = paginateRows([...byRow.keys()].filter(wanted.fits), wanted);
-  return { items: rows.map((row) => byRow.get(row) as HistoryItemInfo), total, size };
+  return { items: rows.map((row) => byRow.get(row) as ComputedHistoryItemState), total, size };
 }
 
 /** Returns the value of the `related-eq=HID` filter, which selects an item's inputs and the items derived from it. */
@@ -180,7 +180,7 @@ export function createRelatedItemQueryFields(hid: string, related: ReadonlySet<s
 /**
  * Yields the ids related to the item `hid` (its inputs and outputs), one array per item so that the caller can pause.
  */
-export function* iterateRelatedItemIds(items: readonly HistoryItemInfo[], hid: string): Iterable<string[]> {
+export function* iterateRelatedItemIds(items: readonly ComputedHistoryItemState[], hid: string): Iterable<string[]> {
   const number = Number(hid);
   const roots = new Set(items.filter((item) => item.hid === number).map((item) => item.id));
   for (const item of items) {

@@ -1,7 +1,7 @@
 /** Builds the log entry that copies a dataset, for single copies and for copies of whole histories. No I/O. */
 
 import { createDraftEntry, type DatasetContent } from '../../../protocol/account/entries.js';
-import type { DraftEntry } from '../../../protocol/account/entry.js';
+import type { DraftLogEntry } from '../../../protocol/account/entry.js';
 import type { AccountView, DatasetRecord } from '../../../protocol/account/records.js';
 import { getDatasetContent, getMergedMetadata } from '../../../protocol/account/records.js';
 import { deriveDatasetUuid } from '../../formats/uuid.js';
@@ -16,7 +16,7 @@ export function buildDatasetCopyDraft(
   source: AccountView,
   dataset: DatasetRecord,
   to: { id: string; history: string; hid: number; at: number; sharesJob: boolean },
-): DraftEntry | undefined {
+): DraftLogEntry | undefined {
   const content = getDatasetContent(source, dataset);
   const decided = content
     ? { content: { ...content, ...originOf(content, dataset), metadata: getMergedMetadata(content, dataset) } }

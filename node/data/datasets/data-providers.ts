@@ -6,7 +6,7 @@
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import { splitFields } from '../../formats/datatypes/columns.js';
 
-export const DATA_PROVIDERS = [
+export const DATASET_ROW_PROVIDER_NAMES = [
   'base',
   'line',
   'column',
@@ -19,9 +19,9 @@ export const DATA_PROVIDERS = [
   'interval-dict',
 ] as const;
 
-export type DataProviderName = (typeof DATA_PROVIDERS)[number];
+export type DatasetRowProviderName = (typeof DATASET_ROW_PROVIDER_NAMES)[number];
 
-export interface ColumnSelection {
+export interface DatasetColumnSelection {
   /** Zero-based indices of the columns to return. */
   indices?: readonly number[] | undefined;
   count?: number | undefined;
@@ -33,7 +33,7 @@ export interface ColumnSelection {
 }
 
 /** Converts a line to a response row. In a header row, values that do not parse as numbers are kept as text. */
-export type RowConverter = (line: string, isHeader: boolean) => JsonValue;
+export type DatasetLineToRowConverter = (line: string, isHeader: boolean) => JsonValue;
 
 /** Genomic interval columns and the metadata fields that locate them. The first three are required. */
 const INTERVAL_COLUMNS = [
@@ -45,11 +45,11 @@ const INTERVAL_COLUMNS = [
 ] as const;
 
 /** Creates a provider's line-to-row converter. Returns undefined if the dataset lacks the required columns. */
-export function createRowConverter(
-  provider: DataProviderName,
+export function createDatasetLineToRowConverter(
+  provider: DatasetRowProviderName,
   metadata: JsonObject,
-  selection: ColumnSelection,
-): RowConverter | undefined {
+  selection: DatasetColumnSelection,
+): DatasetLineToRowConverter | undefined {
   if (provider === 'base' || provider === 'line') return (line) => line.trim();
   const delimiter = selection.delimiter ?? (typeof metadata.delimiter === 'string' ? metadata.delimiter : '\t');
   const region = provider.startsWith('genomic-region') ? getIntervalColumns(metadata, 3) : undefined;
@@ -76,9 +76,9 @@ export function createRowConverter(
 }
 
 function indicesOf(
-  { indices, count, names }: ColumnSelection,
+  { indices, count, names }: DatasetColumnSelection,
   metadata: JsonObject,
-  provider: DataProviderName,
+  provider: DatasetRowProviderName,
 ): readonly number[] | undefined {
   if (indices !== undefined && indices.length > 0) return indices;
   if (count !== undefined) return Array.from({ length: count }, (_, index) => index);

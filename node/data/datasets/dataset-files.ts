@@ -10,7 +10,7 @@ import { runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
 import { fileSourceErrors } from '../../remote/errors.js';
 import type { LinkedFiles } from '../file-sources/linked-files.js';
 import { datasetErrors } from './errors.js';
-import type { LocalContentFile } from './inspection.js';
+import type { DatasetFileOnDisk } from './inspection.js';
 
 export interface DatasetFilesDeps {
   clock: Clock;
@@ -51,7 +51,7 @@ export class DatasetFiles {
   /**
    * Returns the file's local path without fetching. Undefined if it is not on this node, or a linked file has changed.
    */
-  async here(file: DatasetPrimaryFile | undefined, name: string): Promise<LocalContentFile | undefined> {
+  async here(file: DatasetPrimaryFile | undefined, name: string): Promise<DatasetFileOnDisk | undefined> {
     if (file === undefined) return undefined;
     const { id, linked } = file;
     if (linked === undefined) return (await this.isIntact(id)) ? { id, path: this.deps.blobs.path(id) } : undefined;
@@ -66,7 +66,7 @@ export class DatasetFiles {
   async bring(
     { id, linked }: DatasetPrimaryFile,
     { account, name, ms, signal }: ContentFetchOptions,
-  ): Promise<LocalContentFile> {
+  ): Promise<DatasetFileOnDisk> {
     const { blobs, bringBlob, clock } = this.deps;
     if (linked !== undefined) return { id, path: await this.linksFor(linked, name).path(linked, name) };
     if (!blobs.has(id) || !(await this.isIntact(id))) {

@@ -5,7 +5,7 @@
  */
 
 import {
-  type ContentFile,
+  type DatasetContentFile,
   getPrimaryFile,
   type LogEntryPayload,
   type RecomputedMetadata,
@@ -18,7 +18,7 @@ import { describeError } from '../../../protocol/runtime/errors.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import type { Datatypes } from '../../formats/datatypes/datatypes.js';
 import { decodeText } from '../../formats/datatypes/text-encoding.js';
-import { type BulkChangeWriter, getBulkChangeWriter } from '../bulk/changes.js';
+import { type BulkAccountChangeWriter, getBulkAccountChangeWriter } from '../bulk/changes.js';
 import { iterateCollectionDatasets } from '../collections/traversal.js';
 import type { IdSource } from '../histories/histories.js';
 import { requireMutableHistory } from '../histories/mutable.js';
@@ -27,9 +27,9 @@ import { CopyProvenanceLinker } from '../provenance/job-links.js';
 import type { ReadPermissionCheck } from '../provenance/lineage.js';
 import { applyDefaultAccess } from '../sharing/restrictions.js';
 import {
-  type BulkResult,
   buildDatasetDeletionDrafts,
-  generateBulkSteps,
+  generateHistoryBulkEditSteps,
+  type HistoryBulkOperationResult,
   type HistoryItemBulkOperation,
   type HistoryItemRef,
 } from './bulk.js';
@@ -37,20 +37,20 @@ import { splitLongFileLists } from './content-files.js';
 import type { HistoryContentsPage, HistoryContentsQuery } from './contents.js';
 import { buildDatasetCopyDraft } from './copies.js';
 import { DatasetFiles, type DatasetFilesDeps } from './dataset-files.js';
-import type { RecordDeletionListener } from './deletion-listener.js';
+import type { ItemDeletionListener } from './deletion-listener.js';
 import { datasetErrors } from './errors.js';
 import { createArchivePrefetcher } from './fetch-ahead.js';
 import {
   buildInspectionFields,
+  type DatasetFileOnDisk,
   findCompressionMismatch,
   inspectDatasetFile,
-  type LocalContentFile,
 } from './inspection.js';
 import {
-  type DatasetInfo,
-  getDatasetInfo,
+  type ComputedDatasetState,
+  type ComputedHistoryItemState,
+  getComputedDatasetState,
   getHistoryItems,
-  type HistoryItemInfo,
   type LiveJobStates,
 } from './item-info.js';
 import { listHistoryItems } from './listing.js';
@@ -58,11 +58,11 @@ import { type LazyHistoryContentsPage, listHistoryItemsLazily, loadAllHistoryIte
 
 export interface DatasetsDeps extends DatasetFilesDeps {
   log: Pick<AccountLog, 'append' | 'view'>;
-  changes?: BulkChangeWriter;
+  changes?: BulkAccountChangeWriter;
   ids: IdSource;
   clock: Clock;
   activity: LiveJobStates;
-  unwanted: RecordDeletionListener;
+  unwanted: ItemDeletionListener;
   datatypes: Pick<Datatypes, 'get' | 'inspect' | 'sniff'>;
 }
 
@@ -70,16 +70,16 @@ export type DatasetChange = Omit<LogEntryPayload<'dataset.updated'>, 'id' | 'ins
 
 /** A dataset whose content has been opened for streaming. */
 export interface OpenDataset {
-  facts: DatasetInfo;
+  facts: ComputedDatasetState;
   /** The opened file. For a linked file, `blob` identifies the content but is not in the blob store. */
-  file: ContentFile;
+  file: DatasetContentFile;
   size: number;
   mimetype: string;
   /** Streams the content, or only bytes `start` to `end` (exclusive). */
   stream(range?: { start: number; end: number }): AsyncIterable<Uint8Array>;
 }
 
-export interface ArchiveMember {
+export interface DatasetFileToArchive {
   view: AccountView;
   dataset?: string;
   /** Path of the dataset's extra file to read instead of its primary file. */
@@ -108,15 +108,15 @@ export class Datasets {
     return new Datasets({ ...this.deps, log, changes: undefined });
   }
 
-  facts(view: AccountView, record: DatasetRecord): DatasetInfo {
-    return getDatasetInfo(view, record, this.deps.activity);
+  facts(view: AccountView, record: DatasetRecord): ComputedDatasetState {
+    return getComputedDatasetState(view, record, this.deps.activity);
   }
 
   /**
    * Returns a dataset with its computed state.
    * @throws `datasets/not-found`, `datasets/not-in-history`
    */
-  get(view: AccountView | undefined, id: string, history?: string): DatasetInfo {
+  get(view: AccountView | undefined, id: string, history?: string): ComputedDatasetState {
     const record = view?.get('dataset', id);
     if (view === undefined || record === undefined) throw datasetErrors('not-found', { id });
     if (history !== undefined && record.history !== history) throw datasetErrors('not-in-history', { id });
@@ -132,12 +132,12 @@ export class Datasets {
     return view;
   }
 
-  find(view: AccountView, id: string): DatasetInfo | undefined {
+  find(view: AccountView, id: string): ComputedDatasetState | undefined {
     const record = view.get('dataset', id);
     return record === undefined ? undefined : this.facts(view, record);
   }
 
-  items(view: AccountView, history: string): HistoryItemInfo[] {
+  items(view: AccountView, history: string): ComputedHistoryItemState[] {
     return getHistoryItems(view, history, this.deps.activity);
   }
 
@@ -146,7 +146,7 @@ export class Datasets {
   }
 
   /** Returns all items of a history, loading them in batches that yield to the event loop. */
-  allItems(view: AccountView, history: string): Promise<HistoryItemInfo[]> {
+  allItems(view: AccountView, history: string): Promise<ComputedHistoryItemState[]> {
     return loadAllHistoryItems(view, [history], this.deps.activity);
   }
 
@@ -166,7 +166,7 @@ export class Datasets {
     return listHistoryItems(view, histories, query, this.deps.activity);
   }
 
-  async update(account: string, id: string, change: DatasetChange): Promise<DatasetInfo> {
+  async update(account: string, id: string, change: DatasetChange): Promise<ComputedDatasetState> {
     if (change.extension === undefined) return this.write(account, id, change, undefined);
     this.requireKnownDatatype(change.extension);
     const facts = this.get(await this.deps.log.view(account), id);
@@ -181,7 +181,7 @@ export class Datasets {
    * Detects the dataset's datatype from its content, and saves it.
    * @throws `datasets/not-ready`, `datasets/no-content`, `datasets/is-purged`, `datasets/elsewhere`
    */
-  async detectDatatype(account: string, id: string): Promise<DatasetInfo> {
+  async detectDatatype(account: string, id: string): Promise<ComputedDatasetState> {
     const { file } = await this.getWithLocalContent(account, id);
     const extension = await this.deps.datatypes.sniff(file.path);
     return this.write(account, id, { extension }, await inspectDatasetFile(this.deps, file, extension));
@@ -191,7 +191,7 @@ export class Datasets {
    * Detects the dataset's metadata from its content, discarding manual edits.
    * @throws The same errors as `detectDatatype`
    */
-  async detectMetadata(account: string, id: string, { validates = false } = {}): Promise<DatasetInfo> {
+  async detectMetadata(account: string, id: string, { validates = false } = {}): Promise<ComputedDatasetState> {
     const { file, facts } = await this.getWithLocalContent(account, id);
     return this.write(account, id, {}, await inspectDatasetFile(this.deps, file, facts.extension, validates));
   }
@@ -209,7 +209,7 @@ export class Datasets {
     id: string,
     change: DatasetChange,
     inspected: RecomputedMetadata | undefined,
-  ): Promise<DatasetInfo> {
+  ): Promise<ComputedDatasetState> {
     const { view } = await this.deps.log.append(account, (now) => {
       const record = requireMutableDataset(now, id);
       if (record.purged && (change.deleted === false || change.visible !== undefined)) {
@@ -225,7 +225,7 @@ export class Datasets {
   }
 
   /** Returns the dataset's primary file if it is on this node or can be fetched quickly. */
-  private async fetchIfQuick(account: string, facts: DatasetInfo): Promise<LocalContentFile | undefined> {
+  private async fetchIfQuick(account: string, facts: ComputedDatasetState): Promise<DatasetFileOnDisk | undefined> {
     const main = getPrimaryFile(facts.content);
     const { name } = facts.record;
     if (main === undefined || facts.purged) return undefined;
@@ -238,7 +238,7 @@ export class Datasets {
   private async getWithLocalContent(
     account: string,
     id: string,
-  ): Promise<{ facts: DatasetInfo; file: LocalContentFile }> {
+  ): Promise<{ facts: ComputedDatasetState; file: DatasetFileOnDisk }> {
     const facts = this.get(await this.deps.log.view(account), id);
     const { name } = facts.record;
     if (facts.purged) throw datasetErrors('is-purged', { name });
@@ -253,7 +253,7 @@ export class Datasets {
     account: string,
     id: string,
     options: { purge: boolean; stopsJob?: boolean | undefined },
-  ): Promise<DatasetInfo> {
+  ): Promise<ComputedDatasetState> {
     const { view } = await this.deps.log.append(account, (now) =>
       buildDatasetDeletionDrafts(requireMutableDataset(now, id), options.purge),
     );
@@ -262,10 +262,14 @@ export class Datasets {
   }
 
   /** Deletes datasets from any of the account's histories. Each succeeds or fails independently. */
-  async deleteAll(account: string, ids: readonly string[], options: { purge: boolean }): Promise<BulkResult> {
+  async deleteAll(
+    account: string,
+    ids: readonly string[],
+    options: { purge: boolean },
+  ): Promise<HistoryBulkOperationResult> {
     if (ids.length > BULK_ITEMS_MAX) throw datasetErrors('bulk-too-large', { max: BULK_ITEMS_MAX });
-    const errors: BulkResult['errors'] = [];
-    await getBulkChangeWriter(this.deps).write(account, {
+    const errors: HistoryBulkOperationResult['errors'] = [];
+    await getBulkAccountChangeWriter(this.deps).write(account, {
       name: 'deleting datasets',
       *steps(now) {
         for (const id of ids) {
@@ -292,7 +296,7 @@ export class Datasets {
    * Restores a deleted dataset.
    * @throws `datasets/is-purged`
    */
-  undelete(account: string, id: string): Promise<DatasetInfo> {
+  undelete(account: string, id: string): Promise<ComputedDatasetState> {
     return this.update(account, id, { deleted: false });
   }
 
@@ -306,7 +310,7 @@ export class Datasets {
     id: string,
     history: string,
     mayRead?: ReadPermissionCheck,
-  ): Promise<DatasetInfo> {
+  ): Promise<ComputedDatasetState> {
     const holder = getViewAsDatasetOwner(source, id);
     const original = requireDataset(source, id);
     if (original.purged) throw datasetErrors('purged', { name: original.name });
@@ -338,19 +342,19 @@ export class Datasets {
     history: string,
     items: readonly HistoryItemRef[],
     action: HistoryItemBulkOperation,
-  ): Promise<BulkResult> {
+  ): Promise<HistoryBulkOperationResult> {
     if (items.length > BULK_ITEMS_MAX) throw datasetErrors('bulk-too-large', { max: BULK_ITEMS_MAX });
     const inspected = new Map<string, RecomputedMetadata | string>();
     if (action.operation === 'change_datatype') {
       this.requireKnownDatatype(action.datatype);
       await this.inspectAll(account, items, action.datatype, inspected);
     }
-    const errors: BulkResult['errors'] = [];
-    await getBulkChangeWriter(this.deps).write(account, {
+    const errors: HistoryBulkOperationResult['errors'] = [];
+    await getBulkAccountChangeWriter(this.deps).write(account, {
       name: 'changing many items',
       steps(now) {
         requireMutableHistory(now, history);
-        return generateBulkSteps(now, { history, items, action }, inspected, errors);
+        return generateHistoryBulkEditSteps(now, { history, items, action }, inspected, errors);
       },
     });
     if (action.operation === 'delete' || action.operation === 'purge') this.deps.unwanted.deleted(account, items);
@@ -393,9 +397,9 @@ export class Datasets {
    * Prefetches archive members that will be read in order; see `createArchivePrefetcher`. Members without a dataset are
    * skipped.
    */
-  fetchAhead(members: readonly ArchiveMember[], signal: AbortSignal): (index: number) => void {
+  fetchAhead(members: readonly DatasetFileToArchive[], signal: AbortSignal): (index: number) => void {
     const { blobs, bringBlob } = this.deps;
-    const missing = ({ view, dataset, file }: ArchiveMember) => {
+    const missing = ({ view, dataset, file }: DatasetFileToArchive) => {
       const facts = dataset === undefined ? undefined : this.find(view, dataset);
       const stored = facts?.content && !facts.purged ? storedFile(facts.content.files, file) : undefined;
       return stored && !blobs.has(stored.blob) ? stored : undefined;
@@ -445,7 +449,8 @@ export class Datasets {
       const wrong = await findCompressionMismatch(this.deps, record.name, content, file, extension);
       if (wrong) inspected.set(id, describeError(wrong));
       else if (file !== undefined && this.deps.clock.monotonic() <= until) {
-        // A failed inspection does not affect other datasets; `buildBulkItemDrafts` handles the missing result.
+        // A failed inspection does not affect other datasets; `buildBulkHistoryItemLogEntries` handles the missing
+        // result.
         const one = await inspectDatasetFile(this.deps, file, extension).catch(() => undefined);
         if (one !== undefined) inspected.set(id, one);
       }
@@ -466,13 +471,13 @@ function* datasetsAmong(view: AccountView, items: readonly HistoryItemRef[]): It
   }
 }
 
-function withoutContent({ record: { name }, info, state }: DatasetInfo) {
+function withoutContent({ record: { name }, info, state }: ComputedDatasetState) {
   const hasEnded = state === 'error' || state === 'discarded';
   if (hasEnded) return datasetErrors('no-content', { name, reason: info || `its state is ${state}` });
   return datasetErrors('not-ready', { name, state });
 }
 
-function noContent({ record: { name }, info, state, content }: DatasetInfo) {
+function noContent({ record: { name }, info, state, content }: ComputedDatasetState) {
   if (state === 'deferred') return datasetErrors('deferred', { name, uri: content?.origin?.uri ?? 'its source' });
   return datasetErrors('no-content', { name, reason: info || 'its job produced no output' });
 }
@@ -494,7 +499,7 @@ function requireMutableDataset(view: AccountView, id: string): DatasetRecord {
 }
 
 /** Finds the extra file with the given path, or the primary file if no path is given. */
-function storedFile(files: readonly ContentFile[], extra: string | undefined): ContentFile | undefined {
+function storedFile(files: readonly DatasetContentFile[], extra: string | undefined): DatasetContentFile | undefined {
   return files.find(({ role, path }) =>
     extra === undefined ? role === 'primary' : role !== 'primary' && path === extra,
   );

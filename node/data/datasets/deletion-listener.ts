@@ -1,10 +1,10 @@
 /** Reports deleted items to the job layer, which cancels jobs whose outputs are no longer wanted. */
 
-export interface DeletedRecordRef {
+export interface DeletedItemRef {
   kind: 'dataset' | 'collection' | 'history' | 'account';
   id: string;
 }
 
-export interface RecordDeletionListener {
-  deleted(account: string, items: readonly DeletedRecordRef[]): void;
+export interface ItemDeletionListener {
+  deleted(account: string, items: readonly DeletedItemRef[]): void;
 }

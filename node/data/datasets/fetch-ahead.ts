@@ -4,10 +4,10 @@ import { fetchBlobsConcurrently } from '../../../protocol/blobs/fetch-many.js';
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
 
 /** Prefetch window, which limits what a stalled or abandoned download wastes. The last file started may exceed it. */
-export const FETCH_AHEAD_BYTES_MAX = 64 * 2 ** 20;
-export const FETCH_AHEAD_FILES_MAX = 1024;
+export const ARCHIVE_PREFETCH_BYTES_MAX = 64 * 2 ** 20;
+export const ARCHIVE_PREFETCH_FILES_MAX = 1024;
 
-export interface ArchivePrefetcherDeps<T> {
+export interface ArchiveDownloadPrefetcherDeps<T> {
   /** Returns the archive member's blob if this node lacks it. */
   missing(member: T): BlobRef | undefined;
   fetch(member: T, file: BlobRef, signal: AbortSignal): Promise<void>;
@@ -15,7 +15,7 @@ export interface ArchivePrefetcherDeps<T> {
 
 /** Creates a prefetcher. Call it with each member's index as reading reaches that member; the first call starts it. */
 export function createArchivePrefetcher<T>(
-  deps: ArchivePrefetcherDeps<T>,
+  deps: ArchiveDownloadPrefetcherDeps<T>,
   members: readonly T[],
   signal: AbortSignal,
 ): (index: number) => void {
@@ -28,7 +28,10 @@ export function createArchivePrefetcher<T>(
     let bytes = 0;
     for (const [index, member] of members.entries()) {
       offsets.push(bytes);
-      while (index - position > FETCH_AHEAD_FILES_MAX || bytes - (offsets[position] ?? bytes) > FETCH_AHEAD_BYTES_MAX) {
+      while (
+        index - position > ARCHIVE_PREFETCH_FILES_MAX ||
+        bytes - (offsets[position] ?? bytes) > ARCHIVE_PREFETCH_BYTES_MAX
+      ) {
         await moves.next(signal);
       }
       const file = deps.missing(member);

@@ -12,7 +12,7 @@ import { datasetErrors } from './errors.js';
 
 export type ChromosomeLengthsSource = { text: string } | { fasta: string };
 
-export interface GenomeBuildsDeps {
+export interface CustomGenomeBuildsDeps {
   log: Pick<AccountLog, 'append' | 'view'>;
   ids: { next(): string };
   clock: Pick<Clock, 'now'>;
@@ -30,8 +30,8 @@ const BUILDS_MAX = 1000;
 const CHROMOSOMES_MAX = 2_000_000;
 const NAME_CHARS_MAX = 1024;
 
-export class GenomeBuilds {
-  constructor(private readonly deps: GenomeBuildsDeps) {}
+export class CustomGenomeBuilds {
+  constructor(private readonly deps: CustomGenomeBuildsDeps) {}
 
   /**
    * Creates a custom build from a list of chromosome lengths or from a FASTA dataset.

@@ -26,7 +26,7 @@ const PEEK_CHARS_MAX = 8192;
 const BLURB_CHARS_MAX = 1024;
 
 /** A dataset's primary file, readable at a path on this node. */
-export interface LocalContentFile {
+export interface DatasetFileOnDisk {
   id: string;
   path: string;
 }
@@ -34,7 +34,7 @@ export interface LocalContentFile {
 /** Computes a file's peek, blurb and metadata for a datatype. The extension `auto` detects the datatype. */
 export async function inspectDatasetFile(
   { datatypes }: DatasetInspectionDeps,
-  file: LocalContentFile,
+  file: DatasetFileOnDisk,
   extension: string,
   validates = false,
 ): Promise<RecomputedMetadata> {
@@ -57,7 +57,7 @@ export async function findCompressionMismatch(
   { datatypes }: { datatypes: Pick<Datatypes, 'get'> },
   name: string,
   content: DatasetContent | undefined,
-  file: LocalContentFile | undefined,
+  file: DatasetFileOnDisk | undefined,
   extension: string,
 ) {
   const wanted = getDatatypeCompression(datatypes, extension);

@@ -69,7 +69,7 @@ export interface LiveJobStateListener {
   jobMoved(job: string): void;
 }
 
-export interface DatasetInfo {
+export interface ComputedDatasetState {
   kind: 'dataset';
   record: DatasetRecord;
   id: string;
@@ -91,7 +91,7 @@ export interface DatasetInfo {
   updatedAt: number;
 }
 
-export interface CollectionInfo {
+export interface ComputedCollectionState {
   kind: 'collection';
   record: CollectionRecord;
   id: string;
@@ -111,7 +111,7 @@ export interface CollectionInfo {
   updatedAt: number;
 }
 
-export type HistoryItemInfo = DatasetInfo | CollectionInfo;
+export type ComputedHistoryItemState = ComputedDatasetState | ComputedCollectionState;
 
 export function getDatasetState(view: AccountView, dataset: DatasetRecord, activity: LiveJobStates): DatasetState {
   const content = getDatasetContent(view, dataset);
@@ -146,7 +146,11 @@ function stateWithoutContent(state: JobState): DatasetState {
 
 const UNDECIDED = new Set(['auto', '_sniff_', '']);
 
-export function getDatasetInfo(view: AccountView, record: DatasetRecord, activity: LiveJobStates): DatasetInfo {
+export function getComputedDatasetState(
+  view: AccountView,
+  record: DatasetRecord,
+  activity: LiveJobStates,
+): ComputedDatasetState {
   const content = getDatasetContent(view, record);
   const producer = findProducingJob(view, record);
   const job = producer && view.get('job', producer.job);
@@ -212,18 +216,18 @@ export function getJobOutcomeMessage(job: JobRecord | undefined): string {
   return [message, text].filter(Boolean).join('\n');
 }
 
-export function getCollectionInfo(
+export function getComputedCollectionState(
   view: AccountView,
   record: CollectionRecord,
   activity: LiveJobStates,
-): CollectionInfo {
+): ComputedCollectionState {
   const states: Partial<Record<DatasetState, number>> = {};
   const extensions = new Set<string>();
   const genomeBuilds = new Set<string>();
   let elementsDeleted = 0;
   let updatedAt = record.applied;
   for (const dataset of iterateCollectionDatasets(view, record)) {
-    const facts = getDatasetInfo(view, dataset, activity);
+    const facts = getComputedDatasetState(view, dataset, activity);
     states[facts.state] = (states[facts.state] ?? 0) + 1;
     extensions.add(facts.extension);
     genomeBuilds.add(facts.genomeBuild);
@@ -284,10 +288,14 @@ function worst(states: Partial<Record<DatasetState, number>>): DatasetState {
 }
 
 /** Returns all datasets and collections of a history, with their computed state. */
-export function getHistoryItems(view: AccountView, history: string, activity: LiveJobStates): HistoryItemInfo[] {
+export function getHistoryItems(
+  view: AccountView,
+  history: string,
+  activity: LiveJobStates,
+): ComputedHistoryItemState[] {
   const { datasets, collections } = view.items(history);
   return [
-    ...datasets.map((record) => getDatasetInfo(view, record, activity)),
-    ...collections.map((record) => getCollectionInfo(view, record, activity)),
+    ...datasets.map((record) => getComputedDatasetState(view, record, activity)),
+    ...collections.map((record) => getComputedCollectionState(view, record, activity)),
   ];
 }

@@ -2,9 +2,14 @@
  * Index rows, with the fields by which history items are filtered and sorted. A row is small and does not reference the
  * dataset's record, so one can be cached for every item.
  */
-import type { ContentFile } from '../../../protocol/account/entries.js';
+import type { DatasetContentFile } from '../../../protocol/account/entries.js';
 import { type CollectionRecord, getHistoryItemNumber } from '../../../protocol/account/records.js';
-import type { CollectionInfo, DatasetInfo, DatasetState, HistoryItemInfo } from './item-info.js';
+import type {
+  ComputedCollectionState,
+  ComputedDatasetState,
+  ComputedHistoryItemState,
+  DatasetState,
+} from './item-info.js';
 
 interface Row {
   id: string;
@@ -29,7 +34,7 @@ export interface DatasetIndexRow extends Row {
   tool: string | undefined;
   copiedFrom: string | undefined;
   /** The dataset's files; empty if the dataset is purged. */
-  files: readonly ContentFile[];
+  files: readonly DatasetContentFile[];
 }
 
 export interface CollectionIndexRow extends Row {
@@ -38,20 +43,20 @@ export interface CollectionIndexRow extends Row {
   /**
    * Computes the collection's state. Lazy, because it visits all elements and totals and most filters do not need it.
    */
-  facts(): CollectionInfo;
+  facts(): ComputedCollectionState;
 }
 
 export type HistoryIndexRow = DatasetIndexRow | CollectionIndexRow;
 
 const NONE: readonly never[] = [];
 
-export function toHistoryIndexRow(item: HistoryItemInfo): HistoryIndexRow {
+export function toHistoryIndexRow(item: ComputedHistoryItemState): HistoryIndexRow {
   return item.kind === 'dataset'
     ? toDatasetIndexRow(item)
     : toCollectionIndexRow(item.record, item.updatedAt, () => item);
 }
 
-export function toDatasetIndexRow(facts: DatasetInfo): DatasetIndexRow {
+export function toDatasetIndexRow(facts: ComputedDatasetState): DatasetIndexRow {
   const { record } = facts;
   return {
     kind: 'dataset',
@@ -80,9 +85,9 @@ export function toDatasetIndexRow(facts: DatasetInfo): DatasetIndexRow {
 export function toCollectionIndexRow(
   record: CollectionRecord,
   updatedAt: number,
-  computeInfo: () => CollectionInfo,
+  computeInfo: () => ComputedCollectionState,
 ): CollectionIndexRow {
-  let facts: CollectionInfo | undefined;
+  let facts: ComputedCollectionState | undefined;
   return {
     kind: 'collection',
     id: record.id,

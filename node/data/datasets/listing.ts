@@ -9,7 +9,12 @@ import {
   paginateRows,
   selectHistoryItems,
 } from './contents.js';
-import { getDatasetInfo, getHistoryItems, type HistoryItemInfo, type LiveJobStates } from './item-info.js';
+import {
+  type ComputedHistoryItemState,
+  getComputedDatasetState,
+  getHistoryItems,
+  type LiveJobStates,
+} from './item-info.js';
 import type { HistoryIndexRow } from './item-row.js';
 
 /**
@@ -35,9 +40,13 @@ export function listHistoryItems(
   return { items: rows.map((row) => loadItemInfo(view, row, activity)), total, size };
 }
 
-export function loadItemInfo(view: AccountView, row: HistoryIndexRow, activity: LiveJobStates): HistoryItemInfo {
+export function loadItemInfo(
+  view: AccountView,
+  row: HistoryIndexRow,
+  activity: LiveJobStates,
+): ComputedHistoryItemState {
   if (row.kind === 'collection') return row.facts();
   const record = view.get('dataset', row.id);
   if (record === undefined) throw new Error(`dataset ${row.id} is in the history index but has no record`);
-  return getDatasetInfo(view, record, activity);
+  return getComputedDatasetState(view, record, activity);
 }

@@ -17,13 +17,18 @@ import {
   iterateRelatedItemIds,
   selectHistoryItems,
 } from './contents.js';
-import { getCollectionInfo, getDatasetInfo, type HistoryItemInfo, type LiveJobStates } from './item-info.js';
+import {
+  type ComputedHistoryItemState,
+  getComputedCollectionState,
+  getComputedDatasetState,
+  type LiveJobStates,
+} from './item-info.js';
 import type { HistoryIndexRow } from './item-row.js';
 import { loadItemInfo } from './listing.js';
 
 /** A page whose items and order are fixed, but whose item details are loaded during iteration. */
 export interface LazyHistoryContentsPage extends Omit<HistoryContentsPage, 'items'> {
-  items: Iterable<HistoryItemInfo>;
+  items: Iterable<ComputedHistoryItemState>;
   /** Returns the kind and id of each item, without loading any record. */
   refs(): HistoryItemRef[];
 }
@@ -73,7 +78,7 @@ const LISTING = 'listing items';
 /** Number of selected rows above which the listing yields to the event loop before returning. */
 const ROWS_PER_TURN = 5000;
 
-async function relatedFields(items: readonly HistoryItemInfo[], hid: string) {
+async function relatedFields(items: readonly ComputedHistoryItemState[], hid: string) {
   const related = new Set<string>();
   await new EventLoopYielder(LISTING).each(iterateRelatedItemIds(items, hid), (ids) => {
     for (const id of ids) related.add(id);
@@ -90,16 +95,16 @@ export async function loadAllHistoryItems(
   view: AccountView,
   histories: readonly string[],
   activity: LiveJobStates,
-): Promise<HistoryItemInfo[]> {
+): Promise<ComputedHistoryItemState[]> {
   const slices = new EventLoopYielder(LISTING);
-  const items: HistoryItemInfo[] = [];
+  const items: ComputedHistoryItemState[] = [];
   for (const history of histories) {
     await slices.each(iterateHistoryRecords(view, history, 'dataset'), (record) =>
-      items.push(getDatasetInfo(view, record, activity)),
+      items.push(getComputedDatasetState(view, record, activity)),
     );
     for (const record of iterateHistoryRecords(view, history, 'collection')) {
       await preloadCollectionElements(view, record, slices);
-      items.push(getCollectionInfo(view, record, activity));
+      items.push(getComputedCollectionState(view, record, activity));
     }
   }
   return items;

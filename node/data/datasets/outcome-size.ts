@@ -1,14 +1,14 @@
 /** Shrinks the outcome of a local or imported job until it fits into one log entry. */
 import type { DatasetContent, JobOutcome } from '../../../protocol/account/entries.js';
-import { ENTRY_PAYLOAD_BYTES_MAX } from '../../../protocol/wire/limits.js';
+import { ACCOUNT_LOG_ENTRY_PAYLOAD_BYTES_MAX } from '../../../protocol/wire/limits.js';
 
 /** Maximum JSON size of a job outcome, leaving space for the overhead that the log adds to a payload. */
-export const JOB_OUTCOME_BYTES_MAX = ENTRY_PAYLOAD_BYTES_MAX - 2 * 1024;
+export const JOB_OUTCOME_BYTES_MAX = ACCOUNT_LOG_ENTRY_PAYLOAD_BYTES_MAX - 2 * 1024;
 
 /**
  * Drops the least useful data until the outcome fits: first logs and command line beyond a few KiB (JSON escapes can
  * make them six times longer), then peeks, metadata and messages, and finally the input blob ids. Outputs are never
- * dropped; their number is limited at submission (`minimumOutcomeBytes`).
+ * dropped; their number is limited at submission (`computeSmallestJobOutcomeBytes`).
  */
 export function shrinkOutcomeToFit(outcome: JobOutcome, bytesMax = JOB_OUTCOME_BYTES_MAX): JobOutcome {
   const steps: ((outcome: JobOutcome) => JobOutcome)[] = [

@@ -1,9 +1,13 @@
 /** Splits long lists into parts that each fit in one log entry. */
 
-export const ENTRY_PART_BYTES_MAX = 48 * 1024;
+export const ACCOUNT_LOG_ENTRY_LIST_BYTES_MAX = 48 * 1024;
 
 /** Splits items, in order, into parts of at most `itemsMax` items and `bytesMax` bytes of JSON. */
-export function splitIntoEntryParts<T>(items: readonly T[], itemsMax: number, bytesMax = ENTRY_PART_BYTES_MAX): T[][] {
+export function splitToFitLogEntries<T>(
+  items: readonly T[],
+  itemsMax: number,
+  bytesMax = ACCOUNT_LOG_ENTRY_LIST_BYTES_MAX,
+): T[][] {
   const parts: T[][] = [];
   let bytes = 0;
   for (const item of items) {

@@ -16,9 +16,9 @@ import {
 } from '../../../protocol/account/records.js';
 import {
   COLLECTION_NESTING_MAX,
-  type CollectionSlot,
-  findCollectionSlot,
-  listCollectionSlots,
+  type CollectionElementAtPosition,
+  findCollectionElementById,
+  listPositionedCollectionElements,
 } from '../collections/traversal.js';
 
 export type NormalizedJobInputs = readonly { path: string; value: InputValue }[];
@@ -132,7 +132,10 @@ export function hasIdenticalInputs(view: AccountView, job: Pick<JobRecord, 'para
 }
 
 /** Whether all outputs of the job still exist and are not deleted, so that its result can be reused. */
-export function hasUndeletedOutputs(view: AccountView, job: Pick<JobRecord, 'outputs' | 'outputCollections'>): boolean {
+export function areAllJobOutputsUndeleted(
+  view: AccountView,
+  job: Pick<JobRecord, 'outputs' | 'outputCollections'>,
+): boolean {
   const isThere = (record: { deleted?: boolean; purged?: boolean } | undefined) =>
     record !== undefined && !record.deleted && !record.purged;
   return (
@@ -196,13 +199,13 @@ function datasetsIn(view: AccountView, value: JsonValue): Leaf[] | Batch | undef
     const record = view.get('dataset', id);
     return [{ dataset: originOf(view, record, id), identifier: name, record, isDeleted: record?.deleted }];
   }
-  const place = src === 'dce' ? findCollectionSlot(view, id)?.place : undefined;
+  const place = src === 'dce' ? findCollectionElementById(view, id)?.place : undefined;
   if (place?.dataset) return leavesOf(view, place);
   const collection = place?.collection ?? view.get('collection', id);
   if (collection === undefined) return [{ dataset: id, identifier: name }];
   const { collectionType, sheet, deleted } = collection;
   const outer = [name ?? place?.identifier ?? collection.name, collectionType];
-  return listCollectionSlots(view, collection).flatMap((one, index) => {
+  return listPositionedCollectionElements(view, collection).flatMap((one, index) => {
     const columns = index === 0 ? sheet?.columns.map((column) => column.name) : undefined;
     const context = [...outer, columns, sheet?.rows[one.identifier]];
     return leavesOf(view, one, context).map((leaf) => ({ ...leaf, isDeleted: deleted }));
@@ -217,7 +220,7 @@ function partsOf(view: AccountView, value: JsonValue): Leaf[][] {
     const whole = datasetsIn(view, value);
     return Array.isArray(whole) ? [whole] : [];
   }
-  const places = collection.deleted ? [] : listCollectionSlots(view, collection);
+  const places = collection.deleted ? [] : listPositionedCollectionElements(view, collection);
   return [
     ...places.map((one) => leavesOf(view, one)),
     ...places.flatMap((one) => leavesOf(view, one)).map((one) => [one]),
@@ -226,13 +229,13 @@ function partsOf(view: AccountView, value: JsonValue): Leaf[][] {
 
 function leavesOf(
   view: AccountView,
-  { identifier, dataset, collection }: CollectionSlot,
+  { identifier, dataset, collection }: CollectionElementAtPosition,
   context?: unknown[],
   depth = 0,
 ): Leaf[] {
   if (dataset) return [{ dataset: originOf(view, dataset, dataset.id), identifier, record: dataset, context }];
   if (collection === undefined || depth > COLLECTION_NESTING_MAX) return [];
-  return listCollectionSlots(view, collection).flatMap((one) =>
+  return listPositionedCollectionElements(view, collection).flatMap((one) =>
     leavesOf(view, one, context && [...context, identifier], depth + 1),
   );
 }

@@ -7,19 +7,19 @@ import { yieldToEventLoop } from '../../../protocol/runtime/clock.js';
 /** Number of records processed per event-loop turn. Loading this many items with their jobs takes about 5 ms. */
 export const INDEX_RECORDS_PER_BATCH = 64;
 
-export interface ChangedRecordSet {
+export interface RecordsAwaitingReindex {
   ids: Set<string>;
   /** Updates the index for one changed record. */
   look(id: string): void;
 }
 
-export class IndexBacklog {
+export class UnindexedRecordBacklog {
   /** The catch-up in progress. All callers share it, so each event-loop turn processes only one batch. */
   private working: Promise<void> | undefined;
 
   /** `finish` runs after each round of batched processing; each value that it yields gives up the event loop. */
   constructor(
-    private readonly changed: readonly ChangedRecordSet[],
+    private readonly changed: readonly RecordsAwaitingReindex[],
     private readonly finish: () => Iterable<void> = () => [],
   ) {}
 
@@ -69,7 +69,7 @@ export class IndexBacklog {
 }
 
 /** Processes several backlogs, yielding between them, because many short ones would block as much as a long one. */
-export async function processIndexBacklogs(backlogs: Iterable<IndexBacklog>): Promise<void> {
+export async function processIndexBacklogs(backlogs: Iterable<UnindexedRecordBacklog>): Promise<void> {
   let done = 0;
   for (const backlog of backlogs) {
     if (done >= INDEX_RECORDS_PER_BATCH) {

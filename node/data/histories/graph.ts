@@ -6,7 +6,7 @@
 import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import { getProducingJobIds, iterateCollectionDatasets } from '../collections/traversal.js';
-import type { CollectionInfo, HistoryItemInfo } from '../datasets/item-info.js';
+import type { ComputedCollectionState, ComputedHistoryItemState } from '../datasets/item-info.js';
 import { isUploadJob } from '../datasets/job-state.js';
 
 export interface HistoryGraphNodeRef {
@@ -14,7 +14,7 @@ export interface HistoryGraphNodeRef {
   id: string;
 }
 
-export type HistoryGraphNode = { ref: HistoryGraphNodeRef } & ({ item: HistoryItemInfo } | { job: JobRecord });
+export type HistoryGraphNode = { ref: HistoryGraphNodeRef } & ({ item: ComputedHistoryItemState } | { job: JobRecord });
 
 export interface HistoryGraphEdge {
   source: HistoryGraphNodeRef;
@@ -25,7 +25,7 @@ export interface HistoryGraphEdge {
 export interface HistoryGraphOptions {
   limit: number;
   includeDeleted: boolean;
-  maySee(item: HistoryItemInfo): boolean;
+  maySee(item: ComputedHistoryItemState): boolean;
   /** Item on which to centre the selection, instead of selecting the newest items. */
   around?: HistoryGraphNodeRef | undefined;
   /** Restricts the graph to the nodes connected to this node. */
@@ -43,22 +43,22 @@ export interface HistoryGraph {
 /** Builds the provenance graph of a history. `items` must contain all items of the history. */
 export async function buildHistoryGraph(
   view: AccountView,
-  items: readonly HistoryItemInfo[],
+  items: readonly ComputedHistoryItemState[],
   options: HistoryGraphOptions,
 ): Promise<HistoryGraph> {
   const slices = new EventLoopYielder('building a history graph');
-  const shown = new Map<string, HistoryItemInfo>();
+  const shown = new Map<string, ComputedHistoryItemState>();
   await slices.each(items, (item) => {
     if ((options.includeDeleted || !item.deleted) && options.maySee(item)) shown.set(item.id, item);
   });
-  const lists = [...shown.values()].filter((item): item is CollectionInfo => item.kind === 'collection');
-  const listsOf = new Map<string, CollectionInfo[]>();
+  const lists = [...shown.values()].filter((item): item is ComputedCollectionState => item.kind === 'collection');
+  const listsOf = new Map<string, ComputedCollectionState[]>();
   for (const list of lists) {
     await slices.each(iterateCollectionDatasets(view, list.record), ({ id }) =>
       listsOf.set(id, [...(listsOf.get(id) ?? []), list]),
     );
   }
-  const isTop = (item: HistoryItemInfo) => item.visible || item.kind === 'collection' || !listsOf.has(item.id);
+  const isTop = (item: ComputedHistoryItemState) => item.visible || item.kind === 'collection' || !listsOf.has(item.id);
   const { chosen, isCapped } = await selectGraphItems([...shown.values()].filter(isTop), options, slices);
 
   const requests = new Map<string, string>();
@@ -104,18 +104,18 @@ export async function buildHistoryGraph(
 
 /** Selects the newest items, or those whose hids are closest to that of the item `around`. */
 async function selectGraphItems(
-  items: readonly HistoryItemInfo[],
+  items: readonly ComputedHistoryItemState[],
   { limit, around }: HistoryGraphOptions,
   slices: EventLoopYielder,
 ) {
   const centre = around && items.find((item) => item.id === around.id && refOf(item).src === around.src);
-  const distance = (item: HistoryItemInfo) => (centre ? Math.abs(item.hid - centre.hid) : -item.hid);
+  const distance = (item: ComputedHistoryItemState) => (centre ? Math.abs(item.hid - centre.hid) : -item.hid);
   const ordered = await slices.sorted(items, (a, b) => distance(a) - distance(b) || (a.id < b.id ? 1 : -1));
   return { chosen: ordered.slice(0, limit), isCapped: ordered.length > limit };
 }
 
 /** Returns the jobs of the tool run that produced the item, sorted by id. */
-function getProducingJobs(view: AccountView, item: HistoryItemInfo): JobRecord[] {
+function getProducingJobs(view: AccountView, item: ComputedHistoryItemState): JobRecord[] {
   // A copy is not an output of the job that produced its original.
   if (item.kind === 'dataset')
     return item.job && (item.record.copiedFrom === undefined || item.job.outputs[item.record.output ?? ''] === item.id)
@@ -128,11 +128,11 @@ function getProducingJobs(view: AccountView, item: HistoryItemInfo): JobRecord[]
 function inputsOf(
   view: AccountView,
   jobs: readonly JobRecord[],
-  listsOf: ReadonlyMap<string, readonly CollectionInfo[]>,
+  listsOf: ReadonlyMap<string, readonly ComputedCollectionState[]>,
 ): Set<string> {
   const read = new Set(jobs.flatMap(({ inputs }) => Object.values(inputs).flatMap((refs) => refs.map(({ id }) => id))));
-  const whole = new Map<CollectionInfo, boolean>();
-  const isWhole = (list: CollectionInfo) => {
+  const whole = new Map<ComputedCollectionState, boolean>();
+  const isWhole = (list: ComputedCollectionState) => {
     const known = whole.get(list) ?? [...iterateCollectionDatasets(view, list.record)].every(({ id }) => read.has(id));
     whole.set(list, known);
     return known;
@@ -163,7 +163,7 @@ function reachedFrom(seed: NonNullable<HistoryGraphOptions['seed']>, edges: read
   return reached;
 }
 
-function refOf(item: HistoryItemInfo): HistoryGraphNodeRef {
+function refOf(item: ComputedHistoryItemState): HistoryGraphNodeRef {
   return { src: item.kind === 'dataset' ? 'hda' : 'hdca', id: item.id };
 }
 

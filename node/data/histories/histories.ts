@@ -5,27 +5,27 @@
  */
 
 import type { LogEntryPayload } from '../../../protocol/account/entries.js';
-import type { DraftEntry, JsonObject } from '../../../protocol/account/entry.js';
+import type { DraftLogEntry, JsonObject } from '../../../protocol/account/entry.js';
 import type { AccountView, HistoryRecord } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
-import { type BulkChangeWriter, getBulkChangeWriter } from '../bulk/changes.js';
+import { type BulkAccountChangeWriter, getBulkAccountChangeWriter } from '../bulk/changes.js';
 import type { LiveJobStates } from '../datasets/item-info.js';
 import { HistoryExports } from '../model-store/history-exports.js';
 import { HistoryImports } from '../model-store/history-imports.js';
-import type { AccessRequester, NodeAccessPolicy } from '../sharing/access.js';
-import type { RemoteLibraries } from '../sharing/copy-restrictions.js';
+import type { AccessRequester, UserDataAccessSettings } from '../sharing/access.js';
+import type { RemoteLibraryCopyRestrictor } from '../sharing/copy-restrictions.js';
 import { AccessCheckedItemLookup } from '../sharing/item-access.js';
-import { type HistoryWithOwner, OwnerLookup, type RemoteAccounts } from '../sharing/owners.js';
+import { type HistoryWithOwner, type RemoteAccountItemAccess, SharedItemOwnerLookup } from '../sharing/owners.js';
 import { applyDefaultAccess } from '../sharing/restrictions.js';
 import { ShareableItems } from '../sharing/shareables.js';
 import { HistorySharingService } from '../sharing/sharing.js';
 import { refreshHistoryIndexes } from './account-indexes.js';
 import { historyErrors } from './errors.js';
-import { generateItemCopySteps } from './item-copies.js';
+import { generateHistoryItemCopySteps } from './item-copies.js';
 import { requireMutable, requireOwnHistory } from './mutable.js';
 import { generateHistoryDeletion } from './purge.js';
-import { type HistoryQuery, isQueryBySize, selectHistories } from './selection.js';
+import { type HistoryListQuery, isQueryBySize, selectHistories } from './selection.js';
 import { computeHistoryStats, getHistoryUpdateTime, type HistoryStats } from './stats.js';
 
 export interface IdSource {
@@ -35,20 +35,20 @@ export interface IdSource {
 
 export interface HistoriesDeps {
   log: Pick<AccountLog, 'append' | 'view' | 'accounts' | 'ownerOf' | 'listedFor' | 'times'>;
-  changes?: BulkChangeWriter;
+  changes?: BulkAccountChangeWriter;
   ids: IdSource;
   clock: Clock;
   activity: LiveJobStates;
   /** Roles and access policy. By default, users have only their private roles and anonymous users are allowed. */
-  community?: NodeAccessPolicy;
+  community?: UserDataAccessSettings;
   /** Looks up an account id by public name. By default, the account logs are searched. */
   named?: (username: string) => Promise<string | undefined>;
   /** Gives access to items of users on other home nodes. Undefined on a standalone node. */
-  otherHomes?: () => RemoteAccounts;
-  elsewhere?: () => RemoteLibraries;
+  otherHomes?: () => RemoteAccountItemAccess;
+  elsewhere?: () => RemoteLibraryCopyRestrictor;
 }
 
-export type { HistoryQuery };
+export type { HistoryListQuery };
 export type HistoryChange = Omit<LogEntryPayload<'history.updated'>, 'id'>;
 
 const DEFAULT_NAME = 'Unnamed history';
@@ -60,11 +60,11 @@ export class Histories {
   readonly imports: HistoryImports;
   readonly exports: HistoryExports;
   private readonly shareables: ShareableItems<'history'>;
-  private readonly community: NodeAccessPolicy;
+  private readonly community: UserDataAccessSettings;
 
   constructor(private readonly deps: HistoriesDeps) {
     this.community = deps.community ?? { rolesOf: () => new Set(), admitsVisitors: true };
-    this.items = new AccessCheckedItemLookup(new OwnerLookup(deps), this.community);
+    this.items = new AccessCheckedItemLookup(new SharedItemOwnerLookup(deps), this.community);
     this.imports = new HistoryImports(deps);
     this.exports = new HistoryExports(deps);
     this.shareables = new ShareableItems({ ...deps, community: this.community }, 'history', {
@@ -138,7 +138,7 @@ export class Histories {
   /** Deletes or purges several histories. If any id is unknown, nothing is changed. */
   async deleteAll(account: string, ids: readonly string[], { purge }: { purge: boolean }): Promise<HistoryRecord[]> {
     const write = () =>
-      getBulkChangeWriter(this.deps).write(account, {
+      getBulkAccountChangeWriter(this.deps).write(account, {
         name: 'deleting histories',
         *steps(now) {
           for (const id of new Set(ids)) yield* generateHistoryDeletion(now, requireOwnHistory(now, id), purge);
@@ -191,7 +191,7 @@ export class Histories {
         ...(genomeBuild ? { genomeBuild } : {}),
       });
     const reader = options.reader ?? { view: await this.deps.log.view(account), admin: false };
-    const copies = generateItemCopySteps(source, {
+    const copies = generateHistoryItemCopySteps(source, {
       mayRead: this.items.readableBy(reader, source.view),
       account,
       history: id,
@@ -200,7 +200,7 @@ export class Histories {
       at: this.deps.clock.now(),
       nextId: () => this.deps.ids.next(),
     });
-    const view = await getBulkChangeWriter(this.deps).write(account, {
+    const view = await getBulkAccountChangeWriter(this.deps).write(account, {
       name: 'copying a history',
       makes: { kind: 'history', id },
       *steps(now) {
@@ -297,26 +297,29 @@ export class Histories {
     return this.shareables.changeable(reader, id);
   }
 
-  list(view: AccountView, query: HistoryQuery): { histories: HistoryRecord[]; total: number } {
+  list(view: AccountView, query: HistoryListQuery): { histories: HistoryRecord[]; total: number } {
     const owned = [...view.list('history')].map((record) => ({ account: view.account, view, record }));
     const { histories, total } = this.select(owned, query);
     return { histories: histories.map(({ record }) => record), total };
   }
 
   async published(
-    query: HistoryQuery,
+    query: HistoryListQuery,
     reader?: AccessRequester,
   ): Promise<{ histories: HistoryWithOwner[]; total: number }> {
     return this.refreshAndSelect(await this.shareables.published(reader), query);
   }
 
   /** Lists the histories that other users have shared directly with the account. */
-  async sharedWith(account: string, query: HistoryQuery): Promise<{ histories: HistoryWithOwner[]; total: number }> {
+  async sharedWith(
+    account: string,
+    query: HistoryListQuery,
+  ): Promise<{ histories: HistoryWithOwner[]; total: number }> {
     return this.refreshAndSelect(await this.shareables.sharedWith(account), query);
   }
 
   /** Lists the histories of all users, for administrators. */
-  async everyones(query: HistoryQuery): Promise<{ histories: HistoryWithOwner[]; total: number }> {
+  async everyones(query: HistoryListQuery): Promise<{ histories: HistoryWithOwner[]; total: number }> {
     return this.refreshAndSelect(await this.shareables.all(), query);
   }
 
@@ -356,16 +359,16 @@ export class Histories {
     return time > (this.deps.log.times.ceiling ?? time);
   }
 
-  private async refreshAndSelect(owned: readonly HistoryWithOwner[], query: HistoryQuery) {
+  private async refreshAndSelect(owned: readonly HistoryWithOwner[], query: HistoryListQuery) {
     if (isQueryBySize(query)) await this.catchUpAll(owned);
     return this.select(owned, query);
   }
 
-  private select(owned: readonly HistoryWithOwner[], query: HistoryQuery) {
+  private select(owned: readonly HistoryWithOwner[], query: HistoryListQuery) {
     return selectHistories(owned, query, this.deps.activity);
   }
 
-  private creation(view: AccountView, id: string, fields: HistoryChange & { name: string }): DraftEntry {
+  private creation(view: AccountView, id: string, fields: HistoryChange & { name: string }): DraftLogEntry {
     const payload: JsonObject = { id, createdAt: this.deps.clock.now(), name: fields.name };
     const newAccess = view.get('account', view.account)?.newAccess;
     if (newAccess !== undefined) payload.newAccess = [...newAccess];
@@ -376,7 +379,7 @@ export class Histories {
   private async changeEach(
     account: string,
     ids: readonly string[],
-    drafts: (record: HistoryRecord, now: AccountView) => DraftEntry[],
+    drafts: (record: HistoryRecord, now: AccountView) => DraftLogEntry[],
   ): Promise<HistoryRecord[]> {
     const { view } = await this.deps.log.append(account, (now) =>
       [...new Set(ids)].flatMap((id) => drafts(requireOwnHistory(now, id), now)),
@@ -391,11 +394,11 @@ export class Histories {
   }
 }
 
-function currentDraft(account: string, history: string): DraftEntry {
+function currentDraft(account: string, history: string): DraftLogEntry {
   return { type: 'account.updated', payload: { id: account, currentHistory: history } };
 }
 
-function undeletion(record: HistoryRecord): DraftEntry[] {
+function undeletion(record: HistoryRecord): DraftLogEntry[] {
   if (record.purged) throw historyErrors('purged', { name: record.name });
   return record.deleted ? [{ type: 'history.updated', payload: { id: record.id, deleted: false } }] : [];
 }

@@ -8,13 +8,13 @@ import type { AccountView } from '../../../protocol/account/records.js';
 import {
   DATASET_STATES,
   type DatasetState,
-  getCollectionInfo,
-  getDatasetInfo,
+  getComputedCollectionState,
+  getComputedDatasetState,
   type LiveJobStates,
 } from '../datasets/item-info.js';
 import { type HistoryIndexRow, toCollectionIndexRow, toDatasetIndexRow } from '../datasets/item-row.js';
-import { IndexBacklog } from './backlog.js';
-import { HistoryRowBlocks } from './row-blocks.js';
+import { UnindexedRecordBacklog } from './backlog.js';
+import { HistoryIndexRowsByHidBlock } from './row-blocks.js';
 
 export interface HistoryTotals {
   /** Total size of the non-purged datasets, in bytes. Content shared by copies counts once. */
@@ -39,9 +39,9 @@ export interface HistoryIndexDeps {
 }
 
 export class HistoryIndex {
-  readonly backlog: IndexBacklog;
+  readonly backlog: UnindexedRecordBacklog;
   private readonly totals = createEmptyHistoryTotals();
-  private readonly blocks = new HistoryRowBlocks();
+  private readonly blocks = new HistoryIndexRowsByHidBlock();
   private readonly rows = {
     dataset: new Map<string, HistoryIndexRow>(),
     collection: new Map<string, HistoryIndexRow>(),
@@ -53,7 +53,7 @@ export class HistoryIndex {
     private readonly history: string,
     readonly changed: ChangedHistoryItemIds,
   ) {
-    this.backlog = new IndexBacklog(
+    this.backlog = new UnindexedRecordBacklog(
       [
         { ids: changed.dataset, look: (id) => this.replace('dataset', id, this.datasetRow(id)) },
         { ids: changed.collection, look: (id) => this.replace('collection', id, this.collectionRow(id)) },
@@ -63,7 +63,10 @@ export class HistoryIndex {
   }
 
   /** Updates the index and returns its totals and rows, which are valid until the account view changes. */
-  now(): { totals: Readonly<HistoryTotals>; blocks: Pick<HistoryRowBlocks, 'select' | 'matching' | 'idRuns'> } {
+  now(): {
+    totals: Readonly<HistoryTotals>;
+    blocks: Pick<HistoryIndexRowsByHidBlock, 'select' | 'matching' | 'idRuns'>;
+  } {
     this.backlog.clear();
     return { totals: this.totals, blocks: this.blocks };
   }
@@ -71,7 +74,9 @@ export class HistoryIndex {
   private datasetRow(id: string): HistoryIndexRow | undefined {
     const { view, activity } = this.deps;
     const record = view.get('dataset', id);
-    return record?.history === this.history ? toDatasetIndexRow(getDatasetInfo(view, record, activity)) : undefined;
+    return record?.history === this.history
+      ? toDatasetIndexRow(getComputedDatasetState(view, record, activity))
+      : undefined;
   }
 
   private collectionRow(id: string): HistoryIndexRow | undefined {
@@ -79,7 +84,7 @@ export class HistoryIndex {
     const record = view.get('collection', id);
     if (record?.history !== this.history || record.parent !== undefined) return undefined;
     return toCollectionIndexRow(record, Math.max(record.applied, touchedAt(id)), () =>
-      getCollectionInfo(view, record, activity),
+      getComputedCollectionState(view, record, activity),
     );
   }
 

@@ -4,7 +4,7 @@
  */
 
 import { type DatasetRecord, getHistoryItemNumber } from '../../../protocol/account/records.js';
-import type { BulkChangeStep } from '../bulk/plan.js';
+import type { BulkChangeDraftLogEntry } from '../bulk/plan.js';
 import {
   buildNewCollectionDrafts,
   generateElementTreeDrafts,
@@ -15,7 +15,7 @@ import { splitLongFileLists } from '../datasets/content-files.js';
 import { buildDatasetCopyDraft } from '../datasets/copies.js';
 import { CopyProvenanceLinker } from '../provenance/job-links.js';
 import type { ReadPermissionCheck } from '../provenance/lineage.js';
-import { hasAllRequiredRoles, type NodeAccessPolicy } from '../sharing/access.js';
+import { hasAllRequiredRoles, type UserDataAccessSettings } from '../sharing/access.js';
 import type { HistoryWithOwner } from '../sharing/owners.js';
 import { historyErrors } from './errors.js';
 import { iterateHistoryRecords } from './item-walk.js';
@@ -27,7 +27,7 @@ export interface HistoryCopyTarget {
   account: string;
   history: string;
   includeDeleted: boolean;
-  community: NodeAccessPolicy;
+  community: UserDataAccessSettings;
   /** Checks which source records the copying user may read; see `HistoryItemCopyTarget`. */
   mayRead?: ReadPermissionCheck | undefined;
   at: number;
@@ -38,10 +38,10 @@ export interface HistoryCopyTarget {
  * Generates the steps that copy a history's datasets, collections and jobs.
  * @throws `histories/too-large`
  */
-export function* generateItemCopySteps(
+export function* generateHistoryItemCopySteps(
   source: HistoryWithOwner,
   { account, history, includeDeleted, community, mayRead, at, nextId }: HistoryCopyTarget,
-): Iterable<BulkChangeStep | undefined> {
+): Iterable<BulkChangeDraftLogEntry | undefined> {
   const sharesJob = source.account === account;
   const links = new CopyProvenanceLinker(source.view, { account, history, mayRead });
   const isInOtherHistory = (dataset: DatasetRecord) => dataset.history !== source.record.id;

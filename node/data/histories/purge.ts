@@ -1,6 +1,6 @@
 /** Builds the steps that delete or purge a history. No I/O. */
 import type { AccountView, HistoryRecord } from '../../../protocol/account/records.js';
-import type { BulkChangeStep } from '../bulk/plan.js';
+import type { BulkChangeDraftLogEntry } from '../bulk/plan.js';
 import { iterateHistoryRecords } from './item-walk.js';
 
 /**
@@ -11,7 +11,7 @@ export function* generateHistoryDeletion(
   view: AccountView,
   record: HistoryRecord,
   purge: boolean,
-): Iterable<BulkChangeStep | undefined> {
+): Iterable<BulkChangeDraftLogEntry | undefined> {
   const { id } = record;
   if (!record.deleted) yield { type: 'history.updated', payload: { id, deleted: true } };
   if (!purge) return;

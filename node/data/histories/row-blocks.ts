@@ -28,7 +28,7 @@ interface Block {
   ids: Partial<Record<DatasetState, string[]>> | undefined;
 }
 
-export class HistoryRowBlocks {
+export class HistoryIndexRowsByHidBlock {
   /** The non-empty blocks, by block number. */
   private readonly blocks = new Map<number, Block>();
   private sorted: Block[] | undefined;

@@ -4,7 +4,7 @@ import type { HistoryWithOwner } from '../sharing/owners.js';
 import { applyOffsetAndLimit, compileFilters, compileOrder, type QueryFields } from './query.js';
 import { computeHistoryStats, getHistoryUpdateTime } from './stats.js';
 
-export interface HistoryQuery {
+export interface HistoryListQuery {
   q?: readonly string[];
   qv?: readonly string[];
   /** Whether to list deleted histories. Defaults to false, unless a `q` filter tests `deleted` or `purged`. */
@@ -18,7 +18,7 @@ export interface HistoryQuery {
 
 export function selectHistories(
   owned: readonly HistoryWithOwner[],
-  query: HistoryQuery,
+  query: HistoryListQuery,
   activity: LiveJobStates,
 ): { histories: HistoryWithOwner[]; total: number } {
   const fields = fieldsWith(activity);
@@ -41,7 +41,7 @@ export function selectHistories(
 /**
  * Whether the query filters or sorts by size, which needs the totals of every history and not only those on the page.
  */
-export function isQueryBySize({ q = [], order = '' }: HistoryQuery): boolean {
+export function isQueryBySize({ q = [], order = '' }: HistoryListQuery): boolean {
   return [...q, ...order.split(',')].some((name) => name.trim().startsWith('size'));
 }
 

@@ -16,9 +16,9 @@ import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import type { LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import { type Random, randomHex } from '../../../protocol/runtime/random.js';
-import { readJson, type Store, type StoreOp } from '../../../protocol/runtime/store/store.js';
+import { type KeyValueStore, type KeyValueWriteOp, readJson } from '../../../protocol/runtime/store/store.js';
 import { deriveEntityId, type EntityIdGenerator } from '../../../protocol/wire/ids.js';
-import { NODE_NAMESPACE } from '../../namespaces.js';
+import { NODE_DATABASE_NAMESPACES } from '../../namespaces.js';
 import { landingErrors } from './errors.js';
 
 export type LandingRequestKind = LandingRequestContent['runs'];
@@ -59,11 +59,11 @@ interface IndexEntry {
   from?: string;
 }
 
-export const LANDING_LIFETIME_MS = 90 * 24 * 3_600_000;
+export const LANDING_REQUEST_LIFETIME_MS = 90 * 24 * 3_600_000;
 /** Minimum interval between expiry extensions. Using a public landing request extends its lifetime. */
 const RENEW_MS = 24 * 3_600_000;
 /** Maximum size of a landing request, which must fit in a log entry and in a response between nodes. */
-export const LANDING_BYTES_MAX = 48 * 1024;
+export const LANDING_REQUEST_BYTES_MAX = 48 * 1024;
 const CAPACITY_BYTES = 256 * 2 ** 20;
 /** Minimum size charged for a landing request, so that the number of small requests is limited too. */
 const BYTES_MIN = 1024;
@@ -72,7 +72,7 @@ const ADDRESS_SHARE = 1 / 8;
 const SWEEP_MS = 3_600_000;
 
 export interface LandingRequestsDeps {
-  store: Pick<Store, 'get' | 'commit' | 'iterate'>;
+  store: Pick<KeyValueStore, 'get' | 'commit' | 'iterate'>;
   log: Pick<AccountLog, 'append'>;
   ids: Pick<EntityIdGenerator, 'nodeNumber'>;
   random: Random;
@@ -91,7 +91,7 @@ export class LandingRequests implements LifecycleService {
   ) {}
 
   async start(): Promise<void> {
-    for await (const [uuid, value] of this.deps.store.iterate(NODE_NAMESPACE.landings)) {
+    for await (const [uuid, value] of this.deps.store.iterate(NODE_DATABASE_NAMESPACES.landings)) {
       const found = readRow(value);
       if (found)
         this.track(uuid, { bytes: sizeOf(value.byteLength), endsAt: found.endsAt, claimedBy: found.claimedBy });
@@ -108,9 +108,10 @@ export class LandingRequests implements LifecycleService {
   ): Promise<string> {
     const { store, clock, random, ids } = this.deps;
     const bytes = Buffer.byteLength(JSON.stringify(content));
-    if (bytes > LANDING_BYTES_MAX) throw landingErrors('too-large', { bytes, bytesMax: LANDING_BYTES_MAX });
+    if (bytes > LANDING_REQUEST_BYTES_MAX)
+      throw landingErrors('too-large', { bytes, bytesMax: LANDING_REQUEST_BYTES_MAX });
     const old = this.removeExpired();
-    const endsAt = clock.now() + LANDING_LIFETIME_MS;
+    const endsAt = clock.now() + LANDING_REQUEST_LIFETIME_MS;
     const value = JSON.stringify({
       content,
       isPublic,
@@ -123,7 +124,7 @@ export class LandingRequests implements LifecycleService {
     const uuid = generateLandingUuid(ids.nodeNumber, random);
     this.track(uuid, kept);
     try {
-      await store.commit([...old, { ns: NODE_NAMESPACE.landings, key: uuid, value }]);
+      await store.commit([...old, { ns: NODE_DATABASE_NAMESPACES.landings, key: uuid, value }]);
     } catch (error) {
       this.forget(uuid);
       throw error;
@@ -134,7 +135,7 @@ export class LandingRequests implements LifecycleService {
   /** Deletes the requests that an erased account had claimed. */
   async erase(account: string): Promise<void> {
     const claimed = [...this.tracked].filter(([, { claimedBy }]) => claimedBy === account).map(([uuid]) => uuid);
-    await this.deps.store.commit(claimed.map((key) => ({ ns: NODE_NAMESPACE.landings, key, delete: true })));
+    await this.deps.store.commit(claimed.map((key) => ({ ns: NODE_DATABASE_NAMESPACES.landings, key, delete: true })));
     for (const uuid of claimed) this.forget(uuid);
   }
 
@@ -190,7 +191,7 @@ export class LandingRequests implements LifecycleService {
     const { store, clock } = this.deps;
     const kept = this.tracked.get(uuid);
     if (kept === undefined || kept.endsAt <= clock.now()) return undefined;
-    const value = await store.get(NODE_NAMESPACE.landings, uuid);
+    const value = await store.get(NODE_DATABASE_NAMESPACES.landings, uuid);
     const found = value && readRow(value);
     if (!found || found.content.runs !== runs) return undefined;
     const isOthers = kept.claimedBy !== null && kept.claimedBy !== account;
@@ -228,14 +229,14 @@ export class LandingRequests implements LifecycleService {
   }
 
   private async renew(uuid: string, kept: IndexEntry, found: Row): Promise<void> {
-    const endsAt = this.deps.clock.now() + LANDING_LIFETIME_MS;
+    const endsAt = this.deps.clock.now() + LANDING_REQUEST_LIFETIME_MS;
     if (endsAt - kept.endsAt < RENEW_MS) return;
     kept.endsAt = endsAt;
     await this.put(uuid, { ...found, endsAt });
   }
 
   private put(uuid: string, value: Row): Promise<void> {
-    return this.deps.store.commit([{ ns: NODE_NAMESPACE.landings, key: uuid, value: JSON.stringify(value) }]);
+    return this.deps.store.commit([{ ns: NODE_DATABASE_NAMESPACES.landings, key: uuid, value: JSON.stringify(value) }]);
   }
 
   private requireCapacity({ bytes, from }: { bytes: number; from: string }): void {
@@ -247,13 +248,13 @@ export class LandingRequests implements LifecycleService {
     if (this.bytes + bytes > roomBytes || same > roomBytes * ADDRESS_SHARE) throw landingErrors('too-many');
   }
 
-  private removeExpired(): StoreOp[] {
+  private removeExpired(): KeyValueWriteOp[] {
     const now = this.deps.clock.now();
     if (now - this.sweptAt < SWEEP_MS) return [];
     this.sweptAt = now;
     const expired = [...this.tracked].filter(([, { endsAt }]) => endsAt <= now).map(([uuid]) => uuid);
     for (const uuid of expired) this.forget(uuid);
-    return expired.map((key) => ({ ns: NODE_NAMESPACE.landings, key, delete: true }));
+    return expired.map((key) => ({ ns: NODE_DATABASE_NAMESPACES.landings, key, delete: true }));
   }
 
   private track(uuid: string, kept: IndexEntry): void {

@@ -20,7 +20,7 @@ export interface DatasetCopySource {
   mayRead?: ReadPermissionCheck | undefined;
 }
 
-export const LIBRARY_COPIES_MAX = 10_000;
+export const LIBRARY_DATASETS_PER_COPY_MAX = 10_000;
 
 /**
  * Atomically copies datasets into a history or library folder.
@@ -33,8 +33,8 @@ export async function appendDatasetCopies(
   sources: readonly DatasetCopySource[],
   fields: JsonObject,
 ): Promise<DatasetRecord[]> {
-  if (sources.length > LIBRARY_COPIES_MAX)
-    throw libraryErrors('too-many', { what: 'datasets per request', max: LIBRARY_COPIES_MAX });
+  if (sources.length > LIBRARY_DATASETS_PER_COPY_MAX)
+    throw libraryErrors('too-many', { what: 'datasets per request', max: LIBRARY_DATASETS_PER_COPY_MAX });
   const ids = sources.map(() => deps.ids.next());
   const { view } = await log.append(account, (now) => {
     const first = now.nextHid(history);

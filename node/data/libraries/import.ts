@@ -3,7 +3,7 @@
  * allocating ids.
  */
 import { createDraftEntry } from '../../../protocol/account/entries.js';
-import type { DraftEntry } from '../../../protocol/account/entry.js';
+import type { DraftLogEntry } from '../../../protocol/account/entry.js';
 import type { ModelStoreLibraryFolder } from '../model-store/attributes.js';
 import {
   buildDatasetImportDrafts,
@@ -19,11 +19,11 @@ const TEXT_CHARS_MAX = 16_384;
 export function buildLibraryImportDrafts(
   { libraries, datasets, files }: ParsedModelStore,
   { now, nextId, discarded }: Pick<ModelStoreImportTarget, 'now' | 'nextId' | 'discarded'>,
-): { drafts: DraftEntry[]; libraries: string[] } {
+): { drafts: DraftLogEntry[]; libraries: string[] } {
   if (libraries.length === 0) throw createBadArchiveError('it contains no library');
   const known = new Map(datasets.filter(isLibraryDatasetModel).map((one) => [String(one.encoded_id), one]));
   const held = { files, folders: groupExtraFilesByFolder(files) };
-  const drafts: DraftEntry[] = [];
+  const drafts: DraftLogEntry[] = [];
   const fill = (folder: string, library: string, { folders, datasets: inside }: ModelStoreLibraryFolder) => {
     let hid = 0;
     for (const { name, ldda } of inside ?? []) {

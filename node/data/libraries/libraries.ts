@@ -1,11 +1,11 @@
 /**
  * This folder implements data libraries, which administrators create and every user can read unless access is
  * restricted. Several account logs can hold parts of one library. This file is the library service: it reads them as
- * one view, and changes them through `LibraryWriter`. See docs/design/decisions/023-libraries.md.
+ * one view, and changes them through `DataLibraryLogWriter`. See docs/design/decisions/023-libraries.md.
  */
 
 import type { LogEntryPayload } from '../../../protocol/account/entries.js';
-import type { DraftEntry, JsonObject } from '../../../protocol/account/entry.js';
+import type { DraftLogEntry, JsonObject } from '../../../protocol/account/entry.js';
 import type {
   AccountView,
   DatasetRecord,
@@ -22,38 +22,38 @@ import {
   hasRole,
   mayAccessLibrary,
   mayReadDataset,
-  type NodeAccessPolicy,
+  type UserDataAccessSettings,
 } from '../sharing/access.js';
-import { auditRead, OwnerLookup, type RemoteAccounts } from '../sharing/owners.js';
-import { appendDatasetCopies, type DatasetCopySource, LIBRARY_COPIES_MAX } from './dataset-copies.js';
+import { auditRead, type RemoteAccountItemAccess, SharedItemOwnerLookup } from '../sharing/owners.js';
+import { appendDatasetCopies, type DatasetCopySource, LIBRARY_DATASETS_PER_COPY_MAX } from './dataset-copies.js';
 import { libraryErrors } from './errors.js';
 import { buildLibraryImportDrafts } from './import.js';
-import type { LibraryNodeServices } from './library-finder.js';
-import { buildLibraryLinkDrafts, LibraryWriter } from './library-writer.js';
+import type { MultiAccountLibraryServices } from './library-finder.js';
+import { buildLibraryContributorLinkDrafts, DataLibraryLogWriter } from './library-writer.js';
 
-export interface LibrariesDeps {
+export interface DataLibraryServiceDeps {
   log: Pick<AccountLog, 'append' | 'view' | 'accounts' | 'ownerOf' | 'listedFor'>;
   ids: { next(): string };
   clock: Pick<Clock, 'now'>;
-  community: NodeAccessPolicy;
+  community: UserDataAccessSettings;
   /** Gives access to items of users on other home nodes. Undefined on a standalone node. */
-  otherHomes?: () => RemoteAccounts;
-  libraryHost?: LibraryNodeServices | undefined;
+  otherHomes?: () => RemoteAccountItemAccess;
+  libraryHost?: MultiAccountLibraryServices | undefined;
 }
 
 /** A library with a view of all its records. The view's account is the library's curator (its owner). */
-export interface LibraryWithView {
+export interface LibraryWithAccountView {
   view: AccountView;
   library: LibraryRecord;
 }
 
-export interface LibraryFolderWithView extends LibraryWithView {
+export interface LibraryFolderWithAccountView extends LibraryWithAccountView {
   folder: LibraryFolderRecord;
   /** The user who may add to the folder. Set by `target`. */
   adder?: string | undefined;
 }
 
-export interface LibraryDataset extends LibraryFolderWithView {
+export interface LibraryDataset extends LibraryFolderWithAccountView {
   dataset: DatasetRecord;
 }
 
@@ -68,18 +68,18 @@ export type LibraryFolderChange = Omit<LogEntryPayload<'library_folder.updated'>
 const FOLDERS_MAX = 50_000;
 const DEPTH_MAX = 50;
 
-export class Libraries {
-  readonly writer: LibraryWriter;
-  private readonly owners: OwnerLookup;
+export class DataLibraryService {
+  readonly writer: DataLibraryLogWriter;
+  private readonly owners: SharedItemOwnerLookup;
 
-  constructor(private readonly deps: LibrariesDeps) {
-    this.owners = new OwnerLookup(deps);
-    this.writer = new LibraryWriter(deps);
+  constructor(private readonly deps: DataLibraryServiceDeps) {
+    this.owners = new SharedItemOwnerLookup(deps);
+    this.writer = new DataLibraryLogWriter(deps);
   }
 
   /** Lists the libraries that the reader may access. Deleted ones are only included for users who may undelete them. */
-  async list(reader: AccessRequester, deleted: boolean | undefined): Promise<LibraryWithView[]> {
-    const found: LibraryWithView[] = [];
+  async list(reader: AccessRequester, deleted: boolean | undefined): Promise<LibraryWithAccountView[]> {
+    const found: LibraryWithAccountView[] = [];
     for (const view of await this.owners.libraries()) {
       const library = view.get('library', view.library);
       if (library === undefined || !mayAccessLibrary(reader, view, library, this.deps.community)) continue;
@@ -92,7 +92,7 @@ export class Libraries {
    * Returns a library that the reader may access.
    * @throws `libraries/not-found`
    */
-  async get(reader: AccessRequester, id: string): Promise<LibraryWithView> {
+  async get(reader: AccessRequester, id: string): Promise<LibraryWithAccountView> {
     const view = await this.owners.viewWith(id);
     const library = view?.get('library', id);
     if (view === undefined || library === undefined || !mayAccessLibrary(reader, view, library, this.deps.community)) {
@@ -105,7 +105,7 @@ export class Libraries {
    * Returns a library folder that the reader may access.
    * @throws `libraries/not-found`
    */
-  async folder(reader: AccessRequester, id: string): Promise<LibraryFolderWithView> {
+  async folder(reader: AccessRequester, id: string): Promise<LibraryFolderWithAccountView> {
     const view = await this.owners.viewWith(id);
     const found = view && findLibraryFolder(view, id);
     if (found === undefined || !mayAccessLibrary(reader, found.view, found.library, this.deps.community)) {
@@ -118,7 +118,7 @@ export class Libraries {
    * Returns a library folder, checking that the reader may add items to it.
    * @throws `libraries/not-found`, `libraries/not-allowed`, `libraries/deleted`
    */
-  async target(reader: AccessRequester, id: string): Promise<LibraryFolderWithView> {
+  async target(reader: AccessRequester, id: string): Promise<LibraryFolderWithAccountView> {
     const found = await this.folder(reader, id);
     this.require(reader, found.view, found.folder, 'add', 'add items to this folder');
     rejectDeleted(found);
@@ -180,13 +180,13 @@ export class Libraries {
    * Creates a library. The caller must have checked that the user is an administrator.
    * @throws `libraries/no-name`
    */
-  async create(account: string, given: { name: string } & LibraryChange): Promise<LibraryWithView> {
+  async create(account: string, given: { name: string } & LibraryChange): Promise<LibraryWithAccountView> {
     const [id, root] = [this.deps.ids.next(), this.deps.ids.next()];
     const name = requireName('library', given.name);
     const createdAt = this.deps.clock.now();
     const ofRoot: JsonObject = { id: root, library: id, name, createdAt };
     const { view } = await this.deps.log.append(account, (now) => [
-      ...buildLibraryLinkDrafts({ library: id, account }, now),
+      ...buildLibraryContributorLinkDrafts({ library: id, account }, now),
       { type: 'library.created', payload: { ...definedFields(given), id, root, name, createdAt } },
       { type: 'library_folder.created', payload: ofRoot },
     ]);
@@ -201,7 +201,7 @@ export class Libraries {
     account: string,
     store: ParsedModelStore,
     discarded: DiscardedDataPolicy | undefined,
-  ): Promise<LibraryWithView[]> {
+  ): Promise<LibraryWithAccountView[]> {
     const { ids, clock, log } = this.deps;
     const { drafts, libraries } = buildLibraryImportDrafts(store, {
       now: clock.now(),
@@ -213,7 +213,10 @@ export class Libraries {
       if ([...now.list('libraryFolder')].length + folders > FOLDERS_MAX) {
         throw libraryErrors('too-many', { what: 'folders', max: FOLDERS_MAX });
       }
-      return [...libraries.flatMap((library) => buildLibraryLinkDrafts({ library, account }, now)), ...drafts];
+      return [
+        ...libraries.flatMap((library) => buildLibraryContributorLinkDrafts({ library, account }, now)),
+        ...drafts,
+      ];
     });
     return libraries.flatMap((id) => {
       const library = view.get('library', id);
@@ -227,9 +230,9 @@ export class Libraries {
    */
   async update(
     reader: AccessRequester,
-    { view: owner, library }: LibraryWithView,
+    { view: owner, library }: LibraryWithAccountView,
     change: LibraryChange,
-  ): Promise<LibraryWithView> {
+  ): Promise<LibraryWithAccountView> {
     this.require(reader, owner, {}, 'modify', 'change this library');
     return this.write(reader, owner, library.id, change);
   }
@@ -240,9 +243,9 @@ export class Libraries {
    */
   async setPermissions(
     reader: AccessRequester,
-    { view: owner, library }: LibraryWithView,
+    { view: owner, library }: LibraryWithAccountView,
     change: LibraryPermissionRoles & { access?: string[] },
-  ): Promise<LibraryWithView> {
+  ): Promise<LibraryWithAccountView> {
     this.require(reader, owner, library, 'manage', 'change the permissions of this library');
     return this.write(reader, owner, library.id, change);
   }
@@ -255,7 +258,7 @@ export class Libraries {
     reader: AccessRequester,
     parent: string,
     given: { name: string; description?: string | undefined },
-  ): Promise<LibraryFolderWithView> {
+  ): Promise<LibraryFolderWithAccountView> {
     const { view: owner, adder } = await this.target(reader, parent);
     const id = this.deps.ids.next();
     const { view } = await this.writer.adding(owner, adder).append(owner.account, (now) => {
@@ -263,7 +266,7 @@ export class Libraries {
       if (location === undefined) throw libraryErrors('not-found', { what: 'folder', id: parent });
       return [this.folderDraft(now, id, location, given)];
     });
-    return findLibraryFolder(view, id) as LibraryFolderWithView;
+    return findLibraryFolder(view, id) as LibraryFolderWithAccountView;
   }
 
   /**
@@ -271,7 +274,7 @@ export class Libraries {
    * @throws `libraries/no-name`, `libraries/too-deep`, `libraries/too-many`
    */
   async foldersAt(
-    { view: owner, folder, adder }: LibraryFolderWithView,
+    { view: owner, folder, adder }: LibraryFolderWithAccountView,
     paths: readonly (readonly string[])[],
   ): Promise<string[]> {
     if (paths.every((path) => path.length === 0)) return paths.map(() => folder.id);
@@ -284,7 +287,7 @@ export class Libraries {
       for (const [parent, inner] of groupFoldersByParent(now)) {
         for (const { id, name, deleted } of inner) if (!deleted) known.set(`${parent}/${name}`, id);
       }
-      const drafts: DraftEntry[] = [];
+      const drafts: DraftLogEntry[] = [];
       ids = paths.map((path) => {
         if (depth + path.length > DEPTH_MAX) throw libraryErrors('too-deep', { max: DEPTH_MAX });
         return path.reduce((parent, given) => {
@@ -308,9 +311,9 @@ export class Libraries {
    */
   async updateFolder(
     reader: AccessRequester,
-    { view: owner, folder }: LibraryFolderWithView,
+    { view: owner, folder }: LibraryFolderWithAccountView,
     change: LibraryFolderChange,
-  ): Promise<LibraryFolderWithView> {
+  ): Promise<LibraryFolderWithAccountView> {
     const isOfRights = change.add ?? change.modify ?? change.manage ?? change.deleted;
     this.require(reader, owner, folder, isOfRights === undefined ? 'modify' : 'manage', 'change this folder');
     if (change.deleted !== undefined && folder.parent === undefined) throw libraryErrors('is-root');
@@ -323,7 +326,7 @@ export class Libraries {
       if (Object.keys(fields).length === 0) return [];
       return [{ type: 'library_folder.updated', payload: { ...fields, id: folder.id } }];
     });
-    return findLibraryFolder(view, folder.id) as LibraryFolderWithView;
+    return findLibraryFolder(view, folder.id) as LibraryFolderWithAccountView;
   }
 
   /**
@@ -331,7 +334,7 @@ export class Libraries {
    * @throws `libraries/not-ready`, `libraries/too-many`, `log/not-home`
    */
   addCopies(
-    { view: owner, folder, adder }: LibraryFolderWithView,
+    { view: owner, folder, adder }: LibraryFolderWithAccountView,
     sources: readonly DatasetCopySource[],
     message: string,
   ): Promise<DatasetRecord[]> {
@@ -353,12 +356,12 @@ export class Libraries {
   /** Returns the readable datasets in a folder and its subfolders, each with its path of folder names. */
   readableIn(
     reader: AccessRequester,
-    { view, folder }: LibraryFolderWithView,
+    { view, folder }: LibraryFolderWithAccountView,
   ): { dataset: DatasetRecord; folders: string[] }[] {
     const children = groupFoldersByParent(view);
     const found: { dataset: DatasetRecord; folders: string[] }[] = [];
     const walk = ({ id, name, deleted }: LibraryFolderRecord, above: string[]) => {
-      if (deleted || found.length > LIBRARY_COPIES_MAX) return;
+      if (deleted || found.length > LIBRARY_DATASETS_PER_COPY_MAX) return;
       const folders = [...above, name];
       for (const dataset of view.items(id).datasets) {
         if (!dataset.deleted && this.mayRead(reader, view, dataset)) found.push({ dataset, folders });
@@ -373,7 +376,7 @@ export class Libraries {
   /** Copies all readable datasets in a folder and its subfolders into one of the reader's histories. */
   async copyOut(
     reader: AccessRequester & { account: string },
-    owned: LibraryFolderWithView,
+    owned: LibraryFolderWithAccountView,
     history: string,
   ): Promise<DatasetRecord[]> {
     const found = this.readableIn(reader, owned).map(({ dataset }) => dataset);
@@ -386,7 +389,7 @@ export class Libraries {
    */
   copyDatasets(
     reader: { account: string } & Partial<AccessRequester>,
-    { view, library }: LibraryWithView,
+    { view, library }: LibraryWithAccountView,
     datasets: readonly DatasetRecord[],
     history: string,
   ): Promise<DatasetRecord[]> {
@@ -414,7 +417,7 @@ export class Libraries {
     owner: AccountView,
     id: string,
     change: LibraryChange,
-  ): Promise<LibraryWithView> {
+  ): Promise<LibraryWithAccountView> {
     const name = change.name === undefined ? {} : { name: requireName('library', change.name) };
     const fields = definedFields({ ...change, ...name });
     const { add, modify, manage } = change;
@@ -425,7 +428,7 @@ export class Libraries {
       if (record.deleted && change.deleted === undefined) {
         throw libraryErrors('deleted', { what: 'library', name: record.name });
       }
-      const drafts: DraftEntry[] = [];
+      const drafts: DraftLogEntry[] = [];
       if (Object.keys(fields).length > 0) drafts.push({ type: 'library.updated', payload: { ...fields, id } });
       if (Object.keys(ofRoot).length > 0) {
         drafts.push({ type: 'library_folder.updated', payload: { ...ofRoot, id: record.root } });
@@ -438,10 +441,10 @@ export class Libraries {
   private folderDraft(
     now: AccountView,
     id: string,
-    { view, library, folder }: LibraryFolderWithView,
+    { view, library, folder }: LibraryFolderWithAccountView,
     given: { name: string; description?: string | undefined },
     parent = folder.id,
-  ): DraftEntry {
+  ): DraftLogEntry {
     if (getLibraryFolderPath(view, folder).length >= DEPTH_MAX) throw libraryErrors('too-deep', { max: DEPTH_MAX });
     if ([...now.list('libraryFolder')].length >= FOLDERS_MAX) {
       throw libraryErrors('too-many', { what: 'folders', max: FOLDERS_MAX });
@@ -457,7 +460,7 @@ export class Libraries {
 }
 
 /** Returns a folder with its library. Undefined if the folder is unknown or its library has not reached this node. */
-export function findLibraryFolder(view: AccountView, id: string): LibraryFolderWithView | undefined {
+export function findLibraryFolder(view: AccountView, id: string): LibraryFolderWithAccountView | undefined {
   const folder = view.get('libraryFolder', id);
   const library = folder && view.get('library', folder.library);
   return folder && library && { view, library, folder };
@@ -487,7 +490,7 @@ export function groupFoldersByParent(view: AccountView): Map<string, LibraryFold
   return found;
 }
 
-function rejectDeleted({ view, library, folder }: LibraryFolderWithView): void {
+function rejectDeleted({ view, library, folder }: LibraryFolderWithAccountView): void {
   if (library.deleted) throw libraryErrors('deleted', { what: 'library', name: library.name });
   const deleted = getLibraryFolderPath(view, folder).find((one) => one.deleted);
   if (deleted) throw libraryErrors('deleted', { what: 'folder', name: deleted.name });

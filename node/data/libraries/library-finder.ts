@@ -1,5 +1,5 @@
 /** Finds the logs that hold a library, updates their copies at this node, and joins them into one view. */
-import { PUBLISHED_INDEX_KEY } from '../../../protocol/account/kind.js';
+import { PUBLISHED_RECORDS_INDEX_KEY } from '../../../protocol/account/kind.js';
 import { deriveLibraryLinkId } from '../../../protocol/account/kinds/library-parts.js';
 import type { AccountView } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
@@ -8,7 +8,7 @@ import { createLibraryView, type LibraryView } from './library-view.js';
 /**
  * Node services needed for libraries that span several logs. Without them, a library is entirely in its owner's log.
  */
-export interface LibraryNodeServices {
+export interface MultiAccountLibraryServices {
   /** Returns the id of the log of this node's institution. */
   ownInstitution(): string;
   institutionOf(account: string): string | undefined;
@@ -24,15 +24,15 @@ export interface LibraryNodeServices {
   refresh(logs: readonly string[], maxAgeMs?: number): Promise<void>;
 }
 
-export interface LibraryFinderDeps {
+export interface DataLibraryFinderDeps {
   log: Pick<AccountLog, 'view'> & Partial<Pick<AccountLog, 'listedFor'>>;
-  libraryHost?: LibraryNodeServices | undefined;
+  libraryHost?: MultiAccountLibraryServices | undefined;
 }
 
 const LISTED_MAX = 10_000;
 
-export class LibraryFinder {
-  constructor(private readonly deps: LibraryFinderDeps) {}
+export class DataLibraryFinder {
+  constructor(private readonly deps: DataLibraryFinderDeps) {}
 
   /**
    * Updates a library's logs and returns their joined view. `holder` is a log with the library's record or a link to
@@ -54,7 +54,7 @@ export class LibraryFinder {
 
   private async listed(): Promise<{ id: string; account: string }[]> {
     const listed = [];
-    for await (const one of this.deps.log.listedFor?.(PUBLISHED_INDEX_KEY, 'library') ?? []) {
+    for await (const one of this.deps.log.listedFor?.(PUBLISHED_RECORDS_INDEX_KEY, 'library') ?? []) {
       if (listed.push(one) >= LISTED_MAX) break;
     }
     return listed;

@@ -4,7 +4,7 @@
  * because content is only deleted when no log references it.
  */
 import { createDraftEntry } from '../../../protocol/account/entries.js';
-import type { AccountLogEntry, DraftEntry } from '../../../protocol/account/entry.js';
+import type { AccountLogEntry, DraftLogEntry } from '../../../protocol/account/entry.js';
 import { deriveLibraryLinkId } from '../../../protocol/account/kinds/library-parts.js';
 import { type AccountView, getDatasetContent } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
@@ -13,7 +13,7 @@ import { describeError } from '../../../protocol/runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
-import { LibraryFinder, type LibraryNodeServices } from './library-finder.js';
+import { DataLibraryFinder, type MultiAccountLibraryServices } from './library-finder.js';
 import type { LibraryView } from './library-view.js';
 import {
   appendInBatches,
@@ -26,7 +26,7 @@ import {
 
 export interface InstitutionLibraryMirrorDeps {
   log: Pick<AccountLog, 'append' | 'view' | 'listedFor' | 'onApplied'>;
-  libraryHost: LibraryNodeServices;
+  libraryHost: MultiAccountLibraryServices;
   isStandalone(): boolean;
   /** Whether mirroring is paused because the node is draining. */
   isPaused(): boolean;
@@ -67,7 +67,7 @@ export class InstitutionLibraryMirror implements LifecycleService {
 
   private async run(signal: AbortSignal): Promise<void> {
     const { libraryHost: host, clock, logger } = this.deps;
-    const finder = new LibraryFinder(this.deps);
+    const finder = new DataLibraryFinder(this.deps);
     const report = (error: unknown) => {
       if (!signal.aborted) logger.warn({ reason: describeError(error) }, 'failed to copy a library; will retry');
       return undefined;
@@ -103,7 +103,7 @@ export class InstitutionLibraryMirror implements LifecycleService {
     }
   }
 
-  private *purges(view: LibraryView, part: AccountView): Iterable<DraftEntry[]> {
+  private *purges(view: LibraryView, part: AccountView): Iterable<DraftLogEntry[]> {
     for (const id of iterateLibraryRecordIds(view)) {
       const dataset = view.get('dataset', id);
       this.watched.add(id).add(dataset?.job ?? id);
@@ -113,7 +113,7 @@ export class InstitutionLibraryMirror implements LifecycleService {
     }
   }
 
-  private *copies(view: LibraryView, copy: AccountView): Iterable<DraftEntry[]> {
+  private *copies(view: LibraryView, copy: AccountView): Iterable<DraftLogEntry[]> {
     const { library, account: curator } = view;
     const link = deriveLibraryLinkId(library, copy.account);
     if (curator !== copy.account && copy.get('libraryLink', link)?.curator !== curator) {

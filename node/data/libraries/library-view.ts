@@ -9,7 +9,7 @@ import {
   type EditableLibraryField,
   type LibraryFieldEdit,
 } from '../../../protocol/account/kinds/library-parts.js';
-import type { AccountView, RecordKind, RecordsByKind } from '../../../protocol/account/records.js';
+import type { AccountRecordKind, AccountRecordsByKind, AccountView } from '../../../protocol/account/records.js';
 import { isInstitutionLog } from '../../../protocol/trust/institution.js';
 
 export class LibraryView implements AccountView {
@@ -53,7 +53,7 @@ export class LibraryView implements AccountView {
     return kinds.some((kind) => this.parts.some((part) => this.isInLibrary(part, kind, id)));
   }
 
-  holderOf(kind: RecordKind, id: string): AccountView | undefined {
+  holderOf(kind: AccountRecordKind, id: string): AccountView | undefined {
     if (this.curator.get(kind, id)) return this.curator;
     return this.others.find((part) => this.isInLibrary(part, kind, id));
   }
@@ -74,7 +74,7 @@ export class LibraryView implements AccountView {
     return edits;
   }
 
-  get<K extends RecordKind>(kind: K, id: string): RecordsByKind[K] | undefined {
+  get<K extends AccountRecordKind>(kind: K, id: string): AccountRecordsByKind[K] | undefined {
     const holder = this.holderOf(kind, id);
     const record = holder?.get(kind, id);
     if (holder === undefined || record === undefined) return undefined;
@@ -89,7 +89,7 @@ export class LibraryView implements AccountView {
     };
   }
 
-  list<K extends RecordKind>(kind: K): Iterable<RecordsByKind[K]> {
+  list<K extends AccountRecordKind>(kind: K): Iterable<AccountRecordsByKind[K]> {
     if (kind !== 'library' && kind !== 'libraryFolder') return this.curator.list(kind);
     return this.records(kind, this.union((part) => Array.from(part.list(kind), ({ id }) => id)).sort());
   }
@@ -129,7 +129,7 @@ export class LibraryView implements AccountView {
     return this.curator.historiesWithCollisions();
   }
 
-  private isInLibrary(part: AccountView, kind: RecordKind, id: string): boolean {
+  private isInLibrary(part: AccountView, kind: AccountRecordKind, id: string): boolean {
     if (kind === 'library') return id === this.library && part.get(kind, id) !== undefined;
     if (kind === 'libraryFolder') return part.get(kind, id)?.library === this.library;
     if (kind !== 'dataset' && kind !== 'collection' && kind !== 'job') return false;
@@ -141,7 +141,7 @@ export class LibraryView implements AccountView {
     return [...new Set(this.parts.flatMap(idsOf))];
   }
 
-  private records<K extends RecordKind>(kind: K, ids: string[]): RecordsByKind[K][] {
+  private records<K extends AccountRecordKind>(kind: K, ids: string[]): AccountRecordsByKind[K][] {
     return ids.map((id) => this.get(kind, id)).filter((record) => record !== undefined);
   }
 }

@@ -4,32 +4,32 @@
  * user's.
  */
 import { createDraftEntry } from '../../../protocol/account/entries.js';
-import type { DraftEntry, JsonObject } from '../../../protocol/account/entry.js';
+import type { DraftLogEntry, JsonObject } from '../../../protocol/account/entry.js';
 import { deriveLibraryLinkId } from '../../../protocol/account/kinds/library-parts.js';
-import type { AccountView, RecordKind } from '../../../protocol/account/records.js';
+import type { AccountRecordKind, AccountView } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { isInstitutionLog } from '../../../protocol/trust/institution.js';
 import { libraryErrors } from './errors.js';
-import { LibraryFinder, type LibraryFinderDeps } from './library-finder.js';
+import { DataLibraryFinder, type DataLibraryFinderDeps } from './library-finder.js';
 import { LibraryView } from './library-view.js';
 
 export type LibraryLog = Pick<AccountLog, 'append' | 'view'>;
 
-export interface LibraryWriterDeps extends LibraryFinderDeps {
-  log: LibraryLog & LibraryFinderDeps['log'];
+export interface DataLibraryLogWriterDeps extends DataLibraryFinderDeps {
+  log: LibraryLog & DataLibraryFinderDeps['log'];
   clock?: Pick<Clock, 'now'>;
 }
 
-const EDITED_KINDS: Record<string, RecordKind | undefined> = {
+const EDITED_KINDS: Record<string, AccountRecordKind | undefined> = {
   'library.updated': 'library',
   'library_folder.updated': 'libraryFolder',
   'dataset.updated': 'dataset',
   'dataset.purged': 'dataset',
 };
 
-export class LibraryWriter {
-  constructor(private readonly deps: LibraryWriterDeps) {}
+export class DataLibraryLogWriter {
+  constructor(private readonly deps: DataLibraryLogWriterDeps) {}
 
   /**
    * Returns the id of the log that receives a user's changes to the library.
@@ -56,7 +56,7 @@ export class LibraryWriter {
     if (!(view instanceof LibraryView)) return view;
     const chosen = this.logFor(view, user);
     const account = isInstitutionLog(chosen) ? user : chosen;
-    return (await this.deps.log.append(account, (now) => buildLibraryLinkDrafts(view, now))).view;
+    return (await this.deps.log.append(account, (now) => buildLibraryContributorLinkDrafts(view, now))).view;
   }
 
   /** Returns a substitute account log through which any service can add to the library as if it were one account. */
@@ -75,7 +75,7 @@ export class LibraryWriter {
     return {
       view: async () => view,
       append: async (account, build) => {
-        const fresh = await new LibraryFinder(this.deps).open(view.library, view.account, 0);
+        const fresh = await new DataLibraryFinder(this.deps).open(view.library, view.account, 0);
         for (const part of fresh?.parts ?? []) view.include(part);
         return log.append(account, build);
       },
@@ -100,7 +100,7 @@ export class LibraryWriter {
         if (!isStillChosen) return [];
         const built = build(view);
         const { drafts, also } = Array.isArray(built) ? { drafts: built, also: [] } : built;
-        const link = drafts.length > 0 ? buildLibraryLinkDrafts(view, now) : [];
+        const link = drafts.length > 0 ? buildLibraryContributorLinkDrafts(view, now) : [];
         return { drafts: [...link, ...drafts.map((draft) => this.toEditIfNeeded(view, account, draft))], also };
       });
       if (isStillChosen) return { entries, view };
@@ -110,7 +110,7 @@ export class LibraryWriter {
   /**
    * Converts a record update to a `library.edited` entry, unless writing the update to this log has the same effect.
    */
-  private toEditIfNeeded(view: LibraryView, account: string, draft: DraftEntry): DraftEntry {
+  private toEditIfNeeded(view: LibraryView, account: string, draft: DraftLogEntry): DraftLogEntry {
     const kind = EDITED_KINDS[draft.type];
     const id = String(draft.payload.id);
     const holder = kind && view.holderOf(kind, id);
@@ -141,7 +141,10 @@ function isDisabled(view: AccountView): boolean {
  * Builds the `library.linked` entry through which readers find a log's contributions. Empty if it is unnecessary or
  * exists.
  */
-export function buildLibraryLinkDrafts(view: Pick<LibraryView, 'library' | 'account'>, log: AccountView): DraftEntry[] {
+export function buildLibraryContributorLinkDrafts(
+  view: Pick<LibraryView, 'library' | 'account'>,
+  log: AccountView,
+): DraftLogEntry[] {
   const id = deriveLibraryLinkId(view.library, log.account);
   const curator = isInstitutionLog(view.account) ? undefined : view.account;
   if (log.account === curator || log.get('libraryLink', id)?.contributes) return [];

@@ -4,8 +4,8 @@
 import { createDraftEntry } from '../../../protocol/account/entries.js';
 import { deriveLibraryLinkId } from '../../../protocol/account/kinds/library-parts.js';
 import { libraryErrors } from './errors.js';
-import { getLibraryIdsInLog, LibraryFinder } from './library-finder.js';
-import { buildLibraryLinkDrafts, type LibraryWriterDeps } from './library-writer.js';
+import { DataLibraryFinder, getLibraryIdsInLog } from './library-finder.js';
+import { buildLibraryContributorLinkDrafts, type DataLibraryLogWriterDeps } from './library-writer.js';
 import {
   appendInBatches,
   generateLibraryTransfer,
@@ -18,7 +18,7 @@ import {
  * @throws `libraries/not-ready` while an upload runs; `libraries/not-found` if a library's other logs cannot be fetched
  */
 export async function moveLibrariesBeforeErasure(
-  deps: LibraryWriterDeps,
+  deps: DataLibraryLogWriterDeps,
   account: string,
   heir: string | undefined,
 ): Promise<void> {
@@ -27,7 +27,7 @@ export async function moveLibrariesBeforeErasure(
   for (const library of getLibraryIdsInLog(from)) {
     const isCurated = from.get('library', library) !== undefined;
     const target = isCurated ? heir : libraryHost?.ownInstitution();
-    const view = await new LibraryFinder(deps).open(library, account, 0);
+    const view = await new DataLibraryFinder(deps).open(library, account, 0);
     if (view === undefined || target === undefined) throw libraryErrors('not-found', { what: 'library', id: library });
     const to = await log.view(target);
     const includes: LibraryTransferFilter = (kind, id) => {
@@ -37,7 +37,7 @@ export async function moveLibrariesBeforeErasure(
     };
     const link = isCurated
       ? [createDraftEntry('library.linked', { id: deriveLibraryLinkId(library, target), library })]
-      : buildLibraryLinkDrafts(view, to);
+      : buildLibraryContributorLinkDrafts(view, to);
     // All entries are built first, so that an unfinished upload stops the transfer before it has begun.
     const records = [
       ...generateLibraryTransfer(view, isCurated ? target : view.account, {

@@ -1,7 +1,7 @@
 /** The entries that copy libraries into another log. Ids stay the same, so that links and scripts keep working. */
 import { createDraftEntry } from '../../../protocol/account/entries.js';
-import type { DraftEntry, JsonObject } from '../../../protocol/account/entry.js';
-import { type AccountView, getHistoryItemNumber, type RecordKind } from '../../../protocol/account/records.js';
+import type { DraftLogEntry, JsonObject } from '../../../protocol/account/entry.js';
+import { type AccountRecordKind, type AccountView, getHistoryItemNumber } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import { decodeJsonMessage, encodeJsonMessage } from '../../../protocol/wire/rpc.js';
@@ -16,7 +16,7 @@ type Permissions = { [P in (typeof PERMISSIONS)[number]]?: string[] | undefined 
 
 const ENTRIES_PER_APPEND = 200;
 
-export type LibraryTransferFilter = (kind: RecordKind, id: string) => boolean;
+export type LibraryTransferFilter = (kind: AccountRecordKind, id: string) => boolean;
 
 interface TransferOptions {
   /** Id of the log that receives the entries. Defaults to that of the new library owner, `to`. */
@@ -33,7 +33,7 @@ export function* generateLibraryTransfer(
   from: AccountView,
   to: string,
   options: TransferOptions = {},
-): Iterable<DraftEntry[]> {
+): Iterable<DraftLogEntry[]> {
   const { into = to, library: only, includes = () => true } = options;
   const usedRoles = new Set<string>();
   const replaceOwner = (ids: readonly string[]) => [...new Set(ids.map((id) => (id === from.account ? to : id)))];
@@ -111,7 +111,7 @@ export function* iterateLibraryRecordIds(view: LibraryView): Iterable<string> {
  * Generates the current library edits that a log lacks. They keep their revisions, so a copy never overrides a later
  * edit.
  */
-export function* generateMissingLibraryEdits(view: LibraryView, to: AccountView): Iterable<DraftEntry[]> {
+export function* generateMissingLibraryEdits(view: LibraryView, to: AccountView): Iterable<DraftLogEntry[]> {
   for (const id of iterateLibraryRecordIds(view)) {
     const known = to.get('libraryEdit', id);
     yield [...view.editsOf(id)]
@@ -120,7 +120,7 @@ export function* generateMissingLibraryEdits(view: LibraryView, to: AccountView)
   }
 }
 
-export function wrapAsLibraryCopy({ type, payload }: DraftEntry): DraftEntry {
+export function wrapAsLibraryCopy({ type, payload }: DraftLogEntry): DraftLogEntry {
   // Encoding removes the fields that are undefined, which a JSON object must not have.
   return createDraftEntry('library.copied', {
     type,
@@ -132,11 +132,11 @@ export function wrapAsLibraryCopy({ type, payload }: DraftEntry): DraftEntry {
 export async function appendInBatches(
   log: Pick<AccountLog, 'append'>,
   account: string,
-  records: Iterable<DraftEntry[]>,
+  records: Iterable<DraftLogEntry[]>,
   signal?: AbortSignal,
 ): Promise<void> {
   const slices = new EventLoopYielder('copying a library');
-  let batch: DraftEntry[] = [];
+  let batch: DraftLogEntry[] = [];
   const flush = async () => {
     if (batch.length > 0) await log.append(account, () => batch);
     batch = [];

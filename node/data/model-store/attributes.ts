@@ -5,7 +5,7 @@
  */
 import { z } from 'zod';
 import type { SampleSheet } from '../../../protocol/account/entries.js';
-import { sampleSheet } from '../../../protocol/account/kinds/collection.js';
+import { sampleSheetSchema } from '../../../protocol/account/kinds/collection.js';
 
 export const MODEL_STORE_FILES = {
   version: 'export_attrs.txt',
@@ -112,7 +112,7 @@ export interface ModelStoreCollectionElement {
 function collectionTree(depth: number): z.ZodType<ModelStoreCollectionTree> {
   const element: z.ZodType<ModelStoreCollectionElement> = z.object({
     encoded_id: key.nullish(),
-    columns: sampleSheet.shape.rows.valueType.nullish(),
+    columns: sampleSheetSchema.shape.rows.valueType.nullish(),
     element_identifier: z.string().max(1024),
     element_index: z.number().nullish(),
     hda: z.object({ encoded_id: z.union([z.string(), z.number()]).nullish() }).nullish(),
@@ -120,7 +120,7 @@ function collectionTree(depth: number): z.ZodType<ModelStoreCollectionTree> {
   });
   return z.object({
     encoded_id: key.nullish(),
-    column_definitions: sampleSheet.shape.columns.nullish(),
+    column_definitions: sampleSheetSchema.shape.columns.nullish(),
     type: z.string().max(255),
     elements: z.array(element).max(MODEL_STORE_ITEMS_MAX).nullish(),
   });

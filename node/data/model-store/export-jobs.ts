@@ -19,9 +19,9 @@ import {
   findHistoryItem,
   findProducingJob,
   getCopiedFromChain,
+  HistoryItemCopyIndex,
   type HistoryItemRecord,
   type ReadPermissionCheck,
-  RelatedCopyIndex,
 } from '../provenance/lineage.js';
 import { DISCOVERED_OUTPUT_PREFIX } from './attributes.js';
 
@@ -33,8 +33,8 @@ interface ExportedJob {
   mapped: Map<string, string>;
 }
 
-export class ExportedJobs {
-  private readonly items: RelatedCopyIndex;
+export class ExportArchiveJobSerializer {
+  private readonly items: HistoryItemCopyIndex;
   private readonly jobs = new Map<string, ExportedJob>();
   /** Job ids of each run that was mapped over a collection, keyed by the first job's id. */
   private readonly runs = new Map<string, string[]>();
@@ -47,7 +47,7 @@ export class ExportedJobs {
     private readonly view: AccountView,
     private readonly mayRead?: ReadPermissionCheck,
   ) {
-    this.items = new RelatedCopyIndex(view);
+    this.items = new HistoryItemCopyIndex(view);
   }
 
   addJob(id: string): ExportedJob | undefined {

@@ -10,13 +10,17 @@ import {
   type JobRecord,
 } from '../../../protocol/account/records.js';
 import { sanitizeArchivePath } from '../../formats/archives/member-path.js';
-import { COLLECTION_NESTING_MAX, iterateCollectionDatasets, listCollectionSlots } from '../collections/traversal.js';
+import {
+  COLLECTION_NESTING_MAX,
+  iterateCollectionDatasets,
+  listPositionedCollectionElements,
+} from '../collections/traversal.js';
 import { sanitizePathSegment } from '../datasets/archive-paths.js';
 import { getKnownChecksums } from '../datasets/checksums.js';
-import type { DatasetInfo, HistoryItemInfo } from '../datasets/item-info.js';
+import type { ComputedDatasetState, ComputedHistoryItemState } from '../datasets/item-info.js';
 import type { ReadPermissionCheck } from '../provenance/lineage.js';
 import { MODEL_STORE_FILES, MODEL_STORE_FORMAT_VERSION } from './attributes.js';
-import { ExportedJobs, formatModelStoreTime } from './export-jobs.js';
+import { ExportArchiveJobSerializer, formatModelStoreTime } from './export-jobs.js';
 
 export interface ArchiveExportOptions {
   includeFiles: boolean;
@@ -28,11 +32,11 @@ export interface ArchiveExportScope extends ArchiveExportOptions {
   /** Read permission check, given if the archive is for a user other than the owner. */
   mayRead?: ReadPermissionCheck | undefined;
   /** Decides which items come with their files, instead of `includeDeleted` and `includeHidden`. */
-  isWanted?(item: HistoryItemInfo): boolean;
+  isWanted?(item: ComputedHistoryItemState): boolean;
 }
 
 /** A file in an exported archive: generated text, or dataset content. `file` selects an extra file or an index. */
-export type ModelStoreMember = { path: string; size: number } & (
+export type ExportArchiveFile = { path: string; size: number } & (
   | { text: Buffer }
   | { dataset: string; file?: string; isIndex?: boolean }
 );
@@ -52,15 +56,15 @@ const OTHER_HISTORY = 'other';
 export function* buildHistoryArchiveMembers(
   view: AccountView,
   history: HistoryRecord,
-  items: readonly HistoryItemInfo[],
-  facts: (id: string) => DatasetInfo,
+  items: readonly ComputedHistoryItemState[],
+  facts: (id: string) => ComputedDatasetState,
   { includeFiles, includeDeleted, includeHidden, mayRead, isWanted }: ArchiveExportScope,
   run?: InvocationExportData,
-): Generator<void, ModelStoreMember[]> {
+): Generator<void, ExportArchiveFile[]> {
   const isIncluded = isWanted ?? ((item) => (includeDeleted || !item.deleted) && (includeHidden || item.visible));
   const isReadable = (id: string) => mayRead?.('dataset', id) ?? true;
   const collections: CollectionRecord[] = [];
-  const listed = new Map<string, DatasetInfo>();
+  const listed = new Map<string, ComputedDatasetState>();
   const wanted = new Set<string>();
   for (const item of items) {
     yield;
@@ -81,12 +85,12 @@ export function* buildHistoryArchiveMembers(
     }
   }
   const datasets = [...listed.values()];
-  const jobs = new ExportedJobs(view, mayRead);
+  const jobs = new ExportArchiveJobSerializer(view, mayRead);
   for (const { record } of datasets) yield jobs.addDataset(record);
   for (const record of collections) yield* jobs.addCollection(record);
   for (const { id } of run?.jobs ?? []) jobs.addJob(id);
-  const files: ModelStoreMember[] = [];
-  const serialize = (one: DatasetInfo): JsonObject => {
+  const files: ExportArchiveFile[] = [];
+  const serialize = (one: ComputedDatasetState): JsonObject => {
     const members = includeFiles && wanted.has(one.id) ? filesOf(one) : [];
     files.push(...members);
     return {
@@ -106,7 +110,7 @@ export function* buildHistoryArchiveMembers(
     serialize,
   );
   const included = new Set([...datasets, ...collections].map(({ id }) => id));
-  const member = (path: string, value: unknown): ModelStoreMember => {
+  const member = (path: string, value: unknown): ExportArchiveFile => {
     const text = Buffer.from(JSON.stringify(value));
     return { path, size: text.length, text };
   };
@@ -128,7 +132,7 @@ function* listMember<T>(
   path: string,
   items: Iterable<T>,
   serialize: (item: T) => JsonObject,
-): Generator<void, ModelStoreMember> {
+): Generator<void, ExportArchiveFile> {
   const lines: Buffer[] = [];
   for (const item of items) {
     lines.push(Buffer.from(`${lines.length > 0 ? ',' : ''}${JSON.stringify(serialize(item))}`));
@@ -139,7 +143,7 @@ function* listMember<T>(
 }
 
 /** Strips the content from a dataset that was not requested but is listed to connect the jobs. */
-function withoutContent(facts: DatasetInfo): DatasetInfo {
+function withoutContent(facts: ComputedDatasetState): ComputedDatasetState {
   const { annotation: _annotation, hashes: _hashes, ...record } = facts.record;
   return { ...facts, record, content: undefined, info: '', metadata: {}, state: 'discarded' };
 }
@@ -164,7 +168,15 @@ function serializeHistory(
   };
 }
 
-function filesOf({ id, record, content, extension, purged, state, staysAt }: DatasetInfo): ModelStoreMember[] {
+function filesOf({
+  id,
+  record,
+  content,
+  extension,
+  purged,
+  state,
+  staysAt,
+}: ComputedDatasetState): ExportArchiveFile[] {
   const main = getPrimaryFile(content);
   if (purged || content === undefined || main === undefined || state === 'error' || staysAt !== undefined) return [];
   const stem = `datasets/${sanitizePathSegment(record.name).slice(0, 60)}_${id}`;
@@ -181,7 +193,7 @@ function filesOf({ id, record, content, extension, purged, state, staysAt }: Dat
   ];
 }
 
-function serializeDataset(facts: DatasetInfo, files: readonly ModelStoreMember[]): JsonObject {
+function serializeDataset(facts: ComputedDatasetState, files: readonly ExportArchiveFile[]): JsonObject {
   const { id, record, hid, content, extension, genomeBuild, info, metadata, deleted, visible, tags, state } = facts;
   const [primary] = files;
   const hasExtra = files.some((file) => 'file' in file && !file.isIndex);
@@ -219,7 +231,7 @@ function serializeDataset(facts: DatasetInfo, files: readonly ModelStoreMember[]
 }
 
 /** Returns a dataset's checksums and source URL in Galaxy's archive format. */
-function knownOrigin(facts: DatasetInfo): { hashes: JsonObject[]; sources: JsonObject[] } {
+function knownOrigin(facts: ComputedDatasetState): { hashes: JsonObject[]; sources: JsonObject[] } {
   const uri = facts.content?.origin?.uri;
   const deferred = facts.content?.deferred;
   const transform = [
@@ -249,7 +261,11 @@ function knownOrigin(facts: DatasetInfo): { hashes: JsonObject[]; sources: JsonO
   };
 }
 
-function serializeCollection(view: AccountView, record: CollectionRecord, jobs: ExportedJobs): JsonObject {
+function serializeCollection(
+  view: AccountView,
+  record: CollectionRecord,
+  jobs: ExportArchiveJobSerializer,
+): JsonObject {
   const { id, name, tags, visible, deleted, settledHid, hid } = record;
   return {
     model_class: 'HistoryDatasetCollectionAssociation',
@@ -275,7 +291,7 @@ function treeOf(view: AccountView, record: CollectionRecord, depth: number): Jso
     column_definitions: (record.sheet?.columns ?? null) as JsonObject[] | null,
     populated_state: 'ok',
     populated_state_message: null,
-    elements: listCollectionSlots(view, record).map((place): JsonObject => {
+    elements: listPositionedCollectionElements(view, record).map((place): JsonObject => {
       const { index, identifier, dataset, collection } = place;
       const rows = record.sheet?.rows ?? {};
       const columns = (Object.hasOwn(rows, identifier) && rows[identifier]) || null;

@@ -9,7 +9,7 @@ export type ArchiveFormat = 'tar.gz' | 'tar' | 'zip';
 /** Export formats of an invocation: an archive, or a BioCompute Object without the data. */
 export type InvocationExportFormat = ArchiveFormat | 'bco.json';
 
-export type ExportRequest =
+export type ArchiveExportRequest =
   | ({ of: 'history'; history: string; format: ArchiveFormat } & ArchiveExportOptions)
   | ({ of: 'invocation'; invocation: string; format: InvocationExportFormat } & ArchiveExportOptions)
   /** An export of only the files of a collection. */
@@ -26,14 +26,14 @@ const [FILES, DELETED, HIDDEN, COLLECTION, INVOCATION, ITEM] = [1 << 4, 1 << 5, 
  */
 const NAME = /^([0-9a-f]{8})-([0-9a-f]{4})-([0-9a-f]{4})-([0-9a-f]{2})(0[0-2])-0{12}$/;
 
-export function encodeExportId(request: ExportRequest): string {
+export function encodeExportId(request: ArchiveExportRequest): string {
   const id = idOf(request);
   const flags = encodeFlags(request);
   const hex = (byte: number) => byte.toString(16).padStart(2, '0');
   return `${id.slice(0, 8)}-${id.slice(8, 12)}-${id.slice(12)}-${hex(flags & 0xff)}${hex(flags >> 8)}-${'0'.repeat(12)}`;
 }
 
-function idOf(request: ExportRequest): string {
+function idOf(request: ArchiveExportRequest): string {
   switch (request.of) {
     case 'history':
       return request.history;
@@ -46,7 +46,7 @@ function idOf(request: ExportRequest): string {
   }
 }
 
-function encodeFlags(request: ExportRequest): number {
+function encodeFlags(request: ArchiveExportRequest): number {
   if (request.of === 'collection') return COLLECTION;
   const { format, includeFiles, includeDeleted, includeHidden } = request;
   const flags = (includeFiles ? FILES : 0) | (includeDeleted ? DELETED : 0) | (includeHidden ? HIDDEN : 0);
@@ -59,7 +59,7 @@ function encodeFlags(request: ExportRequest): number {
  * Decodes the export request from a download id.
  * @throws `histories/no-export`
  */
-export function decodeExportId(name: string): ExportRequest {
+export function decodeExportId(name: string): ArchiveExportRequest {
   const parts = NAME.exec(name);
   if (parts === null) throw historyErrors('no-export', { id: name });
   const [, first, second, third, choices, kind] = parts;

@@ -3,21 +3,21 @@
 import type { HistoryRecord } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
-import { type BulkChangeWriter, getBulkChangeWriter } from '../bulk/changes.js';
+import { type BulkAccountChangeWriter, getBulkAccountChangeWriter } from '../bulk/changes.js';
 import { requireMutable, requireOwnHistory } from '../histories/mutable.js';
 import { applyDefaultAccess } from '../sharing/restrictions.js';
 import {
   buildItemImportDrafts,
   type DiscardedDataPolicy,
   generateHistoryImport,
-  type ImportedItemDrafts,
+  type ImportedHistoryItemLogEntries,
 } from './import.js';
 import { buildImportJobDrafts } from './import-job.js';
 import type { ParsedModelStore } from './read.js';
 
 export interface HistoryImportsDeps {
   log: Pick<AccountLog, 'append' | 'view'>;
-  changes?: BulkChangeWriter;
+  changes?: BulkAccountChangeWriter;
   ids: { next(): string };
   clock: Clock;
 }
@@ -34,7 +34,7 @@ export class HistoryImports {
     const { ids, clock } = this.deps;
     const id = ids.next();
     const now = clock.now();
-    const view = await getBulkChangeWriter(this.deps).write(account, {
+    const view = await getBulkAccountChangeWriter(this.deps).write(account, {
       name: 'importing a history',
       makes: { kind: 'history', id },
       *steps(before) {
@@ -57,10 +57,10 @@ export class HistoryImports {
     history: string,
     store: ParsedModelStore,
     options: { node: string; discarded?: DiscardedDataPolicy | undefined },
-  ): Promise<Pick<ImportedItemDrafts, 'datasets' | 'collections'>> {
+  ): Promise<Pick<ImportedHistoryItemLogEntries, 'datasets' | 'collections'>> {
     const { ids, clock, log } = this.deps;
     const target = { ...options, history, now: clock.now(), nextId: () => ids.next() };
-    let imported: ImportedItemDrafts | undefined;
+    let imported: ImportedHistoryItemLogEntries | undefined;
     await log.append(account, (before) => {
       requireMutable(requireOwnHistory(before, history));
       imported = buildItemImportDrafts(store, { ...target, firstHid: before.nextHid(history) });

@@ -1,6 +1,6 @@
 /** Imports the collections of an archive, with their sample sheets and links to the jobs that produced them. No I/O. */
 import type { LogEntryPayload } from '../../../protocol/account/entries.js';
-import type { DraftEntry } from '../../../protocol/account/entry.js';
+import type { DraftLogEntry } from '../../../protocol/account/entry.js';
 import {
   buildNewCollectionDrafts,
   type CollectionElementTree,
@@ -11,7 +11,7 @@ import { checkSheetSize } from '../collections/sample-sheet.js';
 import { isUploadJob } from '../datasets/job-state.js';
 import { getCollectionArchiveKeys } from './archive-ids.js';
 import type { ModelStoreCollection, ModelStoreCollectionTree } from './attributes.js';
-import type { ImportedJobs } from './imported-jobs.js';
+import type { JobsImportedFromArchive } from './imported-jobs.js';
 import type { ParsedModelStore } from './read.js';
 
 /** Returns the new ids of the imported collections that resulted from mapping a tool over a collection. */
@@ -64,8 +64,8 @@ export function* generateCollectionImport(
   tree: ModelStoreCollectionTree,
   fields: Omit<LogEntryPayload<'collection.created'>, 'elements' | 'collectionType'>,
   datasets: ReadonlyMap<string, string>,
-  producers: ImportedJobs['makers'],
-): Iterable<DraftEntry> {
+  producers: JobsImportedFromArchive['makers'],
+): Iterable<DraftLogEntry> {
   const levelOf = ({ elements }: ModelStoreCollectionTree, parent: string): CollectionElementTree =>
     [...(elements ?? [])]
       .sort((a, b) => (a.element_index ?? 0) - (b.element_index ?? 0))

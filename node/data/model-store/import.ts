@@ -1,13 +1,13 @@
 /** Converts a parsed model store to log entries. No side effects except allocating ids. */
 import {
-  type ContentFile,
   createDraftEntry,
   type DatasetContent,
+  type DatasetContentFile,
   type FileHash,
   GALAXY_HASH_ALGORITHM_NAMES,
   type LogEntryPayload,
 } from '../../../protocol/account/entries.js';
-import type { DraftEntry, JsonObject } from '../../../protocol/account/entry.js';
+import type { DraftLogEntry, JsonObject } from '../../../protocol/account/entry.js';
 import { deriveDatasetUuid } from '../../formats/uuid.js';
 import { splitLongFileLists } from '../datasets/content-files.js';
 import { getStorableUri } from '../datasets/origin-uri.js';
@@ -17,8 +17,8 @@ import { MODEL_STORE_FILES, type ModelStoreDataset, type ModelStoreHistory } fro
 import { findImplicitCollections, generateCollectionImport } from './import-collections.js';
 import {
   buildImportedJobs,
-  type ImportedJobs,
   type JobImportContext,
+  type JobsImportedFromArchive,
   upgradeLegacyJobMappings,
 } from './imported-jobs.js';
 import { createBadArchiveError, type ParsedModelStore } from './read.js';
@@ -46,8 +46,8 @@ export interface ModelStoreImportTarget {
 }
 
 /** The log entries for imported history items, and the items' new ids in archive order. */
-export interface ImportedItemDrafts {
-  drafts: DraftEntry[];
+export interface ImportedHistoryItemLogEntries {
+  drafts: DraftLogEntry[];
   datasets: string[];
   collections: string[];
   /** New ids of the imported items, by archive key. */
@@ -61,7 +61,7 @@ export interface ImportedItemDrafts {
 export function* generateHistoryImport(
   store: ParsedModelStore,
   target: ModelStoreImportTarget,
-): Generator<DraftEntry | undefined> {
+): Generator<DraftLogEntry | undefined> {
   const { history } = store;
   if (history === undefined) throw createBadArchiveError(`it has no ${MODEL_STORE_FILES.history}`);
   const { name, annotation, genome_build: genomeBuild } = history;
@@ -78,8 +78,11 @@ export function* generateHistoryImport(
 }
 
 /** Builds the entries that import a model store's items into an existing history. */
-export function buildItemImportDrafts(store: ParsedModelStore, target: ModelStoreImportTarget): ImportedItemDrafts {
-  const drafts: DraftEntry[] = [];
+export function buildItemImportDrafts(
+  store: ParsedModelStore,
+  target: ModelStoreImportTarget,
+): ImportedHistoryItemLogEntries {
+  const drafts: DraftLogEntry[] = [];
   const lazy = lazyItemDrafts(store, target);
   for (let next = lazy.next(); ; next = lazy.next()) {
     if (next.done) return { drafts, ...next.value };
@@ -90,7 +93,7 @@ export function buildItemImportDrafts(store: ParsedModelStore, target: ModelStor
 function* lazyItemDrafts(
   store: ParsedModelStore,
   target: ModelStoreImportTarget,
-): Generator<DraftEntry | undefined, Omit<ImportedItemDrafts, 'drafts'>> {
+): Generator<DraftLogEntry | undefined, Omit<ImportedHistoryItemLogEntries, 'drafts'>> {
   const { now, nextId, decided } = target;
   const { collections: lists, jobs, files } = store;
   const own = store.datasets.filter((one) => !isLibraryDatasetModel(one));
@@ -111,7 +114,7 @@ function* lazyItemDrafts(
     mapped,
     timeOf: (text) => Math.min(now, parseTimeOrDefault(text, now)),
   };
-  const producers: ImportedJobs['makers'] = new Map();
+  const producers: JobsImportedFromArchive['makers'] = new Map();
   const outputName = (key: string) => datasets.get(ids.datasets.get(key) ?? '')?.designation;
   const failed = new Set<unknown>();
   for (const job of jobs) {
@@ -169,7 +172,7 @@ function createHidAllocator(
 export interface ImportedArchiveFiles {
   files: ParsedModelStore['files'];
   /** Extra files of the archive's datasets, by folder; see `groupExtraFilesByFolder`. */
-  folders: Map<string, ContentFile[]>;
+  folders: Map<string, DatasetContentFile[]>;
 }
 
 export function buildDatasetImportDrafts(
@@ -178,7 +181,7 @@ export function buildDatasetImportDrafts(
   { id, hid }: { id: string; hid: number },
   target: Pick<ModelStoreImportTarget, 'history' | 'now' | 'discarded'>,
   producer?: { job: string; output?: string },
-): DraftEntry[] {
+): DraftLogEntry[] {
   const held = collectDatasetFiles(one, target.discarded === 'force' ? new Map() : files, folders);
   const payload = datasetPayload(one, held, { id, hid, into: target });
   const isLost = target.discarded === 'forbid' && payload.content?.state === 'discarded';
@@ -258,8 +261,8 @@ function knownOrigin(
 const KEPT_STATES = new Set(['ok', 'empty', 'error', 'failed_metadata']);
 
 /** Groups an archive's extra files by their folder, `datasets/NAME`. */
-export function groupExtraFilesByFolder(files: ParsedModelStore['files']): Map<string, ContentFile[]> {
-  const folders = new Map<string, ContentFile[]>();
+export function groupExtraFilesByFolder(files: ParsedModelStore['files']): Map<string, DatasetContentFile[]> {
+  const folders = new Map<string, DatasetContentFile[]>();
   for (const [path, file] of files) {
     const [, folder, inner] = /^(datasets\/[^/]+)\/(.+)$/.exec(path) ?? [];
     if (folder === undefined || inner === undefined) continue;
@@ -276,7 +279,7 @@ export function groupExtraFilesByFolder(files: ParsedModelStore['files']): Map<s
 function collectDatasetFiles(
   one: ModelStoreDataset,
   files: ParsedModelStore['files'],
-  folders: Map<string, ContentFile[]>,
+  folders: Map<string, DatasetContentFile[]>,
 ): Pick<DatasetContent, 'files' | 'size' | 'state'> {
   const primary = one.file_name ? files.get(one.file_name) : undefined;
   const declared = one.state && KEPT_STATES.has(one.state) ? (one.state as DatasetContent['state']) : 'ok';
@@ -286,7 +289,7 @@ function collectDatasetFiles(
   // Assign each folder only once, so that a crafted archive cannot make every dataset reference all files.
   folders.delete(folder);
   const state = declared === 'ok' && primary.size === 0 ? 'empty' : declared;
-  const indexes = Object.entries(one.metadata_files ?? {}).flatMap(([name, path]): ContentFile[] => {
+  const indexes = Object.entries(one.metadata_files ?? {}).flatMap(([name, path]): DatasetContentFile[] => {
     const file = files.get(path);
     return file ? [{ role: 'metadata', path: name, ...file }] : [];
   });

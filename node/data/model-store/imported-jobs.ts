@@ -4,22 +4,22 @@
  */
 
 import { createDraftEntry, type JobOutcome } from '../../../protocol/account/entries.js';
-import type { DraftEntry, JsonObject } from '../../../protocol/account/entry.js';
+import type { DraftLogEntry, JsonObject } from '../../../protocol/account/entry.js';
 import { parseNestedJson } from '../../../protocol/runtime/input/json.js';
-import { ENTRY_PAYLOAD_BYTES_MAX } from '../../../protocol/wire/limits.js';
+import { ACCOUNT_LOG_ENTRY_PAYLOAD_BYTES_MAX } from '../../../protocol/wire/limits.js';
 import { clipText, getJsonByteLength, shrinkOutcomeToFit } from '../datasets/outcome-size.js';
 import { mapDataReferences, UNAVAILABLE_INPUT_REF } from '../provenance/job-references.js';
 import type { NewIdsByArchiveKey } from './archive-ids.js';
 import { DISCOVERED_OUTPUT_PREFIX, type ModelStoreJob } from './attributes.js';
 
 /** Size budget for a job's inputs, parameters and outputs, leaving space in the entry for ids and the tool id. */
-const JOB_BYTES_MAX = ENTRY_PAYLOAD_BYTES_MAX - 4 * 1024;
+const JOB_BYTES_MAX = ACCOUNT_LOG_ENTRY_PAYLOAD_BYTES_MAX - 4 * 1024;
 const OUTPUTS_BYTES_MAX = JOB_BYTES_MAX / 2;
 const IDENTIFIER = '|__identifier__';
 const KEPT_STATES = ['ok', 'deleted', 'skipped'] as const;
 
-export interface ImportedJobs {
-  drafts: DraftEntry[];
+export interface JobsImportedFromArchive {
+  drafts: DraftLogEntry[];
   /** The producing job of each dataset or collection, by new id. A discovered dataset has no output name. */
   makers: Map<string, { job: string; output?: string }>;
 }
@@ -43,9 +43,9 @@ export interface JobImportContext {
 export function buildImportedJobs(
   jobs: readonly ModelStoreJob[],
   context: JobImportContext,
-  producers: ImportedJobs['makers'] = new Map(),
-): ImportedJobs {
-  const imported: ImportedJobs = { drafts: [], makers: producers };
+  producers: JobsImportedFromArchive['makers'] = new Map(),
+): JobsImportedFromArchive {
+  const imported: JobsImportedFromArchive = { drafts: [], makers: producers };
   for (const one of jobs) {
     if (!one.tool_id) continue;
     const id = context.decided?.jobs.get(String(one.encoded_id)) ?? context.nextId();

@@ -1,7 +1,10 @@
 /** Builds BAM indexes on import. Galaxy's archives contain none, and tools expect every BAM dataset to have one. */
 import { Readable } from 'node:stream';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
-import { type CallerResourceShare, UNLIMITED_RESOURCE_SHARE } from '../../../protocol/runtime/input/shares.js';
+import {
+  type ApiCallerCpuAndMemoryShare,
+  UNLIMITED_CPU_AND_MEMORY_SHARE,
+} from '../../../protocol/runtime/input/shares.js';
 import { buildBamIndex } from '../../formats/datatypes/bam-index.js';
 import type { ParsedModelStore } from './read.js';
 
@@ -16,7 +19,7 @@ export async function addMissingBamIndexes(
   store: ParsedModelStore,
   blobs: Pick<BlobStore, 'put' | 'read'>,
   signal: AbortSignal,
-  share: CallerResourceShare = UNLIMITED_RESOURCE_SHARE,
+  share: ApiCallerCpuAndMemoryShare = UNLIMITED_CPU_AND_MEMORY_SHARE,
 ): Promise<ParsedModelStore> {
   async function* readThrottled(blob: string): AsyncIterable<Uint8Array> {
     for await (const chunk of blobs.read(blob)) {

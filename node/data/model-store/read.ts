@@ -10,9 +10,12 @@ import type { BlobStore } from '../../../protocol/blobs/blob.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import { parseUserJson } from '../../../protocol/runtime/input/json.js';
-import { jsonListItems } from '../../../protocol/runtime/input/json-list.js';
-import { InputBudget } from '../../../protocol/runtime/input/limits.js';
-import { type CallerResourceShare, UNLIMITED_RESOURCE_SHARE } from '../../../protocol/runtime/input/shares.js';
+import { streamJsonArrayItems } from '../../../protocol/runtime/input/json-list.js';
+import { InputLimitTracker } from '../../../protocol/runtime/input/limits.js';
+import {
+  type ApiCallerCpuAndMemoryShare,
+  UNLIMITED_CPU_AND_MEMORY_SHARE,
+} from '../../../protocol/runtime/input/shares.js';
 import { formatSchemaProblem, validateWithSchema } from '../../../protocol/runtime/text/schema-messages.js';
 import { readArchiveFiles } from '../../formats/archives/archive.js';
 import { UnreadableArchiveError } from '../../formats/archives/unreadable-archive-error.js';
@@ -59,7 +62,7 @@ export interface ReadModelStoreOptions {
    * Whether the import creates a history. Such imports are written in slices, so they may have more items than others.
    */
   isNewHistory?: boolean;
-  share?: CallerResourceShare;
+  share?: ApiCallerCpuAndMemoryShare;
 }
 
 const FILES_MAX = 200_000;
@@ -94,10 +97,10 @@ export async function readModelStoreArchive(
   const workflows = new Map<string, string>();
   const files = new Map<string, { blob: string; size: number }>();
   const found: Partial<ParsedModelStore> = {};
-  const budget = new InputBudget('import', 'The archive, apart from its datasets,');
-  const workflowBudget = new InputBudget('workflow', 'The text of the workflows in the archive', budget);
+  const budget = new InputLimitTracker('import', 'The archive, apart from its datasets,');
+  const workflowBudget = new InputLimitTracker('workflow', 'The text of the workflows in the archive', budget);
   // Both lists of datasets share one limit.
-  const datasetBudget = new InputBudget('import', MODEL_STORE_FILES.datasets);
+  const datasetBudget = new InputLimitTracker('import', MODEL_STORE_FILES.datasets);
   let withoutFiles: ModelStoreDataset[] = [];
   let bytesLeft = bytesMax;
   try {
@@ -108,12 +111,12 @@ export async function readModelStoreArchive(
       const dataset = DATASET_FILE.exec(path)?.[1];
       const workflow = WORKFLOW_FILE.exec(path)?.[1];
       if (list !== undefined) {
-        const listBudget = list === 'datasets' ? datasetBudget : new InputBudget('import', name);
+        const listBudget = list === 'datasets' ? datasetBudget : new InputLimitTracker('import', name);
         const items = await readList(list, counted(content, budget), { budget, listBudget }, options);
         if (name === MODEL_STORE_FILES.provenance) withoutFiles = items as ModelStoreDataset[];
         else Object.assign(found, { [list]: items });
       } else if (name === MODEL_STORE_FILES.history) {
-        const own = new InputBudget('importItem', name, budget);
+        const own = new InputLimitTracker('importItem', name, budget);
         const history = parsed(name, await textOf(counted(content, own)), own);
         found.history = history === null ? undefined : read(name, modelStoreHistorySchema, history);
       } else if (dataset !== undefined) {
@@ -142,15 +145,15 @@ export async function readModelStoreArchive(
 async function readList(
   list: ListName,
   content: AsyncIterable<Buffer>,
-  { budget, listBudget }: { budget: InputBudget; listBudget: InputBudget },
-  { isNewHistory, share = UNLIMITED_RESOURCE_SHARE }: ReadModelStoreOptions,
+  { budget, listBudget }: { budget: InputLimitTracker; listBudget: InputLimitTracker },
+  { isNewHistory, share = UNLIMITED_CPU_AND_MEMORY_SHARE }: ReadModelStoreOptions,
 ): Promise<unknown[]> {
   const name = MODEL_STORE_FILES[list];
-  const itemBudget = () => new InputBudget('importItem', `An item of ${name}`, budget);
+  const itemBudget = () => new InputLimitTracker('importItem', `An item of ${name}`, budget);
   const slices = new EventLoopYielder('reading an archive');
   const items: unknown[] = [];
   try {
-    for await (const text of jsonListItems(content, itemBudget())) {
+    for await (const text of streamJsonArrayItems(content, itemBudget())) {
       listBudget.spend(isNewHistory ? 'items' : 'addedItems');
       if (slices.isDue(0.1 + text.length / CHARS_PER_STEP)) {
         await slices.pause();
@@ -188,14 +191,14 @@ export function createBadArchiveError(reason: string, cause?: unknown) {
   return historyErrors('bad-archive', { reason }, { cause });
 }
 
-async function* counted(content: AsyncIterable<Buffer>, budget: InputBudget): AsyncGenerator<Buffer> {
+async function* counted(content: AsyncIterable<Buffer>, budget: InputLimitTracker): AsyncGenerator<Buffer> {
   for await (const chunk of content) {
     budget.spend('bytes', chunk.length);
     yield chunk;
   }
 }
 
-function parsed(name: string, text: string, budget: InputBudget): unknown {
+function parsed(name: string, text: string, budget: InputLimitTracker): unknown {
   const value = parseUserJson(text, budget);
   if (value === undefined) throw createBadArchiveError(`${name} is not JSON`);
   return value;

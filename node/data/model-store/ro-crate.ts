@@ -1,7 +1,7 @@
 /** Builds the metadata file that turns an archive into a Research Object Crate: https://w3id.org/ro/crate/1.1 */
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import { MODEL_STORE_FILES } from './attributes.js';
-import type { ModelStoreMember } from './export.js';
+import type { ExportArchiveFile } from './export.js';
 
 export type RoCrateEntityRef = { '@id': string };
 
@@ -31,7 +31,7 @@ export class RoCrateBuilder {
   private readonly links = new Map<string, Map<string, Set<string>>>();
   private readonly files = new Map<string, string>();
 
-  constructor(root: RoCrateRoot, members: readonly ModelStoreMember[], describe: RoCrateDatasetDescriber) {
+  constructor(root: RoCrateRoot, members: readonly ExportArchiveFile[], describe: RoCrateDatasetDescriber) {
     this.add(DESCRIPTOR, 'CreativeWork', { about: { '@id': ROOT } });
     this.link(DESCRIPTOR, 'conformsTo', { '@id': 'https://w3id.org/ro/crate/1.1' });
     this.add(ROOT, 'Dataset', {
@@ -85,7 +85,7 @@ export class RoCrateBuilder {
     return this.add(`https://spdx.org/licenses/${license}`, 'CreativeWork', { name: license, identifier: license });
   }
 
-  member(): ModelStoreMember {
+  member(): ExportArchiveFile {
     const graph = Array.from(this.entities, ([id, fields]) => {
       const links = Array.from(this.links.get(id) ?? [], ([property, ids]) => {
         const references = Array.from(ids, (one) => ({ '@id': one }));
@@ -98,7 +98,7 @@ export class RoCrateBuilder {
     return { path: DESCRIPTOR, size: text.length, text };
   }
 
-  private file(member: ModelStoreMember, describe: RoCrateDatasetDescriber): RoCrateEntityRef {
+  private file(member: ExportArchiveFile, describe: RoCrateDatasetDescriber): RoCrateEntityRef {
     const { path, size } = member;
     const id = pathToRoCrateId(path);
     const common = { contentSize: String(size) };

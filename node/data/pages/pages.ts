@@ -4,13 +4,13 @@
  * are limited in size.
  */
 import type { LogEntryPayload } from '../../../protocol/account/entries.js';
-import type { DraftEntry, JsonObject } from '../../../protocol/account/entry.js';
+import type { DraftLogEntry, JsonObject } from '../../../protocol/account/entry.js';
 import type { AccountView, PageRecord, PageRevisionRecord } from '../../../protocol/account/records.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { ShareableItems, type ShareableItemsDeps } from '../sharing/shareables.js';
 import { pageErrors } from './errors.js';
 
-export interface PagesDeps extends ShareableItemsDeps {
+export interface GalaxyPageServiceDeps extends ShareableItemsDeps {
   ids: { next(): string };
   clock: Pick<Clock, 'now'>;
 }
@@ -21,19 +21,19 @@ export interface PageWithRevisions {
   revisions: readonly PageRevisionRecord[];
 }
 
-export type PageText = { text: string; format: 'markdown' | 'html'; source?: string | undefined };
-export type PageChange = Omit<LogEntryPayload<'page.updated'>, 'id'>;
+export type GalaxyPageContent = { text: string; format: 'markdown' | 'html'; source?: string | undefined };
+export type GalaxyPageUpdate = Omit<LogEntryPayload<'page.updated'>, 'id'>;
 
-export const PAGE_CHARS_MAX = 1024 * 1024;
+export const GALAXY_PAGE_CHARS_MAX = 1024 * 1024;
 const PAGES_MAX = 10_000;
 /** Characters of page text per log entry. Each needs at most 6 bytes as JSON, and an entry holds 64 KiB. */
 const PART_CHARS = 10_000;
 
-export class Pages {
+export class GalaxyPageService {
   /** Sharing and access checks for pages. */
   readonly shown: ShareableItems<'page'>;
 
-  constructor(private readonly deps: PagesDeps) {
+  constructor(private readonly deps: GalaxyPageServiceDeps) {
     this.shown = new ShareableItems(deps, 'page', {
       notFound: (id) => pageErrors('not-found', { what: 'page', id }),
       notAccessible: () => pageErrors('not-accessible'),
@@ -69,8 +69,8 @@ export class Pages {
    */
   async create(
     account: string,
-    given: PageChange & { history?: string | undefined },
-    text: PageText,
+    given: GalaxyPageUpdate & { history?: string | undefined },
+    text: GalaxyPageContent,
   ): Promise<PageWithRevisions> {
     const id = this.deps.ids.next();
     const title = given.title?.trim();
@@ -89,7 +89,12 @@ export class Pages {
    * Changes a page's attributes, and adds a revision if `text` is given.
    * @throws `pages/not-found`, and the errors of `create`
    */
-  async update(account: string, id: string, change: PageChange, text?: PageText): Promise<PageWithRevisions> {
+  async update(
+    account: string,
+    id: string,
+    change: GalaxyPageUpdate,
+    text?: GalaxyPageContent,
+  ): Promise<PageWithRevisions> {
     if (change.title !== undefined && change.title.trim() === '') throw pageErrors('no-title');
     const { view } = await this.deps.log.append(account, (now) => {
       const { record } = this.get(now, id);
@@ -114,9 +119,9 @@ export class Pages {
     return this.update(account, id, { title }, { text: (text ?? []).join(''), format, source: 'restore' });
   }
 
-  private revision(page: string, title: string, { text, format, source }: PageText): DraftEntry[] {
-    if (text.length > PAGE_CHARS_MAX) {
-      throw pageErrors('too-large', { characters: text.length, max: PAGE_CHARS_MAX });
+  private revision(page: string, title: string, { text, format, source }: GalaxyPageContent): DraftLogEntry[] {
+    if (text.length > GALAXY_PAGE_CHARS_MAX) {
+      throw pageErrors('too-large', { characters: text.length, max: GALAXY_PAGE_CHARS_MAX });
     }
     const id = this.deps.ids.next();
     const parts = Array.from({ length: Math.ceil(text.length / PART_CHARS) }, (_, part) =>

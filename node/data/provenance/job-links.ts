@@ -4,14 +4,14 @@
  * provenance outlives the original, its sharing and its node.
  */
 import { createDraftEntry } from '../../../protocol/account/entries.js';
-import type { DraftEntry, JsonObject } from '../../../protocol/account/entry.js';
+import type { DraftLogEntry, JsonObject } from '../../../protocol/account/entry.js';
 import type { AccountView, CollectionRecord, JobRecord } from '../../../protocol/account/records.js';
 import { deriveEntityId } from '../../../protocol/wire/ids.js';
 import { type CollectionElementTree, deriveNestedCollectionId } from '../collections/collection-drafts.js';
 import { getProducingJobIds } from '../collections/traversal.js';
 import { isUploadJob } from '../datasets/job-state.js';
 import { redactJob, remapJobItemIds } from './job-references.js';
-import { findProducingJob, type HistoryItemRecord, type ReadPermissionCheck, RelatedCopyIndex } from './lineage.js';
+import { findProducingJob, HistoryItemCopyIndex, type HistoryItemRecord, type ReadPermissionCheck } from './lineage.js';
 
 export interface HistoryItemCopyTarget {
   account: string;
@@ -29,7 +29,7 @@ export interface HistoryItemCopyTarget {
  * `jobDrafts`.
  */
 export class CopyProvenanceLinker {
-  private readonly originals: RelatedCopyIndex;
+  private readonly originals: HistoryItemCopyIndex;
   private readonly copies = new Map<string, string>();
   private readonly jobs = new Set<string>();
   private readonly isSameAccount: boolean;
@@ -38,12 +38,12 @@ export class CopyProvenanceLinker {
     private readonly source: AccountView,
     private readonly target: HistoryItemCopyTarget,
   ) {
-    this.originals = new RelatedCopyIndex(source);
+    this.originals = new HistoryItemCopyIndex(source);
     this.isSameAccount = source.account === target.account;
   }
 
   /** Adds the link to the producing job to the entry that creates a copy of `original`. */
-  dataset(original: HistoryItemRecord, { type, payload }: DraftEntry): DraftEntry {
+  dataset(original: HistoryItemRecord, { type, payload }: DraftLogEntry): DraftLogEntry {
     return { type, payload: { ...payload, ...this.link(original, String(payload.id)) } };
   }
 
@@ -75,7 +75,7 @@ export class CopyProvenanceLinker {
    * Generates the entries that copy the linked jobs. `now` is the target account, which may already have a job from an
    * earlier copy of another output.
    */
-  *jobDrafts(now?: AccountView): Iterable<DraftEntry> {
+  *jobDrafts(now?: AccountView): Iterable<DraftLogEntry> {
     const { history, mayRead = () => false } = this.target;
     const copied = new Set(this.copies.values());
     for (const original of this.jobs) {

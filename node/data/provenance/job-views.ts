@@ -2,12 +2,17 @@
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
 import { type ItemIdMapper, redactJob, remapJobItemIds } from './job-references.js';
-import { findHistoryItem, indexCopiesInHistory, type ReadPermissionCheck, type RelatedCopyIndex } from './lineage.js';
+import {
+  findHistoryItem,
+  type HistoryItemCopyIndex,
+  indexCopiesInHistory,
+  type ReadPermissionCheck,
+} from './lineage.js';
 
 /** Creates an id mapper that keeps a readable item's id, and otherwise returns the id of its closest copy. */
 export function createAccessibleItemIdMapper(
   mayRead: ReadPermissionCheck,
-  counterparts: RelatedCopyIndex | undefined,
+  counterparts: HistoryItemCopyIndex | undefined,
 ): ItemIdMapper {
   return (kind, id) => (mayRead(kind, id) ? id : counterparts?.find(id));
 }

@@ -63,7 +63,7 @@ export function getCopiedFromChain(view: Records, id: string): string[] {
 }
 
 /** A set of items that can be searched for a given item or its most closely related copy. */
-export class RelatedCopyIndex {
+export class HistoryItemCopyIndex {
   private readonly nearest = new Map<string, { id: string; distance: number }>();
 
   /** The element names in the collections of this set. */
@@ -98,8 +98,8 @@ export async function indexCopiesInHistory(
   view: AccountView,
   history: string,
   mayRead?: ReadPermissionCheck,
-): Promise<RelatedCopyIndex> {
-  const found = new RelatedCopyIndex(view);
+): Promise<HistoryItemCopyIndex> {
+  const found = new HistoryItemCopyIndex(view);
   const slices = new EventLoopYielder('finding the copies in a history');
   await slices.each(iterateHistoryRecords(view, history, 'dataset'), ({ id, deleted, purged }) => {
     if (!deleted && !purged && (mayRead?.('dataset', id) ?? true)) found.add(id);

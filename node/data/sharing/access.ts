@@ -18,7 +18,7 @@ import { deriveEntityId } from '../../../protocol/wire/ids.js';
 import { iterateCollectionDatasets } from '../collections/traversal.js';
 import { isUploadJob } from '../datasets/job-state.js';
 import type { ReadPermissionCheck } from '../provenance/lineage.js';
-import { sharingErrors } from './errors.js';
+import { remoteAccountReadErrors } from './errors.js';
 import { getIndirectlySharedIds } from './references.js';
 import { getRequiredRoles, isExplicitAccessGrant } from './restrictions.js';
 
@@ -41,7 +41,7 @@ export interface AccessRequester {
 }
 
 /** The node-level roles and settings that access decisions need in addition to the owner's account log. */
-export interface NodeAccessPolicy {
+export interface UserDataAccessSettings {
   /**
    * Returns the roles that administrators gave an account, directly or through groups, that apply to `owner`'s data.
    */
@@ -70,10 +70,10 @@ export function getSignedInAccount({ view }: Pick<AccessRequester, 'view'>): str
  * including administrators, because a copy would be replicated outside the institution; the master key has no account
  * and is exempt. Other data is denied if the request came through a proxy that the owner's rules forbid.
  */
-export function isBlockedByPlacement(
+export function isReadBlockedByDataPlacement(
   reader: AccessRequester,
   owner: string,
-  policy: Pick<NodeAccessPolicy, 'isLocalOnly'>,
+  policy: Pick<UserDataAccessSettings, 'isLocalOnly'>,
 ): boolean {
   if (!policy.isLocalOnly?.(owner)) return reader.hasForbiddenProxy?.(owner) ?? false;
   return reader.view ? !policy.isLocalOnly(reader.view.account) : !isAdminInside(reader);
@@ -84,7 +84,7 @@ function isAdminInside({ admin, isProxied }: AccessRequester): boolean {
 }
 
 /** Whether the record is published or accessible by link. */
-export function isShared(record: Omit<SharingFields, 'sharedWith'>): boolean {
+export function isPublishedOrLinkAccessible(record: Omit<SharingFields, 'sharedWith'>): boolean {
   return Boolean(record.importable || record.published) && !record.deleted && !record.purged;
 }
 
@@ -100,9 +100,9 @@ export function mayRead(
   reader: AccessRequester,
   owner: string,
   record: SharingFields & { id?: string },
-  policy: Pick<NodeAccessPolicy, 'admitsVisitors' | 'isReadById' | 'isLocalOnly'>,
+  policy: Pick<UserDataAccessSettings, 'admitsVisitors' | 'isReadById' | 'isLocalOnly'>,
 ): boolean {
-  if (isBlockedByPlacement(reader, owner, policy)) return false;
+  if (isReadBlockedByDataPlacement(reader, owner, policy)) return false;
   if (reader.admin || reader.view?.account === owner) return true;
   if (record.deleted || record.purged) return false;
   const account = getSignedInAccount(reader);
@@ -119,7 +119,7 @@ export function mayReadShareable(
   reader: AccessRequester,
   view: AccountView,
   record: SharingFields & { id: string },
-  policy: NodeAccessPolicy,
+  policy: UserDataAccessSettings,
   embedded = record.id,
 ): boolean {
   if (mayRead(reader, view.account, record, policy)) return true;
@@ -129,7 +129,7 @@ export function mayReadShareable(
 
 const referencesOfRequests = new WeakMap<AccessRequester, { view: AccountView; ids: ReadonlySet<string> }>();
 
-function isReferenced(reader: AccessRequester, view: AccountView, id: string, policy: NodeAccessPolicy): boolean {
+function isReferenced(reader: AccessRequester, view: AccountView, id: string, policy: UserDataAccessSettings): boolean {
   const known = referencesOfRequests.get(reader);
   if (known?.view === view) return known.ids.has(id);
   const ids = getIndirectlySharedIds(view, (shown) => mayRead(reader, view.account, shown, policy));
@@ -143,11 +143,11 @@ export function mayReadItem(
   view: AccountView,
   kind: AccessControlledItemKind,
   id: string,
-  policy: NodeAccessPolicy,
+  policy: UserDataAccessSettings,
 ): boolean {
   const record = view.get(kind, id);
   if (record === undefined || !isRecordServable(view, id)) return false;
-  if (isBlockedByPlacement(reader, view.account, policy)) {
+  if (isReadBlockedByDataPlacement(reader, view.account, policy)) {
     // An administrator must still be able to inspect and cancel the work that runs on this node.
     return (kind === 'job' || kind === 'invocation') && isAdminInside(reader);
   }
@@ -227,7 +227,7 @@ function areOutputsReadable(
 export function createReadPermissionCheck(
   reader: AccessRequester,
   view: AccountView,
-  policy: NodeAccessPolicy,
+  policy: UserDataAccessSettings,
 ): ReadPermissionCheck {
   const decided = new Map<string, boolean>();
   const decide: ReadPermissionCheck = (kind, id) => {
@@ -249,7 +249,7 @@ export function mayReadDataset(
   reader: AccessRequester,
   view: AccountView,
   { id }: DatasetRecord,
-  policy: NodeAccessPolicy,
+  policy: UserDataAccessSettings,
 ): boolean {
   return mayReadItem(reader, view, 'dataset', id, policy);
 }
@@ -278,7 +278,7 @@ function satisfiesRestrictions(
   reader: AccessRequester,
   view: AccountView,
   record: DatasetRecord,
-  policy: NodeAccessPolicy,
+  policy: UserDataAccessSettings,
 ): boolean {
   const account = getSignedInAccount(reader);
   const library = findContainingLibrary(view, record.history);
@@ -288,7 +288,11 @@ function satisfiesRestrictions(
   // For an anonymous user, a reference in a page or collection is not enough: the owner must have shared the data
   // itself.
   const history = view.get('history', record.history);
-  return library !== undefined || record.access !== undefined || (history !== undefined && isShared(history));
+  return (
+    library !== undefined ||
+    record.access !== undefined ||
+    (history !== undefined && isPublishedOrLinkAccessible(history))
+  );
 }
 
 /** Returns the library that contains a folder. A library dataset's `history` field holds its folder id. */
@@ -302,9 +306,9 @@ export function mayAccessLibrary(
   reader: AccessRequester,
   view: AccountView,
   { access, deleted }: Pick<LibraryRecord, 'access' | 'deleted'>,
-  policy: NodeAccessPolicy,
+  policy: UserDataAccessSettings,
 ): boolean {
-  if (isBlockedByPlacement(reader, view.account, policy)) return false;
+  if (isReadBlockedByDataPlacement(reader, view.account, policy)) return false;
   if (reader.admin || reader.view?.account === view.account) return true;
   const account = getSignedInAccount(reader);
   if (deleted) return false;
@@ -317,7 +321,7 @@ export function hasAllRequiredRoles(
   account: string,
   view: AccountView,
   record: Pick<DatasetRecord, 'access' | 'copiedFrom'>,
-  policy: Pick<NodeAccessPolicy, 'rolesOf' | 'isUnconfirmed'>,
+  policy: Pick<UserDataAccessSettings, 'rolesOf' | 'isUnconfirmed'>,
 ): boolean {
   return getRequiredRoles(view, record).every((role) => hasRole(account, view, role, policy));
 }
@@ -327,7 +331,7 @@ export function mayManagePermissions(
   reader: AccessRequester,
   view: AccountView,
   { manage }: Pick<DatasetRecord, 'manage'>,
-  policy: Pick<NodeAccessPolicy, 'rolesOf' | 'isUnconfirmed'>,
+  policy: Pick<UserDataAccessSettings, 'rolesOf' | 'isUnconfirmed'>,
 ): boolean {
   const account = reader.view?.account;
   if (reader.admin || account === view.account) return true;
@@ -343,10 +347,10 @@ export function hasRole(
   account: string,
   view: AccountView,
   role: string,
-  policy: Pick<NodeAccessPolicy, 'rolesOf' | 'isUnconfirmed'>,
+  policy: Pick<UserDataAccessSettings, 'rolesOf' | 'isUnconfirmed'>,
 ): boolean {
   if (role === account || view.get('role', role)?.users.includes(account)) return true;
   if (!policy.rolesOf(account, view.account).has(role)) return false;
-  if (policy.isUnconfirmed?.(role, view.account)) throw sharingErrors('rights-unconfirmed');
+  if (policy.isUnconfirmed?.(role, view.account)) throw remoteAccountReadErrors('rights-unconfirmed');
   return true;
 }

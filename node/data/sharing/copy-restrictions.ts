@@ -10,13 +10,13 @@ import type { AccountLog } from '../../../protocol/log/account-log.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import { isInstitutionLog } from '../../../protocol/trust/institution.js';
-import { type BulkChangeWriter, getBulkChangeWriter } from '../bulk/changes.js';
-import type { BulkChangeStep } from '../bulk/plan.js';
+import { type BulkAccountChangeWriter, getBulkAccountChangeWriter } from '../bulk/changes.js';
+import type { BulkChangeDraftLogEntry } from '../bulk/plan.js';
 import { datasetErrors } from '../datasets/errors.js';
-import { LibraryFinder, type LibraryNodeServices } from '../libraries/library-finder.js';
-import { LibraryWriter } from '../libraries/library-writer.js';
+import { DataLibraryFinder, type MultiAccountLibraryServices } from '../libraries/library-finder.js';
+import { DataLibraryLogWriter } from '../libraries/library-writer.js';
 import { findContainingLibrary } from './access.js';
-import type { RemoteAccounts } from './owners.js';
+import type { RemoteAccountItemAccess } from './owners.js';
 import {
   buildAccessRestrictionDraft,
   COPIED_FROM_CHAIN_LENGTH_MAX,
@@ -24,20 +24,20 @@ import {
   isSameRoles,
 } from './restrictions.js';
 
-export interface RemoteLibraries {
+export interface RemoteLibraryCopyRestrictor {
   restrictCopies(account: string, changes: DatasetRestrictionChange[]): Promise<void>;
 }
 
-export interface CopyPermissionPropagatorDeps {
+export interface DatasetCopyAccessPropagatorDeps {
   log: Pick<AccountLog, 'append' | 'view'> & Partial<Pick<AccountLog, 'listedFor'>>;
-  libraryHost?: LibraryNodeServices | undefined;
-  changes?: BulkChangeWriter;
-  otherHomes?: () => RemoteAccounts;
-  elsewhere?: () => RemoteLibraries;
+  libraryHost?: MultiAccountLibraryServices | undefined;
+  changes?: BulkAccountChangeWriter;
+  otherHomes?: () => RemoteAccountItemAccess;
+  elsewhere?: () => RemoteLibraryCopyRestrictor;
 }
 
-export class CopyPermissionPropagator {
-  constructor(private readonly deps: CopyPermissionPropagatorDeps) {}
+export class DatasetCopyAccessPropagator {
+  constructor(private readonly deps: DatasetCopyAccessPropagatorDeps) {}
 
   /**
    * Applies restriction changes to the copies in other users' libraries. Idempotent.
@@ -46,7 +46,7 @@ export class CopyPermissionPropagator {
   async inLibraries(owner: string, changes: readonly DatasetRestrictionChange[]): Promise<void> {
     const { log, otherHomes } = this.deps;
     await otherHomes?.().refreshPublished();
-    const libraries = await new LibraryFinder(this.deps).all(0);
+    const libraries = await new DataLibraryFinder(this.deps).all(0);
     const creators = new Set(
       libraries.map(({ account }) => account).filter((id) => id !== owner && !isInstitutionLog(id)),
     );
@@ -68,7 +68,7 @@ export class CopyPermissionPropagator {
           .filter(({ id }) => view.contains(id))
           .flatMap((copy) => buildAddRolesDraft(view, copy, change) ?? []);
       if (!changes.some((change) => draftsFor(change).length > 0)) continue;
-      const library = new LibraryWriter(this.deps).editing(view, owner);
+      const library = new DataLibraryLogWriter(this.deps).editing(view, owner);
       await library
         .append(view.account, () => changes.flatMap(draftsFor))
         .catch((cause: unknown) => {
@@ -80,7 +80,7 @@ export class CopyPermissionPropagator {
 
   /** Applies restriction changes to the copies in the libraries of an account whose home is this node. */
   async inLibrariesOf(account: string, changes: readonly DatasetRestrictionChange[]): Promise<void> {
-    await getBulkChangeWriter(this.deps).write(account, {
+    await getBulkAccountChangeWriter(this.deps).write(account, {
       name: 'restricting library copies',
       *steps(now) {
         yield* indexCopies(now, ['libraryFolder']);
@@ -110,11 +110,11 @@ export class CopyPermissionPropagator {
  * Generates the steps that apply `access` to the owner's other copies of `datasets`. Returns the changes for
  * `inLibraries`.
  */
-export function* generateCopyPermissionSteps(
+export function* generateStepsToRestrictCopies(
   view: AccountView,
   datasets: readonly DatasetRecord[],
   access: string[],
-): Generator<BulkChangeStep | undefined, DatasetRestrictionChange[]> {
+): Generator<BulkChangeDraftLogEntry | undefined, DatasetRestrictionChange[]> {
   yield* indexCopies(view, ['history', 'libraryFolder']);
   const chosen = new Set(datasets.map(({ id }) => id));
   const changes = new Map<string, DatasetRestrictionChange>();

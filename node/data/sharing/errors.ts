@@ -1,7 +1,7 @@
 /** Error definitions for reading data of accounts on other nodes. */
 import { defineErrors } from '../../../protocol/runtime/errors.js';
 
-export const sharingErrors = defineErrors('sharing', {
+export const remoteAccountReadErrors = defineErrors('sharing', {
   unconfirmed: {
     kind: 'unavailable',
     say: "This node cannot verify the sharing settings: neither the owner's node nor a node with an up-to-date copy is responding.",

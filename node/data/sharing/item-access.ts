@@ -1,5 +1,5 @@
 /** Finds the owner of a dataset, collection, job or invocation, and rejects readers that fail `mayReadItem`. */
-import type { AccountView, DatasetRecord, JobRecord, RecordsByKind } from '../../../protocol/account/records.js';
+import type { AccountRecordsByKind, AccountView, DatasetRecord, JobRecord } from '../../../protocol/account/records.js';
 import { datasetErrors } from '../datasets/errors.js';
 import { historyErrors } from '../histories/errors.js';
 import { getCandidateLibraryIds } from '../libraries/library-finder.js';
@@ -13,10 +13,10 @@ import {
   mayReadDataset,
   mayReadItem,
   mayReadShareable,
-  type NodeAccessPolicy,
+  type UserDataAccessSettings,
 } from './access.js';
 import { jobAccessErrors } from './job-access-error.js';
-import { auditRead, type OwnerLookup } from './owners.js';
+import { auditRead, type SharedItemOwnerLookup } from './owners.js';
 
 /**
  * Access-checked item lookup. Each `…Holder` method returns the view of the item's owner, or undefined if there is no
@@ -24,8 +24,8 @@ import { auditRead, type OwnerLookup } from './owners.js';
  */
 export class AccessCheckedItemLookup {
   constructor(
-    private readonly owners: Pick<OwnerLookup, 'viewWith'>,
-    private readonly policy: NodeAccessPolicy,
+    private readonly owners: Pick<SharedItemOwnerLookup, 'viewWith'>,
+    private readonly policy: UserDataAccessSettings,
   ) {}
 
   /**
@@ -111,7 +111,7 @@ export class AccessCheckedItemLookup {
     return {
       get(kind, id) {
         const job = kind === 'job' ? visible.get('job', id) : undefined;
-        return job ? (rewritten(job) as RecordsByKind[typeof kind]) : visible.get(kind, id);
+        return job ? (rewritten(job) as AccountRecordsByKind[typeof kind]) : visible.get(kind, id);
       },
     };
   }

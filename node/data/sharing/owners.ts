@@ -3,35 +3,39 @@
  * log's indexes, so that unrelated accounts are not loaded.
  */
 
-import { PUBLISHED_INDEX_KEY } from '../../../protocol/account/kind.js';
+import { PUBLISHED_RECORDS_INDEX_KEY } from '../../../protocol/account/kind.js';
 import {
+  type AccountRecordKind,
+  type AccountRecordsByKind,
   type AccountView,
   isAccountPurged,
-  type RecordKind,
-  type RecordsByKind,
   type ShareableItemKind,
 } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
-import type { SharedRecordRef } from '../../../protocol/log/shareable.js';
+import type { UserSharedItemRef } from '../../../protocol/log/shareable.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { isInstitutionLog } from '../../../protocol/trust/institution.js';
-import { getCandidateLibraryIds, LibraryFinder, type LibraryNodeServices } from '../libraries/library-finder.js';
+import {
+  DataLibraryFinder,
+  getCandidateLibraryIds,
+  type MultiAccountLibraryServices,
+} from '../libraries/library-finder.js';
 import type { LibraryView } from '../libraries/library-view.js';
-import { type AccessRequester, isRecordServable, type NodeAccessPolicy } from './access.js';
-import { sharingErrors } from './errors.js';
+import { type AccessRequester, isRecordServable, type UserDataAccessSettings } from './access.js';
+import { remoteAccountReadErrors } from './errors.js';
 
 /** Maximum number of other users' items considered for one list. */
 const LISTED_MAX = 10_000;
 
-export interface RecordWithOwner<K extends ShareableItemKind> {
+export interface ShareableItemWithOwner<K extends ShareableItemKind> {
   account: string;
   view: AccountView;
-  record: RecordsByKind[K];
+  record: AccountRecordsByKind[K];
 }
-export type HistoryWithOwner = RecordWithOwner<'history'>;
+export type HistoryWithOwner = ShareableItemWithOwner<'history'>;
 
 /** Access to the items of accounts whose home is another node. */
-export interface RemoteAccounts {
+export interface RemoteAccountItemAccess {
   /**
    * Looks up in the network which account owns an entity id.
    * @throws `sharing/unconfirmed`
@@ -51,7 +55,8 @@ export interface RemoteAccounts {
   /** Refreshes the accounts, and returns those whose copies are current. */
   currentAmong?(accounts: readonly string[]): Promise<Set<string>>;
   /**
-   * Returns the accounts that share items with an account or with `PUBLISHED_INDEX_KEY`. Undefined if no peer responds.
+   * Returns the accounts that share items with an account or with `PUBLISHED_RECORDS_INDEX_KEY`. Undefined if no peer
+   * responds.
    */
   ownersShowing?(audience: string): Promise<string[] | undefined>;
   /** Queries the member nodes for the account with a public name. */
@@ -63,19 +68,19 @@ export interface SharedItemListOptions {
   isPart?: boolean;
 }
 
-export interface OwnerLookupDeps {
+export interface SharedItemOwnerLookupDeps {
   log: Pick<AccountLog, 'accounts' | 'view' | 'ownerOf' | 'listedFor'>;
   /** Looks up an account id by public name. By default, the account logs are searched. */
   named?: (username: string) => Promise<string | undefined>;
-  libraryHost?: LibraryNodeServices | undefined;
-  otherHomes?: () => RemoteAccounts;
+  libraryHost?: MultiAccountLibraryServices | undefined;
+  otherHomes?: () => RemoteAccountItemAccess;
   /** Updates the log of the owner's institution, whose roles determine who may read the owner's data. */
   refreshRights?: (owner: string) => Promise<void>;
 }
 
 /** Adds a read to the audit log, unless the reader is the owner. */
 export function auditRead(
-  policy: NodeAccessPolicy,
+  policy: UserDataAccessSettings,
   reader: AccessRequester,
   owner: AccountView,
   kind: string,
@@ -85,8 +90,8 @@ export function auditRead(
   if (actor !== owner.account) policy.onRead?.({ actor, owner: owner.account, kind, id });
 }
 
-export class OwnerLookup {
-  constructor(private readonly deps: OwnerLookupDeps) {}
+export class SharedItemOwnerLookup {
+  constructor(private readonly deps: SharedItemOwnerLookupDeps) {}
 
   /**
    * Returns the view of the account that owns an entity id. For a library record, returns the view of the whole
@@ -97,11 +102,12 @@ export class OwnerLookup {
     if (account === undefined) return undefined;
     const view = await this.viewOf(account);
     for (const library of getCandidateLibraryIds(view, id)) {
-      const whole = await new LibraryFinder(this.deps).open(library, account);
+      const whole = await new DataLibraryFinder(this.deps).open(library, account);
       if (!whole?.contains(id)) continue;
       // The permissions are in the library owner's log, so this node's copy of that log must be up to date too.
       await this.viewOf(whole.account);
-      if (this.deps.libraryHost?.isUnconfirmed?.(whole.institution)) throw sharingErrors('rights-unconfirmed');
+      if (this.deps.libraryHost?.isUnconfirmed?.(whole.institution))
+        throw remoteAccountReadErrors('rights-unconfirmed');
       return isRecordServable(whole, id) ? whole : undefined;
     }
     return isRecordServable(view, id) ? view : undefined;
@@ -110,9 +116,9 @@ export class OwnerLookup {
   /** Returns all libraries, except those whose owner's or institution's log cannot be confirmed as up to date. */
   async libraries(): Promise<LibraryView[]> {
     const others = this.deps.otherHomes?.();
-    const publishers = (await others?.ownersShowing?.(PUBLISHED_INDEX_KEY)) ?? [];
+    const publishers = (await others?.ownersShowing?.(PUBLISHED_RECORDS_INDEX_KEY)) ?? [];
     await Promise.all([this.refreshPublished(), this.deps.libraryHost?.refresh(publishers.filter(isInstitutionLog))]);
-    const all = await new LibraryFinder(this.deps).all();
+    const all = await new DataLibraryFinder(this.deps).all();
     const current = await others?.currentAmong?.(
       all.map(({ account }) => account).filter((id) => !isInstitutionLog(id)),
     );
@@ -136,15 +142,15 @@ export class OwnerLookup {
     kind: K,
     account: string,
     options?: SharedItemListOptions,
-  ): Promise<RecordWithOwner<K>[]> {
+  ): Promise<ShareableItemWithOwner<K>[]> {
     return this.listedFor(kind, account, options);
   }
 
   async published<K extends ShareableItemKind>(
     kind: K,
     options?: SharedItemListOptions,
-  ): Promise<RecordWithOwner<K>[]> {
-    return this.listedFor(kind, PUBLISHED_INDEX_KEY, options);
+  ): Promise<ShareableItemWithOwner<K>[]> {
+    return this.listedFor(kind, PUBLISHED_RECORDS_INDEX_KEY, options);
   }
 
   /** Updates the local copies of accounts with published items. Call this before listing those items. */
@@ -152,25 +158,27 @@ export class OwnerLookup {
     await this.deps.otherHomes?.().refreshPublished();
   }
 
-  async find<K extends ShareableItemKind>(kind: K, id: string): Promise<RecordWithOwner<K> | undefined> {
+  async find<K extends ShareableItemKind>(kind: K, id: string): Promise<ShareableItemWithOwner<K> | undefined> {
     const view = await this.viewWith(id);
     const record = view?.get(kind, id);
     return view && record ? { account: view.account, view, record } : undefined;
   }
 
   /**
-   * Lists the items that are published (`PUBLISHED_INDEX_KEY`) or shared with an account, omitting owners whose log may
-   * be stale.
+   * Lists the items that are published (`PUBLISHED_RECORDS_INDEX_KEY`) or shared with an account, omitting owners whose
+   * log may be stale.
    * @throws `sharing/unconfirmed` if the list may be empty only because nodes are not responding
    */
   async listed(
-    kind: RecordKind,
+    kind: AccountRecordKind,
     audience: string,
     { isPart = false }: SharedItemListOptions = {},
-  ): Promise<SharedRecordRef[]> {
+  ): Promise<UserSharedItemRef[]> {
     const others = this.deps.otherHomes?.();
     if (others?.ownersShowing === undefined || others.currentAmong === undefined) {
-      await (audience === PUBLISHED_INDEX_KEY ? others?.refreshPublished() : others?.refreshSharedWith(audience));
+      await (audience === PUBLISHED_RECORDS_INDEX_KEY
+        ? others?.refreshPublished()
+        : others?.refreshSharedWith(audience));
       return this.listLocally(kind, audience);
     }
     const named = await others.ownersShowing(audience);
@@ -182,12 +190,12 @@ export class OwnerLookup {
     const listed = all.filter(({ account }) => current.has(account));
     const isInDoubt =
       named === undefined || all.some(({ account }) => !current.has(account) && !others.isForbidden?.(account));
-    if (isInDoubt && listed.length === 0 && !isPart) throw sharingErrors('unconfirmed');
+    if (isInDoubt && listed.length === 0 && !isPart) throw remoteAccountReadErrors('unconfirmed');
     return listed;
   }
 
-  private async listLocally(kind: RecordKind, audience: string): Promise<SharedRecordRef[]> {
-    const listed: SharedRecordRef[] = [];
+  private async listLocally(kind: AccountRecordKind, audience: string): Promise<UserSharedItemRef[]> {
+    const listed: UserSharedItemRef[] = [];
     for await (const one of this.deps.log.listedFor(audience, kind)) if (listed.push(one) >= LISTED_MAX) break;
     return listed;
   }
@@ -196,8 +204,8 @@ export class OwnerLookup {
     kind: K,
     audience: string,
     options?: SharedItemListOptions,
-  ): Promise<RecordWithOwner<K>[]> {
-    const found: RecordWithOwner<K>[] = [];
+  ): Promise<ShareableItemWithOwner<K>[]> {
+    const found: ShareableItemWithOwner<K>[] = [];
     for (const { id, account } of await this.listed(kind, audience, options)) {
       const view = await this.deps.log.view(account, { inPassing: true });
       const record = view.get(kind, id);
@@ -207,8 +215,8 @@ export class OwnerLookup {
   }
 
   /** Returns all items of a kind that this node knows, for administrators. */
-  async all<K extends ShareableItemKind>(kind: K): Promise<RecordWithOwner<K>[]> {
-    const found: RecordWithOwner<K>[] = [];
+  async all<K extends ShareableItemKind>(kind: K): Promise<ShareableItemWithOwner<K>[]> {
+    const found: ShareableItemWithOwner<K>[] = [];
     for await (const account of this.deps.log.accounts()) {
       const view = await this.deps.log.view(account, { inPassing: true });
       if (!isAccountPurged(view)) for (const record of view.list(kind)) found.push({ account, view, record });

@@ -1,5 +1,5 @@
 /** Interprets the roles in a dataset's `access`. All functions are pure. */
-import type { DraftEntry } from '../../../protocol/account/entry.js';
+import type { DraftLogEntry } from '../../../protocol/account/entry.js';
 import type { AccountView, DatasetRecord } from '../../../protocol/account/records.js';
 
 /** Maximum number of `copiedFrom` links followed from a copy to its originals. */
@@ -43,12 +43,12 @@ export function isSameRoles(a: readonly string[], b: readonly string[]): boolean
 }
 
 /** The entry that changes a dataset's restriction without granting anything. */
-export function buildAccessRestrictionDraft(id: string, access: readonly string[]): DraftEntry {
+export function buildAccessRestrictionDraft(id: string, access: readonly string[]): DraftLogEntry {
   return { type: 'dataset.updated', payload: { id, access: [...access], grants: false } };
 }
 
 /** Applies default permissions to the entry of an imported history or dataset. A dataset keeps its other roles. */
-export function applyDefaultAccess(draft: DraftEntry, roles: readonly string[] | undefined): DraftEntry {
+export function applyDefaultAccess(draft: DraftLogEntry, roles: readonly string[] | undefined): DraftLogEntry {
   const { type, payload } = draft;
   if (!roles?.length) return draft;
   if (type === 'history.created') return { type, payload: { ...payload, newAccess: [...roles] } };

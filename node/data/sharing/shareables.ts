@@ -3,11 +3,11 @@
  * are entries in the owner's log, so they apply on every node.
  */
 
-import type { DraftEntry, JsonObject } from '../../../protocol/account/entry.js';
+import type { DraftLogEntry, JsonObject } from '../../../protocol/account/entry.js';
 import {
+  type AccountRecordsByKind,
   type AccountView,
   isAccountPurged,
-  type RecordsByKind,
   type ShareableItemKind,
   type SharingFields,
 } from '../../../protocol/account/records.js';
@@ -17,23 +17,23 @@ import {
   type AccessRequester,
   getSharingLinkKey,
   getSignedInAccount,
-  isBlockedByPlacement,
+  isReadBlockedByDataPlacement,
   mayRead,
   mayReadShareable,
-  type NodeAccessPolicy,
+  type UserDataAccessSettings,
 } from './access.js';
 import {
   auditRead,
-  OwnerLookup,
-  type OwnerLookupDeps,
-  type RecordWithOwner,
+  type ShareableItemWithOwner,
   type SharedItemListOptions,
+  SharedItemOwnerLookup,
+  type SharedItemOwnerLookupDeps,
 } from './owners.js';
 import { generateUniqueSlug, getOtherItemSlugs, isSlug } from './slugs.js';
 
-export interface ShareableItemsDeps extends OwnerLookupDeps {
-  log: OwnerLookupDeps['log'] & Pick<AccountLog, 'append'>;
-  community: NodeAccessPolicy;
+export interface ShareableItemsDeps extends SharedItemOwnerLookupDeps {
+  log: SharedItemOwnerLookupDeps['log'] & Pick<AccountLog, 'append'>;
+  community: UserDataAccessSettings;
 }
 
 /** Error factories for one kind of shareable item. */
@@ -63,18 +63,18 @@ const SHARED_WITH_MAX = 500;
 const SLUG_CHARS_MAX = 255;
 
 export class ShareableItems<K extends ShareableItemKind> {
-  private readonly owners: OwnerLookup;
+  private readonly owners: SharedItemOwnerLookup;
 
   constructor(
     private readonly deps: ShareableItemsDeps,
     private readonly kind: K,
     private readonly errors: ShareableItemErrors,
   ) {
-    this.owners = new OwnerLookup(deps);
+    this.owners = new SharedItemOwnerLookup(deps);
   }
 
   /** Returns an item if the caller may read it: owned, shared or public, or any item for an administrator. */
-  async readable(reader: AccessRequester, id: string): Promise<RecordWithOwner<K>> {
+  async readable(reader: AccessRequester, id: string): Promise<ShareableItemWithOwner<K>> {
     const mine = reader.view?.get(this.kind, id);
     if (reader.view && mine) return { account: reader.view.account, view: reader.view, record: mine };
     const found = await this.owners.find(this.kind, id);
@@ -85,7 +85,7 @@ export class ShareableItems<K extends ShareableItemKind> {
   }
 
   /** Returns an item for modification. Throws unless the reader owns it. */
-  async changeable(reader: AccessRequester, id: string): Promise<RecordsByKind[K]> {
+  async changeable(reader: AccessRequester, id: string): Promise<AccountRecordsByKind[K]> {
     const mine = reader.view?.get(this.kind, id);
     if (mine) return mine;
     const found = await this.owners.find(this.kind, id);
@@ -93,7 +93,11 @@ export class ShareableItems<K extends ShareableItemKind> {
   }
 
   /** Finds an item by its owner's public name and its slug. Undefined if there is none that the reader may see. */
-  async byLink(reader: AccessRequester, username: string, slug: string): Promise<RecordWithOwner<K> | undefined> {
+  async byLink(
+    reader: AccessRequester,
+    username: string,
+    slug: string,
+  ): Promise<ShareableItemWithOwner<K> | undefined> {
     const account = await this.owners.named(username);
     if (account === undefined) return undefined;
     const view = await this.owners.viewOf(account);
@@ -109,27 +113,27 @@ export class ShareableItems<K extends ShareableItemKind> {
     return undefined;
   }
 
-  async published(reader?: AccessRequester, options?: SharedItemListOptions): Promise<RecordWithOwner<K>[]> {
+  async published(reader?: AccessRequester, options?: SharedItemListOptions): Promise<ShareableItemWithOwner<K>[]> {
     if (reader && !getSignedInAccount(reader) && !reader.admin && !this.deps.community.admitsVisitors) return [];
     const found = await this.owners.published(this.kind, options);
     if (reader === undefined) return this.filterLocalOnly(found, undefined);
-    return found.filter(({ account }) => !isBlockedByPlacement(reader, account, this.deps.community));
+    return found.filter(({ account }) => !isReadBlockedByDataPlacement(reader, account, this.deps.community));
   }
 
   /** Lists the items that other users have shared directly with the account. */
-  async sharedWith(account: string, options?: SharedItemListOptions): Promise<RecordWithOwner<K>[]> {
+  async sharedWith(account: string, options?: SharedItemListOptions): Promise<ShareableItemWithOwner<K>[]> {
     return this.filterLocalOnly(await this.owners.sharedWith(this.kind, account, options), account);
   }
 
   /** Removes the local-only items that the reader cannot open, because a list reveals names, annotations and tags. */
-  private filterLocalOnly(found: RecordWithOwner<K>[], reader: string | undefined): RecordWithOwner<K>[] {
+  private filterLocalOnly(found: ShareableItemWithOwner<K>[], reader: string | undefined): ShareableItemWithOwner<K>[] {
     const { community } = this.deps;
     if (reader !== undefined && community.isLocalOnly?.(reader)) return found;
     return found.filter(({ account }) => !community.isLocalOnly?.(account));
   }
 
   /** Lists the items of all users, for administrators. */
-  all(): Promise<RecordWithOwner<K>[]> {
+  all(): Promise<ShareableItemWithOwner<K>[]> {
     return this.owners.all(this.kind);
   }
 
@@ -167,7 +171,7 @@ export class ShareableItems<K extends ShareableItemKind> {
   }
 
   /** Builds the entry that replaces the list of users with whom an item is shared. Empty if the list is unchanged. */
-  sharing(record: ShareableWithId, people: readonly ShareRecipient[]): DraftEntry[] {
+  sharing(record: ShareableWithId, people: readonly ShareRecipient[]): DraftLogEntry[] {
     if (people.length > SHARED_WITH_MAX) throw historyErrors('too-many-shares', { max: SHARED_WITH_MAX });
     const added = people.filter(({ account }) => !Object.hasOwn(record.sharedWith, account));
     const removed = Object.keys(record.sharedWith).filter((known) => !people.some(({ account }) => account === known));
@@ -184,7 +188,7 @@ export class ShareableItems<K extends ShareableItemKind> {
     account: string,
     id: string,
     { people, ...change }: SharingSettingsChange & { people?: readonly ShareRecipient[] | undefined },
-  ): Promise<RecordsByKind[K]> {
+  ): Promise<AccountRecordsByKind[K]> {
     const { view } = await this.deps.log.append(account, (now) => {
       const record = now.get(this.kind, id) as (ShareableWithId & { title?: string; name?: string }) | undefined;
       if (record === undefined) throw this.errors.notFound(id);
@@ -199,6 +203,6 @@ export class ShareableItems<K extends ShareableItemKind> {
         ...(people ? this.sharing(record, people) : []),
       ];
     });
-    return view.get(this.kind, id) as RecordsByKind[K];
+    return view.get(this.kind, id) as AccountRecordsByKind[K];
   }
 }

@@ -4,28 +4,33 @@
  * grant them to those users through a sharing role, or to leave them restricted.
  */
 
-import type { DraftEntry } from '../../../protocol/account/entry.js';
+import type { DraftLogEntry } from '../../../protocol/account/entry.js';
 import type { AccountView, DatasetRecord, HistoryRecord } from '../../../protocol/account/records.js';
 import type { DatasetRestrictionChange } from '../../../protocol/calls/account.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { deriveEntityId } from '../../../protocol/wire/ids.js';
-import { getBulkChangeWriter } from '../bulk/changes.js';
-import type { BulkChangeStep } from '../bulk/plan.js';
+import { getBulkAccountChangeWriter } from '../bulk/changes.js';
+import type { BulkChangeDraftLogEntry } from '../bulk/plan.js';
 import { datasetErrors } from '../datasets/errors.js';
 import { historyErrors } from '../histories/errors.js';
 import { iterateHistoryRecords } from '../histories/item-walk.js';
 import { LibraryView } from '../libraries/library-view.js';
-import { LibraryWriter } from '../libraries/library-writer.js';
-import { type AccessRequester, hasAllRequiredRoles, mayManagePermissions, type NodeAccessPolicy } from './access.js';
+import { DataLibraryLogWriter } from '../libraries/library-writer.js';
 import {
-  CopyPermissionPropagator,
-  type CopyPermissionPropagatorDeps,
-  generateCopyPermissionSteps,
+  type AccessRequester,
+  hasAllRequiredRoles,
+  mayManagePermissions,
+  type UserDataAccessSettings,
+} from './access.js';
+import {
+  DatasetCopyAccessPropagator,
+  type DatasetCopyAccessPropagatorDeps,
+  generateStepsToRestrictCopies,
 } from './copy-restrictions.js';
 import { buildAccessRestrictionDraft, getRequiredRoles } from './restrictions.js';
 import type { ShareableItems, ShareRecipient } from './shareables.js';
 
-export type ShareOption = 'make_public' | 'make_accessible_to_shared' | 'no_changes';
+export type SharedDatasetAccessOption = 'make_public' | 'make_accessible_to_shared' | 'no_changes';
 
 /** The result of a request to share a history. Nothing was changed unless `isShared` is true. */
 export interface HistoryShareResult {
@@ -45,16 +50,16 @@ export interface DatasetPermissions {
 const DATASETS_MAX = 50_000;
 
 export class HistorySharingService {
-  readonly copies: CopyPermissionPropagator;
+  readonly copies: DatasetCopyAccessPropagator;
 
   constructor(
-    private readonly deps: CopyPermissionPropagatorDeps & {
+    private readonly deps: DatasetCopyAccessPropagatorDeps & {
       clock: Clock;
-      community: NodeAccessPolicy;
+      community: UserDataAccessSettings;
       shown: Pick<ShareableItems<'history'>, 'sharing'>;
     },
   ) {
-    this.copies = new CopyPermissionPropagator(deps);
+    this.copies = new DatasetCopyAccessPropagator(deps);
   }
 
   /** Sets the complete list of users with whom a history is shared. Users who are not listed lose access. */
@@ -62,12 +67,12 @@ export class HistorySharingService {
     account: string,
     id: string,
     people: readonly ShareRecipient[],
-    option: ShareOption | undefined,
+    option: SharedDatasetAccessOption | undefined,
   ): Promise<HistoryShareResult> {
     let report: HistoryShareResult = { isShared: false, closed: [], accessible: 0, problems: [] };
     const { community, shown } = this.deps;
     const opened = this.opened.bind(this);
-    function* steps(now: AccountView): Iterable<BulkChangeStep | undefined> {
+    function* steps(now: AccountView): Iterable<BulkChangeDraftLogEntry | undefined> {
       const record = requireHistory(now, id);
       const added = people.filter((person) => !Object.hasOwn(record.sharedWith, person.account));
       const datasets: DatasetRecord[] = [];
@@ -91,13 +96,13 @@ export class HistorySharingService {
       yield* opened(now, restricted, readers, option);
       yield* shown.sharing(requireHistory(now, id), people);
     }
-    await getBulkChangeWriter(this.deps).write(account, { name: 'sharing a history', steps });
+    await getBulkAccountChangeWriter(this.deps).write(account, { name: 'sharing a history', steps });
     return report;
   }
 
   /** Removes the restrictions from a history's datasets, before the history is made public. */
   async openDatasets(account: string, id: string): Promise<void> {
-    await getBulkChangeWriter(this.deps).write(account, {
+    await getBulkAccountChangeWriter(this.deps).write(account, {
       name: 'making the datasets of a history public',
       *steps(now) {
         requireHistory(now, id);
@@ -115,7 +120,7 @@ export class HistorySharingService {
   async closeHistories(account: string, id: string | undefined): Promise<boolean> {
     let wasShared = false;
     let changes: DatasetRestrictionChange[] = [];
-    function* steps(now: AccountView): Iterable<BulkChangeStep | undefined> {
+    function* steps(now: AccountView): Iterable<BulkChangeDraftLogEntry | undefined> {
       const histories = id === undefined ? [...now.list('history')] : [requireHistory(now, id)];
       // Restrict the histories first: this revokes the most access, and datasets created in the meantime are private
       // too.
@@ -140,9 +145,10 @@ export class HistorySharingService {
           yield one.purged ? undefined : withAccess([one], [account])[0];
         }
       }
-      changes = yield* generateCopyPermissionSteps(now, datasets, [account]);
+      changes = yield* generateStepsToRestrictCopies(now, datasets, [account]);
     }
-    const write = () => getBulkChangeWriter(this.deps).write(account, { name: 'making histories private', steps });
+    const write = () =>
+      getBulkAccountChangeWriter(this.deps).write(account, { name: 'making histories private', steps });
     await write();
     // Repeat, because a dataset may have been created while the first change was being planned.
     await write();
@@ -173,11 +179,11 @@ export class HistorySharingService {
   ): Promise<DatasetPermissions> {
     const { community } = this.deps;
     let changes: DatasetRestrictionChange[] = [];
-    const libraries = new LibraryWriter(this.deps);
+    const libraries = new DataLibraryLogWriter(this.deps);
     const target = owner instanceof LibraryView ? { log: libraries.editing(owner, reader.view?.account) } : this.deps;
     const isForeign = owner instanceof LibraryView ? libraries.isForeign(owner) : community.isForeign?.(owner.account);
     const manager = { ...reader, admin: reader.admin && !isForeign };
-    const view = await getBulkChangeWriter(target).write(owner.account, {
+    const view = await getBulkAccountChangeWriter(target).write(owner.account, {
       name: 'changing the permissions of a dataset',
       *steps(now) {
         const record = now.get('dataset', id);
@@ -186,7 +192,7 @@ export class HistorySharingService {
         const { access = [] } = change;
         // The right to manage one dataset does not extend to its copies.
         const managesCopies = manager.admin || reader.view?.account === now.account;
-        if (access.length > 0 && managesCopies) changes = yield* generateCopyPermissionSteps(now, [record], access);
+        if (access.length > 0 && managesCopies) changes = yield* generateStepsToRestrictCopies(now, [record], access);
         const grants = isPublic || access.length > 0;
         yield { type: 'dataset.updated', payload: { id, ...change, ...(change.access ? { grants } : {}) } };
       },
@@ -199,8 +205,8 @@ export class HistorySharingService {
     now: AccountView,
     restricted: readonly DatasetRecord[],
     accounts: readonly string[],
-    option: ShareOption | undefined,
-  ): DraftEntry[] {
+    option: SharedDatasetAccessOption | undefined,
+  ): DraftLogEntry[] {
     if (restricted.length === 0 || option === undefined || option === 'no_changes') return [];
     if (option === 'make_public') return withAccess(restricted, []);
     const users = [...new Set([now.account, ...accounts])].sort();
@@ -227,7 +233,7 @@ function requireHistory(view: AccountView, id: string): HistoryRecord {
   return record;
 }
 
-function withAccess(datasets: readonly DatasetRecord[], access: string[]): DraftEntry[] {
+function withAccess(datasets: readonly DatasetRecord[], access: string[]): DraftLogEntry[] {
   return datasets
     .filter((one) => one.access?.join() !== access.join())
     .map(({ id }) => buildAccessRestrictionDraft(id, access));

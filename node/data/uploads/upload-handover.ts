@@ -1,6 +1,6 @@
 /**
  * Coordinates the uploads of accounts that change their home node: hands them over when an account leaves, and fetches
- * them on request after it arrives. `UploadTransfer` transfers each upload.
+ * them on request after it arrives. `MovedAccountUploadTransfer` transfers each upload.
  */
 import type { FileStore } from '@tus/file-store';
 import { Upload } from '@tus/server';
@@ -9,9 +9,9 @@ import type { BackgroundTasks } from '../../../protocol/runtime/lifecycle.js';
 import { raceWithAbortSignal, runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
 import { uploadErrors } from '../datasets/errors.js';
 import type { UploadReservations } from './upload-reservations.js';
-import { UploadTransfer, type UploadTransferDeps } from './upload-transfer.js';
+import { MovedAccountUploadTransfer, type MovedAccountUploadTransferDeps } from './upload-transfer.js';
 
-export type UploadHandoverServices = Omit<UploadTransferDeps, 'clock'> & {
+export type UploadHandoverServices = Omit<MovedAccountUploadTransferDeps, 'clock'> & {
   /**
    * Waits during an account's handover, and rejects if it has moved. If absent, requests during a handover must be
    * retried.
@@ -41,7 +41,7 @@ const MOVE_WAIT_MS = 10_000;
 const MOVE_POLL_MS = 100;
 
 export class UploadHandover {
-  private readonly carried: UploadTransfer | undefined;
+  private readonly carried: MovedAccountUploadTransfer | undefined;
   /** Lookups and fetches of uploads from former home nodes that are in progress, by `account/id`. */
   private readonly fetching = new Map<string, Promise<void>>();
   /** Accounts that are moving, or have moved, to another home node. */
@@ -53,7 +53,7 @@ export class UploadHandover {
     private readonly options: { keepMs: number; accountField: string },
   ) {
     const { carrying, clock } = deps;
-    if (carrying) this.carried = new UploadTransfer({ ...carrying, clock }, options);
+    if (carrying) this.carried = new MovedAccountUploadTransfer({ ...carrying, clock }, options);
   }
 
   /** At startup, registers the uploads whose transfer was interrupted, so that they count towards the limits. */

@@ -18,11 +18,11 @@ import { computeBlobId } from '../../../protocol/blobs/manifest.js';
 import { hashFile } from '../../../protocol/blobs/recover.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
-import { syncPath } from '../../../protocol/runtime/folders.js';
+import { fsyncPath } from '../../../protocol/runtime/folders.js';
 
 type TransferredFile = NonNullable<LogEntryPayload<'upload.carried'>['file']>;
 
-export interface UploadTransferDeps {
+export interface MovedAccountUploadTransferDeps {
   log: Pick<AccountLog, 'view' | 'append'>;
   blobs: Pick<BlobStore, 'adopt' | 'has' | 'path' | 'size' | 'verify'>;
   /** Fetches a blob from another holder. Rejects if no holder is reachable. */
@@ -35,9 +35,9 @@ const TEMP_SUFFIX = '.coming';
 const MARKER_SUFFIX = '.given';
 const MARKER_PATTERN = /^(\d+) (\w+)$/;
 
-export class UploadTransfer {
+export class MovedAccountUploadTransfer {
   constructor(
-    private readonly deps: UploadTransferDeps,
+    private readonly deps: MovedAccountUploadTransferDeps,
     private readonly options: { keepMs: number },
   ) {}
 
@@ -66,8 +66,8 @@ export class UploadTransfer {
     const { manifest } = await hashFile(path, signal);
     signal.throwIfAborted();
     await writeFile(`${path}${MARKER_SUFFIX}`, `${clock.now()} ${computeBlobId(manifest)}`);
-    await syncPath(`${path}${MARKER_SUFFIX}`);
-    await syncPath(join(path, '..'));
+    await fsyncPath(`${path}${MARKER_SUFFIX}`);
+    await fsyncPath(join(path, '..'));
     try {
       return (await blobs.adopt(path, signal)).blob;
     } catch (error) {
@@ -140,7 +140,7 @@ export class UploadTransfer {
         await copyWritable(blobs.path(blob), `${path}${TEMP_SUFFIX}`);
         await store.configstore.set(id, upload);
         await rename(`${path}${TEMP_SUFFIX}`, path);
-        await syncPath(store.directory);
+        await fsyncPath(store.directory);
         // Remove the marker, so that the upload is not found again after it has been used.
         await rm(`${path}${MARKER_SUFFIX}`, { force: true });
       }
@@ -164,7 +164,7 @@ async function copyWritable(from: string, to: string): Promise<void> {
   await rm(to, { force: true });
   await copyFile(from, to, constants.COPYFILE_FICLONE);
   await chmod(to, 0o600);
-  await syncPath(to);
+  await fsyncPath(to);
 }
 
 function buildTransferDraft(id: string, file: TransferredFile | null) {

@@ -16,7 +16,7 @@ import { FileStore } from '@tus/file-store';
 import { EVENTS, Server } from '@tus/server';
 import type { Cancel, Clock } from '../../../protocol/runtime/clock.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
-import { createFoldersDurably, syncPath } from '../../../protocol/runtime/folders.js';
+import { createFoldersDurably, fsyncPath } from '../../../protocol/runtime/folders.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { type Random, randomHex } from '../../../protocol/runtime/random.js';
@@ -304,8 +304,8 @@ export class Uploads implements LifecycleService {
     try {
       await this.touch(path);
       // Once the job is reported as accepted, its file must survive a power failure.
-      await syncPath(path);
-      await syncPath(this.claimed);
+      await fsyncPath(path);
+      await fsyncPath(this.claimed);
     } catch (error) {
       await release();
       throw error;
@@ -334,9 +334,9 @@ export class Uploads implements LifecycleService {
     this.receiving.add(path);
     try {
       await pipeline(source, limit, createWriteStream(part, { flags: 'wx' }));
-      await syncPath(part);
+      await fsyncPath(part);
       await rename(part, path);
-      await syncPath(this.claimed);
+      await fsyncPath(this.claimed);
     } catch (cause) {
       await rm(part, { force: true });
       throw await this.receiveError(cause);

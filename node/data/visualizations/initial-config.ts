@@ -7,12 +7,12 @@
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import type { AccountView } from '../../../protocol/account/records.js';
 import type { DataTables } from '../../toolbox/data-tables/data-tables.js';
-import type { DatasetInfo } from '../datasets/item-info.js';
+import type { ComputedDatasetState } from '../datasets/item-info.js';
 
 /** Dataset lookups for finding a reference genome: by id, and the newest sequence datasets of a history. */
 export interface ReferenceGenomeLookup {
-  find(id: string): DatasetInfo | undefined;
-  sequences(history: string): DatasetInfo[];
+  find(id: string): ComputedDatasetState | undefined;
+  sequences(history: string): ComputedDatasetState[];
 }
 
 /** Tool data tables in which the genome browser looks up a build by itself. */
@@ -26,9 +26,9 @@ const JOBS_BETWEEN_MAX = 6;
 /** Maximum size of a reference genome, because the browser loads an unindexed sequence completely. */
 const SEQUENCE_BYTES_MAX = 256 * 2 ** 20;
 
-export function buildInitialPluginConfig(
+export function buildInitialVisualizationConfig(
   name: string,
-  facts: DatasetInfo,
+  facts: ComputedDatasetState,
   source: ReferenceGenomeLookup,
   tables: Pick<DataTables, 'table'>,
 ): JsonObject {
@@ -45,7 +45,7 @@ export function buildInitialPluginConfig(
 }
 
 /** Whether a network graph has node positions. Without them, Cytoscape would draw all nodes on top of each other. */
-function hasNodePositions({ content }: DatasetInfo): boolean {
+function hasNodePositions({ content }: ComputedDatasetState): boolean {
   return /"position"\s*:/.test(content?.peek ?? '');
 }
 
@@ -83,10 +83,10 @@ function isObject(value: JsonValue | undefined): value is JsonObject {
 
 /** Finds the dataset to use as reference genome. If undefined, the browser looks up the genome by its build. */
 export function findReferenceGenome(
-  facts: DatasetInfo,
+  facts: ComputedDatasetState,
   source: ReferenceGenomeLookup,
   tables: Pick<DataTables, 'table'>,
-): DatasetInfo | undefined {
+): ComputedDatasetState | undefined {
   if (SEQUENCES.has(facts.extension)) return facts;
   const upstream = findUpstreamReference(facts, source);
   if (upstream !== undefined) return upstream;
@@ -104,7 +104,10 @@ export function findReferenceGenome(
 }
 
 /** Finds the reference sequence among the inputs of the dataset's job, or of upstream jobs. */
-function findUpstreamReference(facts: DatasetInfo, source: ReferenceGenomeLookup): DatasetInfo | undefined {
+function findUpstreamReference(
+  facts: ComputedDatasetState,
+  source: ReferenceGenomeLookup,
+): ComputedDatasetState | undefined {
   let upstream = [facts];
   const seen = new Set<string>();
   for (let jobs = 0; jobs < JOBS_BETWEEN_MAX && upstream.length > 0; jobs++) {
@@ -125,12 +128,12 @@ function findUpstreamReference(facts: DatasetInfo, source: ReferenceGenomeLookup
   return undefined;
 }
 
-function isUsable({ state, deleted, purged, size }: DatasetInfo): boolean {
+function isUsable({ state, deleted, purged, size }: ComputedDatasetState): boolean {
   return state === 'ok' && !deleted && !purged && size <= SEQUENCE_BYTES_MAX;
 }
 
 /** Whether the name of the first sequence in `sequence` appears in the dataset's alignment header or peek. */
-function mentionsSequence(facts: DatasetInfo, sequence: DatasetInfo): boolean {
+function mentionsSequence(facts: ComputedDatasetState, sequence: ComputedDatasetState): boolean {
   const name = /^>(\S+)/m.exec(sequence.content?.peek ?? '')?.[1];
   if (name === undefined) return false;
   const { reference_names: names } = facts.metadata;
@@ -143,11 +146,11 @@ function mentionsSequence(facts: DatasetInfo, sequence: DatasetInfo): boolean {
  */
 export function createReferenceGenomeLookup(
   datasets: {
-    find(view: AccountView, id: string): DatasetInfo | undefined;
+    find(view: AccountView, id: string): ComputedDatasetState | undefined;
     list(view: AccountView, history: string, query: object): { items: { kind: string }[] };
   },
   view: AccountView,
-  mayRead: (dataset: DatasetInfo) => boolean,
+  mayRead: (dataset: ComputedDatasetState) => boolean,
 ): ReferenceGenomeLookup {
   return {
     find: (id) => {
@@ -163,7 +166,7 @@ export function createReferenceGenomeLookup(
           offset: 0,
           order: 'hid-dsc',
         })
-        .items.filter((item): item is DatasetInfo => item.kind === 'dataset')
+        .items.filter((item): item is ComputedDatasetState => item.kind === 'dataset')
         .filter(mayRead),
   };
 }

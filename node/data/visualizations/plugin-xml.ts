@@ -5,7 +5,7 @@
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import { childElements, isElement, parseXml, type XmlElement } from '../../toolbox/wrapper/wrapper-xml.js';
 
-export interface PluginDataSourceTest {
+export interface VisualizationDataSourceCondition {
   attr: string;
   type: string;
   result: string;
@@ -21,7 +21,7 @@ export interface VisualizationPlugin {
   hidden: boolean;
   help: string | null;
   tags: string[];
-  dataSources: { modelClass: string; tests: PluginDataSourceTest[] }[];
+  dataSources: { modelClass: string; tests: VisualizationDataSourceCondition[] }[];
   params: Record<string, { type: string; required: boolean; default?: string | null }>;
   /** Paths of the plugin's script and stylesheet, relative to its folder. */
   entry: { src?: string; css?: string };

@@ -3,7 +3,7 @@
  * are stored in the owner's account log, so they move with the account.
  */
 import type { LogEntryPayload } from '../../../protocol/account/entries.js';
-import type { DraftEntry, JsonObject } from '../../../protocol/account/entry.js';
+import type { DraftLogEntry, JsonObject } from '../../../protocol/account/entry.js';
 import type {
   AccountView,
   VisualizationRecord,
@@ -153,7 +153,7 @@ export class SavedVisualizations {
         title !== latest.title ||
         (build ?? null) !== (latest.genomeBuild ?? null) ||
         JSON.stringify(shown) !== JSON.stringify(latest.config);
-      const drafts: DraftEntry[] = revised ? [this.revision(id, title, build, shown)] : [];
+      const drafts: DraftLogEntry[] = revised ? [this.revision(id, title, build, shown)] : [];
       if (Object.keys(change).length > 0) {
         drafts.unshift({ type: 'visualization.updated', payload: { ...change, id } as JsonObject });
       }
@@ -167,7 +167,7 @@ export class SavedVisualizations {
     title: string,
     genomeBuild: string | null | undefined,
     config: JsonObject,
-  ): DraftEntry {
+  ): DraftLogEntry {
     const bytes = Buffer.byteLength(JSON.stringify(config));
     if (bytes > CONFIG_BYTES_MAX) throw savedVisualizationErrors('too-large', { bytes, max: CONFIG_BYTES_MAX });
     const payload = {

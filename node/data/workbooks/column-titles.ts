@@ -4,8 +4,8 @@
  */
 import type { components } from '@galaxyproject/galaxy-api-client';
 
-export type ParsedColumn = components['schemas']['ParsedColumn'];
-export type WorkbookColumnType = ParsedColumn['type'];
+export type ParsedWorkbookColumn = components['schemas']['ParsedColumn'];
+export type WorkbookColumnType = ParsedWorkbookColumn['type'];
 
 /**
  * Title keywords and their column types. An exact match is tried first, then a prefix or suffix; the first match wins.
@@ -37,7 +37,7 @@ const TITLES: readonly (readonly [word: string, target: WorkbookColumnType])[] =
   ),
 ];
 
-export interface RecognizedWorkbookColumn extends ParsedColumn {
+export interface RecognizedWorkbookColumn extends ParsedWorkbookColumn {
   /** Zero-based position of the column in the sheet. */
   index: number;
 }
@@ -69,11 +69,14 @@ export function isOptionalColumnTitle(title: string): boolean {
 }
 
 /** Returns the key of a column's value in a parsed row, such as `url` or `url_1`. */
-export function getColumnRowKey({ type, type_index: index }: Pick<ParsedColumn, 'type' | 'type_index'>): string {
+export function getColumnRowKey({
+  type,
+  type_index: index,
+}: Pick<ParsedWorkbookColumn, 'type' | 'type_index'>): string {
   return index === 0 ? type : `${type}_${index}`;
 }
 
-export function toParsedColumn({ type, type_index, title }: ParsedColumn): ParsedColumn {
+export function toParsedColumn({ type, type_index, title }: ParsedWorkbookColumn): ParsedWorkbookColumn {
   return { type, type_index, title };
 }
 

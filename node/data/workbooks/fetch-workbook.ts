@@ -6,15 +6,21 @@ import type { components } from '@galaxyproject/galaxy-api-client';
 import {
   getColumnRowKey,
   isOptionalColumnTitle,
-  type ParsedColumn,
+  type ParsedWorkbookColumn,
   type RecognizedWorkbookColumn,
   recognizeColumns,
   toParsedColumn,
 } from './column-titles.js';
-import { derivePairIdentifier, fillMissingIdentifiers, type IdentifierFillOptions } from './identifiers.js';
+import { derivePairIdentifier, type ElementIdentifierFillOptions, fillMissingIdentifiers } from './identifiers.js';
 import { buildWorkbookParseLog, getRowValuesByColumnKey } from './parse-log.js';
 import type { Spreadsheet } from './spreadsheet.js';
-import { blankNonTitleCells, cellText, createInvalidWorkbookError, findHeader, readSheetDataRows } from './table.js';
+import {
+  blankNonTitleHeaderCells,
+  cellText,
+  createInvalidWorkbookError,
+  findHeader,
+  readSheetDataRows,
+} from './table.js';
 import { createUrlColumn, type WorkbookTemplate, type WorkbookTemplateColumn } from './template.js';
 
 type Schemas = components['schemas'];
@@ -22,7 +28,7 @@ type ParsedFetchWorkbook = Schemas['ParsedFetchWorkbookForDatasets'] | Schemas['
 type Row = Record<string, string | null>;
 
 export const WORKBOOK_UPLOAD_TYPES = ['datasets', 'collection', 'collections'] as const;
-export const FETCH_COLLECTION_TYPES = [
+export const WORKBOOK_UPLOAD_COLLECTION_TYPES = [
   'list',
   'list:paired',
   'list:list',
@@ -30,13 +36,13 @@ export const FETCH_COLLECTION_TYPES = [
   'list:paired_or_unpaired',
 ] as const;
 export type WorkbookUploadType = (typeof WORKBOOK_UPLOAD_TYPES)[number];
-export type FetchCollectionType = (typeof FETCH_COLLECTION_TYPES)[number];
+export type WorkbookUploadCollectionType = (typeof WORKBOOK_UPLOAD_COLLECTION_TYPES)[number];
 
 const HASHES = ['hash_md5', 'hash_sha1', 'hash_sha256', 'hash_sha512'] as const;
 
 export function buildUploadWorkbookTemplate(
   type: WorkbookUploadType,
-  collectionType: FetchCollectionType,
+  collectionType: WorkbookUploadCollectionType,
 ): WorkbookTemplate {
   const what = { datasets: 'datasets', collection: 'a collection', collections: 'collections' }[type];
   return {
@@ -51,7 +57,10 @@ export function buildUploadWorkbookTemplate(
   };
 }
 
-function collectionColumns(type: WorkbookUploadType, collectionType: FetchCollectionType): WorkbookTemplateColumn[] {
+function collectionColumns(
+  type: WorkbookUploadType,
+  collectionType: WorkbookUploadCollectionType,
+): WorkbookTemplateColumn[] {
   const uris = collectionType.endsWith(':paired')
     ? [uri('URI 1 (Forward)'), uri('URI 2 (Reverse)')]
     : collectionType.endsWith(':paired_or_unpaired')
@@ -75,12 +84,15 @@ const named = (title: string): WorkbookTemplateColumn => ({ title, help: 'The na
  * Parses a completed upload workbook into columns and rows for the rule builder.
  * @throws `workbooks/unfit`
  */
-export function parseUploadWorkbook(sheet: Spreadsheet, fill: IdentifierFillOptions | undefined): ParsedFetchWorkbook {
+export function parseUploadWorkbook(
+  sheet: Spreadsheet,
+  fill: ElementIdentifierFillOptions | undefined,
+): ParsedFetchWorkbook {
   const header = findHeader(sheet, (titles) => {
-    const known = recognizeColumns(blankNonTitleCells(titles));
+    const known = recognizeColumns(blankNonTitleHeaderCells(titles));
     return known.some(isUri) && !titles.some((title) => /^\w+:\/\//.test(title)) ? known.length : 0;
   });
-  const columns = recognizeColumns(blankNonTitleCells(header.titles));
+  const columns = recognizeColumns(blankNonTitleHeaderCells(header.titles));
   const uris = columns.filter(isUri);
   const [first, second] = uris;
   if (first === undefined) throw createInvalidWorkbookError('it has no column titled URI or URL');
@@ -109,10 +121,10 @@ export function parseUploadWorkbook(sheet: Spreadsheet, fill: IdentifierFillOpti
   if (inner === undefined && pairs === undefined) return { ...parsed, workbook_type: 'datasets' };
 
   const ranks = [...lists.map(() => 'list'), ...(pairs ? [pairs.type.replace('_identifier', '')] : [])].join(':');
-  const type = FETCH_COLLECTION_TYPES.find((one) => one === ranks);
+  const type = WORKBOOK_UPLOAD_COLLECTION_TYPES.find((one) => one === ranks);
   if (type === undefined)
     throw createInvalidWorkbookError(
-      `its columns describe a ${ranks} collection; the supported types are ${FETCH_COLLECTION_TYPES.join(', ')}`,
+      `its columns describe a ${ranks} collection; the supported types are ${WORKBOOK_UPLOAD_COLLECTION_TYPES.join(', ')}`,
     );
   const from = [...lists, ...(second ? uris : pairs ? [pairs] : [])].map(toParsedColumn);
   log.push({ message: `The columns describe a ${type} collection.`, from_columns: from });
@@ -131,7 +143,7 @@ function splitPairs(
   columns: readonly RecognizedWorkbookColumn[],
   [first, second]: readonly [RecognizedWorkbookColumn, RecognizedWorkbookColumn],
   inner: RecognizedWorkbookColumn | undefined,
-): { rows: Row[]; columns: ParsedColumn[] } {
+): { rows: Row[]; columns: ParsedWorkbookColumn[] } {
   // If there is a checksum column for each file of the pair, merge the second column into the first.
   const sums = HASHES.flatMap((hash) => {
     const [one, two, more] = columns.filter(({ type }) => type === hash);
@@ -140,7 +152,7 @@ function splitPairs(
   const merged = [[first, second] as const, ...sums];
   const removed = new Set(merged.map(([, two]) => two));
   const maySingle = isOptionalColumnTitle(second.title);
-  const marker: ParsedColumn = {
+  const marker: ParsedWorkbookColumn = {
     type: maySingle ? 'paired_or_unpaired_identifier' : 'paired_identifier',
     type_index: 0,
     title: maySingle ? 'Optional Paired Identifier' : 'Paired Identifier',
@@ -161,7 +173,7 @@ function splitPairs(
   return { rows: splitRows, columns: [...columns.filter((column) => !removed.has(column)), marker] };
 }
 
-const isUri = ({ type }: ParsedColumn) => type === 'url' || type === 'url_deferred';
+const isUri = ({ type }: ParsedWorkbookColumn) => type === 'url' || type === 'url_deferred';
 
 function texts(values: ReturnType<typeof getRowValuesByColumnKey>): Row {
   return Object.fromEntries(

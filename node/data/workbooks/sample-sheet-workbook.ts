@@ -9,7 +9,7 @@ import { recognizeColumns, toParsedColumn } from './column-titles.js';
 import { buildWorkbookParseLog, getRowValuesByColumnKey } from './parse-log.js';
 import { locateSheetColumns } from './sheet-layout.js';
 import type { Spreadsheet } from './spreadsheet.js';
-import { blankNonTitleCells, cellText, createInvalidWorkbookError, readSheetDataRows } from './table.js';
+import { blankNonTitleHeaderCells, cellText, createInvalidWorkbookError, readSheetDataRows } from './table.js';
 import {
   type CellValidationRule,
   createUrlColumn,
@@ -128,7 +128,7 @@ function readLines(sheet: Spreadsheet, files: readonly FileColumn[], columns: re
   const { header, places, notes } = locateSheetColumns(sheet, files, columns);
   const [key = 0] = places;
   const extra = recognizeColumns(
-    blankNonTitleCells(header.titles).map((title, at) => (places.includes(at) ? '' : title)),
+    blankNonTitleHeaderCells(header.titles).map((title, at) => (places.includes(at) ? '' : title)),
   );
   const placed = columns.map((column, index) => ({ column, at: places[files.length + index] ?? -1 }));
   const numeric = placed.filter(({ column }) => ['int', 'float'].includes(column.type)).map(({ at }) => at);

@@ -5,7 +5,7 @@ import type { Spreadsheet } from './spreadsheet.js';
 import { createInvalidWorkbookError, findHeader, type SheetHeaderRow } from './table.js';
 
 /** A workbook column that holds a file URL (`url`, `url_1`) or the element identifier (`list_identifiers`). */
-export interface FileColumnTitle {
+export interface WorkbookUrlOrIdentifierColumn {
   key: string;
   title: string;
 }
@@ -32,7 +32,7 @@ const SPELLINGS = [
  */
 export function locateSheetColumns(
   sheet: Spreadsheet,
-  files: readonly FileColumnTitle[],
+  files: readonly WorkbookUrlOrIdentifierColumn[],
   columns: readonly SampleSheetColumn[],
 ): { header: SheetHeaderRow; places: number[]; notes: string[] } {
   const wanted = [...files.map(({ title }) => title), ...columns.map(({ name }) => name)];

@@ -4,7 +4,7 @@
  */
 
 import { isDomainError } from '../../../protocol/runtime/errors.js';
-import { InputBudget } from '../../../protocol/runtime/input/limits.js';
+import { InputLimitTracker } from '../../../protocol/runtime/input/limits.js';
 import { readCsvRows } from '../../formats/datatypes/sniffing/csv.js';
 import { decodeText, isText } from '../../formats/datatypes/text-encoding.js';
 import { workbookErrors } from './errors.js';
@@ -20,7 +20,7 @@ export interface Spreadsheet {
 /** Maximum number of rows in a sheet, including the header row. */
 export const WORKBOOK_ROWS_MAX = 20_001;
 /** Number of leading rows that are searched for the header row. */
-export const HEADER_SEARCH_ROWS_MAX = 30;
+export const SPREADSHEET_HEADER_SEARCH_ROWS_MAX = 30;
 const SAMPLE_CHARS_MAX = 64 * 1024;
 const DELIMITERS = ['\t', ';', ','] as const;
 const COLUMNS_MAX = 256;
@@ -48,7 +48,7 @@ export async function readSpreadsheet(content: string): Promise<Spreadsheet> {
  * expanded.
  */
 function checkSize(rows: Spreadsheet['rows']): void {
-  const budget = new InputBudget('workbook', 'The sheet');
+  const budget = new InputLimitTracker('workbook', 'The sheet');
   budget.check('cells', rows.length * (rows[0]?.filter((title) => title !== null && title !== '').length ?? 0));
   for (const row of rows) {
     for (const cell of row) {
@@ -88,7 +88,7 @@ function delimited(bytes: Buffer): Spreadsheet {
 function delimiterOf(text: string): (typeof DELIMITERS)[number] {
   const counts = DELIMITERS.map((delimiter) => {
     const rows = [...readCsvRows(text.slice(0, SAMPLE_CHARS_MAX), { delimiter, quote: '"' })];
-    const split = rows.slice(0, 2 * HEADER_SEARCH_ROWS_MAX).map((row) => row.length > 1);
+    const split = rows.slice(0, 2 * SPREADSHEET_HEADER_SEARCH_ROWS_MAX).map((row) => row.length > 1);
     // Do not count a heading's commas, or a table with decimal commas in every row could be detected as
     // comma-separated.
     const prose = delimiter === ',' ? rows.findIndex((row) => !row[1]?.startsWith(' ')) : 0;

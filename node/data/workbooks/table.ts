@@ -2,9 +2,9 @@
  * Finds the table in a hand-edited sheet, which may have a heading, a row of units, and empty rows and columns. A row
  * with values is read, rejected, or reported in a note; it is never dropped silently. No I/O.
  */
-import { InputBudget } from '../../../protocol/runtime/input/limits.js';
+import { InputLimitTracker } from '../../../protocol/runtime/input/limits.js';
 import { workbookErrors } from './errors.js';
-import { HEADER_SEARCH_ROWS_MAX, type Spreadsheet } from './spreadsheet.js';
+import { SPREADSHEET_HEADER_SEARCH_ROWS_MAX, type Spreadsheet } from './spreadsheet.js';
 import type { SpreadsheetCell } from './xlsx-reader.js';
 
 export interface SheetDataRow {
@@ -37,7 +37,7 @@ export const cellText = (cell: SpreadsheetCell | undefined) => String(cell ?? ''
 /** Finds the header row: the first of the rows in which `countKnown` recognises the most titles. */
 export function findHeader({ rows }: Spreadsheet, countKnown: (titles: string[]) => number): SheetHeaderRow {
   let best = { index: 0, titles: [] as string[], known: -1 };
-  for (const [index, row] of rows.slice(0, HEADER_SEARCH_ROWS_MAX).entries()) {
+  for (const [index, row] of rows.slice(0, SPREADSHEET_HEADER_SEARCH_ROWS_MAX).entries()) {
     const titles = Array.from(row, (cell) => cellText(cell).slice(0, TITLE_CHARS_MAX));
     const known = titles.some(Boolean) ? countKnown(titles) : -1;
     if (known > best.known) best = { index, titles, known };
@@ -49,7 +49,7 @@ export function findHeader({ rows }: Spreadsheet, countKnown: (titles: string[])
  * Replaces URLs and instructions in a header row with empty strings, because they may start or end with a title
  * keyword.
  */
-export function blankNonTitleCells(titles: readonly string[]): string[] {
+export function blankNonTitleHeaderCells(titles: readonly string[]): string[] {
   const gap = titles.indexOf('', titles.findIndex(Boolean));
   return titles.map((title, at) =>
     title.includes('://') || (gap >= 0 && at > gap && title.length > DETACHED_TITLE_CHARS_MAX) ? '' : title,
@@ -67,7 +67,7 @@ export function readSheetDataRows(
 ): { lines: SheetDataRow[]; notes: string[] } {
   const { key, used, numeric = [] } = layout;
   const { titles } = header;
-  new InputBudget('workbook', 'The sheet').check('cells', rows.length * used.length);
+  new InputLimitTracker('workbook', 'The sheet').check('cells', rows.length * used.length);
   const width = titles.findLastIndex(Boolean) + 1;
   const lines: SheetDataRow[] = [];
   const notes =

@@ -5,8 +5,8 @@
 
 import { posix } from 'node:path';
 import type { Entry, ZipFile } from 'yauzl';
-import { EventLoopYielder, STEPS_PER_YIELD } from '../../../protocol/runtime/event-loop-yielder.js';
-import { InputBudget } from '../../../protocol/runtime/input/limits.js';
+import { EventLoopYielder, ITERATIONS_PER_EVENT_LOOP_YIELD } from '../../../protocol/runtime/event-loop-yielder.js';
+import { InputLimitTracker } from '../../../protocol/runtime/input/limits.js';
 import { workbookErrors } from './errors.js';
 
 /** Bytes of XML parsed per event-loop turn, which takes a few milliseconds. */
@@ -29,7 +29,7 @@ export interface XlsxRelationship {
 }
 
 export class XlsxParts {
-  private readonly budget = new InputBudget('workbook', 'The decompressed workbook');
+  private readonly budget = new InputLimitTracker('workbook', 'The decompressed workbook');
 
   private constructor(
     private readonly zip: ZipFile,
@@ -75,7 +75,8 @@ export class XlsxParts {
     const slices = new EventLoopYielder('reading a workbook');
     const decoder = new TextDecoder();
     for await (const chunk of await this.zip.openReadStreamPromise(entry)) {
-      if (slices.isDue(((chunk as Buffer).length / BYTES_PER_TURN) * STEPS_PER_YIELD)) await slices.pause();
+      if (slices.isDue(((chunk as Buffer).length / BYTES_PER_TURN) * ITERATIONS_PER_EVENT_LOOP_YIELD))
+        await slices.pause();
       xml.write(decoder.decode(chunk as Buffer, { stream: true }));
       if (events.isDone?.()) return;
     }

@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { detectCompression, readDecompressedPrefix, readPrefix } from '../datatypes/prefix.js';
 import { decompressFile } from './decompress.js';
-import { readTarFiles, type TarFile } from './tar.js';
+import { readTarFiles, type TarRegularFileEntry } from './tar.js';
 import { UnreadableArchiveError } from './unreadable-archive-error.js';
 import { readZipFiles } from './zip.js';
 
@@ -58,7 +58,7 @@ export async function unpackArchive(
  * Iterates over the files in a zip or tar archive. Read or skip each file before requesting the next.
  * @throws `UnreadableArchiveError`
  */
-export async function readArchiveFiles(file: string): Promise<AsyncIterable<TarFile>> {
+export async function readArchiveFiles(file: string): Promise<AsyncIterable<TarRegularFileEntry>> {
   const { bytes } = await readPrefix(file, HEAD_BYTES);
   if (bytes.toString('latin1', 0, 2) === 'PK') return readZipFiles(file);
   if (isTar(bytes)) return readTarFiles(createReadStream(file));

@@ -7,17 +7,17 @@
 
 import { isAscii } from 'node:buffer';
 import codec from 'tar-stream/headers.js';
-import { InputBudget } from '../../../protocol/runtime/input/limits.js';
+import { InputLimitTracker } from '../../../protocol/runtime/input/limits.js';
 import { rejectPathTraversal, sanitizeArchivePath } from './member-path.js';
 import { UnreadableArchiveError } from './unreadable-archive-error.js';
 
-export interface TarFile {
+export interface TarRegularFileEntry {
   path: string;
   /** The file's content. Read or skip it before requesting the next file. */
   content: AsyncIterable<Buffer>;
 }
 
-export interface TarEntry extends TarFile {
+export interface TarEntry extends TarRegularFileEntry {
   kind: 'file' | 'folder' | 'link' | 'hard link' | 'other';
   /** Target path, if the entry is a link. */
   link: string;
@@ -29,7 +29,7 @@ export interface TarHeader extends Omit<TarEntry, 'content'> {
   size: number;
 }
 
-export interface TarMember {
+export interface TarFileToWrite {
   path: string;
   size: number;
   open(): AsyncIterable<Uint8Array> | Promise<AsyncIterable<Uint8Array>>;
@@ -56,7 +56,7 @@ const ATTRIBUTES = { mode: 0o644, uid: 0, gid: 0, mtime: new Date(0) };
  * Iterates over the regular files in a tar stream.
  * @throws `UnreadableArchiveError`, `input/over-limit`
  */
-export async function* readTarFiles(source: AsyncIterable<Buffer>): AsyncGenerator<TarFile> {
+export async function* readTarFiles(source: AsyncIterable<Buffer>): AsyncGenerator<TarRegularFileEntry> {
   for await (const { kind, path, content } of readTarEntries(source)) {
     rejectPathTraversal(path);
     if (kind === 'file') yield { path, content };
@@ -70,7 +70,7 @@ export async function* readTarFiles(source: AsyncIterable<Buffer>): AsyncGenerat
 export async function* readTarEntries(source: AsyncIterable<Buffer>): AsyncGenerator<TarEntry> {
   const reader = new ByteReader(source);
   const cursor = new TarCursor();
-  const budget = new InputBudget('archive', 'The archive');
+  const budget = new InputLimitTracker('archive', 'The archive');
   try {
     while (!cursor.isDone) {
       await reader.skipTo(cursor.offset);
@@ -95,7 +95,9 @@ export async function* readTarEntries(source: AsyncIterable<Buffer>): AsyncGener
 }
 
 /** Streams an archive. A member is opened only when the consumer reaches it. */
-export async function* streamTarArchive(members: Iterable<TarMember>): AsyncGenerator<Uint8Array, void, undefined> {
+export async function* streamTarArchive(
+  members: Iterable<TarFileToWrite>,
+): AsyncGenerator<Uint8Array, void, undefined> {
   for (const { path, size, open } of members) {
     yield encodeHeader(sanitizeArchivePath(path), size);
     let sent = 0;
@@ -110,7 +112,7 @@ export async function* streamTarArchive(members: Iterable<TarMember>): AsyncGene
 }
 
 /** The number of bytes that `streamTarArchive` yields for these members. */
-export function computeTarLength(members: Iterable<Pick<TarMember, 'path' | 'size'>>): number {
+export function computeTarLength(members: Iterable<Pick<TarFileToWrite, 'path' | 'size'>>): number {
   let length = 2 * TAR_BLOCK_BYTES;
   for (const { path, size } of members) {
     const { records } = headerFields(sanitizeArchivePath(path), size);

@@ -8,7 +8,7 @@
 import { crc32 } from 'node:zlib';
 import { sanitizeArchivePath } from './member-path.js';
 
-export interface ZipMember {
+export interface ZipEntryToWrite {
   /** Path inside the archive, with forward slashes. */
   path: string;
   size: number;
@@ -40,7 +40,7 @@ interface Written {
 
 /** Streams a zip archive. `members` may be generated while the archive is being sent. */
 export async function* streamZipArchive(
-  members: Iterable<ZipMember> | AsyncIterable<ZipMember>,
+  members: Iterable<ZipEntryToWrite> | AsyncIterable<ZipEntryToWrite>,
 ): AsyncGenerator<Uint8Array, void, undefined> {
   const written: Written[] = [];
   let offset = 0;

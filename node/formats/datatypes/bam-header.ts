@@ -6,7 +6,7 @@ import type { JsonObject } from '../../../protocol/account/entry.js';
 import { replaceControlCharacters } from '../../../protocol/runtime/text/text.js';
 
 /** Number of bytes to decompress when reading a BAM header. */
-export const BAM_HEADER_BYTES = 1024 * 1024;
+export const BAM_HEADER_READ_BYTES = 1024 * 1024;
 /** Maximum JSON size of each metadata list, because metadata is replicated in the account log. */
 const LIST_BYTES_MAX = 8 * 1024;
 const MAGIC = Buffer.from('BAM\u0001', 'latin1');

@@ -10,7 +10,7 @@ import { formatGalaxySize } from '../../../protocol/runtime/text/amounts.js';
 import { replaceControlCharacters } from '../../../protocol/runtime/text/text.js';
 import { decompressFile, type StreamCompression } from '../archives/decompress.js';
 import { UnreadableArchiveError } from '../archives/unreadable-archive-error.js';
-import { BAM_HEADER_BYTES, bamMetadata } from './bam-header.js';
+import { BAM_HEADER_READ_BYTES, bamMetadata } from './bam-header.js';
 import { columnMetadata, type DelimitedTextFormat } from './columns.js';
 import type { FileInspectionLimits, FileInspectionResult } from './datatypes.js';
 import { detectIntervalColumns } from './interval-columns.js';
@@ -56,7 +56,7 @@ export async function inspectFile(
   if (size === 0) return { extension, state: 'empty', peek: '', blurb: 'empty', metadata: {} };
   const is = (type: string) => kind.lineage.includes(type);
   if (extension === 'bam' || extension.endsWith('.bam')) {
-    const header = await readDecompressedPrefix(file, 'gzip', BAM_HEADER_BYTES).catch(() => undefined);
+    const header = await readDecompressedPrefix(file, 'gzip', BAM_HEADER_READ_BYTES).catch(() => undefined);
     const metadata = header ? bamMetadata(header.bytes) : {};
     return { extension, state: 'ok', peek: binaryPeek(kind), blurb: formatGalaxySize(size), metadata };
   }

@@ -6,7 +6,7 @@ import { createLimitedBufferReader, createLimitedFileReader, type LimitedFileRea
 import { readHdf5Tree } from './sniffing/hdf5-tree.js';
 import { SniffedFileSample, type SniffedFileSampleParts } from './sniffing/sample.js';
 import { sniffCompressed, sniffSample } from './sniffing/sniff-sample.js';
-import { sqliteTables } from './sniffing/sqlite-tables.js';
+import { readSqliteTables } from './sniffing/sqlite-tables.js';
 import { tarMembers } from './sniffing/tar-members.js';
 import { zipMembers } from './sniffing/zip-members.js';
 
@@ -57,7 +57,7 @@ async function addStructure(parts: SniffedFileSampleParts, window: LimitedFileRe
     return new SniffedFileSample({ ...parts, tree: await readHdf5Tree(window).catch(() => undefined) });
   }
   if (sample.has(0, 'SQLite format 3\0')) {
-    return new SniffedFileSample({ ...parts, tables: await sqliteTables(window).catch(() => undefined) });
+    return new SniffedFileSample({ ...parts, tables: await readSqliteTables(window).catch(() => undefined) });
   }
   return sample;
 }

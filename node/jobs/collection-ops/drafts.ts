@@ -3,7 +3,7 @@
  * position, so two nodes that run the same operation do not create duplicates.
  */
 import { createDraftEntry, type DatasetContent, type JobOutcome } from '../../../protocol/account/entries.js';
-import type { DraftEntry, JsonObject, JsonValue } from '../../../protocol/account/entry.js';
+import type { DraftLogEntry, JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import {
   type AccountView,
   getDatasetContent,
@@ -18,7 +18,7 @@ import {
 } from '../../data/collections/collection-drafts.js';
 import { buildDatasetCopyDraft } from '../../data/datasets/copies.js';
 import { computeJobResultDigest } from '../handover/ranked-outcome.js';
-import { discoveredDatasetId } from '../outputs/found.js';
+import { discoveredDatasetId } from '../outputs/discovered-list.js';
 import {
   assertValidElementIdentifiers,
   type CollectionOpElement,
@@ -49,10 +49,10 @@ export function buildCollectionOpLogEntries(
   job: JobRecord,
   result: CollectionOpResult,
   by: CollectionOpOutcomeFields,
-): DraftEntry[] {
+): DraftLogEntry[] {
   validateCollectionOpResult(result);
   const run = { epoch: by.epoch, attempt: by.attempt };
-  const drafts: DraftEntry[] = [];
+  const drafts: DraftLogEntry[] = [];
   let hid = now.nextHid(job.history);
   let copies = 0;
   const copied = ({ dataset, tags }: CollectionOpLeafElement, key: string): string => {
@@ -121,7 +121,7 @@ function outcomeDraft(
   { id, skipped }: JobRecord,
   outputs: Record<string, DatasetContent>,
   by: CollectionOpOutcomeFields,
-): DraftEntry {
+): DraftLogEntry {
   return createDraftEntry('job.outcome', {
     ...by,
     id,

@@ -8,9 +8,9 @@ import {
   getDatasetContent,
   type JobRecord,
 } from '../../../protocol/account/records.js';
-import { INPUT_LIMITS, InputBudget } from '../../../protocol/runtime/input/limits.js';
+import { InputLimitTracker, UNTRUSTED_INPUT_LIMITS } from '../../../protocol/runtime/input/limits.js';
 import type { SampleSheetCell } from '../../data/collections/sample-sheet-columns.js';
-import { COLLECTION_NESTING_MAX, listCollectionSlots } from '../../data/collections/traversal.js';
+import { COLLECTION_NESTING_MAX, listPositionedCollectionElements } from '../../data/collections/traversal.js';
 import { normalizeTag } from '../../data/datasets/tag-text.js';
 import { isObject, parseDataReferences } from '../../toolbox/parameters/data-reference.js';
 import { collectionOpErrors } from './errors.js';
@@ -114,8 +114,8 @@ export class CollectionOpInputs {
 
   /** Returns the trimmed lines of an input dataset that is listed in the operation's `files`. */
   lines(path: string): string[] {
-    const lines = this.bytesOf(this.needed(path)).split(/\r\n?|\n/, INPUT_LIMITS.rules.max.lines + 1);
-    new InputBudget('rules', 'The file').check('lines', lines.length);
+    const lines = this.bytesOf(this.needed(path)).split(/\r\n?|\n/, UNTRUSTED_INPUT_LIMITS.rules.max.lines + 1);
+    new InputLimitTracker('rules', 'The file').check('lines', lines.length);
     if (lines.at(-1) === '') lines.pop();
     return lines.map((line) => line.trim());
   }
@@ -125,13 +125,15 @@ export class CollectionOpInputs {
   }
 
   private readElements(record: CollectionRecord, depth: number): CollectionOpElement[] {
-    return listCollectionSlots(this.view, record).map(({ identifier, dataset, collection }): CollectionOpElement => {
-      const row = record.sheet?.rows[identifier];
-      if (dataset) return { identifier, row, dataset };
-      if (collection && depth < COLLECTION_NESTING_MAX)
-        return { identifier, row, elements: this.readElements(collection, depth + 1) };
-      throw invalidCollectionOpError(`the element "${identifier}" is missing`);
-    });
+    return listPositionedCollectionElements(this.view, record).map(
+      ({ identifier, dataset, collection }): CollectionOpElement => {
+        const row = record.sheet?.rows[identifier];
+        if (dataset) return { identifier, row, dataset };
+        if (collection && depth < COLLECTION_NESTING_MAX)
+          return { identifier, row, elements: this.readElements(collection, depth + 1) };
+        throw invalidCollectionOpError(`the element "${identifier}" is missing`);
+      },
+    );
   }
 }
 

@@ -26,7 +26,7 @@ import {
   zipIntoPair,
 } from './reshape.js';
 import {
-  createFilterOperation,
+  createCollectionFilterOperation,
   filterNull,
   harmonizeCollections,
   isNonEmptyDataset,
@@ -72,10 +72,10 @@ const OPERATIONS: Record<CollectionOperationId, CollectionOperation> = {
     nullOutput: (inputs) => (inputs.collection('input2') ? undefined : 'output2'),
   },
   __SORTLIST__: { make: sortCollection, needs: 'places', files: ['sort_type|sort_file'] },
-  __FILTER_FAILED_DATASETS__: { make: createFilterOperation(isSuccessfulDataset), needs: 'ends' },
-  __KEEP_SUCCESS_DATASETS__: { make: createFilterOperation(isSuccessfulDataset), needs: 'ends-or-pause' },
+  __FILTER_FAILED_DATASETS__: { make: createCollectionFilterOperation(isSuccessfulDataset), needs: 'ends' },
+  __KEEP_SUCCESS_DATASETS__: { make: createCollectionFilterOperation(isSuccessfulDataset), needs: 'ends-or-pause' },
   __FILTER_EMPTY_DATASETS__: {
-    make: createFilterOperation(isNonEmptyDataset),
+    make: createCollectionFilterOperation(isNonEmptyDataset),
     needs: 'ends',
     looksInto: mayBeEmptyCompressedFile,
   },

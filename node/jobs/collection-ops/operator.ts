@@ -8,16 +8,16 @@ import { getPrimaryFile, type RecomputedMetadata } from '../../../protocol/accou
 import type { AccountView, DatasetRecord, JobRecord } from '../../../protocol/account/records.js';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
 import { hasIntactBlob } from '../../../protocol/blobs/integrity.js';
-import type { AccountLog, LeaseSource } from '../../../protocol/log/account-log.js';
+import type { AccountLog, AccountLogWriteLeaseSource } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
-import type { StoreOp } from '../../../protocol/runtime/store/store.js';
+import type { KeyValueWriteOp } from '../../../protocol/runtime/store/store.js';
 import { type DatasetInspectionDeps, inspectDatasetFile } from '../../data/datasets/inspection.js';
 import { createSkippedOutputContent, storeJsonNullBlob } from '../../data/datasets/value-content.js';
 import type { LinkedFiles } from '../../data/file-sources/linked-files.js';
 import { detectCompression, readDecompressedPrefix, readPrefix } from '../../formats/datatypes/prefix.js';
 import { listJobInputDatasets } from '../dispatch/readiness.js';
-import { getOutcomeRankingEpoch } from '../handover/failover-jobs.js';
+import { getJobOutcomeRankingEpoch } from '../handover/failover-jobs.js';
 import { buildCollectionOpLogEntries, validateCollectionOpResult } from './drafts.js';
 import {
   CollectionOpInputs,
@@ -32,7 +32,7 @@ import { buildSkippedStepResult, replaceDatasetsWithNulls, withOutputChanges } f
 
 export interface CollectionOperationRunnerDeps {
   log: Pick<AccountLog, 'append' | 'view'>;
-  leases: Pick<LeaseSource, 'current'>;
+  leases: Pick<AccountLogWriteLeaseSource, 'current'>;
   blobs: Pick<BlobStore, 'has' | 'path' | 'put' | 'verify'>;
   /** Reads the metadata of a dataset whose datatype a workflow step changes. */
   datatypes?: DatasetInspectionDeps['datatypes'];
@@ -76,7 +76,7 @@ export class CollectionOperationRunner {
    * Runs the operation and commits the extra writes in `also` with its outcome.
    * @throws `operations/impossible`, or an account log error
    */
-  async perform(account: string, id: string, attempt: number, also: readonly StoreOp[]): Promise<void> {
+  async perform(account: string, id: string, attempt: number, also: readonly KeyValueWriteOp[]): Promise<void> {
     const { log, leases, blobs, clock } = this.deps;
     const before = await log.view(account);
     const submitted = before.get('job', id);
@@ -99,7 +99,7 @@ export class CollectionOperationRunner {
       if (job === undefined || operation === undefined || job.outcome || job.cancelled) {
         return { drafts: [], also: [...also] };
       }
-      const epoch = getOutcomeRankingEpoch(leases.current(account)) ?? 0;
+      const epoch = getJobOutcomeRankingEpoch(leases.current(account)) ?? 0;
       const by = { epoch, attempt, executor: this.executor, endedAt: clock.now() };
       const result = (finish ?? operation.make)(new CollectionOpInputs(now, job, texts));
       isStale = selection !== undefined && selection !== serializeOperationElements(now, result);

@@ -1,9 +1,9 @@
 /** Determines the type of an operation's output collection, which must be known when the job is submitted. */
-import type { ExpandedJobParameters, Tool, ToolContext, ToolInputCollection } from '../../toolbox/tool.js';
-import type { JobCollectionDeclaration } from '../job.js';
+import type { ExpandedJobParameters, Tool, ToolInputCollection, ToolParameterDataLookup } from '../../toolbox/tool.js';
+import type { JobOutputCollectionDeclaration } from '../job.js';
 import { collectionTypeFromRules, parseRuleSet } from './apply-rules.js';
 
-type OutputType = Partial<Pick<JobCollectionDeclaration, 'collectionType' | 'sheet'>>;
+type OutputType = Partial<Pick<JobOutputCollectionDeclaration, 'collectionType' | 'sheet'>>;
 
 /**
  * Returns the output's collection type, or `{}` if the wrapper's declared type applies.
@@ -13,7 +13,7 @@ export function getCollectionOpOutputType(
   tool: Tool,
   output: string,
   job: ExpandedJobParameters,
-  context: ToolContext,
+  context: ToolParameterDataLookup,
 ): OutputType {
   const given = (path = '') => context.collection(job.inputs[path]?.[0]?.id ?? '');
   const source = given(tool.outputs.find(({ name }) => name === output)?.typeSource);

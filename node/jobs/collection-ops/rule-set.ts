@@ -4,7 +4,7 @@
  */
 
 import { z } from 'zod';
-import { InputBudget } from '../../../protocol/runtime/input/limits.js';
+import { InputLimitTracker } from '../../../protocol/runtime/input/limits.js';
 import type { SampleSheetCell } from '../../data/collections/sample-sheet-columns.js';
 import {
   InterpreterStepBudget,
@@ -127,7 +127,7 @@ export function applyRuleBuilderRules<T extends RuleBuilderRowSource>(
   enforceRegexBudget(rules, 'The rule set');
   const matches = given.length * rules.filter((one) => 'expression' in one).length;
   const effort = new InterpreterStepBudget(Math.min(STEPS.base + STEPS.perMatch * matches, STEPS.max));
-  const budget = new InputBudget('rules', 'The rule set');
+  const budget = new InputLimitTracker('rules', 'The rule set');
   let rows: RuleBuilderRow<T>[] = given.map((source) => ({ cells: [], source }));
   for (const [index, one] of rules.entries()) {
     chargeRule(one, rows, budget);
@@ -150,7 +150,11 @@ export function applyRuleBuilderRules<T extends RuleBuilderRowSource>(
 }
 
 /** Charges the budget for the cells that a rule will read and copy. */
-function chargeRule(rule: Rule, rows: readonly RuleBuilderRow<RuleBuilderRowSource>[], budget: InputBudget): void {
+function chargeRule(
+  rule: Rule,
+  rows: readonly RuleBuilderRow<RuleBuilderRowSource>[],
+  budget: InputLimitTracker,
+): void {
   const readsTags =
     rule.type === 'add_column_group_tag_value' || (rule.type === 'add_column_metadata' && rule.value === 'tags');
   const cost = RULE_COSTS[rule.type] ?? 1;
@@ -168,7 +172,7 @@ function chargeRule(rule: Rule, rows: readonly RuleBuilderRow<RuleBuilderRowSour
 function withCells<T>(
   { cells, source }: RuleBuilderRow<T>,
   added: readonly string[],
-  budget: InputBudget,
+  budget: InputLimitTracker,
 ): RuleBuilderRow<T> {
   for (const { length } of added) {
     budget.check('cellLength', length);
@@ -181,7 +185,7 @@ function applyOne<T extends RuleBuilderRowSource>(
   rule: Rule,
   rows: RuleBuilderRow<T>[],
   effort: InterpreterStepBudget,
-  budget: InputBudget,
+  budget: InputLimitTracker,
 ): RuleBuilderRow<T>[] {
   const adding = (cell: (row: RuleBuilderRow<T>, index: number) => string) =>
     rows.map((row, index) => withCells(row, [cell(row, index)], budget));
@@ -276,7 +280,7 @@ function addRegexColumns<T>(
   rule: Rule & { type: 'add_column_regex' },
   rows: RuleBuilderRow<T>[],
   effort: InterpreterStepBudget,
-  budget: InputBudget,
+  budget: InputLimitTracker,
 ): RuleBuilderRow<T>[] {
   const { expression, replacement, group_count: groups, target_column: target } = rule;
   const pattern = new StepLimitedRegex(expression);
@@ -301,7 +305,7 @@ function addRegexColumns<T>(
   });
 }
 
-function expanded(parts: readonly (string | number)[], found: RegexMatch, budget: InputBudget): string {
+function expanded(parts: readonly (string | number)[], found: RegexMatch, budget: InputLimitTracker): string {
   let cell = '';
   for (const one of parts) {
     cell += typeof one === 'string' ? one : found.group(String(one));

@@ -12,7 +12,7 @@ import {
 type DatasetPredicate = (dataset: DatasetRecord, inputs: CollectionOpInputs) => boolean;
 
 /** Creates a filter operation. A pair passes if both datasets do. With a `replacement`, no element is removed. */
-export function createFilterOperation(
+export function createCollectionFilterOperation(
   keeps: DatasetPredicate,
   { replacesInPairs = false } = {},
 ): (inputs: CollectionOpInputs) => CollectionOpResult {
@@ -62,7 +62,9 @@ export const NULL_DATASET_BYTES_MAX = 16;
  * 0.2.0.
  */
 export function filterNull(inputs: CollectionOpInputs): CollectionOpResult {
-  return createFilterOperation((dataset) => !isNullDataset(dataset, inputs), { replacesInPairs: true })(inputs);
+  return createCollectionFilterOperation((dataset) => !isNullDataset(dataset, inputs), { replacesInPairs: true })(
+    inputs,
+  );
 }
 
 export function sortCollection(inputs: CollectionOpInputs): CollectionOpResult {

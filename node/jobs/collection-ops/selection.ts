@@ -8,7 +8,7 @@ import {
   DISCOVERED_DATASETS_MAX,
   DISCOVERED_OUTPUT_LIST_BYTES_MAX,
   type DiscoveredOutputList,
-} from '../outputs/found.js';
+} from '../outputs/discovered-list.js';
 import type { CollectionOpElement, CollectionOpLeafElement, CollectionOpResult } from './elements.js';
 
 /**

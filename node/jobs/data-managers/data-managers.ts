@@ -18,7 +18,7 @@ import type { Tool } from '../../toolbox/tool.js';
 import { isOutsideFolder } from '../../toolbox/wrapper/sources.js';
 import { extraFilesFolder } from '../outputs/collect.js';
 import { resolvesOutsideFolder } from '../outputs/work-files.js';
-import type { RunResult, RunSpec } from '../run-spec.js';
+import type { JobRunResult, JobRunSpec } from '../run-spec.js';
 import { dataManagerErrors } from './errors.js';
 import { moveReferenceFiles } from './move-files.js';
 import { planDataTableChanges } from './table-changes.js';
@@ -73,7 +73,7 @@ export class DataManagers {
    * Updates the data tables after a successful data manager run. Ignores other runs.
    * @throws `data-manager/bad-output`, or a file system error
    */
-  async fillTables({ job, folder: run, work }: RunSpec, result: RunResult): Promise<void> {
+  async fillTables({ job, folder: run, work }: JobRunSpec, result: JobRunResult): Promise<void> {
     if (work.kind !== 'command' || work.command.dataManager === undefined || result.state !== 'ok') return;
     const { tables, log } = this.deps;
     const files = work.outputs.filter(({ extension }) => extension === OUTPUT_FORMAT).map(({ file }) => file);

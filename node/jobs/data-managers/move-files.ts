@@ -4,26 +4,29 @@
  */
 import { copyFile, lstat, readdir, readlink, realpath, rename, rm, stat, symlink } from 'node:fs/promises';
 import { basename, dirname, join, relative, resolve } from 'node:path';
-import { createFoldersDurably, syncPath } from '../../../protocol/runtime/folders.js';
+import { createFoldersDurably, fsyncPath } from '../../../protocol/runtime/folders.js';
 import { isOutsideFolder } from '../../toolbox/wrapper/sources.js';
-import type { ReferenceFileMove } from './table-changes.js';
+import type { ReferenceDataFileMove } from './table-changes.js';
 
 const LEVELS_MAX = 64;
 
 /**
  * Moves a file or folder. `isPassing` tells whether a link's target may disappear, like run files and input datasets.
  */
-export async function moveReferenceFiles(move: ReferenceFileMove, isPassing: (file: string) => boolean): Promise<void> {
+export async function moveReferenceFiles(
+  move: ReferenceDataFileMove,
+  isPassing: (file: string) => boolean,
+): Promise<void> {
   const stats = await lstat(move.source).catch(ignoreMissing);
   if (stats === undefined) return;
   const isInto = !stats.isDirectory() && (await stat(move.target).catch(ignoreMissing))?.isDirectory();
   const whole = isInto ? { ...move, target: join(move.target, basename(move.source)) } : move;
   await createFoldersDurably(dirname(whole.target));
   await moveOne(whole.source, whole.target, { ...whole, isPassing }, 0);
-  await syncPath(dirname(whole.target));
+  await fsyncPath(dirname(whole.target));
 }
 
-type MoveContext = ReferenceFileMove & { isPassing(file: string): boolean };
+type MoveContext = ReferenceDataFileMove & { isPassing(file: string): boolean };
 
 async function moveOne(source: string, target: string, move: MoveContext, level: number): Promise<void> {
   const stats = await lstat(source);
@@ -31,11 +34,11 @@ async function moveOne(source: string, target: string, move: MoveContext, level:
     if (level > LEVELS_MAX) throw new Error(`The data manager created more than ${LEVELS_MAX} levels of folders.`);
     await createFoldersDurably(target);
     for (const name of await readdir(source)) await moveOne(join(source, name), join(target, name), move, level + 1);
-    await syncPath(target);
+    await fsyncPath(target);
   } else if (stats.isSymbolicLink()) {
     await moveLink(source, target, move);
   } else if (stats.isFile()) {
-    await syncPath(source);
+    await fsyncPath(source);
     await rename(source, target).catch((error: NodeJS.ErrnoException) => {
       if (error.code !== 'EXDEV') throw error;
       return replace(source, target, (tempPath) => copySynced(source, tempPath));
@@ -69,13 +72,13 @@ async function replace(source: string, target: string, make: (tempPath: string) 
   } finally {
     await rm(tempPath, { force: true });
   }
-  await syncPath(dirname(target));
+  await fsyncPath(dirname(target));
   await rm(source);
 }
 
 async function copySynced(from: string, to: string): Promise<void> {
   await copyFile(from, to);
-  await syncPath(to);
+  await fsyncPath(to);
 }
 
 function ignoreMissing(error: NodeJS.ErrnoException): undefined {

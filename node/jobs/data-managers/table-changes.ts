@@ -15,14 +15,14 @@ import { compileAttributeTemplate } from '../../toolbox/wrapper/source-template.
 import { isOutsideFolder } from '../../toolbox/wrapper/sources.js';
 import { dataManagerErrors } from './errors.js';
 
-export interface ReferenceFileMove {
+export interface ReferenceDataFileMove {
   source: string;
   target: string;
   relativeLinks: boolean;
 }
 
 export interface DataTableChangePlan {
-  moves: ReferenceFileMove[];
+  moves: ReferenceDataFileMove[];
   /** Rows to add to and remove from each table. A row is the list of its fields. */
   tables: { name: string; add: string[][]; remove: string[][] }[];
   /** Tables for which the tool wrote rows although its configuration does not declare them. */
@@ -107,7 +107,7 @@ function declaredRow(
   given: Row,
   columns: readonly DataManagerColumn[],
   paths: DataManagerPaths,
-  moves: ReferenceFileMove[],
+  moves: ReferenceDataFileMove[],
 ): Row {
   const values = new Map(Object.entries(given));
   for (const { name, tableName } of columns) {

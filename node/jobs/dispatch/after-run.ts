@@ -5,45 +5,45 @@
 import type { JobOutcome } from '../../../protocol/account/entries.js';
 import { type AccountView, getDatasetContent } from '../../../protocol/account/records.js';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
-import type { AccountLog, LeaseSource } from '../../../protocol/log/account-log.js';
+import type { AccountLog, AccountLogWriteLeaseSource } from '../../../protocol/log/account-log.js';
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
 import type { BackgroundTasks } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
-import type { Store } from '../../../protocol/runtime/store/store.js';
+import type { KeyValueStore } from '../../../protocol/runtime/store/store.js';
 import { getExponentialDelayMs } from '../../../protocol/runtime/waiting/backoff.js';
 import { DiskSpaceReservations, getFreeDiskBytes, isOutOfSpaceError } from '../disk-space.js';
 import { readRunLogs } from '../handler/run-log.js';
-import { getLoanAccountView } from '../lending/loan.js';
+import { getLentJobAccountView } from '../lending/loan.js';
 import type { JobEndWithoutResult } from '../outputs/outcome.js';
 import { createIdempotentBlobWriter } from '../outputs/output-blob-writer.js';
-import type { FinishedRun, PreparedRunWithEpoch, RunFinalizer } from '../outputs/run-end.js';
-import type { RunDurationStats } from '../queue/estimate.js';
+import type { FinishedJobFinalizer, FinishedJobRun, PreparedJobRunWithEpoch } from '../outputs/run-end.js';
+import type { RecentJobDurationStats } from '../queue/estimate.js';
 import type { JobQueue } from '../queue/queue.js';
 import type { Resubmission } from '../routing/routing.js';
-import type { JobRunCallbacks, RunResult } from '../run-spec.js';
+import type { JobRunCallbacks, JobRunResult } from '../run-spec.js';
 import type { TrackedJob } from '../tracked.js';
 import type { DispatchedJobs } from './held-jobs.js';
 import { decideNextDispatchStep, type JobDispatchStep, WAITING_FOR_SPACE_MESSAGE } from './next.js';
 import type { JobRouter } from './router.js';
 
-export interface RunCompletionHandlerDeps {
+export interface JobRunCompletionHandlerDeps {
   held: DispatchedJobs;
-  runEnd: RunFinalizer;
+  runEnd: FinishedJobFinalizer;
   router: Pick<JobRouter, 'resubmission'>;
-  runTimes: Pick<RunDurationStats, 'record'>;
+  runTimes: Pick<RecentJobDurationStats, 'record'>;
   queue: Pick<JobQueue<TrackedJob>, 'has' | 'record' | 'forget'>;
   log: Pick<AccountLog, 'view'>;
-  leases: Pick<LeaseSource, 'current'>;
+  leases: Pick<AccountLogWriteLeaseSource, 'current'>;
   blobs: Pick<BlobStore, 'adopt' | 'has' | 'path' | 'put' | 'wasDamaged'>;
-  store: Pick<Store, 'commit'>;
+  store: Pick<KeyValueStore, 'commit'>;
   freeBytes?: (folder: string) => Promise<number>;
   clock: Clock;
   logger: Logger;
   background: BackgroundTasks;
 }
 
-export interface RunCompletionHandlerOptions {
+export interface JobRunCompletionHandlerOptions {
   /** Absolute path of the folder that contains one subfolder per attempt. */
   jobsFolder: string;
   /** Initial delay before retrying a start that could not be recorded. Doubles up to `retryMaxMs`. */
@@ -75,12 +75,12 @@ const SPACE_BACKOFF_DOUBLINGS_MAX = 3;
 /** Cap on the count of start failures. The retry delay reaches its maximum well before this count. */
 const START_FAILURES_COUNTED_MAX = 30;
 
-export class RunCompletionHandler {
+export class JobRunCompletionHandler {
   private readonly reservations: DiskSpaceReservations;
 
   constructor(
-    private readonly deps: RunCompletionHandlerDeps,
-    private readonly options: RunCompletionHandlerOptions,
+    private readonly deps: JobRunCompletionHandlerDeps,
+    private readonly options: JobRunCompletionHandlerOptions,
     private readonly starter: JobStarter,
     private readonly events: DispatchedJobEvents,
   ) {
@@ -91,7 +91,7 @@ export class RunCompletionHandler {
   }
 
   /** Creates the callbacks through which the executor reports on a run. */
-  eventsOf(item: TrackedJob, ready: PreparedRunWithEpoch): JobRunCallbacks {
+  eventsOf(item: TrackedJob, ready: PreparedJobRunWithEpoch): JobRunCallbacks {
     const { spec } = ready;
     const isCurrent = () => !this.starter.isStopped && item.attempt === spec.attempt && this.deps.held.holds(item);
     return {
@@ -133,7 +133,7 @@ export class RunCompletionHandler {
   }
 
   /** Carries out a step that leaves the normal path: giving up, failing, retrying or requeueing the job. */
-  async leave(item: TrackedJob, step: JobDispatchStep, ran?: FinishedRun): Promise<void> {
+  async leave(item: TrackedJob, step: JobDispatchStep, ran?: FinishedJobRun): Promise<void> {
     if (step.do === 'give up') await this.giveUp(item, step.why);
     else if (step.do === 'end') await this.endWithout(item, step.as, step.why, ran);
     else if (step.do === 'again') await this.retry(item, step.why);
@@ -142,7 +142,7 @@ export class RunCompletionHandler {
   }
 
   /** Finishes a job without a regular run result, for example because it was cancelled or could not start. */
-  async endWithout(item: TrackedJob, end: JobEndWithoutResult, message: string, ran?: FinishedRun): Promise<void> {
+  async endWithout(item: TrackedJob, end: JobEndWithoutResult, message: string, ran?: FinishedJobRun): Promise<void> {
     this.deps.held.add(item);
     this.events.moved(item, 'ending', message);
     const step = decideNextDispatchStep(item, { is: 'ending', as: end, why: message });
@@ -186,7 +186,7 @@ export class RunCompletionHandler {
     this.events.refused(item, view);
   }
 
-  private async finish(item: TrackedJob, ready: PreparedRunWithEpoch, result: RunResult): Promise<void> {
+  private async finish(item: TrackedJob, ready: PreparedJobRunWithEpoch, result: JobRunResult): Promise<void> {
     const problem = result.state === 'stopped' ? undefined : await this.inputProblem(item, ready, result);
     if (problem !== undefined) return this.handleLostRun(item, ready, problem);
     const blobs = createIdempotentBlobWriter(this.deps.blobs, ready.spec);
@@ -223,14 +223,14 @@ export class RunCompletionHandler {
   /** Returns why the run's result cannot be trusted, if an input was damaged on disk during the run. */
   private async inputProblem(
     item: TrackedJob,
-    ready: PreparedRunWithEpoch,
-    result: RunResult,
+    ready: PreparedJobRunWithEpoch,
+    result: JobRunResult,
   ): Promise<string | undefined> {
     const { log, blobs, clock, background } = this.deps;
     const read = new Set(Object.values(ready.inputBlobs));
     if (read.size === 0) return undefined;
     try {
-      const view = getLoanAccountView(item.note) ?? (await log.view(item.account));
+      const view = getLentJobAccountView(item.note) ?? (await log.view(item.account));
       for (const id of Object.keys(ready.inputBlobs)) {
         const dataset = view.get('dataset', id);
         for (const { blob } of (dataset && getDatasetContent(view, dataset)?.files) ?? []) read.add(blob);
@@ -245,7 +245,7 @@ export class RunCompletionHandler {
   }
 
   /** Checks whether the routing rules resubmit the failed job. Only the account's home node can resubmit. */
-  private async resubmission(item: TrackedJob, result: RunResult): Promise<Resubmission | undefined> {
+  private async resubmission(item: TrackedJob, result: JobRunResult): Promise<Resubmission | undefined> {
     if (result.failure === undefined || this.deps.leases.current(item.account) === undefined) return undefined;
     return this.deps.router.resubmission(await this.deps.log.view(item.account), item, result);
   }
@@ -260,7 +260,7 @@ export class RunCompletionHandler {
   }
 
   /** Discards a run that failed because the disk was full, and restarts the job once there is enough space. */
-  private async waitForSpace(item: TrackedJob, result: RunResult): Promise<void> {
+  private async waitForSpace(item: TrackedJob, result: JobRunResult): Promise<void> {
     const { neededBytes = 0 } = result;
     await this.forgive(item);
     await this.deps.runEnd.discard(item);
@@ -284,7 +284,7 @@ export class RunCompletionHandler {
     return sleep(this.deps.clock, ms, this.deps.background.signal).catch(() => {});
   }
 
-  private async handleLostRun(item: TrackedJob, ready: PreparedRunWithEpoch, reason: string): Promise<void> {
+  private async handleLostRun(item: TrackedJob, ready: PreparedJobRunWithEpoch, reason: string): Promise<void> {
     const { leases, logger, blobs, clock } = this.deps;
     const result = {
       ...(await readRunLogs(ready.spec.folder)),

@@ -11,50 +11,50 @@
  */
 
 import { join } from 'node:path';
-import type { DraftEntry } from '../../../protocol/account/entry.js';
+import type { DraftLogEntry } from '../../../protocol/account/entry.js';
 import type { AccountView } from '../../../protocol/account/records.js';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
-import type { AccountLog, LeaseSource } from '../../../protocol/log/account-log.js';
+import type { AccountLog, AccountLogWriteLeaseSource } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
 import type { BackgroundTasks } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
-import type { Store } from '../../../protocol/runtime/store/store.js';
+import type { KeyValueStore } from '../../../protocol/runtime/store/store.js';
 import type { LinkedFiles } from '../../data/file-sources/linked-files.js';
-import type { RunRequirementChecker } from '../../toolbox/capabilities.js';
+import type { ToolAndReferenceDataChecker } from '../../toolbox/capabilities.js';
 import type { DataTables } from '../../toolbox/data-tables/data-tables.js';
 import type { Toolbox } from '../../toolbox/tool.js';
 import type { DataManagers } from '../data-managers/data-managers.js';
 import { isOutOfSpaceError } from '../disk-space.js';
-import type { SavedRun } from '../handler/run-state.js';
+import type { PersistedJobRunState } from '../handler/run-state.js';
 import type { JobOutcomeOutbox } from '../handover/outbox.js';
 import type { JobIsolation } from '../isolation/job-isolation.js';
-import { getLoanAccountView } from '../lending/loan.js';
+import { getLentJobAccountView } from '../lending/loan.js';
 import type { JobEndWithoutResult } from '../outputs/outcome.js';
-import { type FinishedRun, type PreparedRunWithEpoch, RunFinalizer } from '../outputs/run-end.js';
-import { RunDurationStats } from '../queue/estimate.js';
+import { FinishedJobFinalizer, type FinishedJobRun, type PreparedJobRunWithEpoch } from '../outputs/run-end.js';
+import { RecentJobDurationStats } from '../queue/estimate.js';
 import { JobStartGate } from '../queue/intake.js';
 import type { JobQueue } from '../queue/queue.js';
-import { SlotAllocator } from '../queue/slots.js';
-import type { JobExecutor, RunLimits } from '../run-spec.js';
-import { RUN_ABORT_REASONS, type RunAbortReason, type TrackedJob } from '../tracked.js';
-import { type DispatchedJobEvents, RunCompletionHandler, type RunCompletionHandlerOptions } from './after-run.js';
+import { JobSlotAllocator } from '../queue/slots.js';
+import type { JobExecutor, JobRunResourceLimits } from '../run-spec.js';
+import { JOB_ABORT_REASONS, type JobAbortReason, type TrackedJob } from '../tracked.js';
+import { type DispatchedJobEvents, JobRunCompletionHandler, type JobRunCompletionHandlerOptions } from './after-run.js';
 import { DispatchedJobs } from './held-jobs.js';
 import { decideNextDispatchStep, type JobDispatchStep, type JobStartWriteResult, mustRecordJobStart } from './next.js';
-import { isMissingRequirementError, prepareRun } from './prepared-run.js';
+import { isMissingRequirementError, prepareJobRun } from './prepared-run.js';
 import { JobRouter, type JobRouterDeps } from './router.js';
-import type { ProgramResolver } from './run-sandbox.js';
+import type { ToolProgramResolver } from './run-sandbox.js';
 
 export interface JobDispatcherDeps extends Omit<JobRouterDeps, 'executor'> {
   queue: JobQueue<TrackedJob>;
   executor: JobExecutor;
   log: AccountLog;
-  leases: LeaseSource;
+  leases: AccountLogWriteLeaseSource;
   toolbox: Pick<Toolbox, 'tool' | 'outputPlan' | 'prepare' | 'evaluate' | 'ofUser' | 'conversions'>;
   tables: Pick<DataTables, 'table'>;
   /** Resolves the environment in which a tool runs. May be omitted if no tool has requirements. */
-  programs?: ProgramResolver;
-  capabilities?: RunRequirementChecker | undefined;
+  programs?: ToolProgramResolver;
+  capabilities?: ToolAndReferenceDataChecker | undefined;
   isolation?: JobIsolation;
   dataManagers?: Pick<DataManagers, 'mayStart' | 'fillTables'> | undefined;
   interactiveWalltimeMs?: number;
@@ -63,7 +63,7 @@ export interface JobDispatcherDeps extends Omit<JobRouterDeps, 'executor'> {
   /** Returns the free space on the folder's disk. Tests override it to simulate a full disk. */
   freeBytes?: (folder: string) => Promise<number>;
   outbox: JobOutcomeOutbox;
-  store: Pick<Store, 'commit'>;
+  store: Pick<KeyValueStore, 'commit'>;
   /** Returns this node's display name. */
   nodeName?: () => string;
   clock: Clock;
@@ -71,12 +71,12 @@ export interface JobDispatcherDeps extends Omit<JobRouterDeps, 'executor'> {
   background: BackgroundTasks;
 }
 
-export interface JobDispatcherOptions extends RunCompletionHandlerOptions {
+export interface JobDispatcherOptions extends JobRunCompletionHandlerOptions {
   /** PeerId of this node. */
   executor: string;
   cores: number;
   memoryMb: number;
-  limits: RunLimits;
+  limits: JobRunResourceLimits;
   /** Maximum number of jobs that this node has in batch systems at a time. */
   batchSlots?: number | undefined;
   /** Whether jobs wait until `open` is called. */
@@ -90,18 +90,18 @@ export interface JobDispatcherEvents extends DispatchedJobEvents {
   verifyInputs?(item: TrackedJob): Promise<boolean>;
 }
 
-export const DEFAULT_BATCH_SLOTS = 200;
+export const DEFAULT_BATCH_SYSTEM_JOB_SLOTS = 200;
 const RECORDING = 'recording the start of the job';
 
 export class JobDispatcher {
   readonly intake: JobStartGate;
   readonly router: JobRouter;
   /** Run times observed on this machine since the node started, used for wait estimates. */
-  readonly runTimes = new RunDurationStats();
-  private readonly slots: SlotAllocator;
+  readonly runTimes = new RecentJobDurationStats();
+  private readonly slots: JobSlotAllocator;
   private readonly held = new DispatchedJobs((item) => this.slots.release(item));
-  private readonly runEnd: RunFinalizer;
-  private readonly afterRun: RunCompletionHandler;
+  private readonly runEnd: FinishedJobFinalizer;
+  private readonly afterRun: JobRunCompletionHandler;
   private stopped = false;
 
   constructor(
@@ -111,14 +111,14 @@ export class JobDispatcher {
   ) {
     this.intake = new JobStartGate(options.startsClosed, () => this.pump());
     this.router = new JobRouter(deps, options);
-    this.slots = new SlotAllocator(deps, {
+    this.slots = new JobSlotAllocator(deps, {
       get batchSlots() {
-        return options.batchSlots ?? DEFAULT_BATCH_SLOTS;
+        return options.batchSlots ?? DEFAULT_BATCH_SYSTEM_JOB_SLOTS;
       },
     });
-    this.runEnd = new RunFinalizer(deps, options);
+    this.runEnd = new FinishedJobFinalizer(deps, options);
     const { held, runEnd, router, runTimes } = this;
-    this.afterRun = new RunCompletionHandler({ ...deps, held, runEnd, router, runTimes }, options, this, events);
+    this.afterRun = new JobRunCompletionHandler({ ...deps, held, runEnd, router, runTimes }, options, this, events);
     deps.executor.onFree(() => this.pump());
   }
 
@@ -141,7 +141,7 @@ export class JobDispatcher {
    * the accepting batch was fsynced; if not, the caller must `withdraw` the job.
    * @returns The `job.started` entry for that batch, or undefined if the job has to wait.
    */
-  takeEarly(item: TrackedJob, accepted: Promise<boolean>): DraftEntry | undefined {
+  takeEarly(item: TrackedJob, accepted: Promise<boolean>): DraftLogEntry | undefined {
     this.deps.queue.push(item);
     if (this.slots.take(this.intake.takes) === undefined) {
       this.deps.queue.remove(item.job);
@@ -158,7 +158,7 @@ export class JobDispatcher {
   }
 
   /** Reattaches to a run from before the node restarted, even if the account now has another home node. */
-  follow(item: TrackedJob, { spec, givenAt }: SavedRun): void {
+  follow(item: TrackedJob, { spec, givenAt }: PersistedJobRunState): void {
     const { commandLine = '', inputBlobs = {}, epoch = item.note.epoch } = spec.facts ?? {};
     this.held.add(item);
     // Use the run's saved resources, because the routing rules may have changed since it started.
@@ -212,14 +212,14 @@ export class JobDispatcher {
     this.abortRun(item, 'overtaken');
   }
 
-  private abortRun(item: TrackedJob, why: RunAbortReason): void {
-    if (item.unwanted === undefined || RUN_ABORT_REASONS.indexOf(why) > RUN_ABORT_REASONS.indexOf(item.unwanted))
+  private abortRun(item: TrackedJob, why: JobAbortReason): void {
+    if (item.unwanted === undefined || JOB_ABORT_REASONS.indexOf(why) > JOB_ABORT_REASONS.indexOf(item.unwanted))
       item.unwanted = why;
     this.deps.executor.cancel(item.job, item.attempt);
   }
 
   /** Finishes a job without a regular run result, for example because it was cancelled or could not start. */
-  endWithout(item: TrackedJob, end: JobEndWithoutResult, message: string, ran?: FinishedRun): Promise<void> {
+  endWithout(item: TrackedJob, end: JobEndWithoutResult, message: string, ran?: FinishedJobRun): Promise<void> {
     return this.afterRun.endWithout(item, end, message, ran);
   }
 
@@ -268,10 +268,10 @@ export class JobDispatcher {
   private async prepare(
     item: TrackedJob,
     isEarly: boolean,
-  ): Promise<PreparedRunWithEpoch | JobDispatchStep | undefined> {
+  ): Promise<PreparedJobRunWithEpoch | JobDispatchStep | undefined> {
     // Yield first: the view only shows a job that is being accepted once the synchronous append callback has returned.
     if (isEarly) await Promise.resolve();
-    const view = getLoanAccountView(item.note) ?? (await this.deps.log.view(item.account));
+    const view = getLentJobAccountView(item.note) ?? (await this.deps.log.view(item.account));
     const job = view.get('job', item.job);
     // Reference files may have changed while the job was queued. `mayRun` uses the result of this check.
     for (const reference of job?.references ?? []) await this.deps.capabilities?.references.verify(reference);
@@ -301,14 +301,14 @@ export class JobDispatcher {
         destination: item.destination,
         isLoan: item.note.loan !== undefined,
       };
-      return { ...(await prepareRun(this.deps, request)), epoch: this.runEnd.epochOf(item) };
+      return { ...(await prepareJobRun(this.deps, request)), epoch: this.runEnd.epochOf(item) };
     } catch (error) {
       if (isOutOfSpaceError(error)) return decideNextDispatchStep(item, { is: 'noted', start: 'failed' });
       return { do: 'end', as: isMissingRequirementError(error) ? 'unable' : 'error', why: describeError(error) };
     }
   }
 
-  private sendToExecutor(item: TrackedJob, ready: PreparedRunWithEpoch, why: string): void {
+  private sendToExecutor(item: TrackedJob, ready: PreparedJobRunWithEpoch, why: string): void {
     const { commandLine, inputBlobs, digests, programs, epoch } = ready;
     const spec = {
       ...ready.spec,
@@ -319,7 +319,7 @@ export class JobDispatcher {
     if (!this.deps.executor.run(spec, this.afterRun.eventsOf(item, { ...ready, spec }))) this.afterRun.notTaken(item);
   }
 
-  private startEntry({ job }: TrackedJob, attempt: number): DraftEntry {
+  private startEntry({ job }: TrackedJob, attempt: number): DraftLogEntry {
     const payload = { id: job, attempt, executor: this.options.executor, startedAt: this.deps.clock.now() };
     return { type: 'job.started', payload };
   }

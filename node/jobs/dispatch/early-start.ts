@@ -6,44 +6,47 @@
  * Such a job never overtakes another: the queue must be empty, with no earlier job about to be added.
  */
 import { logEntrySchemas } from '../../../protocol/account/entries.js';
-import type { DraftEntry } from '../../../protocol/account/entry.js';
+import type { DraftLogEntry } from '../../../protocol/account/entry.js';
 import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
-import type { StoreOp } from '../../../protocol/runtime/store/store.js';
+import type { KeyValueWriteOp } from '../../../protocol/runtime/store/store.js';
 import type { JobQueue, JobQueueRecord } from '../queue/queue.js';
 import { createTrackedJob, type TrackedJob } from '../tracked.js';
 import type { JobDispatcher } from './dispatcher.js';
-import type { SchedulingDecision } from './placement.js';
+import type { JobSchedulingDecision } from './placement.js';
 
-export interface EarlyJobStarterDeps {
+export interface OnSubmitJobStarterDeps {
   log: Pick<AccountLog, 'append'>;
   queue: Pick<JobQueue<TrackedJob>, 'admit'>;
   dispatcher: Pick<JobDispatcher, 'router' | 'isWaitingForWork' | 'takeEarly' | 'withdraw'>;
   keeper: {
     track(note: JobQueueRecord, record: undefined, isReserved: true): TrackedJob;
     forget(item: TrackedJob): void;
-    placeOf(item: TrackedJob, view: AccountView, record: JobRecord): SchedulingDecision;
+    placeOf(item: TrackedJob, view: AccountView, record: JobRecord): JobSchedulingDecision;
   };
 }
 
 /** The write batch that accepts jobs. `notes` has one queue record for each job that will run, in order. */
-export interface JobAcceptanceBatch {
-  drafts: DraftEntry[];
-  also: StoreOp[];
+export interface JobSubmissionWriteBatch {
+  drafts: DraftLogEntry[];
+  also: KeyValueWriteOp[];
   notes: readonly JobQueueRecord[];
 }
 
-export class EarlyJobStarter {
+export class OnSubmitJobStarter {
   /** Number of batches being written whose jobs will be added to the queue. */
   private pendingBatches = 0;
 
-  constructor(private readonly deps: EarlyJobStarterDeps) {}
+  constructor(private readonly deps: OnSubmitJobStarterDeps) {}
 
   /**
    * Appends to the account log and starts jobs early where possible. The caller reserves queue capacity beforehand, and
    * must release it if this method rejects.
    */
-  async append(account: string, build: (view: AccountView) => JobAcceptanceBatch): ReturnType<AccountLog['append']> {
+  async append(
+    account: string,
+    build: (view: AccountView) => JobSubmissionWriteBatch,
+  ): ReturnType<AccountLog['append']> {
     const taken: TrackedJob[] = [];
     let hasJobsToQueue = false;
     let settle = (_isAccepted: boolean) => {};
@@ -53,7 +56,7 @@ export class EarlyJobStarter {
     try {
       const appended = await this.deps.log.append(account, (view) => {
         const { drafts, also, notes } = build(view);
-        const starts: DraftEntry[] = [];
+        const starts: DraftLogEntry[] = [];
         for (const note of notes) {
           const start = this.take(note, view, drafts, accepted);
           if (start === undefined) break;
@@ -78,7 +81,7 @@ export class EarlyJobStarter {
     }
   }
 
-  private take(note: JobQueueRecord, view: AccountView, drafts: readonly DraftEntry[], accepted: Promise<boolean>) {
+  private take(note: JobQueueRecord, view: AccountView, drafts: readonly DraftLogEntry[], accepted: Promise<boolean>) {
     const { dispatcher, keeper } = this.deps;
     if (this.pendingBatches > 0 || !dispatcher.isWaitingForWork) return undefined;
     // Two requests may submit the same workflow job.
@@ -103,7 +106,7 @@ export class EarlyJobStarter {
 }
 
 /** Builds the job's record as it will appear once the drafts are applied. */
-function recordIn(drafts: readonly DraftEntry[], job: string): JobRecord | undefined {
+function recordIn(drafts: readonly DraftLogEntry[], job: string): JobRecord | undefined {
   const draft = drafts.find(({ type, payload }) => type === 'job.submitted' && payload.id === job);
   const submitted = draft && logEntrySchemas['job.submitted'].safeParse(draft.payload).data;
   return submitted && { ...submitted, applied: 0, writtenAt: 0, attempts: {}, cancelled: false };

@@ -4,24 +4,24 @@ import {
   getRequiredTool,
   hasProvisionalDigest,
   type RequiredDataTableRow,
-  type RunRequirement,
+  type ToolOrDataRequirement,
 } from '../../../protocol/account/needs.js';
 import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import type { BackgroundTasks } from '../../../protocol/runtime/lifecycle.js';
-import type { RunRequirementChecker, UnmetRunRequirement } from '../../toolbox/capabilities.js';
+import type { MissingToolOrReferenceData, ToolAndReferenceDataChecker } from '../../toolbox/capabilities.js';
 import { getSelectedTableRows } from '../../toolbox/data-tables/used-lines.js';
 import { type DatatypeConversionDeps, findJobTool } from '../submit/conversions.js';
 import type { TrackedJob } from '../tracked.js';
 
 export interface JobRequirementWatcherDeps extends Pick<DatatypeConversionDeps, 'toolbox' | 'tables'> {
-  capabilities?: RunRequirementChecker | undefined;
+  capabilities?: ToolAndReferenceDataChecker | undefined;
   log: Pick<AccountLog, 'append'>;
   background: BackgroundTasks;
 }
 
-const asNeed = (line: RequiredDataTableRow): RunRequirement => ({ kind: 'reference', ...line });
+const asNeed = (line: RequiredDataTableRow): ToolOrDataRequirement => ({ kind: 'reference', ...line });
 
 export class JobRequirementWatcher {
   /**
@@ -32,7 +32,7 @@ export class JobRequirementWatcher {
 
   constructor(private readonly deps: JobRequirementWatcherDeps) {}
 
-  lackOf(view: AccountView, job: JobRecord): UnmetRunRequirement | undefined {
+  lackOf(view: AccountView, job: JobRecord): MissingToolOrReferenceData | undefined {
     const { capabilities } = this.deps;
     if (capabilities === undefined) return undefined;
     const findTool = () => findJobTool(this.deps, view, job);
@@ -43,12 +43,12 @@ export class JobRequirementWatcher {
   /**
    * Derives the required data table rows from the parameters, for jobs that an earlier release recorded without them.
    */
-  unrecordedLines(view: AccountView, job: JobRecord): RunRequirement[] {
+  unrecordedLines(view: AccountView, job: JobRecord): ToolOrDataRequirement[] {
     const tool = job.references || job.outcome ? undefined : findJobTool(this.deps, view, job);
     return tool ? getSelectedTableRows(tool, job.params, this.deps.tables).map(asNeed) : [];
   }
 
-  wait(item: TrackedJob, lack: UnmetRunRequirement, wake: () => void): void {
+  wait(item: TrackedJob, lack: MissingToolOrReferenceData, wake: () => void): void {
     const release = this.deps.capabilities?.watch(lack, wake);
     if (release) this.waiting.set(item, release);
   }

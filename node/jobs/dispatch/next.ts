@@ -8,7 +8,7 @@
  * to `again`. An aborted job leaves the path at its next event; an `ending` job has already left it.
  */
 import type { JobEndWithoutResult } from '../outputs/outcome.js';
-import type { RunResult } from '../run-spec.js';
+import type { JobRunResult } from '../run-spec.js';
 import { JOB_CRASHES_MAX, type TrackedJob, tooManyCrashesMessage } from '../tracked.js';
 
 /**
@@ -26,7 +26,7 @@ export type JobDispatchEvent =
   /** The job must finish without a run result, for the reason in `why`. */
   | { is: 'ending'; as: JobEndWithoutResult; why: string }
   /** The run has finished. `resubmit` is the reason, if the routing rules resubmit the job. */
-  | { is: 'finished'; result: Pick<RunResult, 'state' | 'noRoom' | 'failure'>; resubmit?: string | undefined }
+  | { is: 'finished'; result: Pick<JobRunResult, 'state' | 'noRoom' | 'failure'>; resubmit?: string | undefined }
   /** The run's processes are gone without a result. The job's `crashes` already includes this loss. */
   | { is: 'lost'; reason: string; isHome: boolean };
 

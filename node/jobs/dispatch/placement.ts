@@ -4,7 +4,7 @@
 
 import { wasJobUnableToRun } from '../../../protocol/account/outcome-rank.js';
 import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
-import type { UnmetRunRequirement } from '../../toolbox/capabilities.js';
+import type { MissingToolOrReferenceData } from '../../toolbox/capabilities.js';
 import { findCollectionOperation } from '../collection-ops/operations.js';
 import { checkCollectionOpReadiness } from '../collection-ops/readiness.js';
 import { DATA_MANAGER_NODE_PARAMETER } from '../data-managers/data-managers.js';
@@ -13,16 +13,16 @@ import type { JobEndWithoutResult } from '../outputs/outcome.js';
 import type { JobInputConversion } from '../submit/conversions.js';
 import { getUploadSourceNode } from '../submit/submission.js';
 import { JOB_CRASHES_MAX, type TrackedJob, tooManyCrashesMessage } from '../tracked.js';
-import { checkInputReadiness, type InputReadinessContext } from './readiness.js';
+import { checkInputReadiness, type JobInputReadinessContext } from './readiness.js';
 
-export type SchedulingDecision =
+export type JobSchedulingDecision =
   /** The job has finished, so this node can stop tracking it. */
   | { in: 'nowhere' }
   /** The job must be finished without running. */
   | { in: 'outcome'; end: JobEndWithoutResult; reason: string }
   | { in: 'queue' }
   /** The inputs are ready, but this node lacks the tool, its programs or reference data. */
-  | { in: 'lacking'; lack: UnmetRunRequirement }
+  | { in: 'lacking'; lack: MissingToolOrReferenceData }
   /** The job is a collection operation or expression, which the node runs immediately (collection-ops/). */
   | { in: 'operation' }
   | { in: 'elsewhere'; peer: string; reason: string; lender?: string }
@@ -39,9 +39,9 @@ export type SchedulingDecision =
       convert?: readonly JobInputConversion[];
     };
 
-export interface SchedulingContext extends InputReadinessContext {
+export interface JobSchedulingContext extends JobInputReadinessContext {
   isHome: boolean;
-  lackOf?(job: JobRecord): UnmetRunRequirement | undefined;
+  lackOf?(job: JobRecord): MissingToolOrReferenceData | undefined;
   isExpression?(job: JobRecord): boolean;
 }
 
@@ -49,8 +49,8 @@ export function decideJobScheduling(
   item: Pick<TrackedJob, 'crashes' | 'note'>,
   job: JobRecord | undefined,
   view: AccountView,
-  context: SchedulingContext,
-): SchedulingDecision {
+  context: JobSchedulingContext,
+): JobSchedulingDecision {
   if (job === undefined) return { in: 'nowhere' };
   // An upload that another node failed for lack of its files must still run on the node that has them.
   const isOpen = job.outcome === undefined || (item.note.fetch !== undefined && wasJobUnableToRun(job.outcome));

@@ -11,7 +11,7 @@ import type { LinkedFiles } from '../../data/file-sources/linked-files.js';
 import { hasTemplateTableLookups } from '../../toolbox/data-tables/used-lines.js';
 import { asLoadedTool } from '../../toolbox/loaded.js';
 import { createParameterFinder, formatParameterName } from '../../toolbox/parameters/finder.js';
-import { migrateJobParameters, migrateOutputName } from '../../toolbox/parameters/former.js';
+import { migrateJobParameters, migrateLegacyToolOutputName } from '../../toolbox/parameters/former.js';
 import type { Toolbox } from '../../toolbox/tool.js';
 import type { DataManagers } from '../data-managers/data-managers.js';
 import type { JobDestination } from '../destination.js';
@@ -21,11 +21,11 @@ import type { DataTableRowList } from '../isolation/reference-files.js';
 import { extraFilesFolder } from '../outputs/collect.js';
 import { isSafeRelativePath } from '../outputs/work-files.js';
 import {
-  getRunFolderPaths,
-  type RunInputLink,
-  type RunOutputSpec,
-  type RunSpec,
-  type RunWorkload,
+  getJobRunFolderPaths,
+  type JobInputFileLink,
+  type JobRunOutputSpec,
+  type JobRunSpec,
+  type JobRunWorkload,
 } from '../run-spec.js';
 import {
   applyFinishedConversions,
@@ -36,13 +36,17 @@ import {
 import { computeJobCacheDigests } from '../submit/job-cache.js';
 import { findUnpinnedTableRows, trackDataTableAccess } from '../submit/references.js';
 import type { SpooledUploadItem } from '../submit/spool.js';
-import { createToolContext, maskDatasetContents, type ToolContextDeps } from '../submit/tool-context.js';
+import {
+  createToolContext,
+  type ToolParameterContextDeps,
+  withDatasetsTreatedAsUnfinished,
+} from '../submit/tool-context.js';
 import { buildUploadWorkload } from '../upload/fetch-work.js';
 import { listJobInputDatasets } from './readiness.js';
-import { describeProgramsUsed, type ProgramResolver, resolveRunEnvironment } from './run-sandbox.js';
+import { describeProgramsUsed, resolveRunEnvironment, type ToolProgramResolver } from './run-sandbox.js';
 
-export interface PreparedRun {
-  spec: RunSpec;
+export interface PreparedJobRun {
+  spec: JobRunSpec;
   commandLine: string;
   /** Input dataset id → the blob that held its content when the run was prepared. */
   inputBlobs: Record<string, string>;
@@ -50,7 +54,7 @@ export interface PreparedRun {
   digests?: JobOutcome['digests'];
 }
 
-export interface PrepareRunRequest {
+export interface JobRunPreparationRequest {
   job: JobRecord;
   view: AccountView;
   /** The files of an upload. */
@@ -58,7 +62,7 @@ export interface PrepareRunRequest {
   sharedHome: string;
   /** Whether the job belongs to another node. It may then read only the reference data recorded at submission. */
   isLoan?: boolean;
-  run: Omit<RunSpec, 'job' | 'work'>;
+  run: Omit<JobRunSpec, 'job' | 'work'>;
   destination?: Pick<JobDestination, 'env' | 'setUp'> | undefined;
 }
 
@@ -79,20 +83,20 @@ export function isMissingRequirementError(error: unknown): boolean {
  * Builds the run specification for a job.
  * @throws A toolbox error, or a plain `Error` worded for the job's owner
  */
-export async function prepareRun(
+export async function prepareJobRun(
   deps: {
     toolbox: Pick<Toolbox, 'tool' | 'outputPlan' | 'prepare' | 'evaluate' | 'ofUser' | 'conversions'> &
       Partial<Pick<Toolbox, 'expand'>>;
     blobs: Pick<BlobStore, 'path'>;
-    tables: ToolContextDeps['tables'];
-    programs?: ProgramResolver | undefined;
+    tables: ToolParameterContextDeps['tables'];
+    programs?: ToolProgramResolver | undefined;
     isolation?: Pick<JobIsolation, 'of' | 'isWanted'> | undefined;
     dataManagers?: Pick<DataManagers, 'mayStart'> | undefined;
     interactiveWalltimeMs?: number;
     links: Pick<LinkedFiles, 'path'>;
   },
-  { job, view, fetch, run, sharedHome, destination, isLoan }: PrepareRunRequest,
-): Promise<PreparedRun> {
+  { job, view, fetch, run, sharedHome, destination, isLoan }: JobRunPreparationRequest,
+): Promise<PreparedJobRun> {
   const { toolbox } = deps;
   // Record the files that the preparation accesses, because they are the only ones that the job will see.
   const reads = new Set<string>();
@@ -110,10 +114,10 @@ export async function prepareRun(
   const outputFile = (name: string) => {
     const id = job.outputs[name];
     if (id === undefined) throw new Error(`the job has no output named ${name}`);
-    return `${getRunFolderPaths(run.folder).outputs}/dataset_${id}.dat`;
+    return `${getJobRunFolderPaths(run.folder).outputs}/dataset_${id}.dat`;
   };
   if (fetch !== undefined) {
-    const work = buildUploadWorkload({ job, view }, fetch, getRunFolderPaths(run.folder), outputFile);
+    const work = buildUploadWorkload({ job, view }, fetch, getJobRunFolderPaths(run.folder), outputFile);
     return { spec: { ...base, work }, commandLine: '', inputBlobs: {} };
   }
   const tool = findJobTool(deps, view, job);
@@ -121,7 +125,7 @@ export async function prepareRun(
     throw new ToolMissing(`The tool ${job.tool} (version ${job.toolVersion}) is not installed on this node.`);
   if (tool.dataManager) deps.dataManagers?.mayStart(view.account, tool, job.params);
   const inputBlobs: Record<string, string> = {};
-  const links: RunInputLink[] = [];
+  const links: JobInputFileLink[] = [];
   const linked = new Map<string, string>();
   const conversions = getRequiredConversions(deps, view, job);
   for (const { id, dataset } of listJobInputDatasets(view, job, createConvertedInputLookup(conversions))) {
@@ -133,7 +137,7 @@ export async function prepareRun(
     if (extra.length === 0 && main.linked === undefined) continue;
     // Link the input under a standard name. Tools expect extra files in a folder named after the main file, and a
     // linked file's own name could contain shell syntax.
-    const file = `${getRunFolderPaths(run.folder).inputs}/dataset_${id}.dat`;
+    const file = `${getJobRunFolderPaths(run.folder).inputs}/dataset_${id}.dat`;
     linked.set(id, file);
     if (main.linked) {
       const { size, changedAt } = main.linked;
@@ -153,7 +157,7 @@ export async function prepareRun(
     (Object.keys(job.inputs).length > 0 && toolbox.expand?.(tool, expanded.state, context).errors) || {},
   );
   const unrelated =
-    errors.length > 0 ? toolbox.expand?.(tool, expanded.state, maskDatasetContents(context)).errors : {};
+    errors.length > 0 ? toolbox.expand?.(tool, expanded.state, withDatasetsTreatedAsUnfinished(context)).errors : {};
   const invalid = errors.find(([path]) => unrelated?.[path] === undefined);
   if (invalid) {
     const [path, reason] = invalid;
@@ -162,7 +166,9 @@ export async function prepareRun(
   }
   const plan = toolbox.outputPlan(tool, expanded, context);
   const planned = new Map(plan.outputs.map((output) => [output.name, output]));
-  const recordedNames = new Map(Object.keys(job.outputs).map((name) => [migrateOutputName(tool, name), name]));
+  const recordedNames = new Map(
+    Object.keys(job.outputs).map((name) => [migrateLegacyToolOutputName(tool, name), name]),
+  );
   const files: Parameters<Toolbox['prepare']>[3] = {
     inputPath: (dataset) => {
       const blob = inputBlobs[dataset];
@@ -173,7 +179,7 @@ export async function prepareRun(
     now: job.createdAt,
     linkTarget: (path) => links.find((link) => link.path === path)?.target,
     plan,
-    workFolder: getRunFolderPaths(run.folder).working,
+    workFolder: getJobRunFolderPaths(run.folder).working,
     // Templates see a metadata file as a path, for example `$input.metadata.bam_index`.
     metadataPath: (dataset, name) => {
       const record = view.get('dataset', dataset);
@@ -194,8 +200,9 @@ export async function prepareRun(
     throw new Error(
       `the job reads the reference data "${unforeseen.key}" (${unforeseen.table}), which was not recorded at submission`,
     );
-  const outputs = Object.keys(job.outputs).map((name): RunOutputSpec => {
-    const { fromWorkDir, metadata, discover, precreateFolder } = planned.get(migrateOutputName(tool, name)) ?? {};
+  const outputs = Object.keys(job.outputs).map((name): JobRunOutputSpec => {
+    const { fromWorkDir, metadata, discover, precreateFolder } =
+      planned.get(migrateLegacyToolOutputName(tool, name)) ?? {};
     const record = view.get('dataset', job.outputs[name] ?? '');
     return {
       name,
@@ -226,7 +233,7 @@ export async function prepareRun(
   // A shared HOME folder would let a job read other users' files and plant start-up files for their jobs.
   const isIsolated = isolation !== undefined || (place !== undefined && deps.isolation?.isWanted);
   const setUp = [destination?.setUp, ofPrograms].filter(Boolean).join('\n');
-  const work: RunWorkload = {
+  const work: JobRunWorkload = {
     kind: 'command',
     command,
     ...(job.validates ? { validates: true } : {}),
@@ -249,8 +256,8 @@ export async function prepareRun(
   };
 }
 
-function trackTableReads(all: ToolContextDeps['tables']): {
-  tables: ToolContextDeps['tables'];
+function trackTableReads(all: ToolParameterContextDeps['tables']): {
+  tables: ToolParameterContextDeps['tables'];
   asked: DataTableRowList[];
 } {
   const asked: DataTableRowList[] = [];
@@ -267,6 +274,6 @@ function trackTableReads(all: ToolContextDeps['tables']): {
   return { tables: { table, file }, asked };
 }
 
-export function getDeclaredRunOutputs({ work }: RunSpec): RunOutputSpec[] {
+export function getDeclaredRunOutputs({ work }: JobRunSpec): JobRunOutputSpec[] {
   return work.kind === 'command' ? work.outputs : work.items.flatMap(({ output, place }) => (place ? [] : [output]));
 }

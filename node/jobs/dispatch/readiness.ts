@@ -10,10 +10,10 @@ import {
   conversionFailedError,
   createConvertedInputLookup,
   type InputConversionStatus,
-  isDeferredDownload,
+  isDeferredDatasetDownload,
 } from '../submit/conversions.js';
 
-export type InputReadiness =
+export type JobInputReadiness =
   | { is: 'ready' }
   /** The job waits for the outcomes of `jobs`. */
   | { is: 'waiting'; reason: string; jobs: string[]; convert?: (InputConversionStatus & { is: 'absent' })[] }
@@ -24,7 +24,7 @@ export type InputReadiness =
   /** The job can never run. */
   | { is: 'failed'; reason: string };
 
-export interface InputReadinessContext {
+export interface JobInputReadinessContext {
   /** PeerId of this node. */
   peerId: string;
   hasBlob(blob: string): boolean;
@@ -38,7 +38,11 @@ export interface InputReadinessContext {
 const LIST_MAX = 3;
 const FIRST_CAUSE = '. First cause: ';
 
-export function checkInputReadiness(view: AccountView, job: JobRecord, context: InputReadinessContext): InputReadiness {
+export function checkInputReadiness(
+  view: AccountView,
+  job: JobRecord,
+  context: JobInputReadinessContext,
+): JobInputReadiness {
   const waiting: DatasetRecord[] = [];
   const paused: DatasetRecord[] = [];
   const failed: DatasetRecord[] = [];
@@ -136,7 +140,7 @@ export function findRemoteLinkedInput(
   return undefined;
 }
 
-function checkConversions(conversions: readonly InputConversionStatus[]): InputReadiness | undefined {
+function checkConversions(conversions: readonly InputConversionStatus[]): JobInputReadiness | undefined {
   for (const one of conversions) {
     if (one.is === 'failed') return { is: 'failed', reason: describeError(conversionFailedError(one, one.reason)) };
   }
@@ -146,7 +150,7 @@ function checkConversions(conversions: readonly InputConversionStatus[]): InputR
   const sources = new Map(open.map(({ source: { record } }) => [record.id, record]));
   return {
     is: 'waiting',
-    reason: `waiting for ${list([...sources.values()], false)} to be ${isDeferredDownload(first) ? 'fetched' : `converted to ${first.to}`}`,
+    reason: `waiting for ${list([...sources.values()], false)} to be ${isDeferredDatasetDownload(first) ? 'fetched' : `converted to ${first.to}`}`,
     // Wait only for the last conversion. They run in order, so this avoids re-checking the job after each one.
     jobs: open.slice(-1).map(({ job }) => job),
     convert: open.filter((one) => one.is === 'absent'),
@@ -157,7 +161,7 @@ function checkConversions(conversions: readonly InputConversionStatus[]): InputR
 export function checkCollectionsPopulated(
   view: AccountView,
   job: Pick<JobRecord, 'inputs'>,
-): InputReadiness | undefined {
+): JobInputReadiness | undefined {
   for (const { kind, id } of Object.values(job.inputs).flat()) {
     const record = kind === 'collection' ? view.get('collection', id) : undefined;
     const population = record && getPopulatedState(view, record);

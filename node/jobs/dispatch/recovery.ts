@@ -6,26 +6,26 @@ import { readdir, rm } from 'node:fs/promises';
 import { basename, join, resolve } from 'node:path';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { createFoldersDurably } from '../../../protocol/runtime/folders.js';
-import { killRunProcesses } from '../handler/process-sweep.js';
+import { killJobProcessesUnderFolder } from '../handler/process-sweep.js';
 import {
-  describeRunCorruption,
-  listRunFolders,
-  listSavedRuns,
+  describeJobRunStateCorruption,
+  getJobRunStateFolder,
+  listJobRunFolders,
+  listPersistedJobRunStates,
+  type PersistedJobRunState,
   removeStagedInputs,
-  runStateFolder,
-  type SavedRun,
 } from '../handler/run-state.js';
-import { type JobHandover, resolveRemoteExecutor } from '../handover/job-handover.js';
+import { backfillQueuedJobExecutor, type MovedAccountJobHandover } from '../handover/job-handover.js';
 import type { JobOutcomeOutbox } from '../handover/outbox.js';
-import { type JobManagerComponents, returnWaitingJobsToBorrowers } from '../lending/job-side.js';
-import { getLoanAccountView } from '../lending/loan.js';
+import { type JobManagerPartsForLending, returnWaitingJobsToBorrowers } from '../lending/job-side.js';
+import { getLentJobAccountView } from '../lending/loan.js';
 import type { JobQueueRecord } from '../queue/queue.js';
 import type { JobExecutor } from '../run-spec.js';
 import { removeRunCgroups } from '../runners/resource-limits.js';
 import { type PastedTextSpool, rebaseUploadPaths, uploadedPaths } from '../submit/spool.js';
 
-export interface JobRecoveryDeps extends JobManagerComponents {
-  across: Pick<JobHandover, 'adopt' | 'reclaim'>;
+export interface JobRecoveryDeps extends JobManagerPartsForLending {
+  across: Pick<MovedAccountJobHandover, 'adopt' | 'reclaim'>;
   executor: Pick<JobExecutor, 'follow' | 'free' | 'slots'>;
   outbox: Pick<JobOutcomeOutbox, 'start'>;
   spool: Pick<PastedTextSpool, 'open'>;
@@ -49,9 +49,9 @@ export class JobRecovery {
     // Recover running jobs first, so that they occupy their slots before other jobs can start.
     const [running, others] = [notes.filter(({ job }) => runs.has(job)), notes.filter(({ job }) => !runs.has(job))];
     for (const note of [...running, ...others]) {
-      const view = getLoanAccountView(note) ?? (await this.deps.log.view(note.account));
+      const view = getLentJobAccountView(note) ?? (await this.deps.log.view(note.account));
       const record = view.get('job', note.job);
-      const item = this.deps.keeper.track(resolveRemoteExecutor(note, record), record);
+      const item = this.deps.keeper.track(backfillQueuedJobExecutor(note, record), record);
       const run = runs.get(note.job);
       if (run !== undefined && record !== undefined) this.deps.keeper.follow(item, run, view, record);
       else if (note.loan === undefined) this.deps.keeper.consider(item, view);
@@ -78,14 +78,14 @@ export class JobRecovery {
   }
 
   /** Returns, by job id, the runs on disk that are this node's latest attempt of an unfinished job. */
-  private async findRuns(notes: readonly JobQueueRecord[]): Promise<Map<string, SavedRun>> {
-    const found = new Map<string, SavedRun>();
+  private async findRuns(notes: readonly JobQueueRecord[]): Promise<Map<string, PersistedJobRunState>> {
+    const found = new Map<string, PersistedJobRunState>();
     if (this.deps.executor.follow === undefined) return found;
     const byJob = new Map(notes.map((note) => [note.job, note]));
-    for (const run of listSavedRuns(this.options.jobsFolder)) {
+    for (const run of listPersistedJobRunStates(this.options.jobsFolder)) {
       const { job, attempt } = run.spec;
       const note = byJob.get(job);
-      const view = note && (getLoanAccountView(note) ?? (await this.deps.log.view(note.account)));
+      const view = note && (getLentJobAccountView(note) ?? (await this.deps.log.view(note.account)));
       const attempts = view?.get('job', job)?.attempts;
       const isLast = Object.entries(attempts ?? {}).every(
         ([number, { executor }]) => executor !== this.deps.self || Number(number) <= attempt,
@@ -95,24 +95,24 @@ export class JobRecovery {
     return found;
   }
 
-  private async clearLeftovers(notes: readonly JobQueueRecord[], runs: readonly SavedRun[]): Promise<void> {
+  private async clearLeftovers(notes: readonly JobQueueRecord[], runs: readonly PersistedJobRunState[]): Promise<void> {
     await createFoldersDurably(this.options.jobsFolder, 0o700);
     const folders = runs.map(({ spec }) => spec.folder);
     const kept = new Set(
-      folders.flatMap((folder) => [folder, runStateFolder(folder)]).map((folder) => basename(folder)),
+      folders.flatMap((folder) => [folder, getJobRunStateFolder(folder)]).map((folder) => basename(folder)),
     );
     // Preserve the shared HOME folder, which running tools may be using.
     if (runs.length > 0) kept.add('home');
-    for (const folder of listRunFolders(this.options.jobsFolder)) {
+    for (const folder of listJobRunFolders(this.options.jobsFolder)) {
       if (folders.includes(folder)) continue;
       await removeStagedInputs(folder).catch((err: unknown) => {
         this.deps.logger.warn({ folder, err }, 'failed to remove the staged inputs of an earlier job');
       });
-      const reason = describeRunCorruption(folder);
+      const reason = describeJobRunStateCorruption(folder);
       if (reason !== undefined) this.deps.logger.warn({ folder, reason }, 'cannot reattach to a run, killing it');
     }
-    const ended = killRunProcesses(this.options.jobsFolder, folders);
-    for (const { spec } of listSavedRuns(this.options.jobsFolder))
+    const ended = killJobProcessesUnderFolder(this.options.jobsFolder, folders);
+    for (const { spec } of listPersistedJobRunStates(this.options.jobsFolder))
       if (!folders.includes(spec.folder)) removeRunCgroups(spec);
     if (ended > 0) this.deps.logger.warn({ processes: ended }, 'killed leftover job processes from before the restart');
     for (const name of await readdir(this.options.jobsFolder)) {

@@ -4,7 +4,7 @@ import { type AccountView, getDatasetContent, type JobRecord } from '../../../pr
 import { filterAllowedFileSources } from '../../data/file-sources/file-sources.js';
 import type { JobDestination } from '../destination.js';
 import { type JobRoutingInput, type JobRoutingResult, JobRoutingRules, type Resubmission } from '../routing/routing.js';
-import type { RunLimits, RunResult, RunSpec } from '../run-spec.js';
+import type { JobRunResourceLimits, JobRunResult, JobRunSpec } from '../run-spec.js';
 import type { TrackedJob } from '../tracked.js';
 import { listJobInputDatasets } from './readiness.js';
 
@@ -20,13 +20,13 @@ export interface JobRouterOptions {
   /** Number of cores announced to a job when no rule sets it. */
   cores: number;
   memoryMb: number;
-  limits: RunLimits;
+  limits: JobRunResourceLimits;
 }
 
 /** The kind of slot that a queued job waits for. `local` and `upload` share this machine's slots. */
 export type JobSlotKind = 'local' | 'upload' | 'batch';
 
-export type RunResources = Pick<RunSpec, 'cores' | 'memoryMb' | 'limits' | 'slots' | 'batch'>;
+export type JobRunResources = Pick<JobRunSpec, 'cores' | 'memoryMb' | 'limits' | 'slots' | 'batch'>;
 
 export class JobRouter {
   private readonly withoutRules: JobRoutingRules;
@@ -63,7 +63,7 @@ export class JobRouter {
     Object.assign(item, { destination, lane, cost, claim: destination?.claim });
   }
 
-  provision(item: TrackedJob): RunResources {
+  provision(item: TrackedJob): JobRunResources {
     const { destination, cost = 1 } = item;
     const { cores, memoryMb } = this.options;
     const limits = this.limitsOf(item);
@@ -89,7 +89,7 @@ export class JobRouter {
   }
 
   /** Returns the resubmission that the rules prescribe for a failed run, if any. */
-  resubmission(view: AccountView, item: TrackedJob, result: RunResult): Resubmission | undefined {
+  resubmission(view: AccountView, item: TrackedJob, result: JobRunResult): Resubmission | undefined {
     const job = view.get('job', item.job);
     const { failure, startedAt, endedAt } = result;
     if (job === undefined || failure === undefined || this.routing.isEmpty) return undefined;
@@ -105,7 +105,7 @@ export class JobRouter {
    * Returns the run's limits. An upload's file sources are resolved now, as a deferred one starts long after its
    * request.
    */
-  private limitsOf({ account, note }: TrackedJob): RunLimits {
+  private limitsOf({ account, note }: TrackedJob): JobRunResourceLimits {
     const { limits } = this.options;
     if (note.fetch === undefined) return limits;
     const user = this.deps.belongsTo?.(account) ?? { groups: [] };

@@ -6,17 +6,17 @@
 import { basename, dirname } from 'node:path';
 import type { JobOutcome } from '../../../protocol/account/entries.js';
 import { toolErrors } from '../../toolbox/errors.js';
-import { condaPrefixes, type RequirementResolver } from '../../toolbox/requirements/requirements.js';
-import type { PreparedCommand, Tool } from '../../toolbox/tool.js';
+import { listCondaPrefixes, type ToolDependencyResolver } from '../../toolbox/requirements/requirements.js';
+import type { RenderedJobCommand, Tool } from '../../toolbox/tool.js';
 import type { SandboxOrContainer } from '../run-spec.js';
 
-export type ProgramResolver = Pick<RequirementResolver, 'refuse'>;
+export type ToolProgramResolver = Pick<ToolDependencyResolver, 'refuse'>;
 
 /** Maximum number of packages recorded in a job's outcome. Each takes up to about 150 bytes. */
 const RECORDED_MAX = 40;
 
 /** Describes where a job's programs come from, for its outcome. Includes no local paths. */
-export function describeProgramsUsed(programs: ProgramResolver | undefined, tool: Tool): JobOutcome['programs'] {
+export function describeProgramsUsed(programs: ToolProgramResolver | undefined, tool: Tool): JobOutcome['programs'] {
   if (programs === undefined || !tool.requirements?.length) return undefined;
   const { packages, container } = programs.refuse(tool);
   const image = container && (container.image.startsWith('/') ? basename(container.image) : container.image);
@@ -33,9 +33,9 @@ export function describeProgramsUsed(programs: ProgramResolver | undefined, tool
  * @throws `toolbox/programs`, `toolbox/unconfined`
  */
 export function resolveRunEnvironment(
-  programs: ProgramResolver | undefined,
+  programs: ToolProgramResolver | undefined,
   tool: Tool,
-  command: Pick<PreparedCommand, 'confine'>,
+  command: Pick<RenderedJobCommand, 'confine'>,
   reads: readonly string[],
 ): { place?: SandboxOrContainer; setUp?: string } {
   const confine = tool.confine ?? command.confine;
@@ -49,7 +49,7 @@ export function resolveRunEnvironment(
   const before = setUp === '' ? {} : { setUp };
   if (place === 'here') return before;
   if (place === 'sandbox')
-    return { ...before, place: { kind: 'sandbox', reads: [...reads, ...condaPrefixes(packages)] } };
+    return { ...before, place: { kind: 'sandbox', reads: [...reads, ...listCondaPrefixes(packages)] } };
   if (place === 'nowhere' || container === undefined) throw toolErrors('unconfined', { tool: tool.id });
   const { readable, engineEnvironment, ...use } = container;
   // Do not mount the folder of a user-defined tool, because it also contains other users' tools.

@@ -6,31 +6,31 @@
 import { wasJobUnableToRun } from '../../../protocol/account/outcome-rank.js';
 import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
-import type { EntriesAppliedEvent } from '../../../protocol/log/account-log.js';
+import type { AccountLogEntriesAppliedEvent } from '../../../protocol/log/account-log.js';
 import { sleep, yieldToEventLoop } from '../../../protocol/runtime/clock.js';
-import type { Store } from '../../../protocol/runtime/store/store.js';
+import type { KeyValueStore } from '../../../protocol/runtime/store/store.js';
 import { getExponentialDelayMs } from '../../../protocol/runtime/waiting/backoff.js';
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
 import { getJobState, type JobState, type LocalJobState } from '../../data/datasets/job-state.js';
 import { createExpressionToolEvaluator } from '../collection-ops/expression-job.js';
-import type { SavedRun } from '../handler/run-state.js';
+import type { PersistedJobRunState } from '../handler/run-state.js';
 import type { RemoteJob } from '../handover/remote-runs.js';
 import { LenderCooldowns } from '../lending/failed-runs.js';
-import { getLoanAccountView } from '../lending/loan.js';
+import { getLentJobAccountView } from '../lending/loan.js';
 import type { JobQueueRecord } from '../queue/queue.js';
-import { QueueStatusReporter } from '../queue/queue-status.js';
+import { JobWaitExplainer } from '../queue/queue-status.js';
 import { WaitingJobIndex } from '../queue/waiters.js';
-import { ConversionSubmitter } from '../submit/conversion-submitter.js';
+import { DatatypeConversionSubmitter } from '../submit/conversion-submitter.js';
 import { getRequiredConversions } from '../submit/conversions.js';
 import { createTrackedJob, type JobPhase, phaseToJobState, type TrackedJob } from '../tracked.js';
 import { JobDispatcher, type JobDispatcherDeps, type JobDispatcherOptions } from './dispatcher.js';
-import { EarlyJobStarter } from './early-start.js';
+import { OnSubmitJobStarter } from './early-start.js';
 import { JobRequirementWatcher } from './job-needs.js';
 import { CollectionOperationJobs } from './operation-jobs.js';
-import { decideJobScheduling, type SchedulingDecision } from './placement.js';
+import { decideJobScheduling, type JobSchedulingDecision } from './placement.js';
 
 export interface JobTrackerDeps extends JobDispatcherDeps {
-  store: Store;
+  store: KeyValueStore;
   blobs: Pick<BlobStore, 'has' | 'adopt' | 'path' | 'put' | 'onAdded' | 'verify'>;
   /** Fetches a blob of the account to this node. Rejects if no holder is reachable. */
   bringBlob: (account: string, blob: string, signal: AbortSignal, from?: string, size?: number) => Promise<void>;
@@ -57,10 +57,10 @@ const NO_COPY = 'this node has no intact copy, and no other node provides one at
 
 export class JobTracker {
   readonly dispatcher: JobDispatcher;
-  readonly early: EarlyJobStarter;
+  readonly early: OnSubmitJobStarter;
   readonly needs: JobRequirementWatcher;
   readonly restedLenders: LenderCooldowns;
-  readonly prospects: QueueStatusReporter;
+  readonly prospects: JobWaitExplainer;
   readonly operations: CollectionOperationJobs;
   /** Other nodes' jobs, for which this one lends slots. */
   readonly loans = new Set<TrackedJob>();
@@ -70,7 +70,7 @@ export class JobTracker {
   private readonly table = new Map<string, TrackedJob>();
   /** Remote jobs, each with the PeerId of the node that has its run or its uploaded files. */
   private readonly remoteJobs = new Map<TrackedJob, string>();
-  private readonly conversions: ConversionSubmitter;
+  private readonly conversions: DatatypeConversionSubmitter;
   private readonly waiters = new WaitingJobIndex();
   private readonly listeners = new Listeners<JobStateChange>();
   private readonly unsubscribe: (() => void)[] = [];
@@ -92,13 +92,13 @@ export class JobTracker {
     });
     this.needs = new JobRequirementWatcher(deps);
     this.restedLenders = new LenderCooldowns(deps);
-    this.early = new EarlyJobStarter({ ...deps, keeper: this, dispatcher: this.dispatcher });
-    this.conversions = new ConversionSubmitter({ ...deps, keeper: this }, options);
+    this.early = new OnSubmitJobStarter({ ...deps, keeper: this, dispatcher: this.dispatcher });
+    this.conversions = new DatatypeConversionSubmitter({ ...deps, keeper: this }, options);
     this.operations = new CollectionOperationJobs(
       { ...deps, evaluate: createExpressionToolEvaluator(deps), keeper: this, dispatcher: this.dispatcher },
       options,
     );
-    this.prospects = new QueueStatusReporter({
+    this.prospects = new JobWaitExplainer({
       queue: deps.queue,
       clock: deps.clock,
       runTimes: this.dispatcher.runTimes,
@@ -191,7 +191,7 @@ export class JobTracker {
   }
 
   /** Reattaches to a run from before the restart, and kills it if the job was cancelled or finished by another node. */
-  follow(item: TrackedJob, run: SavedRun, view: AccountView, record: JobRecord): void {
+  follow(item: TrackedJob, run: PersistedJobRunState, view: AccountView, record: JobRecord): void {
     const { cancelled, outcome } = record;
     const { router } = this.dispatcher;
     const route = router.route(view, record, item.note);
@@ -205,7 +205,7 @@ export class JobTracker {
 
   /** Re-evaluates a job that is not dispatched and moves it to the right phase. `why` is shown while it is queued. */
   consider(item: TrackedJob, ofAccount: AccountView, why = ''): void {
-    const view = getLoanAccountView(item.note) ?? ofAccount;
+    const view = getLentJobAccountView(item.note) ?? ofAccount;
     this.needs.completeDigests(item, view.get('job', item.job));
     if (this.table.get(item.job) !== item || this.dispatcher.holds(item.job) || this.operations.isWriting(item.job))
       return;
@@ -293,7 +293,7 @@ export class JobTracker {
     view: AccountView,
     record = view.get('job', item.job),
     needed?: Set<string>,
-  ): SchedulingDecision {
+  ): JobSchedulingDecision {
     return decideJobScheduling(item, record, view, {
       peerId: this.options.executor,
       isHome: item.note.loan !== undefined || this.isHome(item.account),
@@ -321,7 +321,7 @@ export class JobTracker {
   async verifyInputs(item: TrackedJob): Promise<boolean> {
     const { log, blobs, background } = this.deps;
     const needed = new Set<string>();
-    this.placeOf(item, getLoanAccountView(item.note) ?? (await log.view(item.account)), undefined, needed);
+    this.placeOf(item, getLentJobAccountView(item.note) ?? (await log.view(item.account)), undefined, needed);
     let isIntact = true;
     for (const blob of needed) if ((await blobs.verify?.(blob, 'job', background.signal)) === false) isIntact = false;
     return isIntact;
@@ -354,7 +354,7 @@ export class JobTracker {
     if (this.loans.delete(item)) this.deps.onLoanEnded?.(item.account);
   }
 
-  private onApplied({ account, entries, own }: EntriesAppliedEvent): void {
+  private onApplied({ account, entries, own }: AccountLogEntriesAppliedEvent): void {
     const woken = new Set<string>();
     for (const { type, payload } of entries) {
       if (type === 'dataset.updated' || type === 'dataset.purged') {
@@ -395,7 +395,7 @@ export class JobTracker {
       const item = this.table.get(job);
       if (item === undefined) continue;
       this.deps.background.run('re-evaluating a waiting job', async () => {
-        this.consider(item, getLoanAccountView(item.note) ?? (await this.deps.log.view(item.account)));
+        this.consider(item, getLentJobAccountView(item.note) ?? (await this.deps.log.view(item.account)));
       });
     }
   }
@@ -427,7 +427,7 @@ export class JobTracker {
         if (index % REROUTE_BATCH_SIZE === REROUTE_BATCH_SIZE - 1) await yieldToEventLoop();
         if (signal.aborted) return;
         if (item.phase !== 'waiting' && !this.deps.queue.has(item.job)) continue;
-        const view = getLoanAccountView(item.note) ?? (await this.deps.log.view(item.account));
+        const view = getLentJobAccountView(item.note) ?? (await this.deps.log.view(item.account));
         if (this.deps.queue.remove(item.job) || item.phase === 'waiting') this.consider(item, view);
       }
     });

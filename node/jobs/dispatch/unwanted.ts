@@ -5,29 +5,33 @@
  */
 
 import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
-import type { AccountLog, EntriesAppliedEvent, LeaseSource } from '../../../protocol/log/account-log.js';
+import type {
+  AccountLog,
+  AccountLogEntriesAppliedEvent,
+  AccountLogWriteLeaseSource,
+} from '../../../protocol/log/account-log.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { getProducingJobIds } from '../../data/collections/traversal.js';
-import type { DeletedRecordRef } from '../../data/datasets/deletion-listener.js';
+import type { DeletedItemRef } from '../../data/datasets/deletion-listener.js';
 import { iterateHistoryRecords } from '../../data/histories/item-walk.js';
 import type { JobService } from '../job.js';
 
-export interface OrphanedJobCancellerDeps {
+export interface DeletedOutputsJobCancellerDeps {
   log: Pick<AccountLog, 'onApplied' | 'view'>;
-  leases: LeaseSource;
+  leases: AccountLogWriteLeaseSource;
   jobs: Pick<JobService, 'cancel'>;
   logger: Logger;
 }
 
 const TASK_NAME = 'cancelling jobs whose outputs were deleted';
 
-export class OrphanedJobCanceller implements LifecycleService {
+export class DeletedOutputsJobCanceller implements LifecycleService {
   private readonly background: BackgroundTasks;
   private unsubscribe: (() => void) | undefined;
 
-  constructor(private readonly deps: OrphanedJobCancellerDeps) {
+  constructor(private readonly deps: DeletedOutputsJobCancellerDeps) {
     this.background = new BackgroundTasks({ log: deps.logger });
   }
 
@@ -44,7 +48,7 @@ export class OrphanedJobCanceller implements LifecycleService {
   }
 
   /** Cancels the jobs that produce these deleted items, unless they have other outputs that are still wanted. */
-  deleted(account: string, items: readonly DeletedRecordRef[]): void {
+  deleted(account: string, items: readonly DeletedItemRef[]): void {
     // Only the account's home node may cancel its jobs.
     if (items.length === 0 || this.deps.leases.current(account) === undefined) return;
     this.background.run(TASK_NAME, async () => {
@@ -64,7 +68,7 @@ export class OrphanedJobCanceller implements LifecycleService {
   }
 }
 
-function deletedItemsIn({ type, payload }: EntriesAppliedEvent['entries'][number]): DeletedRecordRef[] {
+function deletedItemsIn({ type, payload }: AccountLogEntriesAppliedEvent['entries'][number]): DeletedItemRef[] {
   const id = String(payload.id);
   if (type === 'dataset.purged') return [{ kind: 'dataset', id }];
   if (type === 'history.purged') return [{ kind: 'history', id }];
@@ -72,7 +76,7 @@ function deletedItemsIn({ type, payload }: EntriesAppliedEvent['entries'][number
 }
 
 /** Returns the jobs affected by the deletion of an item. */
-function affectedJobs(view: AccountView, { kind, id }: DeletedRecordRef): string[] {
+function affectedJobs(view: AccountView, { kind, id }: DeletedItemRef): string[] {
   switch (kind) {
     case 'dataset': {
       const job = view.get('dataset', id)?.job;

@@ -4,7 +4,7 @@
  */
 import type { LocalProcessHandle } from '../runners/local.js';
 
-export class ActiveRun {
+export class ActiveJobRun {
   private readonly controller = new AbortController();
   private readonly processes = new Set<Pick<LocalProcessHandle, 'stop' | 'kill'>>();
   private isKilled = false;

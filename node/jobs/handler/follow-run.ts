@@ -1,11 +1,16 @@
 /** Waits for a run to finish, regardless of its runner and of the process that started it. */
 import { constants } from 'node:os';
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
-import type { RunSpec } from '../run-spec.js';
+import type { JobRunSpec } from '../run-spec.js';
 import type { JobRunner } from '../runners/runner.js';
-import type { ActiveRun } from './active-run.js';
-import { DiskFillDetector } from './full-disk.js';
-import { type RunMarkerFileState, type RunStopReason, readRunMarkers, writeStopMarker } from './run-state.js';
+import type { ActiveJobRun } from './active-run.js';
+import { DiskFillingJobDetector } from './full-disk.js';
+import {
+  type JobRunMarkerFileState,
+  type JobRunStopReason,
+  readJobRunMarkerFiles,
+  writeStopMarker,
+} from './run-state.js';
 import type { ToolExitEvidence } from './tool-exit.js';
 
 /** How long to wait for a batch system to report why it killed a tool. */
@@ -19,12 +24,12 @@ const MARKER_DELAY_MS = 2000;
  */
 export async function waitForRunExit(
   deps: { runner: JobRunner; clock: Clock; freeBytes: (folder: string) => Promise<number> },
-  { spec, id, active }: { spec: RunSpec; id: string; active: ActiveRun },
+  { spec, id, active }: { spec: JobRunSpec; id: string; active: ActiveJobRun },
   events: { started(): void; queued(why: string): void },
 ): Promise<ToolExitEvidence['gone']> {
   const { runner, clock } = deps;
   const { folder, batch } = spec;
-  const stop = (reason: RunStopReason) => {
+  const stop = (reason: JobRunStopReason) => {
     writeStopMarker(folder, reason);
     runner.cancel(spec, id);
   };
@@ -33,7 +38,7 @@ export async function waitForRunExit(
   };
   if (active.signal.aborted) onAbort();
   else active.signal.addEventListener('abort', onAbort, { once: true });
-  const filling = new DiskFillDetector(deps.freeBytes, spec);
+  const filling = new DiskFillingJobDetector(deps.freeBytes, spec);
   let reported: string | undefined;
   let doneAt: number | undefined;
   let gone: ToolExitEvidence['gone'];
@@ -73,15 +78,15 @@ export async function waitForRunExit(
 }
 
 /** Reads the run's marker files, or returns undefined on an error: a shared disk glitch must not fail a long run. */
-function tryReadMarkers(folder: string): RunMarkerFileState | undefined {
+function tryReadMarkers(folder: string): JobRunMarkerFileState | undefined {
   try {
-    return readRunMarkers(folder);
+    return readJobRunMarkerFiles(folder);
   } catch {
     return undefined;
   }
 }
 
-function isEndedFromOutside({ stopped, exitCode }: RunMarkerFileState): boolean {
+function isEndedFromOutside({ stopped, exitCode }: JobRunMarkerFileState): boolean {
   if (stopped !== undefined) return stopped === 'signal';
   return exitCode === 128 + constants.signals.SIGKILL || exitCode === 128 + constants.signals.SIGTERM;
 }

@@ -4,8 +4,8 @@
  */
 import { lstat, readdir } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import type { RunSpec } from '../run-spec.js';
-import { listSavedRuns } from './run-state.js';
+import type { JobRunSpec } from '../run-spec.js';
+import { listPersistedJobRunStates } from './run-state.js';
 
 /** Free space below which a tool's "disk full" error is trusted. Not zero, as space may have been freed since. */
 const FULL_DISK_BYTES = 64 * 2 ** 20;
@@ -14,28 +14,28 @@ const FILLING_BYTES = 16 * 2 ** 20;
 /** Maximum number of files counted when measuring a run's folder. */
 const FILES_COUNTED_MAX = 100_000;
 
-export function isDiskFull(freeBytes: number, { limits }: RunSpec): boolean {
+export function isDiskFull(freeBytes: number, { limits }: JobRunSpec): boolean {
   return freeBytes < Math.max(limits.minFreeBytes ?? 0, FULL_DISK_BYTES);
 }
 
-export type DiskFullCause = 'itself' | 'another' | 'nobody';
+export type DiskFullCulpritJob = 'itself' | 'another' | 'nobody';
 
 /** Returns which run filled the disk, assuming that it is the one with the largest folder. */
-export async function findDiskFullCause({ folder }: RunSpec): Promise<DiskFullCause> {
+export async function findDiskFullCause({ folder }: JobRunSpec): Promise<DiskFullCulpritJob> {
   const own = await bytesIn(folder);
-  for (const { spec } of listSavedRuns(dirname(folder))) {
+  for (const { spec } of listPersistedJobRunStates(dirname(folder))) {
     if (spec.folder !== folder && (await bytesIn(spec.folder)) > Math.max(own, FILLING_BYTES)) return 'another';
   }
   return own >= FILLING_BYTES ? 'itself' : 'nobody';
 }
 
 /** Detects a tool that is filling the disk, so that it can be stopped while the node and other jobs can still write. */
-export class DiskFillDetector {
+export class DiskFillingJobDetector {
   private last: { free: number; own: number } | undefined;
 
   constructor(
     private readonly freeBytes: (folder: string) => Promise<number>,
-    private readonly spec: RunSpec,
+    private readonly spec: JobRunSpec,
   ) {}
 
   /**

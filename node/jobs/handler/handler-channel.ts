@@ -1,6 +1,6 @@
 /** The handler's side of the IPC channel to the node that forked it. */
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
-import type { MessageToHandler } from '../run-spec.js';
+import type { MessageToJobHandlerProcess } from '../run-spec.js';
 import type { JobHandlerChannel } from './handler.js';
 
 export function createIpcChannel(log: Logger): JobHandlerChannel {
@@ -13,7 +13,7 @@ export function createIpcChannel(log: Logger): JobHandlerChannel {
         if (error) log.debug({ err: error }, 'channel to the node closed while sending a message');
       });
     },
-    onMessage: (listener) => process.on('message', (message) => listener(message as MessageToHandler)),
+    onMessage: (listener) => process.on('message', (message) => listener(message as MessageToJobHandlerProcess)),
     onClose: (listener) => {
       // The node may have disconnected while this process was loading, in which case the event has already fired.
       if (process.connected) process.once('disconnect', listener);

@@ -16,18 +16,18 @@ import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
 import { getJobSearchPath } from '../../toolbox/requirements/job-path.js';
 import { probeBubblewrap } from '../isolation/bubblewrap.js';
 import {
-  type ExecutorStats,
-  handlerMessageSchema,
-  type IsolationSupport,
   type JobExecutor,
+  type JobExecutorStats,
+  type JobIsolationSupport,
   type JobRunCallbacks,
-  type MessageFromHandler,
-  type MessageToHandler,
+  type JobRunSpec,
+  type MessageFromJobHandlerProcess,
+  type MessageToJobHandlerProcess,
+  messageFromJobHandlerSchema,
   type ResourceLimitBackend,
-  type RunSpec,
 } from '../run-spec.js';
 import { detectResourceLimitBackend, readCgroupHostInfo } from '../runners/resource-limits.js';
-import { killRunProcesses } from './process-sweep.js';
+import { killJobProcessesUnderFolder } from './process-sweep.js';
 
 export interface JobHandlerPoolOptions {
   handlers: number;
@@ -61,7 +61,7 @@ export const JOB_HANDLER_DEFAULTS = {
 } as const;
 
 interface ActiveRun {
-  spec: RunSpec;
+  spec: JobRunSpec;
   events: JobRunCallbacks;
   isCancelled: boolean;
 }
@@ -90,11 +90,11 @@ export class JobHandlerPool implements JobExecutor, LifecycleService {
   /** Runs that are waiting for a handler to reattach to them. */
   private readonly detachedRuns = new Map<string, ActiveRun>();
   /** The handler that was asked to prepare each run's folder. */
-  private readonly preparedBy = new WeakMap<RunSpec['work'], HandlerProcess>();
+  private readonly preparedBy = new WeakMap<JobRunSpec['work'], HandlerProcess>();
   private slotsTaken = 0;
   private replaced = 0;
   private limitBackend: ResourceLimitBackend = { by: 'none' };
-  private support: IsolationSupport | undefined;
+  private support: JobIsolationSupport | undefined;
   private stopped = true;
 
   constructor(
@@ -158,7 +158,7 @@ export class JobHandlerPool implements JobExecutor, LifecycleService {
     return this.handlers.some((handler) => this.holdsLease(handler));
   }
 
-  figures(): ExecutorStats {
+  figures(): JobExecutorStats {
     const handlers = { starting: 0, serving: 0, late: 0 };
     for (const { state } of this.handlers) if (state !== 'dead') handlers[state] += 1;
     return { slotsTaken: this.slotsTaken, handlers, replaced: this.replaced };
@@ -168,11 +168,11 @@ export class JobHandlerPool implements JobExecutor, LifecycleService {
     return this.limitBackend.by;
   }
 
-  isolationSupport(): IsolationSupport | undefined {
+  isolationSupport(): JobIsolationSupport | undefined {
     return this.support;
   }
 
-  prepare(spec: RunSpec): void {
+  prepare(spec: JobRunSpec): void {
     const handler = this.leastBusy();
     if (this.stopped || handler === undefined || spec.work.kind !== 'command') return;
     handler.expected += 1;
@@ -180,7 +180,7 @@ export class JobHandlerPool implements JobExecutor, LifecycleService {
     this.send(handler, { type: 'prepare', spec });
   }
 
-  run(given: RunSpec, events: JobRunCallbacks): boolean {
+  run(given: JobRunSpec, events: JobRunCallbacks): boolean {
     const preparer = this.preparedBy.get(given.work);
     const isPrepared = preparer !== undefined && this.holdsLease(preparer);
     const handler = isPrepared ? preparer : this.leastBusy();
@@ -194,7 +194,7 @@ export class JobHandlerPool implements JobExecutor, LifecycleService {
     return true;
   }
 
-  follow(spec: RunSpec, events: JobRunCallbacks): void {
+  follow(spec: JobRunSpec, events: JobRunCallbacks): void {
     this.slotsTaken += slotsOf(spec);
     this.detachedRuns.set(runKey(spec), { spec, events, isCancelled: false });
     this.assignDetachedRuns();
@@ -274,7 +274,7 @@ export class JobHandlerPool implements JobExecutor, LifecycleService {
     };
     this.handlers.push(handler);
     child.on('message', (message) => {
-      const parsed = handlerMessageSchema.safeParse(message);
+      const parsed = messageFromJobHandlerSchema.safeParse(message);
       if (parsed.success) this.onMessage(handler, parsed.data);
       else
         log.error(
@@ -294,7 +294,7 @@ export class JobHandlerPool implements JobExecutor, LifecycleService {
     this.watch(handler);
   }
 
-  private onMessage(handler: HandlerProcess, message: MessageFromHandler): void {
+  private onMessage(handler: HandlerProcess, message: MessageFromJobHandlerProcess): void {
     if (handler.state === 'dead') return;
     handler.heardAt = this.deps.clock.monotonic();
     const wasServing = handler.state === 'serving';
@@ -347,7 +347,7 @@ export class JobHandlerPool implements JobExecutor, LifecycleService {
     const lost = runs.filter(({ spec }) => spec.work.kind === 'fetch');
     for (const run of runs) if (run.spec.work.kind === 'command') this.detachedRuns.set(runKey(run.spec), run);
     for (const { spec } of lost) {
-      killRunProcesses(spec.folder);
+      killJobProcessesUnderFolder(spec.folder);
       this.slotsTaken -= slotsOf(spec);
     }
     if (!this.stopped) {
@@ -374,7 +374,7 @@ export class JobHandlerPool implements JobExecutor, LifecycleService {
     this.send(handler, { type: 'log-level', level: handler.logLevel });
   }
 
-  private send(handler: HandlerProcess, message: MessageToHandler): void {
+  private send(handler: HandlerProcess, message: MessageToJobHandlerProcess): void {
     // A send error means that the process is exiting, which the `exit` listener handles.
     if (handler.child.connected) handler.child.send(message, () => {});
   }
@@ -393,6 +393,6 @@ function loadOf({ runs, expected }: HandlerProcess): number {
   return runs.size + expected;
 }
 
-function slotsOf({ slots = 1 }: RunSpec): number {
+function slotsOf({ slots = 1 }: JobRunSpec): number {
   return slots;
 }

@@ -15,35 +15,46 @@ import { type DiskSpaceGuard, getFreeDiskBytes, InsufficientSpaceError, isOutOfS
 import { buildIsolatedCommand } from '../isolation/isolated-start.js';
 import { stageInputs } from '../isolation/staged-inputs.js';
 import { describeOutputError, failedOutputResult } from '../outputs/collect.js';
-import { RunResultCollector } from '../outputs/collector.js';
-import { OutputIndexer } from '../outputs/index-files.js';
+import { JobRunResultCollector } from '../outputs/collector.js';
+import { JobOutputFileIndexer } from '../outputs/index-files.js';
 import {
-  getRunFolderPaths,
+  getJobRunFolderPaths,
   isConfinedAsUntrusted,
-  type MessageFromHandler,
-  type MessageToHandler,
-  type RunOutputResult,
-  type RunResult,
-  type RunSpec,
-  type RunWorkload,
+  type JobRunOutputResult,
+  type JobRunResult,
+  type JobRunSpec,
+  type JobRunWorkload,
+  type MessageFromJobHandlerProcess,
+  type MessageToJobHandlerProcess,
 } from '../run-spec.js';
-import { BatchRunner } from '../runners/batch.js';
+import { BatchSystemJobRunner } from '../runners/batch.js';
 import { createCommandExecutor } from '../runners/local.js';
 import { getMachineBootId, LocalJobRunner } from '../runners/local-runner.js';
-import type { JobRunner, RunStartContext } from '../runners/runner.js';
+import type { JobRunner, JobRunnerStartContext } from '../runners/runner.js';
 import { SlurmBatchSystem } from '../runners/slurm.js';
-import { type LaunchCommand, prepareLaunchCommand, type ToolCommandWorkload } from '../runners/start.js';
+import { type JobLaunchCommand, prepareLaunchCommand, type ToolCommandWorkload } from '../runners/start.js';
 import { runUploadJob } from '../upload/fetch-run.js';
-import { ActiveRun } from './active-run.js';
+import { ActiveJobRun } from './active-run.js';
 import { waitForRunExit } from './follow-run.js';
-import { killRunProcesses } from './process-sweep.js';
-import { buildRunEnvironment, createRunFolder, createToolRunFolder, isRunFolderMissing } from './run-environment.js';
+import { killJobProcessesUnderFolder } from './process-sweep.js';
+import {
+  buildRunEnvironment,
+  createJobRunFolder,
+  createToolRunFolder,
+  isJobRunFolderMissing,
+} from './run-environment.js';
 import { readRunLogs } from './run-log.js';
-import { describeRunCorruption, readRunMarkers, readSavedRun, type SavedRun, saveRun } from './run-state.js';
+import {
+  describeJobRunStateCorruption,
+  type PersistedJobRunState,
+  persistJobRunState,
+  readJobRunMarkerFiles,
+  readPersistedJobRunState,
+} from './run-state.js';
 
 export interface JobHandlerChannel {
-  send(message: MessageFromHandler): void;
-  onMessage(listener: (message: MessageToHandler) => void): void;
+  send(message: MessageFromJobHandlerProcess): void;
+  onMessage(listener: (message: MessageToJobHandlerProcess) => void): void;
   onClose(listener: () => void): void;
 }
 
@@ -61,8 +72,8 @@ export interface JobHandlerDeps {
 }
 
 type Runners = Record<JobDestination['runner'], JobRunner>;
-type FetchWork = Extract<RunWorkload, { kind: 'fetch' }>;
-type Ending = RunResult | { lost: string };
+type FetchWork = Extract<JobRunWorkload, { kind: 'fetch' }>;
+type Ending = JobRunResult | { lost: string };
 
 /** Interval between checks for enough disk space to store a tool's outputs. */
 const SPACE_POLL_MS = 1000;
@@ -72,11 +83,11 @@ const PREPARED_MAX = 256;
 
 export class JobHandler {
   private readonly hostPauses = new HostRateLimits();
-  private readonly running = new Map<string, { spec: RunSpec; active: ActiveRun }>();
+  private readonly running = new Map<string, { spec: JobRunSpec; active: ActiveJobRun }>();
   /** Runs whose folder was created while their start was being fsynced. */
-  private readonly prepared = new Map<string, LaunchCommand>();
+  private readonly prepared = new Map<string, JobLaunchCommand>();
   private readonly runners: Runners;
-  private readonly collector: RunResultCollector;
+  private readonly collector: JobRunResultCollector;
   private stopBeat: Cancel = () => {};
   private closed = false;
 
@@ -89,9 +100,9 @@ export class JobHandler {
     const ask = createCommandExecutor({ PATH: path, ...(slurmConf === undefined ? {} : { SLURM_CONF: slurmConf }) });
     this.runners = {
       local: runners?.local ?? new LocalJobRunner({ clock }, { path }),
-      slurm: runners?.slurm ?? new BatchRunner({ clock, system: new SlurmBatchSystem(ask) }),
+      slurm: runners?.slurm ?? new BatchSystemJobRunner({ clock, system: new SlurmBatchSystem(ask) }),
     };
-    this.collector = new RunResultCollector({ ...deps, freeBytes }, { path });
+    this.collector = new JobRunResultCollector({ ...deps, freeBytes }, { path });
   }
 
   start(): void {
@@ -116,19 +127,19 @@ export class JobHandler {
     this.stopBeat();
     for (const { active } of this.running.values()) active.kill();
     for (const { spec } of this.running.values()) {
-      if (spec.work.kind === 'fetch') killRunProcesses(spec.folder);
+      if (spec.work.kind === 'fetch') killJobProcessesUnderFolder(spec.folder);
       else this.collector.leave(spec);
     }
     for (const runner of Object.values(this.runners)) runner.close();
     this.running.clear();
   }
 
-  private async execute(spec: RunSpec, isReattach: boolean): Promise<void> {
+  private async execute(spec: JobRunSpec, isReattach: boolean): Promise<void> {
     const { clock, log } = this.deps;
     const { work, job, attempt, request } = spec;
     log.debug({ request, job, attempt }, isReattach ? 'reattaching to run' : 'starting run');
     const startedAt = clock.now();
-    const active = new ActiveRun(spec.folder);
+    const active = new ActiveJobRun(spec.folder);
     this.running.set(runKey(spec), { spec, active });
     let ending: Ending;
     try {
@@ -155,13 +166,13 @@ export class JobHandler {
     else this.send({ type: 'finished', job, attempt, result: ending });
   }
 
-  private prepare(spec: RunSpec): void {
+  private prepare(spec: JobRunSpec): void {
     this.prepared.delete(runKey(spec));
     const [oldest = ''] = this.prepared.keys();
     if (this.prepared.size >= PREPARED_MAX) this.prepared.delete(oldest);
     try {
       // Skip an existing folder: this message may be so late that another handler already has the run.
-      if (spec.work.kind === 'command' && isRunFolderMissing(spec))
+      if (spec.work.kind === 'command' && isJobRunFolderMissing(spec))
         this.prepared.set(runKey(spec), this.setUpRun(spec, spec.work));
     } catch {
       // Ignore the error. Starting the run repeats the preparation and reports any failure.
@@ -169,30 +180,30 @@ export class JobHandler {
   }
 
   /** Creates the run's folder and files, and returns the command that starts the tool. */
-  private setUpRun(spec: RunSpec, work: ToolCommandWorkload): LaunchCommand {
-    const { script, working } = getRunFolderPaths(spec.folder);
+  private setUpRun(spec: JobRunSpec, work: ToolCommandWorkload): JobLaunchCommand {
+    const { script, working } = getJobRunFolderPaths(spec.folder);
     createToolRunFolder(spec, work);
     const environment = buildRunEnvironment(spec, this.options.path, work.command.environment);
     return prepareLaunchCommand(spec, work, { script, cwd: working, environment, purpose: 'tool' });
   }
 
-  private async runTool(spec: RunSpec, work: ToolCommandWorkload, active: ActiveRun): Promise<Ending> {
+  private async runTool(spec: JobRunSpec, work: ToolCommandWorkload, active: ActiveJobRun): Promise<Ending> {
     const start = this.prepared.get(runKey(spec)) ?? this.setUpRun(spec, work);
     this.prepared.delete(runKey(spec));
     if (work.isolation) await stageInputs(spec.folder, work.isolation.blobs, active.signal, work.isolation.copied);
-    const run: SavedRun = { spec, machineBoot: getMachineBootId(), givenAt: this.deps.clock.now() };
-    saveRun(run);
+    const run: PersistedJobRunState = { spec, machineBoot: getMachineBootId(), givenAt: this.deps.clock.now() };
+    persistJobRunState(run);
     const id = await this.runnerOf(spec).start(spec, start, this.startContext(spec, active));
     return this.untilCollected(run, work, id, active);
   }
 
-  private async followTool(spec: RunSpec, work: ToolCommandWorkload, active: ActiveRun): Promise<Ending> {
-    const run = readSavedRun(spec.folder);
+  private async followTool(spec: JobRunSpec, work: ToolCommandWorkload, active: ActiveJobRun): Promise<Ending> {
+    const run = readPersistedJobRunState(spec.folder);
     const id = run && (await this.runnerOf(spec).find(run.spec, this.startContext(spec, active)));
     if (run === undefined || id === undefined)
-      return { lost: describeRunCorruption(spec.folder) ?? 'the job handler exited before the tool started' };
+      return { lost: describeJobRunStateCorruption(spec.folder) ?? 'the job handler exited before the tool started' };
     // After a power failure, a file may exist without its content.
-    const { isSynced, collectedIn } = readRunMarkers(spec.folder);
+    const { isSynced, collectedIn } = readJobRunMarkerFiles(spec.folder);
     const isIntact = run.machineBoot === getMachineBootId() || isSynced || spec.batch !== undefined;
     if (!isIntact || collectedIn.some((boot) => boot !== getMachineBootId())) {
       await this.runnerOf(spec).release(run.spec, id);
@@ -202,10 +213,10 @@ export class JobHandler {
   }
 
   private async untilCollected(
-    run: SavedRun,
+    run: PersistedJobRunState,
     work: ToolCommandWorkload,
     id: string,
-    active: ActiveRun,
+    active: ActiveJobRun,
   ): Promise<Ending> {
     const { clock, freeBytes = getFreeDiskBytes } = this.deps;
     const { spec } = run;
@@ -225,18 +236,18 @@ export class JobHandler {
     return spec.batch === undefined || 'lost' in ending ? ending : { ...ending, externalId: id };
   }
 
-  private runnerOf({ batch }: RunSpec): JobRunner {
+  private runnerOf({ batch }: JobRunSpec): JobRunner {
     return this.runners[batch?.system ?? 'local'];
   }
 
-  private startContext({ job, attempt }: RunSpec, { signal }: ActiveRun): RunStartContext {
+  private startContext({ job, attempt }: JobRunSpec, { signal }: ActiveJobRun): JobRunnerStartContext {
     return { signal, tell: (why) => this.send({ type: 'queued', job, attempt, text: why.slice(0, TEXT_CHARS_MAX) }) };
   }
 
   /**
    * Returns a wrapper that retries a write until there is disk space, so that a finished tool's outputs are not lost.
    */
-  private diskSpaceGuard(spec: RunSpec, { signal }: ActiveRun): DiskSpaceGuard {
+  private diskSpaceGuard(spec: JobRunSpec, { signal }: ActiveJobRun): DiskSpaceGuard {
     const { clock, freeBytes = getFreeDiskBytes } = this.deps;
     return async (write, bytes = 0) => {
       for (;;) {
@@ -251,9 +262,9 @@ export class JobHandler {
     };
   }
 
-  private indexer(spec: RunSpec, run: ActiveRun): OutputIndexer {
+  private indexer(spec: JobRunSpec, run: ActiveJobRun): JobOutputFileIndexer {
     const { work, folder, limits } = spec;
-    return new OutputIndexer(this.deps, {
+    return new JobOutputFileIndexer(this.deps, {
       folder,
       environment: buildRunEnvironment(spec, this.options.path),
       killGraceMs: limits.killGraceMs,
@@ -268,9 +279,9 @@ export class JobHandler {
     });
   }
 
-  private async runFetch(spec: RunSpec, work: FetchWork, active: ActiveRun): Promise<RunResult> {
+  private async runFetch(spec: JobRunSpec, work: FetchWork, active: ActiveJobRun): Promise<JobRunResult> {
     const { clock } = this.deps;
-    createRunFolder(spec);
+    createJobRunFolder(spec);
     const startedAt = clock.now();
     this.send({ type: 'started', job: spec.job, attempt: spec.attempt, pid: null, at: startedAt });
     const indexer = this.indexer(spec, active);
@@ -278,7 +289,7 @@ export class JobHandler {
     const deps = {
       ...this.deps,
       pauses: this.hostPauses,
-      indexed: (result: RunOutputResult) => indexer.indexed(result),
+      indexed: (result: JobRunOutputResult) => indexer.indexed(result),
       tell: (text: string) => this.send({ type: 'progress', job, attempt, text }),
     };
     const { message = '', ...fetched } = await runUploadJob(deps, spec, work, active.signal);
@@ -287,7 +298,7 @@ export class JobHandler {
     return { ...emptyResult(startedAt, clock.now(), notes), exitCode, ...fetched };
   }
 
-  private send(message: MessageFromHandler): void {
+  private send(message: MessageFromJobHandlerProcess): void {
     if (!this.closed) this.deps.channel.send(message);
   }
 }
@@ -297,12 +308,12 @@ function runKey(run: { job: string; attempt: number }): string {
 }
 
 /** Converts any run result to a cancelled one without outputs. */
-function cancelled({ found: _, elements: __, ...result }: RunResult, work: RunWorkload): RunResult {
+function cancelled({ found: _, elements: __, ...result }: JobRunResult, work: JobRunWorkload): JobRunResult {
   const message = `The ${work.kind === 'fetch' ? 'upload' : 'job'} was cancelled.`;
   return { ...result, state: 'stopped', message, outputs: [] };
 }
 
-function emptyResult(startedAt: number, endedAt: number, message: string): RunResult {
+function emptyResult(startedAt: number, endedAt: number, message: string): JobRunResult {
   return {
     state: 'error',
     exitCode: null,

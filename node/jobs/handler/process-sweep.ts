@@ -3,7 +3,7 @@
  * and processes that left their process group. Needs Linux's /proc; other systems rely on the process group.
  */
 import { readdirSync, readFileSync } from 'node:fs';
-import { RUN_MARKER_ENV_VARIABLE } from '../run-spec.js';
+import { JOB_PROCESS_MARKER_ENV_VARIABLE } from '../run-spec.js';
 
 /** Returns the most recently assigned process id, or undefined if the system does not expose it. */
 export function lastProcessId(): number | undefined {
@@ -18,19 +18,19 @@ export function lastProcessId(): number | undefined {
  * Returns the processes of runs in or below `folder`, except the current process and runs in the `spared` folders. If
  * `after` is an earlier result of `lastProcessId`, only newer processes are inspected.
  */
-export function findRunProcesses(folder: string, spared: readonly string[] = [], after?: number): number[] {
-  const exact = `${RUN_MARKER_ENV_VARIABLE}=${folder}`;
+export function findJobProcessesUnderFolder(folder: string, spared: readonly string[] = [], after?: number): number[] {
+  const exact = `${JOB_PROCESS_MARKER_ENV_VARIABLE}=${folder}`;
   const below = `${exact}/`;
-  const others = new Set(spared.map((one) => `${RUN_MARKER_ENV_VARIABLE}=${one}`));
+  const others = new Set(spared.map((one) => `${JOB_PROCESS_MARKER_ENV_VARIABLE}=${one}`));
   const isOwn = (line: string) => (line === exact || line.startsWith(below)) && !others.has(line);
   return processIds(after).filter((pid) => pid !== process.pid && environmentOf(pid).some(isOwn));
 }
 
 /** Kills the processes of runs in or below `folder`, repeating in case one has forked. Returns the number killed. */
-export function killRunProcesses(folder: string, spared: readonly string[] = [], after?: number): number {
+export function killJobProcessesUnderFolder(folder: string, spared: readonly string[] = [], after?: number): number {
   const ended = new Set<number>();
   for (let round = 0; round < 5; round++) {
-    const found = findRunProcesses(folder, spared, after).filter((pid) => !ended.has(pid));
+    const found = findJobProcessesUnderFolder(folder, spared, after).filter((pid) => !ended.has(pid));
     if (found.length === 0) break;
     for (const pid of found) {
       ended.add(pid);

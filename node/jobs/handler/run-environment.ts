@@ -2,18 +2,23 @@
 import { existsSync, mkdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join, resolve, sep } from 'node:path';
 import { extraFilesFolder } from '../outputs/collect.js';
-import { getRunFolderPaths, isConfinedAsUntrusted, RUN_MARKER_ENV_VARIABLE, type RunSpec } from '../run-spec.js';
+import {
+  getJobRunFolderPaths,
+  isConfinedAsUntrusted,
+  JOB_PROCESS_MARKER_ENV_VARIABLE,
+  type JobRunSpec,
+} from '../run-spec.js';
 import type { ToolCommandWorkload } from '../runners/start.js';
-import { runStateFolder } from './run-state.js';
+import { getJobRunStateFolder } from './run-state.js';
 
 /** Builds a tool's environment. Only PATH is taken from the node's environment, which may contain secrets. */
 export function buildRunEnvironment(
-  spec: RunSpec,
+  spec: JobRunSpec,
   path: string,
   own: Record<string, string> = {},
 ): Record<string, string> {
   const { folder, work } = spec;
-  const { home, temporary } = getRunFolderPaths(folder);
+  const { home, temporary } = getJobRunFolderPaths(folder);
   return {
     PATH: path,
     LC_ALL: 'C',
@@ -28,34 +33,34 @@ export function buildRunEnvironment(
     GALAXY_MEMORY_MB_PER_SLOT: String(Math.floor(spec.memoryMb / spec.cores)),
     ...(work.kind === 'command' ? work.environment : {}),
     ...own,
-    [RUN_MARKER_ENV_VARIABLE]: folder,
+    [JOB_PROCESS_MARKER_ENV_VARIABLE]: folder,
   };
 }
 
 /** Returns the shared HOME folder if the tool uses it. Confined tools never do, because other users' jobs share it. */
-function sharedHomeOf({ work }: RunSpec): string | undefined {
+function sharedHomeOf({ work }: JobRunSpec): string | undefined {
   if (work.kind !== 'command' || work.command.home !== 'shared') return undefined;
   return isConfinedAsUntrusted(work.place) ? undefined : work.sharedHome;
 }
 
 /** Creates a run's folder. Synchronous on purpose: awaiting each small call would delay the start of the job. */
-export function createRunFolder({ folder }: RunSpec): void {
-  const paths = getRunFolderPaths(folder);
+export function createJobRunFolder({ folder }: JobRunSpec): void {
+  const paths = getJobRunFolderPaths(folder);
   createEmptyFolder(folder);
   for (const one of [paths.working, paths.outputs, paths.temporary, paths.home]) mkdirSync(one, { mode: 0o700 });
 }
 
 /** Whether the run's folder does not exist yet. */
-export function isRunFolderMissing({ folder }: RunSpec): boolean {
+export function isJobRunFolderMissing({ folder }: JobRunSpec): boolean {
   return !existsSync(folder);
 }
 
 /** Creates a tool run's folder with its script, config files and input links, and the run's state folder. */
-export function createToolRunFolder(spec: RunSpec, { command, outputs, links = [] }: ToolCommandWorkload): void {
+export function createToolRunFolder(spec: JobRunSpec, { command, outputs, links = [] }: ToolCommandWorkload): void {
   const { folder } = spec;
-  const paths = getRunFolderPaths(folder);
-  createRunFolder(spec);
-  createEmptyFolder(runStateFolder(folder));
+  const paths = getJobRunFolderPaths(folder);
+  createJobRunFolder(spec);
+  createEmptyFolder(getJobRunStateFolder(folder));
   for (const { path, target } of links) symlinkSync(target, insideFolder(folder, path));
   for (const { file, precreateFolder } of outputs)
     if (precreateFolder) mkdirSync(extraFilesFolder(file), { mode: 0o700 });

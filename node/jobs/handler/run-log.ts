@@ -1,48 +1,48 @@
 /** Reads the files that hold a tool's stdout and stderr. */
 import { closeSync, constants, fstatSync, lstatSync, openSync, readSync } from 'node:fs';
 import { open, readFile } from 'node:fs/promises';
-import type { TextRange } from '../job.js';
-import { getRunFolderPaths, type RunLog } from '../run-spec.js';
+import type { JobConsoleTextRange } from '../job.js';
+import { getJobRunFolderPaths, type JobRunCapturedLog } from '../run-spec.js';
 
 /** Number of leading log bytes included in the job's outcome. A longer log is also stored as a blob. */
-export const LOG_HEAD_BYTES = 8 * 1024;
+export const JOB_LOG_HEAD_BYTES = 8 * 1024;
 const LOG_END_BYTES = 8 * 1024;
 
-export async function readLogHead(file: string, bytes: number): Promise<RunLog> {
+export async function readJobLogHead(file: string, bytes: number): Promise<JobRunCapturedLog> {
   if (bytes === 0) return { head: '' };
   const handle = await open(file, 'r');
   try {
-    const buffer = Buffer.alloc(Math.min(bytes, LOG_HEAD_BYTES));
+    const buffer = Buffer.alloc(Math.min(bytes, JOB_LOG_HEAD_BYTES));
     const { bytesRead } = await handle.read(buffer, 0, buffer.length, 0);
     const head = new TextDecoder().decode(buffer.subarray(0, bytesRead), { stream: true });
-    return bytes > LOG_HEAD_BYTES ? { head, file } : { head };
+    return bytes > JOB_LOG_HEAD_BYTES ? { head, file } : { head };
   } finally {
     await handle.close();
   }
 }
 
 /** Reads a run's stdout and stderr. An unreadable log is returned as empty. */
-export async function readRunLogs(folder: string): Promise<{ stdout: RunLog; stderr: RunLog }> {
-  const read = async (file: string): Promise<RunLog> => {
+export async function readRunLogs(folder: string): Promise<{ stdout: JobRunCapturedLog; stderr: JobRunCapturedLog }> {
+  const read = async (file: string): Promise<JobRunCapturedLog> => {
     try {
       const stat = lstatSync(file);
-      return stat.isFile() ? await readLogHead(file, stat.size) : { head: '' };
+      return stat.isFile() ? await readJobLogHead(file, stat.size) : { head: '' };
     } catch {
       return { head: '' };
     }
   };
-  const { stdout, stderr } = getRunFolderPaths(folder);
+  const { stdout, stderr } = getJobRunFolderPaths(folder);
   return { stdout: await read(stdout), stderr: await read(stderr) };
 }
 
-export async function readFullLog({ head, file }: RunLog): Promise<string> {
+export async function readFullJobLog({ head, file }: JobRunCapturedLog): Promise<string> {
   return file === undefined ? head : readFile(file, 'utf8');
 }
 
 /** Decodes a range of text from a UTF-8 stream. An incomplete final character is left for the next read. */
 export async function decodeTextRange(
   bytes: AsyncIterable<Uint8Array>,
-  { position, length }: TextRange,
+  { position, length }: JobConsoleTextRange,
 ): Promise<string> {
   const decoder = new TextDecoder();
   let part = '';
@@ -57,7 +57,7 @@ export async function decodeTextRange(
 }
 
 /** Reads a range of a log file. Returns '' if the file is missing or the tool replaced it with a link or pipe. */
-export async function readLogRange(file: string, range: TextRange): Promise<string> {
+export async function readJobLogRange(file: string, range: JobConsoleTextRange): Promise<string> {
   const handle = await open(file, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK).catch(() => {});
   try {
     if (!handle || !(await handle.stat()).isFile()) return '';
@@ -68,7 +68,7 @@ export async function readLogRange(file: string, range: TextRange): Promise<stri
 }
 
 /** Returns the tail of a log, where a failing program usually prints its error. */
-export function readLogTail({ head, file }: RunLog): string {
+export function readJobLogTail({ head, file }: JobRunCapturedLog): string {
   if (file === undefined) return head;
   const opened = openSync(file, 'r');
   try {

@@ -26,22 +26,22 @@ import { appendFileSync, existsSync, readdirSync, readFileSync, statSync, writeF
 import { lstat, readdir, readlink, rm, rmdir, unlink } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { z } from 'zod';
-import type { RunSpec } from '../run-spec.js';
-import { uniqueRunName } from '../runners/run-name.js';
-import { savedRunSpecSchema } from './saved-spec.js';
+import type { JobRunSpec } from '../run-spec.js';
+import { buildUniqueJobRunName } from '../runners/run-name.js';
+import { savedJobRunSpecSchema } from './saved-spec.js';
 
 const SUFFIX = '.run';
 export const STAGED_INPUTS_LINK = 'inputs';
 
 export function getStagedInputsFolderName(folder: string): string {
-  return uniqueRunName(`inputs-${basename(folder)}`, folder);
+  return buildUniqueJobRunName(`inputs-${basename(folder)}`, folder);
 }
 
-export function runStateFolder(folder: string): string {
+export function getJobRunStateFolder(folder: string): string {
   return `${folder}${SUFFIX}`;
 }
 
-export function runStateFile(folder: string, name: string): string {
+export function getJobRunStateFile(folder: string, name: string): string {
   return `${folder}${SUFFIX}/${name}`;
 }
 
@@ -50,12 +50,12 @@ export function runStateFile(folder: string, name: string): string {
  * disk.
  */
 const STOP_REASONS = ['cancel', 'walltime', 'stdout', 'stderr', 'output', 'filled', 'room', 'signal'] as const;
-export type RunStopReason = (typeof STOP_REASONS)[number];
+export type JobRunStopReason = (typeof STOP_REASONS)[number];
 
-export interface RunMarkerFileState {
+export interface JobRunMarkerFileState {
   /** The tool's process group. */
   group: number | undefined;
-  stopped: RunStopReason | undefined;
+  stopped: JobRunStopReason | undefined;
   exitCode: number | undefined;
   /** Whether the system killed one of the run's processes for using too much memory. */
   isOutOfMemory: boolean;
@@ -67,8 +67,8 @@ export interface RunMarkerFileState {
   left: number;
 }
 
-export function readRunMarkers(folder: string): RunMarkerFileState {
-  const names = namesIn(runStateFolder(folder));
+export function readJobRunMarkerFiles(folder: string): JobRunMarkerFileState {
+  const names = namesIn(getJobRunStateFolder(folder));
   const numbered = (prefix: string) =>
     names.filter((name) => name.startsWith(prefix)).map((name) => Number(name.slice(prefix.length)));
   return {
@@ -84,21 +84,21 @@ export function readRunMarkers(folder: string): RunMarkerFileState {
   };
 }
 
-export function writeRunMarker(folder: string, name: string): void {
-  writeFileSync(runStateFile(folder, name), '', { mode: 0o600 });
+export function writeJobRunMarkerFile(folder: string, name: string): void {
+  writeFileSync(getJobRunStateFile(folder, name), '', { mode: 0o600 });
 }
 
 /** Returns when a marker file was created, in Unix milliseconds. */
-export function getRunMarkerTime(folder: string, name: string): number | undefined {
-  const at = statSync(runStateFile(folder, name), { throwIfNoEntry: false })?.mtimeMs;
+export function getJobRunMarkerFileTime(folder: string, name: string): number | undefined {
+  const at = statSync(getJobRunStateFile(folder, name), { throwIfNoEntry: false })?.mtimeMs;
   return at === undefined ? undefined : Math.round(at);
 }
 
 /** Writes the stop markers, which the supervisor notices within a second on any machine. Returns false on failure. */
-export function writeStopMarker(folder: string, reason: RunStopReason): boolean {
+export function writeStopMarker(folder: string, reason: JobRunStopReason): boolean {
   try {
-    writeRunMarker(folder, `stopped.${reason}`);
-    writeRunMarker(folder, 'stopped');
+    writeJobRunMarkerFile(folder, `stopped.${reason}`);
+    writeJobRunMarkerFile(folder, 'stopped');
     return true;
   } catch {
     return false;
@@ -106,8 +106,8 @@ export function writeStopMarker(folder: string, reason: RunStopReason): boolean 
 }
 
 /** Reads a file from the run's state folder, or returns undefined if it does not exist. */
-export function readRunStateFile(folder: string, name: string): string | undefined {
-  const file = runStateFile(folder, name);
+export function readJobRunStateFile(folder: string, name: string): string | undefined {
+  const file = getJobRunStateFile(folder, name);
   try {
     // Call `stat` first: most of these files are missing, and an exception is more expensive.
     return statSync(file, { throwIfNoEntry: false }) && readFileSync(file, 'utf8');
@@ -120,12 +120,12 @@ export function readRunStateFile(folder: string, name: string): string | undefin
 /**
  * Appends a JSON line to a state file. The newline comes first, so a line truncated by a full disk corrupts no other.
  */
-export function appendRunStateLine(folder: string, name: string, line: unknown): void {
-  appendFileSync(runStateFile(folder, name), `\n${JSON.stringify(line)}`, { mode: 0o600 });
+export function appendJobRunStateLine(folder: string, name: string, line: unknown): void {
+  appendFileSync(getJobRunStateFile(folder, name), `\n${JSON.stringify(line)}`, { mode: 0o600 });
 }
 
-export function readRunStateLines<T>(folder: string, name: string, schema: z.ZodType<T>): T[] {
-  const lines = (readRunStateFile(folder, name) ?? '').split('\n');
+export function readJobRunStateLines<T>(folder: string, name: string, schema: z.ZodType<T>): T[] {
+  const lines = (readJobRunStateFile(folder, name) ?? '').split('\n');
   return lines.map((line) => tryParseJsonWithSchema(line, schema)).filter((line) => line !== undefined);
 }
 
@@ -137,8 +137,8 @@ export function tryParseJsonWithSchema<T>(text: string | undefined, schema: z.Zo
   }
 }
 
-export interface SavedRun {
-  spec: RunSpec;
+export interface PersistedJobRunState {
+  spec: JobRunSpec;
   /** The machine's boot id when the run started. */
   machineBoot: string;
   /** When the run was passed to its runner, in Unix milliseconds. */
@@ -152,25 +152,25 @@ const savedRunSchema = z.object({
   version: z.literal(VERSION),
   machineBoot: z.string(),
   givenAt: z.number().int(),
-  spec: savedRunSpecSchema,
+  spec: savedJobRunSpecSchema,
 });
 
-export function saveRun({ spec, ...rest }: SavedRun): void {
+export function persistJobRunState({ spec, ...rest }: PersistedJobRunState): void {
   // Omit the file sources: they may contain passwords, and only uploads need them.
   const { fileSources: _, ...limits } = spec.limits;
   const text = JSON.stringify({ version: VERSION, ...rest, spec: { ...spec, limits } });
-  writeFileSync(runStateFile(spec.folder, 'run.json'), text, { mode: 0o600 });
+  writeFileSync(getJobRunStateFile(spec.folder, 'run.json'), text, { mode: 0o600 });
 }
 
 /** Reads run.json. Returns undefined if it is missing or corrupt, or was copied from another data folder. */
-export function readSavedRun(folder: string): SavedRun | undefined {
-  const saved = tryParseJsonWithSchema(readRunStateFile(folder, 'run.json'), savedRunSchema);
+export function readPersistedJobRunState(folder: string): PersistedJobRunState | undefined {
+  const saved = tryParseJsonWithSchema(readJobRunStateFile(folder, 'run.json'), savedRunSchema);
   return saved?.spec.folder === folder ? saved : undefined;
 }
 
 /** Describes why run.json is unusable, or returns undefined if it is valid or missing. */
-export function describeRunCorruption(folder: string): string | undefined {
-  const text = readRunStateFile(folder, 'run.json');
+export function describeJobRunStateCorruption(folder: string): string | undefined {
+  const text = readJobRunStateFile(folder, 'run.json');
   if (text === undefined) return undefined;
   const json = tryParseJsonWithSchema(text, z.unknown());
   if (json === undefined) return "the job's run.json is not valid JSON";
@@ -179,28 +179,28 @@ export function describeRunCorruption(folder: string): string | undefined {
 }
 
 /** Returns the folders of all runs that have saved state on disk. */
-export function listRunFolders(jobsFolder: string): string[] {
+export function listJobRunFolders(jobsFolder: string): string[] {
   return namesIn(jobsFolder)
     .filter((name) => name.endsWith(SUFFIX))
     .map((name) => join(jobsFolder, name.slice(0, -SUFFIX.length)));
 }
 
-export function listSavedRuns(jobsFolder: string): SavedRun[] {
-  return listRunFolders(jobsFolder).flatMap((folder) => readSavedRun(folder) ?? []);
+export function listPersistedJobRunStates(jobsFolder: string): PersistedJobRunState[] {
+  return listJobRunFolders(jobsFolder).flatMap((folder) => readPersistedJobRunState(folder) ?? []);
 }
 
 /**
  * Removes a run. Its state goes first, so that a surviving supervisor stops its tool and no partial run is recovered.
  */
-export async function removeRun(folder: string): Promise<void> {
+export async function removeJobRunFolders(folder: string): Promise<void> {
   await removeStagedInputs(folder);
-  for (const path of [runStateFolder(folder), folder]) {
+  for (const path of [getJobRunStateFolder(folder), folder]) {
     await removeShallow(path).catch(() => removeAll(path));
   }
 }
 
 export async function removeStagedInputs(folder: string): Promise<void> {
-  const link = runStateFile(folder, STAGED_INPUTS_LINK);
+  const link = getJobRunStateFile(folder, STAGED_INPUTS_LINK);
   if (!existsSync(link)) return;
   const staged = await readlink(link);
   // Remove only this run's staging folder. In a copied data folder, the link points to the original's inputs.

@@ -8,18 +8,18 @@ import { resolvedPackagesSchema } from '../../../protocol/account/kinds/job.js';
 import { CONTAINER_ENGINES } from '../../toolbox/requirements/requirement-engine.js';
 import type {
   DatasetDiscoveryRule,
-  PreparedCommand,
+  RenderedJobCommand,
   ToolEntryPointDefinition,
   ToolFailureRule,
 } from '../../toolbox/tool.js';
 import { dataManagerConfigSchema } from '../../toolbox/wrapper/data-manager-conf.js';
 import type {
+  JobInputFileLink,
   JobIsolationSpec,
+  JobRunOutputSpec,
+  JobRunResourceLimits,
+  JobRunSpec,
   ResourceLimitBackend,
-  RunInputLink,
-  RunLimits,
-  RunOutputSpec,
-  RunSpec,
   SandboxOrContainer,
 } from '../run-spec.js';
 
@@ -60,7 +60,7 @@ const entryPoint: z.ZodType<ToolEntryPointDefinition> = z.looseObject({
   spot: z.looseObject({ file: z.string(), line: z.number() }),
 });
 
-const command: z.ZodType<PreparedCommand> = z.looseObject({
+const command: z.ZodType<RenderedJobCommand> = z.looseObject({
   script: z.string(),
   commandLine: z.string().optional(),
   configFiles: z.array(z.looseObject({ path: z.string(), text: z.string() })),
@@ -90,7 +90,7 @@ const discoverRule: z.ZodType<DatasetDiscoveryRule> = z.looseObject({
   genomeBuild: z.string().optional(),
 });
 
-const output: z.ZodType<RunOutputSpec> = z.looseObject({
+const output: z.ZodType<JobRunOutputSpec> = z.looseObject({
   name: z.string(),
   file: z.string(),
   extension: z.string(),
@@ -104,7 +104,7 @@ const output: z.ZodType<RunOutputSpec> = z.looseObject({
 
 const collection = z.looseObject({ name: z.string(), collectionType: z.string(), discover: z.array(discoverRule) });
 
-const link: z.ZodType<RunInputLink> = z.looseObject({
+const link: z.ZodType<JobInputFileLink> = z.looseObject({
   path: z.string(),
   target: z.string(),
   stays: z.looseObject({ name: z.string(), size: z.number(), changedAt: z.number() }).optional(),
@@ -134,7 +134,7 @@ const isolation: z.ZodType<JobIsolationSpec> = z.looseObject({
 });
 
 /** Saved run limits. File sources are never saved, because they may contain passwords. */
-const limits: z.ZodType<RunLimits> = z.looseObject({
+const limits: z.ZodType<JobRunResourceLimits> = z.looseObject({
   memoryMbMax: optionalLimit,
   coresMax: optionalLimit,
   processesMax: optionalLimit,
@@ -155,7 +155,7 @@ const bounds: z.ZodType<ResourceLimitBackend> = z.discriminatedUnion('by', [
 ]);
 
 /** Schema of a saved tool run. Uploads are not saved, because they restart from the beginning. */
-export const savedRunSpecSchema: z.ZodType<RunSpec> = z.looseObject({
+export const savedJobRunSpecSchema: z.ZodType<JobRunSpec> = z.looseObject({
   job: z.string(),
   attempt: z.number().int().positive(),
   request: z.string().optional(),

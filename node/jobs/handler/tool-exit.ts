@@ -3,24 +3,24 @@
  * failures by how these messages begin (protocol/ops/usage/rows.ts), so their first words must not change.
  */
 import { constants } from 'node:os';
-import type { RunFailureReason } from '../destination.js';
-import type { RunSpec } from '../run-spec.js';
+import type { JobFailureReason } from '../destination.js';
+import type { JobRunSpec } from '../run-spec.js';
 import { formatTimeLimit } from '../runners/local.js';
-import type { RunState } from '../runners/runner.js';
-import type { RunMarkerFileState } from './run-state.js';
+import type { JobProcessState } from '../runners/runner.js';
+import type { JobRunMarkerFileState } from './run-state.js';
 
 export interface ToolExitStatus {
   /** The tool's exit code, or null if it was killed by a signal or the code is unknown. */
   exitCode: number | null;
   signal: string | null;
   /** Set if the tool was stopped, either by a resource limit or by a full disk (`room`). */
-  stopped?: { by: 'limit' | 'room'; message: string; failure: RunFailureReason };
+  stopped?: { by: 'limit' | 'room'; message: string; failure: JobFailureReason };
 }
 
 export interface ToolExitEvidence {
-  marks: RunMarkerFileState;
+  marks: JobRunMarkerFileState;
   /** The runner's final state. Only queried if the marker files are inconclusive. */
-  gone: Extract<RunState, { is: 'gone' }> | undefined;
+  gone: Extract<JobProcessState, { is: 'gone' }> | undefined;
   /** Whether the shell reported that a signal killed the tool. An exit code above 128 alone does not prove that. */
   isSignalled: boolean;
   logBytes: { stdout: number; stderr: number };
@@ -32,7 +32,7 @@ export const JOB_FILLED_DISK_MESSAGE =
   'The job filled the disk and was stopped. The files that it wrote have been removed.';
 
 /** Determines how the tool exited. Returns `lost` if the cause was external, so that a retry may succeed. */
-export function determineToolExit(spec: RunSpec, evidence: ToolExitEvidence): ToolExitStatus | { lost: string } {
+export function determineToolExit(spec: JobRunSpec, evidence: ToolExitEvidence): ToolExitStatus | { lost: string } {
   const { marks, gone, isSignalled } = evidence;
   const code = marks.exitCode;
   const isKilled = code !== undefined && code > 128 && (isSignalled || code === 128 + constants.signals.SIGKILL);
@@ -45,12 +45,12 @@ export function determineToolExit(spec: RunSpec, evidence: ToolExitEvidence): To
 }
 
 function stoppedBy(
-  { limits, work }: RunSpec,
+  { limits, work }: JobRunSpec,
   evidence: ToolExitEvidence,
   end: ToolExitStatus,
 ): ToolExitStatus['stopped'] {
   const { marks, gone, logBytes, outputBytes } = evidence;
-  const limit = (message: string, failure: RunFailureReason = 'unknown_error') => ({
+  const limit = (message: string, failure: JobFailureReason = 'unknown_error') => ({
     by: 'limit' as const,
     message,
     failure,

@@ -5,7 +5,7 @@ import { readFile } from 'node:fs/promises';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { replaceFile } from '../outputs/work-files.js';
 import { runLocalProcess } from '../runners/local.js';
-import type { LaunchCommand } from '../runners/start.js';
+import type { JobLaunchCommand } from '../runners/start.js';
 
 const CACHE_TTL_MS = 10 * 60 * 1000;
 const CACHE_ENTRIES_MAX = 500;
@@ -14,23 +14,23 @@ const BYTES_MAX = 64 * 1024;
 /** Maximum length of the version text in an account log entry. */
 const CHARS_MAX = 1024;
 
-export interface VersionCommandOptions {
+export interface ToolVersionCommandOptions {
   folder: string;
   /** A folder for the command's output in which the tool cannot make links. The default is `folder`. */
   logFolder?: string;
   /** Identifies the execution environment in the cache key, since a command may find different programs in each. */
   where: string;
   /** Returns the command that runs the script in the same environment as the tool. */
-  start(script: string): LaunchCommand;
+  start(script: string): JobLaunchCommand;
 }
 
-export class ToolVersionCache {
+export class ToolVersionCommandCache {
   private readonly cache = new Map<string, { text: string; at: number }>();
 
   constructor(private readonly deps: { clock: Clock }) {}
 
   /** Returns the version command's output, or undefined if it fails or prints nothing. Never rejects. */
-  async of(script: string, run: VersionCommandOptions): Promise<string | undefined> {
+  async of(script: string, run: ToolVersionCommandOptions): Promise<string | undefined> {
     const now = this.deps.clock.monotonic();
     const key = JSON.stringify([run.where, script]);
     const cached = this.cache.get(key);
@@ -47,7 +47,7 @@ export class ToolVersionCache {
 
   private async runCommand(
     script: string,
-    { folder, logFolder = folder, start }: VersionCommandOptions,
+    { folder, logFolder = folder, start }: ToolVersionCommandOptions,
   ): Promise<string> {
     const file = `${folder}/version.sh`;
     const output = `${logFolder}/version.txt`;

@@ -1,10 +1,10 @@
 /** Special handling of jobs that are submitted to a temporary home (node/network/failover). */
 
-import type { DraftEntry } from '../../../protocol/account/entry.js';
+import type { DraftLogEntry } from '../../../protocol/account/entry.js';
 import type { WriteLease } from '../../../protocol/log/account-log.js';
 
 /** Records the temporary home in each new job, so that the home node leaves the job to it even before it starts. */
-export function tagJobsWithTemporaryHome(lease: WriteLease | undefined, drafts: DraftEntry[]): DraftEntry[] {
+export function tagJobsWithTemporaryHome(lease: WriteLease | undefined, drafts: DraftLogEntry[]): DraftLogEntry[] {
   const standIn = lease?.standIn;
   if (standIn === undefined) return drafts;
   return drafts.map(({ type, payload }) => ({
@@ -14,6 +14,6 @@ export function tagJobsWithTemporaryHome(lease: WriteLease | undefined, drafts: 
 }
 
 /** Returns the epoch by which outcomes are ranked. A temporary home ranks below the home node, like a former home. */
-export function getOutcomeRankingEpoch(lease: WriteLease | undefined): number | undefined {
+export function getJobOutcomeRankingEpoch(lease: WriteLease | undefined): number | undefined {
   return lease?.standIn === undefined ? lease?.epoch : lease.epoch - 1;
 }

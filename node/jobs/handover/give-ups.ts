@@ -6,10 +6,10 @@ import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { getExponentialDelayMs } from '../../../protocol/runtime/waiting/backoff.js';
-import type { HomeNodeClient } from './outbox.js';
+import type { HomeNodeJobReportClient } from './outbox.js';
 
 export interface AbandonedJobReporterDeps {
-  home: Pick<HomeNodeClient, 'gaveUp'>;
+  home: Pick<HomeNodeJobReportClient, 'gaveUp'>;
   clock: Clock;
   logger: Logger;
 }
@@ -21,7 +21,7 @@ export interface AbandonedJobReporterOptions {
 
 const ATTEMPTS_MAX = 8;
 const PENDING_MAX = 1000;
-export const ABANDON_REASON_CHARS_MAX = 300;
+export const JOB_ABANDON_REASON_CHARS_MAX = 300;
 
 export class AbandonedJobReporter implements LifecycleService {
   private readonly background: BackgroundTasks;
@@ -43,7 +43,7 @@ export class AbandonedJobReporter implements LifecycleService {
     this.pending += 1;
     this.background.run('reporting an abandoned job', async (signal) => {
       try {
-        await this.deliver(account, job, reason.slice(0, ABANDON_REASON_CHARS_MAX), signal);
+        await this.deliver(account, job, reason.slice(0, JOB_ABANDON_REASON_CHARS_MAX), signal);
       } finally {
         this.pending -= 1;
       }

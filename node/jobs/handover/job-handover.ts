@@ -10,45 +10,45 @@ import { type JobOutcome, logEntrySchemas } from '../../../protocol/account/entr
 import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
 import { fetchBlobsConcurrently } from '../../../protocol/blobs/fetch-many.js';
-import type { AccountLog, LeaseSource } from '../../../protocol/log/account-log.js';
+import type { AccountLog, AccountLogWriteLeaseSource } from '../../../protocol/log/account-log.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
-import type { Store } from '../../../protocol/runtime/store/store.js';
+import type { KeyValueStore } from '../../../protocol/runtime/store/store.js';
 import { formatSchemaProblem, validateWithSchema } from '../../../protocol/runtime/text/schema-messages.js';
 import type { JobTracker } from '../dispatch/tracker.js';
 import { jobErrors } from '../errors.js';
-import { shouldRetryLentFailure } from '../lending/failed-runs.js';
+import { shouldRetryJobFailedOnLender } from '../lending/failed-runs.js';
 import { getLatestLentAttempt } from '../lending/fence.js';
-import { listDiscoveredFiles, readDiscoveredOutputList } from '../outputs/found.js';
+import { listDiscoveredFiles, readDiscoveredOutputList } from '../outputs/discovered-list.js';
 import type { JobQueue, JobQueueRecord } from '../queue/queue.js';
 import type { TrackedJob } from '../tracked.js';
 import { appendOutcome, isOutcomeObsolete, type JobOutcomeOutbox } from './outbox.js';
-import type { RemoteJob, RemoteJobStatus, RemoteRunsByJob } from './remote-runs.js';
-import type { ResultConflictResolver } from './result-conflicts.js';
+import type { RemoteJob, RemoteJobStatus, RemoteNodesByJobId } from './remote-runs.js';
+import type { JobResultConflictResolver } from './result-conflicts.js';
 
-export interface JobHandoverDeps {
+export interface MovedAccountJobHandoverDeps {
   log: AccountLog;
-  store: Pick<Store, 'commit'>;
-  leases: LeaseSource;
+  store: Pick<KeyValueStore, 'commit'>;
+  leases: AccountLogWriteLeaseSource;
   blobs: Pick<BlobStore, 'has' | 'read'>;
   bringBlob: (account: string, blob: string, signal: AbortSignal, from?: string, size?: number) => Promise<void>;
   queue: JobQueue<TrackedJob>;
   keeper: JobTracker;
   outbox: JobOutcomeOutbox;
-  conflicts?: Pick<ResultConflictResolver, 'check'>;
+  conflicts?: Pick<JobResultConflictResolver, 'check'>;
   /** Notifies the account's home node that this node has abandoned a job. */
   tellGaveUp: (account: string, job: string, reason: string) => void;
   logger: Logger;
 }
 
-export class JobHandover {
-  constructor(private readonly deps: JobHandoverDeps) {}
+export class MovedAccountJobHandover {
+  constructor(private readonly deps: MovedAccountJobHandoverDeps) {}
 
   /**
    * Adopts an account's unfinished jobs after this node became its home. Jobs still running on another node are only
    * monitored. Call again when more of the account log arrives. A temporary home adopts nothing, and only resumes the
    * jobs that were submitted to it.
    */
-  async adopt(account: string, running?: RemoteRunsByJob): Promise<void> {
+  async adopt(account: string, running?: RemoteNodesByJobId): Promise<void> {
     const { log, leases, outbox, queue, keeper, store } = this.deps;
     outbox.kick();
     const view = await log.view(account);
@@ -179,7 +179,7 @@ export class JobHandover {
     if (
       !job ||
       !keeper.isHome(view.account) ||
-      !shouldRetryLentFailure(job, outcome, () => !keeper.needs.lackOf(view, job))
+      !shouldRetryJobFailedOnLender(job, outcome, () => !keeper.needs.lackOf(view, job))
     )
       return false;
     const item = keeper.get(id);
@@ -244,7 +244,7 @@ export function clearRemoteExecutor({
 }
 
 /** Upgrades an old queue record whose `elsewhere` is just `true`, using the job's last executor in the account log. */
-export function resolveRemoteExecutor(note: JobQueueRecord, job: JobRecord | undefined): JobQueueRecord {
+export function backfillQueuedJobExecutor(note: JobQueueRecord, job: JobRecord | undefined): JobQueueRecord {
   if (note.elsewhere !== true) return note;
   const peer = lastExecutor(job?.attempts ?? {});
   return peer === undefined ? clearRemoteExecutor(note) : { ...note, elsewhere: peer };

@@ -11,7 +11,7 @@ import {
   type JobOutcome,
   type LogEntryPayload,
 } from '../../../protocol/account/entries.js';
-import type { DraftEntry } from '../../../protocol/account/entry.js';
+import type { DraftLogEntry } from '../../../protocol/account/entry.js';
 import {
   type AccountView,
   type CollectionRecord,
@@ -32,7 +32,7 @@ import { clipText } from '../../data/datasets/outcome-size.js';
 import { remapJobItemIds } from '../../data/provenance/job-references.js';
 import { COPIED_FROM_CHAIN_LENGTH_MAX, getRequiredRoles } from '../../data/sharing/restrictions.js';
 import { deriveDatasetUuid } from '../../formats/uuid.js';
-import { type DiscoveredDataset, type DiscoveredOutputList, discoveredDatasetId } from '../outputs/found.js';
+import { type DiscoveredDataset, type DiscoveredOutputList, discoveredDatasetId } from '../outputs/discovered-list.js';
 import { addInheritedAccess } from '../submit/new-access.js';
 import { contentComparisonKey } from './ranked-outcome.js';
 
@@ -50,7 +50,7 @@ export function buildDuplicateRunEntries(
   job: JobRecord,
   run: Outcome,
   found: DiscoveredOutputList | undefined,
-): DraftEntry[] {
+): DraftLogEntry[] {
   const twin = (id: string) => twinOf(id, run.result);
   const outputs = outputsOf(view, job, run, found).filter(({ id }) => !view.get('dataset', id)?.purged);
   if (view.get('history', job.history)?.purged || !differs(view, job, outputs, found)) return [];
@@ -157,11 +157,11 @@ function idsIn(level: CollectionElementTree): string[] {
 /**
  * Builds the entries that point a finished job at the inputs that it actually read. Empty if they are already correct.
  */
-export function buildJobInputCorrectionEntries(view: AccountView, shown: JobRecord): DraftEntry[] {
+export function buildJobInputCorrectionEntries(view: AccountView, shown: JobRecord): DraftLogEntry[] {
   const { outcome } = shown;
   if (outcome === undefined) return [];
   const job = asSubmitted(shown);
-  const drafts: DraftEntry[] = [];
+  const drafts: DraftLogEntry[] = [];
   const read = new Map<string, string>();
   let hid = view.nextHid(job.history);
   for (const { kind, id } of Object.values(job.inputs).flat()) {
@@ -291,7 +291,7 @@ function collectionDrafts(
   { name, collectionType, sheet }: CollectionRecord,
   level: CollectionElementTree,
   place: Pick<LogEntryPayload<'collection.created'>, 'id' | 'history' | 'hid' | 'createdAt' | 'visible' | 'job'>,
-): DraftEntry[] {
+): DraftLogEntry[] {
   const { id, history, hid, createdAt } = place;
   const columns = sheet ? { sheet: { ...sheet, rows: {} } } : {};
   return [

@@ -10,34 +10,34 @@
  */
 
 import { createDraftEntry, getReferencedBlobs, type JobOutcome } from '../../../protocol/account/entries.js';
-import type { DraftEntry } from '../../../protocol/account/entry.js';
+import type { DraftLogEntry } from '../../../protocol/account/entry.js';
 import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
 import { DAY_MS } from '../../../protocol/deletion/decision.js';
-import type { AccountLog, LeaseSource } from '../../../protocol/log/account-log.js';
+import type { AccountLog, AccountLogWriteLeaseSource } from '../../../protocol/log/account-log.js';
 import { extractBlobIds } from '../../../protocol/log/blob-needs.js';
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
-import { readJson, type Store, type StoreOp } from '../../../protocol/runtime/store/store.js';
+import { type KeyValueStore, type KeyValueWriteOp, readJson } from '../../../protocol/runtime/store/store.js';
 import { getExponentialDelayMs } from '../../../protocol/runtime/waiting/backoff.js';
 import { jobErrors } from '../errors.js';
-import { isOutcomeFenced } from '../lending/fence.js';
-import { JOB_NAMESPACES } from '../namespaces.js';
+import { isLentJobOutcomeStale } from '../lending/fence.js';
+import { JOB_DB_NAMESPACES } from '../namespaces.js';
 import {
   buildDiscoveredOutputEntries,
   type DiscoveredOutputList,
   listDiscoveredBlobIds,
   readDiscoveredOutputList,
-} from '../outputs/found.js';
+} from '../outputs/discovered-list.js';
 import { buildOutcomeWithoutRun } from '../outputs/outcome.js';
 import { addInheritedAccess } from '../submit/new-access.js';
 import { assignOutcomeRank, isOutcomeOutranked } from './ranked-outcome.js';
-import { REMOTE_JOB_GRACE_MS_MAX } from './remote-runs.js';
+import { REMOTE_JOB_RECLAIM_DELAY_MS_MAX } from './remote-runs.js';
 
 /** Sends job reports to an account's home node. The composition root injects the network adapter. */
-export interface HomeNodeClient {
+export interface HomeNodeJobReportClient {
   /** Sends a job outcome. Resolves once the home node has fsynced it. */
   deliver(account: string, outcome: JobOutcome, signal: AbortSignal): Promise<void>;
   /** Reports that this node has abandoned the job. Resolves once the home node has received the report. */
@@ -48,25 +48,25 @@ export interface HomeNodeClient {
 const PERMANENT_ERRORS = ['jobs/bad-outcome', 'log/too-large', 'log/invalid-entry', 'wire/too-large'];
 
 /** How long delivered outcomes are retained for resending. */
-export const OUTCOME_RETENTION_MS = DAY_MS;
+export const SENT_JOB_OUTCOME_RETENTION_MS = DAY_MS;
 /** Maximum number of delivered outcomes to retain. The oldest are evicted first. */
-export const RETAINED_OUTCOMES_MAX = 1000;
+export const RETAINED_SENT_JOB_OUTCOMES_MAX = 1000;
 const REPEAT_PAUSE = { firstMs: 1000, mostMs: 60_000 };
 
 /** The client used by a standalone node. Every call fails, so outcomes stay in the outbox until the account returns. */
-export const standaloneHomeNodeClient: HomeNodeClient = {
+export const standaloneHomeNodeClient: HomeNodeJobReportClient = {
   deliver: (_account, outcome) => Promise.reject(jobErrors('no-home', { job: outcome.id })),
   gaveUp: (_account, job) => Promise.reject(jobErrors('no-home', { job })),
 };
 
 export interface JobOutcomeOutboxDeps {
   log: AccountLog;
-  leases: LeaseSource;
-  store: Store;
+  leases: AccountLogWriteLeaseSource;
+  store: KeyValueStore;
   blobs: Pick<BlobStore, 'read'>;
   clock: Clock;
   logger: Logger;
-  home: Pick<HomeNodeClient, 'deliver'>;
+  home: Pick<HomeNodeJobReportClient, 'deliver'>;
   /** Called when the outcome of a run in a lent slot has left the outbox. */
   onLoanEnded?: (account: string) => void;
 }
@@ -105,7 +105,7 @@ export class JobOutcomeOutbox implements LifecycleService {
   }
 
   async start(): Promise<void> {
-    for await (const [key, bytes] of this.deps.store.iterate(JOB_NAMESPACES.outbox)) {
+    for await (const [key, bytes] of this.deps.store.iterate(JOB_DB_NAMESPACES.outbox)) {
       const entry = readJson<PendingOutcome | DeliveredOutcome>(bytes);
       if (entry && 'deliveredAt' in entry) this.delivered.set(key, entry);
       else if (entry) this.enqueue(key, entry);
@@ -191,7 +191,7 @@ export class JobOutcomeOutbox implements LifecycleService {
    * and replaces one that the log permanently rejects with an error outcome. Retries failed writes, for example on a
    * full disk, and rejects only when the node stops.
    */
-  async post(account: string, made: JobOutcome, also: readonly StoreOp[], isLoan = false): Promise<void> {
+  async post(account: string, made: JobOutcome, also: readonly KeyValueWriteOp[], isLoan = false): Promise<void> {
     let outcome = made;
     let failures = 0;
     for (;;) {
@@ -221,7 +221,7 @@ export class JobOutcomeOutbox implements LifecycleService {
           await this.deps.store.commit([...also]);
           return;
         }
-        await this.deps.store.commit([{ ns: JOB_NAMESPACES.outbox, key, value: JSON.stringify(entry) }, ...also]);
+        await this.deps.store.commit([{ ns: JOB_DB_NAMESPACES.outbox, key, value: JSON.stringify(entry) }, ...also]);
         this.enqueue(key, entry);
         return;
       } catch (error) {
@@ -246,7 +246,10 @@ export class JobOutcomeOutbox implements LifecycleService {
    */
   repeatDelivered(): void {
     if (this.delivered.size === 0) return;
-    const round = { keys: new Set(this.delivered.keys()), until: this.deps.clock.monotonic() + OUTCOME_RETENTION_MS };
+    const round = {
+      keys: new Set(this.delivered.keys()),
+      until: this.deps.clock.monotonic() + SENT_JOB_OUTCOME_RETENTION_MS,
+    };
     this.repeating = round;
     this.background.run('resending delivered job outcomes', async (signal) => {
       const { clock } = this.deps;
@@ -315,7 +318,7 @@ export class JobOutcomeOutbox implements LifecycleService {
       } catch (error) {
         signal.throwIfAborted();
         const isPermanent = isDomainError(error) && PERMANENT_ERRORS.includes(error.code);
-        if (isLoan && (isPermanent || this.deps.clock.now() - made.endedAt > REMOTE_JOB_GRACE_MS_MAX))
+        if (isLoan && (isPermanent || this.deps.clock.now() - made.endedAt > REMOTE_JOB_RECLAIM_DELAY_MS_MAX))
           return this.dropLoan(made.id);
         // The replacement need not be stored: after a restart, the original outcome is rejected and replaced again.
         const replacement = outcome === made ? await this.replacementFor(account, outcome, error) : undefined;
@@ -332,16 +335,16 @@ export class JobOutcomeOutbox implements LifecycleService {
   /** Marks an outcome as delivered, and evicts expired and excess outcomes in the same write. */
   private async markDelivered(key: string, one: DeliveredOutcome): Promise<void> {
     const { delivered } = this;
-    const excess = delivered.size + 1 - RETAINED_OUTCOMES_MAX;
+    const excess = delivered.size + 1 - RETAINED_SENT_JOB_OUTCOMES_MAX;
     const over = [...delivered].filter(([, old], index) => index < excess || this.isExpired(old)).map(([old]) => old);
     const value = JSON.stringify(one);
-    await this.deps.store.commit([{ ns: JOB_NAMESPACES.outbox, key, value }, ...over.map(removal)]);
+    await this.deps.store.commit([{ ns: JOB_DB_NAMESPACES.outbox, key, value }, ...over.map(removal)]);
     for (const old of over) delivered.delete(old);
     delivered.set(key, one);
   }
 
   private isExpired({ deliveredAt }: DeliveredOutcome): boolean {
-    return this.deps.clock.now() - deliveredAt > OUTCOME_RETENTION_MS;
+    return this.deps.clock.now() - deliveredAt > SENT_JOB_OUTCOME_RETENTION_MS;
   }
 
   /** Returns an error outcome to replace a permanently rejected one, or undefined if the error is temporary. */
@@ -368,8 +371,8 @@ export class JobOutcomeOutbox implements LifecycleService {
   }
 }
 
-function removal(key: string): StoreOp {
-  return { ns: JOB_NAMESPACES.outbox, key, delete: true };
+function removal(key: string): KeyValueWriteOp {
+  return { ns: JOB_DB_NAMESPACES.outbox, key, delete: true };
 }
 
 /** Appends an outcome and its discovered datasets, unless the outcome is redundant. Always commits `also`. */
@@ -378,10 +381,12 @@ export async function appendOutcome(
   account: string,
   outcome: JobOutcome,
   found: DiscoveredOutputList | undefined,
-  also: readonly StoreOp[],
+  also: readonly KeyValueWriteOp[],
 ): Promise<void> {
   await log.append(account, (view) => ({
-    drafts: isOutcomeFenced(view.get('job', outcome.id), outcome) ? [] : buildOutcomeEntries(view, outcome, found),
+    drafts: isLentJobOutcomeStale(view.get('job', outcome.id), outcome)
+      ? []
+      : buildOutcomeEntries(view, outcome, found),
     also: [...also],
   }));
 }
@@ -390,7 +395,7 @@ export function buildOutcomeEntries(
   view: AccountView,
   reported: JobOutcome,
   found: DiscoveredOutputList | undefined,
-): DraftEntry[] {
+): DraftLogEntry[] {
   const job = view.get('job', reported.id);
   const outcome = assignOutcomeRank(reported, job);
   if (outcome === undefined) return [];
@@ -408,7 +413,7 @@ export function buildOutcomeEntries(
  * attempt in a lent slot.
  */
 export function isOutcomeObsolete(outcome: JobOutcome, job: JobRecord | undefined): boolean {
-  return assignOutcomeRank(outcome, job) === undefined || isOutcomeFenced(job, outcome);
+  return assignOutcomeRank(outcome, job) === undefined || isLentJobOutcomeStale(job, outcome);
 }
 
 function isNotHomeError(error: unknown): boolean {

@@ -35,7 +35,7 @@ export interface RemoteJob {
 }
 
 /** Job id → the node that runs the job, and its boot number if known. */
-export type RemoteRunsByJob = ReadonlyMap<string, { peer: string; boot?: number | undefined; isSilent?: boolean }>;
+export type RemoteNodesByJobId = ReadonlyMap<string, { peer: string; boot?: number | undefined; isSilent?: boolean }>;
 
 export type PeerLivenessInfo = Pick<PeerStatus, 'state' | 'routable' | 'boot' | 'awayUntil'>;
 
@@ -58,9 +58,9 @@ export function classifyPeerLiveness(
  * home node that failed unexpectedly, because most of its jobs are recent and their users are waiting.
  */
 export function getReclaimGraceMs(job: RemoteJob, silentAt: number, leastMs: number, isExpected: boolean): number {
-  if (job.isUpload) return leastMs * UPLOAD_GRACE_MULTIPLIER;
+  if (job.isUpload) return leastMs * UPLOAD_JOB_RECLAIM_DELAY_FACTOR;
   const ranMs = Math.max(0, silentAt - (job.startedAt ?? silentAt));
-  return Math.max(job.wasSilent && !isExpected ? 0 : leastMs, Math.min(ranMs, REMOTE_JOB_GRACE_MS_MAX));
+  return Math.max(job.wasSilent && !isExpected ? 0 : leastMs, Math.min(ranMs, REMOTE_JOB_RECLAIM_DELAY_MS_MAX));
 }
 
 export interface RemoteJobMonitorDeps {
@@ -79,14 +79,14 @@ export interface RemoteJobMonitorDeps {
 }
 
 /** Minimum wait before reclaiming an unreachable node's runs, so that a brief outage does not run jobs twice. */
-export const REMOTE_JOB_GRACE_MS = 60_000;
+export const REMOTE_JOB_RECLAIM_DELAY_MS_MIN = 60_000;
 /**
  * Multiplier of the grace period for uploads, whose files exist nowhere else. The upload then fails, but that outcome
  * is superseded if the node returns and completes it (outcome-rank.ts).
  */
-export const UPLOAD_GRACE_MULTIPLIER = 10;
+export const UPLOAD_JOB_RECLAIM_DELAY_FACTOR = 10;
 /** Maximum wait for an unreachable node's runs. After three days they are unlikely to have survived. */
-export const REMOTE_JOB_GRACE_MS_MAX = 72 * 3_600_000;
+export const REMOTE_JOB_RECLAIM_DELAY_MS_MAX = 72 * 3_600_000;
 export const REMOTE_JOB_POLL_INITIAL_MS = 5000;
 export const REMOTE_JOB_POLL_MS_MAX = 600_000;
 export const JOBS_PER_STATUS_QUERY_MAX = 500;
@@ -118,7 +118,7 @@ export class RemoteJobMonitor implements LifecycleService {
 
   constructor(
     private readonly deps: RemoteJobMonitorDeps,
-    private readonly options: { graceMs: number } = { graceMs: REMOTE_JOB_GRACE_MS },
+    private readonly options: { graceMs: number } = { graceMs: REMOTE_JOB_RECLAIM_DELAY_MS_MIN },
   ) {
     this.background = new BackgroundTasks({ log: deps.logger });
     this.wakeup = new WakeupSignal(deps.clock);

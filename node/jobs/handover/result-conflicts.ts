@@ -4,11 +4,11 @@
  * resumes after a crash or a move.
  */
 import { createDraftEntry, type JobOutcome } from '../../../protocol/account/entries.js';
-import type { DraftEntry } from '../../../protocol/account/entry.js';
+import type { DraftLogEntry } from '../../../protocol/account/entry.js';
 import { getUnsavedConflictingResults } from '../../../protocol/account/kinds/job.js';
 import { type AccountView, getHistoryItemNumber, type JobRecord } from '../../../protocol/account/records.js';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
-import type { AccountLog, LeaseSource } from '../../../protocol/log/account-log.js';
+import type { AccountLog, AccountLogWriteLeaseSource } from '../../../protocol/log/account-log.js';
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
@@ -16,14 +16,14 @@ import type { BackgroundTasks } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { getExponentialDelayMs } from '../../../protocol/runtime/waiting/backoff.js';
 import { deriveEntityId } from '../../../protocol/wire/ids.js';
-import { readDiscoveredOutputList } from '../outputs/found.js';
+import { readDiscoveredOutputList } from '../outputs/discovered-list.js';
 import { buildDuplicateRunEntries, buildJobInputCorrectionEntries } from './other-run.js';
 import { buildOutcomeEntries } from './outbox.js';
 import { isFailedOutcome } from './ranked-outcome.js';
 
-export interface ResultConflictResolverDeps {
+export interface JobResultConflictResolverDeps {
   log: Pick<AccountLog, 'view' | 'append' | 'onApplied'>;
-  leases: LeaseSource;
+  leases: AccountLogWriteLeaseSource;
   blobs: Pick<BlobStore, 'has' | 'read'>;
   bringBlob: (account: string, blob: string, signal: AbortSignal) => Promise<void>;
   clock: Clock;
@@ -35,13 +35,13 @@ const RETRY = { firstMs: 1000, mostMs: 60_000 };
 /** Minimum interval between notifications per history. Mapping over a long list can cause thousands of conflicts. */
 const NOTIFY_INTERVAL_MS = 3_600_000;
 
-export class ResultConflictResolver {
+export class JobResultConflictResolver {
   /** For each account being processed, the jobs that have finished since the last pass. */
   private readonly pending = new Map<string, { ended: Set<string>; isDue: boolean }>();
   /** For each account with conflicts, the epoch in which the inputs of all its jobs were last checked. */
   private readonly scanned = new Map<string, number>();
 
-  constructor(private readonly deps: ResultConflictResolverDeps) {}
+  constructor(private readonly deps: JobResultConflictResolverDeps) {}
 
   /** Subscribes to new job outcomes. Returns a function that unsubscribes. */
   listen(): () => void {
@@ -152,7 +152,7 @@ export class ResultConflictResolver {
   }
 }
 
-function notificationDrafts(view: AccountView, job: JobRecord, now: number): DraftEntry[] {
+function notificationDrafts(view: AccountView, job: JobRecord, now: number): DraftLogEntry[] {
   const id = deriveEntityId(job.history, `other runs/${Math.floor(now / NOTIFY_INTERVAL_MS)}`);
   if (view.get('notification', id) !== undefined) return [];
   const first = view.get('dataset', Object.values(job.outputs)[0] ?? '');

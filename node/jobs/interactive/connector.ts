@@ -12,11 +12,11 @@ import { Socket } from 'node:net';
 import { z } from 'zod';
 import { raceWithAbortSignal } from '../../../protocol/runtime/waiting/deadline.js';
 import { NSENTER_PROGRAM } from '../../toolbox/requirements/interactive-needs.js';
-import type { ContainerSpec, RunSpec } from '../run-spec.js';
-import { containerName } from '../runners/container.js';
+import type { ContainerSpec, JobRunSpec } from '../run-spec.js';
+import { getJobContainerName } from '../runners/container.js';
 import { createCommandExecutor } from '../runners/local.js';
 
-export interface PortConnector {
+export interface ContainerPortConnector {
   /** Connects to a port inside the container. The message of a rejection is a clause for the user. */
   connect(port: number, signal: AbortSignal): Promise<Socket>;
   close(): void;
@@ -35,14 +35,14 @@ process.on('disconnect', () => process.kill(process.pid, 'SIGKILL'));
 const STDERR_CHARS_MAX = 300;
 const responseSchema = z.object({ id: z.number() });
 
-export class ContainerConnector implements PortConnector {
+export class ContainerNamespacePortConnector implements ContainerPortConnector {
   private helper: Promise<ChildProcess> | undefined;
   private readonly pending = new Map<number, (socket: Socket | Error) => void>();
   private lastId = 0;
   private isClosed = false;
 
   /** `path` is the PATH used for jobs. */
-  constructor(private readonly run: { spec: RunSpec; place: ContainerSpec; path: string }) {}
+  constructor(private readonly run: { spec: JobRunSpec; place: ContainerSpec; path: string }) {}
 
   async connect(port: number, signal: AbortSignal): Promise<Socket> {
     this.helper ??= this.enter().catch((error: unknown) => {
@@ -70,7 +70,7 @@ export class ContainerConnector implements PortConnector {
   private async enter(): Promise<ChildProcess> {
     const { spec, place, path } = this.run;
     const ask = createCommandExecutor({ PATH: path, ...place.engineEnvironment });
-    const name = containerName({ spec, purpose: 'tool' });
+    const name = getJobContainerName({ spec, purpose: 'tool' });
     const { stdout } = await ask([place.engine, 'container', 'inspect', '--format={{.State.Pid}}', name]);
     const pid = Number(stdout.trim());
     if (!Number.isInteger(pid) || pid <= 1) throw new Error('its container is not running');

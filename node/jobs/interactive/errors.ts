@@ -1,7 +1,7 @@
 /** Errors of interactive tools. */
 import { defineErrors } from '../../../protocol/runtime/errors.js';
 
-export const interactiveErrors = defineErrors('interactive', {
+export const interactiveToolErrors = defineErrors('interactive', {
   batch: {
     kind: 'bad-request',
     say: "This node's routing rules send {tool} to {system}, but interactive tools can only run on the node's own machine.",

@@ -10,10 +10,10 @@
  */
 
 import type { ToolFailureRule } from '../../toolbox/tool.js';
-import type { RunSpec } from '../run-spec.js';
+import type { JobRunSpec } from '../run-spec.js';
 import { quoteForShell } from '../runners/enclosed.js';
 import { entryPointStartPath } from './addresses.js';
-import { interactiveErrors } from './errors.js';
+import { interactiveToolErrors } from './errors.js';
 
 const ANY_FAILURE: ToolFailureRule = { when: 'exit-code', from: 1, to: 255, level: 'fatal', description: '' };
 
@@ -22,10 +22,14 @@ export function interactiveStopFilePath(folder: string): string {
 }
 
 /** Adapts the specification if the tool is interactive. `walltimeMs` applies unless the job has a shorter limit. */
-export function adaptSpecForInteractiveTool(spec: RunSpec, tool: string, walltimeMs: number | undefined): RunSpec {
+export function adaptSpecForInteractiveTool(
+  spec: JobRunSpec,
+  tool: string,
+  walltimeMs: number | undefined,
+): JobRunSpec {
   const { work, job, folder, limits, batch } = spec;
   if (work.kind !== 'command' || work.command.entryPoints === undefined) return spec;
-  if (batch !== undefined) throw interactiveErrors('batch', { tool, system: batch.system });
+  if (batch !== undefined) throw interactiveToolErrors('batch', { tool, system: batch.system });
   const { command, place } = work;
   if (place?.kind !== 'container') throw new Error(`the interactive tool ${tool} has no container`);
   const paths = work.command.entryPoints.flatMap(({ url, variables }, index) =>

@@ -14,14 +14,14 @@ import type { LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import { runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
 import { deriveEntityId } from '../../../protocol/wire/ids.js';
 import type { Toolbox, ToolEntryPointDefinition } from '../../toolbox/tool.js';
-import { isMissingPathError, readSavedRun } from '../handler/run-state.js';
-import type { ContainerSpec, RunSpec } from '../run-spec.js';
-import { type EntryPointAddress, entryPointStartPath } from './addresses.js';
-import type { PortConnector } from './connector.js';
-import { interactiveErrors } from './errors.js';
+import { isMissingPathError, readPersistedJobRunState } from '../handler/run-state.js';
+import type { ContainerSpec, JobRunSpec } from '../run-spec.js';
+import { entryPointStartPath, type InteractiveToolEntryPointRef } from './addresses.js';
+import type { ContainerPortConnector } from './connector.js';
+import { interactiveToolErrors } from './errors.js';
 import { interactiveStopFilePath } from './interactive-run.js';
 
-export const INTERACTIVE_CONNECTIONS_MAX = 128;
+export const INTERACTIVE_TOOL_CONNECTIONS_MAX = 128;
 const CONNECT_MS = 10_000;
 /** Interval between checks for finished runs. */
 const SWEEP_MS = 5000;
@@ -34,11 +34,11 @@ export interface InteractiveToolsDeps {
     cancel(account: string, job: string, reason?: string): Promise<void>;
   };
   toolbox: Pick<Toolbox, 'tool'>;
-  connector(run: { spec: RunSpec; place: ContainerSpec }): PortConnector;
+  connector(run: { spec: JobRunSpec; place: ContainerSpec }): ContainerPortConnector;
   clock: Clock;
 }
 
-export interface InteractiveEntryPoint extends EntryPointAddress {
+export interface InteractiveEntryPoint extends InteractiveToolEntryPointRef {
   id: string;
   record: JobRecord;
   point: ToolEntryPointDefinition;
@@ -50,7 +50,7 @@ export interface InteractiveEntryPoint extends EntryPointAddress {
 interface RunningTool {
   folder: string;
   points: readonly ToolEntryPointDefinition[];
-  connector: PortConnector;
+  connector: ContainerPortConnector;
   /** Ports that have accepted a connection. */
   answered: Set<number>;
   sockets: Set<Socket>;
@@ -98,10 +98,10 @@ export class InteractiveTools implements LifecycleService {
    * Returns the entry point at an address.
    * @throws `interactive/unknown`, also for another user's job
    */
-  at(view: Pick<AccountView, 'get'>, { job, index }: EntryPointAddress): InteractiveEntryPoint {
+  at(view: Pick<AccountView, 'get'>, { job, index }: InteractiveToolEntryPointRef): InteractiveEntryPoint {
     const record = view.get('job', job);
     const entry = record && !this.hasEnded(record) ? this.of(record)[index] : undefined;
-    if (entry === undefined) throw interactiveErrors('unknown');
+    if (entry === undefined) throw interactiveToolErrors('unknown');
     return entry;
   }
 
@@ -114,7 +114,7 @@ export class InteractiveTools implements LifecycleService {
    * @throws The errors of `connect`
    */
   async target(entry: InteractiveEntryPoint): Promise<string> {
-    if (this.hasEnded(entry.record)) throw interactiveErrors('unknown');
+    if (this.hasEnded(entry.record)) throw interactiveToolErrors('unknown');
     if (!this.runOf(entry.job)?.answered.has(entry.point.port)) (await this.connect(entry)).destroy();
     return entryPointStartPath(entry, entry.point.url);
   }
@@ -126,9 +126,9 @@ export class InteractiveTools implements LifecycleService {
   async connect({ job, point: { port }, isTemplate }: InteractiveEntryPoint): Promise<Socket> {
     // Treat an entry with unrendered templates as not ready, even if the run has started since.
     const run = isTemplate ? undefined : this.runOf(job);
-    if (run === undefined) throw interactiveErrors('not-ready', { reason: 'its job is not running on this node' });
-    if (run.sockets.size + run.connecting >= INTERACTIVE_CONNECTIONS_MAX)
-      throw interactiveErrors('busy', { max: INTERACTIVE_CONNECTIONS_MAX });
+    if (run === undefined) throw interactiveToolErrors('not-ready', { reason: 'its job is not running on this node' });
+    if (run.sockets.size + run.connecting >= INTERACTIVE_TOOL_CONNECTIONS_MAX)
+      throw interactiveToolErrors('busy', { max: INTERACTIVE_TOOL_CONNECTIONS_MAX });
     run.connecting += 1;
     try {
       const socket = await runWithTimeout(this.deps.clock, CONNECT_MS, undefined, (limit) =>
@@ -142,7 +142,7 @@ export class InteractiveTools implements LifecycleService {
       run.sockets.add(socket);
       return socket.once('close', () => run.sockets.delete(socket));
     } catch (cause) {
-      throw interactiveErrors('not-ready', { reason: getErrorMessage(cause) }, { cause });
+      throw interactiveToolErrors('not-ready', { reason: getErrorMessage(cause) }, { cause });
     } finally {
       run.connecting -= 1;
     }
@@ -157,7 +157,7 @@ export class InteractiveTools implements LifecycleService {
     if (run === undefined) {
       // Do not cancel a tool that runs on another node, because that would delete the user's work.
       const isElsewhere = this.deps.jobs.local(job)?.state === 'waiting' && Object.keys(record.attempts).length > 0;
-      if (isElsewhere) throw interactiveErrors('elsewhere');
+      if (isElsewhere) throw interactiveToolErrors('elsewhere');
       return this.deps.jobs.cancel(account, job, 'The interactive tool was stopped before it ran.');
     }
     await writeFile(interactiveStopFilePath(run.folder), '', { mode: 0o600 }).catch((error: unknown) => {
@@ -177,7 +177,8 @@ export class InteractiveTools implements LifecycleService {
     const known = this.running.get(job);
     if (known !== undefined && known.folder === folder) return known;
     if (known !== undefined) this.disconnect(job, known);
-    const spec = folder === undefined || this.stopSweep === undefined ? undefined : readSavedRun(folder)?.spec;
+    const spec =
+      folder === undefined || this.stopSweep === undefined ? undefined : readPersistedJobRunState(folder)?.spec;
     if (spec?.work.kind !== 'command') return undefined;
     const { place, command } = spec.work;
     if (place?.kind !== 'container' || command.entryPoints === undefined) return undefined;

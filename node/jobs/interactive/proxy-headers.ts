@@ -5,7 +5,7 @@
 import type { IncomingHttpHeaders, OutgoingHttpHeaders } from 'node:http';
 import type { ToolEntryPointDefinition } from '../../toolbox/tool.js';
 
-export interface ToolProxyRoute {
+export interface InteractiveToolProxyRoute {
   /** The entry point's URL path, without a trailing slash. */
   prefix: string;
   point: Pick<ToolEntryPointDefinition, 'keepsPath' | 'pathHeader'>;
@@ -22,13 +22,13 @@ const NOT_FROM_TOOL =
 const OWN_COOKIE = /^(__host-|__secure-)?galaxy/i;
 const COOKIE = /^[\w!#$&'*+.^`|~-]+=/;
 
-export function rewritePathForTool(rest: string, { prefix, point }: ToolProxyRoute): string {
+export function rewriteInteractiveToolUrlPath(rest: string, { prefix, point }: InteractiveToolProxyRoute): string {
   return `${point.keepsPath ? prefix : ''}${withoutKey(rest)}`;
 }
 
 export function filterHeadersForTool(
   given: IncomingHttpHeaders,
-  { prefix, point, origin }: ToolProxyRoute,
+  { prefix, point, origin }: InteractiveToolProxyRoute,
 ): OutgoingHttpHeaders {
   const headers = without(given, NOT_FOR_TOOL);
   const cookies = (given.cookie ?? '').split(';').map((one) => one.trim());
@@ -50,7 +50,10 @@ export function filterHeadersForTool(
   };
 }
 
-export function filterHeadersForBrowser(given: IncomingHttpHeaders, route: ToolProxyRoute): OutgoingHttpHeaders {
+export function filterHeadersForBrowser(
+  given: IncomingHttpHeaders,
+  route: InteractiveToolProxyRoute,
+): OutgoingHttpHeaders {
   const headers = without(given, NOT_FROM_TOOL);
   const cookies = (given['set-cookie'] ?? []).filter(isToolCookie).map((cookie) => scopeCookie(cookie, route));
   if (cookies.length > 0) headers['set-cookie'] = cookies;
@@ -72,7 +75,7 @@ function isToolCookie(cookie: string): boolean {
   return COOKIE.test(cookie) && !OWN_COOKIE.test(cookie);
 }
 
-function scopeCookie(cookie: string, { prefix, point }: ToolProxyRoute): string {
+function scopeCookie(cookie: string, { prefix, point }: InteractiveToolProxyRoute): string {
   const [pair = '', ...attributes] = cookie.split(';').map((part) => part.trim());
   const requested = attributes.map((one) => /^path\s*=\s*(\/.*)$/i.exec(one)?.[1]).findLast(Boolean) ?? '/';
   const path = isUnder(requested, prefix) ? requested : `${prefix}${point.keepsPath ? '/' : requested}`;
@@ -80,7 +83,7 @@ function scopeCookie(cookie: string, { prefix, point }: ToolProxyRoute): string 
 }
 
 /** Prefixes a root-relative redirect from a tool that does not know its own path prefix. */
-function underPrefix(location: string, { prefix, point, origin }: ToolProxyRoute): string {
+function underPrefix(location: string, { prefix, point, origin }: InteractiveToolProxyRoute): string {
   const path = location.startsWith(`${origin}/`) ? location.slice(origin.length) : location;
   return point.keepsPath || !/^\/(?!\/)/.test(path) || isUnder(path, prefix) ? location : `${prefix}${path}`;
 }

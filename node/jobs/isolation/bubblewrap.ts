@@ -2,11 +2,11 @@
 import { existsSync } from 'node:fs';
 import { isAbsolute, join } from 'node:path';
 import { packageRoot } from '../../../protocol/runtime/package.js';
-import type { BubblewrapInfo, IsolationSupport } from '../run-spec.js';
+import type { BubblewrapInfo, JobIsolationSupport } from '../run-spec.js';
 import { createCommandExecutor } from '../runners/local.js';
 import { programSupportsOption } from '../runners/program-option.js';
 import { canDisableUserNamespaces } from '../runners/sandbox-program.js';
-import { ENV_DEFAULT_SIGNAL_OPTION, ENV_PROGRAM } from '../runners/supervisor.js';
+import { ENV_COMMAND_RESET_SIGNALS_FLAG, ENV_PROGRAM } from '../runners/supervisor.js';
 import { buildMountArguments } from './mount-plan.js';
 
 /**
@@ -35,13 +35,13 @@ export function bubblewrapCommand(
 }
 
 export function withDefaultSignals({ ignoresSignals }: BubblewrapInfo, command: readonly string[]): readonly string[] {
-  return ignoresSignals ? [ENV_PROGRAM, `${ENV_DEFAULT_SIGNAL_OPTION}=${SIGNALS}`, ...command] : command;
+  return ignoresSignals ? [ENV_PROGRAM, `${ENV_COMMAND_RESET_SIGNALS_FLAG}=${SIGNALS}`, ...command] : command;
 }
 
 /**
  * Runs bubblewrap once, because many systems have it installed but forbid its namespaces. `path` is the PATH of jobs.
  */
-export async function probeBubblewrap(path: string): Promise<IsolationSupport> {
+export async function probeBubblewrap(path: string): Promise<JobIsolationSupport> {
   const program = path
     .split(':')
     .map((folder) => join(folder, 'bwrap'))
@@ -53,7 +53,7 @@ export async function probeBubblewrap(path: string): Promise<IsolationSupport> {
     };
   }
   const ask = createCommandExecutor({ PATH: path });
-  const ignoresSignals = programSupportsOption(ENV_PROGRAM, ENV_DEFAULT_SIGNAL_OPTION.slice(2));
+  const ignoresSignals = programSupportsOption(ENV_PROGRAM, ENV_COMMAND_RESET_SIGNALS_FLAG.slice(2));
   // Root must not use a user namespace, in which it could not access, and so not hide, other users' private folders.
   const choices = process.geteuid?.() !== 0 && canDisableUserNamespaces(path) ? [true, false] : [false];
   let failure = '';

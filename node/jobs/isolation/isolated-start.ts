@@ -4,15 +4,20 @@
  * has started.
  */
 import { replaceFile } from '../outputs/work-files.js';
-import { getRunFolderPaths, type JobIsolationSpec, type PathAccessRule, RUN_MARKER_ENV_VARIABLE } from '../run-spec.js';
+import {
+  getJobRunFolderPaths,
+  JOB_PROCESS_MARKER_ENV_VARIABLE,
+  type JobIsolationSpec,
+  type JobSandboxPathAccessRule,
+} from '../run-spec.js';
 import { quoteForShell } from '../runners/enclosed.js';
-import type { LaunchCommand, ScriptLaunchRequest } from '../runners/start.js';
+import type { JobLaunchCommand, JobScriptLaunchRequest } from '../runners/start.js';
 import { buildShellExports, quoteShellArguments } from '../runners/supervisor.js';
 import { bubblewrapCommand, withDefaultSignals } from './bubblewrap.js';
 import { ensureJavaPerfDataFolder } from './machine-paths.js';
-import { buildMountArguments, type ResolvedPathAccessRule } from './mount-plan.js';
+import { buildMountArguments, type ResolvedSandboxPathRule } from './mount-plan.js';
 import { createPathResolver } from './path-resolver.js';
-import { getInputStagingFolders, inputCopyPath } from './staged-inputs.js';
+import { getInputStagingFolders, getStagedJobInputPath } from './staged-inputs.js';
 
 /** Maximum number of read-only mounts. bubblewrap accepts 9,000 arguments, and its start-up time is quadratic. */
 const MOUNTS_MAX = 2000;
@@ -20,10 +25,10 @@ const MOUNTS_MAX = 2000;
 export function buildIsolatedCommand(
   folder: string,
   isolation: JobIsolationSpec,
-  start: ScriptLaunchRequest,
-): LaunchCommand {
+  start: JobScriptLaunchRequest,
+): JobLaunchCommand {
   const { bubblewrap } = isolation;
-  const paths = getRunFolderPaths(folder);
+  const paths = getJobRunFolderPaths(folder);
   const isTool = start.purpose === 'tool';
   if (isTool) for (const log of [paths.stdout, paths.stderr]) replaceFile(log, '');
   // Set the tool's variables inside the sandbox, so that LD_PRELOAD and the like do not affect bubblewrap itself.
@@ -48,20 +53,20 @@ exit $?
   }
   return {
     argv: bubblewrapCommand(bubblewrap, mounts, ['/bin/sh', paths.entry]),
-    environment: { [RUN_MARKER_ENV_VARIABLE]: folder },
+    environment: { [JOB_PROCESS_MARKER_ENV_VARIABLE]: folder },
   };
 }
 
-function resolvedRules(folder: string, isolation: JobIsolationSpec): ResolvedPathAccessRule[] {
-  const { stdout, stderr } = getRunFolderPaths(folder);
+function resolvedRules(folder: string, isolation: JobIsolationSpec): ResolvedSandboxPathRule[] {
+  const { stdout, stderr } = getJobRunFolderPaths(folder);
   const staging = getInputStagingFolders(folder, isolation.blobs);
   const inputs = staging
     ? [{ path: staging.blobFolder, source: staging.folder }]
     : isolation.blobs.map((path) =>
-        isolation.copied?.includes(path) ? { path, source: inputCopyPath(folder, path) } : { path },
+        isolation.copied?.includes(path) ? { path, source: getStagedJobInputPath(folder, path) } : { path },
       );
   const counters = ensureJavaPerfDataFolder();
-  const rules: PathAccessRule[] = [
+  const rules: JobSandboxPathAccessRule[] = [
     ...(counters ? [{ path: counters, access: 'hidden' as const }] : []),
     ...isolation.rules,
     ...inputs.map((input) => ({ ...input, access: 'read' as const })),

@@ -8,8 +8,8 @@ import type { Clock } from '../../../protocol/runtime/clock.js';
 import type { LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { waitAtMost } from '../../../protocol/runtime/waiting/deadline.js';
-import type { PreparedCommand, Tool } from '../../toolbox/tool.js';
-import type { IsolationProblem, JobExecutor, JobIsolationSpec, PathAccessRule } from '../run-spec.js';
+import type { RenderedJobCommand, Tool } from '../../toolbox/tool.js';
+import type { JobExecutor, JobIsolationProblem, JobIsolationSpec, JobSandboxPathAccessRule } from '../run-spec.js';
 import {
   acceleratorDevices,
   findAdjacentDataFolders,
@@ -19,7 +19,7 @@ import {
 import { type DataTableRowList, findReferenceFiles, listPathAndIndexFiles } from './reference-files.js';
 import { selectSmallInputsToCopy } from './staged-inputs.js';
 
-type PathsByAccess = Record<PathAccessRule['access'], readonly string[]>;
+type PathsByAccess = Record<JobSandboxPathAccessRule['access'], readonly string[]>;
 
 export interface JobIsolationOptions {
   mode: 'auto' | 'required' | 'off';
@@ -45,9 +45,9 @@ export interface JobIsolationDeps {
   log: Pick<Logger, 'warn'>;
 }
 
-export interface JobAccessRequirements {
+export interface JobSandboxAccessNeeds {
   tool: Pick<Tool, 'file' | 'dataManager'> & Partial<Pick<Tool, 'bundled'>>;
-  command: PreparedCommand;
+  command: RenderedJobCommand;
   blobs: string[];
   linkedFiles: readonly string[];
   /** The data tables that the command's templates asked for. */
@@ -56,7 +56,7 @@ export interface JobAccessRequirements {
   environment: Readonly<Record<string, string>>;
 }
 
-export const ISOLATION_DISABLED_REASON: IsolationProblem = {
+export const ISOLATION_DISABLED_REASON: JobIsolationProblem = {
   cause: 'the option jobs.isolation is "off"',
   remedy: 'Set it to "auto", and restart the node.',
 };
@@ -66,7 +66,7 @@ const SEARCH_INTERVAL_MS = 5000;
 const SEARCH_WAIT_MS = 5000;
 
 /** Formats the warning shown at startup, by `doctor` and on the node's page when jobs are not isolated. */
-export function formatIsolationWarning({ cause }: IsolationProblem): string {
+export function formatIsolationWarning({ cause }: JobIsolationProblem): string {
   return `Jobs are not isolated from the node's data and keys, because ${cause}.`;
 }
 
@@ -87,7 +87,7 @@ export class JobIsolation implements LifecycleService {
   }
 
   /** Why jobs are not isolated. Undefined if they are, or if the executor starts no local processes. */
-  get problem(): IsolationProblem | undefined {
+  get problem(): JobIsolationProblem | undefined {
     if (!this.isWanted) return ISOLATION_DISABLED_REASON;
     const support = this.deps.executor.isolationSupport?.();
     return support && 'cause' in support ? support : undefined;
@@ -100,7 +100,7 @@ export class JobIsolation implements LifecycleService {
   /**
    * Returns a job's isolation settings, or undefined to run it unisolated. Throws if required isolation is unavailable.
    */
-  async of(job: JobAccessRequirements): Promise<JobIsolationSpec | undefined> {
+  async of(job: JobSandboxAccessNeeds): Promise<JobIsolationSpec | undefined> {
     const { mode, dataFolder, managedFolder, fileSources, libraryFolders, defaults, added } = this.options;
     const bubblewrap = this.deps.executor.isolationSupport?.();
     if (mode === 'off' || bubblewrap === undefined) return undefined;
@@ -159,6 +159,9 @@ export class JobIsolation implements LifecycleService {
   }
 }
 
-function rulesFor(access: PathAccessRule['access'], ...paths: (readonly string[])[]): PathAccessRule[] {
+function rulesFor(
+  access: JobSandboxPathAccessRule['access'],
+  ...paths: (readonly string[])[]
+): JobSandboxPathAccessRule[] {
   return [...new Set(paths.flat())].map((path) => ({ path: resolve(path), access }));
 }

@@ -4,9 +4,9 @@
  * The whole machine starts read-only. The rule for the deepest path wins, and among rules for one path the last.
  */
 import { dirname } from 'node:path';
-import type { PathAccessRule } from '../run-spec.js';
+import type { JobSandboxPathAccessRule } from '../run-spec.js';
 
-export interface ResolvedPath {
+export interface SymlinkResolvedPath {
   /** The path without symbolic links. */
   real: string;
   isFolder: boolean;
@@ -14,18 +14,18 @@ export interface ResolvedPath {
   links: readonly { at: string; target: string }[];
 }
 
-export interface ResolvedPathAccessRule extends ResolvedPath {
-  access: PathAccessRule['access'];
+export interface ResolvedSandboxPathRule extends SymlinkResolvedPath {
+  access: JobSandboxPathAccessRule['access'];
   /** A file or folder that is mounted in place of the real one. */
   source?: string;
 }
 
-type Rules = ReadonlyMap<string, ResolvedPathAccessRule>;
+type Rules = ReadonlyMap<string, ResolvedSandboxPathRule>;
 
 /** Rule that replaces /dev with bubblewrap's minimal devices, so that a job running as root cannot read raw disks. */
-const DEVICES: ResolvedPathAccessRule = { real: '/dev', isFolder: true, links: [], access: 'hidden' };
+const DEVICES: ResolvedSandboxPathRule = { real: '/dev', isFolder: true, links: [], access: 'hidden' };
 
-export function buildMountArguments(given: readonly ResolvedPathAccessRule[]): string[] {
+export function buildMountArguments(given: readonly ResolvedSandboxPathRule[]): string[] {
   const all = byPath(given);
   const accepted = given.filter((rule) => !isRedirected(rule, all));
   const rules = byPath(accepted);
@@ -56,7 +56,7 @@ export function buildMountArguments(given: readonly ResolvedPathAccessRule[]): s
   ].flat();
 }
 
-function mountOf(rule: ResolvedPathAccessRule): string[] {
+function mountOf(rule: ResolvedSandboxPathRule): string[] {
   const { real, access, isFolder, source = real } = rule;
   if (rule === DEVICES) return ['--dev', real];
   if (access === 'hidden') return isFolder ? ['--tmpfs', real] : ['--ro-bind', '/dev/null', real];
@@ -64,17 +64,17 @@ function mountOf(rule: ResolvedPathAccessRule): string[] {
 }
 
 /** Whether the rule would reveal hidden files through a link that an earlier job could have made. */
-function isRedirected({ access, links }: ResolvedPathAccessRule, rules: Rules): boolean {
-  const isSuspect = ({ at, target }: ResolvedPath['links'][number]) =>
+function isRedirected({ access, links }: ResolvedSandboxPathRule, rules: Rules): boolean {
+  const isSuspect = ({ at, target }: SymlinkResolvedPath['links'][number]) =>
     accessTo(at, rules) === 'write' && accessTo(dirname(target), rules) === 'hidden';
   return access !== 'hidden' && links.some(isSuspect);
 }
 
-function byPath(rules: readonly ResolvedPathAccessRule[]): Rules {
+function byPath(rules: readonly ResolvedSandboxPathRule[]): Rules {
   return new Map([DEVICES, ...rules].map((rule) => [rule.real, rule]));
 }
 
-function accessTo(path: string, rules: Rules): PathAccessRule['access'] {
+function accessTo(path: string, rules: Rules): JobSandboxPathAccessRule['access'] {
   return rules.get(path)?.access ?? (path === '/' ? 'read' : accessTo(dirname(path), rules));
 }
 

@@ -1,7 +1,7 @@
 /** Resolves paths as `realpath` does, and also reports the symbolic links on the way, which a mount plan needs. */
 import { lstatSync, readlinkSync } from 'node:fs';
 import { basename, dirname, isAbsolute, join } from 'node:path';
-import type { ResolvedPath } from './mount-plan.js';
+import type { SymlinkResolvedPath } from './mount-plan.js';
 
 /**
  * Error codes treated as a missing path. Jobs cannot reach such paths either, and a broken share must not fail them.
@@ -9,10 +9,10 @@ import type { ResolvedPath } from './mount-plan.js';
 const UNREACHABLE = ['ENOTDIR', 'EACCES', 'ENAMETOOLONG', 'ESTALE', 'ENOTCONN', 'EHOSTDOWN', 'ENODEV'];
 
 /** Creates a caching resolver for absolute paths, which returns undefined for missing ones. Use one per job. */
-export function createPathResolver(): (path: string) => ResolvedPath | undefined {
-  const known = new Map<string, ResolvedPath | undefined>([['/', { real: '/', isFolder: true, links: [] }]]);
+export function createPathResolver(): (path: string) => SymlinkResolvedPath | undefined {
+  const known = new Map<string, SymlinkResolvedPath | undefined>([['/', { real: '/', isFolder: true, links: [] }]]);
 
-  function resolve(path: string): ResolvedPath | undefined {
+  function resolve(path: string): SymlinkResolvedPath | undefined {
     if (!known.has(path)) {
       // Cache the path as missing while it is being resolved, so that a cycle of symbolic links terminates.
       known.set(path, undefined);
@@ -22,7 +22,7 @@ export function createPathResolver(): (path: string) => ResolvedPath | undefined
     return known.get(path);
   }
 
-  function resolveIn(parent: ResolvedPath, name: string): ResolvedPath | undefined {
+  function resolveIn(parent: SymlinkResolvedPath, name: string): SymlinkResolvedPath | undefined {
     const at = join(parent.real, name);
     const stat = statOf(at);
     if (!stat?.isSymbolicLink()) return stat && { real: at, isFolder: stat.isDirectory(), links: parent.links };

@@ -5,14 +5,14 @@
 import { readdir } from 'node:fs/promises';
 import { basename, dirname, isAbsolute, join, parse } from 'node:path';
 import type { DataTable } from '../../toolbox/data-tables/data-tables.js';
-import type { PreparedCommand } from '../../toolbox/tool.js';
+import type { RenderedJobCommand } from '../../toolbox/tool.js';
 
 const PATH_WORD = /\/[^\s'",;:]+/g;
 
 export type DataTableRowList = DataTable['rows'];
 
 /** Returns the paths in `tables` that the command, its files or its variables mention. */
-export function findReferenceFiles(tables: readonly DataTableRowList[], command: PreparedCommand): string[] {
+export function findReferenceFiles(tables: readonly DataTableRowList[], command: RenderedJobCommand): string[] {
   const paths = [...new Set(tables.flat(2).filter(isAbsolute))];
   if (paths.length === 0) return [];
   const texts = [command.script, ...command.configFiles.map(({ text }) => text), ...Object.values(command.environment)];

@@ -5,7 +5,7 @@
 import { constants } from 'node:fs';
 import { chmod, copyFile, link, mkdir, rm, stat, symlink } from 'node:fs/promises';
 import { basename, dirname, join, relative } from 'node:path';
-import { getStagedInputsFolderName, runStateFile, STAGED_INPUTS_LINK } from '../handler/run-state.js';
+import { getJobRunStateFile, getStagedInputsFolderName, STAGED_INPUTS_LINK } from '../handler/run-state.js';
 
 /** Maximum number of inputs that are mounted individually, which is cheaper than staging up to this number. */
 const MOUNTED_MAX = 32;
@@ -29,8 +29,8 @@ export async function selectSmallInputsToCopy(blobs: readonly string[]): Promise
   return copied;
 }
 
-export function inputCopyPath(run: string, blob: string): string {
-  return runStateFile(run, `input-${basename(blob)}`);
+export function getStagedJobInputPath(run: string, blob: string): string {
+  return getJobRunStateFile(run, `input-${basename(blob)}`);
 }
 
 /**
@@ -53,14 +53,14 @@ export async function stageInputs(
   copied: readonly string[] = [],
 ): Promise<void> {
   for (const blob of copied) {
-    await copyFile(blob, inputCopyPath(run, blob), constants.COPYFILE_FICLONE);
-    await chmod(inputCopyPath(run, blob), 0o644);
+    await copyFile(blob, getStagedJobInputPath(run, blob), constants.COPYFILE_FICLONE);
+    await chmod(getStagedJobInputPath(run, blob), 0o644);
   }
   const staging = getInputStagingFolders(run, blobs);
   if (staging === undefined) return;
   const staged = (path: string) => join(staging.folder, relative(staging.blobFolder, path));
   // Record the staging folder in the run's state first, so that it is cleaned up even after a crash.
-  await symlink(staging.folder, runStateFile(run, STAGED_INPUTS_LINK));
+  await symlink(staging.folder, getJobRunStateFile(run, STAGED_INPUTS_LINK));
   await rm(staging.folder, { recursive: true, force: true });
   for (const folder of new Set(blobs.map(dirname))) await mkdir(staged(folder), { recursive: true, mode: 0o700 });
   for (let first = 0; first < blobs.length; first += LINK_CONCURRENCY) {

@@ -11,20 +11,23 @@ export const OFFLOAD_OVERHEAD_MS = 2000;
 /**
  * Bandwidth assumed until it has been measured: a conservative 80 Mbit/s, so that jobs with large inputs stay local.
  */
-export const ASSUMED_BYTES_PER_SECOND = 10e6;
+export const ASSUMED_TRANSFER_BYTES_PER_SECOND = 10e6;
 
-export type LenderCandidate = Pick<PeerStatus, 'peerId' | 'state' | 'routable' | 'awayUntil' | 'slots' | 'running'> & {
+export type JobSlotLenderCandidate = Pick<
+  PeerStatus,
+  'peerId' | 'state' | 'routable' | 'awayUntil' | 'slots' | 'running'
+> & {
   name: string;
 };
 
-export interface LocalWaitEstimate {
+export interface LocalJobQueueWaitEstimate {
   ms: number;
   /** Whether the wait is only a guess, because no run has finished on this node yet. */
   isAssumed: boolean;
 }
 
 export interface OffloadDecisionInput {
-  wait: LocalWaitEstimate;
+  wait: LocalJobQueueWaitEstimate;
   inputBytes: number;
   /** Measured bandwidth to other nodes, or undefined if nothing has been sent yet. */
   bytesPerSecond: number | undefined;
@@ -44,7 +47,7 @@ export interface OffloadDecision {
 export function estimateLocalWait(
   expectedMs: number | undefined,
   queue: { costAhead: number; slots: number; oldestRunMs: number },
-): LocalWaitEstimate {
+): LocalJobQueueWaitEstimate {
   if (expectedMs !== undefined) return { ms: expectedMs, isAssumed: false };
   const rounds = 1 + Math.floor(queue.costAhead / Math.max(1, queue.slots));
   return { ms: Math.max(0, queue.oldestRunMs) * rounds, isAssumed: true };
@@ -52,7 +55,7 @@ export function estimateLocalWait(
 
 /** Returns why a peer is not a candidate lender, if so. `hasHad` means that it was offered the job before. */
 export function checkLenderEligibility(
-  peer: LenderCandidate,
+  peer: JobSlotLenderCandidate,
   maySendTo: readonly string[] | null,
   hasHad: boolean,
 ): string | undefined {
@@ -71,7 +74,7 @@ export function chooseFastestLender({
   peers,
 }: OffloadDecisionInput): OffloadDecision {
   const isMeasured = bytesPerSecond !== undefined && bytesPerSecond > 0;
-  const rate = isMeasured ? bytesPerSecond : ASSUMED_BYTES_PER_SECOND;
+  const rate = isMeasured ? bytesPerSecond : ASSUMED_TRANSFER_BYTES_PER_SECOND;
   const link = `${formatBytes(rate)}/s (${isMeasured ? 'measured' : 'assumed'})`;
   const guess = wait.isAssumed ? ' (a guess based on the jobs now running)' : '';
   const reasons = [`On this node the job would wait ${formatDuration(wait.ms)}${guess}.`];

@@ -15,7 +15,11 @@ const NOT_STARTED = new Set<number | null>([126, 127]);
 const LENDERS_TRIED_MAX = 3;
 
 /** Whether the home node should ignore a lender's failed outcome and run the job again. */
-export function shouldRetryLentFailure(job: JobRecord, outcome: JobOutcome, canRunAtHome: () => boolean): boolean {
+export function shouldRetryJobFailedOnLender(
+  job: JobRecord,
+  outcome: JobOutcome,
+  canRunAtHome: () => boolean,
+): boolean {
   const lent = getLatestLentAttempt(job);
   const isLentRun = lent?.attempt === outcome.attempt && lent.executor === outcome.executor;
   if (!isLentRun || outcome.state !== 'error' || job.cancelled || job.outcome) return false;

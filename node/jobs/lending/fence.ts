@@ -26,7 +26,10 @@ export function isAttemptObsolete(job: Attempts | undefined, attempt: number): b
 }
 
 /** Whether a lender's outcome is stale and must not be written. */
-export function isOutcomeFenced(job: Attempts | undefined, outcome: { attempt: number; executor: string }): boolean {
+export function isLentJobOutcomeStale(
+  job: Attempts | undefined,
+  outcome: { attempt: number; executor: string },
+): boolean {
   const started = job?.attempts[outcome.attempt];
   if (job === undefined || started?.lender === undefined || started.executor !== outcome.executor) return false;
   // Accept the lender's outcome of a cancelled job, because the job still needs an outcome to finish.

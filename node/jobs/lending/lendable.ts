@@ -23,11 +23,15 @@ import {
   lentJobRecordsSchema,
 } from '../../../protocol/calls/lending.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
-import { findCollectionSlot, iterateNestedCollections, listCollectionSlots } from '../../data/collections/traversal.js';
+import {
+  findCollectionElementById,
+  iterateNestedCollections,
+  listPositionedCollectionElements,
+} from '../../data/collections/traversal.js';
 import { createCustomBuildLookup } from '../../data/datasets/genome-builds.js';
 import { isUploadJob } from '../../data/datasets/job-state.js';
 import { getJsonByteLength } from '../../data/datasets/outcome-size.js';
-import type { RunRequirementChecker } from '../../toolbox/capabilities.js';
+import type { ToolAndReferenceDataChecker } from '../../toolbox/capabilities.js';
 import { restrictTablesToRows, usesDataTables } from '../../toolbox/data-tables/used-lines.js';
 import { getEffectiveGenomeBuild } from '../../toolbox/dataset-attributes.js';
 import { asLoadedTool } from '../../toolbox/loaded.js';
@@ -35,24 +39,24 @@ import type { Toolbox } from '../../toolbox/tool.js';
 import { toolDigest } from '../../toolbox/tool-digest.js';
 import { findCollectionOperation } from '../collection-ops/operations.js';
 import type { JobDestination } from '../destination.js';
-import { prepareRun } from '../dispatch/prepared-run.js';
+import { prepareJobRun } from '../dispatch/prepared-run.js';
 import { listJobInputDatasets } from '../dispatch/readiness.js';
-import type { ProgramResolver } from '../dispatch/run-sandbox.js';
-import type { RunSpec } from '../run-spec.js';
-import { getRequiredConversions, isDeferredDownload } from '../submit/conversions.js';
-import { createToolContext, type ToolContextDeps } from '../submit/tool-context.js';
-import { createViewFromLoanRecords, listLoanInputFiles } from './loan.js';
+import type { ToolProgramResolver } from '../dispatch/run-sandbox.js';
+import type { JobRunSpec } from '../run-spec.js';
+import { getRequiredConversions, isDeferredDatasetDownload } from '../submit/conversions.js';
+import { createToolContext, type ToolParameterContextDeps } from '../submit/tool-context.js';
+import { createLentJobAccountView, listLentJobInputFiles } from './loan.js';
 
-export interface OffloadCheckDeps {
+export interface JobOffloadCheckDeps {
   toolbox: Pick<Toolbox, 'tool' | 'outputPlan' | 'prepare' | 'evaluate' | 'ofUser' | 'conversions'> &
     Partial<Pick<Toolbox, 'expand'>>;
-  tables: ToolContextDeps['tables'];
+  tables: ToolParameterContextDeps['tables'];
   blobs: Pick<BlobStore, 'path'>;
-  programs?: ProgramResolver;
-  capabilities?: RunRequirementChecker | undefined;
+  programs?: ToolProgramResolver;
+  capabilities?: ToolAndReferenceDataChecker | undefined;
 }
 
-const NO_TABLES: OffloadCheckDeps['tables'] = { table: () => undefined };
+const NO_TABLES: JobOffloadCheckDeps['tables'] = { table: () => undefined };
 const TOO_MANY = 'the job has too many inputs or parameters to send';
 const READS_NODE = "the job uses this node's data tables or a custom genome build";
 
@@ -61,7 +65,7 @@ const READS_NODE = "the job uses this node's data tables or a custom genome buil
  * tool.
  */
 export function checkToolOffloadable(
-  { toolbox }: Pick<OffloadCheckDeps, 'toolbox'>,
+  { toolbox }: Pick<JobOffloadCheckDeps, 'toolbox'>,
   id: string,
   version: string,
 ): string | undefined {
@@ -77,7 +81,7 @@ export function checkToolOffloadable(
     : undefined;
 }
 
-export const TOOL_MISMATCH_REASON =
+export const LENDER_TOOL_MISMATCH_MESSAGE =
   'it has a different release or a different copy of the tool, which could change the result';
 
 /**
@@ -85,7 +89,7 @@ export const TOOL_MISMATCH_REASON =
  * one.
  */
 export function getLocalToolDigest(
-  { toolbox, capabilities }: Pick<OffloadCheckDeps, 'toolbox' | 'capabilities'>,
+  { toolbox, capabilities }: Pick<JobOffloadCheckDeps, 'toolbox' | 'capabilities'>,
   job: Pick<JobRecord, 'tool' | 'toolVersion' | 'toolCode'>,
 ): string | undefined {
   const tool = toolbox.tool(job.tool, job.toolVersion);
@@ -105,7 +109,7 @@ export function checkDestinationOffloadable(destination: JobDestination | undefi
  * Validates the job's parameters against the local tool, using only the job's recorded table rows. Returns any problem.
  */
 export function checkOffloadedParameters(
-  deps: OffloadCheckDeps,
+  deps: JobOffloadCheckDeps,
   view: AccountView,
   job: JobRecord,
 ): string | undefined {
@@ -142,16 +146,16 @@ function containsState(rendered: JsonValue | undefined, checked: JsonValue): boo
  * Builds the records to send with an offloaded job, or returns why it must stay. `run` has the job's local resources.
  */
 export async function buildLentJobRecords(
-  deps: OffloadCheckDeps,
+  deps: JobOffloadCheckDeps,
   view: AccountView,
   job: JobRecord,
-  run: Pick<RunSpec, 'cores' | 'memoryMb' | 'limits'>,
+  run: Pick<JobRunSpec, 'cores' | 'memoryMb' | 'limits'>,
 ): Promise<{ records: LentJobRecords } | { why: string }> {
   const why = checkToolOffloadable(deps, job.tool, job.toolVersion);
   const packed = why === undefined ? packRecords(deps, view, job) : { why };
   if ('why' in packed) return packed;
   const { records } = packed;
-  const render = async (seen: AccountView, tables: OffloadCheckDeps['tables']) => {
+  const render = async (seen: AccountView, tables: JobOffloadCheckDeps['tables']) => {
     const links = { path: () => Promise.reject(new Error('an input is a linked file')) };
     const request = {
       job,
@@ -160,10 +164,10 @@ export async function buildLentJobRecords(
       sharedHome: '/home',
       run: { ...run, attempt: 1, folder: '/job' },
     };
-    return JSON.stringify((await prepareRun({ ...deps, tables, links }, request)).spec.work);
+    return JSON.stringify((await prepareJobRun({ ...deps, tables, links }, request)).spec.work);
   };
   try {
-    const recordsView = createViewFromLoanRecords(view.account, records);
+    const recordsView = createLentJobAccountView(view.account, records);
     const localCommand = await render(view, deps.tables);
     if (localCommand !== (await render(recordsView, NO_TABLES).catch(() => undefined))) return { why: READS_NODE };
     const problem = checkOffloadedParameters(deps, recordsView, job);
@@ -177,8 +181,8 @@ export async function buildLentJobRecords(
  * Builds the records to send to a lender with a job that this node cannot run. Skips the usual check that they render
  * the same command.
  */
-export function buildLoanRecordsWithoutRendering(
-  deps: OffloadCheckDeps,
+export function buildUncheckedLentJobRecords(
+  deps: JobOffloadCheckDeps,
   view: AccountView,
   job: JobRecord,
 ): { records: LentJobRecords } | { why: string } {
@@ -197,7 +201,7 @@ export function buildLoanRecordsWithoutRendering(
  * cannot run the job and so could not check that itself.
  */
 export function checkLentCommandReproducible(
-  { toolbox }: OffloadCheckDeps,
+  { toolbox }: JobOffloadCheckDeps,
   job: LentJobRecords['job'],
 ): string | undefined {
   const tool = toolbox.tool(job.tool, job.toolVersion);
@@ -209,7 +213,7 @@ export function checkLentCommandReproducible(
 }
 
 function packRecords(
-  deps: OffloadCheckDeps,
+  deps: JobOffloadCheckDeps,
   view: AccountView,
   job: JobRecord,
 ): { records: LentJobRecords } | { why: string } {
@@ -218,21 +222,21 @@ function packRecords(
   // Parsing strips all fields that the lender must not see.
   const records = lentJobRecordsSchema.safeParse(recordsOf(deps, view, job)).data;
   if (records === undefined || getJsonByteLength(records) > LENT_JOB_RECORD_BYTES_MAX) return { why: TOO_MANY };
-  if (listLoanInputFiles(records).length > LENT_JOB_ITEMS_MAX) return { why: TOO_MANY };
+  if (listLentJobInputFiles(records).length > LENT_JOB_ITEMS_MAX) return { why: TOO_MANY };
   return { records };
 }
 
-function checkInputs(deps: OffloadCheckDeps, view: AccountView, job: JobRecord): string | undefined {
+function checkInputs(deps: JobOffloadCheckDeps, view: AccountView, job: JobRecord): string | undefined {
   if (job.validates) return "the job's outputs must be validated, which an older node would not do";
   const inputs = listJobInputDatasets(view, job);
   if (inputs.length > LENT_JOB_ITEMS_MAX) return TOO_MANY;
   if (inputs.some(({ dataset }) => dataset && getDatasetContent(view, dataset)?.linked)) {
     return 'an input is a link to a file on this node';
   }
-  return getRequiredConversions(deps, view, job).some(isDeferredDownload) ? 'an input is deferred' : undefined;
+  return getRequiredConversions(deps, view, job).some(isDeferredDatasetDownload) ? 'an input is deferred' : undefined;
 }
 
-function recordsOf(deps: OffloadCheckDeps, view: AccountView, job: JobRecord): unknown {
+function recordsOf(deps: JobOffloadCheckDeps, view: AccountView, job: JobRecord): unknown {
   const inputs = listJobInputDatasets(view, job).flatMap(({ dataset }) => dataset ?? []);
   // Include the intermediate dataset of a two-step conversion, because the second step is identified by it.
   const converted = getRequiredConversions(deps, view, job).flatMap((one) =>
@@ -271,11 +275,11 @@ function elementIdsIn(value: JsonValue | undefined): string[] {
 }
 
 function parentCollection(view: AccountView, place: string): CollectionRecord | undefined {
-  const outer = findCollectionSlot(view, place)?.outer;
+  const outer = findCollectionElementById(view, place)?.outer;
   return (
     outer &&
     [...iterateNestedCollections(view, outer)].find((one) =>
-      listCollectionSlots(view, one).some(({ id }) => id === place),
+      listPositionedCollectionElements(view, one).some(({ id }) => id === place),
     )
   );
 }

@@ -6,13 +6,13 @@
  * as usual. An unresponsive home node does not stop the job: it may be restarting, or the account may be moving.
  */
 
-import { describeRunRequirement } from '../../../protocol/account/needs.js';
+import { describeToolOrDataRequirement } from '../../../protocol/account/needs.js';
 import { isBlobId } from '../../../protocol/blobs/manifest.js';
 import type {
-  LendingJobOffer,
+  JobOfferToLender,
+  JobSlotAvailabilityRequest,
+  JobSlotAvailabilityResponse,
   LendingRejection,
-  LendingSlotRequest,
-  LendingSlotResponse,
   LentJobAttemptRef,
 } from '../../../protocol/calls/lending.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
@@ -24,18 +24,18 @@ import type { JobQueueRecord } from '../queue/queue.js';
 import { getRequiredConversions } from '../submit/conversions.js';
 import { createTrackedJob, type TrackedJob } from '../tracked.js';
 import { isAttemptObsolete } from './fence.js';
-import { type JobManagerComponents, returnJobToBorrower } from './job-side.js';
+import { type JobManagerPartsForLending, returnJobToBorrower } from './job-side.js';
 import {
   checkLentCommandReproducible,
   checkOffloadedParameters,
   checkToolOffloadable,
   getLocalToolDigest,
-  TOOL_MISMATCH_REASON,
+  LENDER_TOOL_MISMATCH_MESSAGE,
 } from './lendable.js';
-import { createViewFromLoanRecords, listLoanInputFiles, type SlotLoan, sumFileSizes } from './loan.js';
+import { createLentJobAccountView, type JobSlotLoan, listLentJobInputFiles, sumFileSizes } from './loan.js';
 
-export interface LenderDeps {
-  side: JobManagerComponents;
+export interface JobSlotLenderDeps {
+  side: JobManagerPartsForLending;
   /** Asks the account's home node whether the attempt is obsolete. Rejects if that node does not respond. */
   renew(attempt: LentJobAttemptRef, signal: AbortSignal): Promise<boolean>;
   /** Returns the name of a member's institution. */
@@ -47,27 +47,27 @@ export interface LenderDeps {
   epochOf(lease: string, account: string, peer: string): number;
 }
 
-export interface LenderOptions {
+export interface JobSlotLenderOptions {
   /** Maximum number of slots lent at a time. 0 disables lending, but jobs already accepted still finish. */
   slots: number;
   mayHoldFrom: readonly string[] | null;
 }
 
-export const LOAN_RENEW_INTERVAL_MS = 30_000;
+export const LENT_JOB_RENEW_INTERVAL_MS = 30_000;
 /** Base time allowed for fetching an accepted job's inputs. Their transfer time over a very slow link is added. */
-export const LOAN_INPUT_FETCH_TIMEOUT_MS_MIN = 300_000;
+export const LENT_JOB_INPUT_FETCH_TIMEOUT_MS_MIN = 300_000;
 const FETCH_BYTES_PER_MS = 250;
 const REASON_CHARS_MAX = 400;
 
-export class Lender implements LifecycleService {
+export class JobSlotLender implements LifecycleService {
   private readonly background: BackgroundTasks;
   private readonly wakeup: WakeupSignal;
   /** Accepted jobs whose queue records are being written. */
   private readonly accepting = new Set<TrackedJob>();
 
   constructor(
-    private readonly deps: LenderDeps,
-    private readonly options: LenderOptions,
+    private readonly deps: JobSlotLenderDeps,
+    private readonly options: JobSlotLenderOptions,
   ) {
     this.background = new BackgroundTasks({ log: deps.side.logger });
     this.wakeup = new WakeupSignal(deps.side.clock);
@@ -78,7 +78,7 @@ export class Lender implements LifecycleService {
       const { loans } = this.deps.side.keeper;
       while (!signal.aborted) {
         await Promise.all([...loans].map((item) => this.renew(item, signal)));
-        await this.wakeup.wait(signal, loans.size === 0 ? undefined : LOAN_RENEW_INTERVAL_MS);
+        await this.wakeup.wait(signal, loans.size === 0 ? undefined : LENT_JOB_RENEW_INTERVAL_MS);
       }
     });
   }
@@ -87,7 +87,7 @@ export class Lender implements LifecycleService {
     return this.background.stop();
   }
 
-  slot(peer: string, query: LendingSlotRequest): LendingSlotResponse {
+  slot(peer: string, query: JobSlotAvailabilityRequest): JobSlotAvailabilityResponse {
     const refusal = this.checkJobKind(peer, query) ?? this.checkCapacity(1);
     if (refusal) return { refusal };
     return { lackingBytes: this.missingBytes(query.files), toolDigest: getLocalToolDigest(this.deps.side, query) };
@@ -96,7 +96,7 @@ export class Lender implements LifecycleService {
   /** Handles a job offer. Returns a rejection, or undefined once the job is stored on disk. */
   async offer(
     peer: string,
-    { account, lease, attempt, records, toolDigest, isUnchecked }: LendingJobOffer,
+    { account, lease, attempt, records, toolDigest, isUnchecked }: JobOfferToLender,
   ): Promise<LendingRejection | undefined> {
     const { side, epochOf } = this.deps;
     const { keeper, queue, store, blobs, clock, logger } = side;
@@ -107,8 +107,8 @@ export class Lender implements LifecycleService {
     if (known !== undefined || keeper.isHome(account) || [...this.accepting].some((item) => item.job === job)) {
       return refuse('job', 'it already has this job');
     }
-    const files = listLoanInputFiles(records);
-    const loan: SlotLoan = { home: peer, lender: side.self, attempt, acceptedAt: clock.now(), records };
+    const files = listLentJobInputFiles(records);
+    const loan: JobSlotLoan = { home: peer, lender: side.self, attempt, acceptedAt: clock.now(), records };
     const note: JobQueueRecord = { account, job, order: queue.nextOrder(), epoch, forgiven: 1, loan };
     const incoming = createTrackedJob(note, { attempt, crashes: 0 });
     const uncertain = isUnchecked ? checkLentCommandReproducible(side, records.job) : undefined;
@@ -127,7 +127,7 @@ export class Lender implements LifecycleService {
     } finally {
       this.accepting.delete(incoming);
     }
-    const view = createViewFromLoanRecords(account, records);
+    const view = createLentJobAccountView(account, records);
     const item = Object.assign(keeper.track(note, undefined), { attempt, cost: incoming.cost });
     if (keeper.dispatcher.isTaking) keeper.consider(item, view);
     else returnJobToBorrower(side, item, 'that node is no longer starting jobs');
@@ -158,7 +158,8 @@ export class Lender implements LifecycleService {
     const { account, job, note } = item;
     if (note.loan === undefined) return;
     const { attempt, acceptedAt, records } = note.loan;
-    const fetchMs = LOAN_INPUT_FETCH_TIMEOUT_MS_MIN + sumFileSizes(listLoanInputFiles(records)) / FETCH_BYTES_PER_MS;
+    const fetchMs =
+      LENT_JOB_INPUT_FETCH_TIMEOUT_MS_MIN + sumFileSizes(listLentJobInputFiles(records)) / FETCH_BYTES_PER_MS;
     if (side.clock.now() - acceptedAt > fetchMs)
       returnJobToBorrower(side, item, "the job's inputs did not arrive in time");
     try {
@@ -182,7 +183,7 @@ export class Lender implements LifecycleService {
   }
 
   /** Checks whether this node accepts jobs with this tool, reference data and inputs from the peer. */
-  private checkJobKind(peer: string, query: LendingSlotRequest): LendingRejection | undefined {
+  private checkJobKind(peer: string, query: JobSlotAvailabilityRequest): LendingRejection | undefined {
     const { tool: id, toolVersion, toolDigest, files } = query;
     const { side, nameOf } = this.deps;
     const { slots, mayHoldFrom } = this.options;
@@ -196,7 +197,8 @@ export class Lender implements LifecycleService {
     // A home node that sends no digests runs an earlier release, whose bundled tools differ despite equal versions.
     const isOtherRelease = toolDigest === undefined && query.toolCode === undefined && tool?.bundled;
     const own = getLocalToolDigest(side, query);
-    if (isOtherRelease || own === undefined || own !== (toolDigest ?? own)) return refuse('tool', TOOL_MISMATCH_REASON);
+    if (isOtherRelease || own === undefined || own !== (toolDigest ?? own))
+      return refuse('tool', LENDER_TOOL_MISMATCH_MESSAGE);
     try {
       if (tool !== undefined) side.programs?.refuse(tool);
     } catch (error) {
@@ -204,7 +206,7 @@ export class Lender implements LifecycleService {
     }
     for (const reference of query.references ?? []) {
       const state = reference.digest === undefined ? 'different' : side.capabilities?.references.stateOf(reference);
-      const name = describeRunRequirement({ kind: 'reference', ...reference });
+      const name = describeToolOrDataRequirement({ kind: 'reference', ...reference });
       if (state === 'checking') return refuse('busy', `it is still checking ${name}`);
       if (state !== 'present') return refuse('tool', `it does not have ${name} with the same content`);
     }
@@ -215,10 +217,10 @@ export class Lender implements LifecycleService {
   }
 
   /** Validates an offered job against the local tool and routing rules, and sets the number of slots that it needs. */
-  private checkJob(item: TrackedJob, { records }: SlotLoan): LendingRejection | undefined {
+  private checkJob(item: TrackedJob, { records }: JobSlotLoan): LendingRejection | undefined {
     const { side } = this.deps;
     const { router } = side.keeper.dispatcher;
-    const view = createViewFromLoanRecords(item.account, records);
+    const view = createLentJobAccountView(item.account, records);
     const [job] = view.openJobs();
     if (job === undefined) throw new Error('the offered records contain no job');
     try {
@@ -256,7 +258,7 @@ export class Lender implements LifecycleService {
     return free < cost ? refuse('busy', 'it has no free slot') : undefined;
   }
 
-  private missingBytes(files: LendingSlotRequest['files']): number {
+  private missingBytes(files: JobSlotAvailabilityRequest['files']): number {
     return sumFileSizes(files.filter(({ blob }) => !this.deps.side.blobs.has(blob)));
   }
 }

@@ -6,33 +6,33 @@
  */
 
 import type {
-  LendingJobOffer,
+  JobOfferToLender,
+  JobSlotAvailabilityRequest,
+  JobSlotAvailabilityResponse,
   LendingRejection,
-  LendingSlotRequest,
-  LendingSlotResponse,
   LentJobAttemptRef,
   LentJobRecords,
 } from '../../../protocol/calls/lending.js';
-import type { EntriesAppliedEvent } from '../../../protocol/log/account-log.js';
+import type { AccountLogEntriesAppliedEvent } from '../../../protocol/log/account-log.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
 import type { BackgroundTasks } from '../../../protocol/runtime/lifecycle.js';
 import type { JobQueueRecord } from '../queue/queue.js';
 import type { TrackedJob } from '../tracked.js';
 import { getLatestLentAttempt } from './fence.js';
-import type { JobManagerComponents } from './job-side.js';
+import type { JobManagerPartsForLending } from './job-side.js';
 import { getLocalToolDigest } from './lendable.js';
 import type { LenderRejectionCache } from './refusals.js';
 
 /** Client for the requests that a borrower sends to a lender. Each call uses its protocol's deadline. */
-export interface LenderClient {
-  slot(peer: string, question: LendingSlotRequest, signal: AbortSignal): Promise<LendingSlotResponse>;
-  offer(peer: string, offer: LendingJobOffer, signal: AbortSignal): Promise<LendingRejection | undefined>;
+export interface JobSlotLenderClient {
+  slot(peer: string, question: JobSlotAvailabilityRequest, signal: AbortSignal): Promise<JobSlotAvailabilityResponse>;
+  offer(peer: string, offer: JobOfferToLender, signal: AbortSignal): Promise<LendingRejection | undefined>;
   recall(peer: string, attempt: LentJobAttemptRef, signal: AbortSignal): Promise<void>;
 }
 
 export interface OffloadedJobsDeps {
-  side: JobManagerComponents;
-  line: LenderClient;
+  side: JobManagerPartsForLending;
+  line: JobSlotLenderClient;
   refusals: Pick<LenderRejectionCache, 'remember'>;
   background: BackgroundTasks;
   /** Called after each job offer to a lender. */
@@ -40,7 +40,7 @@ export interface OffloadedJobsDeps {
 }
 
 /** Whether this node may offload the job. Only the home node may; a temporary home runs its jobs itself. */
-export function canOffloadJob({ leases }: Pick<JobManagerComponents, 'leases'>, { account }: TrackedJob): boolean {
+export function canOffloadJob({ leases }: Pick<JobManagerPartsForLending, 'leases'>, { account }: TrackedJob): boolean {
   const lease = leases.current(account);
   return lease !== undefined && lease.standIn === undefined;
 }
@@ -165,7 +165,7 @@ export class OffloadedJobs {
     this.count(item);
   }
 
-  recallCancelled({ account, entries, own }: EntriesAppliedEvent): void {
+  recallCancelled({ account, entries, own }: AccountLogEntriesAppliedEvent): void {
     for (const { type, payload } of own ? entries : []) {
       const job = payload.id;
       if (type !== 'job.cancelled' || typeof job !== 'string') continue;

@@ -2,11 +2,11 @@
  * The lender's view of another node's job: a few records, stored in the job's queue record and presented as a whole
  * account. The lender never reads the account log, of which it has at most a stale copy.
  */
-import type { AccountView, RecordKind, RecordsByKind } from '../../../protocol/account/records.js';
+import type { AccountRecordKind, AccountRecordsByKind, AccountView } from '../../../protocol/account/records.js';
 import type { LentJobRecords } from '../../../protocol/calls/lending.js';
-import { CONVERTER_OUTPUT } from '../../toolbox/conversions.js';
+import { DATATYPE_CONVERTER_OUTPUT_NAME } from '../../toolbox/conversions.js';
 
-export interface SlotLoan {
+export interface JobSlotLoan {
   /** PeerId of the node that offered the job. */
   home: string;
   /** PeerId of the node that runs the job. */
@@ -19,7 +19,7 @@ export interface SlotLoan {
 }
 
 /** Stub outcome for conversion jobs. conversions.ts reads only a conversion's id, output and state. */
-const CONVERTED: NonNullable<RecordsByKind['job']['outcome']> = {
+const CONVERTED: NonNullable<AccountRecordsByKind['job']['outcome']> = {
   state: 'ok',
   epoch: 0,
   attempt: 1,
@@ -33,21 +33,27 @@ const CONVERTED: NonNullable<RecordsByKind['job']['outcome']> = {
   outputs: {},
 };
 
-const views = new WeakMap<SlotLoan, AccountView>();
+const views = new WeakMap<JobSlotLoan, AccountView>();
 
 /** Returns the account view for a job in a lent slot, or undefined for one of this node's own jobs. */
-export function getLoanAccountView({ account, loan }: { account: string; loan?: SlotLoan }): AccountView | undefined {
+export function getLentJobAccountView({
+  account,
+  loan,
+}: {
+  account: string;
+  loan?: JobSlotLoan;
+}): AccountView | undefined {
   if (loan === undefined) return undefined;
   const attempts = { [loan.attempt]: { executor: loan.lender, startedAt: loan.acceptedAt } };
-  const view = views.get(loan) ?? createViewFromLoanRecords(account, loan.records, attempts);
+  const view = views.get(loan) ?? createLentJobAccountView(account, loan.records, attempts);
   views.set(loan, view);
   return view;
 }
 
-export function createViewFromLoanRecords(
+export function createLentJobAccountView(
   account: string,
   { job, user, datasets, collections }: LentJobRecords,
-  attempts: RecordsByKind['job']['attempts'] = {},
+  attempts: AccountRecordsByKind['job']['attempts'] = {},
 ): AccountView {
   const recordFields = { applied: 0, writtenAt: job.createdAt };
   const owner = { id: account, passwordHash: '', createdAt: 0, preferences: {}, purged: false };
@@ -55,15 +61,15 @@ export function createViewFromLoanRecords(
   const conversions = datasets.flatMap(({ id, conversion }) =>
     conversion === undefined
       ? []
-      : [{ ...own, id: conversion, outputs: { [CONVERTER_OUTPUT]: id }, outcome: CONVERTED }],
+      : [{ ...own, id: conversion, outputs: { [DATATYPE_CONVERTER_OUTPUT_NAME]: id }, outcome: CONVERTED }],
   );
-  const kinds: { [K in RecordKind]?: Map<string, RecordsByKind[K]> } = {
+  const kinds: { [K in AccountRecordKind]?: Map<string, AccountRecordsByKind[K]> } = {
     job: byId([...conversions, own]),
     account: byId(user === undefined ? [] : [{ ...owner, ...user, ...recordFields }]),
     dataset: byId(datasets.map((dataset) => ({ ...dataset, ...recordFields, purged: false }))),
     collection: byId(collections.map((collection) => ({ ...collection, ...recordFields }))),
   };
-  const list = <K extends RecordKind>(kind: K): RecordsByKind[K][] => [...(kinds[kind]?.values() ?? [])];
+  const list = <K extends AccountRecordKind>(kind: K): AccountRecordsByKind[K][] => [...(kinds[kind]?.values() ?? [])];
   return {
     account,
     get: (kind, id) => kinds[kind]?.get(id),
@@ -85,7 +91,7 @@ export function createViewFromLoanRecords(
 }
 
 /** Returns the distinct blobs of the job's inputs. */
-export function listLoanInputFiles({ datasets }: LentJobRecords): { blob: string; size: number }[] {
+export function listLentJobInputFiles({ datasets }: LentJobRecords): { blob: string; size: number }[] {
   const files = datasets.flatMap(({ content }) => content?.files ?? []);
   return [...new Map(files.map(({ blob, size }) => [blob, { blob, size }])).values()];
 }

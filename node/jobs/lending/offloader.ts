@@ -6,9 +6,13 @@
  * any event when a run takes longer than expected.
  */
 
-import { getJobRunRequirements, type RunRequirement } from '../../../protocol/account/needs.js';
+import { getJobRunRequirements, type ToolOrDataRequirement } from '../../../protocol/account/needs.js';
 import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
-import type { LendingSlotRequest, LendingSlotResponse, LentJobRecords } from '../../../protocol/calls/lending.js';
+import type {
+  JobSlotAvailabilityRequest,
+  JobSlotAvailabilityResponse,
+  LentJobRecords,
+} from '../../../protocol/calls/lending.js';
 import { sleep } from '../../../protocol/runtime/clock.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
@@ -21,32 +25,32 @@ import {
   chooseCapableLender,
   chooseFastestLender,
   estimateLocalWait,
-  type LenderCandidate,
-  type LocalWaitEstimate,
+  type JobSlotLenderCandidate,
+  type LocalJobQueueWaitEstimate,
   OFFLOAD_OVERHEAD_MS,
   type OffloadDecisionInput,
 } from './choice.js';
 import { listPastLenders } from './failed-runs.js';
-import type { JobManagerComponents } from './job-side.js';
+import type { JobManagerPartsForLending } from './job-side.js';
 import {
   buildLentJobRecords,
-  buildLoanRecordsWithoutRendering,
+  buildUncheckedLentJobRecords,
   checkDestinationOffloadable,
   getLocalToolDigest,
-  TOOL_MISMATCH_REASON,
+  LENDER_TOOL_MISMATCH_MESSAGE,
 } from './lendable.js';
-import { canOffloadJob, type LenderClient, OffloadedJobs } from './lent-jobs.js';
-import { listLoanInputFiles, sumFileSizes } from './loan.js';
+import { canOffloadJob, type JobSlotLenderClient, OffloadedJobs } from './lent-jobs.js';
+import { listLentJobInputFiles, sumFileSizes } from './loan.js';
 import { jobRequirementsKey, LenderRejectionCache } from './refusals.js';
 
 export interface JobOffloaderDeps {
   /** Returns why placement rules forbid running the account's jobs on the peer, if they do. */
   whyNotPlaced?(account: string, peer: string): string | undefined;
-  side: JobManagerComponents;
-  line: LenderClient;
-  peers: { list(): LenderCandidate[]; onChange(listener: () => void): () => void };
+  side: JobManagerPartsForLending;
+  line: JobSlotLenderClient;
+  peers: { list(): JobSlotLenderCandidate[]; onChange(listener: () => void): () => void };
   /** Returns the members that advertise all of the required tools and reference data. They are queried first. */
-  nodesWith?(needs: RunRequirement[], signal: AbortSignal): Promise<string[]>;
+  nodesWith?(needs: ToolOrDataRequirement[], signal: AbortSignal): Promise<string[]>;
   bytesPerSecond(): number | undefined;
   /** Called after a job has been offered to a lender. */
   onLent(): void;
@@ -192,7 +196,7 @@ export class JobOffloader implements LifecycleService {
     const { side, nodesWith } = this.deps;
     const { router } = side.keeper.dispatcher;
     const route = router.route(view, job, item.note);
-    const packed = route.is === 'placed' ? buildLoanRecordsWithoutRendering(side, view, job) : { why: route.reason };
+    const packed = route.is === 'placed' ? buildUncheckedLentJobRecords(side, view, job) : { why: route.reason };
     if ('why' in packed) {
       item.lending = [`The job stays on this node: ${packed.why.replace(/\.$/, '')}.`];
       return 'stays';
@@ -200,7 +204,7 @@ export class JobOffloader implements LifecycleService {
     // The tools and data that members advertise are only a hint for whom to query. Each member's response decides.
     const advertising = await nodesWith?.(getJobRunRequirements(job), signal).catch(() => []);
     const { open, closed } = this.sortPeers(item.account, job, [], advertising);
-    const query = this.buildSlotQuery(job, listLoanInputFiles(packed.records));
+    const query = this.buildSlotQuery(job, listLentJobInputFiles(packed.records));
     const responses = await Promise.all(open.map((peer) => this.querySlot(peer, query, signal)));
     const { to, reasons } = chooseCapableLender([...responses, ...closed], listPastLenders(job));
     item.lending = reasons;
@@ -210,7 +214,7 @@ export class JobOffloader implements LifecycleService {
     return (await this.lent.send(item, to, packed.records, signal, true)) ? 'offered' : 'stays';
   }
 
-  private buildSlotQuery(job: JobRecord, files: LendingSlotRequest['files']): LendingSlotRequest {
+  private buildSlotQuery(job: JobRecord, files: JobSlotAvailabilityRequest['files']): JobSlotAvailabilityRequest {
     const { tool, toolVersion, toolCode, references } = job;
     return { tool, toolVersion, toolDigest: getLocalToolDigest(this.deps.side, job), toolCode, references, files };
   }
@@ -241,7 +245,7 @@ export class JobOffloader implements LifecycleService {
       records = built.records;
       this.packed.set(item, records);
     }
-    const files = records === undefined ? [] : listLoanInputFiles(records);
+    const files = records === undefined ? [] : listLentJobInputFiles(records);
     const query = this.buildSlotQuery(job, files);
     const responses = await Promise.all(open.map((peer) => this.querySlot(peer, query, signal)));
     // Estimate the wait again, because the queue may have advanced while the peers responded.
@@ -274,7 +278,7 @@ export class JobOffloader implements LifecycleService {
   }
 
   /** Estimates the job's local wait, or returns undefined if it is not waiting for a slot. */
-  private waitOf(item: TrackedJob): LocalWaitEstimate | undefined {
+  private waitOf(item: TrackedJob): LocalJobQueueWaitEstimate | undefined {
     const { keeper, queue, executor, clock } = this.deps.side;
     const ahead = queue.ahead(item.job);
     if (ahead === undefined || queue.heldBy(item.job) !== undefined) return undefined;
@@ -287,7 +291,7 @@ export class JobOffloader implements LifecycleService {
 
   /** Splits the peers into those to query (most free slots first) and a sample of ineligible ones with reasons. */
   private sortPeers(account: string, job: JobRecord, had: readonly string[], preferred: readonly string[] = []) {
-    const open: LenderCandidate[] = [];
+    const open: JobSlotLenderCandidate[] = [];
     const closed: OffloadDecisionInput['peers'][number][] = [];
     for (const peer of this.deps.peers.list()) {
       const { peerId, name } = peer;
@@ -299,24 +303,30 @@ export class JobOffloader implements LifecycleService {
       if (whyNot === undefined) open.push(peer);
       else if (closed.length < LISTED_PEERS_MAX) closed.push({ peer: peerId, name, whyNot });
     }
-    const rank = ({ peerId }: LenderCandidate) => Number(preferred.includes(peerId));
+    const rank = ({ peerId }: JobSlotLenderCandidate) => Number(preferred.includes(peerId));
     open.sort((a, b) => rank(b) - rank(a) || b.slots - b.running - (a.slots - a.running));
     return { open: open.slice(0, QUERIED_PEERS_MAX), closed };
   }
 
-  private async querySlot({ peerId: peer, name }: LenderCandidate, query: LendingSlotRequest, signal: AbortSignal) {
-    let response = await this.deps.line.slot(peer, query, signal).catch((error: unknown): LendingSlotResponse => {
-      signal.throwIfAborted();
-      this.deps.side.logger.debug({ peer, err: error }, 'failed to query a peer for a free slot');
-      return { refusal: { of: 'node', reason: 'it does not lend slots or did not respond' } };
-    });
+  private async querySlot(
+    { peerId: peer, name }: JobSlotLenderCandidate,
+    query: JobSlotAvailabilityRequest,
+    signal: AbortSignal,
+  ) {
+    let response = await this.deps.line
+      .slot(peer, query, signal)
+      .catch((error: unknown): JobSlotAvailabilityResponse => {
+        signal.throwIfAborted();
+        this.deps.side.logger.debug({ peer, err: error }, 'failed to query a peer for a free slot');
+        return { refusal: { of: 'node', reason: 'it does not lend slots or did not respond' } };
+      });
     // Reject a lender without a matching tool digest (earlier releases send none). If this node lacks the tool, any
     // digest passes.
     if (
       !('refusal' in response) &&
       (response.toolDigest === undefined || response.toolDigest !== (query.toolDigest ?? response.toolDigest))
     ) {
-      response = { refusal: { of: 'tool', reason: TOOL_MISMATCH_REASON } };
+      response = { refusal: { of: 'tool', reason: LENDER_TOOL_MISMATCH_MESSAGE } };
     }
     if (!('refusal' in response)) {
       this.refusals.forget(peer);

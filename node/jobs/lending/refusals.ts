@@ -1,9 +1,9 @@
 /** Caches lenders' rejections, so that the same request is not repeated immediately. */
-import type { LendingRejection, LendingSlotRequest } from '../../../protocol/calls/lending.js';
+import type { JobSlotAvailabilityRequest, LendingRejection } from '../../../protocol/calls/lending.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { getExponentialDelayMs } from '../../../protocol/runtime/waiting/backoff.js';
 
-type JobKind = Pick<LendingSlotRequest, 'tool' | 'toolVersion' | 'toolCode' | 'references'>;
+type JobKind = Pick<JobSlotAvailabilityRequest, 'tool' | 'toolVersion' | 'toolCode' | 'references'>;
 
 /**
  * How long each kind of rejection by a lender is cached. For `node`, this is the maximum of a backoff, as a starting

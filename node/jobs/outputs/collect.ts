@@ -10,18 +10,18 @@ import { join } from 'node:path';
 import { getErrorMessage } from '../../../protocol/runtime/errors.js';
 import type { Datatypes, FileInspectionLimits, FileInspectionResult } from '../../formats/datatypes/datatypes.js';
 import { DISK_FULL_MESSAGE, type DiskSpaceGuard, isOutOfSpaceError, noopDiskSpaceGuard } from '../disk-space.js';
-import { getRunFolderPaths, type RunOutputResult, type RunOutputSpec } from '../run-spec.js';
-import { EXTRA_FILES_MAX } from './found.js';
+import { getJobRunFolderPaths, type JobRunOutputResult, type JobRunOutputSpec } from '../run-spec.js';
+import { EXTRA_FILES_MAX } from './discovered-list.js';
 import {
-  type BeforeMoveHook,
+  type BeforeOutputFileMoveHook,
   findFirstGlobMatch,
   isRealSubfolder,
   isSafeRelativePath,
-  listRunFiles,
+  listJobFolderFiles,
   lstatIfExists,
-  MovedWorkFiles,
+  MovedJobOutputFileTracker,
   replaceWithCopy,
-  resolveSafeRunFile,
+  resolveFileInsideJobFolder,
 } from './work-files.js';
 
 /**
@@ -29,13 +29,13 @@ import {
  * wait.
  */
 export async function collectOutputs(
-  deps: { datatypes: Datatypes; inRoom?: DiskSpaceGuard; beforeMove?: BeforeMoveHook },
+  deps: { datatypes: Datatypes; inRoom?: DiskSpaceGuard; beforeMove?: BeforeOutputFileMoveHook },
   folder: string,
-  outputs: readonly RunOutputSpec[],
-  taken = new MovedWorkFiles(folder, deps.inRoom, deps.beforeMove),
-): Promise<RunOutputResult[]> {
+  outputs: readonly JobRunOutputSpec[],
+  taken = new MovedJobOutputFileTracker(folder, deps.inRoom, deps.beforeMove),
+): Promise<JobRunOutputResult[]> {
   const { inRoom = noopDiskSpaceGuard } = deps;
-  const results: RunOutputResult[] = [];
+  const results: JobRunOutputResult[] = [];
   let extraCount = 0;
   for (const output of outputs) {
     try {
@@ -60,10 +60,10 @@ export async function collectOutputs(
 /** Determines the datatype, peek and metadata of an output file that is known to be safe to read. */
 export async function inspectOutput(
   deps: { datatypes: Datatypes },
-  output: RunOutputSpec,
+  output: JobRunOutputSpec,
   info: string,
   limits?: FileInspectionLimits,
-): Promise<RunOutputResult & Pick<FileInspectionResult, 'fault'>> {
+): Promise<JobRunOutputResult & Pick<FileInspectionResult, 'fault'>> {
   try {
     const inspection = await deps.datatypes.inspect(output.file, output.extension, limits);
     return { name: output.name, file: output.file, info, ...inspection };
@@ -82,7 +82,7 @@ export async function inspectOutput(
   }
 }
 
-export function failedOutputResult(output: RunOutputSpec, info: string): RunOutputResult {
+export function failedOutputResult(output: JobRunOutputSpec, info: string): JobRunOutputResult {
   const extension = isAutoDetectExtension(output.extension) ? 'data' : output.extension;
   return { name: output.name, state: 'error', extension, peek: '', blurb: '', metadata: {}, info };
 }
@@ -99,18 +99,18 @@ export function describeOutputError(error: unknown): string {
 /** Collects the files in an output's extra files folder, such as the images of an HTML report. */
 async function extraFiles(
   folder: string,
-  output: RunOutputSpec,
+  output: JobRunOutputSpec,
   max: number,
   inRoom: DiskSpaceGuard,
-): Promise<NonNullable<RunOutputResult['extra']>> {
+): Promise<NonNullable<JobRunOutputResult['extra']>> {
   const root = extraFilesFolder(output.file);
   if (!lstatIfExists(root)?.isDirectory()) return [];
-  const found: NonNullable<RunOutputResult['extra']> = [];
-  const { paths, notes } = await listRunFiles(root, { recurse: true, shown: 'the folder of extra files' });
+  const found: NonNullable<JobRunOutputResult['extra']> = [];
+  const { paths, notes } = await listJobFolderFiles(root, { recurse: true, shown: 'the folder of extra files' });
   // Fail the output rather than return an incomplete set of extra files.
   if (notes.length > 0) throw new Error(notes.join(' '));
   for (const path of paths) {
-    const real = await resolveSafeRunFile(folder, join(root, path), path);
+    const real = await resolveFileInsideJobFolder(folder, join(root, path), path);
     if (real === undefined) continue;
     if (found.length >= max) throw new Error(`The job produced more than the limit of ${EXTRA_FILES_MAX} extra files.`);
     const file = join(root, path);
@@ -132,11 +132,11 @@ export function extraFilesFolder(file: string): string {
  */
 async function secureOutputFile(
   folder: string,
-  output: RunOutputSpec,
-  taken: MovedWorkFiles,
+  output: JobRunOutputSpec,
+  taken: MovedJobOutputFileTracker,
   inRoom: DiskSpaceGuard,
 ): Promise<string | undefined> {
-  if (!(await isRealSubfolder(folder, getRunFolderPaths(folder).outputs))) {
+  if (!(await isRealSubfolder(folder, getJobRunFolderPaths(folder).outputs))) {
     throw new Error('The tool replaced its output folder, so no outputs were collected.');
   }
   let missing: string | undefined;

@@ -13,22 +13,22 @@ import type { Clock } from '../../../protocol/runtime/clock.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import type { Datatypes } from '../../formats/datatypes/datatypes.js';
 import { DEFAULT_FILE_INSPECTION_LIMITS } from '../../formats/datatypes/inspect.js';
-import type { RunFailureReason } from '../destination.js';
+import type { JobFailureReason } from '../destination.js';
 import { type DiskSpaceGuard, hasDiskFullMessage, InsufficientSpaceError, isOutOfSpaceError } from '../disk-space.js';
-import { type DiskFullCause, findDiskFullCause, isDiskFull } from '../handler/full-disk.js';
+import { type DiskFullCulpritJob, findDiskFullCause, isDiskFull } from '../handler/full-disk.js';
 import { buildRunEnvironment } from '../handler/run-environment.js';
-import { readFullLog, readLogTail, readRunLogs } from '../handler/run-log.js';
+import { readFullJobLog, readJobLogTail, readRunLogs } from '../handler/run-log.js';
 import {
-  appendRunStateLine,
-  getRunMarkerTime,
-  readRunMarkers,
-  readRunStateFile,
-  readRunStateLines,
-  runStateFile,
-  runStateFolder,
-  type SavedRun,
+  appendJobRunStateLine,
+  getJobRunMarkerFileTime,
+  getJobRunStateFile,
+  getJobRunStateFolder,
+  type PersistedJobRunState,
+  readJobRunMarkerFiles,
+  readJobRunStateFile,
+  readJobRunStateLines,
   tryParseJsonWithSchema,
-  writeRunMarker,
+  writeJobRunMarkerFile,
   writeStopMarker,
 } from '../handler/run-state.js';
 import {
@@ -37,15 +37,15 @@ import {
   type ToolExitEvidence,
   type ToolExitStatus,
 } from '../handler/tool-exit.js';
-import { ToolVersionCache } from '../handler/tool-versions.js';
+import { ToolVersionCommandCache } from '../handler/tool-versions.js';
 import {
-  getRunFolderPaths,
-  type RunLog,
-  type RunOutputResult,
-  type RunOutputSpec,
-  type RunResult,
-  type RunSpec,
-  runResultSchema,
+  getJobRunFolderPaths,
+  type JobRunCapturedLog,
+  type JobRunOutputResult,
+  type JobRunOutputSpec,
+  type JobRunResult,
+  type JobRunSpec,
+  jobRunResultSchema,
 } from '../run-spec.js';
 import { getMachineBootId } from '../runners/local-runner.js';
 import {
@@ -57,7 +57,7 @@ import {
 import { collectOutputs, describeOutputError, failedOutputResult, isAutoDetectExtension } from './collect.js';
 import { type DiscoveredOutputs, discoverDatasets } from './discover.js';
 import { applyToolFailureRules, OUT_OF_MEMORY_MESSAGE } from './failure-detection.js';
-import type { OutputIndexer } from './index-files.js';
+import type { JobOutputFileIndexer } from './index-files.js';
 import { checkLinkedInputsUnchanged } from './linked-inputs.js';
 import { readToolProvidedMetadata, type ToolProvidedMetadata } from './provided-metadata.js';
 
@@ -68,7 +68,7 @@ const COLLECT_CRASHES_MAX = 3;
 /** Matches allocation errors in stderr. Under a per-process memory limit, programs fail instead of being killed. */
 const NO_MEMORY = /cannot allocate|out of memory|memory exhausted|MemoryError|bad_alloc/i;
 
-export interface RunResultCollectorDeps {
+export interface JobRunResultCollectorDeps {
   clock: Clock;
   datatypes: Datatypes;
   log: Logger;
@@ -76,34 +76,34 @@ export interface RunResultCollectorDeps {
 }
 
 /** The handler's helpers for collecting one run. */
-export interface RunResultCollectorContext {
+export interface JobRunResultCollectorHelpers {
   inRoom: DiskSpaceGuard;
-  indexer: OutputIndexer;
+  indexer: JobOutputFileIndexer;
   signal: AbortSignal;
 }
 
-type Logs = Pick<RunResult, 'stdout' | 'stderr'>;
+type Logs = Pick<JobRunResult, 'stdout' | 'stderr'>;
 
-type CollectedOutputs = Omit<RunResult, keyof Logs | 'exitCode' | 'startedAt' | 'endedAt'>;
+type CollectedOutputs = Omit<JobRunResult, keyof Logs | 'exitCode' | 'startedAt' | 'endedAt'>;
 
 interface RunAssessment {
   state: 'ok' | 'error';
   message?: string;
-  failure?: RunFailureReason;
+  failure?: JobFailureReason;
 }
 
-export class RunResultCollector {
-  private readonly versions: ToolVersionCache;
+export class JobRunResultCollector {
+  private readonly versions: ToolVersionCommandCache;
   /** Run folder → number of the collection attempt in progress. */
   private readonly attempts = new Map<string, number>();
   /** When a run was last found to have filled the disk. */
   private filledAt = 0;
 
   constructor(
-    private readonly deps: RunResultCollectorDeps,
+    private readonly deps: JobRunResultCollectorDeps,
     private readonly options: { path: string },
   ) {
-    this.versions = new ToolVersionCache(deps);
+    this.versions = new ToolVersionCommandCache(deps);
   }
 
   /**
@@ -111,11 +111,11 @@ export class RunResultCollector {
    * @throws `InsufficientSpaceError` if the run must be repeated with more disk space
    */
   async collect(
-    run: SavedRun,
+    run: PersistedJobRunState,
     work: ToolCommandWorkload,
     gone: ToolExitEvidence['gone'],
-    context: RunResultCollectorContext,
-  ): Promise<RunResult | { lost: string }> {
+    context: JobRunResultCollectorHelpers,
+  ): Promise<JobRunResult | { lost: string }> {
     try {
       return await this.result(run, work, gone, context);
     } finally {
@@ -124,20 +124,20 @@ export class RunResultCollector {
   }
 
   private async result(
-    run: SavedRun,
+    run: PersistedJobRunState,
     work: ToolCommandWorkload,
     gone: ToolExitEvidence['gone'],
-    context: RunResultCollectorContext,
-  ): Promise<RunResult | { lost: string }> {
+    context: JobRunResultCollectorHelpers,
+  ): Promise<JobRunResult | { lost: string }> {
     const { spec } = run;
     const { folder } = spec;
-    const saved = tryParseJsonWithSchema(readRunStateFile(folder, RESULT), runResultSchema);
+    const saved = tryParseJsonWithSchema(readJobRunStateFile(folder, RESULT), jobRunResultSchema);
     if (saved !== undefined) return saved;
-    const marks = readRunMarkers(folder);
-    const paths = getRunFolderPaths(folder);
+    const marks = readJobRunMarkerFiles(folder);
+    const paths = getJobRunFolderPaths(folder);
     const logBytes = { stdout: sizeOf(paths.stdout), stderr: sizeOf(paths.stderr) };
     const outputBytes = work.outputs.reduce((most, { file }) => Math.max(most, sizeOf(file)), 0);
-    const shellLogs = [runStateFile(folder, 'said'), paths.shellLog];
+    const shellLogs = [getJobRunStateFile(folder, 'said'), paths.shellLog];
     const isSignalled = (marks.exitCode ?? 0) > 128 && shellLogs.some((file) => sizeOf(file) > 0);
     const end = determineToolExit(spec, { marks, gone, isSignalled, logBytes, outputBytes });
     if ('lost' in end) return end;
@@ -149,10 +149,13 @@ export class RunResultCollector {
       truncateSync(paths[log], spec.limits.logBytesMax);
     }
     const logs = await readRunLogs(folder);
-    const startedAt = (spec.batch && getRunMarkerTime(folder, `started.${marks.group}`)) || run.givenAt;
-    const endedAt = Math.max(startedAt, getRunMarkerTime(folder, `exit.${marks.exitCode}`) ?? this.deps.clock.now());
+    const startedAt = (spec.batch && getJobRunMarkerFileTime(folder, `started.${marks.group}`)) || run.givenAt;
+    const endedAt = Math.max(
+      startedAt,
+      getJobRunMarkerFileTime(folder, `exit.${marks.exitCode}`) ?? this.deps.clock.now(),
+    );
     const base = { exitCode: end.exitCode, ...logs, startedAt, endedAt };
-    let result: RunResult;
+    let result: JobRunResult;
     try {
       const judged = await this.assessAndCollect(run, work, end, logs, context);
       if ('lost' in judged) return judged;
@@ -171,33 +174,33 @@ export class RunResultCollector {
     // Do not save the result after an abort, because indexes may have been skipped.
     context.signal.throwIfAborted();
     await context.inRoom(async () =>
-      writeFileSync(runStateFile(folder, RESULT), JSON.stringify(result), { mode: 0o600 }),
+      writeFileSync(getJobRunStateFile(folder, RESULT), JSON.stringify(result), { mode: 0o600 }),
     );
     return result;
   }
 
   /** Records that collection was interrupted by a clean shutdown, so that it does not count as a crash. */
-  leave({ folder }: RunSpec): void {
+  leave({ folder }: JobRunSpec): void {
     const times = this.attempts.get(folder);
     try {
-      if (times !== undefined) writeRunMarker(folder, `left.${times}`);
+      if (times !== undefined) writeJobRunMarkerFile(folder, `left.${times}`);
     } catch {
       // Without the marker, the interruption counts as a handler crash.
     }
   }
 
   private async assessAndCollect(
-    run: SavedRun,
+    run: PersistedJobRunState,
     work: ToolCommandWorkload,
     end: ToolExitStatus,
     logs: Logs,
-    context: RunResultCollectorContext,
+    context: JobRunResultCollectorHelpers,
   ): Promise<CollectedOutputs | { lost: string }> {
     const { spec } = run;
     const { folder } = spec;
     const prevented = end.stopped
       ? undefined
-      : describeLaunchFailure(spec, work, { ...end, lastWords: () => readLogTail(logs.stderr) });
+      : describeLaunchFailure(spec, work, { ...end, lastWords: () => readJobLogTail(logs.stderr) });
     // A mounted path has disappeared. Retry, because the next attempt plans its mounts without that path.
     if (prevented !== undefined && isVanishedMountError(prevented)) return { lost: prevented };
     const assessment = await this.assess(spec, work, end, logs, prevented);
@@ -208,14 +211,16 @@ export class RunResultCollector {
       // Write the marker before removing the files, which are the only evidence that this run filled the disk.
       writeStopMarker(folder, 'filled');
       this.filledAt = this.deps.clock.now();
-      const { working, outputs, temporary, home } = getRunFolderPaths(folder);
+      const { working, outputs, temporary, home } = getJobRunFolderPaths(folder);
       for (const path of [working, outputs, temporary, home]) await rm(path, { recursive: true, force: true });
       return withoutOutputs(work, JOB_FILLED_DISK_MESSAGE);
     }
-    const { collectedIn, left } = readRunMarkers(folder);
+    const { collectedIn, left } = readJobRunMarkerFiles(folder);
     const crashes = collectedIn.length - left;
     if (crashes >= COLLECT_CRASHES_MAX) throw new Error(`the process that reads them crashed ${crashes} times.`);
-    await context.inRoom(async () => writeRunMarker(folder, `collect.${collectedIn.length + 1}.${getMachineBootId()}`));
+    await context.inRoom(async () =>
+      writeJobRunMarkerFile(folder, `collect.${collectedIn.length + 1}.${getMachineBootId()}`),
+    );
     this.attempts.set(folder, collectedIn.length + 1);
     if (collectedIn.length > 0) undoMoves(folder);
     const toolVersion = await this.versionOf(spec, work, end);
@@ -228,12 +233,12 @@ export class RunResultCollector {
 
   /** Collects the declared outputs and, if the tool succeeded, the discovered datasets. */
   private async collectFiles(
-    spec: RunSpec,
+    spec: JobRunSpec,
     work: ToolCommandWorkload,
-    { inRoom, indexer }: RunResultCollectorContext,
+    { inRoom, indexer }: JobRunResultCollectorHelpers,
     assessment: RunAssessment,
   ): Promise<
-    Pick<RunResult, 'outputs' | 'found' | 'elements' | 'message'> & Partial<Pick<RunResult, 'state' | 'failure'>>
+    Pick<JobRunResult, 'outputs' | 'found' | 'elements' | 'message'> & Partial<Pick<JobRunResult, 'state' | 'failure'>>
   > {
     const { outputs, collections = [], command } = work;
     const byPath = (named: string) =>
@@ -247,7 +252,7 @@ export class RunResultCollector {
       unreadable.push(reason),
     );
     const hasRules = collections.length > 0 || outputs.some((output) => output.discover !== undefined);
-    const beforeMove = (from: string, to: string) => appendRunStateLine(spec.folder, MOVES, [from, to]);
+    const beforeMove = (from: string, to: string) => appendJobRunStateLine(spec.folder, MOVES, [from, to]);
     const deps = {
       datatypes: work.validates ? validating(this.deps.datatypes) : this.deps.datatypes,
       inRoom,
@@ -258,11 +263,11 @@ export class RunResultCollector {
       found = await discoverDatasets(deps, spec.folder, { outputs, collections }, provided);
     }
     const decided = outputs.map((output) => withProvidedDatatype(output, provided, found));
-    const results: RunOutputResult[] = [];
+    const results: JobRunOutputResult[] = [];
     for (const result of await collectOutputs(deps, spec.folder, decided, found?.taken)) {
       results.push(await inRoom(() => indexer.indexed(withProvidedMetadata(result, provided, found))));
     }
-    const files: NonNullable<RunResult['found']> = [];
+    const files: NonNullable<JobRunResult['found']> = [];
     for (const file of found?.files ?? []) files.push(await inRoom(() => indexer.indexed(file)));
     const message = [assessment.message, ...unreadable, ...(found?.notes ?? []), ...indexer.notes]
       .filter(Boolean)
@@ -278,33 +283,37 @@ export class RunResultCollector {
 
   /** Returns which run filled the disk, if this run reported a full disk and the disk is or recently was full. */
   private async blame(
-    { spec, givenAt }: SavedRun,
+    { spec, givenAt }: PersistedJobRunState,
     { stopped }: ToolExitStatus,
     { stderr }: Logs,
-  ): Promise<DiskFullCause | undefined> {
-    if (stopped === undefined ? !hasDiskFullMessage(readLogTail(stderr)) : stopped.by !== 'room') return undefined;
-    if (readRunMarkers(spec.folder).stopped === 'filled') return 'itself';
+  ): Promise<DiskFullCulpritJob | undefined> {
+    if (stopped === undefined ? !hasDiskFullMessage(readJobLogTail(stderr)) : stopped.by !== 'room') return undefined;
+    if (readJobRunMarkerFiles(spec.folder).stopped === 'filled') return 'itself';
     const isFull = isDiskFull(await this.deps.freeBytes(spec.folder), spec);
     const filler = isFull || stopped !== undefined ? await findDiskFullCause(spec) : undefined;
     return this.filledAt >= givenAt && (!isFull || filler !== 'itself') ? 'another' : filler;
   }
 
   /** Runs the tool's version command. Skipped for batch jobs, whose machines may have different programs. */
-  private async versionOf(spec: RunSpec, work: ToolCommandWorkload, end: ToolExitStatus): Promise<string | undefined> {
+  private async versionOf(
+    spec: JobRunSpec,
+    work: ToolCommandWorkload,
+    end: ToolExitStatus,
+  ): Promise<string | undefined> {
     const { folder } = spec;
     const script = work.command.versionScript;
     if (script === undefined || end.stopped !== undefined || spec.batch !== undefined) return undefined;
     const environment = buildRunEnvironment(spec, this.options.path);
     return this.versions.of(script, {
       folder,
-      logFolder: runStateFolder(folder),
+      logFolder: getJobRunStateFolder(folder),
       where: JSON.stringify([work.setUp, work.place?.kind === 'container' ? work.place.image : work.place?.kind]),
       start: (file) => prepareLaunchCommand(spec, work, { script: file, cwd: folder, environment, purpose: 'version' }),
     });
   }
 
   private async assess(
-    spec: RunSpec,
+    spec: JobRunSpec,
     work: ToolCommandWorkload,
     { exitCode, signal, stopped }: ToolExitStatus,
     logs: Logs,
@@ -316,7 +325,7 @@ export class RunResultCollector {
     if (problem !== undefined) return { state: 'error', message: problem, failure: 'unknown_error' };
     const rules = work.command.failureRules;
     const needsText = exitCode !== 0 || rules.some((rule) => rule.when === 'output');
-    const read = (log: RunLog) => (needsText ? readFullLog(log) : '');
+    const read = (log: JobRunCapturedLog) => (needsText ? readFullJobLog(log) : '');
     const assessment = applyToolFailureRules(
       { exitCode, signal, stdout: await read(logs.stdout), stderr: await read(logs.stderr) },
       rules,
@@ -324,7 +333,7 @@ export class RunResultCollector {
     if (assessment.state === 'ok') return assessment;
     if (assessment.message?.includes(OUT_OF_MEMORY_MESSAGE)) return { ...assessment, failure: 'memory_limit_reached' };
     const isHeld = spec.bounds?.by === 'prlimit' && spec.limits.memoryMbMax !== undefined;
-    if (isHeld && NO_MEMORY.test(readLogTail(logs.stderr))) {
+    if (isHeld && NO_MEMORY.test(readJobLogTail(logs.stderr))) {
       return {
         ...assessment,
         message: `${assessment.message}\n${OUT_OF_MEMORY_MESSAGE}`,
@@ -349,7 +358,7 @@ function withoutOutputs({ outputs }: ToolCommandWorkload, message: string) {
 }
 
 function undoMoves(folder: string): void {
-  for (const [from, to] of readRunStateLines(folder, MOVES, z.tuple([z.string(), z.string()])).reverse()) {
+  for (const [from, to] of readJobRunStateLines(folder, MOVES, z.tuple([z.string(), z.string()])).reverse()) {
     if (!existsSync(from) && lstatSync(to, { throwIfNoEntry: false })?.isFile()) renameSync(to, from);
   }
 }
@@ -364,10 +373,10 @@ function sizeOf(file: string): number {
 
 /** Applies the datatype from `galaxy.json` or from the discovered primary file to an output before it is inspected. */
 function withProvidedDatatype(
-  output: RunOutputSpec,
+  output: JobRunOutputSpec,
   provided: ToolProvidedMetadata,
   found: DiscoveredOutputs | undefined,
-): RunOutputSpec {
+): JobRunOutputSpec {
   const primary = found?.primaries.get(output.name);
   const extension = provided.get(output.name)?.extension ?? primary?.extension;
   if (primary === undefined) return extension === undefined ? output : { ...output, extension };
@@ -377,10 +386,10 @@ function withProvidedDatatype(
 
 /** Applies the name, info, genome build and metadata that the tool provided for an output. */
 function withProvidedMetadata(
-  result: RunOutputResult,
+  result: JobRunOutputResult,
   provided: ToolProvidedMetadata,
   found: DiscoveredOutputs | undefined,
-): RunOutputResult {
+): JobRunOutputResult {
   const reported = provided.get(result.name);
   const primary = found?.primaries.get(result.name);
   const label = reported?.name ?? primary?.name;

@@ -16,23 +16,23 @@ import { type DiskSpaceGuard, isOutOfSpaceError, noopDiskSpaceGuard } from '../d
 import {
   type DiscoveredCollectionSpec,
   type DiscoveredFileResult,
-  getRunFolderPaths,
-  type RunOutputResult,
-  type RunOutputSpec,
+  getJobRunFolderPaths,
+  type JobRunOutputResult,
+  type JobRunOutputSpec,
 } from '../run-spec.js';
 import { describeOutputError, extraFilesFolder, inspectOutput } from './collect.js';
-import { DISCOVERED_COLLECTION_DEPTH_MAX, DISCOVERED_DATASETS_MAX, EXTRA_FILES_MAX } from './found.js';
+import { DISCOVERED_COLLECTION_DEPTH_MAX, DISCOVERED_DATASETS_MAX, EXTRA_FILES_MAX } from './discovered-list.js';
 import {
   PROVIDED_METADATA_ANY_OUTPUT_KEY,
-  type ProvidedFileMetadata,
+  type ToolProvidedFileMetadata,
   type ToolProvidedMetadata,
 } from './provided-metadata.js';
 import {
-  type BeforeMoveHook,
+  type BeforeOutputFileMoveHook,
   isRealSubfolder,
   isSafeRelativePath,
-  listRunFiles,
-  MovedWorkFiles,
+  listJobFolderFiles,
+  MovedJobOutputFileTracker,
   resolvesOutsideFolder,
 } from './work-files.js';
 
@@ -45,25 +45,25 @@ export interface DiscoveredOutputs {
   /** Messages for the job's owner about files that were skipped. */
   notes: string[];
   /** Files already moved out of the working folder, which `from_work_dir` outputs may also refer to. */
-  taken: MovedWorkFiles;
+  taken: MovedJobOutputFileTracker;
 }
 
 interface Primary {
   extension: string;
   name: string | undefined;
   genomeBuild: string | undefined;
-  said?: ProvidedFileMetadata | undefined;
+  said?: ToolProvidedFileMetadata | undefined;
   /** Extra files that the tool declared for the dataset. */
   extra?: ExtraFiles;
 }
 
-type ExtraFiles = NonNullable<RunOutputResult['extra']>;
+type ExtraFiles = NonNullable<JobRunOutputResult['extra']>;
 
 interface Match {
   path: string;
   groups: Record<string, string | undefined>;
   /** The tool's description of this file in `galaxy.json`. */
-  said?: ProvidedFileMetadata | undefined;
+  said?: ToolProvidedFileMetadata | undefined;
 }
 
 /** Maximum length of a discovered name, which is displayed and used in URLs and file names. */
@@ -75,9 +75,9 @@ const NAME_STEPS_MAX = 50_000;
 const STEPS_MAX = 10_000_000;
 
 export async function discoverDatasets(
-  deps: { datatypes: Datatypes; inRoom?: DiskSpaceGuard; beforeMove?: BeforeMoveHook },
+  deps: { datatypes: Datatypes; inRoom?: DiskSpaceGuard; beforeMove?: BeforeOutputFileMoveHook },
   folder: string,
-  work: { outputs: readonly RunOutputSpec[]; collections: readonly DiscoveredCollectionSpec[] },
+  work: { outputs: readonly JobRunOutputSpec[]; collections: readonly DiscoveredCollectionSpec[] },
   provided: ToolProvidedMetadata,
 ): Promise<DiscoveredOutputs> {
   const finder = new DatasetFinder(deps, folder, provided);
@@ -97,17 +97,17 @@ class DatasetFinder {
   private extraCount = 0;
 
   constructor(
-    private readonly deps: { datatypes: Datatypes; inRoom?: DiskSpaceGuard; beforeMove?: BeforeMoveHook },
+    private readonly deps: { datatypes: Datatypes; inRoom?: DiskSpaceGuard; beforeMove?: BeforeOutputFileMoveHook },
     private readonly folder: string,
     private readonly provided: ToolProvidedMetadata,
   ) {
-    const taken = new MovedWorkFiles(folder, deps.inRoom, deps.beforeMove);
+    const taken = new MovedJobOutputFileTracker(folder, deps.inRoom, deps.beforeMove);
     this.result = { files: [], elements: {}, primaries: new Map(), notes: [], taken };
   }
 
   /** Creates the folder for discovered files. This happens after the run, so the tool cannot replace it with a link. */
   async open(): Promise<void> {
-    const { outputs, found } = getRunFolderPaths(this.folder);
+    const { outputs, found } = getJobRunFolderPaths(this.folder);
     if (!(await isRealSubfolder(this.folder, outputs))) {
       throw new Error('The tool replaced its output folder, so no outputs were collected.');
     }
@@ -116,7 +116,7 @@ class DatasetFinder {
     await inRoom(() => mkdir(found, { mode: 0o700 }));
   }
 
-  async data(output: RunOutputSpec): Promise<void> {
+  async data(output: JobRunOutputSpec): Promise<void> {
     let hasPrimary = false;
     const own = new Set<string>();
     for (const rule of output.discover ?? []) {
@@ -217,8 +217,8 @@ class DatasetFinder {
   private async described(
     { said }: Match,
     file: string,
-    inspection: RunOutputResult,
-  ): Promise<Partial<RunOutputResult>> {
+    inspection: JobRunOutputResult,
+  ): Promise<Partial<JobRunOutputResult>> {
     if (said === undefined) return {};
     const extra = await this.extraFilesOf({ said }, file);
     return {
@@ -232,7 +232,7 @@ class DatasetFinder {
   private nextFile(): string {
     const number = this.count;
     this.count += 1;
-    return join(getRunFolderPaths(this.folder).found, String(number));
+    return join(getJobRunFolderPaths(this.folder).found, String(number));
   }
 
   /** Moves the extra files that the tool declared for a dataset to the extra files folder of `file`. */
@@ -240,7 +240,7 @@ class DatasetFinder {
     const directory = said?.extraFiles === undefined ? undefined : this.insideWorking(said.extraFiles);
     if (directory === undefined) return [];
     const extra: ExtraFiles = [];
-    const root = join(getRunFolderPaths(this.folder).working, directory);
+    const root = join(getJobRunFolderPaths(this.folder).working, directory);
     for (const path of await this.filesBelow(root, { recurse: true, shown: directory })) {
       if (this.extraCount >= EXTRA_FILES_MAX) {
         this.note(`The tool produced more than ${EXTRA_FILES_MAX} extra files; the rest were skipped.`);
@@ -289,7 +289,7 @@ class DatasetFinder {
     }
     const pattern = this.patternOf(rule.pattern.replaceAll('DATASET_ID', datasetId));
     if (pattern === undefined) return [];
-    const root = join(getRunFolderPaths(this.folder).working, rule.directory);
+    const root = join(getJobRunFolderPaths(this.folder).working, rule.directory);
     const found: Match[] = [];
     for (const relative of await this.listing(root, rule)) {
       const name = rule.matchRelativePath ? relative : (relative.split('/').at(-1) ?? '');
@@ -342,14 +342,14 @@ class DatasetFinder {
       this.note(`${options.shown} was skipped: it links to a location outside the job's folder.`);
       return [];
     }
-    const { paths, notes } = await listRunFiles(root, options);
+    const { paths, notes } = await listJobFolderFiles(root, options);
     for (const sentence of notes) this.note(sentence);
     return paths;
   }
 
   /** Converts a relative or absolute file name to a path relative to the working folder. Undefined if it is outside. */
   private insideWorking(filename: string): string | undefined {
-    const working = `${getRunFolderPaths(this.folder).working}/`;
+    const working = `${getJobRunFolderPaths(this.folder).working}/`;
     const relative = filename.startsWith(working) ? filename.slice(working.length) : filename;
     if (isSafeRelativePath(relative)) return relative;
     this.note(`${filename} was skipped: it is outside the working folder.`);

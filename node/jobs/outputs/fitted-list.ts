@@ -1,14 +1,18 @@
 /**
- * Trims the list of discovered outputs (found.ts) so that each dataset fits in a log entry and the list fits its size
- * limit. Peeks are dropped first, then datatype metadata, which can be recomputed from the content.
+ * Trims the list of discovered outputs (discovered-list.ts) so that each dataset fits in a log entry and the list fits
+ * its size limit. Peeks are dropped first, then datatype metadata, which can be recomputed from the content.
  */
-import { ENTRY_PAYLOAD_BYTES_MAX } from '../../../protocol/wire/limits.js';
-import { INLINE_FILE_LIST_BYTES_MAX } from '../../data/datasets/content-files.js';
+import { ACCOUNT_LOG_ENTRY_PAYLOAD_BYTES_MAX } from '../../../protocol/wire/limits.js';
+import { DATASET_INLINE_FILE_LIST_BYTES_MAX } from '../../data/datasets/content-files.js';
 import { getJsonByteLength } from '../../data/datasets/outcome-size.js';
-import { DISCOVERED_OUTPUT_LIST_BYTES_MAX, type DiscoveredDataset, type DiscoveredOutputList } from './found.js';
+import {
+  DISCOVERED_OUTPUT_LIST_BYTES_MAX,
+  type DiscoveredDataset,
+  type DiscoveredOutputList,
+} from './discovered-list.js';
 
 /** Maximum size of a dataset's description. The rest of a log entry is reserved for its files and ids. */
-const DESCRIPTION_BYTES_MAX = ENTRY_PAYLOAD_BYTES_MAX - INLINE_FILE_LIST_BYTES_MAX - 4 * 1024;
+const DESCRIPTION_BYTES_MAX = ACCOUNT_LOG_ENTRY_PAYLOAD_BYTES_MAX - DATASET_INLINE_FILE_LIST_BYTES_MAX - 4 * 1024;
 
 type Step = (dataset: DiscoveredDataset) => DiscoveredDataset;
 

@@ -4,9 +4,9 @@
  */
 import { chmod, lstat, rm, writeFile } from 'node:fs/promises';
 import type { Clock } from '../../../protocol/runtime/clock.js';
-import type { RunOutputResult } from '../run-spec.js';
+import type { JobRunOutputResult } from '../run-spec.js';
 import { type LocalProcessHandle, runLocalProcess } from '../runners/local.js';
-import type { LaunchCommand } from '../runners/start.js';
+import type { JobLaunchCommand } from '../runners/start.js';
 
 /** Metadata name and command by extension. The names are Galaxy's. */
 const INDEXES: Readonly<Record<string, { name: string; program: string; line: string }>> = {
@@ -36,7 +36,7 @@ function tabixIndex(sequence: number, start: number, end: number) {
 /** Total time allowed for indexing one run's outputs. There may be thousands, and the run's slot stays occupied. */
 const INDEXES_MS_MAX = 60 * 60 * 1000;
 
-export interface OutputIndexerOptions {
+export interface JobOutputFileIndexerOptions {
   /** Folder of the run. */
   folder: string;
   environment: Record<string, string>;
@@ -44,22 +44,22 @@ export interface OutputIndexerOptions {
   /**
    * Returns the command that runs an indexing script. If the tool was confined, the script is confined in the same way.
    */
-  start(script: string, environment: Record<string, string>): LaunchCommand;
+  start(script: string, environment: Record<string, string>): JobLaunchCommand;
   /** The run being indexed. It tracks the indexing processes, and cancelling it stops them. */
   run: { readonly signal: AbortSignal; follow(run: LocalProcessHandle): void };
 }
 
-export type IndexableOutput = Pick<RunOutputResult, 'file' | 'extension' | 'state' | 'metadataFiles'>;
+export type IndexableJobOutputFile = Pick<JobRunOutputResult, 'file' | 'extension' | 'state' | 'metadataFiles'>;
 
 /** Creates the indexes for one run's outputs, one at a time. */
-export class OutputIndexer {
+export class JobOutputFileIndexer {
   /** Monotonic time at which indexing must stop. */
   private deadline: number | undefined;
   private tooLate = 0;
 
   constructor(
     private readonly deps: { clock: Clock },
-    private readonly options: OutputIndexerOptions,
+    private readonly options: JobOutputFileIndexerOptions,
   ) {}
 
   /** Messages for the job's owner about files that were not indexed. */
@@ -70,7 +70,7 @@ export class OutputIndexer {
   }
 
   /** Returns the output with its index file added, or unchanged if no index was created. */
-  async indexed<T extends IndexableOutput>(result: T): Promise<T> {
+  async indexed<T extends IndexableJobOutputFile>(result: T): Promise<T> {
     const index = INDEXES[result.extension];
     if (index === undefined || result.file === undefined || result.state !== 'ok') return result;
     if (this.options.run.signal.aborted) return result;

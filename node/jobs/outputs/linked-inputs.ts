@@ -1,10 +1,10 @@
 /** Detects changes to linked (not copied) input files, which other programs can modify while a tool reads them. */
 import { lstat } from 'node:fs/promises';
 import { getSizeAndMtime, isSameSizeAndMtime } from '../../data/file-sources/linked-files.js';
-import type { RunInputLink } from '../run-spec.js';
+import type { JobInputFileLink } from '../run-spec.js';
 
 /** Returns a message about the first linked input that was changed or removed during the run, if any. */
-export async function checkLinkedInputsUnchanged(links: readonly RunInputLink[] = []): Promise<string | undefined> {
+export async function checkLinkedInputsUnchanged(links: readonly JobInputFileLink[] = []): Promise<string | undefined> {
   for (const { target, stays } of links) {
     if (stays === undefined) continue;
     const seen = await lstat(target).catch(() => undefined);

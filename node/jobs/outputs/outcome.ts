@@ -1,9 +1,9 @@
 /** Builds `job.outcome`, the log entry that finishes a job, and trims it to the entry size limit. */
-import type { ContentFile, DatasetContent, JobOutcome, LinkedFile } from '../../../protocol/account/entries.js';
+import type { DatasetContent, DatasetContentFile, JobOutcome, LinkedFile } from '../../../protocol/account/entries.js';
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
 import { clipText, getJsonByteLength, shrinkOutcomeToFit } from '../../data/datasets/outcome-size.js';
-import type { RunResult } from '../run-spec.js';
+import type { JobRunResult } from '../run-spec.js';
 import { isAutoDetectExtension } from './collect.js';
 
 const LOG_CHARS_MAX = 8192;
@@ -18,16 +18,16 @@ export interface JobOutcomeBaseFields {
   endedAt: number;
 }
 
-export interface StoredOutput {
+export interface StoredJobOutputContent {
   /** The output's blob, or undefined for a linked file. */
   blob?: string;
   linked?: LinkedFile;
   size: number;
   /** The output's index and extra files. */
-  more?: ContentFile[];
+  more?: DatasetContentFile[];
 }
 
-export interface RunOutcomeDetails {
+export interface JobExecutionDetails {
   commandLine: string;
   cores: number;
   memoryMb: number;
@@ -35,7 +35,7 @@ export interface RunOutcomeDetails {
   programs?: JobOutcome['programs'];
   digests?: JobOutcome['digests'];
   /** The outputs that were moved into the blob store, by output name. */
-  adopted: ReadonlyMap<string, StoredOutput>;
+  adopted: ReadonlyMap<string, StoredJobOutputContent>;
   stdoutBlob: string | undefined;
   stderrBlob: string | undefined;
   /** Original names of uploads, by output name. */
@@ -94,8 +94,8 @@ export function buildOutcomeWithoutRun(
 
 export function buildOutcomeFromRun(
   base: JobOutcomeBaseFields,
-  result: RunResult,
-  details: RunOutcomeDetails,
+  result: JobRunResult,
+  details: JobExecutionDetails,
 ): JobOutcome {
   const isError = result.state !== 'ok';
   const outputs: Record<string, DatasetContent> = {};
@@ -146,9 +146,9 @@ export function buildOutcomeFromRun(
 }
 
 /** The logs, exit code and start time of a run, which exist even if it failed. */
-export type RunLogsAndExit = Pick<RunResult, 'stdout' | 'stderr' | 'exitCode' | 'startedAt'>;
+export type RunLogsAndExit = Pick<JobRunResult, 'stdout' | 'stderr' | 'exitCode' | 'startedAt'>;
 
-type LogDetails = Pick<RunOutcomeDetails, 'commandLine' | 'stdoutBlob' | 'stderrBlob'>;
+type LogDetails = Pick<JobExecutionDetails, 'commandLine' | 'stdoutBlob' | 'stderrBlob'>;
 
 /** Adds a run's logs and exit code to an outcome that has no outputs. */
 export function addLogsToOutcome(outcome: JobOutcome, result: RunLogsAndExit, details: LogDetails): JobOutcome {
@@ -171,13 +171,13 @@ export function toContentFiles({
   linked,
   size,
   more = [],
-}: StoredOutput): Pick<DatasetContent, 'files' | 'linked' | 'size'> {
-  const primary: ContentFile[] = blob === undefined ? [] : [{ role: 'primary', path: '', blob, size }];
+}: StoredJobOutputContent): Pick<DatasetContent, 'files' | 'linked' | 'size'> {
+  const primary: DatasetContentFile[] = blob === undefined ? [] : [{ role: 'primary', path: '', blob, size }];
   return { files: [...primary, ...more], ...(linked ? { linked } : {}), size };
 }
 
 /** Returns the size of a fully trimmed outcome, which lists only the primary file of each output. */
-export function minimumOutcomeBytes(outputs: readonly { name: string; extension: string }[]): number {
+export function computeSmallestJobOutcomeBytes(outputs: readonly { name: string; extension: string }[]): number {
   return outputs.reduce(
     (bytes, { name, extension }) => bytes + getJsonByteLength([name, extension]) + LEAST_OUTPUT_BYTES,
     REST_BYTES,
@@ -198,12 +198,16 @@ const LEAST_OUTPUT_BYTES =
   1;
 
 /** Returns an output's info text. An uploaded file does not inherit the errors of other files in the upload. */
-function infoOf(output: RunResult['outputs'][number], result: RunResult, { createdFrom }: RunOutcomeDetails): string {
+function infoOf(
+  output: JobRunResult['outputs'][number],
+  result: JobRunResult,
+  { createdFrom }: JobExecutionDetails,
+): string {
   const hasOwn = createdFrom.has(output.name) && (output.state !== 'error' || output.info !== '');
   if (result.state !== 'ok' && !hasOwn) return failureInfo(result);
   return output.info || result.stdout.head.slice(0, 255);
 }
 
-function failureInfo(result: RunResult): string {
+function failureInfo(result: JobRunResult): string {
   return [result.message ?? 'The tool failed.', result.stderr.head.slice(0, 1024)].filter(Boolean).join('\n');
 }

@@ -5,8 +5,8 @@
 import { existsSync } from 'node:fs';
 import { z } from 'zod';
 import type { BlobRef, BlobStore } from '../../../protocol/blobs/blob.js';
-import { appendRunStateLine, isMissingPathError, readRunStateLines } from '../handler/run-state.js';
-import type { RunSpec } from '../run-spec.js';
+import { appendJobRunStateLine, isMissingPathError, readJobRunStateLines } from '../handler/run-state.js';
+import type { JobRunSpec } from '../run-spec.js';
 
 export type OutputBlobWriter = Pick<BlobStore, 'adopt' | 'put'>;
 
@@ -15,14 +15,14 @@ const takenLine = z.tuple([z.string(), z.object({ blob: z.string(), size: z.numb
 
 export function createIdempotentBlobWriter(
   blobs: OutputBlobWriter & Pick<BlobStore, 'has'>,
-  { folder, work }: RunSpec,
+  { folder, work }: JobRunSpec,
 ): OutputBlobWriter {
   // Uploads need no journal, because they start over after a restart.
   const isJournalled = work.kind === 'command';
-  const stored = new Map<string, BlobRef>(isJournalled ? readRunStateLines(folder, TAKEN, takenLine) : []);
+  const stored = new Map<string, BlobRef>(isJournalled ? readJobRunStateLines(folder, TAKEN, takenLine) : []);
   const note = (file: string, ref: BlobRef) => {
     try {
-      if (isJournalled) appendRunStateLine(folder, TAKEN, [file, ref]);
+      if (isJournalled) appendJobRunStateLine(folder, TAKEN, [file, ref]);
     } catch (error) {
       // The state folder is missing if the executor does not save run state.
       if (!isMissingPathError(error)) throw error;

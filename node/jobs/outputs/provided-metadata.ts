@@ -8,8 +8,8 @@ import { join } from 'node:path';
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
 import { parseUserJson } from '../../../protocol/runtime/input/json.js';
-import { getRunFolderPaths } from '../run-spec.js';
-import { ignoreMissingPathError, isSafeRelativePath, resolveSafeRunFile } from './work-files.js';
+import { getJobRunFolderPaths } from '../run-spec.js';
+import { ignoreMissingPathError, isSafeRelativePath, resolveFileInsideJobFolder } from './work-files.js';
 
 export interface ToolProvidedFile {
   filename: string;
@@ -19,7 +19,7 @@ export interface ToolProvidedFile {
   groups: Record<string, string>;
 }
 
-export interface ProvidedOutputMetadata {
+export interface ToolProvidedOutputMetadata {
   name: string | undefined;
   extension: string | undefined;
   genomeBuild: string | undefined;
@@ -28,12 +28,12 @@ export interface ProvidedOutputMetadata {
   /** Files for an output whose wrapper says `from_provided_metadata`. */
   files: ToolProvidedFile[];
   /** Descriptions of files that a discovery pattern may match, by file name. */
-  described?: Map<string, ProvidedFileMetadata>;
+  described?: Map<string, ToolProvidedFileMetadata>;
   /** The output's original file name. */
   createdFrom?: string | undefined;
 }
 
-export interface ProvidedFileMetadata {
+export interface ToolProvidedFileMetadata {
   groups: Record<string, string>;
   info: string | undefined;
   metadata: JsonObject;
@@ -42,7 +42,7 @@ export interface ProvidedFileMetadata {
   createdFrom: string | undefined;
 }
 
-export type ToolProvidedMetadata = ReadonlyMap<string, ProvidedOutputMetadata>;
+export type ToolProvidedMetadata = ReadonlyMap<string, ToolProvidedOutputMetadata>;
 
 /** Key for `galaxy.json` lines that do not refer to a particular output. */
 export const PROVIDED_METADATA_ANY_OUTPUT_KEY = '';
@@ -60,10 +60,10 @@ export async function readToolProvidedMetadata(
   outputOf: (named: string) => string | undefined,
   onUnreadable: (reason: string) => void = () => {},
 ): Promise<ToolProvidedMetadata> {
-  const provided = new Map<string, ProvidedOutputMetadata>();
+  const provided = new Map<string, ToolProvidedOutputMetadata>();
   if (!isSafeRelativePath(file)) return provided;
   try {
-    const real = await resolveSafeRunFile(folder, join(getRunFolderPaths(folder).working, file), file);
+    const real = await resolveFileInsideJobFolder(folder, join(getJobRunFolderPaths(folder).working, file), file);
     if (real === undefined) return provided;
     if (((await lstat(real).catch(ignoreMissingPathError))?.size ?? 0) > BYTES_MAX)
       throw new Error(`it exceeds ${BYTES_MAX} bytes`);
@@ -77,7 +77,7 @@ export async function readToolProvidedMetadata(
   return provided;
 }
 
-function readObject(whole: JsonObject, into: Map<string, ProvidedOutputMetadata>): void {
+function readObject(whole: JsonObject, into: Map<string, ToolProvidedOutputMetadata>): void {
   for (const [output, entry] of Object.entries(whole)) {
     if (output.startsWith('__') || !isObject(entry)) continue;
     const one = parseOutput(entry);
@@ -123,8 +123,8 @@ function fileOf(element: JsonObject, outer: Record<string, string>): ToolProvide
   return [{ filename, groups }];
 }
 
-function describedFiles(datasets: readonly JsonValue[]): Map<string, ProvidedFileMetadata> {
-  const files = new Map<string, ProvidedFileMetadata>();
+function describedFiles(datasets: readonly JsonValue[]): Map<string, ToolProvidedFileMetadata> {
+  const files = new Map<string, ToolProvidedFileMetadata>();
   for (const entry of datasets.slice(0, FILES_MAX)) {
     if (!isObject(entry)) continue;
     const { info, metadata, createdFrom } = parseOutput(entry);
@@ -138,7 +138,7 @@ function describedFiles(datasets: readonly JsonValue[]): Map<string, ProvidedFil
 
 function readLine(
   entry: JsonValue | undefined,
-  into: Map<string, ProvidedOutputMetadata>,
+  into: Map<string, ToolProvidedOutputMetadata>,
   outputOf: (named: string) => string | undefined,
 ): void {
   if (!isObject(entry)) return;
@@ -161,7 +161,7 @@ function readLine(
   }
 }
 
-function parseOutput(entry: JsonObject): ProvidedOutputMetadata {
+function parseOutput(entry: JsonObject): ToolProvidedOutputMetadata {
   return {
     name: textOf(entry.name),
     extension: textOf(entry.ext),

@@ -6,16 +6,16 @@
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { JobOutcome } from '../../../protocol/account/entries.js';
-import type { AccountLog, LeaseSource } from '../../../protocol/log/account-log.js';
+import type { AccountLog, AccountLogWriteLeaseSource } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import type { DataManagers } from '../data-managers/data-managers.js';
-import type { PreparedRun } from '../dispatch/prepared-run.js';
-import { removeRun } from '../handler/run-state.js';
-import { getOutcomeRankingEpoch } from '../handover/failover-jobs.js';
+import type { PreparedJobRun } from '../dispatch/prepared-run.js';
+import { removeJobRunFolders } from '../handler/run-state.js';
+import { getJobOutcomeRankingEpoch } from '../handover/failover-jobs.js';
 import type { JobOutcomeOutbox } from '../handover/outbox.js';
 import type { JobQueue } from '../queue/queue.js';
-import { getRunFolderPaths, type RunResult } from '../run-spec.js';
+import { getJobRunFolderPaths, type JobRunResult } from '../run-spec.js';
 import { uploadedPaths } from '../submit/spool.js';
 import { uploadOutputName } from '../submit/submission.js';
 import type { TrackedJob } from '../tracked.js';
@@ -28,12 +28,12 @@ import {
   type RunLogsAndExit,
 } from './outcome.js';
 import type { OutputBlobWriter } from './output-blob-writer.js';
-import { storeRunOutputs } from './store-outputs.js';
+import { storeJobOutputsAsBlobs } from './store-outputs.js';
 
-export interface RunFinalizerDeps {
+export interface FinishedJobFinalizerDeps {
   queue: Pick<JobQueue<TrackedJob>, 'forget'>;
   log: Pick<AccountLog, 'view'>;
-  leases: Pick<LeaseSource, 'current'>;
+  leases: Pick<AccountLogWriteLeaseSource, 'current'>;
   outbox: Pick<JobOutcomeOutbox, 'post'>;
   dataManagers?: Pick<DataManagers, 'fillTables'> | undefined;
   nodeName?: () => string;
@@ -41,7 +41,7 @@ export interface RunFinalizerDeps {
   logger: Logger;
 }
 
-export interface RunFinalizerOptions {
+export interface FinishedJobFinalizerOptions {
   /** Absolute path of the folder that contains one subfolder per attempt. */
   jobsFolder: string;
   /** PeerId of this node. */
@@ -49,31 +49,31 @@ export interface RunFinalizerOptions {
 }
 
 /** A prepared run, with the epoch under which its outcome will be recorded. */
-export type PreparedRunWithEpoch = PreparedRun & { epoch: number };
+export type PreparedJobRunWithEpoch = PreparedJobRun & { epoch: number };
 
-export interface FinishedRun {
-  ready: PreparedRunWithEpoch;
+export interface FinishedJobRun {
+  ready: PreparedJobRunWithEpoch;
   result: RunLogsAndExit;
   blobs: OutputBlobWriter;
 }
 
 const NO_BLOBS = { stdoutBlob: undefined, stderrBlob: undefined };
 
-export class RunFinalizer {
+export class FinishedJobFinalizer {
   constructor(
-    private readonly deps: RunFinalizerDeps,
-    private readonly options: RunFinalizerOptions,
+    private readonly deps: FinishedJobFinalizerDeps,
+    private readonly options: FinishedJobFinalizerOptions,
   ) {}
 
   async outcomeOf(
     item: TrackedJob,
-    ready: PreparedRunWithEpoch,
-    result: RunResult,
+    ready: PreparedJobRunWithEpoch,
+    result: JobRunResult,
     blobs: OutputBlobWriter,
   ): Promise<JobOutcome> {
     const { spec } = ready;
     await this.deps.dataManagers?.fillTables(spec, result);
-    const { adopted, found } = await storeRunOutputs({ blobs }, spec, await this.keepingRenames(item, result));
+    const { adopted, found } = await storeJobOutputsAsBlobs({ blobs }, spec, await this.keepingRenames(item, result));
     const names =
       item.note.fetch?.map(({ createdFrom }, index) => [uploadOutputName(index), createdFrom] as const) ?? [];
     return buildOutcomeFromRun(this.baseOf(item, spec.attempt, ready.epoch), result, {
@@ -94,7 +94,7 @@ export class RunFinalizer {
   }
 
   /** Drops the name that a server suggested for a download if the user has renamed the dataset meanwhile. */
-  private async keepingRenames({ account, job, note }: TrackedJob, result: RunResult): Promise<RunResult> {
+  private async keepingRenames({ account, job, note }: TrackedJob, result: JobRunResult): Promise<JobRunResult> {
     if (note.fetch === undefined || result.outputs.every(({ label }) => label === undefined)) return result;
     const view = await this.deps.log.view(account);
     const datasets = view.get('job', job)?.outputs ?? {};
@@ -117,7 +117,12 @@ export class RunFinalizer {
   }
 
   /** Records an outcome without outputs. If the job did run, `ran` supplies the logs to save. */
-  async recordWithout(item: TrackedJob, end: JobEndWithoutResult, message: string, ran?: FinishedRun): Promise<void> {
+  async recordWithout(
+    item: TrackedJob,
+    end: JobEndWithoutResult,
+    message: string,
+    ran?: FinishedJobRun,
+  ): Promise<void> {
     const view = await this.deps.log.view(item.account);
     const job = view.get('job', item.job);
     if (job === undefined) return this.clean(item);
@@ -129,7 +134,7 @@ export class RunFinalizer {
     );
   }
 
-  private async logsOf({ ready, result, blobs }: FinishedRun) {
+  private async logsOf({ ready, result, blobs }: FinishedJobRun) {
     const { stdoutBlob, stderrBlob } = await storeLogs(ready, result, blobs).catch(() => NO_BLOBS);
     return { commandLine: ready.commandLine, stdoutBlob, stderrBlob };
   }
@@ -146,7 +151,7 @@ export class RunFinalizer {
   /** Removes the current attempt's folder. A failure is only logged, since the next attempt uses another folder. */
   async discard(item: TrackedJob): Promise<void> {
     if (item.attempt === 0) return;
-    await removeRun(this.folderOf(item)).catch((err: unknown) => {
+    await removeJobRunFolders(this.folderOf(item)).catch((err: unknown) => {
       this.deps.logger.warn({ job: item.job, err }, 'failed to remove a run folder');
     });
   }
@@ -157,7 +162,7 @@ export class RunFinalizer {
 
   epochOf(item: TrackedJob): number {
     if (item.note.loan !== undefined) return item.note.epoch;
-    return getOutcomeRankingEpoch(this.deps.leases.current(item.account)) ?? item.note.epoch;
+    return getJobOutcomeRankingEpoch(this.deps.leases.current(item.account)) ?? item.note.epoch;
   }
 
   private baseOf(item: TrackedJob, attempt: number, epoch: number): JobOutcomeBaseFields {
@@ -166,8 +171,8 @@ export class RunFinalizer {
 }
 
 /** Stores logs that are too long for the outcome as blobs. */
-async function storeLogs({ spec }: PreparedRunWithEpoch, result: RunLogsAndExit, blobs: OutputBlobWriter) {
-  const paths = getRunFolderPaths(spec.folder);
+async function storeLogs({ spec }: PreparedJobRunWithEpoch, result: RunLogsAndExit, blobs: OutputBlobWriter) {
+  const paths = getJobRunFolderPaths(spec.folder);
   const take = async (log: 'stdout' | 'stderr') =>
     result[log].file === undefined ? undefined : (await blobs.adopt(paths[log])).blob;
   return { stdoutBlob: await take('stdout'), stderrBlob: await take('stderr') };

@@ -1,28 +1,28 @@
 /**
- * Moves the outputs that a handler collected into the blob store, and stores the list of discovered outputs (found.ts).
- * The handler has run an untrusted tool, so only files in the run's output folder are accepted.
+ * Moves the outputs that a handler collected into the blob store, and stores the list of discovered outputs
+ * (discovered-list.ts). The handler has run an untrusted tool, so only files in the run's output folder are accepted.
  */
 import { sep } from 'node:path';
-import type { ContentFile, JobOutcome } from '../../../protocol/account/entries.js';
+import type { DatasetContentFile, JobOutcome } from '../../../protocol/account/entries.js';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
 import { formatSchemaProblem, validateWithSchema } from '../../../protocol/runtime/text/schema-messages.js';
 import { clipText, getJsonByteLength } from '../../data/datasets/outcome-size.js';
 import { getDeclaredRunOutputs } from '../dispatch/prepared-run.js';
 import {
   type DiscoveredFileResult,
-  getRunFolderPaths,
-  type RunOutputResult,
-  type RunResult,
-  type RunSpec,
+  getJobRunFolderPaths,
+  type JobRunOutputResult,
+  type JobRunResult,
+  type JobRunSpec,
 } from '../run-spec.js';
-import { trimDiscoveredOutputList } from './fitted-list.js';
 import {
   type DiscoveredDataset,
   type DiscoveredOutputList,
   discoveredOutputListSchema,
   isDiscoveredOutputListEmpty,
-} from './found.js';
-import { type StoredOutput, toContentFiles } from './outcome.js';
+} from './discovered-list.js';
+import { trimDiscoveredOutputList } from './fitted-list.js';
+import { type StoredJobOutputContent, toContentFiles } from './outcome.js';
 
 /** Maximum number of extra files listed in the outcome itself. The rest go into the list of discovered outputs. */
 const INLINE_FILES_MAX = 40;
@@ -30,24 +30,28 @@ const INLINE_FILES_BYTES = 16 * 1024;
 /** Number of files that are stored concurrently. */
 const CONCURRENCY = 16;
 
-export interface StoredRunOutputs {
-  adopted: Map<string, StoredOutput>;
+export interface StoredJobOutputBlobs {
+  adopted: Map<string, StoredJobOutputContent>;
   found: JobOutcome['found'];
 }
 
 /**
  * Moves a run's outputs into the blob store. Throws a user-facing error if the discovered outputs cannot be recorded.
  */
-export async function storeRunOutputs(
+export async function storeJobOutputsAsBlobs(
   deps: { blobs: Pick<BlobStore, 'adopt' | 'put'> },
-  spec: RunSpec,
-  result: RunResult,
-): Promise<StoredRunOutputs> {
-  const importer = new OutputImporter(deps.blobs, getRunFolderPaths(spec.folder).outputs, spec.work.kind === 'fetch');
+  spec: JobRunSpec,
+  result: JobRunResult,
+): Promise<StoredJobOutputBlobs> {
+  const importer = new OutputImporter(
+    deps.blobs,
+    getJobRunFolderPaths(spec.folder).outputs,
+    spec.work.kind === 'fetch',
+  );
   const allowed = new Map(getDeclaredRunOutputs(spec).map((output) => [output.name, output.file]));
   const list: DiscoveredOutputList = { version: 1, datasets: [], collections: {}, files: {}, said: {} };
-  const adopted = new Map<string, StoredOutput>();
-  const inline: ContentFile[] = [];
+  const adopted = new Map<string, StoredJobOutputContent>();
+  const inline: DatasetContentFile[] = [];
   for (const output of result.outputs) {
     const { name, file } = output;
     if (!importer.isLinked(output) && (file === undefined || allowed.get(name) !== file)) continue;
@@ -89,17 +93,17 @@ class OutputImporter {
     private readonly mayLink: boolean,
   ) {}
 
-  isLinked({ linked }: Pick<RunOutputResult, 'linked'>): boolean {
+  isLinked({ linked }: Pick<JobRunOutputResult, 'linked'>): boolean {
     return this.mayLink && linked !== undefined;
   }
 
   async take(
-    output: Pick<RunOutputResult, 'file' | 'linked' | 'deferred' | 'extra' | 'metadataFiles'>,
-  ): Promise<StoredOutput> {
+    output: Pick<JobRunOutputResult, 'file' | 'linked' | 'deferred' | 'extra' | 'metadataFiles'>,
+  ): Promise<StoredJobOutputContent> {
     const { linked, deferred, file = '' } = output;
     if (deferred) return { size: 0 };
     const primary = linked && this.mayLink ? { linked, size: linked.size } : await this.adopt(file);
-    const more: ContentFile[] = [];
+    const more: DatasetContentFile[] = [];
     for (const { name, file } of output.metadataFiles ?? []) {
       more.push({ role: 'metadata', path: name, ...(await this.adopt(file)) });
     }

@@ -6,7 +6,7 @@ import { constants, lstatSync, rmSync, type Stats, writeFileSync } from 'node:fs
 import { copyFile, lstat, mkdir, readdir, realpath, rename, rm } from 'node:fs/promises';
 import { basename, dirname, isAbsolute, join, sep } from 'node:path';
 import { type DiskSpaceGuard, noopDiskSpaceGuard } from '../disk-space.js';
-import { getRunFolderPaths } from '../run-spec.js';
+import { getJobRunFolderPaths } from '../run-spec.js';
 import { compilePathSegmentGlob } from './glob.js';
 
 /** Maximum number of entries listed in one folder of a run. The job's message reports any excess. */
@@ -30,7 +30,11 @@ export function lstatIfExists(path: string): Stats | undefined {
  * Resolves a path to a regular file inside the run's folder. Returns undefined if it is missing, and throws if it is
  * unsafe.
  */
-export async function resolveSafeRunFile(folder: string, path: string, shown: string): Promise<string | undefined> {
+export async function resolveFileInsideJobFolder(
+  folder: string,
+  path: string,
+  shown: string,
+): Promise<string | undefined> {
   if (lstatIfExists(path) === undefined) return undefined;
   const real = await realpath(path).catch(ignoreMissingPathError);
   if (real === undefined) throw new Error(`${shown} is a broken symbolic link.`);
@@ -83,31 +87,31 @@ async function clearTarget(target: string): Promise<void> {
   await rm(target, { recursive: true, force: true });
 }
 
-export type BeforeMoveHook = (from: string, to: string) => void;
+export type BeforeOutputFileMoveHook = (from: string, to: string) => void;
 
 /**
  * Tracks the files that were moved from the working folder to outputs. If several outputs refer to one file, the first
  * gets the file and the others get copies of it.
  */
-export class MovedWorkFiles {
+export class MovedJobOutputFileTracker {
   private readonly targets = new Map<string, string>();
 
   constructor(
     private readonly folder: string,
     private readonly inRoom: DiskSpaceGuard = noopDiskSpaceGuard,
     /** Called before a file is moved. */
-    private readonly beforeMove?: BeforeMoveHook,
+    private readonly beforeMove?: BeforeOutputFileMoveHook,
   ) {}
 
   /** Moves a file of the working folder to `target`. Returns false if it is missing, and throws if it is unsafe. */
   async take(relative: string, target: string): Promise<boolean> {
-    const path = join(getRunFolderPaths(this.folder).working, relative);
+    const path = join(getJobRunFolderPaths(this.folder).working, relative);
     const held = this.targets.get(path);
     if (held !== undefined) {
       await copyTo(target, held, this.inRoom);
       return true;
     }
-    const real = await resolveSafeRunFile(this.folder, path, relative);
+    const real = await resolveFileInsideJobFolder(this.folder, path, relative);
     if (real === undefined) return false;
     await this.inRoom(async () => this.beforeMove?.(real, target));
     await moveOutputFile(real, target, this.inRoom);
@@ -117,7 +121,7 @@ export class MovedWorkFiles {
 
   /** Returns the sorted original paths of the moved files, relative to the working folder. */
   paths(): string[] {
-    const working = getRunFolderPaths(this.folder).working;
+    const working = getJobRunFolderPaths(this.folder).working;
     return [...this.targets.keys()].map((path) => path.slice(working.length + 1)).sort();
   }
 }
@@ -127,17 +131,17 @@ export function isSafeRelativePath(relative: string): boolean {
   return !isAbsolute(relative) && !relative.includes('\0') && !relative.split('/').includes('..');
 }
 
-export interface RunFolderListing {
+export interface JobFolderFileListing {
   paths: string[];
   /** Messages about skipped entries. If there are any, `paths` is incomplete. */
   notes: string[];
 }
 
 /** Lists a folder's files as sorted relative paths, without following links. `shown` names the folder in messages. */
-export async function listRunFiles(
+export async function listJobFolderFiles(
   root: string,
   options: { recurse: boolean; shown: string; entriesMax?: number },
-): Promise<RunFolderListing> {
+): Promise<JobFolderFileListing> {
   const { recurse, shown, entriesMax = ENTRIES_MAX } = options;
   const paths: string[] = [];
   const notes = new Set<string>();
@@ -190,7 +194,7 @@ export async function findFirstGlobMatch(
   pattern: string,
   also: readonly string[] = [],
 ): Promise<string | undefined> {
-  const working = getRunFolderPaths(folder).working;
+  const working = getJobRunFolderPaths(folder).working;
   if (
     !/[*?[]/.test(pattern) ||
     also.includes(pattern) ||

@@ -9,7 +9,7 @@ const RUNS_OF_TOOL_MAX = 15;
 const RUNS_MAX = 200;
 
 /** Durations of recent runs, per tool and overall. */
-export class RunDurationStats {
+export class RecentJobDurationStats {
   /** Recent durations by tool, with the most recently used tool last. */
   private readonly byTool = new Map<string, number[]>();
   private readonly latest: number[] = [];
@@ -53,7 +53,7 @@ function median(values: readonly number[]): number | undefined {
   return low === undefined || high === undefined ? undefined : (low + high) / 2;
 }
 
-export interface WaitEstimateInput {
+export interface JobWaitEstimateInput {
   /** The number of jobs ahead in the queue, and their total cores. */
   ahead: { jobs: number; cost: number };
   running: readonly { tool: string; ranMs: number; cost: number }[];
@@ -68,8 +68,8 @@ export interface WaitEstimateInput {
  * once enough have been freed for it and the jobs ahead. Undefined without run history, or if the job can never fit.
  */
 export function expectedWaitMs(
-  { ahead, running, slots, cost }: WaitEstimateInput,
-  runTimes: RunDurationStats,
+  { ahead, running, slots, cost }: JobWaitEstimateInput,
+  runTimes: RecentJobDurationStats,
 ): number | undefined {
   if (!(slots > 0 && cost <= slots)) return undefined;
   if (running.reduce((sum, run) => sum + run.cost, ahead.cost + cost) <= slots) return 0;
@@ -110,7 +110,7 @@ export function expectedWaitMs(
 }
 
 /** Returns the cores lost to fragmentation. For example, three-core jobs leave one of four cores idle in each round. */
-function idleCores(ahead: WaitEstimateInput['ahead'], slots: number): number {
+function idleCores(ahead: JobWaitEstimateInput['ahead'], slots: number): number {
   const width = Math.floor(ahead.cost / ahead.jobs);
   if (!(width > 1 && width <= slots)) return 0;
   return Math.floor((ahead.jobs - 1) / Math.floor(slots / width)) * (slots % width);

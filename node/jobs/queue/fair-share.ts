@@ -9,17 +9,17 @@ import type { JobConcurrencyLimit, JobSchedulingPolicy } from '../destination.js
 import { QueuePositionForecast } from './forecast.js';
 import { RunnableJobIndex } from './lane.js';
 import {
-  type AccountFairShare,
+  type AccountJobQueueShare,
   type AccountJobSubqueue,
   compareJobPriority,
-  type GroupFairShare,
+  type GroupJobQueueShare,
   isConcurrencyLimitReached,
   type JobQueueEntry,
   mergeJobsByPriority,
   type RunningJobCounter,
 } from './lines.js';
-import { compareVirtualTime, FairShareLevel } from './shares.js';
-import { type JobCountAndCost, SortedSet } from './sorted-set.js';
+import { compareVirtualTime, FairShareQueueLevel } from './shares.js';
+import { type JobAndCoreCounts, SortedSet } from './sorted-set.js';
 
 /** A job in the fair-share queue. Its fields must not change while it is queued. */
 export interface QueuedJob {
@@ -34,7 +34,7 @@ export interface QueuedJob {
 }
 
 interface Pool {
-  groups: FairShareLevel<GroupFairShare>;
+  groups: FairShareQueueLevel<GroupJobQueueShare>;
   lanes: Map<string, RunnableJobIndex>;
   forecast?: QueuePositionForecast | undefined;
 }
@@ -58,7 +58,7 @@ export class FairShareQueue<T extends QueuedJob> {
   push(item: T): void {
     if (this.byJob.has(item.job)) return;
     const lane = item.lane ?? 'local';
-    const contest: Pool = this.pools.get(poolName(lane)) ?? { groups: new FairShareLevel(), lanes: new Map() };
+    const contest: Pool = this.pools.get(poolName(lane)) ?? { groups: new FairShareQueueLevel(), lanes: new Map() };
     this.pools.set(poolName(lane), contest);
     if (!contest.lanes.has(lane)) contest.lanes.set(lane, new RunnableJobIndex());
     const line = this.lineOf(this.memberOf(contest, item), lane, item.claim?.limits ?? []);
@@ -116,12 +116,13 @@ export class FairShareQueue<T extends QueuedJob> {
    */
   last(lanes: readonly string[], fits: (item: T) => boolean, lookMax: number): T | undefined {
     const members = this.membersIn(lanes).flat();
-    const costs = new Map<AccountFairShare | GroupFairShare, number>();
+    const costs = new Map<AccountJobQueueShare | GroupJobQueueShare, number>();
     for (const member of members) {
       const cost = freeLines(member, lanes).reduce((sum, line) => sum + line.entries.cost, 0);
       for (const share of [member, member.group]) costs.set(share, (costs.get(share) ?? 0) + cost);
     }
-    const end = (share: AccountFairShare | GroupFairShare) => share.tag + (costs.get(share) ?? 0) / share.weight;
+    const end = (share: AccountJobQueueShare | GroupJobQueueShare) =>
+      share.tag + (costs.get(share) ?? 0) / share.weight;
     members.sort(
       (a, b) => end(b.group) - end(a.group) || b.group.stamp - a.group.stamp || end(b) - end(a) || b.stamp - a.stamp,
     );
@@ -179,7 +180,7 @@ export class FairShareQueue<T extends QueuedJob> {
   }
 
   /** Estimates the number and cores of the jobs that will start before this one. Undefined if it is not queued. */
-  ahead(job: string): JobCountAndCost | undefined {
+  ahead(job: string): JobAndCoreCounts | undefined {
     const known = this.byJob.get(job);
     if (known === undefined) return undefined;
     known.contest.forecast ??= new QueuePositionForecast();
@@ -192,11 +193,17 @@ export class FairShareQueue<T extends QueuedJob> {
     return ahead && ahead.jobs + 1;
   }
 
-  private memberOf(contest: Pool, item: T): AccountFairShare {
+  private memberOf(contest: Pool, item: T): AccountJobQueueShare {
     const weights = weightsOf(item);
     const name = item.claim?.group ? `group ${item.claim.group.name}` : `account ${item.account}`;
     const stamp = ++this.stamps;
-    const group = contest.groups.join(name, (tag) => ({ name, tag, stamp, weight: 1, members: new FairShareLevel() }));
+    const group = contest.groups.join(name, (tag) => ({
+      name,
+      tag,
+      stamp,
+      weight: 1,
+      members: new FairShareQueueLevel(),
+    }));
     const member = group.members.join(item.account, (tag) => {
       return { name: item.account, tag, stamp, weight: 1, group, lines: new Map() };
     });
@@ -205,7 +212,11 @@ export class FairShareQueue<T extends QueuedJob> {
     return member;
   }
 
-  private lineOf(member: AccountFairShare, lane: string, limits: readonly JobConcurrencyLimit[]): AccountJobSubqueue {
+  private lineOf(
+    member: AccountJobQueueShare,
+    lane: string,
+    limits: readonly JobConcurrencyLimit[],
+  ): AccountJobSubqueue {
     const named = limits.map(({ key, max }) => ({ key, max, name: JSON.stringify([key, max]) }));
     named.sort((a, b) => (a.name < b.name ? -1 : 1));
     const name = [JSON.stringify(lane), ...named.map((limit) => limit.name)].join();
@@ -231,7 +242,7 @@ export class FairShareQueue<T extends QueuedJob> {
   }
 
   /** Returns the accounts that have queued jobs, for each pool of slots that these sub-queues use. */
-  private membersIn(lanes: readonly string[]): AccountFairShare[][] {
+  private membersIn(lanes: readonly string[]): AccountJobQueueShare[][] {
     return [...new Set(lanes.map(poolName))].map((name) => {
       const groups = [...(this.pools.get(name)?.groups.waiting.values() ?? [])];
       return groups.flatMap((group) => [...group.members.waiting.values()]);
@@ -239,7 +250,7 @@ export class FairShareQueue<T extends QueuedJob> {
   }
 
   private search(
-    members: readonly AccountFairShare[],
+    members: readonly AccountJobQueueShare[],
     lanes: readonly string[],
     end: 'low' | 'high',
     fits: (item: T) => boolean,
@@ -274,11 +285,11 @@ function costOf(entry: JobQueueEntry): number {
   return entry.cost;
 }
 
-function byShare(a: AccountFairShare, b: AccountFairShare): number {
+function byShare(a: AccountJobQueueShare, b: AccountJobQueueShare): number {
   return compareVirtualTime(a.group, b.group) || compareVirtualTime(a, b);
 }
 
-function freeLines(member: AccountFairShare, lanes: readonly string[]): AccountJobSubqueue[] {
+function freeLines(member: AccountJobQueueShare, lanes: readonly string[]): AccountJobSubqueue[] {
   return [...member.lines.values()].filter(
     (line) => lanes.includes(line.lane) && !line.gates.some(isConcurrencyLimitReached),
   );

@@ -10,15 +10,15 @@
  * Jobs blocked by a limit are not counted, unless the given job has the same limit.
  */
 import {
-  type AccountFairShare,
+  type AccountJobQueueShare,
   type AccountJobSubqueue,
-  type ConcurrencyGate,
-  type GroupFairShare,
+  type GroupJobQueueShare,
   isConcurrencyLimitReached,
+  type JobConcurrencyGate,
   type JobQueueEntry,
 } from './lines.js';
-import { compareVirtualTime, type FairShareLevel, type FairShareParticipant } from './shares.js';
-import type { JobCountAndCost } from './sorted-set.js';
+import { compareVirtualTime, type FairShareParticipant, type FairShareQueueLevel } from './shares.js';
+import type { JobAndCoreCounts } from './sorted-set.js';
 
 const BLOCK_TURNS = 128;
 const BLOCKS_MAX = 256;
@@ -27,27 +27,27 @@ const ROUNDING = 1e-6;
 
 /** Cached predictions of queue positions. Valid until the queue or a limit's running count changes. */
 export class QueuePositionForecast {
-  private readonly blocks = new Map<string, JobCountAndCost[]>();
+  private readonly blocks = new Map<string, JobAndCoreCounts[]>();
 
-  ahead(entry: JobQueueEntry, groups: FairShareLevel<GroupFairShare>): JobCountAndCost {
+  ahead(entry: JobQueueEntry, groups: FairShareQueueLevel<GroupJobQueueShare>): JobAndCoreCounts {
     const { line } = entry;
     const { member } = line;
-    const passes = (gate: ConcurrencyGate) =>
+    const passes = (gate: JobConcurrencyGate) =>
       isConcurrencyLimitReached(gate) && !line.gates.some((own) => own.name === gate.name);
     const counts = (other: AccountJobSubqueue) => !other.gates.some(passes);
-    const addMember = (other: AccountFairShare, sum: JobCountAndCost) => {
+    const addMember = (other: AccountJobQueueShare, sum: JobAndCoreCounts) => {
       for (const one of other.lines.values()) {
         if (!counts(one)) continue;
         sum.jobs += one.entries.size;
         sum.cost += one.entries.cost;
       }
     };
-    const addGroup = (other: GroupFairShare, sum: JobCountAndCost) => {
+    const addGroup = (other: GroupJobQueueShare, sum: JobAndCoreCounts) => {
       for (const one of other.members.waiting.values()) addMember(one, sum);
     };
 
     const sum = { jobs: 0, cost: 0 };
-    const add = (more: JobCountAndCost) => {
+    const add = (more: JobAndCoreCounts) => {
       sum.jobs += more.jobs;
       sum.cost += more.cost;
     };
@@ -62,11 +62,11 @@ export class QueuePositionForecast {
   /** Returns the jobs and cores that competing accounts or groups start before `own` starts its job number `turn`. */
   private others<S extends FairShareParticipant>(
     name: string,
-    level: FairShareLevel<S>,
+    level: FairShareQueueLevel<S>,
     own: S,
     turn: number,
     accumulate: Accumulator<S>,
-  ): JobCountAndCost {
+  ): JobAndCoreCounts {
     const from = turn - (turn % BLOCK_TURNS);
     const key = `${from}${name}`;
     let block = this.blocks.get(key);
@@ -75,18 +75,18 @@ export class QueuePositionForecast {
       block = computeBlock(level, own, from, accumulate);
       this.blocks.set(key, block);
     }
-    return block[turn - from] as JobCountAndCost;
+    return block[turn - from] as JobAndCoreCounts;
   }
 }
 
-type Accumulator<S> = (share: S, sum: JobCountAndCost) => void;
+type Accumulator<S> = (share: S, sum: JobAndCoreCounts) => void;
 
 function computeBlock<S extends FairShareParticipant>(
-  level: FairShareLevel<S>,
+  level: FairShareQueueLevel<S>,
   own: S,
   from: number,
   accumulate: Accumulator<S>,
-): JobCountAndCost[] {
+): JobAndCoreCounts[] {
   const mine = { jobs: 0, cost: 0 };
   accumulate(own, mine);
   const ownStart = Math.max(own.tag, level.now);

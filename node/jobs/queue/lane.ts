@@ -8,12 +8,12 @@
  * so that it does not bounce between them. Every inspection of a bucket removes a line, which amortises its cost.
  */
 import {
-  type AccountFairShare,
+  type AccountJobQueueShare,
   type AccountJobSubqueue,
-  type ConcurrencyGate,
   compareJobPriority,
-  type GroupFairShare,
+  type GroupJobQueueShare,
   isConcurrencyLimitReached,
+  type JobConcurrencyGate,
   type JobQueueEntry,
 } from './lines.js';
 import { compareVirtualTime, type FairShareParticipant, type FairShareVirtualTime } from './shares.js';
@@ -69,9 +69,9 @@ class ShareOrder<S extends FairShareParticipant, C> {
 interface Bucket {
   name: string;
   /** The concurrency limits that all jobs in this bucket have in common. */
-  gates: readonly ConcurrencyGate[];
+  gates: readonly JobConcurrencyGate[];
   /** The first job of each `AccountJobSubqueue` in this bucket, in fair-share order by group and account. */
-  groups: ShareOrder<GroupFairShare, ShareOrder<AccountFairShare, SortedSet<JobQueueEntry>>>;
+  groups: ShareOrder<GroupJobQueueShare, ShareOrder<AccountJobQueueShare, SortedSet<JobQueueEntry>>>;
   wake: () => void;
 }
 
@@ -113,7 +113,7 @@ export class RunnableJobIndex {
     }
   }
 
-  private sleep(bucket: Bucket, at: ConcurrencyGate): void {
+  private sleep(bucket: Bucket, at: JobConcurrencyGate): void {
     this.detach(bucket);
     at.count.onRoom.add(bucket.wake);
   }
@@ -143,7 +143,7 @@ export class RunnableJobIndex {
     this.buckets.delete(old.room.name);
   }
 
-  private newBucket(name: string, gates: readonly ConcurrencyGate[]): Bucket {
+  private newBucket(name: string, gates: readonly JobConcurrencyGate[]): Bucket {
     const groups: Bucket['groups'] = new ShareOrder(() => new ShareOrder(() => new SortedSet(compareJobPriority)));
     const bucket: Bucket = { name, gates, groups, wake: () => this.awake.add(bucket) };
     return bucket;

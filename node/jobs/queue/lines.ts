@@ -2,7 +2,7 @@
  * Data structures of the fair-share queue. Groups contain accounts, and each account has lines: sets of jobs with the
  * same lane and limits.
  */
-import type { FairShareLevel, FairShareParticipant } from './shares.js';
+import type { FairShareParticipant, FairShareQueueLevel } from './shares.js';
 import type { SortedSet } from './sorted-set.js';
 
 export interface JobQueueEntry {
@@ -13,27 +13,27 @@ export interface JobQueueEntry {
   line: AccountJobSubqueue;
 }
 
-export interface GroupFairShare extends FairShareParticipant {
-  members: FairShareLevel<AccountFairShare>;
+export interface GroupJobQueueShare extends FairShareParticipant {
+  members: FairShareQueueLevel<AccountJobQueueShare>;
 }
 
 /** An account's share within a group, covering the jobs that it queued under that group. */
-export interface AccountFairShare extends FairShareParticipant {
-  group: GroupFairShare;
+export interface AccountJobQueueShare extends FairShareParticipant {
+  group: GroupJobQueueShare;
   lines: Map<string, AccountJobSubqueue>;
 }
 
 /** One account's queued jobs with the same sub-queue and concurrency limits, so a limit blocks all of them or none. */
 export interface AccountJobSubqueue {
   name: string;
-  member: AccountFairShare;
+  member: AccountJobQueueShare;
   lane: string;
-  gates: readonly ConcurrencyGate[];
+  gates: readonly JobConcurrencyGate[];
   entries: SortedSet<JobQueueEntry>;
 }
 
 /** A concurrency limit on queued jobs. Limits with the same key share one counter, even if their `max` differs. */
-export interface ConcurrencyGate {
+export interface JobConcurrencyGate {
   name: string;
   max: number;
   count: RunningJobCounter;
@@ -48,7 +48,7 @@ export interface RunningJobCounter {
   onRoom: Set<() => void>;
 }
 
-export function isConcurrencyLimitReached(gate: ConcurrencyGate): boolean {
+export function isConcurrencyLimitReached(gate: JobConcurrencyGate): boolean {
   return gate.count.running >= gate.max;
 }
 

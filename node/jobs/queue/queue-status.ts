@@ -3,12 +3,12 @@ import type { Clock } from '../../../protocol/runtime/clock.js';
 import type { LocalJobState } from '../../data/datasets/job-state.js';
 import type { JobQueueEstimate } from '../job.js';
 import { describeTrackedJob, type TrackedJob } from '../tracked.js';
-import { describeWait, expectedWaitMs, type RunDurationStats } from './estimate.js';
+import { describeWait, expectedWaitMs, type RecentJobDurationStats } from './estimate.js';
 import type { JobQueue } from './queue.js';
 
-export interface QueueStatusReporterDeps {
+export interface JobWaitExplainerDeps {
   queue: Pick<JobQueue<TrackedJob>, 'position' | 'ahead' | 'heldBy'>;
-  runTimes: RunDurationStats;
+  runTimes: RecentJobDurationStats;
   clock: Pick<Clock, 'now'>;
   /** Returns the jobs that the dispatcher is preparing, running or finishing. */
   running(): readonly TrackedJob[];
@@ -17,8 +17,8 @@ export interface QueueStatusReporterDeps {
   hindrance(): string | undefined;
 }
 
-export class QueueStatusReporter {
-  constructor(private readonly deps: QueueStatusReporterDeps) {}
+export class JobWaitExplainer {
+  constructor(private readonly deps: JobWaitExplainerDeps) {}
 
   /**
    * Returns the job's state and reason. A queued job's reason is computed lazily, as most callers need only the state.

@@ -6,11 +6,11 @@
  * restart resets it, but preserves the order within each account. Callers wake the dispatcher after a push.
  */
 
-import { readJson, type Store, type StoreOp } from '../../../protocol/runtime/store/store.js';
+import { type KeyValueStore, type KeyValueWriteOp, readJson } from '../../../protocol/runtime/store/store.js';
 import { pluralise } from '../../../protocol/runtime/text/amounts.js';
 import { jobErrors } from '../errors.js';
-import type { SlotLoan } from '../lending/loan.js';
-import { JOB_NAMESPACES } from '../namespaces.js';
+import type { JobSlotLoan } from '../lending/loan.js';
+import { JOB_DB_NAMESPACES } from '../namespaces.js';
 import type { ResubmissionState } from '../routing/routing.js';
 import type { SpooledUploadItem } from '../submit/spool.js';
 import { FairShareQueue, type QueuedJob } from './fair-share.js';
@@ -41,7 +41,7 @@ export interface JobQueueRecord {
   /** The items of an upload job, whose sources are stored on this node. */
   fetch?: SpooledUploadItem[];
   /** Set if the job belongs to another node and runs in a slot lent by this node. */
-  loan?: SlotLoan;
+  loan?: JobSlotLoan;
   /** Id of the request that created the job. Used only in this node's log output. */
   request?: string;
 }
@@ -53,7 +53,7 @@ export class JobQueue<T extends QueuedJob = QueuedJob> extends FairShareQueue<T>
   private lastOrder = 0;
 
   constructor(
-    private readonly deps: { store: Store },
+    private readonly deps: { store: KeyValueStore },
     private readonly options: { queueMax: number },
   ) {
     super();
@@ -62,7 +62,7 @@ export class JobQueue<T extends QueuedJob = QueuedJob> extends FairShareQueue<T>
   /** Loads the stored queue records, in order of acceptance. */
   async load(): Promise<JobQueueRecord[]> {
     const notes: JobQueueRecord[] = [];
-    for await (const [, bytes] of this.deps.store.iterate(JOB_NAMESPACES.queue)) {
+    for await (const [, bytes] of this.deps.store.iterate(JOB_DB_NAMESPACES.queue)) {
       const note = readJson<JobQueueRecord>(bytes);
       if (note) notes.push(note);
     }
@@ -100,12 +100,12 @@ export class JobQueue<T extends QueuedJob = QueuedJob> extends FairShareQueue<T>
     return this.lastOrder;
   }
 
-  record(note: JobQueueRecord): StoreOp {
-    return { ns: JOB_NAMESPACES.queue, key: note.job, value: JSON.stringify(note) };
+  record(note: JobQueueRecord): KeyValueWriteOp {
+    return { ns: JOB_DB_NAMESPACES.queue, key: note.job, value: JSON.stringify(note) };
   }
 
-  forget(job: string): StoreOp {
-    return { ns: JOB_NAMESPACES.queue, key: job, delete: true };
+  forget(job: string): KeyValueWriteOp {
+    return { ns: JOB_DB_NAMESPACES.queue, key: job, delete: true };
   }
 }
 

@@ -26,7 +26,7 @@ export function compareVirtualTime(a: FairShareVirtualTime, b: FairShareVirtualT
   return a.tag - b.tag || a.stamp - b.stamp;
 }
 
-export class FairShareLevel<S extends FairShareParticipant> {
+export class FairShareQueueLevel<S extends FairShareParticipant> {
   /** The accounts or groups that have queued jobs, by name. */
   readonly waiting = new Map<string, S>();
   /** The fair queue's current virtual time, set when a job was last started. */

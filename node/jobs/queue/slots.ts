@@ -15,7 +15,7 @@ const BATCH: readonly JobSlotKind[] = ['batch'];
 /** Maximum number of batch jobs prepared at a time. Commands are rendered on the thread that also serves requests. */
 const BATCH_PREPARED_MAX = 8;
 
-export class SlotAllocator {
+export class JobSlotAllocator {
   /** Jobs that are being prepared, whose slots the executor does not count yet. */
   private readonly preparing = new Set<TrackedJob>();
   private readonly inBatch = new Set<TrackedJob>();

@@ -9,17 +9,17 @@ import { PythonExpressionParser } from '../../toolbox/cheetah/expression.js';
 import { PythonLexer } from '../../toolbox/cheetah/lexer.js';
 import { compileExpression, isPythonBuiltin, TemplateError } from '../../toolbox/cheetah/template.js';
 import { PyDict, PyFloat, PyObject, type PyValue, toJsNumber } from '../../toolbox/cheetah/values.js';
-import { type RoutingFileLocation, type RoutingProblemCollector, routingBlockedError } from './problems.js';
+import { type JobRoutingFileLocation, type JobRoutingProblemCollector, routingBlockedError } from './problems.js';
 import { isMapping } from './source.js';
 
 const LIMITS = { stepsMax: 20_000, valueUnitsMax: 65_536, builtUnitsMax: 1_000_000 };
 const HINT =
   'Rewrite it as a single expression that uses the names listed in docs/tools/routing.md, or override it in a later file.';
 
-export type ExpressionNameLookup = (name: string) => PyValue | undefined;
+export type JobRoutingVariableLookup = (name: string) => PyValue | undefined;
 
 /** The names that an expression may read; with each object, the attributes that it has. */
-export type AllowedExpressionNames = ReadonlyMap<string, readonly string[] | undefined>;
+export type JobRoutingAllowedVariables = ReadonlyMap<string, readonly string[] | undefined>;
 
 interface NameRead {
   name: string;
@@ -28,7 +28,7 @@ interface NameRead {
 
 /** Resolves names lazily, and hides the interpreter's stubs of `os` and `sys`, which do not describe a real machine. */
 class LazyNames extends Map<string, PyValue> {
-  constructor(private readonly lookup: ExpressionNameLookup) {
+  constructor(private readonly lookup: JobRoutingVariableLookup) {
     super();
   }
 
@@ -46,7 +46,7 @@ class LazyNames extends Map<string, PyValue> {
 export class GalaxyPythonObjectStub extends PyObject {
   constructor(
     readonly typeName: string,
-    private readonly lookup: ExpressionNameLookup,
+    private readonly lookup: JobRoutingVariableLookup,
   ) {
     super();
   }
@@ -71,60 +71,61 @@ export function toInterpreterValue(value: unknown, whole = false): PyValue {
   return new PyDict(Object.entries(value).map(([key, item]) => [key, toInterpreterValue(item, whole)]));
 }
 
-export class RoutingExpression {
+export class JobRoutingPythonExpression {
   private names: NameRead[] | undefined;
 
   private constructor(
-    readonly place: RoutingFileLocation,
+    readonly place: JobRoutingFileLocation,
     /** The expression's key in the routing file, such as `cores`, `if` or `env JAVA_OPTS`. */
     readonly field: string,
     readonly source: string,
     private readonly body:
       | { value: PyValue }
-      | { python: string; run: (lookup: ExpressionNameLookup) => PyValue }
+      | { python: string; run: (lookup: JobRoutingVariableLookup) => PyValue }
       | { level: 'waits' | 'error'; refusal: string },
   ) {}
 
-  static expression(place: RoutingFileLocation, field: string, source: string): RoutingExpression {
-    if (/^\d{1,15}$/.test(source)) return new RoutingExpression(place, field, source, { value: Number(source) });
+  static expression(place: JobRoutingFileLocation, field: string, source: string): JobRoutingPythonExpression {
+    if (/^\d{1,15}$/.test(source))
+      return new JobRoutingPythonExpression(place, field, source, { value: Number(source) });
     const python = oneStatement(source);
     return python === undefined
-      ? RoutingExpression.block(place, field, source)
-      : RoutingExpression.compiled(place, field, source, python);
+      ? JobRoutingPythonExpression.block(place, field, source)
+      : JobRoutingPythonExpression.compiled(place, field, source, python);
   }
 
   /** Compiles a text value as an f-string, as TPV does. */
-  static text(place: RoutingFileLocation, field: string, source: string): RoutingExpression {
-    if (!/[{}\\]/.test(source)) return new RoutingExpression(place, field, source, { value: source });
+  static text(place: JobRoutingFileLocation, field: string, source: string): JobRoutingPythonExpression {
+    if (!/[{}\\]/.test(source)) return new JobRoutingPythonExpression(place, field, source, { value: source });
     // The extra space separates a trailing quote in the text from the closing quotes.
-    return RoutingExpression.compiled(place, field, source, `f'''${source} '''[:-1]`);
+    return JobRoutingPythonExpression.compiled(place, field, source, `f'''${source} '''[:-1]`);
   }
 
-  static block(place: RoutingFileLocation, field: string, source: string): RoutingExpression {
-    return new RoutingExpression(place, field, source, {
+  static block(place: JobRoutingFileLocation, field: string, source: string): JobRoutingPythonExpression {
+    return new JobRoutingPythonExpression(place, field, source, {
       level: 'waits',
       refusal: `is a block of Python code, which is not supported. ${HINT}`,
     });
   }
 
   private static compiled(
-    place: RoutingFileLocation,
+    place: JobRoutingFileLocation,
     field: string,
     source: string,
     python: string,
-  ): RoutingExpression {
+  ): JobRoutingPythonExpression {
     try {
       const compiled = compileExpression(python, { file: place.file, line: 1 });
-      const run = (lookup: ExpressionNameLookup) => compiled.evaluate(new LazyNames(lookup), LIMITS);
-      return new RoutingExpression(place, field, source, { python, run });
+      const run = (lookup: JobRoutingVariableLookup) => compiled.evaluate(new LazyNames(lookup), LIMITS);
+      return new JobRoutingPythonExpression(place, field, source, { python, run });
     } catch (error) {
       if (!(error instanceof TemplateError)) throw error;
       return error.fault === 'syntax'
-        ? new RoutingExpression(place, field, source, {
+        ? new JobRoutingPythonExpression(place, field, source, {
             level: 'error',
             refusal: `is not a valid expression: ${error.reason}. ${HINT}`,
           })
-        : new RoutingExpression(place, field, source, {
+        : new JobRoutingPythonExpression(place, field, source, {
             level: 'waits',
             refusal: `uses unsupported Python: ${error.reason}. ${HINT}`,
           });
@@ -135,7 +136,7 @@ export class RoutingExpression {
    * Evaluates the expression.
    * @throws `JobRoutingAbort`
    */
-  value(lookup: ExpressionNameLookup): PyValue {
+  value(lookup: JobRoutingVariableLookup): PyValue {
     const { body } = this;
     if ('value' in body) return body.value;
     if ('refusal' in body) throw this.halt(body.refusal);
@@ -151,7 +152,7 @@ export class RoutingExpression {
    * Evaluates the expression to a non-negative number or None.
    * @throws `JobRoutingAbort`
    */
-  figure(lookup: ExpressionNameLookup): PyValue {
+  figure(lookup: JobRoutingVariableLookup): PyValue {
     const value = this.value(lookup);
     const number = Number(toJsNumber(value));
     if (value === null || (number >= 0 && number < 2 ** 31)) return value;
@@ -175,7 +176,7 @@ export class RoutingExpression {
   }
 
   /** Reports the problems that can be detected without evaluating the expression for a job. */
-  check(vocabulary: AllowedExpressionNames, problems: RoutingProblemCollector): void {
+  check(vocabulary: JobRoutingAllowedVariables, problems: JobRoutingProblemCollector): void {
     const { body } = this;
     if ('refusal' in body) problems.add(body.level, this.place, `\`${this.field}\` ${body.refusal}`);
     const unknown = unknownNames(this.namesRead(), vocabulary).join(', ');
@@ -224,7 +225,7 @@ function namesIn(python: string): NameRead[] {
   return read.filter(({ name }) => !own.has(name));
 }
 
-function unknownNames(read: readonly NameRead[], vocabulary: AllowedExpressionNames): string[] {
+function unknownNames(read: readonly NameRead[], vocabulary: JobRoutingAllowedVariables): string[] {
   const unknown = read.filter(({ name, attribute }) => {
     if (!vocabulary.has(name)) return !isPythonBuiltin(name);
     return attribute !== undefined && vocabulary.get(name)?.includes(attribute) === false;

@@ -39,7 +39,7 @@ export function indexToolShedIds(keys: Iterable<string>): ReadonlyMap<string, re
   return addresses;
 }
 
-export class TpvToolPattern {
+export class TpvToolIdPattern {
   private readonly whole: TpvIdPattern;
   /** Patterns for the short form `ID/VERSION`. Undefined if the key is not a Tool Shed id or cannot be shortened. */
   private readonly short: ShortPatterns | undefined;

@@ -2,36 +2,36 @@
 import { z } from 'zod';
 import { findMisspeltKey } from './keys.js';
 import { toJobConfToolKey } from './limits-and-fairness.js';
-import type { RoutingConfigProblem, RoutingFileLocation, RoutingProblemCollector } from './problems.js';
+import type { JobRoutingConfigProblem, JobRoutingFileLocation, JobRoutingProblemCollector } from './problems.js';
 import {
-  ignoredKeysMessage,
+  formatIgnoredJobConfKeys,
   jobConfEnvListSchema,
   jobDestinationParamsSchema,
   jobResubmitRuleSchema,
 } from './settings.js';
 import {
-  formatRoutingSchemaError,
+  formatJobRoutingSchemaError,
+  getNestedYamlSource,
   getYamlSection,
   getYamlSectionEntries,
   isMapping,
-  nestedYamlSource,
-  type RoutingYamlSource,
+  type JobRoutingYamlSource,
   yamlNameListSchema,
   yamlScalarSchema,
 } from './source.js';
 import type { JobRoutingTarget, RunnerKindsByName } from './target.js';
 
-export type JobConfEnvironment = { id: string; place: RoutingFileLocation; tags: readonly string[] } & (
+export type JobConfEnvironment = { id: string; place: JobRoutingFileLocation; tags: readonly string[] } & (
   | { is: 'plain'; target: JobRoutingTarget }
   /** A TPV dispatcher. `files` holds paths and URLs as written, or rules that are inline in job_conf. */
-  | { is: 'tpv'; files: (string | RoutingYamlSource)[] }
-  | { is: 'held'; problem: RoutingConfigProblem }
+  | { is: 'tpv'; files: (string | JobRoutingYamlSource)[] }
+  | { is: 'held'; problem: JobRoutingConfigProblem }
 );
 
 /** A reference to an environment by id or tag, with its source location. */
 export interface JobConfEnvironmentReference {
   environment: string;
-  place: RoutingFileLocation;
+  place: JobRoutingFileLocation;
 }
 
 export interface JobConf {
@@ -43,9 +43,9 @@ export interface JobConf {
    * Tool mappings, keyed by `toJobConfToolKey` or by `class NAME`. A problem in place of a mapping makes the tool's
    * jobs wait.
    */
-  tools: ReadonlyMap<string, JobConfEnvironmentReference | RoutingConfigProblem>;
+  tools: ReadonlyMap<string, JobConfEnvironmentReference | JobRoutingConfigProblem>;
   /** A configuration error that could affect any tool. */
-  broken: RoutingConfigProblem | undefined;
+  broken: JobRoutingConfigProblem | undefined;
 }
 
 const SECTIONS = new Set(['runners', 'execution', 'tools', 'limits', 'fairness', 'handling', 'dynamic', 'resources']);
@@ -73,12 +73,12 @@ const ENVIRONMENT_KEYS = new Set(Object.keys(environmentShape.shape));
 const TOOL_KEYS = new Set(Object.keys(toolShape.shape));
 const EXECUTION_KEYS = new Set(['default', 'environments']);
 
-export function readJobConf(source: RoutingYamlSource, problems: RoutingProblemCollector): JobConf {
+export function readJobConf(source: JobRoutingYamlSource, problems: JobRoutingProblemCollector): JobConf {
   const unused = Object.keys(source.data).filter((key) => !SECTIONS.has(key));
-  if (unused.length > 0) problems.add('note', source.place('the file'), ignoredKeysMessage(unused));
+  if (unused.length > 0) problems.add('note', source.place('the file'), formatIgnoredJobConfKeys(unused));
   const execution = getYamlSection(source, 'execution');
   const environments = getYamlSectionEntries(execution, 'environments').map(({ key, value }) =>
-    readEnvironment(nestedYamlSource(execution, isMapping(value) ? value : {}, 'environments', key), key, problems),
+    readEnvironment(getNestedYamlSource(execution, isMapping(value) ? value : {}, 'environments', key), key, problems),
   );
   const named = yamlScalarSchema.safeParse(execution.data.default).data;
   const fallback = named ? { environment: named, place: execution.place('the default', 'default') } : undefined;
@@ -89,7 +89,7 @@ export function readJobConf(source: RoutingYamlSource, problems: RoutingProblemC
   return { runners, environments, fallback, tools, broken: broken ?? misspelt };
 }
 
-function readRunners(source: RoutingYamlSource, problems: RoutingProblemCollector): RunnerKindsByName {
+function readRunners(source: JobRoutingYamlSource, problems: JobRoutingProblemCollector): RunnerKindsByName {
   const runners = new Map<string, NonNullable<ReturnType<RunnerKindsByName['get']>>>([
     ['local', 'local'],
     ['slurm', 'slurm'],
@@ -99,7 +99,7 @@ function readRunners(source: RoutingYamlSource, problems: RoutingProblemCollecto
     const place = source.place(`runner ${key}`, 'runners', key);
     const parsed = runnerShape.safeParse(value);
     if (!parsed.success) {
-      problems.add('error', place, formatRoutingSchemaError(parsed.error));
+      problems.add('error', place, formatJobRoutingSchemaError(parsed.error));
       runners.set(String(key), { other: 'invalid' });
       continue;
     }
@@ -116,9 +116,9 @@ function readRunners(source: RoutingYamlSource, problems: RoutingProblemCollecto
 }
 
 function readEnvironment(
-  source: RoutingYamlSource,
+  source: JobRoutingYamlSource,
   key: string | number,
-  problems: RoutingProblemCollector,
+  problems: JobRoutingProblemCollector,
 ): JobConfEnvironment {
   const id = yamlScalarSchema.safeParse(source.data.id).data ?? String(key);
   const place = source.place(`environment ${id}`);
@@ -129,7 +129,7 @@ function readEnvironment(
     problem: problems.add(level, place, message),
   });
   const parsed = environmentShape.safeParse(source.data);
-  if (!parsed.success) return blocked('error', formatRoutingSchemaError(parsed.error));
+  if (!parsed.success) return blocked('error', formatJobRoutingSchemaError(parsed.error));
   const typo = findMisspeltKey(Object.keys(source.data), ENVIRONMENT_KEYS);
   if (typo) return blocked('error', typo);
   const { runner, env, resubmit, params } = parsed.data;
@@ -148,13 +148,13 @@ function readEnvironment(
     const files = tpvFiles.safeParse(all[listed]);
     if (!files.success) return blocked('error', `${listed} must be a list of paths.`);
     const parts = files.data.map((one, index) =>
-      typeof one === 'string' ? one : nestedYamlSource(source, one, listed, index),
+      typeof one === 'string' ? one : getNestedYamlSource(source, one, listed, index),
     );
     return { ...about, is: 'tpv', files: parts };
   }
   const read = jobDestinationParamsSchema.safeParse(all);
-  if (!read.success) return blocked('error', formatRoutingSchemaError(read.error));
-  if (read.data.unused.length > 0) problems.add('note', place, ignoredKeysMessage(read.data.unused));
+  if (!read.success) return blocked('error', formatJobRoutingSchemaError(read.error));
+  if (read.data.unused.length > 0) problems.add('note', place, formatIgnoredJobConfKeys(read.data.unused));
   const items = (resubmit ?? []).map((item, index) => ({
     ...item,
     place: source.place(place.entity, 'resubmit', index),
@@ -169,9 +169,12 @@ function readEnvironment(
   return { ...about, is: 'plain', target };
 }
 
-function readTools(source: RoutingYamlSource, problems: RoutingProblemCollector): Pick<JobConf, 'tools' | 'broken'> {
-  const tools = new Map<string, JobConfEnvironmentReference | RoutingConfigProblem>();
-  let broken: RoutingConfigProblem | undefined;
+function readTools(
+  source: JobRoutingYamlSource,
+  problems: JobRoutingProblemCollector,
+): Pick<JobConf, 'tools' | 'broken'> {
+  const tools = new Map<string, JobConfEnvironmentReference | JobRoutingConfigProblem>();
+  let broken: JobRoutingConfigProblem | undefined;
   for (const { key, value } of getYamlSectionEntries(source, 'tools')) {
     const { id, class: kind } = toolShape.pick({ id: true, class: true }).safeParse(value).data ?? {};
     const name = id ? toJobConfToolKey(id) : kind && `class ${kind}`;
@@ -179,7 +182,7 @@ function readTools(source: RoutingYamlSource, problems: RoutingProblemCollector)
     const parsed = toolShape.safeParse(value);
     const typo = isMapping(value) && findMisspeltKey(Object.keys(value), TOOL_KEYS);
     if (!name) broken = problems.add('error', place, 'The entry has neither an id nor a class. Add one of them.');
-    else if (!parsed.success) tools.set(name, problems.add('error', place, formatRoutingSchemaError(parsed.error)));
+    else if (!parsed.success) tools.set(name, problems.add('error', place, formatJobRoutingSchemaError(parsed.error)));
     else if (typo) tools.set(name, problems.add('error', place, typo));
     else if (parsed.data.params)
       problems.add('note', place, 'This entry is ignored, because matching on params is not supported.');

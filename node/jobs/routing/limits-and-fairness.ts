@@ -4,8 +4,13 @@ import { pluralise } from '../../../protocol/runtime/text/amounts.js';
 import { shortToolId } from '../../toolbox/tool-address.js';
 import type { JobConcurrencyLimit, JobSchedulingPolicy } from '../destination.js';
 import { parseWalltimeMs } from './native-specification.js';
-import type { RoutingConfigProblem, RoutingFileLocation, RoutingProblemCollector } from './problems.js';
-import { formatRoutingSchemaError, getYamlSectionEntries, type RoutingYamlSource, yamlScalarSchema } from './source.js';
+import type { JobRoutingConfigProblem, JobRoutingFileLocation, JobRoutingProblemCollector } from './problems.js';
+import {
+  formatJobRoutingSchemaError,
+  getYamlSectionEntries,
+  type JobRoutingYamlSource,
+  yamlScalarSchema,
+} from './source.js';
 import type { JobRoutingInput } from './types.js';
 
 /** Concurrency limit types. `of` is the kind of subject that the limit applies to, and `each` means per user. */
@@ -50,32 +55,32 @@ export function listJobConfToolKeys({ id, version }: JobRoutingInput['tool']): s
   return [short === id.toLowerCase() ? `${short}/${version.toLowerCase()}` : toJobConfToolKey(id), short];
 }
 
-export class LimitAndFairnessRules {
+export class JobLimitAndFairnessRules {
   /** Set if a limit or weight is invalid. All jobs then wait, because it could apply to any of them. */
-  broken: RoutingConfigProblem | undefined;
+  broken: JobRoutingConfigProblem | undefined;
   walltimeMs: number | null = null;
   outputBytesMax: number | null = null;
   /** The environments and tags that limits refer to, with their source locations. */
-  readonly environments = new Map<string, RoutingFileLocation>();
+  readonly environments = new Map<string, JobRoutingFileLocation>();
   /** Concurrency limits by subject, then by whether they apply per user. */
   private readonly counts = new Map<string, Map<boolean, Omit<JobConcurrencyLimit, 'key'>>>();
   private readonly users = new Map<string, { weight?: number | undefined; priority?: number | undefined }>();
   private readonly groups = new Map<string, { order: number; weight: number }>();
   private readonly priorities = new Map<string, number | undefined>();
 
-  constructor(source: RoutingYamlSource, problems: RoutingProblemCollector) {
+  constructor(source: JobRoutingYamlSource, problems: JobRoutingProblemCollector) {
     for (const { key, value } of getYamlSectionEntries(source, 'limits')) {
       const parsed = limitShape.safeParse(value);
       const location = source.place(`limit ${parsed.data?.type ?? key}`, 'limits', key);
       const problem = parsed.success
         ? this.readLimit(parsed.data, location, problems)
-        : formatRoutingSchemaError(parsed.error);
+        : formatJobRoutingSchemaError(parsed.error);
       if (problem) this.broken = problems.add('error', location, problem);
     }
     const parsed = fairnessShape.safeParse(source.data.fairness ?? {});
     if (!parsed.success) {
       const location = source.place('fairness', 'fairness', ...(parsed.error.issues[0]?.path.map(String) ?? []));
-      this.broken = problems.add('error', location, formatRoutingSchemaError(parsed.error));
+      this.broken = problems.add('error', location, formatJobRoutingSchemaError(parsed.error));
       return;
     }
     const { users, groups, tools } = parsed.data;
@@ -119,8 +124,8 @@ export class LimitAndFairnessRules {
   /** Parses one limit, and returns an error message if it is invalid. */
   private readLimit(
     limit: z.infer<typeof limitShape>,
-    location: RoutingFileLocation,
-    problems: RoutingProblemCollector,
+    location: JobRoutingFileLocation,
+    problems: JobRoutingProblemCollector,
   ): string | undefined {
     const { type, value } = limit;
     if (type === 'total_walltime') {
@@ -144,7 +149,7 @@ export class LimitAndFairnessRules {
 
   private readCount(
     { type, value, id, tag }: z.infer<typeof limitShape>,
-    location: RoutingFileLocation,
+    location: JobRoutingFileLocation,
   ): string | undefined {
     const kind = COUNTS.get(type);
     if (!kind) return 'Unknown limit type. Use one of the types listed in docs/tools/routing.md.';

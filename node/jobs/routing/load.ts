@@ -6,9 +6,9 @@ import { dirname, resolve } from 'node:path';
 import { decodeText } from '../../../protocol/runtime/text/text-file.js';
 import { type JobConfEnvironment, readJobConf } from './job-conf.js';
 import { compileJobRouting, isUrlString } from './plan.js';
-import { jobRoutingErrors, RoutingProblemCollector } from './problems.js';
+import { JobRoutingProblemCollector, jobRoutingErrors } from './problems.js';
 import { JobRoutingRules } from './routing.js';
-import { getYamlSection, isMapping, parseRoutingYaml, type RoutingYamlSource } from './source.js';
+import { getYamlSection, isMapping, type JobRoutingYamlSource, parseJobRoutingYaml } from './source.js';
 import type { JobRoutingDefaults } from './types.js';
 
 const FILE_BYTES_MAX = 16 * 2 ** 20;
@@ -19,24 +19,25 @@ export async function loadRouting(
   defaults: JobRoutingDefaults,
 ): Promise<JobRoutingRules> {
   if (options.jobConf === null && options.tpv.length === 0) return JobRoutingRules.none(defaults);
-  const problems = new RoutingProblemCollector();
-  const source = options.jobConf === null ? parseRoutingYaml('jobs.conf', '') : jobConfIn(await read(options.jobConf));
+  const problems = new JobRoutingProblemCollector();
+  const source =
+    options.jobConf === null ? parseJobRoutingYaml('jobs.conf', '') : jobConfIn(await read(options.jobConf));
   const conf = readJobConf(source, problems);
-  const dispatchers = new Map<JobConfEnvironment, RoutingYamlSource[]>();
+  const dispatchers = new Map<JobConfEnvironment, JobRoutingYamlSource[]>();
   for (const environment of conf.environments) {
     if (environment.is !== 'tpv' || environment.files.some(isUrlString)) continue;
-    const sources: RoutingYamlSource[] = [];
+    const sources: JobRoutingYamlSource[] = [];
     for (const file of environment.files)
       sources.push(typeof file === 'string' ? await read(resolveConfigPath(source.file, file)) : file);
     dispatchers.set(environment, sources);
   }
-  const tpv: RoutingYamlSource[] = [];
+  const tpv: JobRoutingYamlSource[] = [];
   for (const file of options.tpv) tpv.push(await read(file));
   return new JobRoutingRules(compileJobRouting({ source, conf, dispatchers, tpv }, defaults, problems), defaults);
 }
 
 /** Returns the job configuration, which may be embedded in a galaxy.yml. */
-function jobConfIn(source: RoutingYamlSource): RoutingYamlSource {
+function jobConfIn(source: JobRoutingYamlSource): JobRoutingYamlSource {
   if (!isMapping(source.data.galaxy)) return source;
   if (isMapping(source.data.galaxy.job_config)) return getYamlSection(getYamlSection(source, 'galaxy'), 'job_config');
   throw jobRoutingErrors('malformed', { file: source.file, reason: 'it is a galaxy.yml without job_config' });
@@ -48,7 +49,7 @@ function resolveConfigPath(jobConf: string, file: string): string {
   return !existsSync(near) && existsSync(above) ? above : near;
 }
 
-async function read(file: string): Promise<RoutingYamlSource> {
+async function read(file: string): Promise<JobRoutingYamlSource> {
   const refuse = (reason: string, cause?: unknown) => jobRoutingErrors('unreadable', { file, reason }, { cause });
   const failed = (cause: NodeJS.ErrnoException) => {
     throw refuse(cause.code === 'ENOENT' ? 'there is no such file' : (cause.code ?? cause.message), cause);
@@ -60,5 +61,5 @@ async function read(file: string): Promise<RoutingYamlSource> {
   if (found.size > FILE_BYTES_MAX) throw refuse('it is larger than 16 MiB');
   const decoded = decodeText(await readFile(file).catch(failed));
   if (decoded === undefined) throw refuse('it is not text in UTF-8, UTF-16 or Windows-1252');
-  return parseRoutingYaml(file, decoded.text);
+  return parseJobRoutingYaml(file, decoded.text);
 }

@@ -1,11 +1,11 @@
 /** Combines all routing files into one plan, and validates it as far as possible without a job. */
 
 import type { JobConf, JobConfEnvironment, JobConfEnvironmentReference } from './job-conf.js';
-import { LimitAndFairnessRules } from './limits-and-fairness.js';
-import type { RoutingConfigProblem, RoutingFileLocation, RoutingProblemCollector } from './problems.js';
+import { JobLimitAndFairnessRules } from './limits-and-fairness.js';
+import type { JobRoutingConfigProblem, JobRoutingFileLocation, JobRoutingProblemCollector } from './problems.js';
 import { validateResubmitRule } from './resubmit.js';
-import type { RoutingYamlSource } from './source.js';
-import { resolveRunnerKind, resolveTargetResources, unknownEnvironmentMessage } from './target.js';
+import type { JobRoutingYamlSource } from './source.js';
+import { formatUnknownJobEnvironmentMessage, resolveRunnerKind, resolveTargetResources } from './target.js';
 import { TpvRules } from './tpv-rules.js';
 import type { JobRoutingDefaults } from './types.js';
 
@@ -17,18 +17,18 @@ export type LoadedJobConfEnvironment =
 export interface CompiledJobRouting extends Pick<JobConf, 'runners' | 'tools' | 'broken'> {
   /** Environments, by id and by tag. */
   stops: ReadonlyMap<string, readonly LoadedJobConfEnvironment[]>;
-  fallback: JobConfEnvironmentReference | RoutingConfigProblem;
-  claims: LimitAndFairnessRules;
-  problems: readonly RoutingConfigProblem[];
+  fallback: JobConfEnvironmentReference | JobRoutingConfigProblem;
+  claims: JobLimitAndFairnessRules;
+  problems: readonly JobRoutingConfigProblem[];
 }
 
 export interface JobRoutingConfigFiles {
-  source: RoutingYamlSource;
+  source: JobRoutingYamlSource;
   conf: JobConf;
   /** The files of each TPV dispatcher. */
-  dispatchers: ReadonlyMap<JobConfEnvironment, readonly RoutingYamlSource[]>;
+  dispatchers: ReadonlyMap<JobConfEnvironment, readonly JobRoutingYamlSource[]>;
   /** The TPV files from the option `jobs.tpv`. */
-  tpv: readonly RoutingYamlSource[];
+  tpv: readonly JobRoutingYamlSource[];
 }
 
 /** Id of the environment that is created for `jobs.tpv` if job_conf has no TPV dispatcher. */
@@ -37,7 +37,7 @@ const OWN_DISPATCHER = 'tpv_dispatcher';
 export function compileJobRouting(
   { source, conf, dispatchers, tpv }: JobRoutingConfigFiles,
   defaults: JobRoutingDefaults,
-  problems: RoutingProblemCollector,
+  problems: JobRoutingProblemCollector,
 ): CompiledJobRouting {
   const all = conf.environments.map((one): LoadedJobConfEnvironment => {
     if (one.is !== 'tpv') return one;
@@ -73,21 +73,21 @@ export function compileJobRouting(
     for (const tag of loaded.tags) stops.set(tag, [...(stops.get(tag) ?? []), loaded]);
   }
   for (const loaded of all) stops.set(loaded.id, [loaded]);
-  const claims = new LimitAndFairnessRules(source, problems);
+  const claims = new JobLimitAndFairnessRules(source, problems);
   const plan = { ...conf, stops, fallback, claims, broken: conf.broken ?? claims.broken };
   check(plan, all, defaults, problems);
   return { ...plan, problems: problems.list() };
 }
 
-export function isUrlString(file: string | RoutingYamlSource): file is string {
+export function isUrlString(file: string | JobRoutingYamlSource): file is string {
   return typeof file === 'string' && /^[a-z][a-z0-9+.-]*:\/\//i.test(file);
 }
 
 function notFetched(
   address: string,
-  place: RoutingFileLocation,
-  problems: RoutingProblemCollector,
-): RoutingConfigProblem {
+  place: JobRoutingFileLocation,
+  problems: JobRoutingProblemCollector,
+): JobRoutingConfigProblem {
   // Strip credentials and the query from the URL, because the message is shown to users.
   const shown = address.replace(/\/\/[^/]*@/, '//').replace(/\?.*/, '');
   return problems.add(
@@ -101,11 +101,11 @@ function check(
   plan: Omit<CompiledJobRouting, 'problems'>,
   all: readonly LoadedJobConfEnvironment[],
   defaults: JobRoutingDefaults,
-  problems: RoutingProblemCollector,
+  problems: JobRoutingProblemCollector,
 ): void {
-  const expect = (name: string | undefined, place: RoutingFileLocation, among?: TpvRules) => {
+  const expect = (name: string | undefined, place: JobRoutingFileLocation, among?: TpvRules) => {
     if (!name || plan.stops.has(name) || among?.destinations.some(({ id }) => id === name)) return;
-    problems.add('error', place, unknownEnvironmentMessage(name));
+    problems.add('error', place, formatUnknownJobEnvironmentMessage(name));
   };
   for (const one of [plan.fallback, ...plan.tools.values()]) {
     if ('environment' in one) expect(one.environment, one.place);

@@ -14,13 +14,13 @@ export const jobRoutingErrors = defineErrors('routing', {
   },
 });
 
-export interface RoutingFileLocation {
+export interface JobRoutingFileLocation {
   file: string;
   line?: number;
   entity: string;
 }
 
-export interface RoutingConfigProblem extends RoutingFileLocation {
+export interface JobRoutingConfigProblem extends JobRoutingFileLocation {
   message: string;
   /**
    * `error`: invalid. `waits`: valid in Galaxy but unsupported. Both make the affected jobs wait; a `note` does not.
@@ -28,12 +28,12 @@ export interface RoutingConfigProblem extends RoutingFileLocation {
   level: 'error' | 'waits' | 'note';
 }
 
-export function formatRoutingLocation({ file, line, entity }: RoutingFileLocation): string {
+export function formatJobRoutingFileLocation({ file, line, entity }: JobRoutingFileLocation): string {
   return `${entity} (${file}${line === undefined ? '' : `:${line}`})`;
 }
 
-export function formatRoutingProblem(problem: RoutingFileLocation & { message: string }): string {
-  return `${formatRoutingLocation(problem)}: ${problem.message}`;
+export function formatJobRoutingConfigProblem(problem: JobRoutingFileLocation & { message: string }): string {
+  return `${formatJobRoutingFileLocation(problem)}: ${problem.message}`;
 }
 
 /**
@@ -47,21 +47,25 @@ export class JobRoutingAbort {
   ) {}
 }
 
-export function routingBlockedError(place: RoutingFileLocation, message: string): JobRoutingAbort {
-  return new JobRoutingAbort('waits', formatRoutingProblem({ ...place, message }));
+export function routingBlockedError(place: JobRoutingFileLocation, message: string): JobRoutingAbort {
+  return new JobRoutingAbort('waits', formatJobRoutingConfigProblem({ ...place, message }));
 }
 
-export class RoutingProblemCollector {
-  private readonly found = new Map<string, RoutingConfigProblem>();
+export class JobRoutingProblemCollector {
+  private readonly found = new Map<string, JobRoutingConfigProblem>();
 
   /** Records a problem. Duplicates, such as one inherited by many entities, are reported once. */
-  add(level: RoutingConfigProblem['level'], place: RoutingFileLocation, message: string): RoutingConfigProblem {
+  add(
+    level: JobRoutingConfigProblem['level'],
+    place: JobRoutingFileLocation,
+    message: string,
+  ): JobRoutingConfigProblem {
     const problem = { ...place, message, level };
-    this.found.set(formatRoutingProblem(problem), problem);
+    this.found.set(formatJobRoutingConfigProblem(problem), problem);
     return problem;
   }
 
-  list(): RoutingConfigProblem[] {
+  list(): JobRoutingConfigProblem[] {
     return [...this.found.values()];
   }
 }

@@ -1,18 +1,22 @@
 /** Decides whether to resubmit a failed job. The first matching entry in its environment's `resubmit` list applies. */
 import { isTruthy, PyFloat, type PyValue } from '../../toolbox/cheetah/values.js';
-import type { RunFailureReason } from '../destination.js';
-import { type AllowedExpressionNames, RoutingExpression } from './code.js';
-import { formatRoutingLocation, type RoutingFileLocation, type RoutingProblemCollector } from './problems.js';
+import type { JobFailureReason } from '../destination.js';
+import { type JobRoutingAllowedVariables, JobRoutingPythonExpression } from './code.js';
+import {
+  formatJobRoutingFileLocation,
+  type JobRoutingFileLocation,
+  type JobRoutingProblemCollector,
+} from './problems.js';
 import type { JobResubmitRule } from './settings.js';
 import type { JobRoutingTarget } from './target.js';
 import { interpreterValueToNumber } from './tpv-names.js';
-import type { FailedRunInfo } from './types.js';
+import type { JobFailureReasonAndTiming } from './types.js';
 
 /** Maximum number of resubmissions per job. Galaxy has no limit, so a condition without `attempt` loops forever. */
 export const RESUBMITS_MAX = 10;
 const DELAY_MAX_MS = 24 * 3_600_000;
 
-const WHY: Record<RunFailureReason, string> = {
+const WHY: Record<JobFailureReason, string> = {
   memory_limit_reached: 'it ran out of memory',
   walltime_reached: 'it ran out of time',
   tool_detected_failure: 'its tool reported a failure',
@@ -20,7 +24,7 @@ const WHY: Record<RunFailureReason, string> = {
 };
 
 function namesOf(
-  { failure, secondsRunning, secondsSinceQueued }: FailedRunInfo,
+  { failure, secondsRunning, secondsSinceQueued }: JobFailureReasonAndTiming,
   attempt: number,
 ): Map<string, PyValue> {
   return new Map<string, PyValue>([
@@ -33,7 +37,7 @@ function namesOf(
   ]);
 }
 
-const VOCABULARY: AllowedExpressionNames = new Map(
+const VOCABULARY: JobRoutingAllowedVariables = new Map(
   [...namesOf({ failure: 'unknown_error', secondsRunning: 0, secondsSinceQueued: 0 }, 1).keys()].map((name) => [
     name,
     undefined,
@@ -42,12 +46,12 @@ const VOCABULARY: AllowedExpressionNames = new Map(
 
 export function validateResubmitRule(
   item: JobResubmitRule,
-  place: RoutingFileLocation,
-  problems: RoutingProblemCollector,
+  place: JobRoutingFileLocation,
+  problems: JobRoutingProblemCollector,
 ): void {
   for (const field of ['condition', 'delay'] as const) {
     const source = item[field];
-    if (source) RoutingExpression.expression(place, `resubmit ${field}`, source).check(VOCABULARY, problems);
+    if (source) JobRoutingPythonExpression.expression(place, `resubmit ${field}`, source).check(VOCABULARY, problems);
   }
 }
 
@@ -63,21 +67,24 @@ export interface ResubmitDecision {
  */
 export function evaluateResubmitRules(
   target: JobRoutingTarget,
-  ended: FailedRunInfo,
+  ended: JobFailureReasonAndTiming,
   attempt: number,
 ): ResubmitDecision | undefined {
   const names = namesOf(ended, attempt);
   const lookup = (name: string) => names.get(name);
   for (const { place, condition, environment, delay } of target.resubmit()) {
-    if (condition && !isTruthy(RoutingExpression.expression(place, 'resubmit condition', condition).value(lookup)))
+    if (
+      condition &&
+      !isTruthy(JobRoutingPythonExpression.expression(place, 'resubmit condition', condition).value(lookup))
+    )
       continue;
     const seconds = delay
-      ? interpreterValueToNumber(RoutingExpression.expression(place, 'resubmit delay', delay).figure(lookup))
+      ? interpreterValueToNumber(JobRoutingPythonExpression.expression(place, 'resubmit delay', delay).figure(lookup))
       : 0;
     return {
       environment,
       delayMs: Math.min(DELAY_MAX_MS, Math.round((seconds ?? 0) * 1000)),
-      reason: `The job was resubmitted${environment ? ` to ${environment}` : ''} because ${WHY[ended.failure]}, as configured in ${formatRoutingLocation(place)}.`,
+      reason: `The job was resubmitted${environment ? ` to ${environment}` : ''} because ${WHY[ended.failure]}, as configured in ${formatJobRoutingFileLocation(place)}.`,
     };
   }
   return undefined;

@@ -9,21 +9,26 @@ import { formatDuration, pluralise } from '../../../protocol/runtime/text/amount
 import type { JobDestination } from '../destination.js';
 import { listJobConfToolKeys } from './limits-and-fairness.js';
 import type { CompiledJobRouting, LoadedJobConfEnvironment } from './plan.js';
-import { formatRoutingLocation, JobRoutingAbort, type RoutingConfigProblem, routingBlockedError } from './problems.js';
+import {
+  formatJobRoutingFileLocation,
+  JobRoutingAbort,
+  type JobRoutingConfigProblem,
+  routingBlockedError,
+} from './problems.js';
 import { evaluateResubmitRules, RESUBMITS_MAX } from './resubmit.js';
-import { type JobRoutingTarget, resolveTargetResources, unknownEnvironmentMessage } from './target.js';
+import { formatUnknownJobEnvironmentMessage, type JobRoutingTarget, resolveTargetResources } from './target.js';
 import { chooseTpvDestination } from './tpv-choice.js';
 import type {
-  FailedRunInfo,
+  JobFailureReasonAndTiming,
   JobRoutingDefaults,
   JobRoutingInput,
   JobRoutingResult,
   ResubmissionState,
 } from './types.js';
 
-export type { RoutingConfigProblem } from './problems.js';
+export type { JobRoutingConfigProblem } from './problems.js';
 export type {
-  FailedRunInfo,
+  JobFailureReasonAndTiming,
   JobRoutingDefaults,
   JobRoutingInput,
   JobRoutingResult,
@@ -40,7 +45,7 @@ export interface Resubmission {
 export class JobRoutingRules {
   /** Whether there are no routing files, so that every job gets the same destination. */
   readonly isEmpty: boolean;
-  readonly problems: readonly RoutingConfigProblem[];
+  readonly problems: readonly JobRoutingConfigProblem[];
   /** The destination that all jobs share when there are no routing files. */
   readonly withoutRules: JobDestination;
 
@@ -92,7 +97,7 @@ export class JobRoutingRules {
    * Decides whether to resubmit a failed run, given the input that it was routed with. Undefined if the failure is
    * final.
    */
-  resubmit(input: JobRoutingInput, ended: FailedRunInfo): Resubmission | undefined {
+  resubmit(input: JobRoutingInput, ended: JobFailureReasonAndTiming): Resubmission | undefined {
     const { plan } = this;
     const { count = 0 } = input.resubmitted ?? {};
     if (!plan || count >= RESUBMITS_MAX) return undefined;
@@ -136,10 +141,13 @@ export class JobRoutingRules {
     // A resubmission may also name a destination of the dispatcher that the job came through.
     const only = environment && !plan.stops.has(environment) ? environment : undefined;
     if (only && !(selected.is === 'tpv' && selected.rules.destinations.some(({ id }) => id === only))) {
-      throw new JobRoutingAbort('waits', `The job was resubmitted to ${only}. ${unknownEnvironmentMessage(only)}`);
+      throw new JobRoutingAbort(
+        'waits',
+        `The job was resubmitted to ${only}. ${formatUnknownJobEnvironmentMessage(only)}`,
+      );
     }
     if (selected.is === 'tpv') return chooseTpvDestination(selected.rules, input, this.defaults.cores, steps, only);
-    steps.push(`The job is routed to ${formatRoutingLocation(selected.place)}.`);
+    steps.push(`The job is routed to ${formatJobRoutingFileLocation(selected.place)}.`);
     return selected.target;
   }
 
@@ -174,7 +182,7 @@ export class JobRoutingRules {
 function nextResubmission(
   input: JobRoutingInput,
   target: JobRoutingTarget,
-  ended: FailedRunInfo,
+  ended: JobFailureReasonAndTiming,
 ): Resubmission | undefined {
   const count = (input.resubmitted?.count ?? 0) + 1;
   const found = evaluateResubmitRules(target, ended, count);
@@ -196,8 +204,8 @@ function mappedEnvironment(
   const mapping = keys.map((key) => plan.tools.get(key)).find((one) => one !== undefined) ?? plan.fallback;
   if ('level' in mapping) throw routingBlockedError(mapping, mapping.message);
   const selected = pickEnvironment(plan, mapping.environment, input);
-  if (!selected) throw routingBlockedError(mapping.place, unknownEnvironmentMessage(mapping.environment));
-  steps.push(`The job is mapped to ${mapping.environment} by ${formatRoutingLocation(mapping.place)}.`);
+  if (!selected) throw routingBlockedError(mapping.place, formatUnknownJobEnvironmentMessage(mapping.environment));
+  steps.push(`The job is mapped to ${mapping.environment} by ${formatJobRoutingFileLocation(mapping.place)}.`);
   return selected;
 }
 

@@ -89,6 +89,6 @@ export const jobDestinationParamsSchema = z
     return { used, unused: Object.keys(params).filter((key) => !SUPPORTED_DESTINATION_PARAMS.has(key)) };
   });
 
-export function ignoredKeysMessage(names: readonly string[]): string {
+export function formatIgnoredJobConfKeys(names: readonly string[]): string {
   return `Not supported and ignored: ${names.join(', ')}.`;
 }

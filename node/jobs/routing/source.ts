@@ -3,15 +3,15 @@
 import { isMap, isNode, isScalar, isSeq, LineCounter, type Pair, parseDocument } from 'yaml';
 import { z } from 'zod';
 import { getErrorMessage } from '../../../protocol/runtime/errors.js';
-import { jobRoutingErrors, type RoutingFileLocation } from './problems.js';
+import { type JobRoutingFileLocation, jobRoutingErrors } from './problems.js';
 
 type Path = readonly (string | number)[];
 
-export interface RoutingYamlSource {
+export interface JobRoutingYamlSource {
   file: string;
   /** The parsed values. Integers are bigints, because Python prints 4 and 4.0 differently. */
   data: Record<string, unknown>;
-  place(entity: string, ...path: Path): RoutingFileLocation;
+  place(entity: string, ...path: Path): JobRoutingFileLocation;
 }
 
 /** Maximum number of YAML aliases. Real files use hundreds; the limit prevents exponential expansion. */
@@ -21,7 +21,7 @@ export function isMapping(value: unknown): value is Record<string, unknown> {
   return typeof value === 'object' && value !== null && !Array.isArray(value);
 }
 
-export function parseRoutingYaml(file: string, text: string): RoutingYamlSource {
+export function parseJobRoutingYaml(file: string, text: string): JobRoutingYamlSource {
   const refuse = (reason: string) => jobRoutingErrors('malformed', { file, reason });
   if (text.trimStart().startsWith('<')) throw refuse('it is XML, and only YAML is supported');
   const lineCounter = new LineCounter();
@@ -46,7 +46,7 @@ export function parseRoutingYaml(file: string, text: string): RoutingYamlSource 
     }
     return indexes.get(node)?.get(String(key));
   };
-  const place = (entity: string, ...path: Path): RoutingFileLocation => {
+  const place = (entity: string, ...path: Path): JobRoutingFileLocation => {
     let node: unknown = document.contents;
     let offset: number | undefined;
     for (const key of path) {
@@ -60,24 +60,24 @@ export function parseRoutingYaml(file: string, text: string): RoutingYamlSource 
 }
 
 /** Wraps the mapping at `path` as its own source, preserving line numbers. */
-export function nestedYamlSource(
-  source: RoutingYamlSource,
+export function getNestedYamlSource(
+  source: JobRoutingYamlSource,
   data: Record<string, unknown>,
   ...path: Path
-): RoutingYamlSource {
+): JobRoutingYamlSource {
   return { file: source.file, data, place: (entity, ...rest) => source.place(entity, ...path, ...rest) };
 }
 
 /** Returns the named section. Throws if it is not a mapping. */
-export function getYamlSection(source: RoutingYamlSource, name: string): RoutingYamlSource {
+export function getYamlSection(source: JobRoutingYamlSource, name: string): JobRoutingYamlSource {
   const data = source.data[name] ?? {};
-  if (isMapping(data)) return nestedYamlSource(source, data, name);
+  if (isMapping(data)) return getNestedYamlSource(source, data, name);
   throw jobRoutingErrors('malformed', { file: source.file, reason: `${name} is not a mapping` });
 }
 
 /** Returns the entries of a section, which is either a list or a mapping keyed by id. */
 export function getYamlSectionEntries(
-  source: RoutingYamlSource,
+  source: JobRoutingYamlSource,
   name: string,
 ): { key: string | number; value: unknown }[] {
   const data = source.data[name];
@@ -107,7 +107,7 @@ export const yamlNameListSchema = z
   )
   .nullish();
 
-export function formatRoutingSchemaError(error: z.ZodError): string {
+export function formatJobRoutingSchemaError(error: z.ZodError): string {
   const [issue] = error.issues;
   const where = issue?.path.join('.');
   const text = `${where ? `${where}: ` : ''}${issue?.message.replace(/^Invalid input: /, '')}`;

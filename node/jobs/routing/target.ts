@@ -3,13 +3,13 @@
  */
 import type { JobDestination } from '../destination.js';
 import { parseCoreCount, parseNativeSpecification, parseWalltimeMs } from './native-specification.js';
-import type { RoutingConfigProblem, RoutingFileLocation } from './problems.js';
+import type { JobRoutingConfigProblem, JobRoutingFileLocation } from './problems.js';
 import type { JobConfEnvItem, JobResubmitRule } from './settings.js';
 import type { JobRoutingDefaults } from './types.js';
 
 export interface JobRoutingTarget {
   id: string;
-  place: RoutingFileLocation;
+  place: JobRoutingFileLocation;
   runner: string | undefined;
   tags: readonly string[];
   cores?: number | undefined;
@@ -21,7 +21,7 @@ export interface JobRoutingTarget {
    * Evaluates the target's resubmit rules.
    * @throws `JobRoutingAbort`
    */
-  resubmit(): (JobResubmitRule & { place: RoutingFileLocation })[];
+  resubmit(): (JobResubmitRule & { place: JobRoutingFileLocation })[];
 }
 
 /**
@@ -29,12 +29,12 @@ export interface JobRoutingTarget {
  */
 export type RunnerKindsByName = ReadonlyMap<string, 'local' | 'slurm' | 'drmaa' | { other: string }>;
 
-export type RoutingTargetResources = Omit<JobDestination, 'claim' | 'outputBytesMax'>;
-export type RoutingTargetProblem = Pick<RoutingConfigProblem, 'level' | 'message'>;
+export type JobRoutingTargetResources = Omit<JobDestination, 'claim' | 'outputBytesMax'>;
+export type JobRoutingTargetProblem = Pick<JobRoutingConfigProblem, 'level' | 'message'>;
 
-const invalid = (message: string): RoutingTargetProblem => ({ level: 'error', message });
+const invalid = (message: string): JobRoutingTargetProblem => ({ level: 'error', message });
 
-export function unknownEnvironmentMessage(name: string): string {
+export function formatUnknownJobEnvironmentMessage(name: string): string {
   return `There is no environment with the id or tag ${name}. Add it, or use an existing one.`;
 }
 
@@ -43,7 +43,7 @@ export function resolveRunnerKind(
   name: string | undefined,
   specification: string,
   runners: RunnerKindsByName,
-): 'local' | 'slurm' | RoutingTargetProblem {
+): 'local' | 'slurm' | JobRoutingTargetProblem {
   if (name === undefined) return invalid('No runner is specified. Add `runner: local` or `runner: slurm`.');
   const kind = runners.get(name);
   if (kind === 'local' || kind === 'slurm') return kind;
@@ -60,11 +60,11 @@ export function resolveTargetResources(
   target: JobRoutingTarget,
   runners: RunnerKindsByName,
   defaults: JobRoutingDefaults,
-): RoutingTargetResources | RoutingTargetProblem {
+): JobRoutingTargetResources | JobRoutingTargetProblem {
   const specification = target.params.get('native_specification') ?? '';
   const runner = resolveRunnerKind(target.runner, specification, runners);
   if (typeof runner !== 'string') return runner;
-  const provision: RoutingTargetResources = {
+  const provision: JobRoutingTargetResources = {
     environment: target.id,
     runner,
     cores: target.cores === undefined ? defaults.cores : Math.max(1, Math.ceil(target.cores)),
@@ -78,9 +78,9 @@ export function resolveTargetResources(
 }
 
 function locally(
-  provision: RoutingTargetResources,
+  provision: JobRoutingTargetResources,
   params: JobRoutingTarget['params'],
-): RoutingTargetResources | RoutingTargetProblem {
+): JobRoutingTargetResources | JobRoutingTargetProblem {
   const [slots, mem, walltime] = [params.get('local_slots'), params.get('mem'), params.get('walltime')];
   const cores = slots === undefined ? provision.cores : parseCoreCount(slots);
   if (cores === undefined) return invalid(`Invalid local_slots "${slots}". Use a whole number of at least 1.`);
@@ -94,9 +94,9 @@ function locally(
 }
 
 function bySlurm(
-  provision: RoutingTargetResources,
+  provision: JobRoutingTargetResources,
   specification: string,
-): RoutingTargetResources | RoutingTargetProblem {
+): JobRoutingTargetResources | JobRoutingTargetProblem {
   if (specification.trim() === '') {
     return { ...provision, submitArguments: provision.gpus > 0 ? [`--gres=gpu:${provision.gpus}`] : [] };
   }

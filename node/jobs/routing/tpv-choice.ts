@@ -5,8 +5,8 @@
 import { findClosestName } from '../../../protocol/runtime/text/near-miss.js';
 import { str } from '../../toolbox/cheetah/template.js';
 import { isSequence, isTruthy, PyCallable, type PyValue, sequenceItems } from '../../toolbox/cheetah/values.js';
-import { GalaxyPythonObjectStub, type RoutingExpression } from './code.js';
-import { formatRoutingLocation, JobRoutingAbort, routingBlockedError } from './problems.js';
+import { GalaxyPythonObjectStub, type JobRoutingPythonExpression } from './code.js';
+import { formatJobRoutingFileLocation, JobRoutingAbort, routingBlockedError } from './problems.js';
 import type { JobRoutingTarget } from './target.js';
 import {
   createEmptyTpvEntity,
@@ -58,7 +58,7 @@ export function chooseTpvDestination(
     if (only !== undefined) return destination.id === only;
     const { tags } = requireValid(destination, (stray) => findClosestName(stray, ADMITTING) !== undefined);
     const why = findSchedulingTagMismatch(job.entity.tags, tags) ?? sizeMismatch(job, scopeOf(destination));
-    if (why) steps.push(`${formatRoutingLocation(destination.place)} does not accept the job: ${why}.`);
+    if (why) steps.push(`${formatJobRoutingFileLocation(destination.place)} does not accept the job: ${why}.`);
     return why === undefined;
   });
   const chosen = candidates.length > 1 ? ranked(job, candidates, scopeOf, steps) : candidates[0];
@@ -69,13 +69,13 @@ export function chooseTpvDestination(
     const tags = [...job.entity.tags].map(([tag, kind]) => `${kind} ${tag}`);
     throw new JobRoutingAbort('fails', `No destination accepts this job (${[...wants, ...tags].join(', ')}).`);
   }
-  steps.push(`The job is routed to ${formatRoutingLocation(chosen.place)}.`);
+  steps.push(`The job is routed to ${formatJobRoutingFileLocation(chosen.place)}.`);
   const merged = withRules(mergeTpvEntities(job.entity, requireValid(chosen)), (entity) => scopeOf(entity, job), steps);
   for (const name of TPV_RESOURCES.map((resource) => `max_${resource}`)) {
     const [own, now] = [job.entity.code.get(name), merged.code.get(name)];
     if (!own || !now || own.source === now.source) continue;
     steps.push(
-      `The destination sets ${name} to ${now.source.trim()}, overriding ${own.source.trim()} from ${formatRoutingLocation(own.place)}.`,
+      `The destination sets ${name} to ${now.source.trim()}, overriding ${own.source.trim()} from ${formatJobRoutingFileLocation(own.place)}.`,
     );
   }
   return targetOf(scopeOf(merged, job), chosen);
@@ -97,7 +97,7 @@ function withRules(entity: TpvEntity, scopeOf: ScopeOf, steps: string[]): TpvEnt
     if (condition && !rule.broken && !isTruthy(condition.value(lookup))) continue;
     requireValid(rule);
     if (!condition) throw routingBlockedError(rule.place, TPV_RULE_WITHOUT_IF_MESSAGE);
-    steps.push(`${formatRoutingLocation(rule.place)} applies: ${condition.source.trim()}.`);
+    steps.push(`${formatJobRoutingFileLocation(rule.place)} applies: ${condition.source.trim()}.`);
     const fail = rule.code.get('fail');
     if (fail) throw new JobRoutingAbort('fails', str(fail.value(lookup)).trim());
     // `execute` is always an unsupported Python block, so evaluating it makes the job wait.
@@ -144,14 +144,16 @@ function ranked(
     throw rank.halt('must evaluate to a list of candidate_destinations.');
   }
   const best = sequenceItems(order).map((item) => byObject.get(item));
-  steps.push(`Destinations ranked by ${formatRoutingLocation(rank.place)}: ${best.map((one) => one?.id).join(', ')}.`);
+  steps.push(
+    `Destinations ranked by ${formatJobRoutingFileLocation(rank.place)}: ${best.map((one) => one?.id).join(', ')}.`,
+  );
   return best[0];
 }
 
 function targetOf(scope: TpvExpressionScope, destination: TpvEntity): JobRoutingTarget {
   const { entity } = scope;
-  const text = (code: RoutingExpression) => str(code.value(scope.lookupForCommand));
-  const optional = (code: RoutingExpression | undefined) => code && text(code);
+  const text = (code: JobRoutingPythonExpression) => str(code.value(scope.lookupForCommand));
+  const optional = (code: JobRoutingPythonExpression | undefined) => code && text(code);
   return {
     id: optional(entity.code.get('destination_name_override')) ?? destination.id,
     place: destination.place,

@@ -1,11 +1,11 @@
 /** Parses and merges TPV entities: tools, users, roles, destinations and rules. */
 import { z } from 'zod';
 import { findClosestName } from '../../../protocol/runtime/text/near-miss.js';
-import { RoutingExpression } from './code.js';
+import { JobRoutingPythonExpression } from './code.js';
 import { isIgnorableYamlKey, unknownKeyMessage } from './keys.js';
-import type { RoutingConfigProblem, RoutingFileLocation, RoutingProblemCollector } from './problems.js';
+import type { JobRoutingConfigProblem, JobRoutingFileLocation, JobRoutingProblemCollector } from './problems.js';
 import {
-  ignoredKeysMessage,
+  formatIgnoredJobConfKeys,
   type JobConfEnvItem,
   type JobResubmitRule,
   jobConfEnvListSchema,
@@ -13,10 +13,10 @@ import {
   jobResubmitRuleSchema,
 } from './settings.js';
 import {
-  formatRoutingSchemaError,
+  formatJobRoutingSchemaError,
+  getNestedYamlSource,
   isMapping,
-  nestedYamlSource,
-  type RoutingYamlSource,
+  type JobRoutingYamlSource,
   yamlBooleanSchema,
   yamlNameListSchema,
   yamlScalarSchema,
@@ -33,13 +33,13 @@ export type TpvSchedulingTags = ReadonlyMap<string, (typeof TPV_TAG_KINDS)[numbe
 
 export interface TpvEntity {
   id: string;
-  place: RoutingFileLocation;
+  place: JobRoutingFileLocation;
   abstract: boolean;
   inherits: string | undefined;
   /** Set if the entity is invalid. Jobs that depend on it wait. */
-  broken: RoutingConfigProblem | undefined;
+  broken: JobRoutingConfigProblem | undefined;
   /** Unknown keys, which make matching jobs wait. A later file can remove one by setting it to null. */
-  strays: ReadonlyMap<string, RoutingConfigProblem | undefined>;
+  strays: ReadonlyMap<string, JobRoutingConfigProblem | undefined>;
   runner: string | undefined;
   /** A destination's `tags`, by which limits refer to it. */
   limitTags: readonly string[] | undefined;
@@ -47,10 +47,10 @@ export interface TpvEntity {
    * Expressions by key: resources, `rank`, `destination_name_override`, `weight`, and a rule's `if`, `fail` and
    * `execute`.
    */
-  code: ReadonlyMap<string, RoutingExpression>;
-  env: ReadonlyMap<string, JobConfEnvItem<RoutingExpression>>;
-  params: ReadonlyMap<string, RoutingExpression>;
-  resubmit: ReadonlyMap<string, JobResubmitRule<RoutingExpression> & { place: RoutingFileLocation }>;
+  code: ReadonlyMap<string, JobRoutingPythonExpression>;
+  env: ReadonlyMap<string, JobConfEnvItem<JobRoutingPythonExpression>>;
+  params: ReadonlyMap<string, JobRoutingPythonExpression>;
+  resubmit: ReadonlyMap<string, JobResubmitRule<JobRoutingPythonExpression> & { place: JobRoutingFileLocation }>;
   context: ReadonlyMap<string, unknown>;
   tags: TpvSchedulingTags;
   rules: ReadonlyMap<string, TpvEntity>;
@@ -96,7 +96,11 @@ type Kind = keyof typeof KEYS;
 
 const NOTHING: ReadonlyMap<string, never> = new Map<string, never>();
 
-export function createEmptyTpvEntity(id: string, place: RoutingFileLocation, broken?: RoutingConfigProblem): TpvEntity {
+export function createEmptyTpvEntity(
+  id: string,
+  place: JobRoutingFileLocation,
+  broken?: JobRoutingConfigProblem,
+): TpvEntity {
   const maps = { code: NOTHING, env: NOTHING, params: NOTHING, resubmit: NOTHING, context: NOTHING };
   const unset = { inherits: undefined, runner: undefined, limitTags: undefined };
   return { id, place, broken, abstract: false, ...unset, ...maps, tags: NOTHING, rules: NOTHING, strays: NOTHING };
@@ -104,57 +108,57 @@ export function createEmptyTpvEntity(id: string, place: RoutingFileLocation, bro
 
 /** Parses the entity at `key` in a section. `name` identifies it in messages. */
 export function parseTpvEntity(
-  within: RoutingYamlSource,
+  within: JobRoutingYamlSource,
   key: string,
   name: string,
   kind: Kind,
-  problems: RoutingProblemCollector,
+  problems: JobRoutingProblemCollector,
 ): TpvEntity {
   const data = within.data[key] ?? {};
-  if (isMapping(data)) return read(nestedYamlSource(within, data, key), key, name, kind, problems);
+  if (isMapping(data)) return read(getNestedYamlSource(within, data, key), key, name, kind, problems);
   const place = within.place(name, key);
   return createEmptyTpvEntity(key, place, problems.add('error', place, 'The entry must be a YAML mapping.'));
 }
 
 function read(
-  source: RoutingYamlSource,
+  source: JobRoutingYamlSource,
   id: string,
   name: string,
   kind: Kind,
-  problems: RoutingProblemCollector,
+  problems: JobRoutingProblemCollector,
 ): TpvEntity {
   const place = source.place(name);
   const refuse = (message: string) => createEmptyTpvEntity(id, place, problems.add('error', place, message));
   const [parsed, written] = [shape.safeParse(source.data), codeShape.safeParse(source.data)];
-  if (!parsed.success) return refuse(formatRoutingSchemaError(parsed.error));
-  if (!written.success) return refuse(formatRoutingSchemaError(written.error));
+  if (!parsed.success) return refuse(formatJobRoutingSchemaError(parsed.error));
+  if (!written.success) return refuse(formatJobRoutingSchemaError(written.error));
   const fields = parsed.data;
   if (kind.endsWith('rule') && fields.rules?.length)
     return refuse('Rules cannot be nested. Combine the conditions with `and`.');
   const weight = kind === 'destination' && isMapping(source.data.params) ? source.data.params.weight : undefined;
   const unused = (fields.params?.unused ?? []).filter((key) => key !== 'weight' || weight === undefined);
-  if (unused.length > 0) problems.add('note', place, ignoredKeysMessage(unused));
+  if (unused.length > 0) problems.add('note', place, formatIgnoredJobConfKeys(unused));
 
-  const code = new Map<string, RoutingExpression>();
+  const code = new Map<string, JobRoutingPythonExpression>();
   for (const [key, value] of Object.entries(written.data)) {
     if (value === null || value === undefined) continue;
     const make =
       key === 'execute'
-        ? RoutingExpression.block
+        ? JobRoutingPythonExpression.block
         : TEXTS.includes(key)
-          ? RoutingExpression.text
-          : RoutingExpression.expression;
+          ? JobRoutingPythonExpression.text
+          : JobRoutingPythonExpression.expression;
     code.set(key === 'match' ? 'if' : key, make(source.place(name, key), key, value));
   }
   if (weight !== undefined && weight !== null) {
     code.set(
       'weight',
-      RoutingExpression.expression(source.place(name, 'params', 'weight'), 'params weight', String(weight)),
+      JobRoutingPythonExpression.expression(source.place(name, 'params', 'weight'), 'params weight', String(weight)),
     );
   }
   const text = (section: string, key: string, value: string) =>
-    RoutingExpression.text(source.place(name, section, key), `${section} ${key}`, value);
-  const env = (fields.env ?? []).map((item): [string, JobConfEnvItem<RoutingExpression>] =>
+    JobRoutingPythonExpression.text(source.place(name, section, key), `${section} ${key}`, value);
+  const env = (fields.env ?? []).map((item): [string, JobConfEnvItem<JobRoutingPythonExpression>] =>
     item.kind === 'variable'
       ? [item.name, { ...item, text: text('env', item.name, item.text) }]
       : [`${item.kind} ${item.text}`, { ...item, text: text('env', item.kind, item.text) }],
@@ -172,7 +176,7 @@ function read(
     return [
       key,
       read(
-        nestedYamlSource(source, data, 'rules', index),
+        getNestedYamlSource(source, data, 'rules', index),
         key,
         `rule ${own ?? index + 1} of ${name}`,
         ruleKind,
@@ -202,12 +206,12 @@ function read(
 }
 
 function findUnknownKeys(
-  source: RoutingYamlSource,
+  source: JobRoutingYamlSource,
   name: string,
   kind: Kind,
-  problems: RoutingProblemCollector,
+  problems: JobRoutingProblemCollector,
 ): TpvEntity['strays'] {
-  const strays = new Map<string, RoutingConfigProblem | undefined>();
+  const strays = new Map<string, JobRoutingConfigProblem | undefined>();
   for (const [key, value] of Object.entries(source.data)) {
     if (KEYS[kind].includes(key) || isIgnorableYamlKey(key)) continue;
     const [place, message] = [source.place(name, key), unknownKeyMessage(key, KEYS[kind])];

@@ -4,18 +4,18 @@
 import { equal } from '../../toolbox/cheetah/compare.js';
 import { unsupportedConstructError } from '../../toolbox/cheetah/errors.js';
 import {
-  type EvaluationMeter,
   isSequence,
   PyCallable,
   PyDict,
   type PyValue,
   sequenceItems,
+  type TemplateEvaluationMeter,
   toJsNumber,
 } from '../../toolbox/cheetah/values.js';
 import { GalaxyPythonObjectStub, toInterpreterValue } from './code.js';
 import type { JobRoutingInput } from './types.js';
 
-type Helper = (input: JobRoutingInput, given: PyValue[], meter: EvaluationMeter) => PyValue;
+type Helper = (input: JobRoutingInput, given: PyValue[], meter: TemplateEvaluationMeter) => PyValue;
 
 const byVersion =
   (holds: (order: number) => boolean): Helper =>
@@ -73,7 +73,7 @@ function versionOf(text: PyValue | undefined): { release: number[]; local: (stri
   };
 }
 
-function argumentsMatch(params: PyValue, wanted: PyValue | undefined, meter: EvaluationMeter): boolean {
+function argumentsMatch(params: PyValue, wanted: PyValue | undefined, meter: TemplateEvaluationMeter): boolean {
   if (!(wanted instanceof PyDict) || wanted.size === 0) return false;
   const has = (within: PyValue | undefined, [key, value]: [PyValue, PyValue]): boolean => {
     meter.step();

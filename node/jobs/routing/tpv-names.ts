@@ -2,9 +2,9 @@
 import { unsupportedConstructError } from '../../toolbox/cheetah/errors.js';
 import { PyCallable, PyFloat, type PyValue, toJsNumber } from '../../toolbox/cheetah/values.js';
 import {
-  type AllowedExpressionNames,
-  type ExpressionNameLookup,
   GalaxyPythonObjectStub,
+  type JobRoutingAllowedVariables,
+  type JobRoutingVariableLookup,
   toInterpreterValue,
 } from './code.js';
 import { TPV_RESOURCE_FIELDS, TPV_RESOURCES, type TpvEntity } from './tpv-entity.js';
@@ -15,7 +15,7 @@ const ENTITY = ['id', 'context', ...TPV_RESOURCE_FIELDS];
 const RESOURCE_FIELDS = new Set(TPV_RESOURCE_FIELDS);
 
 /** Returns the names that TPV expressions may use, including the `context` variables defined in any file. */
-export function listTpvExpressionNames(context: Iterable<string>): AllowedExpressionNames {
+export function listTpvExpressionNames(context: Iterable<string>): JobRoutingAllowedVariables {
   const plain = [...TPV_RESOURCE_FIELDS, 'input_size', 'attempt', 'tool_params', 'candidate_destinations', ...context];
   return new Map<string, readonly string[] | undefined>([
     ['tool', ['id', 'version']],
@@ -44,13 +44,13 @@ export class TpvExpressionScope {
     private readonly before?: TpvExpressionScope,
   ) {}
 
-  readonly lookup: ExpressionNameLookup = (name) => this.named(name, false);
+  readonly lookup: JobRoutingVariableLookup = (name) => this.named(name, false);
 
   /** Name lookup for text that reaches a shell or sbatch. Rejects values through which a user could inject commands. */
-  readonly lookupForCommand: ExpressionNameLookup = (name) => this.named(name, true);
+  readonly lookupForCommand: JobRoutingVariableLookup = (name) => this.named(name, true);
 
   /** Name lookup for a rule's `if` and `fail`. In a destination, a bare `cores` is the job's original request. */
-  readonly lookupForRule: ExpressionNameLookup = (name) =>
+  readonly lookupForRule: JobRoutingVariableLookup = (name) =>
     this.before && TPV_RESOURCES.some((resource) => resource === name) ? this.before.lookup(name) : this.lookup(name);
 
   /**

@@ -1,6 +1,6 @@
 /** Static checks of TPV's cores, memory and GPU fields: circular definitions and overridden limits. */
-import type { RoutingExpression } from './code.js';
-import { formatRoutingLocation, type RoutingProblemCollector } from './problems.js';
+import type { JobRoutingPythonExpression } from './code.js';
+import { formatJobRoutingFileLocation, type JobRoutingProblemCollector } from './problems.js';
 import { TPV_RESOURCE_FIELDS, TPV_RESOURCES, type TpvEntity } from './tpv-entity.js';
 
 /**
@@ -10,7 +10,7 @@ import { TPV_RESOURCE_FIELDS, TPV_RESOURCES, type TpvEntity } from './tpv-entity
 export function checkResourceCycles(
   { code }: TpvEntity,
   given: (name: string) => boolean,
-  problems: RoutingProblemCollector,
+  problems: JobRoutingProblemCollector,
 ): void {
   const needs = (name: string) => [
     ...TPV_RESOURCE_FIELDS.filter((other) => code.get(name)?.reads(other) && !given(other)),
@@ -32,9 +32,9 @@ export function checkResourceCycles(
 export function reportOverriddenLimits(
   entities: readonly TpvEntity[],
   destinations: readonly TpvEntity[],
-  problems: RoutingProblemCollector,
+  problems: JobRoutingProblemCollector,
 ) {
-  const amount = (code: RoutingExpression | undefined) => Number(code?.source);
+  const amount = (code: JobRoutingPythonExpression | undefined) => Number(code?.source);
   for (const name of TPV_RESOURCES.map((resource) => `max_${resource}`)) {
     const limits = entities.flatMap(({ code }) => code.get(name) ?? []).filter((one) => amount(one) >= 0);
     const [lowest] = limits.sort((a, b) => amount(a) - amount(b));
@@ -45,7 +45,7 @@ export function reportOverriddenLimits(
       problems.add(
         'note',
         own.place,
-        `\`${name}\` overrides the lower limit of ${formatRoutingLocation(lowest.place)}. ${hint}`,
+        `\`${name}\` overrides the lower limit of ${formatJobRoutingFileLocation(lowest.place)}. ${hint}`,
       );
     }
   }

@@ -2,17 +2,17 @@
  * Merges the files of one TPV dispatcher, resolves inheritance, and finds the entities that match a tool, role or user.
  */
 import { InvalidPatternError, PatternStepLimitError } from '../../toolbox/cheetah/pattern.js';
-import type { RoutingExpression } from './code.js';
-import { indexToolShedIds, TpvIdPattern, TpvToolPattern } from './id-pattern.js';
+import type { JobRoutingPythonExpression } from './code.js';
+import { indexToolShedIds, TpvIdPattern, TpvToolIdPattern } from './id-pattern.js';
 import { isIgnorableYamlKey, unknownKeyMessage } from './keys.js';
 import { BoundedMemoCache } from './memo.js';
 import {
-  formatRoutingLocation,
-  type RoutingConfigProblem,
-  type RoutingFileLocation,
-  type RoutingProblemCollector,
+  formatJobRoutingFileLocation,
+  type JobRoutingConfigProblem,
+  type JobRoutingFileLocation,
+  type JobRoutingProblemCollector,
 } from './problems.js';
-import { getYamlSection, type RoutingYamlSource, yamlScalarSchema } from './source.js';
+import { getYamlSection, type JobRoutingYamlSource, yamlScalarSchema } from './source.js';
 import { mergeMaps, mergeTpvEntities, parseTpvEntity, TPV_RESOURCE_FIELDS, type TpvEntity } from './tpv-entity.js';
 import { listTpvExpressionNames } from './tpv-names.js';
 import { checkResourceCycles, reportOverriddenLimits } from './tpv-resource-checks.js';
@@ -46,7 +46,7 @@ class Matcher<Subject> {
   constructor(
     { base, concrete }: Entities,
     compile: (entity: TpvEntity) => Pattern<Subject>,
-    problems: RoutingProblemCollector,
+    problems: JobRoutingProblemCollector,
   ) {
     this.base = base;
     for (const entity of concrete) {
@@ -81,14 +81,14 @@ class Matcher<Subject> {
         }
       }
       if (all.length === 0) return undefined;
-      const defined = new Map<string, RoutingExpression>();
+      const defined = new Map<string, JobRoutingPythonExpression>();
       const names = all.map((one) => {
         const replaced = TPV_RESOURCE_FIELDS.filter(
           (name) => defined.has(name) && one.code.has(name) && defined.get(name) !== one.code.get(name),
         );
         if (one !== this.base) for (const [name, code] of one.code) defined.set(name, code);
         const guess = guessed.has(one) ? ", guessed from the tool's name" : '';
-        return `${formatRoutingLocation(one.place)}${guess}${replaced.length > 0 ? `, which replaces ${replaced.join(' and ')}` : ''}`;
+        return `${formatJobRoutingFileLocation(one.place)}${guess}${replaced.length > 0 ? `, which replaces ${replaced.join(' and ')}` : ''}`;
       });
       return { entity: all.reduce(mergeTpvEntities), from: names.join(', then ') };
     });
@@ -101,16 +101,16 @@ export class TpvRules {
   /** All entities that can apply to a job, and their rules. */
   readonly reachable: readonly TpvEntity[];
   /** Set if a file has an unknown or unsupported top-level key, which could affect any job. */
-  readonly broken: RoutingConfigProblem | undefined;
+  readonly broken: JobRoutingConfigProblem | undefined;
   private readonly tools: Matcher<JobRoutingInput['tool']>;
   private readonly roles: Matcher<string>;
   private readonly users: Matcher<string>;
 
   /** `place` is the setting that lists these files. Throws if a section is not a mapping. */
   constructor(
-    readonly place: RoutingFileLocation,
-    sources: readonly RoutingYamlSource[],
-    problems: RoutingProblemCollector,
+    readonly place: JobRoutingFileLocation,
+    sources: readonly JobRoutingYamlSource[],
+    problems: JobRoutingProblemCollector,
   ) {
     let baseId: string | undefined;
     for (const source of sources) {
@@ -179,7 +179,7 @@ export class TpvRules {
   }
 
   /** Validates the reachable entities. Values that a later file overrides are skipped, since no job can use them. */
-  private check(problems: RoutingProblemCollector): void {
+  private check(problems: JobRoutingProblemCollector): void {
     const names = this.reachable.flatMap((entity) => [...entity.context.keys()]);
     const vocabulary = listTpvExpressionNames([...this.context.keys(), ...names]);
     const pieces = this.reachable.flatMap((entity) => [
@@ -217,7 +217,10 @@ function rulesInForce({ rules }: TpvEntity): TpvEntity[] {
   return [...rules.values()].filter(({ code }) => code.get('if')?.source.trim() !== 'False');
 }
 
-function checkTop(source: RoutingYamlSource, problems: RoutingProblemCollector): RoutingConfigProblem | undefined {
+function checkTop(
+  source: JobRoutingYamlSource,
+  problems: JobRoutingProblemCollector,
+): JobRoutingConfigProblem | undefined {
   const levels = [
     { part: source, name: 'the file', known: ['global', ...Object.keys(SECTIONS)] },
     {
@@ -226,7 +229,7 @@ function checkTop(source: RoutingYamlSource, problems: RoutingProblemCollector):
       known: ['default_inherits', 'context', 'resource_pool_store'],
     },
   ];
-  let broken: RoutingConfigProblem | undefined;
+  let broken: JobRoutingConfigProblem | undefined;
   for (const { part, name, known } of levels) {
     for (const [key, value] of Object.entries(part.data)) {
       if (value === null || known.includes(key) || isIgnorableYamlKey(key)) continue;
@@ -243,9 +246,9 @@ function checkTop(source: RoutingYamlSource, problems: RoutingProblemCollector):
 function toolPattern(
   entity: TpvEntity,
   addresses: ReturnType<typeof indexToolShedIds>,
-  problems: RoutingProblemCollector,
-): TpvToolPattern {
-  const pattern = new TpvToolPattern(entity.id, addresses);
+  problems: JobRoutingProblemCollector,
+): TpvToolIdPattern {
+  const pattern = new TpvToolIdPattern(entity.id, addresses);
   if (pattern.needsAddress || pattern.isForRepository) {
     const others = pattern.isForRepository ? ', and tools that are named after the repository' : '';
     const hint = 'To match another tool, add an entry for its full id; the entry may be empty.';
@@ -259,10 +262,10 @@ function toolPattern(
 }
 
 function readSection(
-  sources: readonly RoutingYamlSource[],
+  sources: readonly JobRoutingYamlSource[],
   name: keyof typeof SECTIONS,
   baseId: string | undefined,
-  problems: RoutingProblemCollector,
+  problems: JobRoutingProblemCollector,
 ): Entities {
   const written = new Map<string, TpvEntity[]>();
   const kind = name === 'destinations' ? 'destination' : 'job';
@@ -285,7 +288,7 @@ function readSection(
 /** Resolves `inherits`. `written` has each file's definition by id. A later file's parent overrides earlier files. */
 function withParents(
   written: ReadonlyMap<string, readonly TpvEntity[]>,
-  problems: RoutingProblemCollector,
+  problems: JobRoutingProblemCollector,
 ): TpvEntity[] {
   const done = new Map<string, TpvEntity>();
   const resolve = (id: string, children: readonly string[]): TpvEntity => {

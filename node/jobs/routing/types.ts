@@ -1,6 +1,6 @@
 /** The input and result types of job routing. */
 import type { JsonObject } from '../../../protocol/account/entry.js';
-import type { JobDestination, RunFailureReason } from '../destination.js';
+import type { JobDestination, JobFailureReason } from '../destination.js';
 
 export interface JobRoutingInput {
   job: string;
@@ -15,7 +15,11 @@ export interface JobRoutingInput {
   resubmitted?: ResubmissionState | undefined;
 }
 
-export type FailedRunInfo = { failure: RunFailureReason; secondsRunning: number; secondsSinceQueued: number };
+export type JobFailureReasonAndTiming = {
+  failure: JobFailureReason;
+  secondsRunning: number;
+  secondsSinceQueued: number;
+};
 
 /** A job's resubmission state, stored with the job. */
 export type ResubmissionState = {
@@ -25,7 +29,7 @@ export type ResubmissionState = {
   /**
    * The failure for which a resubmit condition could not be evaluated. The job waits until the routing files are fixed.
    */
-  undecided?: FailedRunInfo;
+  undecided?: JobFailureReasonAndTiming;
 };
 
 export type JobRoutingResult = (

@@ -9,15 +9,15 @@ import { writeFileSync } from 'node:fs';
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
 import { getExponentialDelayMs } from '../../../protocol/runtime/waiting/backoff.js';
-import { readRunMarkers, readRunStateFile, runStateFile } from '../handler/run-state.js';
-import type { RunSpec } from '../run-spec.js';
-import { BATCH_RESOURCE_LIMIT_HOOKS } from './resource-limits.js';
-import { uniqueRunName } from './run-name.js';
-import type { JobRunner, RunStartContext, RunState } from './runner.js';
-import type { LaunchCommand } from './start.js';
+import { getJobRunStateFile, readJobRunMarkerFiles, readJobRunStateFile } from '../handler/run-state.js';
+import type { JobRunSpec } from '../run-spec.js';
+import { BATCH_SYSTEM_OOM_SHELL_HOOKS } from './resource-limits.js';
+import { buildUniqueJobRunName } from './run-name.js';
+import type { JobProcessState, JobRunner, JobRunnerStartContext } from './runner.js';
+import type { JobLaunchCommand } from './start.js';
 import { buildSupervisorScript } from './supervisor.js';
 
-export interface BatchJob {
+export interface BatchSystemJobSpec {
   /** The job's name in the batch system, unique to this run. */
   name: string;
   script: string;
@@ -31,37 +31,37 @@ export interface BatchJob {
   arguments: readonly string[];
 }
 
-export interface ListedBatchJob {
+export interface BatchSystemJobStatus {
   id: string;
   name: string;
-  state: RunState;
+  state: JobProcessState;
 }
 
-export type TerminatedRunState = Extract<RunState, { is: 'gone' }>;
+export type TerminatedJobRunState = Extract<JobProcessState, { is: 'gone' }>;
 
 /** Driver for a batch system. Every call has a deadline, and rejects if the system does not respond. */
 export interface BatchSystem {
   readonly name: string;
   /** Submits a job. `refused` is a permanent rejection that a retry would not fix. */
-  submit(job: BatchJob): Promise<{ id: string } | { refused: string }>;
+  submit(job: BatchSystemJobSpec): Promise<{ id: string } | { refused: string }>;
   /** Lists all jobs of the node's system user. */
-  list(): Promise<ListedBatchJob[]>;
+  list(): Promise<BatchSystemJobStatus[]>;
   /** Determines why a job ended, from its last `listed` state, if any, and the text of its `messages` file. */
-  explain(id: string, listed: TerminatedRunState | undefined, messages: string): Promise<TerminatedRunState>;
+  explain(id: string, listed: TerminatedJobRunState | undefined, messages: string): Promise<TerminatedJobRunState>;
   cancel(id: string): Promise<void>;
 }
 
-export const BATCH_RUNNER_DEFAULTS = { lookMs: 500, listMs: 5000, retryMs: 1000, retryMaxMs: 30_000 };
+export const BATCH_SYSTEM_TIMING_DEFAULTS = { lookMs: 500, listMs: 5000, retryMs: 1000, retryMaxMs: 30_000 };
 
 interface Listing {
   /** Monotonic time at which the listing was requested. */
   at: number;
   /** Jobs by id, or undefined if the batch system did not respond (see `problem`). */
-  jobs: ReadonlyMap<string, ListedBatchJob> | undefined;
+  jobs: ReadonlyMap<string, BatchSystemJobStatus> | undefined;
   problem: string;
 }
 
-export class BatchRunner implements JobRunner {
+export class BatchSystemJobRunner implements JobRunner {
   private listing: Listing | undefined;
   private isListing = false;
   /** Monotonic time at which each run was registered. An older listing cannot be expected to include it. */
@@ -70,20 +70,20 @@ export class BatchRunner implements JobRunner {
 
   constructor(
     private readonly deps: { clock: Clock; system: BatchSystem },
-    private readonly options = BATCH_RUNNER_DEFAULTS,
+    private readonly options = BATCH_SYSTEM_TIMING_DEFAULTS,
   ) {}
 
-  async start(spec: RunSpec, start: LaunchCommand, starting: RunStartContext): Promise<string> {
+  async start(spec: JobRunSpec, start: JobLaunchCommand, starting: JobRunnerStartContext): Promise<string> {
     const { system } = this.deps;
     const { folder, cores, limits, batch } = spec;
-    const script = runStateFile(folder, 'run.sh');
-    writeFileSync(script, buildSupervisorScript(spec, { start, fence: BATCH_RESOURCE_LIMIT_HOOKS, isRemote: true }), {
+    const script = getJobRunStateFile(folder, 'run.sh');
+    writeFileSync(script, buildSupervisorScript(spec, { start, fence: BATCH_SYSTEM_OOM_SHELL_HOOKS, isRemote: true }), {
       mode: 0o600,
     });
-    const job: BatchJob = {
+    const job: BatchSystemJobSpec = {
       name: nameOf(spec),
       script,
-      messages: runStateFile(folder, 'messages'),
+      messages: getJobRunStateFile(folder, 'messages'),
       cores,
       memoryMb: limits.memoryMbMax,
       walltimeMs: limits.walltimeMs,
@@ -99,15 +99,17 @@ export class BatchRunner implements JobRunner {
     return this.saveId(spec, response.id);
   }
 
-  async find(spec: RunSpec, starting: RunStartContext): Promise<string | undefined> {
-    const savedId = readRunStateFile(spec.folder, 'id');
+  async find(spec: JobRunSpec, starting: JobRunnerStartContext): Promise<string | undefined> {
+    const savedId = readJobRunStateFile(spec.folder, 'id');
     if (savedId) return this.saveId(spec, savedId);
     const id = await this.retryUntilResponse(starting, () => this.findByName(nameOf(spec)));
     // The job may have finished and been dropped from the listing while the node was down.
-    return id === undefined && !readRunMarkers(spec.folder).isDone ? undefined : this.saveId(spec, id ?? 'unknown');
+    return id === undefined && !readJobRunMarkerFiles(spec.folder).isDone
+      ? undefined
+      : this.saveId(spec, id ?? 'unknown');
   }
 
-  async state(spec: RunSpec, id: string): Promise<RunState> {
+  async state(spec: JobRunSpec, id: string): Promise<JobProcessState> {
     const { system } = this.deps;
     this.refreshListing();
     const { listing } = this;
@@ -119,7 +121,7 @@ export class BatchRunner implements JobRunner {
     const state = listing.jobs.get(id)?.state;
     if (state?.is === 'queued') return { is: 'queued', why: `waiting in ${system.name} as job ${id} (${state.why})` };
     if (state?.is === 'running') return state;
-    return system.explain(id, state, readRunStateFile(spec.folder, 'messages') ?? '');
+    return system.explain(id, state, readJobRunStateFile(spec.folder, 'messages') ?? '');
   }
 
   changed(): Promise<void> {
@@ -127,23 +129,23 @@ export class BatchRunner implements JobRunner {
   }
 
   /** Cancels a job, ignoring errors: the supervisor also stops when it sees the stop marker or its folder is gone. */
-  cancel(_spec: RunSpec, id: string): void {
+  cancel(_spec: JobRunSpec, id: string): void {
     this.deps.system.cancel(id).catch(() => {});
   }
 
-  async release(spec: RunSpec, id: string): Promise<void> {
+  async release(spec: JobRunSpec, id: string): Promise<void> {
     this.since.delete(id);
-    if (!readRunMarkers(spec.folder).isDone) this.cancel(spec, id);
+    if (!readJobRunMarkerFiles(spec.folder).isDone) this.cancel(spec, id);
   }
 
   close(): void {
     this.closing.abort();
   }
 
-  private saveId({ folder }: RunSpec, id: string): string {
+  private saveId({ folder }: JobRunSpec, id: string): string {
     this.since.set(id, this.deps.clock.monotonic());
     try {
-      writeFileSync(runStateFile(folder, 'id'), id, { mode: 0o600 });
+      writeFileSync(getJobRunStateFile(folder, 'id'), id, { mode: 0o600 });
     } catch {
       // Without the id file, the submitted job can still be found by name.
     }
@@ -155,7 +157,7 @@ export class BatchRunner implements JobRunner {
   }
 
   private async retryUntilResponse<T>(
-    { signal, tell }: RunStartContext,
+    { signal, tell }: JobRunnerStartContext,
     ask: (failures: number) => Promise<T>,
   ): Promise<T> {
     const { clock, system } = this.deps;
@@ -190,6 +192,6 @@ export class BatchRunner implements JobRunner {
 }
 
 /** Returns a batch job name that is unique even if several nodes share a batch system and a user. */
-function nameOf({ job, attempt, folder }: RunSpec): string {
-  return uniqueRunName(`${job}-${attempt}`, folder);
+function nameOf({ job, attempt, folder }: JobRunSpec): string {
+  return buildUniqueJobRunName(`${job}-${attempt}`, folder);
 }

@@ -8,8 +8,8 @@
 import { toolErrors } from '../../toolbox/errors.js';
 import { hasImageStore } from '../../toolbox/requirements/requirement-engine.js';
 import type { ContainerSpec } from '../run-spec.js';
-import { getRunMarkerEnvVariable, listSandboxMounts, type SandboxedRun } from './enclosed.js';
-import { uniqueRunName } from './run-name.js';
+import { getJobProcessMarkerEnvVariable, listSandboxMounts, type SandboxedJobLaunch } from './enclosed.js';
+import { buildUniqueJobRunName } from './run-name.js';
 
 const PROCESSES_MAX = 4096;
 
@@ -25,20 +25,20 @@ export interface ContainerCommand {
  * Builds the engine's command line, running as the node's `user`.
  * @throws `toolbox/image` for an invalid image name
  */
-export function containerCommand(
-  run: SandboxedRun,
+export function buildContainerCommand(
+  run: SandboxedJobLaunch,
   place: ContainerSpec,
   user: { uid: number; gid: number },
 ): ContainerCommand {
   return hasImageStore(place.engine) ? ociCommand(run, place, user) : apptainerCommand(run, place);
 }
 
-function ociCommand(run: SandboxedRun, place: ContainerSpec, { uid, gid }: { uid: number; gid: number }) {
+function ociCommand(run: SandboxedJobLaunch, place: ContainerSpec, { uid, gid }: { uid: number; gid: number }) {
   const { spec, cwd, entry } = run;
   const { engine, image, pull, network, limits, confined, engineEnvironment } = place;
   if (!/^[a-z0-9][a-z0-9._:/@-]*$/i.test(image)) throw toolErrors('image', { image });
-  const name = containerName(run);
-  const [variable, value] = getRunMarkerEnvVariable(run);
+  const name = getJobContainerName(run);
+  const [variable, value] = getJobProcessMarkerEnvVariable(run);
   const argv = [
     ...[engine, 'run', '--rm', `--name=${name}`, `--pull=${pull ? 'missing' : 'never'}`],
     ...(network ? [] : ['--network=none']),
@@ -60,10 +60,10 @@ function ociCommand(run: SandboxedRun, place: ContainerSpec, { uid, gid }: { uid
 }
 
 /** Builds an Apptainer command. It needs no kill command: its PID namespace ends with the node's child process. */
-function apptainerCommand(run: SandboxedRun, place: ContainerSpec): ContainerCommand {
+function apptainerCommand(run: SandboxedJobLaunch, place: ContainerSpec): ContainerCommand {
   const { engine, image, network, engineEnvironment } = place;
   if (image.startsWith('-') || /[\0\r\n]/.test(image) || image.trim() === '') throw toolErrors('image', { image });
-  const [variable, value] = getRunMarkerEnvVariable(run);
+  const [variable, value] = getJobProcessMarkerEnvVariable(run);
   const argv = [
     // Silence the engine's warnings, because wrappers with an old profile treat any stderr output as a failure.
     ...[engine, '--silent', 'exec', '--containall', '--cleanenv', '--no-home', '--no-privs'],
@@ -80,8 +80,8 @@ function apptainerCommand(run: SandboxedRun, place: ContainerSpec): ContainerCom
 }
 
 /** Returns a container name that is unique even if two nodes on one machine run the same job. */
-export function containerName({ spec, purpose }: Pick<SandboxedRun, 'spec' | 'purpose'>): string {
-  const name = uniqueRunName(`job-${spec.job}-${spec.attempt}`, spec.folder);
+export function getJobContainerName({ spec, purpose }: Pick<SandboxedJobLaunch, 'spec' | 'purpose'>): string {
+  const name = buildUniqueJobRunName(`job-${spec.job}-${spec.attempt}`, spec.folder);
   return purpose === 'tool' ? name : `${name}-${purpose}`;
 }
 

@@ -5,18 +5,18 @@
  * engines' own environment files either cannot hold newlines or are interpreted as shell code.
  */
 import {
-  getRunFolderPaths,
+  getJobRunFolderPaths,
   isConfinedAsUntrusted,
-  RUN_MARKER_ENV_VARIABLE,
-  type RunSpec,
+  JOB_PROCESS_MARKER_ENV_VARIABLE,
+  type JobRunSpec,
   type SandboxOrContainer,
 } from '../run-spec.js';
 
 /** Maximum number of read-only mounts. Each repeats its path, and the system limits arguments to about 2 MiB. */
 const READS_MAX = 4000;
 
-export interface SandboxedRun {
-  spec: Pick<RunSpec, 'job' | 'attempt' | 'folder' | 'cores' | 'memoryMb'>;
+export interface SandboxedJobLaunch {
+  spec: Pick<JobRunSpec, 'job' | 'attempt' | 'folder' | 'cores' | 'memoryMb'>;
   purpose: 'tool' | 'version' | 'index';
   cwd: string;
   /** Folders besides the run's own that can be written. */
@@ -64,11 +64,11 @@ export function quoteForShell(text: string): string {
 
 /** Returns the run's mounts, parents first, so that later mounts can be nested in earlier ones. */
 export function listSandboxMounts(
-  run: SandboxedRun,
+  run: SandboxedJobLaunch,
   place: SandboxOrContainer,
 ): { path: string; at: string; writable: boolean }[] {
   const { folder } = run.spec;
-  const paths = getRunFolderPaths(folder);
+  const paths = getJobRunFolderPaths(folder);
   if (place.reads.length > READS_MAX) {
     throw new Error(
       `The job reads ${place.reads.length} files, but the limit in a container or sandbox is ${READS_MAX}.`,
@@ -89,8 +89,8 @@ export function listSandboxMounts(
 }
 
 /** Returns the environment variable by which the node finds the run's processes, even after a restart. */
-export function getRunMarkerEnvVariable({ spec }: SandboxedRun): readonly [string, string] {
-  return [RUN_MARKER_ENV_VARIABLE, spec.folder];
+export function getJobProcessMarkerEnvVariable({ spec }: SandboxedJobLaunch): readonly [string, string] {
+  return [JOB_PROCESS_MARKER_ENV_VARIABLE, spec.folder];
 }
 
 function depth(path: string): number {

@@ -9,17 +9,17 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { waitAtMost } from '../../../protocol/runtime/waiting/deadline.js';
 import { hasImageStore } from '../../toolbox/requirements/requirement-engine.js';
-import { killRunProcesses, lastProcessId } from '../handler/process-sweep.js';
-import { readRunMarkers, readRunStateFile, runStateFile } from '../handler/run-state.js';
-import type { RunSpec } from '../run-spec.js';
+import { killJobProcessesUnderFolder, lastProcessId } from '../handler/process-sweep.js';
+import { getJobRunStateFile, readJobRunMarkerFiles, readJobRunStateFile } from '../handler/run-state.js';
+import type { JobRunSpec } from '../run-spec.js';
 import { signalProcessGroup } from './local.js';
 import { programSupportsOption } from './program-option.js';
-import { applyResourceLimits, NO_RESOURCE_LIMIT_HOOKS, removeRunCgroups } from './resource-limits.js';
+import { applyResourceLimits, NO_RESOURCE_LIMIT_SHELL_HOOKS, removeRunCgroups } from './resource-limits.js';
 import { buildReusableSupervisorInput } from './reusable-supervisor.js';
-import type { JobRunner, RunState } from './runner.js';
-import { findSupervisorBash, type SupervisorShell, SupervisorShellPool } from './shells.js';
-import type { LaunchCommand } from './start.js';
-import { buildSupervisorScript, ENV_DEFAULT_SIGNAL_OPTION, ENV_PROGRAM } from './supervisor.js';
+import type { JobProcessState, JobRunner } from './runner.js';
+import { findSupervisorBash, type JobSupervisorShell, JobSupervisorShellPool } from './shells.js';
+import type { JobLaunchCommand } from './start.js';
+import { buildSupervisorScript, ENV_COMMAND_RESET_SIGNALS_FLAG, ENV_PROGRAM } from './supervisor.js';
 
 const POLL_MS = 250;
 /** How long to wait for a supervisor to report that it is free after its last marker file appears. */
@@ -31,16 +31,16 @@ const CGROUP_REMOVE_ATTEMPTS = 100;
 const CGROUP_RETRY_MS = 20;
 
 interface OwnRun {
-  shell: SupervisorShell;
+  shell: JobSupervisorShell;
   /** Monotonic time at which the run started. */
   startedAt: number;
   lastIdBefore: number | undefined;
 }
 
 export class LocalJobRunner implements JobRunner {
-  private readonly shells: SupervisorShellPool;
-  private readonly resetsSignals = programSupportsOption(ENV_PROGRAM, ENV_DEFAULT_SIGNAL_OPTION.slice(2));
-  private readonly ids = new WeakMap<SupervisorShell, string>();
+  private readonly shells: JobSupervisorShellPool;
+  private readonly resetsSignals = programSupportsOption(ENV_PROGRAM, ENV_COMMAND_RESET_SIGNALS_FLAG.slice(2));
+  private readonly ids = new WeakMap<JobSupervisorShell, string>();
   /** Runs started by this process, by id. Their completion is signalled by an event, without polling. */
   private readonly own = new Map<string, OwnRun>();
   private isClosed = false;
@@ -50,22 +50,22 @@ export class LocalJobRunner implements JobRunner {
     private readonly deps: { clock: Clock },
     { path, bash = findSupervisorBash() }: { path: string; bash?: string | null | undefined },
   ) {
-    this.shells = new SupervisorShellPool(deps, { path, bash: bash ?? undefined });
+    this.shells = new JobSupervisorShellPool(deps, { path, bash: bash ?? undefined });
   }
 
-  async start(spec: RunSpec, start: LaunchCommand): Promise<string> {
+  async start(spec: JobRunSpec, start: JobLaunchCommand): Promise<string> {
     const shell = await this.shells.take();
     try {
       if (shell.pid === undefined || this.isClosed) throw new Error('no process could be started on this node');
       const id = this.ids.get(shell) ?? `${shell.pid}:${startOfProcess(shell.pid) ?? ''}:${getMachineBootId()}`;
       this.ids.set(shell, id);
-      const fence = usesEngineCgroups(spec) ? NO_RESOURCE_LIMIT_HOOKS : applyResourceLimits(spec);
-      const script = runStateFile(spec.folder, 'run.sh');
+      const fence = usesEngineCgroups(spec) ? NO_RESOURCE_LIMIT_SHELL_HOOKS : applyResourceLimits(spec);
+      const script = getJobRunStateFile(spec.folder, 'run.sh');
       const text = shell.isStanding
         ? buildReusableSupervisorInput(spec, start, fence)
         : buildSupervisorScript(spec, { start, fence, isRemote: false, resetsSignals: this.resetsSignals });
       writeFileSync(script, text, { mode: 0o600 });
-      writeFileSync(runStateFile(spec.folder, 'id'), id, { mode: 0o600 });
+      writeFileSync(getJobRunStateFile(spec.folder, 'id'), id, { mode: 0o600 });
       const lastIdBefore = needsSweep(spec) ? lastProcessId() : undefined;
       this.own.set(id, { shell, startedAt: this.deps.clock.monotonic(), lastIdBefore });
       shell.tell(shell.isStanding ? spec.folder : script);
@@ -77,29 +77,29 @@ export class LocalJobRunner implements JobRunner {
     }
   }
 
-  async find({ folder }: RunSpec): Promise<string | undefined> {
-    return readRunStateFile(folder, 'id') || undefined;
+  async find({ folder }: JobRunSpec): Promise<string | undefined> {
+    return readJobRunStateFile(folder, 'id') || undefined;
   }
 
-  async state(_spec: RunSpec, id: string): Promise<RunState> {
+  async state(_spec: JobRunSpec, id: string): Promise<JobProcessState> {
     if (this.isRunning(id)) return { is: 'running' };
     const isSameBoot = id.split(':')[2] === getMachineBootId();
     return { is: 'gone', why: isSameBoot ? "the job's supervisor process was killed" : 'the machine was rebooted' };
   }
 
-  async changed(_spec: RunSpec, id: string): Promise<void> {
+  async changed(_spec: JobRunSpec, id: string): Promise<void> {
     const shell = this.own.get(id)?.shell;
     await (shell ? waitAtMost(this.deps.clock, POLL_MS, shell.changed) : sleep(this.deps.clock, POLL_MS));
   }
 
-  cancel({ folder }: RunSpec, id: string): void {
+  cancel({ folder }: JobRunSpec, id: string): void {
     if (!this.isRunning(id)) return;
-    const { group, exitCode, stopped } = readRunMarkers(folder);
+    const { group, exitCode, stopped } = readJobRunMarkerFiles(folder);
     // Without a stop marker the supervisor would not escalate to SIGKILL, so send that directly.
     if (exitCode === undefined) signalProcessGroup(group, stopped === undefined ? 'SIGKILL' : 'SIGTERM');
   }
 
-  async release(spec: RunSpec, id: string): Promise<void> {
+  async release(spec: JobRunSpec, id: string): Promise<void> {
     const own = this.own.get(id);
     if (own?.shell.isStanding && this.isRunning(id))
       await waitAtMost(this.deps.clock, READY_WAIT_MS, own.shell.changed);
@@ -109,7 +109,7 @@ export class LocalJobRunner implements JobRunner {
     // Limit the search for leftover processes to new process ids only if the supervisor saw the tool exit. The tool's
     // process is forked in advance, so its id is older.
     const isShort = own?.shell.isFree && this.deps.clock.monotonic() - own.startedAt < SHORT_RUN_MS;
-    if (needsSweep(spec)) killRunProcesses(spec.folder, [], isShort ? own.lastIdBefore : undefined);
+    if (needsSweep(spec)) killJobProcessesUnderFolder(spec.folder, [], isShort ? own.lastIdBefore : undefined);
     if (own?.shell.isFree) this.shells.giveBack(own.shell);
     for (let tries = 0; !removeRunCgroups(spec) && tries < CGROUP_REMOVE_ATTEMPTS; tries++)
       await sleep(this.deps.clock, CGROUP_RETRY_MS);
@@ -135,12 +135,12 @@ export class LocalJobRunner implements JobRunner {
  * Whether to search for processes that left the run's process group and could still write to outputs. Not needed with
  * cgroups.
  */
-function needsSweep(spec: RunSpec): boolean {
+function needsSweep(spec: JobRunSpec): boolean {
   return usesEngineCgroups(spec) || !spec.bounds?.by.startsWith('cgroup');
 }
 
 /** Whether the run uses a container engine that creates its own cgroups, as engines with an image store do. */
-function usesEngineCgroups({ work }: RunSpec): boolean {
+function usesEngineCgroups({ work }: JobRunSpec): boolean {
   return work.kind === 'command' && work.place?.kind === 'container' && hasImageStore(work.place.engine);
 }
 

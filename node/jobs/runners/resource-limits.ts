@@ -5,9 +5,9 @@
 import { accessSync, constants, existsSync, mkdirSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs';
 import { totalmem } from 'node:os';
 import { basename, dirname, join } from 'node:path';
-import type { ResourceLimitBackend, RunSpec } from '../run-spec.js';
+import type { JobRunSpec, ResourceLimitBackend } from '../run-spec.js';
 import { quoteForShell } from './enclosed.js';
-import { uniqueRunName } from './run-name.js';
+import { buildUniqueJobRunName } from './run-name.js';
 
 export const RESOURCE_LIMIT_BACKENDS = [
   'cgroup v2',
@@ -100,7 +100,7 @@ function tryGroupIn(folder: string): void {
 }
 
 /** Shell snippets and a command prefix with which the supervisor applies a run's resource limits. */
-export interface ResourceLimitHooks {
+export interface ResourceLimitShellHooks {
   /** Shell code to run in the tool's process before `exec`. */
   enter: string;
   before: string[];
@@ -112,14 +112,14 @@ export interface ResourceLimitHooks {
 
 const MARK_KILLS = 'while read -r name count; do [ "$name" != oom_kill ] || [ "$count" = 0 ] || true >memory; done';
 
-export const NO_RESOURCE_LIMIT_HOOKS: ResourceLimitHooks = { enter: '', before: [], after: '', last: '' };
+export const NO_RESOURCE_LIMIT_SHELL_HOOKS: ResourceLimitShellHooks = { enter: '', before: [], after: '', last: '' };
 
 /**
  * Hooks for batch jobs, which check the batch system's own cgroup for out-of-memory kills. A pipeline can exit
  * successfully after one of its processes was killed, and only the cgroup records that.
  */
-export const BATCH_RESOURCE_LIMIT_HOOKS: ResourceLimitHooks = {
-  ...NO_RESOURCE_LIMIT_HOOKS,
+export const BATCH_SYSTEM_OOM_SHELL_HOOKS: ResourceLimitShellHooks = {
+  ...NO_RESOURCE_LIMIT_SHELL_HOOKS,
   after: `while IFS=: read -r _ kinds group; do
   case $kinds:$group in
     :*/job_*) file=/sys/fs/cgroup$group/memory.events ;;
@@ -131,7 +131,7 @@ done 2>/dev/null </proc/self/cgroup`,
 };
 
 /** Creates the run's cgroups, if available, and returns the supervisor hooks that apply its limits. */
-export function applyResourceLimits(spec: RunSpec): ResourceLimitHooks {
+export function applyResourceLimits(spec: JobRunSpec): ResourceLimitShellHooks {
   const { bounds, limits } = spec;
   const { processesMax = PROCESSES_MAX, memoryMbMax, coresMax, walltimeMs } = limits;
   if (bounds?.by === 'prlimit') {
@@ -141,10 +141,10 @@ export function applyResourceLimits(spec: RunSpec): ResourceLimitHooks {
     if (coresMax !== undefined && walltimeMs !== null) {
       before.push(`--cpu=${capAtHardLimit('cpu time', Math.ceil((coresMax * walltimeMs) / 1000) + 1)}`);
     }
-    return { ...NO_RESOURCE_LIMIT_HOOKS, before: [...before, '--'] };
+    return { ...NO_RESOURCE_LIMIT_SHELL_HOOKS, before: [...before, '--'] };
   }
   const groups = groupsOf(spec);
-  if (groups === undefined) return NO_RESOURCE_LIMIT_HOOKS;
+  if (groups === undefined) return NO_RESOURCE_LIMIT_SHELL_HOOKS;
   const bytes = memoryMbMax === undefined ? Math.floor(totalmem() * MEMORY_SHARE) : memoryMbMax * 2 ** 20;
   const quota = coresMax === undefined ? undefined : Math.ceil(coresMax * PERIOD_US);
   const all = [...new Set(Object.values(groups))];
@@ -173,7 +173,7 @@ done 2>/dev/null`,
 }
 
 /** Kills the processes in the run's cgroups and removes the groups. Returns false while processes are still exiting. */
-export function removeRunCgroups(spec: RunSpec): boolean {
+export function removeRunCgroups(spec: JobRunSpec): boolean {
   let isGone = true;
   for (const group of new Set(Object.values(groupsOf(spec) ?? {}))) {
     try {
@@ -187,8 +187,8 @@ export function removeRunCgroups(spec: RunSpec): boolean {
   return isGone;
 }
 
-function groupsOf({ bounds, folder }: RunSpec): Record<(typeof CONTROLLERS)[number], string> | undefined {
-  const name = uniqueRunName(basename(folder), folder);
+function groupsOf({ bounds, folder }: JobRunSpec): Record<(typeof CONTROLLERS)[number], string> | undefined {
+  const name = buildUniqueJobRunName(basename(folder), folder);
   if (bounds?.by === 'cgroup v1') {
     return { memory: join(bounds.memory, name), pids: join(bounds.pids, name), cpu: join(bounds.cpu, name) };
   }

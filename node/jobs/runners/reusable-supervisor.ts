@@ -10,11 +10,11 @@
  * and after any run that did not end cleanly, so that no state or pipe leaks into the next run.
  */
 
-import { runStateFolder } from '../handler/run-state.js';
-import { getRunFolderPaths, type RunSpec } from '../run-spec.js';
+import { getJobRunStateFolder } from '../handler/run-state.js';
+import { getJobRunFolderPaths, type JobRunSpec } from '../run-spec.js';
 import { quoteForShell } from './enclosed.js';
-import type { ResourceLimitHooks } from './resource-limits.js';
-import type { LaunchCommand } from './start.js';
+import type { ResourceLimitShellHooks } from './resource-limits.js';
+import type { JobLaunchCommand } from './start.js';
 import {
   buildCleanupShellFunction,
   buildLimitCheckScript,
@@ -22,11 +22,11 @@ import {
   ENV_PROGRAM,
   getSupervisorTickMs,
   JOB_OPEN_FILES_MAX,
-  LOG_FLUSH_TIMEOUT_MS,
-  ORPHANED_RUN_TIMEOUT_MS,
+  ORPHANED_JOB_KILL_TIMEOUT_MS,
   quoteShellArguments,
   SUPERVISOR_SHELL_HELPERS,
   SYNC_OUTPUTS_COMMAND,
+  TOOL_STDIO_FLUSH_TIMEOUT_MS,
 } from './supervisor.js';
 
 /** Block size used by bash's `ulimit -f`. */
@@ -37,7 +37,7 @@ const RUNS_MAX = 1000;
 const BASH_VARIABLES =
   /^(BASH\w*|COMP_WORDBREAKS|DIRSTACK|EPOCH\w+|E?UID|FUNCNAME|GROUPS|HIST\w+|LINENO|OPTIND|PIPESTATUS|POSIXLY_CORRECT|PPID|S?RANDOM|SECONDS|SHELLOPTS|SHLVL)$/;
 
-const STATE = `"$folder"${runStateFolder('')}`;
+const STATE = `"$folder"${getJobRunStateFolder('')}`;
 
 /**
  * The reusable supervisor's script.
@@ -49,7 +49,7 @@ const STATE = `"$folder"${runStateFolder('')}`;
  * counts too. Job control gives the tool a process group without ignoring SIGINT, and makes the shell report fatal
  * signals. Markers are created in the current folder, which is the unwritable /proc between runs.
  */
-export const REUSABLE_SUPERVISOR_SCRIPT = `exec 3<&0 4>&1 </dev/null >/dev/null
+export const REUSABLE_JOB_SUPERVISOR_SCRIPT = `exec 3<&0 4>&1 </dev/null >/dev/null
 cd /proc
 unset SHLVL OLDPWD
 ${SUPERVISOR_SHELL_HELPERS}
@@ -58,7 +58,7 @@ watch() {
   exec 3<&- 4>&-
   while read -r tool; do
     [ -n "$tool" ] && IFS= read -r folder || continue
-    ran=0 asked=0 missed=0 tick=1 missable=${ORPHANED_RUN_TIMEOUT_MS.here / 1000}
+    ran=0 asked=0 missed=0 tick=1 missable=${ORPHANED_JOB_KILL_TIMEOUT_MS.here / 1000}
     limits() { :; }; finish() { :; }
     cd ${STATE} && . ./run.sh
     until read -r -t "$tick"; do
@@ -124,7 +124,7 @@ while :; do
   true >"exit.$code"
   true >ended
   echo >&5
-  read -r -t ${LOG_FLUSH_TIMEOUT_MS / 1000} -N "$through" <&6 || again=
+  read -r -t ${TOOL_STDIO_FLUSH_TIMEOUT_MS / 1000} -N "$through" <&6 || again=
   true >done || again=
   last
   kill -0 "$PPID" || { again=; ${SYNC_OUTPUTS_COMMAND}; }
@@ -136,18 +136,22 @@ done
 `;
 
 /** Builds the per-run script that the reusable supervisor and its helpers source. */
-export function buildReusableSupervisorInput(spec: RunSpec, start: LaunchCommand, hooks: ResourceLimitHooks): string {
+export function buildReusableSupervisorInput(
+  spec: JobRunSpec,
+  start: JobLaunchCommand,
+  hooks: ResourceLimitShellHooks,
+): string {
   const tickMs = getSupervisorTickMs(spec);
   const variables = Object.entries(start.environment);
   const environment = Object.fromEntries(variables.filter(([name]) => !BASH_VARIABLES.test(name)));
   const others = variables.filter(([name]) => BASH_VARIABLES.test(name)).map(([name, value]) => `${name}=${value}`);
   const argv = [...(others.length > 0 ? [ENV_PROGRAM, ...others] : []), ...hooks.before, ...start.argv];
-  return `tick=${tickMs / 1000} missable=${Math.ceil(ORPHANED_RUN_TIMEOUT_MS.here / tickMs)}
+  return `tick=${tickMs / 1000} missable=${Math.ceil(ORPHANED_JOB_KILL_TIMEOUT_MS.here / tickMs)}
 blocks=${Math.floor(spec.limits.logBytesMax / BLOCK_BYTES) + 1}
 begin() {
   ${hooks.enter}
   ulimit -n ${JOB_OPEN_FILES_MAX} 2>/dev/null
-  cd ${quoteForShell(getRunFolderPaths(spec.folder).working)} || exit 125
+  cd ${quoteForShell(getJobRunFolderPaths(spec.folder).working)} || exit 125
   unset OLDPWD
   ${buildShellExports({ environment })} 2>/dev/null
   exec ${quoteShellArguments(argv)}

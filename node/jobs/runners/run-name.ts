@@ -5,6 +5,6 @@
 import { createHash } from 'node:crypto';
 
 /** Returns a unique run name from a human-readable `stem` and a hash of the run's folder. */
-export function uniqueRunName(stem: string, folder: string): string {
+export function buildUniqueJobRunName(stem: string, folder: string): string {
   return `galaxy-${stem}-${createHash('sha256').update(folder).digest('hex').slice(0, 8)}`;
 }

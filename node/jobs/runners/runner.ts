@@ -4,18 +4,18 @@
  * This file defines the runner interface. A runner starts a run's supervisor and tracks it by an id that survives node
  * restarts. The tool's exit status is in the run's marker files, which the collector reads.
  */
-import type { RunFailureReason } from '../destination.js';
-import type { RunSpec } from '../run-spec.js';
-import type { LaunchCommand } from './start.js';
+import type { JobFailureReason } from '../destination.js';
+import type { JobRunSpec } from '../run-spec.js';
+import type { JobLaunchCommand } from './start.js';
 
-export type RunState =
+export type JobProcessState =
   /** The run has not started. `why` is a clause for the job's owner. */
   | { is: 'queued'; why: string }
   | { is: 'running' }
   /** The run no longer exists. `failure` is set if a retry would fail in the same way. */
-  | { is: 'gone'; why: string; failure?: RunFailureReason };
+  | { is: 'gone'; why: string; failure?: JobFailureReason };
 
-export interface RunStartContext {
+export interface JobRunnerStartContext {
   signal: AbortSignal;
   /** Reports why the start is delayed. */
   tell(why: string): void;
@@ -25,16 +25,16 @@ export interface JobRunner {
   /**
    * Starts a run and resolves with its id, which is also saved in the run's state. Rejects with a user-facing message.
    */
-  start(spec: RunSpec, start: LaunchCommand, starting: RunStartContext): Promise<string>;
+  start(spec: JobRunSpec, start: JobLaunchCommand, starting: JobRunnerStartContext): Promise<string>;
   /** Returns the id of a run that another process started, or undefined if it never started. */
-  find(spec: RunSpec, starting: RunStartContext): Promise<string | undefined>;
-  state(spec: RunSpec, id: string): Promise<RunState>;
+  find(spec: JobRunSpec, starting: JobRunnerStartContext): Promise<string | undefined>;
+  state(spec: JobRunSpec, id: string): Promise<JobProcessState>;
   /** Resolves when the run's state or marker files should be checked again. */
-  changed(spec: RunSpec, id: string): Promise<void>;
+  changed(spec: JobRunSpec, id: string): Promise<void>;
   /** Speeds up or enforces a cancellation. The stop marker is already written, and stops the run within a second. */
-  cancel(spec: RunSpec, id: string): void;
+  cancel(spec: JobRunSpec, id: string): void;
   /** Cleans up after a finished run, and kills any remaining processes. */
-  release(spec: RunSpec, id: string): Promise<void>;
+  release(spec: JobRunSpec, id: string): Promise<void>;
   /** Releases the runner's resources when this process exits. Runs keep going. */
   close(): void;
 }

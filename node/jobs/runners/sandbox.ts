@@ -5,7 +5,7 @@
  * /tmp is a folder of the run on disk, because a tmpfs would let a tool use unlimited memory.
  */
 import type { SandboxSpec } from '../run-spec.js';
-import { getRunMarkerEnvVariable, listSandboxMounts, type SandboxedRun } from './enclosed.js';
+import { getJobProcessMarkerEnvVariable, listSandboxMounts, type SandboxedJobLaunch } from './enclosed.js';
 
 /** A system folder that programs need. `link` is its target if it is a symbolic link. */
 export interface SandboxSystemFolder {
@@ -15,7 +15,7 @@ export interface SandboxSystemFolder {
 
 /** Builds the sandbox command. `sealed` disables nested user namespaces, which expose much of the kernel. */
 export function sandboxCommand(
-  run: SandboxedRun,
+  run: SandboxedJobLaunch,
   place: SandboxSpec,
   system: readonly SandboxSystemFolder[],
   path: string,
@@ -29,7 +29,7 @@ export function sandboxCommand(
       );
     }
   }
-  const [variable, value] = getRunMarkerEnvVariable(run);
+  const [variable, value] = getJobProcessMarkerEnvVariable(run);
   return [
     'bwrap',
     ...system.flatMap(({ path: one, link }) =>

@@ -6,7 +6,7 @@ import { existsSync } from 'node:fs';
 import type { Cancel, Clock } from '../../../protocol/runtime/clock.js';
 import { waitAtMost } from '../../../protocol/runtime/waiting/deadline.js';
 import { type PrestartedShell, spawnPrestartedShell } from './local.js';
-import { REUSABLE_SUPERVISOR_SCRIPT } from './reusable-supervisor.js';
+import { REUSABLE_JOB_SUPERVISOR_SCRIPT } from './reusable-supervisor.js';
 
 /** Delay before spawning a spare shell, so that the blocking spawn does not hold up reporting the job's start. */
 const SPARE_AFTER_MS = 1;
@@ -22,13 +22,13 @@ export function findSupervisorBash(): string | undefined {
   return process.platform === 'linux' ? ['/bin/bash', '/usr/bin/bash'].find((file) => existsSync(file)) : undefined;
 }
 
-export interface SupervisorShell extends PrestartedShell {
+export interface JobSupervisorShell extends PrestartedShell {
   /** Whether the shell is a reusable supervisor. Otherwise it supervises one run with the script from supervisor.ts. */
   readonly isStanding: boolean;
 }
 
-export class SupervisorShellPool {
-  private readonly idle: SupervisorShell[] = [];
+export class JobSupervisorShellPool {
+  private readonly idle: JobSupervisorShell[] = [];
   private cancelSpare: Cancel = () => {};
   private cancelTrim: Cancel | undefined;
   private isClosed = false;
@@ -41,7 +41,7 @@ export class SupervisorShellPool {
   }
 
   /** Returns a shell that is ready for a run. The shell is dead if no process could be started. */
-  async take(): Promise<SupervisorShell> {
+  async take(): Promise<JobSupervisorShell> {
     let shell = this.idle.pop();
     while (shell !== undefined && !shell.isAlive) shell = this.idle.pop();
     shell ??= this.spawn(this.options.bash);
@@ -54,7 +54,7 @@ export class SupervisorShellPool {
   }
 
   /** Returns a shell to the pool after it has finished a run and reported that it is free. */
-  giveBack(shell: SupervisorShell): void {
+  giveBack(shell: JobSupervisorShell): void {
     if (this.isClosed) {
       shell.dismiss();
       return;
@@ -81,7 +81,7 @@ export class SupervisorShellPool {
     });
   }
 
-  private spawn(bash: string | undefined): SupervisorShell {
+  private spawn(bash: string | undefined): JobSupervisorShell {
     const environment = { PATH: `${this.options.path}:/usr/bin:/bin` };
     // Pass the script in a variable to keep it out of `ps`. Without --norc, bash treats a socket on stdin as a remote
     // login.
@@ -93,7 +93,7 @@ export class SupervisorShellPool {
           )
         : spawnPrestartedShell([bash, '--norc', '-c', 'export -n SCRIPT; eval "$SCRIPT"', 'galaxy-run'], {
             ...environment,
-            SCRIPT: REUSABLE_SUPERVISOR_SCRIPT,
+            SCRIPT: REUSABLE_JOB_SUPERVISOR_SCRIPT,
           });
     return Object.assign(shell, { isStanding: bash !== undefined });
   }

@@ -1,7 +1,7 @@
 /** Slurm driver that uses the command line tools, because few clusters offer the REST API or DRMAA. */
-import type { BatchJob, BatchSystem, ListedBatchJob, TerminatedRunState } from './batch.js';
+import type { BatchSystem, BatchSystemJobSpec, BatchSystemJobStatus, TerminatedJobRunState } from './batch.js';
 import type { ExecCommand } from './local.js';
-import type { RunState } from './runner.js';
+import type { JobProcessState } from './runner.js';
 
 /** Matches Slurm's terminal job states. */
 const ENDED = /^(BOOT_FAIL|CANCELLED|COMPLETED|DEADLINE|FAILED|NODE_FAIL|OUT_OF_MEMORY|PREEMPTED|TIMEOUT)\b/;
@@ -14,19 +14,19 @@ export class SlurmBatchSystem implements BatchSystem {
 
   constructor(private readonly exec: ExecCommand) {}
 
-  async submit(job: BatchJob): Promise<{ id: string } | { refused: string }> {
+  async submit(job: BatchSystemJobSpec): Promise<{ id: string } | { refused: string }> {
     // Reject other clusters, because the job would be queried and cancelled in the wrong one.
     if (job.arguments.some((word) => /^(-M|--clusters?\b)/.test(word))) {
       return { refused: "--clusters is not supported. Select the cluster with SLURM_CONF in the node's environment." };
     }
-    const { exitCode, stdout, said } = await this.exec(['sbatch', ...sbatchArguments(job)]);
+    const { exitCode, stdout, said } = await this.exec(['sbatch', ...buildSbatchArguments(job)]);
     const id = /^(\d+)(;\S+)?$/m.exec(stdout)?.[1];
     if (exitCode === 0 && id !== undefined) return { id };
     if (exitCode === null || TRANSIENT_ERROR.test(said)) throw new Error(said);
     return { refused: said };
   }
 
-  async list(): Promise<ListedBatchJob[]> {
+  async list(): Promise<BatchSystemJobStatus[]> {
     const { exitCode, stdout, said } = await this.exec([
       'squeue',
       '--me',
@@ -45,7 +45,11 @@ export class SlurmBatchSystem implements BatchSystem {
   }
 
   /** Determines why a job ended. Falls back to sacct, because the controller forgets a job after five minutes. */
-  async explain(id: string, listed: TerminatedRunState | undefined, messages: string): Promise<TerminatedRunState> {
+  async explain(
+    id: string,
+    listed: TerminatedJobRunState | undefined,
+    messages: string,
+  ): Promise<TerminatedJobRunState> {
     if (/exceeded memory limit|oom[-_]kill/i.test(messages)) return ended('OUT_OF_MEMORY');
     if (/due to time limit/i.test(messages)) return ended('TIMEOUT');
     if (listed !== undefined) return listed;
@@ -63,7 +67,7 @@ export class SlurmBatchSystem implements BatchSystem {
  * Builds the sbatch arguments. The administrator's arguments can override resources, but not the node's required
  * options.
  */
-export function sbatchArguments(job: BatchJob): string[] {
+export function buildSbatchArguments(job: BatchSystemJobSpec): string[] {
   const { cores, memoryMb, gpus, walltimeMs } = job;
   const has = (option: RegExp) => job.arguments.some((word) => option.test(word));
   return [
@@ -80,12 +84,12 @@ export function sbatchArguments(job: BatchJob): string[] {
   ];
 }
 
-function stateOf(state: string, reason: string): RunState {
+function stateOf(state: string, reason: string): JobProcessState {
   if (ENDED.test(state)) return ended(state);
   return WAITING.test(state) ? { is: 'queued', why: reason === 'None' ? 'just submitted' : reason } : { is: 'running' };
 }
 
-function ended(state: string): TerminatedRunState {
+function ended(state: string): TerminatedJobRunState {
   if (state === 'OUT_OF_MEMORY')
     return { is: 'gone', why: 'Slurm killed the job for exceeding its memory limit', failure: 'memory_limit_reached' };
   if (state === 'TIMEOUT' || state === 'DEADLINE') {

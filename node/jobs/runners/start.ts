@@ -7,38 +7,38 @@ import { join } from 'node:path';
 import { hasImageStore } from '../../toolbox/requirements/requirement-engine.js';
 import { buildIsolatedCommand } from '../isolation/isolated-start.js';
 import { replaceFile } from '../outputs/work-files.js';
-import type { RunSpec, RunWorkload, SandboxOrContainer } from '../run-spec.js';
-import { getRunFolderPaths, isConfinedAsUntrusted } from '../run-spec.js';
-import { containerCommand } from './container.js';
-import { buildEnvironmentScript, buildSandboxEntryScript, quoteForShell, type SandboxedRun } from './enclosed.js';
+import type { JobRunSpec, JobRunWorkload, SandboxOrContainer } from '../run-spec.js';
+import { getJobRunFolderPaths, isConfinedAsUntrusted } from '../run-spec.js';
+import { buildContainerCommand } from './container.js';
+import { buildEnvironmentScript, buildSandboxEntryScript, quoteForShell, type SandboxedJobLaunch } from './enclosed.js';
 import { type SandboxSystemFolder, sandboxCommand } from './sandbox.js';
 import { canDisableUserNamespaces } from './sandbox-program.js';
 
-export type ToolCommandWorkload = Extract<RunWorkload, { kind: 'command' }>;
+export type ToolCommandWorkload = Extract<JobRunWorkload, { kind: 'command' }>;
 
-export interface LaunchCommand {
+export interface JobLaunchCommand {
   argv: string[];
   environment: Record<string, string>;
   /** Command that stops anything that outlives the process, such as a container. */
   end?: string[] | undefined;
 }
 
-export interface ScriptLaunchRequest {
+export interface JobScriptLaunchRequest {
   script: string;
   cwd: string;
   /** The script's environment variables, including PATH. */
   environment: Record<string, string>;
-  purpose: SandboxedRun['purpose'];
+  purpose: SandboxedJobLaunch['purpose'];
 }
 
 const BASH = 'if [ -z "$BASH_VERSION" ] && command -v bash >/dev/null 2>&1; then exec bash "$0"; fi';
 
 export function prepareLaunchCommand(
-  spec: RunSpec,
+  spec: JobRunSpec,
   work: ToolCommandWorkload,
-  start: ScriptLaunchRequest,
-): LaunchCommand {
-  const paths = getRunFolderPaths(spec.folder);
+  start: JobScriptLaunchRequest,
+): JobLaunchCommand {
+  const paths = getJobRunFolderPaths(spec.folder);
   const { place } = work;
   const { environment, cwd, purpose } = start;
   const script = work.setUp === undefined ? start.script : writeSetUp(spec, work.setUp, start.script);
@@ -50,7 +50,7 @@ export function prepareLaunchCommand(
   const { sharedHome } = work;
   const writes = isConfinedAsUntrusted(place) || sharedHome === undefined ? [] : [sharedHome];
   for (const folder of writes) mkdirSync(folder, { recursive: true, mode: 0o700 });
-  const run: SandboxedRun = { spec, purpose, cwd, writes, entry: paths.entry };
+  const run: SandboxedJobLaunch = { spec, purpose, cwd, writes, entry: paths.entry };
   const existing: SandboxOrContainer = { ...place, reads: place.reads.filter((path) => existsSync(path)) };
   const { PATH = '' } = environment;
   if (existing.kind === 'sandbox') {
@@ -60,17 +60,17 @@ export function prepareLaunchCommand(
     };
   }
   const user = { uid: process.getuid?.() ?? 0, gid: process.getgid?.() ?? 0 };
-  const command = containerCommand(run, existing, user);
+  const command = buildContainerCommand(run, existing, user);
   return { ...command, environment: { PATH, ...command.environment } };
 }
 
 /** Returns why the tool never started, or undefined if it did. `lastWords` lazily reads the tail of stderr. */
 export function describeLaunchFailure(
-  spec: RunSpec,
+  spec: JobRunSpec,
   work: ToolCommandWorkload,
   { exitCode, lastWords }: { exitCode: number | null; lastWords: () => string },
 ): string | undefined {
-  const paths = getRunFolderPaths(spec.folder);
+  const paths = getJobRunFolderPaths(spec.folder);
   const { place } = work;
   // Check the marker only on failure, because a successful tool may have emptied its temporary folder.
   const mark = work.isolation ? paths.shellLog : place && paths.entered;
@@ -104,8 +104,8 @@ export function isVanishedMountError(reason: string): boolean {
  * Writes a script that sources the administrator's set-up code and then runs `script`. Uses bash if available, like
  * tools.
  */
-function writeSetUp(spec: RunSpec, text: string, script: string): string {
-  const paths = getRunFolderPaths(spec.folder);
+function writeSetUp(spec: JobRunSpec, text: string, script: string): string {
+  const paths = getJobRunFolderPaths(spec.folder);
   const first = `${paths.setUp}.first`;
   replaceFile(paths.setUp, text);
   const failed = quoteForShell(paths.setUpFailed);

@@ -7,21 +7,21 @@
  * directly, every `> /dev/stderr` would truncate them.
  */
 
-import { runStateFolder } from '../handler/run-state.js';
-import { getRunFolderPaths, type RunSpec } from '../run-spec.js';
+import { getJobRunStateFolder } from '../handler/run-state.js';
+import { getJobRunFolderPaths, type JobRunSpec } from '../run-spec.js';
 import { quoteForShell } from './enclosed.js';
-import type { ResourceLimitHooks } from './resource-limits.js';
-import type { LaunchCommand } from './start.js';
+import type { ResourceLimitShellHooks } from './resource-limits.js';
+import type { JobLaunchCommand } from './start.js';
 
 export const ENV_PROGRAM = '/usr/bin/env';
-export const ENV_DEFAULT_SIGNAL_OPTION = '--default-signal';
+export const ENV_COMMAND_RESET_SIGNALS_FLAG = '--default-signal';
 const TICK_MS = 1000;
 /**
  * How long a run's state may be missing before the supervisor kills the run. Longer for shared disks, which can stall.
  */
-export const ORPHANED_RUN_TIMEOUT_MS = { here: 2000, remote: 600_000 };
+export const ORPHANED_JOB_KILL_TIMEOUT_MS = { here: 2000, remote: 600_000 };
 /** How long to keep reading logs after the tool exits, in case a child still holds the pipe open. */
-export const LOG_FLUSH_TIMEOUT_MS = 2000;
+export const TOOL_STDIO_FLUSH_TIMEOUT_MS = 2000;
 const BLOCK_BYTES = 512;
 export const JOB_OPEN_FILES_MAX = 65_536;
 const NAME = /^[A-Za-z_][A-Za-z0-9_]*$/;
@@ -30,20 +30,20 @@ export const SYNC_OUTPUTS_COMMAND = 'sync -f . && true >synced';
 export const SUPERVISOR_SHELL_HELPERS = `stop() { [ -e stopped ] || { true >"stopped.$1"; true >stopped; }; }
 signal() { kill -"$1" -"$tool" || kill -"$1" "$tool"; } 2>/dev/null`;
 
-export interface SupervisorScriptOptions {
-  start: LaunchCommand;
-  fence: ResourceLimitHooks;
+export interface JobSupervisorScriptOptions {
+  start: JobLaunchCommand;
+  fence: ResourceLimitShellHooks;
   /** Whether the run is on another machine. Its outputs are then synced to disk before it reports completion. */
   isRemote: boolean;
   /** Whether the machine's `env` can reset signal handlers. If undefined, the script detects it. */
   resetsSignals?: boolean;
 }
 
-export function buildSupervisorScript(spec: RunSpec, supervision: SupervisorScriptOptions): string {
+export function buildSupervisorScript(spec: JobRunSpec, supervision: JobSupervisorScriptOptions): string {
   const { start, fence, isRemote } = supervision;
   return `#!/bin/sh
 exec </dev/null
-cd ${quoteForShell(runStateFolder(spec.folder))} && [ ! -e stopped ] && mkfifo stdout stderr || exit 1
+cd ${quoteForShell(getJobRunStateFolder(spec.folder))} && [ ! -e stopped ] && mkfifo stdout stderr || exit 1
 exec 3>said
 ${SUPERVISOR_SHELL_HELPERS}
 ${buildCleanupShellFunction(start)}
@@ -85,8 +85,8 @@ exit "$code"
  * Builds the shell code that starts the tool in its own process group, so that its signals cannot kill the supervisor.
  * Background processes ignore SIGINT, which only `env` can reset.
  */
-function toolText(spec: RunSpec, { start, fence, resetsSignals }: SupervisorScriptOptions): string {
-  const reset = `${ENV_PROGRAM} ${ENV_DEFAULT_SIGNAL_OPTION}=INT,QUIT`;
+function toolText(spec: JobRunSpec, { start, fence, resetsSignals }: JobSupervisorScriptOptions): string {
+  const reset = `${ENV_PROGRAM} ${ENV_COMMAND_RESET_SIGNALS_FLAG}=INT,QUIT`;
   const canReset = resetsSignals === undefined ? `${reset} true 2>/dev/null` : String(resetsSignals);
   return `apart=
 for file in /usr/bin/setsid /bin/setsid; do [ ! -x $file ] || apart=$file; done
@@ -94,7 +94,7 @@ if [ -z "$apart" ]; then set -m; elif ${canReset}; then apart="${reset} $apart";
 (
   ${fence.enter}
   ulimit -n ${JOB_OPEN_FILES_MAX} 2>/dev/null
-  cd ${quoteForShell(getRunFolderPaths(spec.folder).working)} || exit 125
+  cd ${quoteForShell(getJobRunFolderPaths(spec.folder).working)} || exit 125
   unset OLDPWD
   ${buildShellExports(start)}
   exec $apart ${quoteShellArguments([...fence.before, ...start.argv])}
@@ -105,7 +105,7 @@ if [ -z "$apart" ]; then set -m; elif ${canReset}; then apart="${reset} $apart";
  * Builds the watchdog loop. It counts ticks, so clock changes and suspension do not kill jobs. It kills and reaps its
  * own `sleep`, because a container may have no init process to reap orphans.
  */
-function watchText(spec: RunSpec, isRemote: boolean): string {
+function watchText(spec: JobRunSpec, isRemote: boolean): string {
   const tickMs = getSupervisorTickMs(spec);
   const ticks = (ms: number) => Math.ceil(ms / tickMs);
   return `(
@@ -113,9 +113,9 @@ function watchText(spec: RunSpec, isRemote: boolean): string {
   ran=0 asked=0 over=0 missed=0 before=$!
   trap '[ "$!" = "$before" ] || kill -KILL $!; wait; exit' USR2
   while sleep ${tickMs / 1000} & wait $!; kill -0 $$; do
-    if [ -e run.json ]; then missed=0; elif [ $((missed += 1)) -ge ${ticks(ORPHANED_RUN_TIMEOUT_MS[isRemote ? 'remote' : 'here'])} ]; then break; fi
+    if [ -e run.json ]; then missed=0; elif [ $((missed += 1)) -ge ${ticks(ORPHANED_JOB_KILL_TIMEOUT_MS[isRemote ? 'remote' : 'here'])} ]; then break; fi
     if [ -e ended ]; then
-      [ $((over += 1)) -lt ${ticks(LOG_FLUSH_TIMEOUT_MS)} ] || kill -USR1 $$
+      [ $((over += 1)) -lt ${ticks(TOOL_STDIO_FLUSH_TIMEOUT_MS)} ] || kill -USR1 $$
       continue
     fi
 ${buildLimitCheckScript(spec, 'continue')}
@@ -125,15 +125,15 @@ ${buildLimitCheckScript(spec, 'continue')}
 ) 2>/dev/null 3>&-`;
 }
 
-export function getSupervisorTickMs({ limits }: RunSpec): number {
+export function getSupervisorTickMs({ limits }: JobRunSpec): number {
   return Math.max(10, Math.min(TICK_MS, limits.killGraceMs, limits.walltimeMs ?? TICK_MS));
 }
 
 /** Builds the shell code that checks the run's limits on each tick. `leave` is the keyword that ends the tick early. */
-export function buildLimitCheckScript(spec: RunSpec, leave: 'continue' | 'return'): string {
+export function buildLimitCheckScript(spec: JobRunSpec, leave: 'continue' | 'return'): string {
   const { walltimeMs, killGraceMs, outputBytesMax } = spec.limits;
   const ticks = (ms: number) => Math.ceil(ms / getSupervisorTickMs(spec));
-  const tooLarge = `find ${quoteForShell(getRunFolderPaths(spec.folder).outputs)} -type f -size +${outputBytesMax}c`;
+  const tooLarge = `find ${quoteForShell(getJobRunFolderPaths(spec.folder).outputs)} -type f -size +${outputBytesMax}c`;
   return `    ${walltimeMs === null ? '' : `[ $((ran += 1)) -lt ${ticks(walltimeMs)} ] || stop walltime`}
     ${outputBytesMax === undefined ? '' : `[ -z "$(${tooLarge})" ] || stop output`}
     [ -e stopped ] || ${leave}
@@ -141,12 +141,12 @@ export function buildLimitCheckScript(spec: RunSpec, leave: 'continue' | 'return
     [ $((asked += 1)) -le ${ticks(killGraceMs)} ] || signal KILL`;
 }
 
-export function buildCleanupShellFunction(start: LaunchCommand): string {
+export function buildCleanupShellFunction(start: JobLaunchCommand): string {
   return `finish() { ${start.end === undefined ? ':' : `(${buildShellExports(start)}; exec ${quoteShellArguments(start.end)}) >/dev/null 2>&1`}; }`;
 }
 
 /** Builds an `export` statement. Skips invalid variable names, which the tool's shell would drop anyway. */
-export function buildShellExports({ environment }: Pick<LaunchCommand, 'environment'>): string {
+export function buildShellExports({ environment }: Pick<JobLaunchCommand, 'environment'>): string {
   const named = Object.entries(environment).filter(([name]) => NAME.test(name));
   return `export ${named.map(([name, value]) => `${name}=${quoteForShell(value)}`).join(' ')}`;
 }

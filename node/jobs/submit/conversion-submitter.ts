@@ -1,29 +1,29 @@
 /** Submits the datatype conversions that a job needs (see conversions.ts) as jobs of the same account. */
 
 import type { AccountView } from '../../../protocol/account/records.js';
-import type { AccountLog, LeaseSource } from '../../../protocol/log/account-log.js';
+import type { AccountLog, AccountLogWriteLeaseSource } from '../../../protocol/log/account-log.js';
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import type { BackgroundTasks } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
-import type { SchedulingDecision } from '../dispatch/placement.js';
-import { getOutcomeRankingEpoch, tagJobsWithTemporaryHome } from '../handover/failover-jobs.js';
+import type { JobSchedulingDecision } from '../dispatch/placement.js';
+import { getJobOutcomeRankingEpoch, tagJobsWithTemporaryHome } from '../handover/failover-jobs.js';
 import type { JobQueue, JobQueueRecord } from '../queue/queue.js';
 import type { TrackedJob } from '../tracked.js';
 import { type DatatypeConversionDeps, planConversion } from './conversions.js';
 import { addInheritedAccess } from './new-access.js';
 
-export interface ConversionSubmitterDeps extends Pick<DatatypeConversionDeps, 'toolbox'> {
+export interface DatatypeConversionSubmitterDeps extends Pick<DatatypeConversionDeps, 'toolbox'> {
   keeper: {
     accepting?: Set<readonly JobQueueRecord[]>;
-    placeOf(item: TrackedJob, view: AccountView): SchedulingDecision;
+    placeOf(item: TrackedJob, view: AccountView): JobSchedulingDecision;
     track(note: JobQueueRecord, record: undefined): TrackedJob;
     consider(item: TrackedJob, view: AccountView): void;
     wake(jobs: Iterable<string>): void;
   };
   queue: Pick<JobQueue<TrackedJob>, 'nextOrder' | 'record'>;
   log: Pick<AccountLog, 'append'>;
-  leases: Pick<LeaseSource, 'current'>;
+  leases: Pick<AccountLogWriteLeaseSource, 'current'>;
   clock: Clock;
   logger: Logger;
   background: BackgroundTasks;
@@ -32,12 +32,12 @@ export interface ConversionSubmitterDeps extends Pick<DatatypeConversionDeps, 't
 /** Maximum number of conversions submitted in one write. A job's inputs may need many more. */
 const CONVERSIONS_PER_BATCH = 200;
 
-export class ConversionSubmitter {
+export class DatatypeConversionSubmitter {
   /** Jobs whose conversions are being submitted. */
   private readonly converting = new Set<string>();
 
   constructor(
-    private readonly deps: ConversionSubmitterDeps,
+    private readonly deps: DatatypeConversionSubmitterDeps,
     /** `executor` is this node's PeerId. `retryMaxMs` is the delay before retrying a failed write. */
     private readonly options: { executor: string; retryMaxMs: number },
   ) {}
@@ -54,7 +54,7 @@ export class ConversionSubmitter {
           const place = keeper.placeOf(item, before);
           const dependent = before.get('job', item.job);
           const wanted = dependent && place.in === 'waiting' ? (place.convert ?? []) : [];
-          const epoch = getOutcomeRankingEpoch(leases.current(item.account)) ?? 0;
+          const epoch = getJobOutcomeRankingEpoch(leases.current(item.account)) ?? 0;
           const now = Math.max(clock.now(), dependent?.createdAt ?? 0);
           // The remaining conversions are submitted when the job is re-evaluated.
           const jobs = new Map(wanted.slice(0, CONVERSIONS_PER_BATCH).map((one) => [one.job, one]));

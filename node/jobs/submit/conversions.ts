@@ -20,8 +20,8 @@ import { deriveEntityId } from '../../../protocol/wire/ids.js';
 import { createCustomBuildLookup } from '../../data/datasets/genome-builds.js';
 import { getJobOutcomeMessage } from '../../data/datasets/item-info.js';
 import {
-  CONVERTER_INPUT,
-  CONVERTER_OUTPUT,
+  DATATYPE_CONVERTER_INPUT_NAME,
+  DATATYPE_CONVERTER_OUTPUT_NAME,
   resolveInputDatasets,
   substituteConvertedInputs,
 } from '../../toolbox/conversions.js';
@@ -31,23 +31,23 @@ import type {
   ImplicitConversion,
   Tool,
   Toolbox,
-  ToolContext,
   ToolDataset,
+  ToolParameterDataLookup,
 } from '../../toolbox/tool.js';
 import { toolDigest } from '../../toolbox/tool-digest.js';
 import { loadAccountUserTool } from '../../toolbox/user-tool/user-tools.js';
-import type { ProgramResolver } from '../dispatch/run-sandbox.js';
+import type { ToolProgramResolver } from '../dispatch/run-sandbox.js';
 import { jobErrors } from '../errors.js';
 import type { JobSubmission } from '../job.js';
 import { toDeferredDownloadItem } from './deferred.js';
 import type { SpooledUploadItem } from './spool.js';
-import type { JobAndOutputIds, PlannedJob } from './submission.js';
+import type { JobAndOutputIds, JobSubmissionLogDrafts } from './submission.js';
 import { planSubmission, planUploadJob, uploadOutputName } from './submission.js';
-import { createToolContext, type ToolContextDeps } from './tool-context.js';
+import { createToolContext, type ToolParameterContextDeps } from './tool-context.js';
 
-export interface DatatypeConversionDeps extends ToolContextDeps {
+export interface DatatypeConversionDeps extends ToolParameterContextDeps {
   toolbox: Pick<Toolbox, 'tool' | 'ofUser' | 'conversions'>;
-  programs?: ProgramResolver | undefined;
+  programs?: ToolProgramResolver | undefined;
 }
 
 /** A conversion with the id of its job and the dataset that it reads: the source, or an earlier step's result. */
@@ -101,7 +101,7 @@ function fetchesFor(
   deps: DatatypeConversionDeps,
   view: AccountView,
   job: DependentJob,
-  context: ToolContext,
+  context: ToolParameterDataLookup,
 ): InputConversionStatus[] {
   return Object.entries(job.inputs).flatMap(([path, references]) =>
     resolveInputDatasets(references, context).flatMap((source) => {
@@ -113,7 +113,7 @@ function fetchesFor(
   );
 }
 
-export function isDeferredDownload({ tool }: Pick<ImplicitConversion, 'tool'>): boolean {
+export function isDeferredDatasetDownload({ tool }: Pick<ImplicitConversion, 'tool'>): boolean {
   return tool === FETCH;
 }
 
@@ -184,7 +184,7 @@ function lookUp(
     const job = deriveEntityId(key, number);
     const record = view.get('job', job);
     if (record === undefined) return missing(deps, { ...conversion, job });
-    const output = isDeferredDownload(conversion) ? uploadOutputName(0) : CONVERTER_OUTPUT;
+    const output = isDeferredDatasetDownload(conversion) ? uploadOutputName(0) : DATATYPE_CONVERTER_OUTPUT_NAME;
     const dataset = view.get('dataset', record.outputs[output] ?? '');
     const content = dataset && getDatasetContent(view, dataset);
     const isGone = dataset === undefined || dataset.deleted || dataset.purged;
@@ -192,7 +192,7 @@ function lookUp(
     if (record.outcome?.state !== 'ok' || content === undefined) {
       // Retry a download that was lost with its node, because the source URL is still available.
       const isLost =
-        isDeferredDownload(conversion) && record.outcome !== undefined && wasJobUnableToRun(record.outcome);
+        isDeferredDatasetDownload(conversion) && record.outcome !== undefined && wasJobUnableToRun(record.outcome);
       if (isLost || record.createdAt < dependent.createdAt) continue;
       return { ...conversion, job, is: 'failed', reason: whyFailed(record) };
     }
@@ -218,7 +218,7 @@ function missing({ toolbox, programs }: DatatypeConversionDeps, conversion: JobI
 
 export function conversionFailedError(conversion: ImplicitConversion, reason: string) {
   const { source, to } = conversion;
-  if (isDeferredDownload(conversion))
+  if (isDeferredDatasetDownload(conversion))
     return jobErrors('not-fetched', { hid: source.hid, name: source.record.name, reason });
   return jobErrors('not-converted', {
     hid: source.hid,
@@ -240,11 +240,11 @@ export function planConversion(
   hid: number,
   now: number,
   node: string,
-): PlannedJob & { fetch?: SpooledUploadItem[] } {
+): JobSubmissionLogDrafts & { fetch?: SpooledUploadItem[] } {
   const { source, reads, tool, to, job } = conversion;
   const { record } = source;
   const identity: JobAndOutputIds = { job, output: (name) => deriveEntityId(job, name) };
-  const item = isDeferredDownload(conversion) ? toDeferredDownloadItem(record, source.content) : undefined;
+  const item = isDeferredDatasetDownload(conversion) ? toDeferredDownloadItem(record, source.content) : undefined;
   if (item) {
     const items = [{ ...item, isHidden: true }];
     return {
@@ -257,11 +257,11 @@ export function planConversion(
     tool,
     toolVersion: toolbox.tool(tool)?.version ?? '',
     history: record.history,
-    state: { [CONVERTER_INPUT]: { src: 'hda', id: reads.record.id } },
-    inputs: { [CONVERTER_INPUT]: [{ kind: 'dataset', id: reads.record.id }] },
+    state: { [DATATYPE_CONVERTER_INPUT_NAME]: { src: 'hda', id: reads.record.id } },
+    inputs: { [DATATYPE_CONVERTER_INPUT_NAME]: [{ kind: 'dataset', id: reads.record.id }] },
     outputs: [
       {
-        name: CONVERTER_OUTPUT,
+        name: DATATYPE_CONVERTER_OUTPUT_NAME,
         label: record.name,
         extension: to,
         hidden: true,
@@ -293,21 +293,21 @@ export function createConvertedInputLookup(
 export function applyFinishedConversions(
   view: AccountView,
   job: ExpandedJobParameters,
-  context: ToolContext,
+  context: ToolParameterDataLookup,
   conversions: readonly InputConversionStatus[],
-): { job: ExpandedJobParameters; context: ToolContext } {
-  const fetched = conversions.filter(isDeferredDownload);
+): { job: ExpandedJobParameters; context: ToolParameterDataLookup } {
+  const fetched = conversions.filter(isDeferredDatasetDownload);
   const first = substitute(view, job, context, fetched);
-  const others = conversions.filter((one) => !isDeferredDownload(one));
+  const others = conversions.filter((one) => !isDeferredDatasetDownload(one));
   return substitute(view, first.job, first.context, others);
 }
 
 function substitute(
   view: AccountView,
   job: ExpandedJobParameters,
-  context: ToolContext,
+  context: ToolParameterDataLookup,
   conversions: readonly InputConversionStatus[],
-): { job: ExpandedJobParameters; context: ToolContext } {
+): { job: ExpandedJobParameters; context: ToolParameterDataLookup } {
   const results = new Map<ImplicitConversion, DatasetRecord>();
   for (const one of conversions) {
     if (one.is !== 'made')
@@ -319,7 +319,7 @@ function substitute(
     const dataset = results.get(conversion) as DatasetRecord;
     const { id, uuid, metadata } = dataset;
     const content = getDatasetContent(view, dataset);
-    const extension = isDeferredDownload(conversion) ? (content?.extension ?? to) : to;
+    const extension = isDeferredDatasetDownload(conversion) ? (content?.extension ?? to) : to;
     return { hid: source.hid, record: { ...source.record, id, uuid, extension, metadata }, content };
   });
 }

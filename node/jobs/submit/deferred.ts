@@ -6,7 +6,7 @@ import type { DatasetContent } from '../../../protocol/account/entries.js';
 import type { DatasetRecord } from '../../../protocol/account/records.js';
 import { getStorableUri } from '../../data/datasets/origin-uri.js';
 import type { FileHash } from '../job.js';
-import type { RunOutputResult, UploadRunItem } from '../run-spec.js';
+import type { JobRunOutputResult, UploadFileRunSpec } from '../run-spec.js';
 import type { SpooledUploadItem } from './spool.js';
 
 /** Returns an upload's origin: its source URI and expected checksums. */
@@ -14,9 +14,9 @@ export function getUploadOrigin({
   remote,
   hashes,
 }: {
-  remote?: UploadRunItem['remote'];
+  remote?: UploadFileRunSpec['remote'];
   hashes?: FileHash[];
-}): Pick<RunOutputResult, 'origin'> {
+}): Pick<JobRunOutputResult, 'origin'> {
   const uri = remote && remote.form === undefined ? getStorableUri(remote.url) : undefined;
   if (uri === undefined && hashes === undefined) return {};
   return { origin: { ...(uri === undefined ? {} : { uri }), ...(hashes === undefined ? {} : { hashes }) } };
@@ -26,7 +26,7 @@ export function getUploadOrigin({
 const GENERIC_TYPES = /^(?:data|txt|fastq(?:\.\w+)?)$/;
 
 /** Builds the result of a deferred upload. `extension` is guessed from the file name unless the user chose one. */
-export function buildDeferredOutput(item: UploadRunItem, extension: string): RunOutputResult {
+export function buildDeferredOutput(item: UploadFileRunSpec, extension: string): JobRunOutputResult {
   const { output, toPosixLines, spaceToTab, autoDecompress, info = '' } = item;
   return {
     name: output.name,

@@ -3,14 +3,14 @@
 import type { JobOutcome } from '../../../protocol/account/entries.js';
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import {
-  getRunRequirementKey,
+  getToolOrDataRequirementKey,
   OVERSIZED_TREE_DIGEST_PREFIX,
   type RequiredDataTableRow,
 } from '../../../protocol/account/needs.js';
 import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import { findJobsByTool } from '../../data/datasets/job-queries.js';
-import { computeInputsDigest, hasIdenticalInputs, hasUndeletedOutputs } from '../../data/datasets/same-inputs.js';
+import { areAllJobOutputsUndeleted, computeInputsDigest, hasIdenticalInputs } from '../../data/datasets/same-inputs.js';
 import type { Tool } from '../../toolbox/tool.js';
 import { toolDigest } from '../../toolbox/tool-digest.js';
 import type { JobSubmission } from '../job.js';
@@ -34,7 +34,7 @@ export async function applyJobCache(
     job.outcome?.state === 'ok' &&
     !job.outcome.found &&
     (digest === undefined || job.outcome.digests?.tool === digest) &&
-    hasUndeletedOutputs(view, job);
+    areAllJobOutputsUndeleted(view, job);
   const jobs = await findJobsByTool(view, [...new Set(submissions.map((one) => one.tool))], isReusable);
   const slices = new EventLoopYielder('searching the job cache');
   const reusing = async (submission: JobSubmission): Promise<JobSubmission> => {
@@ -77,7 +77,7 @@ function isSame(
 function isSameData(earlier: readonly RequiredDataTableRow[] = [], now: readonly RequiredDataTableRow[] = []): boolean {
   const text = (all: readonly RequiredDataTableRow[]) =>
     all
-      .map((one) => getRunRequirementKey({ kind: 'reference', ...one }))
+      .map((one) => getToolOrDataRequirementKey({ kind: 'reference', ...one }))
       .sort()
       .join();
   return text(earlier) === text(now) && !now.some(({ digest }) => digest?.startsWith(OVERSIZED_TREE_DIGEST_PREFIX));

@@ -2,7 +2,7 @@
  * Sets the access restrictions of job outputs. They inherit the inputs' restrictions, or else the history's default.
  */
 
-import type { DraftEntry, JsonObject } from '../../../protocol/account/entry.js';
+import type { DraftLogEntry, JsonObject } from '../../../protocol/account/entry.js';
 import type { AccountView } from '../../../protocol/account/records.js';
 import { iterateCollectionDatasets } from '../../data/collections/traversal.js';
 import { getRequiredRoles } from '../../data/sharing/restrictions.js';
@@ -10,7 +10,7 @@ import { getRequiredRoles } from '../../data/sharing/restrictions.js';
 type Inputs = { [name: string]: readonly { kind: 'dataset' | 'collection'; id: string }[] };
 
 /** Adds access restrictions to the drafts that create datasets. Existing datasets retain their settings. */
-export function addInheritedAccess(view: AccountView, drafts: readonly DraftEntry[]): DraftEntry[] {
+export function addInheritedAccess(view: AccountView, drafts: readonly DraftLogEntry[]): DraftLogEntry[] {
   const submitted = new Map<unknown, Inputs>();
   for (const { type, payload } of drafts) {
     if (type === 'job.submitted') submitted.set(payload.id, (payload.inputs ?? {}) as unknown as Inputs);

@@ -2,7 +2,7 @@
 import { REQUIRED_DATA_TABLE_ROWS_MAX, type RequiredDataTableRow } from '../../../protocol/account/needs.js';
 import type { AccountView } from '../../../protocol/account/records.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
-import type { RunRequirementChecker } from '../../toolbox/capabilities.js';
+import type { ToolAndReferenceDataChecker } from '../../toolbox/capabilities.js';
 import type { DataTable } from '../../toolbox/data-tables/data-tables.js';
 import { type DataTableLookup, getTableRowKey } from '../../toolbox/data-tables/line-files.js';
 import {
@@ -15,15 +15,21 @@ import {
 } from '../../toolbox/data-tables/used-lines.js';
 import { getEffectiveGenomeBuild } from '../../toolbox/dataset-attributes.js';
 import { resolveJobDatasets } from '../../toolbox/rendering/names.js';
-import type { ExpandedJobParameters, PreparedCommand, Tool, Toolbox, ToolContext } from '../../toolbox/tool.js';
+import type {
+  ExpandedJobParameters,
+  RenderedJobCommand,
+  Tool,
+  Toolbox,
+  ToolParameterDataLookup,
+} from '../../toolbox/tool.js';
 import { jobErrors } from '../errors.js';
 import { findReferenceFiles } from '../isolation/reference-files.js';
 import type { JobSubmission } from '../job.js';
-import { createToolContext, type ToolContextDeps } from './tool-context.js';
+import { createToolContext, type ToolParameterContextDeps } from './tool-context.js';
 
-export interface ReferenceDataPinningDeps extends ToolContextDeps {
+export interface ReferenceDataPinningDeps extends ToolParameterContextDeps {
   toolbox: Pick<Toolbox, 'tool'> & Partial<Pick<Toolbox, 'prepare'>>;
-  capabilities?: RunRequirementChecker | undefined;
+  capabilities?: ToolAndReferenceDataChecker | undefined;
 }
 
 /** Records the identity of this node's tool code in each submission that does not have one. */
@@ -60,7 +66,7 @@ export async function pinReferenceData(
   );
   const slices = new EventLoopYielder('finding the reference data of jobs');
   const all = [...submissions];
-  let context: ToolContext | undefined;
+  let context: ToolParameterDataLookup | undefined;
   for (const [index, submission] of submissions.entries()) {
     const tool = capabilities && toolbox.tool(submission.tool, submission.toolVersion);
     if (!capabilities || !tool || submission.known || submission.references || !usesDataTables(tool)) continue;
@@ -80,7 +86,7 @@ function linesOfJob(
   deps: ReferenceDataPinningDeps,
   tool: Tool,
   job: ExpandedJobParameters,
-  context: ToolContext,
+  context: ToolParameterDataLookup,
 ): RequiredDataTableRow[] {
   const tables = context.tables ?? deps.tables;
   const chosen = getSelectedTableRows(tool, job.state, tables);
@@ -112,7 +118,7 @@ export function trackDataTableAccess(all: DataTableLookup): { tables: DataTableL
 
 /** Returns the data table rows whose paths occur in the command and are not covered by a `known` row. */
 export function findUnpinnedTableRows(
-  command: PreparedCommand,
+  command: RenderedJobCommand,
   tables: Iterable<DataTable>,
   known: readonly RequiredDataTableRow[],
 ): RequiredDataTableRow[] {

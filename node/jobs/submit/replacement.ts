@@ -3,13 +3,13 @@
  * collections stay intact and dependent jobs resume without any reference being rewritten.
  */
 
-import type { DraftEntry, JsonObject } from '../../../protocol/account/entry.js';
+import type { DraftLogEntry, JsonObject } from '../../../protocol/account/entry.js';
 import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
 import { getHistoryItemNumber } from '../../../protocol/account/records.js';
 import { iterateNestedCollections } from '../../data/collections/traversal.js';
 import { jobErrors } from '../errors.js';
 import type { JobSubmission } from '../job.js';
-import { type JobAndOutputIds, type PlannedJob, planSubmission } from './submission.js';
+import { type JobAndOutputIds, type JobSubmissionLogDrafts, planSubmission } from './submission.js';
 
 /**
  * Plans a job that takes over a failed job's outputs.
@@ -22,7 +22,7 @@ export function planJobReplacement(
   identity: JobAndOutputIds,
   hid: number,
   now: number,
-): PlannedJob {
+): JobSubmissionLogDrafts {
   const failed = before.get('job', replaced);
   const reason = whyNot(before, failed, submission);
   if (failed === undefined || reason !== undefined) throw jobErrors('not-replaceable', { job: replaced, reason });
@@ -40,7 +40,7 @@ export function planJobReplacement(
   );
   let next = hid;
   const numbers = new Map<unknown, number>();
-  const drafts = planned.drafts.map((draft): DraftEntry => {
+  const drafts = planned.drafts.map((draft): DraftLogEntry => {
     const { type, payload } = draft;
     if (type !== 'dataset.created' && type !== 'collection.created') return draft;
     const record = before.get(type === 'dataset.created' ? 'dataset' : 'collection', String(payload.id));

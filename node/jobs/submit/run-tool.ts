@@ -3,7 +3,7 @@
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import type { AccountView } from '../../../protocol/account/records.js';
 import type { OutgoingMailQueue } from '../../accounts/mail/mail.js';
-import type { Collections } from '../../data/collections/collections.js';
+import type { DatasetCollectionService } from '../../data/collections/collections.js';
 import type { Tool, Toolbox } from '../../toolbox/tool.js';
 import type { JobService, SubmittedJob } from '../job.js';
 import type { JobEmailNotifier } from '../notices.js';
@@ -21,7 +21,7 @@ export interface ToolRunResult {
 export interface ToolRunDeps extends ReferenceDataPinningDeps {
   toolbox: Toolbox;
   jobs: Pick<JobService, 'submit'>;
-  collections: Pick<Collections, 'create' | 'update'>;
+  collections: Pick<DatasetCollectionService, 'create' | 'update'>;
   notices: Pick<JobEmailNotifier, 'ask'>;
   mail: Pick<OutgoingMailQueue, 'isOn'>;
 }

@@ -1,7 +1,7 @@
 /** Stores pasted text in files until its upload runs, so that a large text is not held in memory twice. */
 import { open, readdir, rm } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
-import { createFoldersDurably, syncPath } from '../../../protocol/runtime/folders.js';
+import { createFoldersDurably, fsyncPath } from '../../../protocol/runtime/folders.js';
 import { jobErrors } from '../errors.js';
 import type { UploadExtraFile, UploadJobItem, UploadSource } from '../job.js';
 
@@ -86,7 +86,7 @@ export class PastedTextSpool {
         const failed = (await Promise.allSettled(batch)).find((one) => one.status === 'rejected');
         if (failed !== undefined) throw failed.reason;
       }
-      if (texts.length > 0) await syncPath(this.folder);
+      if (texts.length > 0) await fsyncPath(this.folder);
     } catch (error) {
       for (const [path] of texts) await rm(path, { force: true });
       if ((error as NodeJS.ErrnoException).code === 'ENOSPC') throw jobErrors('no-space', {}, { cause: error });

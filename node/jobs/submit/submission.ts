@@ -2,16 +2,16 @@
  * Converts a submission to account log entries: the job, and a dataset for each output. The caller supplies the ids.
  */
 
-import type { DraftEntry, JsonObject } from '../../../protocol/account/entry.js';
+import type { DraftLogEntry, JsonObject } from '../../../protocol/account/entry.js';
 import type { AccountView } from '../../../protocol/account/records.js';
-import { ENTRY_PAYLOAD_BYTES_MAX } from '../../../protocol/wire/limits.js';
+import { ACCOUNT_LOG_ENTRY_PAYLOAD_BYTES_MAX } from '../../../protocol/wire/limits.js';
 import {
   buildElementTree,
   buildElementTreeDrafts,
   buildNewCollectionDrafts,
+  type CollectionElementWithPath,
   createEmptyListElement,
   deriveNestedCollectionId,
-  type ElementWithPath,
 } from '../../data/collections/collection-drafts.js';
 import { isUploadJob } from '../../data/datasets/job-state.js';
 import { getJsonByteLength, JOB_OUTCOME_BYTES_MAX } from '../../data/datasets/outcome-size.js';
@@ -19,13 +19,13 @@ import { deriveDatasetUuid } from '../../formats/uuid.js';
 import { jobErrors } from '../errors.js';
 import type {
   ImplicitCollection,
-  JobCollectionDeclaration,
+  JobOutputCollectionDeclaration,
   JobSubmission,
   SubmittedJob,
   UploadJobSubmission,
 } from '../job.js';
-import { DISCOVERED_DATASETS_MAX, discoveredDatasetIdSeed } from '../outputs/found.js';
-import { minimumOutcomeBytes } from '../outputs/outcome.js';
+import { DISCOVERED_DATASETS_MAX, discoveredDatasetIdSeed } from '../outputs/discovered-list.js';
+import { computeSmallestJobOutcomeBytes } from '../outputs/outcome.js';
 import { collectNameTags } from './name-tags.js';
 
 /** Number of jobs written to the account log per batch. A request up to this size is accepted atomically. */
@@ -41,7 +41,7 @@ const FETCH_OUTPUTS_MAX = 100;
 /** Reduced maximum number of files in the outcome entry, for uploads that also record a URL, link or checksums. */
 const OUTPUTS_WITH_ORIGIN_MAX = 25;
 /** Maximum size of a job's parameters, leaving space in the log entry for ids and names. */
-const PARAMS_BYTES_MAX = ENTRY_PAYLOAD_BYTES_MAX - 4 * 1024;
+const PARAMS_BYTES_MAX = ACCOUNT_LOG_ENTRY_PAYLOAD_BYTES_MAX - 4 * 1024;
 
 export interface JobAndOutputIds {
   job: string;
@@ -49,9 +49,9 @@ export interface JobAndOutputIds {
   output(name: string): string;
 }
 
-export interface PlannedJob {
+export interface JobSubmissionLogDrafts {
   submitted: SubmittedJob;
-  drafts: DraftEntry[];
+  drafts: DraftLogEntry[];
   /** Number of history item numbers (hids) that the job uses. */
   hids: number;
 }
@@ -69,7 +69,7 @@ export function checkSubmissionSizes(submissions: readonly JobSubmission[], firs
     const names = [...outputs, ...(collections ?? [])].map(({ name }) => [name, '0123456789abcdef']);
     const bytes = getJsonByteLength({ state, inputs, names, outputChanges, references });
     if (bytes > PARAMS_BYTES_MAX) throw jobErrors('too-large', { index: index + 1, bytes, max: PARAMS_BYTES_MAX });
-    if (minimumOutcomeBytes(outputs) > JOB_OUTCOME_BYTES_MAX) {
+    if (computeSmallestJobOutcomeBytes(outputs) > JOB_OUTCOME_BYTES_MAX) {
       throw jobErrors('too-many-outputs', { index: index + 1, count: outputs.length });
     }
   }
@@ -81,7 +81,7 @@ export function planSubmission(
   hid: number,
   now: number,
   around: ImplicitCollectionsByOutput = new Map(),
-): PlannedJob {
+): JobSubmissionLogDrafts {
   const datasets = submission.outputs.map((output) => ({
     output: output.name,
     name: output.label,
@@ -137,11 +137,11 @@ function tagged(...lists: (readonly string[] | undefined)[]): { tags?: string[] 
 type ItemPosition = { id: string; history: string; hid: number; createdAt: number; job?: string };
 
 function collectionDrafts(
-  collection: JobCollectionDeclaration & { isImplicit?: boolean },
+  collection: JobOutputCollectionDeclaration & { isImplicit?: boolean },
   place: ItemPosition,
-  members: readonly ElementWithPath[],
+  members: readonly CollectionElementWithPath[],
   parent: string | undefined,
-): DraftEntry[] {
+): DraftLogEntry[] {
   const { id, ...base } = place;
   const { collectionType } = collection;
   const created = buildNewCollectionDrafts({
@@ -164,7 +164,7 @@ function collectionDrafts(
 }
 
 export interface ImplicitCollectionPlan {
-  drafts: DraftEntry[];
+  drafts: DraftLogEntry[];
   hids: number;
   /** The parent collections of each job's outputs, in submission order. */
   around: ImplicitCollectionsByOutput[];
@@ -182,7 +182,7 @@ export function planImplicitCollections(
 ): ImplicitCollectionPlan {
   const around = submissions.map(() => new Map<string, { id: string; hid: number }>());
   const ids: Record<string, string> = {};
-  const drafts: DraftEntry[] = [];
+  const drafts: DraftLogEntry[] = [];
   const [first] = jobs;
   const history = submissions[0]?.history ?? '';
   const tags = collectNameTags(submissions.map((submission) => submission.tags));
@@ -190,7 +190,7 @@ export function planImplicitCollections(
     const id = first?.output(`implicit/${output}`) ?? '';
     ids[output] = id;
     const place = { id, history, hid: hid + index, createdAt: now };
-    const ofJobs = identifiers.map((names, number): ElementWithPath[] => {
+    const ofJobs = identifiers.map((names, number): CollectionElementWithPath[] => {
       const job = jobs[number];
       if (names === undefined || job === undefined) return [];
       const parent = names.slice(0, -1).reduce(deriveNestedCollectionId, id);
@@ -211,7 +211,7 @@ export function planImplicitCollections(
 }
 
 /** Drops the drafts for items that a partly written submission has already created, so that they retain their hids. */
-export function dropExistingItemDrafts(view: AccountView, drafts: readonly DraftEntry[]): DraftEntry[] {
+export function dropExistingItemDrafts(view: AccountView, drafts: readonly DraftLogEntry[]): DraftLogEntry[] {
   return drafts.filter(({ type, payload }) => {
     const kind = type === 'dataset.created' ? 'dataset' : type === 'collection.created' ? 'collection' : undefined;
     return kind === undefined || view.get(kind, String(payload.id)) === undefined;
@@ -236,7 +236,7 @@ export function planUploadJob(
   hid: number,
   now: number,
   node: string,
-): PlannedJob {
+): JobSubmissionLogDrafts {
   const datasets = fetch.items.flatMap((item, index) => {
     if (item.place !== undefined) return [];
     const { name, extension, genomeBuild } = item;
@@ -305,9 +305,9 @@ function plan(
   identity: JobAndOutputIds,
   hid: number,
   now: number,
-): PlannedJob {
+): JobSubmissionLogDrafts {
   const outputs: Record<string, string> = {};
-  const drafts: DraftEntry[] = [];
+  const drafts: DraftLogEntry[] = [];
   for (const [index, fields] of datasets.entries()) {
     const id = identity.output(fields.output);
     outputs[fields.output] = id;

@@ -7,16 +7,16 @@
 
 import { rm } from 'node:fs/promises';
 import { createDraftEntry } from '../../../protocol/account/entries.js';
-import type { DraftEntry } from '../../../protocol/account/entry.js';
+import type { DraftLogEntry } from '../../../protocol/account/entry.js';
 import type { AccountView } from '../../../protocol/account/records.js';
-import type { AccountLog, LeaseSource } from '../../../protocol/log/account-log.js';
+import type { AccountLog, AccountLogWriteLeaseSource } from '../../../protocol/log/account-log.js';
 import { type Clock, yieldToEventLoop } from '../../../protocol/runtime/clock.js';
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import type { DataManagers } from '../data-managers/data-managers.js';
 import type { JobTracker } from '../dispatch/tracker.js';
 import { jobErrors } from '../errors.js';
-import { getOutcomeRankingEpoch, tagJobsWithTemporaryHome } from '../handover/failover-jobs.js';
+import { getJobOutcomeRankingEpoch, tagJobsWithTemporaryHome } from '../handover/failover-jobs.js';
 import type {
   ImplicitCollection,
   JobSubmission,
@@ -39,7 +39,7 @@ import {
   dropExistingItemDrafts,
   JOBS_PER_SUBMIT_BATCH,
   type JobAndOutputIds,
-  type PlannedJob,
+  type JobSubmissionLogDrafts,
   planImplicitCollections,
   planSubmission,
   planUploadJob,
@@ -50,7 +50,7 @@ import {
 
 export interface JobSubmitterDeps extends DatatypeConversionDeps, Pick<ReferenceDataPinningDeps, 'capabilities'> {
   log: Pick<AccountLog, 'view'>;
-  leases: Pick<LeaseSource, 'current'>;
+  leases: Pick<AccountLogWriteLeaseSource, 'current'>;
   queue: JobQueue<TrackedJob>;
   keeper: Pick<JobTracker, 'early' | 'operations' | 'consider' | 'track' | 'wake' | 'of'> &
     Partial<Pick<JobTracker, 'accepting'>>;
@@ -66,9 +66,9 @@ export interface JobSubmitterDeps extends DatatypeConversionDeps, Pick<Reference
   derivedId: (parent: string, name: string) => string;
 }
 
-const isJob = ({ type }: DraftEntry) => type === 'job.submitted';
+const isJob = ({ type }: DraftLogEntry) => type === 'job.submitted';
 
-type PlanWith = (identity: JobAndOutputIds, hid: number, now: number, before: AccountView) => PlannedJob;
+type PlanWith = (identity: JobAndOutputIds, hid: number, now: number, before: AccountView) => JobSubmissionLogDrafts;
 
 interface PendingJob {
   plan: PlanWith;
@@ -234,9 +234,9 @@ export class JobSubmitter {
     staged?: () => void,
   ): Promise<SubmittedJob[]> {
     const notes: JobQueueRecord[] = [];
-    const planned: PlannedJob[] = [];
+    const planned: JobSubmissionLogDrafts[] = [];
     const build = (before: AccountView) => {
-      const epoch = getOutcomeRankingEpoch(this.deps.leases.current(account)) ?? 0;
+      const epoch = getJobOutcomeRankingEpoch(this.deps.leases.current(account)) ?? 0;
       const hids = new Map<string, number>();
       const now = this.deps.clock.now();
       for (const { plan, history, job: given, fetch, known, isWhole } of wanted) {
@@ -281,7 +281,7 @@ export class JobSubmitter {
     return planned.map(({ submitted }) => submitted);
   }
 
-  private knownOutcome(id: string, epoch: number, endedAt: number, known: PrecomputedJobOutcome): DraftEntry {
+  private knownOutcome(id: string, epoch: number, endedAt: number, known: PrecomputedJobOutcome): DraftLogEntry {
     const nothing = { exitCode: null, commandLine: '', stdout: '', stderr: '', startedAt: null };
     const run = { id, epoch, attempt: 1, executor: this.peerId, endedAt };
     return createDraftEntry('job.outcome', { ...nothing, ...known, ...run });

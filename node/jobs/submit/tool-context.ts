@@ -11,10 +11,10 @@ import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import {
   COLLECTION_NESTING_MAX,
-  type CollectionSlot,
-  findCollectionSlot,
+  type CollectionElementAtPosition,
+  findCollectionElementById,
   getPopulatedState,
-  listCollectionSlots,
+  listPositionedCollectionElements,
 } from '../../data/collections/traversal.js';
 import type { HistoryContentsPage, HistoryContentsQuery } from '../../data/datasets/contents.js';
 import { datasetErrors } from '../../data/datasets/errors.js';
@@ -26,9 +26,14 @@ import { iterateHistoryRecords } from '../../data/histories/item-walk.js';
 import { detectCompression } from '../../formats/datatypes/prefix.js';
 import type { DataTable, DataTables } from '../../toolbox/data-tables/data-tables.js';
 import { isSampleSheetType, sampleSheetToListType } from '../../toolbox/parameters/collection-type.js';
-import type { ToolContext, ToolDataset, ToolInputCollection, ToolInputCollectionElement } from '../../toolbox/tool.js';
+import type {
+  ToolDataset,
+  ToolInputCollection,
+  ToolInputCollectionElement,
+  ToolParameterDataLookup,
+} from '../../toolbox/tool.js';
 
-export interface ToolContextDeps {
+export interface ToolParameterContextDeps {
   blobs: Pick<BlobStore, 'path'>;
   tables: Pick<DataTables, 'table'> & Partial<Pick<DataTables, 'file'>>;
   /** Indexed listing of history contents. Without it, building a form's options scans the whole history. */
@@ -71,14 +76,18 @@ function isOffered({ deleted, visible }: CollectionRecord): boolean {
   return !deleted && visible !== false;
 }
 
-export function createToolContext(view: AccountView, historyId: string, deps: ToolContextDeps): ToolContext {
+export function createToolContext(
+  view: AccountView,
+  historyId: string,
+  deps: ToolParameterContextDeps,
+): ToolParameterDataLookup {
   const { blobs, tables } = deps;
   const describe = (record: DatasetRecord): ToolDataset => ({
     record,
     content: getDatasetContent(view, record),
     hid: getHistoryItemNumber(record),
   });
-  const elementAt = (place: CollectionSlot, depth: number): ToolInputCollectionElement | undefined => {
+  const elementAt = (place: CollectionElementAtPosition, depth: number): ToolInputCollectionElement | undefined => {
     const { identifier, dataset, collection } = place;
     if (dataset) {
       return {
@@ -99,7 +108,7 @@ export function createToolContext(view: AccountView, historyId: string, deps: To
     };
   };
   const elementsOf = (record: CollectionRecord, depth: number): ToolInputCollectionElement[] =>
-    listCollectionSlots(view, record).flatMap((place) => {
+    listPositionedCollectionElements(view, record).flatMap((place) => {
       // Fail on a missing element, or the tool would silently run on an incomplete collection.
       if (!place.dataset && !place.collection) throw datasetErrors('elements-missing', { name: record.name });
       return elementAt(place, depth) ?? [];
@@ -158,7 +167,7 @@ export function createToolContext(view: AccountView, historyId: string, deps: To
       return record && collectionOf(record);
     },
     element(id) {
-      const found = findCollectionSlot(view, id);
+      const found = findCollectionElementById(view, id);
       return found && elementAt(found.place, 0);
     },
     choices() {
@@ -191,7 +200,7 @@ export function createToolContext(view: AccountView, historyId: string, deps: To
 /**
  * Returns the context as if no dataset had finished. Validation errors that disappear with it are caused by content.
  */
-export function maskDatasetContents(context: ToolContext): ToolContext {
+export function withDatasetsTreatedAsUnfinished(context: ToolParameterDataLookup): ToolParameterDataLookup {
   const unfinished = (dataset: ToolDataset) => ({ ...dataset, content: undefined });
   return {
     ...context,
@@ -213,7 +222,7 @@ export function maskDatasetContents(context: ToolContext): ToolContext {
 }
 
 /** Caches table lookups, so that each table's files are checked once per request instead of once per job. */
-function cacheTables(tables: ToolContextDeps['tables']): ToolContextDeps['tables'] {
+function cacheTables(tables: ToolParameterContextDeps['tables']): ToolParameterContextDeps['tables'] {
   const cache = new Map<string, DataTable | undefined>();
   return {
     table(name) {

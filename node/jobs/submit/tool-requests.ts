@@ -10,7 +10,7 @@ import type { Clock } from '../../../protocol/runtime/clock.js';
 import { jobErrors } from '../errors.js';
 import type { SubmittedJob } from '../job.js';
 
-export interface ToolRequestsDeps {
+export interface ToolRunRequestServiceDeps {
   log: Pick<AccountLog, 'append'>;
   ids: { next(): string };
   clock: Pick<Clock, 'now'>;
@@ -20,8 +20,8 @@ const JOBS_PER_PART = 1000;
 /** Maximum size of a stored request, leaving space for the rest of the log entry. */
 const REQUEST_BYTES_MAX = 48 * 1024;
 
-export class ToolRequests {
-  constructor(private readonly deps: ToolRequestsDeps) {}
+export class ToolRunRequestService {
+  constructor(private readonly deps: ToolRunRequestServiceDeps) {}
 
   async note(
     account: string,

@@ -3,7 +3,13 @@ import type { SampleSheet } from '../../../protocol/account/entries.js';
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import { yieldToEventLoop } from '../../../protocol/runtime/clock.js';
 import { listToSampleSheetType, sampleSheetToListType } from '../../toolbox/parameters/collection-type.js';
-import type { ExpandedJobParameters, MapOverStructure, Tool, Toolbox, ToolContext } from '../../toolbox/tool.js';
+import type {
+  ExpandedJobParameters,
+  MapOverStructure,
+  Tool,
+  Toolbox,
+  ToolParameterDataLookup,
+} from '../../toolbox/tool.js';
 import { getCollectionOpOutputType } from '../collection-ops/output-type.js';
 import type { ImplicitCollection, JobSubmission } from '../job.js';
 import { collectNameTags } from './name-tags.js';
@@ -22,7 +28,12 @@ type Planner = Pick<Toolbox, 'expand' | 'outputPlan' | 'loadChoices'>;
 /** Number of jobs planned before yielding to the event loop. */
 const JOBS_PER_YIELD = 50;
 
-export function planToolRun(toolbox: Planner, tool: Tool, inputs: JsonObject, context: ToolContext): ToolRunPlan {
+export function planToolRun(
+  toolbox: Planner,
+  tool: Tool,
+  inputs: JsonObject,
+  context: ToolParameterDataLookup,
+): ToolRunPlan {
   const steps = planning(toolbox, tool, inputs, context);
   for (;;) {
     const { done, value } = steps.next();
@@ -46,7 +57,7 @@ function* planning(
   toolbox: Planner,
   tool: Tool,
   inputs: JsonObject,
-  context: ToolContext,
+  context: ToolParameterDataLookup,
 ): Generator<undefined, ToolRunPlan> {
   if (tool.dataSource) {
     return {
@@ -80,7 +91,7 @@ function* planning(
 function tagsOf(
   tool: Tool,
   { inputs }: ExpandedJobParameters,
-  context: ToolContext,
+  context: ToolParameterDataLookup,
 ): (readonly string[] | undefined)[] {
   return Object.values(inputs)
     .flat()
@@ -92,7 +103,12 @@ function tagsOf(
     });
 }
 
-function submissionOf(toolbox: Planner, tool: Tool, job: ExpandedJobParameters, context: ToolContext): JobSubmission {
+function submissionOf(
+  toolbox: Planner,
+  tool: Tool,
+  job: ExpandedJobParameters,
+  context: ToolParameterDataLookup,
+): JobSubmission {
   const planned = toolbox.outputPlan(tool, job, context);
   // The elements of a collection operation's output are only known after it has run.
   const isOperation = tool.action === 'operation';
@@ -134,7 +150,7 @@ function implicitOf(
   jobs: readonly ExpandedJobParameters[],
   submissions: readonly JobSubmission[],
   mapOver: MapOverStructure,
-  context: ToolContext,
+  context: ToolParameterDataLookup,
 ): ImplicitCollection[] {
   const found = new Map<string, ImplicitCollection>();
   for (const [index, { outputs, collections = [] }] of submissions.entries()) {
@@ -188,7 +204,7 @@ function labelsOver(
   tool: Tool,
   job: ExpandedJobParameters,
   over: MapOverStructure['over'],
-  context: ToolContext,
+  context: ToolParameterDataLookup,
 ): ReadonlyMap<string, string> {
   const whole = Object.fromEntries(over.map(({ path, id }) => [path, [{ kind: 'collection' as const, id }]]));
   const { outputs, collections } = toolbox.outputPlan(tool, { ...job, inputs: { ...job.inputs, ...whole } }, context);

@@ -10,7 +10,7 @@ import { SniffedFileSample } from '../../formats/datatypes/sniffing/sample.js';
 import { sniffSample } from '../../formats/datatypes/sniffing/sniff-sample.js';
 import { decodeText, detectTextEncoding } from '../../formats/datatypes/text-encoding.js';
 import { isAutoDetectExtension } from '../outputs/collect.js';
-import type { UploadRunItem } from '../run-spec.js';
+import type { UploadFileRunSpec } from '../run-spec.js';
 
 /** Datatypes for which an HTML page or XML response may be the intended content. */
 const TAKES_ANY_TEXT = /^(?:txt|html|markdown|xml|svg)$/;
@@ -29,7 +29,7 @@ export function isTextType(deps: { datatypes: Pick<Datatypes, 'get'> }, extensio
  */
 export function checkDeclaredDatatype(
   deps: { datatypes: Pick<Datatypes, 'get'> },
-  { name, output: { extension } }: UploadRunItem,
+  { name, output: { extension } }: UploadFileRunSpec,
   head: FilePrefix,
 ): string[] {
   const base = stripCompressionSuffix(extension);

@@ -14,7 +14,7 @@ import { detectTextEncoding } from '../../formats/datatypes/text-encoding.js';
 import { fileSourceErrors } from '../../remote/errors.js';
 import type { FileHash } from '../job.js';
 import { inspectOutput } from '../outputs/collect.js';
-import type { RunOutputResult, UploadRunItem } from '../run-spec.js';
+import type { JobRunOutputResult, UploadFileRunSpec } from '../run-spec.js';
 import { checkDeclaredDatatype, isTextType } from './datatype-check.js';
 
 /** Maximum size of a link's URI, so that an outcome with many links fits in one log entry. */
@@ -25,7 +25,7 @@ const LIMITS: FileInspectionLimits = { countedBytesMax: 1024 ** 3, decompressedB
 export interface LinkedUploadDeps {
   datatypes: Datatypes;
   /** Creates the output's index file, if its datatype has one. */
-  indexed: (result: RunOutputResult) => Promise<RunOutputResult>;
+  indexed: (result: JobRunOutputResult) => Promise<JobRunOutputResult>;
 }
 
 /**
@@ -34,9 +34,9 @@ export interface LinkedUploadDeps {
  */
 export async function linkUploadItem(
   deps: LinkedUploadDeps,
-  item: UploadRunItem,
+  item: UploadFileRunSpec,
   sources: readonly FileSource[],
-): Promise<RunOutputResult> {
+): Promise<JobRunOutputResult> {
   const { output, link, remote } = item;
   if (link === undefined || remote === undefined) throw new Error('the upload item has no file to link');
   const place = parseLinkableUri(sources, remote.url);
@@ -70,7 +70,7 @@ export async function checkHashes(file: string, hashes: readonly FileHash[] = []
 }
 
 /** Returns warnings about problems that copying the file would have fixed, such as its encoding or line endings. */
-async function findWarnings(deps: LinkedUploadDeps, item: UploadRunItem): Promise<string[]> {
+async function findWarnings(deps: LinkedUploadDeps, item: UploadFileRunSpec): Promise<string[]> {
   const { file, extension } = item.output;
   const plain = await readPrefix(file, PROBE_BYTES);
   const compression = detectCompression(plain.bytes);

@@ -27,33 +27,33 @@ import {
   UnresumableDownloadError,
 } from '../../remote/download.js';
 import { getFreeDiskBytes, InsufficientSpaceError, isOutOfSpaceError, writeWithSpaceCheck } from '../disk-space.js';
-import type { UploadArchiveOptions } from '../job.js';
+import type { UploadArchiveExtractionOptions } from '../job.js';
 import { describeOutputError, failedOutputResult, isAutoDetectExtension } from '../outputs/collect.js';
-import { DISCOVERED_DATASETS_MAX } from '../outputs/found.js';
+import { DISCOVERED_DATASETS_MAX } from '../outputs/discovered-list.js';
 import {
-  getRunFolderPaths,
-  type RunOutputResult,
-  type RunResult,
-  type RunSpec,
-  type RunWorkload,
-  type UploadRunItem,
+  getJobRunFolderPaths,
+  type JobRunOutputResult,
+  type JobRunResult,
+  type JobRunSpec,
+  type JobRunWorkload,
+  type UploadFileRunSpec,
 } from '../run-spec.js';
 import { buildDeferredOutput, getUploadOrigin } from '../submit/deferred.js';
 import { convertUploadedFile } from './fetch.js';
 import { checkHashes, linkUploadItem } from './fetch-link.js';
 import type { UploadSizeOptions } from './unpack-upload.js';
 
-export interface UploadRunDeps extends Pick<DownloadDeps, 'resolve' | 'pauses'> {
+export interface UploadJobDeps extends Pick<DownloadDeps, 'resolve' | 'pauses'> {
   datatypes: Datatypes;
   clock: Clock;
   /** Creates the output's index file, if its datatype has one. */
-  indexed: (result: RunOutputResult) => Promise<RunOutputResult>;
+  indexed: (result: JobRunOutputResult) => Promise<JobRunOutputResult>;
   /** Reports the upload's current activity, such as "downloading x". */
   tell: (text: string) => void;
 }
 
-type FetchWork = Extract<RunWorkload, { kind: 'fetch' }>;
-type Fetched = Pick<RunResult, 'state' | 'outputs' | 'found' | 'elements' | 'message'>;
+type FetchWork = Extract<JobRunWorkload, { kind: 'fetch' }>;
+type Fetched = Pick<JobRunResult, 'state' | 'outputs' | 'found' | 'elements' | 'message'>;
 
 /** Maximum number of attempts to download a file from the start, if the server cannot resume. */
 const DOWNLOADS_MAX = 3;
@@ -63,8 +63,8 @@ const PROGRESS_INTERVAL_MS = 2000;
 const MESSAGES_MAX = 20;
 
 export function runUploadJob(
-  deps: UploadRunDeps,
-  spec: RunSpec,
+  deps: UploadJobDeps,
+  spec: JobRunSpec,
   work: FetchWork,
   signal: AbortSignal,
 ): Promise<Fetched> {
@@ -72,16 +72,16 @@ export function runUploadJob(
 }
 
 class UploadRun {
-  private readonly outputs: RunOutputResult[] = [];
-  private readonly found: { item: UploadRunItem; result: RunOutputResult & { file: string } }[] = [];
+  private readonly outputs: JobRunOutputResult[] = [];
+  private readonly found: { item: UploadFileRunSpec; result: JobRunOutputResult & { file: string } }[] = [];
   /** Error messages by collection name. */
   private readonly problems = new Map<string, string[]>();
   private readonly limits: UploadSizeOptions;
   private reportedAt = Number.NEGATIVE_INFINITY;
 
   constructor(
-    private readonly deps: UploadRunDeps,
-    private readonly spec: RunSpec,
+    private readonly deps: UploadJobDeps,
+    private readonly spec: JobRunSpec,
     private readonly work: FetchWork,
     private readonly signal: AbortSignal,
   ) {
@@ -90,9 +90,9 @@ class UploadRun {
   }
 
   async run(): Promise<Fetched> {
-    await mkdir(getRunFolderPaths(this.spec.folder).found, { recursive: true, mode: 0o700 });
+    await mkdir(getJobRunFolderPaths(this.spec.folder).found, { recursive: true, mode: 0o700 });
     for (const [index, item] of this.work.items.entries()) await this.processItem(item, index);
-    const elements: NonNullable<RunResult['elements']> = {};
+    const elements: NonNullable<JobRunResult['elements']> = {};
     const dropped = new Set<string>();
     for (const { name, collectionType } of this.work.collections ?? []) {
       const members = this.found.filter(({ item }) => item.place?.collection === name);
@@ -121,10 +121,10 @@ class UploadRun {
     };
   }
 
-  private async processItem(item: UploadRunItem, index: number): Promise<void> {
+  private async processItem(item: UploadFileRunSpec, index: number): Promise<void> {
     this.signal.throwIfAborted();
     const fetched = [item.remote && item.source, ...(item.extra ?? []).map(({ remote, file }) => remote && file)];
-    const unpacked = `${getRunFolderPaths(this.spec.folder).temporary}/archive-${index}`;
+    const unpacked = `${getJobRunFolderPaths(this.spec.folder).temporary}/archive-${index}`;
     try {
       if (item.isDeferred) return await this.recordResult(item, buildDeferredOutput(item, typeByName(this.deps, item)));
       if (item.link) {
@@ -147,15 +147,15 @@ class UploadRun {
   }
 
   private async convertItem(
-    item: UploadRunItem,
-    origin: Pick<RunOutputResult, 'origin' | 'label'> = {},
+    item: UploadFileRunSpec,
+    origin: Pick<JobRunOutputResult, 'origin' | 'label'> = {},
   ): Promise<void> {
     this.signal.throwIfAborted();
     const converted = await this.deps.indexed(await convertUploadedFile(this.deps, item, this.limits));
     await this.recordResult(item, converted.state === 'error' ? converted : { ...converted, ...origin });
   }
 
-  private async recordResult(item: UploadRunItem, result: RunOutputResult): Promise<void> {
+  private async recordResult(item: UploadFileRunSpec, result: JobRunOutputResult): Promise<void> {
     const { place } = item;
     if (place === undefined) {
       this.outputs.push(result);
@@ -174,7 +174,7 @@ class UploadRun {
   }
 
   /** Downloads the item's files and checks its hashes. Returns the file name that the server suggests. */
-  private async downloadItem(item: UploadRunItem, index: number): Promise<string | undefined> {
+  private async downloadItem(item: UploadFileRunSpec, index: number): Promise<string | undefined> {
     const of = this.work.items.length > 1 ? `${index + 1} of ${this.work.items.length}, ` : '';
     let serverName: string | undefined;
     if (item.remote) {
@@ -234,9 +234,9 @@ class UploadRun {
   }
 
   /** Returns the item with its archives of extra files replaced by their extracted contents. */
-  private async withExtra(item: UploadRunItem, folder: string): Promise<UploadRunItem> {
+  private async withExtra(item: UploadFileRunSpec, folder: string): Promise<UploadFileRunSpec> {
     if (!item.extra?.some(({ archive }) => archive !== undefined)) return item;
-    const extra: NonNullable<UploadRunItem['extra']> = [];
+    const extra: NonNullable<UploadFileRunSpec['extra']> = [];
     for (const [index, one] of item.extra.entries()) {
       const files = one.archive && (await this.filesIn(one.file, one.archive, `${folder}/${index}`));
       const prefix = one.path === '' ? '' : `${one.path}/`;
@@ -248,7 +248,7 @@ class UploadRun {
 
   private async filesIn(
     source: string,
-    archive: UploadArchiveOptions,
+    archive: UploadArchiveExtractionOptions,
     folder: string,
   ): Promise<ExtractedArchiveFile[]> {
     await mkdir(folder, { recursive: true, mode: 0o700 });
@@ -270,7 +270,7 @@ class UploadRun {
   }
 
   /** Extracts an archive and returns one upload item per file. */
-  private async extractItems(item: UploadRunItem, folder: string): Promise<UploadRunItem[]> {
+  private async extractItems(item: UploadFileRunSpec, folder: string): Promise<UploadFileRunSpec[]> {
     const { archive, place, remote: _, extra: __, hashes: ___, ...rest } = item;
     const files = archive ? await this.filesIn(item.source, archive, folder) : [];
     return files.map(({ path, file }, number) => {
@@ -289,7 +289,7 @@ class UploadRun {
 }
 
 /** Returns the chosen datatype or, failing that, the longest suffix of the file name that is a known datatype. */
-function typeByName({ datatypes }: Pick<UploadRunDeps, 'datatypes'>, { name, output }: UploadRunItem): string {
+function typeByName({ datatypes }: Pick<UploadJobDeps, 'datatypes'>, { name, output }: UploadFileRunSpec): string {
   if (!isAutoDetectExtension(output.extension)) return output.extension;
   const parts = name.toLowerCase().split('.').slice(1);
   const endings = parts.map((_, index) => parts.slice(index).join('.'));
@@ -311,8 +311,8 @@ async function* atMost(
 }
 
 function asFound(
-  { place, name, createdFrom, tags = [], genomeBuild }: UploadRunItem,
-  result: RunOutputResult & { file: string },
+  { place, name, createdFrom, tags = [], genomeBuild }: UploadFileRunSpec,
+  result: JobRunOutputResult & { file: string },
 ) {
   return {
     ...result,

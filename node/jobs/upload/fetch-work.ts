@@ -1,16 +1,16 @@
 /** Builds the description of an upload that a handler receives: each file's source and its target output. */
 import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
-import type { getRunFolderPaths, RunWorkload, UploadRunItem } from '../run-spec.js';
+import type { getJobRunFolderPaths, JobRunWorkload, UploadFileRunSpec } from '../run-spec.js';
 import type { SpooledUploadItem } from '../submit/spool.js';
 import { uploadOutputName } from '../submit/submission.js';
 
 export function buildUploadWorkload(
   { job, view }: { job: JobRecord; view: AccountView },
   files: readonly SpooledUploadItem[],
-  paths: ReturnType<typeof getRunFolderPaths>,
+  paths: ReturnType<typeof getJobRunFolderPaths>,
   outputFile: (name: string) => string,
-): RunWorkload {
-  const items = files.map((file, index): UploadRunItem => {
+): JobRunWorkload {
+  const items = files.map((file, index): UploadFileRunSpec => {
     const { name, toPosixLines, spaceToTab, autoDecompress, extension, genomeBuild, tags } = file;
     const output = uploadOutputName(index);
     const isDeclared = job.outputs[output] !== undefined;

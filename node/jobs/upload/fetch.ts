@@ -33,7 +33,7 @@ import {
   isAutoDetectExtension,
 } from '../outputs/collect.js';
 import { isSafeRelativePath } from '../outputs/work-files.js';
-import type { RunOutputResult, UploadRunItem } from '../run-spec.js';
+import type { JobRunOutputResult, UploadFileRunSpec } from '../run-spec.js';
 import { checkDeclaredDatatype, isTextType, warnAboutNulCharacters } from './datatype-check.js';
 import {
   LineNormalizer,
@@ -54,9 +54,9 @@ const READ_RATIO = 50;
 /** Converts one uploaded file. A problem with the file becomes a failed output, but a full disk or an abort throws. */
 export async function convertUploadedFile(
   deps: { datatypes: Datatypes },
-  item: UploadRunItem,
+  item: UploadFileRunSpec,
   options: UploadSizeOptions,
-): Promise<RunOutputResult> {
+): Promise<JobRunOutputResult> {
   try {
     const converted = await convert(deps, item, options);
     const extra = await linkExtraFiles(item);
@@ -80,9 +80,9 @@ export async function convertUploadedFile(
 
 async function convert(
   deps: { datatypes: Datatypes },
-  item: UploadRunItem,
+  item: UploadFileRunSpec,
   options: UploadSizeOptions,
-): Promise<RunOutputResult> {
+): Promise<JobRunOutputResult> {
   const { output } = item;
   if ((await stat(item.source)).size === 0) {
     await linkOrCopy(item.source, output.file);
@@ -111,7 +111,10 @@ async function convert(
   return { ...seen, info: infoText(item, [seen.info, ...notes]) };
 }
 
-async function linkExtraFiles({ output, extra = [] }: UploadRunItem): Promise<NonNullable<RunOutputResult['extra']>> {
+async function linkExtraFiles({
+  output,
+  extra = [],
+}: UploadFileRunSpec): Promise<NonNullable<JobRunOutputResult['extra']>> {
   const linked: { path: string; file: string }[] = [];
   for (const { path, file: source } of extra) {
     if (!isSafeRelativePath(path))
@@ -125,14 +128,14 @@ async function linkExtraFiles({ output, extra = [] }: UploadRunItem): Promise<No
 }
 
 /** Joins the user's own info text and the upload's warnings. */
-function infoText({ info }: Pick<UploadRunItem, 'info'>, notes: readonly string[]): string {
+function infoText({ info }: Pick<UploadFileRunSpec, 'info'>, notes: readonly string[]): string {
   return [info ?? '', ...notes].filter((line) => line !== '').join('\n');
 }
 
 /** Writes an uncompressed file to its output, converting text as requested. Returns warnings for the user. */
 async function writeUncompressed(
   deps: { datatypes: Datatypes },
-  item: UploadRunItem,
+  item: UploadFileRunSpec,
   file: string,
   options: UploadSizeOptions,
 ): Promise<string[]> {
@@ -199,7 +202,7 @@ interface TextSample {
 /** Returns warnings about unexpected content in a text file, compressed or not. */
 function textNotes(
   deps: { datatypes: Datatypes },
-  { name }: UploadRunItem,
+  { name }: UploadFileRunSpec,
   { head, end, isOpen, ...seen }: TextSample,
 ) {
   const text = decodeText(head.bytes);
@@ -217,8 +220,8 @@ function textNotes(
 /** Returns warnings for a file that stays compressed, including problems that conversion would otherwise have fixed. */
 async function compressedFileWarnings(
   deps: { datatypes: Datatypes },
-  item: UploadRunItem,
-  { extension, metadata }: Pick<RunOutputResult, 'extension' | 'metadata'>,
+  item: UploadFileRunSpec,
+  { extension, metadata }: Pick<JobRunOutputResult, 'extension' | 'metadata'>,
   head: FilePrefix | undefined,
   end: TextTailBuffer,
 ): Promise<string[]> {

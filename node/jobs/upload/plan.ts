@@ -9,7 +9,7 @@ import type { Datatypes } from '../../formats/datatypes/datatypes.js';
 import { checkDownloadHost, getBareHostname } from '../../remote/allowed-hosts.js';
 import { fileSourceErrors } from '../../remote/errors.js';
 import { resolveDownloadUrl } from '../../remote/zip-member.js';
-import type { UploadItemTarget, UploadJobItem, UploadSource } from '../job.js';
+import type { UploadJobItem, UploadSource, UploadTargetCreatedAtJobEnd } from '../job.js';
 import type { PlannedUploadItem, PlannedUploadSource, PlannedUploadTarget } from './planned-item.js';
 
 export interface UploadPlanDeps {
@@ -18,7 +18,7 @@ export interface UploadPlanDeps {
   identity: { name: string; peerId: string };
 }
 
-export interface UploadRequest {
+export interface UploadSourceAccessHooks {
   /** Throws unless the sender may read this node's file sources. */
   requireFileSourceAccess(): void;
   /** Takes ownership of the uploaded file that the request sent, or referred to, at this index. */
@@ -33,7 +33,7 @@ export interface UploadRequest {
 export async function resolveUpload(
   { datatypes, options, identity }: UploadPlanDeps,
   planned: readonly PlannedUploadItem[],
-  request: UploadRequest,
+  request: UploadSourceAccessHooks,
 ): Promise<UploadJobItem[]> {
   const items: UploadJobItem[] = [];
   // Every item is checked before any file is claimed.
@@ -116,7 +116,7 @@ function shouldLink(
 function placeOf(
   { around, isNamed, inLibrary: _inLibrary, ...place }: PlannedUploadTarget,
   name: string,
-): UploadItemTarget {
+): UploadTargetCreatedAtJobEnd {
   return { ...place, identifiers: isNamed ? [...around, name] : around };
 }
 
@@ -158,12 +158,12 @@ export function rejectPrivateUploadUrl(source: PlannedUploadSource, privateHosts
   const reason = checkDownloadHost(privateHosts, host, [isLocal ? '127.0.0.1' : host]);
   if (reason !== undefined)
     throw uploadErrors('by-url', {
-      url: shortenUrl(source.kind === 'url' ? source.url : ''),
+      url: truncateUrlForMessage(source.kind === 'url' ? source.url : ''),
       reason: `${reason} unless its administrator lists the host in uploads.privateHosts`,
     });
 }
 
 /** The start of a URL, for error messages. */
-export function shortenUrl(url: string): string {
+export function truncateUrlForMessage(url: string): string {
   return url.trim().slice(0, 100);
 }

@@ -13,7 +13,7 @@ import { detectCompression, readPrefix } from '../../formats/datatypes/prefix.js
 import { isKeptCompressed } from '../../formats/datatypes/sniffing/sniff-sample.js';
 import { type DiskSpaceCheckOptions, writeWithSpaceCheck } from '../disk-space.js';
 import { isAutoDetectExtension } from '../outputs/collect.js';
-import type { UploadRunItem } from '../run-spec.js';
+import type { UploadFileRunSpec } from '../run-spec.js';
 import { isTextType } from './datatype-check.js';
 
 export interface DecompressedUpload {
@@ -61,7 +61,7 @@ const OPEN_DOCUMENT = /^application\/vnd\.oasis\.opendocument\.(spreadsheet|text
  */
 export async function unpackUpload(
   deps: { datatypes: Datatypes },
-  item: UploadRunItem,
+  item: UploadFileRunSpec,
   options: UploadSizeOptions,
 ): Promise<DecompressedUpload> {
   const notes: string[] = [];
@@ -94,7 +94,7 @@ export async function removeUnpackedUploadFiles(output: string): Promise<void> {
 
 async function fromCompressed(
   deps: { datatypes: Datatypes },
-  item: UploadRunItem,
+  item: UploadFileRunSpec,
   file: string,
   packing: StreamCompression,
   notes: string[],
@@ -112,7 +112,7 @@ async function fromCompressed(
 
 async function fromZip(
   deps: { datatypes: Datatypes },
-  item: UploadRunItem,
+  item: UploadFileRunSpec,
   file: string,
   notes: string[],
 ): Promise<AsyncIterable<Buffer> | 'kept'> {
@@ -141,7 +141,7 @@ async function fromZip(
 }
 
 /** Warns if an uncompressed file has a compressed datatype. Many programs accept that; others fail with gzip errors. */
-function misnamedNotes({ output: { extension } }: UploadRunItem): string[] {
+function misnamedNotes({ output: { extension } }: UploadFileRunSpec): string[] {
   return /.\.(?:gz|bz2)$/.test(extension)
     ? [
         `The file is not compressed, although its datatype (${extension}) is a compressed format. It was stored unchanged.`,
@@ -151,7 +151,7 @@ function misnamedNotes({ output: { extension } }: UploadRunItem): string[] {
 
 function archiveNotes(
   deps: { datatypes: Datatypes },
-  { name, output: { extension } }: UploadRunItem,
+  { name, output: { extension } }: UploadFileRunSpec,
   head: Buffer,
 ): string[] {
   const archive = ARCHIVES.find(([, offset, mark]) => head.toString('latin1', offset, offset + mark.length) === mark);

@@ -9,7 +9,7 @@
  * stops.
  */
 
-import { ABSENCE_HANDOVER_TIMEOUT_MS } from '../../../protocol/calls/handover.js';
+import { ABSENCE_ACCOUNT_HANDOVER_TIMEOUT_MS } from '../../../protocol/calls/handover.js';
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
@@ -158,7 +158,7 @@ export class TemporaryShutdown {
     const announcement = await this.notifyCoordinator(forMs, signal);
     // An account that is not handed over by this deadline gets a new home at its user's next request.
     const handoverDeadline =
-      announcement.until === undefined ? undefined : startDeadline(clock, ABSENCE_HANDOVER_TIMEOUT_MS, signal);
+      announcement.until === undefined ? undefined : startDeadline(clock, ABSENCE_ACCOUNT_HANDOVER_TIMEOUT_MS, signal);
     try {
       if (handoverDeadline) {
         report({ step: 'accounts', say: 'handing over the accounts of active users to other nodes' });

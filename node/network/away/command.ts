@@ -20,7 +20,7 @@ import { temporaryShutdownErrors } from './errors.js';
 
 const argumentsSchema = z.object({ forMs: z.number().int().positive().max(NODE_ABSENCE_MS_MAX).optional() });
 
-export interface AwayCommandDeps {
+export interface TemporaryShutdownCommandDeps {
   absence: () => TemporaryShutdown | undefined;
   drainState: () => DrainState;
   /** The default duration of the absence, used when the operator gives none. */
@@ -29,7 +29,7 @@ export interface AwayCommandDeps {
   end: () => void;
 }
 
-export function createTemporaryShutdownCommand(deps: AwayCommandDeps): ControlCommandHandler {
+export function createTemporaryShutdownCommand(deps: TemporaryShutdownCommandDeps): ControlCommandHandler {
   const { absence, drainState, end } = deps;
   return async (args, progress) => {
     const { data, problem } = validateWithSchema(argumentsSchema, args);

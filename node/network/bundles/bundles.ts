@@ -4,28 +4,37 @@
  */
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
 import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
-import type { AvailableBundle, BundleDiscovery, BundlePeer, BundlePeerClient } from './discovery.js';
-import { bundleErrors } from './errors.js';
-import type { LocalBundle } from './held.js';
-import type { BundleInstaller, BundleInstallRequest, BundleProgressListener } from './installer.js';
+import type {
+  ToolAndDataBundleDiscovery,
+  ToolAndDataBundlePeer,
+  ToolAndDataBundlePeerClient,
+  ToolOrDataBundleWithHolders,
+} from './discovery.js';
+import { toolOrDataBundleErrors } from './errors.js';
+import type { StoredToolOrDataBundle } from './held.js';
+import type {
+  BundleInstallProgressListener,
+  ToolOrDataBundleInstaller,
+  ToolOrDataBundleInstallRequest,
+} from './installer.js';
 import type { LocalToolboxAccess } from './local-tools.js';
-import { matchesBundleSelector, shortenBundleId } from './names.js';
-import { type BundlePublisherDeps, getBundleDraftSize, publishBundle } from './publisher.js';
-import type { BundleSubscription } from './selection.js';
-import { listBundleSources, type PublishableBundleSource } from './sources.js';
-import type { BundleSubscriber, SubscriptionStatus } from './subscriptions.js';
+import { matchesToolBundleSelector, shortenBundleId } from './names.js';
+import { getBundleDraftSize, publishBundle, type ToolOrDataBundlePublisherDeps } from './publisher.js';
+import type { ToolOrDataBundleSubscription } from './selection.js';
+import { listBundleSources, type PublishableToolOrDataSource } from './sources.js';
+import type { ToolAndDataBundleSubscriber, ToolAndDataSubscriptionStatus } from './subscriptions.js';
 
-export interface BundleServiceDeps extends BundlePublisherDeps {
+export interface ToolAndDataBundleServiceDeps extends ToolOrDataBundlePublisherDeps {
   local: LocalToolboxAccess;
-  installer: BundleInstaller;
-  discovery: BundleDiscovery;
-  subscriptions: BundleSubscriber;
-  peers: Pick<BundlePeerClient, 'list'>;
+  installer: ToolOrDataBundleInstaller;
+  discovery: ToolAndDataBundleDiscovery;
+  subscriptions: ToolAndDataBundleSubscriber;
+  peers: Pick<ToolAndDataBundlePeerClient, 'list'>;
   /** Returns the institutions of all members, including drained ones. */
   institutions(): string[];
 }
 
-export interface BundleCommandResult {
+export interface ToolOrDataBundleCommandResult {
   id?: string;
   name: string;
   bytes?: number;
@@ -48,7 +57,7 @@ export interface BundleCommandResult {
   files?: string[];
 }
 
-export interface ListedBundle extends BundleCommandResult {
+export interface ListedToolOrDataBundle extends ToolOrDataBundleCommandResult {
   id: string;
   bytes: number;
   isCode: boolean;
@@ -58,39 +67,43 @@ export interface ListedBundle extends BundleCommandResult {
   holders: number;
 }
 
-export interface BundleListing {
-  bundles: ListedBundle[];
-  subscriptions: SubscriptionStatus[];
+export interface ToolAndDataBundleListing {
+  bundles: ListedToolOrDataBundle[];
+  subscriptions: ToolAndDataSubscriptionStatus[];
   /** The institutions of the members that did not respond. */
   silent: string[];
 }
 
-export interface BundleCommandContext {
-  onProgress: BundleProgressListener;
+export interface ToolOrDataBundleCommandContext {
+  onProgress: BundleInstallProgressListener;
   signal: AbortSignal;
 }
 
-type InstallOptions = Pick<BundleInstallRequest, 'allowCode' | 'allowShadowing' | 'programs'> & {
+type InstallOptions = Pick<ToolOrDataBundleInstallRequest, 'allowCode' | 'allowShadowing' | 'programs'> & {
   from?: string | undefined;
 };
 
-const getInstitutionNames = (members: readonly BundlePeer[]) => [
+const getInstitutionNames = (members: readonly ToolAndDataBundlePeer[]) => [
   ...new Set(members.map(({ institution }) => institution)),
 ];
 
-export class BundleService {
+export class ToolAndDataBundleService {
   /** Serialises publishing and removal, which change the same bundle records. */
   private readonly recordsMutex = new Semaphore(1);
 
-  constructor(private readonly deps: BundleServiceDeps) {}
+  constructor(private readonly deps: ToolAndDataBundleServiceDeps) {}
 
   /**
    * Publishes the named tools and reference data, and offers them to the members.
    * @throws `bundle/no-source`
    */
-  async publish(names: readonly string[] | 'all', isDryRun: boolean, { onProgress, signal }: BundleCommandContext) {
+  async publish(
+    names: readonly string[] | 'all',
+    isDryRun: boolean,
+    { onProgress, signal }: ToolOrDataBundleCommandContext,
+  ) {
     const { discovery, peers } = this.deps;
-    const published: LocalBundle[] = [];
+    const published: StoredToolOrDataBundle[] = [];
     const results = await collectResults(await this.sources(names), signal, async (source) => {
       if (isDryRun) {
         const draft = await source.draft();
@@ -109,14 +122,14 @@ export class BundleService {
     return results;
   }
 
-  async list(signal: AbortSignal): Promise<BundleListing> {
+  async list(signal: AbortSignal): Promise<ToolAndDataBundleListing> {
     const { discovery, held, installer } = this.deps;
     const { bundles: available, silent } = await discovery.search(undefined, signal);
     const subscriptions = this.deps.subscriptions.statuses();
     const subscribed = new Map(subscriptions.flatMap(({ bundles }) => bundles).map((one) => [one.id, one]));
-    const signed = new Map<string, AvailableBundle[]>();
+    const signed = new Map<string, ToolOrDataBundleWithHolders[]>();
     for (const one of available) signed.set(one.id, [...(signed.get(one.id) ?? []), one]);
-    const bundles: ListedBundle[] = [];
+    const bundles: ListedToolOrDataBundle[] = [];
     for (const { id, name, bytes, isCode } of new Map(
       [...available, ...held.all()].map((one) => [one.id, one]),
     ).values()) {
@@ -124,11 +137,11 @@ export class BundleService {
       const publishers = [...new Set([...(own?.signatures ?? []), ...others].map(({ institution }) => institution))];
       const holders = new Set(others.flatMap((one) => [...one.holders])).size;
       const { state = 'available', notes = [] } = subscribed.get(id) ?? {};
-      const listed: ListedBundle = { id, name, bytes, isCode, publishers, holders, state, notes: [...notes] };
+      const listed: ListedToolOrDataBundle = { id, name, bytes, isCode, publishers, holders, state, notes: [...notes] };
       if (own?.state === 'ready' && state !== 'waiting') {
         const problem = await installer.problemOf(own);
         listed.state = problem ? 'changed' : own.installed ? 'installed' : 'published';
-        if (problem) listed.notes.push(describeError(bundleErrors('changed', { name, reason: problem })));
+        if (problem) listed.notes.push(describeError(toolOrDataBundleErrors('changed', { name, reason: problem })));
         if (own.signatures.every((one) => discovery.isRevoked(one)))
           listed.notes.push('The node that published this bundle has been revoked.');
       }
@@ -145,12 +158,16 @@ export class BundleService {
    * Finds the named bundles on other members and installs them.
    * @throws `bundle/unknown`, `bundle/ambiguous`
    */
-  async install(names: readonly string[] | 'all', { from, ...terms }: InstallOptions, context: BundleCommandContext) {
+  async install(
+    names: readonly string[] | 'all',
+    { from, ...terms }: InstallOptions,
+    context: ToolOrDataBundleCommandContext,
+  ) {
     const { discovery, installer, peers } = this.deps;
     if (from !== undefined) this.assertInstitution(from);
     const { bundles, silent } = await discovery.search(from, context.signal);
     const where = `on the members that are online${silent.length > 0 ? ` (${getInstitutionNames(silent).join(', ')} did not respond)` : ''}`;
-    if (names === 'all' && bundles.length === 0) throw bundleErrors('unknown', { name: from, where });
+    if (names === 'all' && bundles.length === 0) throw toolOrDataBundleErrors('unknown', { name: from, where });
     const chosen = names === 'all' ? bundles : names.map((name) => selectOne(name, bundles, where));
     return collectResults(chosen, context.signal, async (bundle) => {
       const same = bundles.filter(({ id }) => id === bundle.id);
@@ -169,7 +186,10 @@ export class BundleService {
    * Subscribes to an institution, and resolves when its current bundles are installed or skipped.
    * @throws `bundle/no-institution`
    */
-  async subscribe(terms: Omit<BundleSubscription, 'removed'>, { onProgress, signal }: BundleCommandContext) {
+  async subscribe(
+    terms: Omit<ToolOrDataBundleSubscription, 'removed'>,
+    { onProgress, signal }: ToolOrDataBundleCommandContext,
+  ) {
     const { discovery, subscriptions } = this.deps;
     const { institution } = terms;
     this.assertInstitution(institution);
@@ -189,7 +209,7 @@ export class BundleService {
    * Uninstalls the named bundles, or withdraws those that this node published.
    * @throws `bundle/unknown`, `bundle/ambiguous`
    */
-  remove(names: readonly string[], signal: AbortSignal): Promise<BundleCommandResult[]> {
+  remove(names: readonly string[], signal: AbortSignal): Promise<ToolOrDataBundleCommandResult[]> {
     const { held, installer, subscriptions } = this.deps;
     const chosen = names.map((name) => selectOne(name, held.all(), 'on this node'));
     return collectResults(chosen, signal, async (bundle) => {
@@ -200,19 +220,19 @@ export class BundleService {
     });
   }
 
-  private async sources(names: readonly string[] | 'all'): Promise<PublishableBundleSource[]> {
+  private async sources(names: readonly string[] | 'all'): Promise<PublishableToolOrDataSource[]> {
     const all = await listBundleSources(this.deps.local);
     // Publishing signs a bundle and so vouches for it. `--all` therefore skips bundles installed from other
     // institutions.
     const installed = new Set(this.deps.held.all().flatMap((one) => (one.installed ? one.name : [])));
     const own = all.filter(({ name }) => !installed.has(name));
     if (names === 'all') return own;
-    const chosen = new Set<PublishableBundleSource>();
+    const chosen = new Set<PublishableToolOrDataSource>();
     for (const selector of names) {
       const found = all.filter((one) =>
-        [one.name, ...one.aliases].some((name) => matchesBundleSelector(selector, { name })),
+        [one.name, ...one.aliases].some((name) => matchesToolBundleSelector(selector, { name })),
       );
-      if (found.length === 0) throw bundleErrors('no-source', { name: selector });
+      if (found.length === 0) throw toolOrDataBundleErrors('no-source', { name: selector });
       for (const source of found) chosen.add(source);
     }
     for (const { dependencies } of chosen) for (const one of own) if (dependencies.includes(one.name)) chosen.add(one);
@@ -221,11 +241,11 @@ export class BundleService {
 
   private assertInstitution(institution: string): void {
     if (this.deps.institutions().includes(institution)) return;
-    throw bundleErrors('no-institution', { institution, known: 'the institutions of this network' });
+    throw toolOrDataBundleErrors('no-institution', { institution, known: 'the institutions of this network' });
   }
 
   private notSubscribed(institution: string): Error {
-    return bundleErrors('no-institution', { institution, known: 'the subscriptions of this node' });
+    return toolOrDataBundleErrors('no-institution', { institution, known: 'the subscriptions of this node' });
   }
 }
 
@@ -234,22 +254,22 @@ function selectOne<T extends { id: string; name: string; institution?: string }>
   all: readonly T[],
   where: string,
 ): T {
-  const found = all.filter((one) => matchesBundleSelector(name, one));
+  const found = all.filter((one) => matchesToolBundleSelector(name, one));
   const [first] = found;
-  if (first === undefined) throw bundleErrors('unknown', { name, where });
+  if (first === undefined) throw toolOrDataBundleErrors('unknown', { name, where });
   if (found.every(({ id }) => id === first.id)) return first;
   const matches = found.map(
     (one) => `${shortenBundleId(one.id)} (${[one.name, one.institution ?? []].flat().join(' from ')})`,
   );
-  throw bundleErrors('ambiguous', { name, matches: matches.join(', ') });
+  throw toolOrDataBundleErrors('ambiguous', { name, matches: matches.join(', ') });
 }
 
 async function collectResults<T extends { name: string }>(
   items: readonly T[],
   signal: AbortSignal,
-  work: (item: T) => Promise<Omit<BundleCommandResult, 'name'>>,
-): Promise<BundleCommandResult[]> {
-  const results: BundleCommandResult[] = [];
+  work: (item: T) => Promise<Omit<ToolOrDataBundleCommandResult, 'name'>>,
+): Promise<ToolOrDataBundleCommandResult[]> {
+  const results: ToolOrDataBundleCommandResult[] = [];
   for (const item of new Set(items)) {
     try {
       results.push({ name: item.name, ...(await work(item)) });

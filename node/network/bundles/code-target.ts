@@ -4,7 +4,7 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { writeDurably } from '../../../protocol/runtime/data-folder.js';
-import type { PublishedBundle } from '../../../protocol/trust/bundle.js';
+import type { PublishedToolOrDataBundle } from '../../../protocol/trust/bundle.js';
 import {
   getShedRevisionFilesFolder,
   SHED_INSTALL_RECORD_FILE,
@@ -14,12 +14,12 @@ import type { Tool, Toolbox } from '../../toolbox/tool.js';
 import { shortToolId, stripToolIdVersion } from '../../toolbox/tool-address.js';
 import { toolDigest } from '../../toolbox/tool-digest.js';
 import { compareVersions } from '../../toolbox/toolbox.js';
-import { bundleErrors } from './errors.js';
+import { toolOrDataBundleErrors } from './errors.js';
 import { type LocalToolboxAccess, loadTemporaryToolbox } from './local-tools.js';
-import type { CodeBundleManifest } from './manifest.js';
+import type { ToolCodeBundleManifest } from './manifest.js';
 import { shortenBundleId } from './names.js';
 
-export interface StagedCodeBundle {
+export interface StagedToolCodeBundle {
   /** The staging folder. Renaming it to `to` installs the bundle. */
   from: string;
   to: string;
@@ -37,12 +37,12 @@ export const formatToolVersion = ({ id, version }: Tool) => `version ${version} 
  * Validates a downloaded code bundle and prepares its installation. `staged` is laid out like a Tool Shed revision.
  * @throws `bundle/invalid`, `bundle/conflict`
  */
-export async function stageCodeBundle(
+export async function stageToolCodeBundle(
   local: LocalToolboxAccess,
-  { id, name }: PublishedBundle,
-  manifest: CodeBundleManifest,
+  { id, name }: PublishedToolOrDataBundle,
+  manifest: ToolCodeBundleManifest,
   { staged, now }: { staged: string; now: number },
-): Promise<StagedCodeBundle> {
+): Promise<StagedToolCodeBundle> {
   const files = getShedRevisionFilesFolder(staged);
   const record = manifest.kind === 'repository' && {
     ...manifest.repository,
@@ -57,7 +57,7 @@ export async function stageCodeBundle(
   const tools = loaded.tools();
   const problems = loaded.problems().map(({ message }) => message.replaceAll(`${files}/`, '').replace(/\.$/, ''));
   const reason = loadProblem(manifest, tools, problems);
-  if (reason !== undefined) throw bundleErrors('invalid', { name, reason });
+  if (reason !== undefined) throw toolOrDataBundleErrors('invalid', { name, reason });
 
   const to = record
     ? new ToolShedRepositoryStore(local.toolsFolder).revisionFolder(record)
@@ -73,7 +73,7 @@ export async function stageCodeBundle(
       existing.repository?.revision === tool.repository?.revision &&
       toolDigest(existing) !== toolDigest(tool)
     ) {
-      throw bundleErrors('conflict', {
+      throw toolOrDataBundleErrors('conflict', {
         name,
         reason: `this node already has ${formatToolVersion(existing)} with different content`,
       });
@@ -90,7 +90,7 @@ export async function stageCodeBundle(
 }
 
 function loadProblem(
-  manifest: CodeBundleManifest,
+  manifest: ToolCodeBundleManifest,
   tools: readonly Tool[],
   [problem]: readonly string[],
 ): string | undefined {

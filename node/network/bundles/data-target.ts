@@ -7,17 +7,17 @@ import { appendMissingTableRows } from '../../toolbox/data-tables/data-table-row
 import { groupRowsByKey } from '../../toolbox/data-tables/line-files.js';
 import { defineMissingDataTables } from '../../toolbox/data-tables/sample-tables.js';
 import { columnNames, removeDataTableRow } from '../../toolbox/data-tables/table-fields.js';
-import { bundleErrors } from './errors.js';
+import { toolOrDataBundleErrors } from './errors.js';
 import type { DataTableLines } from './held.js';
 import type { LocalToolboxAccess } from './local-tools.js';
 import type { DataBundleManifest } from './manifest.js';
-import { bundleNames } from './names.js';
+import { toolBundleNameFormatters } from './names.js';
 
 /** Galaxy's placeholder for the folder of the `.loc` file. Lines that use it stay valid when the data folder moves. */
 const HERE = '$__HERE__';
 
 const conflict = ({ table, key }: DataBundleManifest, reason: string) =>
-  bundleErrors('conflict', { name: bundleNames.data(table, key), reason });
+  toolOrDataBundleErrors('conflict', { name: toolBundleNameFormatters.data(table, key), reason });
 
 function hasKey({ tables }: LocalToolboxAccess, { table, key }: DataBundleManifest): boolean {
   const found = tables.table(table);

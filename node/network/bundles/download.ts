@@ -7,40 +7,40 @@ import { chmod, copyFile, link, mkdir, readFile, rename, rm, stat } from 'node:f
 import { join } from 'node:path';
 import type { BlobId, BlobRef, PartialBlob } from '../../../protocol/blobs/blob.js';
 import { systemDisk, writeReadOnlyFile } from '../../../protocol/blobs/disk.js';
-import { type BlobFetchDeps, BlobFetcher, type BlobSource } from '../../../protocol/blobs/fetch.js';
+import { type BlobFetchDeps, BlobFetcher, type BlobSourcePeer } from '../../../protocol/blobs/fetch.js';
 import { fetchBlobsConcurrently } from '../../../protocol/blobs/fetch-many.js';
 import { manifestToBytes, verifyManifest } from '../../../protocol/blobs/manifest.js';
 import { countReceivedBytes, PartialBlobFile, readSavedChunkBitmap } from '../../../protocol/blobs/partial.js';
 import { DiskSpaceTracker } from '../../../protocol/blobs/space.js';
-import { createFoldersDurably, syncPath } from '../../../protocol/runtime/folders.js';
+import { createFoldersDurably, fsyncPath } from '../../../protocol/runtime/folders.js';
 import { formatBytes } from '../../../protocol/runtime/text/amounts.js';
 import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
-import type { BundleSummary } from '../../../protocol/trust/bundle.js';
-import { bundleErrors } from './errors.js';
-import type { HashedFile, LocalBundleStore } from './held.js';
-import { type BundleManifest, listAncestorFolders } from './manifest.js';
+import type { ToolOrDataBundleSummary } from '../../../protocol/trust/bundle.js';
+import { toolOrDataBundleErrors } from './errors.js';
+import type { HashedFile, ToolAndDataBundleStore } from './held.js';
+import { listAncestorFolders, type ToolOrDataBundleManifest } from './manifest.js';
 
 const CONCURRENT_WRITES_MAX = 8;
 
-export interface BundleDownloadDeps extends Omit<BlobFetchDeps, 'blobs'> {
-  held: Pick<LocalBundleStore, 'installedCopy' | 'manifest'>;
+export interface ToolOrDataBundleDownloadDeps extends Omit<BlobFetchDeps, 'blobs'> {
+  held: Pick<ToolAndDataBundleStore, 'installedCopy' | 'manifest'>;
 }
 
-export interface BundleDownloadOptions {
-  bundle: BundleSummary;
-  sources: readonly BlobSource[];
+export interface ToolOrDataBundleDownloadOptions {
+  bundle: ToolOrDataBundleSummary;
+  sources: readonly BlobSourcePeer[];
   folder: string;
   minFreeBytes: number;
   signal: AbortSignal;
 }
 
-export class BundleDownload {
+export class ToolOrDataBundleDownload {
   private readonly space: DiskSpaceTracker;
   private readonly writes = new Semaphore(CONCURRENT_WRITES_MAX);
 
   constructor(
-    private readonly deps: BundleDownloadDeps,
-    private readonly options: BundleDownloadOptions,
+    private readonly deps: ToolOrDataBundleDownloadDeps,
+    private readonly options: ToolOrDataBundleDownloadOptions,
   ) {
     this.space = new DiskSpaceTracker(
       { freeBytes: () => systemDisk.freeBytes(options.folder), storedBytes: () => 0 },
@@ -56,7 +56,11 @@ export class BundleDownload {
   }
 
   /** Builds the bundle's tree in the new folder `root`, fsynced. The returned paths are relative to it. */
-  async files({ kind, files }: BundleManifest, root: string, onBytes: (bytes: number) => void): Promise<HashedFile[]> {
+  async files(
+    { kind, files }: ToolOrDataBundleManifest,
+    root: string,
+    onBytes: (bytes: number) => void,
+  ): Promise<HashedFile[]> {
     const distinct = [...new Map(files.map((file) => [file.blob, file])).values()];
     if (kind === 'data') for (const { blob } of distinct) await this.shareInstalled(blob);
     await this.fetch(distinct, onBytes);
@@ -67,7 +71,7 @@ export class BundleDownload {
       this.options.signal.throwIfAborted();
       const target = join(root, path);
       if ((await stat(this.pathOf(blob))).size !== size) {
-        throw bundleErrors('invalid', {
+        throw toolOrDataBundleErrors('invalid', {
           name: this.options.bundle.name,
           reason: `its manifest has the wrong size for ${path}`,
         });
@@ -75,11 +79,11 @@ export class BundleDownload {
       // Code is copied instead of hard-linked, so that editing one script does not change identical ones.
       await (kind === 'data' ? link : copyFile)(this.pathOf(blob), target);
       if (isExecutable) await chmod(target, 0o555);
-      await syncPath(target);
+      await fsyncPath(target);
       const hashes = await readFile(this.pathOf(blob, '.hashes'));
       placed.push({ blob, size, path, hashes, mtimeMs: (await stat(target)).mtimeMs });
     }
-    for (const folder of folders) await syncPath(folder);
+    for (const folder of folders) await fsyncPath(folder);
     return placed;
   }
 
@@ -119,7 +123,7 @@ export class BundleDownload {
     }
     const free = this.space.room();
     if (needed <= free) return;
-    throw bundleErrors('no-space', {
+    throw toolOrDataBundleErrors('no-space', {
       name: this.options.bundle.name,
       needed: formatBytes(needed),
       free: formatBytes(free),

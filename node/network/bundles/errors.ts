@@ -1,6 +1,6 @@
 import { defineErrors } from '../../../protocol/runtime/errors.js';
 
-export const bundleErrors = defineErrors('bundle', {
+export const toolOrDataBundleErrors = defineErrors('bundle', {
   alone: {
     kind: 'bad-request',
     say: 'Cannot exchange bundles, because this node is not in a network.',

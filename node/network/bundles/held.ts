@@ -7,7 +7,7 @@
 import { open, rm, stat } from 'node:fs/promises';
 import { join, relative, resolve } from 'node:path';
 import { z } from 'zod';
-import type { BlobFile, BlobId, BlobManifest } from '../../../protocol/blobs/blob.js';
+import type { BlobId, BlobManifest, BlobReadHandle } from '../../../protocol/blobs/blob.js';
 import { blobErrors } from '../../../protocol/blobs/errors.js';
 import { computeBlobId, parseManifest } from '../../../protocol/blobs/manifest.js';
 import { hashBlobContent } from '../../../protocol/blobs/recover.js';
@@ -15,13 +15,13 @@ import type { ServableExternalBlobs } from '../../../protocol/blobs/serve.js';
 import { makeFolder, writeDurably } from '../../../protocol/runtime/data-folder.js';
 import type { LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
-import { readJson, type Store } from '../../../protocol/runtime/store/store.js';
+import { type KeyValueStore, readJson } from '../../../protocol/runtime/store/store.js';
 import { KeyedMutex } from '../../../protocol/runtime/waiting/keyed-mutex.js';
-import { bundleSummary, signedBundle } from '../../../protocol/trust/bundle.js';
-import { BUNDLES_MAX } from '../../../protocol/wire/limits.js';
-import { NODE_NAMESPACE } from '../../namespaces.js';
+import { signedToolOrDataBundleSchema, toolOrDataBundleSummarySchema } from '../../../protocol/trust/bundle.js';
+import { TOOL_AND_DATA_BUNDLES_PER_NODE_MAX } from '../../../protocol/wire/limits.js';
+import { NODE_DATABASE_NAMESPACES } from '../../namespaces.js';
 import { isOutsideFolder } from '../../toolbox/wrapper/sources.js';
-import { bundleErrors } from './errors.js';
+import { toolOrDataBundleErrors } from './errors.js';
 
 const MANIFESTS_FOLDER = 'bundles';
 
@@ -36,10 +36,12 @@ type HeldFile = z.output<typeof heldFile>;
 const tableLines = z.object({ table: z.string(), lines: z.array(z.array(z.string())) });
 export type DataTableLines = z.output<typeof tableLines>;
 
-const localBundleSchema = bundleSummary.extend({
+const localBundleSchema = toolOrDataBundleSummarySchema.extend({
   state: z.enum(['installing', 'ready', 'removing']),
   /** The bundle's signatures, with the publisher's first. */
-  signatures: z.array(z.object({ institution: z.string(), publisher: z.string(), signed: signedBundle })),
+  signatures: z.array(
+    z.object({ institution: z.string(), publisher: z.string(), signed: signedToolOrDataBundleSchema }),
+  ),
   /**
    * Where the bundle is installed. Absent for a bundle that this node published, whose files belong to the
    * administrator.
@@ -54,7 +56,7 @@ const localBundleSchema = bundleSummary.extend({
     .optional(),
   files: z.array(heldFile),
 });
-export type LocalBundle = z.output<typeof localBundleSchema>;
+export type StoredToolOrDataBundle = z.output<typeof localBundleSchema>;
 
 export interface HashedFile extends HeldFile {
   /** The blob's own manifest: its size and chunk hashes. */
@@ -69,7 +71,7 @@ export async function hashFileInPlace(
   const file = await open(path, 'r');
   try {
     const { mtimeMs, size: expected } = await file.stat();
-    const read = async (...range: Parameters<BlobFile['read']>) => {
+    const read = async (...range: Parameters<BlobReadHandle['read']>) => {
       const result = await file.read(...range);
       onBytes(result.bytesRead);
       return result;
@@ -81,8 +83,8 @@ export async function hashFileInPlace(
   }
 }
 
-export class LocalBundleStore implements ServableExternalBlobs, LifecycleService {
-  private readonly bundles = new Map<string, LocalBundle>();
+export class ToolAndDataBundleStore implements ServableExternalBlobs, LifecycleService {
+  private readonly bundles = new Map<string, StoredToolOrDataBundle>();
   private readonly copies = new Map<BlobId, Map<HeldFile, string>>();
   /** Bundle files that were modified or removed, each with the modification time seen at the check. */
   private readonly changed = new WeakMap<HeldFile, number | undefined>();
@@ -90,12 +92,12 @@ export class LocalBundleStore implements ServableExternalBlobs, LifecycleService
   private readonly stopping = new AbortController();
 
   constructor(
-    private readonly deps: { store: Pick<Store, 'get' | 'iterate' | 'commit'>; log: Logger },
+    private readonly deps: { store: Pick<KeyValueStore, 'get' | 'iterate' | 'commit'>; log: Logger },
     private readonly options: { dataFolder: string },
   ) {}
 
   async start(): Promise<void> {
-    for await (const [, value] of this.deps.store.iterate(NODE_NAMESPACE.bundles)) {
+    for await (const [, value] of this.deps.store.iterate(NODE_DATABASE_NAMESPACES.bundles)) {
       this.index(localBundleSchema.parse(readJson(value)));
     }
   }
@@ -104,16 +106,16 @@ export class LocalBundleStore implements ServableExternalBlobs, LifecycleService
     this.stopping.abort(new Error('the node is stopping'));
   }
 
-  all(): LocalBundle[] {
+  all(): StoredToolOrDataBundle[] {
     return [...this.bundles.values()];
   }
 
-  get(id: string): LocalBundle | undefined {
+  get(id: string): StoredToolOrDataBundle | undefined {
     return this.bundles.get(id);
   }
 
   /** Returns the bundles that peers may fetch: those that were intact at the last check or transfer. */
-  servable(): LocalBundle[] {
+  servable(): StoredToolOrDataBundle[] {
     return this.all().filter(({ state, files }) => state === 'ready' && !files.some((file) => this.changed.has(file)));
   }
 
@@ -122,13 +124,14 @@ export class LocalBundleStore implements ServableExternalBlobs, LifecycleService
    * @throws `bundle/too-many`
    */
   async add(
-    bundle: Omit<LocalBundle, 'files'>,
+    bundle: Omit<StoredToolOrDataBundle, 'files'>,
     manifest: string,
     content: readonly HashedFile[],
-  ): Promise<LocalBundle> {
+  ): Promise<StoredToolOrDataBundle> {
     const { id } = bundle;
     const { dataFolder } = this.options;
-    if (!this.bundles.has(id) && this.bundles.size >= BUNDLES_MAX) throw bundleErrors('too-many', { max: BUNDLES_MAX });
+    if (!this.bundles.has(id) && this.bundles.size >= TOOL_AND_DATA_BUNDLES_PER_NODE_MAX)
+      throw toolOrDataBundleErrors('too-many', { max: TOOL_AND_DATA_BUNDLES_PER_NODE_MAX });
     makeFolder(join(dataFolder, MANIFESTS_FOLDER));
     writeDurably(join(dataFolder, MANIFESTS_FOLDER), `${id}.json`, manifest);
     const hashed = [await hashFileInPlace(this.manifestPath(id), this.stopping.signal), ...content];
@@ -137,22 +140,32 @@ export class LocalBundleStore implements ServableExternalBlobs, LifecycleService
     );
     const record = { ...bundle, files };
     await this.deps.store.commit([
-      ...hashed.map(({ blob, hashes }) => ({ ns: NODE_NAMESPACE.bundleHashes, key: `${id}/${blob}`, value: hashes })),
-      { ns: NODE_NAMESPACE.bundles, key: id, value: JSON.stringify(record) },
+      ...hashed.map(({ blob, hashes }) => ({
+        ns: NODE_DATABASE_NAMESPACES.bundleHashes,
+        key: `${id}/${blob}`,
+        value: hashes,
+      })),
+      { ns: NODE_DATABASE_NAMESPACES.bundles, key: id, value: JSON.stringify(record) },
     ]);
     this.index(record);
     return record;
   }
 
-  async update(record: LocalBundle): Promise<void> {
-    await this.deps.store.commit([{ ns: NODE_NAMESPACE.bundles, key: record.id, value: JSON.stringify(record) }]);
+  async update(record: StoredToolOrDataBundle): Promise<void> {
+    await this.deps.store.commit([
+      { ns: NODE_DATABASE_NAMESPACES.bundles, key: record.id, value: JSON.stringify(record) },
+    ]);
     this.index(record);
   }
 
-  async delete({ id, files }: LocalBundle): Promise<void> {
+  async delete({ id, files }: StoredToolOrDataBundle): Promise<void> {
     await this.deps.store.commit([
-      ...files.map(({ blob }) => ({ ns: NODE_NAMESPACE.bundleHashes, key: `${id}/${blob}`, delete: true as const })),
-      { ns: NODE_NAMESPACE.bundles, key: id, delete: true },
+      ...files.map(({ blob }) => ({
+        ns: NODE_DATABASE_NAMESPACES.bundleHashes,
+        key: `${id}/${blob}`,
+        delete: true as const,
+      })),
+      { ns: NODE_DATABASE_NAMESPACES.bundles, key: id, delete: true },
     ]);
     this.unindex(id);
     await rm(this.manifestPath(id), { force: true });
@@ -162,7 +175,7 @@ export class LocalBundleStore implements ServableExternalBlobs, LifecycleService
    * Describes the first missing or modified file of the bundle, if any. A file is rehashed only if its mtime has
    * changed.
    */
-  problemOf(bundle: LocalBundle): Promise<string | undefined> {
+  problemOf(bundle: StoredToolOrDataBundle): Promise<string | undefined> {
     return this.checks.take(bundle.id, async () => {
       let problem: string | undefined;
       for (const file of bundle.files) {
@@ -189,7 +202,7 @@ export class LocalBundleStore implements ServableExternalBlobs, LifecycleService
   }
 
   async manifest(blob: BlobId): Promise<BlobManifest> {
-    const hashes = await this.deps.store.get(NODE_NAMESPACE.bundleHashes, `${this.copyOf(blob).id}/${blob}`);
+    const hashes = await this.deps.store.get(NODE_DATABASE_NAMESPACES.bundleHashes, `${this.copyOf(blob).id}/${blob}`);
     if (hashes === undefined) throw blobErrors('not-found', { blob });
     return parseManifest(hashes, blob);
   }
@@ -232,7 +245,7 @@ export class LocalBundleStore implements ServableExternalBlobs, LifecycleService
     return join(this.options.dataFolder, MANIFESTS_FOLDER, `${id}.json`);
   }
 
-  private index(bundle: LocalBundle): void {
+  private index(bundle: StoredToolOrDataBundle): void {
     this.unindex(bundle.id);
     this.bundles.set(bundle.id, bundle);
     if (bundle.state !== 'ready') return;

@@ -6,20 +6,24 @@
 import { existsSync } from 'node:fs';
 import { readdir, rename, rm, stat } from 'node:fs/promises';
 import { dirname, join, relative } from 'node:path';
-import type { BlobSource } from '../../../protocol/blobs/fetch.js';
-import { BUNDLE_STAGING_FOLDERS } from '../../../protocol/ops/backup/layout.js';
+import type { BlobSourcePeer } from '../../../protocol/blobs/fetch.js';
+import { TOOL_AND_DATA_STAGING_FOLDERS } from '../../../protocol/ops/backup/layout.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
-import { createFoldersDurably, syncPath } from '../../../protocol/runtime/folders.js';
+import { createFoldersDurably, fsyncPath } from '../../../protocol/runtime/folders.js';
 import type { LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import { raceWithAbortSignal } from '../../../protocol/runtime/waiting/deadline.js';
 import { KeyedMutex } from '../../../protocol/runtime/waiting/keyed-mutex.js';
 import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
-import { type BundleSummary, bundleSummary, type PublishedBundle } from '../../../protocol/trust/bundle.js';
+import {
+  type PublishedToolOrDataBundle,
+  type ToolOrDataBundleSummary,
+  toolOrDataBundleSummarySchema,
+} from '../../../protocol/trust/bundle.js';
 import { getShedRevisionFilesFolder, ToolShedRepositoryStore } from '../../toolbox/shed/installed.js';
 import { installShedDataTables } from '../../toolbox/shed/repository-tables.js';
 import type { Tool } from '../../toolbox/tool.js';
 import { isOutsideFolder } from '../../toolbox/wrapper/sources.js';
-import { formatToolVersion, stageCodeBundle } from './code-target.js';
+import { formatToolVersion, stageToolCodeBundle } from './code-target.js';
 import {
   commitDataTableLines,
   hasBundleReferenceData,
@@ -27,12 +31,12 @@ import {
   prepareDataTableLines,
   removeDataTableLines,
 } from './data-target.js';
-import { BundleDownload, type BundleDownloadDeps } from './download.js';
-import { bundleErrors } from './errors.js';
-import type { DataTableLines, HashedFile, LocalBundle, LocalBundleStore } from './held.js';
+import { ToolOrDataBundleDownload, type ToolOrDataBundleDownloadDeps } from './download.js';
+import { toolOrDataBundleErrors } from './errors.js';
+import type { DataTableLines, HashedFile, StoredToolOrDataBundle, ToolAndDataBundleStore } from './held.js';
 import type { LocalToolboxAccess } from './local-tools.js';
-import { type CodeBundleManifest, type DataBundleManifest, parseBundleManifest } from './manifest.js';
-import { bundleNames, shortenBundleId } from './names.js';
+import { type DataBundleManifest, parseBundleManifest, type ToolCodeBundleManifest } from './manifest.js';
+import { shortenBundleId, toolBundleNameFormatters } from './names.js';
 
 /** An unfinished download that nobody resumes is deleted after this time. */
 const STAGING_MS = 7 * 24 * 3_600_000;
@@ -44,29 +48,29 @@ const PERMANENT_ERROR_CODES = [
   'bundle/too-many',
 ];
 
-export type BundleProgressListener = (progress: { name: string; doneBytes: number; totalBytes: number }) => void;
+export type BundleInstallProgressListener = (progress: { name: string; doneBytes: number; totalBytes: number }) => void;
 
-export interface BundleInstallRequest {
-  bundle: PublishedBundle;
-  sources: readonly BlobSource[];
+export interface ToolOrDataBundleInstallRequest {
+  bundle: PublishedToolOrDataBundle;
+  sources: readonly BlobSourcePeer[];
   allowCode: boolean;
   allowShadowing: boolean;
   /** Whether to create the conda environments for the bundle's tools. */
   programs: boolean;
   /** The institution whose subscription triggered the installation. */
   subscription?: string;
-  onProgress: BundleProgressListener;
+  onProgress: BundleInstallProgressListener;
   signal: AbortSignal;
 }
 
-export interface BundleInstallResult {
+export interface ToolOrDataBundleInstallResult {
   /** The outcome of the installation. `present` means that the node already had the same content. */
   state: 'installed' | 'present';
   notes: string[];
 }
 
-export interface BundleInstallerDeps extends BundleDownloadDeps {
-  held: LocalBundleStore;
+export interface ToolOrDataBundleInstallerDeps extends ToolOrDataBundleDownloadDeps {
+  held: ToolAndDataBundleStore;
   local: LocalToolboxAccess;
   /**
    * Reports this node's current tools and reference data to the network. Resolves even if the report cannot be sent.
@@ -74,25 +78,25 @@ export interface BundleInstallerDeps extends BundleDownloadDeps {
   advertise(signal: AbortSignal): Promise<unknown>;
 }
 
-interface FetchedBundle extends BundleInstallRequest {
+interface FetchedBundle extends ToolOrDataBundleInstallRequest {
   json: string;
   staged: string;
   fetchFiles(): Promise<HashedFile[]>;
 }
 
-const PRESENT: BundleInstallResult = { state: 'present', notes: [] };
+const PRESENT: ToolOrDataBundleInstallResult = { state: 'present', notes: [] };
 
 /** Whether an installation error is permanent, so that a retry would fail in the same way. */
 export const isPermanentInstallError = (error: unknown) =>
   isDomainError(error) && PERMANENT_ERROR_CODES.includes(error.code);
 
-export class BundleInstaller implements LifecycleService {
+export class ToolOrDataBundleInstaller implements LifecycleService {
   private readonly bundleMutex = new KeyedMutex();
   /** Serialises code installations, so that two bundles with the same tool cannot both pass the conflict check. */
   private readonly toolboxMutex = new Semaphore(1);
 
   constructor(
-    private readonly deps: BundleInstallerDeps,
+    private readonly deps: ToolOrDataBundleInstallerDeps,
     private readonly options: { dataFolder: string; minFreeBytes: number },
   ) {}
 
@@ -114,7 +118,7 @@ export class BundleInstaller implements LifecycleService {
    * Fetches and installs a bundle, unless the node already has it.
    * @throws `bundle/…`, `blobs/unavailable`
    */
-  install(request: BundleInstallRequest): Promise<BundleInstallResult> {
+  install(request: ToolOrDataBundleInstallRequest): Promise<ToolOrDataBundleInstallResult> {
     const { bundle, signal } = request;
     const { name, institution } = bundle;
     return this.bundleMutex.take(bundle.id, async () => {
@@ -122,10 +126,10 @@ export class BundleInstaller implements LifecycleService {
       const known = this.deps.held.get(bundle.id);
       if (known) {
         const reason = await this.problemOf(known);
-        if (reason !== undefined) throw bundleErrors('changed', { name, reason });
+        if (reason !== undefined) throw toolOrDataBundleErrors('changed', { name, reason });
         return PRESENT;
       }
-      if (bundle.isCode && !request.allowCode) throw bundleErrors('consent', { name, institution });
+      if (bundle.isCode && !request.allowCode) throw toolOrDataBundleErrors('consent', { name, institution });
       try {
         const done = await this.fetchAndInstall(request);
         await this.discard(bundle);
@@ -151,20 +155,20 @@ export class BundleInstaller implements LifecycleService {
   }
 
   /** Deletes a bundle's partial download, after any operation in progress on the bundle has finished. */
-  abandon(bundle: BundleSummary): Promise<void> {
+  abandon(bundle: ToolOrDataBundleSummary): Promise<void> {
     return this.bundleMutex.take(bundle.id, () => this.discard(bundle));
   }
 
   /** Returns why a local bundle is no longer usable as published, or undefined if it is intact. */
-  async problemOf(bundle: LocalBundle): Promise<string | undefined> {
+  async problemOf(bundle: StoredToolOrDataBundle): Promise<string | undefined> {
     if (bundle.state !== 'ready') return `it is still ${bundle.state}`;
     return this.isInPlace(bundle) ? this.deps.held.problemOf(bundle) : 'its folder or its table line was removed';
   }
 
-  private async fetchAndInstall(request: BundleInstallRequest): Promise<BundleInstallResult> {
+  private async fetchAndInstall(request: ToolOrDataBundleInstallRequest): Promise<ToolOrDataBundleInstallResult> {
     const { bundle, sources, signal, onProgress } = request;
     const folder = this.getStagingFolder(bundle);
-    const download = new BundleDownload(this.deps, {
+    const download = new ToolOrDataBundleDownload(this.deps, {
       bundle,
       sources,
       folder,
@@ -185,7 +189,10 @@ export class BundleInstaller implements LifecycleService {
     return manifest.kind === 'data' ? this.installData(fetched, manifest) : this.installCode(fetched, manifest);
   }
 
-  private async installData(fetched: FetchedBundle, manifest: DataBundleManifest): Promise<BundleInstallResult> {
+  private async installData(
+    fetched: FetchedBundle,
+    manifest: DataBundleManifest,
+  ): Promise<ToolOrDataBundleInstallResult> {
     const { local } = this.deps;
     const { bundle, signal } = fetched;
     if (await hasBundleReferenceData(local, manifest, signal)) return PRESENT;
@@ -208,16 +215,19 @@ export class BundleInstaller implements LifecycleService {
     return { state: 'installed', notes: digest === manifest.digest ? [] : [note] };
   }
 
-  private async installCode(fetched: FetchedBundle, manifest: CodeBundleManifest): Promise<BundleInstallResult> {
+  private async installCode(
+    fetched: FetchedBundle,
+    manifest: ToolCodeBundleManifest,
+  ): Promise<ToolOrDataBundleInstallResult> {
     const { local, clock } = this.deps;
     const { bundle, staged, signal } = fetched;
     const files = await fetched.fetchFiles();
     const code = await this.toolboxMutex.run(async () => {
-      const code = await stageCodeBundle(local, bundle, manifest, { staged, now: clock.now() });
+      const code = await stageToolCodeBundle(local, bundle, manifest, { staged, now: clock.now() });
       if (code.isPresent) return undefined;
       for (const tool of code.shadowed) {
         if (!fetched.allowShadowing && !this.isUpdateOf(tool, code.tools, bundle.institution)) {
-          throw bundleErrors('shadows', { name: bundle.name, tool: formatToolVersion(tool) });
+          throw toolOrDataBundleErrors('shadows', { name: bundle.name, tool: formatToolVersion(tool) });
         }
         code.notes.push(`This bundle's tool may now take precedence over ${formatToolVersion(tool)}.`);
       }
@@ -244,7 +254,7 @@ export class BundleInstaller implements LifecycleService {
     for (const need of manifest.kind === 'repository' ? manifest.repository.needs : []) {
       const revisions = await new ToolShedRepositoryStore(local.toolsFolder).revisionsOf(need);
       if (revisions.length === 0)
-        notes.push(`The bundle depends on ${bundleNames.repository(need)}, which is a separate bundle.`);
+        notes.push(`The bundle depends on ${toolBundleNameFormatters.repository(need)}, which is a separate bundle.`);
     }
     return { state: 'installed', notes };
   }
@@ -254,7 +264,7 @@ export class BundleInstaller implements LifecycleService {
    * override `old`.
    */
   private isUpdateOf(old: Tool, tools: readonly Tool[], institution: string): boolean {
-    const providesOldTool = ({ installed, signatures }: LocalBundle) =>
+    const providesOldTool = ({ installed, signatures }: StoredToolOrDataBundle) =>
       signatures[0]?.institution === institution && installed && !isOutsideFolder(this.folderOf(installed), old.file);
     return (
       tools.some(({ id, version }) => id === old.id && version !== old.version) &&
@@ -271,11 +281,11 @@ export class BundleInstaller implements LifecycleService {
     const { held } = this.deps;
     const { name, institution, publisher, signed } = bundle;
     signal.throwIfAborted();
-    if (existsSync(to)) throw bundleErrors('conflict', { name, reason: `the folder ${to} already exists` });
+    if (existsSync(to)) throw toolOrDataBundleErrors('conflict', { name, reason: `the folder ${to} already exists` });
     const installed = { folder: relative(this.options.dataFolder, to), data, subscription };
     const record = await held.add(
       {
-        ...bundleSummary.parse(bundle),
+        ...toolOrDataBundleSummarySchema.parse(bundle),
         state: 'installing',
         signatures: [{ institution, publisher, signed }],
         installed,
@@ -286,7 +296,7 @@ export class BundleInstaller implements LifecycleService {
     try {
       await createFoldersDurably(dirname(to));
       await rename(from, to);
-      await syncPath(dirname(to));
+      await fsyncPath(dirname(to));
       reveal();
     } catch (error) {
       // If the rename failed, any folder at `to` does not belong to this bundle and must not be deleted.
@@ -299,7 +309,7 @@ export class BundleInstaller implements LifecycleService {
   /**
    * Deletes a bundle's installed files and record. `hasOwnLines` is false if its data table lines were never written.
    */
-  private async uninstall(bundle: LocalBundle, hasOwnLines: boolean): Promise<void> {
+  private async uninstall(bundle: StoredToolOrDataBundle, hasOwnLines: boolean): Promise<void> {
     const { local, held } = this.deps;
     const { installed } = bundle;
     if (installed) {
@@ -309,7 +319,7 @@ export class BundleInstaller implements LifecycleService {
       if (existsSync(folder)) {
         await createFoldersDurably(dirname(aside));
         await rename(folder, aside);
-        await syncPath(dirname(folder));
+        await fsyncPath(dirname(folder));
       }
       if (installed.data) local.capabilities.refresh();
       else await local.toolbox.reload();
@@ -318,7 +328,7 @@ export class BundleInstaller implements LifecycleService {
     await held.delete(bundle);
   }
 
-  private isInPlace({ installed }: LocalBundle): boolean {
+  private isInPlace({ installed }: StoredToolOrDataBundle): boolean {
     if (installed === undefined) return true;
     return (
       existsSync(this.folderOf(installed)) && (!installed.data || hasDataTableLines(this.deps.local, installed.data))
@@ -326,7 +336,7 @@ export class BundleInstaller implements LifecycleService {
   }
 
   private async discardAbandoned(): Promise<void> {
-    const roots = Object.values(BUNDLE_STAGING_FOLDERS).map((folder) => join(this.options.dataFolder, folder));
+    const roots = Object.values(TOOL_AND_DATA_STAGING_FOLDERS).map((folder) => join(this.options.dataFolder, folder));
     for (const root of roots.filter((one) => existsSync(one))) {
       for (const folder of (await readdir(root)).map((name) => join(root, name))) {
         const ageMs = this.deps.clock.now() - (await stat(folder)).mtimeMs;
@@ -335,7 +345,7 @@ export class BundleInstaller implements LifecycleService {
     }
   }
 
-  private discard(bundle: BundleSummary): Promise<void> {
+  private discard(bundle: ToolOrDataBundleSummary): Promise<void> {
     return rm(this.getStagingFolder(bundle), { recursive: true, force: true });
   }
 
@@ -343,7 +353,7 @@ export class BundleInstaller implements LifecycleService {
     return join(this.options.dataFolder, folder);
   }
 
-  private getStagingFolder({ id, name }: BundleSummary): string {
-    return join(this.options.dataFolder, BUNDLE_STAGING_FOLDERS[name.startsWith('data:') ? 'data' : 'code'], id);
+  private getStagingFolder({ id, name }: ToolOrDataBundleSummary): string {
+    return join(this.options.dataFolder, TOOL_AND_DATA_STAGING_FOLDERS[name.startsWith('data:') ? 'data' : 'code'], id);
   }
 }

@@ -7,11 +7,11 @@ import { z } from 'zod';
 import { BLOB_BYTES_MAX, isBlobId } from '../../../protocol/blobs/manifest.js';
 import { formatSchemaProblem, validateWithSchema } from '../../../protocol/runtime/text/schema-messages.js';
 import { hasControlCharacters } from '../../../protocol/runtime/text/text.js';
-import type { BundleSummary } from '../../../protocol/trust/bundle.js';
+import type { ToolOrDataBundleSummary } from '../../../protocol/trust/bundle.js';
 import { shedInstallRecordSchema } from '../../toolbox/shed/installed.js';
 import { tryParseShedOrigin } from '../../toolbox/shed/names.js';
-import { bundleErrors } from './errors.js';
-import { bundleNames } from './names.js';
+import { toolOrDataBundleErrors } from './errors.js';
+import { toolBundleNameFormatters } from './names.js';
 
 const FILES_MAX = 20_000;
 const LEVELS_MAX = 24;
@@ -76,21 +76,27 @@ const manifestSchema = z.discriminatedUnion('kind', [
     files,
   }),
 ]);
-export type BundleManifest = z.output<typeof manifestSchema>;
-export type DataBundleManifest = Extract<BundleManifest, { kind: 'data' }>;
-export type CodeBundleManifest = Exclude<BundleManifest, DataBundleManifest>;
+export type ToolOrDataBundleManifest = z.output<typeof manifestSchema>;
+export type DataBundleManifest = Extract<ToolOrDataBundleManifest, { kind: 'data' }>;
+export type ToolCodeBundleManifest = Exclude<ToolOrDataBundleManifest, DataBundleManifest>;
 
-export function summarizeBundleManifest(manifest: BundleManifest): Pick<BundleSummary, 'name' | 'bytes' | 'isCode'> {
+export function summarizeBundleManifest(
+  manifest: ToolOrDataBundleManifest,
+): Pick<ToolOrDataBundleSummary, 'name' | 'bytes' | 'isCode'> {
   const total = (counted: Iterable<{ size: number }>) => [...counted].reduce((sum, { size }) => sum + size, 0);
   if (manifest.kind === 'data') {
     // Count identical data files once, because they are installed as hard links to one copy.
     const bytes = total(new Map(manifest.files.map((one) => [one.blob, one])).values());
-    return { name: bundleNames.data(manifest.table, manifest.key), bytes, isCode: hasExecutableContent(manifest) };
+    return {
+      name: toolBundleNameFormatters.data(manifest.table, manifest.key),
+      bytes,
+      isCode: hasExecutableContent(manifest),
+    };
   }
   const name =
     manifest.kind === 'tool'
-      ? bundleNames.tool(manifest.tools[0] as z.output<typeof tool>)
-      : bundleNames.repository(manifest.repository);
+      ? toolBundleNameFormatters.tool(manifest.tools[0] as z.output<typeof tool>)
+      : toolBundleNameFormatters.repository(manifest.repository);
   return { name, bytes: total(manifest.files), isCode: true };
 }
 
@@ -107,7 +113,7 @@ function hasExecutableContent({ lines, files }: DataBundleManifest): boolean {
  * Validates a bundle manifest. `refuse` creates the error, because the publisher and the receiver report different
  * ones.
  */
-export function validateBundleManifest(value: unknown, refuse: (reason: string) => Error): BundleManifest {
+export function validateBundleManifest(value: unknown, refuse: (reason: string) => Error): ToolOrDataBundleManifest {
   const { data, problem } = validateWithSchema(manifestSchema, value);
   if (problem !== undefined) throw refuse(formatSchemaProblem(problem));
   const reason = filesProblem(data) ?? (data.kind === 'data' ? lineProblem(data) : undefined);
@@ -119,8 +125,8 @@ export function validateBundleManifest(value: unknown, refuse: (reason: string) 
  * Parses a fetched manifest and checks that it matches the signed summary, on which consent and budget were decided.
  * @throws `bundle/invalid`
  */
-export function parseBundleManifest(json: string, signed: BundleSummary): BundleManifest {
-  const refuse = (reason: string) => bundleErrors('invalid', { name: signed.name, reason });
+export function parseBundleManifest(json: string, signed: ToolOrDataBundleSummary): ToolOrDataBundleManifest {
+  const refuse = (reason: string) => toolOrDataBundleErrors('invalid', { name: signed.name, reason });
   let value: unknown;
   try {
     value = JSON.parse(json);
@@ -142,7 +148,7 @@ export function listAncestorFolders(paths: readonly { path: string }[]): Set<str
   return folders;
 }
 
-function filesProblem(manifest: BundleManifest): string | undefined {
+function filesProblem(manifest: ToolOrDataBundleManifest): string | undefined {
   const taken = listAncestorFolders(manifest.files);
   if (taken.size > FILES_MAX) return `it has more than ${FILES_MAX} folders`;
   const sizes = new Map<string, number>();

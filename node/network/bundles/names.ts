@@ -4,7 +4,7 @@
  */
 import { formatRepositoryLabel } from '../../toolbox/shed/names.js';
 
-export const bundleNames = {
+export const toolBundleNameFormatters = {
   tool: ({ id, version }: { id: string; version: string }) => `tool:${id}@${version}`,
   repository: (revision: Parameters<typeof formatRepositoryLabel>[0]) =>
     `repository:${formatRepositoryLabel(revision)}`,
@@ -17,7 +17,7 @@ export const bundleNames = {
 export const shortenBundleId = (id: string) => id.slice(7, 19);
 
 /** Whether a bundle matches a selector: an id, a name, or a code bundle's name without its version or revision. */
-export function matchesBundleSelector(selector: string, { id, name }: { id?: string; name: string }): boolean {
+export function matchesToolBundleSelector(selector: string, { id, name }: { id?: string; name: string }): boolean {
   if (id !== undefined && (selector === id || selector === shortenBundleId(id))) return true;
   return name === selector || (!name.startsWith('data:') && name.startsWith(`${selector}@`));
 }

@@ -2,20 +2,20 @@
 import { stat } from 'node:fs/promises';
 import { computeBlobId } from '../../../protocol/blobs/manifest.js';
 import { hashBlobContent } from '../../../protocol/blobs/recover.js';
-import type { BundleSummary } from '../../../protocol/trust/bundle.js';
+import type { ToolOrDataBundleSummary } from '../../../protocol/trust/bundle.js';
 import { BUNDLE_MANIFEST_BYTES_MAX } from '../../../protocol/wire/limits.js';
-import { bundleErrors } from './errors.js';
-import { type HashedFile, hashFileInPlace, type LocalBundle, type LocalBundleStore } from './held.js';
-import type { BundleProgressListener } from './installer.js';
+import { toolOrDataBundleErrors } from './errors.js';
+import { type HashedFile, hashFileInPlace, type StoredToolOrDataBundle, type ToolAndDataBundleStore } from './held.js';
+import type { BundleInstallProgressListener } from './installer.js';
 import { summarizeBundleManifest, validateBundleManifest } from './manifest.js';
-import type { BundleDraft, PublishableBundleSource } from './sources.js';
+import type { PublishableToolOrDataSource, ToolOrDataBundleDraft } from './sources.js';
 
-export interface BundlePublisherDeps {
-  held: LocalBundleStore;
-  sign(summary: BundleSummary): LocalBundle['signatures'][number];
+export interface ToolOrDataBundlePublisherDeps {
+  held: ToolAndDataBundleStore;
+  sign(summary: ToolOrDataBundleSummary): StoredToolOrDataBundle['signatures'][number];
 }
 
-export async function getBundleDraftSize({ files }: BundleDraft): Promise<number> {
+export async function getBundleDraftSize({ files }: ToolOrDataBundleDraft): Promise<number> {
   let bytes = 0;
   for (const file of files.values()) bytes += (await stat(file)).size;
   return bytes;
@@ -26,17 +26,17 @@ export async function getBundleDraftSize({ files }: BundleDraft): Promise<number
  * @throws `bundle/unpublishable`, `bundle/changed`
  */
 export async function publishBundle(
-  { held, sign }: BundlePublisherDeps,
-  source: PublishableBundleSource,
-  onProgress: BundleProgressListener,
+  { held, sign }: ToolOrDataBundlePublisherDeps,
+  source: PublishableToolOrDataSource,
+  onProgress: BundleInstallProgressListener,
   signal: AbortSignal,
-): Promise<LocalBundle> {
+): Promise<StoredToolOrDataBundle> {
   const { name } = source;
   const earlier = held.all().filter((one) => one.name === name && one.state === 'ready');
   const installed = earlier.find((one) => one.installed);
   if (installed) {
     const reason = await held.problemOf(installed);
-    if (reason !== undefined) throw bundleErrors('changed', { name, reason });
+    if (reason !== undefined) throw toolOrDataBundleErrors('changed', { name, reason });
     const own = sign(installed);
     const others = installed.signatures.filter(({ publisher }) => publisher !== own.publisher);
     const countersigned = { ...installed, signatures: [...others, own] };
@@ -50,11 +50,11 @@ export async function publishBundle(
 }
 
 async function buildManifest(
-  { name, draft: makeDraft }: PublishableBundleSource,
-  onProgress: BundleProgressListener,
+  { name, draft: makeDraft }: PublishableToolOrDataSource,
+  onProgress: BundleInstallProgressListener,
   signal: AbortSignal,
 ) {
-  const refuse = (reason: string) => bundleErrors('unpublishable', { name, reason });
+  const refuse = (reason: string) => toolOrDataBundleErrors('unpublishable', { name, reason });
   const draft = await makeDraft();
   const progress = { name, doneBytes: 0, totalBytes: await getBundleDraftSize(draft) };
   const onBytes = (bytes: number) => {

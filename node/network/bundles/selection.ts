@@ -1,9 +1,9 @@
 /** Decides which bundles a subscription installs. */
 import { z } from 'zod';
 import { formatBytes } from '../../../protocol/runtime/text/amounts.js';
-import type { BundleSummary } from '../../../protocol/trust/bundle.js';
+import type { ToolOrDataBundleSummary } from '../../../protocol/trust/bundle.js';
 
-export const bundleSubscriptionSchema = z.object({
+export const toolOrDataBundleSubscriptionSchema = z.object({
   institution: z.string(),
   budgetBytes: z.number(),
   allowCode: z.boolean(),
@@ -11,16 +11,16 @@ export const bundleSubscriptionSchema = z.object({
   /** The ids of bundles that the administrator removed, which the subscription must not reinstall. */
   removed: z.array(z.string()),
 });
-export type BundleSubscription = z.output<typeof bundleSubscriptionSchema>;
+export type ToolOrDataBundleSubscription = z.output<typeof toolOrDataBundleSubscriptionSchema>;
 
 /**
  * Returns the reason for each candidate bundle that the subscription skips, by id. Earlier candidates get the budget
  * first; one that does not fit does not block smaller ones.
  */
 export function getBundleSkipReasons(
-  { budgetBytes, allowCode, removed }: BundleSubscription,
+  { budgetBytes, allowCode, removed }: ToolOrDataBundleSubscription,
   usedBytes: number,
-  candidates: Iterable<Pick<BundleSummary, 'id' | 'bytes' | 'isCode'>>,
+  candidates: Iterable<Pick<ToolOrDataBundleSummary, 'id' | 'bytes' | 'isCode'>>,
 ): Map<string, string> {
   const refusals = new Map<string, string>();
   let left = Math.max(0, budgetBytes - usedBytes);

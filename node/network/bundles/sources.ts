@@ -20,25 +20,25 @@ import { shortToolId } from '../../toolbox/tool-address.js';
 import { listToolDigestFiles } from '../../toolbox/tool-digest.js';
 import { findCommonParentFolder, listInstallableFiles, planWrapperInstall } from '../../toolbox/wrapper/install.js';
 import { getMacroImportRootFolder, isOutsideFolder } from '../../toolbox/wrapper/sources.js';
-import { isWrapperName } from '../../toolbox/wrapper/tool-folder.js';
-import { bundleErrors } from './errors.js';
+import { isToolWrapperFileName } from '../../toolbox/wrapper/tool-folder.js';
+import { toolOrDataBundleErrors } from './errors.js';
 import { type LocalToolboxAccess, loadTemporaryToolbox } from './local-tools.js';
-import type { BundleManifest, DataBundleManifest } from './manifest.js';
-import { bundleNames } from './names.js';
+import type { DataBundleManifest, ToolOrDataBundleManifest } from './manifest.js';
+import { toolBundleNameFormatters } from './names.js';
 
 type WithoutFiles<M> = M extends unknown ? Omit<M, 'files'> : never;
 
-export interface BundleDraft {
+export interface ToolOrDataBundleDraft {
   /** Maps each path in the bundle to the file on this machine. */
   files: Map<string, string>;
   /**
    * Returns the manifest without its file list. For reference data this reads every file, so a dry run must not call
    * it.
    */
-  head(signal: AbortSignal): Promise<WithoutFiles<BundleManifest>>;
+  head(signal: AbortSignal): Promise<WithoutFiles<ToolOrDataBundleManifest>>;
 }
 
-export interface PublishableBundleSource {
+export interface PublishableToolOrDataSource {
   name: string;
   /** Other names that select this source. A repository can be selected by any of its tools. */
   aliases: string[];
@@ -48,12 +48,12 @@ export interface PublishableBundleSource {
    * Collects the files that the bundle would contain.
    * @throws `bundle/unpublishable`
    */
-  draft(): Promise<BundleDraft>;
+  draft(): Promise<ToolOrDataBundleDraft>;
 }
 
 const TEST_DATA = /(?:^|\/)test[-_]data\//;
 
-export async function listBundleSources(local: LocalToolboxAccess): Promise<PublishableBundleSource[]> {
+export async function listBundleSources(local: LocalToolboxAccess): Promise<PublishableToolOrDataSource[]> {
   const tools = local.toolbox.tools();
   const repositories = await new ToolShedRepositoryStore(local.toolsFolder).all();
   const tables = local.tables.names().flatMap((name) => local.tables.table(name) ?? []);
@@ -69,17 +69,22 @@ export async function listBundleSources(local: LocalToolboxAccess): Promise<Publ
   ];
 }
 
-function repositorySource(installed: InstalledShedRepository, tools: readonly Tool[]): PublishableBundleSource {
+function repositorySource(installed: InstalledShedRepository, tools: readonly Tool[]): PublishableToolOrDataSource {
   const { shed, owner, name, revision, number, needs, files: folder } = installed;
   const own = tools.filter(({ file }) => file.startsWith(`${folder}/`));
   return {
-    name: bundleNames.repository(installed),
+    name: toolBundleNameFormatters.repository(installed),
     aliases: own.flatMap((tool) =>
-      [tool.id, shortToolId(tool.id)].map((id) => bundleNames.tool({ id, version: tool.version })),
+      [tool.id, shortToolId(tool.id)].map((id) => toolBundleNameFormatters.tool({ id, version: tool.version })),
     ),
-    dependencies: needs.map(bundleNames.repository),
+    dependencies: needs.map(toolBundleNameFormatters.repository),
     draft: async () => ({
-      files: await codeFiles(bundleNames.repository(installed), await listInstallableFiles(folder), folder, folder),
+      files: await codeFiles(
+        toolBundleNameFormatters.repository(installed),
+        await listInstallableFiles(folder),
+        folder,
+        folder,
+      ),
       head: async () => ({ kind: 'repository', repository: { shed, owner, name, revision, number, needs } }),
     }),
   };
@@ -89,16 +94,16 @@ function repositorySource(installed: InstalledShedRepository, tools: readonly To
  * Returns the bundle source for one tool: the files that `tool install` would copy and that its scripts name, without
  * unrelated tools.
  */
-function toolSource(local: LocalToolboxAccess, tool: Tool): PublishableBundleSource {
-  const name = bundleNames.tool(tool);
-  const draft = async (): Promise<BundleDraft> => {
+function toolSource(local: LocalToolboxAccess, tool: Tool): PublishableToolOrDataSource {
+  const name = toolBundleNameFormatters.tool(tool);
+  const draft = async (): Promise<ToolOrDataBundleDraft> => {
     const folder = dirname(tool.file);
     const plan = await planWrapperInstall(tool.file);
     const managerFiles = tool.dataManager ? [folder, dirname(folder)].flatMap(managerFilesIn) : [];
     const required = new Set([tool.file, ...listToolDigestFiles(tool), ...managerFiles]);
     const paths = new Set([...required, ...plan.files.filter((file) => !TEST_DATA.test(relative(folder, file)))]);
     const tools = [tool];
-    const wrappers = [...paths].filter((file) => file !== tool.file && isWrapperName(basename(file)));
+    const wrappers = [...paths].filter((file) => file !== tool.file && isToolWrapperFileName(basename(file)));
     for (const other of (await loadTemporaryToolbox(local, { folders: wrappers })).tools()) {
       // The install plan includes another XML wrapper only if this tool imports that wrapper's macros.
       if (required.has(other.file) || other.file.endsWith('.xml')) tools.push(other);
@@ -135,11 +140,14 @@ async function codeFiles(
   files: readonly string[],
   base: string,
   boundary: string,
-): Promise<BundleDraft['files']> {
+): Promise<ToolOrDataBundleDraft['files']> {
   const real = await realpath(boundary);
   for (const file of files) {
     if (isOutsideFolder(real, await realpath(file))) {
-      throw bundleErrors('unpublishable', { name, reason: `${file} resolves to a path outside its tool folder` });
+      throw toolOrDataBundleErrors('unpublishable', {
+        name,
+        reason: `${file} resolves to a path outside its tool folder`,
+      });
     }
   }
   return new Map(files.map((file) => [relative(base, file), file]));
@@ -150,11 +158,11 @@ function dataSource(
   table: DataTable,
   key: string,
   given: readonly DataTableRow[],
-): PublishableBundleSource {
-  const name = bundleNames.data(table.name, key);
-  const refuse = (reason: string) => bundleErrors('unpublishable', { name, reason });
-  const draft = async (): Promise<BundleDraft> => {
-    const files: BundleDraft['files'] = new Map();
+): PublishableToolOrDataSource {
+  const name = toolBundleNameFormatters.data(table.name, key);
+  const refuse = (reason: string) => toolOrDataBundleErrors('unpublishable', { name, reason });
+  const draft = async (): Promise<ToolOrDataBundleDraft> => {
+    const files: ToolOrDataBundleDraft['files'] = new Map();
     const lines: DataBundleManifest['lines'] = [];
     for (const [index, line] of given.entries()) {
       const found = await listTableRowFiles(table, line);
@@ -170,7 +178,7 @@ function dataSource(
       });
       lines.push(fields);
     }
-    const head: BundleDraft['head'] = async (signal) => {
+    const head: ToolOrDataBundleDraft['head'] = async (signal) => {
       const digest = await raceWithAbortSignal(capabilities.references.digestOf({ table: table.name, key }), signal);
       if (digest === undefined) throw refuse('its files cannot be read');
       return { kind: 'data', table: table.name, key, digest, columns: [...table.columns], lines };

@@ -2,27 +2,36 @@
  * Installs the bundles of subscribed institutions, one at a time. Publishers offer new bundles immediately. Offers can
  * be missed, so members are also queried when they come online and every ten minutes. Idle if there is no subscription.
  */
-import type { BundleOfferMode, BundleOfferResponse } from '../../../protocol/calls/bundles.js';
+import type { ToolOrDataBundleOfferMode, ToolOrDataBundleOfferResponse } from '../../../protocol/calls/bundles.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
-import { readJson, type Store } from '../../../protocol/runtime/store/store.js';
+import { type KeyValueStore, readJson } from '../../../protocol/runtime/store/store.js';
 import { getExponentialDelayMs } from '../../../protocol/runtime/waiting/backoff.js';
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
 import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
-import type { PublishedBundle } from '../../../protocol/trust/bundle.js';
-import { BUNDLES_MAX } from '../../../protocol/wire/limits.js';
-import { NODE_NAMESPACE } from '../../namespaces.js';
-import type { AvailableBundle, BundleDiscovery, BundlePeer, BundlePeerClient } from './discovery.js';
-import type { LocalBundle, LocalBundleStore } from './held.js';
+import type { PublishedToolOrDataBundle } from '../../../protocol/trust/bundle.js';
+import { TOOL_AND_DATA_BUNDLES_PER_NODE_MAX } from '../../../protocol/wire/limits.js';
+import { NODE_DATABASE_NAMESPACES } from '../../namespaces.js';
+import type {
+  ToolAndDataBundleDiscovery,
+  ToolAndDataBundlePeer,
+  ToolAndDataBundlePeerClient,
+  ToolOrDataBundleWithHolders,
+} from './discovery.js';
+import type { StoredToolOrDataBundle, ToolAndDataBundleStore } from './held.js';
 import {
-  type BundleInstaller,
-  type BundleInstallResult,
-  type BundleProgressListener,
+  type BundleInstallProgressListener,
   isPermanentInstallError,
+  type ToolOrDataBundleInstaller,
+  type ToolOrDataBundleInstallResult,
 } from './installer.js';
-import { type BundleSubscription, bundleSubscriptionSchema, getBundleSkipReasons } from './selection.js';
+import {
+  getBundleSkipReasons,
+  type ToolOrDataBundleSubscription,
+  toolOrDataBundleSubscriptionSchema,
+} from './selection.js';
 
 const SEARCH_MS = 10 * 60_000;
 /** Polling interval while this node drains. A drain can be cancelled, and no event reports that. */
@@ -32,8 +41,8 @@ const RETRY = { firstMs: 500, mostMs: SEARCH_MS };
 const FAILURES_MAX = 5;
 
 interface Candidate {
-  bundle: AvailableBundle;
-  done?: BundleInstallResult;
+  bundle: ToolOrDataBundleWithHolders;
+  done?: ToolOrDataBundleInstallResult;
   error?: string;
   isRefused?: boolean;
   failures: number;
@@ -41,25 +50,25 @@ interface Candidate {
   retryAt: number;
 }
 
-export interface SubscribedBundle {
+export interface SubscribedToolOrDataBundle {
   id: string;
   name: string;
   bytes: number;
-  state: BundleInstallResult['state'] | 'waiting' | 'skipped';
+  state: ToolOrDataBundleInstallResult['state'] | 'waiting' | 'skipped';
   notes: string[];
 }
 
-export interface SubscriptionStatus extends Omit<BundleSubscription, 'removed'> {
+export interface ToolAndDataSubscriptionStatus extends Omit<ToolOrDataBundleSubscription, 'removed'> {
   usedBytes: number;
-  bundles: SubscribedBundle[];
+  bundles: SubscribedToolOrDataBundle[];
 }
 
-export interface BundleSubscriberDeps {
-  store: Pick<Store, 'iterate' | 'commit'>;
-  held: Pick<LocalBundleStore, 'all' | 'get'>;
-  installer: Pick<BundleInstaller, 'install' | 'abandon' | 'problemOf'>;
-  discovery: Pick<BundleDiscovery, 'search' | 'isRevoked'>;
-  peers: Pick<BundlePeerClient, 'list' | 'onChange'>;
+export interface ToolAndDataBundleSubscriberDeps {
+  store: Pick<KeyValueStore, 'iterate' | 'commit'>;
+  held: Pick<ToolAndDataBundleStore, 'all' | 'get'>;
+  installer: Pick<ToolOrDataBundleInstaller, 'install' | 'abandon' | 'problemOf'>;
+  discovery: Pick<ToolAndDataBundleDiscovery, 'search' | 'isRevoked'>;
+  peers: Pick<ToolAndDataBundlePeerClient, 'list' | 'onChange'>;
   /** Whether this node is serving, as opposed to draining. */
   isServing(): boolean;
   clock: Clock;
@@ -67,14 +76,14 @@ export interface BundleSubscriberDeps {
 }
 
 interface ActiveSubscription {
-  subscription: BundleSubscription;
+  subscription: ToolOrDataBundleSubscription;
   candidates: Map<string, Candidate>;
   /** Aborts the current download when the administrator changes or removes the subscription. */
   cancel: AbortController;
 }
 
-export class BundleSubscriber implements LifecycleService {
-  readonly progress = new Listeners<Parameters<BundleProgressListener>[0]>();
+export class ToolAndDataBundleSubscriber implements LifecycleService {
+  readonly progress = new Listeners<Parameters<BundleInstallProgressListener>[0]>();
   private readonly followed = new Map<string, ActiveSubscription>();
   private readonly changes = new Listeners();
   private readonly background: BackgroundTasks;
@@ -83,15 +92,15 @@ export class BundleSubscriber implements LifecycleService {
   private current: { id: string; doneBytes: number } | undefined;
   private release = () => {};
 
-  constructor(private readonly deps: BundleSubscriberDeps) {
+  constructor(private readonly deps: ToolAndDataBundleSubscriberDeps) {
     this.background = new BackgroundTasks(deps);
     this.installing = new WakeupSignal(deps.clock);
     this.searching = new WakeupSignal(deps.clock);
   }
 
   async start(): Promise<void> {
-    for await (const [, value] of this.deps.store.iterate(NODE_NAMESPACE.subscriptions)) {
-      this.follow(bundleSubscriptionSchema.parse(readJson(value)));
+    for await (const [, value] of this.deps.store.iterate(NODE_DATABASE_NAMESPACES.subscriptions)) {
+      this.follow(toolOrDataBundleSubscriptionSchema.parse(readJson(value)));
     }
     this.release = this.deps.peers.onChange(() => this.searching.wake());
     this.background.run('looking for subscribed bundles', (signal) => this.runSearchLoop(signal));
@@ -108,7 +117,10 @@ export class BundleSubscriber implements LifecycleService {
    * Saves a subscription, replacing any earlier one to the institution. `found` lists the bundles that members have
    * now.
    */
-  async subscribe(terms: Omit<BundleSubscription, 'removed'>, found: readonly AvailableBundle[]): Promise<void> {
+  async subscribe(
+    terms: Omit<ToolOrDataBundleSubscription, 'removed'>,
+    found: readonly ToolOrDataBundleWithHolders[],
+  ): Promise<void> {
     const subscription = { ...terms, removed: this.followed.get(terms.institution)?.subscription.removed ?? [] };
     await this.save(subscription);
     this.follow(subscription);
@@ -120,7 +132,7 @@ export class BundleSubscriber implements LifecycleService {
   async unsubscribe(institution: string): Promise<boolean> {
     const followed = this.followed.get(institution);
     if (followed === undefined) return false;
-    await this.deps.store.commit([{ ns: NODE_NAMESPACE.subscriptions, key: institution, delete: true }]);
+    await this.deps.store.commit([{ ns: NODE_DATABASE_NAMESPACES.subscriptions, key: institution, delete: true }]);
     this.followed.delete(institution);
     followed.cancel.abort(new Error('the subscription has ended'));
     this.changes.tell();
@@ -129,9 +141,9 @@ export class BundleSubscriber implements LifecycleService {
   }
 
   /** Prevents all subscriptions from reinstalling a bundle that the administrator removes. */
-  async exclude({ id }: LocalBundle): Promise<void> {
+  async exclude({ id }: StoredToolOrDataBundle): Promise<void> {
     for (const followed of this.followed.values()) {
-      const removed = [...new Set([...followed.subscription.removed, id])].slice(-BUNDLES_MAX);
+      const removed = [...new Set([...followed.subscription.removed, id])].slice(-TOOL_AND_DATA_BUNDLES_PER_NODE_MAX);
       await this.save({ ...followed.subscription, removed });
       followed.subscription.removed = removed;
     }
@@ -147,7 +159,7 @@ export class BundleSubscriber implements LifecycleService {
     }
   }
 
-  statuses(): SubscriptionStatus[] {
+  statuses(): ToolAndDataSubscriptionStatus[] {
     return [...this.followed.values()].map((followed) => this.getStatus(followed));
   }
 
@@ -160,16 +172,16 @@ export class BundleSubscriber implements LifecycleService {
 
   /** Responds to a member that offers verified bundles. An offer installs only what a subscription already allows. */
   async respond(
-    offered: readonly PublishedBundle[],
-    mode: BundleOfferMode,
+    offered: readonly PublishedToolOrDataBundle[],
+    mode: ToolOrDataBundleOfferMode,
     peer: string,
-  ): Promise<BundleOfferResponse> {
+  ): Promise<ToolOrDataBundleOfferResponse> {
     const { held, installer, isServing } = this.deps;
     if (!isServing()) return { bundles: [], receivedBytes: 0 };
     const available = offered.map((one) => ({ ...one, holders: new Set([peer]) }));
     if (mode !== 'preview') this.addCandidates(available, mode === 'offer');
     const known = [...this.followed.values()].flatMap((followed) => this.getStatus(followed, available).bundles);
-    const bundles: BundleOfferResponse['bundles'] = [];
+    const bundles: ToolOrDataBundleOfferResponse['bundles'] = [];
     for (const id of new Set(offered.map((one) => one.id))) {
       const own = known.filter((one) => one.id === id);
       const record = held.get(id);
@@ -182,25 +194,28 @@ export class BundleSubscriber implements LifecycleService {
     return { bundles, receivedBytes: this.current?.doneBytes ?? 0 };
   }
 
-  private follow(subscription: BundleSubscription): void {
+  private follow(subscription: ToolOrDataBundleSubscription): void {
     this.followed.get(subscription.institution)?.cancel.abort(new Error('the subscription has changed'));
     this.followed.set(subscription.institution, { subscription, candidates: new Map(), cancel: new AbortController() });
   }
 
-  private save(subscription: BundleSubscription): Promise<void> {
+  private save(subscription: ToolOrDataBundleSubscription): Promise<void> {
     const value = JSON.stringify(subscription);
-    return this.deps.store.commit([{ ns: NODE_NAMESPACE.subscriptions, key: subscription.institution, value }]);
+    return this.deps.store.commit([
+      { ns: NODE_DATABASE_NAMESPACES.subscriptions, key: subscription.institution, value },
+    ]);
   }
 
   /**
    * Adds installation candidates, smallest first so that tools do not wait behind a genome. `resetAttempts` resets
    * earlier attempts.
    */
-  private addCandidates(bundles: readonly AvailableBundle[], resetAttempts = false): void {
+  private addCandidates(bundles: readonly ToolOrDataBundleWithHolders[], resetAttempts = false): void {
     for (const bundle of smallestFirst(bundles)) {
       const candidates = this.followed.get(bundle.institution)?.candidates;
       const known = candidates?.get(bundle.id);
-      if (candidates === undefined || (known === undefined && candidates.size >= BUNDLES_MAX)) continue;
+      if (candidates === undefined || (known === undefined && candidates.size >= TOOL_AND_DATA_BUNDLES_PER_NODE_MAX))
+        continue;
       const merged = { ...bundle, holders: new Set([...bundle.holders, ...(known?.bundle.holders ?? [])]) };
       const keepsOutcome = !resetAttempts || this.current?.id === bundle.id || this.deps.held.get(bundle.id);
       if (known && keepsOutcome) known.bundle = merged;
@@ -210,7 +225,7 @@ export class BundleSubscriber implements LifecycleService {
   }
 
   /** Returns the candidate bundles that remain to be installed, and the reasons why the others are skipped. */
-  private select({ subscription, candidates }: ActiveSubscription, more: readonly AvailableBundle[] = []) {
+  private select({ subscription, candidates }: ActiveSubscription, more: readonly ToolOrDataBundleWithHolders[] = []) {
     const { held, discovery } = this.deps;
     const { institution } = subscription;
     const added = smallestFirst(more).filter((one) => one.institution === institution && !candidates.has(one.id));
@@ -231,7 +246,10 @@ export class BundleSubscriber implements LifecycleService {
     return { all, usedBytes, refusals, wanted: open.filter(({ bundle }) => !refusals.has(bundle.id)) };
   }
 
-  private getStatus(followed: ActiveSubscription, more?: readonly AvailableBundle[]): SubscriptionStatus {
+  private getStatus(
+    followed: ActiveSubscription,
+    more?: readonly ToolOrDataBundleWithHolders[],
+  ): ToolAndDataSubscriptionStatus {
     const { removed: _, ...terms } = followed.subscription;
     const { all, usedBytes, refusals } = this.select(followed, more);
     const draining = this.deps.isServing() ? undefined : 'This node is draining.';
@@ -241,7 +259,7 @@ export class BundleSubscriber implements LifecycleService {
       error,
       isRefused,
       failures,
-    }: Candidate): Pick<SubscribedBundle, 'state' | 'notes'> => {
+    }: Candidate): Pick<SubscribedToolOrDataBundle, 'state' | 'notes'> => {
       if (this.current?.id === id) return { state: 'waiting', notes: [] };
       if (done || this.deps.held.get(id)) return done ?? { state: 'installed', notes: [] };
       const reason = refusals.get(id) ?? (isRefused || failures >= FAILURES_MAX ? error : draining);
@@ -259,7 +277,7 @@ export class BundleSubscriber implements LifecycleService {
   private async runSearchLoop(signal: AbortSignal): Promise<void> {
     const { peers, clock } = this.deps;
     let queried = new Map<string, { nextAt: number; failures: number }>();
-    const nextAt = ({ peer }: BundlePeer) => queried.get(peer)?.nextAt ?? 0;
+    const nextAt = ({ peer }: ToolAndDataBundlePeer) => queried.get(peer)?.nextAt ?? 0;
     while (!signal.aborted) {
       const members = this.followed.size > 0 ? peers.list() : [];
       // Forget members that went offline, so that they are queried as soon as they return.
@@ -270,7 +288,7 @@ export class BundleSubscriber implements LifecycleService {
         (one) => !queried.has(one.peer) || one.isConnected || this.followed.has(one.institution),
       );
       const due = watched.filter((one) => nextAt(one) <= clock.monotonic());
-      const silent: BundlePeer[] = [];
+      const silent: ToolAndDataBundlePeer[] = [];
       for (const followed of due.length > 0 ? [...this.followed.values()] : []) {
         silent.push(...(await this.search(followed, due, signal)));
       }
@@ -288,7 +306,11 @@ export class BundleSubscriber implements LifecycleService {
    * Updates a subscription's candidates from `members`, and returns those that did not respond. Withdrawn bundles are
    * dropped to free their budget.
    */
-  private async search({ subscription, candidates }: ActiveSubscription, members: BundlePeer[], signal: AbortSignal) {
+  private async search(
+    { subscription, candidates }: ActiveSubscription,
+    members: ToolAndDataBundlePeer[],
+    signal: AbortSignal,
+  ) {
     const before = new Set([...candidates.values()].map(({ bundle }) => bundle));
     const { bundles, silent } = await this.deps.discovery.search(subscription.institution, signal, members);
     const responded = members.filter((member) => !silent.includes(member));
@@ -353,6 +375,6 @@ export class BundleSubscriber implements LifecycleService {
   }
 }
 
-function smallestFirst(bundles: readonly AvailableBundle[]): AvailableBundle[] {
+function smallestFirst(bundles: readonly ToolOrDataBundleWithHolders[]): ToolOrDataBundleWithHolders[] {
   return [...bundles].sort((a, b) => a.bytes - b.bytes);
 }

@@ -5,36 +5,36 @@
  */
 import type { RetainedBlob } from '../../../protocol/blobs/blob.js';
 import {
+  type BlobDeletionClock,
   type BlobDeletionContext,
   type BlobDeletionDecision,
   clampFutureTimestamps,
-  type DeletionClock,
   decideBlobDeletion,
 } from '../../../protocol/deletion/decision.js';
 import type { BlobDeletionPolicy } from '../../../protocol/deletion/deletion.js';
-import type { AccountLog, LeaseSource } from '../../../protocol/log/account-log.js';
-import type { Ledger } from '../replication/ledger.js';
+import type { AccountLog, AccountLogWriteLeaseSource } from '../../../protocol/log/account-log.js';
+import type { ReplicationLedger } from '../replication/ledger.js';
 
 /** Number of blobs released from the ledger in one batch, during which other ledger updates wait. */
 const RELEASE_BATCH_SIZE = 200;
 
 export interface NodeBlobDeletionPolicyDeps {
   log: Pick<AccountLog, 'needs'>;
-  leases: LeaseSource;
+  leases: AccountLogWriteLeaseSource;
   /**
    * Whether an account is local-only. The repository lacks its log, so each node of its institution decides from its
    * own copy.
    */
   isLocalOnly?: (account: string) => boolean;
-  ledger: Pick<Ledger, 'tracked' | 'release'>;
+  ledger: Pick<ReplicationLedger, 'tracked' | 'release'>;
   jobs: { busySince(): number | undefined };
-  clock: DeletionClock;
+  clock: BlobDeletionClock;
   /** Asks the rest of the network whether blobs may be deleted. Throws if the network is unreachable. */
-  others: RemoteDeletionCheck;
+  others: NetworkBlobDeletionCheck;
 }
 
 /** Returns the network's deletion decision for each blob, or an empty list if no other node is involved. */
-export type RemoteDeletionCheck = (
+export type NetworkBlobDeletionCheck = (
   blobs: readonly RetainedBlob[],
   holder: Pick<BlobDeletionContext, 'graceMs' | 'busySince'>,
   signal: AbortSignal,

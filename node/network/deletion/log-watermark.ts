@@ -8,13 +8,13 @@ import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
-import type { Ledger } from '../replication/ledger.js';
+import type { ReplicationLedger } from '../replication/ledger.js';
 
 const POLL_MS = 30_000;
 
-export interface LogWatermarkTrackerDeps {
+export interface AccountLogWatermarkTrackerDeps {
   log: Pick<AccountLog, 'writers'>;
-  ledger: Pick<Ledger, 'logConfirmation'>;
+  ledger: Pick<ReplicationLedger, 'logConfirmation'>;
   /**
    * Returns the repository's ids from the last registration. Undefined before the first one, or if the coordinator is
    * too old.
@@ -28,13 +28,13 @@ export interface LogWatermarkTrackerDeps {
   logger: Logger;
 }
 
-export class LogWatermarkTracker implements LifecycleService {
+export class AccountLogWatermarkTracker implements LifecycleService {
   private readonly background: BackgroundTasks;
   private awaited: { at: number; writers: { writer: string; last: number }[] } | undefined;
   private reached: { until: number; storeId: string } | undefined;
   private cancel: (() => void) | undefined;
 
-  constructor(private readonly deps: LogWatermarkTrackerDeps) {
+  constructor(private readonly deps: AccountLogWatermarkTrackerDeps) {
     this.background = new BackgroundTasks({ log: deps.logger });
   }
 

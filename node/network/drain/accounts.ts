@@ -2,7 +2,7 @@
  * The drain step that hands accounts over to their new homes, one at a time (homes/hand-over.ts). If a handover fails,
  * the account is reopened immediately, so its user can work on this node until the next attempt.
  */
-import type { AccountLog, LeaseSource } from '../../../protocol/log/account-log.js';
+import type { AccountLog, AccountLogWriteLeaseSource } from '../../../protocol/log/account-log.js';
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import {
@@ -14,11 +14,11 @@ import {
 import { runOrReannounceDrain } from './announce.js';
 import { drainErrors } from './errors.js';
 import type { CoordinatorDrainApi } from './handover.js';
-import type { DrainStepContext, DrainStepResult, NodeDrainStep } from './step.js';
+import type { NodeDrainStep, NodeDrainStepContext, NodeDrainStepResult } from './step.js';
 
 export interface AccountsDrainStepDeps {
   log: Pick<AccountLog, 'accounts' | 'vector'>;
-  leases: LeaseSource & { accounts(): string[] };
+  leases: AccountLogWriteLeaseSource & { accounts(): string[] };
   homes: AccountHandoverControl;
   uploads: UploadHandoverControl;
   handover: Pick<CoordinatorDrainApi, 'rehome' | 'reachable'>;
@@ -40,7 +40,7 @@ export class AccountsDrainStep implements NodeDrainStep {
 
   constructor(private readonly deps: AccountsDrainStepDeps) {}
 
-  run(context: DrainStepContext): Promise<DrainStepResult> {
+  run(context: NodeDrainStepContext): Promise<NodeDrainStepResult> {
     return runOrReannounceDrain(async () => {
       await this.handOver(context);
       return undefined;
@@ -61,7 +61,7 @@ export class AccountsDrainStep implements NodeDrainStep {
    * Hands every account over to a new home.
    * @throws `drain/away`, or `drain/accounts-stay` if some handovers failed
    */
-  async handOver({ signal, report }: DrainStepContext): Promise<void> {
+  async handOver({ signal, report }: NodeDrainStepContext): Promise<void> {
     await this.deps.closeGuests?.(signal);
     const waiting = await this.listHomedAccounts();
     let left = waiting.length;

@@ -5,7 +5,7 @@
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import type { DrainIncomingDataGate } from './gate.js';
 import type { CoordinatorDrainApi } from './handover.js';
-import type { DrainStepContext, DrainStepResult, NodeDrainStep } from './step.js';
+import type { NodeDrainStep, NodeDrainStepContext, NodeDrainStepResult } from './step.js';
 
 export class AnnounceDrainStep implements NodeDrainStep {
   readonly name = 'announce';
@@ -22,7 +22,7 @@ export class AnnounceDrainStep implements NodeDrainStep {
     },
   ) {}
 
-  async begin(context?: DrainStepContext): Promise<void> {
+  async begin(context?: NodeDrainStepContext): Promise<void> {
     this.deps.gate.close();
     await this.deps.copying.open(undefined, context?.now);
   }
@@ -31,7 +31,7 @@ export class AnnounceDrainStep implements NodeDrainStep {
    * Announces the drain and starts replication.
    * @throws `handover/too-few-domains`, `handover/not-registered`, `drain/away`
    */
-  async run({ acceptCopies, now, signal }: DrainStepContext): Promise<DrainStepResult> {
+  async run({ acceptCopies, now, signal }: NodeDrainStepContext): Promise<NodeDrainStepResult> {
     const { copies } = await this.deps.handover.announce(acceptCopies, signal);
     await this.deps.copying.open(copies, now);
     return undefined;
@@ -47,7 +47,7 @@ export class AnnounceDrainStep implements NodeDrainStep {
 }
 
 /** Runs a drain step's work. If a restarted coordinator has forgotten the drain, returns to the announce step. */
-export async function runOrReannounceDrain(work: () => Promise<DrainStepResult>): Promise<DrainStepResult> {
+export async function runOrReannounceDrain(work: () => Promise<NodeDrainStepResult>): Promise<NodeDrainStepResult> {
   try {
     return await work();
   } catch (error) {

@@ -4,14 +4,23 @@
  * can work while it waits. A bundle that no member installs is reported but does not block the drain, because it is not
  * user data.
  */
-import type { BundleOfferResponse } from '../../../protocol/calls/bundles.js';
+import type { ToolOrDataBundleOfferResponse } from '../../../protocol/calls/bundles.js';
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { sanitiseForDisplay } from '../../../protocol/runtime/errors.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { formatBytes, pluralise } from '../../../protocol/runtime/text/amounts.js';
-import type { BundleDiscovery, BundlePeer, BundlePeerClient } from '../bundles/discovery.js';
-import type { LocalBundle, LocalBundleStore } from '../bundles/held.js';
-import { type DrainStepContext, type DrainStepResult, getDrainStepDeadline, type NodeDrainStep } from './step.js';
+import type {
+  ToolAndDataBundleDiscovery,
+  ToolAndDataBundlePeer,
+  ToolAndDataBundlePeerClient,
+} from '../bundles/discovery.js';
+import type { StoredToolOrDataBundle, ToolAndDataBundleStore } from '../bundles/held.js';
+import {
+  getDrainStepDeadline,
+  type NodeDrainStep,
+  type NodeDrainStepContext,
+  type NodeDrainStepResult,
+} from './step.js';
 
 const POLL_MS = 1000;
 /** How long to keep polling a member that does not respond. Long enough to cover a restart. */
@@ -23,14 +32,14 @@ const SILENCE_MS = 30_000;
 const STALL_MS = 20 * 60_000;
 const LISTED_MAX = 20;
 
-export interface DrainBundleServices {
-  held: Pick<LocalBundleStore, 'all'>;
-  discovery: Pick<BundleDiscovery, 'offer'>;
-  peers: Pick<BundlePeerClient, 'list'>;
+export interface ToolAndDataBundleDrainDeps {
+  held: Pick<ToolAndDataBundleStore, 'all'>;
+  discovery: Pick<ToolAndDataBundleDiscovery, 'offer'>;
+  peers: Pick<ToolAndDataBundlePeerClient, 'list'>;
 }
 
 /** A bundle that no serving member has. */
-export interface UnreplicatedBundle {
+export interface UnreplicatedToolOrDataBundle {
   id: string;
   name: string;
   bytes: number;
@@ -39,25 +48,25 @@ export interface UnreplicatedBundle {
   refusals: { institution: string; reason: string }[];
 }
 
-type Responses = ReadonlyMap<string, BundleOfferResponse>;
+type Responses = ReadonlyMap<string, ToolOrDataBundleOfferResponse>;
 
-export class BundlesDrainStep implements NodeDrainStep {
+export class ToolAndDataBundleDrainStep implements NodeDrainStep {
   readonly name = 'bundles';
   readonly say = 'offering tools and reference data to subscribers';
-  notTaken: UnreplicatedBundle[] = [];
+  notTaken: UnreplicatedToolOrDataBundle[] = [];
   private endMs: number | undefined;
 
   constructor(
-    private readonly deps: DrainBundleServices & { clock: Clock; logger: Logger },
+    private readonly deps: ToolAndDataBundleDrainDeps & { clock: Clock; logger: Logger },
     private readonly options: { bundlesMs: number },
   ) {}
 
-  async preview(signal: AbortSignal = new AbortController().signal): Promise<UnreplicatedBundle[]> {
+  async preview(signal: AbortSignal = new AbortController().signal): Promise<UnreplicatedToolOrDataBundle[]> {
     const [bundles, members] = [this.bundles(), this.members()];
     return findUnreplicated(bundles, members, await this.deps.discovery.offer(bundles, 'preview', members, signal));
   }
 
-  async run({ since, signal, report }: DrainStepContext): Promise<DrainStepResult> {
+  async run({ since, signal, report }: NodeDrainStepContext): Promise<NodeDrainStepResult> {
     const { discovery, clock, logger } = this.deps;
     this.endMs ??= getDrainStepDeadline(clock, since, this.options.bundlesMs);
     const [all, members] = [this.bundles(), this.members()];
@@ -68,7 +77,7 @@ export class BundlesDrainStep implements NodeDrainStep {
       members.map(({ peer }) => [peer, { heardAt: clock.monotonic(), movedAt: clock.monotonic() }]),
     );
     // Every subscriber is awaited, not only the first, because a user's work needs its tool and its genome on one node.
-    const isAwaited = ({ peer }: BundlePeer) => {
+    const isAwaited = ({ peer }: ToolAndDataBundlePeer) => {
       const { heardAt = 0, movedAt = 0 } = times.get(peer) ?? {};
       const wants = responses.get(peer)?.bundles.some(({ id, state }) => state === 'wanted' && unique.has(id)) ?? true;
       return wants && clock.monotonic() < Math.min(heardAt + SILENCE_MS, movedAt + STALL_MS);
@@ -99,22 +108,22 @@ export class BundlesDrainStep implements NodeDrainStep {
     this.notTaken = [];
   }
 
-  private bundles(): LocalBundle[] {
+  private bundles(): StoredToolOrDataBundle[] {
     return this.deps.held.all().filter(({ state }) => state === 'ready');
   }
 
-  private members(): BundlePeer[] {
+  private members(): ToolAndDataBundlePeer[] {
     return this.deps.peers.list().filter(({ isServing }) => isServing);
   }
 }
 
 function findUnreplicated(
-  bundles: readonly LocalBundle[],
-  members: readonly BundlePeer[],
+  bundles: readonly StoredToolOrDataBundle[],
+  members: readonly ToolAndDataBundlePeer[],
   responses: Responses,
-): UnreplicatedBundle[] {
+): UnreplicatedToolOrDataBundle[] {
   const unique = new Map(
-    bundles.map(({ id, name, bytes }): [string, UnreplicatedBundle] => [
+    bundles.map(({ id, name, bytes }): [string, UnreplicatedToolOrDataBundle] => [
       id,
       { id, name, bytes, wantedBy: [], refusals: [] },
     ]),
@@ -129,7 +138,10 @@ function findUnreplicated(
   return [...unique.values()];
 }
 
-export function formatUnreplicatedBundles(bundles: readonly UnreplicatedBundle[], when: 'before' | 'after'): string[] {
+export function formatUnreplicatedBundles(
+  bundles: readonly UnreplicatedToolOrDataBundle[],
+  when: 'before' | 'after',
+): string[] {
   if (bundles.length === 0) return [];
   const count = pluralise(bundles.length, 'bundle');
   const lines = bundles.slice(0, LISTED_MAX).map(({ name, bytes, wantedBy, refusals }) => {

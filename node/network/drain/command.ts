@@ -8,7 +8,7 @@ import type { ControlCommandHandler } from '../../../protocol/runtime/control.js
 import { describeError } from '../../../protocol/runtime/errors.js';
 import { formatSchemaProblem, validateWithSchema } from '../../../protocol/runtime/text/schema-messages.js';
 import { formatUnreplicatedBundles } from './bundles.js';
-import type { Drain, DrainOutcome } from './drain.js';
+import type { DrainOutcome, NodeDrainService } from './drain.js';
 import { drainErrors } from './errors.js';
 import { formatDrainPlan } from './plan.js';
 import type { DrainProcedure } from './procedure.js';
@@ -29,7 +29,7 @@ const argumentsSchema = z.object({
 });
 
 export interface DrainCommandDeps {
-  drain: Pick<Drain, 'begin' | 'cancel' | 'outcome' | 'onChange' | 'progress' | 'endAlone'>;
+  drain: Pick<NodeDrainService, 'begin' | 'cancel' | 'outcome' | 'onChange' | 'progress' | 'endAlone'>;
   leaving: () => DrainProcedure | undefined;
   receiptPath: string;
 }

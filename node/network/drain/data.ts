@@ -22,18 +22,18 @@ import {
   createLocalOnlyFailureDomainLookup,
   createServingFailureDomainLookup,
   findHolder,
-  type HolderList,
   isHolderReachable,
   listLocalOnlyHolders,
   listReachableHolders,
   listServingHolders,
+  type ReplicaHolderList,
 } from '../replication/holders.js';
 import { isWithinTimeWindow } from '../replication/hours.js';
-import { getConfirmedFailureDomains, type Ledger } from '../replication/ledger.js';
+import { getConfirmedFailureDomains, type ReplicationLedger } from '../replication/ledger.js';
 import type { ReplicationBandwidthLimits } from '../replication/rate-limiter.js';
 import type { UnderReplicatedDataSummary, UnderReplicatedInventoryItem } from './handover.js';
 import { explainTooFewAllowedHolders } from './restrictions.js';
-import type { DrainStepContext, DrainStepResult, NodeDrainStep } from './step.js';
+import type { NodeDrainStep, NodeDrainStepContext, NodeDrainStepResult } from './step.js';
 
 /** The operations of the blob replicator that a drain uses. */
 export interface DrainReplicationControl {
@@ -45,20 +45,20 @@ export interface DrainReplicationControl {
   refusals(): { peer: string; blob: BlobId; reason: string }[];
 }
 
-export interface DataDrainStepDeps {
+export interface ReplicateAllDataDrainStepDeps {
   blobs: Pick<BlobStore, 'list' | 'has' | 'damaged'>;
-  ledger: Pick<Ledger, 'track' | 'find' | 'confirmBlobs' | 'lapse' | 'onChange'>;
+  ledger: Pick<ReplicationLedger, 'track' | 'find' | 'confirmBlobs' | 'lapse' | 'onChange'>;
   lane: Pick<BlobTransferChannel, 'have'>;
   /** Sends a holder the entries of an account's log that it lacks. */
   offerAccount: (peer: string, account: string, signal: AbortSignal) => Promise<unknown>;
-  holders: HolderList;
+  holders: ReplicaHolderList;
   copies: DrainReplicationControl;
   blobRules?: BlobPlacementRules;
   clock: Clock;
   logger: Logger;
 }
 
-export interface DataDrainStepOptions {
+export interface ReplicateAllDataDrainStepOptions {
   copies: number;
   limits?: ReplicationBandwidthLimits;
 }
@@ -81,7 +81,7 @@ interface HolderResponse {
   held: readonly BlobId[];
 }
 
-export class DataDrainStep implements NodeDrainStep {
+export class ReplicateAllDataDrainStep implements NodeDrainStep {
   readonly name = 'data';
   readonly say = 'copying data to other nodes';
   readonly bar = 'copying';
@@ -97,8 +97,8 @@ export class DataDrainStep implements NodeDrainStep {
   private pausedBefore: boolean | undefined;
 
   constructor(
-    private readonly deps: DataDrainStepDeps,
-    private readonly options: DataDrainStepOptions,
+    private readonly deps: ReplicateAllDataDrainStepDeps,
+    private readonly options: ReplicateAllDataDrainStepOptions,
   ) {
     this.wakeup = new WakeupSignal(deps.clock);
     this.wanted = options.copies;
@@ -127,13 +127,13 @@ export class DataDrainStep implements NodeDrainStep {
     this.suspectsAll = objects > first.length;
   }
 
-  async run(context: DrainStepContext): Promise<DrainStepResult> {
+  async run(context: NodeDrainStepContext): Promise<NodeDrainStepResult> {
     const named = new Set([...this.suspects.values()].filter(({ kind }) => kind === 'blob').map(({ id }) => id));
     await this.copyAll(context);
     return this.waitForDamagedBlobs(named, context);
   }
 
-  private async copyAll({ signal, report }: DrainStepContext): Promise<void> {
+  private async copyAll({ signal, report }: NodeDrainStepContext): Promise<void> {
     const { blobs, ledger, holders, clock, copies: replicator } = this.deps;
     await this.recheckSuspects(signal);
     const lacking = await this.trackAllBlobs(signal);
@@ -195,8 +195,8 @@ export class DataDrainStep implements NodeDrainStep {
   /** Waits until other holders report enough copies of the `named` blobs that are damaged on this node. */
   private async waitForDamagedBlobs(
     named: ReadonlySet<BlobId>,
-    { signal, report }: DrainStepContext,
-  ): Promise<DrainStepResult> {
+    { signal, report }: NodeDrainStepContext,
+  ): Promise<NodeDrainStepResult> {
     const { blobs, holders, clock } = this.deps;
     for (;;) {
       const gone = blobs.damaged().filter(({ id }) => named.has(id));
@@ -420,7 +420,10 @@ export class DataDrainStep implements NodeDrainStep {
   }
 }
 
-export function createFailureDomainLookup(holders: HolderList, own: string): (peer: string) => string | undefined {
+export function createFailureDomainLookup(
+  holders: ReplicaHolderList,
+  own: string,
+): (peer: string) => string | undefined {
   return createServingFailureDomainLookup({
     domain: own,
     list: () => holders.list(),

@@ -15,16 +15,16 @@ import { describeError } from '../../../protocol/runtime/errors.js';
 import type { LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import type { Random } from '../../../protocol/runtime/random.js';
-import type { Store } from '../../../protocol/runtime/store/store.js';
+import type { KeyValueStore } from '../../../protocol/runtime/store/store.js';
 import { runWithTimeout, startDeadline } from '../../../protocol/runtime/waiting/deadline.js';
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
 import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
 import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
 import { drainErrors } from './errors.js';
 import type { UnderReplicatedDataSummary } from './handover.js';
-import { DrainJournal, type DrainJournalRecord } from './journal.js';
+import { DrainJournal, type PersistedDrainState } from './journal.js';
 import type { DrainProcedure } from './procedure.js';
-import { BROWSER_IDLE_WAIT_MS_MAX } from './quiet.js';
+import { DRAIN_BROWSER_IDLE_WAIT_MS_MAX } from './quiet.js';
 import type { DrainReceiptStore } from './receipt-file.js';
 import type { DrainProgress, DrainStatus } from './report.js';
 import { type DrainRunnerDeps, reapplyDrainRestrictions, runDrainSteps } from './run-steps.js';
@@ -63,8 +63,8 @@ export interface DrainExitStatus {
   unsafe?: UnderReplicatedDataSummary;
 }
 
-export interface DrainDeps {
-  store: Pick<Store, 'get' | 'commit'>;
+export interface NodeDrainServiceDeps {
+  store: Pick<KeyValueStore, 'get' | 'commit'>;
   /** Returns the drain's steps and planner, or undefined on a standalone node. */
   leaving: () => DrainProcedure | undefined;
   receipts: DrainReceiptStore;
@@ -79,7 +79,7 @@ export interface DrainDeps {
   logger: Logger;
 }
 
-export interface DrainOptions {
+export interface NodeDrainServiceOptions {
   deadlineMs: number;
 }
 
@@ -93,7 +93,7 @@ const CANCEL_MS = 10_000;
 const TIMER_MAX_MS = 2 ** 30;
 const WAITERS_MAX = 1000;
 
-export class Drain implements LifecycleService {
+export class NodeDrainService implements LifecycleService {
   private readonly journal: DrainJournal;
   private readonly view: DrainProgressTracker;
   private readonly wakeup: WakeupSignal;
@@ -111,15 +111,15 @@ export class Drain implements LifecycleService {
   readonly done: Promise<DrainExitStatus>;
 
   /** Creates the drain and loads its journal, so that `state` is correct from the first read. */
-  static async open(deps: DrainDeps, options: DrainOptions): Promise<Drain> {
-    const drain = new Drain(deps, options);
+  static async open(deps: NodeDrainServiceDeps, options: NodeDrainServiceOptions): Promise<NodeDrainService> {
+    const drain = new NodeDrainService(deps, options);
     await drain.load();
     return drain;
   }
 
   private constructor(
-    private readonly deps: DrainDeps,
-    private readonly options: DrainOptions,
+    private readonly deps: NodeDrainServiceDeps,
+    private readonly options: NodeDrainServiceOptions,
   ) {
     this.journal = new DrainJournal(deps);
     this.view = new DrainProgressTracker(deps);
@@ -348,7 +348,7 @@ export class Drain implements LifecycleService {
     this.view.clear();
     if (this.current !== 'drained') this.transition('drained');
     this.outcomes.tell({ is: 'drained', receipt });
-    const limit = startDeadline(this.deps.clock, BROWSER_IDLE_WAIT_MS_MAX, signal);
+    const limit = startDeadline(this.deps.clock, DRAIN_BROWSER_IDLE_WAIT_MS_MAX, signal);
     await this.deps
       .quiet(limit.signal)
       .catch((error: unknown) => {
@@ -441,7 +441,7 @@ export class Drain implements LifecycleService {
     return leaving;
   }
 
-  private get record(): Readonly<DrainJournalRecord> {
+  private get record(): Readonly<PersistedDrainState> {
     const { record } = this.journal;
     if (record === undefined) throw new Error('the drain journal has no record');
     return record;

@@ -8,7 +8,7 @@ import { runOrReannounceDrain } from './announce.js';
 import { drainErrors } from './errors.js';
 import type { DrainIncomingDataGate } from './gate.js';
 import { countRemainingJobWork } from './jobs.js';
-import type { DrainStepContext, DrainStepResult, NodeDrainStep } from './step.js';
+import type { NodeDrainStep, NodeDrainStepContext, NodeDrainStepResult } from './step.js';
 import type { DrainJobControl } from './uploads.js';
 
 export interface StopWritesDrainStepDeps {
@@ -30,7 +30,7 @@ export class StopWritesDrainStep implements NodeDrainStep {
     this.deps.gate.freeze();
   }
 
-  run(context: DrainStepContext): Promise<DrainStepResult> {
+  run(context: NodeDrainStepContext): Promise<NodeDrainStepResult> {
     return runOrReannounceDrain(() => this.close(context));
   }
 
@@ -38,7 +38,7 @@ export class StopWritesDrainStep implements NodeDrainStep {
     this.deps.gate.open();
   }
 
-  private async close(context: DrainStepContext): Promise<DrainStepResult> {
+  private async close(context: NodeDrainStepContext): Promise<NodeDrainStepResult> {
     const { accounts, homes, jobs, writable } = this.deps;
     // The block on an account's writes (`seal`) is not persisted, so it must be applied again after a restart.
     for (const account of accounts.local()) await homes.seal(account, context.signal);

@@ -3,7 +3,7 @@
  * open → closing (no new accounts, uploads or replicas) → frozen (no log entries either). Cancelling the drain reopens
  * the gate.
  */
-export type IncomingDataKind = 'accounts' | 'replicas' | 'entries';
+export type DrainGateIncomingDataKind = 'accounts' | 'replicas' | 'entries';
 
 export class DrainIncomingDataGate {
   private level: 'open' | 'closing' | 'frozen' = 'open';
@@ -25,7 +25,7 @@ export class DrainIncomingDataGate {
   }
 
   /** Returns the reason why this kind of incoming data is rejected, or undefined if it is accepted. */
-  refusal(what: IncomingDataKind): string | undefined {
+  refusal(what: DrainGateIncomingDataKind): string | undefined {
     if (this.level === 'open') return undefined;
     if (what === 'entries' && this.level !== 'frozen') return undefined;
     return 'this node is leaving the network and accepts no new data';

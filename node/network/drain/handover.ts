@@ -2,7 +2,7 @@
  * The interface through which a drain calls the coordinator, implemented in peers/handover-client.ts. Every call can be
  * retried.
  */
-import type { DrainInventoryItem, InventoryComparisonResponse } from '../../../protocol/calls/handover.js';
+import type { DrainInventoryComparisonResponse, DrainInventoryItem } from '../../../protocol/calls/handover.js';
 import type { AssignedHomeNode } from '../homes/hand-over.js';
 
 export interface UnderReplicatedInventoryItem {
@@ -37,7 +37,7 @@ export interface CoordinatorDrainApi {
    * Starts verifying the inventory against the holders, and returns the progress. A higher `round` rechecks items that
    * lacked copies.
    */
-  compare(root: string, round: number, signal: AbortSignal): Promise<InventoryComparisonResponse>;
+  compare(root: string, round: number, signal: AbortSignal): Promise<DrainInventoryComparisonResponse>;
   /**
    * Requests the signed receipt for a verified inventory.
    * @throws `handover/not-compared`

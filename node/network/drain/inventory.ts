@@ -7,19 +7,19 @@
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
 import { MerkleTree } from '../../../protocol/blobs/inventory.js';
 import {
+  DRAIN_INVENTORY_ITEMS_MAX,
+  DRAIN_INVENTORY_PAGE_ITEMS_MAX,
   type DrainInventoryItem,
-  INVENTORY_ITEMS_MAX,
-  INVENTORY_PAGE_MAX,
   toInventoryMerkleLeaf,
 } from '../../../protocol/calls/handover.js';
-import { handoverErrors } from '../../../protocol/calls/handover-errors.js';
+import { drainAndReceiptErrors } from '../../../protocol/calls/handover-errors.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { BlobPlacementRules } from '../../../protocol/placement/blob-rules.js';
 import { PROTOCOL_LIMITS } from '../../../protocol/wire/limits.js';
 import { runOrReannounceDrain } from './announce.js';
 import { drainErrors } from './errors.js';
 import type { CoordinatorDrainApi } from './handover.js';
-import type { DrainStepContext, DrainStepResult, NodeDrainStep } from './step.js';
+import type { NodeDrainStep, NodeDrainStepContext, NodeDrainStepResult } from './step.js';
 
 /** Maximum JSON size of an inventory page: half the message limit, to leave space for framing. */
 const PAGE_BYTES_MAX = PROTOCOL_LIMITS.handover.messageBytesMax / 2;
@@ -61,7 +61,10 @@ export async function* listDrainInventory(
 /** Splits inventory items into pages. Always yields a final page with `last` set, even for an empty inventory. */
 export async function* paginateInventory(
   items: AsyncIterable<DrainInventoryItem> | Iterable<DrainInventoryItem>,
-  { itemsMax = INVENTORY_PAGE_MAX, bytesMax = PAGE_BYTES_MAX }: { itemsMax?: number; bytesMax?: number } = {},
+  {
+    itemsMax = DRAIN_INVENTORY_PAGE_ITEMS_MAX,
+    bytesMax = PAGE_BYTES_MAX,
+  }: { itemsMax?: number; bytesMax?: number } = {},
 ): AsyncGenerator<{ page: number; items: DrainInventoryItem[]; last: boolean }, void, undefined> {
   let page = 0;
   let pageItems: DrainInventoryItem[] = [];
@@ -99,7 +102,7 @@ async function* withPlacement(
   }
 }
 
-export class InventoryDrainStep implements NodeDrainStep {
+export class SendInventoryDrainStep implements NodeDrainStep {
   readonly name = 'inventory';
   readonly say = "sending this node's data inventory to the coordinator";
   private sent: string | undefined;
@@ -109,7 +112,7 @@ export class InventoryDrainStep implements NodeDrainStep {
       handover: Pick<CoordinatorDrainApi, 'inventory'>;
       blobRules?: BlobPlacementRules | undefined;
     },
-    private readonly options: { itemsMax: number } = { itemsMax: INVENTORY_ITEMS_MAX },
+    private readonly options: { itemsMax: number } = { itemsMax: DRAIN_INVENTORY_ITEMS_MAX },
   ) {}
 
   /**
@@ -128,7 +131,7 @@ export class InventoryDrainStep implements NodeDrainStep {
    * Sends the inventory, unless the coordinator already has it.
    * @throws `handover/inventory-too-large`
    */
-  async run({ signal, report }: DrainStepContext): Promise<DrainStepResult> {
+  async run({ signal, report }: NodeDrainStepContext): Promise<NodeDrainStepResult> {
     const { root, objects } = await this.computeRoot(signal);
     // Skip an unchanged inventory, because the coordinator retains the last one sent.
     if (this.sent === root) return undefined;
@@ -158,7 +161,8 @@ export class InventoryDrainStep implements NodeDrainStep {
     let objects = 0;
     for await (const item of listDrainInventory(this.deps, signal)) {
       objects += 1;
-      if (objects > this.options.itemsMax) throw handoverErrors('inventory-too-large', { max: this.options.itemsMax });
+      if (objects > this.options.itemsMax)
+        throw drainAndReceiptErrors('inventory-too-large', { max: this.options.itemsMax });
       tree.add(toInventoryMerkleLeaf(item));
     }
     return { root: tree.rootHex(), objects };

@@ -7,10 +7,10 @@
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { pluralise } from '../../../protocol/runtime/text/amounts.js';
 import {
-  type DrainStepContext,
-  type DrainStepResult,
   getDrainStepDeadline,
   type NodeDrainStep,
+  type NodeDrainStepContext,
+  type NodeDrainStepResult,
   type RemainingDrainWork,
 } from './step.js';
 import { DRAIN_STEP_POLL_MS, type DrainJobControl, type DrainUploadControl } from './uploads.js';
@@ -31,7 +31,7 @@ export class JobsDrainStep implements NodeDrainStep {
     this.deps.jobs.stopTaking({ keepUploads: true });
   }
 
-  async run({ since, signal, report }: DrainStepContext): Promise<DrainStepResult> {
+  async run({ since, signal, report }: NodeDrainStepContext): Promise<NodeDrainStepResult> {
     const { jobs, clock } = this.deps;
     this.endMs ??= getDrainStepDeadline(clock, since, this.options.jobsMs);
     for (;;) {

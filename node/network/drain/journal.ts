@@ -2,9 +2,9 @@
  * Persists the state of a drain. Each step is recorded before the next begins, so that the drain resumes after a crash.
  */
 import { z } from 'zod';
-import { readJson, type Store } from '../../../protocol/runtime/store/store.js';
+import { type KeyValueStore, readJson } from '../../../protocol/runtime/store/store.js';
 import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
-import { NODE_NAMESPACE } from '../../namespaces.js';
+import { NODE_DATABASE_NAMESPACES } from '../../namespaces.js';
 
 const KEY = 'state';
 
@@ -22,35 +22,35 @@ const recordSchema = z.object({
   begun: z.record(z.string().max(64), z.number()),
   receipt: z.string().optional(),
 });
-export type DrainJournalRecord = z.output<typeof recordSchema>;
+export type PersistedDrainState = z.output<typeof recordSchema>;
 
 export class DrainJournal {
-  private current: DrainJournalRecord | undefined;
+  private current: PersistedDrainState | undefined;
   private readonly mutex = new Semaphore(1);
 
-  constructor(private readonly deps: { store: Pick<Store, 'get' | 'commit'> }) {}
+  constructor(private readonly deps: { store: Pick<KeyValueStore, 'get' | 'commit'> }) {}
 
-  get record(): Readonly<DrainJournalRecord> | undefined {
+  get record(): Readonly<PersistedDrainState> | undefined {
     return this.current;
   }
 
   async load(): Promise<void> {
-    const bytes = await this.deps.store.get(NODE_NAMESPACE.drain, KEY);
+    const bytes = await this.deps.store.get(NODE_DATABASE_NAMESPACES.drain, KEY);
     this.current = bytes === undefined ? undefined : recordSchema.parse(readJson(bytes));
   }
 
   /** Applies a change to the record, on disk first and then in memory. Updates are serialised, so that none is lost. */
-  update(change: (record: Readonly<DrainJournalRecord> | undefined) => DrainJournalRecord): Promise<void> {
+  update(change: (record: Readonly<PersistedDrainState> | undefined) => PersistedDrainState): Promise<void> {
     return this.mutex.run(async () => {
       const next = recordSchema.parse(change(this.current));
-      await this.deps.store.commit([{ ns: NODE_NAMESPACE.drain, key: KEY, value: JSON.stringify(next) }]);
+      await this.deps.store.commit([{ ns: NODE_DATABASE_NAMESPACES.drain, key: KEY, value: JSON.stringify(next) }]);
       this.current = next;
     });
   }
 
   clear(): Promise<void> {
     return this.mutex.run(async () => {
-      await this.deps.store.commit([{ ns: NODE_NAMESPACE.drain, key: KEY, delete: true }]);
+      await this.deps.store.commit([{ ns: NODE_DATABASE_NAMESPACES.drain, key: KEY, delete: true }]);
       this.current = undefined;
     });
   }

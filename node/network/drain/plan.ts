@@ -3,13 +3,17 @@
  */
 
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
-import { INVENTORY_ITEMS_MAX } from '../../../protocol/calls/handover.js';
-import type { AccountLog, LeaseSource } from '../../../protocol/log/account-log.js';
+import { DRAIN_INVENTORY_ITEMS_MAX } from '../../../protocol/calls/handover.js';
+import type { AccountLog, AccountLogWriteLeaseSource } from '../../../protocol/log/account-log.js';
 import type { BlobPlacementRules } from '../../../protocol/placement/blob-rules.js';
 import { formatBytes, formatDuration, pluralise } from '../../../protocol/runtime/text/amounts.js';
-import { createServingFailureDomainLookup, type HolderList, listServingHolders } from '../replication/holders.js';
-import { getConfirmedFailureDomains, type Ledger } from '../replication/ledger.js';
-import { formatUnreplicatedBundles, type UnreplicatedBundle } from './bundles.js';
+import {
+  createServingFailureDomainLookup,
+  listServingHolders,
+  type ReplicaHolderList,
+} from '../replication/holders.js';
+import { getConfirmedFailureDomains, type ReplicationLedger } from '../replication/ledger.js';
+import { formatUnreplicatedBundles, type UnreplicatedToolOrDataBundle } from './bundles.js';
 import {
   describeReplicationLimits,
   type EffectiveReplicationLimits,
@@ -53,15 +57,15 @@ export interface DrainPlan {
   /** The details behind `bytesPerSecond` and `estimateMs`. */
   estimate?: ReplicationTimeEstimate;
   /** The bundles that no serving member has. */
-  bundles?: UnreplicatedBundle[];
+  bundles?: UnreplicatedToolOrDataBundle[];
 }
 
 export interface DrainPlanDeps {
   log: Pick<AccountLog, 'accounts'>;
-  leases: LeaseSource;
+  leases: AccountLogWriteLeaseSource;
   blobs: Pick<BlobStore, 'list'>;
-  ledger: Pick<Ledger, 'blob'>;
-  holders: HolderList;
+  ledger: Pick<ReplicationLedger, 'blob'>;
+  holders: ReplicaHolderList;
   blobRules?: BlobPlacementRules | undefined;
   jobs: { counts(): { queued: number; running: number } };
   staying: (signal?: AbortSignal) => Promise<LinkedFilesSummary>;
@@ -135,10 +139,10 @@ export async function planDrain(
   reasons.push(...obstacles);
   const needsHome = accounts.home > 0 && !serving.some(({ kind }) => kind === 'node');
   if (needsHome) reasons.push("no other node is available as the new home of this node's accounts");
-  const isTooMuch = accounts.home + accounts.held + total.blobs > INVENTORY_ITEMS_MAX;
+  const isTooMuch = accounts.home + accounts.held + total.blobs > DRAIN_INVENTORY_ITEMS_MAX;
   if (isTooMuch) {
     reasons.push(
-      `this node has more than ${INVENTORY_ITEMS_MAX} objects and accounts, the most that the coordinator can verify in one drain`,
+      `this node has more than ${DRAIN_INVENTORY_ITEMS_MAX} objects and accounts, the most that the coordinator can verify in one drain`,
     );
   }
   if (deadlineMs !== undefined && (time.ms ?? time.waitMs) > deadlineMs) {

@@ -4,24 +4,24 @@
  * the freeze.
  */
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
-import type { AccountLog, LeaseSource } from '../../../protocol/log/account-log.js';
+import type { AccountLog, AccountLogWriteLeaseSource } from '../../../protocol/log/account-log.js';
 import type { BlobPlacementRules } from '../../../protocol/placement/blob-rules.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
 import type { AccountHandoverControl } from '../homes/hand-over.js';
-import { type BlobTransferChannel, excludeOfflineHolders, type HolderList } from '../replication/holders.js';
-import type { Ledger } from '../replication/ledger.js';
+import { type BlobTransferChannel, excludeOfflineHolders, type ReplicaHolderList } from '../replication/holders.js';
+import type { ReplicationLedger } from '../replication/ledger.js';
 import type { ReplicationBandwidthLimits } from '../replication/rate-limiter.js';
 import { AccountsDrainStep } from './accounts.js';
 import { AnnounceDrainStep } from './announce.js';
-import { BundlesDrainStep, type DrainBundleServices } from './bundles.js';
-import { DataDrainStep, type DrainReplicationControl } from './data.js';
+import { type ToolAndDataBundleDrainDeps, ToolAndDataBundleDrainStep } from './bundles.js';
+import { type DrainReplicationControl, ReplicateAllDataDrainStep } from './data.js';
 import { StopWritesDrainStep } from './freeze.js';
 import type { DrainIncomingDataGate } from './gate.js';
 import type { CoordinatorDrainApi } from './handover.js';
-import { InventoryDrainStep } from './inventory.js';
+import { SendInventoryDrainStep } from './inventory.js';
 import { JobsDrainStep } from './jobs.js';
 import { formatLinkedFilesSummary, type LinkedFilesSummary } from './linked-files.js';
 import { type DrainPlan, planDrain } from './plan.js';
@@ -30,20 +30,20 @@ import type { NodeDrainStep } from './step.js';
 import {
   type DrainJobControl,
   type DrainUploadControl,
-  type PendingReferenceDigests,
+  type PendingReferenceDataDigestCount,
   UploadsDrainStep,
 } from './uploads.js';
 
 export interface DrainProcedureDeps {
   handover: CoordinatorDrainApi;
-  bundles?: DrainBundleServices | undefined;
-  references?: PendingReferenceDigests;
+  bundles?: ToolAndDataBundleDrainDeps | undefined;
+  references?: PendingReferenceDataDigestCount;
   gate: DrainIncomingDataGate;
   uploads: DrainUploadControl;
   jobs: DrainJobControl & { counts(): { queued: number; running: number } };
   homes: AccountHandoverControl;
   log: Pick<AccountLog, 'accounts' | 'vector'>;
-  leases: LeaseSource & { accounts(): string[] };
+  leases: AccountLogWriteLeaseSource & { accounts(): string[] };
   /** Lists the accounts that the directory assigns to this node. */
   assigned: () => AsyncIterable<string>;
   closeGuests?: (signal: AbortSignal) => Promise<void>;
@@ -51,7 +51,7 @@ export interface DrainProcedureDeps {
   ledger: DataDepsLedger;
   lane: Pick<BlobTransferChannel, 'have'>;
   offerAccount: (peer: string, account: string, signal: AbortSignal) => Promise<unknown>;
-  holders: HolderList;
+  holders: ReplicaHolderList;
   blobRules?: BlobPlacementRules;
   /** Lists this node's linked files, which are never copied to other nodes. */
   staying: (signal?: AbortSignal) => Promise<LinkedFilesSummary>;
@@ -61,7 +61,7 @@ export interface DrainProcedureDeps {
   logger: Logger;
 }
 
-type DataDepsLedger = Pick<Ledger, 'track' | 'blob' | 'find' | 'confirmBlobs' | 'lapse' | 'onChange'>;
+type DataDepsLedger = Pick<ReplicationLedger, 'track' | 'blob' | 'find' | 'confirmBlobs' | 'lapse' | 'onChange'>;
 
 export interface DrainProcedureOptions {
   /** This node's PeerId. `coordinator` is a PeerId too. */
@@ -78,7 +78,7 @@ export interface DrainProcedureOptions {
 /** The steps and operations that `Drain` needs from a member node. */
 export interface DrainProcedure {
   readonly steps: readonly NodeDrainStep[];
-  readonly bundles?: Pick<BundlesDrainStep, 'preview' | 'notTaken'> | undefined;
+  readonly bundles?: Pick<ToolAndDataBundleDrainStep, 'preview' | 'notTaken'> | undefined;
   cancel(signal: AbortSignal): Promise<void>;
   plan(copies: number | undefined, signal?: AbortSignal, now?: boolean): Promise<DrainPlan>;
   readonly unserved?: ((signal?: AbortSignal) => Promise<DrainPlan['unserved']>) | undefined;
@@ -94,9 +94,9 @@ export function createDrainProcedure(deps: DrainProcedureDeps, options: DrainPro
   const { handover, gate, uploads, jobs, homes, log, leases, blobs, clock, logger } = deps;
   const { node, coordinator, boot } = options;
   const holders = excludeOfflineHolders(deps.holders);
-  const data = new DataDrainStep({ ...deps, holders }, options);
+  const data = new ReplicateAllDataDrainStep({ ...deps, holders }, options);
   const accounts = new AccountsDrainStep(deps);
-  const inventory = new InventoryDrainStep({ log, blobs, handover, blobRules: deps.blobRules });
+  const inventory = new SendInventoryDrainStep({ log, blobs, handover, blobRules: deps.blobRules });
   const times = {
     get bundlesMs() {
       return options.deadlineMs / 4;
@@ -108,7 +108,7 @@ export function createDrainProcedure(deps: DrainProcedureDeps, options: DrainPro
       return Math.min(JOBS_MS, options.deadlineMs / 2);
     },
   };
-  const bundles = deps.bundles && new BundlesDrainStep({ ...deps.bundles, clock, logger }, times);
+  const bundles = deps.bundles && new ToolAndDataBundleDrainStep({ ...deps.bundles, clock, logger }, times);
   const steps: NodeDrainStep[] = [
     new AnnounceDrainStep({ handover, gate, copying: data }),
     ...(bundles ? [bundles] : []),
@@ -180,6 +180,9 @@ async function fetchRequirements(handover: Pick<CoordinatorDrainApi, 'terms'>, s
   }
 }
 
-async function* writableAccounts(log: Pick<AccountLog, 'accounts'>, leases: LeaseSource): AsyncGenerator<string> {
+async function* writableAccounts(
+  log: Pick<AccountLog, 'accounts'>,
+  leases: AccountLogWriteLeaseSource,
+): AsyncGenerator<string> {
   for await (const account of log.accounts()) if (leases.current(account) !== undefined) yield account;
 }

@@ -4,8 +4,8 @@
  */
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 
-export const BROWSER_IDLE_THRESHOLD_MS = 15_000;
-export const BROWSER_IDLE_WAIT_MS_MAX = 60_000;
+export const DRAIN_BROWSER_IDLE_THRESHOLD_MS = 15_000;
+export const DRAIN_BROWSER_IDLE_WAIT_MS_MAX = 60_000;
 const POLL_MS = 250;
 
 /**
@@ -16,8 +16,8 @@ export async function waitUntilPagesStopPolling(
   deps: { clock: Clock; lastPolledAt: () => number | undefined },
   signal: AbortSignal,
   {
-    quietMs = BROWSER_IDLE_THRESHOLD_MS,
-    atMostMs = BROWSER_IDLE_WAIT_MS_MAX,
+    quietMs = DRAIN_BROWSER_IDLE_THRESHOLD_MS,
+    atMostMs = DRAIN_BROWSER_IDLE_WAIT_MS_MAX,
   }: { quietMs?: number; atMostMs?: number } = {},
 ): Promise<void> {
   const begun = deps.clock.monotonic();

@@ -5,8 +5,8 @@
 import { renameSync } from 'node:fs';
 import { type DataFolder, writeDurably } from '../../../protocol/runtime/data-folder.js';
 
-export const RECEIPT_FILE = 'receipt.txt';
-export const OUTDATED_RECEIPT_FILE = 'receipt-no-longer-valid.txt';
+export const DRAIN_RECEIPT_FILE = 'receipt.txt';
+export const OUTDATED_DRAIN_RECEIPT_FILE = 'receipt-no-longer-valid.txt';
 
 export interface DrainReceiptStore {
   save(receipt: string): void;
@@ -19,16 +19,16 @@ export class DrainReceiptFile implements DrainReceiptStore {
   constructor(private readonly folder: Pick<DataFolder, 'path' | 'file'>) {}
 
   get path(): string {
-    return this.folder.file(RECEIPT_FILE);
+    return this.folder.file(DRAIN_RECEIPT_FILE);
   }
 
   save(receipt: string): void {
-    writeDurably(this.folder.path, RECEIPT_FILE, `${receipt.trim()}\n`, 0o644);
+    writeDurably(this.folder.path, DRAIN_RECEIPT_FILE, `${receipt.trim()}\n`, 0o644);
   }
 
   retire(): void {
     try {
-      renameSync(this.path, this.folder.file(OUTDATED_RECEIPT_FILE));
+      renameSync(this.path, this.folder.file(OUTDATED_DRAIN_RECEIPT_FILE));
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error;
     }

@@ -5,17 +5,17 @@
  * it is from this coordinator, for this node and this inventory.
  */
 import { z } from 'zod';
-import { DRAIN_RECEIPT_TOKEN_KIND, type InventoryComparisonResponse } from '../../../protocol/calls/handover.js';
-import { handoverErrors } from '../../../protocol/calls/handover-errors.js';
+import { DRAIN_RECEIPT_TOKEN_KIND, type DrainInventoryComparisonResponse } from '../../../protocol/calls/handover.js';
+import { drainAndReceiptErrors } from '../../../protocol/calls/handover-errors.js';
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { formatBytes, pluralise } from '../../../protocol/runtime/text/amounts.js';
 import { getExponentialDelayMs } from '../../../protocol/runtime/waiting/backoff.js';
 import { verifySignedToken } from '../../../protocol/trust/signed.js';
-import type { DataDrainStep } from './data.js';
+import type { ReplicateAllDataDrainStep } from './data.js';
 import type { CoordinatorDrainApi } from './handover.js';
-import type { InventoryDrainStep } from './inventory.js';
-import type { DrainStepContext, DrainStepResult, NodeDrainStep } from './step.js';
+import type { SendInventoryDrainStep } from './inventory.js';
+import type { NodeDrainStep, NodeDrainStepContext, NodeDrainStepResult } from './step.js';
 
 const count = z.number().int().nonnegative();
 /** The receipt fields that the node uses. The others are for operators and `galaxy-coordinator receipt verify`. */
@@ -40,7 +40,7 @@ export function verifyOwnDrainReceipt(
   text: string,
   expected: { coordinator: string; node: string; root: string | undefined; boot: number },
 ): VerifiedDrainReceipt {
-  const invalid = (reason: string, cause?: unknown) => handoverErrors('receipt-invalid', { reason }, { cause });
+  const invalid = (reason: string, cause?: unknown) => drainAndReceiptErrors('receipt-invalid', { reason }, { cause });
   let read: { payload: VerifiedDrainReceipt; signer: string };
   try {
     read = verifySignedToken(text.trim(), DRAIN_RECEIPT_TOKEN_KIND, receiptFieldsSchema);
@@ -72,8 +72,8 @@ export function formatDrainReceiptSummary({
 
 export interface ReceiptDrainStepDeps {
   handover: Pick<CoordinatorDrainApi, 'compare' | 'receipt'>;
-  inventory: Pick<InventoryDrainStep, 'root' | 'forget'>;
-  data: Pick<DataDrainStep, 'distrust'>;
+  inventory: Pick<SendInventoryDrainStep, 'root' | 'forget'>;
+  data: Pick<ReplicateAllDataDrainStep, 'distrust'>;
   /** Throws if the receipt is not valid for the inventory with this Merkle root. */
   check: (receipt: string, root: string) => unknown;
   clock: Clock;
@@ -93,7 +93,7 @@ export class ReceiptDrainStep implements NodeDrainStep {
 
   constructor(private readonly deps: ReceiptDrainStepDeps) {}
 
-  async run(context: DrainStepContext): Promise<DrainStepResult> {
+  async run(context: NodeDrainStepContext): Promise<NodeDrainStepResult> {
     const { handover, inventory, data, check } = this.deps;
     const { root } = inventory;
     if (root === undefined) return { backTo: 'inventory' };
@@ -127,8 +127,8 @@ export class ReceiptDrainStep implements NodeDrainStep {
   /** Polls the coordinator and reports progress until the verification has finished. */
   private async waitForVerification(
     root: string,
-    { signal, report, unsafe }: DrainStepContext,
-  ): Promise<InventoryComparisonResponse> {
+    { signal, report, unsafe }: NodeDrainStepContext,
+  ): Promise<DrainInventoryComparisonResponse> {
     for (let polls = 0; ; polls++) {
       const response = await this.deps.handover.compare(root, this.round, signal);
       const { state, checked, total, missing } = response;

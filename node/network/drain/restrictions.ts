@@ -1,11 +1,11 @@
 /** Explains how placement rules prevent a drain from completing. */
 import type { BlobPlacementRule, BlobPlacementRules } from '../../../protocol/placement/blob-rules.js';
 import { pluralise } from '../../../protocol/runtime/text/amounts.js';
-import { type HolderList, listServingHolders } from '../replication/holders.js';
+import { listServingHolders, type ReplicaHolderList } from '../replication/holders.js';
 
 export function explainTooFewAllowedHolders(
   rule: BlobPlacementRule | undefined,
-  holders: HolderList,
+  holders: ReplicaHolderList,
   copies: number,
 ): string | undefined {
   if (rule === undefined) return undefined;
@@ -25,7 +25,7 @@ export function explainTooFewAllowedHolders(
  * Lists the placement rules that would block a drain, each with the number of affected accounts. For `drain --dry-run`.
  */
 export async function findDrainPlacementBlockers(
-  { blobRules, holders }: { blobRules?: BlobPlacementRules | undefined; holders: HolderList },
+  { blobRules, holders }: { blobRules?: BlobPlacementRules | undefined; holders: ReplicaHolderList },
   accounts: { all: AsyncIterable<string>; isHome(account: string): boolean },
   copies: number,
 ): Promise<string[]> {

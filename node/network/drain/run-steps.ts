@@ -8,8 +8,8 @@ import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import type { Random } from '../../../protocol/runtime/random.js';
 import { backoffMs } from '../../../protocol/runtime/waiting/backoff.js';
 import type { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
-import type { DrainJournal, DrainJournalRecord } from './journal.js';
-import type { DrainStepContext, DrainStepResult, NodeDrainStep } from './step.js';
+import type { DrainJournal, PersistedDrainState } from './journal.js';
+import type { NodeDrainStep, NodeDrainStepContext, NodeDrainStepResult } from './step.js';
 import type { DrainProgressTracker } from './view.js';
 
 export interface DrainRunnerDeps {
@@ -89,7 +89,7 @@ export async function reapplyDrainRestrictions(
   }
 }
 
-async function runStep(deps: DrainRunnerDeps, step: NodeDrainStep, signal: AbortSignal): Promise<DrainStepResult> {
+async function runStep(deps: DrainRunnerDeps, step: NodeDrainStep, signal: AbortSignal): Promise<NodeDrainStepResult> {
   const { journal, view, clock, logger } = deps;
   const { name } = step;
   view.enter(step);
@@ -117,7 +117,7 @@ function createContext(
   { journal, view, clock }: Pick<DrainRunnerDeps, 'journal' | 'view' | 'clock'>,
   step: NodeDrainStep,
   signal: AbortSignal,
-): DrainStepContext {
+): NodeDrainStepContext {
   const { acceptCopies, now, begun } = getRecord(journal);
   return {
     signal,
@@ -133,11 +133,11 @@ function createContext(
   };
 }
 
-function getRecord(journal: DrainJournal): Readonly<DrainJournalRecord> {
+function getRecord(journal: DrainJournal): Readonly<PersistedDrainState> {
   return requireRecord(journal.record);
 }
 
-function requireRecord(record: Readonly<DrainJournalRecord> | undefined): Readonly<DrainJournalRecord> {
+function requireRecord(record: Readonly<PersistedDrainState> | undefined): Readonly<PersistedDrainState> {
   if (record === undefined) throw new Error('the drain journal has no record');
   return record;
 }

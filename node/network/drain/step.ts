@@ -12,7 +12,7 @@ export interface RemainingDrainWork {
   say?: string;
 }
 
-export interface DrainStepContext {
+export interface NodeDrainStepContext {
   /** Aborts when the node stops or the drain is cancelled. */
   readonly signal: AbortSignal;
   /** The lower number of copies that the operator accepts with `--accept-copies`. */
@@ -26,7 +26,7 @@ export interface DrainStepContext {
   unsafe(unsafe: UnderReplicatedDataSummary | undefined): void;
 }
 
-export type DrainStepResult =
+export type NodeDrainStepResult =
   | undefined
   /** Returns to the named earlier step, whose condition is no longer met. */
   | { backTo: string }
@@ -43,9 +43,9 @@ export interface NodeDrainStep {
    * Applies the step's restrictions, such as rejecting new uploads. Called before `run`, and at startup for completed
    * steps. Must be cheap and idempotent.
    */
-  begin?(context: DrainStepContext): Promise<void>;
+  begin?(context: NodeDrainStepContext): Promise<void>;
   /** Resolves when the step's condition is met. Must be idempotent, because every step runs again after a restart. */
-  run(context: DrainStepContext): Promise<DrainStepResult>;
+  run(context: NodeDrainStepContext): Promise<NodeDrainStepResult>;
   /** Whether this error, before any step has completed, rejects the drain instead of being retried. */
   refuses?(error: unknown): boolean;
   /** Whether the step currently prevents the drain from being cancelled. */

@@ -1,16 +1,16 @@
 /** Finds the tools, reference data and users that no other node can serve, for `drain --dry-run`. */
 import {
-  fingerprintRequirement,
-  type RequirementFingerprint,
+  fingerprintToolOrReference,
+  type ToolOrReferenceFingerprint,
   withoutToolCodeFingerprint,
 } from '../../../protocol/account/catalog.js';
 import {
-  describeRunRequirement,
+  describeToolOrDataRequirement,
   NODE_LOCAL_DIGEST_PREFIX,
   type RequiredDataTableRow,
-  type RunRequirement,
+  type ToolOrDataRequirement,
 } from '../../../protocol/account/needs.js';
-import { CATALOG_ACCOUNTS_PER_CALL_MAX, REQUIREMENTS_PER_CALL_MAX } from '../../../protocol/calls/catalog.js';
+import { TOOL_NEEDS_ACCOUNTS_PER_RPC_MAX, TOOLS_AND_REFERENCES_PER_RPC_MAX } from '../../../protocol/calls/catalog.js';
 import { pluralise } from '../../../protocol/runtime/text/amounts.js';
 
 interface UnservedUser<N> {
@@ -23,34 +23,34 @@ interface UnservedUser<N> {
 export interface DrainToolCoverageGaps {
   tools: { id: string; version: string }[];
   references: RequiredDataTableRow[];
-  users: UnservedUser<RunRequirement>[];
+  users: UnservedUser<ToolOrDataRequirement>[];
   /** Number of serving nodes that do not advertise their tools, and are assumed to have none. */
   unknownNodes: number;
 }
 
-export interface ToolCoverageQueries {
+export interface DrainToolCoverageQueries {
   unique(
-    needs: RequirementFingerprint[],
+    needs: ToolOrReferenceFingerprint[],
     signal?: AbortSignal,
-  ): Promise<{ needs: RequirementFingerprint[]; unknown: number }>;
-  unserved(accounts: string[], signal?: AbortSignal): Promise<UnservedUser<RequirementFingerprint>[]>;
+  ): Promise<{ needs: ToolOrReferenceFingerprint[]; unknown: number }>;
+  unserved(accounts: string[], signal?: AbortSignal): Promise<UnservedUser<ToolOrReferenceFingerprint>[]>;
 }
 
 const LINES_PER_LIST_MAX = 50;
 
 export async function findDrainToolCoverageGaps(
-  coordinator: ToolCoverageQueries,
-  local: { capabilities: readonly RunRequirement[]; accounts: readonly string[] },
+  coordinator: DrainToolCoverageQueries,
+  local: { capabilities: readonly ToolOrDataRequirement[]; accounts: readonly string[] },
   signal?: AbortSignal,
 ): Promise<DrainToolCoverageGaps> {
   const known = new Map(
-    local.capabilities.map((need) => [withoutToolCodeFingerprint(fingerprintRequirement(need)), need]),
+    local.capabilities.map((need) => [withoutToolCodeFingerprint(fingerprintToolOrReference(need)), need]),
   );
-  const named = (needs: RequirementFingerprint[]) =>
+  const named = (needs: ToolOrReferenceFingerprint[]) =>
     deduplicateNeeds(needs.flatMap((need) => known.get(withoutToolCodeFingerprint(need)) ?? []));
   const found: DrainToolCoverageGaps = { tools: [], references: [], users: [], unknownNodes: 0 };
-  for (const left = deduplicateNeeds(local.capabilities).map(fingerprintRequirement); left.length > 0; ) {
-    const { needs, unknown } = await coordinator.unique(left.splice(0, REQUIREMENTS_PER_CALL_MAX), signal);
+  for (const left = deduplicateNeeds(local.capabilities).map(fingerprintToolOrReference); left.length > 0; ) {
+    const { needs, unknown } = await coordinator.unique(left.splice(0, TOOLS_AND_REFERENCES_PER_RPC_MAX), signal);
     found.unknownNodes = unknown;
     for (const need of named(needs)) {
       if (need.kind === 'tool') found.tools.push({ id: need.id, version: need.version });
@@ -58,7 +58,7 @@ export async function findDrainToolCoverageGaps(
     }
   }
   for (const left = [...local.accounts]; left.length > 0; ) {
-    const users = await coordinator.unserved(left.splice(0, CATALOG_ACCOUNTS_PER_CALL_MAX), signal);
+    const users = await coordinator.unserved(left.splice(0, TOOL_NEEDS_ACCOUNTS_PER_RPC_MAX), signal);
     found.users.push(...users.map((user) => ({ ...user, needs: named(user.needs) })));
   }
   return found;
@@ -68,12 +68,13 @@ export async function findDrainToolCoverageGaps(
  * Deduplicates tool and reference data requirements. The same data may be listed with several digests or none; the
  * entry with its content digest is preferred.
  */
-function deduplicateNeeds(needs: readonly RunRequirement[]): RunRequirement[] {
-  const isHashed = (need: RunRequirement) =>
+function deduplicateNeeds(needs: readonly ToolOrDataRequirement[]): ToolOrDataRequirement[] {
+  const isHashed = (need: ToolOrDataRequirement) =>
     need.kind === 'reference' && need.digest?.startsWith(NODE_LOCAL_DIGEST_PREFIX) === false;
-  const distinct = new Map<string, RunRequirement>();
+  const distinct = new Map<string, ToolOrDataRequirement>();
   for (const need of needs)
-    if (isHashed(need) || !distinct.has(describeRunRequirement(need))) distinct.set(describeRunRequirement(need), need);
+    if (isHashed(need) || !distinct.has(describeToolOrDataRequirement(need)))
+      distinct.set(describeToolOrDataRequirement(need), need);
   return [...distinct.values()];
 }
 
@@ -92,7 +93,7 @@ export function formatDrainToolCoverageGaps(unserved: DrainToolCoverageGaps | nu
   const users = unserved.users.map(({ username, needs }) =>
     needs.length === 0
       ? `${username}: no other node can host this account`
-      : `${username} needs ${needs.map(describeRunRequirement).join(', ')}`,
+      : `${username} needs ${needs.map(describeToolOrDataRequirement).join(', ')}`,
   );
   const lines = [
     ...formatList('Tools that no other node has', tools),

@@ -8,7 +8,12 @@
  */
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import type { UploadHandoverControl } from '../homes/hand-over.js';
-import { type DrainStepContext, type DrainStepResult, getDrainStepDeadline, type NodeDrainStep } from './step.js';
+import {
+  getDrainStepDeadline,
+  type NodeDrainStep,
+  type NodeDrainStepContext,
+  type NodeDrainStepResult,
+} from './step.js';
 
 export interface DrainUploadControl extends UploadHandoverControl {
   close(reason: string): void;
@@ -30,7 +35,7 @@ export interface DrainJobControl {
   abandon(job: string): Promise<void>;
 }
 
-export interface PendingReferenceDigests {
+export interface PendingReferenceDataDigestCount {
   /**
    * Number of reference data digests still being computed. Jobs that move without theirs could never run on another
    * node.
@@ -49,7 +54,7 @@ export class UploadsDrainStep implements NodeDrainStep {
     private readonly deps: {
       uploads: DrainUploadControl;
       jobs: DrainJobControl;
-      references?: PendingReferenceDigests | undefined;
+      references?: PendingReferenceDataDigestCount | undefined;
       clock: Clock;
     },
     private readonly options: { uploadsMs: number },
@@ -59,7 +64,7 @@ export class UploadsDrainStep implements NodeDrainStep {
     this.deps.jobs.stopTaking({ keepUploads: true });
   }
 
-  async run({ since, signal, report }: DrainStepContext): Promise<DrainStepResult> {
+  async run({ since, signal, report }: NodeDrainStepContext): Promise<NodeDrainStepResult> {
     const { uploads, jobs, references, clock } = this.deps;
     this.endMs ??= getDrainStepDeadline(clock, since, this.options.uploadsMs);
     const sending = uploads.underWay();

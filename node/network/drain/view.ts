@@ -3,7 +3,7 @@ import type { Clock } from '../../../protocol/runtime/clock.js';
 import { ProgressRateMeter } from '../../../protocol/runtime/rate-meter.js';
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
 import type { UnderReplicatedDataSummary } from './handover.js';
-import type { DrainJournalRecord } from './journal.js';
+import type { PersistedDrainState } from './journal.js';
 import { type DrainProgress, type DrainStatus, describeRemainingDrainWork, formatDrainStatus } from './report.js';
 import type { NodeDrainStep, RemainingDrainWork } from './step.js';
 
@@ -114,7 +114,7 @@ export class DrainProgressTracker {
   status(
     state: DrainStatus['state'],
     steps: readonly NodeDrainStep[],
-    record: Readonly<DrainJournalRecord> | undefined,
+    record: Readonly<PersistedDrainState> | undefined,
   ): DrainStatus {
     const { left } = this;
     const bytesPerSecond = this.bytesPerSecond();

@@ -4,11 +4,11 @@
  */
 import type { HolderErasureStatus } from '../../../protocol/calls/erasure.js';
 import type { ErasedAccountBlobList } from '../../../protocol/erasure/erased-files.js';
-import type { ErasureHooks } from '../../../protocol/erasure/eraser.js';
+import type { AccountErasureHooks } from '../../../protocol/erasure/eraser.js';
 import type { AccountTombstoneStore } from '../../../protocol/erasure/tombstones.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 
-export interface ErasureAuthority extends Pick<ErasureHooks, 'unsharedFiles'> {
+export interface AccountErasureAuthority extends Pick<AccountErasureHooks, 'unsharedFiles'> {
   /**
    * Throws if this node may not erase the account. Otherwise counts the account's libraries and log entries in the
    * repository.
@@ -24,7 +24,7 @@ export function createLocalErasureAuthority(deps: {
   files: ErasedAccountBlobList;
   self: () => Omit<HolderErasureStatus, 'state'>;
   clock: Pick<Clock, 'now'>;
-}): ErasureAuthority {
+}): AccountErasureAuthority {
   const { tombstones, files, self, clock } = deps;
   return {
     check: async () => ({ libraries: 0, entries: 0 }),

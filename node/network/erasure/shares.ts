@@ -1,9 +1,9 @@
 import { SHAREABLE_ITEM_KINDS } from '../../../protocol/account/records.js';
-import type { AccountLog, LeaseSource } from '../../../protocol/log/account-log.js';
+import type { AccountLog, AccountLogWriteLeaseSource } from '../../../protocol/log/account-log.js';
 
 /** Removes an erased account from the sharing lists of the items that this node's users own. */
-export async function removeFromShares(
-  { log, leases }: { log: Pick<AccountLog, 'listedFor' | 'append'>; leases: LeaseSource },
+export async function removeErasedAccountFromShares(
+  { log, leases }: { log: Pick<AccountLog, 'listedFor' | 'append'>; leases: AccountLogWriteLeaseSource },
   erased: string,
 ): Promise<void> {
   for (const kind of SHAREABLE_ITEM_KINDS) {

@@ -27,7 +27,7 @@ export interface AccountLocationSearchResult {
   isCoordinatorHeard: boolean;
 }
 
-export type FallbackRoute =
+export type CoordinatorOutageUserRoute =
   | { to: 'home' | 'stand-in'; peer: string; reason: string }
   /**
    * No node is chosen. `wait`: retry in a few seconds; `network`: use the network's address; `nobody`: the account is
@@ -36,14 +36,14 @@ export type FallbackRoute =
   | { to: 'wait' | 'network' | 'nobody'; reason: string };
 
 /** The remote node that serves an account, to which its requests are proxied. */
-export interface ProxyDestination {
+export interface AccountProxyTargetNode {
   peer: string;
   owner: BlobOwner;
   /** Whether other members can reach the coordinator, in which case the home applies the normal rules for proxies. */
   isCoordinatorHeard: boolean;
 }
 
-export interface FallbackRouteInputs {
+export interface CoordinatorOutageUserRouteInputs {
   livenessOf(peer: string): Liveness | undefined;
   /**
    * Whether all members accept log segments written by a temporary home. An older version would reject them, and all
@@ -67,10 +67,10 @@ export function findServingHome(reports: readonly AccountLocationReport[]): stri
   return reports.find(({ peer, role }) => peer === home && role === 'home')?.peer;
 }
 
-export function chooseFallbackRoute(
+export function chooseCoordinatorOutageUserRoute(
   { words, isCoordinatorHeard }: AccountLocationSearchResult,
-  inputs: FallbackRouteInputs,
-): FallbackRoute {
+  inputs: CoordinatorOutageUserRouteInputs,
+): CoordinatorOutageUserRoute {
   if (isCoordinatorHeard) return { to: 'network', reason: 'other members can reach the coordinator' };
   const last = findNewestHome(words);
   if (last === undefined) return { to: 'nobody', reason: 'no reachable node knows the account' };

@@ -1,7 +1,7 @@
 /** The errors that users get when fallback routing fails. */
 import { defineErrors } from '../../../protocol/runtime/errors.js';
 
-export const fallbackRoutingErrors = defineErrors('detour', {
+export const fallbackUserRoutingErrors = defineErrors('detour', {
   'no-way': {
     kind: 'unavailable',
     say: "The network's coordinator is unavailable, and your account cannot be reached from this node: {reason}.",

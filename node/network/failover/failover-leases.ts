@@ -1,19 +1,19 @@
 /**
  * All leases under which this node may write: as a home and as a temporary home. The log, jobs and sign-in use this
- * source. Operations reserved for a real home (merges, handovers) use `HeldLeases`, which excludes failed-over
+ * source. Operations reserved for a real home (merges, handovers) use `HeldAccountLeases`, which excludes failed-over
  * accounts.
  * A failed-over account is recorded on disk from before its first entry until its home has all entries. The lease
  * itself is only in memory, so after a restart the node decides again whether it is needed.
  */
-import type { LeaseSource, WriteLease } from '../../../protocol/log/account-log.js';
+import type { AccountLogWriteLeaseSource, WriteLease } from '../../../protocol/log/account-log.js';
 import type { LifecycleService } from '../../../protocol/runtime/lifecycle.js';
-import type { Store } from '../../../protocol/runtime/store/store.js';
+import type { KeyValueStore } from '../../../protocol/runtime/store/store.js';
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
-import type { HeldLeases } from '../../accounts/held-leases.js';
+import type { HeldAccountLeases } from '../../accounts/held-leases.js';
 
 const NS = 'lease.guest';
 
-export class FailoverAwareLeases implements LeaseSource, LifecycleService {
+export class HomeAndTemporaryHomeLeases implements AccountLogWriteLeaseSource, LifecycleService {
   /** Maps each failed-over account to the PeerId of its real home node. */
   private readonly homes = new Map<string, string>();
   private readonly leases = new Map<string, WriteLease>();
@@ -22,8 +22,8 @@ export class FailoverAwareLeases implements LeaseSource, LifecycleService {
 
   constructor(
     private readonly deps: {
-      store: Store;
-      held: Pick<HeldLeases, 'current' | 'onChange'>;
+      store: KeyValueStore;
+      held: Pick<HeldAccountLeases, 'current' | 'onChange'>;
       isErased?: (account: string) => boolean;
     },
   ) {}

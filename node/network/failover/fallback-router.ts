@@ -15,33 +15,33 @@ import { LruCache } from '../../../protocol/runtime/lru-cache.js';
 import { raceWithAbortSignal, runWithTimeout, waitAtMost } from '../../../protocol/runtime/waiting/deadline.js';
 import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
 import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
-import type { ProxyDeps } from '../../../protocol/wire/http-proxy.js';
+import type { HttpProxyDeps } from '../../../protocol/wire/http-proxy.js';
 import { PeerRateLimiter } from '../../../protocol/wire/quota.js';
-import type { HeldLeases } from '../../accounts/held-leases.js';
+import type { HeldAccountLeases } from '../../accounts/held-leases.js';
 import { accountHomeErrors } from '../homes/home-errors.js';
 import type { AccountHomeGate } from '../homes/home-gate.js';
 import { ACCOUNT_ARRIVAL_WAIT_MS, type AccountHomeManager, type AccountHomeStatus } from '../homes/homes.js';
 import {
   type AccountLocationSearchResult,
-  chooseFallbackRoute,
-  type FallbackRoute,
-  type FallbackRouteInputs,
+  type AccountProxyTargetNode,
+  type CoordinatorOutageUserRoute,
+  type CoordinatorOutageUserRouteInputs,
+  chooseCoordinatorOutageUserRoute,
   findServingHome,
-  type ProxyDestination,
 } from './choose-route.js';
-import { fallbackRoutingErrors } from './errors.js';
+import { fallbackUserRoutingErrors } from './errors.js';
 import { findNewestLeaseToken } from './held-log.js';
 import { StaleLeaseDetector } from './own-leases.js';
-import type { ProxyRouteSelector } from './proxy-routes.js';
+import type { AccountProxyTargetSelector } from './proxy-routes.js';
 import { type AccountLocationSearchDeps, searchMembersForAccount } from './search.js';
-import { TemporaryHome, type TemporaryHomeDeps } from './temporary-home.js';
+import { TemporaryHomeNodeService, type TemporaryHomeNodeServiceDeps } from './temporary-home.js';
 
 /** The services that the HTTP server needs to proxy requests to other nodes. */
 export interface RequestProxyServices {
-  guide: FallbackRouteFinder;
+  guide: CoordinatorOutageHomeFinder;
   /** Chooses proxy routes in normal operation. If absent, requests are proxied only while the coordinator is down. */
-  routes?: ProxyRouteSelector;
-  tunnel: ProxyDeps;
+  routes?: AccountProxyTargetSelector;
+  tunnel: HttpProxyDeps;
   nameOf(peer: string): string;
   /**
    * Returns public URLs of other nodes, which an open page can use if both this node and the network's address are
@@ -52,7 +52,7 @@ export interface RequestProxyServices {
   standsInFor(account: string): string | undefined;
 }
 
-export interface FallbackRouteFinder {
+export interface CoordinatorOutageHomeFinder {
   /** Whether the coordinator is unreachable, so that this node must use fallback routing. */
   readonly isNeeded: boolean;
   /**
@@ -65,21 +65,21 @@ export interface FallbackRouteFinder {
   forget(target: AccountIdOrLogin): void;
 }
 
-export interface FallbackRouterDeps extends AccountLocationSearchDeps, TemporaryHomeDeps {
+export interface CoordinatorOutageUserRouterDeps extends AccountLocationSearchDeps, TemporaryHomeNodeServiceDeps {
   homes: AccountHomeGate & Pick<AccountHomeManager, 'leave'>;
-  leases: Pick<HeldLeases, 'current' | 'movedTo' | 'onChange'>;
+  leases: Pick<HeldAccountLeases, 'current' | 'movedTo' | 'onChange'>;
   /** Finds an account by login name, among the account logs stored on this node. */
   accountNamed(login: string): Promise<string | undefined>;
   registration: { readonly registered: boolean; readonly refusal: unknown };
   /** Asks the coordinator for the account's home node. The coordinator assigns a new one if necessary. */
   locate(account: string): Promise<{ home: string; serves: boolean }>;
-  livenessOf: FallbackRouteInputs['livenessOf'];
+  livenessOf: CoordinatorOutageUserRouteInputs['livenessOf'];
   allReadGuests(): boolean;
   /** Returns the reason why placement rules forbid this node to serve the account, if they do. */
   whyNotHosted?(account: string): Promise<string | undefined>;
 }
 
-type ResolvedRoute = FallbackRoute & { destination?: ProxyDestination };
+type ResolvedRoute = CoordinatorOutageUserRoute & { destination?: AccountProxyTargetNode };
 
 interface CachedRoute {
   found: Promise<ResolvedRoute>;
@@ -104,21 +104,21 @@ const SEARCHES_PER_CLIENT_MINUTE = 600;
 /** How long fallback routing stays valid after the coordinator returns, so that open pages can switch back. */
 const FALLBACK_GRACE_MS = 10 * 60_000;
 
-export class FallbackRouter implements FallbackRouteFinder, AccountHomeGate, LifecycleService {
-  readonly standIn: TemporaryHome;
+export class CoordinatorOutageUserRouter implements CoordinatorOutageHomeFinder, AccountHomeGate, LifecycleService {
+  readonly standIn: TemporaryHomeNodeService;
   readonly ownLeases: StaleLeaseDetector;
   private readonly background: BackgroundTasks;
   private readonly wakeup: WakeupSignal;
   private readonly routeCache = new LruCache<string, CachedRoute>(CACHED_ROUTES_MAX);
   private readonly searches = new Semaphore(CONCURRENT_SEARCHES_MAX, {
     max: SEARCHES_WAITING_MAX,
-    full: () => fallbackRoutingErrors('busy'),
+    full: () => fallbackUserRoutingErrors('busy'),
   });
   private readonly quota = new PeerRateLimiter({ perMinute: SEARCHES_PER_CLIENT_MINUTE });
   private missedAt = Number.NEGATIVE_INFINITY;
 
-  constructor(private readonly deps: FallbackRouterDeps) {
-    this.standIn = new TemporaryHome(deps);
+  constructor(private readonly deps: CoordinatorOutageUserRouterDeps) {
+    this.standIn = new TemporaryHomeNodeService(deps);
     this.ownLeases = new StaleLeaseDetector({ ...deps, search: (account) => this.search({ account }) });
     this.background = new BackgroundTasks({ log: deps.logger });
     this.wakeup = new WakeupSignal(deps.clock);
@@ -178,15 +178,15 @@ export class FallbackRouter implements FallbackRouteFinder, AccountHomeGate, Lif
     });
   }
 
-  destinationOf(target: AccountIdOrLogin, client: string): Promise<ProxyDestination | undefined> {
+  destinationOf(target: AccountIdOrLogin, client: string): Promise<AccountProxyTargetNode | undefined> {
     const late = () =>
-      fallbackRoutingErrors('no-way', { reason: 'the account is still being located or moved to another node' });
+      fallbackUserRoutingErrors('no-way', { reason: 'the account is still being located or moved to another node' });
     return runWithTimeout(this.deps.clock, ROUTE_WAIT_MS, undefined, (limit) =>
       raceWithAbortSignal(this.seek(target, client), limit, late),
     );
   }
 
-  private async seek(target: AccountIdOrLogin, client: string): Promise<ProxyDestination | undefined> {
+  private async seek(target: AccountIdOrLogin, client: string): Promise<AccountProxyTargetNode | undefined> {
     const { clock } = this.deps;
     const end = clock.monotonic() + ACCOUNT_ARRIVAL_WAIT_MS;
     for (;;) {
@@ -195,11 +195,11 @@ export class FallbackRouter implements FallbackRouteFinder, AccountHomeGate, Lif
       if (route.to === 'network' || 'peer' in route) return route.destination;
       const rule = route.to === 'nobody' && 'account' in target && (await this.deps.whyNotHosted?.(target.account));
       if (rule)
-        throw fallbackRoutingErrors('no-way', {
+        throw fallbackUserRoutingErrors('no-way', {
           reason: `no node that may host the account is responding, and ${rule}`,
         });
       if (route.to === 'nobody' || clock.monotonic() >= end)
-        throw fallbackRoutingErrors('no-way', { reason: route.reason });
+        throw fallbackUserRoutingErrors('no-way', { reason: route.reason });
       await sleep(clock, POLL_MS, this.background.signal);
     }
   }
@@ -252,7 +252,7 @@ export class FallbackRouter implements FallbackRouteFinder, AccountHomeGate, Lif
       const route = await known.found;
       if (!('peer' in route) || !this.isGone(route.peer)) return route;
     }
-    if (!this.quota.take(client, clock.monotonic())) throw fallbackRoutingErrors('busy');
+    if (!this.quota.take(client, clock.monotonic())) throw fallbackUserRoutingErrors('busy');
     const cached = {
       found: this.search(target).then((result) => this.follow(result)),
       until: Number.POSITIVE_INFINITY,
@@ -275,7 +275,7 @@ export class FallbackRouter implements FallbackRouteFinder, AccountHomeGate, Lif
   /** Chooses a route from the search result, and becomes the temporary home if this node is chosen. */
   private async follow(result: AccountLocationSearchResult): Promise<ResolvedRoute> {
     const { livenessOf, allReadGuests, self } = this.deps;
-    const route = chooseFallbackRoute(result, { livenessOf, allReadGuests: allReadGuests() });
+    const route = chooseCoordinatorOutageUserRoute(result, { livenessOf, allReadGuests: allReadGuests() });
     const account = result.words[0]?.lease.account;
     if (route.to === 'stand-in' && route.peer === self && account !== undefined) {
       await this.standIn.open(account, result.words, this.background.signal).finally(() => this.wakeup.wake());

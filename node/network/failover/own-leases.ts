@@ -8,13 +8,13 @@ import { describeError } from '../../../protocol/runtime/errors.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { LruCache } from '../../../protocol/runtime/lru-cache.js';
 import { waitAtMost } from '../../../protocol/runtime/waiting/deadline.js';
-import type { HeldLeases } from '../../accounts/held-leases.js';
+import type { HeldAccountLeases } from '../../accounts/held-leases.js';
 import type { AccountHomeManager } from '../homes/homes.js';
 import { type AccountLocationSearchResult, maxByEpoch } from './choose-route.js';
 
 export interface StaleLeaseDetectorDeps {
   self: string;
-  leases: Pick<HeldLeases, 'current' | 'onChange'>;
+  leases: Pick<HeldAccountLeases, 'current' | 'onChange'>;
   homes: Pick<AccountHomeManager, 'leave'>;
   search(account: string): Promise<AccountLocationSearchResult>;
   clock: Clock;

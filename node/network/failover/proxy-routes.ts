@@ -1,12 +1,12 @@
 /**
  * Chooses where this node sends a request for an account that it does not serve. Normally the directory names the home.
  * If that home cannot accept the request directly, it is relayed to the coordinator's gateway, which waits for moves
- * and replaces dead homes. While the coordinator is down, `FallbackRouter` queries the members.
+ * and replaces dead homes. While the coordinator is down, `CoordinatorOutageUserRouter` queries the members.
  */
 import type { AccountIdOrLogin } from '../../../protocol/calls/fallback-routing.js';
 import type { BlobOwner } from '../../../protocol/calls/placement.js';
 import type { PeerStatus } from '../../../protocol/calls/register.js';
-import { entranceErrors, type ProxyPermissionPolicy } from '../../../protocol/placement/proxies.js';
+import { type AccountProxyNodePolicy, entranceErrors } from '../../../protocol/placement/proxies.js';
 import { getClientIpOrSubnet } from '../../../protocol/runtime/addresses.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
@@ -17,16 +17,16 @@ import { isAtLeastVersion030 } from '../../../protocol/wire/versions.js';
 import type { UserDirectory } from '../../accounts/directory.js';
 import { type AccountHomeGate, waitForAccountArrival } from '../homes/home-gate.js';
 import { ACCOUNT_ARRIVAL_WAIT_MS } from '../homes/homes.js';
-import type { ProxyDestination } from './choose-route.js';
+import type { AccountProxyTargetNode } from './choose-route.js';
 
-export type ProxyRoute =
+export type AccountProxyDecision =
   /** Handle the request on this node, which serves the account, does not know it, or may not proxy for it. */
   | { to: 'here'; homeUrl?: string | undefined }
   /** Proxy the request to `peer`: the node that serves the account, or the coordinator. */
   | { to: 'peer'; peer: string; homeUrl?: string | undefined }
   | { to: 'forbidden'; error: Error; homeUrl: string | undefined };
 
-export interface ProxyRouteQuery {
+export interface AccountProxyTargetQuery {
   whom: AccountIdOrLogin;
   /** The IP address of the caller. */
   client: string;
@@ -36,15 +36,15 @@ export interface ProxyRouteQuery {
   prefersRelay: boolean;
 }
 
-export interface ProxyRouteSelectorDeps {
+export interface AccountProxyTargetSelectorDeps {
   self: string;
   coordinator: string;
-  rules: ProxyPermissionPolicy;
-  /** The fallback router (`FallbackRouter`), used while the coordinator is down. */
+  rules: AccountProxyNodePolicy;
+  /** The fallback router (`CoordinatorOutageUserRouter`), used while the coordinator is down. */
   guide: AccountHomeGate & {
     readonly isNeeded: boolean;
     readonly isRecent: boolean;
-    destinationOf(target: AccountIdOrLogin, client: string): Promise<ProxyDestination | undefined>;
+    destinationOf(target: AccountIdOrLogin, client: string): Promise<AccountProxyTargetNode | undefined>;
     forget(target: AccountIdOrLogin): void;
     connectTo(home: string, account: string): void;
   };
@@ -72,14 +72,14 @@ const LOOKUP_MS = 2000;
  */
 const LOOKUPS_PER_CLIENT_MINUTE = 3000;
 
-export class ProxyRouteSelector {
+export class AccountProxyTargetSelector {
   /** Monotonic time of the last proxied request. A drained node delays its exit while such requests arrive. */
   lastProxiedAt: number | undefined;
   private readonly homes = new LruCache<string, { homed: LocatedAccount; until: number }>(HOMES_MAX);
   private readonly lookups = new Map<string, Promise<LocatedAccount | undefined>>();
   private readonly quota = new PeerRateLimiter({ perMinute: LOOKUPS_PER_CLIENT_MINUTE });
 
-  constructor(private readonly deps: ProxyRouteSelectorDeps) {}
+  constructor(private readonly deps: AccountProxyTargetSelectorDeps) {}
 
   get isEntrance(): boolean {
     return this.deps.rules.isEntrance(this.deps.self);
@@ -113,10 +113,10 @@ export class ProxyRouteSelector {
 
   /**
    * Chooses the route for a request.
-   * @throws `entrance/busy`, the errors of `FallbackRouter.wayTo`, or a timeout if the account is still arriving or
-   * leaving
+   * @throws `entrance/busy`, the errors of `CoordinatorOutageUserRouter.wayTo`, or a timeout if the account is still
+   * arriving or leaving
    */
-  async choose(query: ProxyRouteQuery): Promise<ProxyRoute> {
+  async choose(query: AccountProxyTargetQuery): Promise<AccountProxyDecision> {
     const { guide, rules, self, coordinator } = this.deps;
     const { whom, client, isAlwaysProxied } = query;
     if (guide.isNeeded) {
@@ -181,7 +181,7 @@ export class ProxyRouteSelector {
     return rules.isProxyFor(located, self) && (this.isEntrance || !this.deps.isDrained());
   }
 
-  private routeTo(peer: string, located: LocatedAccount): ProxyRoute {
+  private routeTo(peer: string, located: LocatedAccount): AccountProxyDecision {
     const { rules, self } = this.deps;
     const homeUrl = this.urlOf(located.home);
     const error = rules.refusal(located, self, homeUrl);

@@ -10,7 +10,7 @@ import type { Clock } from '../../../protocol/runtime/clock.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
 import { checkLease } from '../../../protocol/trust/lease.js';
-import { type HolderList, isHolderReachable, listConnectedNodeIds } from '../replication/holders.js';
+import { isHolderReachable, listConnectedNodeIds, type ReplicaHolderList } from '../replication/holders.js';
 import { rankLikelyHolders } from '../replication/placement.js';
 import {
   type AccountLocationReport,
@@ -27,7 +27,7 @@ export interface AccountLocationSearchDeps {
   ask(peer: string, target: AccountIdOrLogin, signal: AbortSignal): Promise<AccountLocationResponse>;
   /** Returns nodes that are or were a home of the account. Never rejects. */
   hints(account: string, signal: AbortSignal): Promise<string[]>;
-  holders: Pick<HolderList, 'list'>;
+  holders: Pick<ReplicaHolderList, 'list'>;
   clock: Clock;
   logger: Logger;
 }

@@ -18,17 +18,17 @@ import { issueTemporaryHomeLease } from '../../../protocol/trust/temporary-home-
 import type { UploadHandoverControl } from '../homes/hand-over.js';
 import type { AccountLogTransport } from '../homes/log-collector.js';
 import { type AccountLocationReport, findNewestHome, maxByEpoch } from './choose-route.js';
-import { fallbackRoutingErrors } from './errors.js';
-import type { FailoverAwareLeases } from './failover-leases.js';
+import { fallbackUserRoutingErrors } from './errors.js';
+import type { HomeAndTemporaryHomeLeases } from './failover-leases.js';
 import { findNewestLeaseToken, isAccountLogGapFree } from './held-log.js';
 
-export interface TemporaryHomeDeps {
+export interface TemporaryHomeNodeServiceDeps {
   signer: Signer;
   credential: string;
   /** The coordinator's PeerId. */
   coordinator: string;
   log: Pick<AccountLog, 'vector' | 'read' | 'adopted' | 'seal' | 'unseal'>;
-  guests: FailoverAwareLeases;
+  guests: HomeAndTemporaryHomeLeases;
   courier: AccountLogTransport;
   /** Fetches the log of the account's institution if this node has none, while its holders are still reachable. */
   fetchMissingRights?: (account: string) => Promise<void>;
@@ -48,10 +48,10 @@ const TRANSFER_MS = 60_000;
  */
 const ALL_PULLS_MS = 5000;
 
-export class TemporaryHome {
+export class TemporaryHomeNodeService {
   private readonly accountMutex = new KeyedMutex();
 
-  constructor(private readonly deps: TemporaryHomeDeps) {}
+  constructor(private readonly deps: TemporaryHomeNodeServiceDeps) {}
 
   /**
    * Collects the account's log from the members that responded, and starts serving it as a temporary home.
@@ -73,7 +73,7 @@ export class TemporaryHome {
       if (!(await isAccountLogGapFree(log, account))) await pulls;
       signal.throwIfAborted();
       if (!(await isAccountLogGapFree(log, account))) {
-        throw fallbackRoutingErrors('no-way', {
+        throw fallbackUserRoutingErrors('no-way', {
           reason: 'its home node is down, and the reachable nodes have only part of its data',
         });
       }
@@ -81,7 +81,9 @@ export class TemporaryHome {
       // of the old home.
       await log.adopted(account);
       if (this.deps.isLeaving())
-        throw fallbackRoutingErrors('no-way', { reason: 'the node that would host it temporarily is shutting down' });
+        throw fallbackUserRoutingErrors('no-way', {
+          reason: 'the node that would host it temporarily is shutting down',
+        });
       if (guests.current(account) !== undefined) return;
       const { home } = findNewestHome(reports) ?? lease;
       await this.admit(account, lease, home);

@@ -4,41 +4,42 @@
  * old digest, no other node could run the work, and it would be stranded when that node drains.
  */
 import { createDraftEntry } from '../../../protocol/account/entries.js';
-import type { DraftEntry } from '../../../protocol/account/entry.js';
+import type { DraftLogEntry } from '../../../protocol/account/entry.js';
 import {
   getInvocationRequirements,
   getJobRunRequirements,
-  getNodeHashFromDigest,
-  getRunRequirementKey,
-  type RunRequirement,
+  getRequirementOriginNodeHash,
+  getToolOrDataRequirementKey,
+  type ToolOrDataRequirement,
 } from '../../../protocol/account/needs.js';
 import type { AccountView } from '../../../protocol/account/records.js';
-import { REQUIREMENTS_PER_CALL_MAX } from '../../../protocol/calls/catalog.js';
+import { TOOLS_AND_REFERENCES_PER_RPC_MAX } from '../../../protocol/calls/catalog.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
-import type { RunRequirementChecker } from '../../toolbox/capabilities.js';
-import type { PendingJobRequirements } from './open-needs.js';
+import type { ToolAndReferenceDataChecker } from '../../toolbox/capabilities.js';
+import type { PendingToolAndDataNeedsTracker } from './open-needs.js';
 
 export interface JobRequirementDigestUpdaterDeps {
   log: Pick<AccountLog, 'append'>;
-  capabilities: Pick<RunRequirementChecker, 'has' | 'newerDigest'>;
+  capabilities: Pick<ToolAndReferenceDataChecker, 'has' | 'newerDigest'>;
   /** The unfinished jobs and invocations of each account whose home is this node. */
-  open: ReadonlyMap<string, Pick<PendingJobRequirements, 'ids' | 'changeable'>>;
+  open: ReadonlyMap<string, Pick<PendingToolAndDataNeedsTracker, 'ids' | 'changeable'>>;
   /**
    * Queries a node, given by its short PeerId hash, for a newer digest of each tool or reference data requirement.
    * Returns an empty list if it does not respond.
    */
-  ask(node: string, needs: RunRequirement[], signal: AbortSignal): Promise<(string | null)[]>;
+  ask(node: string, needs: ToolOrDataRequirement[], signal: AbortSignal): Promise<(string | null)[]>;
   clock: Clock;
   logger: Logger;
 }
 
 /**
- * Replacement digests for tools and reference data, keyed by the `getRunRequirementKey` of the outdated requirement.
+ * Replacement digests for tools and reference data, keyed by the `getToolOrDataRequirementKey` of the outdated
+ * requirement.
  */
 type NewDigests = ReadonlyMap<string, string>;
 
@@ -74,24 +75,24 @@ export class JobRequirementDigestUpdater implements LifecycleService {
     this.wakeup.wake();
   }
 
-  private async find(needs: readonly RunRequirement[], signal: AbortSignal): Promise<NewDigests> {
+  private async find(needs: readonly ToolOrDataRequirement[], signal: AbortSignal): Promise<NewDigests> {
     const { capabilities, ask } = this.deps;
     const found = new Map<string, string>();
-    const lacked = new Map<string, RunRequirement[]>();
-    for (const [key, need] of new Map(needs.map((one) => [getRunRequirementKey(one), one]))) {
+    const lacked = new Map<string, ToolOrDataRequirement[]>();
+    for (const [key, need] of new Map(needs.map((one) => [getToolOrDataRequirementKey(one), one]))) {
       const digest = capabilities.newerDigest(need);
-      const node = getNodeHashFromDigest(need);
+      const node = getRequirementOriginNodeHash(need);
       if (digest !== undefined) found.set(key, digest);
       else if (node && !capabilities.has(need)) lacked.set(node, [...(lacked.get(node) ?? []), need]);
     }
     await Promise.all(
       [...lacked].map(async ([node, left]) => {
         while (left.length > 0) {
-          const batch = left.splice(0, REQUIREMENTS_PER_CALL_MAX);
+          const batch = left.splice(0, TOOLS_AND_REFERENCES_PER_RPC_MAX);
           const digests = await ask(node, batch, signal);
           for (const [index, need] of batch.entries()) {
             const digest = digests[index];
-            if (digest && digest !== need.digest) found.set(getRunRequirementKey(need), digest);
+            if (digest && digest !== need.digest) found.set(getToolOrDataRequirementKey(need), digest);
           }
         }
       }),
@@ -102,7 +103,7 @@ export class JobRequirementDigestUpdater implements LifecycleService {
   private async record(digests: NewDigests, signal: AbortSignal): Promise<void> {
     const { open, log, logger } = this.deps;
     for (const [account, work] of [...open]) {
-      if (!work.changeable().some((need) => digests.has(getRunRequirementKey(need)))) continue;
+      if (!work.changeable().some((need) => digests.has(getToolOrDataRequirementKey(need)))) continue;
       try {
         for (const left = [...work.ids()]; left.length > 0 && !signal.aborted; ) {
           const ids = left.splice(0, BATCH_ENTRIES);
@@ -118,13 +119,13 @@ export class JobRequirementDigestUpdater implements LifecycleService {
 }
 
 /** Returns the log entry that updates a job's or an invocation's digests, or nothing if none has changed. */
-function draftUpdate(view: AccountView, id: string, digests: NewDigests): DraftEntry[] {
+function draftUpdate(view: AccountView, id: string, digests: NewDigests): DraftLogEntry[] {
   const job = view.get('job', id);
   const invocation = view.get('invocation', id);
   const before = job ? getJobRunRequirements(job) : getInvocationRequirements(invocation ?? {});
-  if (job?.outcome || !before.some((need) => digests.has(getRunRequirementKey(need)))) return [];
-  const updated = (need: RunRequirement): RunRequirement => {
-    const digest = digests.get(getRunRequirementKey(need));
+  if (job?.outcome || !before.some((need) => digests.has(getToolOrDataRequirementKey(need)))) return [];
+  const updated = (need: ToolOrDataRequirement): ToolOrDataRequirement => {
+    const digest = digests.get(getToolOrDataRequirementKey(need));
     return digest === undefined ? need : { ...need, digest };
   };
   if (invocation?.needs) {

@@ -2,7 +2,11 @@
  * Finds the tools and reference data that an account's next runnable work needs, so that the account can move to a node
  * that has them.
  */
-import { getJobRunRequirements, getRunRequirementKey, type RunRequirement } from '../../../protocol/account/needs.js';
+import {
+  getJobRunRequirements,
+  getToolOrDataRequirementKey,
+  type ToolOrDataRequirement,
+} from '../../../protocol/account/needs.js';
 import { type AccountView, getDatasetContent, type JobRecord } from '../../../protocol/account/records.js';
 import { iterateCollectionDatasets } from '../../data/collections/traversal.js';
 
@@ -12,14 +16,14 @@ import { iterateCollectionDatasets } from '../../data/collections/traversal.js';
  */
 const INSPECTED_MAX = 1000;
 
-export interface LocalRunCapabilities {
-  has(need: RunRequirement): boolean;
+export interface ToolAndReferenceAvailability {
+  has(need: ToolOrDataRequirement): boolean;
   runsElsewhere(job: string): boolean;
   /**
    * Returns the requirements that are not in the log: the tools and data of an invocation's waiting step, and the
    * reference data of a job from before 0.3.0.
    */
-  unrecorded(view: AccountView, id: string): RunRequirement[];
+  unrecorded(view: AccountView, id: string): ToolOrDataRequirement[];
 }
 
 /**
@@ -30,11 +34,11 @@ export interface LocalRunCapabilities {
 export function* findNextJobRequirements(
   view: AccountView,
   open: Iterable<string>,
-  local: LocalRunCapabilities,
+  local: ToolAndReferenceAvailability,
   turn: number,
-): Generator<void, RunRequirement[]> {
-  const blocked = new Map<string, RunRequirement[]>();
-  const block = (needs: RunRequirement[]) => blocked.set(needs.map(getRunRequirementKey).join(), needs);
+): Generator<void, ToolOrDataRequirement[]> {
+  const blocked = new Map<string, ToolOrDataRequirement[]>();
+  const block = (needs: ToolOrDataRequirement[]) => blocked.set(needs.map(getToolOrDataRequirementKey).join(), needs);
   let inspected = 0;
   for (const id of open) {
     if (++inspected > INSPECTED_MAX) break;

@@ -1,33 +1,36 @@
 /** Incrementally tracks the tools and reference data that one account's unfinished jobs and invocations need. */
 import {
-  fingerprintRequirement,
-  type RequirementFingerprint,
+  fingerprintToolOrReference,
+  type ToolOrReferenceFingerprint,
   withoutToolCodeFingerprint,
 } from '../../../protocol/account/catalog.js';
 import {
-  BUNDLED_TOOL_DIGEST,
+  BUILT_IN_TOOL_CODE_DIGEST,
   getDigestWithoutNode,
   getInvocationRequirements,
   getJobRunRequirements,
-  getNodeHashFromDigest,
-  type RunRequirement,
+  getRequirementOriginNodeHash,
+  type ToolOrDataRequirement,
 } from '../../../protocol/account/needs.js';
 import type { AccountView } from '../../../protocol/account/records.js';
-import { ACCOUNT_REQUIREMENTS_MAX, type AccountRequirementsReport } from '../../../protocol/calls/catalog.js';
+import {
+  ACCOUNT_TOOL_AND_DATA_NEEDS_MAX,
+  type AccountToolAndDataNeedsReport,
+} from '../../../protocol/calls/catalog.js';
 
 /**
  * Returns a reference data requirement together with a variant without its digest. Large data is hashed only at first
  * use, so a node with just the same key should rank above one without.
  */
-function withBareKey(need: RunRequirement): RunRequirement[] {
+function withBareKey(need: ToolOrDataRequirement): ToolOrDataRequirement[] {
   return need.kind === 'reference' && need.digest !== undefined ? [need, { ...need, digest: undefined }] : [need];
 }
 
 /** Whether a tool or reference data requirement has a digest that the node which accepted the job may later replace. */
-const isChangeable = (need: RunRequirement) =>
-  getNodeHashFromDigest(need) !== undefined && getDigestWithoutNode(need) !== BUNDLED_TOOL_DIGEST;
+const isChangeable = (need: ToolOrDataRequirement) =>
+  getRequirementOriginNodeHash(need) !== undefined && getDigestWithoutNode(need) !== BUILT_IN_TOOL_CODE_DIGEST;
 
-export class PendingJobRequirements {
+export class PendingToolAndDataNeedsTracker {
   /**
    * Number of times that the coordinator found no node for the account's next job. Rotates which blocked job is
    * reported.
@@ -35,11 +38,11 @@ export class PendingJobRequirements {
   turn = 0;
   /** Whether, at the last report, this node could run none of the account's ready jobs. */
   isBlocked = false;
-  private readonly byWork = new Map<string, RequirementFingerprint[]>();
+  private readonly byWork = new Map<string, ToolOrReferenceFingerprint[]>();
   /** The number of unfinished jobs and invocations that require each tool or item of reference data. */
-  private readonly counts = new Map<RequirementFingerprint, { need: RunRequirement; count: number }>();
+  private readonly counts = new Map<ToolOrReferenceFingerprint, { need: ToolOrDataRequirement; count: number }>();
   private readonly pinned = new Set<string>();
-  private readonly used = new Set<RequirementFingerprint>();
+  private readonly used = new Set<ToolOrReferenceFingerprint>();
 
   get isEmpty(): boolean {
     return this.byWork.size === 0 && this.used.size === 0;
@@ -49,22 +52,22 @@ export class PendingJobRequirements {
     return this.byWork.keys();
   }
 
-  changeable(): RunRequirement[] {
+  changeable(): ToolOrDataRequirement[] {
     return this.distinct().filter(isChangeable);
   }
 
   /** Re-reads the job or invocation with this id, and updates which tools and reference data it requires. */
-  update(view: Pick<AccountView, 'get'>, id: string, unrecorded: readonly RunRequirement[]): void {
+  update(view: Pick<AccountView, 'get'>, id: string, unrecorded: readonly ToolOrDataRequirement[]): void {
     this.remove(id);
     const job = view.get('job', id);
     const invocation = view.get('invocation', id);
     const needs = job ? getJobRunRequirements(job) : getInvocationRequirements(invocation ?? {});
     const all = new Map(
-      [...needs, ...unrecorded].flatMap(withBareKey).map((need) => [fingerprintRequirement(need), need]),
+      [...needs, ...unrecorded].flatMap(withBareKey).map((need) => [fingerprintToolOrReference(need), need]),
     );
     const fingerprints = [...all.keys()];
     for (const need of fingerprints)
-      if (this.used.size < ACCOUNT_REQUIREMENTS_MAX) this.used.add(withoutToolCodeFingerprint(need));
+      if (this.used.size < ACCOUNT_TOOL_AND_DATA_NEEDS_MAX) this.used.add(withoutToolCodeFingerprint(need));
     if (fingerprints.length === 0 || job?.outcome || job?.cancelled || invocation?.ended) return;
     this.byWork.set(id, fingerprints);
     for (const [key, need] of all) this.counts.set(key, { need, count: (this.counts.get(key)?.count ?? 0) + 1 });
@@ -75,8 +78,8 @@ export class PendingJobRequirements {
    * Builds the report of the account's required tools and reference data for the coordinator. It is sorted, so that
    * every home truncates a long list in the same way.
    */
-  report(account: string): Omit<AccountRequirementsReport, 'next'> {
-    const open = [...this.counts.keys()].sort().slice(0, ACCOUNT_REQUIREMENTS_MAX);
+  report(account: string): Omit<AccountToolAndDataNeedsReport, 'next'> {
+    const open = [...this.counts.keys()].sort().slice(0, ACCOUNT_TOOL_AND_DATA_NEEDS_MAX);
     const readsReferences = this.distinct().some(({ kind }) => kind === 'reference');
     return { account, open, used: [...this.used], isPinned: this.pinned.size > 0, readsReferences };
   }
@@ -85,7 +88,7 @@ export class PendingJobRequirements {
     this.used.clear();
   }
 
-  private distinct(): RunRequirement[] {
+  private distinct(): ToolOrDataRequirement[] {
     return Array.from(this.counts.values(), ({ need }) => need);
   }
 

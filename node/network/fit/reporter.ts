@@ -4,14 +4,18 @@
  * so that the coordinator has them if this node crashes.
  */
 
-import { fingerprintRequirement, ToolAndReferenceCatalog } from '../../../protocol/account/catalog.js';
+import { fingerprintToolOrReference, ToolAndReferenceCatalog } from '../../../protocol/account/catalog.js';
 import {
-  ACCOUNT_REQUIREMENTS_MAX,
-  type AccountRequirementsReport,
-  CATALOG_ACCOUNTS_PER_CALL_MAX,
-  CATALOG_ENTRIES_MAX,
+  ACCOUNT_TOOL_AND_DATA_NEEDS_MAX,
+  type AccountToolAndDataNeedsReport,
+  NODE_TOOLS_AND_REFERENCES_MAX,
+  TOOL_NEEDS_ACCOUNTS_PER_RPC_MAX,
 } from '../../../protocol/calls/catalog.js';
-import type { AccountLog, EntriesAppliedEvent, LeaseSource } from '../../../protocol/log/account-log.js';
+import type {
+  AccountLog,
+  AccountLogEntriesAppliedEvent,
+  AccountLogWriteLeaseSource,
+} from '../../../protocol/log/account-log.js';
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
@@ -19,23 +23,23 @@ import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtim
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
 import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
-import type { RunRequirementChecker } from '../../toolbox/capabilities.js';
-import { findNextJobRequirements, type LocalRunCapabilities } from './next-needs.js';
-import { PendingJobRequirements } from './open-needs.js';
+import type { ToolAndReferenceDataChecker } from '../../toolbox/capabilities.js';
+import { findNextJobRequirements, type ToolAndReferenceAvailability } from './next-needs.js';
+import { PendingToolAndDataNeedsTracker } from './open-needs.js';
 
 export interface ToolCapabilityReporterDeps {
   log: Pick<AccountLog, 'view' | 'census' | 'onApplied'>;
-  leases: LeaseSource;
-  capabilities: Pick<RunRequirementChecker, 'list' | 'onChange' | 'identifyTools'>;
-  unrecorded: LocalRunCapabilities['unrecorded'];
-  runsElsewhere: LocalRunCapabilities['runsElsewhere'];
+  leases: AccountLogWriteLeaseSource;
+  capabilities: Pick<ToolAndReferenceDataChecker, 'list' | 'onChange' | 'identifyTools'>;
+  unrecorded: ToolAndReferenceAvailability['unrecorded'];
+  runsElsewhere: ToolAndReferenceAvailability['runsElsewhere'];
   /** Called after an account's unfinished jobs and invocations have been re-read. */
   onRead(): void;
   onStepWaits(listener: (invocation: { account: string; id: string }) => void): () => void;
   coordinator: {
     isAvailable(): boolean;
     advertise(catalog: ToolAndReferenceCatalog, signal: AbortSignal): Promise<void>;
-    report(reports: AccountRequirementsReport[], signal: AbortSignal): Promise<void>;
+    report(reports: AccountToolAndDataNeedsReport[], signal: AbortSignal): Promise<void>;
   };
   registration: { onChange(listener: () => void): () => void };
   /** Called after the tools and reference data that these accounts need have been reported to the coordinator. */
@@ -49,10 +53,10 @@ const WORK_ENTRY = /^(job\.(?!started)|invocation\.)/;
 const BATCH_MS = 250;
 const RETRY_MS = 2000;
 /** Maximum number of capabilities to advertise. Each tool uses two catalogue entries, and the node itself uses one. */
-const ADVERTISED_MAX = CATALOG_ENTRIES_MAX / 2 - 1;
+const ADVERTISED_MAX = NODE_TOOLS_AND_REFERENCES_MAX / 2 - 1;
 
 export class ToolCapabilityReporter implements LifecycleService {
-  readonly needs = new Map<string, PendingJobRequirements>();
+  readonly needs = new Map<string, PendingToolAndDataNeedsTracker>();
   /** The ids of the jobs and invocations to re-read for each account, or `all` for all unfinished ones. */
   private readonly unread = new Map<string, Set<string> | 'all'>();
   private readonly unreported = new Set<string>();
@@ -161,7 +165,7 @@ export class ToolCapabilityReporter implements LifecycleService {
     });
   }
 
-  private onApplied({ account, entries }: EntriesAppliedEvent): void {
+  private onApplied({ account, entries }: AccountLogEntriesAppliedEvent): void {
     if (!this.isHome(account)) return;
     for (const { type, payload } of entries) {
       if ((WORK_ENTRY.test(type) || payload.lender !== undefined) && typeof payload.id === 'string')
@@ -224,7 +228,7 @@ export class ToolCapabilityReporter implements LifecycleService {
     const unread = this.unread.get(account);
     this.unread.delete(account);
     if (view === undefined) return;
-    const needs = this.needs.get(account) ?? new PendingJobRequirements();
+    const needs = this.needs.get(account) ?? new PendingToolAndDataNeedsTracker();
     this.needs.set(account, needs);
     const slices = new EventLoopYielder('reading the needs of unfinished work');
     const ids = new Set(unread === 'all' ? [...needs.ids(), ...(view.changes?.openJobIds() ?? [])] : unread);
@@ -239,7 +243,7 @@ export class ToolCapabilityReporter implements LifecycleService {
     // Skip newly arrived accounts until their unfinished work has been read.
     const waiting = [...this.unreported].filter((account) => this.unread.get(account) !== 'all');
     while (waiting.length > 0) {
-      const accounts = waiting.splice(0, CATALOG_ACCOUNTS_PER_CALL_MAX);
+      const accounts = waiting.splice(0, TOOL_NEEDS_ACCOUNTS_PER_RPC_MAX);
       const reports = await Promise.all(accounts.map((account) => this.buildReport(account)));
       await this.deps.coordinator.report(reports, signal);
       for (const account of accounts) {
@@ -251,17 +255,17 @@ export class ToolCapabilityReporter implements LifecycleService {
     }
   }
 
-  private async buildReport(account: string): Promise<AccountRequirementsReport> {
+  private async buildReport(account: string): Promise<AccountToolAndDataNeedsReport> {
     const { log, unrecorded, runsElsewhere } = this.deps;
-    const needs = this.needs.get(account) ?? new PendingJobRequirements();
+    const needs = this.needs.get(account) ?? new PendingToolAndDataNeedsTracker();
     const report = needs.report(account);
     // A list at the size limit may be truncated, and so omit a requirement that this node cannot meet.
-    if (report.open.length < ACCOUNT_REQUIREMENTS_MAX && report.open.every((need) => this.catalog.has(need))) {
+    if (report.open.length < ACCOUNT_TOOL_AND_DATA_NEEDS_MAX && report.open.every((need) => this.catalog.has(need))) {
       needs.isBlocked = false;
       return { ...report, next: [] };
     }
-    const local: LocalRunCapabilities = {
-      has: (need) => this.catalog.has(fingerprintRequirement(need)),
+    const local: ToolAndReferenceAvailability = {
+      has: (need) => this.catalog.has(fingerprintToolOrReference(need)),
       unrecorded,
       runsElsewhere,
     };
@@ -270,7 +274,7 @@ export class ToolCapabilityReporter implements LifecycleService {
       findNextJobRequirements(view, needs.ids(), local, needs.turn),
     );
     needs.isBlocked = !next.every(local.has);
-    return { ...report, next: next.slice(0, ACCOUNT_REQUIREMENTS_MAX).map(fingerprintRequirement) };
+    return { ...report, next: next.slice(0, ACCOUNT_TOOL_AND_DATA_NEEDS_MAX).map(fingerprintToolOrReference) };
   }
 
   private isHome(account: string): boolean {

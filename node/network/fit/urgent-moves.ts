@@ -2,8 +2,8 @@
  * Hands over accounts for which this node lacks a tool or reference data, without waiting until their users are
  * idle. The coordinator decides whether and where they go (coordinator/homes/moves.ts).
  */
-import type { RunRequirement } from '../../../protocol/account/needs.js';
-import { CATALOG_ACCOUNTS_PER_CALL_MAX } from '../../../protocol/calls/catalog.js';
+import type { ToolOrDataRequirement } from '../../../protocol/account/needs.js';
+import { TOOL_NEEDS_ACCOUNTS_PER_RPC_MAX } from '../../../protocol/calls/catalog.js';
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
@@ -17,7 +17,7 @@ export interface MissingToolAccountMoverDeps {
   coordinator: {
     isAvailable(): boolean;
     moves(accounts: string[], signal: AbortSignal): Promise<{ now: string[]; later: string[] }>;
-    requested(account: string, needs: readonly RunRequirement[], signal: AbortSignal): Promise<boolean>;
+    requested(account: string, needs: readonly ToolOrDataRequirement[], signal: AbortSignal): Promise<boolean>;
   };
   /** Whether the account has jobs that are ready to run, and this node can run none of them. */
   isBlocked(account: string): boolean;
@@ -86,7 +86,7 @@ export class MissingToolAccountMover implements LifecycleService {
    * Moves an account to its preferred node if that has a requested tool which this node lacks
    * (`NetworkToolsClient.seekTools`).
    */
-  async seek(account: string, needs: readonly RunRequirement[]): Promise<void> {
+  async seek(account: string, needs: readonly ToolOrDataRequirement[]): Promise<void> {
     const { homecoming, coordinator, mayMove } = this.deps;
     const { signal } = this.background;
     if (!homecoming.isHosted(account) || !coordinator.isAvailable()) return;
@@ -98,7 +98,7 @@ export class MissingToolAccountMover implements LifecycleService {
 
   private async round(signal: AbortSignal): Promise<void> {
     const { coordinator, homecoming, isAsking, mayMove } = this.deps;
-    const batch = new Map([...this.queue].slice(0, CATALOG_ACCOUNTS_PER_CALL_MAX));
+    const batch = new Map([...this.queue].slice(0, TOOL_NEEDS_ACCOUNTS_PER_RPC_MAX));
     const accounts = [...batch.keys()];
     for (const account of accounts) this.queue.delete(account);
     const response = await coordinator.moves(accounts, signal).catch((error: unknown) => this.logFailure(error));

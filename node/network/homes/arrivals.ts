@@ -12,7 +12,7 @@ import type { BackgroundTasks } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { createDeferred, type Deferred } from '../../../protocol/runtime/waiting/deferred.js';
 import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
-import type { HeldLeases } from '../../accounts/held-leases.js';
+import type { HeldAccountLeases } from '../../accounts/held-leases.js';
 import { accountHomeErrors } from './home-errors.js';
 import type { AccountLogCollector } from './log-collector.js';
 import type { RemoteLogEntryMerger } from './merges.js';
@@ -45,7 +45,7 @@ export interface IncomingAccountMovesDeps {
   /** Whether a lease is for an account that this node itself registered in the directory. */
   isOwnClaim: (leaseToken: string) => boolean;
   log: AccountLog;
-  leases: HeldLeases;
+  leases: HeldAccountLeases;
   gathering: Pick<AccountLogCollector, 'bring'>;
   merges: Pick<RemoteLogEntryMerger, 'go' | 'forget' | 'settle'>;
   followers: readonly HomeChangeListener[];

@@ -9,15 +9,15 @@ import type { Clock } from '../../../protocol/runtime/clock.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import type { DataFolderStartHistory } from '../../../protocol/runtime/store/lineage.js';
-import type { Store } from '../../../protocol/runtime/store/store.js';
+import type { KeyValueStore } from '../../../protocol/runtime/store/store.js';
 import { raceWithAbortSignal, runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
 import type { NodeKey } from '../../../protocol/trust/identity.js';
 import { checkLeaseFor } from '../../../protocol/trust/lease.js';
 import type { DirectoryAccount } from '../../accounts/directory.js';
-import type { HeldLeases } from '../../accounts/held-leases.js';
+import type { HeldAccountLeases } from '../../accounts/held-leases.js';
 import { type PreJoinAccountRegistrationDeps, registerPreJoinAccounts } from './claims.js';
 import {
-  type DirectoryResyncDeps,
+  type AccountDirectoryResyncDeps,
   reportArrivedAccountToDirectory,
   resyncRestoredDirectory,
 } from './directory-resync.js';
@@ -37,10 +37,10 @@ const PACK_UPLOADS_MS = 10_000;
 export interface HomeAssignmentSyncDeps {
   core: {
     key: Pick<NodeKey, 'peerId'>;
-    store: Store;
+    store: KeyValueStore;
     log: AccountLog;
     lineage: DataFolderStartHistory;
-    leases: HeldLeases;
+    leases: HeldAccountLeases;
     origins: Pick<AccountOriginNodeCache, 'note'>;
     localDirectory: PreJoinAccountRegistrationDeps['own'];
     runtime: { clock: Clock; logger: Logger };
@@ -50,7 +50,7 @@ export interface HomeAssignmentSyncDeps {
   homes: Pick<AccountHomeManager, 'beginCheck' | 'confirm' | 'reconcile' | 'leave' | 'adopt' | 'status'>;
   homecoming: Pick<AccountFailback, 'note'>;
   uploads: Pick<UploadHandoverControl, 'leave'>;
-  directory: DirectoryResyncDeps['directory'] &
+  directory: AccountDirectoryResyncDeps['directory'] &
     PreJoinAccountRegistrationDeps['network'] & {
       /** Lists the leases that the directory has assigned to this node. */
       leases(): AsyncIterable<{ account: string; epoch: number; lease: string; preferred?: string | undefined }>;

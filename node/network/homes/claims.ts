@@ -8,18 +8,18 @@ import { getCredentialHashes } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
-import type { Store } from '../../../protocol/runtime/store/store.js';
+import type { KeyValueStore } from '../../../protocol/runtime/store/store.js';
 import type { DirectoryAccount, UserDirectory } from '../../accounts/directory.js';
-import type { HeldLeases } from '../../accounts/held-leases.js';
+import type { HeldAccountLeases } from '../../accounts/held-leases.js';
 
 /** Store namespace that marks each account whose names and keys the directory has received. */
 const NS = 'network.claimed';
 
 export interface PreJoinAccountRegistrationDeps {
-  store: Pick<Store, 'get' | 'commit'>;
+  store: Pick<KeyValueStore, 'get' | 'commit'>;
   own: { accounts(): AsyncIterable<string>; byId(account: string): Promise<DirectoryAccount | undefined> };
   network: Pick<UserDirectory, 'claim' | 'putKey'>;
-  leases: Pick<HeldLeases, 'movedTo'>;
+  leases: Pick<HeldAccountLeases, 'movedTo'>;
   log: Pick<AccountLog, 'view'>;
   logger: Logger;
 }

@@ -10,12 +10,12 @@ import type { AccountLog } from '../../../protocol/log/account-log.js';
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import type { DirectoryAccount, UserDirectory } from '../../accounts/directory.js';
-import type { HeldLeases } from '../../accounts/held-leases.js';
+import type { HeldAccountLeases } from '../../accounts/held-leases.js';
 
-export interface DirectoryResyncDeps {
+export interface AccountDirectoryResyncDeps {
   /** PeerId of this node. */
   self: string;
-  leases: Pick<HeldLeases, 'accounts' | 'current' | 'movedTo'>;
+  leases: Pick<HeldAccountLeases, 'accounts' | 'current' | 'movedTo'>;
   log: Pick<AccountLog, 'view'>;
   directory: Pick<UserDirectory, 'putKey'> & {
     restore(account: {
@@ -43,7 +43,7 @@ type ListedLeases = Map<string, { epoch: number; token: string }>;
  * and is updated in place.
  */
 export async function resyncRestoredDirectory(
-  deps: DirectoryResyncDeps,
+  deps: AccountDirectoryResyncDeps,
   listed: ListedLeases,
   isNewTerm: boolean,
 ): Promise<void> {
@@ -81,7 +81,7 @@ export async function resyncRestoredDirectory(
 
 /** Reports an account to a restored directory once the account's log has arrived on this node. */
 export async function reportArrivedAccountToDirectory(
-  deps: DirectoryResyncDeps,
+  deps: AccountDirectoryResyncDeps,
   account: string,
   lease: string,
   arrived: Promise<void>,
@@ -98,7 +98,7 @@ export async function reportArrivedAccountToDirectory(
 }
 
 async function reportAccount(
-  { log, directory }: DirectoryResyncDeps,
+  { log, directory }: AccountDirectoryResyncDeps,
   account: string,
   lease: string,
 ): Promise<DirectoryAccount | undefined> {

@@ -1,7 +1,7 @@
 /**
  * Hands one account over to another node: saves its unused uploads to its log, seals the log, and obtains the new home.
  */
-import type { LeaseSource } from '../../../protocol/log/account-log.js';
+import type { AccountLogWriteLeaseSource } from '../../../protocol/log/account-log.js';
 import { raceWithAbortSignal } from '../../../protocol/runtime/waiting/deadline.js';
 import { accountHomeErrors } from './home-errors.js';
 
@@ -30,7 +30,7 @@ export interface UploadHandoverControl {
 }
 
 export interface AccountHandoverDeps {
-  leases: LeaseSource;
+  leases: AccountLogWriteLeaseSource;
   homes: AccountHandoverControl;
   uploads: UploadHandoverControl;
 }

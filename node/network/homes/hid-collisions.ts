@@ -3,7 +3,7 @@
  * and would hide one of them. The home node writes the entries that this module returns.
  */
 
-import type { DraftEntry } from '../../../protocol/account/entry.js';
+import type { DraftLogEntry } from '../../../protocol/account/entry.js';
 import type { AccountView } from '../../../protocol/account/records.js';
 import { getHistoryItemNumber } from '../../../protocol/account/records.js';
 
@@ -17,8 +17,8 @@ export function resolveHidCollisions(
   view: AccountView,
   histories: Iterable<string>,
   received: ReadonlySet<string> = new Set(),
-): DraftEntry[] {
-  const drafts: DraftEntry[] = [];
+): DraftLogEntry[] {
+  const drafts: DraftLogEntry[] = [];
   for (const history of histories) {
     const { datasets, collections } = view.items(history);
     const items = [

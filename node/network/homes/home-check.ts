@@ -4,14 +4,14 @@
  * coordinator is down, the local leases apply until a member shows a newer one (failover/own-leases.ts).
  */
 import { createDeferred, type Deferred } from '../../../protocol/runtime/waiting/deferred.js';
-import type { HeldLeases } from '../../accounts/held-leases.js';
+import type { HeldAccountLeases } from '../../accounts/held-leases.js';
 
 export class LeaseConfirmationGate {
   /** The check in progress: the accounts confirmed so far, and the requests that wait for the others. */
   private running: { confirmed: Set<string>; waiting: Map<string, Deferred> } | undefined;
   private readonly first = createDeferred();
 
-  constructor(private readonly leases: Pick<HeldLeases, 'current'>) {}
+  constructor(private readonly leases: Pick<HeldAccountLeases, 'current'>) {}
 
   get firstEnded(): Promise<void> {
     return this.first.ended;

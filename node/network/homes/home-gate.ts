@@ -2,7 +2,7 @@
  * Lets the adapters check whether this node is an account's home. A standalone node is the home of all its accounts;
  * once the node has joined a network, homes.ts decides.
  */
-import type { LeaseSource } from '../../../protocol/log/account-log.js';
+import type { AccountLogWriteLeaseSource } from '../../../protocol/log/account-log.js';
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { accountHomeErrors } from './home-errors.js';
@@ -20,7 +20,7 @@ export interface AccountHomeGate {
 export class SwitchableAccountHomeGate implements AccountHomeGate {
   private homes: AccountHomeGate | undefined;
 
-  constructor(private readonly deps: { leases: LeaseSource }) {}
+  constructor(private readonly deps: { leases: AccountLogWriteLeaseSource }) {}
 
   /** Delegates to the member's implementation after a join. Undefined restores the standalone behaviour. */
   use(homes: AccountHomeGate | undefined): void {

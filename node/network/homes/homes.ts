@@ -6,15 +6,15 @@
  * it has, the node seals it and sends the new home the entries that only it has, to be merged. That transfer is retried
  * until it succeeds, across restarts of either node.
  */
-import type { AccountLog, EntriesAppliedEvent } from '../../../protocol/log/account-log.js';
+import type { AccountLog, AccountLogEntriesAppliedEvent } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { raceWithAbortSignal, startDeadline, waitAtMost } from '../../../protocol/runtime/waiting/deadline.js';
 import { createDeferred, type Deferred } from '../../../protocol/runtime/waiting/deferred.js';
-import type { HeldLeases } from '../../accounts/held-leases.js';
-import type { HolderList } from '../replication/holders.js';
+import type { HeldAccountLeases } from '../../accounts/held-leases.js';
+import type { ReplicaHolderList } from '../replication/holders.js';
 import { type HomeChangeListener, type HomeLeaseGrant, IncomingAccountMoves } from './arrivals.js';
 import { LeaseConfirmationGate } from './home-check.js';
 import { accountHomeErrors } from './home-errors.js';
@@ -49,12 +49,12 @@ export interface AccountHomeManagerDeps {
   /** Whether a lease is for an account that this node itself registered in the directory. */
   isOwnClaim: (leaseToken: string) => boolean;
   log: AccountLog;
-  leases: HeldLeases;
+  leases: HeldAccountLeases;
   unmerged?: UnmergedLogEntryStore;
   /** The bulk changes in progress. They are written in batches, which sealing the account would interrupt. */
   changes?: { whenWritten(account: string): Promise<void> | undefined };
   courier: AccountLogTransport;
-  holders: HolderList;
+  holders: ReplicaHolderList;
   followers: readonly HomeChangeListener[];
   /** Fetches the log of the account's institution, and rejects while that is not possible. */
   fetchRightsOf?: (account: string) => Promise<void>;
@@ -303,7 +303,7 @@ export class AccountHomeManager implements LifecycleService {
     }
   }
 
-  private onApplied({ account, entries, own }: EntriesAppliedEvent): void {
+  private onApplied({ account, entries, own }: AccountLogEntriesAppliedEvent): void {
     if (own) return;
     const { leases } = this.deps;
     if (leases.current(account) === undefined && !this.arrivals.has(account)) {

@@ -7,7 +7,7 @@ import type { Clock } from '../../../protocol/runtime/clock.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import type { BackgroundTasks } from '../../../protocol/runtime/lifecycle.js';
 import { startDeadline } from '../../../protocol/runtime/waiting/deadline.js';
-import type { HolderList } from '../replication/holders.js';
+import type { ReplicaHolderList } from '../replication/holders.js';
 import { rankLikelyHolders } from '../replication/placement.js';
 
 /** Transfers account log entries between nodes. Implemented by the libp2p adapter. */
@@ -28,7 +28,7 @@ const STRAGGLER_MS = 2000;
 const LIKELY_MAX = 16;
 
 /** The result of collecting an account's log from its holders. */
-export interface AccountLogCollectionResult {
+export interface AccountLogGatherResult {
   /**
    * Number of holders that responded. `knowing` counts the authoritative ones: the repository, the former home, any
    * with entries.
@@ -45,7 +45,7 @@ export class AccountLogCollector {
     private readonly deps: {
       log: Pick<AccountLog, 'vector'>;
       courier: Pick<AccountLogTransport, 'pull'>;
-      holders: HolderList;
+      holders: ReplicaHolderList;
       clock: Clock;
       /** The owning service's background tasks, which that service awaits when it stops. */
       background: BackgroundTasks;
@@ -57,7 +57,7 @@ export class AccountLogCollector {
    * node has all announced entries and an authoritative holder has responded (the repository, the former home, or one
    * with entries).
    */
-  bring(account: string, from: string | undefined, signal: AbortSignal): Promise<AccountLogCollectionResult> {
+  bring(account: string, from: string | undefined, signal: AbortSignal): Promise<AccountLogGatherResult> {
     const { clock, courier, log, background } = this.deps;
     const allHolders = this.deps.holders.list();
     const likely = from === undefined ? [] : rankLikelyHolders(from, allHolders, LIKELY_MAX);

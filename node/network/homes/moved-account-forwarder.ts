@@ -9,17 +9,17 @@ import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtim
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
 import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
-import type { HeldLeases } from '../../accounts/held-leases.js';
-import { type HolderList, isHolderReachable } from '../replication/holders.js';
+import type { HeldAccountLeases } from '../../accounts/held-leases.js';
+import { isHolderReachable, type ReplicaHolderList } from '../replication/holders.js';
 
 const SEND_TIMEOUT_MS = 60_000;
 const RETRY_MS = 10_000;
 
 export interface MovedAccountLogForwarderDeps {
-  leases: Pick<HeldLeases, 'toGive' | 'given'>;
+  leases: Pick<HeldAccountLeases, 'toGive' | 'given'>;
   /** Sends the peer the entries of the account that it lacks. */
   offerAccount: (peer: string, account: string, signal: AbortSignal) => Promise<unknown>;
-  holders: HolderList;
+  holders: ReplicaHolderList;
   /** Whether a handover of the account is already sending its entries. */
   isBusy: (account: string) => boolean;
   clock: Clock;
@@ -93,7 +93,7 @@ export class MovedAccountLogForwarder implements LifecycleService {
   }
 }
 
-export function listReachablePeerIds(holders: HolderList): string[] {
+export function listReachablePeerIds(holders: ReplicaHolderList): string[] {
   return holders
     .list()
     .filter(isHolderReachable)

@@ -3,22 +3,22 @@
  * node are rejected. The origin is cached before a takeover fetches entries; afterwards it can be read from the held
  * lease.
  */
-import type { LeaseSource } from '../../../protocol/log/account-log.js';
+import type { AccountLogWriteLeaseSource } from '../../../protocol/log/account-log.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
-import { checkLease, type Lease } from '../../../protocol/trust/lease.js';
+import { checkLease, type HomeNodeLease } from '../../../protocol/trust/lease.js';
 
 const CACHED_MAX = 10_000;
 
 export class AccountOriginNodeCache {
   private readonly cached = new Map<string, string>();
 
-  constructor(private readonly deps: { leases: LeaseSource; coordinator: () => string | undefined }) {}
+  constructor(private readonly deps: { leases: AccountLogWriteLeaseSource; coordinator: () => string | undefined }) {}
 
   /**
    * Caches which node created the account, from a verified lease. That never changes, so any lease of the account will
    * do.
    */
-  note({ account, origin }: Lease): void {
+  note({ account, origin }: HomeNodeLease): void {
     if (origin === undefined) return;
     // Re-insert the account, so that it is evicted last.
     this.cached.delete(account);

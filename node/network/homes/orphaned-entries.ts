@@ -4,16 +4,16 @@
  * them. So every holder offers such accounts to the repository, which forwards new entries to the home (decision 030).
  * No state is stored: after a restart the same nodes are found lost and their accounts are compared again.
  */
-import { LOG_NAMESPACE, parseSegmentKey } from '../../../protocol/log/namespaces.js';
-import { segmentRowSchema } from '../../../protocol/log/rows.js';
+import { ACCOUNT_LOG_DB_NAMESPACES, parseSegmentKey } from '../../../protocol/log/namespaces.js';
+import { accountLogSegmentRowSchema } from '../../../protocol/log/rows.js';
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
-import { readJson, type Store } from '../../../protocol/runtime/store/store.js';
+import { type KeyValueStore, readJson } from '../../../protocol/runtime/store/store.js';
 import { runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
 import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
-import { findHolder, type HolderList, isHolderReachable } from '../replication/holders.js';
+import { findHolder, isHolderReachable, type ReplicaHolderList } from '../replication/holders.js';
 import type { AccountLogTransport } from './log-collector.js';
 
 const OFFER_MS = 60_000;
@@ -21,11 +21,11 @@ const OFFER_MS = 60_000;
 const ROUND_PAUSE_MS = 3000;
 const RETRY_MS = 30_000;
 
-export interface LostNodeLogForwarderDeps {
+export interface LostNodeAccountLogForwarderDeps {
   self: string;
   repository: string;
-  store: Pick<Store, 'iterate'>;
-  holders: HolderList;
+  store: Pick<KeyValueStore, 'iterate'>;
+  holders: ReplicaHolderList;
   /** The members that are dead or revoked. */
   lostNodes(): string[];
   courier: Pick<AccountLogTransport, 'offerAccount'>;
@@ -35,7 +35,7 @@ export interface LostNodeLogForwarderDeps {
   logger: Logger;
 }
 
-export class LostNodeLogForwarder implements LifecycleService {
+export class LostNodeAccountLogForwarder implements LifecycleService {
   private readonly background: BackgroundTasks;
   private readonly wakeup: WakeupSignal;
   /** The accounts that still have to be offered to the repository. */
@@ -43,7 +43,7 @@ export class LostNodeLogForwarder implements LifecycleService {
   private knownLost = new Set<string>();
   private release: (() => void) | undefined;
 
-  constructor(private readonly deps: LostNodeLogForwarderDeps) {
+  constructor(private readonly deps: LostNodeAccountLogForwarderDeps) {
     this.background = new BackgroundTasks({ log: deps.logger });
     this.wakeup = new WakeupSignal(deps.clock);
   }
@@ -78,9 +78,9 @@ export class LostNodeLogForwarder implements LifecycleService {
     const lost = this.deps.lostNodes();
     const newlyLost = new Set(lost.filter((peer) => !this.knownLost.has(peer)));
     if (newlyLost.size > 0) {
-      for await (const [name, row] of this.deps.store.iterate(LOG_NAMESPACE.segment)) {
+      for await (const [name, row] of this.deps.store.iterate(ACCOUNT_LOG_DB_NAMESPACES.segment)) {
         const key = parseSegmentKey(name);
-        if (key && newlyLost.has(segmentRowSchema.parse(readJson(row)).node)) this.pending.add(key.account);
+        if (key && newlyLost.has(accountLogSegmentRowSchema.parse(readJson(row)).node)) this.pending.add(key.account);
       }
     }
     this.knownLost = new Set(lost);

@@ -5,15 +5,15 @@
  * have to trust this one about the caller's identity, and could not respond while it is down.
  */
 
-import { PUBLISHED_INDEX_KEY } from '../../../protocol/account/kind.js';
-import type { LeaseSource } from '../../../protocol/log/account-log.js';
-import type { PlacementPolicy } from '../../../protocol/placement/policy.js';
+import { PUBLISHED_RECORDS_INDEX_KEY } from '../../../protocol/account/kind.js';
+import type { AccountLogWriteLeaseSource } from '../../../protocol/log/account-log.js';
+import type { DataPlacementPolicy } from '../../../protocol/placement/policy.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { LruCache } from '../../../protocol/runtime/lru-cache.js';
 import { runWithTimeout, waitAtMost } from '../../../protocol/runtime/waiting/deadline.js';
 import type { DirectoryAccount } from '../../accounts/directory.js';
-import { sharingErrors } from '../../data/sharing/errors.js';
-import type { RemoteAccounts } from '../../data/sharing/owners.js';
+import { remoteAccountReadErrors } from '../../data/sharing/errors.js';
+import type { RemoteAccountItemAccess } from '../../data/sharing/owners.js';
 import type { AccountLogTransport } from './log-collector.js';
 
 export interface RemoteAccountReaderDeps {
@@ -24,13 +24,13 @@ export interface RemoteAccountReaderDeps {
     sharedWith(account: string): Promise<string[]>;
     published(): Promise<string[]>;
   };
-  leases: LeaseSource;
+  leases: AccountLogWriteLeaseSource;
   courier: Pick<AccountLogTransport, 'pull'>;
   /** Updates the local copy of a log and returns whether it is current. If absent, only the home node is queried. */
   check?: (account: string) => Promise<boolean>;
   /** Queries the members for the account that has this public name. */
   named?: (username: string) => Promise<string | undefined>;
-  placement?: Pick<PlacementPolicy, 'learn' | 'mayPlace' | 'require'>;
+  placement?: Pick<DataPlacementPolicy, 'learn' | 'mayPlace' | 'require'>;
   clock: Clock;
 }
 
@@ -55,7 +55,7 @@ interface Check {
   isCurrent: Promise<boolean>;
 }
 
-export class RemoteAccountReader implements RemoteAccounts {
+export class RemoteAccountReader implements RemoteAccountItemAccess {
   private readonly checks = new LruCache<string, Check>(CACHED_CHECKS_MAX);
   private publishers: { at: number; owners: Promise<string[]> } | undefined;
   private lookups = { since: 0, count: 0 };
@@ -68,7 +68,7 @@ export class RemoteAccountReader implements RemoteAccounts {
     this.lookups.count += 1;
     if (this.lookups.count > LOOKUPS_PER_MINUTE) return undefined;
     return this.deps.directory.ownerOf(id).catch((cause: unknown) => {
-      throw sharingErrors('unconfirmed', {}, { cause });
+      throw remoteAccountReadErrors('unconfirmed', {}, { cause });
     });
   }
 
@@ -80,7 +80,8 @@ export class RemoteAccountReader implements RemoteAccounts {
    * Returns the accounts that share items with the given account or with everybody, or undefined if the lookup fails.
    */
   async ownersShowing(audience: string): Promise<string[] | undefined> {
-    const owners = audience === PUBLISHED_INDEX_KEY ? this.published() : this.deps.directory.sharedWith(audience);
+    const owners =
+      audience === PUBLISHED_RECORDS_INDEX_KEY ? this.published() : this.deps.directory.sharedWith(audience);
     return owners.catch(() => undefined);
   }
 
@@ -89,7 +90,7 @@ export class RemoteAccountReader implements RemoteAccounts {
   }
 
   refreshPublished(): Promise<void> {
-    return this.refreshSharedWith(PUBLISHED_INDEX_KEY);
+    return this.refreshSharedWith(PUBLISHED_RECORDS_INDEX_KEY);
   }
 
   async refresh(account: string, freshMs = FRESH_MS): Promise<void> {
@@ -99,7 +100,7 @@ export class RemoteAccountReader implements RemoteAccounts {
   async confirm(account: string): Promise<void> {
     if (await this.isCurrent(account, FRESH_MS)) return;
     await this.deps.placement?.require(account, this.deps.self);
-    throw sharingErrors('unconfirmed');
+    throw remoteAccountReadErrors('unconfirmed');
   }
 
   isForbidden(account: string): boolean {

@@ -3,21 +3,21 @@
  * what is missing. The coordinator derives them from the segment heads that each home reported. It is queried when an
  * account arrives, and repeatedly while changes are missing.
  */
-import { type ChangedObjectCounts, describeChangedObjects } from '../../../protocol/account/changed-objects.js';
+import { type ChangedUserItemCounts, describeChangedObjects } from '../../../protocol/account/changed-objects.js';
 import type { Cancel, Clock } from '../../../protocol/runtime/clock.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 
-export interface StrandedChanges {
+export interface StrandedAccountChanges {
   /** The name of the institution whose node has the changes. */
   name: string;
   changes: number;
   /** The number of affected items of each type, or undefined if unknown. */
-  things: ChangedObjectCounts | undefined;
+  things: ChangedUserItemCounts | undefined;
 }
 
 /** Describes the missing changes for a user, for example "2 datasets and 1 history". */
-export function describeStrandedChanges({ changes, things }: StrandedChanges): string {
+export function describeStrandedChanges({ changes, things }: StrandedAccountChanges): string {
   const named = things === undefined ? '' : describeChangedObjects(things);
   const unnamed = changes - Object.values(things ?? {}).reduce((sum, count) => sum + count, 0);
   const more = unnamed === 1 ? '1 change' : `${unnamed} changes`;
@@ -28,8 +28,8 @@ export function describeStrandedChanges({ changes, things }: StrandedChanges): s
 const POLL_MS = 3000;
 const ACCOUNTS_MAX = 10_000;
 
-export class StrandedChangesTracker implements LifecycleService {
-  private readonly accounts = new Map<string, StrandedChanges[]>();
+export class StrandedAccountChangesTracker implements LifecycleService {
+  private readonly accounts = new Map<string, StrandedAccountChanges[]>();
   private readonly background: BackgroundTasks;
   private cancel: Cancel | undefined;
   private isPolling = false;
@@ -40,7 +40,7 @@ export class StrandedChangesTracker implements LifecycleService {
        * Queries the directory for the account's missing changes.
        * @throws `directory/away`, `directory/not-home`
        */
-      ask: (account: string) => Promise<StrandedChanges[]>;
+      ask: (account: string) => Promise<StrandedAccountChanges[]>;
       /** Called when some of the account's missing changes have reached the repository and can be fetched from it. */
       onCame: (account: string) => Promise<void>;
       clock: Clock;
@@ -59,7 +59,7 @@ export class StrandedChangesTracker implements LifecycleService {
     await this.background.stop();
   }
 
-  of(account: string): StrandedChanges[] {
+  of(account: string): StrandedAccountChanges[] {
     return this.accounts.get(account) ?? [];
   }
 
@@ -93,6 +93,6 @@ export class StrandedChangesTracker implements LifecycleService {
   }
 }
 
-function total(waiting: readonly StrandedChanges[]): number {
+function total(waiting: readonly StrandedAccountChanges[]): number {
   return waiting.reduce((sum, { changes }) => sum + changes, 0);
 }

@@ -3,27 +3,29 @@
  * acknowledged entries, so the record is written in the same batch as the entries, and merging resumes at startup.
  */
 import { z } from 'zod';
-import { type AccountLogEntry, formatSegmentKey, type SegmentKey } from '../../../protocol/account/entry.js';
-import type { AccountLog, LeaseSource } from '../../../protocol/log/account-log.js';
+import { type AccountLogEntry, type AccountLogSegmentKey, formatSegmentKey } from '../../../protocol/account/entry.js';
+import type { AccountLog, AccountLogWriteLeaseSource } from '../../../protocol/log/account-log.js';
 import { getEntryStoreKey } from '../../../protocol/log/namespaces.js';
-import { segmentKeySchema } from '../../../protocol/log/segment.js';
-import { readJson, type Store, type StoreOp } from '../../../protocol/runtime/store/store.js';
-import { NODE_NAMESPACE } from '../../namespaces.js';
+import { accountLogSegmentKeySchema } from '../../../protocol/log/segment.js';
+import { type KeyValueStore, type KeyValueWriteOp, readJson } from '../../../protocol/runtime/store/store.js';
+import { NODE_DATABASE_NAMESPACES } from '../../namespaces.js';
 
-const ns = NODE_NAMESPACE.unmerged;
-const runSchema = z.object({ key: segmentKeySchema, from: z.number().int(), count: z.number().int() });
+const ns = NODE_DATABASE_NAMESPACES.unmerged;
+const runSchema = z.object({ key: accountLogSegmentKeySchema, from: z.number().int(), count: z.number().int() });
 
 /** Identifies a range of consecutive log entries by its segment and first sequence number. */
-export type LogEntryRangeStart = SegmentKey & { seq: number };
+export type LogEntryRangeStart = AccountLogSegmentKey & { seq: number };
 
 export class UnmergedLogEntryStore {
-  constructor(private readonly deps: { store: Pick<Store, 'iterate' | 'commit'>; leases: LeaseSource }) {}
+  constructor(
+    private readonly deps: { store: Pick<KeyValueStore, 'iterate' | 'commit'>; leases: AccountLogWriteLeaseSource },
+  ) {}
 
   /**
    * Returns the store operations that mark entries as unmerged. None unless this node is the home: a later takeover
    * checks the whole account.
    */
-  note(key: SegmentKey, entries: readonly AccountLogEntry[]): StoreOp[] {
+  note(key: AccountLogSegmentKey, entries: readonly AccountLogEntry[]): KeyValueWriteOp[] {
     const [first] = entries;
     if (first === undefined || this.deps.leases.current(key.account) === undefined) return [];
     return [{ ns, key: toStoreKey(first), value: JSON.stringify({ key, from: first.seq, count: entries.length }) }];

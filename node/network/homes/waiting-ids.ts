@@ -2,21 +2,21 @@
  * Decides whether an unknown id may belong to an item that exists only on an unreachable node. It uses only the id and
  * the caller's own account, so it reveals nothing about other users' items.
  */
-import { RECORD_KIND_DEFINITIONS } from '../../../protocol/account/kinds.js';
-import type { AccountView, RecordKind } from '../../../protocol/account/records.js';
+import { ACCOUNT_RECORD_KIND_DEFINITIONS } from '../../../protocol/account/kinds.js';
+import type { AccountRecordKind, AccountView } from '../../../protocol/account/records.js';
 import type { PeerStatus } from '../../../protocol/calls/register.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { entityIdSchema, getNodeNumberFromId } from '../../../protocol/wire/ids.js';
 import { accountHomeErrors } from './home-errors.js';
-import type { StrandedChangesTracker } from './stranded-changes.js';
+import type { StrandedAccountChangesTracker } from './stranded-changes.js';
 
 /**
  * Matches the item types whose ids can be hashes (`deriveEntityId`), which do not identify the node that created them.
  */
 const DERIVED = /dataset|collection|job|invocation/;
 
-export class MissingItemExplainer {
+export class UnreachableNodeItemDetector {
   /**
    * The previous home of each account. Stored separately, because the log names a former home only if some of its
    * entries have arrived.
@@ -27,7 +27,7 @@ export class MissingItemExplainer {
     private readonly deps: {
       self: string;
       log: Pick<AccountLog, 'writingNodes'>;
-      waiting: Pick<StrandedChangesTracker, 'of'>;
+      waiting: Pick<StrandedAccountChangesTracker, 'of'>;
       peers: { status(peer: string): PeerStatus | undefined; nameOf(peer: string): string };
       /** Returns the PeerId of the member with the given node number. */
       member: (node: number) => string | undefined;
@@ -46,7 +46,10 @@ export class MissingItemExplainer {
   async explain(error: unknown, view: AccountView): Promise<unknown> {
     if (!isDomainError(error) || error.kind !== 'not-found') return error;
     const id = entityIdSchema.safeParse(error.data.id ?? error.data.job).data;
-    if (id === undefined || (Object.keys(RECORD_KIND_DEFINITIONS) as RecordKind[]).some((kind) => view.get(kind, id)))
+    if (
+      id === undefined ||
+      (Object.keys(ACCOUNT_RECORD_KIND_DEFINITIONS) as AccountRecordKind[]).some((kind) => view.get(kind, id))
+    )
       return error;
     const node = await this.findLikelyNode(view.account, id, DERIVED.test(`${error.code} ${error.data.what}`));
     return node === undefined ? error : accountHomeErrors('waits-elsewhere', { id, node });

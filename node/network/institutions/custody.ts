@@ -5,16 +5,16 @@
  */
 import type { ReferencedBlob } from '../../../protocol/account/kind.js';
 import { listNeededBlobs } from '../../../protocol/account/records.js';
-import type { AccountLog, LeaseSource, WriteLease } from '../../../protocol/log/account-log.js';
+import type { AccountLog, AccountLogWriteLeaseSource, WriteLease } from '../../../protocol/log/account-log.js';
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
 import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
-import type { HeldLeases } from '../../accounts/held-leases.js';
-import type { InstitutionLogs } from '../../accounts/institution/institutions.js';
-import type { HolderList } from '../replication/holders.js';
+import type { HeldAccountLeases } from '../../accounts/held-leases.js';
+import type { InstitutionRoleGroupQuotaLogs } from '../../accounts/institution/institutions.js';
+import type { ReplicaHolderList } from '../replication/holders.js';
 
 /**
  * Delay before recomputing which institution logs this node replicates, so that a burst of member and lease changes is
@@ -23,12 +23,12 @@ import type { HolderList } from '../replication/holders.js';
 const REVIEW_DELAY_MS = 5000;
 
 export interface InstitutionLogsToReplicateDeps {
-  institutions: Pick<InstitutionLogs, 'id' | 'idOf'>;
+  institutions: Pick<InstitutionRoleGroupQuotaLogs, 'id' | 'idOf'>;
   /** Lists the accounts whose home is this node. */
   homed: () => Iterable<string>;
-  leases: Pick<HeldLeases, 'current' | 'onChange'>;
+  leases: Pick<HeldAccountLeases, 'current' | 'onChange'>;
   log: Pick<AccountLog, 'view' | 'onApplied'>;
-  holders: Pick<HolderList, 'onChange'>;
+  holders: Pick<ReplicaHolderList, 'onChange'>;
   nodesOf: (id: string) => readonly string[];
   isGone: (peer: string) => boolean;
   /** Whether all peers run 0.3.0 or later. Older ones accept a segment of an institution's log only from its writer. */
@@ -43,7 +43,7 @@ export interface InstitutionLogsToReplicateDeps {
  * Tracks the institution logs that this node must replicate. It acts as the log replicator's lease source, so that they
  * are replicated like this node's accounts.
  */
-export class InstitutionLogsToReplicate implements LeaseSource, LifecycleService {
+export class InstitutionLogsToReplicate implements AccountLogWriteLeaseSource, LifecycleService {
   private readonly inCustody = new Set<string>();
   /** The institution logs replicated by this node that have new entries whose files the ledger does not track yet. */
   private readonly grown = new Set<string>();

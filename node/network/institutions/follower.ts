@@ -14,7 +14,7 @@ import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtim
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { runWithTimeout, waitAtMost } from '../../../protocol/runtime/waiting/deadline.js';
 import type { AccountLogTransport } from '../homes/log-collector.js';
-import { findHolder, type HolderList, isHolderReachable } from '../replication/holders.js';
+import { findHolder, isHolderReachable, type ReplicaHolderList } from '../replication/holders.js';
 import { rankLikelyHolders } from '../replication/placement.js';
 
 export const institutionLogSyncErrors = defineErrors('institution', {
@@ -50,7 +50,7 @@ export interface InstitutionLogFollowerDeps {
   hasLeft: (peer: string) => boolean;
   log: Pick<AccountLog, 'vector'>;
   courier: Pick<AccountLogTransport, 'pull'>;
-  holders: Pick<HolderList, 'list' | 'get'>;
+  holders: Pick<ReplicaHolderList, 'list' | 'get'>;
   isFrozen: () => boolean;
   clock: Clock;
   logger: Logger;

@@ -11,7 +11,7 @@ const FRESH_MS = 3000;
 const WAIT_MS = 3000;
 const CACHED_MAX = 1000;
 
-export class LibraryLogLookup {
+export class DataLibraryAccountLogLocator {
   private readonly cache = new LruCache<string, { at: number; logs: string[]; done: Promise<unknown> }>(CACHED_MAX);
 
   constructor(private readonly deps: { directory: { libraryLogs(ids: string[]): Promise<string[]> }; clock: Clock }) {}

@@ -1,12 +1,12 @@
 /** Lists the nodes of each institution by the id of its log. The index is rebuilt when the member list has changed. */
 import { institutionLogId } from '../../../protocol/trust/institution.js';
-import type { MemberList, MemberListVersion } from '../../../protocol/trust/members.js';
+import type { NodeMembershipList, NodeMembershipListVersion } from '../../../protocol/trust/members.js';
 
 export class InstitutionNodeIndex {
-  private version: MemberListVersion | undefined;
+  private version: NodeMembershipListVersion | undefined;
   private readonly nodes = new Map<string, string[]>();
 
-  constructor(private readonly members: Pick<MemberList, 'version' | 'list' | 'revoked'>) {}
+  constructor(private readonly members: Pick<NodeMembershipList, 'version' | 'list' | 'revoked'>) {}
 
   /** Returns the PeerIds of an institution's nodes. Includes nodes that have left, because their segments remain. */
   nodesOf(id: string): readonly string[] {

@@ -9,26 +9,26 @@ import type { BlobPlacementRules } from '../../../protocol/placement/blob-rules.
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
-import type { Store } from '../../../protocol/runtime/store/store.js';
+import type { KeyValueStore } from '../../../protocol/runtime/store/store.js';
 import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
-import type { Ledger } from '../replication/ledger.js';
+import type { ReplicationLedger } from '../replication/ledger.js';
 import { getReferencedBlobs } from '../replication/replication.js';
 
 const RETRY_MS = 5000;
 const REVIEW_BATCH_SIZE = 500;
 
-export interface LocalOnlyLedgerReconcilerDeps {
+export interface LocalOnlyFileCopyReconcilerDeps {
   blobRules: BlobPlacementRules;
-  store: Store;
+  store: KeyValueStore;
   log: Pick<AccountLog, 'onApplied'>;
-  ledger: Pick<Ledger, 'find' | 'lapse' | 'onChange'>;
+  ledger: Pick<ReplicationLedger, 'find' | 'lapse' | 'onChange'>;
   /** Called with the blobs whose local-only status was rechecked, since their allowed holders may have changed. */
   onReviewed(blobs: string[]): void;
   clock: Clock;
   logger: Logger;
 }
 
-export class LocalOnlyLedgerReconciler implements LifecycleService {
+export class LocalOnlyFileCopyReconciler implements LifecycleService {
   /** The serial number of the placement rule under which each account's files were last reviewed. */
   private readonly reviewed = new Map<string, number | undefined>();
   private readonly waiting = new Set<string>();
@@ -36,7 +36,7 @@ export class LocalOnlyLedgerReconciler implements LifecycleService {
   private readonly wakeup: WakeupSignal;
   private readonly releases: (() => void)[] = [];
 
-  constructor(private readonly deps: LocalOnlyLedgerReconcilerDeps) {
+  constructor(private readonly deps: LocalOnlyFileCopyReconcilerDeps) {
     this.background = new BackgroundTasks({ log: deps.logger });
     this.wakeup = new WakeupSignal(deps.clock);
   }

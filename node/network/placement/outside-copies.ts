@@ -6,21 +6,26 @@
  */
 import { z } from 'zod';
 import { fetchBlobsConcurrently } from '../../../protocol/blobs/fetch-many.js';
-import { PLACEMENT_BLOBS_PAGE_MAX } from '../../../protocol/calls/placement.js';
+import { DATA_PLACEMENT_BLOBS_PAGE_MAX } from '../../../protocol/calls/placement.js';
 import { listBlobsInLog } from '../../../protocol/erasure/log-rows.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
-import type { PlacementPolicy } from '../../../protocol/placement/policy.js';
+import type { DataPlacementPolicy } from '../../../protocol/placement/policy.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
-import { readJson, type Store } from '../../../protocol/runtime/store/store.js';
+import { type KeyValueStore, readJson } from '../../../protocol/runtime/store/store.js';
 import { getExponentialDelayMs } from '../../../protocol/runtime/waiting/backoff.js';
 import { runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
 import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
 import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
 import type { AccountLogTransport } from '../homes/log-collector.js';
-import { type BlobTransferChannel, findHolder, type HolderList, isHolderReachable } from '../replication/holders.js';
+import {
+  type BlobTransferChannel,
+  findHolder,
+  isHolderReachable,
+  type ReplicaHolderList,
+} from '../replication/holders.js';
 
 const NS = 'placement.outside';
 const RETRY = { firstMs: 2000, mostMs: 60_000 };
@@ -48,10 +53,10 @@ export interface OutsideHolderErasureStatus {
 }
 
 export interface OutsideInstitutionCopyEraserDeps {
-  policy: PlacementPolicy;
-  store: Store;
+  policy: DataPlacementPolicy;
+  store: KeyValueStore;
   log: Pick<AccountLog, 'vector' | 'needs'>;
-  holders: HolderList;
+  holders: ReplicaHolderList;
   /** Returns the PeerIds of all current and former members, and of the repository. */
   everybody(): string[];
   describe(peer: string): { name: string; hasLeft: boolean; storeId: string | undefined };
@@ -187,7 +192,7 @@ export class OutsideInstitutionCopyEraser implements LifecycleService {
     for await (const blob of listBlobsInLog(store, account)) named.add(blob);
     let [heldFiles, sharedFiles] = [0, 0];
     for (const files = [...named]; files.length > 0; ) {
-      const page = files.splice(0, PLACEMENT_BLOBS_PAGE_MAX);
+      const page = files.splice(0, DATA_PLACEMENT_BLOBS_PAGE_MAX);
       const { held } = await lane.have(peer, page, signal);
       const heldThere = held.map((blob) => ({ blob }));
       await fetchBlobsConcurrently(heldThere, signal, async ({ blob }, stop) => {

@@ -2,20 +2,20 @@
  * This folder applies placement rules on a member node. This file keeps the node's own signed rule in sync with its
  * options. A node that has never restricted placement signs no rule.
  */
-import type { NodePlacementRule, PlacementRules } from '../../../protocol/placement/rules.js';
+import type { NodeDataPlacementRule, SignedDataPlacementRules } from '../../../protocol/placement/rules.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import type { Signer } from '../../../protocol/trust/identity.js';
 
-export class NodePlacementRulePublisher implements LifecycleService {
+export class OwnDataPlacementRulePublisher implements LifecycleService {
   private readonly background: BackgroundTasks;
   private release: (() => void) | undefined;
   private hasCorrected = false;
 
   constructor(
-    private readonly deps: { rules: PlacementRules; signer: Signer; clock: Clock; logger: Logger },
-    private readonly options: Omit<NodePlacementRule, 'serial'>,
+    private readonly deps: { rules: SignedDataPlacementRules; signer: Signer; clock: Clock; logger: Logger },
+    private readonly options: Omit<NodeDataPlacementRule, 'serial'>,
   ) {
     this.background = new BackgroundTasks({ log: deps.logger });
   }
@@ -47,6 +47,6 @@ export class NodePlacementRulePublisher implements LifecycleService {
   }
 }
 
-function pickAllowLists({ maySendTo = null, mayHoldFrom = null, hosts = null }: Partial<NodePlacementRule> = {}) {
+function pickAllowLists({ maySendTo = null, mayHoldFrom = null, hosts = null }: Partial<NodeDataPlacementRule> = {}) {
   return { maySendTo, mayHoldFrom, hosts };
 }

@@ -3,27 +3,27 @@
  * push omits the entries that its receiver may not hold, and the receiver's journal position no longer covers those
  * accounts. From then on, each of them is synchronised and counted separately, with holders that its rules allow.
  */
-import type { AccountLog, JournalItem } from '../../../protocol/log/account-log.js';
-import type { PlacementPolicy } from '../../../protocol/placement/policy.js';
+import type { AccountLog, AccountLogJournalItem } from '../../../protocol/log/account-log.js';
+import type { DataPlacementPolicy } from '../../../protocol/placement/policy.js';
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
-import type { Store } from '../../../protocol/runtime/store/store.js';
+import type { KeyValueStore } from '../../../protocol/runtime/store/store.js';
 import { getExponentialDelayMs } from '../../../protocol/runtime/waiting/backoff.js';
 import { runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
 import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
-import type { HeldLeases } from '../../accounts/held-leases.js';
+import type { HeldAccountLeases } from '../../accounts/held-leases.js';
 import type { FailureDomainLookup } from '../replication/holder-sets.js';
 import {
   type AccountLogPushChannel,
   createLocalOnlyFailureDomainLookup,
-  type HolderList,
   isHolderReachable,
+  type ReplicaHolderList,
 } from '../replication/holders.js';
 import { chooseHolders } from '../replication/placement.js';
-import type { LogPartner } from '../replication/second-holder.js';
+import type { AccountLogReplicaPeer } from '../replication/second-holder.js';
 
 const SEPARATE_NAMESPACE = 'placement.separate';
 const OFFER_MS = 10 * 60_000;
@@ -31,12 +31,12 @@ const CONCURRENT_ACCOUNTS_MAX = 8;
 const RETRY = { firstMs: 250, mostMs: 15_000 };
 
 export interface PlacementRestrictedLogReplicatorDeps {
-  policy: PlacementPolicy;
-  store: Pick<Store, 'iterate' | 'commit'>;
+  policy: DataPlacementPolicy;
+  store: Pick<KeyValueStore, 'iterate' | 'commit'>;
   log: Pick<AccountLog, 'journal' | 'read' | 'onApplied' | 'writer' | 'writers'>;
-  leases: Pick<HeldLeases, 'current' | 'onChange'>;
+  leases: Pick<HeldAccountLeases, 'current' | 'onChange'>;
   lane: AccountLogPushChannel;
-  holders: HolderList;
+  holders: ReplicaHolderList;
   /** Returns the peer's current store id. Confirmations from an earlier store are invalid. */
   storeOf(peer: string): string | undefined;
   isPaused(): boolean;
@@ -133,7 +133,7 @@ export class PlacementRestrictedLogReplicator implements LifecycleService {
   /** Returns a view of the log whose journal marks the entries of the excluded accounts as erased. */
   without(isLeftOut: (account: string) => boolean | Promise<boolean>): Pick<AccountLog, 'journal' | 'read'> {
     const { log, policy } = this.deps;
-    const filter = async (items: JournalItem[]): Promise<JournalItem[]> => {
+    const filter = async (items: AccountLogJournalItem[]): Promise<AccountLogJournalItem[]> => {
       const leftOut = new Set<string>();
       for (const account of new Set(items.map(({ key }) => key.account)))
         if (await isLeftOut(account)) leftOut.add(account);
@@ -174,7 +174,7 @@ export class PlacementRestrictedLogReplicator implements LifecycleService {
   }
 
   /** Returns the replication progress of the account's holders, for a write that waits for one of them. */
-  progress(account: string): LogPartner[] {
+  progress(account: string): AccountLogReplicaPeer[] {
     const copies = this.served.get(account);
     if (this.deps.isPaused() || this.background.signal.aborted) return [];
     return this.holdersFor(account).map((peer) => {

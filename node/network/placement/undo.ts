@@ -2,26 +2,26 @@
  * Lists the placement-related reasons why a node cannot be downgraded to 0.2.0, which sends its whole journal to any
  * log partner.
  */
-import { LOG_NAMESPACE, parseSegmentKey } from '../../../protocol/log/namespaces.js';
-import { journalRowSchema, segmentRowSchema } from '../../../protocol/log/rows.js';
-import { EVICTED_LOGS_NAMESPACE } from '../../../protocol/placement/eviction.js';
-import { getLatestAccountPlacementRule, PlacementRules } from '../../../protocol/placement/rules.js';
-import { readJson, type Store } from '../../../protocol/runtime/store/store.js';
+import { ACCOUNT_LOG_DB_NAMESPACES, parseSegmentKey } from '../../../protocol/log/namespaces.js';
+import { accountLogJournalRowSchema, accountLogSegmentRowSchema } from '../../../protocol/log/rows.js';
+import { EVICTED_ACCOUNT_LOGS_NAMESPACE } from '../../../protocol/placement/eviction.js';
+import { getLatestAccountPlacementRule, SignedDataPlacementRules } from '../../../protocol/placement/rules.js';
+import { type KeyValueStore, readJson } from '../../../protocol/runtime/store/store.js';
 import { pluralise } from '../../../protocol/runtime/text/amounts.js';
-import { checkSegmentLease } from '../../../protocol/trust/temporary-home-lease.js';
+import { verifyLogSegmentLease } from '../../../protocol/trust/temporary-home-lease.js';
 import { readJoinedNetworkRecord } from '../network-record.js';
 
-export async function findNodePlacementDowngradeBlockers(store: Store): Promise<string[]> {
-  const rules = await PlacementRules.open(store);
+export async function findNodePlacementDowngradeBlockers(store: KeyValueStore): Promise<string[]> {
+  const rules = await SignedDataPlacementRules.open(store);
   if (rules.revision === 0) return [];
   const coordinator = (await readJoinedNetworkRecord(store))?.coordinator;
   const [localOnly, hosted] = [new Set<string>(), new Set<string>()];
-  for await (const [name, bytes] of store.iterate(LOG_NAMESPACE.segment)) {
+  for await (const [name, bytes] of store.iterate(ACCOUNT_LOG_DB_NAMESPACES.segment)) {
     const { account = '', writer = '' } = parseSegmentKey(name) ?? {};
     if (getLatestAccountPlacementRule(rules.accounts.get(account) ?? [])?.isLocalOnly) localOnly.add(account);
-    if ((await store.get(LOG_NAMESPACE.writer, writer)) === undefined) continue;
-    const { node, lease } = segmentRowSchema.parse(readJson(bytes));
-    const { origin = node } = checkSegmentLease(lease, { coordinator }).lease;
+    if ((await store.get(ACCOUNT_LOG_DB_NAMESPACES.writer, writer)) === undefined) continue;
+    const { node, lease } = accountLogSegmentRowSchema.parse(readJson(bytes));
+    const { origin = node } = verifyLogSegmentLease(lease, { coordinator }).lease;
     if (origin !== node && rules.nodes.get(origin)?.maySendTo) hosted.add(account);
   }
   const obstacles: string[] = [];
@@ -43,12 +43,12 @@ export async function findNodePlacementDowngradeBlockers(store: Store): Promise<
   return obstacles;
 }
 
-async function hasEvictedEntries(store: Store): Promise<boolean> {
+async function hasEvictedEntries(store: KeyValueStore): Promise<boolean> {
   const evicted = new Set<string>();
-  for await (const [account] of store.iterate(EVICTED_LOGS_NAMESPACE)) evicted.add(account);
+  for await (const [account] of store.iterate(EVICTED_ACCOUNT_LOGS_NAMESPACE)) evicted.add(account);
   if (evicted.size === 0) return false;
-  for await (const [, bytes] of store.iterate(LOG_NAMESPACE.journal)) {
-    if (evicted.has(journalRowSchema.parse(readJson(bytes)).account)) return true;
+  for await (const [, bytes] of store.iterate(ACCOUNT_LOG_DB_NAMESPACES.journal)) {
+    if (evicted.has(accountLogJournalRowSchema.parse(readJson(bytes)).account)) return true;
   }
   return false;
 }

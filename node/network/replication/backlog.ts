@@ -3,7 +3,7 @@
  * disk, starting with the blobs that have the fewest copies. Memory use is limited regardless of the number of blobs.
  */
 import type { BlobId } from '../../../protocol/blobs/blob.js';
-import { getConfirmedHolders, type Ledger, type UnderReplicatedBlobGroup } from './ledger.js';
+import { getConfirmedHolders, type ReplicationLedger, type UnderReplicatedBlobGroup } from './ledger.js';
 import type { ConfirmedBlobHolders } from './repair.js';
 
 export interface UnderReplicatedBlob extends ConfirmedBlobHolders {
@@ -11,7 +11,7 @@ export interface UnderReplicatedBlob extends ConfirmedBlobHolders {
   size: number;
 }
 
-export interface HolderSetToScan extends UnderReplicatedBlobGroup {
+export interface UnderReplicatedBlobGroupToScan extends UnderReplicatedBlobGroup {
   /** Whether any holder could accept another copy of this group of blobs, which all have the same holders. */
   canBeTaken(): boolean;
 }
@@ -29,7 +29,7 @@ const CHANGED_IDS_MAX = 10_000;
 /** Maximum number of holder sets (groups of blobs with the same holders) cached as fully scanned. */
 const SETTLED_MAX = 10_000;
 
-export class ReplicationBacklog {
+export class BlobReplicationBacklog {
   private readonly named = new Set<BlobId>();
   private walk: Scan | undefined;
   private isDue = true;
@@ -44,10 +44,10 @@ export class ReplicationBacklog {
 
   constructor(
     private readonly deps: {
-      ledger: Pick<Ledger, 'find' | 'slice'>;
+      ledger: Pick<ReplicationLedger, 'find' | 'slice'>;
       blobs: { has(blob: BlobId): boolean };
       /** Returns the holder sets whose blobs should be replicated now, those with the fewest copies first. */
-      sets: () => HolderSetToScan[];
+      sets: () => UnderReplicatedBlobGroupToScan[];
     },
   ) {}
 

@@ -15,12 +15,12 @@ import { runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
 import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
 import {
   type BlobTransferChannel,
-  type Holder,
-  type HolderList,
   isHolderReachable,
   listReachableHolders,
+  type ReplicaHolder,
+  type ReplicaHolderList,
 } from './holders.js';
-import type { Ledger } from './ledger.js';
+import type { ReplicationLedger } from './ledger.js';
 import { rankLikelyHolders } from './placement.js';
 import type { ReplicationRateLimiter } from './rate-limiter.js';
 
@@ -39,9 +39,9 @@ const WAITING_MAX = 20_000;
 
 export interface BlobFinderDeps {
   blobs: { has(blob: BlobId): boolean };
-  ledger: Pick<Ledger, 'confirmBlobs'>;
+  ledger: Pick<ReplicationLedger, 'confirmBlobs'>;
   lane: Pick<BlobTransferChannel, 'have' | 'fetch'>;
-  holders: HolderList;
+  holders: ReplicaHolderList;
   clock: Clock;
   random: Random;
   logger: Logger;
@@ -258,7 +258,7 @@ export class BlobFinder {
  * Returns the reachable peers that are not serving, such as draining nodes. Background fetches avoid them, so as not to
  * bypass their bandwidth limits and hours.
  */
-export function listNonServingPeers(holders: HolderList): Set<string> {
+export function listNonServingPeers(holders: ReplicaHolderList): Set<string> {
   const leavers = holders.list().filter((holder) => !holder.serving && isHolderReachable(holder));
   return new Set(leavers.map(({ peer }) => peer));
 }
@@ -279,7 +279,7 @@ export async function isBlobHeldByAnyPeer(
   return false;
 }
 
-function chooseHoldersToQuery(blob: BlobId, holders: readonly Holder[]): readonly Holder[] {
+function chooseHoldersToQuery(blob: BlobId, holders: readonly ReplicaHolder[]): readonly ReplicaHolder[] {
   if (holders.length <= HOLDERS_QUERIED_MAX) return holders;
   return [...holders.filter(({ kind }) => kind === 'repository'), ...rankLikelyHolders(blob, holders, LIKELY_MAX)];
 }

@@ -14,27 +14,27 @@ import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtim
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import type { Random } from '../../../protocol/runtime/random.js';
 import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
-import { type HolderSetToScan, ReplicationBacklog, type UnderReplicatedBlob } from './backlog.js';
+import { BlobReplicationBacklog, type UnderReplicatedBlob, type UnderReplicatedBlobGroupToScan } from './backlog.js';
 import { BlobFinder } from './blob-finder.js';
 import type { FailureDomainLookup } from './holder-sets.js';
 import {
   type BlobTransferChannel,
   excludeOfflineHolders,
   getHolderExclusionReason,
-  type Holder,
-  type HolderList,
   isHolderReachable,
   listLocalOnlyHolders,
+  type ReplicaHolder,
+  type ReplicaHolderList,
 } from './holders.js';
-import { getConfirmedHolders, type Ledger } from './ledger.js';
+import { getConfirmedHolders, type ReplicationLedger } from './ledger.js';
 import { chooseHolders, type ReplicaPlacementRequest } from './placement.js';
 import { BlobPushScheduler } from './pushes.js';
 import { type ReplicationBandwidthLimits, ReplicationRateLimiter } from './rate-limiter.js';
 import {
   type BlobReplicationNeed,
+  type BlobReplicationNeedInputs,
   getBlobReplicationNeed,
   needsMoreCopiesNow,
-  type ReplicationContext,
 } from './repair.js';
 
 export interface BlobReplicatorOptions extends ReplicationBandwidthLimits {
@@ -74,14 +74,14 @@ const REFUSALS_MAX = 10_000;
 const FREE_SPACE_STEP_BYTES = 2 ** 20;
 
 /** The holders and settings shared by all blobs in one placement round. */
-interface Round extends ReplicationContext {
-  serving: Holder[];
+interface Round extends BlobReplicationNeedInputs {
+  serving: ReplicaHolder[];
   domainOf: FailureDomainLookup;
   rule?: BlobPlacementRule;
 }
 
 interface Track {
-  backlog: ReplicationBacklog;
+  backlog: BlobReplicationBacklog;
   pushes: BlobPushScheduler;
 }
 
@@ -98,7 +98,7 @@ export class BlobReplicator implements LifecycleService {
   /** The blobs that each holder rejected, with the reasons. Cleared when the holders change, or after a minute. */
   private readonly refused = new Map<string, Map<BlobId, string>>();
   /** The holders as of the last check, used to detect changes. */
-  private known = new Map<string, Holder>();
+  private known = new Map<string, ReplicaHolder>();
   private readonly lastFreeBytes = new Map<string, number>();
   private readonly releases: (() => void)[] = [];
   private paused: boolean;
@@ -110,9 +110,9 @@ export class BlobReplicator implements LifecycleService {
   constructor(
     private readonly deps: {
       blobs: Pick<BlobStore, 'has'>;
-      ledger: Ledger;
+      ledger: ReplicationLedger;
       lane: BlobTransferChannel;
-      holders: HolderList;
+      holders: ReplicaHolderList;
       blobRules?: Pick<BlobPlacementRules, 'of' | 'policy'>;
       /** Whether users are currently sending requests to this node. */
       isAsked?: () => boolean;
@@ -264,7 +264,7 @@ export class BlobReplicator implements LifecycleService {
       },
       this.options,
     );
-    return { backlog: new ReplicationBacklog({ ...deps, sets: () => this.setsToScan(isRepair) }), pushes };
+    return { backlog: new BlobReplicationBacklog({ ...deps, sets: () => this.setsToScan(isRepair) }), pushes };
   }
 
   private get tracks(): Track[] {
@@ -417,7 +417,7 @@ export class BlobReplicator implements LifecycleService {
     return { key, sizeBytes: 0, copies: wanted, ownDomain: this.deps.holders.domain, placedDomains: have, maySendTo };
   }
 
-  private setsToScan(isRepair: boolean): HolderSetToScan[] {
+  private setsToScan(isRepair: boolean): UnderReplicatedBlobGroupToScan[] {
     const round = this.round();
     return this.deps.ledger.lacking(round.copies, round.domainOf).flatMap((set) => {
       const need = getBlobReplicationNeed(set, round);
@@ -485,7 +485,7 @@ function applyRule(round: Round, rule: BlobPlacementRule | undefined): Round {
 }
 
 /** Whether a holder is unchanged in every property that affects counting or sending copies. */
-function isUnchanged(now: Holder, before: Holder | undefined): boolean {
+function isUnchanged(now: ReplicaHolder, before: ReplicaHolder | undefined): boolean {
   if (before === undefined || isHolderReachable(now) !== isHolderReachable(before)) return false;
   return (
     now.domain === before.domain &&

@@ -13,28 +13,34 @@
  */
 import { z } from 'zod';
 import type { BlobId } from '../../../protocol/blobs/blob.js';
-import { readJson, type Store, type StoreOp } from '../../../protocol/runtime/store/store.js';
+import { type KeyValueStore, type KeyValueWriteOp, readJson } from '../../../protocol/runtime/store/store.js';
 import { BlobCountsByHolderSet, type HolderSetBlobTotals } from './holder-sets.js';
 
-export interface LedgerBlobRow {
+export interface BlobHolderConfirmationsRow {
   size: number;
   since: number;
   by: readonly (readonly [holder: number, at: number])[];
 }
 
 /** A pseudo-confirmation, with the unused holder number 0, that marks a blob as having lost at least one copy. */
-export const LOST_COPY_MARKER = [0, 0] as const;
+export const LOST_BLOB_COPY_MARKER = [0, 0] as const;
 
 /** Returns a row's confirmations without the lost holders, adding the lost-copy marker if any was removed. */
-export function removeLostHolders({ by }: LedgerBlobRow, isGone: (holder: number) => boolean): LedgerBlobRow['by'] {
-  const left = by.filter(([holder]) => holder !== LOST_COPY_MARKER[0] && !isGone(holder));
-  return left.length === by.length ? by : [LOST_COPY_MARKER, ...left];
+export function removeLostHolders(
+  { by }: BlobHolderConfirmationsRow,
+  isGone: (holder: number) => boolean,
+): BlobHolderConfirmationsRow['by'] {
+  const left = by.filter(([holder]) => holder !== LOST_BLOB_COPY_MARKER[0] && !isGone(holder));
+  return left.length === by.length ? by : [LOST_BLOB_COPY_MARKER, ...left];
 }
 
 /** Computes a blob's new ledger row. Undefined means no row; returning the same object means no change. */
-export type LedgerRowUpdater = (row: LedgerBlobRow | undefined, blob: BlobId) => LedgerBlobRow | undefined;
+export type BlobHolderConfirmationsUpdater = (
+  row: BlobHolderConfirmationsRow | undefined,
+  blob: BlobId,
+) => BlobHolderConfirmationsRow | undefined;
 
-export interface LedgerBlobIndexEntry {
+export interface BlobsByHolderSetIndexEntry {
   blob: BlobId;
   size: number;
   /** The blob's index key, used as the cursor for the next page. */
@@ -43,8 +49,8 @@ export interface LedgerBlobIndexEntry {
 
 interface PendingChange {
   blobs: readonly BlobId[];
-  edit: LedgerRowUpdater;
-  also: readonly StoreOp[];
+  edit: BlobHolderConfirmationsUpdater;
+  also: readonly KeyValueWriteOp[];
   resolve: (changed: BlobId[]) => void;
   reject: (error: unknown) => void;
 }
@@ -69,7 +75,7 @@ const COMPLETE = { ns: NS_OWN, key: 'index' };
 /** Maximum number of rows written in one batch or read concurrently. */
 const ROWS_PER_BATCH = 4096;
 
-export class LedgerBlobTable {
+export class BlobHolderConfirmationsTable {
   private readonly holders = new Map<number, { peer: string; storeId: string }>();
   private highest = 0;
   readonly sets = new BlobCountsByHolderSet(this.holders);
@@ -79,7 +85,7 @@ export class LedgerBlobTable {
   /** Whether memory may differ from the store, because a failed write can still appear after the store is reopened. */
   private needsReload = false;
 
-  constructor(private readonly store: Store) {}
+  constructor(private readonly store: KeyValueStore) {}
 
   async start(): Promise<void> {
     const isComplete = (await this.store.get(COMPLETE.ns, COMPLETE.key)) !== undefined;
@@ -99,7 +105,7 @@ export class LedgerBlobTable {
    */
   async giveBack(): Promise<void> {
     await this.start();
-    let ops: StoreOp[] = [{ ...COMPLETE, delete: true }];
+    let ops: KeyValueWriteOp[] = [{ ...COMPLETE, delete: true }];
     for await (const [blob, { size, since, by }] of this.all()) {
       for (const [number, at] of by) {
         const holder = this.holders.get(number);
@@ -144,7 +150,7 @@ export class LedgerBlobTable {
     return [...this.holders].flatMap(([number, one]) => (one.peer === peer && one.storeId !== except ? [number] : []));
   }
 
-  forgetOps(numbers: readonly number[]): StoreOp[] {
+  forgetOps(numbers: readonly number[]): KeyValueWriteOp[] {
     return numbers.map((number) => ({ ns: NS_HOLDERS, key: String(number), delete: true }));
   }
 
@@ -153,8 +159,8 @@ export class LedgerBlobTable {
     for (const number of numbers) this.holders.delete(number);
   }
 
-  async rows(blobs: Iterable<BlobId>): Promise<Map<BlobId, LedgerBlobRow>> {
-    const rows = new Map<BlobId, LedgerBlobRow>();
+  async rows(blobs: Iterable<BlobId>): Promise<Map<BlobId, BlobHolderConfirmationsRow>> {
+    const rows = new Map<BlobId, BlobHolderConfirmationsRow>();
     const ids = [...new Set(blobs)];
     for (let first = 0; first < ids.length; first += ROWS_PER_BATCH) {
       await Promise.all(
@@ -167,14 +173,14 @@ export class LedgerBlobTable {
     return rows;
   }
 
-  async *all(): AsyncIterable<[BlobId, LedgerBlobRow]> {
+  async *all(): AsyncIterable<[BlobId, BlobHolderConfirmationsRow]> {
     for await (const [blob, bytes] of this.store.iterate(NS_BLOBS)) yield [blob, blobShape.parse(readJson(bytes))];
   }
 
   /** Returns one page of a holder set's blobs, oldest first. */
-  async slice(set: string, limit: number, after?: string): Promise<LedgerBlobIndexEntry[]> {
+  async slice(set: string, limit: number, after?: string): Promise<BlobsByHolderSetIndexEntry[]> {
     const range = { ...(after === undefined ? { gte: `${set}/` } : { gt: after }), lt: getRangeEnd(set), limit };
-    const found: LedgerBlobIndexEntry[] = [];
+    const found: BlobsByHolderSetIndexEntry[] = [];
     for await (const [key, bytes] of this.store.iterate(NS_INDEX, range)) {
       found.push({ blob: key.slice(set.length + 2 + SINCE_DIGITS), size: Number(Buffer.from(bytes).toString()), key });
     }
@@ -185,7 +191,11 @@ export class LedgerBlobTable {
    * Applies `edit` to the blobs' rows, and returns the changed blobs once they are on disk. `also` is committed in the
    * same batch.
    */
-  change(blobs: readonly BlobId[], edit: LedgerRowUpdater, also: readonly StoreOp[] = []): Promise<BlobId[]> {
+  change(
+    blobs: readonly BlobId[],
+    edit: BlobHolderConfirmationsUpdater,
+    also: readonly KeyValueWriteOp[] = [],
+  ): Promise<BlobId[]> {
     return new Promise((resolve, reject) => {
       this.waiting.push({ blobs, edit, also, resolve, reject });
       this.flushing ??= this.flush();
@@ -220,7 +230,7 @@ export class LedgerBlobTable {
       this.needsReload = false;
     }
     const before = await this.rows(group.flatMap(({ blobs }) => blobs));
-    const after = new Map<BlobId, LedgerBlobRow | undefined>(before);
+    const after = new Map<BlobId, BlobHolderConfirmationsRow | undefined>(before);
     const changed = group.map(({ blobs, edit }) =>
       blobs.filter((blob) => {
         const row = after.get(blob);
@@ -282,7 +292,7 @@ export class LedgerBlobTable {
   private async index(): Promise<void> {
     for (const ns of [NS_INDEX, NS_SETS]) await this.clear(ns);
     const totals = new Totals(() => undefined);
-    let ops: StoreOp[] = [];
+    let ops: KeyValueWriteOp[] = [];
     for await (const [blob, row] of this.all()) {
       totals.add(blob, row);
       if (ops.push(indexRow(blob, row)) < ROWS_PER_BATCH) continue;
@@ -295,7 +305,7 @@ export class LedgerBlobTable {
   /** Migrates the confirmation rows of an earlier version. Each is deleted in the batch that converts it. */
   private async migrateOldRows(): Promise<void> {
     let found = new Map<BlobId, [number, number][]>();
-    let old: StoreOp[] = [];
+    let old: KeyValueWriteOp[] = [];
     const migrateBatch = async () => {
       const rows = await this.rows(found.keys());
       const merged = [...rows].map(([blob, row]) =>
@@ -318,7 +328,7 @@ export class LedgerBlobTable {
   }
 
   private async clear(ns: string): Promise<void> {
-    let ops: StoreOp[] = [];
+    let ops: KeyValueWriteOp[] = [];
     for await (const [key] of this.store.iterate(ns)) {
       if (ops.push({ ns, key, delete: true }) < ROWS_PER_BATCH) continue;
       await this.store.commit(ops);
@@ -342,7 +352,7 @@ class Totals {
 
   constructor(private readonly before: (name: string) => HolderSetBlobTotals | undefined) {}
 
-  add(blob: BlobId, row: LedgerBlobRow): void {
+  add(blob: BlobId, row: BlobHolderConfirmationsRow): void {
     const set = this.of(row);
     set.blobs += 1;
     set.bytes += row.size;
@@ -352,20 +362,20 @@ class Totals {
     set.isOldestGone = false;
   }
 
-  remove(blob: BlobId, row: LedgerBlobRow): void {
+  remove(blob: BlobId, row: BlobHolderConfirmationsRow): void {
     const set = this.of(row);
     set.blobs -= 1;
     set.bytes -= row.size;
     set.isOldestGone ||= getSortKey(blob, row) === set.oldest;
   }
 
-  ops(): StoreOp[] {
+  ops(): KeyValueWriteOp[] {
     return [...this.changed.values()].map(({ name, blobs, bytes }) =>
       blobs > 0 ? json(NS_SETS, name, { blobs, bytes }) : { ns: NS_SETS, key: name, delete: true },
     );
   }
 
-  private of(row: LedgerBlobRow): HolderSetBlobTotals & { isOldestGone: boolean } {
+  private of(row: BlobHolderConfirmationsRow): HolderSetBlobTotals & { isOldestGone: boolean } {
     const name = getSetName(row);
     const known = this.changed.get(name);
     if (known !== undefined) return known;
@@ -380,23 +390,23 @@ const SINCE_DIGITS = 15;
 /** A sentinel that sorts after every index position. */
 const LAST = '~';
 
-function getSetName({ by }: LedgerBlobRow): string {
+function getSetName({ by }: BlobHolderConfirmationsRow): string {
   return by
     .map(([holder]) => holder)
     .sort((a, b) => a - b)
     .join('.');
 }
 
-function indexKey(blob: BlobId, row: LedgerBlobRow): string {
+function indexKey(blob: BlobId, row: BlobHolderConfirmationsRow): string {
   return `${getSetName(row)}/${getSortKey(blob, row)}`;
 }
 
-function indexRow(blob: BlobId, row: LedgerBlobRow): StoreOp {
+function indexRow(blob: BlobId, row: BlobHolderConfirmationsRow): KeyValueWriteOp {
   return { ns: NS_INDEX, key: indexKey(blob, row), value: String(row.size) };
 }
 
 /** Returns a blob's sort key within its holder set: the time it was accepted, then its id. */
-function getSortKey(blob: BlobId, { since }: LedgerBlobRow): string {
+function getSortKey(blob: BlobId, { since }: BlobHolderConfirmationsRow): string {
   return `${String(Math.max(0, Math.trunc(since))).padStart(SINCE_DIGITS, '0')}/${blob}`;
 }
 
@@ -410,6 +420,6 @@ async function isAny(rows: AsyncIterable<unknown>): Promise<boolean> {
   return false;
 }
 
-function json(ns: string, key: string, value: unknown): StoreOp {
+function json(ns: string, key: string, value: unknown): KeyValueWriteOp {
   return { ns, key, value: JSON.stringify(value) };
 }

@@ -3,14 +3,14 @@
  */
 
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
-import { findHolder, type Holder, type HolderList } from './holders.js';
+import { findHolder, type ReplicaHolder, type ReplicaHolderList } from './holders.js';
 
-export class SwitchableHolderList implements HolderList {
-  private holders: HolderList | undefined;
+export class SwitchableHolderList implements ReplicaHolderList {
+  private holders: ReplicaHolderList | undefined;
   private release: (() => void) | undefined;
   private readonly listeners = new Listeners();
 
-  use(holders: HolderList | undefined): void {
+  use(holders: ReplicaHolderList | undefined): void {
     this.release?.();
     this.holders = holders;
     this.release = holders?.onChange(() => this.emit());
@@ -21,11 +21,11 @@ export class SwitchableHolderList implements HolderList {
     return this.holders?.domain;
   }
 
-  list(): Holder[] {
+  list(): ReplicaHolder[] {
     return this.holders?.list() ?? [];
   }
 
-  get(peer: string): Holder | undefined {
+  get(peer: string): ReplicaHolder | undefined {
     return this.holders && findHolder(this.holders, peer);
   }
 

@@ -10,16 +10,16 @@ import type { BackgroundTasks } from '../../../protocol/runtime/lifecycle.js';
 import { runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
 import { isInstitutionLog } from '../../../protocol/trust/institution.js';
 import { PROTOCOL_LIMITS } from '../../../protocol/wire/limits.js';
-import type { JournalPushChannel, LogEntryPushBatch } from './holders.js';
+import type { LogEntryPushBatch, WriterLogEntryPushChannel } from './holders.js';
 
 const RETRY_MS = 5000;
 
-export class LegacyPartnerLogChannel {
+export class LegacyPeerLogReplicationChannel {
   private readonly ahead = new Map<string, { position: number }>();
 
   constructor(
     private readonly deps: {
-      lane: JournalPushChannel;
+      lane: WriterLogEntryPushChannel;
       background: BackgroundTasks;
       clock: Clock;
       onResumed: (peer: string) => void;

@@ -7,14 +7,14 @@ import type { Clock } from '../../../protocol/runtime/clock.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { startDeadline } from '../../../protocol/runtime/waiting/deadline.js';
 import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
-import { type HolderList, isHolderReachable } from './holders.js';
-import type { Ledger } from './ledger.js';
+import { isHolderReachable, type ReplicaHolderList } from './holders.js';
+import type { ReplicationLedger } from './ledger.js';
 import type { DurabilityTracker } from './replication.js';
 
 export interface FlushToPeersDeps {
   replication: Pick<DurabilityTracker, 'onlyHere'>;
-  ledger: Pick<Ledger, 'onChange'>;
-  holders: HolderList;
+  ledger: Pick<ReplicationLedger, 'onChange'>;
+  holders: ReplicaHolderList;
   isPaused: () => boolean;
   /** Whether no holder accepts any of the remaining files. */
   isStuck: () => boolean;

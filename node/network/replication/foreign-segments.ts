@@ -6,12 +6,12 @@
  * enough partners have them.
  */
 import { createHash } from 'node:crypto';
-import type { AccountLog, LeaseSource } from '../../../protocol/log/account-log.js';
+import type { AccountLog, AccountLogWriteLeaseSource } from '../../../protocol/log/account-log.js';
 import { parseSegmentKey } from '../../../protocol/log/namespaces.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
 import type { AccountLogPushChannel } from './holders.js';
-import type { Ledger } from './ledger.js';
+import type { ReplicationLedger } from './ledger.js';
 
 /** Timeout for sending one account's log, which can be very long. */
 const OFFER_MS = 10 * 60_000;
@@ -19,18 +19,18 @@ const OFFER_MS = 10 * 60_000;
 /** Maximum number of accounts sent concurrently. A dead node leaves hundreds, and each transfer may buffer 1 MiB. */
 const CONCURRENT_ACCOUNTS_MAX = 16;
 
-export interface ForeignSegmentReplicatorDeps {
+export interface ForeignLogSegmentReplicatorDeps {
   log: Pick<AccountLog, 'census' | 'vector' | 'writers'>;
-  leases: LeaseSource;
-  ledger: Pick<Ledger, 'foreignConfirmation' | 'confirmForeign' | 'safeForeignEntries'> &
-    Partial<Pick<Ledger, 'isRestored'>>;
+  leases: AccountLogWriteLeaseSource;
+  ledger: Pick<ReplicationLedger, 'foreignConfirmation' | 'confirmForeign' | 'safeForeignEntries'> &
+    Partial<Pick<ReplicationLedger, 'isRestored'>>;
   lane: AccountLogPushChannel;
   /** Whether placement rules forbid sending the account to the peer. */
   withholds?: (account: string, peer: string) => Promise<boolean> | undefined;
   clock: Clock;
 }
 
-export class ForeignSegmentReplicator {
+export class ForeignLogSegmentReplicator {
   /**
    * The accounts still to check for each log partner. Retained while a partner is down; limited by the number of local
    * accounts.
@@ -46,7 +46,7 @@ export class ForeignSegmentReplicator {
   /** Whether the initial count of all accounts has finished. */
   private isCounted = false;
 
-  constructor(private readonly deps: ForeignSegmentReplicatorDeps) {}
+  constructor(private readonly deps: ForeignLogSegmentReplicatorDeps) {}
 
   /** Schedules an account for recounting and sending, after it was adopted or received entries from another node. */
   changed(account: string): void {

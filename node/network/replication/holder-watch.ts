@@ -11,11 +11,11 @@ import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtim
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
 import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
-import { findHolder, type Holder, type HolderAbsence, type HolderList } from './holders.js';
+import { findHolder, type HolderAbsence, type ReplicaHolder, type ReplicaHolderList } from './holders.js';
 import { classifyHolderAbsence } from './repair.js';
 
 export interface HolderAbsenceMonitorDeps {
-  peers: HolderList & {
+  peers: ReplicaHolderList & {
     liveness(peer: string): Liveness | undefined;
     status(peer: string): Pick<PeerStatus, 'state' | 'awayUntil'> | undefined;
   };
@@ -38,7 +38,7 @@ interface Absent {
 
 const POLL_MS = 1000;
 
-export class HolderAbsenceMonitor implements HolderList, LifecycleService {
+export class HolderAbsenceMonitor implements ReplicaHolderList, LifecycleService {
   private readonly background: BackgroundTasks;
   private readonly wakeup: WakeupSignal;
   private readonly listeners = new Listeners();
@@ -84,11 +84,11 @@ export class HolderAbsenceMonitor implements HolderList, LifecycleService {
     return this.deps.peers.domain;
   }
 
-  list(): Holder[] {
+  list(): ReplicaHolder[] {
     return this.deps.peers.list().map((holder) => this.withAbsence(holder));
   }
 
-  get(peer: string): Holder | undefined {
+  get(peer: string): ReplicaHolder | undefined {
     const holder = findHolder(this.deps.peers, peer);
     return holder && this.withAbsence(holder);
   }
@@ -114,7 +114,7 @@ export class HolderAbsenceMonitor implements HolderList, LifecycleService {
     }));
   }
 
-  private withAbsence(holder: Holder): Holder {
+  private withAbsence(holder: ReplicaHolder): ReplicaHolder {
     const absent = this.absent.get(holder.peer);
     if (absent === undefined) return holder;
     const { absence } = absent;
@@ -150,7 +150,7 @@ export class HolderAbsenceMonitor implements HolderList, LifecycleService {
     if (isChanged) this.listeners.tell();
   }
 
-  private classify({ peer, domain: name, kind, serving, connected }: Holder, now: number): Absent | undefined {
+  private classify({ peer, domain: name, kind, serving, connected }: ReplicaHolder, now: number): Absent | undefined {
     const { peers, clock } = this.deps;
     const isReturning = this.isReturning(peer);
     if (!serving && !isReturning) return undefined;

@@ -3,10 +3,10 @@
  * to them. The adapters in node/peers implement them. A standalone node has no holders.
  */
 import type { BlobId, IncomingBlobCallback } from '../../../protocol/blobs/blob.js';
-import type { SegmentEntryBatch } from '../../../protocol/log/segment.js';
+import type { LogSegmentEntryBatch } from '../../../protocol/log/segment.js';
 import type { FailureDomainLookup } from './holder-sets.js';
 
-export interface Holder {
+export interface ReplicaHolder {
   peer: string;
   /**
    * The holder's failure domain: its institution, or a separate one for the repository. Copies in one domain count
@@ -34,7 +34,7 @@ export interface Holder {
 export type HolderAbsence = 'away' | 'missing' | 'gone';
 
 /** Whether a holder is connected or can be dialled. In a large network, most holders are connected only on demand. */
-export function isHolderReachable({ connected, reachable }: Pick<Holder, 'connected' | 'reachable'>): boolean {
+export function isHolderReachable({ connected, reachable }: Pick<ReplicaHolder, 'connected' | 'reachable'>): boolean {
   return reachable ?? connected;
 }
 
@@ -44,18 +44,18 @@ const CONTACTS_ASKED_MAX = 64;
  * Returns the connected nodes, which are queried while the coordinator is down. In a network of up to 51 nodes, these
  * are all members.
  */
-export function listConnectedNodeIds(holders: readonly Holder[]): string[] {
+export function listConnectedNodeIds(holders: readonly ReplicaHolder[]): string[] {
   const contacts = holders.filter((holder) => holder.kind === 'node' && holder.connected && isHolderReachable(holder));
   return contacts.slice(0, CONTACTS_ASKED_MAX).map(({ peer }) => peer);
 }
 
-export interface HolderList {
+export interface ReplicaHolderList {
   /** This node's own failure domain (its institution). Undefined on a standalone node. */
   readonly domain?: string | undefined;
   /** Returns all holders except this node, in no particular order. */
-  list(): Holder[];
+  list(): ReplicaHolder[];
   /** Looks up one holder in constant time. */
-  get?(peer: string): Holder | undefined;
+  get?(peer: string): ReplicaHolder | undefined;
   onChange(listener: () => void): () => void;
 }
 
@@ -64,7 +64,7 @@ export interface HolderList {
  * and outside this node's institution. All copy counting uses this rule.
  */
 export function getHolderExclusionReason(
-  { serving, kind, domain, absence }: Holder,
+  { serving, kind, domain, absence }: ReplicaHolder,
   own: string | undefined,
 ): string | undefined {
   if (!serving) return 'not serving';
@@ -72,7 +72,7 @@ export function getHolderExclusionReason(
   return kind === 'node' && domain === own ? 'same institution' : undefined;
 }
 
-export function listServingHolders(holders: Pick<HolderList, 'domain' | 'list'>): Holder[] {
+export function listServingHolders(holders: Pick<ReplicaHolderList, 'domain' | 'list'>): ReplicaHolder[] {
   return holders.list().filter((holder) => getHolderExclusionReason(holder, holders.domain) === undefined);
 }
 
@@ -80,8 +80,8 @@ export function listServingHolders(holders: Pick<HolderList, 'domain' | 'list'>)
  * Returns a view of the holders in which temporarily offline nodes do not serve, because a drain receipt ignores their
  * copies.
  */
-export function excludeOfflineHolders(holders: HolderList): HolderList {
-  const seen = (holder: Holder) => (holder.absence === 'away' ? { ...holder, serving: false } : holder);
+export function excludeOfflineHolders(holders: ReplicaHolderList): ReplicaHolderList {
+  const seen = (holder: ReplicaHolder) => (holder.absence === 'away' ? { ...holder, serving: false } : holder);
   return {
     get domain() {
       return holders.domain;
@@ -96,19 +96,19 @@ export function excludeOfflineHolders(holders: HolderList): HolderList {
 }
 
 /** Returns the serving holders that are reachable now, with the repository first. */
-export function listReachableHolders(holders: Pick<HolderList, 'domain' | 'list'>): Holder[] {
+export function listReachableHolders(holders: Pick<ReplicaHolderList, 'domain' | 'list'>): ReplicaHolder[] {
   return listServingHolders(holders)
     .filter(isHolderReachable)
     .sort((a, b) => Number(b.kind === 'repository') - Number(a.kind === 'repository') || (a.peer < b.peer ? -1 : 1));
 }
 
-export function findHolder(holders: Pick<HolderList, 'list' | 'get'>, peer: string): Holder | undefined {
+export function findHolder(holders: Pick<ReplicaHolderList, 'list' | 'get'>, peer: string): ReplicaHolder | undefined {
   return holders.get ? holders.get(peer) : holders.list().find((holder) => holder.peer === peer);
 }
 
 /** Returns a lookup from a peer to its failure domain, which gives undefined for peers whose copies do not count. */
 export function createServingFailureDomainLookup(
-  holders: Pick<HolderList, 'domain' | 'list' | 'get'>,
+  holders: Pick<ReplicaHolderList, 'domain' | 'list' | 'get'>,
 ): FailureDomainLookup {
   // This runs every second, so resolve peers lazily instead of scanning all members.
   const domains = new Map<string, string | undefined>();
@@ -125,7 +125,10 @@ export function createServingFailureDomainLookup(
 }
 
 /** Returns an institution's nodes as holders of its local-only data, each as a separate failure domain. */
-export function listLocalOnlyHolders(institution: string | undefined, holders: readonly Holder[]): Holder[] {
+export function listLocalOnlyHolders(
+  institution: string | undefined,
+  holders: readonly ReplicaHolder[],
+): ReplicaHolder[] {
   return holders.filter(({ domain }) => domain === institution).map((holder) => ({ ...holder, domain: holder.peer }));
 }
 
@@ -134,7 +137,7 @@ export function listLocalOnlyHolders(institution: string | undefined, holders: r
  * domain.
  */
 export function createLocalOnlyFailureDomainLookup(
-  holders: Pick<HolderList, 'domain' | 'list' | 'get'>,
+  holders: Pick<ReplicaHolderList, 'domain' | 'list' | 'get'>,
   institution = holders.domain,
 ): FailureDomainLookup {
   return (peer) => {
@@ -150,12 +153,12 @@ export interface LogEntryPushBatch {
   /** The journal position before the push's first one. The push covers `after` < position ≤ `through`. */
   after: number;
   through: number;
-  runs: SegmentEntryBatch[];
+  runs: LogSegmentEntryBatch[];
   /** Number of covered journal positions that belong to erased accounts. */
   erased?: number;
 }
 
-export interface JournalPushChannel {
+export interface WriterLogEntryPushChannel {
   /**
    * Sends journal entries to a holder. Resolves after its fsync, with its highest contiguous position for that writer.
    */

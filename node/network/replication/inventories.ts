@@ -14,16 +14,16 @@ import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
-import { readJson, type Store, type StoreOp } from '../../../protocol/runtime/store/store.js';
+import { type KeyValueStore, type KeyValueWriteOp, readJson } from '../../../protocol/runtime/store/store.js';
 import { runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
 import {
   type BlobTransferChannel,
   findHolder,
   getHolderExclusionReason,
-  type HolderList,
   isHolderReachable,
+  type ReplicaHolderList,
 } from './holders.js';
-import type { Ledger } from './ledger.js';
+import type { ReplicationLedger } from './ledger.js';
 
 const NS = 'ledger.compared';
 /** Number of blobs per query. Limited because the holder writes a row for each blob that it confirms. */
@@ -44,10 +44,10 @@ const progressShape = z.object({
 type Progress = z.output<typeof progressShape>;
 
 export interface HolderCopyAuditorDeps {
-  store: Store;
-  ledger: Pick<Ledger, 'blobHolders' | 'confirmedBy' | 'compare'>;
+  store: KeyValueStore;
+  ledger: Pick<ReplicationLedger, 'blobHolders' | 'confirmedBy' | 'compare'>;
   lane: Pick<BlobTransferChannel, 'have'>;
-  holders: HolderList;
+  holders: ReplicaHolderList;
   clock: Clock;
   logger: Logger;
 }
@@ -171,7 +171,8 @@ export class HolderCopyAuditor implements LifecycleService {
 
   private async save(changes: ReadonlyMap<string, Progress | undefined>): Promise<void> {
     const ops = [...changes].map(
-      ([key, one]): StoreOp => (one ? { ns: NS, key, value: JSON.stringify(one) } : { ns: NS, key, delete: true }),
+      ([key, one]): KeyValueWriteOp =>
+        one ? { ns: NS, key, value: JSON.stringify(one) } : { ns: NS, key, delete: true },
     );
     await this.deps.store.commit(ops);
     for (const [peer, one] of changes) {

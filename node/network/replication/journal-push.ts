@@ -4,10 +4,10 @@
  * far behind on a busy node.
  */
 
-import { formatSegmentKey, type SegmentKey } from '../../../protocol/account/entry.js';
-import type { AccountLog, JournalItem } from '../../../protocol/log/account-log.js';
-import type { SegmentEntryBatch } from '../../../protocol/log/segment.js';
-import { ENTRY_BATCHES_PER_MESSAGE_MAX, getBatchOverheadBytes } from '../../../protocol/log/short-runs.js';
+import { type AccountLogSegmentKey, formatSegmentKey } from '../../../protocol/account/entry.js';
+import type { AccountLog, AccountLogJournalItem } from '../../../protocol/log/account-log.js';
+import type { LogSegmentEntryBatch } from '../../../protocol/log/segment.js';
+import { ACCOUNT_LOG_BATCHES_PER_MESSAGE_MAX, getBatchOverheadBytes } from '../../../protocol/log/short-runs.js';
 import { PROTOCOL_LIMITS } from '../../../protocol/wire/limits.js';
 import type { LogEntryPushBatch } from './holders.js';
 
@@ -22,7 +22,7 @@ const SHARES_READ = 4;
 const READ_BYTES_MIN = 128 * 1024;
 
 interface SegmentRange {
-  key: SegmentKey;
+  key: AccountLogSegmentKey;
   from: number;
   through: number;
 }
@@ -31,7 +31,7 @@ interface SegmentRange {
  * Builds the push that follows journal position `after`. `width`, in (0, 1], scales its maximum size for slow
  * connections.
  */
-export async function buildNextJournalPush(
+export async function buildNextAccountLogPush(
   log: Pick<AccountLog, 'journal' | 'read'>,
   writer: string,
   after: number,
@@ -39,7 +39,7 @@ export async function buildNextJournalPush(
 ): Promise<LogEntryPushBatch | undefined> {
   const bytesMax = Math.ceil(width * BYTES_PER_PUSH);
   const items = await log.journal(writer, after + 1, Math.ceil(width * ITEMS_PER_PUSH));
-  const read = async (some: readonly JournalItem[], bytesFor: (entries: number) => number) => {
+  const read = async (some: readonly AccountLogJournalItem[], bytesFor: (entries: number) => number) => {
     const reads = groupBySegment(some).map(({ key, from, through }) =>
       log.read(key, from, bytesFor(through - from + 1), through),
     );
@@ -64,12 +64,12 @@ export async function buildNextJournalPush(
  * duplicates, so the journal's first remaining entry is repeated for each erased one. Returns undefined if no entry
  * remains.
  */
-export async function buildLegacyJournalPush(
+export async function buildLegacyAccountLogPush(
   log: Pick<AccountLog, 'journal' | 'read'>,
   writer: string,
   after: number,
 ): Promise<LogEntryPushBatch | undefined> {
-  let first: JournalItem | undefined;
+  let first: AccountLogJournalItem | undefined;
   for (let position = 1; first === undefined; position += ITEMS_PER_PUSH) {
     const items = await log.journal(writer, position, ITEMS_PER_PUSH);
     if (items.length === 0) return undefined;
@@ -78,22 +78,22 @@ export async function buildLegacyJournalPush(
   const padding = await log.read(first.key, first.seq, 1, first.seq);
   if (padding === undefined) throw new Error('an account was erased while the journal was read');
   const bytes = getBatchOverheadBytes(padding) + (padding.entries[0]?.byteLength ?? 0);
-  const positions = Math.min(ENTRY_BATCHES_PER_MESSAGE_MAX, Math.ceil(BYTES_PER_PUSH / 2 / bytes));
-  const push = await buildNextJournalPush(log, writer, after, positions / ITEMS_PER_PUSH);
+  const positions = Math.min(ACCOUNT_LOG_BATCHES_PER_MESSAGE_MAX, Math.ceil(BYTES_PER_PUSH / 2 / bytes));
+  const push = await buildNextAccountLogPush(log, writer, after, positions / ITEMS_PER_PUSH);
   if (push === undefined) throw new Error('an account was erased while the journal was read');
   const { erased = 0, runs, through } = push;
   return { writer, after, through, runs: [...runs, ...Array.from({ length: erased }, () => padding)] };
 }
 
 /** Groups journal items into one range per segment, in order of first appearance, up to the limit of one push. */
-function groupBySegment(items: readonly JournalItem[]): SegmentRange[] {
+function groupBySegment(items: readonly AccountLogJournalItem[]): SegmentRange[] {
   const ranges = new Map<string, SegmentRange>();
   for (const { key, seq, isErased } of items) {
     if (isErased) continue;
     const name = formatSegmentKey(key);
     const before = ranges.get(name);
     if (before !== undefined) before.through = seq;
-    else if (ranges.size < ENTRY_BATCHES_PER_MESSAGE_MAX) ranges.set(name, { key, from: seq, through: seq });
+    else if (ranges.size < ACCOUNT_LOG_BATCHES_PER_MESSAGE_MAX) ranges.set(name, { key, from: seq, through: seq });
     else break;
   }
   return [...ranges.values()];
@@ -104,10 +104,10 @@ function groupBySegment(items: readonly JournalItem[]): SegmentRange[] {
  * always fits a message.
  */
 function takeFittingPrefix(
-  items: readonly JournalItem[],
-  runs: readonly SegmentEntryBatch[],
+  items: readonly AccountLogJournalItem[],
+  runs: readonly LogSegmentEntryBatch[],
   bytesMax: number,
-): readonly JournalItem[] {
+): readonly AccountLogJournalItem[] {
   const bySegment = new Map(runs.map((run) => [formatSegmentKey(run.key), run]));
   let bytes = 0;
   for (const [index, { key, seq, isErased }] of items.entries()) {
@@ -132,14 +132,14 @@ const SHARED_PUSHES_MAX = 4;
  * Caches journal pushes, so that partners at the same position share one. Reading and signing a push costs about as
  * much as accepting its changes did.
  */
-export class JournalPushCache {
+export class AccountLogPushCache {
   private readonly cache = new Map<string, { push: Promise<LogEntryPushBatch | undefined>; takers: number }>();
 
   constructor(private readonly deps: { log: Pick<AccountLog, 'journal' | 'read'>; partners: () => number }) {}
 
   /** Returns the next push after journal position `after`. A cached push may not include the newest entries. */
   next(writer: string, after: number, width: number): Promise<LogEntryPushBatch | undefined> {
-    if (width < 1) return buildNextJournalPush(this.deps.log, writer, after, width);
+    if (width < 1) return buildNextAccountLogPush(this.deps.log, writer, after, width);
     const name = `${writer}/${after}`;
     const shared = this.cache.get(name) ?? this.build(name, writer, after);
     shared.takers += 1;
@@ -148,7 +148,7 @@ export class JournalPushCache {
   }
 
   private build(name: string, writer: string, after: number) {
-    const shared = { push: buildNextJournalPush(this.deps.log, writer, after), takers: 0 };
+    const shared = { push: buildNextAccountLogPush(this.deps.log, writer, after), takers: 0 };
     const drop = () => this.cache.get(name) === shared && this.cache.delete(name);
     shared.push.then((push) => (push?.through ?? after) - after < SHARED_ITEMS_MIN && drop(), drop);
     const [oldest] = this.cache.keys();

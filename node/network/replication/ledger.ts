@@ -15,13 +15,13 @@ import type { BlobId } from '../../../protocol/blobs/blob.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import type { LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import { ReadWriteLock } from '../../../protocol/runtime/shared-lock.js';
-import { readJson, type Store, type StoreOp } from '../../../protocol/runtime/store/store.js';
+import { type KeyValueStore, type KeyValueWriteOp, readJson } from '../../../protocol/runtime/store/store.js';
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
 import {
-  type LedgerBlobIndexEntry,
-  type LedgerBlobRow,
-  LedgerBlobTable,
-  LOST_COPY_MARKER,
+  type BlobHolderConfirmationsRow,
+  BlobHolderConfirmationsTable,
+  type BlobsByHolderSetIndexEntry,
+  LOST_BLOB_COPY_MARKER,
   removeLostHolders,
 } from './blob-table.js';
 import { type FailureDomainLookup, parseHolderSetName } from './holder-sets.js';
@@ -34,7 +34,7 @@ export interface BlobCopyConfirmation {
 }
 
 /** A blob that this node must replicate, because it is the home of an account that uses the blob. */
-export interface LedgerTrackedBlob {
+export interface BlobTrackedForReplication {
   size: number;
   /** When this node started tracking the blob, in ms since the Unix epoch. */
   since: number;
@@ -43,19 +43,19 @@ export interface LedgerTrackedBlob {
   hasLostCopy?: true;
 }
 
-export interface SafeAndAtRiskCounts {
+export interface ReplicationSafetyCounts {
   safe: { blobs: number; bytes: number };
   atRisk: { blobs: number; bytes: number; oldestAgeMs: number };
 }
 
-export interface LogCopyConfirmation {
+export interface AccountLogCopyConfirmation {
   position: number;
   storeId: string;
   at: number;
 }
 
 /** Describes a change to the ledger, so that listeners need to recheck only the affected items. */
-export interface LedgerChange {
+export interface ReplicationLedgerChange {
   /** The blobs that were tracked or released, or that gained or lost a confirmation. */
   blobs: readonly BlobId[];
   /** A holder whose confirmations have all been invalidated. Its blobs may be too many to list. */
@@ -82,27 +82,27 @@ export interface UnderReplicatedBlobGroup extends ConfirmedBlobHolders {
   bytes: number;
 }
 
-export class Ledger implements LifecycleService {
-  private readonly table: LedgerBlobTable;
+export class ReplicationLedger implements LifecycleService {
+  private readonly table: BlobHolderConfirmationsTable;
   /** The confirmed journal positions, by writer and then by holder. */
-  private readonly logs = new Map<string, Map<string, LogCopyConfirmation>>();
+  private readonly logs = new Map<string, Map<string, AccountLogCopyConfirmation>>();
   /** The confirmations of segments written by other nodes, by holder and then by account. */
   private readonly foreign = new Map<string, Map<string, Foreign>>();
   private readonly cursors = new Map<string, number>();
   private restoredWriters = new Set<string>();
   /** The store id of each holder's confirmations; an empty string while they span several stores. */
   private readonly stores = new Map<string, string>();
-  private readonly listeners = new Listeners<LedgerChange>();
+  private readonly listeners = new Listeners<ReplicationLedgerChange>();
   /** The holder queries in progress, each with the blobs that the holder has not confirmed since the query started. */
   private readonly queries = new Set<{ peer: string; doubted: Set<BlobId> }>();
   /** Prevents blobs from being tracked or confirmed while others are being released. */
   private readonly lock = new ReadWriteLock();
 
   constructor(
-    private readonly deps: { store: Store; clock: Clock },
+    private readonly deps: { store: KeyValueStore; clock: Clock },
     private readonly options: { storeId?: string } = {},
   ) {
-    this.table = new LedgerBlobTable(deps.store);
+    this.table = new BlobHolderConfirmationsTable(deps.store);
   }
 
   /**
@@ -175,7 +175,7 @@ export class Ledger implements LifecycleService {
 
   /** Starts tracking the blobs of an account whose former home was lost. Their missing copies count as repairs. */
   inherit(blobs: readonly { blob: BlobId; size: number }[]): Promise<BlobId[]> {
-    return this.lock.share(() => this.trackNow(blobs, undefined, [LOST_COPY_MARKER]));
+    return this.lock.share(() => this.trackNow(blobs, undefined, [LOST_BLOB_COPY_MARKER]));
   }
 
   /** Records that a holder has the blobs. Untracked blobs are ignored. */
@@ -253,19 +253,19 @@ export class Ledger implements LifecycleService {
   }
 
   /** Returns a blob's ledger record, or undefined if this node does not track it. */
-  async blob(blob: BlobId): Promise<LedgerTrackedBlob | undefined> {
+  async blob(blob: BlobId): Promise<BlobTrackedForReplication | undefined> {
     return (await this.find([blob])).get(blob);
   }
 
   /** Returns the ledger records of the given blobs, omitting untracked ones. */
-  async find(blobs: Iterable<BlobId>): Promise<Map<BlobId, LedgerTrackedBlob>> {
-    const found = new Map<BlobId, LedgerTrackedBlob>();
+  async find(blobs: Iterable<BlobId>): Promise<Map<BlobId, BlobTrackedForReplication>> {
+    const found = new Map<BlobId, BlobTrackedForReplication>();
     for (const [blob, row] of await this.table.rows(blobs)) found.set(blob, this.read(row));
     return found;
   }
 
   /** Yields every tracked blob, reading from disk. */
-  async *tracked(): AsyncIterable<[BlobId, LedgerTrackedBlob]> {
+  async *tracked(): AsyncIterable<[BlobId, BlobTrackedForReplication]> {
     for await (const [blob, row] of this.table.all()) yield [blob, this.read(row)];
   }
 
@@ -281,7 +281,7 @@ export class Ledger implements LifecycleService {
   }
 
   /** Returns one page of a holder set's blobs, oldest first. */
-  slice(set: string, limit: number, after?: string): Promise<LedgerBlobIndexEntry[]> {
+  slice(set: string, limit: number, after?: string): Promise<BlobsByHolderSetIndexEntry[]> {
     return this.table.slice(set, limit, after);
   }
 
@@ -298,10 +298,10 @@ export class Ledger implements LifecycleService {
     peer: string,
     limit: number,
     after?: string,
-  ): AsyncGenerator<LedgerBlobIndexEntry[], void, undefined> {
+  ): AsyncGenerator<BlobsByHolderSetIndexEntry[], void, undefined> {
     const first = after?.slice(0, after.indexOf('/')) ?? '';
     const sets = this.table.numbersOf(peer, undefined).flatMap((number) => this.table.sets.namesWith(number));
-    let found: LedgerBlobIndexEntry[] = [];
+    let found: BlobsByHolderSetIndexEntry[] = [];
     for (const set of sets.filter((name) => name >= first).sort()) {
       let from = set === first ? after : undefined;
       while (true) {
@@ -315,7 +315,7 @@ export class Ledger implements LifecycleService {
     if (found.length > 0) yield found;
   }
 
-  logConfirmation(writer: string, peer: string): LogCopyConfirmation | undefined {
+  logConfirmation(writer: string, peer: string): AccountLogCopyConfirmation | undefined {
     return this.logs.get(writer)?.get(peer);
   }
 
@@ -324,7 +324,7 @@ export class Ledger implements LifecycleService {
     const known = this.logConfirmation(writer, peer);
     if (known?.position === position && known.storeId === storeId) return;
     await this.lapse(peer, storeId);
-    const confirmation: LogCopyConfirmation = { position, storeId, at: this.deps.clock.now() };
+    const confirmation: AccountLogCopyConfirmation = { position, storeId, at: this.deps.clock.now() };
     await this.deps.store.commit([json(NS_LOG, `${writer}/${peer}`, confirmation)]);
     this.recordStoreId(peer, storeId);
     getOrCreateMap(this.logs, writer).set(peer, confirmation);
@@ -376,20 +376,20 @@ export class Ledger implements LifecycleService {
   }
 
   /** Counts the safe and the at-risk blobs. The cost depends on the holders, not on the number of blobs. */
-  count(copies: number, domainOf: FailureDomainLookup): SafeAndAtRiskCounts {
+  count(copies: number, domainOf: FailureDomainLookup): ReplicationSafetyCounts {
     const { safe, atRisk, oldest } = this.table.sets.count(copies, domainOf);
     const oldestAgeMs = oldest === undefined ? 0 : Math.max(0, this.deps.clock.now() - oldest);
     return { safe, atRisk: { ...atRisk, oldestAgeMs } };
   }
 
-  onChange(listener: (change: LedgerChange) => void): () => void {
+  onChange(listener: (change: ReplicationLedgerChange) => void): () => void {
     return this.listeners.add(listener);
   }
 
   private async trackNow(
     blobs: readonly { blob: BlobId; size: number }[],
     cursor: { writer: string; position: number } | undefined,
-    by: LedgerBlobRow['by'] = [],
+    by: BlobHolderConfirmationsRow['by'] = [],
   ): Promise<BlobId[]> {
     const since = this.deps.clock.now();
     const sizes = new Map(blobs.map(({ blob, size }) => [blob, size]));
@@ -435,7 +435,7 @@ export class Ledger implements LifecycleService {
     return lapsed.length;
   }
 
-  private read({ size, since, by }: LedgerBlobRow): LedgerTrackedBlob {
+  private read({ size, since, by }: BlobHolderConfirmationsRow): BlobTrackedForReplication {
     const confirmations = by.flatMap(([number, at]) => {
       const holder = this.table.holder(number);
       return holder === undefined ? [] : [{ ...holder, at }];
@@ -455,7 +455,7 @@ export class Ledger implements LifecycleService {
 
 /** Returns the failure domains that have a confirmed copy of a blob. Revoked and draining peers are ignored. */
 export function getConfirmedFailureDomains(
-  tracked: LedgerTrackedBlob,
+  tracked: BlobTrackedForReplication,
   domainOf: (peer: string) => string | undefined,
 ): Set<string> {
   const domains = new Set<string>();
@@ -466,7 +466,7 @@ export function getConfirmedFailureDomains(
   return domains;
 }
 
-export function getConfirmedHolders({ confirmations, hasLostCopy }: LedgerTrackedBlob): ConfirmedBlobHolders {
+export function getConfirmedHolders({ confirmations, hasLostCopy }: BlobTrackedForReplication): ConfirmedBlobHolders {
   return { peers: confirmations.map(({ peer }) => peer), hasLostCopy };
 }
 
@@ -484,6 +484,6 @@ function getOrCreateMap<K, V>(maps: Map<string, Map<K, V>>, name: string): Map<K
   return found;
 }
 
-function json(ns: string, key: string, value: unknown): StoreOp {
+function json(ns: string, key: string, value: unknown): KeyValueWriteOp {
   return { ns, key, value: JSON.stringify(value) };
 }

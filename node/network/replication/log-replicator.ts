@@ -16,25 +16,25 @@ import { runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
 import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
 import { PROTOCOL_LIMITS } from '../../../protocol/wire/limits.js';
-import type { HeldLeases } from '../../accounts/held-leases.js';
+import type { HeldAccountLeases } from '../../accounts/held-leases.js';
 import type { PlacementRestrictedLogReplicator } from '../placement/separate-logs.js';
-import { LegacyPartnerLogChannel } from './deferring-lane.js';
-import { ForeignSegmentReplicator } from './foreign-segments.js';
+import { LegacyPeerLogReplicationChannel } from './deferring-lane.js';
+import { ForeignLogSegmentReplicator } from './foreign-segments.js';
 import {
   type AccountLogPushChannel,
   findHolder,
-  type HolderList,
   isHolderReachable,
-  type JournalPushChannel,
   type LogEntryPushBatch,
+  type ReplicaHolderList,
+  type WriterLogEntryPushChannel,
 } from './holders.js';
-import { buildLegacyJournalPush, buildNextJournalPush, JournalPushCache } from './journal-push.js';
-import type { Ledger } from './ledger.js';
-import { LogPartnerProgress } from './partner-progress.js';
+import { AccountLogPushCache, buildLegacyAccountLogPush, buildNextAccountLogPush } from './journal-push.js';
+import type { ReplicationLedger } from './ledger.js';
+import { AccountLogReplicaPeerProgress } from './partner-progress.js';
 import { chooseHolders, chooseSameInstitutionHolders } from './placement.js';
-import type { LogPartner, LogPartners } from './second-holder.js';
+import type { AccountLogReplicaPeer, AccountLogReplicaProgress } from './second-holder.js';
 
-export interface LogReplicatorOptions {
+export interface AccountLogReplicatorOptions {
   peerId: string;
   /** Number of log partners in addition to the repository. */
   partners: number;
@@ -62,17 +62,17 @@ interface Worker {
   journal: WakeupSignal;
   foreign: WakeupSignal;
   controller: AbortController;
-  progress: LogPartnerProgress;
+  progress: AccountLogReplicaPeerProgress;
   isSibling: boolean;
 }
 
-export class LogReplicator implements LogPartners, LifecycleService {
+export class AccountLogReplicator implements AccountLogReplicaProgress, LifecycleService {
   private readonly background: BackgroundTasks;
   private readonly workers = new Map<string, Worker>();
   private readonly releases: (() => void)[] = [];
-  private readonly foreign: ForeignSegmentReplicator;
-  private readonly pushes: JournalPushCache;
-  private readonly deferring: LegacyPartnerLogChannel;
+  private readonly foreign: ForeignLogSegmentReplicator;
+  private readonly pushes: AccountLogPushCache;
+  private readonly deferring: LegacyPeerLogReplicationChannel;
   private readonly toCount: WakeupSignal;
   private readonly progressed = new Listeners();
   private paused: boolean;
@@ -85,29 +85,29 @@ export class LogReplicator implements LogPartners, LifecycleService {
   constructor(
     private readonly deps: {
       log: AccountLog;
-      ledger: Ledger;
-      leases: Pick<HeldLeases, 'current' | 'onChange'>;
-      lane: JournalPushChannel & AccountLogPushChannel;
+      ledger: ReplicationLedger;
+      leases: Pick<HeldAccountLeases, 'current' | 'onChange'>;
+      lane: WriterLogEntryPushChannel & AccountLogPushChannel;
       separate?: PlacementRestrictedLogReplicator;
-      holders: HolderList;
+      holders: ReplicaHolderList;
       clock: Clock;
       random: Random;
       logger: Logger;
     },
-    private readonly options: LogReplicatorOptions,
+    private readonly options: AccountLogReplicatorOptions,
   ) {
     this.background = new BackgroundTasks({ log: deps.logger });
     this.paused = options.paused;
     const { separate, leases } = deps;
-    this.foreign = new ForeignSegmentReplicator({
+    this.foreign = new ForeignLogSegmentReplicator({
       ...deps,
       leases: { current: (account) => (separate?.has(account) ? undefined : leases.current(account)) },
       withholds: (account, peer) => separate?.withholds(account, peer),
     });
     const log = separate?.without((account) => separate.isOutsideJournal(account)) ?? deps.log;
-    this.pushes = new JournalPushCache({ log, partners: () => this.workers.size });
+    this.pushes = new AccountLogPushCache({ log, partners: () => this.workers.size });
     this.toCount = new WakeupSignal(deps.clock);
-    this.deferring = new LegacyPartnerLogChannel({
+    this.deferring = new LegacyPeerLogReplicationChannel({
       ...deps,
       background: this.background,
       onResumed: (peer) => this.wake(peer),
@@ -174,7 +174,7 @@ export class LogReplicator implements LogPartners, LifecycleService {
     return [...this.workers.keys()];
   }
 
-  progress(): LogPartner[] {
+  progress(): AccountLogReplicaPeer[] {
     if (this.paused) return [];
     return [...this.workers]
       .filter(([, { controller }]) => !controller.signal.aborted)
@@ -192,11 +192,11 @@ export class LogReplicator implements LogPartners, LifecycleService {
     return [...this.workers].flatMap(([peer, { progress }]) => (progress.hasCaughtUp ? [peer] : [])).sort();
   }
 
-  progressOf(account: string, partners: readonly LogPartner[]): readonly LogPartner[] {
+  progressOf(account: string, partners: readonly AccountLogReplicaPeer[]): readonly AccountLogReplicaPeer[] {
     const { separate, holders } = this.deps;
     if (!separate?.has(account)) return partners;
     // No account in the journal is withheld from the repository, so its journal position still counts.
-    const isRepository = ({ peer }: LogPartner) => findHolder(holders, peer)?.kind === 'repository';
+    const isRepository = ({ peer }: AccountLogReplicaPeer) => findHolder(holders, peer)?.kind === 'repository';
     return [
       ...separate.progress(account),
       ...(separate.isOutsideJournal(account) ? [] : partners.filter(isRepository)),
@@ -332,7 +332,7 @@ export class LogReplicator implements LogPartners, LifecycleService {
    */
   private startWorker(peer: string): void {
     const { clock, lane, log, holders } = this.deps;
-    const progress = new LogPartnerProgress(
+    const progress = new AccountLogReplicaPeerProgress(
       {
         probe: (signal) => lane.position(peer, log.writer, signal),
         isConnected: () => findHolder(holders, peer)?.connected === true,
@@ -372,7 +372,7 @@ export class LogReplicator implements LogPartners, LifecycleService {
 
   private async sendPending(
     peer: string,
-    progress: LogPartnerProgress,
+    progress: AccountLogReplicaPeerProgress,
     queried: Set<string>,
     width: number,
     signal: AbortSignal,
@@ -409,7 +409,7 @@ export class LogReplicator implements LogPartners, LifecycleService {
     const { separate, log } = this.deps;
     if (separate === undefined) return this.push(peer, push, log, last, signal);
     const rebuild = async (source: JournalSource) => {
-      const rebuilt = await buildNextJournalPush(source, push.writer, push.after, width);
+      const rebuilt = await buildNextAccountLogPush(source, push.writer, push.after, width);
       if (rebuilt === undefined) throw new Error('an account was erased while the journal was read');
       return rebuilt;
     };
@@ -431,13 +431,13 @@ export class LogReplicator implements LogPartners, LifecycleService {
     log: JournalSource,
     last: number,
     signal: AbortSignal,
-  ): ReturnType<JournalPushChannel['push']> {
+  ): ReturnType<WriterLogEntryPushChannel['push']> {
     const { lane } = this.deps;
     try {
       return await this.deferring.push(peer, push, signal);
     } catch (error) {
       if (!push.erased || !isDomainError(error, 'exchange/incomplete')) throw error;
-      const padded = await buildLegacyJournalPush(log, push.writer, push.after);
+      const padded = await buildLegacyAccountLogPush(log, push.writer, push.after);
       if (padded !== undefined) return this.deferring.push(peer, padded, signal);
       // Every entry of this journal was erased, so the peer lacks nothing.
       return { ...(await lane.position(peer, push.writer, signal)), position: last };

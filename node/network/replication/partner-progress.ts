@@ -16,7 +16,7 @@ const PROBE_DEADLINE_MS = 3500;
 
 type PartnerState = 'new' | 'responding' | 'silent' | 'failing';
 
-export class LogPartnerProgress {
+export class AccountLogReplicaPeerProgress {
   /** Whether the partner has been fully up to date at least once since its last failure. */
   hasCaughtUp = false;
   /**

@@ -5,7 +5,7 @@
  * moving data. Existing copies are recorded in the ledger and never recomputed.
  */
 import { createHash } from 'node:crypto';
-import { getHolderExclusionReason, type Holder, isHolderReachable } from './holders.js';
+import { getHolderExclusionReason, isHolderReachable, type ReplicaHolder } from './holders.js';
 
 export interface ReplicaPlacementRequest {
   /** The rendezvous hashing key: a blob id, or a node's PeerId when choosing its log partners. */
@@ -24,14 +24,14 @@ export interface ReplicaPlacementRequest {
 
 export interface HolderSelection {
   /** The chosen holders, in order of preference. */
-  chosen: Holder[];
+  chosen: ReplicaHolder[];
   /** The candidates that were not chosen, each with the reason. */
   passedOver: { peer: string; reason: string }[];
   /** Number of copies that could not be placed, because there are too few suitable failure domains. */
   missing: number;
 }
 
-export function chooseHolders(request: ReplicaPlacementRequest, candidates: readonly Holder[]): HolderSelection {
+export function chooseHolders(request: ReplicaPlacementRequest, candidates: readonly ReplicaHolder[]): HolderSelection {
   const passedOver: HolderSelection['passedOver'] = [];
   const fit = candidates.filter((candidate) => {
     const reason = getRejectionReason(request, candidate);
@@ -43,7 +43,7 @@ export function chooseHolders(request: ReplicaPlacementRequest, candidates: read
     .sort((a, b) => b.score - a.score || (a.candidate.peer < b.candidate.peer ? -1 : 1));
   const domains = new Set(request.placedDomains);
   const wanted = Math.max(0, request.copies - domains.size);
-  const chosen: Holder[] = [];
+  const chosen: ReplicaHolder[] = [];
   for (const { candidate } of ranked) {
     if (domains.has(candidate.domain)) {
       passedOver.push({ peer: candidate.peer, reason: `${candidate.domain} holds a copy already` });
@@ -60,7 +60,7 @@ export function chooseHolders(request: ReplicaPlacementRequest, candidates: read
 /**
  * Guesses which holders have a key's data, by ranking them as a placement would now. The shared repository comes last.
  */
-export function rankLikelyHolders(key: string, holders: readonly Holder[], count: number): Holder[] {
+export function rankLikelyHolders(key: string, holders: readonly ReplicaHolder[], count: number): ReplicaHolder[] {
   return holders
     .filter(isHolderReachable)
     .map((holder) => ({ holder, score: holder.kind === 'repository' ? 0 : score(key, holder) }))
@@ -73,14 +73,14 @@ export function rankLikelyHolders(key: string, holders: readonly Holder[], count
 export function chooseSameInstitutionHolders(
   key: string,
   own: string | undefined,
-  holders: readonly Holder[],
+  holders: readonly ReplicaHolder[],
   count: number,
-): Holder[] {
+): ReplicaHolder[] {
   const siblings = holders.filter(({ kind, domain, serving }) => kind === 'node' && domain === own && serving);
   return rankLikelyHolders(key, siblings, count);
 }
 
-function getRejectionReason(request: ReplicaPlacementRequest, candidate: Holder): string | undefined {
+function getRejectionReason(request: ReplicaPlacementRequest, candidate: ReplicaHolder): string | undefined {
   const reason = getHolderExclusionReason(candidate, request.ownDomain);
   if (reason) return reason;
   if (!isHolderReachable(candidate)) return 'not connected';
@@ -95,7 +95,7 @@ function getRejectionReason(request: ReplicaPlacementRequest, candidate: Holder)
  * Returns a holder's rendezvous score: infinite for the repository, otherwise capacity / -ln(u), with u uniform from
  * hash(key, peer).
  */
-function score(key: string, candidate: Holder): number {
+function score(key: string, candidate: ReplicaHolder): number {
   if (candidate.kind === 'repository') return Number.POSITIVE_INFINITY;
   const digest = createHash('sha256').update(key).update('\0').update(candidate.peer).digest();
   const uniform = (digest.readUIntBE(0, 6) + 0.5) / 2 ** 48;

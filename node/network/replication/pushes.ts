@@ -12,8 +12,8 @@ import type { Random } from '../../../protocol/runtime/random.js';
 import { backoffMs } from '../../../protocol/runtime/waiting/backoff.js';
 import { startDeadline } from '../../../protocol/runtime/waiting/deadline.js';
 import { BLOB_OFFER_ITEMS_MAX } from '../../../protocol/wire/limits.js';
-import type { BlobTransferChannel, Holder, TransferRateLimiter } from './holders.js';
-import type { Ledger } from './ledger.js';
+import type { BlobTransferChannel, ReplicaHolder, TransferRateLimiter } from './holders.js';
+import type { ReplicationLedger } from './ledger.js';
 import { type BlobPushLimits, BlobPushQueue } from './push-queue.js';
 
 /**
@@ -21,8 +21,8 @@ import { type BlobPushLimits, BlobPushQueue } from './push-queue.js';
  * trips regardless of its size.
  */
 export const BLOBS_PER_PUSH = BLOB_OFFER_ITEMS_MAX;
-export const BYTES_PER_PUSH = 64 * 2 ** 20;
-const PUSH: BlobPushLimits = { blobsMax: BLOBS_PER_PUSH, bytesMax: BYTES_PER_PUSH };
+export const BLOB_BYTES_PER_PUSH = 64 * 2 ** 20;
+const PUSH: BlobPushLimits = { blobsMax: BLOBS_PER_PUSH, bytesMax: BLOB_BYTES_PER_PUSH };
 /**
  * Maximum number of nodes pushed to concurrently. Each may need a dial, and enough bandwidth under a limit not to
  * appear stalled.
@@ -40,7 +40,7 @@ const MEASURED_BYTES_MIN = 2 ** 20;
 
 export interface BlobPushSchedulerDeps {
   lane: Pick<BlobTransferChannel, 'send'>;
-  ledger: Pick<Ledger, 'confirmBlobs'>;
+  ledger: Pick<ReplicationLedger, 'confirmBlobs'>;
   clock: Clock;
   random: Random;
   logger: Logger;
@@ -103,7 +103,7 @@ export class BlobPushScheduler {
     return ms > 0 ? Math.round((bytes * 1000) / ms) : undefined;
   }
 
-  add({ peer, kind }: Pick<Holder, 'peer' | 'kind'>, blob: BlobId, size: number, isRarest: boolean): void {
+  add({ peer, kind }: Pick<ReplicaHolder, 'peer' | 'kind'>, blob: BlobId, size: number, isRarest: boolean): void {
     if (kind === 'repository') this.repository = peer;
     const queue = this.queues.get(peer) ?? new BlobPushQueue();
     queue.add(blob, isRarest);

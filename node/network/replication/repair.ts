@@ -3,7 +3,7 @@
  * online → away (announced, with a return time) → online, or missing once that time has passed
  * online → missing (copies do not count) → online, or gone after the grace period (copies are replaced) → online
  */
-import { getHolderExclusionReason, type Holder, type HolderAbsence } from './holders.js';
+import { getHolderExclusionReason, type HolderAbsence, type ReplicaHolder } from './holders.js';
 
 /**
  * How long a holder must be silent before it counts as missing. Longer for the repository, which cannot announce a
@@ -13,7 +13,7 @@ const NOTICE_MS = { node: 10_000, repository: 60_000 };
 
 export function classifyHolderAbsence(
   silentMs: number,
-  kind: Holder['kind'],
+  kind: ReplicaHolder['kind'],
   graceMs: number,
 ): HolderAbsence | undefined {
   if (silentMs < NOTICE_MS[kind]) return undefined;
@@ -29,9 +29,9 @@ export interface ConfirmedBlobHolders {
   hasLostCopy?: boolean | undefined;
 }
 
-export interface ReplicationContext {
+export interface BlobReplicationNeedInputs {
   /** Every member that is not revoked, by PeerId. */
-  holders: ReadonlyMap<string, Holder>;
+  holders: ReadonlyMap<string, ReplicaHolder>;
   ownDomain: string | undefined;
   copies: number;
   /**
@@ -50,7 +50,7 @@ export interface BlobReplicationNeed {
 
 export function getBlobReplicationNeed(
   { peers, hasLostCopy = false }: ConfirmedBlobHolders,
-  context: ReplicationContext,
+  context: BlobReplicationNeedInputs,
 ): BlobReplicationNeed {
   const { holders, ownDomain, copies, isLeaving } = context;
   const have = new Set<string>();

@@ -9,7 +9,7 @@ import type { AccountView, DatasetRecord } from '../../../protocol/account/recor
 import { getDatasetContent } from '../../../protocol/account/records.js';
 import type { BlobId } from '../../../protocol/blobs/blob.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
-import type { PlacementPolicy } from '../../../protocol/placement/policy.js';
+import type { DataPlacementPolicy } from '../../../protocol/placement/policy.js';
 import { type Clock, sleep, yieldToEventLoop } from '../../../protocol/runtime/clock.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
@@ -19,9 +19,9 @@ import {
   createLocalOnlyFailureDomainLookup,
   createServingFailureDomainLookup,
   findHolder,
-  type HolderList,
+  type ReplicaHolderList,
 } from './holders.js';
-import { getConfirmedFailureDomains, type Ledger, type SafeAndAtRiskCounts } from './ledger.js';
+import { getConfirmedFailureDomains, type ReplicationLedger, type ReplicationSafetyCounts } from './ledger.js';
 
 export { getReferencedBlobs };
 
@@ -33,7 +33,7 @@ export interface DatasetDurability {
   copies: number;
 }
 
-export interface ReplicationStatus extends SafeAndAtRiskCounts {
+export interface ReplicationStatus extends ReplicationSafetyCounts {
   copies: number;
   /**
    * Number of log entries of this node or its accounts that have fewer than `copies` confirmations, or whose blobs are
@@ -59,13 +59,13 @@ export class DurabilityTracker implements LifecycleService {
   constructor(
     private readonly deps: {
       log: AccountLog;
-      ledger: Ledger;
-      holders: HolderList;
+      ledger: ReplicationLedger;
+      holders: ReplicaHolderList;
       blobs: { size(blob: BlobId): number | undefined };
       clock: Clock;
       logger: Logger;
       paused: () => boolean;
-      placement?: Pick<PlacementPolicy, 'hasLocalOnly' | 'isLocalOnly'>;
+      placement?: Pick<DataPlacementPolicy, 'hasLocalOnly' | 'isLocalOnly'>;
       /** Counts the at-risk entries that other nodes wrote for accounts whose home is this node. */
       foreignAtRisk: (copies: number, domainOf: FailureDomainLookup) => number;
       isForeignSafe: (account: string, copies: number, domainOf: FailureDomainLookup) => boolean;
@@ -179,7 +179,7 @@ export class DurabilityTracker implements LifecycleService {
     return placement?.hasLocalOnly ? (peer) => outside(peer) ?? inside(peer) : outside;
   }
 
-  private countFor(copies: number): SafeAndAtRiskCounts & { logAtRisk: number } {
+  private countFor(copies: number): ReplicationSafetyCounts & { logAtRisk: number } {
     const { ledger, holders } = this.deps;
     const domainOf = createServingFailureDomainLookup(holders);
     return { ...ledger.count(copies, this.blobDomains()), logAtRisk: this.logAtRisk(copies, domainOf) };

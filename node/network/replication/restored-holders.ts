@@ -4,14 +4,14 @@
  */
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
-import type { Ledger } from './ledger.js';
+import type { ReplicationLedger } from './ledger.js';
 
 export interface RestoredHolderDetectorDeps {
   holders: {
     statuses(): readonly { peerId: string; storeId?: string | undefined }[];
     onChange(listener: () => void): () => void;
   };
-  ledger: Pick<Ledger, 'lapse'>;
+  ledger: Pick<ReplicationLedger, 'lapse'>;
   log: Logger;
 }
 

@@ -7,18 +7,18 @@
  */
 import { getReferencedBlobs } from '../../../protocol/account/entries.js';
 import type { BlobId } from '../../../protocol/blobs/blob.js';
-import type { AccountLog, EntriesAppliedEvent } from '../../../protocol/log/account-log.js';
+import type { AccountLog, AccountLogEntriesAppliedEvent } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import type { LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
-import type { Ledger } from './ledger.js';
+import type { ReplicationLedger } from './ledger.js';
 
 /** Maximum time that an unconfirmed write stays in the pending list, which limits the list's size. */
 const PENDING_MS_MAX = 60_000;
 /** Maximum size of an upload whose response waits for a copy of its files. Larger ones would often time out. */
 const UPLOAD_BYTES_MAX = 8 * 2 ** 20;
 
-export interface LogPartner {
+export interface AccountLogReplicaPeer {
   peer: string;
   /** Whether the partner belongs to this node's institution. */
   isSibling: boolean;
@@ -26,13 +26,13 @@ export interface LogPartner {
   positionOf(writer: string): number;
 }
 
-export interface LogPartners {
+export interface AccountLogReplicaProgress {
   /** Returns the log partners with their confirmed positions. Empty while replication is paused or stopped. */
-  progress(): LogPartner[];
+  progress(): AccountLogReplicaPeer[];
   /**
    * Returns the holders of one account's log: `partners`, unless placement rules make the account replicate separately.
    */
-  progressOf?(account: string, partners: readonly LogPartner[]): readonly LogPartner[];
+  progressOf?(account: string, partners: readonly AccountLogReplicaPeer[]): readonly AccountLogReplicaPeer[];
   onProgress(listener: () => void): () => void;
 }
 
@@ -53,7 +53,7 @@ interface PendingUpload {
   isLate: boolean;
 }
 
-export interface WriteConfirmationScope {
+export interface WriteReplicationWaitScope {
   account?: string | undefined;
   /**
    * Whether the request is a read. A read can write too, such as a user's first history, but only to the caller's
@@ -68,7 +68,7 @@ export interface WriteConfirmationScope {
  */
 export function getWriteConfirmationState(
   { writer, position }: Pick<Write, 'writer' | 'position'>,
-  partners: readonly LogPartner[],
+  partners: readonly AccountLogReplicaPeer[],
 ): 'confirmed' | 'pending' | 'no-holder' {
   const hasOutsider = partners.some(({ isSibling, isResponding }) => isResponding && !isSibling);
   const counted = partners.filter(({ isSibling }) => !(isSibling && hasOutsider));
@@ -76,10 +76,10 @@ export function getWriteConfirmationState(
   return counted.some(({ isResponding }) => isResponding) ? 'pending' : 'no-holder';
 }
 
-export class WriteConfirmationWaiter implements LifecycleService {
+export class WriteReplicationWaiter implements LifecycleService {
   private readonly changes = new Listeners();
   private readonly releases: (() => void)[] = [];
-  private partners: LogPartners | undefined;
+  private partners: AccountLogReplicaProgress | undefined;
   private pending: Write[] = [];
   private serial = 0;
   /** The serial number of the latest write that was dropped from the pending list without a confirmation. */
@@ -88,7 +88,7 @@ export class WriteConfirmationWaiter implements LifecycleService {
   constructor(
     private readonly deps: {
       log: Pick<AccountLog, 'onApplied'>;
-      ledger: Pick<Ledger, 'onChange' | 'find'>;
+      ledger: Pick<ReplicationLedger, 'onChange' | 'find'>;
       mayPlace: (account: string, peer: string) => boolean;
       clock: Clock;
     },
@@ -111,7 +111,7 @@ export class WriteConfirmationWaiter implements LifecycleService {
   }
 
   /** Sets the log partners when the node becomes a member. A standalone node never waits. */
-  use(partners: LogPartners): void {
+  use(partners: AccountLogReplicaProgress): void {
     this.partners = partners;
     this.releases.push(partners.onProgress(() => this.review()));
   }
@@ -144,7 +144,7 @@ export class WriteConfirmationWaiter implements LifecycleService {
    * Waits for the writes since `mark`, and returns whether a second holder has them all. Never rejects. Returns
    * synchronously if nothing is pending, so that most reads are not delayed.
    */
-  wait(mark: number, { account, isRead = false }: WriteConfirmationScope = {}): boolean | Promise<boolean> {
+  wait(mark: number, { account, isRead = false }: WriteReplicationWaitScope = {}): boolean | Promise<boolean> {
     const end = this.serial;
     const isAwaited = (write: Write) => {
       if (write.serial > end) return false;
@@ -181,7 +181,7 @@ export class WriteConfirmationWaiter implements LifecycleService {
     };
   }
 
-  private onApplied({ account, journal, entries }: EntriesAppliedEvent): void {
+  private onApplied({ account, journal, entries }: AccountLogEntriesAppliedEvent): void {
     if (journal === undefined) return;
     this.add({ ...journal, account });
     const ended = new Set(entries.filter(({ type }) => type === 'job.outcome').map(({ payload }) => payload.id));
@@ -226,7 +226,7 @@ export class WriteConfirmationWaiter implements LifecycleService {
     if (this.pending.length < before) this.changes.tell();
   }
 
-  private staysPending(write: Write, partners: readonly LogPartner[]): boolean {
+  private staysPending(write: Write, partners: readonly AccountLogReplicaPeer[]): boolean {
     const position = write.upload?.uncopied.size ? Number.POSITIVE_INFINITY : write.position;
     const state = getWriteConfirmationState(
       { writer: write.writer, position },
@@ -239,7 +239,7 @@ export class WriteConfirmationWaiter implements LifecycleService {
     return false;
   }
 
-  private permitted(account: string, partners: readonly LogPartner[]): LogPartner[] {
+  private permitted(account: string, partners: readonly AccountLogReplicaPeer[]): AccountLogReplicaPeer[] {
     return (this.partners?.progressOf?.(account, partners) ?? partners).filter(({ peer }) =>
       this.deps.mayPlace(account, peer),
     );

@@ -5,7 +5,7 @@
  * current.
  */
 import type { AccountIdOrLogin, AccountLocationResponse } from '../../../protocol/calls/fallback-routing.js';
-import type { ExpectedLogPositions } from '../../../protocol/calls/sharing.js';
+import type { ExpectedAccountLogPositions } from '../../../protocol/calls/sharing.js';
 import type { VersionVector } from '../../../protocol/log/segment.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
@@ -14,13 +14,17 @@ import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { raceWithAbortSignal, runWithTimeout, waitAtMost } from '../../../protocol/runtime/waiting/deadline.js';
 import type { UserDirectory } from '../../accounts/directory.js';
 import { type AccountLocationSearchResult, findNewestHome } from '../failover/choose-route.js';
-import { findUnregisteredAccountNode, isAccountLogGapFree, type LocalLogReader } from '../failover/held-log.js';
+import {
+  type AccountLogReplicaReader,
+  findWriterOfUnlistedAccount,
+  isAccountLogGapFree,
+} from '../failover/held-log.js';
 import type { AccountLogTransport } from '../homes/log-collector.js';
-import { findHolder, type HolderList, isHolderReachable } from '../replication/holders.js';
+import { findHolder, isHolderReachable, type ReplicaHolderList } from '../replication/holders.js';
 import { rankLikelyHolders } from '../replication/placement.js';
 import { isLogCopyCurrent } from './freshness.js';
 
-export interface LogFreshnessCheckerDeps {
+export interface AccountLogCopyRefresherDeps {
   self: string;
   coordinator: string;
   registration: { readonly registered: boolean };
@@ -28,12 +32,12 @@ export interface LogFreshnessCheckerDeps {
   /** Queries the members for an account's location. */
   search(target: AccountIdOrLogin, signal: AbortSignal): Promise<AccountLocationSearchResult>;
   whereabouts(peer: string, target: AccountIdOrLogin, signal: AbortSignal): Promise<AccountLocationResponse>;
-  extent(account: string, signal: AbortSignal): Promise<ExpectedLogPositions>;
+  extent(account: string, signal: AbortSignal): Promise<ExpectedAccountLogPositions>;
   /** Returns the log partners that the account's home last announced as up to date, or undefined if unknown. */
   followersOf(home: string, account: string): readonly string[] | undefined;
   courier: Pick<AccountLogTransport, 'pull'>;
-  holders: HolderList;
-  log: LocalLogReader;
+  holders: ReplicaHolderList;
+  log: AccountLogReplicaReader;
   clock: Clock;
   logger: Logger;
 }
@@ -47,7 +51,7 @@ interface Sources {
 }
 
 /** How long to wait for one source of a log before also querying the next. */
-export const FALLBACK_QUERY_DELAY_MS = 1500;
+export const NEXT_ACCOUNT_LOG_SOURCE_DELAY_MS = 1500;
 /** Time limit of one check. A long log takes several checks, each continuing where the previous one stopped. */
 const CHECK_MS = 8000;
 /**
@@ -55,10 +59,10 @@ const CHECK_MS = 8000;
  */
 const LIKELY_PARTNERS = 4;
 
-export class LogFreshnessChecker implements LifecycleService {
+export class AccountLogCopyRefresher implements LifecycleService {
   private readonly background: BackgroundTasks;
 
-  constructor(private readonly deps: LogFreshnessCheckerDeps) {
+  constructor(private readonly deps: AccountLogCopyRefresherDeps) {
     this.background = new BackgroundTasks({ log: deps.logger });
   }
 
@@ -93,7 +97,7 @@ export class LogFreshnessChecker implements LifecycleService {
         return isConfirmed;
       },
     );
-    await waitAtMost(this.deps.clock, FALLBACK_QUERY_DELAY_MS, atWriters);
+    await waitAtMost(this.deps.clock, NEXT_ACCOUNT_LOG_SOURCE_DELAY_MS, atWriters);
     if (isConfirmed) return true;
     const atHolders = this.checkHolders(account, sources, { pull, theirs }, signal);
     return Promise.race([atWriters.then((isYes) => isYes || atHolders), atHolders.then((isYes) => isYes || atWriters)]);
@@ -103,14 +107,14 @@ export class LogFreshnessChecker implements LifecycleService {
     const { registration, directory, search, log, clock } = this.deps;
     if (registration.registered) {
       const listed = await this.attempt(
-        runWithTimeout(clock, FALLBACK_QUERY_DELAY_MS, signal, (limit) =>
+        runWithTimeout(clock, NEXT_ACCOUNT_LOG_SOURCE_DELAY_MS, signal, (limit) =>
           raceWithAbortSignal(directory.byId(account), limit),
         ),
       );
       if (listed !== undefined) return { home: listed.home, writers: [listed.home], holders: [] };
     }
     const { words } = await search({ account }, signal);
-    const home = findNewestHome(words)?.home ?? (await findUnregisteredAccountNode(log, account));
+    const home = findNewestHome(words)?.home ?? (await findWriterOfUnlistedAccount(log, account));
     if (home === undefined) return undefined;
     const serving = words.filter(({ peer, role }) => role === 'stand-in' || (role === 'home' && peer === home));
     const writers = serving.length > 0 ? serving.map(({ peer }) => peer) : [home];
@@ -140,7 +144,7 @@ export class LogFreshnessChecker implements LifecycleService {
     const likely = this.likelyPartners(home);
     const peers = new Set([coordinator, ...(followers ?? []), ...likely, ...holders]);
     for (const writer of writers) peers.delete(writer);
-    let extent: ExpectedLogPositions | undefined;
+    let extent: ExpectedAccountLogPositions | undefined;
     const askCoordinator = async () => {
       if (registration.registered) extent = await this.attempt(this.deps.extent(account, signal));
     };
@@ -150,7 +154,7 @@ export class LogFreshnessChecker implements LifecycleService {
       const ours = await log.vector(account);
       return isLogCopyCurrent({ self, ours, theirs, extent, followers, silent }) && isAccountLogGapFree(log, account);
     };
-    await waitAtMost(clock, FALLBACK_QUERY_DELAY_MS, all);
+    await waitAtMost(clock, NEXT_ACCOUNT_LOG_SOURCE_DELAY_MS, all);
     return (await decide()) || all.then(decide);
   }
 

@@ -1,14 +1,14 @@
 /** Decides whether the local copy of an account log is current when the account's home does not respond. */
-import type { ExpectedLogPositions } from '../../../protocol/calls/sharing.js';
+import type { ExpectedAccountLogPositions } from '../../../protocol/calls/sharing.js';
 import type { VersionVector } from '../../../protocol/log/segment.js';
 
-export interface LogFreshnessEvidence {
+export interface AccountLogFreshnessEvidence {
   self: string;
   ours: VersionVector;
   /** The version vector of each peer that responded. */
   theirs: ReadonlyMap<string, VersionVector>;
   /** How far the log extends according to the coordinator, if it responded. */
-  extent: ExpectedLogPositions | undefined;
+  extent: ExpectedAccountLogPositions | undefined;
   /** The partners that the home last announced as up to date. Undefined if no such announcement is known. */
   followers: readonly string[] | undefined;
   /** How many of the peers that the home would choose as holders did not answer, the repository included. */
@@ -21,7 +21,14 @@ export interface LogFreshnessEvidence {
  */
 const SILENT_MAX = 1;
 
-export function isLogCopyCurrent({ self, ours, theirs, extent, followers, silent }: LogFreshnessEvidence): boolean {
+export function isLogCopyCurrent({
+  self,
+  ours,
+  theirs,
+  extent,
+  followers,
+  silent,
+}: AccountLogFreshnessEvidence): boolean {
   // Without any response, this node cannot know whether the home has written more.
   if (isEmpty(ours) || (theirs.size === 0 && extent === undefined)) return false;
   const lacks = (segment: string, seq: number) => (ours[segment]?.seq ?? 0) < seq;

@@ -10,8 +10,8 @@ import type { Clock } from '../../../protocol/runtime/clock.js';
 import { raceWithAbortSignal, runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
 import { getNodeNumberFromId } from '../../../protocol/wire/ids.js';
 import type { RemoteAccountReaderDeps } from '../homes/other-homes.js';
-import { type HolderList, isHolderReachable, listConnectedNodeIds } from '../replication/holders.js';
-import { FALLBACK_QUERY_DELAY_MS } from './copy-check.js';
+import { isHolderReachable, listConnectedNodeIds, type ReplicaHolderList } from '../replication/holders.js';
+import { NEXT_ACCOUNT_LOG_SOURCE_DELAY_MS } from './copy-check.js';
 
 type OwnerDirectory = RemoteAccountReaderDeps['directory'];
 
@@ -20,7 +20,7 @@ export interface ItemOwnerSearchDeps {
   registration: { readonly registered: boolean };
   directory: OwnerDirectory;
   ask(peer: string, query: SharedItemOwnerQuery, signal: AbortSignal): Promise<string[]>;
-  holders: HolderList;
+  holders: ReplicaHolderList;
   followersOf(home: string): readonly string[] | undefined;
   /** Returns the PeerId of the member with the given node number. */
   member(node: number): string | undefined;
@@ -100,6 +100,8 @@ export class ItemOwnerSearch implements OwnerDirectory {
   }
 
   private withShortTimeout<T>(query: (limit: AbortSignal) => Promise<T>): Promise<T | undefined> {
-    return runWithTimeout(this.deps.clock, 2 * FALLBACK_QUERY_DELAY_MS, undefined, query).catch(() => undefined);
+    return runWithTimeout(this.deps.clock, 2 * NEXT_ACCOUNT_LOG_SOURCE_DELAY_MS, undefined, query).catch(
+      () => undefined,
+    );
   }
 }

@@ -6,7 +6,7 @@ import type { TemplateParseContext } from './context.js';
 import { interpreterLimitError, templateSyntaxError, unsupportedConstructError } from './errors.js';
 import { PythonLexer, type PythonToken } from './lexer.js';
 import type { FStringFieldRange } from './literals.js';
-import { OPERATOR_METHODS } from './operator-methods.js';
+import { PYTHON_DUNDER_METHODS } from './operator-methods.js';
 import type { CallArgumentNode, ComprehensionClause, FStringFieldNode, PythonExpressionNode } from './syntax.js';
 import type { PyValue } from './values.js';
 
@@ -346,7 +346,7 @@ const SAFE_DUNDERS = new Set(['__name__', '__index__', '__current_case__']);
 
 /** Rejects dunder attributes, which expose interpreter internals in Python, except for a few safe ones. */
 function checkAttributeName(name: string, at: number): string {
-  if (/^__.*__$/.test(name) && !SAFE_DUNDERS.has(name) && !OPERATOR_METHODS.has(name))
+  if (/^__.*__$/.test(name) && !SAFE_DUNDERS.has(name) && !PYTHON_DUNDER_METHODS.has(name))
     throw unsupportedConstructError(`the attribute '${name}'`, at);
   return name;
 }

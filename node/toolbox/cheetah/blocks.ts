@@ -3,7 +3,7 @@
  * nested by the rules that Cheetah uses to indent its generated Python.
  */
 import { interpreterLimitError, templateSyntaxError } from './errors.js';
-import type { ExceptClause, FunctionDefinitionNode, PythonExpressionNode, TemplateNode } from './syntax.js';
+import type { CheetahSyntaxNode, ExceptClause, FunctionDefinitionNode, PythonExpressionNode } from './syntax.js';
 
 const DEPTH_MAX = 100;
 
@@ -13,9 +13,9 @@ interface Block {
   name: CheetahBlockKeyword;
   at: number;
   /** The list that the block's statements are currently appended to. */
-  body: TemplateNode[];
+  body: CheetahSyntaxNode[];
   /** The statement that `#else`, `#except` and the like continue; undefined in a `#def`. */
-  node: TemplateNode | undefined;
+  node: CheetahSyntaxNode | undefined;
   /** The pending text that was set aside when a top-level `#def` began. */
   outside: string[];
   /** Whether the block's `#else` or `#finally` has been parsed. */
@@ -24,12 +24,12 @@ interface Block {
 
 export class TemplateTreeBuilder {
   readonly definitions: FunctionDefinitionNode[] = [];
-  private readonly root: TemplateNode[] = [];
+  private readonly root: CheetahSyntaxNode[] = [];
   private readonly stack: Block[] = [];
   private pending: string[] = [];
   private pendingAt = 0;
 
-  get body(): TemplateNode[] {
+  get body(): CheetahSyntaxNode[] {
     return this.stack.at(-1)?.body ?? this.root;
   }
 
@@ -60,12 +60,12 @@ export class TemplateTreeBuilder {
     if (text !== '') this.body.push({ kind: 'text', text, at: this.pendingAt });
   }
 
-  push(node: TemplateNode): void {
+  push(node: CheetahSyntaxNode): void {
     this.commit();
     this.body.push(node);
   }
 
-  open(name: CheetahBlockKeyword, node: TemplateNode, body: TemplateNode[]): void {
+  open(name: CheetahBlockKeyword, node: CheetahSyntaxNode, body: CheetahSyntaxNode[]): void {
     this.push(node);
     this.enter({ name, at: node.at, body, node, outside: [], ended: false });
   }
@@ -125,7 +125,7 @@ export class TemplateTreeBuilder {
     } else this.enter({ name: 'if', at, body, node, outside: [], ended: false });
   }
 
-  finish(): TemplateNode[] {
+  finish(): CheetahSyntaxNode[] {
     const block = this.stack.at(-1);
     if (block) throw templateSyntaxError(`'#${block.name}' without '#end ${block.name}'`, block.at);
     this.commit();
@@ -136,10 +136,10 @@ export class TemplateTreeBuilder {
 /** Returns the body for a new clause of a statement, or undefined if that clause is not allowed there. */
 function continuation(
   word: string,
-  node: TemplateNode,
+  node: CheetahSyntaxNode,
   { test, handler }: { test?: PythonExpressionNode | undefined; handler?: ExceptClause },
   ended: boolean,
-): TemplateNode[] | undefined {
+): CheetahSyntaxNode[] | undefined {
   if (node.kind === 'try') {
     if (word === 'finally') return node.last;
     if (ended) return undefined;
@@ -152,7 +152,7 @@ function continuation(
   if (node.kind === 'if') {
     if (word === 'else' && !test) return node.otherwise;
     if ((word !== 'elif' && word !== 'else') || !test) return undefined;
-    const body: TemplateNode[] = [];
+    const body: CheetahSyntaxNode[] = [];
     node.branches.push({ test, body });
     return body;
   }

@@ -2,21 +2,21 @@
 import { formatFloatFixed } from './decimal.js';
 import { PythonError, typeError, valueError } from './errors.js';
 import { keyError } from './exceptions.js';
-import { checkFormatWidth, formatFloatByType } from './percent.js';
+import { checkPyFormatFieldWidth, formatFloatByType } from './percent.js';
 import { charFromCodePoint, repr, str } from './text.js';
 import {
-  type EvaluationMeter,
   PY_VALUE_MEMORY_WEIGHTS,
   PyFloat,
   PyObject,
   type PyValue,
+  type TemplateEvaluationMeter,
   toJsNumber,
   toPlainValue,
   typeName,
 } from './values.js';
 
 /** How a field's `.name` and `[key]` are looked up. */
-export interface FormatFieldLookup {
+export interface PyFormatFieldLookup {
   attribute(value: PyValue, name: string): PyValue;
   item(value: PyValue, key: PyValue): PyValue;
 }
@@ -27,8 +27,8 @@ export function formatBraces(
   template: string,
   args: readonly PyValue[],
   named: ReadonlyMap<string, PyValue>,
-  lookup: FormatFieldLookup,
-  meter: EvaluationMeter,
+  lookup: PyFormatFieldLookup,
+  meter: TemplateEvaluationMeter,
 ): string {
   let counter = 0;
   let manual: boolean | undefined;
@@ -83,7 +83,7 @@ export function formatBraces(
       const parts = /^([^!:]*)(?:!([^:]*))?(?::([\s\S]*))?$/.exec(text.slice(at + 1, close));
       if (!parts) throw valueError('invalid format field');
       const value = applyFormatConversion(field(parts[1] ?? ''), parts[2], meter);
-      out += formatValue(value, expand(parts[3] ?? '', depth + 1), meter);
+      out += applyPyFormatSpec(value, expand(parts[3] ?? '', depth + 1), meter);
       meter.size(out.length, PY_VALUE_MEMORY_WEIGHTS.character);
       at = close + 1;
     }
@@ -104,7 +104,11 @@ function closing(text: string, open: number): number {
 }
 
 /** Applies a format field's `!s`, `!r` or `!a` conversion. */
-export function applyFormatConversion(value: PyValue, how: string | undefined, meter: EvaluationMeter): PyValue {
+export function applyFormatConversion(
+  value: PyValue,
+  how: string | undefined,
+  meter: TemplateEvaluationMeter,
+): PyValue {
   if (how === undefined) return value;
   if (how === 's') return str(value, meter.python);
   if (how === 'r' || how === 'a') return repr(value);
@@ -113,7 +117,7 @@ export function applyFormatConversion(value: PyValue, how: string | undefined, m
 
 const SPEC = /^(?:([\s\S])?([<>=^]))?([-+ ])?(z)?(#)?(0)?(\d+)?([,_])?(?:\.(\d+))?([a-zA-Z%])?$/u;
 
-export function formatValue(given: PyValue, text: string, meter: EvaluationMeter): string {
+export function applyPyFormatSpec(given: PyValue, text: string, meter: TemplateEvaluationMeter): string {
   if (text === '') return str(given, meter.python);
   if (given instanceof PyObject && given.format) return given.format(text, meter);
   const found = SPEC.exec(text);
@@ -121,8 +125,8 @@ export function formatValue(given: PyValue, text: string, meter: EvaluationMeter
   const number = toJsNumber(value);
   if (!found) throw valueError(`Invalid format specifier '${text}'`);
   const [, fill, align, sign = '-', , alternate, zero, width, comma, precision, type] = found;
-  const wide = checkFormatWidth(Number(width ?? 0));
-  const digits = precision === undefined ? undefined : checkFormatWidth(Number(precision));
+  const wide = checkPyFormatFieldWidth(Number(width ?? 0));
+  const digits = precision === undefined ? undefined : checkPyFormatFieldWidth(Number(precision));
   meter.size(wide, PY_VALUE_MEMORY_WEIGHTS.character);
   if (number === undefined || (typeof value === 'boolean' && type === 's')) {
     if (typeof value !== 'string' && !(typeof value === 'boolean')) {

@@ -1,18 +1,17 @@
 /** The Python built-in functions available to templates. Each validates its arguments, and none does I/O. */
-import { formatValue } from './brace-format.js';
+import { applyPyFormatSpec } from './brace-format.js';
 import { compare, sorted } from './compare.js';
 import { formatFloatFixed, scaleAndRoundHalfEven } from './decimal.js';
 import { attributeError, PythonError, typeError, valueError } from './errors.js';
 import { PYTHON_EXCEPTION_CLASSES } from './exceptions.js';
 import { type BuiltinImplementation, call, defineBuiltin, expectPyInt, expectPyString } from './functions.js';
-import { collectIterable, type IteratorNextFunction, iterator, toIteratorOrPy2List } from './iterate.js';
+import { collectIterable, createPythonIterator, type IteratorNextFunction, toIteratorOrPy2List } from './iterate.js';
 import { normalizePyInt } from './numbers.js';
 import { applyBinaryOperator } from './operators.js';
 import { pyLen } from './string-methods.js';
 import { charFromCodePoint, repr } from './text.js';
-import { BASESTRING_TYPE, INT_TYPE, isInstance, PYTHON_TYPES, STR_TYPE, typeOf } from './types.js';
+import { isInstance, PYTHON_BASESTRING_TYPE, PYTHON_INT_TYPE, PYTHON_STR_TYPE, PYTHON_TYPES, typeOf } from './types.js';
 import {
-  type EvaluationMeter,
   firstDefined,
   getObjectId,
   isTruthy,
@@ -23,6 +22,7 @@ import {
   PyIterator,
   PyTuple,
   type PyValue,
+  type TemplateEvaluationMeter,
   TemplateHostObject,
   toJsNumber,
   toPlainValue,
@@ -44,7 +44,7 @@ function add(name: string, signature: string, body: BuiltinImplementation, pytho
 /** Registers a built-in that takes any number of positional arguments. */
 function addVariadic(
   name: string,
-  body: (values: PyValue[], named: ReadonlyMap<string, PyValue>, meter: EvaluationMeter) => PyValue,
+  body: (values: PyValue[], named: ReadonlyMap<string, PyValue>, meter: TemplateEvaluationMeter) => PyValue,
 ): void {
   const value = new PyCallable(name, ({ positional, named }, meter) => {
     meter.step(1 + positional.length);
@@ -54,7 +54,7 @@ function addVariadic(
 }
 
 function extreme(name: string, sign: number) {
-  return (values: PyValue[], named: ReadonlyMap<string, PyValue>, meter: EvaluationMeter): PyValue => {
+  return (values: PyValue[], named: ReadonlyMap<string, PyValue>, meter: TemplateEvaluationMeter): PyValue => {
     for (const key of named.keys()) {
       if (key !== 'key' && key !== 'default') throw typeError(`${name}() got an unexpected keyword argument '${key}'`);
     }
@@ -141,7 +141,7 @@ function attribute(
   object: PyValue,
   given: PyValue | undefined,
   name: string,
-  meter: EvaluationMeter,
+  meter: TemplateEvaluationMeter,
 ): PyValue | undefined {
   const key = toPlainValue(given ?? null);
   if (typeof key !== 'string') throw typeError(`${name}(): attribute name must be string`);
@@ -149,7 +149,7 @@ function attribute(
 }
 
 function zipIterators(sources: readonly PyValue[]): () => PyValue[] | undefined {
-  const nexts = sources.map((source) => iterator(source));
+  const nexts = sources.map((source) => createPythonIterator(source));
   return () => {
     const items: PyValue[] = [];
     for (const next of nexts) {
@@ -162,7 +162,7 @@ function zipIterators(sources: readonly PyValue[]): () => PyValue[] | undefined 
 }
 
 /** Implements `map(f, a, b)`, stopping at the shortest iterable. Python 2 also accepts None for `f`. */
-function mapped([callee = null, ...sources]: PyValue[], meter: EvaluationMeter): PyValue {
+function mapped([callee = null, ...sources]: PyValue[], meter: TemplateEvaluationMeter): PyValue {
   if (sources.length === 0) throw typeError('map() must have at least two arguments.');
   const next = zipIterators(sources);
   return toIteratorOrPy2List('map', meter, () => {
@@ -174,8 +174,8 @@ function mapped([callee = null, ...sources]: PyValue[], meter: EvaluationMeter):
   });
 }
 
-function filtered(callee: PyValue, source: PyValue, meter: EvaluationMeter): PyValue {
-  const next = iterator(source);
+function filtered(callee: PyValue, source: PyValue, meter: TemplateEvaluationMeter): PyValue {
+  const next = createPythonIterator(source);
   const kept: IteratorNextFunction = () => {
     for (let item = next(); item !== undefined; item = next()) {
       meter.step();
@@ -194,9 +194,9 @@ export function reduceIterable(
   callee: PyValue,
   source: PyValue,
   start: PyValue | undefined,
-  meter: EvaluationMeter,
+  meter: TemplateEvaluationMeter,
 ): PyValue {
-  const next = iterator(source);
+  const next = createPythonIterator(source);
   let total = start === undefined ? next() : start;
   if (total === undefined) throw typeError('reduce() of empty iterable with no initial value');
   for (let item = next(); item !== undefined; item = next()) total = call(callee, [total, item], meter);
@@ -205,7 +205,7 @@ export function reduceIterable(
 
 add('abs', 'x', ([value = null]) => absolute(value));
 add('all', 'iterable', ([items = null], meter) => {
-  const next = iterator(items);
+  const next = createPythonIterator(items);
   for (let item = next(); item !== undefined; item = next()) {
     meter.step();
     if (!isTruthy(item)) return false;
@@ -213,7 +213,7 @@ add('all', 'iterable', ([items = null], meter) => {
   return true;
 });
 add('any', 'iterable', ([items = null], meter) => {
-  const next = iterator(items);
+  const next = createPythonIterator(items);
   for (let item = next(); item !== undefined; item = next()) {
     meter.step();
     if (isTruthy(item)) return true;
@@ -234,7 +234,7 @@ add(
     new PyTuple([applyBinaryOperator('//', a, b, meter), applyBinaryOperator('%', a, b, meter)]),
 );
 add('enumerate', 'iterable start?', ([items = null, start], meter) => {
-  const next = iterator(items);
+  const next = createPythonIterator(items);
   let index = start === undefined ? 0 : expectPyInt(start, 'enumerate()');
   return new PyIterator('enumerate', () => {
     const item = next();
@@ -244,7 +244,7 @@ add('enumerate', 'iterable start?', ([items = null, start], meter) => {
 });
 add('filter', 'function iterable', ([callee = null, items = null], meter) => filtered(callee, items, meter));
 add('format', 'value spec?', ([value = null, spec], meter) =>
-  formatValue(value, spec === undefined ? '' : expectPyString(spec, 'spec'), meter),
+  applyPyFormatSpec(value, spec === undefined ? '' : expectPyString(spec, 'spec'), meter),
 );
 add('getattr', 'object name default?', ([object = null, name, otherwise], meter) => {
   const found = firstDefined(attribute(object, name, 'getattr', meter), otherwise);
@@ -263,7 +263,7 @@ add('issubclass', 'class classinfo', ([one = null, other = null]) => {
   return one === other;
 });
 add('iter', 'object', ([value = null]) =>
-  value instanceof PyIterator ? value : new PyIterator(`${typeName(value)}_iterator`, iterator(value)),
+  value instanceof PyIterator ? value : new PyIterator(`${typeName(value)}_iterator`, createPythonIterator(value)),
 );
 add('len', 'object', ([value = null], meter) => pyLen(value, meter));
 addVariadic('map', (values, _, meter) => mapped(values, meter));
@@ -302,7 +302,7 @@ add('reversed', 'sequence', ([given = null], meter) => {
   if (!isOrdered && typeName(value) !== 'range' && !typeName(value).startsWith('dict_')) {
     throw typeError(`'${typeName(given)}' object is not reversible`);
   }
-  return new PyIterator('reversed', iterator([...collectIterable(value, meter)].reverse()));
+  return new PyIterator('reversed', createPythonIterator([...collectIterable(value, meter)].reverse()));
 });
 add('round', 'number ndigits?', ([value = null, digits = null], meter) => rounded(value, digits, meter.python));
 table.set('sorted', {
@@ -328,7 +328,7 @@ table.set('sorted', {
 });
 add('sum', 'iterable start?', ([items = null, start = 0], meter) => {
   if (typeof start === 'string') throw typeError("sum() can't sum strings [use ''.join(seq) instead]");
-  const next = iterator(items);
+  const next = createPythonIterator(items);
   let total: PyValue = start;
   for (let item = next(); item !== undefined; item = next()) {
     meter.step();
@@ -354,9 +354,9 @@ for (const name of ['IOError', 'EnvironmentError'])
   table.set(name, { value: PYTHON_EXCEPTION_CLASSES.get('OSError') ?? null });
 table.set('StandardError', { value: PYTHON_EXCEPTION_CLASSES.get('Exception') ?? null, python: 2 });
 // Cheetah imports `unicode` itself, so templates have it under Python 3 too.
-table.set('unicode', { value: STR_TYPE });
-table.set('basestring', { value: BASESTRING_TYPE, python: 2 });
-table.set('long', { value: INT_TYPE, python: 2 });
+table.set('unicode', { value: PYTHON_STR_TYPE });
+table.set('basestring', { value: PYTHON_BASESTRING_TYPE, python: 2 });
+table.set('long', { value: PYTHON_INT_TYPE, python: 2 });
 table.set('xrange', { value: PYTHON_TYPES.get('range') ?? null, python: 2 });
 for (const [name, value] of [
   ['None', null],

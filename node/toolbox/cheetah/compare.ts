@@ -1,10 +1,9 @@
 /** Equality, order and membership, by Python's rules. */
 import { interpreterLimitError, typeError } from './errors.js';
-import { collectIterable, iterator } from './iterate.js';
+import { collectIterable, createPythonIterator } from './iterate.js';
 import type { ComparisonOperator } from './syntax.js';
 import {
   chargeStringSteps,
-  type EvaluationMeter,
   isSequence,
   PY_VALUE_MEMORY_WEIGHTS,
   PyDict,
@@ -16,6 +15,7 @@ import {
   PyTuple,
   type PyValue,
   sequenceItems,
+  type TemplateEvaluationMeter,
   TemplateHostObject,
   toJsNumber,
   toPlainValue,
@@ -24,7 +24,7 @@ import {
 
 const DEPTH_MAX = 200;
 
-export function equal(givenLeft: PyValue, givenRight: PyValue, meter: EvaluationMeter, depth = 0): boolean {
+export function equal(givenLeft: PyValue, givenRight: PyValue, meter: TemplateEvaluationMeter, depth = 0): boolean {
   if (givenLeft === givenRight) return true;
   const left = toPlainValue(givenLeft, givenRight);
   const right = toPlainValue(givenRight, givenLeft);
@@ -71,14 +71,14 @@ function sameNumber(a: number | bigint, b: number | bigint): boolean {
 }
 
 /** Converts a set, or a dictionary's keys or items view, to a `PySet`. Undefined for other values. */
-export function asSet(value: PyValue, meter: EvaluationMeter): PySet | undefined {
+export function asSet(value: PyValue, meter: TemplateEvaluationMeter): PySet | undefined {
   if (value instanceof PySet) return value;
   if (!(value instanceof PyDictView) || value.kind === 'values') return undefined;
   meter.size(value.dict.size, PY_VALUE_MEMORY_WEIGHTS.entry);
   return new PySet(value.list());
 }
 
-export function isSubset(left: PySet, right: PySet, meter: EvaluationMeter): boolean {
+export function isSubset(left: PySet, right: PySet, meter: TemplateEvaluationMeter): boolean {
   meter.step(Math.floor(left.items.size / 20));
   for (const key of left.items.keys()) if (!right.items.has(key)) return false;
   return true;
@@ -88,7 +88,7 @@ export function isSubset(left: PySet, right: PySet, meter: EvaluationMeter): boo
 export function compare(
   givenLeft: PyValue,
   givenRight: PyValue,
-  meter: EvaluationMeter,
+  meter: TemplateEvaluationMeter,
   operator = '<',
   depth = 0,
 ): number {
@@ -122,7 +122,7 @@ function difference(left: PyValue, right: PyValue): number | undefined {
 }
 
 /** Compares strings by code point as Python does, rather than by UTF-16 unit. */
-function compareText(left: string, right: string, meter: EvaluationMeter): number {
+function compareText(left: string, right: string, meter: TemplateEvaluationMeter): number {
   const length = Math.min(left.length, right.length);
   chargeStringSteps(length, meter);
   let at = 0;
@@ -150,7 +150,7 @@ function compareMixedTypes(left: PyValue, right: PyValue): number {
   return x < y ? -1 : x > y ? 1 : 0;
 }
 
-export function contains(container: PyValue, item: PyValue, meter: EvaluationMeter): boolean {
+export function contains(container: PyValue, item: PyValue, meter: TemplateEvaluationMeter): boolean {
   const target = container instanceof TemplateHostObject ? (container.iterate() ?? container.plain(item)) : container;
   if (typeof target === 'string') {
     const part = toPlainValue(item, target);
@@ -160,7 +160,7 @@ export function contains(container: PyValue, item: PyValue, meter: EvaluationMet
     meter.step(1 + Math.floor(target.length / 1000));
     return target.includes(part);
   }
-  chargeKeySteps(item, meter);
+  chargePyKeyHashingCost(item, meter);
   if (target instanceof PyDict) return target.has(item);
   if (target instanceof PySet) return target.has(item);
   if (target instanceof PyDictView && target.kind === 'keys') return target.dict.has(item);
@@ -171,7 +171,7 @@ export function contains(container: PyValue, item: PyValue, meter: EvaluationMet
     return Number.isInteger(index) && index >= 0 && index < target.length;
   }
   if (target !== null && typeof target === 'object') {
-    const next = iterator(target);
+    const next = createPythonIterator(target);
     for (let one = next(); one !== undefined; one = next()) {
       meter.step();
       if (equal(one, item, meter)) return true;
@@ -185,7 +185,7 @@ export function evaluateComparison(
   operator: ComparisonOperator,
   left: PyValue,
   right: PyValue,
-  meter: EvaluationMeter,
+  meter: TemplateEvaluationMeter,
 ): boolean {
   switch (operator) {
     case '==':
@@ -217,7 +217,12 @@ export function evaluateComparison(
   }
 }
 
-function setOrder(operator: '<' | '<=' | '>' | '>=', left: PySet, right: PySet, meter: EvaluationMeter): boolean {
+function setOrder(
+  operator: '<' | '<=' | '>' | '>=',
+  left: PySet,
+  right: PySet,
+  meter: TemplateEvaluationMeter,
+): boolean {
   if (operator === '<=') return isSubset(left, right, meter);
   if (operator === '>=') return isSubset(right, left, meter);
   if (operator === '<') return left.items.size < right.items.size && isSubset(left, right, meter);
@@ -225,7 +230,7 @@ function setOrder(operator: '<' | '<=' | '>' | '>=', left: PySet, right: PySet, 
 }
 
 /** Charges the step cost of hashing a key, in proportion to the length of the string or tuple. */
-export function chargeKeySteps(key: PyValue, meter: EvaluationMeter): void {
+export function chargePyKeyHashingCost(key: PyValue, meter: TemplateEvaluationMeter): void {
   if (typeof key === 'string') chargeStringSteps(key.length, meter);
   else if (key instanceof PyTuple) meter.step(1 + Math.floor(key.items.length / 10));
 }
@@ -234,7 +239,7 @@ export function chargeKeySteps(key: PyValue, meter: EvaluationMeter): void {
 export function sorted(
   given: PyValue,
   options: { key?: (value: PyValue) => PyValue; reverse: boolean; order?: (a: PyValue, b: PyValue) => number },
-  meter: EvaluationMeter,
+  meter: TemplateEvaluationMeter,
 ): PyValue[] {
   const items = collectIterable(given, meter);
   meter.step(Math.ceil(items.length * Math.log2(items.length + 1)));

@@ -1,23 +1,27 @@
 /** Compiles comprehensions to closures. Each runs in its own frame, as in Python 3. */
-import type { AssignmentClosure, ExpressionClosure, PythonExpressionCompiler } from './compile-expression.js';
+import type {
+  CompiledPythonAssignment,
+  CompiledPythonExpression,
+  PythonExpressionCompiler,
+} from './compile-expression.js';
 import { templateSyntaxError } from './errors.js';
-import { generatorToIterator, iterator } from './iterate.js';
-import type { InterpreterFrame } from './machine.js';
-import { storeItem } from './subscript.js';
+import { createPythonIterator, generatorToIterator } from './iterate.js';
+import type { CheetahVariableFrame } from './machine.js';
+import { setPyItem } from './subscript.js';
 import type { PythonExpressionNode } from './syntax.js';
 import { isTruthy, PyDict, PyIterator, PySet, type PyValue } from './values.js';
 
 interface CompiledClause {
-  target: AssignmentClosure;
-  source: ExpressionClosure;
-  tests: ExpressionClosure[];
+  target: CompiledPythonAssignment;
+  source: CompiledPythonExpression;
+  tests: CompiledPythonExpression[];
 }
 
 export function compileComprehension(
   e: Extract<PythonExpressionNode, { kind: 'comprehension' }>,
   compiler: PythonExpressionCompiler,
   python: 2 | 3,
-): ExpressionClosure {
+): CompiledPythonExpression {
   const [first] = e.clauses;
   if (!first) throw templateSyntaxError('a comprehension without a for', e.at);
   const source = compiler.compile(first.source);
@@ -37,7 +41,7 @@ export function compileComprehension(
     const { machine } = frame;
     const outer = source(frame);
     machine.at = at;
-    const next = iterator(outer);
+    const next = createPythonIterator(outer);
     const inner = shared ? frame : machine.frame(frame);
     if (e.of === 'generator')
       return new PyIterator('generator', generatorToIterator(generate(clauses, inner, item, next)));
@@ -45,7 +49,7 @@ export function compileComprehension(
       const dict = new PyDict();
       each(clauses, 0, inner, next, () => {
         const key = item(inner);
-        storeItem(dict, key, value ? value(inner) : null, machine);
+        setPyItem(dict, key, value ? value(inner) : null, machine);
       });
       return dict;
     }
@@ -61,7 +65,7 @@ export function compileComprehension(
 function each(
   clauses: readonly CompiledClause[],
   depth: number,
-  frame: InterpreterFrame,
+  frame: CheetahVariableFrame,
   next: () => PyValue | undefined,
   work: () => void,
 ): void {
@@ -73,15 +77,15 @@ function each(
     clause.target(frame, item);
     if (!clause.tests.every((test) => isTruthy(test(frame)))) continue;
     const inner = clauses[depth + 1];
-    if (inner) each(clauses, depth + 1, frame, iterator(inner.source(frame)), work);
+    if (inner) each(clauses, depth + 1, frame, createPythonIterator(inner.source(frame)), work);
     else work();
   }
 }
 
 function* generate(
   clauses: readonly CompiledClause[],
-  frame: InterpreterFrame,
-  item: ExpressionClosure,
+  frame: CheetahVariableFrame,
+  item: CompiledPythonExpression,
   next: () => PyValue | undefined,
   depth = 0,
 ): Generator<PyValue, undefined> {
@@ -92,7 +96,7 @@ function* generate(
     clause.target(frame, one);
     if (!clause.tests.every((test) => isTruthy(test(frame)))) continue;
     const inner = clauses[depth + 1];
-    if (inner) yield* generate(clauses, frame, item, iterator(inner.source(frame)), depth + 1);
+    if (inner) yield* generate(clauses, frame, item, createPythonIterator(inner.source(frame)), depth + 1);
     else yield item(frame);
   }
 }

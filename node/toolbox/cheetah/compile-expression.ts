@@ -1,28 +1,28 @@
 /** Compiles expressions to reusable closures, without code generation or `eval`. */
 
-import { applyFormatConversion, formatValue } from './brace-format.js';
+import { applyFormatConversion, applyPyFormatSpec } from './brace-format.js';
 import { evaluateComparison } from './compare.js';
 import { compileComprehension } from './compile-comprehension.js';
 import { compileTarget } from './compile-target.js';
 import { templateSyntaxError, typeError, unsupportedConstructError } from './errors.js';
 import { bindArguments } from './functions.js';
 import { collectIterable } from './iterate.js';
-import type { InterpreterFrame } from './machine.js';
+import type { CheetahVariableFrame } from './machine.js';
 import { PyModule } from './modules.js';
 import { autocall, getKeyOrAttribute, getPythonAttribute, resolvePlaceholderName, resolvePythonName } from './names.js';
 import { applyBinaryOperator, applyUnaryOperator } from './operators.js';
 import { getPySlice, getSubscript } from './subscript.js';
 import type {
-  AssignmentTarget,
   CallArgumentNode,
   FStringFieldNode,
   FunctionParameterNode,
+  PythonAssignmentTarget,
   PythonExpressionNode,
 } from './syntax.js';
 import { type CallArguments, isTruthy, PyCallable, PyDict, PySet, PyTuple, type PyValue, typeName } from './values.js';
 
-export type ExpressionClosure = (frame: InterpreterFrame) => PyValue;
-export type AssignmentClosure = (frame: InterpreterFrame, value: PyValue) => void;
+export type CompiledPythonExpression = (frame: CheetahVariableFrame) => PyValue;
+export type CompiledPythonAssignment = (frame: CheetahVariableFrame, value: PyValue) => void;
 
 const NO_NAMES: ReadonlyMap<string, PyValue> = new Map();
 
@@ -33,7 +33,7 @@ export class PythonExpressionCompiler {
     private readonly modules: ReadonlyMap<string, PyValue>,
   ) {}
 
-  compile(e: PythonExpressionNode): ExpressionClosure {
+  compile(e: PythonExpressionNode): CompiledPythonExpression {
     const { at } = e;
     switch (e.kind) {
       case 'literal': {
@@ -109,7 +109,7 @@ export class PythonExpressionCompiler {
     }
   }
 
-  private attribute(e: Extract<PythonExpressionNode, { kind: 'attribute' }>): ExpressionClosure {
+  private attribute(e: Extract<PythonExpressionNode, { kind: 'attribute' }>): CompiledPythonExpression {
     const { name: attribute, mapped, auto, at } = e;
     const module = e.object.kind === 'name' ? this.modules.get(e.object.name) : undefined;
     if (module instanceof PyModule && module.attribute(attribute) === undefined) {
@@ -127,7 +127,7 @@ export class PythonExpressionCompiler {
     };
   }
 
-  private call(e: Extract<PythonExpressionNode, { kind: 'call' }>): ExpressionClosure {
+  private call(e: Extract<PythonExpressionNode, { kind: 'call' }>): CompiledPythonExpression {
     const { at } = e;
     const callee = this.compile(e.callee);
     const args = this.args(e.args);
@@ -142,7 +142,7 @@ export class PythonExpressionCompiler {
     };
   }
 
-  args(args: readonly CallArgumentNode[]): (frame: InterpreterFrame) => CallArguments {
+  args(args: readonly CallArgumentNode[]): (frame: CheetahVariableFrame) => CallArguments {
     if (args.every(({ name: key, spread }) => key === undefined && spread === undefined)) {
       const values = args.map(({ value }) => this.compile(value));
       return (frame) => ({ positional: values.map((value) => value(frame)), named: NO_NAMES as Map<string, PyValue> });
@@ -161,7 +161,10 @@ export class PythonExpressionCompiler {
     };
   }
 
-  private items(expressions: readonly PythonExpressionNode[], make: (items: PyValue[]) => PyValue): ExpressionClosure {
+  private items(
+    expressions: readonly PythonExpressionNode[],
+    make: (items: PyValue[]) => PyValue,
+  ): CompiledPythonExpression {
     if (!expressions.some(({ kind }) => kind === 'star')) {
       const runs = expressions.map((one) => this.compile(one));
       return (frame) => {
@@ -188,7 +191,7 @@ export class PythonExpressionCompiler {
   private dict(
     entries: readonly { key: PythonExpressionNode | undefined; value: PythonExpressionNode }[],
     at: number,
-  ): ExpressionClosure {
+  ): CompiledPythonExpression {
     const runs = entries.map(({ key, value }) => ({ key: key && this.compile(key), value: this.compile(value) }));
     return (frame) => {
       const dict = new PyDict();
@@ -209,7 +212,10 @@ export class PythonExpressionCompiler {
     };
   }
 
-  private lambda(parameters: readonly FunctionParameterNode[], body: ExpressionClosure): ExpressionClosure {
+  private lambda(
+    parameters: readonly FunctionParameterNode[],
+    body: CompiledPythonExpression,
+  ): CompiledPythonExpression {
     const bound = this.parameters(parameters);
     return (frame) => {
       const given = bound(frame);
@@ -217,7 +223,7 @@ export class PythonExpressionCompiler {
         const { machine } = frame;
         machine.enter();
         meter.step();
-        const inner: InterpreterFrame = {
+        const inner: CheetahVariableFrame = {
           machine,
           locals: bindArguments('<lambda>', given, args, false),
           parent: frame,
@@ -236,12 +242,12 @@ export class PythonExpressionCompiler {
   /** Compiles function parameters. Their defaults are evaluated when the function is defined. */
   parameters(parameters: readonly FunctionParameterNode[]) {
     const runs = parameters.map(({ initial, ...rest }) => ({ ...rest, run: initial && this.compile(initial) }));
-    return (frame: InterpreterFrame) => runs.map(({ run, ...rest }) => ({ ...rest, initial: run?.(frame) }));
+    return (frame: CheetahVariableFrame) => runs.map(({ run, ...rest }) => ({ ...rest, initial: run?.(frame) }));
   }
 
-  private logical(items: readonly PythonExpressionNode[], stopAt: boolean): ExpressionClosure {
+  private logical(items: readonly PythonExpressionNode[], stopAt: boolean): CompiledPythonExpression {
     const runs = items.map((item) => this.compile(item));
-    const last = runs.pop() as ExpressionClosure;
+    const last = runs.pop() as CompiledPythonExpression;
     return (frame) => {
       for (const run of runs) {
         const value = run(frame);
@@ -251,7 +257,7 @@ export class PythonExpressionCompiler {
     };
   }
 
-  private comparison(e: Extract<PythonExpressionNode, { kind: 'compare' }>): ExpressionClosure {
+  private comparison(e: Extract<PythonExpressionNode, { kind: 'compare' }>): CompiledPythonExpression {
     const first = this.compile(e.first);
     const rest = e.rest.map(({ operator, right }) => ({ operator, right: this.compile(right) }));
     const { at } = e;
@@ -269,7 +275,7 @@ export class PythonExpressionCompiler {
     };
   }
 
-  private binary(e: Extract<PythonExpressionNode, { kind: 'binary' }>): ExpressionClosure {
+  private binary(e: Extract<PythonExpressionNode, { kind: 'binary' }>): CompiledPythonExpression {
     const first = this.compile(e.first);
     const rest = e.rest.map(({ operator, right, at }) => ({ operator, right: this.compile(right), at }));
     return (frame) => {
@@ -285,16 +291,16 @@ export class PythonExpressionCompiler {
     };
   }
 
-  private format(parts: readonly (string | FStringFieldNode)[], at: number): (frame: InterpreterFrame) => string {
+  private format(parts: readonly (string | FStringFieldNode)[], at: number): (frame: CheetahVariableFrame) => string {
     const runs = parts.map((part) => {
       if (typeof part === 'string') return () => part;
       const [value, spec] = [this.compile(part.value), this.format(part.spec, at)];
-      return (frame: InterpreterFrame) => {
+      return (frame: CheetahVariableFrame) => {
         const { machine } = frame;
         const operand = applyFormatConversion(value(frame), part.conversion, machine);
         const how = spec(frame);
         machine.at = at;
-        return formatValue(operand, how, machine);
+        return applyPyFormatSpec(operand, how, machine);
       };
     });
     return (frame) => {
@@ -304,12 +310,12 @@ export class PythonExpressionCompiler {
     };
   }
 
-  store(target: AssignmentTarget): AssignmentClosure {
+  store(target: PythonAssignmentTarget): CompiledPythonAssignment {
     return compileTarget(target, this);
   }
 }
 
-function name(key: string, search: boolean, auto: boolean, at: number): ExpressionClosure {
+function name(key: string, search: boolean, auto: boolean, at: number): CompiledPythonExpression {
   if (!search) {
     return (frame) => {
       const local = frame.locals.get(key);

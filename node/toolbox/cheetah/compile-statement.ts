@@ -1,30 +1,34 @@
 /** Compiles statements to closures that return their control flow outcome. */
-import type { AssignmentClosure, ExpressionClosure, PythonExpressionCompiler } from './compile-expression.js';
-import { InterpreterError, PythonError, templateSyntaxError, unsupportedConstructError } from './errors.js';
+import type {
+  CompiledPythonAssignment,
+  CompiledPythonExpression,
+  PythonExpressionCompiler,
+} from './compile-expression.js';
+import { PythonError, templateSyntaxError, UnlocatedTemplateError, unsupportedConstructError } from './errors.js';
 import { getExceptionValue, keyError, matchesExceptClause, toRaisedError } from './exceptions.js';
 import { bindArguments, expectPyInt } from './functions.js';
-import { collectIterable, iterator } from './iterate.js';
-import type { InterpreterFrame, InterpreterState } from './machine.js';
+import { collectIterable, createPythonIterator } from './iterate.js';
+import type { CheetahInterpreterState, CheetahVariableFrame } from './machine.js';
 import { resolvePythonName } from './names.js';
 import { applyAugmentedAssignment } from './operators.js';
-import { deleteItem, getSubscript } from './subscript.js';
-import type { AssignmentTarget, FunctionDefinitionNode, TemplateNode } from './syntax.js';
-import { str, toPlaceholderText } from './text.js';
+import { deletePyItem, getSubscript } from './subscript.js';
+import type { CheetahSyntaxNode, FunctionDefinitionNode, PythonAssignmentTarget } from './syntax.js';
+import { str, toCheetahPlaceholderText } from './text.js';
 import { isTruthy, PyCallable, type PyValue } from './values.js';
 
 /**
  * How a statement finished. For `return`, the value is in the frame; `stop` exits the function with its output so far.
  */
-export type ControlFlow = 'next' | 'break' | 'continue' | 'return' | 'stop';
-export type StatementClosure = (frame: InterpreterFrame) => ControlFlow;
+export type TemplateControlFlow = 'next' | 'break' | 'continue' | 'return' | 'stop';
+export type StatementClosure = (frame: CheetahVariableFrame) => TemplateControlFlow;
 
 export class TemplateStatementCompiler {
   constructor(
     private readonly expressions: PythonExpressionCompiler,
-    private readonly include?: (source: string, machine: InterpreterState) => string,
+    private readonly include?: (source: string, machine: CheetahInterpreterState) => string,
   ) {}
 
-  body(nodes: readonly TemplateNode[], inLoop = false): StatementClosure {
+  body(nodes: readonly CheetahSyntaxNode[], inLoop = false): StatementClosure {
     const steps = nodes.filter(({ kind }) => kind !== 'pass').map((node) => this.one(node, inLoop));
     const [only] = steps;
     if (!only) return () => 'next';
@@ -38,7 +42,7 @@ export class TemplateStatementCompiler {
     };
   }
 
-  private one(node: TemplateNode, inLoop: boolean): StatementClosure {
+  private one(node: CheetahSyntaxNode, inLoop: boolean): StatementClosure {
     const { at } = node;
     const { expressions } = this;
     switch (node.kind) {
@@ -58,7 +62,7 @@ export class TemplateStatementCompiler {
           const evaluated = value(frame);
           extra?.(frame);
           machine.at = at;
-          if (evaluated !== null) frame.out.write(toPlaceholderText(evaluated, machine.python));
+          if (evaluated !== null) frame.out.write(toCheetahPlaceholderText(evaluated, machine.python));
           return 'next';
         };
       }
@@ -150,16 +154,16 @@ export class TemplateStatementCompiler {
     }
   }
 
-  private loop(node: Extract<TemplateNode, { kind: 'for' | 'repeat' }>, inLoop: boolean): StatementClosure {
+  private loop(node: Extract<CheetahSyntaxNode, { kind: 'for' | 'repeat' }>, inLoop: boolean): StatementClosure {
     const { at } = node;
     const [body, otherwise] = [this.body(node.body, true), this.body(node.otherwise, inLoop)];
     const source = this.expressions.compile(node.kind === 'for' ? node.source : node.times);
-    const store: AssignmentClosure = node.kind === 'for' ? this.expressions.store(node.target) : () => {};
+    const store: CompiledPythonAssignment = node.kind === 'for' ? this.expressions.store(node.target) : () => {};
     return (frame) => {
       const { machine } = frame;
       const evaluated = source(frame);
       machine.at = at;
-      const next = node.kind === 'for' ? iterator(evaluated) : counter(expectPyInt(evaluated, '#repeat'));
+      const next = node.kind === 'for' ? createPythonIterator(evaluated) : counter(expectPyInt(evaluated, '#repeat'));
       for (let item = next(); item !== undefined; item = next()) {
         machine.step();
         machine.at = at;
@@ -172,15 +176,15 @@ export class TemplateStatementCompiler {
     };
   }
 
-  private set(node: Extract<TemplateNode, { kind: 'set' }>): StatementClosure {
+  private set(node: Extract<CheetahSyntaxNode, { kind: 'set' }>): StatementClosure {
     const value = this.expressions.compile(node.value);
     const { operator, at, global } = node;
     const target = global ? globalTarget(node.target) : node.target;
     const globally = global && target.kind === 'name';
-    const store: AssignmentClosure = globally
+    const store: CompiledPythonAssignment = globally
       ? (frame, evaluated) => void frame.machine.globals.set(target.name, evaluated)
       : this.expressions.store(target);
-    const before: ExpressionClosure | undefined = operator && this.current(target, global);
+    const before: CompiledPythonExpression | undefined = operator && this.current(target, global);
     return (frame) => {
       const { machine } = frame;
       machine.step();
@@ -199,7 +203,7 @@ export class TemplateStatementCompiler {
     };
   }
 
-  private current(target: AssignmentTarget, global: boolean): ExpressionClosure {
+  private current(target: PythonAssignmentTarget, global: boolean): CompiledPythonExpression {
     if (target.kind === 'name') {
       const { name, at } = target;
       if (!global) return (frame) => localName(frame, name, at);
@@ -221,7 +225,7 @@ export class TemplateStatementCompiler {
     };
   }
 
-  private delete(targets: readonly AssignmentTarget[]): StatementClosure {
+  private delete(targets: readonly PythonAssignmentTarget[]): StatementClosure {
     const runs = targets.map((target): StatementClosure => {
       const { at } = target;
       if (target.kind === 'name') {
@@ -239,7 +243,7 @@ export class TemplateStatementCompiler {
         const evaluated = object(frame);
         const key = index(frame);
         frame.machine.at = at;
-        deleteItem(evaluated, key, frame.machine);
+        deletePyItem(evaluated, key, frame.machine);
         return 'next';
       };
     });
@@ -249,7 +253,7 @@ export class TemplateStatementCompiler {
     };
   }
 
-  private tryStatement(node: Extract<TemplateNode, { kind: 'try' }>, inLoop: boolean): StatementClosure {
+  private tryStatement(node: Extract<CheetahSyntaxNode, { kind: 'try' }>, inLoop: boolean): StatementClosure {
     if (node.handlers.length === 0 && node.last.length === 0) {
       throw templateSyntaxError("'#try' without '#except' or '#finally'", node.at);
     }
@@ -261,7 +265,7 @@ export class TemplateStatementCompiler {
       name,
       body: this.body(inner, inLoop),
     }));
-    const guarded = (frame: InterpreterFrame): ControlFlow => {
+    const guarded = (frame: CheetahVariableFrame): TemplateControlFlow => {
       const { machine } = frame;
       try {
         const flow = body(frame);
@@ -284,7 +288,7 @@ export class TemplateStatementCompiler {
     };
     if (node.last.length === 0) return guarded;
     return (frame) => {
-      let flow: ControlFlow;
+      let flow: TemplateControlFlow;
       try {
         flow = guarded(frame);
       } catch (error) {
@@ -303,7 +307,7 @@ export class TemplateStatementCompiler {
     };
   }
 
-  private raise(node: Extract<TemplateNode, { kind: 'raise' }>): StatementClosure {
+  private raise(node: Extract<CheetahSyntaxNode, { kind: 'raise' }>): StatementClosure {
     const value = node.value && this.expressions.compile(node.value);
     const message = node.message && this.expressions.compile(node.message);
     const { at } = node;
@@ -315,14 +319,14 @@ export class TemplateStatementCompiler {
       machine.at = at;
       if (evaluated !== undefined) throw toRaisedError(evaluated);
       const handled = machine.handling.at(-1);
-      throw handled instanceof InterpreterError
+      throw handled instanceof UnlocatedTemplateError
         ? handled
         : new PythonError('RuntimeError', 'No active exception to reraise');
     };
   }
 
   /** Compiles a top-level `#def`, which has its own variables and by default returns the text that it writes. */
-  method(definition: FunctionDefinitionNode): (frame: InterpreterFrame) => PyCallable {
+  method(definition: FunctionDefinitionNode): (frame: CheetahVariableFrame) => PyCallable {
     const { name } = definition;
     const body = this.body(definition.body);
     const parameters = this.expressions.parameters(definition.parameters);
@@ -331,7 +335,7 @@ export class TemplateStatementCompiler {
       const { machine } = outer;
       return new PyCallable(name, (args) => {
         machine.enter();
-        const frame: InterpreterFrame = {
+        const frame: CheetahVariableFrame = {
           machine,
           locals: bindArguments(name, bound, args, true),
           parent: undefined,
@@ -357,7 +361,7 @@ export class TemplateStatementCompiler {
       const { machine, out } = outer;
       const callable = new PyCallable(name, (args) => {
         machine.enter();
-        const frame: InterpreterFrame = {
+        const frame: CheetahVariableFrame = {
           machine,
           locals: bindArguments(name, bound, args, false),
           parent: outer,
@@ -378,13 +382,13 @@ export class TemplateStatementCompiler {
 }
 
 /** Rewrites the target of `#set global $d['k']`, so that `d` is also looked up among the globals. */
-function globalTarget(target: AssignmentTarget): AssignmentTarget {
+function globalTarget(target: PythonAssignmentTarget): PythonAssignmentTarget {
   if (target.kind !== 'item' || target.object.kind !== 'name') return target;
   return { ...target, object: { ...target.object, search: true } };
 }
 
 /** Reads the target of an augmented assignment, which must be a local variable, as in Python. */
-function localName(frame: InterpreterFrame, name: string, at: number): PyValue {
+function localName(frame: CheetahVariableFrame, name: string, at: number): PyValue {
   const evaluated = frame.locals.get(name);
   if (evaluated !== undefined) return evaluated;
   frame.machine.at = at;

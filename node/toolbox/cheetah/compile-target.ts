@@ -1,13 +1,16 @@
 /** Compiles assignment targets: names, items, attributes and unpacking. */
 
-import type { AssignmentClosure, PythonExpressionCompiler } from './compile-expression.js';
+import type { CompiledPythonAssignment, PythonExpressionCompiler } from './compile-expression.js';
 import { unsupportedConstructError, valueError } from './errors.js';
 import { collectIterable } from './iterate.js';
-import { storeItem } from './subscript.js';
-import type { AssignmentTarget } from './syntax.js';
+import { setPyItem } from './subscript.js';
+import type { PythonAssignmentTarget } from './syntax.js';
 import { TemplateHostObject, typeName } from './values.js';
 
-export function compileTarget(target: AssignmentTarget, compiler: PythonExpressionCompiler): AssignmentClosure {
+export function compileTarget(
+  target: PythonAssignmentTarget,
+  compiler: PythonExpressionCompiler,
+): CompiledPythonAssignment {
   const { at } = target;
   switch (target.kind) {
     case 'name': {
@@ -22,7 +25,7 @@ export function compileTarget(target: AssignmentTarget, compiler: PythonExpressi
         const container = object(frame);
         const key = index(frame);
         frame.machine.at = at;
-        storeItem(container, key, value, frame.machine);
+        setPyItem(container, key, value, frame.machine);
       };
     }
     case 'attribute': {
@@ -42,9 +45,9 @@ export function compileTarget(target: AssignmentTarget, compiler: PythonExpressi
 }
 
 function unpack(
-  { targets, at }: Extract<AssignmentTarget, { kind: 'unpack' }>,
+  { targets, at }: Extract<PythonAssignmentTarget, { kind: 'unpack' }>,
   compiler: PythonExpressionCompiler,
-): AssignmentClosure {
+): CompiledPythonAssignment {
   const stores = targets.map((target) => compileTarget(target, compiler));
   const star = targets.findIndex(({ kind }) => kind === 'star');
   const count = targets.length;

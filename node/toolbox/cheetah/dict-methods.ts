@@ -1,12 +1,11 @@
 /** The methods of dictionaries, OrderedDict, defaultdict and Counter. */
-import { chargeKeySteps, compare } from './compare.js';
+import { chargePyKeyHashingCost, compare } from './compare.js';
 import { typeError, valueError } from './errors.js';
 import { keyError } from './exceptions.js';
 import { createMethodRegistrar, expectPyInt, type PyMethod, type PyMethodTable } from './functions.js';
-import { collectIterable, iterator } from './iterate.js';
+import { collectIterable, createPythonIterator } from './iterate.js';
 import {
   type CallArguments,
-  type EvaluationMeter,
   firstDefined,
   isTruthy,
   PY_VALUE_MEMORY_WEIGHTS,
@@ -14,6 +13,7 @@ import {
   PyDictView,
   PyIterator,
   type PyValue,
+  type TemplateEvaluationMeter,
   toPlainValue,
 } from './values.js';
 
@@ -21,7 +21,7 @@ const table = new Map<string, PyMethod<PyDict>>();
 const method = createMethodRegistrar(table);
 
 /** Returns a dictionary's keys, values or items: a view in Python 3, a list in Python 2. */
-function view(self: PyDict, kind: 'keys' | 'values' | 'items', meter: EvaluationMeter): PyValue {
+function view(self: PyDict, kind: 'keys' | 'values' | 'items', meter: TemplateEvaluationMeter): PyValue {
   if (meter.python === 3) return new PyDictView(kind, self);
   meter.size(self.size);
   return self[kind]();
@@ -32,16 +32,16 @@ for (const kind of ['keys', 'values', 'items'] as const) {
   method(
     `iter${kind}`,
     '',
-    (self) => new PyIterator(`dictionary-${kind}iterator`, iterator(new PyDictView(kind, self))),
+    (self) => new PyIterator(`dictionary-${kind}iterator`, createPythonIterator(new PyDictView(kind, self))),
   );
   method(`view${kind}`, '', (self) => new PyDictView(kind, self));
 }
 method('get', 'key default?', (self, [key = null, otherwise = null], meter) => {
-  chargeKeySteps(key, meter);
+  chargePyKeyHashingCost(key, meter);
   return firstDefined(self.get(key), otherwise) as PyValue;
 });
 method('has_key', 'key', (self, [key = null], meter) => {
-  chargeKeySteps(key, meter);
+  chargePyKeyHashingCost(key, meter);
   return self.has(key);
 });
 method('copy', '', (self, _, meter) => {
@@ -56,7 +56,7 @@ method('clear', '', (self) => {
   return null;
 });
 method('setdefault', 'key default?', (self, [key = null, otherwise = null], meter) => {
-  chargeKeySteps(key, meter);
+  chargePyKeyHashingCost(key, meter);
   const existing = self.get(key);
   if (existing !== undefined) return existing;
   meter.fits(self.size + 1);
@@ -110,7 +110,7 @@ method('elements', '', (self, _, meter) => {
 });
 
 /** Implements `dict(…)` and `update(…)`: adds a mapping or pairs, then the keyword arguments. */
-export function updateDict(self: PyDict, { positional, named }: CallArguments, meter: EvaluationMeter): void {
+export function updateDict(self: PyDict, { positional, named }: CallArguments, meter: TemplateEvaluationMeter): void {
   if (positional.length > 1) throw typeError(`expected at most 1 argument, got ${positional.length}`);
   const source = positional[0] === undefined ? null : toPlainValue(positional[0]);
   if (self.kind === 'Counter' && !(source instanceof PyDict) && source !== null) {

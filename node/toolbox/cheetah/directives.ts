@@ -4,14 +4,14 @@ import { templateSyntaxError, unsupportedConstructError } from './errors.js';
 import { PythonExpressionParser } from './expression.js';
 import { readImports } from './imports.js';
 import { PythonLexer } from './lexer.js';
-import type { TemplateParser } from './parser.js';
+import type { CheetahTemplateParser } from './parser.js';
 import { readAssignment, readStatement } from './simple-statement.js';
 import type {
+  CheetahSyntaxNode,
   ExceptClause,
   FunctionDefinitionNode,
   PythonExpressionNode,
   PythonImport,
-  TemplateNode,
 } from './syntax.js';
 
 const UNSUPPORTED: ReadonlySet<string> = new Set([
@@ -54,7 +54,7 @@ export class CheetahDirectiveParser {
 
   private readonly readers: ReadonlyMap<string, () => void>;
 
-  constructor(private readonly template: TemplateParser) {
+  constructor(private readonly template: CheetahTemplateParser) {
     this.readers = new Map<string, () => void>([
       ['if', () => this.ifDirective()],
       ['unless', () => this.unlessDirective()],
@@ -172,16 +172,16 @@ export class CheetahDirectiveParser {
   }
 
   private branch(name: CheetahBlockKeyword, test: PythonExpressionNode): void {
-    const body: TemplateNode[] = [];
-    const node: TemplateNode = { kind: 'if', branches: [{ test, body }], otherwise: [], at: this.at };
+    const body: CheetahSyntaxNode[] = [];
+    const node: CheetahSyntaxNode = { kind: 'if', branches: [{ test, body }], otherwise: [], at: this.at };
     this.block(() => this.template.blocks.open(name, node, body));
   }
 
   private loop(word: 'for' | 'while' | 'repeat'): void {
     const { at } = this;
-    const body: TemplateNode[] = [];
+    const body: CheetahSyntaxNode[] = [];
     const rest = { body, otherwise: [], at };
-    const node = this.expression((parser, lexer): TemplateNode => {
+    const node = this.expression((parser, lexer): CheetahSyntaxNode => {
       if (word === 'while') return { kind: 'while', test: parser.parse(), ...rest };
       if (word === 'repeat') return { kind: 'repeat', times: parser.parse(), ...rest };
       const target = parser.parseTarget();
@@ -193,8 +193,8 @@ export class CheetahDirectiveParser {
 
   private tryDirective(): void {
     this.template.skipBlanks();
-    const body: TemplateNode[] = [];
-    const node: TemplateNode = { kind: 'try', body, handlers: [], otherwise: [], last: [], at: this.at };
+    const body: CheetahSyntaxNode[] = [];
+    const node: CheetahSyntaxNode = { kind: 'try', body, handlers: [], otherwise: [], last: [], at: this.at };
     this.block(() => this.template.blocks.open('try', node, body));
   }
 
@@ -379,7 +379,7 @@ export class CheetahDirectiveParser {
     this.template.blocks.push(node);
   }
 
-  private statement(word: string): TemplateNode {
+  private statement(word: string): CheetahSyntaxNode {
     const { at } = this;
     switch (word) {
       case 'break':
@@ -389,7 +389,7 @@ export class CheetahDirectiveParser {
         this.template.skipBlanks();
         return { kind: word, at };
       case 'include':
-        return this.expression((parser, lexer): TemplateNode => {
+        return this.expression((parser, lexer): CheetahSyntaxNode => {
           const raw = lexer.acceptWord('raw');
           if (!lexer.acceptWord('source')) throw unsupportedConstructError('the directive #include', at);
           lexer.expect('=', "after 'source'");
@@ -410,12 +410,12 @@ export class CheetahDirectiveParser {
         return { kind: 'raise', value, message, at };
       }
       case 'assert':
-        return this.expression((parser, lexer): TemplateNode => {
+        return this.expression((parser, lexer): CheetahSyntaxNode => {
           const test = parser.expression();
           return { kind: 'assert', test, message: lexer.accept(',') ? parser.expression() : undefined, at };
         });
       default:
-        return this.expression((parser): TemplateNode => {
+        return this.expression((parser): CheetahSyntaxNode => {
           const target = parser.parseTarget();
           return { kind: 'delete', targets: target.kind === 'unpack' ? target.targets : [target], at };
         });

@@ -40,7 +40,7 @@ export class TemplateError extends Error {
 }
 
 /** An internal error without a file and line. `withTemplateLocation` converts it to a `TemplateError`. */
-export class InterpreterError extends Error {
+export class UnlocatedTemplateError extends Error {
   constructor(
     readonly fault: TemplateErrorKind,
     readonly reason: string,
@@ -53,7 +53,7 @@ export class InterpreterError extends Error {
 }
 
 /** A Python exception, which `#try` and `#except` can catch. */
-export class PythonError extends InterpreterError {
+export class PythonError extends UnlocatedTemplateError {
   constructor(
     /** The name of the exception class (see exceptions.ts). */
     readonly type: string,
@@ -74,10 +74,11 @@ export const valueError = (reason: string) => new PythonError('ValueError', reas
 export const attributeError = (reason: string) => new PythonError('AttributeError', reason);
 export const indexError = (reason: string) => new PythonError('IndexError', reason);
 export const overflowError = (reason: string) => new PythonError('OverflowError', reason);
-export const interpreterLimitError = (reason: string) => new InterpreterError('limit', reason);
+export const interpreterLimitError = (reason: string) => new UnlocatedTemplateError('limit', reason);
 export const unsupportedConstructError = (what: string, offset?: number) =>
-  new InterpreterError('unsupported', what, offset);
-export const templateSyntaxError = (reason: string, offset?: number) => new InterpreterError('syntax', reason, offset);
+  new UnlocatedTemplateError('unsupported', what, offset);
+export const templateSyntaxError = (reason: string, offset?: number) =>
+  new UnlocatedTemplateError('syntax', reason, offset);
 
 /** The file and line where a template starts. */
 export interface TemplateLocation {
@@ -112,7 +113,7 @@ export function withTemplateLocation<T>(source: string, place: TemplateLocation,
   try {
     return work();
   } catch (error) {
-    if (error instanceof InterpreterError) {
+    if (error instanceof UnlocatedTemplateError) {
       const type = error instanceof PythonError ? error.type : undefined;
       const reason = type === undefined ? error.reason : error.reason === '' ? type : `${type}: ${error.reason}`;
       throw errorAt(source, place, error.offset ?? at(), error.fault, reason, type);

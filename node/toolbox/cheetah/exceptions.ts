@@ -46,7 +46,7 @@ export function isExceptionSubclass(type: string, from: string): boolean {
   return false;
 }
 
-export class ExceptionValue extends PyObject {
+export class PyExceptionObject extends PyObject {
   constructor(
     readonly typeName: string,
     readonly args: readonly PyValue[],
@@ -71,20 +71,20 @@ export class ExceptionValue extends PyObject {
 export const PYTHON_EXCEPTION_CLASSES: ReadonlyMap<string, PyCallable> = new Map(
   ['BaseException', ...PARENTS.keys()].map((name) => [
     name,
-    new PyCallable(name, ({ positional }) => new ExceptionValue(name, positional), true),
+    new PyCallable(name, ({ positional }) => new PyExceptionObject(name, positional), true),
   ]),
 );
 
 /** Creates a `KeyError` whose argument is the missing key. */
 export function keyError(given: PyValue): PythonError {
   const key = toPlainValue(given);
-  return new PythonError('KeyError', repr(key), new ExceptionValue('KeyError', [key]));
+  return new PythonError('KeyError', repr(key), new PyExceptionObject('KeyError', [key]));
 }
 
 /** Returns the Python exception object of a caught error, creating it on first use. */
-export function getExceptionValue(error: PythonError): ExceptionValue {
-  if (error.value instanceof ExceptionValue) return error.value;
-  const exception = new ExceptionValue(error.type, [error.reason]);
+export function getExceptionValue(error: PythonError): PyExceptionObject {
+  if (error.value instanceof PyExceptionObject) return error.value;
+  const exception = new PyExceptionObject(error.type, [error.reason]);
   error.value = exception;
   return exception;
 }
@@ -93,9 +93,9 @@ export function getExceptionValue(error: PythonError): ExceptionValue {
 export function toRaisedError(value: PyValue): PythonError {
   const exception =
     value instanceof PyCallable && PYTHON_EXCEPTION_CLASSES.get(value.name) === value
-      ? new ExceptionValue(value.name, [])
+      ? new PyExceptionObject(value.name, [])
       : value;
-  if (!(exception instanceof ExceptionValue)) throw typeError('exceptions must derive from BaseException');
+  if (!(exception instanceof PyExceptionObject)) throw typeError('exceptions must derive from BaseException');
   return new PythonError(exception.typeName, exception.text(), exception, 'raised');
 }
 

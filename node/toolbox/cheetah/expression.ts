@@ -7,12 +7,12 @@ import type { TemplateParseContext } from './context.js';
 import { interpreterLimitError, templateSyntaxError, unsupportedConstructError } from './errors.js';
 import type { PythonLexer } from './lexer.js';
 import type {
-  AssignmentTarget,
   BinaryOperator,
   CallArgumentNode,
   ComparisonOperator,
   ComprehensionClause,
   FunctionParameterNode,
+  PythonAssignmentTarget,
   PythonExpressionNode,
 } from './syntax.js';
 
@@ -97,7 +97,7 @@ export class PythonExpressionParser implements ExpressionAtomParserHost {
   }
 
   /** Parses the target of an assignment or a `for` loop. */
-  parseTarget(): AssignmentTarget {
+  parseTarget(): PythonAssignmentTarget {
     const first = this.oneTarget();
     if (!this.lexer.isOperator(',')) {
       if (first.kind === 'star')
@@ -115,7 +115,7 @@ export class PythonExpressionParser implements ExpressionAtomParserHost {
     return { kind: 'unpack', targets, at: first.at };
   }
 
-  private oneTarget(): AssignmentTarget {
+  private oneTarget(): PythonAssignmentTarget {
     const token = this.lexer.peek();
     if (this.lexer.accept('*')) return { kind: 'star', target: this.oneTarget(), at: token.start };
     if (token.kind === 'operator' && (token.text === '(' || token.text === '[')) {

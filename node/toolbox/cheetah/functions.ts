@@ -2,12 +2,12 @@
 import { typeError } from './errors.js';
 import {
   type CallArguments,
-  type EvaluationMeter,
   firstDefined,
   PyCallable,
   PyDict,
   PyTuple,
   type PyValue,
+  type TemplateEvaluationMeter,
   toPlainValue,
   typeName,
 } from './values.js';
@@ -84,7 +84,7 @@ export function unpackArguments(
   return values;
 }
 
-export type BuiltinImplementation = (args: (PyValue | undefined)[], meter: EvaluationMeter) => PyValue;
+export type BuiltinImplementation = (args: (PyValue | undefined)[], meter: TemplateEvaluationMeter) => PyValue;
 
 /** Parses a signature such as `'a b? c?'`, in which `?` marks optional parameters. */
 export function parseBuiltinSignature(signature: string): { names: string[]; required: number } {
@@ -101,12 +101,12 @@ export function parseBuiltinSignature(signature: string): { names: string[]; req
  */
 export function createMethodRegistrar<T>(
   table: Map<string, PyMethod<T>>,
-  before?: (self: T, name: string, meter: EvaluationMeter) => void,
+  before?: (self: T, name: string, meter: TemplateEvaluationMeter) => void,
 ) {
   return (
     name: string,
     signature: string,
-    body: (self: T, args: (PyValue | undefined)[], meter: EvaluationMeter) => PyValue,
+    body: (self: T, args: (PyValue | undefined)[], meter: TemplateEvaluationMeter) => PyValue,
   ): void => {
     const { names, required } = parseBuiltinSignature(signature);
     table.set(name, (self, args, meter) => {
@@ -134,7 +134,7 @@ export function defineBuiltin(
   );
 }
 
-export function call(callee: PyValue, positional: PyValue[], meter: EvaluationMeter): PyValue {
+export function call(callee: PyValue, positional: PyValue[], meter: TemplateEvaluationMeter): PyValue {
   if (!(callee instanceof PyCallable)) throw typeError(`'${typeName(callee)}' object is not callable`);
   meter.step();
   return callee.call({ positional, named: new Map() }, meter);
@@ -156,6 +156,6 @@ export function expectPyInt(given: PyValue | undefined, what: string): number {
   return value;
 }
 
-export type PyMethod<T> = (self: T, args: CallArguments, meter: EvaluationMeter) => PyValue;
+export type PyMethod<T> = (self: T, args: CallArguments, meter: TemplateEvaluationMeter) => PyValue;
 
 export type PyMethodTable<T> = ReadonlyMap<string, PyMethod<T>>;

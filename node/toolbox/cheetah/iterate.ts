@@ -2,7 +2,6 @@
 import { PythonError, typeError, valueError } from './errors.js';
 import { indexByCodePoint } from './text.js';
 import {
-  type EvaluationMeter,
   isSequence,
   PyDict,
   PyDictView,
@@ -12,6 +11,7 @@ import {
   PyTuple,
   type PyValue,
   sequenceItems,
+  type TemplateEvaluationMeter,
   TemplateHostObject,
   typeName,
 } from './values.js';
@@ -19,7 +19,7 @@ import {
 export type IteratorNextFunction = () => PyValue | undefined;
 
 /** Returns an iterator over a value. As in Python, it sees items that are appended to a list during iteration. */
-export function iterator(value: PyValue): IteratorNextFunction {
+export function createPythonIterator(value: PyValue): IteratorNextFunction {
   if (typeof value === 'string') return over(indexByCodePoint(value));
   if (isSequence(value)) return over(sequenceItems(value));
   if (value instanceof PyIterator) return value.next;
@@ -34,7 +34,7 @@ export function iterator(value: PyValue): IteratorNextFunction {
     const items = value.iterate();
     if (items) return over(items);
     const unwrapped = value.plain();
-    if (!(unwrapped instanceof TemplateHostObject) && unwrapped !== null) return iterator(unwrapped);
+    if (!(unwrapped instanceof TemplateHostObject) && unwrapped !== null) return createPythonIterator(unwrapped);
   }
   throw typeError(`'${typeName(value)}' object is not iterable`);
 }
@@ -59,7 +59,7 @@ function overDict(dict: PyDict, kind: 'keys' | 'values' | 'items'): IteratorNext
  * Collects all items, charging steps so that infinite iterators hit the limit. Do not mutate the result: it may be the
  * original.
  */
-export function collectIterable(value: PyValue, meter: EvaluationMeter): readonly PyValue[] {
+export function collectIterable(value: PyValue, meter: TemplateEvaluationMeter): readonly PyValue[] {
   if (isSequence(value)) {
     const items = sequenceItems(value);
     // Charge for a copy, since callers usually store the items in a new list.
@@ -68,7 +68,7 @@ export function collectIterable(value: PyValue, meter: EvaluationMeter): readonl
     return items;
   }
   if (value instanceof PyRange) meter.fits(value.length);
-  const next = iterator(value);
+  const next = createPythonIterator(value);
   const items: PyValue[] = [];
   for (let item = next(); item !== undefined; item = next()) {
     items.push(item);
@@ -95,7 +95,7 @@ export function generatorToIterator(generator: Generator<PyValue, undefined>): I
 }
 
 /** Wraps the result of `map`, `filter` or `zip`: a lazy iterator in Python 3, a list in Python 2. */
-export function toIteratorOrPy2List(kind: string, meter: EvaluationMeter, next: IteratorNextFunction): PyValue {
+export function toIteratorOrPy2List(kind: string, meter: TemplateEvaluationMeter, next: IteratorNextFunction): PyValue {
   const result = new PyIterator(kind, next);
   return meter.python === 2 ? [...collectIterable(result, meter)] : result;
 }

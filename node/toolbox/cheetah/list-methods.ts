@@ -11,7 +11,7 @@ import {
 } from './functions.js';
 import { collectIterable } from './iterate.js';
 import { repr } from './text.js';
-import { type EvaluationMeter, isTruthy, type PyValue, toPlainValue } from './values.js';
+import { isTruthy, type PyValue, type TemplateEvaluationMeter, toPlainValue } from './values.js';
 
 const table = new Map<string, PyMethod<PyValue[]>>();
 const method = createMethodRegistrar(table);
@@ -19,7 +19,7 @@ const method = createMethodRegistrar(table);
 function position(
   self: readonly PyValue[],
   [item = null, start, stop]: (PyValue | undefined)[],
-  meter: EvaluationMeter,
+  meter: TemplateEvaluationMeter,
 ): number {
   const clip = (given: PyValue | undefined, otherwise: number) => {
     if (given === undefined) return otherwise;

@@ -4,12 +4,12 @@
  */
 import { interpreterLimitError } from './errors.js';
 import { findAttribute } from './names.js';
-import { TemplateScratchSpace } from './scratch.js';
-import type { EvaluationMeter, PyCallable, PyValue, TemplateFileAccess } from './values.js';
+import { CheetahTemplateScratchSpace } from './scratch.js';
+import type { PyCallable, PyValue, TemplateEvaluationMeter, TemplateFileAccess } from './values.js';
 
 export type TemplateVariables = ReadonlyMap<string, PyValue>;
 
-export interface InterpreterLimits {
+export interface CheetahInterpreterLimits {
   stepsMax: number;
   outputCharsMax: number;
   /** Maximum number of characters in one string, or items in one list. */
@@ -41,36 +41,36 @@ export class TemplateOutputBuffer {
 }
 
 /** The variables of a function, a comprehension or the template itself. */
-export interface InterpreterFrame {
-  readonly machine: InterpreterState;
+export interface CheetahVariableFrame {
+  readonly machine: CheetahInterpreterState;
   readonly locals: Map<string, PyValue>;
   /** The enclosing frame, whose variables are also in scope. */
-  readonly parent: InterpreterFrame | undefined;
+  readonly parent: CheetahVariableFrame | undefined;
   readonly out: TemplateOutputBuffer;
   returned: PyValue;
 }
 
-export interface InterpreterOptions {
-  limits: InterpreterLimits;
+export interface CheetahInterpreterOptions {
+  limits: CheetahInterpreterLimits;
   python: 2 | 3;
   files?: TemplateFileAccess | undefined;
-  scratch?: TemplateScratchSpace | undefined;
+  scratch?: CheetahTemplateScratchSpace | undefined;
   /** Whether names without `$` can refer to tool parameters, as in output filters but not in templates. */
   bareNames: boolean;
   includes?: readonly string[] | undefined;
   /** A step budget shared by several renderings. */
-  effort?: SharedInterpreterBudget | undefined;
+  effort?: SharedCheetahStepBudget | undefined;
 }
 
-export interface SharedInterpreterBudget {
+export interface SharedCheetahStepBudget {
   readonly left: number;
   step(count: number): void;
 }
 
-export class InterpreterState implements EvaluationMeter {
+export class CheetahInterpreterState implements TemplateEvaluationMeter {
   readonly python: 2 | 3;
   readonly files: TemplateFileAccess;
-  readonly scratch: TemplateScratchSpace;
+  readonly scratch: CheetahTemplateScratchSpace;
   readonly bareNames: boolean;
   readonly includes: readonly string[];
   /** Source offset of the most recently executed node, used to locate errors. */
@@ -83,20 +83,20 @@ export class InterpreterState implements EvaluationMeter {
   modules = new Map<string, PyValue>();
   /** The exceptions that are being handled, innermost last: what a bare `#raise` raises. */
   readonly handling: Error[] = [];
-  private readonly limits: InterpreterLimits;
+  private readonly limits: CheetahInterpreterLimits;
   private steps = 0;
   private built = 0;
   private calls = 0;
-  private readonly effort: SharedInterpreterBudget | undefined;
+  private readonly effort: SharedCheetahStepBudget | undefined;
 
   constructor(
     readonly names: TemplateVariables,
-    options: InterpreterOptions,
+    options: CheetahInterpreterOptions,
   ) {
     this.limits = options.limits;
     this.python = options.python;
     this.files = options.files ?? NO_FILES;
-    this.scratch = options.scratch ?? new TemplateScratchSpace();
+    this.scratch = options.scratch ?? new CheetahTemplateScratchSpace();
     this.bareNames = options.bareNames;
     this.includes = options.includes ?? [];
     this.effort = options.effort;
@@ -149,7 +149,7 @@ export class InterpreterState implements EvaluationMeter {
     return new TemplateOutputBuffer(this.limits.outputCharsMax);
   }
 
-  frame(parent?: InterpreterFrame): InterpreterFrame {
+  frame(parent?: CheetahVariableFrame): CheetahVariableFrame {
     return { machine: this, locals: new Map(), parent, out: parent?.out ?? this.output(), returned: null };
   }
 }

@@ -5,12 +5,11 @@ import { DICT_METHODS } from './dict-methods.js';
 import { typeError } from './errors.js';
 import { type PyMethod, type PyMethodTable, unpackArguments } from './functions.js';
 import { LIST_METHODS } from './list-methods.js';
-import { NUMBER_METHODS } from './number-methods.js';
-import { SET_METHODS } from './set-methods.js';
-import { STRING_METHODS } from './string-methods.js';
+import { PYTHON_NUMBER_METHODS } from './number-methods.js';
+import { PYTHON_SET_METHODS } from './set-methods.js';
+import { PYTHON_STRING_METHODS } from './string-methods.js';
 import {
   type CallArguments,
-  type EvaluationMeter,
   PyCallable,
   PyDict,
   PyFloat,
@@ -19,24 +18,25 @@ import {
   PySet,
   PyTuple,
   type PyValue,
+  type TemplateEvaluationMeter,
   toPlainValue,
   typeName,
 } from './values.js';
 
 /** The methods of a value's type. */
 function methodsOf(value: PyValue): PyMethodTable<never> | undefined {
-  if (typeof value === 'string') return STRING_METHODS;
+  if (typeof value === 'string') return PYTHON_STRING_METHODS;
   if (Array.isArray(value)) return LIST_METHODS;
   if (value instanceof PyDict) return DICT_METHODS;
-  if (value instanceof PySet) return SET_METHODS;
+  if (value instanceof PySet) return PYTHON_SET_METHODS;
   if (value instanceof PyTuple || value instanceof PyRange) return SEQUENCE_METHODS;
-  if (typeof value === 'number' || typeof value === 'bigint' || value instanceof PyFloat) return NUMBER_METHODS;
+  if (typeof value === 'number' || typeof value === 'bigint' || value instanceof PyFloat) return PYTHON_NUMBER_METHODS;
   if (value instanceof PyIterator) return ITERATOR_METHODS;
   return undefined;
 }
 
 /** The bound method, or undefined when the type has none of that name. */
-export function getBoundMethod(value: PyValue, name: string, meter: EvaluationMeter): PyCallable | undefined {
+export function getBoundMethod(value: PyValue, name: string, meter: TemplateEvaluationMeter): PyCallable | undefined {
   const method = methodsOf(value)?.get(name);
   if (!method || !existsInVersion(name, meter.python)) return undefined;
   return new PyCallable(name, (args, inner) => {

@@ -7,25 +7,25 @@ import { call, defineBuiltin } from './functions.js';
 import { applyBinaryOperator, applyUnaryOperator } from './operators.js';
 import { getSubscript } from './subscript.js';
 import type { BinaryOperator, ComparisonOperator } from './syntax.js';
-import { COUNTER_TYPE, DEFAULT_DICT_TYPE, ORDERED_DICT_TYPE } from './types.js';
+import { PYTHON_COUNTER_TYPE, PYTHON_DEFAULTDICT_TYPE, PYTHON_ORDERED_DICT_TYPE } from './types.js';
 import {
-  type EvaluationMeter,
   isTruthy,
   PyCallable,
   PyDict,
   PySet,
   PyTuple,
   type PyValue,
+  type TemplateEvaluationMeter,
   typeName,
 } from './values.js';
 
-export const COLLECTIONS_MODULE: readonly [string, PyValue][] = [
-  ['OrderedDict', ORDERED_DICT_TYPE],
-  ['defaultdict', DEFAULT_DICT_TYPE],
-  ['Counter', COUNTER_TYPE],
+export const PYTHON_COLLECTIONS_MODULE: readonly [string, PyValue][] = [
+  ['OrderedDict', PYTHON_ORDERED_DICT_TYPE],
+  ['defaultdict', PYTHON_DEFAULTDICT_TYPE],
+  ['Counter', PYTHON_COUNTER_TYPE],
 ];
 
-function copied(value: PyValue, depth: number, meter: EvaluationMeter): PyValue {
+function copied(value: PyValue, depth: number, meter: TemplateEvaluationMeter): PyValue {
   if (depth > 100) throw interpreterLimitError('a value nested too deeply to be copied');
   meter.step();
   const inner = (one: PyValue) => (depth === 0 ? one : copied(one, depth + 1, meter));
@@ -43,12 +43,12 @@ function copied(value: PyValue, depth: number, meter: EvaluationMeter): PyValue 
   return copy;
 }
 
-export const COPY_MODULE: readonly [string, PyValue][] = [
+export const PYTHON_COPY_MODULE: readonly [string, PyValue][] = [
   ['copy', defineBuiltin('copy', 'x', ([value = null], meter) => copied(value, 0, meter))],
   ['deepcopy', defineBuiltin('deepcopy', 'x', ([value = null], meter) => copied(value, 1, meter))],
 ];
 
-export const FUNCTOOLS_MODULE: readonly [string, PyValue][] = [
+export const PYTHON_FUNCTOOLS_MODULE: readonly [string, PyValue][] = [
   [
     'reduce',
     defineBuiltin('reduce', 'function iterable initial?', ([callee = null, items = null, start], meter) =>
@@ -68,7 +68,7 @@ export const FUNCTOOLS_MODULE: readonly [string, PyValue][] = [
 
 function getter(
   name: string,
-  one: (object: PyValue, key: PyValue, meter: EvaluationMeter) => PyValue,
+  one: (object: PyValue, key: PyValue, meter: TemplateEvaluationMeter) => PyValue,
 ): [string, PyValue] {
   return [
     name,
@@ -106,7 +106,7 @@ const COMPARISONS: readonly [string, ComparisonOperator][] = [
   ['is_not', 'is not'],
 ];
 
-export const OPERATOR_MODULE: readonly [string, PyValue][] = [
+export const PYTHON_OPERATOR_MODULE: readonly [string, PyValue][] = [
   getter('itemgetter', getSubscript),
   getter('attrgetter', (object, key, meter) => {
     let value = object;

@@ -2,13 +2,13 @@
 import { equal } from './compare.js';
 import { valueError } from './errors.js';
 import { call, defineBuiltin, expectPyInt } from './functions.js';
-import { collectIterable, generatorToIterator, type IteratorNextFunction, iterator } from './iterate.js';
+import { collectIterable, createPythonIterator, generatorToIterator, type IteratorNextFunction } from './iterate.js';
 import { applyBinaryOperator } from './operators.js';
-import { type EvaluationMeter, isTruthy, PyCallable, PyIterator, PyTuple, type PyValue } from './values.js';
+import { isTruthy, PyCallable, PyIterator, PyTuple, type PyValue, type TemplateEvaluationMeter } from './values.js';
 
 const createIterator = (kind: string, next: IteratorNextFunction) => new PyIterator(`itertools.${kind}`, next);
 
-function counted(meter: EvaluationMeter, next: IteratorNextFunction): IteratorNextFunction {
+function counted(meter: TemplateEvaluationMeter, next: IteratorNextFunction): IteratorNextFunction {
   return () => {
     meter.step();
     return next();
@@ -17,12 +17,16 @@ function counted(meter: EvaluationMeter, next: IteratorNextFunction): IteratorNe
 
 function* flat(sources: IteratorNextFunction): Generator<PyValue, undefined> {
   for (let source = sources(); source !== undefined; source = sources()) {
-    const next = iterator(source);
+    const next = createPythonIterator(source);
     for (let item = next(); item !== undefined; item = next()) yield item;
   }
 }
 
-function fromGenerator(kind: string, generator: Generator<PyValue, undefined>, meter: EvaluationMeter): PyValue {
+function fromGenerator(
+  kind: string,
+  generator: Generator<PyValue, undefined>,
+  meter: TemplateEvaluationMeter,
+): PyValue {
   return createIterator(kind, counted(meter, generatorToIterator(generator)));
 }
 
@@ -47,7 +51,7 @@ function* choices(
   size: number,
   ordered: boolean,
   withReplacement: boolean,
-  meter: EvaluationMeter,
+  meter: TemplateEvaluationMeter,
   taken: number[] = [],
 ): Generator<PyValue, undefined> {
   if (taken.length === size) {
@@ -77,7 +81,7 @@ function chooser(name: string, ordered: boolean, withReplacement: boolean): [str
 
 function variadic(
   name: string,
-  body: (values: PyValue[], named: ReadonlyMap<string, PyValue>, meter: EvaluationMeter) => PyValue,
+  body: (values: PyValue[], named: ReadonlyMap<string, PyValue>, meter: TemplateEvaluationMeter) => PyValue,
 ): PyCallable {
   return new PyCallable(name, ({ positional, named }, meter) => {
     meter.step();
@@ -87,12 +91,12 @@ function variadic(
 
 const chain = new PyCallable(
   'chain',
-  ({ positional }, meter) => fromGenerator('chain', flat(iterator(positional)), meter),
+  ({ positional }, meter) => fromGenerator('chain', flat(createPythonIterator(positional)), meter),
   false,
   (name) =>
     name === 'from_iterable'
       ? defineBuiltin('from_iterable', 'iterable', ([items = null], meter) =>
-          fromGenerator('chain', flat(iterator(items)), meter),
+          fromGenerator('chain', flat(createPythonIterator(items)), meter),
         )
       : undefined,
 );
@@ -102,7 +106,7 @@ function zipLongest(name: string): [string, PyValue] {
     name,
     variadic(name, (sources, named, meter) => {
       const fill = named.get('fillvalue') ?? null;
-      const nexts = sources.map((source) => iterator(source));
+      const nexts = sources.map((source) => createPythonIterator(source));
       return createIterator(
         name,
         counted(meter, () => {
@@ -116,8 +120,8 @@ function zipLongest(name: string): [string, PyValue] {
   ];
 }
 
-function sliced([source = null, ...bounds]: PyValue[], meter: EvaluationMeter): PyValue {
-  const next = iterator(source);
+function sliced([source = null, ...bounds]: PyValue[], meter: TemplateEvaluationMeter): PyValue {
+  const next = createPythonIterator(source);
   const [a, b, c] = bounds.map((one) => (one === null ? undefined : expectPyInt(one, 'islice()')));
   const [start = 0, stop = Number.POSITIVE_INFINITY] = bounds.length === 1 ? [0, a] : [a, b];
   const step = c ?? 1;
@@ -138,21 +142,26 @@ function sliced([source = null, ...bounds]: PyValue[], meter: EvaluationMeter): 
   });
 }
 
-function* grouped(next: IteratorNextFunction, key: PyValue, meter: EvaluationMeter): Generator<PyValue, undefined> {
+function* grouped(
+  next: IteratorNextFunction,
+  key: PyValue,
+  meter: TemplateEvaluationMeter,
+): Generator<PyValue, undefined> {
   const keyOf = (item: PyValue) => (key === null ? item : call(key, [item], meter));
   let items: PyValue[] = [];
   let current: PyValue | undefined;
   for (let item = next(); item !== undefined; item = next()) {
     const itemKey = keyOf(item);
     if (current !== undefined && !equal(current, itemKey, meter)) {
-      yield new PyTuple([current, new PyIterator('itertools._grouper', iterator(items))]);
+      yield new PyTuple([current, new PyIterator('itertools._grouper', createPythonIterator(items))]);
       items = [];
     }
     current = itemKey;
     meter.fits(items.length + 1);
     items.push(item);
   }
-  if (current !== undefined) yield new PyTuple([current, new PyIterator('itertools._grouper', iterator(items))]);
+  if (current !== undefined)
+    yield new PyTuple([current, new PyIterator('itertools._grouper', createPythonIterator(items))]);
 }
 
 function lazily(name: string): [string, PyValue] {
@@ -162,7 +171,7 @@ function lazily(name: string): [string, PyValue] {
     name,
     variadic(name, (values, _, meter) => {
       const [callee = null, ...sources] = old === 'zip' ? [null, ...values] : values;
-      const nexts = sources.map((source) => iterator(source));
+      const nexts = sources.map((source) => createPythonIterator(source));
       return createIterator(
         name,
         counted(meter, () => {
@@ -240,13 +249,13 @@ export const ITERTOOLS_MODULE: readonly [string, PyValue][] = [
   [
     'groupby',
     defineBuiltin('groupby', 'iterable key?', ([items = null, key = null], meter) =>
-      fromGenerator('groupby', grouped(iterator(items), key, meter), meter),
+      fromGenerator('groupby', grouped(createPythonIterator(items), key, meter), meter),
     ),
   ],
   [
     'takewhile',
     defineBuiltin('takewhile', 'predicate iterable', ([callee = null, items = null], meter) => {
-      const next = iterator(items);
+      const next = createPythonIterator(items);
       let ended = false;
       return createIterator(
         'takewhile',
@@ -261,7 +270,7 @@ export const ITERTOOLS_MODULE: readonly [string, PyValue][] = [
   [
     'dropwhile',
     defineBuiltin('dropwhile', 'predicate iterable', ([callee = null, items = null], meter) => {
-      const next = iterator(items);
+      const next = createPythonIterator(items);
       let started = false;
       return createIterator('dropwhile', () => {
         for (let item = next(); item !== undefined; item = next()) {
@@ -276,7 +285,7 @@ export const ITERTOOLS_MODULE: readonly [string, PyValue][] = [
   [
     'starmap',
     defineBuiltin('starmap', 'function iterable', ([callee = null, items = null], meter) => {
-      const next = iterator(items);
+      const next = createPythonIterator(items);
       return createIterator('starmap', () => {
         const item = next();
         return item === undefined ? undefined : call(callee, [...collectIterable(item, meter)], meter);
@@ -286,7 +295,7 @@ export const ITERTOOLS_MODULE: readonly [string, PyValue][] = [
   [
     'accumulate',
     defineBuiltin('accumulate', 'iterable func?', ([items = null, callee = null], meter) => {
-      const next = iterator(items);
+      const next = createPythonIterator(items);
       let total: PyValue | undefined;
       return createIterator('accumulate', () => {
         const item = next();

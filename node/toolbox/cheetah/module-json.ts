@@ -5,7 +5,6 @@ import { interpreterLimitError, PythonError, typeError, unsupportedConstructErro
 import { call, defineBuiltin, expectPyInt, expectPyString } from './functions.js';
 import { parseInteger } from './numbers.js';
 import {
-  type EvaluationMeter,
   isSequence,
   isTruthy,
   PY_VALUE_MEMORY_WEIGHTS,
@@ -14,6 +13,7 @@ import {
   PyFloat,
   type PyValue,
   sequenceItems,
+  type TemplateEvaluationMeter,
   TemplateHostObject,
   toJsNumber,
   toPlainValue,
@@ -41,7 +41,7 @@ class Writer {
 
   constructor(
     private readonly style: Style,
-    private readonly meter: EvaluationMeter,
+    private readonly meter: TemplateEvaluationMeter,
   ) {}
 
   write(given: PyValue, depth: number): string {
@@ -153,7 +153,7 @@ class Reader {
 
   constructor(
     private readonly text: string,
-    private readonly meter: EvaluationMeter,
+    private readonly meter: TemplateEvaluationMeter,
   ) {}
 
   all(): PyValue {

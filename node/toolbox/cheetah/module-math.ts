@@ -4,8 +4,8 @@ import { defineBuiltin, expectPyInt } from './functions.js';
 import { collectIterable } from './iterate.js';
 import { normalizePyInt } from './numbers.js';
 import { applyBinaryOperator } from './operators.js';
-import { exp, log, log10, pow } from './rounded-math.js';
-import { type EvaluationMeter, PyFloat, type PyValue, toJsNumber, toPlainValue, typeName } from './values.js';
+import { exp, log10, naturalLog, pow } from './rounded-math.js';
+import { PyFloat, type PyValue, type TemplateEvaluationMeter, toJsNumber, toPlainValue, typeName } from './values.js';
 
 function real(given: PyValue | undefined): number {
   const value = toPlainValue(given ?? null, new PyFloat(0));
@@ -48,7 +48,7 @@ function positive(x: number): number {
   return x;
 }
 
-const logarithm = (x: number) => log(positive(x));
+const logarithm = (x: number) => naturalLog(positive(x));
 
 function big(given: PyValue | undefined, name: string): bigint {
   const value = toPlainValue(given ?? null, 0);
@@ -58,7 +58,7 @@ function big(given: PyValue | undefined, name: string): bigint {
   return BigInt(value);
 }
 
-function gcd(values: readonly bigint[], meter: EvaluationMeter): bigint {
+function gcd(values: readonly bigint[], meter: TemplateEvaluationMeter): bigint {
   return values.reduce((a, b) => {
     let [x, y] = [a < 0n ? -a : a, b < 0n ? -b : b];
     while (y !== 0n) {
@@ -97,7 +97,7 @@ function closeEnough([a, b, relative, absolute]: (PyValue | undefined)[]): boole
   return Number.isFinite(x) && Number.isFinite(y) && Math.abs(x - y) <= tolerance;
 }
 
-export const MATH_MODULE: readonly [string, PyValue][] = [
+export const PYTHON_MATH_MODULE: readonly [string, PyValue][] = [
   ['pi', new PyFloat(Math.PI)],
   ['e', new PyFloat(Math.E)],
   ['tau', new PyFloat(Math.PI * 2)],

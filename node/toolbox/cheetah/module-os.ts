@@ -6,11 +6,11 @@ import { defineBuiltin, expectPyString } from './functions.js';
 import { collectIterable } from './iterate.js';
 import { getTemplateFileSize } from './module-system.js';
 import {
-  type EvaluationMeter,
   PY_VALUE_MEMORY_WEIGHTS,
   PyCallable,
   PyTuple,
   type PyValue,
+  type TemplateEvaluationMeter,
   toPlainValue,
 } from './values.js';
 
@@ -75,7 +75,7 @@ function commonPrefix(items: readonly PyValue[]): string {
   return first.slice(0, length);
 }
 
-function path(name: string, body: (path: string, meter: EvaluationMeter) => PyValue): [string, PyValue] {
+function path(name: string, body: (path: string, meter: TemplateEvaluationMeter) => PyValue): [string, PyValue] {
   return [name, defineBuiltin(name, 'path', ([given], meter) => body(pathText(given), meter))];
 }
 
@@ -124,7 +124,7 @@ export const OS_PATH_MODULE: readonly [string, PyValue][] = [
 ];
 
 /** Resolves a path against the job's folder. Relative paths throw in labels and filters, which have no folder. */
-function absolute(path: string, { scratch }: EvaluationMeter): string {
+function absolute(path: string, { scratch }: TemplateEvaluationMeter): string {
   if (path.startsWith('/')) return normal(path);
   if (!scratch.folder.startsWith('/')) throw typeError('a relative path cannot be resolved outside a job');
   return normal(`${scratch.folder}/${path}`);

@@ -7,19 +7,19 @@ import { defineBuiltin, expectPyInt } from './functions.js';
 import { collectIterable } from './iterate.js';
 import { applyBinaryOperator } from './operators.js';
 import { str } from './text.js';
-import { type EvaluationMeter, PyFloat, PyObject, type PyValue, toJsNumber, toPlainValue } from './values.js';
+import { PyFloat, PyObject, type PyValue, type TemplateEvaluationMeter, toJsNumber, toPlainValue } from './values.js';
 
-function below(count: number, meter: EvaluationMeter): number {
+function below(count: number, meter: TemplateEvaluationMeter): number {
   return Math.floor(meter.scratch.next() * count);
 }
 
-function between(start: number, stop: number, step: number, meter: EvaluationMeter): number {
+function between(start: number, stop: number, step: number, meter: TemplateEvaluationMeter): number {
   const count = step === 0 ? 0 : Math.ceil((stop - start) / step);
   if (count <= 0) throw valueError('empty range for randrange()');
   return start + step * below(count, meter);
 }
 
-function shuffled(given: readonly PyValue[], meter: EvaluationMeter): PyValue[] {
+function shuffled(given: readonly PyValue[], meter: TemplateEvaluationMeter): PyValue[] {
   meter.size(given.length);
   const items = [...given];
   for (let i = items.length - 1; i > 0; i--) {
@@ -29,7 +29,7 @@ function shuffled(given: readonly PyValue[], meter: EvaluationMeter): PyValue[] 
   return items;
 }
 
-const itemsOf = (given: PyValue | undefined, meter: EvaluationMeter) =>
+const itemsOf = (given: PyValue | undefined, meter: TemplateEvaluationMeter) =>
   collectIterable(toPlainValue(given ?? null), meter);
 
 export const RANDOM_MODULE: readonly [string, PyValue][] = [

@@ -7,13 +7,13 @@ import { compileRegexCached, type RegexProgram } from './regex-program.js';
 import { REGEX_FLAGS, regexError } from './regex-syntax.js';
 import { codePointLength, quotePythonString } from './text.js';
 import {
-  type EvaluationMeter,
   PY_VALUE_MEMORY_WEIGHTS,
   PyCallable,
   PyDict,
   PyObject,
   PyTuple,
   type PyValue,
+  type TemplateEvaluationMeter,
   toPlainValue,
 } from './values.js';
 
@@ -111,7 +111,7 @@ export class PyRegexPattern extends PyObject {
     start: number,
     search: boolean,
     mode: RegexMatchMode,
-    meter: EvaluationMeter,
+    meter: TemplateEvaluationMeter,
   ): MatchValue | undefined {
     return this.from(new RegexInput(text), start, search, mode, meter);
   }
@@ -121,14 +121,14 @@ export class PyRegexPattern extends PyObject {
     start: number,
     search: boolean,
     mode: RegexMatchMode,
-    meter: EvaluationMeter,
+    meter: TemplateEvaluationMeter,
   ): MatchValue | undefined {
     const slots = runRegex(this.program, input, start, search, mode, meter);
     return slots && new MatchValue(this, input, slots);
   }
 
   /** Yields up to `most` non-overlapping matches; 0 means no limit. */
-  *all(input: RegexInput, most: number, meter: EvaluationMeter): Generator<MatchValue> {
+  *all(input: RegexInput, most: number, meter: TemplateEvaluationMeter): Generator<MatchValue> {
     meter.size(input.codes.length, PY_VALUE_MEMORY_WEIGHTS.character);
     let at = 0;
     let advance = false;
@@ -154,7 +154,7 @@ export class PyRegexPattern extends PyObject {
 
 interface PatternMethod {
   signature: string;
-  body: (pattern: PyRegexPattern, args: (PyValue | undefined)[], meter: EvaluationMeter) => PyValue;
+  body: (pattern: PyRegexPattern, args: (PyValue | undefined)[], meter: TemplateEvaluationMeter) => PyValue;
 }
 
 function matcher(search: boolean, full: boolean): PatternMethod['body'] {
@@ -235,7 +235,7 @@ const METHODS: ReadonlyMap<string, PatternMethod> = new Map([
 function substituted(
   pattern: PyRegexPattern,
   [by, given, count]: (PyValue | undefined)[],
-  meter: EvaluationMeter,
+  meter: TemplateEvaluationMeter,
 ): { text: string; count: number } {
   const input = new RegexInput(expectPyString(given, 'expected string or bytes-like object: the input'));
   const replacement = toPlainValue(by ?? null);

@@ -8,14 +8,21 @@ import { keyError } from './exceptions.js';
 import { defineBuiltin, expectPyString } from './functions.js';
 import { collectIterable } from './iterate.js';
 import { str } from './text.js';
-import { type EvaluationMeter, PY_VALUE_MEMORY_WEIGHTS, PyDict, PyObject, PyTuple, type PyValue } from './values.js';
+import {
+  PY_VALUE_MEMORY_WEIGHTS,
+  PyDict,
+  PyObject,
+  PyTuple,
+  type PyValue,
+  type TemplateEvaluationMeter,
+} from './values.js';
 
 /** A writable file object: a temporary file, or a stream such as `sys.stderr` that discards its input. */
 class Stream extends PyObject {
   readonly typeName = 'TextIOWrapper';
   constructor(
     private readonly name: string,
-    private readonly backing: { read(): string; write(text: string, meter: EvaluationMeter): void },
+    private readonly backing: { read(): string; write(text: string, meter: TemplateEvaluationMeter): void },
   ) {
     super();
   }
@@ -52,7 +59,7 @@ class Stream extends PyObject {
 
 const nullStream = (name: string) => new Stream(name, { read: () => '', write: () => {} });
 
-export const SYS_STREAM_STUBS: readonly [string, PyValue][] = [
+export const PYTHON_SYS_STREAM_STUBS: readonly [string, PyValue][] = [
   ['stderr', nullStream('<stderr>')],
   ['stdout', nullStream('<stdout>')],
 ];
@@ -61,19 +68,27 @@ function textAt(given: PyValue | undefined, otherwise: string): string {
   return given === undefined || given === null ? otherwise : str(given);
 }
 
-function newFile({ scratch }: EvaluationMeter, prefix: PyValue | undefined, suffix: PyValue | undefined): string {
+function newFile(
+  { scratch }: TemplateEvaluationMeter,
+  prefix: PyValue | undefined,
+  suffix: PyValue | undefined,
+): string {
   const path = scratch.path(textAt(prefix, 'tmp'), textAt(suffix, ''));
   scratch.files.set(path, '');
   return path;
 }
 
-function newFolder({ scratch }: EvaluationMeter, prefix: PyValue | undefined, suffix: PyValue | undefined): string {
+function newFolder(
+  { scratch }: TemplateEvaluationMeter,
+  prefix: PyValue | undefined,
+  suffix: PyValue | undefined,
+): string {
   const path = scratch.path(textAt(prefix, 'tmp'), textAt(suffix, ''));
   scratch.folders.add(path);
   return path;
 }
 
-export function openScratchFile(path: string, { scratch }: EvaluationMeter): Stream {
+export function openScratchFile(path: string, { scratch }: TemplateEvaluationMeter): Stream {
   return new Stream(path, {
     read: () => scratch.files.get(path) ?? '',
     write: (text, meter) => {
@@ -137,7 +152,7 @@ export const GLOB_MODULE: readonly [string, PyValue][] = [
 ];
 
 /** Encodes a string as UTF-8. Templates have no separate bytes type. */
-function bytesOf(given: PyValue | undefined, meter: EvaluationMeter): Uint8Array {
+function bytesOf(given: PyValue | undefined, meter: TemplateEvaluationMeter): Uint8Array {
   const text = expectPyString(given, 'the data');
   meter.size(text.length * 2, PY_VALUE_MEMORY_WEIGHTS.character);
   return new TextEncoder().encode(text);
@@ -188,7 +203,7 @@ class FileStatus extends PyObject {
   }
 }
 
-export function getTemplateFileSize(path: PyValue | undefined, { files, scratch }: EvaluationMeter): number {
+export function getTemplateFileSize(path: PyValue | undefined, { files, scratch }: TemplateEvaluationMeter): number {
   const text = expectPyString(path, 'the path');
   return files.size?.(text) ?? scratch.files.get(text)?.length ?? 0;
 }

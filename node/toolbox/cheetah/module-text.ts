@@ -4,11 +4,11 @@ import { call, defineBuiltin, expectPyString } from './functions.js';
 import { collectIterable } from './iterate.js';
 import { createTranslationTable } from './string-methods.js';
 import {
-  type EvaluationMeter,
   PY_VALUE_MEMORY_WEIGHTS,
   PyCallable,
   PyTuple,
   type PyValue,
+  type TemplateEvaluationMeter,
   toPlainValue,
 } from './values.js';
 
@@ -28,7 +28,7 @@ function old(name: string): [string, PyValue] {
   ];
 }
 
-export const STRING_MODULE: readonly [string, PyValue][] = [
+export const PY_STRING_MODULE: readonly [string, PyValue][] = [
   ['ascii_letters', LOWER + UPPER],
   ['ascii_lowercase', LOWER],
   ['ascii_uppercase', UPPER],
@@ -69,7 +69,7 @@ function quoted(text: string): string {
 }
 
 /** Splits text into words like a POSIX shell. */
-function words(text: string, comments: boolean, meter: EvaluationMeter): string[] {
+function words(text: string, comments: boolean, meter: TemplateEvaluationMeter): string[] {
   meter.size(text.length, PY_VALUE_MEMORY_WEIGHTS.character);
   const found: string[] = [];
   let word: string | undefined;

@@ -5,11 +5,11 @@
 import { overflowError, typeError, unsupportedConstructError, valueError } from './errors.js';
 import { defineBuiltin, expectPyInt, expectPyString } from './functions.js';
 import {
-  type EvaluationMeter,
   PyCallable,
   PyFloat,
   PyObject,
   type PyValue,
+  type TemplateEvaluationMeter,
   toJsNumber,
   toPlainValue,
 } from './values.js';
@@ -96,7 +96,7 @@ export class PyDateTime extends PyObject {
     return new PyDateTime(this.typeName, ms, this.hasZone);
   }
 
-  override format(pattern: string, meter?: EvaluationMeter): string {
+  override format(pattern: string, meter?: TemplateEvaluationMeter): string {
     // Charge for the worst case: a two-character directive expands to at most 24 characters.
     meter?.size(pattern.length * 12);
     const date = new Date(this.ms);
@@ -199,7 +199,7 @@ const timedelta = defineBuiltin(
   true,
 );
 
-function now({ scratch }: EvaluationMeter): number {
+function now({ scratch }: TemplateEvaluationMeter): number {
   if (scratch.now === undefined)
     throw unsupportedConstructError('the current time outside a command or a configuration file');
   return Math.floor(scratch.now);
@@ -229,7 +229,7 @@ const timezone = new PyCallable(
   (name) => (name === 'utc' ? UTC : undefined),
 );
 
-export const DATETIME_MODULE: readonly [string, PyValue][] = [
+export const PYTHON_DATETIME_MODULE: readonly [string, PyValue][] = [
   [
     'datetime',
     dateType('datetime', 'year month day hour? minute? second?', { now: current, utcnow: current, today: current }),
@@ -240,10 +240,10 @@ export const DATETIME_MODULE: readonly [string, PyValue][] = [
   ['UTC', UTC],
 ];
 
-const structTime = (meter: EvaluationMeter, seconds: PyValue = null) =>
+const structTime = (meter: TemplateEvaluationMeter, seconds: PyValue = null) =>
   new PyDateTime('struct_time', seconds === null ? now(meter) : secondsOf(seconds) * 1000, true);
 
-export const TIME_MODULE: readonly [string, PyValue][] = [
+export const PYTHON_TIME_MODULE: readonly [string, PyValue][] = [
   ['time', defineBuiltin('time', '', (_, meter) => new PyFloat(now(meter) / 1000))],
   ['gmtime', defineBuiltin('gmtime', 'seconds?', ([seconds], meter) => structTime(meter, seconds))],
   ['localtime', defineBuiltin('localtime', 'seconds?', ([seconds], meter) => structTime(meter, seconds))],

@@ -1,10 +1,10 @@
 /** The URL quoting and unquoting functions of Python's `urllib.parse`. */
 import { defineBuiltin, expectPyString } from './functions.js';
-import { type EvaluationMeter, PY_VALUE_MEMORY_WEIGHTS, type PyValue } from './values.js';
+import { PY_VALUE_MEMORY_WEIGHTS, type PyValue, type TemplateEvaluationMeter } from './values.js';
 
 const ALWAYS_SAFE = /[\w.~-]/;
 
-function quoted(text: string, safe: string, meter: EvaluationMeter): string {
+function quoted(text: string, safe: string, meter: TemplateEvaluationMeter): string {
   meter.size(text.length * 3, PY_VALUE_MEMORY_WEIGHTS.character);
   const parts: string[] = [];
   for (const byte of new TextEncoder().encode(text)) {

@@ -2,16 +2,27 @@
 
 import { unsupportedConstructError } from './errors.js';
 import { PYTHON_EXCEPTION_CLASSES } from './exceptions.js';
-import { COLLECTIONS_MODULE, COPY_MODULE, FUNCTOOLS_MODULE, OPERATOR_MODULE } from './module-collections.js';
+import {
+  PYTHON_COLLECTIONS_MODULE,
+  PYTHON_COPY_MODULE,
+  PYTHON_FUNCTOOLS_MODULE,
+  PYTHON_OPERATOR_MODULE,
+} from './module-collections.js';
 import { ITERTOOLS_MODULE } from './module-itertools.js';
 import { JSON_MODULE } from './module-json.js';
-import { MATH_MODULE } from './module-math.js';
+import { PYTHON_MATH_MODULE } from './module-math.js';
 import { OS_PATH_MODULE } from './module-os.js';
 import { RANDOM_MODULE, UUID_MODULE } from './module-random.js';
 import { createReModule } from './module-re.js';
-import { BINASCII_MODULE, GLOB_MODULE, OS_MODULE_STUBS, SYS_STREAM_STUBS, TEMPFILE_MODULE } from './module-system.js';
-import { SHLEX_MODULE, STRING_MODULE, SYS_MODULE, TEXTWRAP_MODULE } from './module-text.js';
-import { DATETIME_MODULE, TIME_MODULE } from './module-time.js';
+import {
+  BINASCII_MODULE,
+  GLOB_MODULE,
+  OS_MODULE_STUBS,
+  PYTHON_SYS_STREAM_STUBS,
+  TEMPFILE_MODULE,
+} from './module-system.js';
+import { PY_STRING_MODULE, SHLEX_MODULE, SYS_MODULE, TEXTWRAP_MODULE } from './module-text.js';
+import { PYTHON_DATETIME_MODULE, PYTHON_TIME_MODULE } from './module-time.js';
 import { URLLIB_PARSE_MODULE } from './module-url.js';
 import type { PythonImport } from './syntax.js';
 import { PYTHON_ABSTRACT_BASE_CLASSES } from './types.js';
@@ -58,22 +69,22 @@ const abc = new PyModule(
   'collections.abc',
   Array.from(PYTHON_ABSTRACT_BASE_CLASSES.keys(), (one) => [one.name, one]),
 );
-const time = new PyModule('time', TIME_MODULE);
+const time = new PyModule('time', PYTHON_TIME_MODULE);
 const urlText = new PyModule('urllib.parse', URLLIB_PARSE_MODULE);
 
 const MODULES: ReadonlyMap<string, PyModule> = new Map([
   ['binascii', new PyModule('binascii', BINASCII_MODULE)],
-  ['collections', new PyModule('collections', [...COLLECTIONS_MODULE, ['abc', abc]])],
+  ['collections', new PyModule('collections', [...PYTHON_COLLECTIONS_MODULE, ['abc', abc]])],
   ['collections.abc', abc],
-  ['datetime', new PyModule('datetime', DATETIME_MODULE)],
+  ['datetime', new PyModule('datetime', PYTHON_DATETIME_MODULE)],
   ['time', time],
-  ['copy', new PyModule('copy', COPY_MODULE)],
-  ['functools', new PyModule('functools', FUNCTOOLS_MODULE)],
+  ['copy', new PyModule('copy', PYTHON_COPY_MODULE)],
+  ['functools', new PyModule('functools', PYTHON_FUNCTOOLS_MODULE)],
   ['glob', new PyModule('glob', GLOB_MODULE)],
   ['itertools', new PyModule('itertools', ITERTOOLS_MODULE)],
   ['json', json],
-  ['math', new PyModule('math', MATH_MODULE)],
-  ['operator', new PyModule('operator', OPERATOR_MODULE)],
+  ['math', new PyModule('math', PYTHON_MATH_MODULE)],
+  ['operator', new PyModule('operator', PYTHON_OPERATOR_MODULE)],
   ['os', os],
   ['os.path', osPath],
   ['pipes', new PyModule('pipes', SHLEX_MODULE)],
@@ -82,8 +93,8 @@ const MODULES: ReadonlyMap<string, PyModule> = new Map([
   ['re', new PyModule('re', createReModule(PYTHON_EXCEPTION_CLASSES.get('error') ?? null))],
   ['shlex', new PyModule('shlex', SHLEX_MODULE)],
   ['simplejson', json],
-  ['string', new PyModule('string', STRING_MODULE)],
-  ['sys', new PyModule('sys', [...SYS_MODULE, ...SYS_STREAM_STUBS])],
+  ['string', new PyModule('string', PY_STRING_MODULE)],
+  ['sys', new PyModule('sys', [...SYS_MODULE, ...PYTHON_SYS_STREAM_STUBS])],
   ['tempfile', new PyModule('tempfile', TEMPFILE_MODULE)],
   ['textwrap', new PyModule('textwrap', TEXTWRAP_MODULE)],
   // Python 2 has these functions in `urllib` itself.
@@ -93,7 +104,7 @@ const MODULES: ReadonlyMap<string, PyModule> = new Map([
 ]);
 
 /** Names that every template has without an import, because Cheetah imports them itself. */
-export const IMPLICIT_IMPORTS: ReadonlyMap<string, PyValue> = new Map<string, PyValue>([
+export const CHEETAH_IMPLICIT_IMPORTS: ReadonlyMap<string, PyValue> = new Map<string, PyValue>([
   ['os', os],
   ['time', time],
   ['sys', MODULES.get('sys') ?? null],

@@ -6,20 +6,20 @@
 import { PYTHON_BUILTINS } from './builtins.js';
 import { attributeError, PythonError, typeError, unsupportedConstructError } from './errors.js';
 import { defineBuiltin, expectPyString } from './functions.js';
-import type { InterpreterFrame, InterpreterState } from './machine.js';
+import type { CheetahInterpreterState, CheetahVariableFrame } from './machine.js';
 import { getBoundMethod } from './methods.js';
-import { IMPLICIT_IMPORTS } from './modules.js';
-import { OPEN_BUILTIN, PyReadableFile } from './open-file.js';
-import { OPERATOR_METHODS } from './operator-methods.js';
+import { CHEETAH_IMPLICIT_IMPORTS } from './modules.js';
+import { PYTHON_OPEN_BUILTIN, PyReadableFile } from './open-file.js';
+import { PYTHON_DUNDER_METHODS } from './operator-methods.js';
 import { getSubscript } from './subscript.js';
 import {
-  type EvaluationMeter,
   firstDefined,
   isTruthy,
   PyCallable,
   PyDict,
   PyObject,
   type PyValue,
+  type TemplateEvaluationMeter,
   TemplateHostObject,
   typeName,
 } from './values.js';
@@ -31,20 +31,20 @@ class BareObject extends PyObject {
 
 /** Extra built-ins that, unlike those in `PYTHON_BUILTINS`, do not hide a nested tool parameter of the same name. */
 const LATE_BUILTINS: ReadonlyMap<string, PyValue> = new Map([
-  ['open', OPEN_BUILTIN],
+  ['open', PYTHON_OPEN_BUILTIN],
   ['object', defineBuiltin('object', '', () => new BareObject(), true)],
 ]);
 
 const NO_ARGUMENTS = { positional: [], named: new Map<string, PyValue>() };
 
 /** Applies Cheetah's autocalling: a function in a placeholder is called without brackets. Types are not called. */
-export function autocall(value: PyValue, machine: InterpreterState): PyValue {
+export function autocall(value: PyValue, machine: CheetahInterpreterState): PyValue {
   if (!(value instanceof PyCallable) || value.isType) return value;
   machine.step();
   return value.call(NO_ARGUMENTS, machine);
 }
 
-export function resolvePlaceholderName(frame: InterpreterFrame, name: string): PyValue {
+export function resolvePlaceholderName(frame: CheetahVariableFrame, name: string): PyValue {
   const { machine } = frame;
   const local = frame.locals.get(name);
   if (local !== undefined) return local;
@@ -61,7 +61,7 @@ export function resolvePlaceholderName(frame: InterpreterFrame, name: string): P
 }
 
 /** Looks up a name in Cheetah's search list, as `varExists` and `getVar` do. Local variables are not included. */
-function searchList(machine: InterpreterState, name: string): PyValue | undefined {
+function searchList(machine: CheetahInterpreterState, name: string): PyValue | undefined {
   return firstDefined(
     machine.globals.get(name),
     machine.functions.get(name) ?? reflective(machine, name),
@@ -69,22 +69,22 @@ function searchList(machine: InterpreterState, name: string): PyValue | undefine
   );
 }
 
-function pythonGlobal(machine: InterpreterState, name: string): PyValue | undefined {
+function pythonGlobal(machine: CheetahInterpreterState, name: string): PyValue | undefined {
   return firstDefined(
     machine.modules.get(name),
-    IMPLICIT_IMPORTS.get(name),
+    CHEETAH_IMPLICIT_IMPORTS.get(name),
     builtin(machine, name),
     LATE_BUILTINS.get(name),
   );
 }
 
-function builtin(machine: InterpreterState, name: string): PyValue | undefined {
+function builtin(machine: CheetahInterpreterState, name: string): PyValue | undefined {
   const found = PYTHON_BUILTINS.get(name);
   return found && (found.python === undefined || found.python === machine.python) ? found.value : undefined;
 }
 
-export function resolvePythonName(frame: InterpreterFrame, name: string): PyValue {
-  for (let outer: InterpreterFrame | undefined = frame; outer; outer = outer.parent) {
+export function resolvePythonName(frame: CheetahVariableFrame, name: string): PyValue {
+  for (let outer: CheetahVariableFrame | undefined = frame; outer; outer = outer.parent) {
     const value = outer.locals.get(name);
     if (value !== undefined) return value;
   }
@@ -98,7 +98,7 @@ export function resolvePythonName(frame: InterpreterFrame, name: string): PyValu
 }
 
 /** Cheetah's `write`, by which a Python block adds to the template's text. */
-function writer({ out }: InterpreterFrame): PyValue {
+function writer({ out }: CheetahVariableFrame): PyValue {
   return defineBuiltin('write', 'text', ([text]) => {
     out.write(expectPyString(text, 'write() argument'));
     return null;
@@ -106,7 +106,7 @@ function writer({ out }: InterpreterFrame): PyValue {
 }
 
 /** Returns Cheetah's `varExists`, `hasVar` or `getVar` function, or undefined for any other name. */
-function reflective(machine: InterpreterState, name: string): PyValue | undefined {
+function reflective(machine: CheetahInterpreterState, name: string): PyValue | undefined {
   if (name !== 'varExists' && name !== 'hasVar' && name !== 'getVar') return undefined;
   return new PyCallable(name, ({ positional, named }) => {
     const path = firstDefined(positional[0], named.get('varName'));
@@ -125,7 +125,7 @@ function reflective(machine: InterpreterState, name: string): PyValue | undefine
   });
 }
 
-function byPath(machine: InterpreterState, path: string, auto: boolean): PyValue {
+function byPath(machine: CheetahInterpreterState, path: string, auto: boolean): PyValue {
   const [first = '', ...rest] = path.split('.');
   const found = searchList(machine, first);
   if (found === undefined) throw new PythonError('NotFound', `cannot find '${first}'`);
@@ -139,7 +139,7 @@ function byPath(machine: InterpreterState, path: string, auto: boolean): PyValue
 
 class Self extends PyObject {
   readonly typeName = 'Template';
-  constructor(private readonly machine: InterpreterState) {
+  constructor(private readonly machine: CheetahInterpreterState) {
     super();
   }
   attribute(name: string): PyValue | undefined {
@@ -147,12 +147,12 @@ class Self extends PyObject {
   }
 }
 
-function selfOf(machine: InterpreterState): PyValue {
+function selfOf(machine: CheetahInterpreterState): PyValue {
   return new Self(machine);
 }
 
 /** Looks up an attribute in a `$` placeholder, where dictionary keys take precedence over attributes. */
-export function getKeyOrAttribute(object: PyValue, name: string, machine: InterpreterState): PyValue {
+export function getKeyOrAttribute(object: PyValue, name: string, machine: CheetahInterpreterState): PyValue {
   if (object instanceof PyDict) {
     // Cheetah uses item access here, so a Counter or defaultdict has every key.
     const value = object.missing ? getSubscript(object, name, machine) : object.get(name);
@@ -163,7 +163,7 @@ export function getKeyOrAttribute(object: PyValue, name: string, machine: Interp
   return found;
 }
 
-export function getPythonAttribute(object: PyValue, name: string, machine: InterpreterState): PyValue {
+export function getPythonAttribute(object: PyValue, name: string, machine: CheetahInterpreterState): PyValue {
   const found = findAttribute(object, name, machine);
   if (found !== undefined) return found;
   const what =
@@ -172,16 +172,16 @@ export function getPythonAttribute(object: PyValue, name: string, machine: Inter
 }
 
 /** Looks up a Python attribute, or returns undefined. Template-supplied names never index JavaScript objects. */
-export function findAttribute(object: PyValue, name: string, machine: EvaluationMeter): PyValue | undefined {
+export function findAttribute(object: PyValue, name: string, machine: TemplateEvaluationMeter): PyValue | undefined {
   if (object instanceof TemplateHostObject) {
     const found = object.attribute(name);
     if (found !== undefined) return found;
-    const operator = OPERATOR_METHODS.get(name);
+    const operator = PYTHON_DUNDER_METHODS.get(name);
     if (operator) return operator(object);
     const value = object.plain();
     return value instanceof TemplateHostObject ? undefined : findAttribute(value, name, machine);
   }
-  const operator = OPERATOR_METHODS.get(name);
+  const operator = PYTHON_DUNDER_METHODS.get(name);
   if (operator) return operator(object);
   if (/^__.*__$/.test(name) && name !== '__name__') throw unsupportedConstructError(`the attribute '${name}'`);
   if (object instanceof PyReadableFile) return object.attribute(name);

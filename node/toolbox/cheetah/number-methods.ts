@@ -22,4 +22,4 @@ const table = new Map<string, PyMethod<number | bigint | PyFloat>>([
   ['conjugate', (self): PyValue => self],
 ]);
 
-export const NUMBER_METHODS = table as unknown as PyMethodTable<never>;
+export const PYTHON_NUMBER_METHODS = table as unknown as PyMethodTable<never>;

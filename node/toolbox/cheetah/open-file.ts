@@ -6,11 +6,11 @@
 import { PythonError, unsupportedConstructError } from './errors.js';
 import { defineBuiltin, expectPyInt, expectPyString } from './functions.js';
 import { openScratchFile } from './module-system.js';
-import { type EvaluationMeter, PY_VALUE_MEMORY_WEIGHTS, PyIterator, type PyValue } from './values.js';
+import { PY_VALUE_MEMORY_WEIGHTS, PyIterator, type PyValue, type TemplateEvaluationMeter } from './values.js';
 
 const CHUNK_BYTES = 16 * 1024;
 
-export const OPEN_BUILTIN = defineBuiltin(
+export const PYTHON_OPEN_BUILTIN = defineBuiltin(
   'open',
   'file mode? buffering? encoding? errors?',
   ([file, mode = 'r', , encoding], meter) => {
@@ -36,7 +36,7 @@ export class PyReadableFile extends PyIterator {
 
   constructor(
     private readonly path: string,
-    private readonly meter: EvaluationMeter,
+    private readonly meter: TemplateEvaluationMeter,
     ignoreBOM: boolean,
   ) {
     super('TextIOWrapper', () => this.line() || undefined);

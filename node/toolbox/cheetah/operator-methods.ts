@@ -4,7 +4,7 @@ import { defineBuiltin } from './functions.js';
 import { collectIterable } from './iterate.js';
 import { applyBinaryOperator } from './operators.js';
 import { pyLen } from './string-methods.js';
-import { deleteItem, getSubscript, storeItem } from './subscript.js';
+import { deletePyItem, getSubscript, setPyItem } from './subscript.js';
 import type { BinaryOperator, ComparisonOperator } from './syntax.js';
 import { repr, str } from './text.js';
 import { isTruthy, type PyCallable, type PyValue, TemplateHostObject, toPlainValue } from './values.js';
@@ -35,7 +35,7 @@ function strMethod(self: PyValue): PyCallable {
 }
 
 /** Maps each supported dunder name to a function that binds the method to a value. */
-export const OPERATOR_METHODS: ReadonlyMap<string, (self: PyValue) => PyCallable> = new Map<
+export const PYTHON_DUNDER_METHODS: ReadonlyMap<string, (self: PyValue) => PyCallable> = new Map<
   string,
   (self: PyValue) => PyCallable
 >([
@@ -56,7 +56,7 @@ export const OPERATOR_METHODS: ReadonlyMap<string, (self: PyValue) => PyCallable
     '__setitem__',
     (self) =>
       defineBuiltin('__setitem__', 'key value', ([key = null, value = null], meter) => {
-        storeItem(self, key, value, meter);
+        setPyItem(self, key, value, meter);
         return null;
       }),
   ],
@@ -64,7 +64,7 @@ export const OPERATOR_METHODS: ReadonlyMap<string, (self: PyValue) => PyCallable
     '__delitem__',
     (self) =>
       defineBuiltin('__delitem__', 'key', ([key = null], meter) => {
-        deleteItem(self, key, meter);
+        deletePyItem(self, key, meter);
         return null;
       }),
   ],

@@ -5,7 +5,6 @@ import { applyNumericOperator, applyNumericUnary } from './numbers.js';
 import { applyPercentFormat } from './percent.js';
 import type { BinaryOperator } from './syntax.js';
 import {
-  type EvaluationMeter,
   isSequence,
   PY_VALUE_MEMORY_WEIGHTS,
   PyDict,
@@ -14,6 +13,7 @@ import {
   PyTuple,
   type PyValue,
   sequenceItems,
+  type TemplateEvaluationMeter,
   toPlainValue,
   typeName,
 } from './values.js';
@@ -22,7 +22,7 @@ export function applyBinaryOperator(
   operator: BinaryOperator,
   givenLeft: PyValue,
   givenRight: PyValue,
-  meter: EvaluationMeter,
+  meter: TemplateEvaluationMeter,
 ): PyValue {
   if (typeof givenLeft === 'number' && typeof givenRight === 'number') {
     const result = applyNumericOperator(operator, givenLeft, givenRight, meter.python);
@@ -50,7 +50,7 @@ export function applyBinaryOperator(
   );
 }
 
-function joined(left: PyValue, right: PyValue, meter: EvaluationMeter): PyValue | undefined {
+function joined(left: PyValue, right: PyValue, meter: TemplateEvaluationMeter): PyValue | undefined {
   if (typeof left === 'string' && typeof right === 'string') {
     meter.size(left.length + right.length, PY_VALUE_MEMORY_WEIGHTS.character);
     return left + right;
@@ -61,7 +61,7 @@ function joined(left: PyValue, right: PyValue, meter: EvaluationMeter): PyValue 
   return Array.isArray(left) ? [...x, ...y] : new PyTuple([...x, ...y]);
 }
 
-function repeated(left: PyValue, right: PyValue, meter: EvaluationMeter): PyValue | undefined {
+function repeated(left: PyValue, right: PyValue, meter: TemplateEvaluationMeter): PyValue | undefined {
   const isCount = typeof right === 'number' || typeof right === 'bigint' || typeof right === 'boolean';
   const [unit, given] = isCount ? [left, right] : [right, left];
   if (typeof given !== 'number' && typeof given !== 'bigint' && typeof given !== 'boolean') return undefined;
@@ -78,7 +78,12 @@ function repeated(left: PyValue, right: PyValue, meter: EvaluationMeter): PyValu
   return Array.isArray(unit) ? out : new PyTuple(out);
 }
 
-function ofSets(operator: BinaryOperator, left: PyValue, right: PyValue, meter: EvaluationMeter): PyValue | undefined {
+function ofSets(
+  operator: BinaryOperator,
+  left: PyValue,
+  right: PyValue,
+  meter: TemplateEvaluationMeter,
+): PyValue | undefined {
   if (operator === '|' && left instanceof PyDict && right instanceof PyDict) {
     meter.size(left.size + right.size, PY_VALUE_MEMORY_WEIGHTS.entry);
     return new PyDict([...left.entries.values(), ...right.entries.values()]);
@@ -124,7 +129,7 @@ export function applyAugmentedAssignment(
   operator: BinaryOperator,
   before: PyValue,
   value: PyValue,
-  meter: EvaluationMeter,
+  meter: TemplateEvaluationMeter,
   all: () => readonly PyValue[],
 ): PyValue {
   if (operator === '+' && Array.isArray(before)) {

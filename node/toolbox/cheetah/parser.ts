@@ -10,7 +10,7 @@ import { interpreterLimitError, templateSyntaxError, unsupportedConstructError }
 import { PythonExpressionParser } from './expression.js';
 import { PythonLexer } from './lexer.js';
 import { parsePythonBlock } from './statement.js';
-import type { ParsedTemplate } from './syntax.js';
+import type { ParsedCheetahTemplate } from './syntax.js';
 
 const NESTED_LINES_MAX = 50;
 const SPECIAL = /[\\$#<]/g;
@@ -25,7 +25,7 @@ const LINE_END = /\r\n|\n|\r/g;
 /** Matches separator bars and special comments (`doc:`, `header:`), which Cheetah does not emit in place. */
 const OTHER_COMMENT = /^(?:#+\n?$|[A-z_]+@|doc:|doc-method:|doc-module:|doc-class:|header:)/;
 
-export class TemplateParser {
+export class CheetahTemplateParser {
   position = 0;
   /** Offset at which parsing stops: the end of the source, or of a one-line directive. */
   limit: number;
@@ -41,7 +41,7 @@ export class TemplateParser {
     this.directives = new CheetahDirectiveParser(this);
   }
 
-  parse(): ParsedTemplate {
+  parse(): ParsedCheetahTemplate {
     const indent = this.source.indexOf('#indent');
     if (indent >= 0) throw unsupportedConstructError('the directive #indent', indent);
     this.run();

@@ -3,7 +3,7 @@
  * on the interpreter's step-limited engine, because a malicious pattern could block JavaScript's engine indefinitely.
  */
 
-import { InterpreterError } from './errors.js';
+import { UnlocatedTemplateError } from './errors.js';
 import { parseRegexReplacement } from './module-re.js';
 import { RegexInput, runRegex } from './regex-machine.js';
 import { compileRegexCached, type RegexProgram } from './regex-program.js';
@@ -70,7 +70,7 @@ export class StepLimitedRegex {
     try {
       this.program = compileRegexCached(source, ignoreCase ? REGEX_FLAGS.I : 0);
     } catch (error) {
-      if (error instanceof InterpreterError) throw new InvalidPatternError(error.reason);
+      if (error instanceof UnlocatedTemplateError) throw new InvalidPatternError(error.reason);
       throw error;
     }
   }
@@ -87,7 +87,7 @@ export class StepLimitedRegex {
     try {
       return parseRegexReplacement(template, this.program);
     } catch (error) {
-      if (error instanceof InterpreterError) throw new InvalidPatternError(error.reason);
+      if (error instanceof UnlocatedTemplateError) throw new InvalidPatternError(error.reason);
       throw error;
     }
   }
@@ -136,7 +136,7 @@ export class StepLimitedRegex {
     try {
       return runRegex(this.program, input, 0, search, {}, effort);
     } catch (error) {
-      if (error instanceof InterpreterError) throw new PatternStepLimitError(error.reason);
+      if (error instanceof UnlocatedTemplateError) throw new PatternStepLimitError(error.reason);
       throw error;
     }
   }

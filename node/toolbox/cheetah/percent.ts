@@ -5,13 +5,13 @@ import { interpreterLimitError, typeError, valueError } from './errors.js';
 import { keyError } from './exceptions.js';
 import { repr, str } from './text.js';
 import {
-  type EvaluationMeter,
   firstDefined,
   PY_VALUE_MEMORY_WEIGHTS,
   PyDict,
   PyFloat,
   PyTuple,
   type PyValue,
+  type TemplateEvaluationMeter,
   TemplateHostObject,
   toJsNumber,
   toPlainValue,
@@ -28,7 +28,7 @@ interface Spec {
   type: string;
 }
 
-export function applyPercentFormat(template: string, given: PyValue, meter: EvaluationMeter): string {
+export function applyPercentFormat(template: string, given: PyValue, meter: TemplateEvaluationMeter): string {
   const args = given instanceof PyTuple ? given.items : [given];
   let used = 0;
   let byName = false;
@@ -52,7 +52,7 @@ export function applyPercentFormat(template: string, given: PyValue, meter: Eval
       spec.flags += '-';
       wide = -wide;
     }
-    spec.width = checkFormatWidth(wide);
+    spec.width = checkPyFormatFieldWidth(wide);
     if (type === '%') return '%';
     let value: PyValue;
     if (key === undefined) value = next();
@@ -81,12 +81,12 @@ function isMapping(value: PyValue): boolean {
   return value instanceof PyDict || Array.isArray(value) || value instanceof TemplateHostObject;
 }
 
-export function checkFormatWidth(width: number): number {
+export function checkPyFormatFieldWidth(width: number): number {
   if (width > WIDTH_MAX) throw interpreterLimitError(`a format width of more than ${WIDTH_MAX}`);
   return width;
 }
 
-function convert(value: PyValue, spec: Spec, meter: EvaluationMeter, at: number): string {
+function convert(value: PyValue, spec: Spec, meter: TemplateEvaluationMeter, at: number): string {
   const { flags, width, precision, type } = spec;
   if (type === 's' || type === 'r' || type === 'a') {
     const full = type === 's' ? str(value, meter.python) : repr(value);
@@ -132,7 +132,7 @@ function whole(given: PyValue, type: string, kind: string): bigint {
 
 function decimal(value: PyValue, precision: number | undefined, type: string): string {
   const number = whole(value, type, 'a real number');
-  const digits = (number < 0n ? -number : number).toString().padStart(checkFormatWidth(precision ?? 0), '0');
+  const digits = (number < 0n ? -number : number).toString().padStart(checkPyFormatFieldWidth(precision ?? 0), '0');
   return number < 0n ? `-${digits}` : digits;
 }
 
@@ -140,7 +140,7 @@ function radix(value: PyValue, { flags, precision, type }: Spec): string {
   const number = whole(value, type, 'an integer');
   const text = (number < 0n ? -number : number)
     .toString(type === 'o' ? 8 : 16)
-    .padStart(checkFormatWidth(precision ?? 0), '0');
+    .padStart(checkPyFormatFieldWidth(precision ?? 0), '0');
   const body = (flags.includes('#') ? (type === 'o' ? '0o' : '0x') : '') + text;
   return (number < 0n ? '-' : '') + (type === 'X' ? body.toUpperCase() : body);
 }
@@ -164,7 +164,7 @@ export function formatFloatByType(
   const sign = value < 0 || Object.is(value, -0) ? '-' : '';
   if (Number.isNaN(value)) return 'nan';
   if (!Number.isFinite(value)) return `${sign}inf`;
-  const digits = checkFormatWidth(precision ?? 6);
+  const digits = checkPyFormatFieldWidth(precision ?? 6);
   if (type === 'f') return sign + formatFloatFixed(size, digits) + (alternate && digits === 0 ? '.' : '');
   if (type === 'e') return sign + formatFloatExponential(size, digits);
   return sign + formatFloatGeneral(size, Math.max(1, digits), alternate);

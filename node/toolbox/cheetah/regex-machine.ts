@@ -5,7 +5,7 @@
 import { interpreterLimitError } from './errors.js';
 import type { RegexInstruction, RegexProgram } from './regex-program.js';
 import { isAsciiWord, isWordCodePoint, toLowerCodePoint } from './regex-syntax.js';
-import type { EvaluationMeter } from './values.js';
+import type { TemplateEvaluationMeter } from './values.js';
 
 const STACK_MAX = 400_000;
 /** Number of regex instructions that cost one interpreter step. */
@@ -49,7 +49,7 @@ export function runRegex(
   start: number,
   search: boolean,
   mode: RegexMatchMode,
-  meter: Pick<EvaluationMeter, 'step'>,
+  meter: Pick<TemplateEvaluationMeter, 'step'>,
 ): number[] | undefined {
   const runner = new Runner(input, meter, mode.full ?? false);
   const last = search ? input.codes.length : start;
@@ -81,7 +81,7 @@ class Runner {
 
   constructor(
     private readonly input: RegexInput,
-    private readonly meter: Pick<EvaluationMeter, 'step'>,
+    private readonly meter: Pick<TemplateEvaluationMeter, 'step'>,
     private readonly full: boolean,
   ) {}
 

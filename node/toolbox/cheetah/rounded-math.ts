@@ -67,7 +67,7 @@ export function exp(x: number): number {
   return isOrdinary(rough) ? preciseExp(pair(x)).high : rough;
 }
 
-export function log(x: number): number {
+export function naturalLog(x: number): number {
   return isOrdinary(x) ? preciseLog(x).high : Math.log(x);
 }
 
@@ -78,7 +78,7 @@ export function log10(x: number): number {
   if (!isOrdinary(x)) return Math.log10(x);
   const nearest = Math.round(Math.log2(x));
   const exponent = nearest - (2 ** nearest > x ? 1 : 0) + (x < 1 ? 1 : 0);
-  return exponent * LOG10_2.low + Math.LOG10E * log(x / 2 ** exponent) + exponent * LOG10_2.high;
+  return exponent * LOG10_2.low + Math.LOG10E * naturalLog(x / 2 ** exponent) + exponent * LOG10_2.high;
 }
 
 export function pow(base: number, exponent: number): number {

@@ -7,7 +7,7 @@ import { interpreterLimitError } from './errors.js';
 const FILES_MAX = 1000;
 const LETTERS = 'abcdefghijklmnopqrstuvwxyz0123456789_';
 
-export class TemplateScratchSpace {
+export class CheetahTemplateScratchSpace {
   /** The contents of the temporary files, by path. */
   readonly files = new Map<string, string>();
   readonly folders = new Set<string>();

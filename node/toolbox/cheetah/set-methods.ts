@@ -5,11 +5,17 @@ import { keyError } from './exceptions.js';
 import { type PyMethod, type PyMethodTable, unpackArguments } from './functions.js';
 import { collectIterable } from './iterate.js';
 import { applyBinaryOperator } from './operators.js';
-import { type CallArguments, type EvaluationMeter, PY_VALUE_MEMORY_WEIGHTS, PySet, type PyValue } from './values.js';
+import {
+  type CallArguments,
+  PY_VALUE_MEMORY_WEIGHTS,
+  PySet,
+  type PyValue,
+  type TemplateEvaluationMeter,
+} from './values.js';
 
 const table = new Map<string, PyMethod<PySet>>();
 
-function setOf(value: PyValue, meter: EvaluationMeter): PySet {
+function setOf(value: PyValue, meter: TemplateEvaluationMeter): PySet {
   if (value instanceof PySet) return value;
   const items = collectIterable(value, meter);
   meter.size(items.length, PY_VALUE_MEMORY_WEIGHTS.entry);
@@ -18,7 +24,7 @@ function setOf(value: PyValue, meter: EvaluationMeter): PySet {
 
 /** Creates a set method that applies the operator to each argument in turn. */
 function folded(operator: '|' | '&' | '-') {
-  return (self: PySet, { positional }: CallArguments, meter: EvaluationMeter): PySet => {
+  return (self: PySet, { positional }: CallArguments, meter: TemplateEvaluationMeter): PySet => {
     meter.size(self.items.size, PY_VALUE_MEMORY_WEIGHTS.entry);
     let result = new PySet(self.items.values(), self.frozen);
     for (const other of positional) {
@@ -29,7 +35,10 @@ function folded(operator: '|' | '&' | '-') {
   };
 }
 
-function addMutator(name: string, body: (self: PySet, args: PyValue[], meter: EvaluationMeter) => PyValue): void {
+function addMutator(
+  name: string,
+  body: (self: PySet, args: PyValue[], meter: TemplateEvaluationMeter) => PyValue,
+): void {
   table.set(name, (self, { positional }, meter) => {
     if (self.frozen) throw attributeError(`'frozenset' object has no attribute '${name}'`);
     return body(self, positional, meter);
@@ -110,4 +119,4 @@ function remove(self: PySet, item: PyValue): boolean {
   return key !== undefined && self.items.delete(key);
 }
 
-export const SET_METHODS = table as unknown as PyMethodTable<never>;
+export const PYTHON_SET_METHODS = table as unknown as PyMethodTable<never>;

@@ -3,12 +3,12 @@ import { templateSyntaxError, unsupportedConstructError } from './errors.js';
 import type { PythonExpressionParser } from './expression.js';
 import { readImports } from './imports.js';
 import type { PythonLexer } from './lexer.js';
-import type { AssignmentTarget, BinaryOperator, PythonImport, TemplateNode } from './syntax.js';
+import type { BinaryOperator, CheetahSyntaxNode, PythonAssignmentTarget, PythonImport } from './syntax.js';
 
 /** A parsed simple statement: imports or a syntax node. Neither is set for `pass`. */
-export interface ParsedSimpleStatement {
+export interface ParsedPythonSimpleStatement {
   imports?: PythonImport[];
-  node?: TemplateNode;
+  node?: CheetahSyntaxNode;
 }
 
 const ASSIGNMENT = /^(\*\*|\/\/|<<|>>|[-+*/%&|^])?=$/;
@@ -18,7 +18,7 @@ export function readAssignment(
   parser: PythonExpressionParser,
   lexer: PythonLexer,
   { at, global }: { at: number; global: boolean },
-): TemplateNode {
+): CheetahSyntaxNode {
   const target = parser.parseTarget();
   const token = lexer.peek();
   const assignment = token.kind === 'operator' ? ASSIGNMENT.exec(token.text) : null;
@@ -32,12 +32,16 @@ export function readAssignment(
   return { kind: 'set', target, operator, value, global, at };
 }
 
-function startsWithName(target: AssignmentTarget): boolean {
+function startsWithName(target: PythonAssignmentTarget): boolean {
   if (target.kind === 'name') return true;
   return target.kind === 'item' && target.object.kind === 'name';
 }
 
-export function readStatement(parser: PythonExpressionParser, lexer: PythonLexer, at: number): ParsedSimpleStatement {
+export function readStatement(
+  parser: PythonExpressionParser,
+  lexer: PythonLexer,
+  at: number,
+): ParsedPythonSimpleStatement {
   const token = lexer.peek();
   const word = token.kind === 'name' && !token.dollar ? token.name : undefined;
   if (word === 'import' || word === 'from') {

@@ -6,7 +6,7 @@ import { templateSyntaxError, unsupportedConstructError } from './errors.js';
 import { PythonExpressionParser } from './expression.js';
 import { PythonLexer } from './lexer.js';
 import { readStatement } from './simple-statement.js';
-import type { ExceptClause, PythonExpressionNode, PythonImport, TemplateNode } from './syntax.js';
+import type { CheetahSyntaxNode, ExceptClause, PythonExpressionNode, PythonImport } from './syntax.js';
 
 const DEPTH_MAX = 100;
 const TAB = ' '.repeat(8);
@@ -16,7 +16,7 @@ export function parsePythonBlock(
   source: string,
   { from, to }: { from: number; to: number },
   context: TemplateParseContext,
-): { imports: PythonImport[]; nodes: TemplateNode[] } {
+): { imports: PythonImport[]; nodes: CheetahSyntaxNode[] } {
   const lexer = new PythonLexer(source, from, to, context.python);
   lexer.hasComments = true;
   const parser = new PythonExpressionParser(lexer, context);
@@ -40,8 +40,8 @@ class BlockReader {
     private readonly context: TemplateParseContext,
   ) {}
 
-  read(): { imports: PythonImport[]; nodes: TemplateNode[] } {
-    const nodes: TemplateNode[] = [];
+  read(): { imports: PythonImport[]; nodes: CheetahSyntaxNode[] } {
+    const nodes: CheetahSyntaxNode[] = [];
     this.skipEmptyLines();
     while (this.indent >= 0) nodes.push(...this.statement());
     return { imports: this.imports, nodes };
@@ -60,7 +60,7 @@ class BlockReader {
     }
   }
 
-  private statement(): TemplateNode[] {
+  private statement(): CheetahSyntaxNode[] {
     const { lexer, parser, indent } = this;
     const at = lexer.peek().start;
     const follows = (word: string) => this.indent === indent && lexer.acceptWord(word);
@@ -100,8 +100,8 @@ class BlockReader {
   }
 
   /** Parses `with` as a plain assignment, since the only context managers are files that need no closing. */
-  private withBlock(at: number): TemplateNode[] {
-    const nodes: TemplateNode[] = [];
+  private withBlock(at: number): CheetahSyntaxNode[] {
+    const nodes: CheetahSyntaxNode[] = [];
     do {
       const value = this.parser.expression();
       const target = this.lexer.acceptWord('as') && ({ kind: 'name', name: this.newName(), at } as const);
@@ -119,7 +119,7 @@ class BlockReader {
   }
 
   /** Parses the statements after a colon, on the same line or indented below it. */
-  private body(): TemplateNode[] {
+  private body(): CheetahSyntaxNode[] {
     const { lexer, indent: outer } = this;
     const { start } = lexer.expect(':', 'before the block');
     if (lexer.peek().kind !== 'end') return this.line();
@@ -128,16 +128,16 @@ class BlockReader {
     if (inner < 0) throw unsupportedConstructError('a Python block that continues after %>', start);
     if (inner <= outer) throw templateSyntaxError('expected an indented block', start);
     if (++this.depth > DEPTH_MAX) throw templateSyntaxError(`more than ${DEPTH_MAX} nested blocks`, start);
-    const nodes: TemplateNode[] = [];
+    const nodes: CheetahSyntaxNode[] = [];
     while (this.indent === inner) nodes.push(...this.statement());
     if (this.indent > outer) throw templateSyntaxError('unexpected indentation', lexer.peek().start);
     this.depth -= 1;
     return nodes;
   }
 
-  private line(): TemplateNode[] {
+  private line(): CheetahSyntaxNode[] {
     const { lexer } = this;
-    const nodes: TemplateNode[] = [];
+    const nodes: CheetahSyntaxNode[] = [];
     do nodes.push(this.simple());
     while (lexer.accept(';') && lexer.peek().kind !== 'end');
     if (lexer.peek().kind !== 'end') throw templateSyntaxError(`unexpected ${lexer.found()}`, lexer.peek().start);
@@ -145,7 +145,7 @@ class BlockReader {
     return nodes;
   }
 
-  private simple(): TemplateNode {
+  private simple(): CheetahSyntaxNode {
     const { lexer, parser } = this;
     const at = lexer.peek().start;
     const optional = (): PythonExpressionNode | undefined =>

@@ -7,7 +7,6 @@ import { getSubscript } from './subscript.js';
 import { charFromCodePoint, codePointLength, indexByCodePoint } from './text.js';
 import {
   chargeStringSteps,
-  type EvaluationMeter,
   isTruthy,
   PY_VALUE_MEMORY_WEIGHTS,
   PyDict,
@@ -16,6 +15,7 @@ import {
   PySet,
   PyTuple,
   type PyValue,
+  type TemplateEvaluationMeter,
   TemplateHostObject,
   toPlainValue,
   typeName,
@@ -61,7 +61,7 @@ function split(
   given: PyValue | undefined,
   most: PyValue | undefined,
   fromRight: boolean,
-  meter: EvaluationMeter,
+  meter: TemplateEvaluationMeter,
 ): PyValue {
   const limit = most === undefined ? -1 : expectPyInt(most, 'maxsplit');
   const bare = given === undefined || toPlainValue(given) === null;
@@ -117,7 +117,7 @@ function partition(self: string, given: PyValue | undefined, fromRight: boolean)
   return new PyTuple([self.slice(0, at), separator, self.slice(at + separator.length)]);
 }
 
-function replace(self: string, args: (PyValue | undefined)[], meter: EvaluationMeter): string {
+function replace(self: string, args: (PyValue | undefined)[], meter: TemplateEvaluationMeter): string {
   const [from, to] = [expectPyString(args[0], 'replace() argument 1'), expectPyString(args[1], 'replace() argument 2')];
   const limit = args[2] === undefined ? -1 : expectPyInt(args[2], 'replace()');
   const pieces = from === '' ? ['', ...indexByCodePoint(self), ''] : self.split(from);
@@ -183,7 +183,7 @@ function counted(self: string, args: (PyValue | undefined)[]): number {
 function padding(
   self: string,
   args: (PyValue | undefined)[],
-  meter: EvaluationMeter,
+  meter: TemplateEvaluationMeter,
 ): { missing: number; fill: string } {
   const width = expectPyInt(args[0], 'width');
   const fill = args[1] === undefined ? ' ' : expectPyString(args[1], 'The fill character');
@@ -192,7 +192,7 @@ function padding(
   return { missing: Math.max(0, width - codePointLength(self)), fill };
 }
 
-function join(self: string, given: PyValue, meter: EvaluationMeter): string {
+function join(self: string, given: PyValue, meter: TemplateEvaluationMeter): string {
   const items = collectIterable(given, meter);
   let length = 0;
   const parts = items.map((item, index) => {
@@ -351,7 +351,7 @@ table.set('format', (self, { positional, named }, meter) => {
   return formatBraces(self, positional, named, lookupOf(meter), meter);
 });
 
-function lookupOf(meter: EvaluationMeter) {
+function lookupOf(meter: TemplateEvaluationMeter) {
   return {
     attribute: (value: PyValue, name: string) => {
       const found = meter.attribute(value, name);
@@ -362,7 +362,7 @@ function lookupOf(meter: EvaluationMeter) {
   };
 }
 
-export const STRING_METHODS = table as unknown as PyMethodTable<never>;
+export const PYTHON_STRING_METHODS = table as unknown as PyMethodTable<never>;
 
 /** Implements `str.maketrans`. */
 export function createTranslationTable(args: readonly PyValue[]): PyValue {
@@ -385,7 +385,7 @@ export function createTranslationTable(args: readonly PyValue[]): PyValue {
 }
 
 /** Implements `len()`. Raises TypeError for values without a length. */
-export function pyLen(given: PyValue, meter: EvaluationMeter): number {
+export function pyLen(given: PyValue, meter: TemplateEvaluationMeter): number {
   const value = given instanceof TemplateHostObject ? (given.iterate() ?? given.plain('')) : given;
   if (typeof value === 'string') {
     chargeStringSteps(value.length, meter);

@@ -1,11 +1,10 @@
 /** Python subscripting: reads, assigns and deletes `value[index]`, and reads `value[start:stop:step]`. */
-import { chargeKeySteps } from './compare.js';
+import { chargePyKeyHashingCost } from './compare.js';
 import { indexError, typeError, valueError } from './errors.js';
 import { keyError } from './exceptions.js';
 import { indexByCodePoint } from './text.js';
 import {
   chargeStringSteps,
-  type EvaluationMeter,
   isSequence,
   PY_VALUE_MEMORY_WEIGHTS,
   PyCallable,
@@ -14,14 +13,15 @@ import {
   PyTuple,
   type PyValue,
   sequenceItems,
+  type TemplateEvaluationMeter,
   TemplateHostObject,
   toPlainValue,
   typeName,
 } from './values.js';
 
-export function getSubscript(object: PyValue, key: PyValue, meter: EvaluationMeter): PyValue {
+export function getSubscript(object: PyValue, key: PyValue, meter: TemplateEvaluationMeter): PyValue {
   if (object instanceof PyDict) {
-    chargeKeySteps(key, meter);
+    chargePyKeyHashingCost(key, meter);
     const found = object.get(key);
     if (found !== undefined) return found;
     if (object.missing) {
@@ -82,7 +82,7 @@ function resolveSlice(length: number, bounds: readonly PyValue[]): { start: numb
   return { start, count: Math.max(0, Math.ceil((stop - start) / step)), step };
 }
 
-export function getPySlice(given: PyValue, bounds: readonly PyValue[], meter: EvaluationMeter): PyValue {
+export function getPySlice(given: PyValue, bounds: readonly PyValue[], meter: TemplateEvaluationMeter): PyValue {
   const object = given instanceof TemplateHostObject ? (given.iterate() ?? given.plain()) : given;
   if (object instanceof PyRange) {
     const { start, count, step } = resolveSlice(object.length, bounds);
@@ -103,9 +103,9 @@ export function getPySlice(given: PyValue, bounds: readonly PyValue[], meter: Ev
   return Array.isArray(object) ? picked : new PyTuple(picked);
 }
 
-export function storeItem(object: PyValue, key: PyValue, value: PyValue, meter: EvaluationMeter): void {
+export function setPyItem(object: PyValue, key: PyValue, value: PyValue, meter: TemplateEvaluationMeter): void {
   if (object instanceof PyDict) {
-    chargeKeySteps(key, meter);
+    chargePyKeyHashingCost(key, meter);
     meter.fits(object.size + 1);
     object.set(key, value);
   } else if (Array.isArray(object)) {
@@ -113,7 +113,7 @@ export function storeItem(object: PyValue, key: PyValue, value: PyValue, meter: 
   } else throw typeError(`'${typeName(object)}' object does not support item assignment`);
 }
 
-export function deleteItem(object: PyValue, key: PyValue, meter: EvaluationMeter): void {
+export function deletePyItem(object: PyValue, key: PyValue, meter: TemplateEvaluationMeter): void {
   meter.step(Array.isArray(object) ? 1 + Math.floor(object.length / 100) : 1);
   if (object instanceof PyDict) {
     if (!object.delete(key)) throw keyError(key);

@@ -68,15 +68,15 @@ export interface FunctionParameterNode {
 
 /** `for target in source if tests…` of a comprehension. */
 export interface ComprehensionClause {
-  target: AssignmentTarget;
+  target: PythonAssignmentTarget;
   source: PythonExpressionNode;
   tests: PythonExpressionNode[];
 }
 
-export type AssignmentTarget = { at: number } & (
+export type PythonAssignmentTarget = { at: number } & (
   | { kind: 'name'; name: string }
-  | { kind: 'unpack'; targets: AssignmentTarget[] }
-  | { kind: 'star'; target: AssignmentTarget }
+  | { kind: 'unpack'; targets: PythonAssignmentTarget[] }
+  | { kind: 'star'; target: PythonAssignmentTarget }
   | { kind: 'item'; object: PythonExpressionNode; index: PythonExpressionNode }
   | { kind: 'attribute'; object: PythonExpressionNode; name: string }
 );
@@ -85,10 +85,10 @@ export interface ExceptClause {
   /** The exception classes to catch. Undefined catches all. */
   type: PythonExpressionNode | undefined;
   name: string | undefined;
-  body: TemplateNode[];
+  body: CheetahSyntaxNode[];
 }
 
-export type TemplateNode = { at: number } & (
+export type CheetahSyntaxNode = { at: number } & (
   | { kind: 'text'; text: string }
   /**
    * Writes a value. `extra` holds filter arguments, which are evaluated and ignored, as by Cheetah's default filter.
@@ -96,25 +96,35 @@ export type TemplateNode = { at: number } & (
   | { kind: 'print'; value: PythonExpressionNode; extra?: CallArgumentNode[] }
   | { kind: 'include'; value: PythonExpressionNode }
   | { kind: 'silent'; value: PythonExpressionNode }
-  | { kind: 'if'; branches: { test: PythonExpressionNode; body: TemplateNode[] }[]; otherwise: TemplateNode[] }
+  | {
+      kind: 'if';
+      branches: { test: PythonExpressionNode; body: CheetahSyntaxNode[] }[];
+      otherwise: CheetahSyntaxNode[];
+    }
   | {
       kind: 'for';
-      target: AssignmentTarget;
+      target: PythonAssignmentTarget;
       source: PythonExpressionNode;
-      body: TemplateNode[];
-      otherwise: TemplateNode[];
+      body: CheetahSyntaxNode[];
+      otherwise: CheetahSyntaxNode[];
     }
-  | { kind: 'repeat'; times: PythonExpressionNode; body: TemplateNode[]; otherwise: TemplateNode[] }
-  | { kind: 'while'; test: PythonExpressionNode; body: TemplateNode[]; otherwise: TemplateNode[] }
+  | { kind: 'repeat'; times: PythonExpressionNode; body: CheetahSyntaxNode[]; otherwise: CheetahSyntaxNode[] }
+  | { kind: 'while'; test: PythonExpressionNode; body: CheetahSyntaxNode[]; otherwise: CheetahSyntaxNode[] }
   | {
       kind: 'set';
-      target: AssignmentTarget;
+      target: PythonAssignmentTarget;
       operator: BinaryOperator | undefined;
       value: PythonExpressionNode;
       global: boolean;
     }
-  | { kind: 'delete'; targets: AssignmentTarget[] }
-  | { kind: 'try'; body: TemplateNode[]; handlers: ExceptClause[]; otherwise: TemplateNode[]; last: TemplateNode[] }
+  | { kind: 'delete'; targets: PythonAssignmentTarget[] }
+  | {
+      kind: 'try';
+      body: CheetahSyntaxNode[];
+      handlers: ExceptClause[];
+      otherwise: CheetahSyntaxNode[];
+      last: CheetahSyntaxNode[];
+    }
   | { kind: 'raise'; value: PythonExpressionNode | undefined; message: PythonExpressionNode | undefined }
   | { kind: 'assert'; test: PythonExpressionNode; message: PythonExpressionNode | undefined }
   | { kind: 'return'; value: PythonExpressionNode | undefined }
@@ -126,7 +136,7 @@ export type TemplateNode = { at: number } & (
 export interface FunctionDefinitionNode {
   name: string;
   parameters: FunctionParameterNode[];
-  body: TemplateNode[];
+  body: CheetahSyntaxNode[];
   at: number;
 }
 
@@ -139,8 +149,8 @@ export interface PythonImport {
 }
 
 /** A parsed template, with its imports and top-level `#def` functions hoisted out of the body. */
-export interface ParsedTemplate {
-  body: TemplateNode[];
+export interface ParsedCheetahTemplate {
+  body: CheetahSyntaxNode[];
   definitions: FunctionDefinitionNode[];
   imports: PythonImport[];
 }

@@ -10,37 +10,37 @@ import { PythonExpressionCompiler } from './compile-expression.js';
 import { TemplateStatementCompiler } from './compile-statement.js';
 import { TemplateParseContext } from './context.js';
 import {
-  InterpreterError,
   type TemplateLocation,
   templateSyntaxError,
   typeError,
+  UnlocatedTemplateError,
   unsupportedConstructError,
   withTemplateLocation,
 } from './errors.js';
 import { PythonExpressionParser } from './expression.js';
 import { PythonLexer } from './lexer.js';
 import {
-  type InterpreterLimits,
-  InterpreterState,
-  type SharedInterpreterBudget,
+  type CheetahInterpreterLimits,
+  CheetahInterpreterState,
+  type SharedCheetahStepBudget,
   type TemplateVariables,
 } from './machine.js';
 import { resolveTemplateImport } from './modules.js';
-import { TemplateParser } from './parser.js';
-import type { TemplateScratchSpace } from './scratch.js';
+import { CheetahTemplateParser } from './parser.js';
+import type { CheetahTemplateScratchSpace } from './scratch.js';
 import { parsePythonBlock } from './statement.js';
 import type { PythonExpressionNode } from './syntax.js';
 import { type CallArguments, PyCallable, type PyValue, type TemplateFileAccess, typeName } from './values.js';
 
 export type { TemplateErrorKind, TemplateLocation } from './errors.js';
 export { TemplateError } from './errors.js';
-export type { InterpreterLimits, TemplateVariables } from './machine.js';
-export { TemplateScratchSpace } from './scratch.js';
+export type { CheetahInterpreterLimits, TemplateVariables } from './machine.js';
+export { CheetahTemplateScratchSpace } from './scratch.js';
 export { str } from './text.js';
 export type { TemplateFileAccess } from './values.js';
 export { isPythonBuiltin };
 
-export const DEFAULT_INTERPRETER_LIMITS: InterpreterLimits = {
+export const DEFAULT_CHEETAH_LIMITS: CheetahInterpreterLimits = {
   stepsMax: 2_000_000,
   outputCharsMax: 2 * 1024 * 1024,
   valueUnitsMax: 1024 * 1024,
@@ -54,18 +54,18 @@ export interface TemplateCompileOptions {
 }
 
 /** Options for rendering a template. Omitted limits have their default values. */
-export interface TemplateRenderOptions extends Partial<InterpreterLimits> {
+export interface TemplateRenderOptions extends Partial<CheetahInterpreterLimits> {
   /** Answers file queries such as `os.path.exists`. */
   files?: TemplateFileAccess;
   /** Random numbers and temporary files, shared by all templates of a job. */
-  scratch?: TemplateScratchSpace;
+  scratch?: CheetahTemplateScratchSpace;
   /** Allowlist of the template sources that `#include source=` may render. */
   includes?: readonly string[];
   /** A step budget shared by several renderings. It applies in addition to `stepsMax`. */
-  effort?: SharedInterpreterBudget | undefined;
+  effort?: SharedCheetahStepBudget | undefined;
 }
 
-export interface CompiledTemplate {
+export interface CompiledCheetahTemplate {
   /**
    * Renders the template with the given variables.
    * @throws `TemplateError`
@@ -73,7 +73,7 @@ export interface CompiledTemplate {
   render(names: TemplateVariables, options?: TemplateRenderOptions): string;
 }
 
-export interface CompiledExpression {
+export interface EvaluablePythonExpression {
   /**
    * Evaluates the expression with the given variables.
    * @throws `TemplateError`
@@ -89,7 +89,7 @@ export function compileTemplate(
   source: string,
   place: TemplateLocation,
   options: TemplateCompileOptions = {},
-): CompiledTemplate {
+): CompiledCheetahTemplate {
   const python = options.python ?? 3;
   const run = withTemplateLocation(
     source,
@@ -99,7 +99,12 @@ export function compileTemplate(
   );
   return {
     render: (names, given = {}) => {
-      const machine = new InterpreterState(names, { ...given, limits: limitsOf(given), python, bareNames: false });
+      const machine = new CheetahInterpreterState(names, {
+        ...given,
+        limits: limitsOf(given),
+        python,
+        bareNames: false,
+      });
       return withTemplateLocation(
         source,
         place,
@@ -110,9 +115,9 @@ export function compileTemplate(
   };
 }
 
-function compileProgram(source: string, python: 2 | 3): (machine: InterpreterState) => string {
+function compileProgram(source: string, python: 2 | 3): (machine: CheetahInterpreterState) => string {
   const context = new TemplateParseContext(python);
-  const program = new TemplateParser(source, context).parse();
+  const program = new CheetahTemplateParser(source, context).parse();
   // Skip unused imports, so that importing an unsupported module without using it is not an error.
   const read = program.imports.filter(({ name }) => context.uses(name));
   const modules = new Map(read.map((one): [string, PyValue] => [one.name, resolveTemplateImport(one)]));
@@ -136,7 +141,7 @@ function compileProgram(source: string, python: 2 | 3): (machine: InterpreterSta
 }
 
 /** Renders an included template, sharing the limits and `#set global` variables. Errors point to the `#include`. */
-function include(source: string, machine: InterpreterState): string {
+function include(source: string, machine: CheetahInterpreterState): string {
   // A user's text must never run as a template, which could ask for unsanitized values.
   if (!machine.includes.includes(source))
     throw unsupportedConstructError('#include of a text that is not a <template> macro');
@@ -148,7 +153,7 @@ function include(source: string, machine: InterpreterState): string {
   try {
     return compileProgram(source, machine.python)(machine);
   } catch (error) {
-    if (error instanceof InterpreterError) error.offset = at;
+    if (error instanceof UnlocatedTemplateError) error.offset = at;
     throw error;
   } finally {
     machine.functions = functions;
@@ -165,7 +170,7 @@ export function compileExpression(
   source: string,
   place: TemplateLocation,
   options: TemplateCompileOptions = {},
-): CompiledExpression {
+): EvaluablePythonExpression {
   const python = options.python ?? 3;
   const run = withTemplateLocation(
     source,
@@ -176,7 +181,7 @@ export function compileExpression(
   return {
     evaluate: (names, given = {}) => {
       const { files, scratch, effort } = given;
-      const machine = new InterpreterState(names, {
+      const machine = new CheetahInterpreterState(names, {
         limits: limitsOf(given),
         python,
         files,
@@ -232,7 +237,7 @@ export function compileModule(
   return {
     call: (name, args, given = {}) => {
       const names = new Map<string, PyValue>([...modules, ['__name__', 'code']]);
-      const machine = new InterpreterState(names, {
+      const machine = new CheetahInterpreterState(names, {
         limits: limitsOf(given),
         python: 3,
         effort: given.effort,
@@ -256,7 +261,7 @@ export function compileModule(
 
 /**
  * Parses a single Python expression.
- * @throws `InterpreterError`, which has no file or line
+ * @throws `UnlocatedTemplateError`, which has no file or line
  */
 export function parseExpression(source: string, python: 2 | 3): PythonExpressionNode {
   const lexer = new PythonLexer(source, 0, source.length, python);
@@ -275,12 +280,12 @@ function limitsOf({
   valueUnitsMax,
   builtUnitsMax,
   callDepthMax,
-}: TemplateRenderOptions): InterpreterLimits {
+}: TemplateRenderOptions): CheetahInterpreterLimits {
   return {
-    stepsMax: stepsMax ?? DEFAULT_INTERPRETER_LIMITS.stepsMax,
-    outputCharsMax: outputCharsMax ?? DEFAULT_INTERPRETER_LIMITS.outputCharsMax,
-    valueUnitsMax: valueUnitsMax ?? DEFAULT_INTERPRETER_LIMITS.valueUnitsMax,
-    builtUnitsMax: builtUnitsMax ?? DEFAULT_INTERPRETER_LIMITS.builtUnitsMax,
-    callDepthMax: callDepthMax ?? DEFAULT_INTERPRETER_LIMITS.callDepthMax,
+    stepsMax: stepsMax ?? DEFAULT_CHEETAH_LIMITS.stepsMax,
+    outputCharsMax: outputCharsMax ?? DEFAULT_CHEETAH_LIMITS.outputCharsMax,
+    valueUnitsMax: valueUnitsMax ?? DEFAULT_CHEETAH_LIMITS.valueUnitsMax,
+    builtUnitsMax: builtUnitsMax ?? DEFAULT_CHEETAH_LIMITS.builtUnitsMax,
+    callDepthMax: callDepthMax ?? DEFAULT_CHEETAH_LIMITS.callDepthMax,
   };
 }

@@ -29,7 +29,7 @@ export function str(value: PyValue, python: 2 | 3 = 3): string {
 }
 
 /** Returns the text that a placeholder writes for a value. None gives an empty string. */
-export function toPlaceholderText(value: PyValue, python: 2 | 3): string {
+export function toCheetahPlaceholderText(value: PyValue, python: 2 | 3): string {
   if (typeof value === 'string') return value;
   return value === null ? '' : str(value, python);
 }

@@ -7,14 +7,13 @@ import { expectPyInt, type PyMethodTable, unpackArguments } from './functions.js
 import { collectIterable } from './iterate.js';
 import { LIST_METHODS } from './list-methods.js';
 import { unboundMethod } from './methods.js';
-import { NUMBER_METHODS } from './number-methods.js';
+import { PYTHON_NUMBER_METHODS } from './number-methods.js';
 import { normalizePyInt, parseFloatText, parseInteger } from './numbers.js';
-import { SET_METHODS } from './set-methods.js';
-import { createTranslationTable, STRING_METHODS } from './string-methods.js';
+import { PYTHON_SET_METHODS } from './set-methods.js';
+import { createTranslationTable, PYTHON_STRING_METHODS } from './string-methods.js';
 import { quotePythonString, str } from './text.js';
 import {
   type CallArguments,
-  type EvaluationMeter,
   isSequence,
   isTruthy,
   PY_VALUE_MEMORY_WEIGHTS,
@@ -26,6 +25,7 @@ import {
   PyTuple,
   type PyValue,
   sequenceItems,
+  type TemplateEvaluationMeter,
   TemplateHostObject,
   toJsNumber,
   toPlainValue,
@@ -36,11 +36,11 @@ const NO_METHODS: PyMethodTable<never> = new Map();
 
 function type(
   name: string,
-  make: (args: CallArguments, meter: EvaluationMeter) => PyValue,
+  make: (args: CallArguments, meter: TemplateEvaluationMeter) => PyValue,
   methods: PyMethodTable<never> = NO_METHODS,
   more: (name: string) => PyValue | undefined = () => undefined,
 ): PyCallable {
-  const counted = (args: CallArguments, meter: EvaluationMeter) => {
+  const counted = (args: CallArguments, meter: TemplateEvaluationMeter) => {
     meter.step();
     return make(args, meter);
   };
@@ -50,7 +50,7 @@ function type(
 /** Defines a container type that is constructed from an iterable. */
 function collection(
   name: string,
-  make: (items: readonly PyValue[], meter: EvaluationMeter) => PyValue,
+  make: (items: readonly PyValue[], meter: TemplateEvaluationMeter) => PyValue,
   methods: PyMethodTable<never> = NO_METHODS,
 ): PyCallable {
   return type(
@@ -99,7 +99,7 @@ function toFloat(args: CallArguments): PyValue {
   return found;
 }
 
-function rangeOf({ positional, named }: CallArguments, meter: EvaluationMeter): PyValue {
+function rangeOf({ positional, named }: CallArguments, meter: TemplateEvaluationMeter): PyValue {
   if (named.size > 0) throw typeError('range() takes no keyword arguments');
   if (positional.length < 1 || positional.length > 3) {
     throw typeError(`range expected 1 to 3 arguments, got ${positional.length}`);
@@ -110,7 +110,7 @@ function rangeOf({ positional, named }: CallArguments, meter: EvaluationMeter): 
   return meter.python === 2 ? [...collectIterable(range, meter)] : range;
 }
 
-function dictOf(kind: PyDict['kind']): (args: CallArguments, meter: EvaluationMeter) => PyValue {
+function dictOf(kind: PyDict['kind']): (args: CallArguments, meter: TemplateEvaluationMeter) => PyValue {
   return (args, meter) => {
     const dict = new PyDict();
     dict.kind = kind;
@@ -120,18 +120,18 @@ function dictOf(kind: PyDict['kind']): (args: CallArguments, meter: EvaluationMe
   };
 }
 
-function setFrom(items: readonly PyValue[], meter: EvaluationMeter, frozen: boolean): PySet {
+function setFrom(items: readonly PyValue[], meter: TemplateEvaluationMeter, frozen: boolean): PySet {
   meter.size(items.length, PY_VALUE_MEMORY_WEIGHTS.entry);
   return new PySet(items, frozen);
 }
 
-function fromKeys({ positional: [keys = null, value = null] }: CallArguments, meter: EvaluationMeter): PyValue {
+function fromKeys({ positional: [keys = null, value = null] }: CallArguments, meter: TemplateEvaluationMeter): PyValue {
   const items = collectIterable(keys, meter);
   meter.size(items.length, PY_VALUE_MEMORY_WEIGHTS.entry);
   return new PyDict(items.map((key): [PyValue, PyValue] => [key, value]));
 }
 
-export const STR_TYPE = type(
+export const PYTHON_STR_TYPE = type(
   'str',
   (args, meter) => {
     const [value, encoding] = unpackArguments('str', args, ['object', 'encoding', 'errors'], 0);
@@ -142,22 +142,22 @@ export const STR_TYPE = type(
     meter.size(text.length, PY_VALUE_MEMORY_WEIGHTS.character);
     return text;
   },
-  STRING_METHODS,
+  PYTHON_STRING_METHODS,
   (name) =>
     name === 'maketrans'
       ? new PyCallable('maketrans', ({ positional }) => createTranslationTable(positional))
       : undefined,
 );
-export const INT_TYPE = type('int', toInteger, NUMBER_METHODS);
-export const DICT_TYPE = type('dict', dictOf('dict'), DICT_METHODS, (name) =>
+export const PYTHON_INT_TYPE = type('int', toInteger, PYTHON_NUMBER_METHODS);
+export const PYTHON_DICT_TYPE = type('dict', dictOf('dict'), DICT_METHODS, (name) =>
   name === 'fromkeys' ? new PyCallable('fromkeys', fromKeys) : undefined,
 );
-export const BASESTRING_TYPE = type('basestring', () => {
+export const PYTHON_BASESTRING_TYPE = type('basestring', () => {
   throw typeError('The basestring type cannot be instantiated');
 });
-export const ORDERED_DICT_TYPE = type('OrderedDict', dictOf('OrderedDict'), DICT_METHODS);
-export const COUNTER_TYPE = type('Counter', dictOf('Counter'), DICT_METHODS);
-export const DEFAULT_DICT_TYPE = type(
+export const PYTHON_ORDERED_DICT_TYPE = type('OrderedDict', dictOf('OrderedDict'), DICT_METHODS);
+export const PYTHON_COUNTER_TYPE = type('Counter', dictOf('Counter'), DICT_METHODS);
+export const PYTHON_DEFAULTDICT_TYPE = type(
   'defaultdict',
   ({ positional: [factory = null, ...positional], named }, meter) => {
     const dict = new PyDict();
@@ -174,18 +174,18 @@ export const DEFAULT_DICT_TYPE = type(
 
 export const PYTHON_TYPES: ReadonlyMap<string, PyCallable> = new Map(
   [
-    STR_TYPE,
-    INT_TYPE,
-    DICT_TYPE,
-    ORDERED_DICT_TYPE,
-    COUNTER_TYPE,
-    DEFAULT_DICT_TYPE,
-    type('float', toFloat, NUMBER_METHODS),
-    type('bool', (args) => isTruthy(unpackArguments('bool', args, ['x'], 0)[0] ?? false), NUMBER_METHODS),
+    PYTHON_STR_TYPE,
+    PYTHON_INT_TYPE,
+    PYTHON_DICT_TYPE,
+    PYTHON_ORDERED_DICT_TYPE,
+    PYTHON_COUNTER_TYPE,
+    PYTHON_DEFAULTDICT_TYPE,
+    type('float', toFloat, PYTHON_NUMBER_METHODS),
+    type('bool', (args) => isTruthy(unpackArguments('bool', args, ['x'], 0)[0] ?? false), PYTHON_NUMBER_METHODS),
     collection('list', (items) => [...items], LIST_METHODS),
     collection('tuple', (items) => new PyTuple([...items])),
-    collection('set', (items, meter) => setFrom(items, meter, false), SET_METHODS),
-    collection('frozenset', (items, meter) => setFrom(items, meter, true), SET_METHODS),
+    collection('set', (items, meter) => setFrom(items, meter, false), PYTHON_SET_METHODS),
+    collection('frozenset', (items, meter) => setFrom(items, meter, true), PYTHON_SET_METHODS),
     type('range', rangeOf),
   ].map((one) => [one.name, one]),
 );
@@ -233,11 +233,13 @@ export function isInstance(value: PyValue, types: PyValue): boolean {
     throw typeError('isinstance() arg 2 must be a type, a tuple of types, or a union');
   }
   if (types.name === 'object' || PYTHON_ABSTRACT_BASE_CLASSES.get(types)?.includes(typeName(value))) return true;
-  if (types === BASESTRING_TYPE) return isInstance(value, STR_TYPE);
+  if (types === PYTHON_BASESTRING_TYPE) return isInstance(value, PYTHON_STR_TYPE);
   if (PYTHON_EXCEPTION_CLASSES.get(types.name) === types) return isExceptionSubclass(typeName(value), types.name);
   if (value instanceof TemplateHostObject && value.is(types.name)) return true;
   const own = typeName(value);
   return (
-    own === types.name || (own === 'bool' && types === INT_TYPE) || (value instanceof PyDict && types === DICT_TYPE)
+    own === types.name ||
+    (own === 'bool' && types === PYTHON_INT_TYPE) ||
+    (value instanceof PyDict && types === PYTHON_DICT_TYPE)
   );
 }

@@ -4,7 +4,7 @@
  * parameters extend `TemplateHostObject`, which never exposes JavaScript properties.
  */
 import { interpreterLimitError, typeError } from './errors.js';
-import type { TemplateScratchSpace } from './scratch.js';
+import type { CheetahTemplateScratchSpace } from './scratch.js';
 
 export type PyValue =
   | null
@@ -37,7 +37,7 @@ export type PyHashKey = string | number | bigint | null | object;
 export class PyDict {
   readonly entries = new Map<PyHashKey, [key: PyValue, value: PyValue]>();
   /** Supplies the value of a missing key, for `defaultdict` and `Counter`. */
-  missing: ((meter: EvaluationMeter) => PyValue) | undefined;
+  missing: ((meter: TemplateEvaluationMeter) => PyValue) | undefined;
   /** The dictionary's class name, as shown by `type()` and `repr()`. */
   kind: 'dict' | 'OrderedDict' | 'defaultdict' | 'Counter' = 'dict';
 
@@ -135,7 +135,7 @@ export class PyCallable {
   kind = 'function';
   constructor(
     readonly name: string,
-    readonly call: (args: CallArguments, meter: EvaluationMeter) => PyValue,
+    readonly call: (args: CallArguments, meter: TemplateEvaluationMeter) => PyValue,
     readonly isType = false,
     readonly attribute?: (name: string) => PyValue | undefined,
   ) {}
@@ -153,10 +153,10 @@ export interface TemplateFileAccess {
 }
 
 /** Meters evaluation cost, throwing when a limit is exceeded, and gives built-ins access to the rendering context. */
-export interface EvaluationMeter {
+export interface TemplateEvaluationMeter {
   readonly python: 2 | 3;
   readonly files: TemplateFileAccess;
-  readonly scratch: TemplateScratchSpace;
+  readonly scratch: CheetahTemplateScratchSpace;
   /** An attribute or method as Python sees it; undefined when there is none. */
   attribute(value: PyValue, name: string): PyValue | undefined;
   step(count?: number): void;
@@ -173,7 +173,7 @@ export interface EvaluationMeter {
 export const PY_VALUE_MEMORY_WEIGHTS = { character: 1 / 8, entry: 6, text: 4 } as const;
 
 /** Charges one step per hundred characters for scanning a string. */
-export function chargeStringSteps(length: number, meter: EvaluationMeter): void {
+export function chargeStringSteps(length: number, meter: TemplateEvaluationMeter): void {
   if (length >= 100) meter.step(Math.floor(length / 100));
 }
 
@@ -222,7 +222,7 @@ export abstract class PyObject extends TemplateHostObject {
   /** The result of `this <operator> other`; undefined if there is no such operation. */
   operate?(operator: string, other: PyValue): PyValue | undefined;
   /** The result of `format(this, spec)`. */
-  format?(spec: string, meter: EvaluationMeter): string;
+  format?(spec: string, meter: TemplateEvaluationMeter): string;
   override plain(): PyValue {
     return this;
   }

@@ -50,7 +50,7 @@ const WELL_KNOWN: Readonly<Record<string, readonly string[]>> = {
 };
 
 const CONFIGURATIONS = /^(?:.+_)?tool_data_table_conf\.xml$/;
-export const HERE_VARIABLE_PATTERN = /\$\{__HERE__\}|\$__HERE__\b/g;
+export const DATA_TABLE_HERE_VARIABLE_PATTERN = /\$\{__HERE__\}|\$__HERE__\b/g;
 
 export function isDataTableConfigName(name: string): boolean {
   return CONFIGURATIONS.test(name);
@@ -193,7 +193,7 @@ function filePath(given: XmlElement, configuration: string): string {
   const { path } = given.attributes;
   if (!path) throw invalidWrapperError('a <file> has no path (url and from_config are not supported)', given);
   const here = dirname(configuration);
-  const written = path.replace(HERE_VARIABLE_PATTERN, here);
+  const written = path.replace(DATA_TABLE_HERE_VARIABLE_PATTERN, here);
   if (isAbsolute(written)) return written;
   if (written.split('/').includes('..')) throw invalidWrapperError(`the path "${path}" must not contain ".."`, given);
   if (basename(here) === 'tool-data') {

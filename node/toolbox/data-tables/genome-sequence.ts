@@ -6,7 +6,7 @@ import { open, readFile } from 'node:fs/promises';
 import type { DataTables } from './data-tables.js';
 
 /** Maximum number of bases that one call reads into memory. */
-export const SEQUENCE_READ_BASES_MAX = 10_000_000;
+export const GENOME_REGION_BASES_MAX = 10_000_000;
 
 /** Returns the path of a genome's FASTA file, or undefined if the genome is not installed. */
 export function findGenomeFasta(tables: Pick<DataTables, 'table'>, genome: string): string | undefined {
@@ -29,7 +29,7 @@ export async function readSequence(
   const [length = 0, offset = 0, bases = 0, width = 0] = numbers.map(Number);
   if (bases <= 0 || width < bases) return undefined;
   const byteOffset = (base: number) => offset + Math.floor(base / bases) * width + (base % bases);
-  const end = Math.min(high, length, low + SEQUENCE_READ_BASES_MAX);
+  const end = Math.min(high, length, low + GENOME_REGION_BASES_MAX);
   if (end <= low) return '';
   const file = await open(fasta);
   try {

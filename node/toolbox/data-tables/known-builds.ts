@@ -2,12 +2,12 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { packageRoot } from '../../../protocol/runtime/package.js';
-import type { ToolContext } from '../tool.js';
+import type { ToolParameterDataLookup } from '../tool.js';
 
 let listed: string[][] | undefined;
 
 /** Returns the labels of the available genome builds, by dbkey. */
-export function listKnownGenomeBuilds(tables: ToolContext['tables']): Map<string, string> {
+export function listKnownGenomeBuilds(tables: ToolParameterDataLookup['tables']): Map<string, string> {
   listed ??= readFileSync(join(packageRoot(), 'node/toolbox/tools/genome-builds.tsv'), 'utf8')
     .split('\n')
     .filter((line) => line !== '' && !line.startsWith('#'))

@@ -16,11 +16,11 @@ import {
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { BackgroundTasks } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
-import type { Store } from '../../../protocol/runtime/store/store.js';
+import type { KeyValueStore } from '../../../protocol/runtime/store/store.js';
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
 import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
 import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
-import { NODE_NAMESPACE } from '../../namespaces.js';
+import { NODE_DATABASE_NAMESPACES } from '../../namespaces.js';
 import { toolErrors } from '../errors.js';
 import type { DataTable } from './data-tables.js';
 import {
@@ -41,7 +41,7 @@ import { getTableRowId } from './used-lines.js';
 
 export interface ReferenceDataDigestsDeps {
   tables: DataTableLookup;
-  store: Pick<Store, 'getSync' | 'commit'>;
+  store: Pick<KeyValueStore, 'getSync' | 'commit'>;
   disk?: ReferenceDataFileSystem | undefined;
   clock: Clock;
   log: Logger;
@@ -278,7 +278,9 @@ export class ReferenceDataDigests {
   }
 
   private storedHash(file: DataTableRowFile): string | undefined {
-    const stored = Buffer.from(this.deps.store.getSync(NODE_NAMESPACE.referenceHashes, file.path) ?? []).toString();
+    const stored = Buffer.from(
+      this.deps.store.getSync(NODE_DATABASE_NAMESPACES.referenceHashes, file.path) ?? [],
+    ).toString();
     return stored.startsWith(stampOf(file)) ? stored.slice(stampOf(file).length) : undefined;
   }
 
@@ -293,7 +295,7 @@ export class ReferenceDataDigests {
           if (this.storedHash(file) !== undefined) return;
           // If the file changes while it is read, its timestamps change too, so this hash is never used.
           const value = stampOf(file) + (await this.disk.hash(file.path, signal));
-          await this.deps.store.commit([{ ns: NODE_NAMESPACE.referenceHashes, key: file.path, value }]);
+          await this.deps.store.commit([{ ns: NODE_DATABASE_NAMESPACES.referenceHashes, key: file.path, value }]);
         });
       }
       await this.list(reference);

@@ -8,7 +8,7 @@ import { readdir } from 'node:fs/promises';
 import { basename, dirname, isAbsolute, join } from 'node:path';
 import { writeDurably } from '../../../protocol/runtime/data-folder.js';
 import { toolErrors } from '../errors.js';
-import { type DataTableDefinition, HERE_VARIABLE_PATTERN } from './data-table-conf.js';
+import { DATA_TABLE_HERE_VARIABLE_PATTERN, type DataTableDefinition } from './data-table-conf.js';
 import type { DataTable, DataTables } from './data-tables.js';
 
 export interface DataTableRowDetails {
@@ -76,7 +76,7 @@ export function removeDataTableRow(tables: DataTables, name: string, fields: rea
 function removeRowFromFile(file: string, { separator, comment }: DataTableDefinition, fields: readonly string[]): void {
   if (statSync(file, { throwIfNoEntry: false }) === undefined) return;
   const lines = readFileSync(file, 'utf8').split('\n');
-  const expanded = (field: string) => field.replace(HERE_VARIABLE_PATTERN, () => dirname(file));
+  const expanded = (field: string) => field.replace(DATA_TABLE_HERE_VARIABLE_PATTERN, () => dirname(file));
   const matches = (line: string) => {
     const found = line.replace(/\r$/, '').split(separator);
     return (

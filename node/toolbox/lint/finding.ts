@@ -1,5 +1,5 @@
 /** Lint findings in compiler style: location, problem and suggested fix. */
-import type { WrapperLocation } from '../errors.js';
+import type { WrapperSourcePosition } from '../errors.js';
 
 export type LintLevel = 'error' | 'warning' | 'info';
 
@@ -21,7 +21,13 @@ export class LintFindingCollector {
   private readonly list: LintFinding[] = [];
   private readonly seen = new Set<string>();
 
-  add(level: LintLevel, code: string, { file, line, column }: WrapperLocation, message: string, mend: string): void {
+  add(
+    level: LintLevel,
+    code: string,
+    { file, line, column }: WrapperSourcePosition,
+    message: string,
+    mend: string,
+  ): void {
     // Report a problem in a macro once, however often the macro is expanded.
     const key = `${file}\0${line}\0${column ?? ''}\0${code}\0${message}`;
     if (this.seen.has(key) || this.list.length >= FINDINGS_MAX) return;
@@ -30,7 +36,7 @@ export class LintFindingCollector {
   }
 
   /** Whether the line already has a finding. */
-  has({ file, line }: WrapperLocation): boolean {
+  has({ file, line }: WrapperSourcePosition): boolean {
     return this.list.some((finding) => finding.file === file && finding.line === line);
   }
 

@@ -10,7 +10,7 @@ import { parseOutputs } from '../outputs/output-xml.js';
 import { parseInputs } from '../parameters/parameter-xml.js';
 import type { WrapperWarning } from '../problem.js';
 import { getToolContainers } from '../requirements/requirements.js';
-import { checkExpressions } from '../user-tool/command.js';
+import { checkUserToolExpressionSyntax } from '../user-tool/command.js';
 import type { JavaScriptIsolate } from '../user-tool/evaluation.js';
 import { WorkerJsIsolate } from '../user-tool/isolate.js';
 import { looksLikeUserTool, readUserTool } from '../user-tool/user-tool.js';
@@ -20,7 +20,7 @@ import { compileElementTemplate, type WrapperTemplateOptions } from '../wrapper/
 import {
   createHashedSourceFile,
   getMacroImportRootFolder,
-  SourceFileCache,
+  ToolWrapperFileCache,
   type WrapperSourceFile,
 } from '../wrapper/sources.js';
 import { parseTests } from '../wrapper/test-xml.js';
@@ -29,7 +29,7 @@ import { expandWrapper, isYaml } from '../wrapper/wrapper-file.js';
 import { childElement, childElements, parseXmlBoolean, type XmlElement } from '../wrapper/wrapper-xml.js';
 import { type LintFinding, LintFindingCollector } from './finding.js';
 import { lintNames } from './names.js';
-import { lintStructure } from './structure.js';
+import { lintToolXmlStructure } from './structure.js';
 
 export type { LintFinding, LintLevel } from './finding.js';
 
@@ -48,13 +48,13 @@ export async function lintWrapper(source: string | Uint8Array, file: string): Pr
   const wrapper: WrapperSourceFile = createHashedSourceFile(file, Buffer.from(source));
   let root: XmlElement;
   try {
-    const expanded = await expandWrapper(wrapper, getMacroImportRootFolder(file, 'file'), new SourceFileCache());
+    const expanded = await expandWrapper(wrapper, getMacroImportRootFolder(file, 'file'), new ToolWrapperFileCache());
     root = expanded.root;
     if (root.name !== 'tool') {
       findings.add('error', 'no-tool', root, `the root element is <${root.name}>`, 'Use <tool> as the root element.');
       return findings.sorted(file);
     }
-    lintStructure(root, findings);
+    lintToolXmlStructure(root, findings);
     lintNames(root, findings);
     collectLoaderErrors(root, findings, file);
     attempt(findings, file, () => {
@@ -88,7 +88,7 @@ async function lintUserTool(text: string, file: string, isolate: JavaScriptIsola
   }
   try {
     const { head, body } = readUserTool(text, { file, check: true });
-    if (body.userCommand) await checkExpressions(isolate, body.userCommand);
+    if (body.userCommand) await checkUserToolExpressionSyntax(isolate, body.userCommand);
     if (head.help.trim() === '')
       findings.add('warning', 'help', top, 'the tool has no help', 'Describe the tool under the key "help".');
     if (getToolContainers(head).length === 0) {

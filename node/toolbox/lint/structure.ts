@@ -14,7 +14,7 @@ import { TEST_ASSERTION_NAMES, WRAPPER_ELEMENT_SCHEMAS } from './schema.js';
 const RECENT_PROFILE = '20.09';
 const TOKEN = /@[A-Z][A-Z0-9_]{1,60}@/;
 
-export function lintStructure(root: XmlElement, findings: LintFindingCollector): void {
+export function lintToolXmlStructure(root: XmlElement, findings: LintFindingCollector): void {
   walk(root, 'tool', findings);
   lintHead(root, findings);
   lintTokens(root, findings);

@@ -5,24 +5,24 @@
 
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import { getMergedMetadata } from '../../../protocol/account/records.js';
-import { type CompiledTemplate, str, type TemplateRenderOptions } from '../cheetah/template.js';
+import { type CompiledCheetahTemplate, str, type TemplateRenderOptions } from '../cheetah/template.js';
 import { PyDict, type PyValue } from '../cheetah/values.js';
 import { getEffectiveExtension, getEffectiveGenomeBuild } from '../dataset-attributes.js';
 import { invalidWrapperError, unsupportedFeatureError } from '../errors.js';
 import { isObject, parseDataReferences } from '../parameters/data-reference.js';
-import { followStatePath, resolveCollectionReference, resolveParameterDatasets } from '../parameters/scope.js';
+import { followToolStatePath, resolveCollectionReference, resolveParameterDatasets } from '../parameters/scope.js';
 import { type DatatypeMatcher, TemplateInputDataset } from '../rendering/template-values.js';
-import type { ExpandedJobParameters, ToolContext, ToolDataset } from '../tool.js';
+import type { ExpandedJobParameters, ToolDataset, ToolParameterDataLookup } from '../tool.js';
 import { compileAttributeTemplate, type WrapperTemplateOptions } from '../wrapper/source-template.js';
 import { childElements, type XmlElement } from '../wrapper/wrapper-xml.js';
 import { type OutputActionFilter, type OutputActionOptionRows, parseOutputActionFilter } from './action-filters.js';
 
-export type OutputAction =
+export type ToolOutputMetadataAction =
   | {
       kind: 'set';
       what: 'metadata' | 'format';
       name: string;
-      default: CompiledTemplate | undefined;
+      default: CompiledCheetahTemplate | undefined;
       option: ActionOption | undefined;
     }
   | { kind: 'case'; parameter: string; whens: ActionWhen[] };
@@ -31,7 +31,7 @@ interface ActionWhen {
   /** The parameter value to match. Undefined if the case matches on `datatype` instead. */
   value: string | undefined;
   datatype: string[] | undefined;
-  actions: OutputAction[];
+  actions: ToolOutputMetadataAction[];
 }
 
 interface ActionOption {
@@ -44,9 +44,9 @@ interface ActionOption {
   filters: OutputActionFilter[];
 }
 
-export interface OutputActionContext {
+export interface ToolOutputActionContext {
   job: ExpandedJobParameters;
-  context: ToolContext;
+  context: ToolParameterDataLookup;
   accepts: DatatypeMatcher;
   /** Resource limits for rendering the actions' templates. */
   bounds?: TemplateRenderOptions;
@@ -54,7 +54,7 @@ export interface OutputActionContext {
   output?: { name: string; extension: string };
 }
 
-export interface OutputActionsResult {
+export interface ToolOutputActionsResult {
   format: string | undefined;
   genomeBuild: string | undefined;
   metadata: JsonObject;
@@ -62,7 +62,11 @@ export interface OutputActionsResult {
 
 const DEPTH_MAX = 20;
 
-export function parseOutputActions(parent: XmlElement, rendering: WrapperTemplateOptions, depth = 0): OutputAction[] {
+export function parseOutputActions(
+  parent: XmlElement,
+  rendering: WrapperTemplateOptions,
+  depth = 0,
+): ToolOutputMetadataAction[] {
   if (depth > DEPTH_MAX) throw invalidWrapperError('<actions> are nested too deeply', parent);
   return childElements(parent).map((child) => {
     if (child.name === 'action') return parseAction(child, rendering);
@@ -71,7 +75,7 @@ export function parseOutputActions(parent: XmlElement, rendering: WrapperTemplat
   });
 }
 
-function parseAction(given: XmlElement, rendering: WrapperTemplateOptions): OutputAction {
+function parseAction(given: XmlElement, rendering: WrapperTemplateOptions): ToolOutputMetadataAction {
   const { type, name = '', default: otherwise } = given.attributes;
   if (type !== 'metadata' && type !== 'format') throw unsupportedFeatureError(`the action "${type ?? ''}"`, given);
   if (type === 'metadata' && name === '') throw invalidWrapperError('a metadata <action> has no name', given);
@@ -88,7 +92,7 @@ function parseAction(given: XmlElement, rendering: WrapperTemplateOptions): Outp
   };
 }
 
-function parseCase(given: XmlElement, rendering: WrapperTemplateOptions, depth: number): OutputAction {
+function parseCase(given: XmlElement, rendering: WrapperTemplateOptions, depth: number): ToolOutputMetadataAction {
   const { name } = given.attributes;
   if (!name) throw invalidWrapperError('a <conditional> in <actions> has no name', given);
   const whens = childElements(given).map((when): ActionWhen => {
@@ -129,11 +133,11 @@ function parseOption(given: XmlElement): ActionOption {
  * templates.
  */
 export function runOutputActions(
-  actions: readonly OutputAction[],
-  actionContext: OutputActionContext,
+  actions: readonly ToolOutputMetadataAction[],
+  actionContext: ToolOutputActionContext,
   names: () => Map<string, PyValue>,
-  into: OutputActionsResult = { format: undefined, genomeBuild: undefined, metadata: {} },
-): OutputActionsResult {
+  into: ToolOutputActionsResult = { format: undefined, genomeBuild: undefined, metadata: {} },
+): ToolOutputActionsResult {
   for (const action of actions) {
     if (action.kind === 'case') {
       // Apply every matching case: a dataset can be an instance of several datatypes.
@@ -157,7 +161,7 @@ export function runOutputActions(
 function matchesWhen(
   when: ActionWhen,
   parameter: string,
-  actionContext: OutputActionContext,
+  actionContext: ToolOutputActionContext,
   names: () => Map<string, PyValue>,
   format: string | undefined,
 ): boolean {
@@ -168,7 +172,7 @@ function matchesWhen(
     return dataset !== undefined && actionContext.accepts(when.datatype, getEffectiveExtension(dataset));
   }
   if (booleanText(parameter, actionContext, names) === when.value) return true;
-  const current = getStateValueAtPath(parameter, actionContext.job.state);
+  const current = getToolStateValueAtPath(parameter, actionContext.job.state);
   const text = pythonText(current);
   // Old wrappers spell booleans as in Python (`True`), newer ones as in XML (`true`).
   return text === when.value || (typeof current === 'boolean' && String(current) === when.value?.toLowerCase());
@@ -176,7 +180,7 @@ function matchesWhen(
 
 function optionValue(
   option: ActionOption,
-  actionContext: OutputActionContext,
+  actionContext: ToolOutputActionContext,
   names: () => Map<string, PyValue>,
 ): string | undefined {
   const { source } = option;
@@ -197,10 +201,10 @@ function optionValue(
 /** Returns a boolean parameter's `truevalue` or `falsevalue`, as templates see it. Undefined for other types. */
 function booleanText(
   path: string,
-  { job }: OutputActionContext,
+  { job }: ToolOutputActionContext,
   names: () => Map<string, PyValue>,
 ): string | undefined {
-  if (typeof getStateValueAtPath(path, job.state) !== 'boolean') return undefined;
+  if (typeof getToolStateValueAtPath(path, job.state) !== 'boolean') return undefined;
   const [first = '', ...rest] = path.split(/[.|]/);
   let value = names().get(first);
   for (const key of rest) value = value instanceof PyDict ? value.get(key) : undefined;
@@ -211,9 +215,9 @@ function booleanText(
 function namedValue(
   name: string,
   attribute: string | undefined,
-  actionContext: OutputActionContext,
+  actionContext: ToolOutputActionContext,
 ): string | undefined {
-  const current = getStateValueAtPath(name, actionContext.job.state);
+  const current = getToolStateValueAtPath(name, actionContext.job.state);
   const { value, left } = descend(current, attribute === undefined ? [] : attribute.split('.'));
   if (left.length === 0) return value === undefined || value === null ? undefined : pythonText(value);
   // A path such as `forward.ext` names an attribute of a collection element.
@@ -244,7 +248,11 @@ function descend(
   return { value, left: path.slice(at) };
 }
 
-function attributeOf(dataset: ToolDataset, attribute: string, actionContext: OutputActionContext): string | undefined {
+function attributeOf(
+  dataset: ToolDataset,
+  attribute: string,
+  actionContext: ToolOutputActionContext,
+): string | undefined {
   if (attribute === 'dbkey' || attribute === 'metadata.dbkey') return getEffectiveGenomeBuild(dataset);
   const value = new TemplateInputDataset(dataset, '', undefined, actionContext.accepts, (text) => text);
   const direct = attribute.startsWith('metadata.') ? undefined : value.attribute(attribute);
@@ -254,23 +262,23 @@ function attributeOf(dataset: ToolDataset, attribute: string, actionContext: Out
 }
 
 /** Returns the value in a tool state at a path such as `a|b_0|c` or `a.b_0.c`. */
-export function getStateValueAtPath(path: string, state: JsonObject): JsonValue | undefined {
-  return followStatePath(state, path.split(/[.|]/));
+export function getToolStateValueAtPath(path: string, state: JsonObject): JsonValue | undefined {
+  return followToolStatePath(state, path.split(/[.|]/));
 }
 
 /** Returns a parameter's first dataset, looking inside collections too. */
-function datasetNamed(name: string, actionContext: OutputActionContext): ToolDataset | undefined {
-  return datasetOf(getStateValueAtPath(name, actionContext.job.state), actionContext);
+function datasetNamed(name: string, actionContext: ToolOutputActionContext): ToolDataset | undefined {
+  return datasetOf(getToolStateValueAtPath(name, actionContext.job.state), actionContext);
 }
 
-function datasetOf(current: JsonValue | undefined, { context }: OutputActionContext): ToolDataset | undefined {
+function datasetOf(current: JsonValue | undefined, { context }: ToolOutputActionContext): ToolDataset | undefined {
   return isObject(current) || Array.isArray(current) ? resolveParameterDatasets(current, context)[0] : undefined;
 }
 
 function elementNamed(
   current: JsonValue | undefined,
   identifier: string,
-  { context }: OutputActionContext,
+  { context }: ToolOutputActionContext,
 ): ToolDataset | undefined {
   const read = isObject(current) ? parseDataReferences(current) : undefined;
   const [reference] = read && 'references' in read ? read.references : [];

@@ -2,9 +2,14 @@
  * Resolves the input that an output inherits its datatype, build or structure from: `input1`, `cond|pair['forward']`,
  * `list[0]`, `a.b`.
  */
-import type { ExpandedJobParameters, ToolContext, ToolDataset, ToolInputCollectionElement } from '../tool.js';
+import type {
+  ExpandedJobParameters,
+  ToolDataset,
+  ToolInputCollectionElement,
+  ToolParameterDataLookup,
+} from '../tool.js';
 
-export interface OutputSourceCollection {
+export interface InputCollectionStructure {
   collectionType: string;
   leaves: { identifiers: string[]; dataset: ToolDataset }[];
 }
@@ -13,7 +18,7 @@ export interface OutputSourceCollection {
 export function findSourceDataset(
   source: string,
   job: ExpandedJobParameters,
-  context: ToolContext,
+  context: ToolParameterDataLookup,
 ): ToolDataset | undefined {
   const { name, keys } = split(source);
   const [first, ...more] = references(name, job);
@@ -30,8 +35,8 @@ export function findSourceDataset(
 export function findSourceCollection(
   source: string,
   job: ExpandedJobParameters,
-  context: ToolContext,
-): OutputSourceCollection | undefined {
+  context: ToolParameterDataLookup,
+): InputCollectionStructure | undefined {
   const { name } = split(source);
   const [first] = references(name, job);
   const found = first?.kind === 'collection' ? context.collection(first.id) : undefined;
@@ -39,7 +44,10 @@ export function findSourceCollection(
 }
 
 /** Lists a collection's datasets, each with its path of element identifiers. */
-export function getInputCollectionLeaves(id: string, context: ToolContext): OutputSourceCollection['leaves'] {
+export function getInputCollectionLeaves(
+  id: string,
+  context: ToolParameterDataLookup,
+): InputCollectionStructure['leaves'] {
   const found = context.collection(id);
   return found ? flatten(found.tree ?? found.elements, []) : [];
 }
@@ -47,7 +55,7 @@ export function getInputCollectionLeaves(id: string, context: ToolContext): Outp
 function flatten(
   elements: readonly ToolInputCollectionElement[],
   outer: readonly string[],
-): OutputSourceCollection['leaves'] {
+): InputCollectionStructure['leaves'] {
   return elements.flatMap((element) => {
     const identifiers = [...outer, element.identifier];
     return 'dataset' in element ? [{ identifiers, dataset: element.dataset }] : flatten(element.elements, identifiers);

@@ -3,7 +3,7 @@
 import { isAbsolute } from 'node:path';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { hasControlCharacters } from '../../../protocol/runtime/text/text.js';
-import type { CompiledExpression } from '../cheetah/template.js';
+import type { EvaluablePythonExpression } from '../cheetah/template.js';
 import { invalidWrapperError, unsupportedFeatureError } from '../errors.js';
 import type { LoadedToolOutput } from '../loaded.js';
 import type { WrapperWarning } from '../problem.js';
@@ -16,7 +16,7 @@ import { childElement, childElements, elementText, parseXmlBoolean, type XmlElem
 import { parseDiscoverDatasets } from './discover-xml.js';
 import { parseOutputActions } from './output-actions.js';
 
-export interface OutputParseOptions extends WrapperTemplateOptions {
+export interface ToolOutputXmlParseOptions extends WrapperTemplateOptions {
   trimFromWorkDir: boolean;
   /** Whether outputs may be plain values, which only expression tools allow. */
   takesValues?: boolean;
@@ -34,7 +34,7 @@ interface InheritedAttributes {
 const OUTPUTS_MAX = 1000;
 const NAME_CHARS_MAX = 200;
 
-export function parseOutputs(parent: XmlElement | undefined, options: OutputParseOptions): LoadedToolOutput[] {
+export function parseOutputs(parent: XmlElement | undefined, options: ToolOutputXmlParseOptions): LoadedToolOutput[] {
   const parsed = childElements(parent).flatMap((child) => parseOutput(child, options) ?? []);
   // If two outputs share a name, the later one wins, as in Galaxy.
   const outputs = [...new Map(parsed.map((output) => [output.name, output])).values()];
@@ -52,7 +52,7 @@ export function providedMetadataFile(parent: XmlElement | undefined): string {
 }
 
 /** Parses one child of `<outputs>`. Returns undefined for elements that Galaxy also ignores. */
-function parseOutput(child: XmlElement, options: OutputParseOptions): LoadedToolOutput | undefined {
+function parseOutput(child: XmlElement, options: ToolOutputXmlParseOptions): LoadedToolOutput | undefined {
   const kind = child.name === 'output' ? (child.attributes.type ?? 'data') : child.name;
   if (options.takesValues && ['data', 'text', 'integer', 'float', 'boolean'].includes(kind)) {
     const output = { ...parseData(child, options, {}), from: child.attributes.from ?? outputName(child) };
@@ -64,11 +64,15 @@ function parseOutput(child: XmlElement, options: OutputParseOptions): LoadedTool
   return undefined;
 }
 
-function parseData(child: XmlElement, options: OutputParseOptions, inherited: InheritedAttributes): LoadedToolOutput {
+function parseData(
+  child: XmlElement,
+  options: ToolOutputXmlParseOptions,
+  inherited: InheritedAttributes,
+): LoadedToolOutput {
   return { ...parseCommonSettings(child, options, inherited), name: outputName(child), kind: 'data', elements: [] };
 }
 
-function parseCollection(child: XmlElement, options: OutputParseOptions): LoadedToolOutput {
+function parseCollection(child: XmlElement, options: ToolOutputXmlParseOptions): LoadedToolOutput {
   const { type, type_source: typeSource, structured_like: structuredLike } = child.attributes;
   const name = outputName(child);
   const base = parseCommonSettings(child, options, {});
@@ -104,7 +108,7 @@ function parseCollection(child: XmlElement, options: OutputParseOptions): Loaded
 /** Parses a static collection element. Its name need not be a Python identifier: `$pair['my.reads']` works. */
 function parseElement(
   child: XmlElement,
-  options: OutputParseOptions,
+  options: ToolOutputXmlParseOptions,
   inherited: InheritedAttributes,
 ): LoadedToolOutput {
   const { name } = child.attributes;
@@ -127,7 +131,7 @@ function outputName(child: XmlElement): string {
 /** Parses the settings shared by dataset and collection outputs. */
 function parseCommonSettings(
   child: XmlElement,
-  { trimFromWorkDir, notes, ...rendering }: OutputParseOptions,
+  { trimFromWorkDir, notes, ...rendering }: ToolOutputXmlParseOptions,
   inherited: InheritedAttributes,
 ): Omit<LoadedToolOutput, 'name' | 'kind' | 'elements'> {
   const { label, default_identifier_source: defaultIdentifierSource } = child.attributes;
@@ -191,7 +195,7 @@ function compileFilter(
   filter: XmlElement,
   check: boolean,
   notes: WrapperWarning[] = [],
-): CompiledExpression | undefined {
+): EvaluablePythonExpression | undefined {
   try {
     return compileElementExpression(filter, check);
   } catch (error) {

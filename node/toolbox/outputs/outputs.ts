@@ -6,7 +6,7 @@ import type { JsonObject } from '../../../protocol/account/entry.js';
 import { getMergedMetadata } from '../../../protocol/account/records.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { InterpreterStepBudget } from '../cheetah/pattern.js';
-import { type CompiledTemplate, TemplateError, type TemplateRenderOptions } from '../cheetah/template.js';
+import { type CompiledCheetahTemplate, TemplateError, type TemplateRenderOptions } from '../cheetah/template.js';
 import type { PyValue } from '../cheetah/values.js';
 import { isTruthy } from '../cheetah/values.js';
 import { getEffectiveExtension, getEffectiveGenomeBuild } from '../dataset-attributes.js';
@@ -19,15 +19,15 @@ import type {
   DatasetDiscoveryRule,
   ExpandedJobParameters,
   JobOutputPlan,
-  PlannedOutput,
-  ToolContext,
+  PlannedJobOutputDataset,
   ToolDataset,
+  ToolParameterDataLookup,
 } from '../tool.js';
-import { type OutputActionsResult, runOutputActions } from './output-actions.js';
+import { runOutputActions, type ToolOutputActionsResult } from './output-actions.js';
 import { findSourceCollection, findSourceDataset } from './output-source.js';
 
-export interface OutputPlanDeps {
-  context: ToolContext;
+export interface ToolOutputPlanDeps {
+  context: ToolParameterDataLookup;
   accepts: DatatypeMatcher;
   log: Logger;
   edamFormat?: (extension: string) => string | undefined;
@@ -50,7 +50,7 @@ export function getElementOutputName(collection: string, identifiers: readonly s
   return [collection, ...identifiers].join('|__part__|');
 }
 
-export function planOutputs(tool: LoadedTool, job: ExpandedJobParameters, deps: OutputPlanDeps): JobOutputPlan {
+export function planOutputs(tool: LoadedTool, job: ExpandedJobParameters, deps: ToolOutputPlanDeps): JobOutputPlan {
   const planner = new Planner(tool, job, deps);
   const plan: JobOutputPlan = { outputs: [], collections: [] };
   for (const output of tool.outputs) {
@@ -63,7 +63,7 @@ export function planOutputs(tool: LoadedTool, job: ExpandedJobParameters, deps: 
 }
 
 /** A planned output without its label, which is costly to render and not needed for collection elements. */
-type Unlabelled = Omit<PlannedOutput, 'label'>;
+type Unlabelled = Omit<PlannedJobOutputDataset, 'label'>;
 
 class Planner {
   private readonly labelNames: () => Map<string, PyValue>;
@@ -78,7 +78,7 @@ class Planner {
   constructor(
     private readonly tool: LoadedTool,
     private readonly job: ExpandedJobParameters,
-    private readonly deps: OutputPlanDeps,
+    private readonly deps: ToolOutputPlanDeps,
   ) {
     const names = (purpose: 'label' | 'filter') =>
       buildTemplateVariables(tool, job, deps, { purpose, inputPath: () => '' });
@@ -107,7 +107,7 @@ class Planner {
     return isKept;
   }
 
-  data(output: LoadedToolOutput): PlannedOutput {
+  data(output: LoadedToolOutput): PlannedJobOutputDataset {
     const { own } = this.resolveAttributes(output);
     const discover = output.discover.map((rule) => this.rule(rule, output));
     return { ...own, label: this.label(output), ...(discover.length > 0 ? { discover } : {}) };
@@ -162,7 +162,7 @@ class Planner {
       genomeBuild: this.build(output, undefined),
       discover: output.discover.map((rule) => this.rule(rule, output)),
     });
-    const part = (identifiers: string[], planned: Unlabelled): PlannedOutput => ({
+    const part = (identifiers: string[], planned: Unlabelled): PlannedJobOutputDataset => ({
       ...planned,
       name: getElementOutputName(output.name, identifiers),
       label: identifiers.at(-1) ?? planned.name,
@@ -204,7 +204,7 @@ class Planner {
     return like ? getEffectiveExtension(like.dataset) : this.baseFormat(output);
   }
 
-  private actions(output: LoadedToolOutput, extension: string): OutputActionsResult {
+  private actions(output: LoadedToolOutput, extension: string): ToolOutputActionsResult {
     const { context, accepts, log } = this.deps;
     try {
       const facts = { job: this.job, context, accepts, bounds: this.bounds, output: { name: output.name, extension } };
@@ -246,7 +246,7 @@ class Planner {
    * Renders a `change_format` input. Undefined if it uses a parameter of an inactive case; Galaxy then skips the rule
    * too.
    */
-  private textOf(input: CompiledTemplate): string | undefined {
+  private textOf(input: CompiledCheetahTemplate): string | undefined {
     try {
       return input.render(this.labelNames(), this.bounds);
     } catch (error) {

@@ -3,17 +3,17 @@
 import { type FindConverter, NO_CONVERTERS } from '../conversions.js';
 import { getEffectiveExtension } from '../dataset-attributes.js';
 import type { LoadedToolParameter } from '../loaded.js';
-import type { ToolContext, ToolDataset } from '../tool.js';
+import type { ToolDataset, ToolParameterDataLookup } from '../tool.js';
 import type { DataInputReference } from './data-reference.js';
 
-export type DatasetLookupResult = { reference: DataInputReference } | { wrong: string };
-export type { DatasetLookupResult as Dataset };
+export type ToolInputDatasetLookupResult = { reference: DataInputReference } | { wrong: string };
+export type { ToolInputDatasetLookupResult as Dataset };
 
 /** Returns an error message if the dataset is not a valid input for the parameter, otherwise undefined. */
 export function validateInputDataset(
   dataset: ToolDataset,
   parameter: LoadedToolParameter,
-  context: ToolContext,
+  context: ToolParameterDataLookup,
   converterFor: FindConverter = NO_CONVERTERS,
 ): string | undefined {
   const { record, content, hid } = dataset;

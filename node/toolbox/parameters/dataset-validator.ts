@@ -4,17 +4,20 @@ import type { JsonValue } from '../../../protocol/account/entry.js';
 import { getMergedMetadata } from '../../../protocol/account/records.js';
 import { getEffectiveGenomeBuild } from '../dataset-attributes.js';
 import { invalidWrapperError } from '../errors.js';
-import type { ToolContext, ToolDataset } from '../tool.js';
+import type { ToolDataset, ToolParameterDataLookup } from '../tool.js';
 import { parseXmlBoolean, type XmlElement } from '../wrapper/wrapper-xml.js';
 import { createRangeCheck, isValueInDataTable, parseRangeLimit } from './value-rules.js';
 
 /** Returns an error message if the dataset is invalid, otherwise undefined. */
-export type ValidateDataset = (dataset: ToolDataset, context: Pick<ToolContext, 'tables'>) => string | undefined;
+export type ToolInputDatasetValidator = (
+  dataset: ToolDataset,
+  context: Pick<ToolParameterDataLookup, 'tables'>,
+) => string | undefined;
 
-type DatasetPredicate = (dataset: ToolDataset, context: Pick<ToolContext, 'tables'>) => boolean;
+type DatasetPredicate = (dataset: ToolDataset, context: Pick<ToolParameterDataLookup, 'tables'>) => boolean;
 
 /** Parses a dataset `<validator>`. Returns undefined for validator types that apply to plain values. */
-export function parseDatasetValidator(given: XmlElement): ValidateDataset | undefined {
+export function parseDatasetValidator(given: XmlElement): ToolInputDatasetValidator | undefined {
   const rule = parseRule(given, given.attributes.type ?? '');
   if (!rule) return undefined;
   const { message } = given.attributes;

@@ -5,18 +5,18 @@ import { getMergedMetadata } from '../../../protocol/account/records.js';
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
 import { getEffectiveExtension, getEffectiveGenomeBuild } from '../dataset-attributes.js';
 import type { LoadedToolParameter } from '../loaded.js';
-import type { ToolContext, ToolDataset, ToolSelectOption } from '../tool.js';
+import type { ToolDataset, ToolParameterDataLookup, ToolSelectOption } from '../tool.js';
 import { resolveColumnIndex } from '../wrapper/columns.js';
 import { isObject } from './data-reference.js';
 import type { DynamicOptionColumns, DynamicOptionFilterContext, DynamicOptionRow } from './option-filters.js';
-import type { DynamicOptions } from './options-xml.js';
-import { type ParameterLookup, resolveParameterDatasets } from './scope.js';
+import type { DynamicSelectOptionsSpec } from './options-xml.js';
+import { resolveParameterDatasets, type ToolParameterLookup } from './scope.js';
 
 export interface DynamicOptionsContext {
-  context: ToolContext | undefined;
-  scope: ParameterLookup;
+  context: ToolParameterDataLookup | undefined;
+  scope: ToolParameterLookup;
   /** Cache of computed rows and choices. Absent if the parameter state can change during this object's lifetime. */
-  readonly found?: Map<DynamicOptions, { rows?: DynamicOptionRows; choices?: SelectChoices }>;
+  readonly found?: Map<DynamicSelectOptionsSpec, { rows?: DynamicOptionRows; choices?: SelectChoices }>;
 }
 
 /**
@@ -24,8 +24,8 @@ export interface DynamicOptionsContext {
  * rendered and the state is fixed.
  */
 export function createDynamicOptionsContext(
-  context: ToolContext | undefined,
-  scope: ParameterLookup,
+  context: ToolParameterDataLookup | undefined,
+  scope: ToolParameterLookup,
 ): DynamicOptionsContext {
   return { context, scope, found: new Map() };
 }
@@ -59,7 +59,7 @@ export function getSelectChoices(parameter: LoadedToolParameter, source: Dynamic
 }
 
 function computeChoices(
-  dynamic: DynamicOptions,
+  dynamic: DynamicSelectOptionsSpec,
   options: readonly ToolSelectOption[],
   source: DynamicOptionsContext,
 ): SelectChoices {
@@ -79,7 +79,10 @@ function computeChoices(
   return { options: [...options, ...generated], known, ...(missing === undefined ? {} : { missing }) };
 }
 
-export function getDynamicOptionRows(dynamic: DynamicOptions, source: DynamicOptionsContext): DynamicOptionRows {
+export function getDynamicOptionRows(
+  dynamic: DynamicSelectOptionsSpec,
+  source: DynamicOptionsContext,
+): DynamicOptionRows {
   const stored = source.found?.get(dynamic)?.rows;
   if (stored) return stored;
   const rows = computeRows(dynamic, source, true);
@@ -89,13 +92,17 @@ export function getDynamicOptionRows(dynamic: DynamicOptions, source: DynamicOpt
 
 /** Returns the rows of a dynamic option source before any filter is applied. */
 export function getUnfilteredOptionRows(
-  dynamic: DynamicOptions,
+  dynamic: DynamicSelectOptionsSpec,
   source: DynamicOptionsContext,
 ): readonly DynamicOptionRow[] {
   return computeRows(dynamic, source, false).rows;
 }
 
-function computeRows(dynamic: DynamicOptions, source: DynamicOptionsContext, filtered: boolean): DynamicOptionRows {
+function computeRows(
+  dynamic: DynamicSelectOptionsSpec,
+  source: DynamicOptionsContext,
+  filtered: boolean,
+): DynamicOptionRows {
   const { rows, tableColumns, known, missing } = sourceRows(dynamic, source);
   const columns = columnsOf(dynamic, tableColumns);
   const filterContext = createFilterContext(source);
@@ -107,7 +114,7 @@ function computeRows(dynamic: DynamicOptions, source: DynamicOptionsContext, fil
 }
 
 function sourceRows(
-  { source, separator, startsWith, depends }: DynamicOptions,
+  { source, separator, startsWith, depends }: DynamicSelectOptionsSpec,
   { context, scope }: DynamicOptionsContext,
 ): { rows: readonly DynamicOptionRow[]; tableColumns?: ReadonlyMap<string, number>; known: boolean; missing?: string } {
   if (source.kind === 'filters') {
@@ -147,7 +154,7 @@ function sourceRows(
 }
 
 function columnsOf(
-  { columns, source }: DynamicOptions,
+  { columns, source }: DynamicSelectOptionsSpec,
   tableColumns: ReadonlyMap<string, number> | undefined,
 ): DynamicOptionColumns {
   const all = new Map([...(tableColumns ?? []), ...columns]);

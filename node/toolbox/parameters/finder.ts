@@ -9,7 +9,7 @@ import {
   getSubmittedGroup,
   getSubmittedValue,
   indexSubmittedInputs,
-  type SubmittedInputs,
+  type SubmittedToolParameterValues,
 } from './parameters.js';
 
 /** Finds the parameters at a path such as `queries_0|input2`. */
@@ -27,7 +27,7 @@ export function createParameterFinder(inputs: readonly ToolParameter[], state?: 
 function find(
   inputs: readonly ToolParameter[],
   names: readonly string[],
-  given: SubmittedInputs | undefined,
+  given: SubmittedToolParameterValues | undefined,
 ): ToolParameter[] {
   const [name = '', ...rest] = names;
   const [, repeat, index] = /^(.+)_(\d{1,4})$/.exec(name) ?? [];
@@ -42,7 +42,7 @@ function find(
   });
 }
 
-function childrenOf(group: ToolParameter, given: SubmittedInputs | undefined): ToolParameter[] {
+function childrenOf(group: ToolParameter, given: SubmittedToolParameterValues | undefined): ToolParameter[] {
   const { test, cases = [], inputs = [] } = group;
   if (test === undefined) return inputs;
   const checked = given && checkParameterValue(test as LoadedToolParameter, getSubmittedValue(given, test.name));

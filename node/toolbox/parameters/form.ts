@@ -3,14 +3,17 @@ import type { JsonObject } from '../../../protocol/account/entry.js';
 import { describeTool } from '../describe.js';
 import { renderToolHelp } from '../help/help.js';
 import type { LoadedTool } from '../loaded.js';
-import type { ToolContext } from '../tool.js';
+import type { ToolParameterDataLookup } from '../tool.js';
 import { getInputsWithLegacyOptions, migrateToolState } from './former.js';
 import { flattenFormState, ParameterModelBuilder, type ParameterModelDeps } from './parameter-model.js';
 import { indexSubmittedInputs } from './parameters.js';
 
 export function buildToolForm(
   tool: LoadedTool,
-  deps: Pick<ParameterModelDeps, 'datatypes' | 'converterFor'> & { context: ToolContext; versions: string[] },
+  deps: Pick<ParameterModelDeps, 'datatypes' | 'converterFor'> & {
+    context: ToolParameterDataLookup;
+    versions: string[];
+  },
   inputs: JsonObject,
 ): JsonObject {
   const models = new ParameterModelBuilder(deps);

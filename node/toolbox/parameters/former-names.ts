@@ -2,7 +2,7 @@
 import type { JsonValue } from '../../../protocol/account/entry.js';
 
 /** The legacy names of one bundled tool. In a path, `_#` stands for a repeat index: `queries_#|input2`. */
-export interface LegacyToolNames {
+export interface LegacyToolParameterNames {
   /** Other tool versions that resolve to the current wrapper. */
   versions?: readonly string[];
   /** Former path of a parameter (not of a group) → current path. */
@@ -21,11 +21,11 @@ export interface LegacyToolNames {
  * Maps `input1` and `output1` to a converter's own names. Implicit conversions are recorded with these in every
  * release.
  */
-function converter(input: string, output: string): LegacyToolNames {
+function converter(input: string, output: string): LegacyToolParameterNames {
   return { paths: { input1: input }, outputs: { output1: output } };
 }
 
-export const LEGACY_TOOL_NAMES: Readonly<Record<string, LegacyToolNames>> = {
+export const LEGACY_TOOL_PARAMETER_NAMES: Readonly<Record<string, LegacyToolParameterNames>> = {
   // Legacy names of the text and table tools.
   Add_a_column1: { versions: ['2.0', '2.1+galaxy0'] },
   addValue: { versions: ['1.0.1'] },

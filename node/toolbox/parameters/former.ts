@@ -7,7 +7,7 @@ import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import type { LoadedTool, LoadedToolParameter } from '../loaded.js';
 import type { ExpandedJobParameters, Tool } from '../tool.js';
 import { isObject, parseJson } from './data-reference.js';
-import { LEGACY_TOOL_NAMES, type LegacyToolNames } from './former-names.js';
+import { LEGACY_TOOL_PARAMETER_NAMES, type LegacyToolParameterNames } from './former-names.js';
 import { defaultValue } from './parameter-value.js';
 import { findActiveCaseIndex } from './parameters.js';
 
@@ -15,8 +15,8 @@ type ToolIdentity = Pick<Tool, 'id' | 'bundled'>;
 
 const INSTANCE_NUMBER = /_\d{1,4}(?=\|)/g;
 
-function formerNames({ id, bundled }: ToolIdentity): LegacyToolNames | undefined {
-  return bundled && own(LEGACY_TOOL_NAMES, id);
+function formerNames({ id, bundled }: ToolIdentity): LegacyToolParameterNames | undefined {
+  return bundled && own(LEGACY_TOOL_PARAMETER_NAMES, id);
 }
 
 function own<T>(table: Readonly<Record<string, T>> | undefined, key: string): T | undefined {
@@ -31,7 +31,7 @@ export function isLegacyToolVersion(tool: ToolIdentity, version: string): boolea
   return getLegacyToolVersions(tool).includes(version);
 }
 
-export function migrateOutputName(tool: ToolIdentity, name: string): string {
+export function migrateLegacyToolOutputName(tool: ToolIdentity, name: string): string {
   return own(formerNames(tool)?.outputs, name) ?? name;
 }
 

@@ -7,12 +7,12 @@
 import type { JsonValue } from '../../../protocol/account/entry.js';
 import type { LoadedToolParameter } from '../loaded.js';
 import type {
-  EmptyNestedList,
+  MapOverEmptyListPosition,
   MapOverStructure,
-  ToolContext,
   ToolInputCollection,
   ToolInputCollectionElement,
   ToolParameter,
+  ToolParameterDataLookup,
 } from '../tool.js';
 import { getAcceptedCollectionTypes } from './collection-type.js';
 import {
@@ -48,7 +48,7 @@ export function getBatchInputDimension(
   path: string,
   parameter: LoadedToolParameter,
   raw: JsonValue | undefined,
-  context: ToolContext,
+  context: ToolParameterDataLookup,
 ): BatchInputDimension | undefined {
   const batch = parseBatchValue(raw);
   if (!isData(parameter)) return batch && { path, ...batch };
@@ -67,13 +67,13 @@ function isData({ type }: LoadedToolParameter): boolean {
   return type === 'data' || type === 'hidden_data' || type === 'data_collection';
 }
 
-function collectionIn(raw: JsonValue | undefined, context: ToolContext): DataInputReference | undefined {
+function collectionIn(raw: JsonValue | undefined, context: ToolParameterDataLookup): DataInputReference | undefined {
   const read = parseDataReferences(raw);
   const [only] = 'references' in read && read.references.length === 1 ? read.references : [];
   return only && resolveCollectionReference(only, context) ? only : undefined;
 }
 
-function valuesOf(parameter: LoadedToolParameter, value: JsonValue, context: ToolContext): JsonValue[] {
+function valuesOf(parameter: LoadedToolParameter, value: JsonValue, context: ToolParameterDataLookup): JsonValue[] {
   const reference = collectionIn(value, context);
   const axis = reference && mapOverCollection('', parameter, reference, context, true);
   return axis ? axis.values : [value];
@@ -84,7 +84,7 @@ function mapOverCollection(
   path: string,
   parameter: LoadedToolParameter,
   reference: DataInputReference,
-  context: ToolContext,
+  context: ToolParameterDataLookup,
   batch: boolean,
 ): BatchInputDimension | undefined {
   const collection = resolveCollectionReference(reference, context);
@@ -138,7 +138,7 @@ export interface CollectionElementsAtDepth {
 export function getElementsAtDepth(collection: ToolInputCollection, levels: number): CollectionElementsAtDepth {
   const places: CollectionElementsAtDepth['places'] = [];
   const identifiers: string[][] = [];
-  const emptyLists: EmptyNestedList[] = [];
+  const emptyLists: MapOverEmptyListPosition[] = [];
   const visit = (elements: readonly ToolInputCollectionElement[], names: string[], above: number[]) => {
     if (elements.length === 0 && names.length > 0) emptyLists.push({ identifiers: names, before: places.length });
     for (const [position, element] of elements.entries()) {

@@ -1,6 +1,6 @@
 /** The `<filter>` elements of `<options>`. Each transforms the rows of a data table or file. No I/O. */
 import { InterpreterStepBudget, PatternStepLimitError } from '../cheetah/pattern.js';
-import { invalidWrapperError, unsupportedFeatureError, type WrapperLocation } from '../errors.js';
+import { invalidWrapperError, unsupportedFeatureError, type WrapperSourcePosition } from '../errors.js';
 import { resolveColumnIndex } from '../wrapper/columns.js';
 import { parseXmlBoolean, type XmlElement } from '../wrapper/wrapper-xml.js';
 import { compilePythonPattern } from './python-pattern.js';
@@ -77,7 +77,7 @@ function fieldOf(given: XmlElement, column: string): (row: DynamicOptionRow, col
   return (row, columns) => row[columnIndex(column, columns, given)] ?? '';
 }
 
-function columnIndex(column: string, columns: DynamicOptionColumns, { file, line }: WrapperLocation): number {
+function columnIndex(column: string, columns: DynamicOptionColumns, { file, line }: WrapperSourcePosition): number {
   const place = columns.place(column);
   if (place === undefined) throw invalidWrapperError(`there is no column "${column}" to filter by`, { file, line });
   return place;

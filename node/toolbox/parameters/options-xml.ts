@@ -7,7 +7,7 @@ import { childElement, childElements, elementText, parseXmlBoolean, type XmlElem
 import { isObject, parseJson } from './data-reference.js';
 import { type DynamicOptionFilter, parseOptionFilter } from './option-filters.js';
 
-export interface UrlOptionSource {
+export interface SelectOptionsUrlSource {
   kind: 'url';
   remote: RemoteFileRequest;
   /** JavaScript that turns the response into rows of a label and a value. */
@@ -17,13 +17,13 @@ export interface UrlOptionSource {
 }
 
 /** A parsed `<options>` element: the source and filters of options that are computed at run time. */
-export interface DynamicOptions {
+export interface DynamicSelectOptionsSpec {
   source:
     | { kind: 'table'; table: string }
     /** A file in `tool-data`, as used before Galaxy had data tables. */
     | { kind: 'file'; file: string }
     | { kind: 'dataset'; reference: string }
-    | UrlOptionSource
+    | SelectOptionsUrlSource
     | { kind: 'filters' };
   /** Column indexes from `<column>` elements, in addition to the data table's own columns. */
   columns: ReadonlyMap<string, number>;
@@ -78,7 +78,7 @@ export function parseOptionTree(child: XmlElement): DrillDownOptionNode[] {
 }
 
 /** Parses a dynamic `<options>` element. Returns undefined if it only contains static `<option>` elements. */
-export function parseDynamicOptions(given: XmlElement): DynamicOptions | undefined {
+export function parseDynamicOptions(given: XmlElement): DynamicSelectOptionsSpec | undefined {
   const { attributes } = given;
   for (const refused of ['from_parameter', 'meta_file_key', 'transform_lines']) {
     if (attributes[refused] !== undefined)
@@ -111,7 +111,7 @@ export function parseDynamicOptions(given: XmlElement): DynamicOptions | undefin
   };
 }
 
-function urlSourceOf(given: XmlElement): UrlOptionSource | undefined {
+function urlSourceOf(given: XmlElement): SelectOptionsUrlSource | undefined {
   const { from_url: url, request_method: method } = given.attributes;
   if (url === undefined) return undefined;
   const text = (name: string) => elementText(childElement(given, name)).trim();
@@ -132,7 +132,7 @@ function urlSourceOf(given: XmlElement): UrlOptionSource | undefined {
   };
 }
 
-function sourceOf(table?: string, file?: string, dataset?: string): DynamicOptions['source'] {
+function sourceOf(table?: string, file?: string, dataset?: string): DynamicSelectOptionsSpec['source'] {
   if (table) return { kind: 'table', table };
   if (dataset) return { kind: 'dataset', reference: dataset };
   return file ? { kind: 'file', file } : { kind: 'filters' };

@@ -6,7 +6,7 @@ import type { LoadedToolParameter } from '../loaded.js';
 import type { DrillDownOptionNode } from '../tool.js';
 import { parseXmlBoolean } from '../wrapper/wrapper-xml.js';
 import type { ParameterDefinition, ToolApiSchemas, ToolInputsResponse } from './definition-types.js';
-import type { ValidatorModel } from './validator-model.js';
+import type { ToolParameterValidatorModel } from './validator-model.js';
 
 type TestDefinition = ToolApiSchemas['ConditionalParameterModel']['test_parameter'];
 type When = ToolApiSchemas['ConditionalWhen'];
@@ -179,7 +179,7 @@ function testDefinition({ test, cases = [] }: LoadedToolParameter): TestDefiniti
 
 /** Returns a conditional's cases, plus an empty case for each option that has no `<when>`. */
 function whens({ cases = [] }: LoadedToolParameter, test: TestDefinition): When[] {
-  const defaultCase = test.type === 'boolean' ? (test.value ?? false) : defaultChoice(test);
+  const defaultCase = test.type === 'boolean' ? (test.value ?? false) : getDefaultSelectOption(test);
   const found = new Map<boolean | string, When['parameters']>();
   for (const { value, inputs } of cases) {
     const chosen = test.type === 'boolean' ? value === test.truevalue || parseXmlBoolean(value, false) : value;
@@ -194,7 +194,10 @@ function whens({ cases = [] }: LoadedToolParameter, test: TestDefinition): When[
   }));
 }
 
-export function defaultChoice({ options, optional }: ToolApiSchemas['SelectParameterModel']): string | undefined {
+export function getDefaultSelectOption({
+  options,
+  optional,
+}: ToolApiSchemas['SelectParameterModel']): string | undefined {
   return options?.find(({ selected }) => selected)?.value ?? (optional ? undefined : options?.[0]?.value);
 }
 
@@ -223,12 +226,12 @@ function textOrNull(value: LoadedToolParameter['value']): string | null {
   return value === undefined || value === null ? null : String(value);
 }
 
-function validators<Type extends ValidatorModel['type']>(
+function validators<Type extends ToolParameterValidatorModel['type']>(
   { validatorModels = [] }: LoadedToolParameter,
   types: readonly Type[],
-): Extract<ValidatorModel, { type: Type }>[] {
+): Extract<ToolParameterValidatorModel, { type: Type }>[] {
   const wanted: readonly string[] = types;
-  return validatorModels.filter((model): model is Extract<ValidatorModel, { type: Type }> =>
+  return validatorModels.filter((model): model is Extract<ToolParameterValidatorModel, { type: Type }> =>
     wanted.includes(model.type),
   );
 }

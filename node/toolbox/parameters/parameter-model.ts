@@ -6,7 +6,7 @@ import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import type { Datatypes } from '../../formats/datatypes/datatypes.js';
 import { type FindConverter, NO_CONVERTERS } from '../conversions.js';
 import type { LoadedToolParameter } from '../loaded.js';
-import type { ToolContext, ToolDataset, ToolInputCollection } from '../tool.js';
+import type { ToolDataset, ToolInputCollection, ToolParameterDataLookup } from '../tool.js';
 import { parseXmlBoolean } from '../wrapper/wrapper-xml.js';
 import {
   listCompatibleCollections,
@@ -26,9 +26,9 @@ import {
   getSubmittedGroup,
   getSubmittedValue,
   indexSubmittedInputs,
-  type SubmittedInputs,
+  type SubmittedToolParameterValues,
 } from './parameters.js';
-import { ParameterScope, resolveCollectionReference } from './scope.js';
+import { resolveCollectionReference, ToolParameterScope } from './scope.js';
 
 const MODEL_CLASSES: Record<LoadedToolParameter['type'], string> = {
   data: 'DataToolParameter',
@@ -57,7 +57,7 @@ export interface ParameterModelDeps {
   /** Finds implicit conversions. If absent, only directly compatible datasets are offered. */
   converterFor?: FindConverter;
   /** The history to offer datasets from. Absent when building a tool description. */
-  context?: ToolContext;
+  context?: ToolParameterDataLookup;
 }
 
 /** Form values by flat parameter path (`queries_0|input2`), as the client posts them. */
@@ -68,12 +68,12 @@ export class ParameterModelBuilder {
   readonly errors: Record<string, string> = {};
   private choices: ToolDataset[] | undefined;
   private collections: readonly ToolInputCollection[] | undefined;
-  private readonly scope = new ParameterScope();
+  private readonly scope = new ToolParameterScope();
   private referencedNames: ReadonlySet<string> | undefined;
 
   constructor(private readonly deps: ParameterModelDeps) {}
 
-  group(parameters: readonly LoadedToolParameter[], given: SubmittedInputs, prefix = ''): JsonObject[] {
+  group(parameters: readonly LoadedToolParameter[], given: SubmittedToolParameterValues, prefix = ''): JsonObject[] {
     this.referencedNames ??= findReferencedNames(parameters);
     const state: JsonObject = {};
     this.scope.enter(state, (name) => getSubmittedValue(given, name));
@@ -82,7 +82,12 @@ export class ParameterModelBuilder {
     return models;
   }
 
-  private one(parameter: LoadedToolParameter, given: SubmittedInputs, prefix: string, group: JsonObject): JsonObject {
+  private one(
+    parameter: LoadedToolParameter,
+    given: SubmittedToolParameterValues,
+    prefix: string,
+    group: JsonObject,
+  ): JsonObject {
     const { name } = parameter;
     const base = {
       model_class: MODEL_CLASSES[parameter.type],
@@ -119,7 +124,7 @@ export class ParameterModelBuilder {
     }
   }
 
-  private conditional(parameter: LoadedToolParameter, given: SubmittedInputs, path: string): JsonObject {
+  private conditional(parameter: LoadedToolParameter, given: SubmittedToolParameterValues, path: string): JsonObject {
     const { test, cases = [] } = parameter;
     if (!test) return {};
     const state: JsonObject = {};
@@ -136,7 +141,7 @@ export class ParameterModelBuilder {
     return { test_param: { ...testModel, refresh_on_change: true }, cases: models };
   }
 
-  private repeat(parameter: LoadedToolParameter, given: SubmittedInputs, path: string): JsonObject {
+  private repeat(parameter: LoadedToolParameter, given: SubmittedToolParameterValues, path: string): JsonObject {
     const { min = 0, max, inputs = [] } = parameter;
     return {
       title: parameter.label,

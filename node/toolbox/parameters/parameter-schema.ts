@@ -4,7 +4,7 @@
  */
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import type { ParameterDefinition } from './definition-types.js';
-import { defaultChoice, excludeCwlParameters } from './parameter-definitions.js';
+import { excludeCwlParameters, getDefaultSelectOption } from './parameter-definitions.js';
 import {
   buildDataParameterSchema,
   buildRulesParameterSchema,
@@ -95,7 +95,7 @@ function isRequired(parameter: ParameterDefinition, kind: ToolInputSchemaKind): 
 }
 
 function defaultOf(parameter: ParameterDefinition): JsonValue | undefined {
-  if (parameter.type === 'select') return parameter.multiple ? undefined : defaultChoice(parameter);
+  if (parameter.type === 'select') return parameter.multiple ? undefined : getDefaultSelectOption(parameter);
   if (parameter.type === 'data_collection' || !('value' in parameter)) return undefined;
   return (parameter.value as JsonValue | undefined) ?? undefined;
 }

@@ -1,7 +1,7 @@
 /** Parses a wrapper's `<inputs>` into parameters and their constraints, which parameters.ts applies to requests. */
 
 import { hasControlCharacters } from '../../../protocol/runtime/text/text.js';
-import { invalidWrapperError, unsupportedFeatureError, type WrapperLocation } from '../errors.js';
+import { invalidWrapperError, unsupportedFeatureError, type WrapperSourcePosition } from '../errors.js';
 import type { LoadedToolParameter } from '../loaded.js';
 import type { ToolParameter } from '../tool.js';
 import type { ToolProfileBehaviour } from '../wrapper/profile.js';
@@ -14,10 +14,15 @@ import {
   type XmlElement,
 } from '../wrapper/wrapper-xml.js';
 import { sampleSheetToListType } from './collection-type.js';
-import { type DynamicOptions, parseDynamicOptions, parseOptionTree, parseStaticOptions } from './options-xml.js';
+import {
+  type DynamicSelectOptionsSpec,
+  parseDynamicOptions,
+  parseOptionTree,
+  parseStaticOptions,
+} from './options-xml.js';
 import { encodeFloatForJson, parsePythonFloat } from './python-number.js';
 import { defaultSanitize, noSanitize, parseSanitizer, type TextSanitizer } from './sanitizer.js';
-import { type ParsedValidator, parseValidator } from './validator.js';
+import { type ParsedToolParameterValidator, parseValidator } from './validator.js';
 
 const SIMPLE_TYPES = [
   'data',
@@ -52,7 +57,7 @@ const CONDITIONAL_TEST_TYPES: ReadonlySet<string> = new Set([
   'genomebuild',
 ]);
 
-export interface ParameterParseOptions {
+export interface ToolParameterXmlParseOptions {
   /** Whether text values are sanitised. False for tools with `<options sanitize="false">`. */
   sanitize: boolean;
   /** Whether datasets in the error state are accepted as inputs. */
@@ -66,7 +71,7 @@ const LENIENT = { strictDefaults: false, emptyTextIsNone: false, dataRefRequired
 
 export function parseInputs(
   parent: XmlElement | undefined,
-  options: ParameterParseOptions,
+  options: ToolParameterXmlParseOptions,
   depth = 0,
 ): LoadedToolParameter[] {
   if (!parent) return [];
@@ -85,7 +90,11 @@ function withoutPages(parent: XmlElement): XmlElement[] {
     );
 }
 
-function parseOne(child: XmlElement, options: ParameterParseOptions, depth: number): LoadedToolParameter | undefined {
+function parseOne(
+  child: XmlElement,
+  options: ToolParameterXmlParseOptions,
+  depth: number,
+): LoadedToolParameter | undefined {
   switch (child.name) {
     case 'param':
       return parseParam(child, options);
@@ -131,7 +140,11 @@ function group(child: XmlElement, type: 'conditional' | 'repeat' | 'section'): L
   };
 }
 
-function parseConditional(child: XmlElement, options: ParameterParseOptions, depth: number): LoadedToolParameter {
+function parseConditional(
+  child: XmlElement,
+  options: ToolParameterXmlParseOptions,
+  depth: number,
+): LoadedToolParameter {
   for (const attribute of ['value_from', 'value_ref', 'value_ref_in_group']) {
     if (child.attributes[attribute] !== undefined)
       throw unsupportedFeatureError(`a conditional with ${attribute}`, child);
@@ -151,7 +164,7 @@ function parseConditional(child: XmlElement, options: ParameterParseOptions, dep
   return { ...group(child, 'conditional'), test, cases };
 }
 
-function parseParam(child: XmlElement, options: ParameterParseOptions): LoadedToolParameter {
+function parseParam(child: XmlElement, options: ToolParameterXmlParseOptions): LoadedToolParameter {
   const type = typeOf(child);
   const multiple = parseXmlBoolean(child.attributes.multiple, false);
   // As in Galaxy, multi-selects are optional by default.
@@ -180,7 +193,7 @@ function parseParam(child: XmlElement, options: ParameterParseOptions): LoadedTo
 }
 
 function validatorsOf(
-  parsed: readonly ParsedValidator[],
+  parsed: readonly ParsedToolParameterValidator[],
 ): Pick<LoadedToolParameter, 'validators' | 'validatorModels' | 'datasetValidators'> {
   const datasets = parsed.flatMap((one) => (one.on === 'dataset' ? [one.check] : []));
   const models = parsed.flatMap((one) => (one.on === 'value' && one.model ? [one.model] : []));
@@ -194,7 +207,7 @@ function validatorsOf(
 /**
  * Makes a text parameter optional if no validator rejects the empty string. In newer profiles it then defaults to None.
  */
-function inferOptional(parameter: LoadedToolParameter, options: ParameterParseOptions): LoadedToolParameter {
+function inferOptional(parameter: LoadedToolParameter, options: ToolParameterXmlParseOptions): LoadedToolParameter {
   const isExplicit = parameter.attributes.optional !== undefined;
   const optional = isExplicit
     ? parameter.optional
@@ -208,7 +221,7 @@ function extras(
   child: XmlElement,
   type: SimpleType,
   known: Set<string>,
-  rules: NonNullable<ParameterParseOptions['rules']>,
+  rules: NonNullable<ToolParameterXmlParseOptions['rules']>,
 ): Partial<LoadedToolParameter> {
   const { value } = child.attributes;
   switch (type) {
@@ -284,7 +297,7 @@ function conversionsOf(child: XmlElement): Pick<LoadedToolParameter, 'conversion
 function selectExtras(
   child: XmlElement,
   known: Set<string>,
-  rules: NonNullable<ParameterParseOptions['rules']>,
+  rules: NonNullable<ToolParameterXmlParseOptions['rules']>,
 ): Partial<LoadedToolParameter> {
   known.add('option');
   known.add('options');
@@ -309,7 +322,7 @@ function selectExtras(
   };
 }
 
-function dynamicOf(child: XmlElement): { dynamic?: DynamicOptions } {
+function dynamicOf(child: XmlElement): { dynamic?: DynamicSelectOptionsSpec } {
   const given = childElement(child, 'options');
   const dynamic = given && parseDynamicOptions(given);
   return dynamic ? { dynamic } : {};
@@ -318,7 +331,7 @@ function dynamicOf(child: XmlElement): { dynamic?: DynamicOptions } {
 function numberExtras(
   child: XmlElement,
   type: 'integer' | 'float',
-  rules: NonNullable<ParameterParseOptions['rules']>,
+  rules: NonNullable<ToolParameterXmlParseOptions['rules']>,
 ): Partial<LoadedToolParameter> {
   const { value } = child.attributes;
   const numbers = numberAttributes(child);
@@ -382,11 +395,11 @@ function nameOf(child: XmlElement): string {
   return name;
 }
 
-function getLocation({ file, line }: XmlElement): WrapperLocation {
+function getLocation({ file, line }: XmlElement): WrapperSourcePosition {
   return { file, line };
 }
 
-function sanitizerOf(child: XmlElement, options: ParameterParseOptions): TextSanitizer {
+function sanitizerOf(child: XmlElement, options: ToolParameterXmlParseOptions): TextSanitizer {
   const given = childElement(child, 'sanitizer');
   if (given) return parseSanitizer(given);
   return options.sanitize ? defaultSanitize : noSanitize;

@@ -8,7 +8,12 @@ import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import type { InterpreterStepBudget } from '../cheetah/pattern.js';
 import { type FindConverter, NO_CONVERTERS } from '../conversions.js';
 import type { LoadedToolParameter } from '../loaded.js';
-import type { ExpandedJobParameters, JobExpansionOptions, ToolContext, ToolRequestExpansion } from '../tool.js';
+import type {
+  ExpandedJobParameters,
+  JobExpansionOptions,
+  ToolParameterDataLookup,
+  ToolRequestExpansion,
+} from '../tool.js';
 import { getAcceptedCollectionTypes } from './collection-type.js';
 import {
   type DataInputReference,
@@ -17,15 +22,15 @@ import {
   parseJson,
   serializeDataReference,
 } from './data-reference.js';
-import { type DatasetLookupResult, validateInputDataset } from './dataset-check.js';
+import { type ToolInputDatasetLookupResult, validateInputDataset } from './dataset-check.js';
 import { createDynamicOptionsContext } from './dynamic-options.js';
 import { type BatchInputDimension, combineBatchInputs, getBatchInputDimension } from './map-over.js';
 import { checkParameterValue, quoteValueForMessage } from './parameter-value.js';
 import {
-  createRequestStepBudget,
-  ParameterScope,
+  createToolRequestInterpreterBudget,
   resolveCollectionReference,
   resolveParameterDatasets,
+  ToolParameterScope,
 } from './scope.js';
 
 const REPEATS_MAX = 1000;
@@ -36,7 +41,7 @@ const REPEATS_MAX = 1000;
 const VALUES_MAX = 250_000;
 
 /** The submitted values of one parameter group, either nested in an object or flat under a key prefix. */
-export interface SubmittedInputs {
+export interface SubmittedToolParameterValues {
   nested: JsonObject | undefined;
   flat: JsonObject;
   /** All group prefixes that occur in the flat keys, such as `queries_0|`. */
@@ -47,7 +52,7 @@ export interface SubmittedInputs {
 const DEPTH_MAX = 100;
 
 /** Wraps a request's inputs for lookup, indexing the group prefixes of its flat keys. */
-export function indexSubmittedInputs(inputs: JsonObject): SubmittedInputs {
+export function indexSubmittedInputs(inputs: JsonObject): SubmittedToolParameterValues {
   const groups = new Set<string>();
   for (const key of Object.keys(inputs)) {
     let depth = 0;
@@ -60,14 +65,18 @@ export function indexSubmittedInputs(inputs: JsonObject): SubmittedInputs {
 }
 
 /** Returns the submitted value of a parameter, nested or flat, or undefined if there is none. */
-export function getSubmittedValue(given: SubmittedInputs, name: string): JsonValue | undefined {
+export function getSubmittedValue(given: SubmittedToolParameterValues, name: string): JsonValue | undefined {
   if (given.nested && Object.hasOwn(given.nested, name)) return given.nested[name];
   const key = given.prefix + name;
   return Object.hasOwn(given.flat, key) ? given.flat[key] : undefined;
 }
 
 /** Returns the submitted values of a conditional, a section or one repeat instance. */
-export function getSubmittedGroup(given: SubmittedInputs, name: string, raw: JsonValue | undefined): SubmittedInputs {
+export function getSubmittedGroup(
+  given: SubmittedToolParameterValues,
+  name: string,
+  raw: JsonValue | undefined,
+): SubmittedToolParameterValues {
   const nested = typeof raw === 'string' ? parseJson(raw) : raw;
   return {
     nested: isObject(nested) ? nested : undefined,
@@ -78,13 +87,16 @@ export function getSubmittedGroup(given: SubmittedInputs, name: string, raw: Jso
 }
 
 /** Returns the submitted instances of a repeat, nested or flat, or undefined if there are none. */
-export function getSubmittedRepeats(given: SubmittedInputs, name: string): SubmittedInputs[] | undefined {
+export function getSubmittedRepeats(
+  given: SubmittedToolParameterValues,
+  name: string,
+): SubmittedToolParameterValues[] | undefined {
   const found = getSubmittedValue(given, name);
   const raw = typeof found === 'string' ? parseJson(found) : found;
   if (Array.isArray(raw)) {
     return raw.slice(0, REPEATS_MAX + 1).map((item, index) => getSubmittedGroup(given, `${name}_${index}`, item));
   }
-  const instances: SubmittedInputs[] = [];
+  const instances: SubmittedToolParameterValues[] = [];
   while (instances.length <= REPEATS_MAX) {
     const instance = `${name}_${instances.length}`;
     if (!given.groups.has(`${given.prefix}${instance}|`)) break;
@@ -99,7 +111,10 @@ export function getDefaultRepeatCount({ min = 0, attributes }: LoadedToolParamet
 }
 
 /** Returns the submitted instances of a repeat, or else the default number of empty ones. */
-export function getRepeatInstances(given: SubmittedInputs, parameter: LoadedToolParameter): SubmittedInputs[] {
+export function getRepeatInstances(
+  given: SubmittedToolParameterValues,
+  parameter: LoadedToolParameter,
+): SubmittedToolParameterValues[] {
   const count = Math.min(getDefaultRepeatCount(parameter), REPEATS_MAX + 1);
   const blank = (index: number) => getSubmittedGroup(given, `${parameter.name}_${index}`, undefined);
   return getSubmittedRepeats(given, parameter.name) ?? Array.from({ length: count }, (_, index) => blank(index));
@@ -118,9 +133,9 @@ export function findActiveCaseIndex(conditional: LoadedToolParameter, value: Jso
 export function expandToolRequest(
   parameters: readonly LoadedToolParameter[],
   inputs: JsonObject,
-  context: ToolContext,
+  context: ToolParameterDataLookup,
   converterFor: FindConverter = NO_CONVERTERS,
-  { effort = createRequestStepBudget(), keepsInvalid = false }: JobExpansionOptions = {},
+  { effort = createToolRequestInterpreterBudget(), keepsInvalid = false }: JobExpansionOptions = {},
 ): ToolRequestExpansion {
   const given = indexSubmittedInputs(inputs);
   const request: RequestContext = { context, effort, converterFor };
@@ -167,7 +182,7 @@ function tooMany(path: string, jobs: number, values: number): ToolRequestExpansi
 
 function resolveAll(
   parameters: readonly LoadedToolParameter[],
-  given: SubmittedInputs,
+  given: SubmittedToolParameterValues,
   request: RequestContext,
   combinations: readonly ReadonlyMap<string, JsonValue>[],
 ): ToolRequestExpansion {
@@ -186,7 +201,7 @@ function resolveAll(
 
 /** The context shared by all jobs of a request. */
 interface RequestContext {
-  context: ToolContext;
+  context: ToolParameterDataLookup;
   effort: InterpreterStepBudget;
   converterFor: FindConverter;
 }
@@ -200,18 +215,18 @@ class Resolver {
   /** Number of values resolved so far, counting each dataset separately. `last` is the path of the latest one. */
   values = 0;
   last = '';
-  private readonly scope: ParameterScope;
-  private readonly context: ToolContext;
+  private readonly scope: ToolParameterScope;
+  private readonly context: ToolParameterDataLookup;
 
   constructor(
     private readonly request: RequestContext,
     private readonly pick: ValuePicker,
   ) {
     this.context = request.context;
-    this.scope = new ParameterScope(request.effort);
+    this.scope = new ToolParameterScope(request.effort);
   }
 
-  group(parameters: readonly LoadedToolParameter[], given: SubmittedInputs, prefix: string): JsonObject {
+  group(parameters: readonly LoadedToolParameter[], given: SubmittedToolParameterValues, prefix: string): JsonObject {
     const state: JsonObject = {};
     this.scope.enter(state, (name) => getSubmittedValue(given, name));
     for (const parameter of parameters) this.one(parameter, given, prefix, state);
@@ -219,7 +234,12 @@ class Resolver {
     return state;
   }
 
-  private one(parameter: LoadedToolParameter, given: SubmittedInputs, prefix: string, state: JsonObject): void {
+  private one(
+    parameter: LoadedToolParameter,
+    given: SubmittedToolParameterValues,
+    prefix: string,
+    state: JsonObject,
+  ): void {
     const { name } = parameter;
     const path = prefix + name;
     // Stop once the value limit is exceeded; the request will be rejected.
@@ -260,7 +280,7 @@ class Resolver {
     return checked.value;
   }
 
-  private conditional(parameter: LoadedToolParameter, given: SubmittedInputs, path: string): JsonObject {
+  private conditional(parameter: LoadedToolParameter, given: SubmittedToolParameterValues, path: string): JsonObject {
     const { test } = parameter;
     if (!test) return {};
     const state: JsonObject = {};
@@ -274,7 +294,7 @@ class Resolver {
     return state;
   }
 
-  private repeat(parameter: LoadedToolParameter, given: SubmittedInputs, path: string): JsonValue[] {
+  private repeat(parameter: LoadedToolParameter, given: SubmittedToolParameterValues, path: string): JsonValue[] {
     const { min = 0, max = REPEATS_MAX } = parameter;
     const instances = getRepeatInstances(given, parameter);
     if (instances.length < min)
@@ -316,7 +336,7 @@ class Resolver {
     return parameter.multiple ? states : (states[0] ?? null);
   }
 
-  private dataset(parameter: LoadedToolParameter, given: DataInputReference): DatasetLookupResult {
+  private dataset(parameter: LoadedToolParameter, given: DataInputReference): ToolInputDatasetLookupResult {
     const element = given.src === 'dce' ? this.context.element?.(given.id) : undefined;
     // Resolve a collection element to the dataset that it contains.
     const reference: DataInputReference =

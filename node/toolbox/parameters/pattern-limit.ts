@@ -1,5 +1,5 @@
-import { InputBudget } from '../../../protocol/runtime/input/limits.js';
-import { InterpreterError } from '../cheetah/errors.js';
+import { InputLimitTracker } from '../../../protocol/runtime/input/limits.js';
+import { UnlocatedTemplateError } from '../cheetah/errors.js';
 import { compileRegexCached } from '../cheetah/regex-program.js';
 
 /** Budget charged for an invalid pattern. It is high, because compilation may do a lot of work before it fails. */
@@ -11,7 +11,7 @@ const INVALID_PATTERN_WEIGHT = 1000;
  * @throws `input/over-limit`
  */
 export function enforceRegexBudget(document: unknown, what: string): void {
-  const budget = new InputBudget('patterns', what);
+  const budget = new InputLimitTracker('patterns', what);
   const visit = (value: unknown, key: string) => {
     if (typeof value === 'object' && value !== null) {
       for (const [name, inner] of Object.entries(value)) visit(inner, name);
@@ -27,7 +27,7 @@ function weightOf(source: string): number {
     return compileRegexCached(source, 0).weight;
   } catch (error) {
     // The document's parser reports the invalid pattern later, with its location.
-    if (error instanceof InterpreterError) return INVALID_PATTERN_WEIGHT;
+    if (error instanceof UnlocatedTemplateError) return INVALID_PATTERN_WEIGHT;
     throw error;
   }
 }

@@ -1,8 +1,8 @@
 /** Compiles a wrapper's Python regular expression. Throws with the location if it is invalid or unsupported. */
 import { InvalidPatternError, StepLimitedRegex } from '../cheetah/pattern.js';
-import { unsupportedFeatureError, type WrapperLocation } from '../errors.js';
+import { unsupportedFeatureError, type WrapperSourcePosition } from '../errors.js';
 
-export function compilePythonPattern(source: string, at: WrapperLocation): StepLimitedRegex {
+export function compilePythonPattern(source: string, at: WrapperSourcePosition): StepLimitedRegex {
   try {
     return new StepLimitedRegex(source);
   } catch (error) {

@@ -7,14 +7,14 @@ import { LruCache } from '../../../protocol/runtime/lru-cache.js';
 import { runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
 import { fetchText } from '../../remote/text.js';
 import type { LoadedToolParameter } from '../loaded.js';
-import type { ToolContext } from '../tool.js';
+import type { ToolParameterDataLookup } from '../tool.js';
 import { type JavaScriptIsolate, JS_ISOLATE_LIMITS } from '../user-tool/evaluation.js';
 import { parseJson } from './data-reference.js';
-import type { UrlOptionSource } from './options-xml.js';
+import type { SelectOptionsUrlSource } from './options-xml.js';
 import { expandToolRequest } from './parameters.js';
 import { mapToolState } from './state-map.js';
 
-type Loaded = NonNullable<UrlOptionSource['loaded']>;
+type Loaded = NonNullable<SelectOptionsUrlSource['loaded']>;
 
 const DEADLINE_MS = 10_000;
 const FRESH_MS = 10 * 60_000;
@@ -31,7 +31,7 @@ export class UrlSelectOptionsLoader {
    */
   async load(
     parameters: readonly LoadedToolParameter[],
-    run?: { inputs: JsonObject; context: ToolContext },
+    run?: { inputs: JsonObject; context: ToolParameterDataLookup },
   ): Promise<void> {
     let sources = sourcesIn(parameters);
     if (sources.length === 0) return;
@@ -48,7 +48,7 @@ export class UrlSelectOptionsLoader {
     );
   }
 
-  private cached(source: UrlOptionSource): Promise<Loaded> {
+  private cached(source: SelectOptionsUrlSource): Promise<Loaded> {
     const now = this.deps.clock.now();
     const key = JSON.stringify([source.remote, source.postprocess]);
     const known = this.cache.get(key);
@@ -61,7 +61,7 @@ export class UrlSelectOptionsLoader {
     return result;
   }
 
-  private async fetch({ remote, postprocess }: UrlOptionSource): Promise<Loaded> {
+  private async fetch({ remote, postprocess }: SelectOptionsUrlSource): Promise<Loaded> {
     const { clock, privateHosts } = this.deps;
     const options = { privateHosts: privateHosts(), bytesMax: JS_ISOLATE_LIMITS.inputBytes };
     let missing: string | undefined;
@@ -102,7 +102,7 @@ export class UrlSelectOptionsLoader {
   }
 }
 
-function sourcesIn(parameters: readonly LoadedToolParameter[]): UrlOptionSource[] {
+function sourcesIn(parameters: readonly LoadedToolParameter[]): SelectOptionsUrlSource[] {
   return parameters.flatMap(({ dynamic, test, inputs = [], cases = [] }) =>
     dynamic?.source.kind === 'url'
       ? [dynamic.source]

@@ -4,7 +4,7 @@
  */
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import { InterpreterStepBudget } from '../cheetah/pattern.js';
-import type { ToolContext, ToolDataset, ToolInputCollection } from '../tool.js';
+import type { ToolDataset, ToolInputCollection, ToolParameterDataLookup } from '../tool.js';
 import { type DataInputReference, isObject, parseDataReferences } from './data-reference.js';
 
 /** Looks up a group's submitted value for a parameter that has not been resolved yet. */
@@ -15,7 +15,7 @@ interface Group {
   submitted: SubmittedValueLookup | undefined;
 }
 
-export interface ParameterLookup {
+export interface ToolParameterLookup {
   /** Returns the value of the referenced parameter, or undefined if it is unknown. */
   find(reference: string): JsonValue | undefined;
   /** The step budget shared by all regular expressions and Python expressions of the request. */
@@ -25,17 +25,17 @@ export interface ParameterLookup {
 /** Step budget per request, about one second of CPU time. */
 const STEPS_MAX = 2_000_000;
 
-export function createRequestStepBudget(): InterpreterStepBudget {
+export function createToolRequestInterpreterBudget(): InterpreterStepBudget {
   return new InterpreterStepBudget(STEPS_MAX);
 }
 
 /** A scope that contains no parameters. */
-export const EMPTY_PARAMETER_SCOPE: ParameterLookup = { find: () => undefined };
+export const EMPTY_PARAMETER_SCOPE: ToolParameterLookup = { find: () => undefined };
 
-export class ParameterScope implements ParameterLookup {
+export class ToolParameterScope implements ToolParameterLookup {
   private readonly groups: Group[] = [];
 
-  constructor(readonly effort: InterpreterStepBudget = createRequestStepBudget()) {}
+  constructor(readonly effort: InterpreterStepBudget = createToolRequestInterpreterBudget()) {}
 
   enter(state: JsonObject, submitted?: SubmittedValueLookup): void {
     this.groups.push({ state, submitted });
@@ -46,8 +46,8 @@ export class ParameterScope implements ParameterLookup {
   }
 
   /** Returns a snapshot of the current group stack, for later lookups. */
-  copy(): ParameterScope {
-    const copy = new ParameterScope(this.effort);
+  copy(): ToolParameterScope {
+    const copy = new ToolParameterScope(this.effort);
     copy.groups.push(...this.groups);
     return copy;
   }
@@ -57,7 +57,7 @@ export class ParameterScope implements ParameterLookup {
     for (const { state, submitted } of [...this.groups].reverse()) {
       const current = Object.hasOwn(state, first) ? state[first] : submitted?.(first);
       if (current === undefined) continue;
-      const found = rest.length === 0 ? current : followStatePath(current, rest);
+      const found = rest.length === 0 ? current : followToolStatePath(current, rest);
       if (found !== undefined) return found;
     }
     // Fall back to the last path component, in case the path names the group that is currently being resolved.
@@ -67,7 +67,7 @@ export class ParameterScope implements ParameterLookup {
 }
 
 /** Follows a path such as `a|b_0|c` into a state value. `b_0` is the first instance of the repeat `b`. */
-export function followStatePath(value: JsonValue, path: readonly string[]): JsonValue | undefined {
+export function followToolStatePath(value: JsonValue, path: readonly string[]): JsonValue | undefined {
   let current: JsonValue | undefined = value;
   for (const name of path) {
     if (!isObject(current)) return undefined;
@@ -85,14 +85,17 @@ export function followStatePath(value: JsonValue, path: readonly string[]): Json
 /** Returns the datasets that a data parameter's value refers to, including those in collections. */
 export function resolveParameterDatasets(
   value: JsonValue | undefined,
-  context: ToolContext | undefined,
+  context: ToolParameterDataLookup | undefined,
 ): ToolDataset[] {
   const read = parseDataReferences(value);
   if (!context || !('references' in read)) return [];
-  return read.references.flatMap((reference) => datasetsOfReference(reference, context));
+  return read.references.flatMap((reference) => resolveDataInputDatasets(reference, context));
 }
 
-export function datasetsOfReference(reference: DataInputReference, context: ToolContext): ToolDataset[] {
+export function resolveDataInputDatasets(
+  reference: DataInputReference,
+  context: ToolParameterDataLookup,
+): ToolDataset[] {
   const { src, id } = reference;
   const element = src === 'dce' ? context.element?.(id) : undefined;
   const dataset = src === 'hda' ? context.dataset(id) : element && 'dataset' in element ? element.dataset : undefined;
@@ -103,7 +106,7 @@ export function datasetsOfReference(reference: DataInputReference, context: Tool
 /** Resolves a reference to a collection, by its own id or by its element id in a parent collection. */
 export function resolveCollectionReference(
   { src, id }: DataInputReference,
-  context: ToolContext,
+  context: ToolParameterDataLookup,
 ): ToolInputCollection | undefined {
   if (src === 'hda') return undefined;
   const found = context.collection(id);

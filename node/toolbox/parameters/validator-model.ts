@@ -4,7 +4,7 @@ import { elementText, parseXmlBoolean, type XmlElement } from '../wrapper/wrappe
 import { parseRangeLimit } from './value-rules.js';
 
 type Schemas = components['schemas'];
-export type ValidatorModel =
+export type ToolParameterValidatorModel =
   | Schemas['LengthParameterValidatorModel']
   | Schemas['RegexParameterValidatorModel']
   | Schemas['ExpressionParameterValidatorModel']
@@ -15,7 +15,7 @@ export type ValidatorModel =
 /**
  * Builds the API model of a validator with its error `message`. Undefined for validators that need more than the value.
  */
-export function validatorModel(given: XmlElement, message: string): ValidatorModel | undefined {
+export function validatorModel(given: XmlElement, message: string): ToolParameterValidatorModel | undefined {
   const { type } = given.attributes;
   const common = { message, negate: parseXmlBoolean(given.attributes.negate, false), implicit: false };
   switch (type) {

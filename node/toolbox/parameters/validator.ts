@@ -6,28 +6,33 @@ import { InterpreterStepBudget, PatternStepLimitError } from '../cheetah/pattern
 import { TemplateError } from '../cheetah/template.js';
 import { isTruthy, PyFloat, type PyValue } from '../cheetah/values.js';
 import { invalidWrapperError, unsupportedFeatureError } from '../errors.js';
-import type { ToolContext } from '../tool.js';
+import type { ToolParameterDataLookup } from '../tool.js';
 import { compileElementExpression } from '../wrapper/source-template.js';
 import { elementText, parseXmlBoolean, type XmlElement } from '../wrapper/wrapper-xml.js';
-import { parseDatasetValidator, type ValidateDataset } from './dataset-validator.js';
+import { parseDatasetValidator, type ToolInputDatasetValidator } from './dataset-validator.js';
 import { compilePythonPattern } from './python-pattern.js';
-import { type ValidatorModel, validatorModel } from './validator-model.js';
-import { createRangeCheck, isValueInDataTable, parseRangeLimit, type ValidatorInput } from './value-rules.js';
+import { type ToolParameterValidatorModel, validatorModel } from './validator-model.js';
+import {
+  createRangeCheck,
+  isValueInDataTable,
+  parseRangeLimit,
+  type ToolParameterValidatorInput,
+} from './value-rules.js';
 
 /** Returns an error message if the value is invalid, otherwise undefined. `effort` is the request's step budget. */
-export type ValueValidator = (
-  value: ValidatorInput,
-  context?: Pick<ToolContext, 'tables'>,
+export type ToolParameterValueValidator = (
+  value: ToolParameterValidatorInput,
+  context?: Pick<ToolParameterDataLookup, 'tables'>,
   effort?: InterpreterStepBudget,
 ) => string | undefined;
 
-export type ParsedValidator =
-  | { on: 'value'; type: string; check: ValueValidator; model: ValidatorModel | undefined }
-  | { on: 'dataset'; type: string; check: ValidateDataset };
+export type ParsedToolParameterValidator =
+  | { on: 'value'; type: string; check: ToolParameterValueValidator; model: ToolParameterValidatorModel | undefined }
+  | { on: 'dataset'; type: string; check: ToolInputDatasetValidator };
 
 type ValuePredicate = (
-  value: ValidatorInput,
-  context: Pick<ToolContext, 'tables'> | undefined,
+  value: ToolParameterValidatorInput,
+  context: Pick<ToolParameterDataLookup, 'tables'> | undefined,
   effort: InterpreterStepBudget,
 ) => boolean;
 
@@ -36,14 +41,14 @@ const SHOWN_MAX = 60;
 const STEPS_MAX = 50_000;
 
 /** Parses a `<validator>`. `checked` rejects unsupported expressions at parse time; `float` marks a float parameter. */
-export function parseValidator(given: XmlElement, checked = true, float = false): ParsedValidator {
+export function parseValidator(given: XmlElement, checked = true, float = false): ParsedToolParameterValidator {
   const { type = '', message } = given.attributes;
   const negate = parseXmlBoolean(given.attributes.negate, false);
   if (type === '') throw invalidWrapperError('a <validator> has no type', given);
   const dataset = parseDatasetValidator(given);
   if (dataset) return { on: 'dataset', type, check: dataset };
   const { passes, otherwise, skips } = valueRule(given, type, checked, float);
-  const check: ValueValidator = (value, context, effort) => {
+  const check: ToolParameterValueValidator = (value, context, effort) => {
     if (skips?.(value)) return undefined;
     try {
       const isValid = passes(value, context, new InterpreterStepBudget(STEPS_MAX, effort));
@@ -57,7 +62,7 @@ export function parseValidator(given: XmlElement, checked = true, float = false)
 }
 
 /** Returns the wrapper's error message with `%s` replaced by the value, or else the default message. */
-function formatMessage(message: string | undefined, otherwise: string, value: ValidatorInput): string {
+function formatMessage(message: string | undefined, otherwise: string, value: ToolParameterValidatorInput): string {
   if (message === undefined) return otherwise;
   const text = String(value ?? '');
   return message.replace('%s', () => (text.length > SHOWN_MAX ? `${text.slice(0, SHOWN_MAX)}…` : text));
@@ -66,7 +71,7 @@ function formatMessage(message: string | undefined, otherwise: string, value: Va
 interface Rule {
   passes: ValuePredicate;
   otherwise: string;
-  skips?: (value: ValidatorInput) => boolean;
+  skips?: (value: ToolParameterValidatorInput) => boolean;
 }
 
 function valueRule(given: XmlElement, type: string, checked: boolean, float: boolean): Rule {

@@ -1,13 +1,17 @@
 /** Range and data table checks shared by value validators and dataset validators. */
 import { invalidWrapperError } from '../errors.js';
-import type { ToolContext } from '../tool.js';
+import type { ToolParameterDataLookup } from '../tool.js';
 import { resolveColumnIndex } from '../wrapper/columns.js';
 import { parseXmlBoolean, type XmlElement } from '../wrapper/wrapper-xml.js';
 import { decodeFloatFromJson, parsePythonFloat } from './python-number.js';
 
-export type ValidatorInput = string | number | boolean | null;
+export type ToolParameterValidatorInput = string | number | boolean | null;
 
-export function createRangeCheck(given: XmlElement, min: number, max: number): (value: ValidatorInput) => boolean {
+export function createRangeCheck(
+  given: XmlElement,
+  min: number,
+  max: number,
+): (value: ToolParameterValidatorInput) => boolean {
   const aboveMin = parseXmlBoolean(given.attributes.exclude_min, false);
   const belowMax = parseXmlBoolean(given.attributes.exclude_max, false);
   return (value) => {
@@ -18,7 +22,7 @@ export function createRangeCheck(given: XmlElement, min: number, max: number): (
 
 /** Whether a data table has a row with the value in the given column (a name or an index). */
 export function isValueInDataTable(
-  context: Pick<ToolContext, 'tables'> | undefined,
+  context: Pick<ToolParameterDataLookup, 'tables'> | undefined,
   name: string,
   column: string,
   value: string,

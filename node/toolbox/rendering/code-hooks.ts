@@ -11,9 +11,9 @@ import { getEffectiveExtension } from '../dataset-attributes.js';
 import { toolErrors, translateTemplateErrors } from '../errors.js';
 import type { LoadedTool } from '../loaded.js';
 import { resolveParameterDatasets } from '../parameters/scope.js';
-import type { ExpandedJobParameters, PlannedOutput } from '../tool.js';
+import type { ExpandedJobParameters, PlannedJobOutputDataset } from '../tool.js';
 import { PYTHON_DUNDER_CLASS_ALIAS } from '../wrapper/code-xml.js';
-import { buildTemplateVariables, type TemplateVariableDeps } from './names.js';
+import { buildTemplateVariables, type ToolTemplateVariableDeps } from './names.js';
 import { TemplateInputDataset } from './template-values.js';
 
 const STEPS_MAX = 100_000;
@@ -42,7 +42,7 @@ class HookObject extends PyObject {
 export function runValidationHooks(
   tool: LoadedTool,
   job: ExpandedJobParameters,
-  deps: TemplateVariableDeps,
+  deps: ToolTemplateVariableDeps,
   effort: TemplateRenderOptions['effort'],
 ): Record<string, string> {
   const hooks = (tool.hooks ?? []).filter(({ event }) => event === 'validate_input');
@@ -81,8 +81,8 @@ export function runValidationHooks(
 export function runOutputHooks(
   tool: LoadedTool,
   job: ExpandedJobParameters,
-  deps: TemplateVariableDeps,
-  outputs: PlannedOutput[],
+  deps: ToolTemplateVariableDeps,
+  outputs: PlannedJobOutputDataset[],
 ): void {
   for (const { event, module, name } of tool.hooks ?? []) {
     if (event === 'validate_input') continue;
@@ -116,7 +116,7 @@ function runWithoutMutation(tool: LoadedTool, values: PyDict, run: () => void): 
   });
 }
 
-function valuesOf(tool: LoadedTool, job: ExpandedJobParameters, deps: TemplateVariableDeps): PyDict {
+function valuesOf(tool: LoadedTool, job: ExpandedJobParameters, deps: ToolTemplateVariableDeps): PyDict {
   const names = buildTemplateVariables(tool, job, deps, { purpose: 'filter', inputPath: () => '' });
   return new PyDict(
     tool.inputs.map(({ name }) => {
@@ -141,7 +141,7 @@ function valuesOf(tool: LoadedTool, job: ExpandedJobParameters, deps: TemplateVa
   );
 }
 
-function outputObject(output: PlannedOutput): HookObject {
+function outputObject(output: PlannedJobOutputDataset): HookObject {
   const assign = (name: string, value: PyValue) => {
     // Store None as an empty string, which clears the metadata detected from the content.
     output.metadata = {

@@ -5,13 +5,17 @@
 
 import { dirname, join } from 'node:path';
 import { hasControlCharacters } from '../../../protocol/runtime/text/text.js';
-import { type CompiledTemplate, type TemplateRenderOptions, TemplateScratchSpace } from '../cheetah/template.js';
+import {
+  CheetahTemplateScratchSpace,
+  type CompiledCheetahTemplate,
+  type TemplateRenderOptions,
+} from '../cheetah/template.js';
 import type { PyValue } from '../cheetah/values.js';
 import { toolErrors, translateTemplateErrors } from '../errors.js';
 import type { LoadedTool } from '../loaded.js';
-import { type OutputPlanDeps, planOutputs } from '../outputs/outputs.js';
+import { planOutputs, type ToolOutputPlanDeps } from '../outputs/outputs.js';
 import { getTabularToolsLaunchCommand } from '../table-program/launch.js';
-import type { ExpandedJobParameters, JobOutputPlan, PreparedCommand } from '../tool.js';
+import type { ExpandedJobParameters, JobOutputPlan, RenderedJobCommand } from '../tool.js';
 import { compileAttributeTemplate } from '../wrapper/source-template.js';
 import { dataManagerJson } from './data-manager-json.js';
 import {
@@ -46,9 +50,9 @@ const CONFIG_FOLDER = '.configs';
 export function prepareCommand(
   tool: LoadedTool,
   job: ExpandedJobParameters,
-  deps: OutputPlanDeps,
+  deps: ToolOutputPlanDeps,
   files: JobCommandPaths,
-): PreparedCommand {
+): RenderedJobCommand {
   const { command } = tool;
   if (!command) throw toolErrors('foreign', { tool: tool.id });
   const metadataFiles = new Set<string>();
@@ -79,7 +83,7 @@ export function prepareCommand(
   for (const [name, text] of Object.entries(tool.templates)) names.set(name, text);
   const temporary = join(files.workFolder, CONFIG_FOLDER, 'temporary');
   // Seed the random numbers with the working folder, which is unique to this run.
-  const newScratch = () => new TemplateScratchSpace(files.workFolder, temporary, files.workFolder, files.now);
+  const newScratch = () => new CheetahTemplateScratchSpace(files.workFolder, temporary, files.workFolder, files.now);
   const scratch = newScratch();
   const inputFiles = createInputFileAccess(job, deps.context, files, metadataFiles);
   const readable = withInMemoryFiles(inputFiles, scratch.files);
@@ -183,7 +187,7 @@ function serverNames(folder: string): [string, string][] {
  * Builds the template variables for outputs. Collection elements are available through their collection and by Galaxy's
  * part name.
  */
-function outputNames(plan: JobOutputPlan, files: JobCommandPaths, deps: OutputPlanDeps): Map<string, PyValue> {
+function outputNames(plan: JobOutputPlan, files: JobCommandPaths, deps: ToolOutputPlanDeps): Map<string, PyValue> {
   const names = new Map<string, PyValue>();
   const tops = new Set([...plan.outputs, ...plan.collections].map(({ name }) => name));
   const inside = new Map<string, Map<string, TemplateOutputElement>>(
@@ -218,7 +222,11 @@ function innerLevel(level: Map<string, TemplateOutputElement>, identifier: strin
   return elements;
 }
 
-function render(template: CompiledTemplate, names: Map<string, PyValue>, renderOptions: TemplateRenderOptions): string {
+function render(
+  template: CompiledCheetahTemplate,
+  names: Map<string, PyValue>,
+  renderOptions: TemplateRenderOptions,
+): string {
   const text = translateTemplateErrors(false, () => template.render(names, renderOptions));
   if (text.includes('\u0000'))
     throw toolErrors('template', { file: '', line: 0, reason: 'the rendered text contains a NUL character' });

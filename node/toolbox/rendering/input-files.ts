@@ -3,10 +3,10 @@
 import { closeSync, openSync, readSync } from 'node:fs';
 import { getPrimaryFile } from '../../../protocol/account/entries.js';
 import type { TemplateFileAccess } from '../cheetah/template.js';
-import type { ExpandedJobParameters, ToolContext } from '../tool.js';
+import type { ExpandedJobParameters, ToolParameterDataLookup } from '../tool.js';
 import { resolveJobDatasets } from './names.js';
 
-export interface InputPaths {
+export interface JobInputPathResolvers {
   inputPath(dataset: string): string;
   /** Resolves a symlink that is yet to be created in the job's folder, for an input or one of its extra files. */
   linkTarget?(path: string): string | undefined;
@@ -22,8 +22,8 @@ const UNDERSCORE = 0x5f;
  */
 export function createInputFileAccess(
   job: ExpandedJobParameters,
-  context: ToolContext,
-  paths: InputPaths,
+  context: ToolParameterDataLookup,
+  paths: JobInputPathResolvers,
   metadataFiles: ReadonlySet<string>,
 ): TemplateFileAccess {
   let sizes: Map<string, number> | undefined;

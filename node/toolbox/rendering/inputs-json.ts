@@ -12,7 +12,7 @@ import { parseDataReferences } from '../parameters/data-reference.js';
 import { decodeFloatFromJson } from '../parameters/python-number.js';
 import { resolveCollectionReference } from '../parameters/scope.js';
 import { type MappedToolState, mapToolState } from '../parameters/state-map.js';
-import type { ExpandedJobParameters, ToolContext, ToolDataset } from '../tool.js';
+import type { ExpandedJobParameters, ToolDataset, ToolParameterDataLookup } from '../tool.js';
 import { formatColorParameter } from './parameter-text.js';
 
 type InputsFile = Extract<ToolConfigFile, { kind: 'inputs' }>;
@@ -25,7 +25,7 @@ export function renderInputsJson(
   tool: Pick<LoadedTool, 'inputs' | 'rules'>,
   job: ExpandedJobParameters,
   file: InputsFile,
-  context: ToolContext,
+  context: ToolParameterDataLookup,
   paths: Paths,
 ): string {
   const serializer = new ValueSerializer(tool.rules.typedJson, file.dataStyle, context, paths);
@@ -39,7 +39,7 @@ export function toTypedParameterValue(
   tool: Pick<LoadedTool, 'rules'>,
   parameter: LoadedToolParameter,
   stored: JsonValue,
-  context: ToolContext,
+  context: ToolParameterDataLookup,
 ): JsonValue {
   const value = new ValueSerializer(tool.rules.typedJson, 'none', context, { inputPath: () => '' }).one(
     parameter,
@@ -72,7 +72,7 @@ class ValueSerializer {
   constructor(
     private readonly typed: boolean,
     private readonly dataStyle: InputsFile['dataStyle'],
-    private readonly context: ToolContext,
+    private readonly context: ToolParameterDataLookup,
     private readonly paths: Paths,
   ) {}
 

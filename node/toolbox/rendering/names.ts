@@ -9,9 +9,14 @@ import { isObject, parseDataReferences } from '../parameters/data-reference.js';
 import { createDynamicOptionsContext } from '../parameters/dynamic-options.js';
 import { decodeFloatFromJson } from '../parameters/python-number.js';
 import { noSanitize, sanitizeDatasetName } from '../parameters/sanitizer.js';
-import { ParameterScope, resolveCollectionReference } from '../parameters/scope.js';
+import { resolveCollectionReference, ToolParameterScope } from '../parameters/scope.js';
 import { getActiveCaseInputs } from '../parameters/state-map.js';
-import type { ExpandedJobParameters, ToolContext, ToolDataset, ToolInputCollectionElement } from '../tool.js';
+import type {
+  ExpandedJobParameters,
+  ToolDataset,
+  ToolInputCollectionElement,
+  ToolParameterDataLookup,
+} from '../tool.js';
 import {
   type TemplateCollectionElement,
   TemplateDatasetList,
@@ -29,7 +34,7 @@ import {
   UnavailableConversionStub,
 } from './template-values.js';
 
-export interface TemplateVariableOptions extends DatasetDetailLookups {
+export interface ToolTemplateVariableOptions extends DatasetDetailLookups {
   /**
    * What is rendered. `command`: sanitised text, datasets as paths. `label`: unsanitised names. `filter`: raw Python
    * values.
@@ -38,16 +43,16 @@ export interface TemplateVariableOptions extends DatasetDetailLookups {
   inputPath(dataset: string): string;
 }
 
-export interface TemplateVariableDeps {
-  context: ToolContext;
+export interface ToolTemplateVariableDeps {
+  context: ToolParameterDataLookup;
   accepts: DatatypeMatcher;
 }
 
 export function buildTemplateVariables(
   tool: LoadedTool,
   job: ExpandedJobParameters,
-  deps: TemplateVariableDeps,
-  options: TemplateVariableOptions,
+  deps: ToolTemplateVariableDeps,
+  options: ToolTemplateVariableOptions,
 ): Map<string, PyValue> {
   const builder = new Builder(deps, options);
   const names = new Map<string, PyValue>(builder.group(tool.inputs, job.state));
@@ -109,7 +114,7 @@ function addShortNames(names: Map<string, PyValue>, inputs: readonly LoadedToolP
 }
 
 /** Returns the path of a build's chromosome lengths file, from the user's custom builds or `__dbkeys__`, or ''. */
-function chromosomeLengths(build: string, { tables, ownLengths }: ToolContext): string {
+function chromosomeLengths(build: string, { tables, ownLengths }: ToolParameterDataLookup): string {
   const own = ownLengths?.(build);
   if (own !== undefined) return own;
   const table = tables?.table('__dbkeys__');
@@ -119,7 +124,7 @@ function chromosomeLengths(build: string, { tables, ownLengths }: ToolContext): 
 }
 
 /** Lists a job's input datasets in order, without duplicates. */
-export function resolveJobDatasets(job: ExpandedJobParameters, context: ToolContext): ToolDataset[] {
+export function resolveJobDatasets(job: ExpandedJobParameters, context: ToolParameterDataLookup): ToolDataset[] {
   const seen = new Map<string, ToolDataset>();
   for (const { kind, id } of Object.values(job.inputs).flat()) {
     const found =
@@ -130,7 +135,7 @@ export function resolveJobDatasets(job: ExpandedJobParameters, context: ToolCont
 }
 
 /** Builds Galaxy's `on_string` for output labels: `data 1`, `data 1 and data 2`, `data 1, data 2, and others`. */
-export function formatInputsForLabel(job: ExpandedJobParameters, context: ToolContext): string {
+export function formatInputsForLabel(job: ExpandedJobParameters, context: ToolParameterDataLookup): string {
   const names = new Set<string>();
   for (const { kind, id } of Object.values(job.inputs).flat()) {
     const hid = kind === 'dataset' ? context.dataset(id)?.hid : context.collection(id)?.hid;
@@ -143,11 +148,11 @@ export function formatInputsForLabel(job: ExpandedJobParameters, context: ToolCo
 }
 
 class Builder {
-  private readonly scope = new ParameterScope();
+  private readonly scope = new ToolParameterScope();
 
   constructor(
-    private readonly deps: TemplateVariableDeps,
-    private readonly options: TemplateVariableOptions,
+    private readonly deps: ToolTemplateVariableDeps,
+    private readonly options: ToolTemplateVariableOptions,
   ) {}
 
   group(parameters: readonly LoadedToolParameter[], state: JsonObject): [string, PyValue][] {

@@ -5,7 +5,7 @@
 import type { JsonValue } from '../../../protocol/account/entry.js';
 import { attributeError } from '../cheetah/errors.js';
 import { getBoundMethod } from '../cheetah/methods.js';
-import { STRING_METHODS } from '../cheetah/string-methods.js';
+import { PYTHON_STRING_METHODS } from '../cheetah/string-methods.js';
 import { str } from '../cheetah/template.js';
 import {
   PyCallable,
@@ -168,7 +168,7 @@ export class TemplateParameterValue extends TemplateHostObject {
    */
   private method(name: string, stored: string): PyValue | undefined {
     const { sanitize } = this.parameter;
-    if (!STRING_METHODS.has(name) || sanitize(stored) === stored) return undefined;
+    if (!PYTHON_STRING_METHODS.has(name) || sanitize(stored) === stored) return undefined;
     return new PyCallable(name, (args, meter) => {
       const method = getBoundMethod(stored, name, meter);
       if (!method) throw attributeError(`'str' object has no attribute '${name}'`);

@@ -4,7 +4,7 @@ import { defineBuiltin } from '../cheetah/functions.js';
 import { str } from '../cheetah/template.js';
 import { PyObject, type PyValue } from '../cheetah/values.js';
 import { sanitizeDatasetName } from '../parameters/sanitizer.js';
-import type { ToolContext } from '../tool.js';
+import type { ToolParameterDataLookup } from '../tool.js';
 import { type DatasetDetailLookups, TemplateUserObject } from './template-values.js';
 
 class FixedObject extends PyObject {
@@ -23,7 +23,7 @@ class FixedObject extends PyObject {
 class DataTablesValue extends PyObject {
   readonly typeName = 'ToolDataTableManager';
 
-  constructor(private readonly tables: ToolContext['tables']) {
+  constructor(private readonly tables: ToolParameterDataLookup['tables']) {
     super();
   }
 
@@ -41,7 +41,7 @@ class DataTablesValue extends PyObject {
 }
 
 /** Creates the `$__app__` stub. `encode_id` returns ids unchanged, and the URL is empty, like `$__galaxy_url__`. */
-export function createGalaxyAppStub({ tables }: ToolContext): PyValue {
+export function createGalaxyAppStub({ tables }: ToolParameterDataLookup): PyValue {
   return new FixedObject('app', {
     security: new FixedObject('security', {
       encode_id: defineBuiltin('encode_id', 'obj_id', ([id = null]) => str(id)),
@@ -55,7 +55,9 @@ export function createGalaxyAppStub({ tables }: ToolContext): PyValue {
  * Provides a dataset's `history` and `creating_job`, which JBrowse records. Details that the job's owner cannot see are
  * empty.
  */
-export function createDatasetOriginLookup(context: ToolContext): NonNullable<DatasetDetailLookups['origin']> {
+export function createDatasetOriginLookup(
+  context: ToolParameterDataLookup,
+): NonNullable<DatasetDetailLookups['origin']> {
   return ({ record }, name) => {
     const { historyName = '', tool = '', toolVersion = '' } = context.origin?.(record) ?? {};
     if (name === 'creating_job') {

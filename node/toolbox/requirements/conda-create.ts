@@ -17,7 +17,7 @@ import { acquireBackupLock, type BackupLock } from '../../../protocol/ops/backup
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { getProcessStartTime, isLockOwnerAlive } from '../../../protocol/runtime/data-folder.js';
 import { getErrorMessage, isDomainError } from '../../../protocol/runtime/errors.js';
-import { syncPath } from '../../../protocol/runtime/folders.js';
+import { fsyncPath } from '../../../protocol/runtime/folders.js';
 import type { Random } from '../../../protocol/runtime/random.js';
 import { formatDuration } from '../../../protocol/runtime/text/amounts.js';
 import { runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
@@ -29,7 +29,7 @@ import {
   lowerCasePackageNames,
 } from './conda.js';
 import type { RequiredToolPackage } from './image-names.js';
-import { getRequiredPackages, isLanguageLibrary, type RequirementResolver } from './requirements.js';
+import { getRequiredPackages, isLanguageLibrary, type ToolDependencyResolver } from './requirements.js';
 
 export interface CondaSettings {
   /** Root folder of the conda installation, which contains `envs`. */
@@ -65,7 +65,10 @@ const SPECIFICATION = /^\w[\w.+-]*(?:=\w[\w.+*!=-]*)?$/;
  * Whether to create a conda environment for a tool. Bundled tools accept any version on PATH, and untrusted tools never
  * trigger an installation.
  */
-export function needsCondaEnvironment(tool: Tool, programs: Pick<RequirementResolver, 'lacks' | 'resolve'>): boolean {
+export function needsCondaEnvironment(
+  tool: Tool,
+  programs: Pick<ToolDependencyResolver, 'lacks' | 'resolve'>,
+): boolean {
   if (tool.confine !== undefined) return false;
   return tool.bundled ? programs.lacks(tool) !== undefined : programs.resolve(tool).container === undefined;
 }
@@ -192,7 +195,7 @@ export class CondaEnvironmentCreator {
       await this.run(program, [...args, ...packages], marker, progress);
     };
     writeFileSync(marker, '');
-    await syncPath(this.envs);
+    await fsyncPath(this.envs);
     try {
       await attempt('--strict-channel-priority').catch((error: unknown) => {
         // Old versions of a package may exist only in a channel of lower priority.

@@ -8,7 +8,7 @@ import { getErrorMessage } from '../../../protocol/runtime/errors.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { raceWithAbortSignal, runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
 
-export interface SoftwareListingSource<T> {
+export interface ToolDependencyListingSource<T> {
   /** Description of the source for messages: a folder path, or an engine's images. */
   what: string;
   everyMs: number;
@@ -20,9 +20,9 @@ export interface SoftwareListingSource<T> {
 }
 
 /** Timeout for one listing. It is long, because a cold CVMFS must first download the folder's catalogue. */
-export const SOFTWARE_LISTING_TIMEOUT_MS = 60_000;
+export const TOOL_DEPENDENCY_LISTING_TIMEOUT_MS = 60_000;
 
-export class CachedSoftwareListing<T> {
+export class CachedToolDependencyListing<T> {
   value: T | undefined;
   /** The error message of the last refresh, if it failed. */
   problem: string | undefined;
@@ -31,7 +31,7 @@ export class CachedSoftwareListing<T> {
 
   constructor(
     private readonly deps: { clock: Clock; log: Logger },
-    readonly source: SoftwareListingSource<T>,
+    readonly source: ToolDependencyListingSource<T>,
   ) {}
 
   /**
@@ -44,7 +44,7 @@ export class CachedSoftwareListing<T> {
     });
     const { inProgress } = this;
     try {
-      await runWithTimeout(this.deps.clock, SOFTWARE_LISTING_TIMEOUT_MS, signal, (limit) =>
+      await runWithTimeout(this.deps.clock, TOOL_DEPENDENCY_LISTING_TIMEOUT_MS, signal, (limit) =>
         raceWithAbortSignal(inProgress, limit),
       );
     } catch (error) {

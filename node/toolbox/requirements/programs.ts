@@ -5,7 +5,7 @@
 import { resolve } from 'node:path';
 import { TOOL_FOLDERS } from '../tool-folders.js';
 import { filterContainerEngineEnv } from './requirement-engine.js';
-import { RequirementResolver, type ToolContainerConfig } from './requirements.js';
+import { type ToolContainerConfig, ToolDependencyResolver } from './requirements.js';
 import { SoftwareInventory, type SoftwareInventoryDeps } from './software-inventory.js';
 
 export interface ToolDependencyOptions {
@@ -32,7 +32,7 @@ export function createRequirementResolver(
     environment,
     dataFolder,
   }: { path: string; dataFolder?: string | undefined; environment: Readonly<Record<string, string | undefined>> },
-): { programs: RequirementResolver; stock: SoftwareInventory } {
+): { programs: ToolDependencyResolver; stock: SoftwareInventory } {
   const settings = {
     path,
     environment: options['tools.environment'],
@@ -47,5 +47,5 @@ export function createRequirementResolver(
     engineEnvironment: filterContainerEngineEnv(environment),
   };
   const stock = new SoftwareInventory(deps, settings);
-  return { programs: new RequirementResolver({ clock: deps.clock, stock }, settings), stock };
+  return { programs: new ToolDependencyResolver({ clock: deps.clock, stock }, settings), stock };
 }

@@ -2,7 +2,7 @@
  * Maps package names (mostly conda's) to the programs whose presence on PATH shows that the package is installed. An
  * unlisted package is looked up by its own name; an empty list means that there is no program to check.
  */
-export const PACKAGE_PROGRAMS: ReadonlyMap<string, readonly string[]> = new Map(
+export const EXECUTABLES_BY_CONDA_PACKAGE: ReadonlyMap<string, readonly string[]> = new Map(
   Object.entries({
     // Programs of the general system utility packages.
     coreutils: ['sort', 'cut'],
@@ -85,7 +85,7 @@ export const PACKAGE_PROGRAMS: ReadonlyMap<string, readonly string[]> = new Map(
 );
 
 /** Maps library name patterns to their language's interpreter, which is checked because libraries are not on PATH. */
-export const LIBRARY_INTERPRETERS: ReadonlyMap<RegExp, readonly string[]> = new Map([
+export const INTERPRETERS_BY_PACKAGE_PATTERN: ReadonlyMap<RegExp, readonly string[]> = new Map([
   [/^(r|bioconductor)-/, ['Rscript']],
   [/^perl-/, ['perl']],
   [/^python-/, ['python3|python']],
@@ -95,7 +95,7 @@ export const LIBRARY_INTERPRETERS: ReadonlyMap<RegExp, readonly string[]> = new 
  * Native libraries with no program to check. They are assumed to be installed with the programs that need them. `lib…`
  * packages and fonts need no entry.
  */
-export const SYSTEM_LIBRARIES: ReadonlySet<string> = new Set(
+export const ASSUMED_NATIVE_LIBRARY_PACKAGES: ReadonlySet<string> = new Set(
   (
     'freetype fontconfig cairo pango harfbuzz gdk-pixbuf gtk2 gtk3 glib atk pixman giflib jpeg openjpeg tk tcl readline ' +
     'ncurses gsl fftw hdf5 netcdf4 blas lapack openblas atlas mkl boost boost-cpp eigen gmp mpfr mpc zlib xz ' +
@@ -106,11 +106,11 @@ export const SYSTEM_LIBRARIES: ReadonlySet<string> = new Set(
   ).split(' '),
 );
 /** Recognises library and font packages by name: `libpng`, `xorg-libx11`, `font-ttf-inconsolata`, `mscorefonts`. */
-export const LIBRARY_NAME_PATTERN =
+export const NATIVE_LIBRARY_PACKAGE_PATTERN =
   /^(?:lib(?!reoffice|stree)|xorg-|font-|fonts-)|fonts$|-(?:devel|dev|headers|static)$/;
 
 /** Python packages that do not install a program of the same name. */
-export const PYTHON_LIBRARIES: ReadonlySet<string> = new Set(
+export const PYTHON_PACKAGES_WITHOUT_PROGRAM: ReadonlySet<string> = new Set(
   (
     'biopython numpy scipy pandas matplotlib seaborn pysam pyyaml requests lxml six bx-python h5py scikit-learn ' +
     'scikit-image pillow networkx anndata scanpy biom-format jinja2 openpyxl pyfaidx pybigwig statsmodels sqlalchemy ' +

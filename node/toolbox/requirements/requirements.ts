@@ -14,7 +14,7 @@ import { accessSync, constants, existsSync, statSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { toolErrors } from '../errors.js';
-import type { ResolvedPackage, Tool } from '../tool.js';
+import type { ResolvedToolRequirement, Tool } from '../tool.js';
 import { stripToolIdVersion } from '../tool-address.js';
 import {
   buildCondaActivationScript,
@@ -39,11 +39,11 @@ import { BIOCONTAINERS_PREFIX, type RequiredToolPackage } from './image-names.js
 import { checkInteractivePrerequisites, NSENTER_PROGRAM } from './interactive-needs.js';
 import type { ContainerEngine } from './requirement-engine.js';
 import {
-  LIBRARY_INTERPRETERS,
-  LIBRARY_NAME_PATTERN,
-  PACKAGE_PROGRAMS,
-  PYTHON_LIBRARIES,
-  SYSTEM_LIBRARIES,
+  ASSUMED_NATIVE_LIBRARY_PACKAGES,
+  EXECUTABLES_BY_CONDA_PACKAGE,
+  INTERPRETERS_BY_PACKAGE_PATTERN,
+  NATIVE_LIBRARY_PACKAGE_PATTERN,
+  PYTHON_PACKAGES_WITHOUT_PROGRAM,
 } from './requirement-programs.js';
 import type { ToolContainerRequirement, ToolSoftwareRequirement } from './requirement-xml.js';
 import { buildPackageSetupScript } from './set-up.js';
@@ -63,7 +63,7 @@ export interface ToolContainerConfig extends ContainerImagePolicy {
   arguments?: readonly string[] | undefined;
 }
 
-export interface RequirementResolverOptions {
+export interface ToolDependencyResolverOptions {
   /** The PATH of jobs. */
   path: string;
   /** A shell command template with `{name}` and `{version}`, run once for each package that is not on PATH. */
@@ -82,22 +82,22 @@ export interface RequirementResolverOptions {
 }
 
 /** The container images and conda environments found by the latest listing. */
-export interface InstalledSoftware extends LocalContainerImages {
+export interface InstalledImagesAndCondaEnvs extends LocalContainerImages {
   /** Names of conda environments. */
   environments: ReadonlySet<string> | undefined;
   /** Error messages for the sources that could not be listed. */
   problems: readonly string[];
 }
 
-export interface RequirementResolution {
-  packages: ResolvedPackage[];
+export interface ToolDependencyResolution {
+  packages: ResolvedToolRequirement[];
   /** Shell code that is sourced before the tool's command and must succeed. */
   setUp: string;
   /** Where the tool runs. `here`: directly on the host; `nowhere`: it needs a sandbox and none is available. */
   place: 'here' | 'sandbox' | 'container' | 'nowhere';
   container: ResolvedContainer | undefined;
   /** Required packages that no source provides. */
-  missing: ResolvedPackage[];
+  missing: ResolvedToolRequirement[];
   /** The container engine, if an image was selected but the engine is not installed. */
   missingEngine: ContainerEngine | undefined;
   /** The image of a wrapper without packages, if it is not available locally and may not be pulled. */
@@ -127,18 +127,18 @@ const PATH_CACHE_TTL_MS = 3 * 60_000;
 const PATH_CACHE_ENTRIES_MAX = 5000;
 export const SANDBOX_PROGRAM = 'bwrap';
 
-const EMPTY_INVENTORY: InstalledSoftware = {
+const EMPTY_INVENTORY: InstalledImagesAndCondaEnvs = {
   inFolder: undefined,
   inEngine: undefined,
   environments: undefined,
   problems: [],
 };
 
-export class RequirementResolver {
+export class ToolDependencyResolver {
   /** Caches whether each program is on PATH. Cleared when a PATH folder changes. */
   private readonly found = new Map<string, boolean>();
   private readonly folders: readonly string[];
-  private readonly inventory: InstalledSoftware;
+  private readonly inventory: InstalledImagesAndCondaEnvs;
   private checkedAt = Number.NEGATIVE_INFINITY;
   private clearedAt = Number.NEGATIVE_INFINITY;
   /** The modification times and inodes of the PATH folders at the last check. */
@@ -150,14 +150,14 @@ export class RequirementResolver {
   private changedRecently = true;
 
   constructor(
-    private readonly deps: { clock: Pick<Clock, 'monotonic'>; stock?: InstalledSoftware },
-    private readonly options: RequirementResolverOptions,
+    private readonly deps: { clock: Pick<Clock, 'monotonic'>; stock?: InstalledImagesAndCondaEnvs },
+    private readonly options: ToolDependencyResolverOptions,
   ) {
     this.inventory = deps.stock ?? EMPTY_INVENTORY;
     this.folders = options.path.split(delimiter).filter((folder) => folder !== '');
   }
 
-  resolve(tool: ToolWithRequirements): RequirementResolution {
+  resolve(tool: ToolWithRequirements): ToolDependencyResolution {
     const { environment, container } = this.options;
     const packages = tool.requirements.filter(({ type }) => !isContainerType(type)).map((one) => this.onPath(one));
     const lacking = packages.filter(({ by }) => by === 'nothing');
@@ -186,7 +186,7 @@ export class RequirementResolver {
       lacking.length > 0 || hasLibrary ? findCondaEnvironment : findExactCondaEnvironment,
     );
     const rest = given.filter(({ by }) => by === 'nothing');
-    const activation = buildCondaActivationScript(condaPrefixes(given));
+    const activation = buildCondaActivationScript(listCondaPrefixes(given));
     const place = this.outside(tool);
     if (packages.length > 0 && rest.length === 0) return { ...named, packages: given, setUp: activation, place };
     if (rest.length > 0 && environment !== null) {
@@ -225,7 +225,7 @@ export class RequirementResolver {
    * Resolves a tool's requirements, and throws if the tool cannot run.
    * @throws `toolbox/programs`, `toolbox/unconfined`, `toolbox/interactive`
    */
-  refuse(tool: ToolWithRequirements): RequirementResolution {
+  refuse(tool: ToolWithRequirements): ToolDependencyResolution {
     const resolution = this.resolve(tool);
     const missing = describeMissing(resolution);
     if (missing !== '') throw toolErrors('programs', { tool: tool.id, missing });
@@ -235,7 +235,7 @@ export class RequirementResolver {
     return resolution;
   }
 
-  private notInteractive(tool: ToolWithRequirements, { container }: RequirementResolution): string | undefined {
+  private notInteractive(tool: ToolWithRequirements, { container }: ToolDependencyResolution): string | undefined {
     if (tool.entryPoints === undefined) return undefined;
     return checkInteractivePrerequisites({
       isOn: this.options.interactive ?? false,
@@ -252,7 +252,7 @@ export class RequirementResolver {
     return this.has(SANDBOX_PROGRAM) ? 'sandbox' : 'nowhere';
   }
 
-  private onPath({ name, version, type }: ToolSoftwareRequirement): ResolvedPackage {
+  private onPath({ name, version, type }: ToolSoftwareRequirement): ResolvedToolRequirement {
     const programs = type === 'python-module' ? ['python3|python'] : getPackagePrograms(name);
     const absent = programs.filter((program) => !program.split('|').some((one) => this.has(one)));
     const known = { name, version };
@@ -332,9 +332,9 @@ export class RequirementResolver {
   /** Resolves packages to one combined conda environment, or else to their individual environments. */
   private withConda(
     tool: ToolWithRequirements,
-    resolved: ResolvedPackage[],
+    resolved: ResolvedToolRequirement[],
     find: typeof findCondaEnvironment,
-  ): ResolvedPackage[] {
+  ): ResolvedToolRequirement[] {
     const { conda } = this.options;
     const { environments } = this.inventory;
     const packages = getRequiredPackages(tool);
@@ -368,7 +368,7 @@ export class RequirementResolver {
 /**
  * Returns the packages' distinct conda prefixes. Library environments come last, so their interpreter is first on PATH.
  */
-export function condaPrefixes(packages: readonly ResolvedPackage[]): string[] {
+export function listCondaPrefixes(packages: readonly ResolvedToolRequirement[]): string[] {
   const inConda = packages.filter(({ by }) => by === 'conda');
   inConda.sort((a, b) => Number(isLanguageLibrary(a)) - Number(isLanguageLibrary(b)));
   return [...new Set(inConda.flatMap(({ prefix }) => prefix ?? []))];
@@ -382,8 +382,11 @@ export function getRequiredPackages({ requirements }: Pick<Tool, 'requirements'>
 
 export function isLanguageLibrary({ name }: RequiredToolPackage): boolean {
   const plain = name.toLowerCase();
-  if (PACKAGE_PROGRAMS.has(plain)) return false;
-  return PYTHON_LIBRARIES.has(plain) || [...LIBRARY_INTERPRETERS.keys()].some((pattern) => pattern.test(plain));
+  if (EXECUTABLES_BY_CONDA_PACKAGE.has(plain)) return false;
+  return (
+    PYTHON_PACKAGES_WITHOUT_PROGRAM.has(plain) ||
+    [...INTERPRETERS_BY_PACKAGE_PATTERN.keys()].some((pattern) => pattern.test(plain))
+  );
 }
 
 export function isContainerType(type: string): type is ToolContainerRequirement['type'] {
@@ -398,17 +401,17 @@ export function getToolContainers({ requirements }: Pick<Tool, 'requirements'>):
 /** Returns the programs that a package provides. Alternative names are separated by `|`, as in `python3|python`. */
 export function getPackagePrograms(name: string): readonly string[] {
   const plain = name.toLowerCase();
-  const listed = PACKAGE_PROGRAMS.get(name) ?? PACKAGE_PROGRAMS.get(plain);
+  const listed = EXECUTABLES_BY_CONDA_PACKAGE.get(name) ?? EXECUTABLES_BY_CONDA_PACKAGE.get(plain);
   if (listed) return listed;
-  if (SYSTEM_LIBRARIES.has(plain) || LIBRARY_NAME_PATTERN.test(plain)) return [];
-  if (PYTHON_LIBRARIES.has(plain)) return ['python3|python'];
-  for (const [pattern, programs] of LIBRARY_INTERPRETERS) if (pattern.test(plain)) return programs;
+  if (ASSUMED_NATIVE_LIBRARY_PACKAGES.has(plain) || NATIVE_LIBRARY_PACKAGE_PATTERN.test(plain)) return [];
+  if (PYTHON_PACKAGES_WITHOUT_PROGRAM.has(plain)) return ['python3|python'];
+  for (const [pattern, programs] of INTERPRETERS_BY_PACKAGE_PATTERN) if (pattern.test(plain)) return programs;
   return [plain === name ? name : `${name}|${plain}`];
 }
 
 /** Returns the image configured for the packages that are not on PATH. */
-export function configuredImage(
-  packages: readonly ResolvedPackage[],
+export function findConfiguredContainerImage(
+  packages: readonly ResolvedToolRequirement[],
   images: Readonly<Record<string, string>>,
 ): string | undefined {
   return findCommonImage(
@@ -417,14 +420,14 @@ export function configuredImage(
   );
 }
 
-function describeMissing({ missing, missingEngine, missingImage }: RequirementResolution): string {
+function describeMissing({ missing, missingEngine, missingImage }: ToolDependencyResolution): string {
   const words = missing.map(describePackage);
   if (missingEngine !== undefined) words.push(`${missingEngine} (for its container)`);
   if (missingImage !== undefined) words.push(`the image ${missingImage}`);
   return words.join(', ');
 }
 
-function describePackage({ name, version, programs }: ResolvedPackage): string {
+function describePackage({ name, version, programs }: ResolvedToolRequirement): string {
   const what = version === undefined ? name : `${name} ${version}`;
   return programs.length === 1 && programs[0] === name ? what : `${what} (${programs.join(', ')})`;
 }

@@ -10,9 +10,9 @@ import { BackgroundTasks } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { listEngineImages } from './engine-images.js';
 import { BIOCONTAINERS_PREFIX, ContainerImageTagIndex } from './image-names.js';
-import { CachedSoftwareListing, type SoftwareListingSource } from './listing.js';
+import { CachedToolDependencyListing, type ToolDependencyListingSource } from './listing.js';
 import { hasImageStore } from './requirement-engine.js';
-import type { InstalledSoftware, RequirementResolverOptions } from './requirements.js';
+import type { InstalledImagesAndCondaEnvs, ToolDependencyResolverOptions } from './requirements.js';
 
 export interface SoftwareInventoryDeps {
   clock: Clock;
@@ -33,32 +33,32 @@ const SETTLED_MS = 2000;
 const NAMES_MAX = 1_000_000;
 const NAMES_PER_BATCH = 2000;
 
-export class SoftwareInventory implements InstalledSoftware {
-  private readonly folder: CachedSoftwareListing<ContainerImageTagIndex> | undefined;
-  private readonly engine: CachedSoftwareListing<ContainerImageTagIndex> | undefined;
-  private readonly conda: CachedSoftwareListing<Set<string>> | undefined;
+export class SoftwareInventory implements InstalledImagesAndCondaEnvs {
+  private readonly folder: CachedToolDependencyListing<ContainerImageTagIndex> | undefined;
+  private readonly engine: CachedToolDependencyListing<ContainerImageTagIndex> | undefined;
+  private readonly conda: CachedToolDependencyListing<Set<string>> | undefined;
   private readonly background: BackgroundTasks;
   private started: Promise<void> | undefined;
 
   constructor(
     private readonly deps: SoftwareInventoryDeps,
-    { path, container, conda, isCondaOptional = false, engineEnvironment }: RequirementResolverOptions,
+    { path, container, conda, isCondaOptional = false, engineEnvironment }: ToolDependencyResolverOptions,
   ) {
     this.background = new BackgroundTasks(deps);
     if (container?.folder !== undefined) {
-      this.folder = new CachedSoftwareListing(
+      this.folder = new CachedToolDependencyListing(
         deps,
         folderSource(deps, container.folder, () => new ContainerImageTagIndex()),
       );
     }
     if (conda)
-      this.conda = new CachedSoftwareListing(deps, {
+      this.conda = new CachedToolDependencyListing(deps, {
         ...folderSource(deps, join(conda, 'envs'), () => new Set<string>()),
         isOptional: isCondaOptional,
       });
     const engine = container?.engine;
     if (engine !== undefined && hasImageStore(engine)) {
-      this.engine = new CachedSoftwareListing(deps, engineSource(engine, { ...engineEnvironment, PATH: path }));
+      this.engine = new CachedToolDependencyListing(deps, engineSource(engine, { ...engineEnvironment, PATH: path }));
     }
   }
 
@@ -94,14 +94,14 @@ export class SoftwareInventory implements InstalledSoftware {
     return this.background.stop();
   }
 
-  private async poll(listing: CachedSoftwareListing<unknown>, signal: AbortSignal): Promise<void> {
+  private async poll(listing: CachedToolDependencyListing<unknown>, signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       await sleep(this.deps.clock, listing.source.everyMs, signal);
       await listing.look(signal);
     }
   }
 
-  private listings(): CachedSoftwareListing<unknown>[] {
+  private listings(): CachedToolDependencyListing<unknown>[] {
     return [this.folder, this.engine, this.conda].filter((one) => one !== undefined);
   }
 }
@@ -115,7 +115,7 @@ function folderSource<T extends Names>(
   deps: SoftwareInventoryDeps,
   folder: string,
   empty: () => T,
-): SoftwareListingSource<T> {
+): ToolDependencyListingSource<T> {
   const { clock, disk = { stat, readdir } } = deps;
   return {
     what: folder,
@@ -131,7 +131,7 @@ function folderSource<T extends Names>(
 function engineSource(
   engine: 'podman' | 'docker',
   environment: Record<string, string>,
-): SoftwareListingSource<ContainerImageTagIndex> {
+): ToolDependencyListingSource<ContainerImageTagIndex> {
   return {
     what: `The images of ${engine}`,
     everyMs: ENGINE_EVERY_MS,

@@ -5,7 +5,7 @@
 import { createReadStream } from 'node:fs';
 import { mkdir, open, readFile, writeFile } from 'node:fs/promises';
 import { dirname, join, posix } from 'node:path';
-import { syncPath } from '../../../protocol/runtime/folders.js';
+import { fsyncPath } from '../../../protocol/runtime/folders.js';
 import { formatBytes } from '../../../protocol/runtime/text/amounts.js';
 import { hasControlCharacters } from '../../../protocol/runtime/text/text.js';
 import { decompressFile } from '../../formats/archives/decompress.js';
@@ -163,7 +163,7 @@ class Tree {
   }
 
   async sync(): Promise<void> {
-    for (const folder of this.folders) await syncPath(join(this.root, folder));
+    for (const folder of this.folders) await fsyncPath(join(this.root, folder));
   }
 
   private async *counted(content: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {

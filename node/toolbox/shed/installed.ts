@@ -7,7 +7,7 @@ import { createHash } from 'node:crypto';
 import { mkdtemp, readdir, readFile, rename, rm } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { z } from 'zod';
-import { createFoldersDurably, syncPath } from '../../../protocol/runtime/folders.js';
+import { createFoldersDurably, fsyncPath } from '../../../protocol/runtime/folders.js';
 import { formatSchemaProblem, validateWithSchema } from '../../../protocol/runtime/text/schema-messages.js';
 import {
   changesetRevisionSchema,
@@ -112,7 +112,7 @@ export class ToolShedRepositoryStore {
       await this.remove(record);
       await rename(staged, folder);
     }
-    await syncPath(parent);
+    await fsyncPath(parent);
     return { ...record, files: getShedRevisionFilesFolder(folder) };
   }
 
@@ -121,7 +121,7 @@ export class ToolShedRepositoryStore {
     const staging = await this.aside();
     try {
       await rename(folder, join(staging, 'removed'));
-      await syncPath(dirname(folder));
+      await fsyncPath(dirname(folder));
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error;
     } finally {

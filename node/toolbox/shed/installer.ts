@@ -10,7 +10,7 @@ import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { formatDuration } from '../../../protocol/runtime/text/amounts.js';
 import { startDeadline } from '../../../protocol/runtime/waiting/deadline.js';
 import type { DataTablesOptions } from '../data-tables/data-tables.js';
-import { NOT_INSTALLED_SECTION } from '../requirements/requirement-notice.js';
+import { NOT_INSTALLED_TOOL_PANEL_SECTION } from '../requirements/requirement-notice.js';
 import { createToolbox, type ToolboxDeps } from '../toolbox.js';
 import { shedErrors } from './errors.js';
 import {
@@ -208,5 +208,7 @@ export class ToolShedInstaller {
  */
 function normalizeSection(request: RequestedPanelSection | undefined): RequestedPanelSection | undefined {
   if (!request?.id && !request?.label) return undefined;
-  return request.id === NOT_INSTALLED_SECTION.id || request.label === NOT_INSTALLED_SECTION.name ? undefined : request;
+  return request.id === NOT_INSTALLED_TOOL_PANEL_SECTION.id || request.label === NOT_INSTALLED_TOOL_PANEL_SECTION.name
+    ? undefined
+    : request;
 }

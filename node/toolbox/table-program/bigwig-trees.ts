@@ -24,7 +24,7 @@ export function encodeUintsLE(bytes: 2 | 4 | 8, ...values: number[]): Buffer {
 }
 
 /** Encodes the B+ tree of chromosomes, which must be sorted by name. `offset` is the tree's position in the file. */
-export function encodeChromosomeTree(
+export function encodeBigWigChromosomeTree(
   chromosomes: { name: string; length: number }[],
   blockSize: number,
   offset: number,

@@ -10,8 +10,8 @@ import {
   BigWigStatistics,
   BigWigZoomLevel,
 } from './bigwig-levels.js';
-import { encodeBlockRTree, encodeChromosomeTree, encodeUintsLE, type GenomicRegion } from './bigwig-trees.js';
-import { eachLine, excerpt, type LineWriter, readLineChunks } from './lines.js';
+import { encodeBigWigChromosomeTree, encodeBlockRTree, encodeUintsLE, type GenomicRegion } from './bigwig-trees.js';
+import { eachLine, type LineWriter, quoteExcerptForMessage, readLineChunks } from './lines.js';
 
 const MAGIC = 0x888ffc26;
 const VERSION = 4;
@@ -43,7 +43,7 @@ export function writeBigWig(
   const totalOffset = HEADER_BYTES + zooms.length * ZOOM_HEADER_BYTES;
   const treeOffset = totalOffset + TOTAL_BYTES;
   const chromosomes = names.map((name) => ({ name, length: lengths.get(name) ?? 0 }));
-  const tree = encodeChromosomeTree(chromosomes, settings.blockSize, treeOffset);
+  const tree = encodeBigWigChromosomeTree(chromosomes, settings.blockSize, treeOffset);
   let end = treeOffset + tree.length;
   // Writes one level of the bigWig file (the data or a zoom level): a count, its blocks and their index.
   const place = ({ path, blocks, bytes }: BigWigLevel<GenomicRegion>, count: Buffer) => {
@@ -88,7 +88,9 @@ function eachItem(sorted: string, visit: (item: BigWigItem) => void): string[] {
     if (start === end) return;
     if (name !== names.at(-1)) names.push(name);
     else if (start < previousEnd) {
-      throw new Error(`Base ${start + 1} of ${excerpt(name)} has more than one value. Remove or merge the overlaps.`);
+      throw new Error(
+        `Base ${start + 1} of ${quoteExcerptForMessage(name)} has more than one value. Remove or merge the overlaps.`,
+      );
     }
     previousEnd = end;
     visit({ chrom: names.length - 1, start, end, value: Math.fround(Number(value)) });

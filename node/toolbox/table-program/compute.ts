@@ -8,10 +8,10 @@ import {
   decodeByteString,
   eachLine,
   encodeByteString,
-  excerpt,
-  InvalidLineCounter,
+  FailedExpressionLineCounter,
   isBlankOrComment,
   type LineWriter,
+  quoteExcerptForMessage,
 } from './lines.js';
 import { cellValue, TabularRowExpression } from './row-expression.js';
 
@@ -53,7 +53,7 @@ export function runComputeTool(
   const { action, default_value: replacement } = handling.non_computable;
   const types = declaredTypes.map((type) => (handling.auto_col_types ? type : 'str'));
   const steps = stepsOf(ops.expressions, types.length);
-  const invalid = new InvalidLineCounter();
+  const invalid = new FailedExpressionLineCounter();
   let computed = 0;
 
   const computeLine = (line: string, number: number) => {
@@ -67,7 +67,7 @@ export function runComputeTool(
           (value.type === 'NameError' && handling.fail_on_non_existent_columns)
         ) {
           throw new Error(
-            `Could not compute "${step.cond}" on line #${number}, ${excerpt(line)}: ${value.reason}. Correct the expression, or change the settings under "Error handling".`,
+            `Could not compute "${step.cond}" on line #${number}, ${quoteExcerptForMessage(line)}: ${value.reason}. Correct the expression, or change the settings under "Error handling".`,
           );
         }
         invalid.add(number, line, value.reason);
@@ -120,7 +120,7 @@ function typedCells(cells: readonly string[], types: readonly string[], number: 
     const value = cellValue(cell, types[index]);
     if (value !== undefined) return value;
     throw new Error(
-      `Failed to convert ${excerpt(cell)} in line #${number}, column ${index + 1}, to a number. Declare the header line, or turn off "Autodetect column types" and use int() or float() in the expression.`,
+      `Failed to convert ${quoteExcerptForMessage(cell)} in line #${number}, column ${index + 1}, to a number. Declare the header line, or turn off "Autodetect column types" and use int() or float() in the expression.`,
     );
   });
 }

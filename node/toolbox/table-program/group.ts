@@ -1,10 +1,18 @@
 /** Group (`Grouping1`): aggregates the lines of a sorted table. It holds the values of one group at a time. */
 import { randomInt } from 'node:crypto';
-import { eachLine, excerpt, getTabularCell, LineReader, type LineWriter, strip, transformByteString } from './lines.js';
+import {
+  eachLine,
+  getTabularCell,
+  LineReader,
+  type LineWriter,
+  quoteExcerptForMessage,
+  strip,
+  transformByteString,
+} from './lines.js';
 import {
   formatFullPrecision,
   formatSignificantDigits,
-  NumberList,
+  GrowableFloat64List,
   parseFloatCell,
   quantile,
   roundToEven,
@@ -68,7 +76,7 @@ export function runGroupTool(sorted: string, out: LineWriter, args: readonly str
       if (header && key === headerKey) throw header.error;
       if (nonAsciiKeys.has(key)) {
         throw new Error(
-          `The case of ${excerpt(key)} cannot be ignored. Use Compute with c${groupColumn}.lower() first.`,
+          `The case of ${quoteExcerptForMessage(key)} cannot be ignored. Use Compute with c${groupColumn}.lower() first.`,
         );
       }
       if (ignoreCase === '1' && /[\x80-\xff]/.test(key)) nonAsciiKeys.add(key);
@@ -111,13 +119,15 @@ function isTitle(cell: string): boolean {
 function requiredCell(line: string, column: number): string {
   const cell = getTabularCell(line, column);
   if (cell !== undefined) return cell;
-  throw new Error(`The line ${excerpt(line)} has no column ${column}. Remove it, or ignore it by its first character.`);
+  throw new Error(
+    `The line ${quoteExcerptForMessage(line)} has no column ${column}. Remove it, or ignore it by its first character.`,
+  );
 }
 
 /** Creates the error for a non-numeric cell. Galaxy's test of this tool checks the wording, including its typo. */
 function notNumeric(cell: string, column: number): Error {
   return new Error(
-    `Cannot calculate: non float value '${excerpt(cell).slice(1, -1)}' found in colum ${column}. Remove the line, or set "Replace non numeric data".`,
+    `Cannot calculate: non float value '${quoteExcerptForMessage(cell).slice(1, -1)}' found in colum ${column}. Remove the line, or set "Replace non numeric data".`,
   );
 }
 
@@ -161,7 +171,7 @@ function calculating(
   { type, column, rounds, fallback }: Operation,
   calculate: (values: Float64Array) => number,
 ): Aggregate {
-  const values = new NumberList();
+  const values = new GrowableFloat64List();
   return {
     add(cell) {
       const value = parseFloatCell(cell) ?? parseFloatCell(transformByteString(cell, strip)) ?? fallback;

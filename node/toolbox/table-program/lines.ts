@@ -134,18 +134,18 @@ export function strip(text: string): string {
 }
 
 /** A line or cell, quoted for a message. */
-export function excerpt(bytes: string): string {
+export function quoteExcerptForMessage(bytes: string): string {
   const text = decodeByteString(bytes);
   return `"${text.length > EXCERPT_CHARS ? `${text.slice(0, EXCERPT_CHARS)}…` : text}"`;
 }
 
 /** Counts the lines on which an expression failed, so that the job's report can name them. */
-export class InvalidLineCounter {
+export class FailedExpressionLineCounter {
   count = 0;
   private first = '';
 
   add(number: number, line: string, reason: string): void {
-    if (this.count === 0) this.first = `line #${number}: ${excerpt(line)} (${reason})`;
+    if (this.count === 0) this.first = `line #${number}: ${quoteExcerptForMessage(line)} (${reason})`;
     this.count += 1;
   }
 

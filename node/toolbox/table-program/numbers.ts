@@ -75,7 +75,7 @@ export function quantile(sorted: Float64Array, fraction: number): number {
 }
 
 /** A growing list that takes eight bytes for each number. */
-export class NumberList {
+export class GrowableFloat64List {
   private values = new Float64Array(1024);
   private length = 0;
 

@@ -5,7 +5,7 @@
 import type { PythonExpressionNode } from '../cheetah/syntax.js';
 import { toJsNumber } from '../cheetah/values.js';
 
-export type OperandType = 'text' | 'number';
+export type ColumnExpressionOperandType = 'text' | 'number';
 
 const TAKES_NUMBERS = /^(?:abs|ceil|exp|floor|log|log2|log10|pow|round|sqrt)$/;
 /** Operators that only apply to numbers. `+`, `*` and `%` also apply to strings. */
@@ -21,7 +21,7 @@ export function findOperandsRequiringText(node: PythonExpressionNode): PythonExp
 /** Returns the operands of `node` that must be numbers. `needed` is the type that its parent requires of `node`. */
 export function findOperandsRequiringNumbers(
   node: PythonExpressionNode,
-  needed: OperandType | undefined,
+  needed: ColumnExpressionOperandType | undefined,
 ): PythonExpressionNode[] {
   const all = operands(node);
   const passesTypeOn = node.kind === 'binary' || (/^(?:min|max)$/.test(calledName(node)) && all.length > 1);
@@ -30,7 +30,9 @@ export function findOperandsRequiringNumbers(
 }
 
 /** The operands of `==`, `!=` or `in` against literals, each with the type of those literals. */
-export function equalityOperands(node: PythonExpressionNode): [PythonExpressionNode, OperandType][] {
+export function findEqualityOperands(
+  node: PythonExpressionNode,
+): [PythonExpressionNode, ColumnExpressionOperandType][] {
   if (node.kind !== 'compare' || node.rest.some(({ operator }) => ORDERINGS.has(operator))) return [];
   const values = operands(node).flatMap((one) => (one.kind === 'list' || one.kind === 'tuple' ? one.items : [one]));
   if (values.some(isNumber)) return values.map((one) => [one, 'number']);

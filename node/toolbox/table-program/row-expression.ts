@@ -2,54 +2,54 @@
  * A user's Python expression over the columns c1, c2, … of one line. It runs in the bounded interpreter of the
  * templates, which generates no code and reaches nothing but the values that it is given.
  */
-import { type ExpressionClosure, PythonExpressionCompiler } from '../cheetah/compile-expression.js';
-import { InterpreterError, PythonError, valueError } from '../cheetah/errors.js';
-import { type InterpreterFrame, InterpreterState } from '../cheetah/machine.js';
+import { type CompiledPythonExpression, PythonExpressionCompiler } from '../cheetah/compile-expression.js';
+import { PythonError, UnlocatedTemplateError, valueError } from '../cheetah/errors.js';
+import { CheetahInterpreterState, type CheetahVariableFrame } from '../cheetah/machine.js';
 import { getBoundMethod } from '../cheetah/methods.js';
-import { MATH_MODULE } from '../cheetah/module-math.js';
+import { PYTHON_MATH_MODULE } from '../cheetah/module-math.js';
 import type { PythonExpressionNode } from '../cheetah/syntax.js';
-import { DEFAULT_INTERPRETER_LIMITS, parseExpression } from '../cheetah/template.js';
+import { DEFAULT_CHEETAH_LIMITS, parseExpression } from '../cheetah/template.js';
 import { PyFloat, type PyValue } from '../cheetah/values.js';
-import { decodeByteString, excerpt, getTabularCell } from './lines.js';
+import { decodeByteString, getTabularCell, quoteExcerptForMessage } from './lines.js';
 import { parseFloatCell, parseIntegerCell } from './numbers.js';
 import {
-  equalityOperands,
+  type ColumnExpressionOperandType,
+  findEqualityOperands,
   findOperandsRequiringNumbers,
   findOperandsRequiringText,
-  type OperandType,
 } from './operand-types.js';
 
 const BUILTINS = new Set(
   `abs all any bin bool chr divmod float format hex int len list map max min oct ord pow range reversed round set sorted
    str sum type True False None`.split(/\s+/),
 );
-const MATH_FUNCTIONS = MATH_MODULE.filter(([name]) => /^(?:ceil|exp|floor|log|log2|log10|sqrt)$/.test(name));
+const MATH_FUNCTIONS = PYTHON_MATH_MODULE.filter(([name]) => /^(?:ceil|exp|floor|log|log2|log10|sqrt)$/.test(name));
 /** Interpreter limits per line. A cell may hold a whole sequence, so values may be longer than in a template. */
-const LIMITS = { ...DEFAULT_INTERPRETER_LIMITS, valueUnitsMax: 16_000_000 };
+const LIMITS = { ...DEFAULT_CHEETAH_LIMITS, valueUnitsMax: 16_000_000 };
 
 /** One reference to a column in an expression. The caller sets `value` before each evaluation. */
-export interface ColumnReference {
+export interface RowExpressionColumnReference {
   column: number;
-  needs: OperandType | undefined;
+  needs: ColumnExpressionOperandType | undefined;
   /** The type of the literals with which this column reference is compared for equality. */
-  equals: OperandType | undefined;
+  equals: ColumnExpressionOperandType | undefined;
   value: PyValue | undefined;
 }
 
 export class TabularRowExpression {
-  readonly uses: ColumnReference[];
-  private readonly frame: InterpreterFrame;
-  private readonly run: ExpressionClosure;
+  readonly uses: RowExpressionColumnReference[];
+  private readonly frame: CheetahVariableFrame;
+  private readonly run: CompiledPythonExpression;
 
   constructor(source: string, functions: Iterable<readonly [string, PyValue]> = []) {
     const names = new Map([...MATH_FUNCTIONS, ...functions]);
-    const machine = new InterpreterState(names, { limits: LIMITS, python: 3, bareNames: true });
+    const machine = new CheetahInterpreterState(names, { limits: LIMITS, python: 3, bareNames: true });
     const compiler = new RowCompiler(machine);
     try {
       this.run = compiler.compile(parseExpression(source.trim(), 3));
       compiler.checkNames();
     } catch (error) {
-      if (!(error instanceof InterpreterError)) throw error;
+      if (!(error instanceof UnlocatedTemplateError)) throw error;
       const reason = error.fault === 'unsupported' ? `${error.reason} is not known` : error.reason;
       throw new Error(`The expression cannot be used: ${reason}. The tool's help describes the syntax.`);
     }
@@ -70,7 +70,7 @@ export class TabularRowExpression {
       return this.run(this.frame);
     } catch (error) {
       if (error instanceof PythonError) return error;
-      if (error instanceof InterpreterError)
+      if (error instanceof UnlocatedTemplateError)
         throw new Error(`The expression cannot be used: it needs ${error.reason}.`);
       throw error;
     }
@@ -85,7 +85,7 @@ export class TabularRowExpression {
       const cell = getTabularCell(line, use.column);
       if (cell === undefined) return valueError(`there is no column ${use.column}`);
       use.value = cellValue(cell, typeFor(use, byCell && use.equals !== 'text' ? undefined : types[use.column - 1]));
-      if (use.value === undefined) return valueError(`${excerpt(cell)} is not a number`);
+      if (use.value === undefined) return valueError(`${quoteExcerptForMessage(cell)} is not a number`);
     }
     return this.evaluate();
   }
@@ -94,7 +94,7 @@ export class TabularRowExpression {
 /**
  * Chooses the type to parse a cell as. A single "." makes a whole column text, yet `c2>5` must still see its numbers.
  */
-function typeFor({ needs }: ColumnReference, declared: string | undefined): string | undefined {
+function typeFor({ needs }: RowExpressionColumnReference, declared: string | undefined): string | undefined {
   if (needs === 'text') return 'str';
   return needs === 'number' && (declared === 'str' || declared === 'list') ? undefined : declared;
 }
@@ -117,27 +117,27 @@ export function cellValue(cell: string, type: string | undefined): PyValue | und
  * output.
  */
 class RowCompiler extends PythonExpressionCompiler {
-  readonly uses: ColumnReference[] = [];
-  private readonly needs = new Map<PythonExpressionNode, OperandType>();
-  private readonly equals = new Map<PythonExpressionNode, OperandType>();
+  readonly uses: RowExpressionColumnReference[] = [];
+  private readonly needs = new Map<PythonExpressionNode, ColumnExpressionOperandType>();
+  private readonly equals = new Map<PythonExpressionNode, ColumnExpressionOperandType>();
   private readonly read = new Set<string>();
   private readonly loopVariables = new Set<string>();
 
-  constructor(private readonly machine: InterpreterState) {
+  constructor(private readonly machine: CheetahInterpreterState) {
     super(3, new Map());
   }
 
-  override compile(node: PythonExpressionNode): ExpressionClosure {
+  override compile(node: PythonExpressionNode): CompiledPythonExpression {
     for (const operand of findOperandsRequiringText(node)) this.needs.set(operand, 'text');
     for (const operand of findOperandsRequiringNumbers(node, this.needs.get(node))) this.needs.set(operand, 'number');
-    for (const [operand, type] of equalityOperands(node)) this.equals.set(operand, type);
+    for (const [operand, type] of findEqualityOperands(node)) this.equals.set(operand, type);
     if (node.kind === 'name') {
       if (/^c[1-9]\d*$/.test(node.name)) return this.column(node.name, node);
       this.read.add(node.name);
     } else if (node.kind === 'attribute') {
       const isMethod = getBoundMethod('', node.name, this.machine) ?? getBoundMethod([], node.name, this.machine);
       if (!isMethod || node.name.startsWith('_'))
-        throw new InterpreterError('unsupported', `the method "${node.name}"`);
+        throw new UnlocatedTemplateError('unsupported', `the method "${node.name}"`);
     } else if (node.kind === 'comprehension') {
       for (const { target } of node.clauses) if (target.kind === 'name') this.loopVariables.add(target.name);
     }
@@ -147,15 +147,15 @@ class RowCompiler extends PythonExpressionCompiler {
   checkNames(): void {
     for (const name of this.read) {
       if (BUILTINS.has(name) || this.machine.names.has(name) || this.loopVariables.has(name)) continue;
-      throw new InterpreterError(
+      throw new UnlocatedTemplateError(
         'missing',
         `the name "${name}" is not known; columns are c1, c2, …, and text needs quotes`,
       );
     }
   }
 
-  private column(name: string, node: PythonExpressionNode): ExpressionClosure {
-    const use: ColumnReference = {
+  private column(name: string, node: PythonExpressionNode): CompiledPythonExpression {
+    const use: RowExpressionColumnReference = {
       column: Number(name.slice(1)),
       needs: this.needs.get(node),
       equals: this.equals.get(node),

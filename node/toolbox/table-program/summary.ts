@@ -1,11 +1,11 @@
 /** Summary Statistics (`Summary_Statistics1`). Galaxy evaluates the expression in R, so R's spellings are accepted. */
 import { PythonError, typeError } from '../cheetah/errors.js';
 import { PyCallable, PyFloat, type PyValue, toJsNumber } from '../cheetah/values.js';
-import { eachLine, InvalidLineCounter, isBlankOrComment, type LineWriter } from './lines.js';
+import { eachLine, FailedExpressionLineCounter, isBlankOrComment, type LineWriter } from './lines.js';
 import {
   formatFullPrecision,
   formatSignificantDigits,
-  NumberList,
+  GrowableFloat64List,
   quantile,
   standardDeviation,
   sum,
@@ -54,8 +54,8 @@ function rFunction(name: string, body: (...numbers: number[]) => number): [strin
 export function runSummaryStatisticsTool(input: string, out: LineWriter, { cond }: { cond: string }): string {
   const source = cond.replace(/'[^']*'|"[^"]*"|\^/g, (token) => (token === '^' ? '**' : token));
   const expression = new TabularRowExpression(source, R_FUNCTIONS);
-  const list = new NumberList();
-  const invalid = new InvalidLineCounter();
+  const list = new GrowableFloat64List();
+  const invalid = new FailedExpressionLineCounter();
   eachLine(input, (line, number) => {
     if (isBlankOrComment(line)) return;
     const result = expression.evaluateLine(line, []);

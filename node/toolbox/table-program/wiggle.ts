@@ -1,6 +1,12 @@
 /** Reads wiggle and bedGraph text, and checks it against the lengths of the chromosomes. */
 import { existsSync } from 'node:fs';
-import { eachLine, excerpt, InvalidLineCounter, isBlankOrComment, type LineWriter } from './lines.js';
+import {
+  eachLine,
+  FailedExpressionLineCounter,
+  isBlankOrComment,
+  type LineWriter,
+  quoteExcerptForMessage,
+} from './lines.js';
 import { parseFloatCell } from './numbers.js';
 
 /** BigWig stores positions in 32 bits. */
@@ -39,7 +45,7 @@ export function wiggleToBedGraph(
   lengths: ReadonlyMap<string, number>,
   clips: boolean,
 ): string {
-  const clipped = new InvalidLineCounter();
+  const clipped = new FailedExpressionLineCounter();
   let section: Section | undefined;
   const convert = (line: string, number: number) => {
     const words = line.match(/[^\t ]+/g) ?? [];
@@ -62,7 +68,7 @@ export function wiggleToBedGraph(
     try {
       convert(line, number);
     } catch (cause) {
-      throw new Error(`Line ${number}, ${excerpt(line)}: ${(cause as Error).message}`, { cause });
+      throw new Error(`Line ${number}, ${quoteExcerptForMessage(line)}: ${(cause as Error).message}`, { cause });
     }
   });
   return clipped.report().trim();

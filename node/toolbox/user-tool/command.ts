@@ -5,10 +5,10 @@
 import { join } from 'node:path';
 import { toolErrors } from '../errors.js';
 import type { LoadedTool, UserToolCommand } from '../loaded.js';
-import type { ExpandedJobParameters, PreparedCommand, ToolContext } from '../tool.js';
+import type { ExpandedJobParameters, RenderedJobCommand, ToolParameterDataLookup } from '../tool.js';
 import { type EvaluatedJsExpression, type JavaScriptIsolate, JS_ISOLATE_LIMITS } from './evaluation.js';
-import type { EmbeddedJsExpression, TextOrExpression } from './expression.js';
-import { addTaintMarks, splitByTaint, TAINT_MODES } from './marks.js';
+import type { EmbeddedJsExpression, TextOrJsExpression } from './expression.js';
+import { addTaintMarks, splitByTaint, TAINTED_CHARACTER_SETS } from './marks.js';
 import { buildExpressionInputs, type TaintMarkTransforms } from './runtime-inputs.js';
 import { buildSafeShellScript, type ShellScriptFragment } from './shell-text.js';
 
@@ -30,9 +30,9 @@ export async function prepareUserToolCommand(
   tool: LoadedTool,
   command: UserToolCommand,
   job: ExpandedJobParameters,
-  context: ToolContext,
+  context: ToolParameterDataLookup,
   files: UserToolCommandPaths,
-): Promise<PreparedCommand> {
+): Promise<RenderedJobCommand> {
   const { inputPath, workFolder } = files;
   const inputs = (clean: TaintMarkTransforms) =>
     JSON.stringify(buildExpressionInputs(tool.inputs, job, { context, inputPath, clean }));
@@ -56,7 +56,7 @@ export async function prepareUserToolCommand(
     plain,
     // Paths come from the node, so only their shell metacharacters need taint marks; the data folder's name may contain
     // some.
-    marked: TAINT_MODES.map((marking) =>
+    marked: TAINTED_CHARACTER_SETS.map((marking) =>
       inputs({ text: (text) => addTaintMarks(text, marking), path: (path) => addTaintMarks(path, 'special') }),
     ),
     runtime: JSON.stringify(runtime),
@@ -84,7 +84,10 @@ export async function prepareUserToolCommand(
  * Checks the syntax of a tool's expressions without running them.
  * @throws `toolbox/expression`
  */
-export async function checkExpressions(isolate: JavaScriptIsolate, command: UserToolCommand): Promise<void> {
+export async function checkUserToolExpressionSyntax(
+  isolate: JavaScriptIsolate,
+  command: UserToolCommand,
+): Promise<void> {
   const expressions = expressionsOf(command);
   const emptyInputs = { plain: '{}', marked: [], runtime: '{}' };
   await evaluateAll(isolate, command, expressions, { ...emptyInputs, checkOnly: true });
@@ -117,7 +120,7 @@ async function evaluateAll(
 }
 
 function shellPart(
-  part: TextOrExpression,
+  part: TextOrJsExpression,
   resultOf: (expression: EmbeddedJsExpression) => EvaluatedJsExpression,
 ): ShellScriptFragment {
   if ('text' in part) return part;

@@ -8,9 +8,9 @@ import { z } from 'zod';
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import type { LifecycleService } from '../../../protocol/runtime/lifecycle.js';
-import { readJson, type Store } from '../../../protocol/runtime/store/store.js';
+import { type KeyValueStore, readJson } from '../../../protocol/runtime/store/store.js';
 import { deriveDatasetUuid } from '../../formats/uuid.js';
-import { NODE_NAMESPACE } from '../../namespaces.js';
+import { NODE_DATABASE_NAMESPACES } from '../../namespaces.js';
 import { toolErrors } from '../errors.js';
 import type { Toolbox } from '../tool.js';
 
@@ -28,7 +28,7 @@ const BYTES_MAX = 256 * 1024;
 const TOOLS_MAX = 1000;
 
 export interface DynamicToolsDeps {
-  store: Pick<Store, 'commit' | 'iterate'>;
+  store: Pick<KeyValueStore, 'commit' | 'iterate'>;
   ids: { next(): string };
   clock: Pick<Clock, 'now'>;
   toolbox: Pick<Toolbox, 'ofUser' | 'checkExpressions' | 'tool' | 'place'>;
@@ -40,7 +40,7 @@ export class DynamicTools implements LifecycleService {
   constructor(private readonly deps: DynamicToolsDeps) {}
 
   async start(): Promise<void> {
-    for await (const [id, value] of this.deps.store.iterate(NODE_NAMESPACE.dynamicTools)) {
+    for await (const [id, value] of this.deps.store.iterate(NODE_DATABASE_NAMESPACES.dynamicTools)) {
       const found = row.safeParse(readJson(value));
       if (found.success) this.all.set(id, found.data);
     }
@@ -99,7 +99,9 @@ export class DynamicTools implements LifecycleService {
   }
 
   private async put(one: DynamicTool): Promise<DynamicTool> {
-    await this.deps.store.commit([{ ns: NODE_NAMESPACE.dynamicTools, key: one.id, value: JSON.stringify(one) }]);
+    await this.deps.store.commit([
+      { ns: NODE_DATABASE_NAMESPACES.dynamicTools, key: one.id, value: JSON.stringify(one) },
+    ]);
     this.all.set(one.id, one);
     this.deps.toolbox.place?.(this.list());
     return one;

@@ -6,7 +6,7 @@
 import { escapeActiveMarkup } from '../../formats/markup/inert-text.js';
 import { invalidWrapperError } from '../errors.js';
 import type { XmlElement } from '../wrapper/wrapper-xml.js';
-import type { UserToolFile, UserToolInput, UserToolOutput } from './schema.js';
+import type { UserDefinedToolParameter, UserToolFile, UserToolOutput } from './schema.js';
 import type { YamlPath, YamlSource } from './yaml-source.js';
 
 type Attributes = Record<string, string | number | boolean | null | undefined>;
@@ -34,7 +34,7 @@ export class UserToolXmlBuilder {
     return this.make('outputs', ['outputs'], {}, children);
   }
 
-  private group(inputs: readonly UserToolInput[], path: YamlPath): XmlElement[] {
+  private group(inputs: readonly UserDefinedToolParameter[], path: YamlPath): XmlElement[] {
     const seen = new Set<string>();
     for (const [index, { name }] of inputs.entries()) {
       if (seen.has(name))
@@ -44,7 +44,7 @@ export class UserToolXmlBuilder {
     return inputs.map((input, index) => this.input(input, [...path, index]));
   }
 
-  private input(input: UserToolInput, path: YamlPath): XmlElement {
+  private input(input: UserDefinedToolParameter, path: YamlPath): XmlElement {
     const { name, label } = input;
     const help = escapeActiveMarkup(input.help ?? null);
     switch (input.type) {
@@ -71,7 +71,7 @@ export class UserToolXmlBuilder {
   }
 
   private param(
-    input: Exclude<UserToolInput, { type: 'conditional' | 'repeat' | 'section' }>,
+    input: Exclude<UserDefinedToolParameter, { type: 'conditional' | 'repeat' | 'section' }>,
     path: YamlPath,
   ): XmlElement {
     const { name, type, label, optional } = input;

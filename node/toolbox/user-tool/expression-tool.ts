@@ -9,7 +9,7 @@ import { isObject, parseJson } from '../parameters/data-reference.js';
 import { resolveParameterDatasets } from '../parameters/scope.js';
 import { mapToolState } from '../parameters/state-map.js';
 import { toTypedParameterValue } from '../rendering/inputs-json.js';
-import type { DatasetHeadReader, ExpandedJobParameters, ToolContext, ToolDataset } from '../tool.js';
+import type { DatasetHeadReader, ExpandedJobParameters, ToolDataset, ToolParameterDataLookup } from '../tool.js';
 import { type JavaScriptIsolate, JS_ISOLATE_LIMITS } from './evaluation.js';
 
 const GLOBALS = 'var $job = inputs, $self = null, $outdir = null, $tmpdir = null, $runtime;';
@@ -22,7 +22,7 @@ export async function evaluateExpressionTool(
   isolate: JavaScriptIsolate,
   tool: LoadedTool,
   job: ExpandedJobParameters,
-  context: ToolContext,
+  context: ToolParameterDataLookup,
   readStart: DatasetHeadReader,
 ): Promise<JsonObject> {
   if (tool.expression === undefined) throw toolErrors('foreign', { tool: tool.id });

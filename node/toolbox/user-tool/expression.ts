@@ -3,15 +3,15 @@
  * are escapes for the shell's own syntax. The scanner only finds where each expression ends, skipping strings, regular
  * expressions and comments.
  */
-import { invalidWrapperError, type WrapperLocation } from '../errors.js';
+import { invalidWrapperError, type WrapperSourcePosition } from '../errors.js';
 
 export interface EmbeddedJsExpression {
   kind: 'expression' | 'body';
   code: string;
-  spot: WrapperLocation;
+  spot: WrapperSourcePosition;
 }
 
-export type TextOrExpression = { text: string } | { expression: EmbeddedJsExpression };
+export type TextOrJsExpression = { text: string } | { expression: EmbeddedJsExpression };
 
 const EXPRESSIONS_MAX = 200;
 const CLOSES: Readonly<Record<string, string>> = { '(': ')', '[': ']', '{': '}' };
@@ -22,11 +22,11 @@ const BEFORE_PATTERN = /(?:^|[(,=:[!&|?{};+\-*%~^<>]|\b(?:return|typeof|case|in|
  * Splits text into literals and expressions. `isBlock` means that its lines map to lines of the file.
  * @throws `toolbox/wrapper`
  */
-export function parseExpressions(text: string, start: WrapperLocation, isBlock: boolean): TextOrExpression[] {
-  const parts: TextOrExpression[] = [];
+export function parseExpressions(text: string, start: WrapperSourcePosition, isBlock: boolean): TextOrJsExpression[] {
+  const parts: TextOrJsExpression[] = [];
   let literal = '';
   let count = 0;
-  const spotAt = (index: number): WrapperLocation => {
+  const spotAt = (index: number): WrapperSourcePosition => {
     if (!isBlock) return { file: start.file, line: start.line };
     return { file: start.file, line: start.line + (text.slice(0, index).match(/\n/g)?.length ?? 0) };
   };
@@ -60,7 +60,7 @@ export function parseExpressions(text: string, start: WrapperLocation, isBlock: 
 }
 
 /** Returns the offset of the bracket that closes the one at `open`. */
-function endOf(text: string, open: number, spot: WrapperLocation): number {
+function endOf(text: string, open: number, spot: WrapperSourcePosition): number {
   const closers: string[] = [];
   for (let at = open; at < text.length; at++) {
     const char = text[at] as string;
@@ -81,7 +81,7 @@ function endOf(text: string, open: number, spot: WrapperLocation): number {
   throw invalidWrapperError('an expression is not closed', spot);
 }
 
-function endOfText(text: string, open: number, spot: WrapperLocation): number {
+function endOfText(text: string, open: number, spot: WrapperSourcePosition): number {
   for (let at = open + 1; at < text.length && text[at] !== '\n'; at++) {
     if (text[at] === '\\') at += 1;
     else if (text[at] === text[open]) return at;
@@ -93,7 +93,7 @@ function endOfText(text: string, open: number, spot: WrapperLocation): number {
  * Scans template literal text from `from`, and returns the offset of its closing backtick or the next substitution's
  * brace.
  */
-function endOfTemplate(text: string, from: number, closers: string[], spot: WrapperLocation): number {
+function endOfTemplate(text: string, from: number, closers: string[], spot: WrapperSourcePosition): number {
   for (let at = from + 1; at < text.length; at++) {
     if (text[at] === '\\') at += 1;
     else if (text[at] === '`') {
@@ -108,7 +108,7 @@ function endOfTemplate(text: string, from: number, closers: string[], spot: Wrap
 }
 
 /** Returns the end offset of the comment or regular expression that starts at a slash, or `at` for a division. */
-function endOfSlash(text: string, at: number, open: number, spot: WrapperLocation): number {
+function endOfSlash(text: string, at: number, open: number, spot: WrapperSourcePosition): number {
   const next = text[at + 1];
   if (next === '/') {
     const end = text.indexOf('\n', at);

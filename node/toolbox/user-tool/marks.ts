@@ -11,10 +11,10 @@ const HARMLESS = /^[\w./:,@+-]$/;
 const BASE = 0xe000;
 
 /** Which characters to mark: `all` ASCII characters, or only those that are `special` to the shell. */
-export type TaintMode = 'all' | 'special';
-export const TAINT_MODES: readonly TaintMode[] = ['all', 'special'];
+export type TaintedCharacterSet = 'all' | 'special';
+export const TAINTED_CHARACTER_SETS: readonly TaintedCharacterSet[] = ['all', 'special'];
 
-export function addTaintMarks(text: string, marking: TaintMode): string {
+export function addTaintMarks(text: string, marking: TaintedCharacterSet): string {
   return text.replace(/\p{ASCII}/gu, (char) =>
     marking === 'special' && HARMLESS.test(char) ? char : String.fromCharCode(BASE + char.charCodeAt(0)),
   );
@@ -25,20 +25,20 @@ export function removeTaintMarks(text: string): string {
 }
 
 /** A fragment of an expression's result: shell code from the tool's `author`, or data from the `user`. */
-export type TaintFragment = { by: 'author' | 'user'; text: string };
+export type AuthorOrUserTextFragment = { by: 'author' | 'user'; text: string };
 
 /**
  * Splits a result into author and user fragments, using the `marked` results (most precise first). `isText` is false if
  * the result was serialised as JSON.
  */
-export function splitByTaint(plain: string, marked: readonly string[], isText: boolean): TaintFragment[] {
+export function splitByTaint(plain: string, marked: readonly string[], isText: boolean): AuthorOrUserTextFragment[] {
   if (plain === '') return [];
   if (!isText) return [{ by: /^[\w.+-]+$/.test(plain) ? 'author' : 'user', text: plain }];
   const same = marked.find((one) => removeTaintMarks(one) === plain);
   if (same === undefined) return [{ by: 'user', text: plain }];
   // Ordinary characters adjacent to a user character count as part of the same user-supplied word.
   const runs = same.matchAll(/(?:[\w./:,@+-]|\P{ASCII})+|[\s\S]/gu);
-  const pieces: TaintFragment[] = [];
+  const pieces: AuthorOrUserTextFragment[] = [];
   for (const [run] of runs) {
     const by = /[\ue000-\ue07f]/.test(run) ? 'user' : 'author';
     const text = removeTaintMarks(run);

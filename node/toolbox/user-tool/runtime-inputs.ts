@@ -8,10 +8,15 @@ import type { LoadedToolParameter } from '../loaded.js';
 import { parseDataReferences } from '../parameters/data-reference.js';
 import { resolveCollectionReference } from '../parameters/scope.js';
 import { mapToolState } from '../parameters/state-map.js';
-import type { ExpandedJobParameters, ToolContext, ToolDataset, ToolInputCollectionElement } from '../tool.js';
+import type {
+  ExpandedJobParameters,
+  ToolDataset,
+  ToolInputCollectionElement,
+  ToolParameterDataLookup,
+} from '../tool.js';
 
 export interface JsExpressionInputsOptions {
-  context: ToolContext;
+  context: ToolParameterDataLookup;
   inputPath(dataset: string): string;
   clean: TaintMarkTransforms;
 }

@@ -93,20 +93,20 @@ interface Group {
   help?: string | null | undefined;
   optional?: boolean | null | undefined;
 }
-export type UserToolInput =
+export type UserDefinedToolParameter =
   | PlainInput
   | (Group & {
       type: 'conditional';
       test_parameter: z.output<typeof booleanInput> | z.output<typeof selectInput>;
-      whens: { discriminator: string | boolean; parameters: UserToolInput[] }[];
+      whens: { discriminator: string | boolean; parameters: UserDefinedToolParameter[] }[];
     })
-  | (Group & { type: 'repeat'; parameters: UserToolInput[]; min?: number | null; max?: number | null })
-  | (Group & { type: 'section'; parameters: UserToolInput[] });
+  | (Group & { type: 'repeat'; parameters: UserDefinedToolParameter[]; min?: number | null; max?: number | null })
+  | (Group & { type: 'section'; parameters: UserDefinedToolParameter[] });
 
-const inputs: z.ZodType<UserToolInput[]> = z.lazy(() => z.array(input).max(500));
+const inputs: z.ZodType<UserDefinedToolParameter[]> = z.lazy(() => z.array(input).max(500));
 const within = inputs.default([]);
 const count = z.number().int().min(0).max(10_000).nullish();
-const input: z.ZodType<UserToolInput> = z.discriminatedUnion('type', [
+const input: z.ZodType<UserDefinedToolParameter> = z.discriminatedUnion('type', [
   ...plainInputs,
   z.strictObject({
     type: z.literal('conditional'),
@@ -119,7 +119,7 @@ const input: z.ZodType<UserToolInput> = z.discriminatedUnion('type', [
   }),
   z.strictObject({ type: z.literal('repeat'), ...common, parameters: within, min: count, max: count }),
   z.strictObject({ type: z.literal('section'), ...common, parameters: within }),
-]) as unknown as z.ZodType<UserToolInput>;
+]) as unknown as z.ZodType<UserDefinedToolParameter>;
 
 const discover = z.strictObject({
   discover_via: z.literal('pattern').nullish(),

@@ -37,7 +37,7 @@ export interface ShellPipeline {
   runBy?: string;
 }
 
-export interface ShellScanFrame {
+export interface ShellScannerStackFrame {
   mode: ShellScanMode;
   depth: number;
   /** If set, the reason why no user value is allowed in this context. */
@@ -72,7 +72,7 @@ export type ShellQuotingContext =
 export const SHELL_USER_VALUE_PLACEHOLDER = '\u0000';
 
 /** The state of parsing the here-document delimiter after `<<`. */
-export interface HereDocDelimiter {
+export interface HereDocDelimiterScanState {
   tabs: boolean;
   text: string;
   begun: boolean;
@@ -88,7 +88,7 @@ export function createShellPipelineStage(from: number, isPiped: boolean): ShellP
   return { words: [], word: undefined, redirected: '', hasInput: false, isPiped, texts: [], from };
 }
 
-export function createHereDocDelimiter(): HereDocDelimiter {
+export function createHereDocDelimiter(): HereDocDelimiterScanState {
   return { tabs: false, text: '', begun: false, quoted: false, quote: '' };
 }
 
@@ -96,7 +96,10 @@ export function createHereDocDelimiter(): HereDocDelimiter {
  * Consumes one character of a here-document delimiter. Returns `text` for `<<<`, `none` if this is not a here-document,
  * and `end` if the delimiter ended before this character.
  */
-export function scanHereDocDelimiter(char: string, reading: HereDocDelimiter): 'more' | 'text' | 'none' | 'end' {
+export function scanHereDocDelimiter(
+  char: string,
+  reading: HereDocDelimiterScanState,
+): 'more' | 'text' | 'none' | 'end' {
   const isFirst = !reading.begun && reading.text === '';
   if (isFirst && char === '<' && !reading.tabs) return 'text';
   if (isFirst && char === '(') return 'none';

@@ -12,7 +12,7 @@ export interface ShellWord {
   isTarget: boolean;
 }
 
-export interface ShellCommandAnalysis {
+export interface ShellInjectionAnalysis {
   /** If set, the reason why a user value is not allowed in the current word. */
   refused: string | undefined;
   /** Whether standard input is executed as code. */
@@ -102,7 +102,11 @@ const AS_COMMANDS = 'in a command that executes its arguments';
  * Analyses whether a command executes its input or the current word as code. `all` holds the complete words; `current`
  * is the partial word that will contain `value`, or undefined if the command has ended.
  */
-export function analyzeShellCommand(all: readonly ShellWord[], current?: ShellWord, value = ''): ShellCommandAnalysis {
+export function analyzeShellInjectionRisk(
+  all: readonly ShellWord[],
+  current?: ShellWord,
+  value = '',
+): ShellInjectionAnalysis {
   const words = all.filter(({ isTarget }) => !isTarget).map(({ text }) => text);
   const partialWord = current === undefined || current.isTarget ? undefined : current.text;
   const start = commandAt(words);

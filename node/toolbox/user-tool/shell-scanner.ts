@@ -8,20 +8,20 @@ import {
   createHereDocDelimiter,
   createShellPipelineStage,
   describeStdinExecutedAsCode,
-  type HereDocDelimiter,
+  type HereDocDelimiterScanState,
   type HereDocument,
   SHELL_USER_VALUE_PLACEHOLDER,
   type ShellPipelineStage,
   type ShellQuotingContext,
-  type ShellScanFrame,
   type ShellScanMode,
+  type ShellScannerStackFrame,
   scanHereDocDelimiter,
 } from './shell-frames.js';
-import { analyzeShellCommand, type ShellCommandAnalysis } from './shell-readers.js';
+import { analyzeShellInjectionRisk, type ShellInjectionAnalysis } from './shell-readers.js';
 
-export class ShellScanner {
+export class ShellQuotingContextScanner {
   private values = 0;
-  private readonly modes: ShellScanFrame[] = [];
+  private readonly modes: ShellScannerStackFrame[] = [];
   private escaped = false;
   private before = '';
   /** The last characters outside of quotes. */
@@ -35,7 +35,7 @@ export class ShellScanner {
   private readonly documents: { document: HereDocument; base: number; next: HereDocument[] }[] = [];
   private line = '';
   /** Set while the here-document delimiter after `<<` is being parsed. */
-  private delimiter: HereDocDelimiter | undefined;
+  private delimiter: HereDocDelimiterScanState | undefined;
   /** The first value that later text, such as `| sh`, showed to be executed as code. */
   private deferredRejection: { value: number; refused: string } | undefined;
 
@@ -96,18 +96,18 @@ export class ShellScanner {
   }
 
   /** Analyses whether the current command would execute a value at this position. */
-  private reading(text: string): ShellCommandAnalysis {
+  private reading(text: string): ShellInjectionAnalysis {
     const { stage } = this.shell();
-    return analyzeShellCommand(stage.words, stage.word ?? { text: '', isTarget: stage.redirected !== '' }, text);
+    return analyzeShellInjectionRisk(stage.words, stage.word ?? { text: '', isTarget: stage.redirected !== '' }, text);
   }
 
-  private top(): ShellScanFrame {
-    return this.modes.at(-1) as ShellScanFrame;
+  private top(): ShellScannerStackFrame {
+    return this.modes.at(-1) as ShellScannerStackFrame;
   }
 
   /** Returns the innermost frame that can contain commands. */
-  private shell(): ShellScanFrame {
-    return this.modes.findLast(({ mode }) => mode === 'plain' || mode === 'arithmetic') as ShellScanFrame;
+  private shell(): ShellScannerStackFrame {
+    return this.modes.findLast(({ mode }) => mode === 'plain' || mode === 'arithmetic') as ShellScannerStackFrame;
   }
 
   private char(char: string): void {
@@ -224,7 +224,7 @@ export class ShellScanner {
   private substitution(): void {
     const { stage } = this.shell();
     stage.redirected = '';
-    const { input, name } = analyzeShellCommand(stage.words);
+    const { input, name } = analyzeShellInjectionRisk(stage.words);
     const isSource = stage.words.some(({ text }) => text === '.' || text === 'source');
     this.append('x');
     this.enter('plain', input || isSource ? describeStdinExecutedAsCode(name) : undefined);
@@ -286,7 +286,7 @@ export class ShellScanner {
     if (char !== '>') this.endPipeline(this.shell());
   }
 
-  private pipe(frame: ShellScanFrame, before: string): void {
+  private pipe(frame: ShellScannerStackFrame, before: string): void {
     if (before === '|') {
       this.endPipeline(frame);
       return;
@@ -298,22 +298,22 @@ export class ShellScanner {
     frame.stage = createShellPipelineStage(this.values, true);
   }
 
-  private endPipeline(frame: ShellScanFrame): void {
+  private endPipeline(frame: ShellScannerStackFrame): void {
     this.endStage(frame);
     frame.isCompound = false;
     this.restart(frame);
   }
 
-  private restart(frame: ShellScanFrame): void {
+  private restart(frame: ShellScannerStackFrame): void {
     frame.stage = createShellPipelineStage(this.values, false);
     frame.pipeline = { from: this.values };
   }
 
-  private endStage(frame: ShellScanFrame): void {
+  private endStage(frame: ShellScannerStackFrame): void {
     const { stage, pipeline } = frame;
     this.endWord(stage);
     if (stage.words[0]?.text === 'esac') frame.cases -= 1;
-    const { input, isOwn, name } = analyzeShellCommand(stage.words);
+    const { input, isOwn, name } = analyzeShellInjectionRisk(stage.words);
     if (!input) return;
     stage.runBy = name;
     for (const value of stage.texts) this.deferRejection(value, name);
@@ -324,7 +324,7 @@ export class ShellScanner {
       if (first !== undefined) this.deferRejection(first, name);
     } else if (isOwn) {
       // The interpreter inherits its group's input, which could contain any value, as in `echo … | (cd dir && sh)`.
-      const root = this.modes[0] as ShellScanFrame;
+      const root = this.modes[0] as ShellScannerStackFrame;
       root.refused ??= describeStdinExecutedAsCode(name);
       if (this.values > 0) this.deferRejection(0, name);
     }
@@ -334,7 +334,7 @@ export class ShellScanner {
     this.deferredRejection ??= { value, refused: describeStdinExecutedAsCode(name) };
   }
 
-  private inDelimiter(char: string, reading: HereDocDelimiter): void {
+  private inDelimiter(char: string, reading: HereDocDelimiterScanState): void {
     const what = scanHereDocDelimiter(char, reading);
     if (what === 'more') return;
     const { stage, pipeline } = this.shell();

@@ -3,12 +3,14 @@
  * variable, and the command contains only references, whose content the shell does not parse again. See
  * docs/design/decisions/017-user-tool-expressions.md.
  */
-import { toolErrors, type WrapperLocation } from '../errors.js';
-import type { TaintFragment } from './marks.js';
+import { toolErrors, type WrapperSourcePosition } from '../errors.js';
+import type { AuthorOrUserTextFragment } from './marks.js';
 import type { ShellQuotingContext } from './shell-frames.js';
-import { ShellScanner } from './shell-scanner.js';
+import { ShellQuotingContextScanner } from './shell-scanner.js';
 
-export type ShellScriptFragment = { text: string } | { pieces: readonly TaintFragment[]; spot: WrapperLocation };
+export type ShellScriptFragment =
+  | { text: string }
+  | { pieces: readonly AuthorOrUserTextFragment[]; spot: WrapperSourcePosition };
 
 export interface SafeShellScript {
   /** The script to run: the variable assignments followed by the command. */
@@ -28,9 +30,9 @@ const SCALAR = /^(?:-?\d+(?:\.\d+)?(?:e[-+]?\d+)?|true|false|null)$/i;
  * @throws `toolbox/expression` if a value would be executed as code
  */
 export function buildSafeShellScript(parts: readonly ShellScriptFragment[]): SafeShellScript {
-  const scanner = new ShellScanner();
+  const scanner = new ShellQuotingContextScanner();
   const names = new Map<string, string>();
-  const spots: WrapperLocation[] = [];
+  const spots: WrapperSourcePosition[] = [];
   let script = '';
   let shown = '';
   const author = (text: string) => {
@@ -69,7 +71,7 @@ export function buildSafeShellScript(parts: readonly ShellScriptFragment[]): Saf
   return { script: `${assignments}${script}`, shown };
 }
 
-function expressionError({ file, line }: WrapperLocation, reason: string): Error {
+function expressionError({ file, line }: WrapperSourcePosition, reason: string): Error {
   return toolErrors('expression', { file, line, reason });
 }
 

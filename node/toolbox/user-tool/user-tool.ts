@@ -5,7 +5,7 @@
  */
 import { validateWithSchema } from '../../../protocol/runtime/text/schema-messages.js';
 import { invalidWrapperError, unsupportedFeatureError } from '../errors.js';
-import type { ToolBody, ToolMetadata, UserToolCommand } from '../loaded.js';
+import type { ToolFormAndCommandDefinition, ToolMetadata, UserToolCommand } from '../loaded.js';
 import { parseOutputs } from '../outputs/output-xml.js';
 import { parseInputs } from '../parameters/parameter-xml.js';
 import type { WrapperWarning } from '../problem.js';
@@ -19,7 +19,7 @@ import { type UserToolFile, userToolSchema } from './schema.js';
 import { readTests } from './tests.js';
 import { type YamlPath, YamlSource } from './yaml-source.js';
 
-export interface UserToolOptions {
+export interface UserToolParseOptions {
   file: string;
   /** Whether to reject unsupported constructs in labels and output filters at load time. */
   check: boolean;
@@ -39,7 +39,10 @@ export function looksLikeUserTool(text: string): boolean {
  * Parses a GalaxyUserTool definition.
  * @throws `toolbox/wrapper`, `toolbox/unsupported`
  */
-export function readUserTool(text: string, options: UserToolOptions): { head: ToolMetadata; body: ToolBody } {
+export function readUserTool(
+  text: string,
+  options: UserToolParseOptions,
+): { head: ToolMetadata; body: ToolFormAndCommandDefinition } {
   const source = new YamlSource(text, options.file);
   const file = validateDefinition(source);
   const notes: WrapperWarning[] = [];

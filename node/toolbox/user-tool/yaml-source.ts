@@ -4,7 +4,7 @@
  */
 import { isMap, isPair, isScalar, isSeq, LineCounter, type Node, parseDocument } from 'yaml';
 import { sanitiseForDisplay } from '../../../protocol/runtime/errors.js';
-import { invalidWrapperError, type WrapperLocation } from '../errors.js';
+import { invalidWrapperError, type WrapperSourcePosition } from '../errors.js';
 
 export type YamlPath = readonly PropertyKey[];
 
@@ -48,12 +48,12 @@ export class YamlSource {
   }
 
   /** Returns the location of the value at `path`, or of its deepest existing ancestor. */
-  spot(path: YamlPath): WrapperLocation {
+  spot(path: YamlPath): WrapperSourcePosition {
     return { file: this.file, ...this.at(this.find(path).start) };
   }
 
   /** Returns the location of a key in the mapping at `path`. */
-  keySpot(path: YamlPath, key: string): WrapperLocation {
+  keySpot(path: YamlPath, key: string): WrapperSourcePosition {
     const { node } = this.find(path);
     const pair = isMap(node)
       ? node.items.find((item) => isScalar(item.key) && String(item.key.value) === key)
@@ -65,7 +65,7 @@ export class YamlSource {
   /**
    * Returns where a string's content starts: below the header for a block scalar (`|`), otherwise at the scalar itself.
    */
-  textSpot(path: YamlPath): { spot: WrapperLocation; isBlock: boolean } {
+  textSpot(path: YamlPath): { spot: WrapperSourcePosition; isBlock: boolean } {
     const { node } = this.find(path);
     const spot = this.spot(path);
     const isBlock = isScalar(node) && node.type === 'BLOCK_LITERAL';

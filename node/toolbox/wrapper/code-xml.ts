@@ -6,7 +6,7 @@ import { defineBuiltin } from '../cheetah/functions.js';
 import { type CompiledPythonModule, compileModule, TemplateError } from '../cheetah/template.js';
 import { unsupportedFeatureError } from '../errors.js';
 import type { WrapperWarning } from '../problem.js';
-import type { ExpandedWrapper } from './macros.js';
+import type { MacroExpandedToolXml } from './macros.js';
 import { childElements, type XmlElement } from './wrapper-xml.js';
 
 const EVENTS = ['validate_input', 'exec_before_job', 'exec_before_process', 'exec_after_process'] as const;
@@ -24,7 +24,7 @@ const GALAXY_CLASSES = new Map([['DataToolParameter', defineBuiltin('DataToolPar
 /** Matches hook code that sets an output's datatype or metadata, the only supported kind of `exec_` hook. */
 const SETS_OUTPUTS = /\bchange_datatype\(|\.metadata\.\w+\s*=[^=]/;
 
-export function parseHooks({ root, codeText }: ExpandedWrapper, notes: WrapperWarning[]): ToolPythonHook[] {
+export function parseHooks({ root, codeText }: MacroExpandedToolXml, notes: WrapperWarning[]): ToolPythonHook[] {
   return childElements(root, 'code').flatMap((code) => {
     const text = codeText?.(code);
     if (text === undefined) throw unsupportedFeatureError('<code>', code);

@@ -5,7 +5,7 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
 import { z } from 'zod';
-import { invalidWrapperError, unsupportedFeatureError, type WrapperLocation } from '../errors.js';
+import { invalidWrapperError, unsupportedFeatureError, type WrapperSourcePosition } from '../errors.js';
 import { compileAttributeTemplate } from './source-template.js';
 import { isOutsideFolder } from './sources.js';
 import { childElement, childElements, elementText, parseXml, parseXmlBoolean, type XmlElement } from './wrapper-xml.js';
@@ -38,7 +38,7 @@ export type DataManagerColumn = z.output<typeof column>;
  * Reads a wrapper's entry from the nearest `data_manager_conf.xml` in its folder or a parent within `boundary`.
  * @throws `toolbox/wrapper`, `toolbox/unsupported`, `toolbox/template`
  */
-export function readDataManagerConfig(wrapper: WrapperLocation, boundary: string): DataManagerConfig {
+export function readDataManagerConfig(wrapper: WrapperSourcePosition, boundary: string): DataManagerConfig {
   const path = resolve(wrapper.file);
   for (let folder = dirname(path); !isOutsideFolder(boundary, folder); folder = dirname(folder)) {
     const entry = findEntry(join(folder, CONF_NAME), path);

@@ -3,7 +3,7 @@
  * returns.
  */
 import { invalidWrapperError } from '../errors.js';
-import type { DataSourceParameter, DataSourceToolConfig, DataSourceTranslation } from '../tool.js';
+import type { DataSourceParameterTranslation, DataSourceToolConfig, DataSourceToolParameter } from '../tool.js';
 import { childElement, childElements, type XmlElement } from './wrapper-xml.js';
 
 export function parseDataSource(root: XmlElement): DataSourceToolConfig {
@@ -12,7 +12,7 @@ export function parseDataSource(root: XmlElement): DataSourceToolConfig {
   if (!/^https?:\/\/[^/\s]/i.test(url) || !URL.canParse(url)) {
     throw invalidWrapperError('a data source tool needs a URL in <inputs action="https://…">', inputs ?? root);
   }
-  const parameters = childElements(inputs, 'param').map(({ attributes }): DataSourceParameter => {
+  const parameters = childElements(inputs, 'param').map(({ attributes }): DataSourceToolParameter => {
     const { name = '', type, value = '' } = attributes;
     return { name, value, isAddress: type === 'baseurl' };
   });
@@ -20,7 +20,7 @@ export function parseDataSource(root: XmlElement): DataSourceToolConfig {
   return { url, parameters, words };
 }
 
-function parseTranslation(given: XmlElement): DataSourceTranslation {
+function parseTranslation(given: XmlElement): DataSourceParameterTranslation {
   const { galaxy_name: name, remote_name: from, missing = '' } = given.attributes;
   if (!name || !from) throw invalidWrapperError('a <request_param> needs galaxy_name and remote_name', given);
   const appended = childElement(given, 'append_param');

@@ -15,7 +15,12 @@ import { toolErrors } from '../errors.js';
 import type { ToolLoadProblem } from '../problem.js';
 import type { Tool } from '../tool.js';
 import { createToolbox } from '../toolbox.js';
-import { gatherImports, getMacroImportRootFolder, SourceFileCache, type WrapperSources } from './sources.js';
+import {
+  getMacroImportRootFolder,
+  readToolMacroImports,
+  ToolWrapperFileCache,
+  type ToolWrapperSourceFiles,
+} from './sources.js';
 import { readSections, type ToolboxSection } from './tool-folder.js';
 import { isYaml } from './wrapper-file.js';
 import { parseXml } from './wrapper-xml.js';
@@ -139,11 +144,11 @@ async function planFolder(path: string): Promise<Plan> {
  * Lists the files to install for a single wrapper: the wrapper, its imports, and adjacent files other than wrappers.
  */
 export async function planWrapperInstall(path: string): Promise<Plan> {
-  const library = new SourceFileCache();
+  const library = new ToolWrapperFileCache();
   const wrapper = await library.read(path);
-  const sources: WrapperSources = { wrapper, imports: new Map(), absent: [] };
+  const sources: ToolWrapperSourceFiles = { wrapper, imports: new Map(), absent: [] };
   if (!isYaml(path))
-    await gatherImports(parseXml(wrapper.bytes, path), sources, getMacroImportRootFolder(path, 'file'), library);
+    await readToolMacroImports(parseXml(wrapper.bytes, path), sources, getMacroImportRootFolder(path, 'file'), library);
   const folder = dirname(path);
   const files = new Set([path, ...[...sources.imports.values()].map((one) => one.path)]);
   const above = dirname(folder);

@@ -13,7 +13,12 @@ import { z } from 'zod';
 import { type Logger, silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { packageVersion } from '../../../protocol/runtime/package.js';
 import type { ToolMetadata } from '../loaded.js';
-import { getMacroImportKey, type SourceFileCache, type WrapperSourceFile, type WrapperSources } from './sources.js';
+import {
+  getMacroImportKey,
+  type ToolWrapperFileCache,
+  type ToolWrapperSourceFiles,
+  type WrapperSourceFile,
+} from './sources.js';
 import type { LoadedWrapperFile, WrapperLoadResult } from './wrapper-file.js';
 
 const FORMAT = 1;
@@ -91,13 +96,13 @@ export class WrapperLoadCache {
   async find(
     wrapper: WrapperSourceFile,
     boundary: string,
-    library: SourceFileCache,
+    library: ToolWrapperFileCache,
   ): Promise<LoadedWrapperFile | undefined> {
     this.seen.add(wrapper.path);
     const cached = this.records.get(wrapper.path);
     if (!cached || cached.hash !== wrapper.hash || cached.boundary !== boundary) return undefined;
     if (cached.absent.some((path) => existsSync(path))) return undefined;
-    const sources: WrapperSources = { wrapper, imports: new Map(), absent: [...cached.absent] };
+    const sources: ToolWrapperSourceFiles = { wrapper, imports: new Map(), absent: [...cached.absent] };
     for (const { from, name, path, hash: expected } of cached.imports) {
       const source = await library.read(path).catch(() => undefined);
       if (source?.hash !== expected) return undefined;
@@ -181,14 +186,14 @@ async function read(
  */
 async function programFingerprint(): Promise<string> {
   const found = createHash('sha256').update(`${FORMAT} ${packageVersion()} ${process.version}`);
-  const paths = await listToolboxCodeFiles();
+  const paths = await listToolLoaderSourceFiles();
   const stats = await Promise.all(paths.map((path) => stat(path)));
   for (const [index, { size, mtimeMs }] of stats.entries()) found.update(`\n${paths[index]} ${size} ${mtimeMs}`);
   return found.digest('base64url');
 }
 
 /** Lists all code files of the toolbox, since many of its folders affect whether a wrapper is valid. */
-export async function listToolboxCodeFiles(): Promise<string[]> {
+export async function listToolLoaderSourceFiles(): Promise<string[]> {
   const entries = await readdir(dirname(import.meta.dirname), { recursive: true, withFileTypes: true });
   return entries
     .filter((entry) => entry.isFile() && /\.[jt]s$/.test(entry.name))

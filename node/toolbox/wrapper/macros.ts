@@ -13,10 +13,10 @@ import { findClosestName } from '../../../protocol/runtime/text/near-miss.js';
 import { invalidWrapperError, toolErrors } from '../errors.js';
 import {
   expandNestedTokens,
+  MACRO_TOKEN_EXPANSION_CHARS_MAX,
   type MacroExpansionBudget,
   type MacroToken,
   MacroTokenReplacer,
-  TOKEN_EXPANSION_CHARS_MAX,
 } from './tokens.js';
 import {
   childElements,
@@ -41,7 +41,7 @@ export interface MacroDefinitions {
   templates: Map<string, string>;
 }
 
-export interface ExpandedWrapper {
+export interface MacroExpandedToolXml {
   root: XmlElement;
   templates: ReadonlyMap<string, string>;
   /** The text of the file that a `<code>` names; undefined if it cannot be read. */
@@ -52,11 +52,15 @@ export interface ExpandedWrapper {
 export type MacroImportResolver = (importing: XmlElement) => XmlElement;
 
 /** Returns the wrapper's XML tree with all macros and tokens expanded. */
-export function expandMacros(root: XmlElement, imported: MacroImportResolver): ExpandedWrapper {
+export function expandMacros(root: XmlElement, imported: MacroImportResolver): MacroExpandedToolXml {
   const definitions: MacroDefinitions = { macros: new Map(), tokens: new Map(), templates: new Map() };
   const own = childElements(root, 'macros');
   for (const macros of own) collectMacroDefinitions(macros, definitions, imported, [root.file]);
-  const budget: MacroExpansionBudget = { elements: ELEMENTS_MAX, steps: STEPS_MAX, chars: TOKEN_EXPANSION_CHARS_MAX };
+  const budget: MacroExpansionBudget = {
+    elements: ELEMENTS_MAX,
+    steps: STEPS_MAX,
+    chars: MACRO_TOKEN_EXPANSION_CHARS_MAX,
+  };
   const expander = new Expander(definitions.macros, budget);
   const rest = root.children.filter((child) => !isElement(child) || child.name !== 'macros');
   const replacer = new MacroTokenReplacer(expandNestedTokens([...definitions.tokens.values()], budget), budget);

@@ -5,7 +5,7 @@
  * both.
  * The default is the oldest profile. As in Galaxy, a profile newer than any known one is rejected.
  */
-import { invalidWrapperError, toolErrors, type WrapperLocation } from '../errors.js';
+import { invalidWrapperError, toolErrors, type WrapperSourcePosition } from '../errors.js';
 
 export interface ToolProfileChange {
   since: string;
@@ -85,7 +85,7 @@ export function compareToolProfileVersions(a: string, b: string): number {
 export function resolveToolProfileBehaviour(
   written: string | undefined,
   pythonVersion: string | undefined,
-  spot: WrapperLocation,
+  spot: WrapperSourcePosition,
 ): ToolProfileBehaviour {
   const profile = written?.trim() || OLDEST_TOOL_PROFILE;
   if (!/^\d{1,2}(?:\.\d{1,2}){0,3}$/.test(profile))
@@ -115,7 +115,7 @@ export function resolveToolProfileBehaviour(
   };
 }
 
-function pythonOf(written: string | undefined, otherwise: 2 | 3, spot: WrapperLocation): 2 | 3 {
+function pythonOf(written: string | undefined, otherwise: 2 | 3, spot: WrapperSourcePosition): 2 | 3 {
   if (written === undefined) return otherwise;
   const major = /^\s*([23])(?:\.\d+)*\s*$/.exec(written)?.[1];
   if (major === undefined)

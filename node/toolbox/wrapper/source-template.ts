@@ -3,13 +3,13 @@
  * original file and line, even for text from a token in a macro file.
  */
 import {
-  type CompiledExpression,
-  type CompiledTemplate,
+  type CompiledCheetahTemplate,
   compileExpression,
   compileTemplate,
+  type EvaluablePythonExpression,
   TemplateError,
 } from '../cheetah/template.js';
-import { translateTemplateErrors, type WrapperLocation } from '../errors.js';
+import { translateTemplateErrors, type WrapperSourcePosition } from '../errors.js';
 import { getTextLineLocation, getTextWithLocation, type XmlElement } from './wrapper-xml.js';
 
 export interface WrapperTemplateOptions {
@@ -19,7 +19,10 @@ export interface WrapperTemplateOptions {
   python: 2 | 3;
 }
 
-export function compileElementTemplate(given: XmlElement, { check, python }: WrapperTemplateOptions): CompiledTemplate {
+export function compileElementTemplate(
+  given: XmlElement,
+  { check, python }: WrapperTemplateOptions,
+): CompiledCheetahTemplate {
   const { text, place } = getTextWithLocation(given);
   const where = (line: number) => getTextLineLocation(given, line - place.line);
   return template(() => compileTemplate(text, place, { python }), where, check);
@@ -28,9 +31,9 @@ export function compileElementTemplate(given: XmlElement, { check, python }: Wra
 /** Creates a template from an attribute value. All its errors are reported at `spot`. */
 export function compileAttributeTemplate(
   text: string,
-  spot: WrapperLocation,
+  spot: WrapperSourcePosition,
   { check, python }: WrapperTemplateOptions,
-): CompiledTemplate {
+): CompiledCheetahTemplate {
   return template(
     () => compileTemplate(text, spot, { python }),
     () => spot,
@@ -39,14 +42,14 @@ export function compileAttributeTemplate(
 }
 
 /** Creates a filter or validator expression. It is Python 3 in every profile, because Galaxy evaluates it directly. */
-export function compileElementExpression(given: XmlElement, check: boolean): CompiledExpression {
+export function compileElementExpression(given: XmlElement, check: boolean): EvaluablePythonExpression {
   const { text, place } = getTextWithLocation(given);
   const where = (line: number) => getTextLineLocation(given, line - place.line);
   const use = lazily(() => compileExpression(text, place), where, check);
   return { evaluate: (names, limits) => use((compiled) => compiled.evaluate(names, limits)) };
 }
 
-function template(compile: () => CompiledTemplate, where: LineMapper, check: boolean): CompiledTemplate {
+function template(compile: () => CompiledCheetahTemplate, where: LineMapper, check: boolean): CompiledCheetahTemplate {
   const use = lazily(compile, where, check);
   return { render: (names, limits) => use((compiled) => compiled.render(names, limits)) };
 }
@@ -65,7 +68,7 @@ function lazily<T>(compile: () => T, where: LineMapper, check: boolean): <R>(use
   return (use) => mapErrorLocation(where, () => use(get()));
 }
 
-type LineMapper = (line: number) => WrapperLocation;
+type LineMapper = (line: number) => WrapperSourcePosition;
 
 function mapErrorLocation<T>(where: LineMapper, work: () => T): T {
   try {

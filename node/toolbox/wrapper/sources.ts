@@ -33,7 +33,7 @@ export interface WrapperSourceFile {
   hash: string;
 }
 
-export interface WrapperSources {
+export interface ToolWrapperSourceFiles {
   wrapper: WrapperSourceFile;
   /** The imported files, keyed by importing file and import name (`getMacroImportKey`). */
   imports: Map<string, WrapperSourceFile>;
@@ -66,7 +66,7 @@ export function getMacroImportKey(file: string, name: string): string {
 }
 
 /** A cache that reads each source file once during its lifetime. */
-export class SourceFileCache {
+export class ToolWrapperFileCache {
   private readonly files = new Map<string, Promise<WrapperSourceFile>>();
   private readonly real = new Map<string, Promise<string>>();
 
@@ -128,14 +128,14 @@ export function parsedMacros(source: WrapperSourceFile): XmlElement {
 }
 
 /**
- * Reads a wrapper's imports recursively into its `WrapperSources`.
+ * Reads a wrapper's imports recursively into its `ToolWrapperSourceFiles`.
  * @throws `toolbox/import`
  */
-export async function gatherImports(
+export async function readToolMacroImports(
   root: XmlElement,
-  { wrapper, imports, absent }: WrapperSources,
+  { wrapper, imports, absent }: ToolWrapperSourceFiles,
   boundary: string,
-  library: SourceFileCache,
+  library: ToolWrapperFileCache,
 ): Promise<void> {
   const walk = async (macros: XmlElement): Promise<void> => {
     for (const importing of childElements(macros, 'import')) {
@@ -193,7 +193,7 @@ function importError({ file, line }: XmlElement, name: string, reason: string) {
 }
 
 /** Creates an import resolver for `expandMacros` from sources that are already read. */
-export function createImportResolver(sources: WrapperSources): (importing: XmlElement) => XmlElement {
+export function createImportResolver(sources: ToolWrapperSourceFiles): (importing: XmlElement) => XmlElement {
   return (importing) => {
     const name = elementText(importing).trim();
     const source = sources.imports.get(getMacroImportKey(importing.file, name));

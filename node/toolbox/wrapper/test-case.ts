@@ -1,11 +1,11 @@
 /** Types for a wrapper's `<test>` cases: inputs and expected outputs. Parsed by test-xml.ts. */
 import type { JsonValue } from '../../../protocol/account/entry.js';
-import type { WrapperLocation } from '../errors.js';
+import type { WrapperSourcePosition } from '../errors.js';
 
 export interface ToolTest {
   /** The test's position in the wrapper, starting at 1. */
   number: number;
-  spot: WrapperLocation;
+  spot: WrapperSourcePosition;
   /** Parse errors that prevent the test from running. The other fields hold whatever could be parsed. */
   problems: ToolTestParseError[];
   inputs: ToolTestInput[];
@@ -23,13 +23,13 @@ export interface ToolTest {
   stderr: ToolTestAssertion[] | undefined;
 }
 
-export interface ToolTestParseError extends WrapperLocation {
+export interface ToolTestParseError extends WrapperSourcePosition {
   message: string;
 }
 
 /** The value that a test gives a parameter. For data parameters, `value` names files. */
 export interface ToolTestInput {
-  spot: WrapperLocation;
+  spot: WrapperSourcePosition;
   /** The parameter path, such as `a|b_0|c`. A bare name may also refer to a nested parameter. */
   path: string;
   /** The raw `value` attribute. Undefined if the value is given in another form. */
@@ -59,7 +59,7 @@ export interface ToolTestInputCollection {
 
 /** The checks that a test applies to an output dataset. */
 export interface ToolTestDatasetChecks {
-  spot: WrapperLocation;
+  spot: WrapperSourcePosition;
   file: string | undefined;
   location: string | undefined;
   json: JsonValue | undefined;
@@ -110,7 +110,7 @@ export interface ExpectedCollectionElement extends ToolTestDatasetChecks {
 }
 
 export interface ExpectedOutputCollection {
-  spot: WrapperLocation;
+  spot: WrapperSourcePosition;
   name: string;
   type: string | undefined;
   count: number | undefined;
@@ -120,7 +120,7 @@ export interface ExpectedOutputCollection {
 
 /** A test assertion such as `<has_text text="x"/>`. Some, like `<has_archive_member>`, contain nested assertions. */
 export interface ToolTestAssertion {
-  spot: WrapperLocation;
+  spot: WrapperSourcePosition;
   name: string;
   attributes: Record<string, string>;
   children: ToolTestAssertion[];

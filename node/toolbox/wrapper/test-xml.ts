@@ -3,7 +3,7 @@
  * nested in `<conditional>`, `<repeat>` or `<section>` are flattened to parameter paths.
  */
 import type { JsonValue } from '../../../protocol/account/entry.js';
-import type { WrapperLocation } from '../errors.js';
+import type { WrapperSourcePosition } from '../errors.js';
 import {
   type ExpectedCollectionElement,
   type ExpectedOutputCollection,
@@ -271,6 +271,6 @@ function pairs(parent: XmlElement, child: string, key: string): Record<string, s
   );
 }
 
-function getLocation({ file, line }: WrapperLocation): WrapperLocation {
+function getLocation({ file, line }: WrapperSourcePosition): WrapperSourcePosition {
   return { file, line };
 }

@@ -3,11 +3,11 @@
  * applied in definition order and may contain other tokens, but not themselves. Each line retains its source location,
  * so errors inside a token point to the macro file.
  */
-import { invalidWrapperError, toolErrors, type WrapperLocation } from '../errors.js';
+import { invalidWrapperError, toolErrors, type WrapperSourcePosition } from '../errors.js';
 import { isElement, type XmlElement, type XmlText } from './wrapper-xml.js';
 
 /** Maximum total number of characters that token substitution may produce for one wrapper. */
-export const TOKEN_EXPANSION_CHARS_MAX = 16 * 1024 * 1024;
+export const MACRO_TOKEN_EXPANSION_CHARS_MAX = 16 * 1024 * 1024;
 const TOKEN_CHARS_EACH_MAX = 1024 * 1024;
 
 export interface MacroToken extends XmlText {
@@ -91,7 +91,7 @@ export class MacroTokenReplacer {
     return changed ?? given.attributes;
   }
 
-  private plain(text: string, { file, line }: WrapperLocation): string {
+  private plain(text: string, { file, line }: WrapperSourcePosition): string {
     return replaceIn({ text, file, line }, this.tokens, this.budget).text;
   }
 
@@ -122,10 +122,10 @@ function replaceOne(given: XmlText, token: MacroToken, budget: MacroExpansionBud
 }
 
 /** Returns the source location of each line of the text after a token is substituted. */
-function mappedLines(given: XmlText, token: MacroToken, parts: readonly string[]): WrapperLocation[] {
-  const inside = (text: XmlText, count: number): WrapperLocation =>
+function mappedLines(given: XmlText, token: MacroToken, parts: readonly string[]): WrapperSourcePosition[] {
+  const inside = (text: XmlText, count: number): WrapperSourcePosition =>
     text.lines?.[count] ?? { file: text.file, line: text.line + count };
-  const lines: WrapperLocation[] = [inside(given, 0)];
+  const lines: WrapperSourcePosition[] = [inside(given, 0)];
   const tokenLines = token.text.split('\n').length - 1;
   let at = 0;
   for (const [index, part] of parts.entries()) {
@@ -138,8 +138,8 @@ function mappedLines(given: XmlText, token: MacroToken, parts: readonly string[]
   return lines;
 }
 
-function limitError({ file, line }: WrapperLocation, { chars, steps }: MacroExpansionBudget) {
-  const excess = chars < 0 ? `more than ${TOKEN_EXPANSION_CHARS_MAX} characters` : 'a token that is too long';
+function limitError({ file, line }: WrapperSourcePosition, { chars, steps }: MacroExpansionBudget) {
+  const excess = chars < 0 ? `more than ${MACRO_TOKEN_EXPANSION_CHARS_MAX} characters` : 'a token that is too long';
   const what = steps < 0 ? 'too many elements with tokens in them' : excess;
   return toolErrors('growth', { file, line, what });
 }

@@ -46,7 +46,7 @@ export async function listWrapperFiles(folder: string): Promise<string[]> {
       if (entry.name.startsWith('.')) continue;
       if (entry.isDirectory() && SKIPPED_FOLDERS.has(entry.name)) continue;
       if (entry.isDirectory() && level < LEVELS_MAX) await walk(join(path, entry.name), level + 1);
-      else if (entry.isFile() && isWrapperName(entry.name)) files.push(join(path, entry.name));
+      else if (entry.isFile() && isToolWrapperFileName(entry.name)) files.push(join(path, entry.name));
       if (files.length > FILES_MAX) throw new Error(`it contains more than ${FILES_MAX} wrappers`);
     }
   };
@@ -58,7 +58,7 @@ export async function listWrapperFiles(folder: string): Promise<string[]> {
   return files;
 }
 
-export function isWrapperName(name: string): boolean {
+export function isToolWrapperFileName(name: string): boolean {
   return /\.(?:xml|ya?ml)$/.test(name) && name !== 'sections.yml';
 }
 

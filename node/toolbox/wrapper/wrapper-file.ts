@@ -4,21 +4,21 @@
  */
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { LruCache } from '../../../protocol/runtime/lru-cache.js';
-import type { LoadedTool, ToolBody, ToolMetadata } from '../loaded.js';
+import type { LoadedTool, ToolFormAndCommandDefinition, ToolMetadata } from '../loaded.js';
 import { type ToolLoadProblem, toToolLoadProblem } from '../problem.js';
 import { looksLikeUserTool, readUserTool } from '../user-tool/user-tool.js';
-import { type ExpandedWrapper, expandMacros } from './macros.js';
+import { expandMacros, type MacroExpandedToolXml } from './macros.js';
 import {
   createImportResolver,
-  gatherImports,
   getMacroImportKey,
-  type SourceFileCache,
+  readToolMacroImports,
+  type ToolWrapperFileCache,
+  type ToolWrapperSourceFiles,
   type WrapperSourceFile,
-  type WrapperSources,
 } from './sources.js';
 import { readTool } from './wrapper.js';
 import { parseXml, type XmlElement } from './wrapper-xml.js';
-import { decodeSource } from './xml-bytes.js';
+import { decodeWrapperXmlBytes } from './xml-bytes.js';
 
 export type WrapperLoadResult =
   | { kind: 'tool'; head: ToolMetadata }
@@ -27,7 +27,7 @@ export type WrapperLoadResult =
   | { kind: 'other' };
 
 export interface LoadedWrapperFile {
-  sources: WrapperSources;
+  sources: ToolWrapperSourceFiles;
   verdict: WrapperLoadResult;
 }
 
@@ -39,16 +39,16 @@ const HEAD_BYTES = 64 * 1024;
 export async function readWrapper(
   wrapper: WrapperSourceFile,
   boundary: string,
-  library: SourceFileCache,
+  library: ToolWrapperFileCache,
 ): Promise<LoadedWrapperFile> {
-  const sources: WrapperSources = { wrapper, imports: new Map(), absent: [] };
+  const sources: ToolWrapperSourceFiles = { wrapper, imports: new Map(), absent: [] };
   try {
     if (isYaml(wrapper.path)) return { sources, verdict: loadYamlTool(wrapper) };
     const name = rootName(wrapper);
     if (name !== undefined && name !== 'tool') return { sources, verdict: { kind: 'other' } };
     const root = parseXml(wrapper.bytes, wrapper.path);
     if (root.name !== 'tool') return { sources, verdict: { kind: 'other' } };
-    await gatherImports(root, sources, boundary, library);
+    await readToolMacroImports(root, sources, boundary, library);
     const expanded = expandedFrom(root, sources);
     const { head } = readTool(expanded, { file: wrapper.path, check: true });
     // Deep-copy the metadata: string slices would retain the wrapper's entire decoded text in memory.
@@ -61,7 +61,7 @@ export async function readWrapper(
 
 /** Loads a YAML file as a GalaxyUserTool. Any other YAML is not a wrapper. */
 function loadYamlTool({ path, bytes }: WrapperSourceFile): WrapperLoadResult {
-  const text = decodeSource(bytes, path);
+  const text = decodeWrapperXmlBytes(bytes, path);
   if (!looksLikeUserTool(text)) return { kind: 'other' };
   const { head } = readUserTool(text, { file: path, check: true });
   return { kind: 'tool', head: JSON.parse(JSON.stringify(head)) as ToolMetadata };
@@ -75,17 +75,17 @@ export function isYaml(path: string): boolean {
 export async function expandWrapper(
   wrapper: WrapperSourceFile,
   boundary: string,
-  library: SourceFileCache,
-): Promise<ExpandedWrapper & { sources: WrapperSources }> {
-  const sources: WrapperSources = { wrapper, imports: new Map(), absent: [] };
+  library: ToolWrapperFileCache,
+): Promise<MacroExpandedToolXml & { sources: ToolWrapperSourceFiles }> {
+  const sources: ToolWrapperSourceFiles = { wrapper, imports: new Map(), absent: [] };
   const root = parseXml(wrapper.bytes, wrapper.path);
   // Do not expand a macro file on its own: it depends on definitions from the wrapper that imports it.
   if (root.name !== 'tool') return { root, templates: new Map(), sources };
-  await gatherImports(root, sources, boundary, library);
+  await readToolMacroImports(root, sources, boundary, library);
   return { ...expandedFrom(root, sources), sources };
 }
 
-function expandedFrom(root: XmlElement, sources: WrapperSources): ExpandedWrapper {
+function expandedFrom(root: XmlElement, sources: ToolWrapperSourceFiles): MacroExpandedToolXml {
   return {
     ...expandMacros(root, createImportResolver(sources)),
     codeText: (code) =>
@@ -105,29 +105,29 @@ function rootName({ bytes }: WrapperSourceFile): string | undefined {
 }
 
 /** LRU cache of parsed tool bodies. */
-export class ToolBodyCache extends LruCache<object, ToolBody> {
+export class ToolBodyCache extends LruCache<object, ToolFormAndCommandDefinition> {
   constructor() {
     super(BODIES_MAX);
   }
 }
 
 /** Creates a tool whose body is parsed on first access. */
-export function createLazyTool(head: ToolMetadata, sources: WrapperSources, bodies: ToolBodyCache): LoadedTool {
+export function createLazyTool(head: ToolMetadata, sources: ToolWrapperSourceFiles, bodies: ToolBodyCache): LoadedTool {
   return Object.assign(new LazyBody(sources, bodies), head, { section: { id: '', name: '' } });
 }
 
-class LazyBody implements ToolBody {
-  readonly #sources: WrapperSources;
+class LazyBody implements ToolFormAndCommandDefinition {
+  readonly #sources: ToolWrapperSourceFiles;
   readonly #bodies: ToolBodyCache;
 
-  constructor(sources: WrapperSources, bodies: ToolBodyCache) {
+  constructor(sources: ToolWrapperSourceFiles, bodies: ToolBodyCache) {
     this.#sources = sources;
     this.#bodies = bodies;
   }
 
   get source() {
     const { bytes, path } = this.#sources.wrapper;
-    return decodeSource(bytes, path);
+    return decodeWrapperXmlBytes(bytes, path);
   }
 
   get inputs() {
@@ -194,14 +194,14 @@ class LazyBody implements ToolBody {
     return this.#body.tests;
   }
 
-  get #body(): ToolBody {
+  get #body(): ToolFormAndCommandDefinition {
     return this.#bodies.getOrMake(this, () => parseBody(this.#sources));
   }
 }
 
-function parseBody(sources: WrapperSources): ToolBody {
+function parseBody(sources: ToolWrapperSourceFiles): ToolFormAndCommandDefinition {
   const { path, bytes } = sources.wrapper;
-  if (isYaml(path)) return readUserTool(decodeSource(bytes, path), { file: path, check: false }).body;
+  if (isYaml(path)) return readUserTool(decodeWrapperXmlBytes(bytes, path), { file: path, check: false }).body;
   const expanded = expandedFrom(parseXml(bytes, path), sources);
   return readTool(expanded, { file: path, check: false }).body;
 }

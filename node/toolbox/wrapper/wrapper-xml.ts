@@ -2,19 +2,19 @@
  * A lightweight XML tree in which every node has its file and line, so that errors can be located after macro
  * expansion.
  */
-import { invalidWrapperError, type WrapperLocation } from '../errors.js';
-import { decodeSource, WRAPPER_BYTES_MAX } from './xml-bytes.js';
+import { invalidWrapperError, type WrapperSourcePosition } from '../errors.js';
+import { decodeWrapperXmlBytes, WRAPPER_BYTES_MAX } from './xml-bytes.js';
 import { readXml, XmlParseError } from './xml-reader.js';
 
 export { WRAPPER_BYTES_MAX } from './xml-bytes.js';
 
-export interface XmlText extends WrapperLocation {
+export interface XmlText extends WrapperSourcePosition {
   text: string;
   /** The source location of each line. Set after multi-line tokens have been substituted. */
-  lines?: readonly WrapperLocation[];
+  lines?: readonly WrapperSourcePosition[];
 }
 
-export interface XmlElement extends WrapperLocation {
+export interface XmlElement extends WrapperSourcePosition {
   name: string;
   column?: number;
   attributes: Readonly<Record<string, string>>;
@@ -30,7 +30,7 @@ export function isElement(node: XmlElement | XmlText): node is XmlElement {
  * @throws `toolbox/wrapper`
  */
 export function parseXml(source: string | Uint8Array, file: string): XmlElement {
-  const text = typeof source === 'string' ? source : decodeSource(source, file);
+  const text = typeof source === 'string' ? source : decodeWrapperXmlBytes(source, file);
   if (text.length > WRAPPER_BYTES_MAX) {
     throw invalidWrapperError(`it is larger than ${WRAPPER_BYTES_MAX} bytes`, { file, line: 1 });
   }
@@ -64,15 +64,15 @@ export function elementText(parent: XmlElement | undefined): string {
 }
 
 /** Returns an element's text and the location where that text starts. */
-export function getTextWithLocation(parent: XmlElement): { text: string; place: WrapperLocation } {
+export function getTextWithLocation(parent: XmlElement): { text: string; place: WrapperSourcePosition } {
   const first = parent.children.find((child): child is XmlText => !isElement(child));
   return { text: elementText(parent), place: { file: first?.file ?? parent.file, line: first?.line ?? parent.line } };
 }
 
 /** Returns the source location of a zero-based line of an element's text, accounting for tokens and comments. */
-export function getTextLineLocation(parent: XmlElement, index: number): WrapperLocation {
+export function getTextLineLocation(parent: XmlElement, index: number): WrapperSourcePosition {
   let left = index;
-  let last: WrapperLocation = parent;
+  let last: WrapperSourcePosition = parent;
   for (const child of parent.children) {
     if (isElement(child)) continue;
     const count = child.text.split('\n').length - 1;

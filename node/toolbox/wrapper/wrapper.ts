@@ -5,7 +5,7 @@
  */
 
 import { invalidWrapperError, unsupportedFeatureError } from '../errors.js';
-import type { ToolBody, ToolMetadata } from '../loaded.js';
+import type { ToolFormAndCommandDefinition, ToolMetadata } from '../loaded.js';
 import { isCollectionOperationId } from '../operation-ids.js';
 import { parseOutputs, providedMetadataFile } from '../outputs/output-xml.js';
 import { parseInputs } from '../parameters/parameter-xml.js';
@@ -18,7 +18,7 @@ import { parseDataSource } from './data-source-xml.js';
 import { INTERACTIVE_TOOL_TYPE, parseEntryPoints } from './entry-point-xml.js';
 import { parseConfigFiles, parseEnvironment } from './environment-xml.js';
 import { parseFailureRules } from './failure-rules.js';
-import type { ExpandedWrapper } from './macros.js';
+import type { MacroExpandedToolXml } from './macros.js';
 import { resolveToolProfileBehaviour, type ToolProfileBehaviour } from './profile.js';
 import { compileElementTemplate } from './source-template.js';
 import type { ToolTest } from './test-case.js';
@@ -80,9 +80,9 @@ export interface WrapperParseOptions {
 
 /** Parses a macro-expanded `<tool>` into its metadata (`head`) and body. */
 export function readTool(
-  expanded: ExpandedWrapper,
+  expanded: MacroExpandedToolXml,
   options: WrapperParseOptions,
-): { head: ToolMetadata; body: ToolBody } {
+): { head: ToolMetadata; body: ToolFormAndCommandDefinition } {
   const { root } = expanded;
   const notes: WrapperWarning[] = [];
   const rules = resolveToolProfileBehaviour(root.attributes.profile, root.attributes.python_template_version, root);
@@ -144,12 +144,12 @@ function parseMetadata(
 }
 
 function parseBody(
-  { root, templates }: ExpandedWrapper,
+  { root, templates }: MacroExpandedToolXml,
   command: XmlElement | undefined,
   rules: ToolProfileBehaviour,
   notes: WrapperWarning[],
   check: boolean,
-): ToolBody {
+): ToolFormAndCommandDefinition {
   const rendering = { check, python: rules.python };
   const options = childElement(root, 'options');
   const sharedHome = command?.attributes.use_shared_home;
@@ -195,7 +195,7 @@ function parseBody(
   };
 }
 
-function checkElements({ root }: ExpandedWrapper, notes: WrapperWarning[]): void {
+function checkElements({ root }: MacroExpandedToolXml, notes: WrapperWarning[]): void {
   for (const child of childElements(root)) {
     if (child.name === 'request_param_translation' && root.attributes.tool_type === DATA_SOURCE) continue;
     if (child.name === 'entry_points' && root.attributes.tool_type === INTERACTIVE_TOOL_TYPE) continue;
@@ -229,7 +229,10 @@ function checkKind(root: XmlElement, internal: boolean, rules: ToolProfileBehavi
   }
 }
 
-function expressionOf(root: XmlElement, { outputs }: ToolBody): NonNullable<ToolBody['expression']> {
+function expressionOf(
+  root: XmlElement,
+  { outputs }: ToolFormAndCommandDefinition,
+): NonNullable<ToolFormAndCommandDefinition['expression']> {
   const given = childElement(root, EXPRESSION);
   if (given === undefined) throw invalidWrapperError('the expression tool has no <expression>', root);
   if (given.attributes.type !== 'ecma5.1')
@@ -248,7 +251,7 @@ function interpreterOf(command: XmlElement, rules: ToolProfileBehaviour, notes: 
   return undefined;
 }
 
-function versionCommandOf(given: XmlElement | undefined): ToolBody['versionCommand'] {
+function versionCommandOf(given: XmlElement | undefined): ToolFormAndCommandDefinition['versionCommand'] {
   if (!given || elementText(given).trim() === '') return undefined;
   const { text, place } = getTextWithLocation(given);
   return { text: text.trim(), interpreter: given.attributes.interpreter, spot: place };

@@ -17,13 +17,13 @@ const ENCODINGS: ReadonlyMap<string, string> = new Map([
   ['windows-1252', 'windows-1252'],
 ]);
 
-export { decodeSource as decodeXml };
+export { decodeWrapperXmlBytes as decodeXml };
 
 /**
  * Decodes the bytes of a wrapper file into text.
  * @throws `toolbox/wrapper`
  */
-export function decodeSource(bytes: Uint8Array, file: string): string {
+export function decodeWrapperXmlBytes(bytes: Uint8Array, file: string): string {
   if (bytes.length > WRAPPER_BYTES_MAX) {
     throw invalidWrapperError(`it is larger than ${WRAPPER_BYTES_MAX} bytes`, { file, line: 1 });
   }

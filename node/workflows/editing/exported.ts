@@ -3,9 +3,9 @@ import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import { isObject } from '../../toolbox/parameters/data-reference.js';
 import { isInputStepType } from '../check.js';
 import type { WorkflowDefinition, WorkflowStep } from '../definition.js';
-import { type EditorStepModelDeps, resolveStepTool } from '../step-model.js';
+import { resolveStepTool, type WorkflowEditorStepModelDeps } from '../step-model.js';
 
-type Deps = Pick<EditorStepModelDeps, 'toolbox' | 'ownTool'>;
+type Deps = Pick<WorkflowEditorStepModelDeps, 'toolbox' | 'ownTool'>;
 
 /**
  * Adds each step's `inputs` and `outputs` lists for export. Non-empty imported lists are preserved; empty or missing

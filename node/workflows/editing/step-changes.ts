@@ -13,7 +13,7 @@ import { ORDER_ONLY_CONNECTION, type WorkflowDefinition } from '../definition.js
 import { workflowErrors } from '../errors.js';
 import { parseStepToolState } from '../ga.js';
 import { getStepValueAtPath, setStepValueAtPath } from '../step-defaults.js';
-import { type EditorStepModelDeps, resolveStepTool } from '../step-model.js';
+import { resolveStepTool, type WorkflowEditorStepModelDeps } from '../step-model.js';
 import { findUnmatchedValues, isConditionOrOrderingInput, isConnectedOrRuntimeValue } from '../step-parameters.js';
 import { buildToolStepForm } from '../tool-form.js';
 
@@ -25,13 +25,13 @@ const INPUT_TYPES = new Map([
   ['data_column', 'integer'],
 ]);
 
-export class StepRefactorer {
+export class WorkflowStepRefactorer {
   /** Messages of the current action, in the format of Galaxy's `RefactorActionExecutionMessage`. */
   private readonly messages: JsonObject[] = [];
   private used: Map<unknown, JsonValue[]> | undefined;
 
   constructor(
-    private readonly deps: EditorStepModelDeps | undefined,
+    private readonly deps: WorkflowEditorStepModelDeps | undefined,
     private readonly steps: readonly JsonObject[],
     private readonly count?: (value: unknown) => void,
   ) {}

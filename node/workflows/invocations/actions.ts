@@ -41,7 +41,7 @@ export function getPostJobActions(step: Pick<WorkflowStep, 'actions'>, requested
   return [...step.actions, ...added];
 }
 
-export interface RenameTemplateContext {
+export interface OutputRenameTemplateValues {
   /** Values for `${name}` placeholders. */
   replacements: Readonly<Record<string, string>>;
   /**
@@ -69,7 +69,7 @@ interface Planned {
 export function applyPostJobActions(
   planned: Planned,
   actions: readonly PostJobAction[],
-  names: RenameTemplateContext,
+  names: OutputRenameTemplateValues,
 ): Planned {
   if (actions.length === 0) return planned;
   const isRemoving = actions.some(({ type }) => type === 'RemoveTagDatasetAction');
@@ -77,7 +77,7 @@ export function applyPostJobActions(
   const applyForJob =
     (job?: JobSubmission) =>
     <T extends Output>(output: T): T => {
-      const own: RenameTemplateContext = { ...names, inputName: (path) => names.inputName(path, job) };
+      const own: OutputRenameTemplateValues = { ...names, inputName: (path) => names.inputName(path, job) };
       return actions.reduce((result, action) => applyAction(result, action, own), output);
     };
   return {
@@ -104,7 +104,7 @@ export function applyPostJobActions(
 function laterChanges(
   job: JobSubmission,
   actions: readonly PostJobAction[],
-  names: RenameTemplateContext,
+  names: OutputRenameTemplateValues,
 ): Pick<JobSubmission, 'outputChanges'> {
   const changes = new Map<string, OutputPostJobActions>();
   for (const { name } of [...job.outputs.filter(({ element }) => !element), ...(job.collections ?? [])]) {
@@ -146,7 +146,7 @@ function withOwnTags({ submissions, implicit }: Planned): Planned {
   };
 }
 
-function applyAction<T extends Output>(output: T, action: PostJobAction, names: RenameTemplateContext): T {
+function applyAction<T extends Output>(output: T, action: PostJobAction, names: OutputRenameTemplateValues): T {
   const isInherited = action.type === 'ChangeDatatypeAction' && action.output === output.element?.collection;
   if (action.output !== '' && action.output !== output.name && !isInherited) return output;
   const given = action.arguments;
@@ -174,7 +174,7 @@ function applyAction<T extends Output>(output: T, action: PostJobAction, names: 
   }
 }
 
-function tagsIn(given: JsonObject, { replacements }: RenameTemplateContext): string[] {
+function tagsIn(given: JsonObject, { replacements }: OutputRenameTemplateValues): string[] {
   const all = substitute(String(given.tags ?? ''), replacements).split(',');
   return all.map(normalizeTag).filter((tag) => tag !== '');
 }
@@ -188,7 +188,7 @@ function columnsIn(given: JsonObject): JsonObject {
 }
 
 /** Expands a rename template such as `${sample} mapped` or `#{input1 | basename | upper}`. */
-function nameFrom(template: string, { replacements, inputName }: RenameTemplateContext): string {
+function nameFrom(template: string, { replacements, inputName }: OutputRenameTemplateValues): string {
   const name = template.replace(/#\{([^{}]*)\}/g, (_, inner: string) => {
     const [path = '', ...operations] = inner.split('|').map((part) => part.trim());
     // In a template, `|` introduces an operation, so nested parameter paths are written with dots.

@@ -1,7 +1,7 @@
 /** Determines the contents of an invocation's archive: its workflow, inputs and outputs. No I/O. */
 import type { InvocationInput } from '../../../protocol/account/records.js';
 import { sanitizePathSegment } from '../../data/datasets/archive-paths.js';
-import type { ArchiveExportOptions, InvocationExportData, ModelStoreMember } from '../../data/model-store/export.js';
+import type { ArchiveExportOptions, ExportArchiveFile, InvocationExportData } from '../../data/model-store/export.js';
 import { isInputStepType } from '../check.js';
 import { toFormat2Yaml } from '../format2-write.js';
 import { serializeGaWorkflow } from '../ga.js';
@@ -57,8 +57,8 @@ export function isIncludedInExport(
  */
 export function buildWorkflowArchiveMembers({
   definition,
-}: Invocation): [ga: ModelStoreMember, format2: ModelStoreMember] {
-  const member = (ending: string, written: string): ModelStoreMember => {
+}: Invocation): [ga: ExportArchiveFile, format2: ExportArchiveFile] {
+  const member = (ending: string, written: string): ExportArchiveFile => {
     const text = Buffer.from(written);
     return { path: `workflows/${workflowKey(definition)}.${ending}`, size: text.length, text };
   };

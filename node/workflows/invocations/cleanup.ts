@@ -3,7 +3,7 @@
  * I/O.
  */
 
-import type { DraftEntry } from '../../../protocol/account/entry.js';
+import type { DraftLogEntry } from '../../../protocol/account/entry.js';
 import type { AccountView } from '../../../protocol/account/records.js';
 import { iterateCollectionDatasets, iterateNestedCollections } from '../../data/collections/traversal.js';
 import { flattenWorkflowSteps, type WorkflowDefinition } from '../definition.js';
@@ -23,7 +23,7 @@ export function shouldDeleteIntermediates({ steps }: WorkflowDefinition): boolea
  * Returns the entries that delete an invocation's intermediate datasets, or the last unfinished job that may still need
  * them (waiting for one job avoids repeated checks). If a job failed, nothing is deleted, to allow debugging.
  */
-export function planIntermediateCleanup(invocation: Invocation): { job: string } | { drafts: DraftEntry[] } {
+export function planIntermediateCleanup(invocation: Invocation): { job: string } | { drafts: DraftLogEntry[] } {
   const { view } = invocation;
   const candidates = new Set(flattenInvocations(invocation).flatMap(intermediates));
   const own = new Set(getAllInvocationJobs(invocation));
@@ -52,7 +52,7 @@ function intermediates(invocation: Invocation): string[] {
   });
 }
 
-function deletionOf(view: AccountView, id: string): DraftEntry[] {
+function deletionOf(view: AccountView, id: string): DraftLogEntry[] {
   const collection = view.get('collection', id);
   const collections = collection ? [...iterateNestedCollections(view, collection)] : [];
   const datasets = collection ? [...iterateCollectionDatasets(view, collection)] : [view.get('dataset', id)];

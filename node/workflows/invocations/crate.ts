@@ -7,7 +7,7 @@ import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import type { AccountView, InvocationInput, JobRecord } from '../../../protocol/account/records.js';
 import { iterateCollectionDatasets } from '../../data/collections/traversal.js';
 import { redactNodePaths } from '../../data/datasets/command-line.js';
-import type { ModelStoreMember } from '../../data/model-store/export.js';
+import type { ExportArchiveFile } from '../../data/model-store/export.js';
 import { pathToRoCrateId, type RoCrateBuilder, type RoCrateEntityRef } from '../../data/model-store/ro-crate.js';
 import { isObject } from '../../toolbox/parameters/data-reference.js';
 import type { Toolbox } from '../../toolbox/tool.js';
@@ -46,7 +46,7 @@ const VALUE_TYPES: Readonly<Record<string, string>> = {
 
 export interface WorkflowRunRoCrateOptions {
   /** The archive member that holds the workflow file. */
-  workflow: ModelStoreMember;
+  workflow: ExportArchiveFile;
   toolbox: Pick<Toolbox, 'tool'>;
 }
 

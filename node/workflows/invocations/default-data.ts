@@ -4,10 +4,13 @@ import { parseDataReferences } from '../../toolbox/parameters/data-reference.js'
 import type { WorkflowDefinition, WorkflowStep } from '../definition.js';
 import { getStepDefaults, isDataDefault } from '../step-defaults.js';
 import { isEmptyValue } from '../step-parameters.js';
-import type { RequestedWorkflowRun } from './request.js';
+import type { NormalizedInvocationRequest } from './request.js';
 
 /** Adds the workflow's default files and collections to a run request, wherever the request supplies no data. */
-export function applyDefaultInputData({ steps }: WorkflowDefinition, run: RequestedWorkflowRun): RequestedWorkflowRun {
+export function applyDefaultInputData(
+  { steps }: WorkflowDefinition,
+  run: NormalizedInvocationRequest,
+): NormalizedInvocationRequest {
   const [inputs, parameters] = [{ ...run.inputs }, { ...run.parameters }];
   const omitted = new Set<number>();
   for (const [index, step] of steps.entries()) {

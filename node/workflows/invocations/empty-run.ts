@@ -1,5 +1,5 @@
 /** Mapping a tool over an empty collection creates no jobs, and an empty collection for each output. No I/O. */
-import type { DraftEntry } from '../../../protocol/account/entry.js';
+import type { DraftLogEntry } from '../../../protocol/account/entry.js';
 import {
   buildElementTree,
   buildElementTreeDrafts,
@@ -13,7 +13,7 @@ export function buildEmptyOutputDrafts(
   implicit: readonly ImplicitCollection[],
   target: { invocation: string; step: number; history: string; hid: number; now: number; runLevels?: number },
   idBase = target.invocation,
-): DraftEntry[] {
+): DraftLogEntry[] {
   const { invocation, step, history, hid, now, runLevels } = target;
   const drafts = implicit.flatMap(({ output, label, collectionType, hidden, tags, emptyLists = [] }, index) => {
     const id = deriveImplicitCollectionId({ id: idBase }, step, output);

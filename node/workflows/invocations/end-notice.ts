@@ -1,6 +1,6 @@
 /** The notification sent when an invocation finishes, if its owner requested one. No I/O. */
 import { createDraftEntry } from '../../../protocol/account/entries.js';
-import type { DraftEntry } from '../../../protocol/account/entry.js';
+import type { DraftLogEntry } from '../../../protocol/account/entry.js';
 import { deriveEntityId } from '../../../protocol/wire/ids.js';
 import { getNotificationPreferences, NOTIFICATION_LIFETIME_MS } from '../../accounts/notifications/notifications.js';
 import { getAllInvocationJobs, type Invocation } from './progress.js';
@@ -9,7 +9,7 @@ import { getAllInvocationJobs, type Invocation } from './progress.js';
  * Builds the completion notification, unless the user disabled messages. Its id is derived from the invocation, so two
  * home nodes cannot notify twice.
  */
-export function buildCompletionNotification(invocation: Invocation, now: number): DraftEntry[] {
+export function buildCompletionNotification(invocation: Invocation, now: number): DraftLogEntry[] {
   const { view, record, definition } = invocation;
   if (getNotificationPreferences(view).message?.enabled === false) return [];
   const states = getAllInvocationJobs(invocation).map((id) => view.get('job', id)?.outcome?.state ?? 'deleted');

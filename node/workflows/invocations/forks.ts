@@ -6,7 +6,7 @@
  */
 import { hash } from 'node:crypto';
 import { createDraftEntry } from '../../../protocol/account/entries.js';
-import type { DraftEntry } from '../../../protocol/account/entry.js';
+import type { DraftLogEntry } from '../../../protocol/account/entry.js';
 import type { InvocationStepProgress } from '../../../protocol/account/kinds/invocation.js';
 import type { AccountView, InvocationInput, InvocationRecord } from '../../../protocol/account/records.js';
 import { deriveEntityId } from '../../../protocol/wire/ids.js';
@@ -22,12 +22,12 @@ import {
   getStepJobsIfAllSubmitted,
   type Invocation,
 } from './progress.js';
-import type { ConnectedInputs } from './step-readiness.js';
-import { StepFailure } from './when.js';
+import type { WorkflowStepInputsByPath } from './step-readiness.js';
+import { WorkflowStepFailedError } from './when.js';
 
-export interface PlannedStep {
+export interface WorkflowStepWithJobPlan {
   step: number;
-  connected: ConnectedInputs;
+  connected: WorkflowStepInputsByPath;
   /** Names of the output datasets of the step's first job. */
   outputs: readonly string[];
   /** All data that distinguishes this plan from another plan for the same step. */
@@ -40,7 +40,7 @@ export interface PlannedStep {
  */
 export function chooseJobIdBase(
   invocation: Invocation,
-  { step, connected, outputs, plan }: PlannedStep,
+  { step, connected, outputs, plan }: WorkflowStepWithJobPlan,
   { hasMoved, takesValue }: { hasMoved: boolean; takesValue: (path: string) => boolean },
 ): string {
   const { view, record, definition } = invocation;
@@ -126,7 +126,7 @@ function contestedJobs(invocation: Invocation): string[] {
  * Fails a step whose input lists have different elements after two home nodes ran an earlier step. Lists are paired by
  * position, so samples could be mismatched.
  */
-export function rejectMismatchedLists(invocation: Invocation, step: number, connected: ConnectedInputs): void {
+export function rejectMismatchedLists(invocation: Invocation, step: number, connected: WorkflowStepInputsByPath): void {
   const { view } = invocation;
   if (!contestedJobs(invocation).some((job) => view.get('job', job)?.outputCollections)) return;
   const seen = new Map<string, string>();
@@ -139,7 +139,7 @@ export function rejectMismatchedLists(invocation: Invocation, step: number, conn
       const details =
         'An earlier step ran on two nodes with different results, and the lists that this step would pair have different ' +
         'elements. Run the workflow again.';
-      throw new StepFailure({ reason: 'unexpected_failure', workflow_step_id: step, details });
+      throw new WorkflowStepFailedError({ reason: 'unexpected_failure', workflow_step_id: step, details });
     }
     seen.set(shape, names);
   }
@@ -150,7 +150,7 @@ export function buildStepProgressDraft(
   step: number,
   base: string,
   progress: InvocationStepProgress,
-): DraftEntry {
+): DraftLogEntry {
   return base === id
     ? createDraftEntry('invocation.advanced', { id, steps: { [step]: progress } })
     : createDraftEntry('invocation.forked', { id, steps: { [step]: { ...progress, base } } });

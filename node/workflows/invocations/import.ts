@@ -4,7 +4,7 @@
  * run again. No side effects except allocating ids.
  */
 import { createDraftEntry, type LogEntryPayload } from '../../../protocol/account/entries.js';
-import type { DraftEntry } from '../../../protocol/account/entry.js';
+import type { DraftLogEntry } from '../../../protocol/account/entry.js';
 import type { InvocationInput } from '../../../protocol/account/records.js';
 import type { ModelStoreWorkflowRun } from '../../data/model-store/attributes.js';
 import {
@@ -21,7 +21,7 @@ import { deriveImplicitCollectionId, deriveStepJobId, deriveSubInvocationId } fr
 export interface StoredWorkflowVersionRef {
   workflow: string;
   version: string;
-  drafts: DraftEntry[];
+  drafts: DraftLogEntry[];
 }
 
 interface Run {
@@ -40,7 +40,7 @@ export function buildInvocationImportDrafts(
   store: ParsedModelStore,
   target: Omit<ModelStoreImportTarget, 'decided'>,
   keep: (definition: WorkflowDefinition) => StoredWorkflowVersionRef,
-): { drafts: DraftEntry[]; invocations: string[] } {
+): { drafts: DraftLogEntry[]; invocations: string[] } {
   if (store.invocations.length === 0) throw createBadArchiveError('it contains no workflow invocation');
   const decided = { jobs: new Map<string, string>(), collections: new Map<string, string>() };
   const jobs = new Set(store.jobs.map((one) => String(one.encoded_id)));
@@ -75,7 +75,7 @@ export function buildInvocationImportDrafts(
       steps[index] = { jobs: known.length, implicit: implicitOutputs };
     }
   };
-  const before: DraftEntry[] = [];
+  const before: DraftLogEntry[] = [];
   const budget = createWorkflowSizeBudget();
   const workflows = new Map<string, { definition: WorkflowDefinition; stored: StoredWorkflowVersionRef }>();
   // Cache workflows by name, so that several invocations share one even if this import creates it.
@@ -107,7 +107,7 @@ function draftsOf(
   { id, attributes, stored, steps, parent }: Run,
   { history, now }: Pick<ModelStoreImportTarget, 'history' | 'now'>,
   ids: ReturnType<typeof buildItemImportDrafts>['ids'],
-): DraftEntry[] {
+): DraftLogEntry[] {
   const inputs: { [step: string]: InvocationInput } = {};
   const give = (index: number, kind: 'dataset' | 'collection', key: string | number | null | undefined) => {
     const found = ids[`${kind}s`].get(String(key));

@@ -2,7 +2,7 @@
 import type { JsonValue } from '../../../protocol/account/entry.js';
 import { isObject } from '../../toolbox/parameters/data-reference.js';
 import { enforceRegexBudget } from '../../toolbox/parameters/pattern-limit.js';
-import { createRequestStepBudget } from '../../toolbox/parameters/scope.js';
+import { createToolRequestInterpreterBudget } from '../../toolbox/parameters/scope.js';
 import { parseValidator } from '../../toolbox/parameters/validator.js';
 import { invocationErrors } from './errors.js';
 import type { WorkflowInputConstraints } from './input-rules.js';
@@ -20,14 +20,14 @@ type Scalar = string | number | boolean | null;
  * @throws `invocations/cannot-run`, naming the input
  */
 export function validateWorkflowInputValue(value: JsonValue, rules: WorkflowInputConstraints, name: string): JsonValue {
-  return createInputValueValidator(rules, name)(value);
+  return createWorkflowInputValidator(rules, name)(value);
 }
 
 /** Creates a reusable validator for a workflow input parameter. `effort` limits the regex work of a whole request. */
-export function createInputValueValidator(
+export function createWorkflowInputValidator(
   rules: WorkflowInputConstraints,
   name: string,
-  effort = createRequestStepBudget(),
+  effort = createToolRequestInterpreterBudget(),
 ): (value: JsonValue) => JsonValue {
   const invalid = (reason: string) => invocationErrors('cannot-run', { reason: `the input ${name} ${reason}` });
   enforceRegexBudget(rules.validators ?? [], `The input ${name}`);

@@ -4,7 +4,7 @@
  */
 
 import { createDraftEntry, type LogEntryPayload } from '../../../protocol/account/entries.js';
-import type { DraftEntry, JsonObject } from '../../../protocol/account/entry.js';
+import type { DraftLogEntry, JsonObject } from '../../../protocol/account/entry.js';
 import type { AccountView, InvocationInput, InvocationRecord } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
@@ -52,7 +52,7 @@ export class Invocations {
   async create(
     account: string,
     given: readonly NewInvocation[],
-    before: readonly DraftEntry[] = [],
+    before: readonly DraftLogEntry[] = [],
   ): Promise<InvocationRecord[]> {
     const { ids, clock, log } = this.deps;
     const created = given.map(

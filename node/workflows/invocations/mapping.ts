@@ -11,26 +11,26 @@ import {
 } from '../../toolbox/parameters/map-over.js';
 import type {
   MapOverStructure,
-  ToolContext,
   ToolInputCollection,
   ToolInputCollectionElement,
+  ToolParameterDataLookup,
 } from '../../toolbox/tool.js';
 import { invocationErrors } from './errors.js';
 import { getStepConnections, type Invocation } from './progress.js';
-import type { ConnectedInputs } from './step-readiness.js';
+import type { WorkflowStepInputsByPath } from './step-readiness.js';
 import { getSubworkflowMapOverDepths } from './subcollections.js';
 
 /** An input of one job. It has an identifier if it is an element of a mapped collection. */
 export type MappedJobInput = InvocationInput & { identifier?: string };
 
-export interface MappedElementInputs {
+export interface StepInputsForCollectionElement {
   inputs: Map<string, MappedJobInput[]>;
   /** True if the condition of an enclosing subworkflow is false for this element. */
   isSkipped: boolean;
 }
 
 export interface StepCollectionMapping {
-  slices: MappedElementInputs[];
+  slices: StepInputsForCollectionElement[];
   /** Shape of the output collections. Undefined if the step is not mapped over a collection, and so runs only once. */
   mapOver?: MapOverStructure;
   /** The collection whose outer levels give the outputs their shape. */
@@ -46,7 +46,7 @@ export interface StepCollectionMapping {
  * Returns the number of outer collection levels to map over. The first `runLevels` levels separate the runs of a
  * subworkflow.
  */
-export type MappedLevelCounter = (path: string, collectionType: string, runLevels: number) => number;
+export type CollectionMapOverDepthResolver = (path: string, collectionType: string, runLevels: number) => number;
 
 interface Axis extends CollectionElementsAtDepth {
   collection: ToolInputCollection;
@@ -61,9 +61,9 @@ interface Axis extends CollectionElementsAtDepth {
 export function mapStepOverCollections(
   invocation: Invocation,
   step: number,
-  connected: ConnectedInputs,
-  context: ToolContext,
-  mappedLevels: MappedLevelCounter,
+  connected: WorkflowStepInputsByPath,
+  context: ToolParameterDataLookup,
+  mappedLevels: CollectionMapOverDepthResolver,
 ): StepCollectionMapping {
   const { runs, skipped = false } = invocation.record;
   const runLevelsByStep = getSubworkflowMapOverDepths(invocation);
@@ -90,8 +90,10 @@ export function mapStepOverCollections(
   const runLevels = Math.max(main.runLevels, ...axes.map((axis) => axis.runLevels));
   const matched = axes.map((axis) => ({ ...axis, numbers: match(main, axis) }));
   const runNumbers = ofRuns && runs?.skipped?.includes(true) && !skipped ? match(main, ofRuns) : [];
-  const slices = main.places.map((_, number): MappedElementInputs => {
-    const inputs: MappedElementInputs['inputs'] = new Map([...connected].map(([path, all]) => [path, [...all]]));
+  const slices = main.places.map((_, number): StepInputsForCollectionElement => {
+    const inputs: StepInputsForCollectionElement['inputs'] = new Map(
+      [...connected].map(([path, all]) => [path, [...all]]),
+    );
     for (const { path, position, places, numbers } of matched) {
       const place = places[numbers[number] as number];
       if (place) inputs.get(path)?.splice(position, 1, inputOf(place.element));

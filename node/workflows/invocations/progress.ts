@@ -9,7 +9,7 @@ import type { AccountView, InvocationInput, InvocationRecord } from '../../../pr
 import { deriveEntityId } from '../../../protocol/wire/ids.js';
 import { getSubworkflowOutputs } from '../check.js';
 import type { WorkflowDefinition, WorkflowStep } from '../definition.js';
-import { getCurrentStepOutputName } from '../former-steps.js';
+import { migrateLegacyStepOutputName } from '../former-steps.js';
 import { getInputConstraints } from './input-rules.js';
 
 /** An invocation's record, with its workflow definition and its owner's account view. */
@@ -30,14 +30,14 @@ export type StepOutputStatus =
 const NULL_INPUT: InvocationInput = { kind: 'value', value: null };
 
 /** Sentinel for an omitted optional input, compared by identity. Unlike null, it leaves a parameter at its default. */
-export const OMITTED_INPUT: InvocationInput = { kind: 'value', value: null };
+export const OMITTED_WORKFLOW_INPUT: InvocationInput = { kind: 'value', value: null };
 
 /** The value of an input step: the given one, or else its default. */
 export function resolveInputStepValue(step: WorkflowStep, given: InvocationInput | undefined): InvocationInput {
   const { default: value = null, optional } = getInputConstraints(step);
   const isNull = given?.kind === 'value' && given.value === null;
-  if (given !== undefined && given !== OMITTED_INPUT && (optional || !isNull)) return given;
-  return value === null ? OMITTED_INPUT : { kind: 'value', value };
+  if (given !== undefined && given !== OMITTED_WORKFLOW_INPUT && (optional || !isNull)) return given;
+  return value === null ? OMITTED_WORKFLOW_INPUT : { kind: 'value', value };
 }
 
 export function deriveInvocationStepId(invocation: string, step: number): string {
@@ -134,7 +134,8 @@ export function resolveStepOutput(invocation: Invocation, step: number, output: 
       const produced = getToolStepOutputs(invocation, step);
       if (produced === undefined) return { is: 'open' };
       const value =
-        produced.get(output) ?? [...produced].find(([name]) => getCurrentStepOutputName(found, name) === output)?.[1];
+        produced.get(output) ??
+        [...produced].find(([name]) => migrateLegacyStepOutputName(found, name) === output)?.[1];
       if (value) return { is: 'known', value };
       // A skipped job's output filters may have seen incomplete parameters, so treat a missing output as null.
       const isSkipped = (id: string) => invocation.view.get('job', id)?.outcome?.state === 'skipped';

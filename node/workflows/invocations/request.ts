@@ -5,13 +5,13 @@
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import { isObject } from '../../toolbox/parameters/data-reference.js';
 import { enforceRegexBudget } from '../../toolbox/parameters/pattern-limit.js';
-import { createRequestStepBudget } from '../../toolbox/parameters/scope.js';
+import { createToolRequestInterpreterBudget } from '../../toolbox/parameters/scope.js';
 import { isInputStepType } from '../check.js';
 import type { WorkflowDefinition, WorkflowStep } from '../definition.js';
 import { isDataDefault } from '../step-defaults.js';
 import { invocationErrors } from './errors.js';
 import { getInputConstraints } from './input-rules.js';
-import { createInputValueValidator } from './input-value.js';
+import { createWorkflowInputValidator } from './input-value.js';
 
 export interface InvocationRequest {
   /** The workflow's inputs, keyed as `inputsBy` specifies; undefined if the request has none. */
@@ -22,7 +22,7 @@ export interface InvocationRequest {
   isNormalized?: boolean | undefined;
 }
 
-export interface RequestedWorkflowRun {
+export interface NormalizedInvocationRequest {
   /** Inputs by step index: a value, or a reference to a dataset or collection. */
   inputs: { [step: string]: JsonValue };
   parameters: { [step: string]: JsonObject };
@@ -40,17 +40,17 @@ const DEFAULT_INPUTS_BY = 'step_index|step_uuid';
 export function expandInvocationRequest(
   definition: WorkflowDefinition,
   request: InvocationRequest,
-): RequestedWorkflowRun[] {
+): NormalizedInvocationRequest[] {
   if (definition.steps.length === 0) throw cannotRun('it does not have any steps');
   const parameters = parametersByStep(definition, request.parameters ?? {}, request.isNormalized ?? false);
   enforceRegexBudget(
     definition.steps.map((step) => getInputConstraints(step).validators ?? []),
     'The workflow',
   );
-  const effort = createRequestStepBudget();
+  const effort = createToolRequestInterpreterBudget();
   const checkers = definition.steps.map((step, index) =>
     step.type === 'parameter_input'
-      ? createInputValueValidator(getInputConstraints(step), nameOf(index, step), effort)
+      ? createWorkflowInputValidator(getInputConstraints(step), nameOf(index, step), effort)
       : undefined,
   );
   return expandBatches(request.inputs ?? {}, parameters).map(({ inputs: given, parameters: params, chosen }) => {

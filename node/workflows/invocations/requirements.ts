@@ -7,17 +7,17 @@ import type { JsonObject } from '../../../protocol/account/entry.js';
 import {
   getInvocationRequirements,
   getJobRunRequirements,
-  getRunRequirementKey,
+  getToolOrDataRequirementKey,
   hasProvisionalDigest,
   type RequiredDataTableRow,
-  type RunRequirement,
+  type ToolOrDataRequirement,
   type WorkflowStepRequirements,
 } from '../../../protocol/account/needs.js';
 import type { AccountView, InvocationRecord } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
-import { createToolContext, type ToolContextDeps } from '../../jobs/submit/tool-context.js';
-import type { RunRequirementChecker } from '../../toolbox/capabilities.js';
+import { createToolContext, type ToolParameterContextDeps } from '../../jobs/submit/tool-context.js';
+import type { ToolAndReferenceDataChecker } from '../../toolbox/capabilities.js';
 import {
   dedupeTableRows,
   findMatchingTableRows,
@@ -31,7 +31,7 @@ import { getEffectiveGenomeBuild } from '../../toolbox/dataset-attributes.js';
 import { asLoadedTool } from '../../toolbox/loaded.js';
 import { mapToolState } from '../../toolbox/parameters/state-map.js';
 import { resolveJobDatasets } from '../../toolbox/rendering/names.js';
-import type { Tool, Toolbox, ToolContext } from '../../toolbox/tool.js';
+import type { Tool, Toolbox, ToolParameterDataLookup } from '../../toolbox/tool.js';
 import { parseShedToolId } from '../../toolbox/tool-address.js';
 import { loadAccountUserTool } from '../../toolbox/user-tool/user-tools.js';
 import { flattenWorkflowSteps, type WorkflowDefinition, type WorkflowStepToolRef } from '../definition.js';
@@ -44,9 +44,9 @@ import {
 } from './step-requirements.js';
 import { getStepStatesBeforeRun } from './validate-steps.js';
 
-export interface WorkflowRequirementPinnerDeps extends ToolContextDeps {
+export interface WorkflowRequirementPinnerDeps extends ToolParameterContextDeps {
   toolbox: Pick<Toolbox, 'tool' | 'ofUser' | 'expand'>;
-  capabilities: RunRequirementChecker;
+  capabilities: ToolAndReferenceDataChecker;
   log: Pick<AccountLog, 'append'>;
   definition: (view: AccountView, version: string) => WorkflowDefinition;
   ids: { isOwn(id: string): boolean };
@@ -90,8 +90,8 @@ export class WorkflowRequirementPinner implements PinnedWorkflowRequirements {
       }
       const toolCode = this.deps.capabilities.codeOf(tool);
       for (const need of getJobRunRequirements({ tool: tool.id, toolVersion: tool.version, toolCode, references })) {
-        const entry = found.get(getRunRequirementKey(need)) ?? { need, steps: [] };
-        found.set(getRunRequirementKey(need), entry);
+        const entry = found.get(getToolOrDataRequirementKey(need)) ?? { need, steps: [] };
+        found.set(getToolOrDataRequirementKey(need), entry);
         entry.steps.push(position);
       }
     }
@@ -141,7 +141,7 @@ export class WorkflowRequirementPinner implements PinnedWorkflowRequirements {
     }
     const named = invocation.definition.steps[step]?.tool ?? { id: '', version: '' };
     const { tool, change } = this.installed(invocation.view, named);
-    const need: RunRequirement = {
+    const need: ToolOrDataRequirement = {
       kind: 'tool',
       id: named.id,
       version: named.version || (parseShedToolId(named.id)?.version ?? ''),
@@ -196,7 +196,7 @@ export class WorkflowRequirementPinner implements PinnedWorkflowRequirements {
     tool: Tool,
     given: JsonObject,
     builds: readonly string[],
-    context: ToolContext,
+    context: ToolParameterDataLookup,
   ): RequiredDataTableRow[] {
     const { toolbox, tables } = this.deps;
     const { jobs, errors } = toolbox.expand(tool, given, context, { isWorkflowStep: true, keepsInvalid: true });

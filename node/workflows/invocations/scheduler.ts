@@ -7,9 +7,13 @@
 
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import { hasPendingCompletionActions, isInvocationInProgress } from '../../../protocol/account/kinds/invocation.js';
-import { describeRunRequirement, type RunRequirement } from '../../../protocol/account/needs.js';
+import { describeToolOrDataRequirement, type ToolOrDataRequirement } from '../../../protocol/account/needs.js';
 import type { AccountView } from '../../../protocol/account/records.js';
-import type { AccountLog, EntriesAppliedEvent, LeaseSource } from '../../../protocol/log/account-log.js';
+import type {
+  AccountLog,
+  AccountLogEntriesAppliedEvent,
+  AccountLogWriteLeaseSource,
+} from '../../../protocol/log/account-log.js';
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
@@ -17,7 +21,7 @@ import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { KeyedMutex } from '../../../protocol/runtime/waiting/keyed-mutex.js';
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
 import type { JobService } from '../../jobs/job.js';
-import type { RunRequirementChecker } from '../../toolbox/capabilities.js';
+import type { ToolAndReferenceDataChecker } from '../../toolbox/capabilities.js';
 import type { WorkflowDefinition } from '../definition.js';
 import { planIntermediateCleanup } from './cleanup.js';
 import { buildCompletionNotification } from './end-notice.js';
@@ -30,15 +34,15 @@ import {
   MissingRequirementError,
   type PinnedWorkflowRequirements,
 } from './step-requirements.js';
-import type { StepRunner } from './step-run.js';
-import { StepFailure } from './when.js';
+import type { WorkflowStepRunner } from './step-run.js';
+import { WorkflowStepFailedError } from './when.js';
 
 export interface InvocationSchedulerDeps {
   log: Pick<AccountLog, 'append' | 'view' | 'census' | 'onApplied'>;
-  leases: LeaseSource;
-  steps: StepRunner;
+  leases: AccountLogWriteLeaseSource;
+  steps: WorkflowStepRunner;
   needs?: PinnedWorkflowRequirements;
-  capabilities?: Pick<RunRequirementChecker, 'firstLack' | 'watch'>;
+  capabilities?: Pick<ToolAndReferenceDataChecker, 'firstLack' | 'watch'>;
   jobs: Pick<JobService, 'cancel'>;
   /** Returns the definition of a workflow version. Throws if it is not in the account's log. */
   definition: (view: AccountView, version: string) => WorkflowDefinition;
@@ -61,7 +65,7 @@ interface ActiveInvocation {
   /** Ids of the jobs for which the invocation is waiting. */
   jobs: Set<string>;
   /** The steps that are waiting for a tool or reference data that this node lacks, by index. */
-  lacks: Map<number, { needs: RunRequirement[]; reason: string; unwatch(): void }>;
+  lacks: Map<number, { needs: ToolOrDataRequirement[]; reason: string; unwatch(): void }>;
   isPinned?: boolean;
   /** Whether the invocation is waiting for space in the job queue. */
   isCrowded: boolean;
@@ -140,7 +144,7 @@ export class InvocationScheduler implements LifecycleService {
   }
 
   /** Returns the tools and reference data that a node needs to plan the invocation's first blocked step. */
-  awaitedBy(invocation: string): RunRequirement[] {
+  awaitedBy(invocation: string): ToolOrDataRequirement[] {
     return this.table.get(invocation)?.lacks.values().next().value?.needs ?? [];
   }
 
@@ -204,7 +208,7 @@ export class InvocationScheduler implements LifecycleService {
     return this.deps.leases.current(account)?.standIn !== undefined;
   }
 
-  private onApplied({ account, entries, own }: EntriesAppliedEvent): void {
+  private onApplied({ account, entries, own }: AccountLogEntriesAppliedEvent): void {
     const ended = new Set<string>();
     for (const { type, payload } of entries) {
       const { id } = payload;
@@ -297,7 +301,7 @@ export class InvocationScheduler implements LifecycleService {
     one: ActiveInvocation,
     invocation: Invocation,
     step: number,
-    connected: Parameters<StepRunner['tool']>[2],
+    connected: Parameters<WorkflowStepRunner['tool']>[2],
     signal: AbortSignal,
   ): Promise<boolean> {
     const { steps, logger } = this.deps;
@@ -311,7 +315,7 @@ export class InvocationScheduler implements LifecycleService {
         await this.waitFor(one, invocation, step, error.need);
         return true;
       }
-      if (error instanceof StepFailure) {
+      if (error instanceof WorkflowStepFailedError) {
         await this.end(one, 'failed', [error.told]);
         return false;
       }
@@ -347,7 +351,7 @@ export class InvocationScheduler implements LifecycleService {
     one: ActiveInvocation,
     invocation: Invocation,
     step: number,
-    need: RunRequirement,
+    need: ToolOrDataRequirement,
   ): Promise<void> {
     const { capabilities, log, clock } = this.deps;
     const lack = capabilities?.firstLack([need]);
@@ -355,7 +359,7 @@ export class InvocationScheduler implements LifecycleService {
     // If nothing is missing, the requirement was met while the step was being planned, so retry after a delay.
     const unwatch = (lack && capabilities?.watch(lack, look)) ?? clock.after(RETRY_MS, look);
     const needs = getPlanningRequirements(need, this.deps.needs?.ofStep(invocation, step));
-    one.lacks.set(step, { needs, reason: `waiting for ${lack?.text ?? describeRunRequirement(need)}`, unwatch });
+    one.lacks.set(step, { needs, reason: `waiting for ${lack?.text ?? describeToolOrDataRequirement(need)}`, unwatch });
     this.waits.tell(one);
     await log.append(one.account, (view) => buildWaitingNotification({ ...invocation, view }, need, clock.now()));
   }

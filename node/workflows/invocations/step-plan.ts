@@ -8,31 +8,42 @@ import { yieldToEventLoop } from '../../../protocol/runtime/clock.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { getJsonByteLength } from '../../data/datasets/outcome-size.js';
 import type { ImplicitCollection, JobSubmission } from '../../jobs/job.js';
-import { maskDatasetContents } from '../../jobs/submit/tool-context.js';
+import { withDatasetsTreatedAsUnfinished } from '../../jobs/submit/tool-context.js';
 import { planToolRunAsync } from '../../jobs/submit/tool-run.js';
 import { isObject, parseDataReferences } from '../../toolbox/parameters/data-reference.js';
 import { createParameterFinder, formatParameterName, type ParameterFinder } from '../../toolbox/parameters/finder.js';
 import { countMapOverLevels } from '../../toolbox/parameters/map-over.js';
-import { createRequestStepBudget } from '../../toolbox/parameters/scope.js';
-import type { ExpandedJobParameters, JobOutputPlan, Tool, Toolbox, ToolContext } from '../../toolbox/tool.js';
+import { createToolRequestInterpreterBudget } from '../../toolbox/parameters/scope.js';
+import type {
+  ExpandedJobParameters,
+  JobOutputPlan,
+  Tool,
+  Toolbox,
+  ToolParameterDataLookup,
+} from '../../toolbox/tool.js';
 import type { JavaScriptIsolate } from '../../toolbox/user-tool/evaluation.js';
 import type { WorkflowStep } from '../definition.js';
 import { migrateRequestedParams } from '../former-steps.js';
 import { isConditionOrOrderingInput } from '../step-parameters.js';
 import { invocationErrors } from './errors.js';
-import { type MappedElementInputs, type MappedJobInput, mapStepOverCollections } from './mapping.js';
+import { type MappedJobInput, mapStepOverCollections, type StepInputsForCollectionElement } from './mapping.js';
 import { type Invocation, resolveInputStepValue } from './progress.js';
-import type { ConnectedInputs } from './step-readiness.js';
-import { buildStateWithoutData, buildStepToolState, deleteToolStateValue, isDataParameter } from './step-state.js';
-import type { DatasetValueReader } from './step-values.js';
+import type { WorkflowStepInputsByPath } from './step-readiness.js';
+import {
+  buildStepStateWithoutDatasets,
+  buildStepToolState,
+  deleteToolStateValue,
+  isDataParameter,
+} from './step-state.js';
+import type { WorkflowStepDatasetValueReader } from './step-values.js';
 import { getSubcollectionTypePerJob } from './subcollections.js';
 import { evaluateStepCondition } from './when.js';
 
-export interface StepPlanDeps {
+export interface WorkflowStepJobPlanDeps {
   toolbox: Pick<Toolbox, 'expand' | 'outputPlan' | 'loadChoices'>;
   isolate: JavaScriptIsolate;
-  context: ToolContext;
-  values: DatasetValueReader;
+  context: ToolParameterDataLookup;
+  values: WorkflowStepDatasetValueReader;
   /**
    * Called before a validation error is reported or corrected. Throws if the cause is reference data missing on this
    * node.
@@ -50,7 +61,7 @@ export interface PlannedStepJob {
   isValid: boolean;
 }
 
-export interface StepPlan {
+export interface WorkflowStepJobPlan {
   submissions: JobSubmission[];
   implicit: ImplicitCollection[];
   /** The planned jobs, in the same order as `submissions`. */
@@ -63,12 +74,12 @@ const BYTES_PER_TURN = 16 * 1024;
 /** Maximum total size of the parameters of a step's jobs, which are all in memory at once. */
 const STEP_BYTES_MAX = 64 * 1024 * 1024;
 
-export class StepPlanner {
+export class WorkflowStepJobPlanner {
   private readonly step: WorkflowStep;
-  private readonly options = { effort: createRequestStepBudget(), isWorkflowStep: true, keepsInvalid: true };
+  private readonly options = { effort: createToolRequestInterpreterBudget(), isWorkflowStep: true, keepsInvalid: true };
 
   constructor(
-    private readonly deps: StepPlanDeps,
+    private readonly deps: WorkflowStepJobPlanDeps,
     private readonly invocation: Invocation,
     private readonly index: number,
     private readonly tool: Tool,
@@ -82,9 +93,9 @@ export class StepPlanner {
 
   /**
    * Plans the step's jobs and implicit collections from its connected inputs.
-   * @throws `invocations/cannot-run`, or `StepFailure` if the condition cannot be evaluated
+   * @throws `invocations/cannot-run`, or `WorkflowStepFailedError` if the condition cannot be evaluated
    */
-  async plan(all: ConnectedInputs): Promise<StepPlan> {
+  async plan(all: WorkflowStepInputsByPath): Promise<WorkflowStepJobPlan> {
     const { context } = this.deps;
     const connected = await this.withValues(new Map([...this.requestedCollections(), ...all]));
     const finder = this.finder(connected);
@@ -131,7 +142,7 @@ export class StepPlanner {
     return { ...plan, jobs, runLevels };
   }
 
-  private async jobOf(slice: MappedElementInputs): Promise<PlannedStepJob> {
+  private async jobOf(slice: StepInputsForCollectionElement): Promise<PlannedStepJob> {
     const { toolbox, context, isolate, values } = this.deps;
     const { tool, step, requested } = this;
     const inputs = await this.withValues(slice.inputs);
@@ -140,7 +151,7 @@ export class StepPlanner {
     let { jobs, errors } = toolbox.expand(tool, state, context, this.options);
     if (Object.keys(errors).length > 0 && tool.action === 'command') {
       // As in Galaxy, invalid data fails only its own job when that starts, and the other elements still run.
-      const early = toolbox.expand(tool, state, maskDatasetContents(context), this.options);
+      const early = toolbox.expand(tool, state, withDatasetsTreatedAsUnfinished(context), this.options);
       if (Object.keys(early.errors).length === 0) ({ jobs, errors } = early);
     }
     const stored = Object.keys(errors).filter((path) => !Object.hasOwn(requested, path) && !inputs.has(path));
@@ -184,8 +195,8 @@ export class StepPlanner {
   }
 
   /** Returns the collections that the request assigns to parameters. They are mapped over like connected ones. */
-  private requestedCollections(): ConnectedInputs {
-    const collections: ConnectedInputs = new Map();
+  private requestedCollections(): WorkflowStepInputsByPath {
+    const collections: WorkflowStepInputsByPath = new Map();
     for (const [path, value] of Object.entries(this.requested)) {
       const read = parseDataReferences(isObject(value) ? value : null);
       const [only, ...more] = 'references' in read ? read.references : [];
@@ -206,16 +217,21 @@ export class StepPlanner {
       : [];
   }
 
-  private finder(connected: ConnectedInputs): ParameterFinder {
+  private finder(connected: WorkflowStepInputsByPath): ParameterFinder {
     const { inputs } = this.tool;
-    return createParameterFinder(inputs, buildStateWithoutData(this.step.state, this.requested, connected, inputs));
+    return createParameterFinder(
+      inputs,
+      buildStepStateWithoutDatasets(this.step.state, this.requested, connected, inputs),
+    );
   }
 
   /**
    * Replaces each dataset connected to a non-data parameter with its value. Recursive, because a value can select a
    * case with more such parameters.
    */
-  private async withValues(connected: MappedElementInputs['inputs']): Promise<MappedElementInputs['inputs']> {
+  private async withValues(
+    connected: StepInputsForCollectionElement['inputs'],
+  ): Promise<StepInputsForCollectionElement['inputs']> {
     const finder = this.finder(connected);
     const unread = [...connected].filter(
       ([path, all]) =>
@@ -259,7 +275,7 @@ export class StepPlanner {
     };
   }
 
-  private invalidParameters(errors: Record<string, string>, slice?: MappedElementInputs): Error {
+  private invalidParameters(errors: Record<string, string>, slice?: StepInputsForCollectionElement): Error {
     const element = [...(slice?.inputs.values() ?? [])].flat().find(({ identifier }) => identifier)?.identifier;
     const reasons = Object.entries(errors).map(([path, reason]) => {
       const [parameter] = createParameterFinder(this.tool.inputs, this.step.state)(path);

@@ -19,15 +19,15 @@ import {
 } from './progress.js';
 
 /** The inputs connected to a step, by parameter path. */
-export type ConnectedInputs = Map<string, InvocationInput[]>;
+export type WorkflowStepInputsByPath = Map<string, InvocationInput[]>;
 
-export type StepReadiness =
+export type WorkflowStepReadiness =
   | { is: 'done' }
   /** The step is waiting for these jobs to finish, or for other steps if the list is empty. */
   | { is: 'waiting'; jobs: string[] }
   /** The step is a pause that is waiting for the user's review. */
   | { is: 'review' }
-  | { is: 'ready'; connected: ConnectedInputs }
+  | { is: 'ready'; connected: WorkflowStepInputsByPath }
   | { is: 'failed'; message: InvocationMessage }
   | { is: 'cancelled'; message: InvocationMessage };
 
@@ -39,7 +39,7 @@ export function getStepReadiness(
   invocation: Invocation,
   step: number,
   takesValue: (path: string) => boolean,
-): StepReadiness {
+): WorkflowStepReadiness {
   const { record, definition } = invocation;
   const found = definition.steps[step];
   switch (found?.type) {
@@ -74,7 +74,7 @@ export function getStepReadiness(
     if (known.jobs.length > 0) return { is: 'waiting', jobs: known.jobs };
   }
   const needsSuccess = findCollectionOperation(found.tool?.id ?? '')?.needs === 'success';
-  const connected: ConnectedInputs = new Map();
+  const connected: WorkflowStepInputsByPath = new Map();
   const jobs: string[] = [];
   let isOpen = false;
   for (const [path, sources] of getStepConnections(definition, step)) {

@@ -3,12 +3,12 @@
  */
 
 import { createDraftEntry } from '../../../protocol/account/entries.js';
-import type { DraftEntry, JsonObject } from '../../../protocol/account/entry.js';
+import type { DraftLogEntry, JsonObject } from '../../../protocol/account/entry.js';
 import {
-  describeRunRequirement,
-  getRunRequirementKey,
+  describeToolOrDataRequirement,
+  getToolOrDataRequirementKey,
   type RequiredDataTableRow,
-  type RunRequirement,
+  type ToolOrDataRequirement,
 } from '../../../protocol/account/needs.js';
 import { deriveEntityId } from '../../../protocol/wire/ids.js';
 import { getNotificationPreferences, NOTIFICATION_LIFETIME_MS } from '../../accounts/notifications/notifications.js';
@@ -23,7 +23,7 @@ import { readToolStateValue } from './step-state.js';
 export interface PinnedStepRequirements {
   /** The step's pinned tool; undefined if it is not installed on this node. */
   tool: Tool | undefined;
-  need: RunRequirement;
+  need: ToolOrDataRequirement;
   references: RequiredDataTableRow[];
   /**
    * Whether another node accepted the invocation, so a data table entry missing on this node may have existed there.
@@ -47,8 +47,8 @@ export interface PinnedWorkflowRequirements {
  * Thrown when this node lacks a tool or reference data for planning a step. The scheduler retries once it is available.
  */
 export class MissingRequirementError extends Error {
-  constructor(readonly need: RunRequirement) {
-    super(`the step needs ${describeRunRequirement(need)}`);
+  constructor(readonly need: ToolOrDataRequirement) {
+    super(`the step needs ${describeToolOrDataRequirement(need)}`);
   }
 }
 
@@ -69,14 +69,14 @@ export function requireDataTableEntries(tables: DataTableLookup, lines: readonly
  * content.
  */
 export function getPlanningRequirements(
-  need: RunRequirement,
+  need: ToolOrDataRequirement,
   pinned: PinnedStepRequirements | undefined,
-): RunRequirement[] {
+): ToolOrDataRequirement[] {
   if (pinned === undefined) return [need];
   return [
     need,
     pinned.need,
-    ...pinned.references.map(({ table, key }): RunRequirement => ({ kind: 'reference', table, key })),
+    ...pinned.references.map(({ table, key }): ToolOrDataRequirement => ({ kind: 'reference', table, key })),
   ];
 }
 
@@ -102,14 +102,14 @@ export function getRejectedTableEntries(
  */
 export function buildWaitingNotification(
   { view, record, definition }: Invocation,
-  need: RunRequirement,
+  need: ToolOrDataRequirement,
   now: number,
-): DraftEntry[] {
+): DraftLogEntry[] {
   // The runs of a batch share one notification.
-  const id = deriveEntityId(record.workflow, 'wait-notice', record.history, getRunRequirementKey(need));
+  const id = deriveEntityId(record.workflow, 'wait-notice', record.history, getToolOrDataRequirementKey(need));
   if (view.get('notification', id) || getNotificationPreferences(view).message?.enabled === false) return [];
   const subject = `The workflow "${view.get('workflow', record.workflow)?.name ?? definition.name}" is waiting`;
-  const message = `A step needs ${describeRunRequirement(need)}. Your current node does not have the version with which the workflow was started. The workflow continues automatically when that version is installed, or when your account moves to a node that has it.`;
+  const message = `A step needs ${describeToolOrDataRequirement(need)}. Your current node does not have the version with which the workflow was started. The workflow continues automatically when that version is installed, or when your account moves to a node that has it.`;
   return [
     createDraftEntry('notification.received', {
       id,

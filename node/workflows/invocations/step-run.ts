@@ -2,7 +2,7 @@
  * Runs a step whose inputs are known: submits the jobs of a tool step, or creates the invocation of a subworkflow step.
  */
 
-import type { DraftEntry, JsonObject, JsonValue } from '../../../protocol/account/entry.js';
+import type { DraftLogEntry, JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import type { AccountView } from '../../../protocol/account/records.js';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
@@ -15,13 +15,13 @@ import { applyJobCache } from '../../jobs/submit/job-cache.js';
 import { pinReferenceData } from '../../jobs/submit/references.js';
 import { dropExistingItemDrafts } from '../../jobs/submit/submission.js';
 import { createToolContext } from '../../jobs/submit/tool-context.js';
-import type { RunRequirementChecker } from '../../toolbox/capabilities.js';
+import type { ToolAndReferenceDataChecker } from '../../toolbox/capabilities.js';
 import type { DataTables } from '../../toolbox/data-tables/data-tables.js';
 import { getSelectedTableRows, getTableRowId, restrictTablesToRows } from '../../toolbox/data-tables/used-lines.js';
 import { isObject } from '../../toolbox/parameters/data-reference.js';
 import { createParameterFinder, type ParameterFinder } from '../../toolbox/parameters/finder.js';
 import { buildToolInstallHint } from '../../toolbox/shed/names.js';
-import type { Tool, Toolbox, ToolContext } from '../../toolbox/tool.js';
+import type { Tool, Toolbox, ToolParameterDataLookup } from '../../toolbox/tool.js';
 import type { JavaScriptIsolate } from '../../toolbox/user-tool/evaluation.js';
 import { loadAccountUserTool } from '../../toolbox/user-tool/user-tools.js';
 import { isInputStepType } from '../check.js';
@@ -35,7 +35,12 @@ import { resolveStepTool } from '../step-model.js';
 import { applyPostJobActions, getPostJobActions } from './actions.js';
 import { buildEmptyOutputDrafts } from './empty-run.js';
 import { invocationErrors } from './errors.js';
-import { buildStepProgressDraft, chooseJobIdBase, type PlannedStep, rejectMismatchedLists } from './forks.js';
+import {
+  buildStepProgressDraft,
+  chooseJobIdBase,
+  rejectMismatchedLists,
+  type WorkflowStepWithJobPlan,
+} from './forks.js';
 import { getInputConstraints } from './input-rules.js';
 import { validateWorkflowInputValue } from './input-value.js';
 import { mapStepOverCollections } from './mapping.js';
@@ -45,11 +50,11 @@ import {
   getPlaceholderReplacements,
   type Invocation,
   type InvocationMessage,
-  OMITTED_INPUT,
+  OMITTED_WORKFLOW_INPUT,
 } from './progress.js';
 import { markSubmissionSkipped } from './skipped-jobs.js';
-import { type StepPlan, StepPlanner } from './step-plan.js';
-import { type ConnectedInputs, createOutputNotFoundMessage, nestMessageUnderStep } from './step-readiness.js';
+import { type WorkflowStepJobPlan, WorkflowStepJobPlanner } from './step-plan.js';
+import { createOutputNotFoundMessage, nestMessageUnderStep, type WorkflowStepInputsByPath } from './step-readiness.js';
 import {
   getRejectedTableEntries,
   MissingRequirementError,
@@ -57,12 +62,12 @@ import {
   type PinnedWorkflowRequirements,
   requireDataTableEntries,
 } from './step-requirements.js';
-import { buildStateWithoutData, isDataParameter } from './step-state.js';
-import { DatasetValueReader } from './step-values.js';
+import { buildStepStateWithoutDatasets, isDataParameter } from './step-state.js';
+import { WorkflowStepDatasetValueReader } from './step-values.js';
 import { countExtraCollectionLevels } from './subcollections.js';
 import { evaluateStepCondition } from './when.js';
 
-export interface StepRunnerDeps {
+export interface WorkflowStepRunnerDeps {
   log: Pick<AccountLog, 'append' | 'view'>;
   jobs: Pick<JobService, 'submit'>;
   toolbox: Pick<Toolbox, 'tool' | 'ofUser' | 'expand' | 'outputPlan'>;
@@ -71,7 +76,7 @@ export interface StepRunnerDeps {
    * Pinned tools and reference data. Without this and `capabilities`, a step uses the installed tool version, or fails.
    */
   needs?: PinnedWorkflowRequirements;
-  capabilities?: RunRequirementChecker;
+  capabilities?: ToolAndReferenceDataChecker;
   /**
    * Whether all member nodes support forked steps, to which a later home node gives its own job ids. If absent, steps
    * are never forked.
@@ -95,14 +100,19 @@ export function findStepTool(
   return resolveStepTool({ tool }, { toolbox, ownTool: (uuid) => loadAccountUserTool(toolbox, view, uuid) }).tool;
 }
 
-export class StepRunner {
-  constructor(private readonly deps: StepRunnerDeps) {}
+export class WorkflowStepRunner {
+  constructor(private readonly deps: WorkflowStepRunnerDeps) {}
 
   /**
    * Plans and submits a tool step's jobs, and resolves once they are fsynced.
    * @throws `invocations/cannot-run` for invalid parameters, and the errors of job submission
    */
-  async tool(invocation: Invocation, step: number, connected: ConnectedInputs, signal: AbortSignal): Promise<void> {
+  async tool(
+    invocation: Invocation,
+    step: number,
+    connected: WorkflowStepInputsByPath,
+    signal: AbortSignal,
+  ): Promise<void> {
     const { view, record, definition } = invocation;
     const found = definition.steps[step];
     const pinned = this.deps.needs?.ofStep(invocation, step);
@@ -167,7 +177,7 @@ export class StepRunner {
       implicit: implicit.map(({ output }) => output),
       ...(runLevels > 0 ? { runLevels } : {}),
     };
-    const drafts: DraftEntry[] =
+    const drafts: DraftLogEntry[] =
       isPlain && base === record.id ? [] : [buildStepProgressDraft(record.id, step, base, isPlain ? {} : progress)];
     // The step's progress entries are normally written with its first job. If another home node already submitted that
     // job, write them now, or the step may show the jobs of a different plan.
@@ -182,7 +192,7 @@ export class StepRunner {
     });
   }
 
-  private baseFor(invocation: Invocation, planned: PlannedStep): string {
+  private baseFor(invocation: Invocation, planned: WorkflowStepWithJobPlan): string {
     const { needs, isUpgraded } = this.deps;
     if (!isUpgraded?.() && !invocation.record.forks) return invocation.record.id;
     return chooseJobIdBase(invocation, planned, {
@@ -201,17 +211,17 @@ export class StepRunner {
     invocation: Invocation,
     step: number,
     { tool, references, hasMoved }: Omit<PinnedStepRequirements, 'need'> & { tool: Tool },
-    connected: ConnectedInputs,
+    connected: WorkflowStepInputsByPath,
     signal: AbortSignal,
-  ): Promise<StepPlan> {
+  ): Promise<WorkflowStepJobPlan> {
     const { context, values } = this.reader(invocation, signal);
     const tables = context.tables ?? this.deps.tables;
     requireDataTableEntries(tables, references);
     const onInvalid = (state: JsonObject, errors: Record<string, string>) => {
       if (hasMoved) requireDataTableEntries(tables, getRejectedTableEntries(tool, state, errors, tables));
     };
-    const planIn = (context: ToolContext) =>
-      new StepPlanner({ ...this.deps, context, values, onInvalid }, invocation, step, tool).plan(connected);
+    const planIn = (context: ToolParameterDataLookup) =>
+      new WorkflowStepJobPlanner({ ...this.deps, context, values, onInvalid }, invocation, step, tool).plan(connected);
     const plan = await planIn(context);
     if (references.length === 0) return plan;
     const pinned = new Set(references.map(getTableRowId));
@@ -233,12 +243,12 @@ export class StepRunner {
   private reader(
     { view, record }: Invocation,
     signal: AbortSignal,
-  ): { context: ToolContext; values: DatasetValueReader } {
+  ): { context: ToolParameterDataLookup; values: WorkflowStepDatasetValueReader } {
     const { blobs, bringBlob } = this.deps;
     const context = { ...createToolContext(view, record.history, this.deps), pausesOnFailedInputs: true };
     return {
       context,
-      values: new DatasetValueReader(context, blobs, (blob, size) =>
+      values: new WorkflowStepDatasetValueReader(context, blobs, (blob, size) =>
         bringBlob(view.account, blob, signal, undefined, size),
       ),
     };
@@ -248,7 +258,7 @@ export class StepRunner {
   async subworkflow(
     invocation: Invocation,
     step: number,
-    connected: ConnectedInputs,
+    connected: WorkflowStepInputsByPath,
     signal: AbortSignal,
   ): Promise<string> {
     const { view, record, definition } = invocation;
@@ -273,7 +283,7 @@ export class StepRunner {
     const inputs: { [index: string]: JsonObject } = {};
     for (const { input, inner } of connections) {
       const [given] = connected.get(input) ?? [];
-      if (inner === undefined || given === undefined || given === OMITTED_INPUT) continue;
+      if (inner === undefined || given === undefined || given === OMITTED_WORKFLOW_INPUT) continue;
       // A computed value is read now, because the names of outputs may contain it.
       inputs[inner] =
         given.kind === 'dataset' && takesValue(input)
@@ -340,7 +350,7 @@ export class StepRunner {
         const open = new Map(connections.map(({ input }) => [input, []]));
         finder = createParameterFinder(
           tool.inputs,
-          buildStateWithoutData(state, record.parameters?.[step] ?? {}, open, tool.inputs),
+          buildStepStateWithoutDatasets(state, record.parameters?.[step] ?? {}, open, tool.inputs),
         );
       }
       return !finder(path).some(isDataParameter);
@@ -372,7 +382,7 @@ export class StepRunner {
 function inputName(
   view: AccountView,
   wanted: string,
-  connected: ConnectedInputs,
+  connected: WorkflowStepInputsByPath,
   job?: JobSubmission,
 ): string | undefined {
   const paths = [...Object.keys(job?.inputs ?? {}), ...connected.keys()];

@@ -8,7 +8,7 @@ import { createParameterFinder } from '../../toolbox/parameters/finder.js';
 import type { ToolParameter } from '../../toolbox/tool.js';
 import { isConnectedOrRuntimeValue } from '../step-parameters.js';
 import type { MappedJobInput } from './mapping.js';
-import { OMITTED_INPUT } from './progress.js';
+import { OMITTED_WORKFLOW_INPUT } from './progress.js';
 import type { SubcollectionTypeLookup } from './subcollections.js';
 
 type Inputs = ReadonlyMap<string, readonly MappedJobInput[]>;
@@ -24,7 +24,7 @@ export function buildStepToolState(
   inputs: readonly ToolParameter[],
   partOf: SubcollectionTypeLookup = () => undefined,
 ): JsonObject {
-  const whole = buildStateWithoutData(state, requested, connected, inputs);
+  const whole = buildStepStateWithoutDatasets(state, requested, connected, inputs);
   const finder = createParameterFinder(inputs, whole);
   for (const [path, values] of connected) {
     const parameter = finder(path).find(isDataParameter);
@@ -60,7 +60,7 @@ export function buildStepToolState(
  * Builds a step's state from its plain values only, which select the cases of conditionals. Data connections and values
  * that are not known yet (empty lists) get a placeholder.
  */
-export function buildStateWithoutData(
+export function buildStepStateWithoutDatasets(
   state: JsonObject,
   requested: JsonObject,
   connected: Inputs,
@@ -72,7 +72,7 @@ export function buildStateWithoutData(
   const inAnyCase = createParameterFinder(inputs);
   for (const [path, given] of connected) {
     const parameters = inAnyCase(path);
-    const values = given.flatMap((one) => (one.kind === 'value' && one !== OMITTED_INPUT ? [one.value] : []));
+    const values = given.flatMap((one) => (one.kind === 'value' && one !== OMITTED_WORKFLOW_INPUT ? [one.value] : []));
     if (parameters.length === 0) continue;
     if (given.length === 0 || given.some(({ kind }) => kind !== 'value'))
       putToolStateValue(whole, path, { __class__: 'ConnectedValue' });

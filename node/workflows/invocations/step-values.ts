@@ -9,28 +9,28 @@ import { hasIntactBlob } from '../../../protocol/blobs/integrity.js';
 import { JSON_VALUE_DATATYPE } from '../../data/datasets/value-content.js';
 import { getEffectiveExtension } from '../../toolbox/dataset-attributes.js';
 import { isObject, parseJson } from '../../toolbox/parameters/data-reference.js';
-import type { ToolContext, ToolInputCollectionElement } from '../../toolbox/tool.js';
+import type { ToolInputCollectionElement, ToolParameterDataLookup } from '../../toolbox/tool.js';
 import { containsWholeWord } from '../step-parameters.js';
 import { invocationErrors } from './errors.js';
-import type { MappedElementInputs, MappedJobInput } from './mapping.js';
+import type { MappedJobInput, StepInputsForCollectionElement } from './mapping.js';
 
 const VALUE_BYTES_MAX = 1024 * 1024;
 const FILE_PROPERTIES = ['class', 'basename', 'nameroot', 'nameext'];
 
-export class DatasetValueReader {
+export class WorkflowStepDatasetValueReader {
   /** Cached text by blob id, because every job of a mapped step may read the same dataset. */
   private readonly cache = new Map<string, string>();
 
   private readonly groups = new Map<string, string[]>();
 
   constructor(
-    private readonly context: ToolContext,
+    private readonly context: ToolParameterDataLookup,
     private readonly blobs: Pick<BlobStore, 'has' | 'read' | 'verify'>,
     private readonly bringBlob: (blob: string, size?: number) => Promise<void>,
   ) {}
 
   /** Registers the datasets that each connection maps over, so that fetching one of them prefetches the others. */
-  expect(slices: readonly MappedElementInputs[]): void {
+  expect(slices: readonly StepInputsForCollectionElement[]): void {
     for (const path of slices[0]?.inputs.keys() ?? []) {
       const given = slices.flatMap(({ inputs }) => inputs.get(path) ?? []);
       this.group(given.flatMap((one) => (one.kind === 'dataset' ? [one.id] : [])));

@@ -7,9 +7,9 @@ import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import type { AccountView, InvocationInput } from '../../../protocol/account/records.js';
 import type { LoadedToolParameter } from '../../toolbox/loaded.js';
 import { createParameterFinder } from '../../toolbox/parameters/finder.js';
-import { createRequestStepBudget } from '../../toolbox/parameters/scope.js';
+import { createToolRequestInterpreterBudget } from '../../toolbox/parameters/scope.js';
 import { buildToolInstallHint } from '../../toolbox/shed/names.js';
-import type { Tool, Toolbox, ToolContext, ToolParameter } from '../../toolbox/tool.js';
+import type { Tool, Toolbox, ToolParameter, ToolParameterDataLookup } from '../../toolbox/tool.js';
 import { parseShedToolId } from '../../toolbox/tool-address.js';
 import { formatStepName, getSubworkflowInputs, isInputStepType } from '../check.js';
 import { flattenWorkflowSteps, type WorkflowDefinition, type WorkflowStep } from '../definition.js';
@@ -25,10 +25,10 @@ import {
 import { isBundledWrapperOfExternalTool } from '../substitute-tools.js';
 import { getPostJobActions, POST_JOB_ACTION_TYPES } from './actions.js';
 import { invocationErrors } from './errors.js';
-import { getStepConnections, OMITTED_INPUT, resolveInputStepValue } from './progress.js';
-import type { ConnectedInputs } from './step-readiness.js';
+import { getStepConnections, OMITTED_WORKFLOW_INPUT, resolveInputStepValue } from './progress.js';
+import type { WorkflowStepInputsByPath } from './step-readiness.js';
 import { findStepTool, groupSubworkflowParameters } from './step-run.js';
-import { buildStateWithoutData, isDataParameter } from './step-state.js';
+import { buildStepStateWithoutDatasets, isDataParameter } from './step-state.js';
 
 const PROBLEMS_SHOWN_MAX = 200;
 
@@ -61,12 +61,12 @@ interface Check {
 export function validateWorkflowParameters(
   toolbox: Pick<Toolbox, 'tool' | 'ofUser' | 'expand'>,
   view: AccountView,
-  context: ToolContext,
+  context: ToolParameterDataLookup,
   definition: WorkflowDefinition,
   parameters: Parameters,
   { inputs, isCorrected = false }: { inputs?: { [step: string]: JsonValue }; isCorrected?: boolean } = {},
 ): void {
-  const options = { effort: createRequestStepBudget(), isWorkflowStep: true, keepsInvalid: true };
+  const options = { effort: createToolRequestInterpreterBudget(), isWorkflowStep: true, keepsInvalid: true };
   const find = ({ tool }: WorkflowStep) => tool && findStepTool(toolbox, view, tool);
   const check: Check = {
     toolOf: find,
@@ -95,7 +95,7 @@ export function getStepStatesBeforeRun(
   const within = (level: Level): ReturnType<typeof getStepStatesBeforeRun> =>
     level.definition.steps.flatMap((step, index) => {
       const stateFor = ({ inputs }: Tool) =>
-        buildStateWithoutData(
+        buildStepStateWithoutDatasets(
           step.state,
           migrateRequestedParams(step, level.parameters[index]),
           knownConnections(level, index),
@@ -127,14 +127,14 @@ function innerLevel(outer: Level, index: number, definition: WorkflowDefinition)
  * Returns the connected values of a step that are known before the run. A value that a job will compute is an empty
  * list.
  */
-function knownConnections(level: Level, index: number): ConnectedInputs {
-  const connected: ConnectedInputs = new Map();
+function knownConnections(level: Level, index: number): WorkflowStepInputsByPath {
+  const connected: WorkflowStepInputsByPath = new Map();
   for (const [path, sources] of getStepConnections(level.definition, index)) {
     const values = sources.map((from) => level.inputValue(from.step));
     connected.set(
       path,
       values.every((value) => value !== undefined)
-        ? values.map((one) => (one.kind === 'value' && one.value === null ? OMITTED_INPUT : one))
+        ? values.map((one) => (one.kind === 'value' && one.value === null ? OMITTED_WORKFLOW_INPUT : one))
         : [],
     );
   }
@@ -204,8 +204,11 @@ function toolProblems(level: Level, index: number, tool: Tool, check: Check): st
   const step = level.definition.steps[index] as WorkflowStep;
   const requested = migrateRequestedParams(step, level.parameters[index]);
   const sources = getStepConnections(level.definition, index);
-  const open: ConnectedInputs = new Map([...sources.keys()].map((path) => [path, []]));
-  const finder = createParameterFinder(tool.inputs, buildStateWithoutData(step.state, requested, open, tool.inputs));
+  const open: WorkflowStepInputsByPath = new Map([...sources.keys()].map((path) => [path, []]));
+  const finder = createParameterFinder(
+    tool.inputs,
+    buildStepStateWithoutDatasets(step.state, requested, open, tool.inputs),
+  );
   const wanted = step.tool?.version || parseShedToolId(step.tool?.id ?? '')?.version || tool.version;
   // Like Galaxy, ignore unmatched values as leftovers of earlier tool versions, but only if the requested tool is
   // installed. With a substitute version or wrapper, they could be real settings.
@@ -263,7 +266,7 @@ function valueProblems(level: Level, index: number, tool: Tool, check: Check): s
   const [condition] = connected.get(getConditionInputName(step.when ?? '') ?? '') ?? [];
   const isWanted = step.when === undefined || (condition?.kind === 'value' && condition.value === true);
   const isCertain = isWanted && !level.mayBeSkipped;
-  const state = buildStateWithoutData(step.state, requested, connected, tool.inputs);
+  const state = buildStepStateWithoutDatasets(step.state, requested, connected, tool.inputs);
   const finder = createParameterFinder(tool.inputs, state);
   // A job will choose the case of these conditionals, so their errors may belong to a case that is never used.
   const undecided = [...connected].flatMap(([path, values]) => {
@@ -274,7 +277,7 @@ function valueProblems(level: Level, index: number, tool: Tool, check: Check): s
   return Object.entries(check.errorsOf(tool, state)).flatMap(([path, reason]) => {
     const [parameter] = finder(path);
     const isRequested = Object.hasOwn(requested, path);
-    const isStored = !isRequested && (connected.get(path)?.every((value) => value === OMITTED_INPUT) ?? true);
+    const isStored = !isRequested && (connected.get(path)?.every((value) => value === OMITTED_WORKFLOW_INPUT) ?? true);
     if (
       parameter === undefined ||
       undecided.some((group) => path.startsWith(group)) ||

@@ -6,7 +6,7 @@ import { getConditionInputName } from '../step-parameters.js';
 import type { InvocationMessage } from './progress.js';
 
 /** Thrown to fail an invocation at a step. `told` is the message to record, in Galaxy's format. */
-export class StepFailure extends Error {
+export class WorkflowStepFailedError extends Error {
   constructor(readonly told: InvocationMessage) {
     super(told.reason);
   }
@@ -14,7 +14,7 @@ export class StepFailure extends Error {
 
 /**
  * Evaluates a step's `when` condition.
- * @throws `StepFailure` if the expression is invalid or its result is not a boolean
+ * @throws `WorkflowStepFailedError` if the expression is invalid or its result is not a boolean
  */
 export async function evaluateStepCondition(
   isolate: JavaScriptIsolate,
@@ -25,7 +25,7 @@ export async function evaluateStepCondition(
   const value = plainInput(expression, inputs) ?? (await evaluateInIsolate(isolate, expression, inputs, step));
   if (typeof value === 'boolean') return value;
   const details = `Type is: ${pythonType(value)}`;
-  throw new StepFailure({ reason: 'when_not_boolean', workflow_step_id: step, details });
+  throw new WorkflowStepFailedError({ reason: 'when_not_boolean', workflow_step_id: step, details });
 }
 
 /** Returns a value's Python type name, which Galaxy's client appends to its own explanation of the failure. */
@@ -47,7 +47,7 @@ async function evaluateInIsolate(
   step: number,
 ): Promise<JsonValue> {
   const failed = (details: string) =>
-    new StepFailure({ reason: 'expression_evaluation_failed', workflow_step_id: step, details });
+    new WorkflowStepFailedError({ reason: 'expression_evaluation_failed', workflow_step_id: step, details });
   const [, call, body] = /^\s*\$(?:\(([\s\S]*)\)|\{([\s\S]*)\})\s*$/.exec(text) ?? [];
   const code = call ?? body;
   if (code === undefined) throw failed('The condition must be an expression of the form $(…).');

@@ -5,8 +5,8 @@
 import { z } from 'zod';
 import type { JsonObject } from '../entry.js';
 import {
+  type AccountLogRecordBase,
   anyJsonSchema,
-  type BaseRecord,
   createUpsertPatch,
   defineLogEntryType,
   defineRecordKind,
@@ -24,7 +24,7 @@ const accountCreated = z.object({
 });
 type AccountCreated = Omit<z.output<typeof accountCreated>, 'id'>;
 
-export interface AccountRecord extends BaseRecord, AccountCreated {
+export interface AccountRecord extends AccountLogRecordBase, AccountCreated {
   currentHistory?: string | null;
   deleted?: boolean;
   sessionsNotBefore?: number;
@@ -96,7 +96,7 @@ const keyCreated = z.object({
 });
 type KeyCreated = Omit<z.output<typeof keyCreated>, 'id'>;
 
-export interface ApiKeyRecord extends BaseRecord, KeyCreated {
+export interface ApiKeyRecord extends AccountLogRecordBase, KeyCreated {
   revoked: boolean;
 }
 
@@ -123,7 +123,7 @@ export const apiKeyKind = defineRecordKind<ApiKeyRecord, KeyCreated>()({
 const sessionRevoked = z.object({ id: entityId, expiresAt: timestampSchema });
 type SessionRevoked = Omit<z.output<typeof sessionRevoked>, 'id'>;
 
-export interface RevokedSessionRecord extends BaseRecord, SessionRevoked {
+export interface RevokedSessionRecord extends AccountLogRecordBase, SessionRevoked {
   revoked: boolean;
 }
 

@@ -1,7 +1,7 @@
 /** Log entries and records for dataset collections: lists, pairs and nested collections. */
 import { z } from 'zod';
 import {
-  type BaseRecord,
+  type AccountLogRecordBase,
   createUpsertPatch,
   defineLogEntryType,
   defineRecordKind,
@@ -14,7 +14,7 @@ import {
   timestampSchema,
 } from '../kind.js';
 
-export const collectionElement = z.object({
+export const collectionElementSchema = z.object({
   identifier: z.string().max(1024),
   kind: z.enum(['dataset', 'collection']),
   id: entityId,
@@ -23,7 +23,7 @@ export const collectionElement = z.object({
 const cell = z.union([z.string().max(4096), z.number(), z.boolean()]).nullable();
 
 /** Schema for a sample sheet: column definitions and one row per collection element. */
-export const sampleSheet = z.object({
+export const sampleSheetSchema = z.object({
   columns: z
     .array(
       z.object({
@@ -45,9 +45,12 @@ export const sampleSheet = z.object({
   /** The rows, keyed by element identifier. */
   rows: z.record(z.string().max(1024), z.array(cell).max(100)),
 });
-export type SampleSheet = z.output<typeof sampleSheet>;
+export type SampleSheet = z.output<typeof sampleSheetSchema>;
 
-const sheetRow = z.object({ identifier: sampleSheet.shape.rows.keyType, values: sampleSheet.shape.rows.valueType });
+const sheetRow = z.object({
+  identifier: sampleSheetSchema.shape.rows.keyType,
+  values: sampleSheetSchema.shape.rows.valueType,
+});
 
 const created = z.object({
   id: entityId,
@@ -55,7 +58,7 @@ const created = z.object({
   hid: z.number().int().positive(),
   name: recordNameSchema,
   collectionType: z.string().max(255),
-  elements: z.array(collectionElement).max(10_000),
+  elements: z.array(collectionElementSchema).max(10_000),
   job: entityId.optional(),
   output: z.string().max(255).optional(),
   copiedFrom: entityId.optional(),
@@ -64,7 +67,7 @@ const created = z.object({
   tags: tagListSchema.optional(),
   /** The enclosing collection. A nested collection is not a history item and shares its parent's hid. */
   parent: entityId.optional(),
-  sheet: sampleSheet.optional(),
+  sheet: sampleSheetSchema.optional(),
   /** The number of rows of a sheet whose rows are in `collection.rows` entries. */
   rowCount: z.number().int().positive().optional(),
   /** Whether the elements are discovered only when the collection's job finishes. */
@@ -74,7 +77,7 @@ const created = z.object({
 });
 type Created = Omit<z.output<typeof created>, 'id'>;
 
-export interface CollectionRecord extends BaseRecord, Created {
+export interface CollectionRecord extends AccountLogRecordBase, Created {
   settledHid?: number;
   deleted?: boolean;
   /**
@@ -103,7 +106,7 @@ export const collectionKind = defineRecordKind<CollectionRecord, Created>()({
     /** Appends elements that were discovered after a run or did not fit in the creation entry. */
     'collection.elements': defineLogEntryType({
       said: 'adds a batch of collection elements that were discovered after a run or did not fit in one entry',
-      schema: z.object({ id: entityId, ...splitListPartFields, elements: z.array(collectionElement).max(1000) }),
+      schema: z.object({ id: entityId, ...splitListPartFields, elements: z.array(collectionElementSchema).max(1000) }),
       patches: ({ id, part, epoch, attempt, elements }) => [
         { kind: 'collection', id, best: { [`elements.${part}`]: { rank: [epoch, attempt], value: elements } } },
       ],

@@ -1,8 +1,8 @@
 /** Log entries and records for datasets in histories and library folders. */
 import { z } from 'zod';
 import {
-  type ContentFile,
-  contentFileSchema,
+  type DatasetContentFile,
+  datasetContentFileSchema,
   datasetContentSchema,
   getFileBlobs,
   getLinkedFileIndexKeys,
@@ -11,8 +11,8 @@ import {
 } from '../content.js';
 import type { JsonObject } from '../entry.js';
 import {
+  type AccountLogRecordBase,
   annotationSchema,
-  type BaseRecord,
   createUpsertPatch,
   defineLogEntryType,
   defineRecordKind,
@@ -67,7 +67,7 @@ const created = z.object({
 });
 type Created = Omit<z.output<typeof created>, 'id'>;
 
-export interface DatasetRecord extends BaseRecord, Created {
+export interface DatasetRecord extends AccountLogRecordBase, Created {
   purged: boolean;
   /**
    * Whether the roles last set in `access` let users read the dataset even if its history is not shared with them.
@@ -83,7 +83,7 @@ export interface DatasetRecord extends BaseRecord, Created {
   /** Checksums, keyed by hash function and blob. May include blobs that the dataset no longer uses. */
   hashes?: JsonObject;
   /** Files that did not fit in `content`. They come from the run `moreFilesRank`, which may have been superseded. */
-  moreFiles?: ContentFile[];
+  moreFiles?: DatasetContentFile[];
   moreFilesRank?: JobAttemptRank;
 }
 
@@ -99,7 +99,7 @@ function withGrants<P extends { access?: string[] | undefined; manage?: unknown;
   return { ...payload, grants: payload.access.length === 0 && payload.manage !== undefined ? false : 'unknown' };
 }
 
-export const datasetKind = defineRecordKind<DatasetRecord, Created>()({
+export const datasetRecordKind = defineRecordKind<DatasetRecord, Created>()({
   defaults: { purged: false, metadata: {} },
   isShareable: true,
   listedFor: ({ purged, content }) => (purged ? [] : getLinkedFileIndexKeys([content])),
@@ -150,7 +150,7 @@ export const datasetKind = defineRecordKind<DatasetRecord, Created>()({
     /** Adds content files that did not fit in the entry that set the dataset's content. */
     'dataset.files': defineLogEntryType({
       said: 'adds a batch of files to the content of a dataset',
-      schema: z.object({ id: entityId, ...splitListPartFields, files: z.array(contentFileSchema).max(1000) }),
+      schema: z.object({ id: entityId, ...splitListPartFields, files: z.array(datasetContentFileSchema).max(1000) }),
       patches: ({ id, part, epoch, attempt, files }) => [
         { kind: 'dataset', id, best: { [`moreFiles.${part}`]: { rank: [epoch, attempt], value: files } } },
       ],

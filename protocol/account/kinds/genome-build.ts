@@ -1,7 +1,7 @@
 /** Log entries and records for custom genome builds. Chromosome lengths are stored in a text blob. */
 import { z } from 'zod';
 import {
-  type BaseRecord,
+  type AccountLogRecordBase,
   createUpsertPatch,
   defineLogEntryType,
   defineRecordKind,
@@ -23,11 +23,11 @@ const created = z.object({
 });
 type Created = Omit<z.output<typeof created>, 'id'>;
 
-export interface GenomeBuildRecord extends BaseRecord, Created {
+export interface GenomeBuildRecord extends AccountLogRecordBase, Created {
   deleted: boolean;
 }
 
-export const genomeBuildKind = defineRecordKind<GenomeBuildRecord, Created>()({
+export const genomeBuildRecordKind = defineRecordKind<GenomeBuildRecord, Created>()({
   defaults: { deleted: false },
   needs: ({ deleted, lengths }) => (deleted || lengths === undefined ? [] : [lengths]),
   entries: {

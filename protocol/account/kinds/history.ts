@@ -1,8 +1,8 @@
 /** Log entries and records for histories and their item numbers. */
 import { z } from 'zod';
 import {
+  type AccountLogRecordBase,
   annotationSchema,
-  type BaseRecord,
   createUpsertPatch,
   defineLogEntryType,
   defineRecordKind,
@@ -12,7 +12,7 @@ import {
   tagListSchema,
   timestampSchema,
 } from '../kind.js';
-import { defineSharingEntry, getSharingAudience, type SharingFields } from './shareable.js';
+import { defineSharingLogEntryType, getSharingAudience, type SharingFields } from './shareable.js';
 
 const fields = {
   name: recordNameSchema.optional(),
@@ -31,7 +31,7 @@ const fields = {
 const created = z.object({ id: entityId, createdAt: timestampSchema, ...fields, name: recordNameSchema });
 type Created = Omit<z.output<typeof created>, 'id'>;
 
-export interface HistoryRecord extends BaseRecord, Created, Pick<SharingFields, 'sharedWith' | 'wasShared'> {
+export interface HistoryRecord extends AccountLogRecordBase, Created, Pick<SharingFields, 'sharedWith' | 'wasShared'> {
   purged: boolean;
 }
 
@@ -54,7 +54,7 @@ export const historyKind = defineRecordKind<HistoryRecord, Created>()({
       thing: 'history',
       blobs: 'none',
     }),
-    'history.shared': defineSharingEntry('history', 'history'),
+    'history.shared': defineSharingLogEntryType('history', 'history'),
     'history.purged': defineLogEntryType({
       said: 'permanently purges a history',
       schema: z.object({ id: entityId }),

@@ -1,7 +1,7 @@
 /** Log entries and records for the OpenID Connect identities with which a user can sign in. */
 import { z } from 'zod';
 import {
-  type BaseRecord,
+  type AccountLogRecordBase,
   createUpsertPatch,
   defineLogEntryType,
   defineRecordKind,
@@ -21,7 +21,7 @@ const linked = z.object({
 });
 type Linked = Omit<z.output<typeof linked>, 'id'>;
 
-export interface OpenIdIdentityRecord extends BaseRecord, Linked {
+export interface OpenIdIdentityRecord extends AccountLogRecordBase, Linked {
   revoked: boolean;
 }
 

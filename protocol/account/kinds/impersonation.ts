@@ -1,7 +1,7 @@
 /** Log entries that record when an administrator impersonates the account's owner. */
 import { z } from 'zod';
 import {
-  type BaseRecord,
+  type AccountLogRecordBase,
   createUpsertPatch,
   defineLogEntryType,
   defineRecordKind,
@@ -18,7 +18,7 @@ const begun = z.object({
 });
 type Begun = Omit<z.output<typeof begun>, 'id'>;
 
-export interface ImpersonationRecord extends BaseRecord, Begun {
+export interface ImpersonationRecord extends AccountLogRecordBase, Begun {
   endedAt?: number;
 }
 

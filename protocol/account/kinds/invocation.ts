@@ -6,8 +6,8 @@
 import { z } from 'zod';
 import type { JsonObject } from '../entry.js';
 import {
+  type AccountLogRecordBase,
   anyJsonSchema,
-  type BaseRecord,
   createUpsertPatch,
   defineLogEntryType,
   defineRecordKind,
@@ -102,7 +102,7 @@ const ended = z.object({
 /** Precedence of conflicting final states. A cancellation wins even if another home node was unaware of it. */
 const STATE_PRECEDENCE = { scheduled: 0, failed: 1, cancelled: 2 } as const;
 
-export interface InvocationRecord extends BaseRecord, Created {
+export interface InvocationRecord extends AccountLogRecordBase, Created {
   /** Progress by step index. Ordinary single-job steps are omitted. */
   steps: { [index: string]: InvocationStepProgress };
   /** Steps that a later home node planned from its own data, by step index. These override `steps`. */

@@ -1,7 +1,7 @@
 /** Log entries and records for requests to be e-mailed when jobs finish. */
 import { z } from 'zod';
 import {
-  type BaseRecord,
+  type AccountLogRecordBase,
   createUpsertPatch,
   defineLogEntryType,
   defineRecordKind,
@@ -19,11 +19,11 @@ const requested = z.object({
 });
 type Requested = Omit<z.output<typeof requested>, 'id'>;
 
-export interface JobEmailRequestRecord extends BaseRecord, Requested {
+export interface JobEmailRequestRecord extends AccountLogRecordBase, Requested {
   sent: boolean;
 }
 
-export const jobEmailRequestKind = defineRecordKind<JobEmailRequestRecord, Requested>()({
+export const jobEmailRequestRecordKind = defineRecordKind<JobEmailRequestRecord, Requested>()({
   defaults: { sent: false },
   entries: {
     'notice.asked': defineLogEntryType({

@@ -5,8 +5,8 @@ import { deriveEntityId } from '../../wire/ids.js';
 import { datasetContentSchema, getFileBlobs, getLinkedFileIndexKeys } from '../content.js';
 import type { JsonObject } from '../entry.js';
 import {
-  type BaseRecord,
-  type ChangedObject,
+  type AccountLogRecordBase,
+  type ChangedAccountObjectRef,
   createUpsertPatch,
   defineLogEntryType,
   defineRecordKind,
@@ -106,7 +106,7 @@ const outcome = z.object({
   outputs: z.record(z.string(), datasetContentSchema),
   /** The version string that the tool reported. */
   toolVersion: z.string().max(1024).optional(),
-  /** The blob that lists the datasets discovered after the run. See node/jobs/outputs/found.ts. */
+  /** The blob that lists the datasets discovered after the run. See node/jobs/outputs/discovered-list.ts. */
   found: z.object({ blob: z.string().max(128), size: z.number().int().nonnegative() }).optional(),
   /** The blob id of each input at run time, keyed by dataset id. */
   inputBlobs: z.record(z.string(), z.string().max(128)).optional(),
@@ -117,7 +117,7 @@ const outcome = z.object({
 });
 export type JobOutcome = z.output<typeof outcome>;
 
-export interface JobRecord extends BaseRecord, Submitted {
+export interface JobRecord extends AccountLogRecordBase, Submitted {
   /** The executing node and start time of each attempt, keyed by attempt number. */
   attempts: Record<string, { executor: string; startedAt: number; lender?: string | undefined }>;
   cancelled: boolean;
@@ -153,7 +153,7 @@ function getRunBlobs({ outputs, ...auxiliary }: Omit<JobOutcome, 'id'>): Referen
   return [...Object.values(outputs).flatMap(({ files }) => getFileBlobs(files)), ...getAuxiliaryBlobs(auxiliary)];
 }
 
-export const jobKind = defineRecordKind<JobRecord, Submitted>()({
+export const jobRecordKind = defineRecordKind<JobRecord, Submitted>()({
   defaults: { attempts: {}, cancelled: false },
   isShareable: true,
   listedFor: ({ outcome }) => getLinkedFileIndexKeys(Object.values(outcome?.outputs ?? {})),
@@ -214,7 +214,7 @@ export const jobKind = defineRecordKind<JobRecord, Submitted>()({
           },
         },
       ],
-      thing: ({ id, outputs }): ChangedObject[] => {
+      thing: ({ id, outputs }): ChangedAccountObjectRef[] => {
         const names = Object.keys(outputs);
         if (names.length === 0) return [{ kind: 'job', id }];
         return names.map((name) => ({ kind: 'dataset', id: deriveEntityId(id, name) }));

@@ -2,7 +2,7 @@
 import { z } from 'zod';
 import type { JsonObject } from '../entry.js';
 import {
-  type BaseRecord,
+  type AccountLogRecordBase,
   createUpsertPatch,
   defineLogEntryType,
   defineRecordKind,
@@ -33,7 +33,7 @@ const claimed = z.object({
 });
 type Claimed = Omit<z.output<typeof claimed>, 'id'>;
 
-export interface LandingRequestRecord extends BaseRecord, Claimed {
+export interface LandingRequestRecord extends AccountLogRecordBase, Claimed {
   state: JsonObject;
 }
 

@@ -6,23 +6,23 @@ import { z } from 'zod';
 import { deriveEntityId } from '../../wire/ids.js';
 import type { JsonObject, JsonValue } from '../entry.js';
 import {
-  type BaseRecord,
+  type AccountLogEntryDefinition,
+  type AccountLogRecordBase,
   createUpsertPatch,
   defineLogEntryType,
   defineRecordKind,
   entityId,
   jsonObject,
-  type LogEntryDefinition,
   timestampSchema,
 } from '../kind.js';
-import type { RecordPatch } from '../patch.js';
-import { datasetKind } from './dataset.js';
-import { jobKind } from './job.js';
+import type { AccountRecordPatch } from '../patch.js';
+import { datasetRecordKind } from './dataset.js';
+import { jobRecordKind } from './job.js';
 import { libraryFolderKind, libraryKind } from './library.js';
 import { sharingRoleKind } from './role.js';
 
 /** The `listedFor` index key for logs with library additions or edits, which 0.2.0 would not find. */
-export const LIBRARY_CONTRIBUTIONS_KEY = 'contributions';
+export const LIBRARY_CONTRIBUTIONS_INDEX_KEY = 'contributions';
 
 export function deriveLibraryLinkId(libraryId: string, account: string): string {
   return deriveEntityId(libraryId, 'held in', account);
@@ -37,11 +37,11 @@ const link = z.object({
   contributes: z.literal(true).optional(),
 });
 type Link = Omit<z.output<typeof link>, 'id'>;
-export interface LibraryLinkRecord extends BaseRecord, Link {}
+export interface LibraryLinkRecord extends AccountLogRecordBase, Link {}
 
-const COPIED = new Map<string, LogEntryDefinition>(
-  [libraryKind, libraryFolderKind, datasetKind, jobKind, sharingRoleKind].flatMap(({ entries }) =>
-    Object.entries<LogEntryDefinition>(entries),
+const COPIED = new Map<string, AccountLogEntryDefinition>(
+  [libraryKind, libraryFolderKind, datasetRecordKind, jobRecordKind, sharingRoleKind].flatMap(({ entries }) =>
+    Object.entries<AccountLogEntryDefinition>(entries),
   ),
 );
 
@@ -51,13 +51,13 @@ function unwrap(copy: { type: string; payload: JsonObject }) {
   return definition && payload && { definition, payload };
 }
 
-export const libraryLinkKind = defineRecordKind<LibraryLinkRecord, Link>()({
+export const libraryLinkRecordKind = defineRecordKind<LibraryLinkRecord, Link>()({
   defaults: {},
   isShareable: true,
   // This record references no blobs: entries copied from another log produce dataset or job records, which reference
   // their own.
   needs: () => [],
-  listedFor: (record) => (record.contributes ? [record.library, LIBRARY_CONTRIBUTIONS_KEY] : [record.library]),
+  listedFor: (record) => (record.contributes ? [record.library, LIBRARY_CONTRIBUTIONS_INDEX_KEY] : [record.library]),
   entries: {
     'library.linked': defineLogEntryType({
       said: 'records that this log holds part of a library',
@@ -87,7 +87,7 @@ export const libraryLinkKind = defineRecordKind<LibraryLinkRecord, Link>()({
 const editable = z
   .object({
     ...libraryKind.entries['library.updated'].schema.shape,
-    ...datasetKind.entries['dataset.updated'].schema.shape,
+    ...datasetRecordKind.entries['dataset.updated'].schema.shape,
     purged: z.literal(true).optional(),
   })
   .omit({ id: true });
@@ -96,16 +96,16 @@ export type EditableLibraryField = (typeof EDITABLE_LIBRARY_FIELDS)[number];
 export type LibraryFieldEdit = { revision: number; value: JsonValue };
 
 /** Edits to a library, folder or dataset that is stored in another log. Shares the id of the edited record. */
-export type LibraryEditRecord = BaseRecord & { [F in EditableLibraryField]?: LibraryFieldEdit };
+export type LibraryEditRecord = AccountLogRecordBase & { [F in EditableLibraryField]?: LibraryFieldEdit };
 
-export const libraryEditKind = defineRecordKind<LibraryEditRecord, unknown>()({
+export const libraryEditRecordKind = defineRecordKind<LibraryEditRecord, unknown>()({
   defaults: {},
   entries: {
     'library.edited': defineLogEntryType({
       said: 'edits a library, folder or dataset in another log; the highest `revision` of a field wins',
       schema: editable.extend({ id: entityId, revision: timestampSchema }),
       patches: ({ id, revision, ...fields }) => {
-        const best: RecordPatch['best'] = {};
+        const best: AccountRecordPatch['best'] = {};
         for (const [field, value] of Object.entries(fields as JsonObject)) {
           if (value !== undefined) best[field] = { rank: [revision, 0], value: { revision, value } };
         }

@@ -4,12 +4,12 @@
  */
 import { z } from 'zod';
 import {
-  type BaseRecord,
+  type AccountLogRecordBase,
   createUpsertPatch,
   defineLogEntryType,
   defineRecordKind,
   entityId,
-  PUBLISHED_INDEX_KEY,
+  PUBLISHED_RECORDS_INDEX_KEY,
   recordNameSchema,
   roleIdsSchema,
   timestampSchema,
@@ -38,13 +38,13 @@ const created = z.object({
 });
 type Created = Omit<z.output<typeof created>, 'id'>;
 
-export interface LibraryRecord extends BaseRecord, Created {}
+export interface LibraryRecord extends AccountLogRecordBase, Created {}
 
 export const libraryKind = defineRecordKind<LibraryRecord, Created>()({
   defaults: {},
   isShareable: true,
   // Index restricted and deleted libraries too. The listing is filtered by the caller's permissions.
-  listedFor: () => [PUBLISHED_INDEX_KEY],
+  listedFor: () => [PUBLISHED_RECORDS_INDEX_KEY],
   entries: {
     'library.created': defineLogEntryType({
       said: 'creates a data library; `root` is its top-level folder',
@@ -80,7 +80,7 @@ const folderCreated = z.object({
 });
 type FolderCreated = Omit<z.output<typeof folderCreated>, 'id'>;
 
-export interface LibraryFolderRecord extends BaseRecord, FolderCreated {}
+export interface LibraryFolderRecord extends AccountLogRecordBase, FolderCreated {}
 
 export const libraryFolderKind = defineRecordKind<LibraryFolderRecord, FolderCreated>()({
   defaults: {},

@@ -1,7 +1,7 @@
 /** Log entries and records for notifications to a user, from administrators or from the node. */
 import { z } from 'zod';
 import {
-  type BaseRecord,
+  type AccountLogRecordBase,
   createUpsertPatch,
   defineLogEntryType,
   defineRecordKind,
@@ -23,7 +23,7 @@ const received = z.object({
 });
 type Received = Omit<z.output<typeof received>, 'id'>;
 
-export interface NotificationRecord extends BaseRecord, Received {
+export interface NotificationRecord extends AccountLogRecordBase, Received {
   seenAt?: number | null;
   deleted?: boolean;
 }

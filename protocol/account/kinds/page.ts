@@ -1,8 +1,8 @@
 /** Log entries and records for Galaxy pages and their revisions. */
 import { z } from 'zod';
 import {
+  type AccountLogRecordBase,
   annotationSchema,
-  type BaseRecord,
   createUpsertPatch,
   defineLogEntryType,
   defineRecordKind,
@@ -12,7 +12,7 @@ import {
   tagListSchema,
   timestampSchema,
 } from '../kind.js';
-import { defineSharingEntry, getSharingAudience, type SharingFields } from './shareable.js';
+import { defineSharingLogEntryType, getSharingAudience, type SharingFields } from './shareable.js';
 
 const fields = {
   title: recordNameSchema.optional(),
@@ -33,9 +33,9 @@ const created = z.object({
 });
 type Created = Omit<z.output<typeof created>, 'id'>;
 
-export interface PageRecord extends BaseRecord, Created, Pick<SharingFields, 'sharedWith'> {}
+export interface PageRecord extends AccountLogRecordBase, Created, Pick<SharingFields, 'sharedWith'> {}
 
-export const pageKind = defineRecordKind<PageRecord, Created>()({
+export const galaxyPageRecordKind = defineRecordKind<PageRecord, Created>()({
   defaults: { sharedWith: {} },
   isShareable: true,
   listedFor: getSharingAudience,
@@ -54,7 +54,7 @@ export const pageKind = defineRecordKind<PageRecord, Created>()({
       thing: 'settings',
       blobs: 'none',
     }),
-    'page.shared': defineSharingEntry('page', 'settings'),
+    'page.shared': defineSharingLogEntryType('page', 'settings'),
   },
 });
 
@@ -71,12 +71,12 @@ const revised = z.object({
 });
 type Revised = Omit<z.output<typeof revised>, 'id'>;
 
-export interface PageRevisionRecord extends BaseRecord, Revised {
+export interface PageRevisionRecord extends AccountLogRecordBase, Revised {
   /** The revision's text, in parts to be concatenated. */
   text?: string[];
 }
 
-export const pageRevisionKind = defineRecordKind<PageRevisionRecord, Revised>()({
+export const pageRevisionRecordKind = defineRecordKind<PageRevisionRecord, Revised>()({
   defaults: {},
   entries: {
     'page.revised': defineLogEntryType({

@@ -4,13 +4,19 @@
  */
 import { z } from 'zod';
 import type { JsonObject } from '../entry.js';
-import { type BaseRecord, createUpsertPatch, defineLogEntryType, defineRecordKind, entityId } from '../kind.js';
+import {
+  type AccountLogRecordBase,
+  createUpsertPatch,
+  defineLogEntryType,
+  defineRecordKind,
+  entityId,
+} from '../kind.js';
 
 /** Membership changes by id: a number adds the member at that list position, and null removes the member. */
 const memberChanges = z.record(entityId, z.number().int().nonnegative().nullable()).optional();
-export type ListPositionsByMemberId = { [id: string]: number };
+export type UserRoleOrGroupPositions = { [id: string]: number };
 
-export const MEMBERSHIP_LIST_FIELDS = ['users', 'roles', 'groups'] as const;
+export const USER_ROLE_GROUP_LIST_FIELDS = ['users', 'roles', 'groups'] as const;
 
 const common = z.object({
   id: entityId,
@@ -23,9 +29,9 @@ const common = z.object({
   importedFrom: z.string().max(64).nullable().optional(),
 });
 
-interface RightsRecord extends BaseRecord {
+interface RightsRecord extends AccountLogRecordBase {
   name: string;
-  users: ListPositionsByMemberId;
+  users: UserRoleOrGroupPositions;
   deleted: boolean;
   purged: boolean;
   importedFrom?: string | null;
@@ -39,9 +45,9 @@ function defineSavedEntry<S extends z.ZodObject>(kind: string, description: stri
     schema,
     patches: (parsed) => {
       const payload = parsed as JsonObject & { id: string };
-      const omit = ['isNew', 'purged', ...MEMBERSHIP_LIST_FIELDS];
+      const omit = ['isNew', 'purged', ...USER_ROLE_GROUP_LIST_FIELDS];
       const keys = Object.fromEntries(
-        MEMBERSHIP_LIST_FIELDS.map((field) => [field, (payload[field] ?? {}) as JsonObject]),
+        USER_ROLE_GROUP_LIST_FIELDS.map((field) => [field, (payload[field] ?? {}) as JsonObject]),
       );
       const once = payload.purged ? ['purged'] : [];
       return [{ ...createUpsertPatch(kind, payload, { creates: payload.isNew === true, omit }), keys, once }];
@@ -56,7 +62,7 @@ export interface InstitutionRoleRecord extends RightsRecord {
   type: string;
 }
 
-export const institutionRoleKind = defineRecordKind<InstitutionRoleRecord, object>()({
+export const institutionRoleRecordKind = defineRecordKind<InstitutionRoleRecord, object>()({
   defaults: { ...defaults, description: '', type: 'admin' },
   entries: {
     'institution_role.saved': defineSavedEntry(
@@ -68,10 +74,10 @@ export const institutionRoleKind = defineRecordKind<InstitutionRoleRecord, objec
 });
 
 export interface GroupRecord extends RightsRecord {
-  roles: ListPositionsByMemberId;
+  roles: UserRoleOrGroupPositions;
 }
 
-export const groupKind = defineRecordKind<GroupRecord, object>()({
+export const userGroupRecordKind = defineRecordKind<GroupRecord, object>()({
   defaults: { ...defaults, roles: {} },
   entries: {
     'group.saved': defineSavedEntry(
@@ -91,10 +97,10 @@ export const quotaFieldsSchema = z.object({
 });
 
 export interface QuotaRecord extends RightsRecord, z.output<typeof quotaFieldsSchema> {
-  groups: ListPositionsByMemberId;
+  groups: UserRoleOrGroupPositions;
 }
 
-export const quotaKind = defineRecordKind<QuotaRecord, object>()({
+export const quotaRecordKind = defineRecordKind<QuotaRecord, object>()({
   defaults: { ...defaults, description: '', amount: 0, operation: '=', defaultFor: null, groups: {} },
   entries: {
     'quota.saved': defineSavedEntry(

@@ -1,7 +1,7 @@
 /** Sharing roles, created when a user shares a dataset. Members can read the datasets that require the role. */
 import { z } from 'zod';
 import {
-  type BaseRecord,
+  type AccountLogRecordBase,
   createUpsertPatch,
   defineLogEntryType,
   defineRecordKind,
@@ -18,7 +18,7 @@ const created = z.object({
 });
 type Created = Omit<z.output<typeof created>, 'id'>;
 
-export interface SharingRoleRecord extends BaseRecord, Created {}
+export interface SharingRoleRecord extends AccountLogRecordBase, Created {}
 
 export const sharingRoleKind = defineRecordKind<SharingRoleRecord, Created>()({
   defaults: {},

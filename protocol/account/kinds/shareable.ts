@@ -1,7 +1,7 @@
 /** Sharing fields common to histories, pages, visualisations and workflows. */
 import { z } from 'zod';
-import { type ChangedObjectKind, defineLogEntryType, entityId, PUBLISHED_INDEX_KEY } from '../kind.js';
-import type { RecordPatch } from '../patch.js';
+import { type ChangedObjectKind, defineLogEntryType, entityId, PUBLISHED_RECORDS_INDEX_KEY } from '../kind.js';
+import type { AccountRecordPatch } from '../patch.js';
 
 export const SHAREABLE_ITEM_KINDS = ['history', 'page', 'visualization', 'workflow'] as const;
 export type ShareableItemKind = (typeof SHAREABLE_ITEM_KINDS)[number];
@@ -22,15 +22,17 @@ export interface SharingFields {
 }
 
 export function getSharingAudience({ deleted, purged, published, sharedWith }: SharingFields): string[] {
-  return deleted || purged ? [] : [...(published ? [PUBLISHED_INDEX_KEY] : []), ...Object.keys(sharedWith)];
+  return deleted || purged ? [] : [...(published ? [PUBLISHED_RECORDS_INDEX_KEY] : []), ...Object.keys(sharedWith)];
 }
 
 /** Defines the `KIND.shared` entry type for a shareable record kind. */
-export function defineSharingEntry(kind: string, thing: ChangedObjectKind) {
+export function defineSharingLogEntryType(kind: string, thing: ChangedObjectKind) {
   return defineLogEntryType({
     said: 'shares an item with the listed accounts; null revokes access',
     schema: z.object({ id: entityId, with: z.record(entityId, z.string().max(255).nullable()) }),
-    patches: ({ id, with: sharedWith }): RecordPatch[] => [{ kind, id, keys: { sharedWith }, once: ['wasShared'] }],
+    patches: ({ id, with: sharedWith }): AccountRecordPatch[] => [
+      { kind, id, keys: { sharedWith }, once: ['wasShared'] },
+    ],
     thing,
     blobs: 'none',
   });

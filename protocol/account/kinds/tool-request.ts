@@ -1,7 +1,7 @@
 /** Log entries and records for tool requests (`POST /api/jobs`) and the jobs that they create. */
 import { z } from 'zod';
 import {
-  type BaseRecord,
+  type AccountLogRecordBase,
   createUpsertPatch,
   defineLogEntryType,
   defineRecordKind,
@@ -22,7 +22,7 @@ const created = z.object({
 });
 type Created = Omit<z.output<typeof created>, 'id'>;
 
-export interface ToolRequestRecord extends BaseRecord, Created {
+export interface ToolRequestRecord extends AccountLogRecordBase, Created {
   jobs?: string[];
 }
 

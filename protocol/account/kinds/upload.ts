@@ -1,7 +1,7 @@
 /** Log entries for uploads that were unfinished or unused when their account moved to another home node. */
 import { z } from 'zod';
 import {
-  type BaseRecord,
+  type AccountLogRecordBase,
   createUpsertPatch,
   defineLogEntryType,
   defineRecordKind,
@@ -24,7 +24,7 @@ const carriedFile = z.object({
 const carried = z.object({ id: z.string().regex(/^[0-9a-f]{32}$/), file: carriedFile.nullable() });
 type Carried = Omit<z.output<typeof carried>, 'id'>;
 
-export interface HandedOverUploadRecord extends BaseRecord, Carried {}
+export interface HandedOverUploadRecord extends AccountLogRecordBase, Carried {}
 
 function getUploadBlobs(file: Carried['file'] | undefined): ReferencedBlob[] {
   return file?.blob === undefined ? [] : [{ blob: file.blob, size: file.offset }];

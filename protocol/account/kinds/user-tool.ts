@@ -4,7 +4,7 @@
  */
 import { z } from 'zod';
 import {
-  type BaseRecord,
+  type AccountLogRecordBase,
   createUpsertPatch,
   defineLogEntryType,
   defineRecordKind,
@@ -22,9 +22,9 @@ const created = z.object({
 });
 type Created = Omit<z.output<typeof created>, 'id'>;
 
-export interface UserToolRecord extends BaseRecord, Created {}
+export interface UserToolRecord extends AccountLogRecordBase, Created {}
 
-export const userToolKind = defineRecordKind<UserToolRecord, Created>()({
+export const userDefinedToolRecordKind = defineRecordKind<UserToolRecord, Created>()({
   defaults: {},
   entries: {
     'user_tool.created': defineLogEntryType({

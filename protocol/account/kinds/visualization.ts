@@ -1,8 +1,8 @@
 /** Log entries and records for saved visualisations and their revisions. */
 import { z } from 'zod';
 import {
+  type AccountLogRecordBase,
   annotationSchema,
-  type BaseRecord,
   createUpsertPatch,
   defineLogEntryType,
   defineRecordKind,
@@ -12,7 +12,7 @@ import {
   tagListSchema,
   timestampSchema,
 } from '../kind.js';
-import { defineSharingEntry, getSharingAudience, type SharingFields } from './shareable.js';
+import { defineSharingLogEntryType, getSharingAudience, type SharingFields } from './shareable.js';
 
 const fields = {
   title: recordNameSchema.optional(),
@@ -35,9 +35,9 @@ const created = z.object({
 });
 type Created = Omit<z.output<typeof created>, 'id'>;
 
-export interface VisualizationRecord extends BaseRecord, Created, Pick<SharingFields, 'sharedWith'> {}
+export interface VisualizationRecord extends AccountLogRecordBase, Created, Pick<SharingFields, 'sharedWith'> {}
 
-export const visualizationKind = defineRecordKind<VisualizationRecord, Created>()({
+export const visualizationRecordKind = defineRecordKind<VisualizationRecord, Created>()({
   defaults: { sharedWith: {} },
   isShareable: true,
   listedFor: getSharingAudience,
@@ -56,7 +56,7 @@ export const visualizationKind = defineRecordKind<VisualizationRecord, Created>(
       thing: 'settings',
       blobs: 'none',
     }),
-    'visualization.shared': defineSharingEntry('visualization', 'settings'),
+    'visualization.shared': defineSharingLogEntryType('visualization', 'settings'),
   },
 });
 
@@ -71,9 +71,9 @@ const revised = z.object({
 });
 type Revised = Omit<z.output<typeof revised>, 'id'>;
 
-export interface VisualizationRevisionRecord extends BaseRecord, Revised {}
+export interface VisualizationRevisionRecord extends AccountLogRecordBase, Revised {}
 
-export const visualizationRevisionKind = defineRecordKind<VisualizationRevisionRecord, Revised>()({
+export const visualizationRevisionRecordKind = defineRecordKind<VisualizationRevisionRecord, Revised>()({
   defaults: {},
   entries: {
     'visualization.revised': defineLogEntryType({

@@ -1,8 +1,8 @@
 /** Log entries and records for workflows and their versions. */
 import { z } from 'zod';
 import {
+  type AccountLogRecordBase,
   annotationSchema,
-  type BaseRecord,
   createUpsertPatch,
   defineLogEntryType,
   defineRecordKind,
@@ -12,7 +12,7 @@ import {
   tagListSchema,
   timestampSchema,
 } from '../kind.js';
-import { defineSharingEntry, getSharingAudience, type SharingFields } from './shareable.js';
+import { defineSharingLogEntryType, getSharingAudience, type SharingFields } from './shareable.js';
 
 const fields = {
   name: recordNameSchema.optional(),
@@ -36,7 +36,7 @@ const created = z.object({
 });
 type Created = Omit<z.output<typeof created>, 'id'>;
 
-export interface WorkflowRecord extends BaseRecord, Created, Pick<SharingFields, 'sharedWith'> {}
+export interface WorkflowRecord extends AccountLogRecordBase, Created, Pick<SharingFields, 'sharedWith'> {}
 
 export const workflowKind = defineRecordKind<WorkflowRecord, Created>()({
   defaults: { sharedWith: {} },
@@ -57,12 +57,12 @@ export const workflowKind = defineRecordKind<WorkflowRecord, Created>()({
       thing: 'settings',
       blobs: 'none',
     }),
-    'workflow.shared': defineSharingEntry('workflow', 'settings'),
+    'workflow.shared': defineSharingLogEntryType('workflow', 'settings'),
   },
 });
 
 /** Maximum number of UUIDs stored with a workflow version, so that they fit in one entry. */
-export const WORKFLOW_UUIDS_MAX = 500;
+export const UUIDS_PER_WORKFLOW_VERSION_MAX = 500;
 
 const revised = z.object({
   id: entityId,
@@ -72,7 +72,7 @@ const revised = z.object({
   /** The number of `workflow.definition` entries that hold the definition. */
   parts: z.number().int().positive(),
   /** Lower-case UUIDs of the workflow and its subworkflows. Omitted if one is invalid or there are too many. */
-  uuids: z.array(z.guid()).min(1).max(WORKFLOW_UUIDS_MAX).optional(),
+  uuids: z.array(z.guid()).min(1).max(UUIDS_PER_WORKFLOW_VERSION_MAX).optional(),
   /**
    * The steps in which a bundled tool may substitute for a Tool Shed tool. 0.2.0 wrote no list and allowed this in all
    * steps.
@@ -81,7 +81,7 @@ const revised = z.object({
 });
 type Revised = Omit<z.output<typeof revised>, 'id'>;
 
-export interface WorkflowVersionRecord extends BaseRecord, Revised {
+export interface WorkflowVersionRecord extends AccountLogRecordBase, Revised {
   /** The workflow as gzipped, base64-encoded `.ga` JSON, in parts to be concatenated. */
   definition?: string[];
 }

@@ -4,8 +4,8 @@ import { open } from 'node:fs/promises';
 import type { BlobRef } from '../../blobs/blob.js';
 import { splitIntoChunks } from '../../blobs/chunker.js';
 import { type DiskOperations, getErrnoCode } from '../../blobs/disk.js';
-import { computeBlobId, encodeManifest } from '../../blobs/manifest.js';
-import { HashList, hashFile, readFully } from '../../blobs/recover.js';
+import { computeBlobId, encodeBlobManifest } from '../../blobs/manifest.js';
+import { hashFile, PackedHashBuffer, readFully } from '../../blobs/recover.js';
 import { blake3 } from '../../runtime/blake3.js';
 import type { Clock } from '../../runtime/clock.js';
 import { describeError } from '../../runtime/errors.js';
@@ -21,7 +21,7 @@ export interface BackupDeps {
 }
 
 /** A damaged or missing item, described for the operator. */
-export interface BackupDamage {
+export interface DamagedBackupItem {
   what: string;
   reason: string;
 }
@@ -98,7 +98,7 @@ export async function writeSynced(
 
 /** Computes a blob's id from its content as the content streams through. */
 export class StreamingBlobHasher {
-  private readonly hashes = new HashList();
+  private readonly hashes = new PackedHashBuffer();
   private size = 0;
 
   async *through(content: AsyncIterable<Uint8Array>, onBytes: (bytes: number) => void): AsyncGenerator<Uint8Array> {
@@ -111,7 +111,7 @@ export class StreamingBlobHasher {
   }
 
   is({ blob }: BlobRef): boolean {
-    return computeBlobId(encodeManifest(this.size, this.hashes.bytes())) === blob;
+    return computeBlobId(encodeBlobManifest(this.size, this.hashes.bytes())) === blob;
   }
 }
 
@@ -119,7 +119,7 @@ export class StreamingBlobHasher {
  * Writes a blob to a new file. Returns false if `content` does not match the blob's id; the caller must then remove the
  * file.
  */
-export async function writeBlob(
+export async function writeVerifiedBlobFile(
   deps: Pick<BackupDeps, 'disk' | 'signal'>,
   ref: BlobRef,
   content: AsyncIterable<Uint8Array>,

@@ -6,7 +6,7 @@ import { constants, copyFileSync, linkSync, mkdirSync, readdirSync, rmSync } fro
 import { copyFile, link, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { getErrnoCode } from '../../blobs/disk.js';
-import { PENDING_UPLOAD_FOLDERS, PINNED_UPLOADS_FOLDER } from './layout.js';
+import { BACKUP_UPLOAD_HARD_LINKS_FOLDER, PENDING_UPLOAD_FOLDERS } from './layout.js';
 
 /** Flag for the copy that is used where hard links fail, such as across file systems. */
 const COPY = constants.COPYFILE_FICLONE;
@@ -15,10 +15,14 @@ const COPY = constants.COPYFILE_FICLONE;
  * Calls `atMoment` and hard-links the upload files that exist at that instant. Most are linked asynchronously
  * beforehand. The rest are linked in the same tick, so no job can delete a file that the store snapshot refers to.
  */
-export async function pinUploadFiles(folder: string, signal: AbortSignal, atMoment: () => void): Promise<void> {
-  const pathsOf = (path: string) => [join(folder, path), join(folder, PINNED_UPLOADS_FOLDER, path)] as const;
+export async function hardLinkUploadsForBackup(
+  folder: string,
+  signal: AbortSignal,
+  atMoment: () => void,
+): Promise<void> {
+  const pathsOf = (path: string) => [join(folder, path), join(folder, BACKUP_UPLOAD_HARD_LINKS_FOLDER, path)] as const;
   for (const place of PENDING_UPLOAD_FOLDERS)
-    mkdirSync(join(folder, PINNED_UPLOADS_FOLDER, place), { recursive: true, mode: 0o700 });
+    mkdirSync(join(folder, BACKUP_UPLOAD_HARD_LINKS_FOLDER, place), { recursive: true, mode: 0o700 });
   const early = new Set<string>();
   for (const path of PENDING_UPLOAD_FOLDERS.flatMap((place) => filesIn(folder, place))) {
     signal.throwIfAborted();
@@ -33,13 +37,13 @@ export async function pinUploadFiles(folder: string, signal: AbortSignal, atMome
   for (const gone of early) await rm(pathsOf(gone)[1], { force: true });
 }
 
-export function unpinUploadFiles(folder: string): Promise<void> {
-  return rm(join(folder, PINNED_UPLOADS_FOLDER), { recursive: true, force: true });
+export function removeUploadBackupHardLinks(folder: string): Promise<void> {
+  return rm(join(folder, BACKUP_UPLOAD_HARD_LINKS_FOLDER), { recursive: true, force: true });
 }
 
 /** Removes hard links left by a process that was killed during a backup. */
-export function removeStaleUploadPins(folder: string): void {
-  rmSync(join(folder, PINNED_UPLOADS_FOLDER), { recursive: true, force: true });
+export function removeStaleBackupHardLinks(folder: string): void {
+  rmSync(join(folder, BACKUP_UPLOAD_HARD_LINKS_FOLDER), { recursive: true, force: true });
 }
 
 function holdNow(file: string, name: string): void {

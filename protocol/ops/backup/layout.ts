@@ -6,7 +6,7 @@ import { SHARE_NOTE } from '../../blobs/shared-folder.js';
 import { CONTROL_SOCKET } from '../../runtime/data-folder.js';
 
 /** Folder of hard links to in-progress uploads, which exists during the backup of a running node. */
-export const PINNED_UPLOADS_FOLDER = 'backup-hold';
+export const BACKUP_UPLOAD_HARD_LINKS_FOLDER = 'backup-hold';
 /** Staging folder of a restore in progress. */
 export const RESTORE_STAGING_FOLDER = 'restore-unfinished';
 export const LAST_BACKUP_FILE = 'last-backup.json';
@@ -22,20 +22,28 @@ export const PENDING_UPLOAD_FOLDERS = ['uploads/incoming', 'uploads/claimed', 'j
  * Folders of unfinished bundle downloads. Each is on its destination's file system, so that one rename installs a
  * bundle.
  */
-export const BUNDLE_STAGING_FOLDERS = { code: 'tools/.incoming', data: 'tool-data/.incoming' } as const;
+export const TOOL_AND_DATA_STAGING_FOLDERS = { code: 'tools/.incoming', data: 'tool-data/.incoming' } as const;
 
 const LEFT_OUT: ReadonlySet<string> = new Set([
   // These paths are backed up by dedicated steps.
   ...['folder.json', 'store', 'blobs', ...PENDING_UPLOAD_FOLDERS],
   // These paths are regenerated or downloaded again. Running jobs restart, so their folders are not needed.
-  ...['cache', 'conda', 'galaxy-client', 'geo', 'visualizations', 'jobs', ...Object.values(BUNDLE_STAGING_FOLDERS)],
+  ...[
+    'cache',
+    'conda',
+    'galaxy-client',
+    'geo',
+    'visualizations',
+    'jobs',
+    ...Object.values(TOOL_AND_DATA_STAGING_FOLDERS),
+  ],
   // A restored store has a new id, and the usage tables are then filled again from its logs.
   'usage',
   // The pre-upgrade copies can roll back only this particular store.
   'upgrade',
   // These paths are specific to this process, machine or folder.
   ...['process.lock', CONTROL_SOCKET, SHARE_NOTE, 'lost+found'],
-  ...[PINNED_UPLOADS_FOLDER, RESTORE_STAGING_FOLDER, LAST_BACKUP_FILE, RESTORE_RECORD_FILE],
+  ...[BACKUP_UPLOAD_HARD_LINKS_FOLDER, RESTORE_STAGING_FOLDER, LAST_BACKUP_FILE, RESTORE_RECORD_FILE],
 ]);
 
 /**

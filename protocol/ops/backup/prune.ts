@@ -5,12 +5,12 @@
 import { lstat, rm } from 'node:fs/promises';
 import { isBlobId } from '../../blobs/manifest.js';
 import { isDomainError } from '../../runtime/errors.js';
-import { syncPath } from '../../runtime/folders.js';
+import { fsyncPath } from '../../runtime/folders.js';
 import { type BackupDeps, createProgressCounter } from './copying.js';
 import { backupErrors } from './errors.js';
 import { withTaskPool } from './pool.js';
 import { ReferencedBackupFiles } from './referenced-files.js';
-import { type FileCountAndSize, selectSnapshotsToPrune } from './snapshot.js';
+import { type FileCountAndSize, selectBackupsToPrune } from './snapshot.js';
 import { BACKUP_CONTENT_FOLDERS, type BackupTarget, readdirOrEmpty } from './target.js';
 
 export interface BackupPruneResult {
@@ -28,7 +28,7 @@ const isBackupFileName = (name: string) => isBlobId(name) || /^[0-9a-f]{64}$/.te
  */
 export async function pruneBackups(deps: BackupDeps, target: BackupTarget, keep: number): Promise<BackupPruneResult> {
   const ids = await target.ids();
-  const removed = selectSnapshotsToPrune(ids, keep);
+  const removed = selectBackupsToPrune(ids, keep);
   const kept = ids.slice(removed.length);
   const referenced = new ReferencedBackupFiles(target, deps.signal);
   for (const id of kept) {
@@ -42,7 +42,7 @@ export async function pruneBackups(deps: BackupDeps, target: BackupTarget, keep:
   }
   await target.assertHeld();
   for (const id of removed) await rm(target.snapshotFile(id));
-  if (removed.length > 0) await syncPath(target.file('snapshots'));
+  if (removed.length > 0) await fsyncPath(target.file('snapshots'));
 
   const freed: FileCountAndSize = { files: 0, bytes: 0 };
   const onBytes = createProgressCounter(deps, 'removing unreferenced files', 0);

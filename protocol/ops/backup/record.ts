@@ -45,7 +45,7 @@ export function formatBackupStatus({ lastBackupAt, restoredFrom }: BackupStatus)
   ];
 }
 
-export function recordBackup(folder: string, takenAt: number): void {
+export function saveLastBackupTime(folder: string, takenAt: number): void {
   updateLastBackup(folder, { takenAt });
 }
 
@@ -72,7 +72,7 @@ function updateLastBackup(folder: string, change: z.output<typeof lastBackup>): 
 
 export function recordRestore(folder: string, from: BackupRestoreRecord): void {
   writeDurably(folder, RESTORE_RECORD_FILE, `${JSON.stringify(from)}\n`);
-  recordBackup(folder, from.takenAt);
+  saveLastBackupTime(folder, from.takenAt);
 }
 
 /**

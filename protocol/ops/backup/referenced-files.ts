@@ -4,7 +4,7 @@
  */
 import { isDomainError } from '../../runtime/errors.js';
 import { BACKUP_FILE_PIECE_BYTES, type BackupSnapshot } from './snapshot.js';
-import { readSnapshotBlobRefs, readSnapshotFileEntries, readUncopiedBlobs, SNAPSHOT_TABLE_LABELS } from './tables.js';
+import { BACKUP_TABLE_LABELS, readSnapshotBlobRefs, readSnapshotFileEntries, readUncopiedBlobs } from './tables.js';
 import type { BackupContentFolder, BackupTarget } from './target.js';
 
 export interface ReferencedBackupFile {
@@ -34,7 +34,7 @@ export class ReferencedBackupFiles {
       const need: ReferencedBackupFile = {
         area: 'pieces',
         size: Math.round(bytes / pieces.length),
-        what: SNAPSHOT_TABLE_LABELS[name],
+        what: BACKUP_TABLE_LABELS[name],
       };
       for (const hash of pieces) all.set(hash, need);
     }

@@ -8,7 +8,7 @@ import { chmod, lchown, mkdir, readdir, readFile, rename, rm, rmdir, stat } from
 import { join, resolve } from 'node:path';
 import { z } from 'zod';
 import { makeFolder, writeDurably } from '../../runtime/data-folder.js';
-import { syncPath } from '../../runtime/folders.js';
+import { fsyncPath } from '../../runtime/folders.js';
 import type { BackupDeps } from './copying.js';
 import { backupErrors } from './errors.js';
 import { RESTORE_STAGING_FOLDER } from './layout.js';
@@ -77,9 +77,9 @@ export class RestoreDestination {
     const names = (await readdir(staging)).filter((name) => name !== IDENTITY);
     writeDurably(work, MOVING, JSON.stringify(names));
     for (const name of names) await rename(join(staging, name), join(path, name));
-    await syncPath(path);
+    await fsyncPath(path);
     await rename(join(staging, IDENTITY), join(path, IDENTITY));
-    await syncPath(path);
+    await fsyncPath(path);
     await this.leave();
   }
 
@@ -122,5 +122,5 @@ export async function chownAndSyncTree(folder: string, owner: FileOwnerIds | und
     else if (owner !== undefined) await lchown(path, owner.uid, owner.gid);
   }
   if (owner !== undefined) await lchown(folder, owner.uid, owner.gid);
-  await syncPath(folder);
+  await fsyncPath(folder);
 }

@@ -6,39 +6,39 @@ import { chmod, mkdir, rename, rm, stat, symlink, utimes } from 'node:fs/promise
 import { dirname, join, resolve } from 'node:path';
 import type { BlobRef } from '../../blobs/blob.js';
 import { getErrnoCode } from '../../blobs/disk.js';
-import { NODE_SUBFOLDER_PREFIX, recordBlobFolder, sharedFolderErrors } from '../../blobs/shared-folder.js';
+import { NODE_BLOB_SUBFOLDER_PREFIX, recordBlobFolder, sharedBlobFolderErrors } from '../../blobs/shared-folder.js';
 import { DATA_FOLDER_FORMAT_VERSION, DataFolder, dataFolderErrors, writeDurably } from '../../runtime/data-folder.js';
 import { describeError, isDomainError } from '../../runtime/errors.js';
-import { syncPath } from '../../runtime/folders.js';
+import { fsyncPath } from '../../runtime/folders.js';
 import { randomHex } from '../../runtime/random.js';
-import { STORE_FOLDER_NAME, writeStoreFormat } from '../../runtime/store/migrations/store-format.js';
+import { LEVELDB_FOLDER_NAME, writeDatabaseFormatVersion } from '../../runtime/store/migrations/store-format.js';
 import { createStoreFromRows } from '../../runtime/store/store-snapshots.js';
 import { formatBytes, formatUtcDateTime } from '../../runtime/text/amounts.js';
 import { BLOB_CHUNK_BYTES, CLOCK_SKEW_MAX_MS } from '../../wire/limits.js';
 import {
-  type BackupDamage,
   type BackupDeps,
   BackupReadError,
   CHECKSUM_MISMATCH_REASON,
   createProgressCounter,
+  type DamagedBackupItem,
   fileMatchesBlob,
   isCausedByFullDisk,
   readFileInPieces,
-  writeBlob,
   writeSynced,
+  writeVerifiedBlobFile,
 } from './copying.js';
 import { backupErrors } from './errors.js';
 import { withTaskPool } from './pool.js';
 import { recordBackupTarget, recordRestore } from './record.js';
 import { chownAndSyncTree, RestoreDestination } from './restore-destination.js';
-import { getEncodedRowSize } from './rows.js';
+import { getEncodedBackupRowSize } from './rows.js';
 import { type BackupFileEntry, type BackupSnapshot, getSnapshotSize } from './snapshot.js';
 import {
+  BACKUP_TABLE_LABELS,
   readSnapshotBlobRefs,
   readSnapshotFileEntries,
   readSnapshotTableRows,
   readUncopiedBlobs,
-  SNAPSHOT_TABLE_LABELS,
 } from './tables.js';
 import { assertPathsNotNested } from './take.js';
 import type { BackupTarget } from './target.js';
@@ -50,7 +50,7 @@ import { extractBackupDamage } from './verify.js';
  */
 const KEYS_AND_OPTIONS = /^[^/]+\.(?:key|yml)$/;
 
-export interface RestoreOptions {
+export interface BackupRestoreOptions {
   folder: string;
   /** Id of the snapshot to restore. Defaults to the newest. */
   snapshot?: number | undefined;
@@ -66,14 +66,14 @@ export interface BackupRestoreResult {
   folder: string;
   snapshot: BackupSnapshot;
   /** Files that were not restored, because the backup lacked them or they were damaged. */
-  leftOut: BackupDamage[];
+  leftOut: DamagedBackupItem[];
   notes: string[];
 }
 
 export async function restoreBackup(
   deps: BackupDeps,
   target: BackupTarget,
-  options: RestoreOptions,
+  options: BackupRestoreOptions,
 ): Promise<BackupRestoreResult> {
   const snapshot = await target.snapshot(await target.choose(options.snapshot));
   const found = Math.max(snapshot.folder.format, snapshot.storeFormat ?? 0);
@@ -84,7 +84,7 @@ export async function restoreBackup(
   if (options.skipBucket && snapshot.bucket === 'none') throw backupErrors('no-bucket');
   const { sharedFolder } = options;
   if (sharedFolder !== undefined && !(await stat(sharedFolder).catch(() => undefined))?.isDirectory()) {
-    throw sharedFolderErrors('missing', { folder: sharedFolder });
+    throw sharedBlobFolderErrors('missing', { folder: sharedFolder });
   }
   await assertPathsNotNested(options.folder, target.path);
   if (sharedFolder !== undefined) refuseShareInside(sharedFolder, options.folder);
@@ -105,7 +105,7 @@ export async function restoreBackup(
 
 function refuseShareInside(sharedFolder: string, folder: string): void {
   if (`${resolve(sharedFolder)}/`.startsWith(`${resolve(folder)}/`)) {
-    throw sharedFolderErrors('in-data-folder', { folder: sharedFolder });
+    throw sharedBlobFolderErrors('in-data-folder', { folder: sharedFolder });
   }
 }
 
@@ -120,14 +120,14 @@ function runningOn(folder: string) {
 }
 
 class Restore {
-  private readonly leftOut: BackupDamage[] = [];
+  private readonly leftOut: DamagedBackupItem[] = [];
 
   constructor(
     private readonly deps: BackupDeps,
     private readonly target: BackupTarget,
     private readonly snapshot: BackupSnapshot,
     private readonly folder: RestoreDestination,
-    private readonly options: RestoreOptions,
+    private readonly options: BackupRestoreOptions,
   ) {}
 
   async run(): Promise<BackupRestoreResult> {
@@ -142,10 +142,10 @@ class Restore {
     await this.writeStore();
     const links = await this.writeFiles();
     if (sharedFolder !== undefined) {
-      const subfolder = resolve(sharedFolder, `${NODE_SUBFOLDER_PREFIX}${target.info.peerId}`);
+      const subfolder = resolve(sharedFolder, `${NODE_BLOB_SUBFOLDER_PREFIX}${target.info.peerId}`);
       await this.writeBlobs(subfolder);
       await chownAndSyncTree(subfolder, folder.owner);
-      await syncPath(sharedFolder);
+      await fsyncPath(sharedFolder);
       recordBlobFolder(folder.staging, subfolder);
     } else if (!skipBucket) await this.writeBlobs(join(folder.staging, 'blobs'));
     await this.writeLinks(links);
@@ -158,15 +158,15 @@ class Restore {
     const { deps, target, snapshot } = this;
     const onBytes = createProgressCounter(deps, 'restoring the store', snapshot.tables.store.bytes);
     async function* pages() {
-      for await (const rows of readSnapshotTableRows(target, snapshot.tables.store, SNAPSHOT_TABLE_LABELS.store)) {
+      for await (const rows of readSnapshotTableRows(target, snapshot.tables.store, BACKUP_TABLE_LABELS.store)) {
         deps.signal.throwIfAborted();
         yield rows;
-        onBytes(rows.reduce((sum, row) => sum + getEncodedRowSize(row), 0));
+        onBytes(rows.reduce((sum, row) => sum + getEncodedBackupRowSize(row), 0));
       }
     }
-    const store = join(this.folder.staging, STORE_FOLDER_NAME);
+    const store = join(this.folder.staging, LEVELDB_FOLDER_NAME);
     await createStoreFromRows(store, pages());
-    if (snapshot.storeFormat !== undefined) writeStoreFormat(store, snapshot.storeFormat);
+    if (snapshot.storeFormat !== undefined) writeDatabaseFormatVersion(store, snapshot.storeFormat);
   }
 
   /**
@@ -240,7 +240,7 @@ class Restore {
     const file = join(blobs, 'tmp', randomHex(deps.random, 12));
     try {
       const content = readFileInPieces(target.fileOf('blobs', ref.blob), BLOB_CHUNK_BYTES);
-      if (!(await writeBlob(deps, ref, content, { file, mode: 0o444, onBytes })))
+      if (!(await writeVerifiedBlobFile(deps, ref, content, { file, mode: 0o444, onBytes })))
         throw target.damage(what, CHECKSUM_MISMATCH_REASON);
       await chmod(file, 0o444);
       await mkdir(dirname(to), { recursive: true });

@@ -4,7 +4,7 @@
  * pieces would all shift.
  */
 import { crc32c } from '../../runtime/store/crc32c.js';
-import type { StoreRow as Row } from '../../runtime/store/store-snapshots.js';
+import type { RawKeyValueRow as Row } from '../../runtime/store/store-snapshots.js';
 
 export type { Row };
 
@@ -12,7 +12,7 @@ const PIECE_BYTES_USUAL = 64 * 1024;
 const PIECE_BYTES_MAX = 1024 * 1024;
 const LENGTHS_BYTES = 8;
 
-export function getEncodedRowSize([key, value]: Row): number {
+export function getEncodedBackupRowSize([key, value]: Row): number {
   return LENGTHS_BYTES + key.length + value.length;
 }
 
@@ -22,12 +22,12 @@ export function isBackupPieceBoundary(row: Row, pieceBytes: number): boolean {
   // The multiplication spreads the checksums of similar keys. A cryptographic hash would cost more than reading the
   // row.
   const chance = (Math.imul(crc32c(row[0]), 0x9e3779b1) >>> 0) / 2 ** 32;
-  return chance < getEncodedRowSize(row) / PIECE_BYTES_USUAL;
+  return chance < getEncodedBackupRowSize(row) / PIECE_BYTES_USUAL;
 }
 
 /** Encodes each row as its key length and value length (4 bytes each, big-endian), followed by the key and value. */
 export function encodeBackupRows(rows: readonly Row[]): Buffer {
-  const bytes = Buffer.allocUnsafe(rows.reduce((sum, row) => sum + getEncodedRowSize(row), 0));
+  const bytes = Buffer.allocUnsafe(rows.reduce((sum, row) => sum + getEncodedBackupRowSize(row), 0));
   let at = 0;
   for (const row of rows) {
     const [key, value] = row;
@@ -35,7 +35,7 @@ export function encodeBackupRows(rows: readonly Row[]): Buffer {
     bytes.writeUInt32BE(value.length, at + 4);
     bytes.set(key, at + LENGTHS_BYTES);
     bytes.set(value, at + LENGTHS_BYTES + key.length);
-    at += getEncodedRowSize(row);
+    at += getEncodedBackupRowSize(row);
   }
   return bytes;
 }

@@ -7,7 +7,7 @@ import { raceWithAbortSignal, runWithTimeout } from '../../runtime/waiting/deadl
 import { Semaphore } from '../../runtime/waiting/semaphore.js';
 import type { BackupDeps } from './copying.js';
 import { backupErrors } from './errors.js';
-import { PINNED_UPLOADS_FOLDER } from './layout.js';
+import { BACKUP_UPLOAD_HARD_LINKS_FOLDER } from './layout.js';
 import { backupTimestampSchema } from './record.js';
 import { decodeBackupRows } from './rows.js';
 import { BACKUP_IDLE_MS_MAX } from './service.js';
@@ -72,7 +72,7 @@ export async function openOnlineBackupSource(
     signal: closed.signal,
     freeze: async () => {
       const { takenAt } = await request(z.object({ takenAt: backupTimestampSchema }), 'backup-moment');
-      return { takenAt, underWay: join(folder, PINNED_UPLOADS_FOLDER) };
+      return { takenAt, underWay: join(folder, BACKUP_UPLOAD_HARD_LINKS_FOLDER) };
     },
     rows: async () => {
       const parts: Buffer[] = [];

@@ -11,13 +11,13 @@ import type { Clock } from '../../runtime/clock.js';
 import { type ControlCommandHandler, controlSocketErrors } from '../../runtime/control.js';
 import type { DataFolder } from '../../runtime/data-folder.js';
 import type { Logger } from '../../runtime/logging/logger.js';
-import type { Store } from '../../runtime/store/store.js';
-import type { StoreSnapshot } from '../../runtime/store/store-snapshots.js';
+import type { KeyValueStore } from '../../runtime/store/store.js';
+import type { KeyValueStoreSnapshot } from '../../runtime/store/store-snapshots.js';
 import { formatSchemaProblem, validateWithSchema } from '../../runtime/text/schema-messages.js';
 import { Semaphore } from '../../runtime/waiting/semaphore.js';
 import { backupErrors } from './errors.js';
-import { pinUploadFiles, removeStaleUploadPins, unpinUploadFiles } from './held-files.js';
-import { backupTimestampSchema, recordBackup } from './record.js';
+import { hardLinkUploadsForBackup, removeStaleBackupHardLinks, removeUploadBackupHardLinks } from './held-files.js';
+import { backupTimestampSchema, saveLastBackupTime } from './record.js';
 import { encodeBackupRows } from './rows.js';
 import { backupBlobSizeSchema, blobIdSchema } from './snapshot.js';
 
@@ -35,7 +35,7 @@ const endArgs = inSession.extend({ isGood: z.boolean() });
 
 export interface BackupServiceDeps {
   folder: Pick<DataFolder, 'path'>;
-  store: Pick<Store, 'snapshot'>;
+  store: Pick<KeyValueStore, 'snapshot'>;
   blobs: () => Pick<BlobStore, 'holdAll' | 'open' | 'read'>;
   clock: Clock;
   log: Logger;
@@ -45,7 +45,7 @@ export function createBackupHandlers(deps: BackupServiceDeps): Record<string, Co
   const folder = deps.folder.path;
   let current: Session | undefined;
   let count = 0;
-  removeStaleUploadPins(folder);
+  removeStaleBackupHardLinks(folder);
 
   const command =
     <T extends { session: string }>(
@@ -96,7 +96,7 @@ class Session {
   private readonly ended = new AbortController();
   /** Serialises the session's operations, so that cleanup waits for the one in progress. */
   private readonly steps = new Semaphore(1);
-  private frozen: { rows: StoreSnapshot; takenAt: number } | undefined;
+  private frozen: { rows: KeyValueStoreSnapshot; takenAt: number } | undefined;
   private unsent: Buffer = Buffer.alloc(0);
   private cancelIdleTimer = () => {};
 
@@ -124,7 +124,7 @@ class Session {
       release?.();
       await this.steps.run(async () => {
         await this.frozen?.rows.close();
-        await unpinUploadFiles(folder.path);
+        await removeUploadBackupHardLinks(folder.path);
       });
     }
   }
@@ -142,7 +142,7 @@ class Session {
     const { folder, store, clock } = this.deps;
     return this.steps.run(async () => {
       if (this.frozen === undefined) {
-        await pinUploadFiles(folder.path, this.signal, () => {
+        await hardLinkUploadsForBackup(folder.path, this.signal, () => {
           const rows = store.snapshot?.();
           if (rows === undefined) throw new Error('this store does not support snapshots');
           this.frozen = { rows, takenAt: backupTimestampSchema.parse(Math.floor(clock.now())) };
@@ -170,12 +170,12 @@ class Session {
     await this.over;
     if (!isGood) return {};
     const { takenAt } = this.moment;
-    recordBackup(this.deps.folder.path, takenAt);
+    saveLastBackupTime(this.deps.folder.path, takenAt);
     this.deps.log.info({ takenAt }, 'backup completed');
     return {};
   }
 
-  private get moment(): { rows: StoreSnapshot; takenAt: number } {
+  private get moment(): { rows: KeyValueStoreSnapshot; takenAt: number } {
     if (this.frozen === undefined)
       throw controlSocketErrors('malformed', { reason: 'the backup snapshot has not been taken yet' });
     return this.frozen;

@@ -26,8 +26,8 @@ export type FileCountAndSize = z.output<typeof amount>;
 export type BackupSnapshotTable = z.output<typeof table>;
 
 /** Schema of `backup.json`, which identifies the node or coordinator whose backups a target holds. */
-export const backupTargetInfoSchema = z.object({ format: count, kind, peerId: z.string().regex(/^\w{1,128}$/) });
-export type BackupTargetInfo = z.output<typeof backupTargetInfoSchema>;
+export const backupTargetOwnerFileSchema = z.object({ format: count, kind, peerId: z.string().regex(/^\w{1,128}$/) });
+export type BackupTargetOwnerFile = z.output<typeof backupTargetOwnerFileSchema>;
 
 export const backupSnapshotSchema = z.object({
   /** Sequence number, starting at 1. Timestamps cannot order snapshots, because clocks can step back. */
@@ -92,6 +92,6 @@ export function getSnapshotSize({ tables, blobs, files }: BackupSnapshot): numbe
 }
 
 /** Returns all snapshot ids except the newest `keep`, oldest first. The newest snapshot is always kept. */
-export function selectSnapshotsToPrune(ids: readonly number[], keep: number): number[] {
+export function selectBackupsToPrune(ids: readonly number[], keep: number): number[] {
   return [...ids].sort((a, b) => a - b).slice(0, Math.max(0, ids.length - Math.max(1, keep)));
 }

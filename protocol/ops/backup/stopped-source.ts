@@ -8,16 +8,16 @@
 import { copyFile, mkdir, readdir, rm, stat, symlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { BlobRef } from '../../blobs/blob.js';
-import type { Bucket } from '../../blobs/bucket-storage.js';
+import type { ObjectStorageClient } from '../../blobs/bucket-storage.js';
 import { getErrnoCode } from '../../blobs/disk.js';
 import { blobErrors } from '../../blobs/errors.js';
 import { DataFolder } from '../../runtime/data-folder.js';
 import { describeError } from '../../runtime/errors.js';
 import { assertStoreIntact } from '../../runtime/store/store.js';
-import { openOfflineStoreSnapshot, type StoreSnapshot } from '../../runtime/store/store-snapshots.js';
+import { type KeyValueStoreSnapshot, openOfflineStoreSnapshot } from '../../runtime/store/store-snapshots.js';
 import { type BackupDeps, BackupReadError, isCausedByFullDisk } from './copying.js';
 import { backupErrors } from './errors.js';
-import { recordBackup } from './record.js';
+import { saveLastBackupTime } from './record.js';
 import { type BackupSource, readInRanges } from './source.js';
 
 const TABLE = /^\d+\.(?:ldb|sst)$/;
@@ -27,7 +27,7 @@ export interface OfflineBackupSourceOptions {
   folder: DataFolder;
   /** Path for the scratch copy of the store. It must not exist yet. */
   scratch: string;
-  bucket: Bucket | undefined;
+  bucket: ObjectStorageClient | undefined;
 }
 
 export function createOfflineBackupSource(
@@ -36,7 +36,7 @@ export function createOfflineBackupSource(
 ): BackupSource {
   const store = folder.file('store');
   let frozen: { takenAt: number; files: string } | undefined;
-  let rows: StoreSnapshot | undefined;
+  let rows: KeyValueStoreSnapshot | undefined;
 
   return {
     isRunning: false,
@@ -69,7 +69,7 @@ export function createOfflineBackupSource(
     close: async (isGood) => {
       await rows?.close();
       await rm(scratch, { recursive: true, force: true });
-      if (isGood && frozen !== undefined) recordBackup(folder.path, frozen.takenAt);
+      if (isGood && frozen !== undefined) saveLastBackupTime(folder.path, frozen.takenAt);
     },
   };
 }
@@ -92,7 +92,7 @@ async function filesOf(store: string): Promise<{ name: string; size: number }[]>
  * @throws `blobs/damaged` if the bucket reports the blob as missing, otherwise `blobs/bucket-away`
  */
 async function fromBucket(
-  bucket: Bucket,
+  bucket: ObjectStorageClient,
   { blob, size }: BlobRef,
   range: { start: number; end: number },
   signal: AbortSignal,

@@ -2,7 +2,13 @@
 import { z } from 'zod';
 import type { BlobRef } from '../../blobs/blob.js';
 import type { SubmitPoolTask } from './pool.js';
-import { decodeBackupRows, encodeBackupRows, getEncodedRowSize, isBackupPieceBoundary, type Row } from './rows.js';
+import {
+  decodeBackupRows,
+  encodeBackupRows,
+  getEncodedBackupRowSize,
+  isBackupPieceBoundary,
+  type Row,
+} from './rows.js';
 import {
   type BackupEntry,
   type BackupSnapshotTable,
@@ -15,14 +21,14 @@ import {
 import { type BackupTarget, tryParseJsonBytes } from './target.js';
 
 /** Descriptions of the snapshot tables, used in damage reports. */
-export const SNAPSHOT_TABLE_LABELS = {
+export const BACKUP_TABLE_LABELS = {
   store: 'the store',
   blobs: "the list of users' files",
   lacking: 'the list of files that could not be copied',
   files: 'the list of other files',
 } as const;
 
-export class SnapshotTableWriter {
+export class BackupTableWriter {
   private readonly table: BackupSnapshotTable = { pieces: [], rows: 0, bytes: 0 };
   private rows: Row[] = [];
   private bytes = 0;
@@ -35,7 +41,7 @@ export class SnapshotTableWriter {
 
   async add(row: Row): Promise<void> {
     this.rows.push(row);
-    this.bytes += getEncodedRowSize(row);
+    this.bytes += getEncodedBackupRowSize(row);
     if (isBackupPieceBoundary(row, this.bytes)) await this.cut();
   }
 
@@ -98,17 +104,17 @@ const lackingRow = z.tuple([blobIdSchema, z.string()]);
 const fileRow = z.tuple([safeRelativePathSchema, backupEntrySchema]);
 
 export async function* readSnapshotBlobRefs(target: BackupTarget, table: Pieces): AsyncGenerator<BlobRef> {
-  for await (const [blob, size] of pairsOf(target, table, SNAPSHOT_TABLE_LABELS.blobs, blobRow)) yield { blob, size };
+  for await (const [blob, size] of pairsOf(target, table, BACKUP_TABLE_LABELS.blobs, blobRow)) yield { blob, size };
 }
 
 /** Reads the blobs that a backup could not copy, as a map from blob id to reason. */
 export async function readUncopiedBlobs(target: BackupTarget, table: Pieces): Promise<Map<string, string>> {
   const lacking = new Map<string, string>();
-  for await (const pair of pairsOf(target, table, SNAPSHOT_TABLE_LABELS.lacking, lackingRow)) lacking.set(...pair);
+  for await (const pair of pairsOf(target, table, BACKUP_TABLE_LABELS.lacking, lackingRow)) lacking.set(...pair);
   return lacking;
 }
 
 /** Yields a snapshot's file entries, with each folder before its contents. */
 export function readSnapshotFileEntries(target: BackupTarget, table: Pieces): AsyncGenerator<[string, BackupEntry]> {
-  return pairsOf(target, table, SNAPSHOT_TABLE_LABELS.files, fileRow);
+  return pairsOf(target, table, BACKUP_TABLE_LABELS.files, fileRow);
 }

@@ -7,23 +7,27 @@ import { lstat, readFile, realpath, stat } from 'node:fs/promises';
 import { basename, dirname, join, resolve, sep } from 'node:path';
 import type { BlobRef } from '../../blobs/blob.js';
 import { getContentRowBlobId, parseBlobRecordRow } from '../../blobs/blob-index.js';
-import type { Bucket } from '../../blobs/bucket-storage.js';
+import type { ObjectStorageClient } from '../../blobs/bucket-storage.js';
 import { listBlobFolders } from '../../blobs/shared-folder.js';
 import { DataFolder } from '../../runtime/data-folder.js';
 import { describeError, isDomainError } from '../../runtime/errors.js';
 import { packageVersion } from '../../runtime/package.js';
 import { isRollbackInProgress } from '../../runtime/store/migrations/rollback-copy.js';
-import { readFormatVersions, readStoreFormat, STORE_FOLDER_NAME } from '../../runtime/store/migrations/store-format.js';
-import { storeErrors } from '../../runtime/store/store.js';
-import { verifyAllTableChecksums } from '../../runtime/store/store-check.js';
+import {
+  LEVELDB_FOLDER_NAME,
+  readDatabaseFormatVersion,
+  readFormatVersions,
+} from '../../runtime/store/migrations/store-format.js';
+import { keyValueStoreErrors } from '../../runtime/store/store.js';
+import { verifyLevelDbTableChecksums } from '../../runtime/store/store-check.js';
 import { splitStoreRowKey } from '../../runtime/store/store-snapshots.js';
 import { BLOB_CHUNK_BYTES } from '../../wire/limits.js';
 import {
-  type BackupDamage,
   type BackupDeps,
   BackupReadError,
   CHECKSUM_MISMATCH_REASON,
   createProgressCounter,
+  type DamagedBackupItem,
   readFileInPieces,
 } from './copying.js';
 import { backupErrors } from './errors.js';
@@ -32,7 +36,7 @@ import { PENDING_UPLOAD_FOLDERS } from './layout.js';
 import { withTaskPool } from './pool.js';
 import { type BackupPruneResult, pruneBackups } from './prune.js';
 import { recordBackupTarget } from './record.js';
-import { getEncodedRowSize } from './rows.js';
+import { getEncodedBackupRowSize } from './rows.js';
 import { openOnlineBackupSource } from './running-source.js';
 import {
   type BackupSnapshot,
@@ -42,7 +46,7 @@ import {
 } from './snapshot.js';
 import { type BackupSource, readInRanges } from './source.js';
 import { createOfflineBackupSource } from './stopped-source.js';
-import { readSnapshotBlobRefs, readSnapshotFileEntries, readUncopiedBlobs, SnapshotTableWriter } from './tables.js';
+import { BackupTableWriter, readSnapshotBlobRefs, readSnapshotFileEntries, readUncopiedBlobs } from './tables.js';
 import { BackupTarget, formatTruncatedNameList, toBackupTargetError, tryParseJsonBytes } from './target.js';
 
 /** Maximum number of folder walks after the snapshot point. A file that keeps changing is saved as last read. */
@@ -54,7 +58,7 @@ export interface BackupOptions {
   /** The active configuration file, and its standard name inside a data folder. */
   config?: { file: string; name: string } | undefined;
   /** Opens a stopped coordinator's bucket. A running coordinator reads the bucket itself. */
-  openBucket?: (() => Promise<Bucket | undefined>) | undefined;
+  openBucket?: (() => Promise<ObjectStorageClient | undefined>) | undefined;
   skipBucket?: boolean | undefined;
   /** If set, prune to this many snapshots after the backup. */
   keep?: number | undefined;
@@ -63,7 +67,7 @@ export interface BackupOptions {
 export interface BackupResult {
   snapshot: BackupSnapshot;
   /** Blobs that the store refers to but that could not be read. */
-  lacking: BackupDamage[];
+  lacking: DamagedBackupItem[];
   /**
    * Whether the backup counts as successful. False if a blob could not be copied, unless it was already missing from
    * the previous backup.
@@ -195,7 +199,7 @@ class Backup {
       path: folder.path,
       uid: (await stat(folder.path)).uid,
       folder: backupSnapshotSchema.shape.folder.parse(tryParseJsonBytes(await readFile(folder.file('folder.json')))),
-      storeFormat: readStoreFormat(folder.file(STORE_FOLDER_NAME)),
+      storeFormat: readDatabaseFormatVersion(folder.file(LEVELDB_FOLDER_NAME)),
       bucket: source.fromBucket === undefined ? 'none' : skipBucket ? 'skipped' : 'copied',
       tables: { store: tables.store, blobs: tables.list, ...lists },
       blobs,
@@ -235,10 +239,10 @@ class Backup {
   private async checkStore(): Promise<void> {
     const folder = this.options.folder.file('store');
     const onBytes = createProgressCounter(this.deps, 'checking the store', 0);
-    const reason = await verifyAllTableChecksums(folder, this.deps.signal, onBytes).catch((cause: unknown) => {
+    const reason = await verifyLevelDbTableChecksums(folder, this.deps.signal, onBytes).catch((cause: unknown) => {
       throw this.deps.signal.aborted ? cause : new BackupReadError(folder, cause);
     });
-    if (reason !== undefined) throw storeErrors('damaged', { folder, reason });
+    if (reason !== undefined) throw keyValueStoreErrors('damaged', { folder, reason });
   }
 
   private async copyFiles(known: BackupEntriesByPath): Promise<{ takenAt: number; entries: BackupEntriesByPath }> {
@@ -302,7 +306,7 @@ class Backup {
     const { deps, target, source } = this;
     const onBytes = createProgressCounter(deps, 'copying the store', bytesBefore);
     return withTaskPool(deps.signal, async (begin) => {
-      const [store, list] = [new SnapshotTableWriter(target, begin), new SnapshotTableWriter(target, begin)];
+      const [store, list] = [new BackupTableWriter(target, begin), new BackupTableWriter(target, begin)];
       const blobs: FileCountAndSize = { files: 0, bytes: 0 };
       for (let rows = await source.rows(); rows.length > 0; rows = await source.rows()) {
         for (const row of rows) {
@@ -318,7 +322,7 @@ class Backup {
           blobs.files += 1;
           blobs.bytes += ref.size;
         }
-        onBytes(rows.reduce((sum, row) => sum + getEncodedRowSize(row), 0));
+        onBytes(rows.reduce((sum, row) => sum + getEncodedBackupRowSize(row), 0));
       }
       return { store: await store.end(), list: await list.end(), blobs };
     });
@@ -383,7 +387,7 @@ class Backup {
 
   private list(values: ReadonlyMap<string, unknown>): Promise<BackupSnapshotTable> {
     return withTaskPool(this.deps.signal, async (begin) => {
-      const table = new SnapshotTableWriter(this.target, begin);
+      const table = new BackupTableWriter(this.target, begin);
       for (const key of [...values.keys()].sort()) await table.addJson(key, values.get(key));
       return table.end();
     });

@@ -19,7 +19,7 @@ import type { BlobRef } from '../../blobs/blob.js';
 import { getErrnoCode } from '../../blobs/disk.js';
 import type { DataFolderKind } from '../../runtime/data-folder.js';
 import { describeError, isDomainError } from '../../runtime/errors.js';
-import { syncPath } from '../../runtime/folders.js';
+import { fsyncPath } from '../../runtime/folders.js';
 import { randomHex } from '../../runtime/random.js';
 import { formatSchemaProblem, validateWithSchema } from '../../runtime/text/schema-messages.js';
 import {
@@ -28,17 +28,17 @@ import {
   CHECKSUM_MISMATCH_REASON,
   createReadBackMismatchError,
   isCausedByFullDisk,
-  writeBlob,
   writeSynced,
+  writeVerifiedBlobFile,
 } from './copying.js';
 import { backupErrors } from './errors.js';
 import { acquireBackupLock, BACKUP_LOCKS_FOLDER, type BackupLock } from './lock.js';
 import {
   BACKUP_FORMAT_VERSION,
   type BackupSnapshot,
-  type BackupTargetInfo,
+  type BackupTargetOwnerFile,
   backupSnapshotSchema,
-  backupTargetInfoSchema,
+  backupTargetOwnerFileSchema,
   blake3Hex,
   type FileCountAndSize,
 } from './snapshot.js';
@@ -63,7 +63,7 @@ export class BackupTarget {
   private constructor(
     private readonly deps: BackupDeps,
     readonly path: string,
-    readonly info: BackupTargetInfo,
+    readonly info: BackupTargetOwnerFile,
   ) {}
 
   /**
@@ -84,7 +84,7 @@ export class BackupTarget {
   static async prepare(
     deps: BackupDeps,
     path: string,
-    { kind, peerId }: Omit<BackupTargetInfo, 'format'>,
+    { kind, peerId }: Omit<BackupTargetOwnerFile, 'format'>,
   ): Promise<BackupTarget> {
     const target = resolve(path);
     await mkdir(target, { mode: 0o700 }).catch((cause: unknown) => {
@@ -120,8 +120,8 @@ export class BackupTarget {
     await rm(this.file(TMP), { recursive: true, force: true });
     if (await this.isInitialized()) return;
     await this.put(this.file(INFO), Buffer.from(`${JSON.stringify(this.info, null, 2)}\n`));
-    await syncPath(this.path);
-    await syncPath(dirname(this.path));
+    await fsyncPath(this.path);
+    await fsyncPath(dirname(this.path));
   }
 
   async release(): Promise<void> {
@@ -199,15 +199,15 @@ export class BackupTarget {
     // Sync every folder: this backup may reuse files of a killed one, whose folder entries were never synced.
     for (const area of BACKUP_CONTENT_FOLDERS) {
       const fans = await readdirOrEmpty(this.file(area));
-      for (const fan of fans) await syncPath(this.file(area, fan));
-      if (fans.length > 0) await syncPath(this.file(area));
+      for (const fan of fans) await fsyncPath(this.file(area, fan));
+      if (fans.length > 0) await fsyncPath(this.file(area));
     }
-    await syncPath(this.path);
+    await fsyncPath(this.path);
     await this.assertHeld();
     const hash = blake3Hex(Buffer.from(JSON.stringify(snapshot)));
     await this.put(this.snapshotFile(snapshot.id), Buffer.from(`${JSON.stringify({ hash, snapshot })}\n`));
-    await syncPath(this.file('snapshots'));
-    await syncPath(this.path);
+    await fsyncPath(this.file('snapshots'));
+    await fsyncPath(this.path);
   }
 
   async hasPiece(hash: string): Promise<boolean> {
@@ -239,7 +239,7 @@ export class BackupTarget {
   /** Stores a blob. Returns false and stores nothing if `content` does not match the blob's id. */
   async putBlob(ref: BlobRef, content: AsyncIterable<Uint8Array>, onBytes: (bytes: number) => void): Promise<boolean> {
     const isWhole = await this.place(this.fileOf('blobs', ref.blob), (file) =>
-      writeBlob(this.deps, ref, content, { file, mode: 0o600, onBytes }),
+      writeVerifiedBlobFile(this.deps, ref, content, { file, mode: 0o600, onBytes }),
     );
     if (isWhole) this.count(ref.size);
     return isWhole;
@@ -335,7 +335,7 @@ export async function withLockedBackupTarget<T>(
   }
 }
 
-async function infoOf(target: string, kind: DataFolderKind): Promise<BackupTargetInfo | undefined> {
+async function infoOf(target: string, kind: DataFolderKind): Promise<BackupTargetOwnerFile | undefined> {
   const file = join(target, INFO);
   const bytes = await readFile(file).catch((cause: unknown) => {
     if (getErrnoCode(cause) !== 'ENOENT') throw toBackupTargetError(target, cause);
@@ -343,10 +343,10 @@ async function infoOf(target: string, kind: DataFolderKind): Promise<BackupTarge
   if (bytes === undefined) return undefined;
   const value = tryParseJsonBytes(bytes);
   // Check the format first: a newer one may have different fields, which must not be reported as damage.
-  const found = backupTargetInfoSchema.pick({ format: true }).safeParse(value).data?.format ?? 0;
+  const found = backupTargetOwnerFileSchema.pick({ format: true }).safeParse(value).data?.format ?? 0;
   if (found > BACKUP_FORMAT_VERSION)
     throw backupErrors('newer', { what: target, found, format: BACKUP_FORMAT_VERSION });
-  const { data, problem } = validateWithSchema(backupTargetInfoSchema, value);
+  const { data, problem } = validateWithSchema(backupTargetOwnerFileSchema, value);
   if (problem !== undefined) {
     throw backupErrors('unusable', { target, reason: `${basename(file)} is damaged: ${formatSchemaProblem(problem)}` });
   }

@@ -3,11 +3,11 @@
 import { isDomainError } from '../../runtime/errors.js';
 import { BLOB_CHUNK_BYTES } from '../../wire/limits.js';
 import {
-  type BackupDamage,
   type BackupDeps,
   BackupReadError,
   CHECKSUM_MISMATCH_REASON,
   createProgressCounter,
+  type DamagedBackupItem,
   readFileInPieces,
   StreamingBlobHasher,
 } from './copying.js';
@@ -18,14 +18,14 @@ import type { BackupTarget } from './target.js';
 
 export type BackupSnapshotListItem =
   | { id: number; snapshot: BackupSnapshot; damage?: undefined }
-  | { id: number; damage: BackupDamage };
+  | { id: number; damage: DamagedBackupItem };
 
 export interface BackupVerifyResult {
   /** Ids of the snapshots that are intact. */
   whole: number[];
   damaged: number[];
   /** The damaged items. `file` is each item's path in the target. */
-  damage: (BackupDamage & { file: string })[];
+  damage: (DamagedBackupItem & { file: string })[];
   checked: FileCountAndSize;
 }
 
@@ -128,7 +128,7 @@ async function checkFile(
 }
 
 /** Extracts the details of a `backup/damaged` error, and rethrows any other error. */
-export function extractBackupDamage(error: unknown): BackupDamage {
+export function extractBackupDamage(error: unknown): DamagedBackupItem {
   if (!isDomainError(error, 'backup/damaged')) throw error;
   return { what: String(error.data.what), reason: String(error.data.reason) };
 }

@@ -6,11 +6,11 @@ import { createHash, timingSafeEqual } from 'node:crypto';
 import type { MetricsOptions } from './options.js';
 
 /** The port that a request arrived on: `own` is that of `metrics.listen`, and `usual` is the main HTTP port. */
-export type MonitorPortKind = 'own' | 'usual';
+export type MetricsOrMainHttpPort = 'own' | 'usual';
 
 export function getMetricsDenialReason(
   { 'metrics.listen': listen, 'metrics.token': token }: MetricsOptions,
-  port: MonitorPortKind,
+  port: MetricsOrMainHttpPort,
   authorization: string | undefined,
 ): 'off' | 'other-port' | 'bad-token' | undefined {
   if (token !== null) {

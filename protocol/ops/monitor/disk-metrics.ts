@@ -1,8 +1,8 @@
 /** Metrics of stored files and disk space, shared by nodes and the repository. */
 import { statfsSync } from 'node:fs';
 import type { BlobStore } from '../../blobs/blob.js';
-import type { ScrubStatus } from '../../blobs/scrub.js';
-import type { BlobDeletionStatus } from '../../deletion/deletion.js';
+import type { BlobScrubStatus } from '../../blobs/scrub.js';
+import type { BlobGarbageCollectionStatus } from '../../deletion/deletion.js';
 import type { LifecycleService } from '../../runtime/lifecycle.js';
 import type { Metrics } from './metrics.js';
 import { msToSeconds } from './samples.js';
@@ -12,8 +12,8 @@ export interface DiskMetricSources {
   folders: Record<string, string>;
   /** Returns the blob store. Not called until the service that `registerDiskMetrics` returns has started. */
   blobs(): Pick<BlobStore, 'usage' | 'room' | 'onAdded'>;
-  scrub: { status(): ScrubStatus };
-  deletion: { status(): BlobDeletionStatus };
+  scrub: { status(): BlobScrubStatus };
+  deletion: { status(): BlobGarbageCollectionStatus };
 }
 
 export function registerDiskMetrics(

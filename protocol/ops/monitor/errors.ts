@@ -1,7 +1,7 @@
 /** Errors of the health and metrics endpoints. */
 import { defineErrors } from '../../runtime/errors.js';
 
-export const monitorErrors = defineErrors('monitor', {
+export const healthAndMetricsEndpointErrors = defineErrors('monitor', {
   off: {
     kind: 'not-found',
     say: 'Metrics are turned off.',

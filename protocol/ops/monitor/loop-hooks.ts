@@ -14,7 +14,7 @@ export function getRouteLabel({ method, routeOptions }: Omit<RoutedRequest, 'bod
   return `${method} ${routeOptions.url ?? 'unrouted'}`;
 }
 
-export function createEventLoopHooks(watch: Pick<EventLoopMonitor, 'handles' | 'answers'>) {
+export function createEventLoopMonitorHttpHooks(watch: Pick<EventLoopMonitor, 'handles' | 'answers'>) {
   return {
     preHandler(request: RoutedRequest, reply: { raw: ServerResponse }, done: () => void): void {
       watch.handles(getRouteLabel(request), reply.raw, request.body !== undefined);

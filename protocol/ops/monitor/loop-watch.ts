@@ -13,7 +13,7 @@ import type { ServerResponse } from 'node:http';
 import type { Cancel, Clock } from '../../runtime/clock.js';
 import type { EventLoopProbe, EventLoopProbeFactory } from '../../runtime/event-loop.js';
 import type { Logger } from '../../runtime/logging/logger.js';
-import type { TaskActivityMark } from '../../runtime/work-marks.js';
+import type { EventLoopTaskMark } from '../../runtime/work-marks.js';
 import type { Metrics } from './metrics.js';
 import type { EventLoopMonitorOptions } from './options.js';
 
@@ -107,7 +107,7 @@ export class EventLoopMonitor {
     this.closeSpan(name);
   }
 
-  private onMark({ name, edge }: TaskActivityMark): void {
+  private onMark({ name, edge }: EventLoopTaskMark): void {
     // If the current event loop callback is already attributed to a task, nested work counts towards that task.
     if (this.running !== undefined) return;
     if (edge === 'ends') this.closeSpan(name);

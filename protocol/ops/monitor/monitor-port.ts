@@ -6,9 +6,9 @@ import { once } from 'node:events';
 import { createServer, type IncomingMessage, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { describeListenFailure, splitHostPort } from '../../runtime/p2p/listen.js';
-import { monitorErrors } from './errors.js';
+import { healthAndMetricsEndpointErrors } from './errors.js';
 
-export interface MonitorResponse {
+export interface MetricsServerHttpResponse {
   status: number;
   headers: Record<string, string>;
   body: string;
@@ -19,17 +19,17 @@ const REQUEST_MS = 10_000;
 /** Socket inactivity timeout, which disconnects clients that stop reading. */
 const SOCKET_TIMEOUT_MS = 60_000;
 
-export class MonitorHttpServer {
+export class MetricsHttpServer {
   private readonly server: Server;
   /** The server's URL as http://HOST:PORT, or undefined while it is not listening. */
   url: string | undefined;
 
   /** `respond` produces the response to each request, and must never reject. */
   constructor(
-    respond: (path: string, request: IncomingMessage) => Promise<MonitorResponse>,
+    respond: (path: string, request: IncomingMessage) => Promise<MetricsServerHttpResponse>,
     private readonly listen: string,
     private readonly listenError = (cause: unknown, address: string): unknown =>
-      monitorErrors('cannot-listen', { address, reason: describeListenFailure(cause) }, { cause }),
+      healthAndMetricsEndpointErrors('cannot-listen', { address, reason: describeListenFailure(cause) }, { cause }),
   ) {
     const limits = { requestTimeout: REQUEST_MS, connectionsCheckingInterval: REQUEST_MS };
     this.server = createServer(limits, async (request, response) => {

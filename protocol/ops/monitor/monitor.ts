@@ -14,20 +14,20 @@ import type { EventLoopProbeFactory } from '../../runtime/event-loop.js';
 import { BackgroundTasks, type LifecycleService } from '../../runtime/lifecycle.js';
 import type { Logger } from '../../runtime/logging/logger.js';
 import { splitHostPort } from '../../runtime/p2p/listen.js';
-import { getMetricsDenialReason, type MonitorPortKind } from './access.js';
-import { monitorErrors } from './errors.js';
+import { getMetricsDenialReason, type MetricsOrMainHttpPort } from './access.js';
+import { healthAndMetricsEndpointErrors } from './errors.js';
 import { type HttpRequestRecorder, registerHttpMetrics } from './http-metrics.js';
 import { EventLoopMonitor } from './loop-watch.js';
 import type { Metrics } from './metrics.js';
-import { MonitorHttpServer, type MonitorResponse } from './monitor-port.js';
+import { MetricsHttpServer, type MetricsServerHttpResponse } from './monitor-port.js';
 import type { EventLoopMonitorOptions, MetricsOptions } from './options.js';
 import { registerProcessMetrics } from './process-metrics.js';
 import {
   decideReadiness,
   NOT_READY_MESSAGES,
   type NodeReadinessInputs,
-  type Readiness,
   type ServerLifecyclePhase,
+  type ServerReadiness,
 } from './readiness.js';
 import { StoreWriteMonitor, type WatchedStore } from './store-watch.js';
 
@@ -43,7 +43,7 @@ export interface HealthAndMetricsDeps {
 }
 
 /** The part of `HealthAndMetricsService` that an HTTP server uses. */
-export type MonitorHttpHooks = Pick<HealthAndMetricsService, 'answer' | 'countRequest' | 'loop'>;
+export type HealthAndMetricsHttpHooks = Pick<HealthAndMetricsService, 'answer' | 'countRequest' | 'loop'>;
 
 const HEADERS = { 'cache-control': 'no-store', 'x-content-type-options': 'nosniff' };
 
@@ -72,7 +72,7 @@ export class HealthAndMetricsService implements LifecycleService {
   private getNodeState: (() => NodeReadinessInputs) | undefined;
   private readonly background: BackgroundTasks;
   private readonly store: StoreWriteMonitor;
-  private readonly port: MonitorHttpServer | undefined;
+  private readonly port: MetricsHttpServer | undefined;
   private readonly timeLoop: (() => Cancel) | undefined;
   private stopTiming: Cancel | undefined;
 
@@ -97,7 +97,7 @@ export class HealthAndMetricsService implements LifecycleService {
     const listen = options['metrics.listen'];
     this.background = new BackgroundTasks({ log });
     this.port =
-      listen === null ? undefined : new MonitorHttpServer((...request) => this.answer(...request, 'own'), listen);
+      listen === null ? undefined : new MetricsHttpServer((...request) => this.answer(...request, 'own'), listen);
     if (metrics !== undefined) this.declareReadiness(metrics);
     this.timeLoop = metrics && registerProcessMetrics(metrics, program, clock);
     this.loop = new EventLoopMonitor({ clock, log, open: deps.eventLoop, metrics }, options);
@@ -140,7 +140,7 @@ export class HealthAndMetricsService implements LifecycleService {
     this.getNodeState = getState;
   }
 
-  readiness(): Readiness {
+  readiness(): ServerReadiness {
     if (this.phase === 'running') this.store.tryAgain();
     return decideReadiness(this.phase, this.store.facts(), this.getNodeState?.(), this.deps.isStandby);
   }
@@ -149,8 +149,8 @@ export class HealthAndMetricsService implements LifecycleService {
   async answer(
     path: string,
     request: Pick<IncomingMessage, 'method' | 'headers'>,
-    port: MonitorPortKind = 'usual',
-  ): Promise<MonitorResponse> {
+    port: MetricsOrMainHttpPort = 'usual',
+  ): Promise<MetricsServerHttpResponse> {
     if (!MONITOR_PATHS.includes(path)) return errorResponse(404, 'no-such-path');
     if (request.method !== 'GET' && request.method !== 'HEAD')
       return errorResponse(405, 'only-get', { allow: 'GET, HEAD' });
@@ -166,7 +166,10 @@ export class HealthAndMetricsService implements LifecycleService {
     }
   }
 
-  private async answerMetrics(port: MonitorPortKind, authorization: string | undefined): Promise<MonitorResponse> {
+  private async answerMetrics(
+    port: MetricsOrMainHttpPort,
+    authorization: string | undefined,
+  ): Promise<MetricsServerHttpResponse> {
     const why = getMetricsDenialReason(this.options, port, authorization);
     if (why === 'bad-token') return errorResponse(401, why, { 'www-authenticate': 'Bearer realm="metrics"' });
     if (why !== undefined || this.metrics === undefined) return errorResponse(404, why ?? 'off');
@@ -186,19 +189,19 @@ export class HealthAndMetricsService implements LifecycleService {
   }
 }
 
-function json(status: number, value: object): MonitorResponse {
+function json(status: number, value: object): MetricsServerHttpResponse {
   const headers = { ...HEADERS, 'content-type': 'application/json; charset=utf-8' };
   return { status, headers, body: `${JSON.stringify(value)}\n` };
 }
 
-function text(status: number, line: string, more: Record<string, string> = {}): MonitorResponse {
+function text(status: number, line: string, more: Record<string, string> = {}): MetricsServerHttpResponse {
   return { status, headers: { ...HEADERS, 'content-type': 'text/plain; charset=utf-8', ...more }, body: `${line}\n` };
 }
 
 function errorResponse(
   status: number,
-  why: Parameters<typeof monitorErrors>[0],
+  why: Parameters<typeof healthAndMetricsEndpointErrors>[0],
   more?: Record<string, string>,
-): MonitorResponse {
-  return text(status, describeError(monitorErrors(why)), more);
+): MetricsServerHttpResponse {
+  return text(status, describeError(healthAndMetricsEndpointErrors(why)), more);
 }

@@ -27,7 +27,7 @@ export const METRICS_OPTIONS = {
 
 export type MetricsOptions = OptionValues<typeof METRICS_OPTIONS>;
 
-export const EVENT_LOOP_OPTIONS = {
+export const EVENT_LOOP_MONITOR_OPTIONS = {
   'eventLoop.heldMs': defineLiveOption(
     z
       .number()
@@ -39,4 +39,4 @@ export const EVENT_LOOP_OPTIONS = {
   ),
 } as const;
 
-export type EventLoopMonitorOptions = OptionValues<typeof EVENT_LOOP_OPTIONS>;
+export type EventLoopMonitorOptions = OptionValues<typeof EVENT_LOOP_MONITOR_OPTIONS>;

@@ -5,7 +5,7 @@
 import { existsSync, readdirSync } from 'node:fs';
 import { getHeapStatistics } from 'node:v8';
 import type { Cancel, Clock } from '../../runtime/clock.js';
-import { openFilesMax } from '../../runtime/http/open-files.js';
+import { readOpenFileLimit } from '../../runtime/http/open-files.js';
 import { packageVersion } from '../../runtime/package.js';
 import type { Metrics } from './metrics.js';
 
@@ -30,7 +30,7 @@ export function registerProcessMetrics(metrics: Metrics, program: string, clock:
   metrics.gauge('process_open_fds', 'Open files and sockets. Linux only.', () =>
     hasProc ? readdirSync('/proc/self/fd').length : undefined,
   );
-  metrics.gauge('process_max_fds', 'The limit of open files and sockets. Linux only.', openFilesMax);
+  metrics.gauge('process_max_fds', 'The limit of open files and sockets. Linux only.', readOpenFileLimit);
   const heap = metrics.once(getHeapStatistics);
   metrics.gauge('nodejs_heap_size_used_bytes', 'JavaScript heap in use.', () => heap().used_heap_size);
   metrics.gauge(

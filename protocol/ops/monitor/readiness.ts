@@ -19,7 +19,7 @@ export const NOT_READY_MESSAGES = {
   'store-stalled': 'A write to the store has been stalled for 30 s. Check the disk.',
 } as const;
 
-export type NotReadyReason = keyof typeof NOT_READY_MESSAGES;
+export type ServerNotReadyReason = keyof typeof NOT_READY_MESSAGES;
 export type ServerLifecyclePhase = 'starting' | 'running' | 'stopping';
 
 export const STORE_STALL_THRESHOLD_MS = 30_000;
@@ -39,9 +39,9 @@ export interface NodeReadinessInputs {
   roomBytes: number | undefined;
 }
 
-export interface Readiness {
+export interface ServerReadiness {
   ready: boolean;
-  reasons: { code: NotReadyReason; message: string }[];
+  reasons: { code: ServerNotReadyReason; message: string }[];
 }
 
 export function decideReadiness(
@@ -49,8 +49,8 @@ export function decideReadiness(
   store: StoreWriteHealth,
   node?: NodeReadinessInputs,
   isStandby = false,
-): Readiness {
-  const holds: Record<NotReadyReason, boolean> = {
+): ServerReadiness {
+  const holds: Record<ServerNotReadyReason, boolean> = {
     starting: phase === 'starting',
     stopping: phase === 'stopping',
     standby: isStandby,
@@ -62,6 +62,6 @@ export function decideReadiness(
     'store-not-writable': store.lastWrite !== 'saved',
     'store-stalled': store.writingMs >= STORE_STALL_THRESHOLD_MS,
   };
-  const codes = (Object.keys(NOT_READY_MESSAGES) as NotReadyReason[]).filter((code) => holds[code]);
+  const codes = (Object.keys(NOT_READY_MESSAGES) as ServerNotReadyReason[]).filter((code) => holds[code]);
   return { ready: codes.length === 0, reasons: codes.map((code) => ({ code, message: NOT_READY_MESSAGES[code] })) };
 }

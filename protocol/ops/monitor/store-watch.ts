@@ -7,11 +7,11 @@ import { join } from 'node:path';
 import { type Clock, sleep } from '../../runtime/clock.js';
 import { isDomainError } from '../../runtime/errors.js';
 import type { BackgroundTasks } from '../../runtime/lifecycle.js';
-import type { Store } from '../../runtime/store/store.js';
+import type { KeyValueStore } from '../../runtime/store/store.js';
 import type { Metrics } from './metrics.js';
 import type { StoreWriteHealth } from './readiness.js';
 
-export type WatchedStore = Pick<Store, 'commit' | 'onBatch'>;
+export type WatchedStore = Pick<KeyValueStore, 'commit' | 'onBatch'>;
 
 const PROBE_INTERVAL_MS = 5000;
 const SIZE_EVERY_MS = 60_000;

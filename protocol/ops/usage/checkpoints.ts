@@ -3,15 +3,15 @@
  * but records do not. They are committed after the resulting rows are on disk, so a crash in between only rewrites the
  * same rows.
  */
-import { readJson, type Store, type StoreOp } from '../../runtime/store/store.js';
+import { type KeyValueStore, type KeyValueWriteOp, readJson } from '../../runtime/store/store.js';
 
 export const USAGE_CHECKPOINT_NAMESPACE = 'usage.note';
 
 /** An overlay of uncommitted checkpoints on top of the committed ones. */
-export class UsageCheckpoints {
+export class UsageCollectorCheckpoints {
   private readonly written = new Map<string, string>();
 
-  constructor(private readonly below: UsageCheckpoints | Pick<Store, 'get'>) {}
+  constructor(private readonly below: UsageCollectorCheckpoints | Pick<KeyValueStore, 'get'>) {}
 
   get size(): number {
     return this.written.size;
@@ -27,18 +27,18 @@ export class UsageCheckpoints {
     this.written.set(key, JSON.stringify([pass, value]));
   }
 
-  take(above: UsageCheckpoints): void {
+  take(above: UsageCollectorCheckpoints): void {
     for (const [key, value] of above.written) this.written.set(key, value);
   }
 
-  ops(): StoreOp[] {
+  ops(): KeyValueWriteOp[] {
     return Array.from(this.written, ([key, value]) => ({ ns: USAGE_CHECKPOINT_NAMESPACE, key, value }));
   }
 
   private async stored(key: string): Promise<[pass: string, value: unknown] | undefined> {
     const text = this.written.get(key);
     if (text !== undefined) return JSON.parse(text);
-    return this.below instanceof UsageCheckpoints
+    return this.below instanceof UsageCollectorCheckpoints
       ? this.below.stored(key)
       : readJson(await this.below.get(USAGE_CHECKPOINT_NAMESPACE, key));
   }

@@ -8,10 +8,10 @@ import { type Clock, sleep } from '../../runtime/clock.js';
 import { isDomainError } from '../../runtime/errors.js';
 import type { Logger } from '../../runtime/logging/logger.js';
 import { type Random, randomHex } from '../../runtime/random.js';
-import type { Store } from '../../runtime/store/store.js';
-import { UsageCheckpoints } from './checkpoints.js';
-import { readUsageFolderState, type UsageFolderState, type UsageFolderWriter } from './files.js';
-import { findAccountsWithUnreadEntries, readNextUsageRows, type UsageLogReaderDeps } from './log-reader.js';
+import type { KeyValueStore } from '../../runtime/store/store.js';
+import { UsageCollectorCheckpoints } from './checkpoints.js';
+import { readUsageStatsFolderState, type UsageStatsFolderState, type UsageStatsFolderWriter } from './files.js';
+import { type AccountLogToUsageRowsDeps, findAccountsWithUnreadEntries, readNextUsageRows } from './log-reader.js';
 import type { StoredAccountLogReader } from './stored-log.js';
 import { firstDayOfRecentPeriod, USAGE_FILE_FORMAT_VERSION, type UsageRowChange } from './tables.js';
 
@@ -26,10 +26,10 @@ const WORK_MS = 250;
 /** Checkpoint key for the number of the last batch. All other keys start with an account id. */
 const LAST_BATCH = 'batch';
 
-export interface UsageCollectorDeps extends Pick<UsageLogReaderDeps, 'nameOf' | 'self'> {
-  files: UsageFolderWriter;
+export interface AccountLogUsageCollectorDeps extends Pick<AccountLogToUsageRowsDeps, 'nameOf' | 'self'> {
+  files: UsageStatsFolderWriter;
   log: StoredAccountLogReader;
-  store: Pick<Store, 'get' | 'commit'>;
+  store: Pick<KeyValueStore, 'get' | 'commit'>;
   key(): Uint8Array;
   /** Returns the store id, which changes after a restore from a backup. */
   storeId(): string;
@@ -40,7 +40,7 @@ export interface UsageCollectorDeps extends Pick<UsageLogReaderDeps, 'nameOf' | 
   logger: Logger;
 }
 
-export class UsageCollector {
+export class AccountLogUsageCollector {
   private readonly changed = new Set<string>();
   /** Cursor of the full scan: the last account id scanned. Undefined if no scan is in progress. */
   private scanned: string | undefined = '';
@@ -49,7 +49,7 @@ export class UsageCollector {
   hasGaps = false;
 
   constructor(
-    private readonly deps: UsageCollectorDeps,
+    private readonly deps: AccountLogUsageCollectorDeps,
     private readonly options: { keepDays: number | null },
   ) {}
 
@@ -80,7 +80,7 @@ export class UsageCollector {
     const key = this.deps.key();
     const { generation, isFilled } = await this.prepareFolder(key);
     const from = firstDayOfRecentPeriod(clock.now(), this.options.keepDays);
-    const notes = new UsageCheckpoints(store);
+    const notes = new UsageCollectorCheckpoints(store);
     const rows = new Map<string, UsageRowChange>();
     const hasCapacity = () => !signal.aborted && Math.max(rows.size, notes.size) < BATCH_ROWS_MAX;
     let restedAt = clock.monotonic();
@@ -113,7 +113,7 @@ export class UsageCollector {
     return isDone;
   }
 
-  private async nextPage(notes: UsageCheckpoints, generation: string): Promise<string[]> {
+  private async nextPage(notes: UsageCollectorCheckpoints, generation: string): Promise<string[]> {
     const { log } = this.deps;
     const after = this.scanned ?? '';
     const page = await log.accounts(after, ACCOUNTS_PAGE);
@@ -130,11 +130,11 @@ export class UsageCollector {
   /** Reads the next entries of one account. A corrupt log is skipped, so that the other accounts are still counted. */
   private async sliceOf(
     account: string,
-    batch: UsageCheckpoints,
-    given: Pick<UsageLogReaderDeps, 'key' | 'generation'>,
+    batch: UsageCollectorCheckpoints,
+    given: Pick<AccountLogToUsageRowsDeps, 'key' | 'generation'>,
   ) {
     const { log, nameOf, self, logger } = this.deps;
-    const notes = new UsageCheckpoints(batch);
+    const notes = new UsageCollectorCheckpoints(batch);
     try {
       const slice = await readNextUsageRows({ ...given, log, notes, nameOf, self }, account);
       batch.take(notes);
@@ -148,19 +148,19 @@ export class UsageCollector {
   }
 
   /** Returns the usage folder's state, first resetting the folder if it no longer matches the store. */
-  private async prepareFolder(key: Uint8Array): Promise<UsageFolderState> {
+  private async prepareFolder(key: Uint8Array): Promise<UsageStatsFolderState> {
     const { files, store, random } = this.deps;
     const source = createHmac('sha256', key)
       .update(JSON.stringify([this.deps.storeId(), this.options.keepDays]))
       .update(String(this.deps.erasures?.() || ''))
       .digest('hex');
     // Reload if the folder has changed: an operator may have deleted it, as the `usage/unreadable` error advises.
-    if (!this.isLoaded || (await readUsageFolderState(files.folder))?.generation !== files.state?.generation)
+    if (!this.isLoaded || (await readUsageStatsFolderState(files.folder))?.generation !== files.state?.generation)
       await files.load();
     this.isLoaded = true;
     const { state } = files;
     if (state?.format === USAGE_FILE_FORMAT_VERSION && state.source === source) {
-      const noted = await new UsageCheckpoints(store).find<number>(state.generation, LAST_BATCH);
+      const noted = await new UsageCollectorCheckpoints(store).find<number>(state.generation, LAST_BATCH);
       if ((noted ?? 0) <= files.lastBatch) return state;
     }
     const fresh = {

@@ -4,7 +4,7 @@
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { DuckDBConnection } from '@duckdb/node-api';
-import type { MergedUsageFile, UsageMergeTask } from './engine-messages.js';
+import type { MergedUsageStatsFile, UsageStatsMergeTask } from './engine-messages.js';
 import {
   loadUsageBatches,
   queryChangedDays,
@@ -14,16 +14,16 @@ import {
   selectFromParquetSql,
   selectUnchangedRowsSql,
 } from './engine-tables.js';
-import { getPeriodMonth, listUnsupersededUsagePeriods, periodEndsBefore, usagePeriodFilePath } from './layout.js';
+import { getUsagePeriodMonth, listUnsupersededUsagePeriods, periodEndsBefore, usagePeriodFilePath } from './layout.js';
 import { USAGE_TABLE_NAMES } from './tables.js';
 
 export async function mergeUsageBatches(
   connection: DuckDBConnection,
-  request: UsageMergeTask,
-): Promise<MergedUsageFile[]> {
+  request: UsageStatsMergeTask,
+): Promise<MergedUsageStatsFile[]> {
   const { folder, work, batches, from, openMonth } = request;
   await loadUsageBatches(connection, batches);
-  const merged: MergedUsageFile[] = [];
+  const merged: MergedUsageStatsFile[] = [];
   for (const table of USAGE_TABLE_NAMES) {
     const stored = await listUnsupersededUsagePeriods(folder, table);
     const pathsOf = (periods: string[]) => periods.map((period) => usagePeriodFilePath(folder, table, period));
@@ -35,12 +35,14 @@ export async function mergeUsageBatches(
       for (const [day] of former.getRows()) days.add(String(day));
     }
     const placeOf = (one: string) =>
-      getPeriodMonth(one) < openMonth || stored.includes(getPeriodMonth(one)) ? getPeriodMonth(one) : one;
+      getUsagePeriodMonth(one) < openMonth || stored.includes(getUsagePeriodMonth(one))
+        ? getUsagePeriodMonth(one)
+        : one;
     const periods = new Set([...days, ...stored.filter((one) => placeOf(one) !== one)].map(placeOf));
     await mkdir(join(work, table));
     for (const period of [...periods].filter((one) => !periodEndsBefore(one, from)).sort()) {
       const isIn =
-        period === getPeriodMonth(period)
+        period === getUsagePeriodMonth(period)
           ? `day BETWEEN DATE '${period}-01' AND last_day(DATE '${period}-01')`
           : `day = DATE '${period}'`;
       const parts = [selectChangedRowsSql(table, isIn)];

@@ -1,9 +1,9 @@
 /** The request and response messages of the DuckDB child process. */
 import type { UsageRetentionWindow } from './layout.js';
-import type { QueryResultTable } from './report.js';
+import type { UsageQueryResultTable } from './report.js';
 import type { UsageTableName } from './tables.js';
 
-export interface UsageQueryTask {
+export interface UsageStatsQueryTask {
   folder: string;
   /** Paths of the unmerged batch files, oldest first. */
   batches: string[];
@@ -13,20 +13,20 @@ export interface UsageQueryTask {
   rowsMax: number;
 }
 
-export interface UsageMergeTask extends Pick<UsageQueryTask, 'folder' | 'batches'>, UsageRetentionWindow {
+export interface UsageStatsMergeTask extends Pick<UsageStatsQueryTask, 'folder' | 'batches'>, UsageRetentionWindow {
   /** Staging folder for the new files, with the same layout as `folder`. */
   work: string;
 }
 
-export interface MergedUsageFile {
+export interface MergedUsageStatsFile {
   table: UsageTableName;
   period: string;
   rows: number;
 }
 
 export type DuckDbRequest = { memoryMb: number; threads: number } & (
-  | { query: UsageQueryTask }
-  | { merge: UsageMergeTask }
+  | { query: UsageStatsQueryTask }
+  | { merge: UsageStatsMergeTask }
 );
 
 export interface DuckDbFailure {
@@ -34,4 +34,4 @@ export interface DuckDbFailure {
   reason: string;
 }
 
-export type DuckDbResponse = { result: QueryResultTable | MergedUsageFile[] } | { refusal: DuckDbFailure };
+export type DuckDbResponse = { result: UsageQueryResultTable | MergedUsageStatsFile[] } | { refusal: DuckDbFailure };

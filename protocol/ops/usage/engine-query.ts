@@ -4,7 +4,7 @@
  * load extensions or change settings.
  */
 import { type DuckDBConnection, DuckDBDecimalValue, type DuckDBValue } from '@duckdb/node-api';
-import type { DuckDbFailure, UsageQueryTask } from './engine-messages.js';
+import type { DuckDbFailure, UsageStatsQueryTask } from './engine-messages.js';
 import {
   escapeDuckDbGlob,
   loadUsageBatches,
@@ -15,8 +15,8 @@ import {
   selectFromParquetSql,
   selectUnchangedRowsSql,
 } from './engine-tables.js';
-import { getPeriodMonth, listUnsupersededUsagePeriods, periodEndsBefore, usagePeriodFilePath } from './layout.js';
-import type { QueryResultCell, QueryResultTable } from './report.js';
+import { getUsagePeriodMonth, listUnsupersededUsagePeriods, periodEndsBefore, usagePeriodFilePath } from './layout.js';
+import type { QueryResultCell, UsageQueryResultTable } from './report.js';
 import { USAGE_TABLE_NAMES, type UsageTableName } from './tables.js';
 
 /** Allowed table functions. Others can read files, run strings as SQL or enable logging to files. */
@@ -33,8 +33,8 @@ export class UsageQueryRejectedError extends Error {
 
 export async function runSandboxedUsageQuery(
   connection: DuckDBConnection,
-  work: UsageQueryTask,
-): Promise<QueryResultTable> {
+  work: UsageStatsQueryTask,
+): Promise<UsageQueryResultTable> {
   await assertSafeSelect(connection, work.sql);
   // Load the batches before listing the daily files, because a merge deletes a batch only after writing its rows there.
   await loadUsageBatches(connection, work.batches);
@@ -48,7 +48,7 @@ export async function runSandboxedUsageQuery(
     SET enable_external_access = false;
     SET lock_configuration = true`);
   const result = await connection.stream(work.sql);
-  const table: QueryResultTable = { columns: result.columnNames(), rows: [], isCut: false };
+  const table: UsageQueryResultTable = { columns: result.columnNames(), rows: [], isCut: false };
   let chars = 0;
   for (let chunk = await result.fetchChunk(); chunk && chunk.rowCount > 0; chunk = await result.fetchChunk()) {
     for (let index = 0; index < chunk.rowCount; index++) {
@@ -63,9 +63,9 @@ export async function runSandboxedUsageQuery(
 }
 
 /** Creates a table's view and returns the paths of the files that it reads. */
-async function createView(connection: DuckDBConnection, table: UsageTableName, { folder, from }: UsageQueryTask) {
+async function createView(connection: DuckDBConnection, table: UsageTableName, { folder, from }: UsageStatsQueryTask) {
   const { days, hasMoved } = await queryChangedDays(connection, table);
-  const touched = new Set([...days, ...Array.from(days, getPeriodMonth)]);
+  const touched = new Set([...days, ...Array.from(days, getUsagePeriodMonth)]);
   const stored = (await listUnsupersededUsagePeriods(folder, table)).filter(
     (period) => !periodEndsBefore(period, from),
   );

@@ -10,12 +10,12 @@ import type { Clock } from '../../runtime/clock.js';
 import type {
   DuckDbRequest,
   DuckDbResponse,
-  MergedUsageFile,
-  UsageMergeTask,
-  UsageQueryTask,
+  MergedUsageStatsFile,
+  UsageStatsMergeTask,
+  UsageStatsQueryTask,
 } from './engine-messages.js';
 import { usageStatisticsErrors } from './errors.js';
-import type { QueryResultTable } from './report.js';
+import type { UsageQueryResultTable } from './report.js';
 
 export interface UsageQueryLimits {
   timeMs: number;
@@ -42,22 +42,22 @@ export class UsageQueryEngine {
    * @throws `usage/bad-sql`, `…/not-select`, `…/forbidden`, `…/too-slow`, `…/too-big`, `…/unreadable`, `…/engine`
    */
   query(
-    work: Omit<UsageQueryTask, 'rowsMax'>,
+    work: Omit<UsageStatsQueryTask, 'rowsMax'>,
     limits: UsageQueryLimits,
     signal?: AbortSignal,
-  ): Promise<QueryResultTable> {
+  ): Promise<UsageQueryResultTable> {
     const { timeMs, memoryMb, rowsMax } = limits;
     const threads = Math.min(availableParallelism(), THREADS_MAX);
     return this.execute(
       { query: { ...work, rowsMax }, memoryMb, threads },
       timeMs,
       signal,
-    ) as Promise<QueryResultTable>;
+    ) as Promise<UsageQueryResultTable>;
   }
 
-  merge(merge: UsageMergeTask, signal: AbortSignal): Promise<MergedUsageFile[]> {
+  merge(merge: UsageStatsMergeTask, signal: AbortSignal): Promise<MergedUsageStatsFile[]> {
     const { timeMs, memoryMb } = MERGE_LIMITS;
-    return this.execute({ merge, memoryMb, threads: 1 }, timeMs, signal) as Promise<MergedUsageFile[]>;
+    return this.execute({ merge, memoryMb, threads: 1 }, timeMs, signal) as Promise<MergedUsageStatsFile[]>;
   }
 
   private async execute(request: DuckDbRequest, timeMs: number, signal: AbortSignal | undefined): Promise<unknown> {

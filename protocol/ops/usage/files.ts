@@ -4,10 +4,10 @@ import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { gzip } from 'node:zlib';
 import { z } from 'zod';
-import { createFoldersDurably, syncPath } from '../../runtime/folders.js';
+import { createFoldersDurably, fsyncPath } from '../../runtime/folders.js';
 import { Semaphore } from '../../runtime/waiting/semaphore.js';
 import type { UsageQueryEngine } from './engine.js';
-import type { MergedUsageFile } from './engine-messages.js';
+import type { MergedUsageStatsFile } from './engine-messages.js';
 import {
   fallbackIfFileMissing,
   listStoredUsagePeriods,
@@ -39,13 +39,13 @@ const stateFile = z.object({
   /** Boot number of the last process that had read all entries when it stopped. */
   wholeAtBoot: z.number().optional(),
 });
-export type UsageFolderState = z.output<typeof stateFile>;
+export type UsageStatsFolderState = z.output<typeof stateFile>;
 
 /**
  * Reads the usage folder's state file. Undefined if it is missing or corrupt, in which case the whole folder is
  * ignored.
  */
-export async function readUsageFolderState(folder: string): Promise<UsageFolderState | undefined> {
+export async function readUsageStatsFolderState(folder: string): Promise<UsageStatsFolderState | undefined> {
   const text = await readFile(join(folder, USAGE_STATE_FILE), 'utf8').catch(fallbackIfFileMissing(''));
   try {
     return stateFile.parse(JSON.parse(text));
@@ -54,10 +54,10 @@ export async function readUsageFolderState(folder: string): Promise<UsageFolderS
   }
 }
 
-export class UsageFolderWriter {
+export class UsageStatsFolderWriter {
   /** The batches that wait for a merge, the oldest first. */
   batches: UsageBatchFile[] = [];
-  private current: UsageFolderState | undefined;
+  private current: UsageStatsFolderState | undefined;
   /** Mutex for merging and resetting the folder. Batches can still be added meanwhile. */
   private readonly filesLock = new Semaphore(1);
   private readonly saving = new Semaphore(1);
@@ -67,7 +67,7 @@ export class UsageFolderWriter {
     readonly folder: string,
   ) {}
 
-  get state(): UsageFolderState | undefined {
+  get state(): UsageStatsFolderState | undefined {
     return this.current;
   }
 
@@ -78,7 +78,7 @@ export class UsageFolderWriter {
   /** Loads the state and pending batches from disk. If a batch is missing, the state is discarded. */
   load(): Promise<void> {
     return this.filesLock.run(async () => {
-      const state = await readUsageFolderState(this.folder);
+      const state = await readUsageStatsFolderState(this.folder);
       const merged = state?.merged ?? 0;
       const all = await listUsageBatches(this.folder);
       for (const { number, path } of all) if (number <= merged) await rm(path, { force: true });
@@ -89,21 +89,21 @@ export class UsageFolderWriter {
   }
 
   /** Deletes all rows. The state file is removed first and written last, so that a partial folder never looks valid. */
-  beginAnew(state: UsageFolderState): Promise<void> {
+  beginAnew(state: UsageStatsFolderState): Promise<void> {
     return this.filesLock.run(async () => {
       this.current = undefined;
       this.batches = [];
       await createFoldersDurably(this.folder, 0o700);
       for (const name of [USAGE_STATE_FILE, USAGE_BATCH_FOLDER, USAGE_STAGING_FOLDER, ...USAGE_TABLE_NAMES]) {
         await rm(join(this.folder, name), { recursive: true, force: true });
-        if (name === USAGE_STATE_FILE) await syncPath(this.folder);
+        if (name === USAGE_STATE_FILE) await fsyncPath(this.folder);
       }
       await this.write(USAGE_STATE_FILE, JSON.stringify(state));
       this.current = state;
     });
   }
 
-  save(change: Partial<UsageFolderState>): Promise<void> {
+  save(change: Partial<UsageStatsFolderState>): Promise<void> {
     return this.saving.run(async () => {
       if (this.current === undefined) return;
       const state = { ...this.current, ...change };
@@ -163,18 +163,18 @@ export class UsageFolderWriter {
   /**
    * Installs a merged file. A monthly file is synced before its daily files are deleted, and is itself deleted last.
    */
-  private async replace({ table, period, rows }: MergedUsageFile, work: string): Promise<void> {
+  private async replace({ table, period, rows }: MergedUsageStatsFile, work: string): Promise<void> {
     const { folder } = this;
     await createFoldersDurably(join(folder, table), 0o700);
     if (rows > 0) {
-      await syncPath(usagePeriodFilePath(work, table, period));
+      await fsyncPath(usagePeriodFilePath(work, table, period));
       await rename(usagePeriodFilePath(work, table, period), usagePeriodFilePath(folder, table, period));
-      await syncPath(join(folder, table));
+      await fsyncPath(join(folder, table));
     }
     for (const one of await listStoredUsagePeriods(folder, table)) {
       if (one.startsWith(period) && (one !== period || rows === 0)) await rm(usagePeriodFilePath(folder, table, one));
     }
-    if (rows === 0) await syncPath(join(folder, table));
+    if (rows === 0) await fsyncPath(join(folder, table));
   }
 
   private async write(name: string, content: string | Uint8Array): Promise<void> {
@@ -182,8 +182,8 @@ export class UsageFolderWriter {
     const temporary = join(this.folder, USAGE_STAGING_FOLDER, name === USAGE_STATE_FILE ? 'state' : 'batch');
     for (const path of [temporary, target]) await createFoldersDurably(dirname(path), 0o700);
     await writeFile(temporary, content, { mode: 0o600 });
-    await syncPath(temporary);
+    await fsyncPath(temporary);
     await rename(temporary, target);
-    await syncPath(dirname(target));
+    await fsyncPath(dirname(target));
   }
 }

@@ -37,7 +37,7 @@ export function usagePeriodFilePath(folder: string, table: UsageTableName, perio
   return join(folder, table, `${period}.parquet`);
 }
 
-export function getPeriodMonth(period: string): string {
+export function getUsagePeriodMonth(period: string): string {
   return period.slice(0, 7);
 }
 
@@ -55,7 +55,7 @@ export async function listStoredUsagePeriods(folder: string, table: UsageTableNa
 /** Lists the periods to read, omitting days that a monthly file supersedes. */
 export async function listUnsupersededUsagePeriods(folder: string, table: UsageTableName): Promise<string[]> {
   const all = new Set(await listStoredUsagePeriods(folder, table));
-  return [...all].filter((period) => period === getPeriodMonth(period) || !all.has(getPeriodMonth(period)));
+  return [...all].filter((period) => period === getUsagePeriodMonth(period) || !all.has(getUsagePeriodMonth(period)));
 }
 
 /** The date boundaries for retaining and compacting usage rows. */
@@ -74,7 +74,7 @@ export function getUsageRetentionWindow(nowMs: number, keepDays: number | null):
   const isFew = keepDays !== null && keepDays <= FEW_DAYS;
   return {
     from: firstDayOfRecentPeriod(nowMs, keepDays),
-    openMonth: isFew ? '' : getPeriodMonth(firstDayOfRecentPeriod(nowMs, SETTLING_DAYS)),
+    openMonth: isFew ? '' : getUsagePeriodMonth(firstDayOfRecentPeriod(nowMs, SETTLING_DAYS)),
   };
 }
 

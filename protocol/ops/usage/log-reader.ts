@@ -7,8 +7,8 @@
 import type { DatasetContent } from '../../account/content.js';
 import { logEntrySchemas } from '../../account/entries.js';
 import { type AccountLogEntry, getWriteStamp } from '../../account/entry.js';
-import type { DatasetRecord, JobRecord, RecordKind } from '../../account/records.js';
-import type { UsageCheckpoints } from './checkpoints.js';
+import type { AccountRecordKind, DatasetRecord, JobRecord } from '../../account/records.js';
+import type { UsageCollectorCheckpoints } from './checkpoints.js';
 import { isCopiedInvocation, isCopiedJob } from './origin.js';
 import {
   derivePseudonym,
@@ -18,7 +18,7 @@ import {
   toStorageUsageRow,
   type UsageLifecycleEvent,
 } from './rows.js';
-import { hybridTimeToMs, type RecordWithWriteInfo, type StoredAccountLogReader } from './stored-log.js';
+import { type AccountRecordWithLastWrite, hybridTimeToMs, type StoredAccountLogReader } from './stored-log.js';
 import type { UsageRowChange, UsageTableName } from './tables.js';
 import { computeWorkflowStepJobId, countSubworkflowSteps, TRACKED_WORKFLOW_JOBS_MAX } from './workflow-steps.js';
 
@@ -27,10 +27,10 @@ const WAITING_MAX = 2000;
 const NESTING_MAX = 50;
 const ID = /^[0-9a-f]{16}$/;
 
-export interface UsageLogReaderDeps {
+export interface AccountLogToUsageRowsDeps {
   log: StoredAccountLogReader;
   /** The usage collector's uncommitted checkpoints, which are discarded if this read fails. */
-  notes: UsageCheckpoints;
+  notes: UsageCollectorCheckpoints;
   key: Uint8Array;
   /** An id that changes whenever the usage tables are rebuilt. */
   generation: string;
@@ -60,7 +60,7 @@ interface Purge {
 
 /** Reads the next entries of an account and returns the changed rows. `isDone` is true if no entries remain. */
 export async function readNextUsageRows(
-  deps: UsageLogReaderDeps,
+  deps: AccountLogToUsageRowsDeps,
   account: string,
 ): Promise<{ changes: UsageRowChange[]; isDone: boolean }> {
   const { log, notes, generation, self } = deps;
@@ -94,7 +94,7 @@ export async function readNextUsageRows(
 
 /** Returns the accounts in `page` that have unread log entries. */
 export async function findAccountsWithUnreadEntries(
-  { log, notes, generation }: Pick<UsageLogReaderDeps, 'log' | 'notes' | 'generation'>,
+  { log, notes, generation }: Pick<AccountLogToUsageRowsDeps, 'log' | 'notes' | 'generation'>,
   page: readonly string[],
 ): Promise<string[]> {
   const cursorOf = async (account: string) => [account, await notes.find<Cursor>(generation, account)] as const;
@@ -116,7 +116,7 @@ class RowBuilder {
   private marks = 0;
 
   constructor(
-    private readonly deps: UsageLogReaderDeps,
+    private readonly deps: AccountLogToUsageRowsDeps,
     private readonly account: string,
     private readonly cursor: Cursor,
     private readonly writers: ReadonlySet<string> | undefined,
@@ -311,7 +311,7 @@ class RowBuilder {
 
   private async lifecycleEvents(
     kind: 'dataset' | 'account',
-    found: RecordWithWriteInfo<typeof kind>,
+    found: AccountRecordWithLastWrite<typeof kind>,
   ): Promise<[UsageLifecycleEvent, boolean][]> {
     const { id, purged } = found.record;
     const of = (event: UsageLifecycleEvent['event'], at: number): UsageLifecycleEvent => ({
@@ -329,7 +329,7 @@ class RowBuilder {
   private put(
     table: UsageTableName,
     row: Pick<UsageRowChange, 'id' | 'day'>,
-    { writer, isRepeated }: RecordWithWriteInfo<RecordKind>,
+    { writer, isRepeated }: AccountRecordWithLastWrite<AccountRecordKind>,
     { gone = false, moved = false, isOwn = false },
   ): void {
     const counts = isOwn || (this.writers?.has(writer) ?? true);
@@ -349,15 +349,15 @@ class RowBuilder {
     if (waiting.push([missing, task, subject]) > WAITING_MAX) waiting.shift();
   }
 
-  private get<K extends RecordKind>(
+  private get<K extends AccountRecordKind>(
     kind: K,
     id: string,
     owner = this.account,
-  ): Promise<RecordWithWriteInfo<K> | undefined> {
+  ): Promise<AccountRecordWithLastWrite<K> | undefined> {
     const name = `${owner}/${kind}/${id}`;
     if (this.records.size > 10 * ENTRIES_MAX) this.records.clear();
     if (!this.records.has(name)) this.records.set(name, this.deps.log.record(owner, kind, id));
-    return this.records.get(name) as Promise<RecordWithWriteInfo<K> | undefined>;
+    return this.records.get(name) as Promise<AccountRecordWithLastWrite<K> | undefined>;
   }
 
   private pseudonymOf(kind: string, id: string): string {

@@ -2,15 +2,15 @@
 import { isDomainError } from '../../runtime/errors.js';
 import type { UsageQueryEngine, UsageQueryLimits } from './engine.js';
 import { usageStatisticsErrors } from './errors.js';
-import { readUsageFolderState, type UsageFolderState } from './files.js';
+import { readUsageStatsFolderState, type UsageStatsFolderState } from './files.js';
 import { listUsageBatches, takeBatchesWithinLimit } from './layout.js';
-import type { QueryResultTable } from './report.js';
+import type { UsageQueryResultTable } from './report.js';
 import { USAGE_FILE_FORMAT_VERSION } from './tables.js';
 
 /**
  * Maximum amount of unmerged batches that a query loads. More accumulate only during a backfill or when merges fail.
  */
-export const USAGE_QUERY_BATCH_LIMITS = { count: 500, bytes: 8 * 2 ** 20 };
+export const USAGE_UNMERGED_BATCH_LIMITS = { count: 500, bytes: 8 * 2 ** 20 };
 const ATTEMPTS_MAX = 3;
 /** A start date later than any record, which makes the tables appear empty. */
 const NEVER = '9999-01-01';
@@ -24,9 +24,9 @@ export interface UsageQueryRequest {
 }
 
 export interface UsageQueryResult {
-  table: QueryResultTable;
+  table: UsageQueryResultTable;
   /** The state of the usage folder. Undefined if it has no readable records, in which case the tables were empty. */
-  state: UsageFolderState | undefined;
+  state: UsageStatsFolderState | undefined;
   /** Whether some unmerged batches were left out of the result. */
   isBehind: boolean;
 }
@@ -43,7 +43,7 @@ export async function queryUsageTables(
   const { folder, sql, from, limits } = request;
   for (let attempt = 1; ; attempt++) {
     const { state, batches } = await readPendingBatches(folder);
-    const loaded = takeBatchesWithinLimit(batches, USAGE_QUERY_BATCH_LIMITS);
+    const loaded = takeBatchesWithinLimit(batches, USAGE_UNMERGED_BATCH_LIMITS);
     const work = { folder, sql, from: state ? from : NEVER, batches: loaded.map(({ path }) => path) };
     try {
       return { table: await engine.query(work, limits, signal), state, isBehind: loaded.length < batches.length };
@@ -58,7 +58,7 @@ async function readPendingBatches(folder: string) {
   try {
     // Read the state last, so that a batch merged and removed in between is not mistaken for a pending one.
     const batches = await listUsageBatches(folder);
-    const found = await readUsageFolderState(folder);
+    const found = await readUsageStatsFolderState(folder);
     const state = found?.format === USAGE_FILE_FORMAT_VERSION ? found : undefined;
     return { state, batches: batches.filter(({ number }) => state !== undefined && number > state.merged) };
   } catch (cause) {

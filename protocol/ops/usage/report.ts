@@ -2,7 +2,7 @@
 
 export type QueryResultCell = string | number | boolean | null;
 
-export interface QueryResultTable {
+export interface UsageQueryResultTable {
   columns: string[];
   rows: QueryResultCell[][];
   /** Whether the result was truncated at the size limit. */
@@ -24,5 +24,5 @@ export interface UsageReportInfo {
 export interface UsageReportRunner {
   list(): UsageReportInfo[];
   /** Runs a report over the last `days` days, or over all data if null. */
-  run(name: string, days: number | null): Promise<QueryResultTable>;
+  run(name: string, days: number | null): Promise<UsageQueryResultTable>;
 }

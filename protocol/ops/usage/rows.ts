@@ -10,7 +10,7 @@ import type { AccountRecord, InvocationRecord, JobRecord } from '../../account/r
 import { withoutControlCharacters } from '../../runtime/text/text.js';
 import { toUtcDateString, type UsageRow } from './tables.js';
 
-export const USER_TOOL_LABEL = '(user tool)';
+export const USAGE_USER_DEFINED_TOOL_LABEL = '(user tool)';
 /** Label for deriving the pseudonym key from the network key or a node's own key. */
 export const PSEUDONYM_KEY_LABEL = 'usage pseudonyms';
 
@@ -64,7 +64,7 @@ export function toJobUsageRow(job: JobRecord, context: JobUsageContext): UsageRo
     id: context.id,
     day: toUtcDateString(clampTime(job.createdAt)),
     user_id: context.user,
-    tool: isOwnTool ? USER_TOOL_LABEL : text(job.tool),
+    tool: isOwnTool ? USAGE_USER_DEFINED_TOOL_LABEL : text(job.tool),
     tool_version: isOwnTool ? null : text(job.toolVersion),
     node: executor === undefined ? null : text(context.nameOf(executor) ?? calledThen ?? executor),
     state,

@@ -4,26 +4,31 @@
  */
 
 import { type AccountLogEntry, getStampTime } from '../../account/entry.js';
-import type { StoredRecord } from '../../account/patch.js';
-import type { RecordKind, RecordsByKind } from '../../account/records.js';
+import type { StampedAccountRecord } from '../../account/patch.js';
+import type { AccountRecordKind, AccountRecordsByKind } from '../../account/records.js';
 import type { AccountLog } from '../../log/account-log.js';
 import { parseHybridTime } from '../../log/hybrid-clock.js';
 import { toPlainRecord } from '../../log/merge.js';
 import {
+  ACCOUNT_LOG_DB_NAMESPACES,
   getEntryStoreKey,
   getRecordStoreKey,
   keyRangeUnder,
-  LOG_NAMESPACE,
   parseSegmentKey,
 } from '../../log/namespaces.js';
-import { REDUCER_VERSION } from '../../log/reduce.js';
-import { accountRowSchema, LogRowReader, segmentPositionRowSchema, segmentRowSchema } from '../../log/rows.js';
-import { decodeEntry } from '../../log/segment.js';
+import { ACCOUNT_LOG_REDUCER_VERSION } from '../../log/reduce.js';
+import {
+  AccountLogRowParser,
+  accountLogSegmentRowSchema,
+  accountRowSchema,
+  logSegmentPositionRowSchema,
+} from '../../log/rows.js';
+import { decodeAccountLogEntry } from '../../log/segment.js';
 import { CLOCK_ERROR_THRESHOLD_MS } from '../../runtime/cautious-clock.js';
-import type { Store } from '../../runtime/store/store.js';
+import type { KeyValueStore } from '../../runtime/store/store.js';
 
-export interface RecordWithWriteInfo<K extends RecordKind> {
-  record: RecordsByKind[K];
+export interface AccountRecordWithLastWrite<K extends AccountRecordKind> {
+  record: AccountRecordsByKind[K];
   /** When the record was first written to the log. */
   writtenAt: number;
   writer: string;
@@ -38,22 +43,22 @@ export function hybridTimeToMs(stampOrTime: string): number {
 }
 
 export class StoredAccountLogReader {
-  private readonly rows: LogRowReader;
+  private readonly rows: AccountLogRowParser;
 
   constructor(
     private readonly deps: {
-      store: Pick<Store, 'get' | 'iterate'>;
+      store: Pick<KeyValueStore, 'get' | 'iterate'>;
       log: () => Pick<AccountLog, 'vector' | 'view' | 'ownerOf'>;
     },
     options: { folder: string },
   ) {
-    this.rows = new LogRowReader(options);
+    this.rows = new AccountLogRowParser(options);
   }
 
   /** A page of accounts, in the order of their ids. */
   async accounts(after: string, limit: number): Promise<string[]> {
     const found: string[] = [];
-    for await (const [account] of this.deps.store.iterate(LOG_NAMESPACE.account, { gt: after, limit })) {
+    for await (const [account] of this.deps.store.iterate(ACCOUNT_LOG_DB_NAMESPACES.account, { gt: after, limit })) {
       found.push(account);
     }
     return found;
@@ -69,12 +74,12 @@ export class StoredAccountLogReader {
    * @throws `log/corrupt`
    */
   async endsOfPage(page: readonly string[]): Promise<[segment: string, seq: number][]> {
-    const ns = LOG_NAMESPACE.position;
+    const ns = ACCOUNT_LOG_DB_NAMESPACES.position;
     const [first, last] = [page[0], page.at(-1)];
     if (first === undefined || last === undefined) return [];
     const ends: [string, number][] = [];
     for await (const [segment, bytes] of this.deps.store.iterate(ns, { gte: first, lt: keyRangeUnder(last).lt })) {
-      ends.push([segment, this.rows.json(segmentPositionRowSchema, ns, segment, bytes).seq]);
+      ends.push([segment, this.rows.json(logSegmentPositionRowSchema, ns, segment, bytes).seq]);
     }
     return ends;
   }
@@ -82,8 +87,11 @@ export class StoredAccountLogReader {
   /** Returns the writer ids of the node's processes that have written to the account. */
   async writersAt(node: string, account: string): Promise<Set<string>> {
     const writers = new Set<string>();
-    for await (const [text, bytes] of this.deps.store.iterate(LOG_NAMESPACE.segment, keyRangeUnder(account))) {
-      if (this.rows.json(segmentRowSchema, LOG_NAMESPACE.segment, text, bytes).node === node)
+    for await (const [text, bytes] of this.deps.store.iterate(
+      ACCOUNT_LOG_DB_NAMESPACES.segment,
+      keyRangeUnder(account),
+    )) {
+      if (this.rows.json(accountLogSegmentRowSchema, ACCOUNT_LOG_DB_NAMESPACES.segment, text, bytes).node === node)
         writers.add(text.slice(-16));
     }
     return writers;
@@ -91,9 +99,9 @@ export class StoredAccountLogReader {
 
   /** Rebuilds the account's records from its entries if a different reducer version produced them. */
   async refold(account: string): Promise<void> {
-    const bytes = await this.deps.store.get(LOG_NAMESPACE.account, account);
-    const row = bytes && this.rows.json(accountRowSchema, LOG_NAMESPACE.account, account, bytes);
-    if (row && row.reducer !== REDUCER_VERSION) await this.deps.log().view(account);
+    const bytes = await this.deps.store.get(ACCOUNT_LOG_DB_NAMESPACES.account, account);
+    const row = bytes && this.rows.json(accountRowSchema, ACCOUNT_LOG_DB_NAMESPACES.account, account, bytes);
+    if (row && row.reducer !== ACCOUNT_LOG_REDUCER_VERSION) await this.deps.log().view(account);
   }
 
   /**
@@ -101,30 +109,30 @@ export class StoredAccountLogReader {
    * @throws `log/corrupt`
    */
   async entries(segment: string, from: number, through: number): Promise<AccountLogEntry[]> {
-    const ns = LOG_NAMESPACE.entry;
+    const ns = ACCOUNT_LOG_DB_NAMESPACES.entry;
     const key = parseSegmentKey(segment);
     if (key === undefined) throw this.rows.corrupt(ns, segment, 'its key is not a valid segment key');
     const entries: AccountLogEntry[] = [];
     const range = { gte: getEntryStoreKey(segment, from), lte: getEntryStoreKey(segment, through) };
     for await (const [name, row] of this.deps.store.iterate(ns, range)) {
-      entries.push(decodeEntry(key, this.rows.entry(name, row).bytes));
+      entries.push(decodeAccountLogEntry(key, this.rows.entry(name, row).bytes));
     }
     if (entries.length <= through - from) throw this.rows.corrupt(ns, segment, 'an entry is missing');
     return entries;
   }
 
   /** Reads a record. Returns undefined if the entry that creates it has not arrived. */
-  async record<K extends RecordKind>(
+  async record<K extends AccountRecordKind>(
     account: string,
     kind: K,
     id: string,
-  ): Promise<RecordWithWriteInfo<K> | undefined> {
+  ): Promise<AccountRecordWithLastWrite<K> | undefined> {
     const key = getRecordStoreKey(account, kind, id);
-    const bytes = await this.deps.store.get(LOG_NAMESPACE.record, key);
+    const bytes = await this.deps.store.get(ACCOUNT_LOG_DB_NAMESPACES.record, key);
     const stored = bytes && this.rows.record(key, bytes);
     if (stored?.created === undefined) return undefined;
     return {
-      record: toPlainRecord(stored) as unknown as RecordsByKind[K],
+      record: toPlainRecord(stored) as unknown as AccountRecordsByKind[K],
       writtenAt: firstWritten(stored, hybridTimeToMs(stored.created)),
       writer: stored.created.slice(16),
       isRepeated: stored.last.createdAt?.[0] !== stored.created,
@@ -141,7 +149,7 @@ export class StoredAccountLogReader {
  * Returns a record's creation time. If a fast clock dated its entry in the future, uses the record's own `createdAt`,
  * which all holders agree on.
  */
-function firstWritten({ applied, last }: StoredRecord, stampMs: number): number {
+function firstWritten({ applied, last }: StampedAccountRecord, stampMs: number): number {
   const createdAt = last.createdAt?.[1];
   return stampMs > applied + CLOCK_ERROR_THRESHOLD_MS && typeof createdAt === 'number' ? createdAt : stampMs;
 }

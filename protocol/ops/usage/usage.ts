@@ -10,23 +10,23 @@ import { type Cancel, sleep } from '../../runtime/clock.js';
 import { DataFolder } from '../../runtime/data-folder.js';
 import { describeError } from '../../runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../../runtime/lifecycle.js';
-import type { Store } from '../../runtime/store/store.js';
+import type { KeyValueStore } from '../../runtime/store/store.js';
 import { getExponentialDelayMs } from '../../runtime/waiting/backoff.js';
 import { runWithTimeout } from '../../runtime/waiting/deadline.js';
 import { Semaphore } from '../../runtime/waiting/semaphore.js';
 import { WakeupSignal } from '../../runtime/waiting/wakeup.js';
-import { UsageCollector, type UsageCollectorDeps } from './collector.js';
+import { AccountLogUsageCollector, type AccountLogUsageCollectorDeps } from './collector.js';
 import { createDuckDbProcessRunner, type DuckDbRunner, USAGE_QUERY_LIMITS, UsageQueryEngine } from './engine.js';
 import { usageStatisticsErrors } from './errors.js';
-import { USAGE_MERGE_BATCH_LIMITS, UsageFolderWriter } from './files.js';
+import { USAGE_MERGE_BATCH_LIMITS, UsageStatsFolderWriter } from './files.js';
 import { getUsageRetentionWindow, USAGE_FOLDER, type UsageBatchFile, type UsageRetentionWindow } from './layout.js';
 import { buildUsageReportQuery, listUsageReports } from './named-reports.js';
-import { queryUsageTables, USAGE_QUERY_BATCH_LIMITS } from './query.js';
-import type { QueryResultTable, UsageReportInfo, UsageReportRunner } from './report.js';
+import { queryUsageTables, USAGE_UNMERGED_BATCH_LIMITS } from './query.js';
+import type { UsageQueryResultTable, UsageReportInfo, UsageReportRunner } from './report.js';
 import { StoredAccountLogReader } from './stored-log.js';
 
 export const USAGE_COLLECT_DELAY_MS = 5000;
-export const USAGE_MERGE_DELAY_MS = 600_000;
+export const USAGE_FILE_MERGE_DELAY_MS = 600_000;
 /** How long a query waits for new log entries to be read. */
 const FRESH_WITHIN_MS = 5000;
 const STOP_WITHIN_MS = 2000;
@@ -38,13 +38,13 @@ const RETRY = { firstMs: 10_000, mostMs: 3_600_000 };
 const BATCHES_MAX = 2000;
 const REPORTS_WAITING_MAX = 32;
 
-export interface UsageStatisticsDeps extends Omit<UsageCollectorDeps, 'files' | 'log' | 'store'> {
+export interface UsageStatisticsDeps extends Omit<AccountLogUsageCollectorDeps, 'files' | 'log' | 'store'> {
   folder: DataFolder;
   /** Executes DuckDB requests. Defaults to child processes. */
   runner?: DuckDbRunner;
   /** Returns the account log. Not called before startup. */
   log(): Pick<AccountLog, 'vector' | 'view' | 'ownerOf' | 'onApplied'>;
-  store: Pick<Store, 'get' | 'iterate' | 'commit'>;
+  store: Pick<KeyValueStore, 'get' | 'iterate' | 'commit'>;
 }
 
 export interface UsageStatisticsOptions {
@@ -65,17 +65,18 @@ export function getUsageMergeDelayMs(
   if (now.isFilling)
     return bytes >= USAGE_MERGE_BATCH_LIMITS.bytes || batches.length >= USAGE_MERGE_BATCH_LIMITS.count
       ? 0
-      : USAGE_MERGE_DELAY_MS;
-  if (bytes >= USAGE_QUERY_BATCH_LIMITS.bytes / 8 || batches.length >= USAGE_QUERY_BATCH_LIMITS.count / 4) return 0;
+      : USAGE_FILE_MERGE_DELAY_MS;
+  if (bytes >= USAGE_UNMERGED_BATCH_LIMITS.bytes / 8 || batches.length >= USAGE_UNMERGED_BATCH_LIMITS.count / 4)
+    return 0;
   const ageMs = now.ms - oldest.writtenAt;
   // Use the absolute age, because batches appear to be in the future after the clock is set back.
-  return Math.abs(ageMs) >= USAGE_MERGE_DELAY_MS ? 0 : USAGE_MERGE_DELAY_MS - ageMs;
+  return Math.abs(ageMs) >= USAGE_FILE_MERGE_DELAY_MS ? 0 : USAGE_FILE_MERGE_DELAY_MS - ageMs;
 }
 
 export class UsageStatisticsService implements LifecycleService, UsageReportRunner {
   private readonly engine: UsageQueryEngine;
-  private readonly files: UsageFolderWriter;
-  private readonly collector: UsageCollector;
+  private readonly files: UsageStatsFolderWriter;
+  private readonly collector: AccountLogUsageCollector;
   private readonly background: BackgroundTasks;
   private readonly changes: WakeupSignal;
   private readonly merges: WakeupSignal;
@@ -91,9 +92,9 @@ export class UsageStatisticsService implements LifecycleService, UsageReportRunn
   ) {
     const { folder, clock, logger } = deps;
     this.engine = new UsageQueryEngine(deps.runner ?? createDuckDbProcessRunner(clock));
-    this.files = new UsageFolderWriter({ engine: this.engine }, join(folder.path, USAGE_FOLDER));
+    this.files = new UsageStatsFolderWriter({ engine: this.engine }, join(folder.path, USAGE_FOLDER));
     const log = new StoredAccountLogReader(deps, { folder: folder.file('store') });
-    this.collector = new UsageCollector({ ...deps, log, files: this.files }, options);
+    this.collector = new AccountLogUsageCollector({ ...deps, log, files: this.files }, options);
     this.background = new BackgroundTasks({ log: logger });
     this.changes = new WakeupSignal(clock);
     this.merges = new WakeupSignal(clock);
@@ -116,7 +117,7 @@ export class UsageStatisticsService implements LifecycleService, UsageReportRunn
    * Runs a named report over the last `days` days.
    * @throws `usage/no-such-report`, `usage/bad-days`, `usage/busy`, and the errors of `UsageQueryEngine.query`
    */
-  async run(name: string, days: number | null): Promise<QueryResultTable> {
+  async run(name: string, days: number | null): Promise<UsageQueryResultTable> {
     const { sql, from } = buildUsageReportQuery(name, {
       days,
       keepDays: this.options.keepDays,

@@ -29,7 +29,7 @@ export const EMPTY_CONFIG_SOURCES: ConfigSources = { environment: {}, environmen
 const PREPARE_MS = 30_000;
 const WAITING_MAX = 32;
 
-export interface OptionChangeResult {
+export interface ConfigOptionChangeResult {
   option: string;
   value: unknown;
   /** The configuration file's path, or null if the process has none. */
@@ -62,20 +62,20 @@ export interface EffectiveConfig {
 }
 
 /** Applies a prepared option change. It must not throw, and may return a promise for follow-up work. */
-export type ApplyOptionChange = () => unknown;
+export type ApplyConfigOptionChange = () => unknown;
 
 interface Preparer<V> {
   names: readonly (keyof V)[];
-  prepare(next: V): Promise<ApplyOptionChange>;
+  prepare(next: V): Promise<ApplyConfigOptionChange>;
 }
 
-export class LiveOptions<T extends OptionSpecs> implements LifecycleService {
+export class ReloadableConfig<T extends OptionSpecs> implements LifecycleService {
   /** The values as configured. The program may resolve some in `values`, such as a URL with port 0. */
   private readonly configured: Record<string, unknown>;
   private readonly origins: Record<string, OptionValueSource>;
   private readonly followers: (() => void)[] = [];
   private readonly preparers: Preparer<OptionValues<T>>[] = [];
-  private readonly listeners: { names: readonly (keyof T)[]; tell: ApplyOptionChange }[] = [];
+  private readonly listeners: { names: readonly (keyof T)[]; tell: ApplyConfigOptionChange }[] = [];
   private readonly mutex = new Semaphore(1, { max: WAITING_MAX, full: () => configErrors('busy') });
   private readonly stopping = new AbortController();
 
@@ -101,7 +101,7 @@ export class LiveOptions<T extends OptionSpecs> implements LifecycleService {
   }
 
   /** Registers a listener that is called after any of the named options has changed. */
-  onChange(names: readonly (keyof T)[], listener: ApplyOptionChange): void {
+  onChange(names: readonly (keyof T)[], listener: ApplyConfigOptionChange): void {
     this.listeners.push({ names, tell: listener });
   }
 
@@ -109,7 +109,7 @@ export class LiveOptions<T extends OptionSpecs> implements LifecycleService {
    * Registers a hook for options that refer to files or depend on each other. It runs before they change, and at every
    * reload since the files may have changed. It must have no side effects, and throws to reject the change.
    */
-  prepare(names: readonly (keyof T)[], prepare: (next: OptionValues<T>) => Promise<ApplyOptionChange>): void {
+  prepare(names: readonly (keyof T)[], prepare: (next: OptionValues<T>) => Promise<ApplyConfigOptionChange>): void {
     this.preparers.push({ names, prepare });
   }
 
@@ -118,14 +118,14 @@ export class LiveOptions<T extends OptionSpecs> implements LifecycleService {
    * actor in the log.
    * @throws `config/*`, `folder/unwritable`, or the errors of `prepare` hooks
    */
-  set(name: string, value: unknown, by?: string): Promise<OptionChangeResult> {
+  set(name: string, value: unknown, by?: string): Promise<ConfigOptionChangeResult> {
     return this.change(name, value, 'write', by);
   }
 
   /**
    * Like `set`, for a command that writes the file itself: it calls with `check` before writing and `take` afterwards.
    */
-  change(name: string, raw: unknown, how: 'check' | 'take' | 'write', by?: string): Promise<OptionChangeResult> {
+  change(name: string, raw: unknown, how: 'check' | 'take' | 'write', by?: string): Promise<ConfigOptionChangeResult> {
     return this.serialise(async () => {
       const value = validateOptionValue(this.specs, name, raw, 'this change');
       const taken = this.specs[name]?.live === true;
@@ -204,7 +204,7 @@ export class LiveOptions<T extends OptionSpecs> implements LifecycleService {
     });
   }
 
-  private async prepared(changes: Record<string, unknown>, isReload: boolean): Promise<ApplyOptionChange[]> {
+  private async prepared(changes: Record<string, unknown>, isReload: boolean): Promise<ApplyConfigOptionChange[]> {
     const next = { ...this.values, ...changes };
     const affected = this.preparers.filter(({ names }) => isReload || names.some((name) => name in changes));
     if (affected.length === 0) return [];
@@ -217,7 +217,7 @@ export class LiveOptions<T extends OptionSpecs> implements LifecycleService {
 
   private async apply(
     changes: Record<string, unknown>,
-    prepared: ApplyOptionChange[],
+    prepared: ApplyConfigOptionChange[],
     by: string | undefined,
   ): Promise<void> {
     const { log } = this.deps;
@@ -242,7 +242,7 @@ export class LiveOptions<T extends OptionSpecs> implements LifecycleService {
 }
 
 /** The commands of a control socket that read and change options. */
-export function createConfigControlHandlers<T extends OptionSpecs>(live: LiveOptions<T>) {
+export function createConfigControlHandlers<T extends OptionSpecs>(live: ReloadableConfig<T>) {
   return {
     option: ({ name, value, how }: Record<string, unknown>) =>
       live.change(String(name), value, how === 'check' || how === 'write' ? how : 'take', 'config set'),

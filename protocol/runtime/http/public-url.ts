@@ -17,7 +17,7 @@ const HINTS: readonly [RegExp, string][] = [
 ];
 
 /** Returns the hint that matches the coordinator's reason for rejecting a public URL. */
-export function getPublicUrlHint(reason: string): string {
+export function getRejectedPublicUrlHint(reason: string): string {
   return (
     HINTS.find(([pattern]) => pattern.test(reason))?.[1] ??
     'Check the publicUrl option, its DNS record, and that the firewall allows connections from the coordinator.'

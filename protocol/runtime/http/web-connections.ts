@@ -8,7 +8,7 @@ import { getClientIpOrSubnet } from '../addresses.js';
 import type { Clock } from '../clock.js';
 import { HttpConnectionLimiter, type HttpConnectionLimits } from './connection-limiter.js';
 import { refuseConnection } from './early-replies.js';
-import { openFilesMax } from './open-files.js';
+import { readOpenFileLimit } from './open-files.js';
 
 /**
  * Default connection limits. A browser opens six connections, so 1,000 open pages fit before per-client limits apply.
@@ -19,7 +19,7 @@ export const TCP_LISTEN_BACKLOG = 4096;
 /** Maximum number of rejected connections that are being sent an error response. Further ones are simply closed. */
 const REFUSED_MAX = 64;
 
-export interface WebConnectionsDeps {
+export interface HttpConnectionLimitingDeps {
   /** The clock for timing out rejections. Without it, rejected connections are closed with no response. */
   clock: Clock | undefined;
   /** Whether an address is a trusted proxy, which is exempt from the per-client limit. */
@@ -38,9 +38,13 @@ export function exceedsPerClientLimit(request: IncomingMessage): boolean {
 /**
  * Enforces connection limits on a server. Call before it listens, and after WebSocket upgrade listeners are registered.
  */
-export function enforceConnectionLimits(server: Server, deps: WebConnectionsDeps, limits: HttpConnectionLimits): void {
+export function enforceConnectionLimits(
+  server: Server,
+  deps: HttpConnectionLimitingDeps,
+  limits: HttpConnectionLimits,
+): void {
   // Leave half of the file descriptors for the store and jobs.
-  const connectionsMax = Math.min(limits.connectionsMax, Math.floor((openFilesMax() ?? Infinity) / 2));
+  const connectionsMax = Math.min(limits.connectionsMax, Math.floor((readOpenFileLimit() ?? Infinity) / 2));
   // Scale the per-client limit in proportion to the total.
   const perClientMax = Math.ceil((limits.perClientMax * connectionsMax) / limits.connectionsMax);
   const limiter = new HttpConnectionLimiter<Socket>({ connectionsMax, perClientMax });

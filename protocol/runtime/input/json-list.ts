@@ -3,14 +3,17 @@
  * piece.
  */
 import { StringDecoder } from 'node:string_decoder';
-import type { InputBudget } from './limits.js';
+import type { InputLimitTracker } from './limits.js';
 
 /**
  * Yields the unparsed text of each item of a streamed JSON array. `null` counts as an empty array.
  * @param itemBudget Limits the size of a single item.
  * @throws `SyntaxError` if the text is not an array; `input/over-limit`
  */
-export async function* jsonListItems(source: AsyncIterable<Buffer>, itemBudget: InputBudget): AsyncGenerator<string> {
+export async function* streamJsonArrayItems(
+  source: AsyncIterable<Buffer>,
+  itemBudget: InputLimitTracker,
+): AsyncGenerator<string> {
   const decoder = new StringDecoder();
   const splitter = new ListSplitter();
   for await (const chunk of source) {

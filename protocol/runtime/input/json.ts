@@ -4,7 +4,7 @@
  * no budget of its own.
  */
 import { assertJsonTextDepth, createTooDeepError, findJsonStringEnd, USER_JSON_DEPTH_MAX } from '../json-bounds.js';
-import { InputBudget } from './limits.js';
+import { InputLimitTracker } from './limits.js';
 
 /** Matches the start of a JSON array, object or string. */
 const JSON_START = /^\s*[[{"]/;
@@ -22,9 +22,13 @@ const ENCODINGS_MAX = 8;
  * Checks JSON text against the input limits and parses it. Returns undefined if it is not JSON.
  * @throws `input/over-limit`, `json/too-deep`
  */
-export function parseUserJson(text: string, source: InputBudget | string, depthMax = USER_JSON_DEPTH_MAX): unknown {
-  const budget = typeof source === 'string' ? new InputBudget('request', source) : source;
-  checkJsonText(text, budget, depthMax);
+export function parseUserJson(
+  text: string,
+  source: InputLimitTracker | string,
+  depthMax = USER_JSON_DEPTH_MAX,
+): unknown {
+  const budget = typeof source === 'string' ? new InputLimitTracker('request', source) : source;
+  assertJsonTextWithinBudget(text, budget, depthMax);
   return tryParse(text);
 }
 
@@ -32,7 +36,11 @@ export function parseUserJson(text: string, source: InputBudget | string, depthM
  * Checks JSON text against the budget without validating its syntax.
  * @throws `input/over-limit`, `json/too-deep`
  */
-export function checkJsonText(text: string, budget: InputBudget, depthMax = USER_JSON_DEPTH_MAX): void {
+export function assertJsonTextWithinBudget(
+  text: string,
+  budget: InputLimitTracker,
+  depthMax = USER_JSON_DEPTH_MAX,
+): void {
   new JsonCounter(budget).text(text, 0, depthMax);
 }
 
@@ -40,7 +48,7 @@ export function checkJsonText(text: string, budget: InputBudget, depthMax = USER
  * Checks a value against the budget as if it were serialised, so a shared reference counts each time.
  * @throws `input/over-limit`, `json/too-deep`
  */
-export function checkJsonValue(value: unknown, budget: InputBudget): void {
+export function assertJsonWithinBudget(value: unknown, budget: InputLimitTracker): void {
   new JsonCounter(budget).value(value, '', 0);
 }
 
@@ -64,7 +72,7 @@ function tryParse(text: string): unknown {
 class JsonCounter {
   private readonly names = new Set<string>();
 
-  constructor(private readonly budget: InputBudget) {}
+  constructor(private readonly budget: InputLimitTracker) {}
 
   value(value: unknown, name: string, depth: number): void {
     const { budget } = this;

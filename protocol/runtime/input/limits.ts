@@ -1,7 +1,7 @@
 /**
  * This folder limits what users can send (docs/reference/limits.md, decision 060). This file defines the limits, and
- * the `InputBudget` against which readers count their input before processing it. Limits are counts and not times, so
- * all machines accept the same inputs.
+ * the `InputLimitTracker` against which readers count their input before processing it. Limits are counts and not
+ * times, so all machines accept the same inputs.
  */
 import { defineErrors } from '../errors.js';
 
@@ -57,7 +57,7 @@ const MiB = 2 ** 20;
  */
 const OBJECTS = { fields: 50_000, names: 100_000, nameLength: 4096 };
 
-export const INPUT_LIMITS = {
+export const UNTRUSTED_INPUT_LIMITS = {
   request: {
     max: { bytes: 16 * MiB, values: 1_000_000, containers: 200_000, separators: 500_000, ...OBJECTS },
     remedy: 'Split it into several requests, and upload data as files.',
@@ -107,7 +107,7 @@ export const INPUT_LIMITS = {
     remedy: 'Use fewer regular expressions, or smaller counts in their repetitions.',
   },
 } as const satisfies Record<string, Limits>;
-export type LimitedInputKind = keyof typeof INPUT_LIMITS;
+export type LimitedInputKind = keyof typeof UNTRUSTED_INPUT_LIMITS;
 
 interface Limits {
   max: Partial<Record<InputLimitUnit, number>>;
@@ -122,7 +122,7 @@ export function describeLimit(unit: InputLimitUnit, max: number): string {
 }
 
 /** Tracks one input's usage against its limits. Its methods throw `input/over-limit`. */
-export class InputBudget {
+export class InputLimitTracker {
   private readonly limits: Limits;
   private readonly spent: Partial<Record<InputLimitUnit, number>> = {};
 
@@ -130,9 +130,9 @@ export class InputBudget {
   constructor(
     private readonly kind: LimitedInputKind,
     readonly what: string,
-    private readonly parent?: InputBudget,
+    private readonly parent?: InputLimitTracker,
   ) {
-    this.limits = INPUT_LIMITS[kind];
+    this.limits = UNTRUSTED_INPUT_LIMITS[kind];
   }
 
   /** Adds to a running total. */

@@ -16,7 +16,7 @@ import { inputLimitErrors } from './limits.js';
  * can take hours.
  */
 const SLOTS = { body: 2, multipart: 2, archive: 1, document: 1, export: 2 } as const;
-export type MemorySlotKind = keyof typeof SLOTS;
+export type MemoryHeavyRequestKind = keyof typeof SLOTS;
 
 const QUANTUM_MS = 50;
 const PAUSE_MAX_MS = 1000;
@@ -24,24 +24,27 @@ const PAUSE_MAX_MS = 1000;
 const ACTIVE_MS = 1000;
 export const QUEUED_REQUESTS_PER_CALLER_MAX = 1000;
 /** Maximum wait for a slot. Long, because an earlier import by the same user may have gigabytes to read. */
-export const FAIR_SHARE_WAIT_MS_MAX = 600_000;
+export const REQUEST_SLOT_WAIT_MS_MAX = 600_000;
 const HEAP_PERCENT_MAX = 80;
 
 /**
  * One request's handle to its caller's share of CPU time and memory. Methods throw `input/over-share` or
  * `input/low-memory`.
  */
-export interface CallerResourceShare {
+export interface ApiCallerCpuAndMemoryShare {
   /** Waits for the caller's turn. The code that follows is charged to the caller until it waits for I/O or a timer. */
   turn(): Promise<void>;
   /** Waits for a slot, and keeps it until the request ends. */
-  reserve(kind: MemorySlotKind): Promise<void>;
+  reserve(kind: MemoryHeavyRequestKind): Promise<void>;
 }
 
 /** A share without limits, for work that does not belong to a request. */
-export const UNLIMITED_RESOURCE_SHARE: CallerResourceShare = { turn: async () => {}, reserve: async () => {} };
+export const UNLIMITED_CPU_AND_MEMORY_SHARE: ApiCallerCpuAndMemoryShare = {
+  turn: async () => {},
+  reserve: async () => {},
+};
 
-export interface FairShareSchedulerDeps {
+export interface ApiCallerFairShareSchedulerDeps {
   clock: Clock;
   heapPercent?: () => number;
 }
@@ -52,27 +55,27 @@ interface CallerState {
   references: number;
   /** Time used in the current turn of the event loop. */
   usedMs: number;
-  queues: Record<MemorySlotKind | 'turn', Semaphore>;
+  queues: Record<MemoryHeavyRequestKind | 'turn', Semaphore>;
 }
 
-export class FairShareScheduler {
+export class ApiCallerFairShareScheduler {
   private readonly callers = new Map<string, CallerState>();
   /** The most recent caller. With `previous`, it shows whether any other caller is active. */
   private latest = { name: '', at: Number.NEGATIVE_INFINITY };
   private previous = this.latest;
 
-  constructor(private readonly deps: FairShareSchedulerDeps) {}
+  constructor(private readonly deps: ApiCallerFairShareSchedulerDeps) {}
 
   /** Begins a request. After `close`, its waits are rejected, so that abandoned work stops. */
-  open(name: string): CallerResourceShare & { close(): void } {
+  open(name: string): ApiCallerCpuAndMemoryShare & { close(): void } {
     const caller = this.callers.get(name) ?? newCaller(name);
     this.callers.set(name, caller);
     caller.references += 1;
     if (this.latest.name !== name) this.previous = this.latest;
     this.latest = { name, at: this.deps.clock.monotonic() };
-    const held = new Set<MemorySlotKind>();
+    const held = new Set<MemoryHeavyRequestKind>();
     let isClosed = false;
-    const enter = async (kind: MemorySlotKind | 'turn') => {
+    const enter = async (kind: MemoryHeavyRequestKind | 'turn') => {
       const queue = caller.queues[kind];
       await (queue.taken === 0 ? queue.enter() : this.waitFor(queue));
       const needsMemory = kind !== 'turn' || held.size > 0;
@@ -96,13 +99,13 @@ export class FairShareScheduler {
   }
 
   private async waitFor(queue: Semaphore): Promise<void> {
-    const { signal, cancel } = startDeadline(this.deps.clock, FAIR_SHARE_WAIT_MS_MAX);
+    const { signal, cancel } = startDeadline(this.deps.clock, REQUEST_SLOT_WAIT_MS_MAX);
     try {
       await queue.enter(signal);
     } catch (error) {
       if (!signal.aborted) throw error;
       throw inputLimitErrors('over-share', {
-        reason: `a request waited for ${FAIR_SHARE_WAIT_MS_MAX / 60_000} minutes`,
+        reason: `a request waited for ${REQUEST_SLOT_WAIT_MS_MAX / 60_000} minutes`,
       });
     } finally {
       cancel();

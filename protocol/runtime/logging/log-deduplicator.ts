@@ -10,7 +10,7 @@ import type { LogFields } from './log-fields.js';
 export type LogLineLevel = 'debug' | 'info' | 'warn' | 'error';
 export type LogLineWriter = (level: LogLineLevel, fields: LogFields, message: string) => void;
 
-export const LOG_DEDUPLICATION_LIMITS = { windowMs: 60_000, writtenMax: 3, kindsMax: 1000, idsMax: 50 } as const;
+export const LOGGER_DEDUPLICATION_LIMITS = { windowMs: 60_000, writtenMax: 3, kindsMax: 1000, idsMax: 50 } as const;
 
 /** Id fields that are ignored when comparing lines, since one cause can affect hundreds of objects. */
 const ID_FIELDS = new Set(['blob', 'job', 'account', 'invocation', 'letter', 'request']);
@@ -36,7 +36,7 @@ export class LogDeduplicator {
   take(level: LogLineLevel, fields: LogFields, message: string): void {
     const { clock, write } = this.deps;
     const group = canDeduplicate(level, message) ? this.getGroup(level, fields, message) : undefined;
-    if (group === undefined || group.written < LOG_DEDUPLICATION_LIMITS.writtenMax) {
+    if (group === undefined || group.written < LOGGER_DEDUPLICATION_LIMITS.writtenMax) {
       if (group !== undefined) group.written += 1;
       write(level, fields, message);
       return;
@@ -46,9 +46,9 @@ export class LogDeduplicator {
     for (const name of ID_FIELDS) {
       if (fields[name] === undefined) continue;
       const ids = group.ids.get(name) ?? new Set();
-      if (ids.size < LOG_DEDUPLICATION_LIMITS.idsMax) group.ids.set(name, ids.add(fields[name]));
+      if (ids.size < LOGGER_DEDUPLICATION_LIMITS.idsMax) group.ids.set(name, ids.add(fields[name]));
     }
-    group.cancel ??= clock.after(group.sinceMs + LOG_DEDUPLICATION_LIMITS.windowMs - clock.monotonic(), () =>
+    group.cancel ??= clock.after(group.sinceMs + LOGGER_DEDUPLICATION_LIMITS.windowMs - clock.monotonic(), () =>
       this.writeSummary(group),
     );
   }
@@ -62,14 +62,14 @@ export class LogDeduplicator {
   private getGroup(level: LogLineLevel, fields: LogFields, message: string): LineGroup | undefined {
     const now = this.deps.clock.monotonic();
     const isOver = ({ folded, sinceMs }: LineGroup) =>
-      folded === 0 && now - sinceMs >= LOG_DEDUPLICATION_LIMITS.windowMs;
+      folded === 0 && now - sinceMs >= LOGGER_DEDUPLICATION_LIMITS.windowMs;
     const key = `${level} ${message} ${getComparisonKey(level, fields)}`;
     const known = this.groups.get(key);
     if (known !== undefined && !isOver(known)) return known;
     this.groups.delete(key);
-    if (this.groups.size >= LOG_DEDUPLICATION_LIMITS.kindsMax) {
+    if (this.groups.size >= LOGGER_DEDUPLICATION_LIMITS.kindsMax) {
       for (const [other, group] of this.groups) if (isOver(group)) this.groups.delete(other);
-      if (this.groups.size >= LOG_DEDUPLICATION_LIMITS.kindsMax) return undefined;
+      if (this.groups.size >= LOGGER_DEDUPLICATION_LIMITS.kindsMax) return undefined;
     }
     const group = { level, message, sinceMs: now, written: 0, folded: 0, last: fields, ids: new Map() };
     this.groups.set(key, group);

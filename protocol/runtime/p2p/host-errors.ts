@@ -1,7 +1,7 @@
 /** Errors of listening, connecting and opening streams, shared by all `Host` implementations. */
 import { defineErrors } from '../errors.js';
 
-export const hostErrors = defineErrors('host', {
+export const p2pHostErrors = defineErrors('host', {
   unreachable: {
     kind: 'unavailable',
     say: 'The peer {peer} cannot be reached: {reason}.',

@@ -38,7 +38,8 @@ export interface ByteStream {
 }
 
 /**
- * A fast transfer channel: a dedicated TLS connection outside libp2p, for large blobs. See protocol/blobs/fast-lane.ts.
+ * A fast transfer channel: a dedicated TLS connection outside libp2p, for large blobs. See
+ * protocol/blobs/fast-channel.ts.
  */
 export interface FastChannelStream extends ByteStream {
   /** Resolves when the channel closes, with its error or undefined after a clean close. */
@@ -94,7 +95,7 @@ export interface FastChannelTransport {
  */
 export type StreamHandler = (stream: ByteStream, ended: AbortSignal) => Promise<void>;
 
-export interface StreamLimits {
+export interface ConcurrentP2pStreamLimits {
   /** Maximum number of inbound streams of this protocol per connection. */
   inboundStreamsMax: number;
   outboundStreamsMax: number;
@@ -108,7 +109,7 @@ export interface GossipTopicCounters {
   received: Record<GossipValidationResult, number>;
 }
 
-export interface DhtCounts {
+export interface DhtOperationCounts {
   provides: { ok: number; failed: number };
   lookups: { found: number; none: number };
 }
@@ -117,7 +118,7 @@ export interface P2pHostStats {
   peers: number;
   streams: number;
   topics: Record<string, GossipTopicCounters & { subscribers: number }>;
-  dht: (DhtCounts & { peers: number }) | undefined;
+  dht: (DhtOperationCounts & { peers: number }) | undefined;
   lanes?: (FastChannelCounters & { open: number }) | undefined;
 }
 
@@ -143,7 +144,7 @@ export interface P2pHost {
    * @throws `host/not-connected`, `host/not-supported`, `host/stream-failed`
    */
   openStream(peer: string, protocol: string, signal: AbortSignal): Promise<ByteStream>;
-  handle(protocol: string, limits: StreamLimits, handler: StreamHandler): Promise<void>;
+  handle(protocol: string, limits: ConcurrentP2pStreamLimits, handler: StreamHandler): Promise<void>;
   /** Subscribes to connect and disconnect events, including brief connections that the peer then rejects. */
   onPeer(listener: (event: { peer: string; connected: boolean }) => void): () => void;
   /** Subscribes to a gossip topic. Messages are signed, at most 16 KiB, and validated before they are forwarded. */

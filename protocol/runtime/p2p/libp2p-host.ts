@@ -12,19 +12,19 @@ import type { Clock } from '../clock.js';
 import { asError, getErrorMessage, sanitiseForDisplay } from '../errors.js';
 import { raceWithAbortSignal, runWithTimeout } from '../waiting/deadline.js';
 import { Listeners } from '../waiting/listeners.js';
+import { TlsFastChannelTransport } from './channel-sockets.js';
 import { findFirstResponsiveAddress, type TcpAddress } from './first-to-answer.js';
 import type {
   ByteStream,
-  DhtCounts,
+  ConcurrentP2pStreamLimits,
+  DhtOperationCounts,
   GossipTopicCounters,
   GossipValidationResult,
   P2pHost,
   P2pHostStats,
   StreamHandler,
-  StreamLimits,
 } from './host.js';
-import { hostErrors } from './host-errors.js';
-import { TlsFastChannelTransport } from './lane-sockets.js';
+import { p2pHostErrors } from './host-errors.js';
 import {
   createLibp2pNode,
   enableTopicScoring,
@@ -37,7 +37,7 @@ import {
 } from './libp2p-node.js';
 import { toP2pListenError } from './listen.js';
 import { MuxedStream } from './muxed-stream.js';
-import { ReceiveWindowManager, type ResizableYamuxStream } from './receive-windows.js';
+import { type ResizableYamuxStream, YamuxReceiveWindowSizer } from './receive-windows.js';
 
 /** Multicodec codes for raw binary and SHA-256. */
 const RAW_CODEC = 0x55;
@@ -95,8 +95,8 @@ class Libp2pHost implements P2pHost {
   private readonly peerListeners = new Listeners<{ peer: string; connected: boolean }>();
   private readonly deliveries = new Map<string, (from: string, bytes: Uint8Array) => void>();
   private readonly topicCounts = new Map<string, GossipTopicCounters>();
-  private readonly dhtCounts: DhtCounts = { provides: { ok: 0, failed: 0 }, lookups: { found: 0, none: 0 } };
-  private readonly windows: ReceiveWindowManager;
+  private readonly dhtCounts: DhtOperationCounts = { provides: { ok: 0, failed: 0 }, lookups: { found: 0, none: 0 } };
+  private readonly windows: YamuxReceiveWindowSizer;
   private running = false;
   private stopping: Promise<void> | undefined;
 
@@ -109,7 +109,7 @@ class Libp2pHost implements P2pHost {
   ) {
     this.peerId = deps.key.peerId;
     this.clock = deps.clock;
-    this.windows = new ReceiveWindowManager(deps.clock);
+    this.windows = new YamuxReceiveWindowSizer(deps.clock);
     node.addEventListener('peer:connect', (event) => this.emitPeerEvent(event.detail.toString(), true));
     node.addEventListener('peer:disconnect', (event) => this.emitPeerEvent(event.detail.toString(), false));
     this.gossip?.addEventListener('message', (event) => {
@@ -120,7 +120,7 @@ class Libp2pHost implements P2pHost {
 
   async start(): Promise<void> {
     if (this.running) return;
-    if (this.stopping !== undefined) throw hostErrors('stopped');
+    if (this.stopping !== undefined) throw p2pHostErrors('stopped');
     try {
       await this.node.start();
       // Add this node to its own peer store. kad-dht looks up providers there, and would otherwise omit this node from
@@ -165,9 +165,9 @@ class Libp2pHost implements P2pHost {
   }
 
   private async dial(peer: string, addresses: readonly string[], signal: AbortSignal): Promise<void> {
-    if (!this.running) throw hostErrors('stopped');
+    if (!this.running) throw p2pHostErrors('stopped');
     if (this.isConnected(peer)) return;
-    if (!this.deps.gate.admits(peer)) throw hostErrors('not-admitted', { peer });
+    if (!this.deps.gate.admits(peer)) throw p2pHostErrors('not-admitted', { peer });
     const targets = addresses.map((address) => toPeerMultiaddr(peer, address));
     // Abort half-closed connections, which libp2p would otherwise reuse.
     for (const connection of this.node.getConnections(peerIdFromString(peer))) {
@@ -185,7 +185,7 @@ class Libp2pHost implements P2pHost {
     } catch (cause) {
       connection.abort(new Error('not admitted'));
       if (signal.aborted) throw this.unreachable(peer, cause, signal);
-      throw hostErrors('refused', { peer }, { cause });
+      throw p2pHostErrors('refused', { peer }, { cause });
     }
   }
 
@@ -233,7 +233,7 @@ class Libp2pHost implements P2pHost {
 
   async openStream(peer: string, protocol: string, signal: AbortSignal): Promise<ByteStream> {
     const connection = this.connectionTo(peer);
-    if (connection === undefined) throw hostErrors('not-connected', { peer });
+    if (connection === undefined) throw p2pHostErrors('not-connected', { peer });
     try {
       const since = this.clock.monotonic();
       const stream = await connection.newStream(protocol, { signal, maxOutboundStreams: OUTBOUND_STREAMS_MAX });
@@ -243,13 +243,13 @@ class Libp2pHost implements P2pHost {
     } catch (cause) {
       if (signal.aborted && !isTimeout(signal.reason)) throw signal.reason;
       if ((cause as Error).name === 'UnsupportedProtocolError') {
-        throw hostErrors('not-supported', { peer, protocol }, { cause });
+        throw p2pHostErrors('not-supported', { peer, protocol }, { cause });
       }
-      throw hostErrors('stream-failed', { peer, protocol, reason: describeCause(cause) }, { cause });
+      throw p2pHostErrors('stream-failed', { peer, protocol, reason: describeCause(cause) }, { cause });
     }
   }
 
-  async handle(protocol: string, limits: StreamLimits, handler: StreamHandler): Promise<void> {
+  async handle(protocol: string, limits: ConcurrentP2pStreamLimits, handler: StreamHandler): Promise<void> {
     await this.node.handle(
       protocol,
       (stream, connection) => {
@@ -311,7 +311,7 @@ class Libp2pHost implements P2pHost {
   }
 
   async provide(key: string, signal: AbortSignal): Promise<void> {
-    if (this.node.services.dht === undefined) throw hostErrors('no-dht');
+    if (this.node.services.dht === undefined) throw p2pHostErrors('no-dht');
     try {
       for await (const _event of this.node.services.dht.provide(dhtKey(key), { signal })) {
         // The record is published only when the query has been consumed completely.
@@ -324,7 +324,7 @@ class Libp2pHost implements P2pHost {
   }
 
   async *findProviders(key: string, signal: AbortSignal): AsyncIterable<{ peer: string; addresses: string[] }> {
-    if (this.node.services.dht === undefined) throw hostErrors('no-dht');
+    if (this.node.services.dht === undefined) throw p2pHostErrors('no-dht');
     const seen = new Set<string>();
     try {
       for await (const event of this.node.services.dht.findProviders(dhtKey(key), { signal })) {
@@ -403,7 +403,7 @@ class Libp2pHost implements P2pHost {
   private unreachable(peer: string, cause: unknown, signal: AbortSignal): unknown {
     if (signal.aborted && !isTimeout(signal.reason)) return signal.reason;
     const reason = signal.aborted ? 'the connection timed out' : describeCause(cause);
-    return hostErrors('unreachable', { peer, reason }, { cause });
+    return p2pHostErrors('unreachable', { peer, reason }, { cause });
   }
 }
 
@@ -423,9 +423,9 @@ function toPeerMultiaddr(peer: string, address: string): Multiaddr {
     if (named === undefined) return parsed.encapsulate(`/p2p/${peer}`);
     if (named === peer) return parsed;
   } catch (cause) {
-    throw hostErrors('bad-address', { address, peer }, { cause });
+    throw p2pHostErrors('bad-address', { address, peer }, { cause });
   }
-  throw hostErrors('bad-address', { address, peer });
+  throw p2pHostErrors('bad-address', { address, peer });
 }
 
 /** Returns a multiaddr's TCP host and port, or undefined if libp2p must resolve it first. */

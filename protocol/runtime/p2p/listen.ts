@@ -3,7 +3,7 @@
  * cannot change.
  */
 import { type DomainError, defineErrors, getErrorMessage, sanitiseForDisplay } from '../errors.js';
-import { hostErrors } from './host-errors.js';
+import { p2pHostErrors } from './host-errors.js';
 
 const httpErrors = defineErrors('http', {
   'port-taken': {
@@ -68,10 +68,10 @@ export function toP2pListenError(cause: unknown, listen: readonly string[]): Dom
     return { address, isTaken: code === 'EADDRINUSE', reason: getReason(code, why) };
   });
   const taken = failed.filter(({ isTaken }) => isTaken).map(({ address }) => address);
-  if (taken.length > 0) return hostErrors('port-taken', { addresses: taken.join(', ') }, { cause });
+  if (taken.length > 0) return p2pHostErrors('port-taken', { addresses: taken.join(', ') }, { cause });
   const addresses = (failed.length > 0 ? failed.map(({ address }) => address) : listen).join(', ');
   const reason = failed.length > 0 ? [...new Set(failed.map((one) => one.reason))].join('; ') : getReason('', text);
-  return hostErrors('cannot-listen', { addresses, reason }, { cause });
+  return p2pHostErrors('cannot-listen', { addresses, reason }, { cause });
 }
 
 /** Returns the reason for a failure, without a final full stop so that it fits into a sentence. */

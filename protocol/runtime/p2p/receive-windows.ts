@@ -4,7 +4,7 @@
  * consumption. Only the receiver decides, so this works with senders of every release.
  */
 import type { Clock } from '../clock.js';
-import { WINDOW_UPDATE_THRESHOLD_BYTES, YAMUX_STATE_ESTABLISHED } from './window-updates.js';
+import { YAMUX_STATE_ESTABLISHED, YAMUX_WINDOW_UPDATE_THRESHOLD_BYTES } from './window-updates.js';
 
 const MiB = 2 ** 20;
 /** The initial receive window. Both ends assume it when a stream opens, so it must be the same on every host. */
@@ -31,7 +31,7 @@ export interface ResizableYamuxStream {
   sendWindowUpdate(): void;
 }
 
-export class ReceiveWindowManager {
+export class YamuxReceiveWindowSizer {
   private pool = RECEIVE_WINDOW_POOL_BYTES;
 
   constructor(private readonly clock: Pick<Clock, 'monotonic'>) {}
@@ -52,7 +52,7 @@ export class ReceiveWindowManager {
     stream.sendWindowUpdate = () => {
       if (stream.state !== YAMUX_STATE_ESTABLISHED || isClosed) return send();
       const bytes = credit - stream.recvWindowCapacity;
-      if (bytes < WINDOW_UPDATE_THRESHOLD_BYTES) return;
+      if (bytes < YAMUX_WINDOW_UPDATE_THRESHOLD_BYTES) return;
       const ms = roundTripMs();
       const periodMs = Math.max(PERIOD_MS_MIN, ms);
       const recent = consumed.add(bytes, this.clock.monotonic(), periodMs);

@@ -17,15 +17,15 @@ export interface YamuxWindowState {
  */
 export const YAMUX_STATE_ESTABLISHED = 3;
 /** Bytes received before a window update is sent. An eighth of the smallest window, so that senders never stall. */
-export const WINDOW_UPDATE_THRESHOLD_BYTES = 32 * 1024;
+export const YAMUX_WINDOW_UPDATE_THRESHOLD_BYTES = 32 * 1024;
 
-/** @deprecated The host uses `ReceiveWindowManager`, which also sizes the window. */
+/** @deprecated The host uses `YamuxReceiveWindowSizer`, which also sizes the window. */
 export function batchWindowUpdates(stream: YamuxWindowState): void {
   const send = stream.sendWindowUpdate.bind(stream);
   stream.sendWindowUpdate = () => {
     if (
       stream.state !== YAMUX_STATE_ESTABLISHED ||
-      stream.recvWindow - stream.recvWindowCapacity >= WINDOW_UPDATE_THRESHOLD_BYTES
+      stream.recvWindow - stream.recvWindowCapacity >= YAMUX_WINDOW_UPDATE_THRESHOLD_BYTES
     )
       send();
   };

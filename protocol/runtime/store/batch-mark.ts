@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { type Random, randomHex } from '../random.js';
 import { readLevelDbLogRecords } from './leveldb-log.js';
 
-export const BATCH_MARKER_ROW = { ns: 'store.batch', key: 'last' } as const;
+export const LAST_WRITE_BATCH_MARKER_KEY = { ns: 'store.batch', key: 'last' } as const;
 const LOG = /^\d+\.log$/;
 
 export class WriteBatchMarkerGenerator {

@@ -27,7 +27,7 @@ export function unlinkReplacedTables(db: LevelDatabase): Promise<void> {
  * Whether LevelDB's MANIFEST or LOG file still contains keys of these namespaces. They are rewritten only when the
  * database is opened.
  */
-export async function hasKeysInMetadataFiles(folder: string, namespaces: readonly string[]): Promise<boolean> {
+export async function hasKeysInLevelDbMetadataFiles(folder: string, namespaces: readonly string[]): Promise<boolean> {
   for (const name of await readdir(folder)) {
     if (name !== 'LOG' && !name.startsWith('MANIFEST-')) continue;
     const bytes = await readFile(join(folder, name));
@@ -36,6 +36,6 @@ export async function hasKeysInMetadataFiles(folder: string, namespaces: readonl
   return false;
 }
 
-export function removeOldInfoLog(folder: string): Promise<void> {
+export function removeOldLevelDbInfoLog(folder: string): Promise<void> {
   return rm(join(folder, 'LOG.old'), { force: true });
 }

@@ -1,24 +1,26 @@
 /** Opens the LevelDB database behind a store. This is the only file that imports `level`. */
 import type { Level } from 'level';
-import { findStoreDamage, type StoreCheckOptions } from './store-check.js';
-import { storeErrors } from './store-errors.js';
+import { findLevelDbDamage, type LevelDbIntegrityCheckOptions } from './store-check.js';
+import { keyValueStoreErrors } from './store-errors.js';
 
 export type LevelDatabase = Level<string, Uint8Array>;
 
 /** One operation of a LevelDB batch. String values are stored as UTF-8. */
-export type LevelOp = { type: 'put'; key: string; value: Uint8Array | string } | { type: 'del'; key: string };
+export type LevelDbBatchOperation =
+  | { type: 'put'; key: string; value: Uint8Array | string }
+  | { type: 'del'; key: string };
 
 /** Separates the namespace from the key in a database key. */
-export const NAMESPACE_SEPARATOR = '\u0000';
+export const DATABASE_KEY_NAMESPACE_SEPARATOR = '\u0000';
 
 /**
  * Rejects a store from which LevelDB would silently drop data. Read-only. With `mustExist`, a missing store is an error
  * too, since it would look like an empty Galaxy.
  * @throws `store/corrupt`
  */
-export function assertStoreIntact(folder: string, options: StoreCheckOptions = {}): void {
-  const reason = findStoreDamage(folder, options);
-  if (reason !== undefined) throw storeErrors('corrupt', { folder, reason });
+export function assertStoreIntact(folder: string, options: LevelDbIntegrityCheckOptions = {}): void {
+  const reason = findLevelDbDamage(folder, options);
+  if (reason !== undefined) throw keyValueStoreErrors('corrupt', { folder, reason });
 }
 
 export async function openLevel(folder: string): Promise<LevelDatabase> {
@@ -33,14 +35,14 @@ export async function openLevel(folder: string): Promise<LevelDatabase> {
   } catch (error) {
     const cause = (error as { cause?: { code?: string; message?: string } }).cause;
     const reason = cause?.message ?? (error as Error).message;
-    if (cause?.code === 'LEVEL_LOCKED') throw storeErrors('locked', { folder }, { cause: error });
-    throw storeErrors('corrupt', { folder, reason }, { cause: error });
+    if (cause?.code === 'LEVEL_LOCKED') throw keyValueStoreErrors('locked', { folder }, { cause: error });
+    throw keyValueStoreErrors('corrupt', { folder, reason }, { cause: error });
   }
 }
 
 /** The internal method that abstract-level calls after validating and encoding a batch. */
 interface Implementation {
-  _batch(ops: readonly LevelOp[], options: object): Promise<void>;
+  _batch(ops: readonly LevelDbBatchOperation[], options: object): Promise<void>;
 }
 
 /**
@@ -49,7 +51,7 @@ interface Implementation {
  */
 function withDirectBatches(db: LevelDatabase): LevelDatabase {
   const checked = db.batch.bind(db) as (...args: unknown[]) => unknown;
-  const batch = (...args: [ops?: readonly LevelOp[], options?: object]) => {
+  const batch = (...args: [ops?: readonly LevelDbBatchOperation[], options?: object]) => {
     const [ops, options = {}] = args;
     // Let the library reject a closed database. Calling the native code on one would crash the process.
     if (ops === undefined || db.status !== 'open') return checked(...args);

@@ -9,7 +9,7 @@ const [FULL, FIRST, MIDDLE, LAST] = [1, 2, 3, 4];
  * Returns the offset of the first corrupt record, if a valid one follows it. A torn final write does not count as
  * damage.
  */
-export function findLogCorruptionOffset(log: Uint8Array): number | undefined {
+export function findLevelDbLogCorruptionOffset(log: Uint8Array): number | undefined {
   let bad: number | undefined;
   for (const { at, valid, type } of fragments(log)) {
     // A new record starts only after all earlier ones were synced, so the earlier damage is not a torn write.

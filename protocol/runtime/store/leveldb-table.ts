@@ -27,7 +27,7 @@ class CorruptTableError extends Error {
 }
 
 /** Returns the offset of the first corrupt part of a table file, or undefined if it is intact. */
-export function findTableCorruptionOffset(table: Uint8Array): number | undefined {
+export function findLevelDbTableCorruptionOffset(table: Uint8Array): number | undefined {
   try {
     checkTable(table);
     return undefined;

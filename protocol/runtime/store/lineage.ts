@@ -8,11 +8,11 @@
  */
 import { z } from 'zod';
 import type { Cancel, Clock } from '../clock.js';
-import { readJson, type Store, type StoreOp } from './store.js';
+import { type KeyValueStore, type KeyValueWriteOp, readJson } from './store.js';
 
 const NS = 'lineage';
 const NOTE = 'note/';
-export const WRITE_COUNTER_INTERVAL_MS = 5000;
+export const DATA_FOLDER_WRITE_MARK_INTERVAL_MS = 5000;
 const STARTS_MAX = 1000;
 /** Key of the stored nonce that identifies the process start that peers have on record. */
 const KEPT = 'kept';
@@ -54,12 +54,12 @@ export class DataFolderStartHistory {
    * A wrapper around the store whose commits advance the write counter used to detect restores. Use it for ordinary
    * writes.
    */
-  readonly store: Store;
+  readonly store: KeyValueStore;
   /**
    * Store access that does not advance the write counter. For periodic writes and for recording peers' counters, which
    * would otherwise advance each other for ever.
    */
-  readonly uncounted: Pick<Store, 'get' | 'commit'>;
+  readonly uncounted: Pick<KeyValueStore, 'get' | 'commit'>;
   private readonly notes = new Map<string, string>();
   private earlier: ProcessStartMarker[] = [];
   private announced: Promise<void> | undefined;
@@ -70,10 +70,10 @@ export class DataFolderStartHistory {
   private due: Cancel | undefined;
 
   private constructor(
-    private readonly inner: Store,
+    private readonly inner: KeyValueStore,
     private readonly clock: Pick<Clock, 'monotonic' | 'after'>,
     readonly nonce: string,
-    private readonly isUrgent: (op: StoreOp) => boolean,
+    private readonly isUrgent: (op: KeyValueWriteOp) => boolean,
   ) {
     this.uncounted = { get: (ns, key) => inner.get(ns, key), commit: (ops) => inner.commit(ops) };
     this.store = {
@@ -93,10 +93,10 @@ export class DataFolderStartHistory {
    * write counter immediately.
    */
   static async open(
-    inner: Store,
+    inner: KeyValueStore,
     clock: Pick<Clock, 'monotonic' | 'after'>,
     nonce: string,
-    isWeighty: (op: StoreOp) => boolean = () => false,
+    isWeighty: (op: KeyValueWriteOp) => boolean = () => false,
   ): Promise<DataFolderStartHistory> {
     const lineage = new DataFolderStartHistory(inner, clock, nonce, isWeighty);
     const known = z.array(start).parse(readJson(await inner.get(NS, 'starts')) ?? []);
@@ -169,15 +169,15 @@ export class DataFolderStartHistory {
     await this.inner.commit([{ ns: NS, key: NOTE + name, value: text }]);
   }
 
-  private async commit(ops: readonly StoreOp[]): Promise<void> {
+  private async commit(ops: readonly KeyValueWriteOp[]): Promise<void> {
     if (ops.length === 0) return;
     if (ops.some(this.isUrgent)) {
       this.urgentMark = Math.max(this.urgentMark, await this.mark(ops));
       return;
     }
     const sinceMs = this.clock.monotonic() - this.markedAt;
-    if (sinceMs < WRITE_COUNTER_INTERVAL_MS) {
-      this.due ??= this.clock.after(WRITE_COUNTER_INTERVAL_MS - sinceMs, () => {
+    if (sinceMs < DATA_FOLDER_WRITE_MARK_INTERVAL_MS) {
+      this.due ??= this.clock.after(DATA_FOLDER_WRITE_MARK_INTERVAL_MS - sinceMs, () => {
         this.due = undefined;
         // Ignore the error: writers of real data will see the disk failure themselves.
         this.mark([]).catch(() => {});
@@ -187,7 +187,7 @@ export class DataFolderStartHistory {
     await this.mark(ops);
   }
 
-  private async mark(ops: readonly StoreOp[]): Promise<number> {
+  private async mark(ops: readonly KeyValueWriteOp[]): Promise<number> {
     this.markedAt = this.clock.monotonic();
     this.counted += 1;
     const mark = this.counted;
@@ -198,6 +198,6 @@ export class DataFolderStartHistory {
   }
 }
 
-function starts(all: readonly ProcessStartMarker[]): StoreOp {
+function starts(all: readonly ProcessStartMarker[]): KeyValueWriteOp {
   return { ns: NS, key: 'starts', value: JSON.stringify(all) };
 }

@@ -13,8 +13,8 @@ import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { z } from 'zod';
 import { writeDurably } from '../data-folder.js';
-import { findLogCorruptionOffset } from './leveldb-log.js';
-import { findTableCorruptionOffset, readLiveLevelDbTableSizes } from './leveldb-table.js';
+import { findLevelDbLogCorruptionOffset } from './leveldb-log.js';
+import { findLevelDbTableCorruptionOffset, readLiveLevelDbTableSizes } from './leveldb-table.js';
 
 const SEAL = 'SEAL';
 /** Maximum table data hashed at each close and open, which takes about 0.1 s. */
@@ -29,14 +29,14 @@ const sealFile = z.object({
   files: z.record(z.string(), z.object({ bytes: z.number(), sha256: z.string().optional() })),
 });
 
-export interface StoreCheckOptions {
+export interface LevelDbIntegrityCheckOptions {
   mustExist?: boolean;
   /** Whether to verify table checksums. Pass false if they have already been checked. */
   tables?: boolean;
 }
 
 /** Returns a description of the store's damage, for use in a sentence, or undefined if none is found. */
-export function findStoreDamage(folder: string, options: StoreCheckOptions = {}): string | undefined {
+export function findLevelDbDamage(folder: string, options: LevelDbIntegrityCheckOptions = {}): string | undefined {
   const names = existsSync(folder) ? readdirSync(folder) : [];
   if (!names.some((name) => LOG.test(name) || TABLE.test(name) || MANIFEST.test(name))) {
     return options.mustExist ? 'its files are missing' : undefined;
@@ -51,11 +51,12 @@ export function findStoreDamage(folder: string, options: StoreCheckOptions = {})
   const seal = readSeal(folder);
   if (seal !== undefined) return findSealMismatch(folder, seal);
   for (const name of [manifest, ...logs]) {
-    const at = findLogCorruptionOffset(readFileSync(join(folder, name)));
+    const at = findLevelDbLogCorruptionOffset(readFileSync(join(folder, name)));
     if (at !== undefined) return `the file ${name} is corrupt at byte ${at}, and has further changes after that point`;
   }
   if (options.tables === false) return undefined;
-  for (const damage of scanTablesForDamage(folder, TABLE_BYTES_CHECKED_MAX)) if (damage !== undefined) return damage;
+  for (const damage of scanLevelDbTablesForDamage(folder, TABLE_BYTES_CHECKED_MAX))
+    if (damage !== undefined) return damage;
   return undefined;
 }
 
@@ -63,7 +64,7 @@ export function findStoreDamage(folder: string, options: StoreCheckOptions = {})
  * Writes the SEAL file, with the sizes and hashes of the store's files, after a clean close. If that fails, the next
  * start checks the store as after a crash.
  */
-export function writeStoreChecksumFile(folder: string): void {
+export function writeLevelDbChecksumFile(folder: string): void {
   const files: z.output<typeof sealFile>['files'] = {};
   let tableBytes = 0;
   try {
@@ -87,7 +88,7 @@ export function writeStoreChecksumFile(folder: string): void {
  * Removes the store's checksum file (SEAL). Call before any write, since stale checksums would make an intact store
  * look damaged.
  */
-export function removeStoreChecksumFile(folder: string): void {
+export function removeLevelDbChecksumFile(folder: string): void {
   const path = join(folder, SEAL);
   if (!existsSync(path)) return;
   rmSync(path, { force: true });
@@ -124,7 +125,7 @@ function findSealMismatch(folder: string, seal: z.output<typeof sealFile>): stri
  * Yields a problem for each live table that is missing, has the wrong size or fails its checksums (newest `bytesMax`
  * bytes only). Yields nothing if the manifest cannot be parsed.
  */
-export function* scanTablesForDamage(folder: string, bytesMax: number): Generator<string | undefined> {
+export function* scanLevelDbTablesForDamage(folder: string, bytesMax: number): Generator<string | undefined> {
   const current = readIfExists(join(folder, 'CURRENT'))?.toString('latin1').trim() ?? '';
   const manifest = MANIFEST.test(current) ? readIfExists(join(folder, current)) : undefined;
   const tables = manifest && readLiveLevelDbTableSizes(manifest);
@@ -142,7 +143,7 @@ export function* scanTablesForDamage(folder: string, bytesMax: number): Generato
     bytes += found;
     if (found !== size) yield `the file ${name} has ${found} bytes, and should have ${size}`;
     else if (bytes <= bytesMax) {
-      const at = findTableCorruptionOffset(readFileSync(path));
+      const at = findLevelDbTableCorruptionOffset(readFileSync(path));
       yield at === undefined ? undefined : `the file ${name} is damaged at byte ${at}`;
     }
   }
@@ -152,7 +153,7 @@ export function* scanTablesForDamage(folder: string, bytesMax: number): Generato
  * Verifies the checksums of all live tables and returns the first problem. The store may be open elsewhere, so tables
  * that disappear are skipped.
  */
-export async function verifyAllTableChecksums(
+export async function verifyLevelDbTableChecksums(
   folder: string,
   signal: AbortSignal,
   onBytes: (bytes: number) => void,
@@ -168,7 +169,7 @@ export async function verifyAllTableChecksums(
     signal.throwIfAborted();
     const name = `${String(number).padStart(6, '0')}.ldb`;
     const table = await read(name);
-    const at = table && findTableCorruptionOffset(table);
+    const at = table && findLevelDbTableCorruptionOffset(table);
     if (at !== undefined) return `the file ${name} is damaged at byte ${at}`;
     onBytes(table?.length ?? 0);
   }

@@ -1,7 +1,7 @@
 /** Errors of the key-value store, and their translation from LevelDB errors. */
 import { DomainError, defineErrors, getErrorMessage } from '../errors.js';
 
-export const storeErrors = defineErrors('store', {
+export const keyValueStoreErrors = defineErrors('store', {
   corrupt: {
     kind: 'corrupt',
     say: 'The store in {folder} is damaged and was not opened: {reason}.',
@@ -44,8 +44,8 @@ export function toStoreWriteError(folder: string, cause: unknown) {
   // Unwrap an error from `openLevel` to get the underlying disk error.
   if (cause instanceof DomainError && cause.cause !== undefined) return toStoreWriteError(folder, getRootCause(cause));
   const reason = getErrorMessage(cause);
-  if (/no space left|ENOSPC|disk quota/i.test(reason)) return storeErrors('full', { folder }, { cause });
-  return storeErrors('failed', { folder, reason }, { cause });
+  if (/no space left|ENOSPC|disk quota/i.test(reason)) return keyValueStoreErrors('full', { folder }, { cause });
+  return keyValueStoreErrors('failed', { folder, reason }, { cause });
 }
 
 export function getRootCause(error: unknown): unknown {

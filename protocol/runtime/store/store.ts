@@ -15,27 +15,33 @@ import { yieldToEventLoop } from '../clock.js';
 import { describeError } from '../errors.js';
 import { systemRandom } from '../random.js';
 import { Listeners } from '../waiting/listeners.js';
-import { BATCH_MARKER_ROW, isBatchInWriteAheadLog, WriteBatchMarkerGenerator } from './batch-mark.js';
+import { isBatchInWriteAheadLog, LAST_WRITE_BATCH_MARKER_KEY, WriteBatchMarkerGenerator } from './batch-mark.js';
 import {
   COMPACTION_BOUNDARY_NAMESPACES,
   compactTables,
-  hasKeysInMetadataFiles,
-  removeOldInfoLog,
+  hasKeysInLevelDbMetadataFiles,
+  removeOldLevelDbInfoLog,
   unlinkReplacedTables,
 } from './compaction.js';
-import { assertStoreIntact, type LevelDatabase, type LevelOp, NAMESPACE_SEPARATOR, openLevel } from './level-db.js';
 import {
-  removeStoreChecksumFile,
-  type StoreCheckOptions,
-  scanTablesForDamage,
-  writeStoreChecksumFile,
+  assertStoreIntact,
+  DATABASE_KEY_NAMESPACE_SEPARATOR,
+  type LevelDatabase,
+  type LevelDbBatchOperation,
+  openLevel,
+} from './level-db.js';
+import {
+  type LevelDbIntegrityCheckOptions,
+  removeLevelDbChecksumFile,
+  scanLevelDbTablesForDamage,
+  writeLevelDbChecksumFile,
 } from './store-check.js';
-import { getLevelErrorCode, getRootCause, storeErrors, toStoreWriteError } from './store-errors.js';
-import { createStoreSnapshot, type StoreSnapshot } from './store-snapshots.js';
+import { getLevelErrorCode, getRootCause, keyValueStoreErrors, toStoreWriteError } from './store-errors.js';
+import { createStoreSnapshot, type KeyValueStoreSnapshot } from './store-snapshots.js';
 
-export { assertStoreIntact, type LevelDatabase, openLevel, storeErrors };
+export { assertStoreIntact, keyValueStoreErrors, type LevelDatabase, openLevel };
 
-export type StoreOp =
+export type KeyValueWriteOp =
   | { ns: string; key: string; value: Uint8Array | string }
   | { ns: string; key: string; delete: true };
 
@@ -51,7 +57,7 @@ export interface StoreKeyRange {
 /** Reports the start or end of one group commit. Only one runs at a time. */
 export type StoreGroupCommitEvent = { is: 'begun' } | { is: 'ended'; commits: number; failure: Error | undefined };
 
-export interface Store {
+export interface KeyValueStore {
   get(ns: string, key: string): Promise<Uint8Array | undefined>;
   /**
    * A synchronous `get`, which takes microseconds, for reading a few small rows.
@@ -64,13 +70,13 @@ export interface Store {
    * Commits the operations atomically, and resolves after the fsync. A rejection means that they were not saved, except
    * for `store/unknown`, after which they may reappear.
    */
-  commit(ops: readonly StoreOp[]): Promise<void>;
+  commit(ops: readonly KeyValueWriteOp[]): Promise<void>;
   /** Registers a listener for failed batches. It must discard any in-memory state that is ahead of the disk. */
   onFailure(listener: () => void): () => void;
   /** Registers a listener for batch starts and ends, for disk monitoring. Absent from in-memory stores. */
   onBatch?(listener: (event: StoreGroupCommitEvent) => void): () => void;
   /** Returns a point-in-time snapshot of all committed rows. Absent from in-memory stores. */
-  snapshot?(): StoreSnapshot;
+  snapshot?(): KeyValueStoreSnapshot;
   /**
    * Rewrites the store's files without deleted rows. For the namespaces in `personalKeys`, deleted keys are removed
    * from metadata files too. Calls must not overlap.
@@ -84,7 +90,7 @@ export interface Store {
 const AFTER_SEPARATOR = '\u0001';
 
 interface PendingCommit {
-  ops: readonly StoreOp[];
+  ops: readonly KeyValueWriteOp[];
   resolve: () => void;
   reject: (error: unknown) => void;
 }
@@ -95,43 +101,43 @@ const READ_AHEAD = { highWaterMarkBytes: 64 * 1024 };
 /** The free space needed to open the database, which may flush its write buffer once. */
 const REOPEN_SPACE_BYTES = 4 * 1024 * 1024;
 
-export interface StoreDeps {
+export interface KeyValueStoreDeps {
   /** Opens the database. Tests replace it to inject disk failures. */
   openDb: (folder: string) => Promise<LevelDatabase>;
   /** Probes the disk, and throws if it is not writable. */
   tryDisk: (folder: string) => Promise<void>;
 }
 
-export async function openStore(folder: string, deps: Partial<StoreDeps> = {}): Promise<Store> {
+export async function openStore(folder: string, deps: Partial<KeyValueStoreDeps> = {}): Promise<KeyValueStore> {
   const openDb = deps.openDb ?? openLevel;
   // Verify the store against its checksum file before removing that file.
   assertStoreIntact(folder);
-  removeStoreChecksumFile(folder);
+  removeLevelDbChecksumFile(folder);
   const db = await openDb(folder);
   // Another process may have closed the store and written a new checksum file in the meantime.
-  removeStoreChecksumFile(folder);
+  removeLevelDbChecksumFile(folder);
   return new LevelStore(folder, { openDb, tryDisk: deps.tryDisk ?? tryDisk }, db);
 }
 
 /** Checks and opens stores. A program can be given another implementation. */
-export interface StoreFactory {
-  refuseDamaged(folder: string, options?: StoreCheckOptions): void;
-  open(folder: string): Promise<Store>;
+export interface KeyValueStoreFactory {
+  refuseDamaged(folder: string, options?: LevelDbIntegrityCheckOptions): void;
+  open(folder: string): Promise<KeyValueStore>;
 }
 
-export const levelStoreFactory: StoreFactory = {
+export const levelStoreFactory: KeyValueStoreFactory = {
   refuseDamaged: assertStoreIntact,
   open: (folder) => openStore(folder),
 };
 
-class LevelStore implements Store {
+class LevelStore implements KeyValueStore {
   private waiting: PendingCommit[] = [];
   private flushing: Promise<void> | undefined;
   private readonly listeners = new Listeners();
   private readonly batches = new Listeners<StoreGroupCommitEvent>();
   private readonly marks = new WriteBatchMarkerGenerator(systemRandom);
   private readonly iterators = new Set<{ close(): Promise<void> }>();
-  private readonly snapshots = new Set<StoreSnapshot>();
+  private readonly snapshots = new Set<KeyValueStoreSnapshot>();
   private isReopenDue = false;
   private broken = false;
   private closed = false;
@@ -142,7 +148,7 @@ class LevelStore implements Store {
 
   constructor(
     private readonly folder: string,
-    private readonly deps: StoreDeps,
+    private readonly deps: KeyValueStoreDeps,
     private db: LevelDatabase,
   ) {}
 
@@ -150,7 +156,7 @@ class LevelStore implements Store {
     for (;;) {
       const db = await this.readable();
       try {
-        return await db.get(ns + NAMESPACE_SEPARATOR + key);
+        return await db.get(ns + DATABASE_KEY_NAMESPACE_SEPARATOR + key);
       } catch (error) {
         if (!this.isReplaced(db)) throw await this.readError(db, error);
       }
@@ -160,10 +166,10 @@ class LevelStore implements Store {
   getSync(ns: string, key: string): Uint8Array | undefined {
     const { folder, db } = this;
     try {
-      return db.getSync(ns + NAMESPACE_SEPARATOR + key);
+      return db.getSync(ns + DATABASE_KEY_NAMESPACE_SEPARATOR + key);
     } catch (cause) {
       const reason = describeError(getRootCause(cause));
-      throw storeErrors(
+      throw keyValueStoreErrors(
         getLevelErrorCode(cause) === 'LEVEL_CORRUPTION' ? 'damaged' : 'failed',
         { folder, reason },
         { cause },
@@ -172,7 +178,7 @@ class LevelStore implements Store {
   }
 
   async *iterate(ns: string, range: StoreKeyRange = {}): AsyncIterable<[string, Uint8Array]> {
-    const prefix = ns + NAMESPACE_SEPARATOR;
+    const prefix = ns + DATABASE_KEY_NAMESPACE_SEPARATOR;
     let { limit = -1 } = range;
     const reverse = range.reverse ?? false;
     let lower = range.gt !== undefined ? { gt: prefix + range.gt } : { gte: prefix + (range.gte ?? '') };
@@ -211,9 +217,10 @@ class LevelStore implements Store {
     }
   }
 
-  commit(ops: readonly StoreOp[]): Promise<void> {
+  commit(ops: readonly KeyValueWriteOp[]): Promise<void> {
     if (ops.length === 0) return Promise.resolve();
-    if (this.closed) return Promise.reject(storeErrors('failed', { folder: this.folder, reason: 'it is closed' }));
+    if (this.closed)
+      return Promise.reject(keyValueStoreErrors('failed', { folder: this.folder, reason: 'it is closed' }));
     return new Promise((resolve, reject) => {
       this.waiting.push({ ops, resolve, reject });
       this.flushing ??= this.flush();
@@ -228,9 +235,9 @@ class LevelStore implements Store {
     return this.batches.add(listener);
   }
 
-  snapshot(): StoreSnapshot {
+  snapshot(): KeyValueStoreSnapshot {
     if (this.reopening !== undefined || this.db.status !== 'open') {
-      throw storeErrors('failed', { folder: this.folder, reason: 'it is not currently open' });
+      throw keyValueStoreErrors('failed', { folder: this.folder, reason: 'it is not currently open' });
     }
     const snapshot = createStoreSnapshot(this.db, this.folder);
     this.snapshots.add(snapshot);
@@ -249,14 +256,15 @@ class LevelStore implements Store {
     }
     // `getSync` fails during a reopening, so reopen the database only if that is needed to clear deleted keys from its
     // metadata files.
-    this.isReopenDue = await hasKeysInMetadataFiles(this.folder, personalKeys);
+    this.isReopenDue = await hasKeysInLevelDbMetadataFiles(this.folder, personalKeys);
     await this.commit(outerRows.map((row) => ({ ...row, delete: true })));
-    await removeOldInfoLog(this.folder);
+    await removeOldLevelDbInfoLog(this.folder);
   }
 
   /** Closes all open iterators, which would keep deleted rows and obsolete tables on disk. */
   private async interruptReaders(): Promise<void> {
-    if (this.snapshots.size > 0) throw storeErrors('failed', { folder: this.folder, reason: 'a backup is reading it' });
+    if (this.snapshots.size > 0)
+      throw keyValueStoreErrors('failed', { folder: this.folder, reason: 'a backup is reading it' });
     await Promise.all([...this.iterators].map((iterator) => iterator.close()));
   }
 
@@ -264,7 +272,7 @@ class LevelStore implements Store {
     this.closed = true;
     await this.flushing;
     await this.db.close();
-    if (!this.broken) writeStoreChecksumFile(this.folder);
+    if (!this.broken) writeLevelDbChecksumFile(this.folder);
   }
 
   private async flush(): Promise<void> {
@@ -297,9 +305,9 @@ class LevelStore implements Store {
       return toStoreWriteError(this.folder, cause);
     }
     try {
-      const batch: LevelOp[] = [];
+      const batch: LevelDbBatchOperation[] = [];
       for (const { ops } of group) for (const op of ops) batch.push(toLevelOp(op));
-      batch.push(toLevelOp({ ns: BATCH_MARKER_ROW.ns, key: BATCH_MARKER_ROW.key, value: mark }));
+      batch.push(toLevelOp({ ns: LAST_WRITE_BATCH_MARKER_KEY.ns, key: LAST_WRITE_BATCH_MARKER_KEY.key, value: mark }));
       await this.db.batch<string, Uint8Array | string>(batch, { sync: true });
       return undefined;
     } catch (cause) {
@@ -311,7 +319,8 @@ class LevelStore implements Store {
   /** Determines the fate of a batch whose write failed. Returns undefined if it was saved nevertheless. */
   private async resolveFailedWrite(mark: string, cause: unknown): Promise<Error | undefined> {
     const { folder } = this;
-    const unknown = () => storeErrors('unknown', { folder, reason: describeError(getRootCause(cause)) }, { cause });
+    const unknown = () =>
+      keyValueStoreErrors('unknown', { folder, reason: describeError(getRootCause(cause)) }, { cause });
     try {
       await this.reopen();
     } catch {
@@ -322,7 +331,9 @@ class LevelStore implements Store {
       }
     }
     try {
-      const last = await this.db.get(BATCH_MARKER_ROW.ns + NAMESPACE_SEPARATOR + BATCH_MARKER_ROW.key);
+      const last = await this.db.get(
+        LAST_WRITE_BATCH_MARKER_KEY.ns + DATABASE_KEY_NAMESPACE_SEPARATOR + LAST_WRITE_BATCH_MARKER_KEY.key,
+      );
       return last !== undefined && Buffer.from(last).toString() === mark ? undefined : toStoreWriteError(folder, cause);
     } catch {
       return unknown();
@@ -368,9 +379,9 @@ class LevelStore implements Store {
       if (getLevelErrorCode(error) !== 'LEVEL_CORRUPTION') return error;
       this.damage ??= describeDamage(folder);
       const reason = (await this.damage) ?? describeError(getRootCause(error as Error));
-      return storeErrors('damaged', { folder, reason }, { cause: error });
+      return keyValueStoreErrors('damaged', { folder, reason }, { cause: error });
     }
-    return storeErrors('failed', { folder, reason: 'it could not be reopened' }, { cause: error });
+    return keyValueStoreErrors('failed', { folder, reason: 'it could not be reopened' }, { cause: error });
   }
 
   private isReplaced(db: LevelDatabase): boolean {
@@ -380,7 +391,7 @@ class LevelStore implements Store {
 
 /** Scans all tables for damage, yielding to the event loop after each. */
 async function describeDamage(folder: string): Promise<string | undefined> {
-  for (const damage of scanTablesForDamage(folder, Number.POSITIVE_INFINITY)) {
+  for (const damage of scanLevelDbTablesForDamage(folder, Number.POSITIVE_INFINITY)) {
     if (damage !== undefined) return damage;
     await yieldToEventLoop();
   }
@@ -403,8 +414,8 @@ async function tryDisk(folder: string): Promise<void> {
   }
 }
 
-function toLevelOp(op: StoreOp): LevelOp {
-  const key = op.ns + NAMESPACE_SEPARATOR + op.key;
+function toLevelOp(op: KeyValueWriteOp): LevelDbBatchOperation {
+  const key = op.ns + DATABASE_KEY_NAMESPACE_SEPARATOR + op.key;
   return 'delete' in op ? { type: 'del', key } : { type: 'put', key, value: op.value };
 }
 

@@ -5,7 +5,7 @@
  */
 import type { Cancel, Clock } from '../clock.js';
 
-export interface FailedAttemptAllowance {
+export interface RemainingPasswordAttempts {
   /** The subject of the limit, such as an IP address or a username. */
   key: string;
   /**
@@ -28,7 +28,7 @@ export interface PasswordAttemptLimiterOptions {
 }
 
 interface Waiter {
-  allowances: readonly FailedAttemptAllowance[];
+  allowances: readonly RemainingPasswordAttempts[];
   go: () => void;
   refuse: (error: Error) => void;
   cancel: Cancel;
@@ -46,7 +46,7 @@ export class PasswordAttemptLimiter {
   ) {}
 
   /** Runs a password check once all limits allow it. `check` must record a failure before it settles. */
-  async run<T>(allowances: readonly FailedAttemptAllowance[], check: () => Promise<T>): Promise<T> {
+  async run<T>(allowances: readonly RemainingPasswordAttempts[], check: () => Promise<T>): Promise<T> {
     if (isSpent(allowances)) throw this.options.spent();
     if (!this.begin(allowances)) await this.wait(allowances);
     try {
@@ -57,14 +57,14 @@ export class PasswordAttemptLimiter {
     }
   }
 
-  private begin(allowances: readonly FailedAttemptAllowance[]): boolean {
+  private begin(allowances: readonly RemainingPasswordAttempts[]): boolean {
     if (this.running.total >= this.options.atOnceMax) return false;
     if (allowances.some(({ key, left }) => this.running.of(key) >= left())) return false;
     this.running.add(allowances, 1);
     return true;
   }
 
-  private wait(allowances: readonly FailedAttemptAllowance[]): Promise<void> {
+  private wait(allowances: readonly RemainingPasswordAttempts[]): Promise<void> {
     const { waitingMax, waitingPerKeyMax, waitMs, busy } = this.options;
     if (this.queue.size >= waitingMax || allowances.some(({ key }) => this.waiting.of(key) >= waitingPerKeyMax)) {
       throw busy();
@@ -92,7 +92,7 @@ export class PasswordAttemptLimiter {
   }
 }
 
-function isSpent(allowances: readonly FailedAttemptAllowance[]): boolean {
+function isSpent(allowances: readonly RemainingPasswordAttempts[]): boolean {
   return allowances.some(({ left }) => left() <= 0);
 }
 
@@ -105,7 +105,7 @@ class KeyCounter {
     return this.counts.get(key) ?? 0;
   }
 
-  add(allowances: readonly FailedAttemptAllowance[], change: number): void {
+  add(allowances: readonly RemainingPasswordAttempts[], change: number): void {
     this.total += change;
     for (const { key } of allowances) {
       const count = this.of(key) + change;

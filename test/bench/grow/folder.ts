@@ -3,10 +3,10 @@
  * them over HTTP would require running thousands of jobs.
  */
 import { Readable } from 'node:stream';
-import { Passwords } from '../../../node/accounts/auth/passwords.js';
+import { PasswordHashingService } from '../../../node/accounts/auth/passwords.js';
 import { type NodeCore, openNodeCore } from '../../../node/app/core.js';
 import { NODE_ENVIRONMENT_PREFIX, NODE_OPTIONS } from '../../../node/options.js';
-import type { DraftEntry, JsonObject } from '../../../protocol/account/entry.js';
+import type { DraftLogEntry, JsonObject } from '../../../protocol/account/entry.js';
 import type { BlobRef } from '../../../protocol/blobs/blob.js';
 import { type Clock, systemClock } from '../../../protocol/runtime/clock.js';
 import { loadConfig } from '../../../protocol/runtime/config/config.js';
@@ -54,7 +54,12 @@ export async function generateDataFolder<T>(
   try {
     const content = await core.blobs.put(Readable.from([Buffer.from(CONTENT)]));
     return await fill(
-      new AccountGenerator(core, content, await new Passwords(CHEAP_HASHING).hash(BENCH_USER_PASSWORD), signal),
+      new AccountGenerator(
+        core,
+        content,
+        await new PasswordHashingService(CHEAP_HASHING).hash(BENCH_USER_PASSWORD),
+        signal,
+      ),
     );
   } finally {
     await core.lifecycle.stop();
@@ -83,7 +88,7 @@ export class AccountGenerator {
     const history = ids.next();
     const cookie = `galaxysession=${accounts.sessions.issue(account).token}`;
     const owner: GeneratedUser = { account, history, cookie, datasets: [] };
-    let drafts: DraftEntry[] = [
+    let drafts: DraftLogEntry[] = [
       { type: 'account.created', payload: { id: account, ...names, createdAt } },
       { type: 'history.created', payload: { id: history, name: `${items} items`, createdAt } },
       { type: 'account.updated', payload: { id: account, currentHistory: history } },
@@ -120,14 +125,14 @@ export class AccountGenerator {
   }
 
   /** The entries of one job from its submission to its outcome. Its datasets are added to `datasets`. */
-  private createFinishedJob({ history, datasets }: GeneratedUser, names: readonly string[]): DraftEntry[] {
+  private createFinishedJob({ history, datasets }: GeneratedUser, names: readonly string[]): DraftLogEntry[] {
     const id = this.core.ids.next();
     const at = earlier.now();
     const input = datasets.at(-1);
     const inputs: JsonObject = input === undefined ? {} : { input: [{ kind: 'dataset', id: input }] };
     const params = { input: { src: 'hda', id: input ?? null }, lineNum: 5 };
     const outputs = Object.fromEntries(names.map((name) => [name, deriveEntityId(id, name)]));
-    const created = Object.entries(outputs).map(([output, dataset]): DraftEntry => {
+    const created = Object.entries(outputs).map(([output, dataset]): DraftLogEntry => {
       const hid = datasets.push(dataset);
       const names = { name: `Select first on data ${hid - 1}`, extension: 'tabular', uuid: `${id}-${output}` };
       return {

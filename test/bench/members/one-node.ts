@@ -7,14 +7,14 @@ import { createServingFailureDomainLookup } from '../../../node/network/replicat
 import { rankLikelyHolders } from '../../../node/network/replication/placement.js';
 import { FailureDetectionService } from '../../../node/peers/detection.js';
 import { PeerBook } from '../../../node/peers/peer-book.js';
-import { encodeMembershipGossip, issueAnnouncement } from '../../../protocol/membership/announcement.js';
+import { encodeMembershipGossip, issueMembershipAnnouncement } from '../../../protocol/membership/announcement.js';
 import { yieldToEventLoop } from '../../../protocol/runtime/clock.js';
 import { silentLogger as log } from '../../../protocol/runtime/logging/logger.js';
 import type { P2pHost } from '../../../protocol/runtime/p2p/host.js';
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
-import { issueCredential } from '../../../protocol/trust/credential.js';
+import { issueMemberCredential } from '../../../protocol/trust/credential.js';
 import { NodeKey } from '../../../protocol/trust/identity.js';
-import { MemberList } from '../../../protocol/trust/members.js';
+import { NodeMembershipList } from '../../../protocol/trust/members.js';
 import { SimRandom } from '../../sim/random.js';
 import { ManualClock } from '../../support/manual-clock.js';
 import { MemoryStore } from '../../support/memory-store.js';
@@ -43,12 +43,12 @@ export class MembershipBenchNode {
     const key = () => NodeKey.fromSeed(random.bytes(32));
     const [coordinator, self] = [await key(), await key()];
     const others = await Promise.all(Array.from({ length: count - 1 }, key));
-    const members = new MemberList(
+    const members = new NodeMembershipList(
       { store: new MemoryStore(), log },
       { network, coordinator: coordinator.peerId, namespace: 'members' },
     );
     const credential = ({ peerId }: NodeKey, nodeNumber: number) =>
-      issueCredential(
+      issueMemberCredential(
         coordinator,
         { network, peerId, name: `Institution ${nodeNumber}`, nodeNumber, location: null },
         clock.now(),
@@ -63,7 +63,7 @@ export class MembershipBenchNode {
   private constructor(
     private readonly clock: ManualClock,
     private readonly others: readonly NodeKey[],
-    { self, members, random, file }: { self: NodeKey; members: MemberList; random: SimRandom; file: string },
+    { self, members, random, file }: { self: NodeKey; members: NodeMembershipList; random: SimRandom; file: string },
   ) {
     const connected = new Set<string>();
     const events = new Listeners<{ peer: string; connected: boolean }>();
@@ -112,7 +112,12 @@ export class MembershipBenchNode {
     return Array.from({ length: count }, () => {
       const sequence = ++this.sequence;
       const key = this.others[sequence % this.others.length] as NodeKey;
-      const announcement = issueAnnouncement(key, { network, ...ANNOUNCEMENT_FIELDS, refutation: 0, sequence });
+      const announcement = issueMembershipAnnouncement(key, {
+        network,
+        ...ANNOUNCEMENT_FIELDS,
+        refutation: 0,
+        sequence,
+      });
       return { from: key.peerId, bytes: encodeMembershipGossip({ announcement }) };
     });
   }

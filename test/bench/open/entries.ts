@@ -2,7 +2,7 @@
  * Generates, deterministically from a seed, the log of a long-used account: histories of fifty jobs with one or two
  * outputs each, some of them renamed, tagged or deleted.
  */
-import type { DraftEntry, JsonObject } from '../../../protocol/account/entry.js';
+import type { DraftLogEntry, JsonObject } from '../../../protocol/account/entry.js';
 import { deriveEntityId } from '../../../protocol/wire/ids.js';
 import { BenchRandom } from '../tools/seeded.js';
 
@@ -16,7 +16,7 @@ const START_TIME = Date.UTC(2024, 1, 1);
 export function* generateAccountLogEntries(
   account: string,
   options: { seed: number; entries: number },
-): Generator<DraftEntry> {
+): Generator<DraftLogEntry> {
   let left = options.entries;
   for (const draft of generateEntries(account, new BenchRandom(options.seed))) {
     if (left-- <= 0) return;
@@ -24,7 +24,7 @@ export function* generateAccountLogEntries(
   }
 }
 
-function* generateEntries(account: string, random: BenchRandom): Generator<DraftEntry> {
+function* generateEntries(account: string, random: BenchRandom): Generator<DraftLogEntry> {
   let at = START_TIME;
   let ids = 0;
   const id = () => ((BigInt(at - Date.UTC(2024, 0, 1)) << 23n) | BigInt(++ids % 32)).toString(16).padStart(16, '0');

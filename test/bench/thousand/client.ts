@@ -1,5 +1,5 @@
 /**
- * A minimal keep-alive API client. `ApiClient` is not used because it cannot distinguish a rejection from a lost
+ * A minimal keep-alive API client. `GalaxyApiClient` is not used because it cannot distinguish a rejection from a lost
  * response, and its cookies and redirects are not needed.
  */
 import { Agent, request } from 'node:http';

@@ -10,10 +10,10 @@ import type {
   ExpandedJobParameters,
   Tool,
   Toolbox,
-  ToolContext,
   ToolDataset,
   ToolInputCollection,
   ToolParameter,
+  ToolParameterDataLookup,
 } from '../../../node/toolbox/tool.js';
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
@@ -25,7 +25,7 @@ const INDEX_ROW = ['one', 'one', 'An index', '/data/indexes/one'];
 export interface RenderedSampleJob {
   tool: LoadedTool;
   job: ExpandedJobParameters;
-  context: ToolContext;
+  context: ToolParameterDataLookup;
   names: ReadonlyMap<string, PyValue>;
   rendered: string;
   /** Runs the full job preparation: template variables, outputs, configuration files and command. */
@@ -101,14 +101,14 @@ class History {
   private readonly datasets = new Map<string, ToolDataset>();
   private readonly collections = new Map<string, ToolInputCollection>();
 
-  get context(): ToolContext {
+  get context(): ToolParameterDataLookup {
     const table = { columns: new Map(Object.entries({ value: 0, dbkey: 1, name: 2, path: 3 })), rows: [INDEX_ROW] };
     return {
       historyId: HISTORY,
       dataset: (id) => this.datasets.get(id),
       collection: (id) => this.collections.get(id),
       choices: () => [...this.datasets.values()],
-      tables: { table: () => table } as unknown as NonNullable<ToolContext['tables']>,
+      tables: { table: () => table } as unknown as NonNullable<ToolParameterDataLookup['tables']>,
       user: { id: 'c'.repeat(16), email: 'bench@example.org', name: 'bench' },
     };
   }

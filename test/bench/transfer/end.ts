@@ -6,11 +6,11 @@
 import { createReadStream } from 'node:fs';
 import { open, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import { BLOBS_PER_PUSH, BYTES_PER_PUSH } from '../../../node/network/replication/pushes.js';
-import type { BlobFile, BlobRef, BlobStore } from '../../../protocol/blobs/blob.js';
+import { BLOB_BYTES_PER_PUSH, BLOBS_PER_PUSH } from '../../../node/network/replication/pushes.js';
+import type { BlobReadHandle, BlobRef, BlobStore } from '../../../protocol/blobs/blob.js';
 import { openBlobStore } from '../../../protocol/blobs/blob-store.js';
-import { FastTransferChannel } from '../../../protocol/blobs/fast-lane.js';
-import { BlobFetcher, type BlobSource } from '../../../protocol/blobs/fetch.js';
+import { FastTransferChannel } from '../../../protocol/blobs/fast-channel.js';
+import { BlobFetcher, type BlobSourcePeer } from '../../../protocol/blobs/fetch.js';
 import { pushBlobs } from '../../../protocol/blobs/push.js';
 import { serveBlobs } from '../../../protocol/blobs/serve.js';
 import { systemClock as clock, createTimeoutSignal } from '../../../protocol/runtime/clock.js';
@@ -18,7 +18,7 @@ import { silentLogger as log } from '../../../protocol/runtime/logging/logger.js
 import type { P2pHost } from '../../../protocol/runtime/p2p/host.js';
 import { createLibp2pHost } from '../../../protocol/runtime/p2p/libp2p-host.js';
 import { systemRandom as random } from '../../../protocol/runtime/random.js';
-import { openStore, type Store } from '../../../protocol/runtime/store/store.js';
+import { type KeyValueStore, openStore } from '../../../protocol/runtime/store/store.js';
 import { Throttle } from '../../../protocol/runtime/waiting/throttle.js';
 import { NodeKey } from '../../../protocol/trust/identity.js';
 import { readPeakMemoryBytes } from './programs.js';
@@ -33,7 +33,7 @@ export interface TransferEndpointApi {
   connect(peer: string, addresses: string[]): Promise<void>;
   /** Pushes all stored blobs to a peer. Resolves when the peer has fsynced and recorded them. */
   push(peer: string): Promise<{ ms: number }>;
-  fetch(blob: string, sources: BlobSource[]): Promise<{ ms: number }>;
+  fetch(blob: string, sources: BlobSourcePeer[]): Promise<{ ms: number }>;
   cpuSeconds(): Promise<number>;
   peakBytes(): Promise<number>;
   close(): Promise<void>;
@@ -48,7 +48,7 @@ const CONNECT_MS = 15_000;
 const IMPORT_BATCH_SIZE = 64;
 
 class TransferEndpoint implements TransferEndpointApi {
-  private opened: { host: P2pHost; fastLane: FastTransferChannel; store: Store; blobs: BlobStore } | undefined;
+  private opened: { host: P2pHost; fastLane: FastTransferChannel; store: KeyValueStore; blobs: BlobStore } | undefined;
   private throttle: Throttle | undefined;
 
   async open(folder: string) {
@@ -115,7 +115,7 @@ class TransferEndpoint implements TransferEndpointApi {
     return { ms };
   }
 
-  async fetch(blob: string, sources: BlobSource[]): Promise<{ ms: number }> {
+  async fetch(blob: string, sources: BlobSourcePeer[]): Promise<{ ms: number }> {
     const fetcher = new BlobFetcher({ ...this.parts(), clock, log });
     const startedAt = clock.monotonic();
     await fetcher.fetch({ id: blob, sources });
@@ -144,8 +144,8 @@ class TransferEndpoint implements TransferEndpointApi {
 
   /** Wraps the blob store so that file reads are throttled. */
   private limited(blobs: BlobStore) {
-    const openFile = async (id: string): Promise<BlobFile> => {
-      const file: BlobFile = await (blobs.open?.(id) ?? open(blobs.path(id), 'r'));
+    const openFile = async (id: string): Promise<BlobReadHandle> => {
+      const file: BlobReadHandle = await (blobs.open?.(id) ?? open(blobs.path(id), 'r'));
       return {
         close: () => file.close(),
         read: async (buffer, offset, length, position) => {
@@ -173,7 +173,7 @@ function* splitIntoBatches(refs: readonly BlobRef[]): Generator<string[]> {
   let ids: string[] = [];
   let bytes = 0;
   for (const { blob, size } of refs) {
-    if (ids.length >= BLOBS_PER_PUSH || (bytes > 0 && bytes + size > BYTES_PER_PUSH)) {
+    if (ids.length >= BLOBS_PER_PUSH || (bytes > 0 && bytes + size > BLOB_BYTES_PER_PUSH)) {
       yield ids;
       ids = [];
       bytes = 0;

@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { verifyReceipt } from '../../../coordinator/drains/receipts.js';
 import { COORDINATOR_STORE_NAMESPACES } from '../../../coordinator/namespaces.js';
-import { INVENTORY_ITEMS_MAX, INVENTORY_PAGE_MAX } from '../../../protocol/calls/handover.js';
+import { DRAIN_INVENTORY_ITEMS_MAX, DRAIN_INVENTORY_PAGE_ITEMS_MAX } from '../../../protocol/calls/handover.js';
 import {
   CoordinatorDrainFixture,
   computeMerkleRootHex,
@@ -177,13 +177,22 @@ describe('an inventory upload', () => {
     const key = `${COORDINATOR_STORE_NAMESPACES.drains}\u0000${DRAINING_NODE}`;
     const record = JSON.parse(Buffer.from(fixture.store.data.get(key) as Uint8Array).toString('utf8'));
     const page = (first: number) =>
-      Array.from({ length: INVENTORY_PAGE_MAX }, (_, n) => createBlobItem(`b${String(first + n).padStart(8, '0')}`));
-    const pages = INVENTORY_ITEMS_MAX / INVENTORY_PAGE_MAX;
+      Array.from({ length: DRAIN_INVENTORY_PAGE_ITEMS_MAX }, (_, n) =>
+        createBlobItem(`b${String(first + n).padStart(8, '0')}`),
+      );
+    const pages = DRAIN_INVENTORY_ITEMS_MAX / DRAIN_INVENTORY_PAGE_ITEMS_MAX;
     for (let n = 0; n < pages; n++) {
       const at = `${COORDINATOR_STORE_NAMESPACES.inventories}\u0000${DRAINING_NODE}/${String(n).padStart(6, '0')}`;
-      fixture.store.data.set(at, Buffer.from(JSON.stringify(page(n * INVENTORY_PAGE_MAX))));
+      fixture.store.data.set(at, Buffer.from(JSON.stringify(page(n * DRAIN_INVENTORY_PAGE_ITEMS_MAX))));
     }
-    const whole = { ...record, pages, complete: true, root: 'ab'.repeat(32), blobs: INVENTORY_ITEMS_MAX, bytes: 1 };
+    const whole = {
+      ...record,
+      pages,
+      complete: true,
+      root: 'ab'.repeat(32),
+      blobs: DRAIN_INVENTORY_ITEMS_MAX,
+      bytes: 1,
+    };
     fixture.store.data.set(key, Buffer.from(JSON.stringify(whole)));
     await fixture.restart();
     let most = 0;
@@ -203,7 +212,7 @@ describe('an inventory upload', () => {
     for (;;) {
       const { state, checked } = await fixture.drains.compare(DRAINING_NODE, 'ab'.repeat(32), 1);
       if (state !== 'comparing') {
-        expect([state, checked.objects]).toEqual(['safe', INVENTORY_ITEMS_MAX]);
+        expect([state, checked.objects]).toEqual(['safe', DRAIN_INVENTORY_ITEMS_MAX]);
         break;
       }
       await fixture.turn();
@@ -218,10 +227,14 @@ describe('an inventory upload', () => {
     const key = `${COORDINATOR_STORE_NAMESPACES.drains}\u0000${DRAINING_NODE}`;
     await fixture.drains.addPage(DRAINING_NODE, 0, [createBlobItem('a')], false);
     expect(fixture.store.data.has(key)).toBe(true);
-    const many = { length: INVENTORY_ITEMS_MAX, at: () => createBlobItem('z'), [Symbol.iterator]: () => [].values() };
+    const many = {
+      length: DRAIN_INVENTORY_ITEMS_MAX,
+      at: () => createBlobItem('z'),
+      [Symbol.iterator]: () => [].values(),
+    };
     await expect(fixture.drains.addPage(DRAINING_NODE, 1, many as never, false)).rejects.toMatchObject({
       code: 'handover/inventory-too-large',
-      data: { max: INVENTORY_ITEMS_MAX },
+      data: { max: DRAIN_INVENTORY_ITEMS_MAX },
     });
     await fixture.drains.stop();
   });

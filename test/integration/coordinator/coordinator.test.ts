@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { formatPeerTable } from '../../../bin/coordinator-commands/peer-table.js';
 import { accountDirectoryCalls } from '../../../protocol/calls/directory.js';
-import { handoverCalls } from '../../../protocol/calls/handover.js';
+import { nodeDrainCalls } from '../../../protocol/calls/handover.js';
 import { fetchMemberListCall } from '../../../protocol/calls/members.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { NodeKey } from '../../../protocol/trust/identity.js';
@@ -189,8 +189,8 @@ describe('a coordinator on loopback', () => {
     await eventually(() => row(freiburg)?.state === 'serving');
     const connection = [uppsala.host, coordinator.key.peerId] as const;
     await callPeer(...connection, accountDirectoryCalls.claim, createClaim(1));
-    await callPeer(...connection, handoverCalls.announce, { acceptCopies: 1 });
-    await callPeer(...connection, handoverCalls.rehome, { account: createClaim(1).account });
+    await callPeer(...connection, nodeDrainCalls.announce, { acceptCopies: 1 });
+    await callPeer(...connection, nodeDrainCalls.rehome, { account: createClaim(1).account });
     type CommandMessage = { kind: string; id: number; do: { what: string } };
     const seals = () =>
       (drainingNode.received as CommandMessage[]).filter(

@@ -9,7 +9,7 @@ import { merkleRoot } from '../../../protocol/blobs/inventory.js';
 import { pushBlobs } from '../../../protocol/blobs/push.js';
 import { serveBlobs } from '../../../protocol/blobs/serve.js';
 import { accountDirectoryCalls } from '../../../protocol/calls/directory.js';
-import { type DrainInventoryItem, handoverCalls, toInventoryMerkleLeaf } from '../../../protocol/calls/handover.js';
+import { type DrainInventoryItem, nodeDrainCalls, toInventoryMerkleLeaf } from '../../../protocol/calls/handover.js';
 import { systemClock } from '../../../protocol/runtime/clock.js';
 import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { systemRandom } from '../../../protocol/runtime/random.js';
@@ -79,8 +79,8 @@ describe('drain verification at the coordinator', () => {
   const rootOf = (items: DrainInventoryItem[]) =>
     Buffer.from(merkleRoot(items.map(toInventoryMerkleLeaf))).toString('hex');
   const send = async (node: Node, items: DrainInventoryItem[]) => {
-    await callPeer(...connection(node), handoverCalls.inventory, { page: 0, items: items.slice(0, 1), last: false });
-    await callPeer(...connection(node), handoverCalls.inventory, { page: 1, items: items.slice(1), last: true });
+    await callPeer(...connection(node), nodeDrainCalls.inventory, { page: 0, items: items.slice(0, 1), last: false });
+    await callPeer(...connection(node), nodeDrainCalls.inventory, { page: 1, items: items.slice(1), last: true });
     return runComparison(node, items);
   };
   let round = 0;
@@ -89,11 +89,11 @@ describe('drain verification at the coordinator', () => {
     const root = rootOf(items);
     round += 1;
     const { missing } = await eventually(async () => {
-      const response = await callPeer(...connection(node), handoverCalls.compare, { root, round });
+      const response = await callPeer(...connection(node), nodeDrainCalls.compare, { root, round });
       return response.state === 'comparing' ? undefined : response;
     });
     if (missing.objects > 0) return { receipt: null, unsafe: missing };
-    return { ...(await callPeer(...connection(node), handoverCalls.receipt, { root })), unsafe: missing };
+    return { ...(await callPeer(...connection(node), nodeDrainCalls.receipt, { root })), unsafe: missing };
   };
 
   beforeEach(async () => {
@@ -109,11 +109,11 @@ describe('drain verification at the coordinator', () => {
 
   it('rejects a drain while too few other institutions serve, unless the operator accepts fewer copies', async () => {
     const drainingNode = await addNode('Uppsala');
-    await expect(callPeer(...connection(drainingNode), handoverCalls.announce, {})).rejects.toMatchObject({
+    await expect(callPeer(...connection(drainingNode), nodeDrainCalls.announce, {})).rejects.toMatchObject({
       code: 'handover/too-few-domains',
       data: { domains: 1, copies: 2 },
     });
-    const accepted = await callPeer(...connection(drainingNode), handoverCalls.announce, { acceptCopies: 1 });
+    const accepted = await callPeer(...connection(drainingNode), nodeDrainCalls.announce, { acceptCopies: 1 });
     expect(accepted).toEqual({ copies: 1, domains: 1, accounts: 0 });
   });
 
@@ -121,7 +121,7 @@ describe('drain verification at the coordinator', () => {
     const [drainingNode] = [await addNode('Uppsala'), await addNode('Freiburg')];
     const claim = { account: ACCOUNT, email: 'a@example.org', username: 'a', passwordHash: HASH };
     await callPeer(...connection(drainingNode), accountDirectoryCalls.claim, claim);
-    await callPeer(...connection(drainingNode), handoverCalls.away, { forMs: 60_000 });
+    await callPeer(...connection(drainingNode), nodeDrainCalls.away, { forMs: 60_000 });
     const located = await callPeer(...connection(drainingNode), accountDirectoryCalls.locate, { account: ACCOUNT });
     expect(located).toMatchObject({ home: drainingNode.peer.key.peerId, serves: true });
     await expect(coordinator.rehome({ login: 'a' }, 'Uppsala')).rejects.toThrow(/has announced a temporary absence/);
@@ -140,11 +140,11 @@ describe('drain verification at the coordinator', () => {
     await copy(drainingNode, ids.slice(0, 1));
 
     await expect(
-      callPeer(...connection(drainingNode), handoverCalls.rehome, { account: ACCOUNT }),
+      callPeer(...connection(drainingNode), nodeDrainCalls.rehome, { account: ACCOUNT }),
     ).rejects.toMatchObject({
       code: 'handover/not-draining',
     });
-    expect(await callPeer(...connection(drainingNode), handoverCalls.announce, {})).toEqual({
+    expect(await callPeer(...connection(drainingNode), nodeDrainCalls.announce, {})).toEqual({
       copies: 2,
       domains: 2,
       accounts: 1,
@@ -152,17 +152,17 @@ describe('drain verification at the coordinator', () => {
     expect(coordinator.peers().peers[0]?.state).toBe('draining');
     const items = await buildInventory(drainingNode);
     await expect(send(drainingNode, items)).rejects.toMatchObject({ code: 'handover/accounts-left' });
-    const moved = await callPeer(...connection(drainingNode), handoverCalls.rehome, { account: ACCOUNT });
+    const moved = await callPeer(...connection(drainingNode), nodeDrainCalls.rehome, { account: ACCOUNT });
     expect(moved).toMatchObject({ home: other.peer.key.peerId, name: 'Freiburg' });
-    expect(await callPeer(...connection(drainingNode), handoverCalls.rehome, { account: ACCOUNT })).toMatchObject({
+    expect(await callPeer(...connection(drainingNode), nodeDrainCalls.rehome, { account: ACCOUNT })).toMatchObject({
       epoch: moved.epoch,
     });
     await eventually(() => JSON.stringify(drainingNode.line.received).includes('"seal"'));
     await eventually(() => JSON.stringify(other.line.received).includes('"adopt"'));
 
     // Freiburg's log is not served in this test, so the account has its one copy at the repository.
-    await callPeer(...connection(drainingNode), handoverCalls.announce, { acceptCopies: 1 });
-    await callPeer(...connection(drainingNode), handoverCalls.announce, {});
+    await callPeer(...connection(drainingNode), nodeDrainCalls.announce, { acceptCopies: 1 });
+    await callPeer(...connection(drainingNode), nodeDrainCalls.announce, {});
     const lacking = await send(drainingNode, items);
     expect(lacking.receipt).toBeNull();
     expect(lacking.unsafe.objects).toBe(3);
@@ -170,7 +170,7 @@ describe('drain verification at the coordinator', () => {
     expect(coordinator.peers().peers[0]?.state).toBe('draining');
 
     await copy(drainingNode, ids);
-    await callPeer(...connection(drainingNode), handoverCalls.announce, { acceptCopies: 1 });
+    await callPeer(...connection(drainingNode), nodeDrainCalls.announce, { acceptCopies: 1 });
     const done = await send(drainingNode, items);
     expect(done.unsafe.objects).toBe(0);
     const text = done.receipt as string;
@@ -184,7 +184,7 @@ describe('drain verification at the coordinator', () => {
     });
     expect(coordinator.peers().peers[0]?.state).toBe('drained');
     // A repeated request, as after a lost response, returns the same receipt.
-    expect((await callPeer(...connection(drainingNode), handoverCalls.receipt, { root: rootOf(items) })).receipt).toBe(
+    expect((await callPeer(...connection(drainingNode), nodeDrainCalls.receipt, { root: rootOf(items) })).receipt).toBe(
       text,
     );
     for (const at of [0, text.indexOf('.') + 5, text.length - 3]) {
@@ -209,11 +209,11 @@ describe('drain verification at the coordinator', () => {
     const drainingNode = await addNode('Uppsala');
     const ids = [await put(drainingNode, 'one')];
     await copy(drainingNode, ids);
-    await callPeer(...connection(drainingNode), handoverCalls.announce, { acceptCopies: 1 });
+    await callPeer(...connection(drainingNode), nodeDrainCalls.announce, { acceptCopies: 1 });
     const blobs = async () => (await buildInventory(drainingNode)).filter(({ kind }) => kind === 'blob');
     const whole = async () => {
       const items = await blobs();
-      await callPeer(...connection(drainingNode), handoverCalls.inventory, { page: 0, items, last: true });
+      await callPeer(...connection(drainingNode), nodeDrainCalls.inventory, { page: 0, items, last: true });
       return runComparison(drainingNode, items);
     };
     const first = await whole();
@@ -221,11 +221,11 @@ describe('drain verification at the coordinator', () => {
     const more = await put(drainingNode, 'two');
     const root = rootOf(await blobs());
     const notDraining = { code: 'handover/not-draining' };
-    await expect(callPeer(...connection(drainingNode), handoverCalls.receipt, { root })).rejects.toMatchObject(
+    await expect(callPeer(...connection(drainingNode), nodeDrainCalls.receipt, { root })).rejects.toMatchObject(
       notDraining,
     );
     expect(coordinator.peers().peers[0]?.state).toBe('draining');
-    await callPeer(...connection(drainingNode), handoverCalls.announce, { acceptCopies: 1 });
+    await callPeer(...connection(drainingNode), nodeDrainCalls.announce, { acceptCopies: 1 });
     expect((await whole()).unsafe.first).toMatchObject([{ kind: 'blob', id: more }]);
     await copy(drainingNode, [more]);
     const second = await whole();
@@ -240,39 +240,39 @@ describe('drain verification at the coordinator', () => {
     const path = other.blobs.path(id);
     await chmod(path, 0o644);
     await writeFile(path, 'rotten byt');
-    await callPeer(...connection(drainingNode), handoverCalls.announce, {});
+    await callPeer(...connection(drainingNode), nodeDrainCalls.announce, {});
     const items = (await buildInventory(drainingNode)).filter(({ kind }) => kind === 'blob');
-    await callPeer(...connection(drainingNode), handoverCalls.inventory, { page: 0, items, last: true });
+    await callPeer(...connection(drainingNode), nodeDrainCalls.inventory, { page: 0, items, last: true });
     const result = await runComparison(drainingNode, items);
     expect(result).toMatchObject({ receipt: null, unsafe: { objects: 1, bytes: 10, first: [{ kind: 'blob', id }] } });
   });
 
   it('rejects an inventory that has a gap, is out of order, or does not match its root', async () => {
     const drainingNode = await addNode('Uppsala');
-    await callPeer(...connection(drainingNode), handoverCalls.announce, { acceptCopies: 1 });
+    await callPeer(...connection(drainingNode), nodeDrainCalls.announce, { acceptCopies: 1 });
     const [a, b] = [await put(drainingNode, 'a'), await put(drainingNode, 'b')].sort() as [string, string];
     const item = (id: string): DrainInventoryItem => ({ kind: 'blob', id, bytes: 1 });
     const page = (number: number, items: DrainInventoryItem[], last = false) =>
-      callPeer(...connection(drainingNode), handoverCalls.inventory, { page: number, items, last });
+      callPeer(...connection(drainingNode), nodeDrainCalls.inventory, { page: number, items, last });
     const outOfOrder = { code: 'handover/inventory-order' };
     await expect(page(1, [item(a)])).rejects.toMatchObject(outOfOrder);
     await expect(page(0, [item(b), item(a)])).rejects.toMatchObject(outOfOrder);
     await page(0, [item(b)]);
     await expect(page(1, [item(a)])).rejects.toMatchObject(outOfOrder);
     await page(0, [item(a)]);
-    const early = callPeer(...connection(drainingNode), handoverCalls.compare, { root: rootOf([item(a)]), round: 1 });
+    const early = callPeer(...connection(drainingNode), nodeDrainCalls.compare, { root: rootOf([item(a)]), round: 1 });
     await expect(early).rejects.toMatchObject(outOfOrder);
     await page(1, [item(b)], true);
-    const other = callPeer(...connection(drainingNode), handoverCalls.compare, { root: rootOf([item(a)]), round: 1 });
+    const other = callPeer(...connection(drainingNode), nodeDrainCalls.compare, { root: rootOf([item(a)]), round: 1 });
     await expect(other).rejects.toMatchObject(outOfOrder);
   });
 
   it('returns the node to service when the drain is cancelled', async () => {
     const [drainingNode] = [await addNode('Uppsala'), await addNode('Freiburg')];
-    await callPeer(...connection(drainingNode), handoverCalls.announce, {});
+    await callPeer(...connection(drainingNode), nodeDrainCalls.announce, {});
     await drainingNode.line.beat({ state: 'serving' });
     expect(coordinator.peers().peers[0]?.state).toBe('draining');
-    await callPeer(...connection(drainingNode), handoverCalls.cancel, {});
+    await callPeer(...connection(drainingNode), nodeDrainCalls.cancel, {});
     await drainingNode.line.beat({ state: 'serving' });
     await eventually(() => coordinator.peers().peers[0]?.state === 'serving');
   });

@@ -1,6 +1,6 @@
 /** Tests the authorisation of erasure orders against a real coordinator. */
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { erasureCalls } from '../../../protocol/calls/erasure.js';
+import { accountErasureCalls } from '../../../protocol/calls/erasure.js';
 import { countersignErasure, signErasureOrder } from '../../../protocol/trust/erasure.js';
 import { callPeer } from '../../../protocol/wire/rpc.js';
 import {
@@ -37,7 +37,9 @@ async function signUp(at: TestPeer, home = at) {
 }
 
 const order = (caller: TestPeer, account: string, signer = caller) =>
-  callPeer(caller.host, coordinator.key.peerId, erasureCalls.order, { order: signErasureOrder(signer.key, account) });
+  callPeer(caller.host, coordinator.key.peerId, accountErasureCalls.order, {
+    order: signErasureOrder(signer.key, account),
+  });
 const expectCode = (work: Promise<unknown>, code: string) => expect(work).rejects.toMatchObject({ code });
 
 beforeAll(async () => {
@@ -68,7 +70,7 @@ it('rejects wrong signatures and unknown accounts', async () => {
   await expectCode(order(alpha, toHexEntityId(0xfff)), 'erasure/unknown-account');
   const tombstones = [countersignErasure(beta.key, signErasureOrder(beta.key, account), 1)];
   await expectCode(
-    callPeer(beta.host, coordinator.key.peerId, erasureCalls.restore, { tombstones }),
+    callPeer(beta.host, coordinator.key.peerId, accountErasureCalls.restore, { tombstones }),
     'trust/wrong-signer',
   );
   expect(await coordinator.parts.directory.byId(account)).toBeDefined();
@@ -88,7 +90,10 @@ it('rejects an order while the home node runs an older version, and lists such a
   await expectCode(order(alpha, (await signUp(alpha, old)).account), 'erasure/older-home');
   const { account } = await signUp(alpha);
   await order(alpha, account);
-  const { holders } = await callPeer(alpha.host, coordinator.key.peerId, erasureCalls.holders, { account, offset: 0 });
+  const { holders } = await callPeer(alpha.host, coordinator.key.peerId, accountErasureCalls.holders, {
+    account,
+    offset: 0,
+  });
   expect(holders.find(({ name }) => name === 'Delta')?.state).toBe('older-version');
   await registration.stop();
 });

@@ -12,7 +12,7 @@ import { systemClock } from '../../../protocol/runtime/clock.js';
 import { getLatencyCookieKey } from '../../../protocol/runtime/http/timing-page.js';
 import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { acceptTunnel } from '../../../protocol/wire/http-tunnel.js';
-import { PROTOCOL_LIMITS, PROTOCOLS } from '../../../protocol/wire/limits.js';
+import { LIBP2P_PROTOCOLS, PROTOCOL_LIMITS } from '../../../protocol/wire/limits.js';
 import {
   eventually,
   joinPeer,
@@ -65,7 +65,7 @@ beforeAll(async () => {
   ]) {
     const peer = await joinPeer(coordinator, invitation);
     const server = http.createServer(({ url = '' }, response) => response.setHeader('x-url', url).end());
-    await peer.host.handle(PROTOCOLS.http, PROTOCOL_LIMITS.http, (stream) =>
+    await peer.host.handle(LIBP2P_PROTOCOLS.http, PROTOCOL_LIMITS.http, (stream) =>
       acceptTunnel(server, stream, { clock: systemClock }),
     );
     stops.push((await serveAsNode(peer)).stop, () => peer.host.stop());

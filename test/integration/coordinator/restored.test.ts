@@ -6,7 +6,7 @@ import { hasLostCoordinatorState } from '../../../coordinator/directory/terms.js
 import { checkBlobDeletionCall } from '../../../protocol/calls/deletion.js';
 import { accountDirectoryCalls } from '../../../protocol/calls/directory.js';
 import { revocationStatusCall } from '../../../protocol/calls/join.js';
-import { fetchMemberListCall, MEMBERS_PAGE_CHARS } from '../../../protocol/calls/members.js';
+import { fetchMemberListCall, MEMBER_NODE_LIST_PAGE_CHARS_MAX } from '../../../protocol/calls/members.js';
 import { systemClock } from '../../../protocol/runtime/clock.js';
 import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { createLibp2pHost } from '../../../protocol/runtime/p2p/libp2p-host.js';
@@ -64,7 +64,10 @@ async function serveMemberList(peer: TestPeer): Promise<void> {
   const version = { digest: '0'.repeat(64), members: 0, revocation: 0 };
   const { tokens } = await callPeer(...at(peer), fetchMemberListCall, { version });
   await serveCalls({ host: peer.host, clock: systemClock, log: silentLogger }, 'members', [
-    defineRpcHandler(fetchMemberListCall, async () => ({ version, tokens: tokens.slice(0, MEMBERS_PAGE_CHARS) })),
+    defineRpcHandler(fetchMemberListCall, async () => ({
+      version,
+      tokens: tokens.slice(0, MEMBER_NODE_LIST_PAGE_CHARS_MAX),
+    })),
   ]);
 }
 

@@ -1,10 +1,10 @@
 import { hash } from '@node-rs/argon2';
 import { beforeEach, describe, expect, it } from 'vitest';
-import { CoordinatorCounters } from '../../../coordinator/directory/counters.js';
-import { Directory } from '../../../coordinator/directory/directory.js';
-import { Invitations } from '../../../coordinator/directory/invitations.js';
+import { CoordinatorSerialNumberCounters } from '../../../coordinator/directory/counters.js';
+import { CoordinatorAccountDirectory } from '../../../coordinator/directory/directory.js';
+import { NodeInvitationService } from '../../../coordinator/directory/invitations.js';
 import { GatewaySessions } from '../../../coordinator/directory/sessions.js';
-import { isAcceptablePasswordHash, SignInVerifier } from '../../../coordinator/directory/sign-in.js';
+import { isAcceptablePasswordHash, SignInPasswordVerifier } from '../../../coordinator/directory/sign-in.js';
 import { SpentTokens } from '../../../coordinator/directory/spent.js';
 import { HomeNodeAssigner } from '../../../coordinator/homes/homes.js';
 import { Locks } from '../../../coordinator/legacy.js';
@@ -16,7 +16,7 @@ import { composeEpoch } from '../../../protocol/trust/epoch.js';
 import { NodeKey } from '../../../protocol/trust/identity.js';
 import { parseInvitation } from '../../../protocol/trust/invitation.js';
 import { checkLease } from '../../../protocol/trust/lease.js';
-import { MemberList } from '../../../protocol/trust/members.js';
+import { NodeMembershipList } from '../../../protocol/trust/members.js';
 import { issueRevocation } from '../../../protocol/trust/revocation.js';
 import { ManualClock, MemoryStore } from '../../fixtures/coordinator/support.js';
 
@@ -40,10 +40,10 @@ beforeEach(async () => {
   store = new MemoryStore();
 });
 
-async function openDirectory(on: MemoryStore): Promise<Directory> {
-  const counters = new CoordinatorCounters({ store: on });
+async function openDirectory(on: MemoryStore): Promise<CoordinatorAccountDirectory> {
+  const counters = new CoordinatorSerialNumberCounters({ store: on });
   await counters.start();
-  const directory = new Directory({ store: on, clock, signer: key, counters });
+  const directory = new CoordinatorAccountDirectory({ store: on, clock, signer: key, counters });
   await directory.start();
   return directory;
 }
@@ -206,7 +206,7 @@ describe('signing in', () => {
   it('accepts the correct password, and gives the same error for a wrong password and an unknown name', async () => {
     const directory = await openDirectory(store);
     await directory.claim(claim(1, { passwordHash: await hash('secret', CHEAP) }), 'a');
-    const signIn = new SignInVerifier({ directory, clock });
+    const signIn = new SignInPasswordVerifier({ directory, clock });
     expect((await signIn.check('USER1@example.org', 'secret', 'node')).account).toBe(id(1));
     await expect(signIn.check('user1', 'wrong', 'node')).rejects.toMatchObject({ code: 'directory/wrong-password' });
     await expect(signIn.check('nobody', 'secret', 'node')).rejects.toMatchObject({ code: 'directory/wrong-password' });
@@ -215,7 +215,7 @@ describe('signing in', () => {
   it('blocks attempts for a minute after too many failures', async () => {
     const directory = await openDirectory(store);
     await directory.claim(claim(1, { passwordHash: await hash('secret', CHEAP) }), 'a');
-    const signIn = new SignInVerifier({ directory, clock }, { failuresPerMinuteMax: 2 });
+    const signIn = new SignInPasswordVerifier({ directory, clock }, { failuresPerMinuteMax: 2 });
     for (let n = 0; n < 2; n++) await expect(signIn.check('user1', 'wrong', 'node')).rejects.toThrow();
     await expect(signIn.check('user1', 'secret', 'node')).rejects.toMatchObject({ code: 'directory/busy' });
     clock.jump(60_001);
@@ -225,7 +225,7 @@ describe('signing in', () => {
   it('applies the failure limit to concurrent wrong passwords, and accepts all concurrent correct ones', async () => {
     const directory = await openDirectory(store);
     await directory.claim(claim(1, { passwordHash: await hash('secret', CHEAP) }), 'a');
-    const signIn = new SignInVerifier({ directory, clock }, { failuresPerMinuteMax: 2 });
+    const signIn = new SignInPasswordVerifier({ directory, clock }, { failuresPerMinuteMax: 2 });
     const checkConcurrently = (password: string) =>
       Promise.all(
         Array.from({ length: 5 }, () =>
@@ -245,7 +245,7 @@ describe('signing in', () => {
   it('does not let one node lock out a login on other nodes, and slows down guessing across nodes', async () => {
     const directory = await openDirectory(store);
     await directory.claim(claim(1, { passwordHash: await hash('secret', CHEAP) }), 'a');
-    const signIn = new SignInVerifier(
+    const signIn = new SignInPasswordVerifier(
       { directory, clock },
       { failuresPerMinuteMax: 2, failuresSlowAfter: 4, slowMs: 20 },
     );
@@ -410,19 +410,19 @@ describe('spent tokens', () => {
 
 describe('invitations', () => {
   const compose = async (on: MemoryStore) => {
-    const members = new MemberList(
+    const members = new NodeMembershipList(
       { store: on, log: silentLogger },
       { network: 'testnet', coordinator: key.peerId, namespace: 'members' },
     );
     await members.start();
-    const counters = new CoordinatorCounters({ store: on });
+    const counters = new CoordinatorSerialNumberCounters({ store: on });
     await counters.start();
     const registry = new MemberNodeRegistry(
       { store: on, clock, log: silentLogger, members },
       { silentMs: 4000, deadMs: 5000, redialMs: 700, peersMax: 10 },
     );
     await registry.start();
-    const invitations = new Invitations(
+    const invitations = new NodeInvitationService(
       {
         store: on,
         clock,
@@ -567,7 +567,7 @@ describe('the registry', () => {
     capacityBytes: 1,
   });
   const build = async (on: MemoryStore) => {
-    const members = new MemberList(
+    const members = new NodeMembershipList(
       { store: on, log: silentLogger },
       { network: 'testnet', coordinator: key.peerId, namespace: 'members' },
     );
@@ -580,11 +580,11 @@ describe('the registry', () => {
     return { members, registry };
   };
   const withPeer = async () => {
-    const { issueCredential } = await import('../../../protocol/trust/credential.js');
+    const { issueMemberCredential } = await import('../../../protocol/trust/credential.js');
     const built = await build(store);
     const { peerId } = await NodeKey.generate();
     const subject = { network: 'testnet', peerId, name: 'Uppsala', nodeNumber: 1, location: null };
-    await built.members.merge([issueCredential(key, subject, clock.now()).token]);
+    await built.members.merge([issueMemberCredential(key, subject, clock.now()).token]);
     const state = () => built.registry.get(peerId)?.record.state;
     const presence = () => built.registry.get(peerId)?.presence;
     return { ...built, peerId, state, presence };
@@ -707,7 +707,7 @@ describe('the registry', () => {
   it.each([3_600_000, -3_600_000])(
     'moves accounts only from a dead home node when the wall clock is shifted by %i ms',
     async (ms) => {
-      const { issueCredential } = await import('../../../protocol/trust/credential.js');
+      const { issueMemberCredential } = await import('../../../protocol/trust/credential.js');
       const { registry, members } = await build(store);
       const directory = await openDirectory(store);
       const thresholds = { deadMs: 5000, massWindowMs: 1, massHoldMs: 1, loopLateMs: 1000, startGraceMs: 15_000 };
@@ -728,7 +728,7 @@ describe('the registry', () => {
       let sequence = 0;
       for (const [nodeNumber, peerId] of [home, other].entries()) {
         const subject = { network: 'testnet', peerId, name: `Node ${nodeNumber}`, nodeNumber, location: null };
-        await members.merge([issueCredential(key, subject, clock.now()).token]);
+        await members.merge([issueMemberCredential(key, subject, clock.now()).token]);
         await registry.admitted(peerId, hello(1), false);
       }
       const live = (seconds: number, ...peers: string[]) => {
@@ -758,7 +758,7 @@ describe('the registry', () => {
   );
 
   it('distributes the accounts of a leaving node evenly within its institution, and none outside it', async () => {
-    const { issueCredential } = await import('../../../protocol/trust/credential.js');
+    const { issueMemberCredential } = await import('../../../protocol/trust/credential.js');
     const { registry, members } = await build(store);
     const directory = await openDirectory(store);
     const thresholds = { deadMs: 5000, massWindowMs: 1, massHoldMs: 1, loopLateMs: 1000, startGraceMs: 15_000 };
@@ -772,7 +772,7 @@ describe('the registry', () => {
     for (const [nodeNumber, name] of ['Uppsala', 'Uppsala', 'Uppsala', 'Freiburg'].entries()) {
       const { peerId } = await NodeKey.generate();
       const subject = { network: 'testnet', peerId, name, nodeNumber, location: null };
-      await members.merge([issueCredential(key, subject, clock.now()).token]);
+      await members.merge([issueMemberCredential(key, subject, clock.now()).token]);
       await registry.admitted(peerId, hello(1), false);
       registry.heard(peerId, load(1), more);
       peers.push(peerId);
@@ -800,7 +800,7 @@ describe('the registry', () => {
   });
 
   it("distributes a dead node's users by their expected job load when they all arrive concurrently", async () => {
-    const { issueCredential } = await import('../../../protocol/trust/credential.js');
+    const { issueMemberCredential } = await import('../../../protocol/trust/credential.js');
     const { registry, members } = await build(store);
     const directory = await openDirectory(store);
     const thresholds = { deadMs: 5000, massWindowMs: 1, massHoldMs: 1, loopLateMs: 1000, startGraceMs: 0 };
@@ -814,7 +814,7 @@ describe('the registry', () => {
     for (const [nodeNumber, name] of ['Uppsala', 'Freiburg', 'Oslo'].entries()) {
       const { peerId } = await NodeKey.generate();
       const subject = { network: 'testnet', peerId, name, nodeNumber, location: null };
-      await members.merge([issueCredential(key, subject, clock.now()).token]);
+      await members.merge([issueMemberCredential(key, subject, clock.now()).token]);
       await registry.admitted(peerId, hello(1), false);
       registry.heard(peerId, { ...load(1), queued: 190 }, more);
       peers.push(peerId);

@@ -6,7 +6,7 @@ import http from 'node:http';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { z } from 'zod';
 import { encodeBlobRequest } from '../../../protocol/blobs/frames.js';
-import { computeBlobId, encodeManifest } from '../../../protocol/blobs/manifest.js';
+import { computeBlobId, encodeBlobManifest } from '../../../protocol/blobs/manifest.js';
 import { blake3 } from '../../../protocol/runtime/blake3.js';
 import { DomainError } from '../../../protocol/runtime/errors.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
@@ -14,7 +14,7 @@ import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { encodeFrame, FrameReader } from '../../../protocol/wire/bulk.js';
 import { MessageChannel } from '../../../protocol/wire/channel.js';
 import { acceptTunnel, TunnelAgent } from '../../../protocol/wire/http-tunnel.js';
-import { PROTOCOL_LIMITS, PROTOCOLS, type ProtocolName } from '../../../protocol/wire/limits.js';
+import { LIBP2P_PROTOCOLS, PROTOCOL_LIMITS, type ProtocolName } from '../../../protocol/wire/limits.js';
 import { BlobPiece } from '../../../protocol/wire/messages/blob.pb.js';
 import { callPeer, defineRpcHandler, type RpcMethodDefinition, serveCalls } from '../../../protocol/wire/rpc.js';
 import { loadProtocolDefinitions } from '../../fixtures/fuzz/calls.js';
@@ -55,7 +55,7 @@ async function fuzzServer(def: RpcMethodDefinition, rng: SeededRng): Promise<voi
   const serving = { host: network.host(SERVER), clock: new SteppedTestClock(), log };
   await serveCalls(serving, protocol, [defineRpcHandler(def, async () => response as z.input<typeof def.response>)]);
   const send = async (message: Uint8Array) => {
-    const stream = await network.host(PEER).openStream(SERVER, PROTOCOLS[protocol], NEVER);
+    const stream = await network.host(PEER).openStream(SERVER, LIBP2P_PROTOCOLS[protocol], NEVER);
     await stream.write(encodeFrame(message));
     await stream.closeWrite();
     const reply = await new FrameReader(stream).readFrame(PROTOCOL_LIMITS[protocol].messageBytesMax);
@@ -75,7 +75,7 @@ async function fuzzServer(def: RpcMethodDefinition, rng: SeededRng): Promise<voi
 async function fuzzClient(def: RpcMethodDefinition, rng: SeededRng): Promise<void> {
   const network = new MemoryNetwork();
   let reply: Uint8Array = new Uint8Array();
-  await network.host(SERVER).handle(PROTOCOLS[def.protocol], PROTOCOL_LIMITS[def.protocol], async (stream) => {
+  await network.host(SERVER).handle(LIBP2P_PROTOCOLS[def.protocol], PROTOCOL_LIMITS[def.protocol], async (stream) => {
     await new FrameReader(stream).readFrame(PROTOCOL_LIMITS[def.protocol].messageBytesMax);
     await stream.write(reply);
   });
@@ -114,10 +114,10 @@ const tunnel = {
     const network = new MemoryNetwork();
     await network
       .host(SERVER)
-      .handle(PROTOCOLS.http, PROTOCOL_LIMITS.http, (stream) =>
+      .handle(LIBP2P_PROTOCOLS.http, PROTOCOL_LIMITS.http, (stream) =>
         acceptTunnel(server, stream, { clock: new SteppedTestClock() }),
       );
-    const stream = await network.host(PEER).openStream(SERVER, PROTOCOLS.http, NEVER);
+    const stream = await network.host(PEER).openStream(SERVER, LIBP2P_PROTOCOLS.http, NEVER);
     await stream.write(mutateBytes(Buffer.from(REQUEST), rng));
     await stream.closeWrite();
     await awaitOrDetectHang(readAll(stream.source()).catch(() => {}));
@@ -125,7 +125,7 @@ const tunnel = {
   },
   async call(rng: SeededRng): Promise<void> {
     const network = new MemoryNetwork();
-    await network.host(SERVER).handle(PROTOCOLS.http, PROTOCOL_LIMITS.http, async (stream) => {
+    await network.host(SERVER).handle(LIBP2P_PROTOCOLS.http, PROTOCOL_LIMITS.http, async (stream) => {
       await stream.write(mutateBytes(Buffer.from(RESPONSE), rng));
     });
     const agent = new TunnelAgent(
@@ -163,7 +163,7 @@ describe('a peer that sends arbitrary messages', () => {
   /** Sends an offer, its chunk, a `have` and a `get` request, one of them mutated, to a holder with a real store. */
   const blobs = async (rng: SeededRng) => {
     const bytes = rng.bytes(20);
-    const manifest = encodeManifest(bytes.length, blake3(bytes));
+    const manifest = encodeBlobManifest(bytes.length, blake3(bytes));
     const id = computeBlobId(manifest);
     const isInside = rng.below(2) === 0;
     const messages = [
@@ -179,7 +179,7 @@ describe('a peer that sends arbitrary messages', () => {
     const frames = messages.map((message, index) => encodeFrame(index === at ? mutateBytes(message, rng) : message));
     const raw = [isInside ? new Uint8Array() : manifest, rng.below(4) === 0 ? mutateBytes(bytes, rng) : bytes];
     const sent = frames.flatMap((frame, index) => [frame, raw[index] ?? new Uint8Array()]);
-    const stream = await fixture.network.host(PEER).openStream('holder', PROTOCOLS.blob, NEVER);
+    const stream = await fixture.network.host(PEER).openStream('holder', LIBP2P_PROTOCOLS.blob, NEVER);
     await stream.write(Buffer.concat(sent));
     await stream.closeWrite();
     await readAll(stream.source()).catch(() => {});
@@ -251,7 +251,7 @@ describe('a peer that sends arbitrary messages', () => {
   });
 
   it('is tested against every defined RPC and channel', () => {
-    const served = Object.keys(PROTOCOLS).filter((protocol) => calls.some((one) => one.protocol === protocol));
+    const served = Object.keys(LIBP2P_PROTOCOLS).filter((protocol) => calls.some((one) => one.protocol === protocol));
     expect(served).toEqual([
       'join',
       'members',

@@ -15,14 +15,14 @@ import { readModelStoreArchive } from '../../../node/data/model-store/read.js';
 import { readSpreadsheet } from '../../../node/data/workbooks/spreadsheet.js';
 import { readTarEntries, streamTarArchive } from '../../../node/formats/archives/tar.js';
 import { streamZipArchive } from '../../../node/formats/archives/zip-writer.js';
-import { parseUserYaml, stringifyUserYaml } from '../../../node/formats/yaml.js';
+import { parseUserYaml, stringifyYamlWithJsonFallback } from '../../../node/formats/yaml.js';
 import { applyRuleBuilderRules, ruleBuilderRuleSetSchema } from '../../../node/jobs/collection-ops/rule-set.js';
 import { parseGaWorkflow, serializeGaWorkflow } from '../../../node/workflows/ga.js';
 import { readWorkflow } from '../../../node/workflows/read.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { parseUserJson } from '../../../protocol/runtime/input/json.js';
-import { jsonListItems } from '../../../protocol/runtime/input/json-list.js';
-import { INPUT_LIMITS, InputBudget } from '../../../protocol/runtime/input/limits.js';
+import { streamJsonArrayItems } from '../../../protocol/runtime/input/json-list.js';
+import { InputLimitTracker, UNTRUSTED_INPUT_LIMITS } from '../../../protocol/runtime/input/limits.js';
 import { validateWithSchema } from '../../../protocol/runtime/text/schema-messages.js';
 import {
   buildColumnDoublingRules,
@@ -67,8 +67,8 @@ function damaged(bytes: Buffer, changes: [number, number][]): Buffer {
 }
 
 describe('JSON', () => {
-  const read = (text: string) => parseUserJson(text, new InputBudget('anonymous', 'It'));
-  const large = buildEmptyObjectsJson(INPUT_LIMITS.anonymous.max.values);
+  const read = (text: string) => parseUserJson(text, new InputLimitTracker('anonymous', 'It'));
+  const large = buildEmptyObjectsJson(UNTRUSTED_INPUT_LIMITS.anonymous.max.values);
 
   it('counts a large list wherever it is and however it is encoded', () => {
     const wrapper = fc.constantFrom<(text: string, other: string) => string>(
@@ -94,7 +94,9 @@ describe('JSON', () => {
     return forAll(fc.tuple(fc.oneof(valid, noise), between(1, 30)), 600, async ([text, size]) => {
       const bytes = Buffer.from(text);
       const chunks = generateArray(Math.ceil(bytes.length / size), (n) => bytes.subarray(n * size, (n + 1) * size));
-      const items = Readable.from(jsonListItems(Readable.from(chunks), new InputBudget('importItem', 'It'))).toArray();
+      const items = Readable.from(
+        streamJsonArrayItems(Readable.from(chunks), new InputLimitTracker('importItem', 'It')),
+      ).toArray();
       const found = await items.then((all) => all.map((item) => JSON.parse(item))).catch(() => undefined);
       expect(found).toEqual(read(text));
     });
@@ -124,21 +126,21 @@ describe('workflows', () => {
 
   it('writes a very large value as JSON', () => {
     const value = { list: generateArray(50_000, (n) => n) };
-    expect(JSON.parse(stringifyUserYaml(value))).toEqual(value);
+    expect(JSON.parse(stringifyYamlWithJsonFallback(value))).toEqual(value);
   });
 
   it('limits aliases by their expanded size', () =>
     forAll(fc.tuple(between(1, 14), between(1, 9), words('[] {} x [x,x] ~')), 80, async ([levels, width, leaf]) => {
       const read = () => readWorkflow(buildNestedAliasYaml(levels, width, leaf));
       if (width ** levels < 5000) expect(read().rest[`a${levels}`]).toHaveLength(width);
-      if (width ** levels > INPUT_LIMITS.yaml.max.values) expect(read).toThrow('yaml.values');
+      if (width ** levels > UNTRUSTED_INPUT_LIMITS.yaml.max.values) expect(read).toThrow('yaml.values');
     }));
 
   it('limits a $graph by its number of expanded steps', () =>
     forAll(fc.tuple(between(1, 12), between(1, 10)), 25, async ([levels, width]) => {
       const steps = generateArray(levels, (level) => width ** (level + 1)).reduce((sum, count) => sum + count);
       const read = () => readWorkflow(buildNestedWorkflowGraph(levels, width));
-      if (steps <= INPUT_LIMITS.workflow.max.steps) expect(read().steps).toHaveLength(width);
+      if (steps <= UNTRUSTED_INPUT_LIMITS.workflow.max.steps) expect(read().steps).toHaveLength(width);
       else expect(read).toThrow('workflow.steps');
     }));
 
@@ -202,8 +204,10 @@ describe('rules', () => {
     return forAll(fc.array(some, { maxLength: 4 }), 150, async (rules) => {
       const rows = (await unlessRefused(() => apply(rules.flat(), [`${'a'.repeat(40)}!`]))) ?? [];
       const lengths = rows.flatMap(({ cells }) => cells.map(({ length }) => length));
-      expect(lengths.some((length) => length > INPUT_LIMITS.rules.max.cellLength)).toBe(false);
-      expect(lengths.reduce((sum, length) => sum + length, 0)).toBeLessThanOrEqual(INPUT_LIMITS.rules.max.characters);
+      expect(lengths.some((length) => length > UNTRUSTED_INPUT_LIMITS.rules.max.cellLength)).toBe(false);
+      expect(lengths.reduce((sum, length) => sum + length, 0)).toBeLessThanOrEqual(
+        UNTRUSTED_INPUT_LIMITS.rules.max.characters,
+      );
     });
   });
 
@@ -281,7 +285,7 @@ describe('workbooks', () => {
 
   it('limits a shared string by its expanded size', () =>
     forAll(fc.tuple(between(1, 3000), between(1, 40_000)), 30, async ([rows, length]) => {
-      const { characters, cellLength } = INPUT_LIMITS.workbook.max;
+      const { characters, cellLength } = UNTRUSTED_INPUT_LIMITS.workbook.max;
       const sheet = await read(
         await buildXlsxFile('<row><c t="s"><v>0</v></c></row>'.repeat(rows), 'x'.repeat(length)),
       );

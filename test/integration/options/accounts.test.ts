@@ -3,7 +3,7 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { SimulatedUser } from '../../../bin/demo/simulated-user.js';
-import type { AuditReport } from '../../../node/commands/audit.js';
+import type { AuditLogQueryResult } from '../../../node/commands/audit.js';
 import { NODE_OPTIONS, type NodeOptions } from '../../../node/options.js';
 import { sendControlCommand } from '../../../protocol/runtime/control.js';
 import { createFakeWebClient } from '../../fixtures/node/web/client-folder.js';
@@ -39,7 +39,8 @@ const keyStatus = (key: string) => statusOf(anonymous(), `/api/histories?key=${k
 const changeEmail = (user: SimulatedUser, email: string) =>
   send(user, 'PUT', '/api/users/current/information/inputs', { email });
 const makeAdmin = (email: string) => command('user-create', { email, username: null, admin: true, password: '' });
-const events = async (args: object) => ((await command('audit', { limit: 1000, ...args })) as AuditReport).events;
+const events = async (args: object) =>
+  ((await command('audit', { limit: 1000, ...args })) as AuditLogQueryResult).events;
 
 /** Sets an option until the end of the test. */
 async function set(name: keyof NodeOptions, value: unknown): Promise<void> {

@@ -2,14 +2,14 @@
 
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { SimulatedUser } from '../../../bin/demo/simulated-user.js';
-import { type CoordinatorAdapters, createCoordinatorAdapters } from '../../../coordinator/app/adapters.js';
+import { type CoordinatorServers, createCoordinatorServers } from '../../../coordinator/app/adapters.js';
 import { type CoordinatorCore, createCoordinatorCore } from '../../../coordinator/app/core.js';
 import { inviteNode } from '../../../coordinator/app/operator.js';
 import { CoordinatorHttpServer } from '../../../coordinator/http/server.js';
 import { COORDINATOR_OPTIONS, type CoordinatorOptions } from '../../../coordinator/options.js';
 import { openBlobStore } from '../../../protocol/blobs/blob-store.js';
 import { systemClock as clock } from '../../../protocol/runtime/clock.js';
-import { LiveOptions } from '../../../protocol/runtime/config/live-options.js';
+import { ReloadableConfig } from '../../../protocol/runtime/config/live-options.js';
 import { DataFolder } from '../../../protocol/runtime/data-folder.js';
 import { ServiceLifecycleManager } from '../../../protocol/runtime/lifecycle.js';
 import { createLogger } from '../../../protocol/runtime/logging/logger.js';
@@ -26,10 +26,10 @@ const lines: string[] = [];
 const log = createLogger({ level: 'warn', name: 'test', output: { write: (line) => lines.push(line) } });
 const lifecycle = new ServiceLifecycleManager({ log });
 const options = testOptions(scratch.path, { logLevel: 'warn' });
-const live = new LiveOptions({ log, clock }, COORDINATOR_OPTIONS, options);
+const live = new ReloadableConfig({ log, clock }, COORDINATOR_OPTIONS, options);
 const set = (name: keyof CoordinatorOptions, value: unknown) => live.set(name, value);
 let core: CoordinatorCore;
-let adapters: CoordinatorAdapters;
+let adapters: CoordinatorServers;
 let gateway: unknown;
 
 beforeAll(async () => {
@@ -55,7 +55,7 @@ beforeAll(async () => {
     ...{ opened: new MemoryStore(new MemoryStoreRows()), storeFolder: scratch.path, lifecycle, onRenewed: () => {} },
     fetch: () => Promise.reject(new Error('it was tried')),
   });
-  adapters = createCoordinatorAdapters({
+  adapters = createCoordinatorServers({
     core,
     lifecycle,
     createDoor: (deps, settings) => {

@@ -12,7 +12,7 @@ import { COORDINATOR_OPTIONS } from '../../../coordinator/options.js';
 import type { EtcdOptions } from '../../../coordinator/standby/etcd.js';
 import { EtcdLeaderKey } from '../../../coordinator/standby/etcd.js';
 import { systemClock } from '../../../protocol/runtime/clock.js';
-import { LiveOptions } from '../../../protocol/runtime/config/live-options.js';
+import { ReloadableConfig } from '../../../protocol/runtime/config/live-options.js';
 import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { testOptions } from '../../fixtures/coordinator/support.js';
 import { startEtcd } from '../../support/etcd.js';
@@ -21,7 +21,7 @@ import { itWithPrograms } from '../../support/programs.js';
 /** Returns an etcd client without credentials, and a function that changes its options as `config set` does. */
 function liveClient(folder: string, url: string) {
   const options = testOptions(folder, { 'etcd.endpoints': [url], 'etcd.leaseSeconds': 600 });
-  const live = new LiveOptions({ log: silentLogger, clock: systemClock }, COORDINATOR_OPTIONS, options);
+  const live = new ReloadableConfig({ log: silentLogger, clock: systemClock }, COORDINATOR_OPTIONS, options);
   const set = (name: keyof EtcdOptions, value: string) => live.set(name, value);
   return { client: new EtcdLeaderKey({ coordinator: 'test', clock: systemClock }, options), set };
 }

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { SimulatedUser } from '../../../bin/demo/simulated-user.js';
 import { createNodeHttpServer, type NodeHttpServerDeps } from '../../../node/app/http.js';
-import type { JobRunCallbacks, RunSpec } from '../../../node/jobs/run-spec.js';
+import type { JobRunCallbacks, JobRunSpec } from '../../../node/jobs/run-spec.js';
 import { createNode, type GalaxyNode } from '../../../node/node.js';
 import { NODE_OPTIONS, type NodeOptions } from '../../../node/options.js';
 import { systemClock, yieldToEventLoop } from '../../../protocol/runtime/clock.js';
@@ -27,7 +27,7 @@ import { eventually } from '../../support/stand-alone.js';
 import { FakeToolShed } from '../../support/tool-shed.js';
 
 const scratch = scratchFolder();
-const runs: { spec: RunSpec; events: JobRunCallbacks }[] = [];
+const runs: { spec: JobRunSpec; events: JobRunCallbacks }[] = [];
 const changes = new Listeners();
 let node: GalaxyNode;
 let serverDeps: NodeHttpServerDeps;
@@ -102,9 +102,9 @@ afterAll(async () => {
   scratch.remove();
 });
 
-async function run(number: number): Promise<RunSpec> {
+async function run(number: number): Promise<JobRunSpec> {
   while (runs.length < number) await changes.next(AbortSignal.timeout(HANG_MS));
-  return runs[number - 1]?.spec as RunSpec;
+  return runs[number - 1]?.spec as JobRunSpec;
 }
 
 const submit = async () => (await ada.runTool(history, 'idle', {})).jobs[0]?.id as string;

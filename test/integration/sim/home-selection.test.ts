@@ -1,6 +1,6 @@
 /** The choice of a home among nodes whose tools and genomes differ. */
 import { expect, it } from 'vitest';
-import type { RunRequirement } from '../../../protocol/account/needs.js';
+import type { ToolOrDataRequirement } from '../../../protocol/account/needs.js';
 import { getFirstHistoryId, runSimScenario, type SimScenarioDriver } from '../../sim/mutations/scenario.js';
 import type { NodeMachine } from '../../sim/node-machine.js';
 import type { SimUser } from '../../sim/user.js';
@@ -119,7 +119,7 @@ it('lists in a dry run the tools and data that only the draining node has, and f
       const { world } = scene;
       await scene.user('bert', scene.node('Uppsala'));
       const { uppsala } = await withWaitingJob(scene);
-      const need: RunRequirement = { kind: 'tool', id: 'special', version: '1.0' };
+      const need: ToolOrDataRequirement = { kind: 'tool', id: 'special', version: '1.0' };
       const response = await world.until(uppsala.command('drain', { dryRun: true }));
       const unserved = {
         tools: [SPECIAL],

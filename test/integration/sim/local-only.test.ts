@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { findPlacementDowngradeBlockers as coordinatorObstacles } from '../../../coordinator/homes/placement-undo.js';
+import { findDataRulesBlockingDowngrade as coordinatorObstacles } from '../../../coordinator/homes/placement-undo.js';
 import { findNodePlacementDowngradeBlockers } from '../../../node/network/placement/undo.js';
 import {
   getFirstHistoryId,

@@ -3,7 +3,7 @@
 import { expect, it, onTestFinished, vi } from 'vitest';
 import type { NodeCore } from '../../../node/app/core.js';
 import type { MemberNetworkClient } from '../../../node/app/member.js';
-import { ReplicationTransport } from '../../../node/peers/lanes.js';
+import { ReplicationTransport } from '../../../node/peers/replication-channels.js';
 import { accountDirectoryErrors } from '../../../protocol/calls/directory-errors.js';
 import { institutionLogId } from '../../../protocol/trust/institution.js';
 import { runSimScenario, type SimScenario, type SimScenarioDriver } from '../../sim/mutations/scenario.js';

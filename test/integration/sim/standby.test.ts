@@ -6,11 +6,11 @@ import { describe, expect, it, vi } from 'vitest';
 import type { z } from 'zod';
 import { findStandbyDowngradeBlockers } from '../../../coordinator/directory/seat.js';
 import { COORDINATOR_STORE_NAMESPACES } from '../../../coordinator/namespaces.js';
-import { NODE_NAMESPACE } from '../../../node/namespaces.js';
+import { NODE_DATABASE_NAMESPACES } from '../../../node/namespaces.js';
 import { findStandbyChangeDowngradeBlockers } from '../../../node/peers/deposits.js';
 import { checkBlobDeletionCall } from '../../../protocol/calls/deletion.js';
-import { handoverCalls } from '../../../protocol/calls/handover.js';
-import { LOG_NAMESPACE } from '../../../protocol/log/namespaces.js';
+import { nodeDrainCalls } from '../../../protocol/calls/handover.js';
+import { ACCOUNT_LOG_DB_NAMESPACES } from '../../../protocol/log/namespaces.js';
 import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { allowAllPeersGate } from '../../../protocol/trust/gater.js';
 import type { RpcMethodDefinition } from '../../../protocol/wire/rpc.js';
@@ -148,7 +148,7 @@ describe('a standby', () => {
         await world.until(done.revokeKey(ada));
         await world.until(done.revokeNode(scene.node('Delft')));
         await scene.drain(scene.node('Porto'));
-        const deposits = Object.values(uppsala.rowsOf(NODE_NAMESPACE.deposits));
+        const deposits = Object.values(uppsala.rowsOf(NODE_DATABASE_NAMESPACES.deposits));
         expect(deposits).toHaveLength(6);
         expect(deposits.map((text) => Buffer.from(text, 'base64url')).join()).not.toContain('example.org');
         expect(
@@ -210,7 +210,7 @@ describe('a standby', () => {
       await expect(world.until(second.running.removeStandby())).rejects.toMatchObject({ code: 'standby/no-authority' });
       await expect(world.until(lyon.command('user-erase', { login: 'ada', yes: true }))).rejects.toThrow('1 of 3');
       const call = await callerAs(world, lyon, second);
-      await expect(call(handoverCalls.receipt, { root: '0'.repeat(64) })).rejects.toMatchObject({
+      await expect(call(nodeDrainCalls.receipt, { root: '0'.repeat(64) })).rejects.toMatchObject({
         code: 'standby/no-authority',
       });
       expect(
@@ -258,7 +258,7 @@ describe('a standby', () => {
         for (const user of [ada, ben, eva]) files.push((await storeFile(scene, user, `of ${user.name}\n`)).blob);
         const held = () =>
           [ada, ben, eva].map(({ account = '' }, index) => [
-            second.hasRowsBelow(LOG_NAMESPACE.entry, account),
+            second.hasRowsBelow(ACCOUNT_LOG_DB_NAMESPACES.entry, account),
             second.hasBlob(files[index] ?? ''),
           ]);
         await pair.untilFollowing();

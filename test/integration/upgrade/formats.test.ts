@@ -7,20 +7,23 @@ import { coordinatorMigrations } from '../../../coordinator/app/migrations.js';
 import { NODE_MIGRATIONS } from '../../../node/app/migrations.js';
 import { DATA_FOLDER_FORMAT_VERSION, DataFolder } from '../../../protocol/runtime/data-folder.js';
 import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
-import { type Migration, selectPendingMigrations } from '../../../protocol/runtime/store/migrations/migration.js';
+import {
+  type DataFolderMigration,
+  selectPendingMigrations,
+} from '../../../protocol/runtime/store/migrations/migration.js';
 import { listRollbackCopies } from '../../../protocol/runtime/store/migrations/rollback-copy.js';
 import { readFormatVersions } from '../../../protocol/runtime/store/migrations/store-format.js';
 import {
-  type UpgradeDeps,
+  type DataFolderUpgradeDeps,
   undoUpgrade,
   undoUpgradeFromCopy,
   upgradeFolder,
 } from '../../../protocol/runtime/store/migrations/upgrade.js';
 import {
+  type KeyValueStoreFactory,
+  type KeyValueWriteOp,
   levelStoreFactory,
   openStore,
-  type StoreFactory,
-  type StoreOp,
 } from '../../../protocol/runtime/store/store.js';
 import { NodeKey } from '../../../protocol/trust/identity.js';
 import { issueTemporaryHomeLease } from '../../../protocol/trust/temporary-home-lease.js';
@@ -33,7 +36,7 @@ const OLD = join(scratch.path, 'old');
 const NEW = join(scratch.path, 'new');
 const NEW_STORE_ID = 'f'.repeat(32);
 const LATER = { ns: 'admin', key: 'later', value: '' };
-const [TO_2] = NODE_MIGRATIONS as [Migration];
+const [TO_2] = NODE_MIGRATIONS as [DataFolderMigration];
 const ALL = { migrations: NODE_MIGRATIONS };
 let copyCount = 0;
 
@@ -43,7 +46,7 @@ const clock = { now: () => Date.UTC(2100, 0, 1), monotonic: () => 0 };
  * Returns the upgrade dependencies for a folder. Defaults to only the first migration, since most tests need just one
  * step.
  */
-function depsOf(path: string, more: Partial<UpgradeDeps> = {}): UpgradeDeps {
+function depsOf(path: string, more: Partial<DataFolderUpgradeDeps> = {}): DataFolderUpgradeDeps {
   const folder = DataFolder.open(path, 'node');
   return { folder, migrations: [TO_2], stores: levelStoreFactory, clock, log: silentLogger, ...more };
 }
@@ -55,7 +58,7 @@ function copyOf(path: string): string {
   return copy;
 }
 
-async function write(path: string, ...ops: StoreOp[]): Promise<void> {
+async function write(path: string, ...ops: KeyValueWriteOp[]): Promise<void> {
   const store = await openStore(join(path, 'store'));
   await store.commit(ops);
   await store.close();
@@ -73,7 +76,10 @@ async function contentsOf(path: string, only = /^/): Promise<Record<string, stri
  * Runs `work` and returns a copy of the folder for each possible crash point: after each rename, link, removal and
  * commit.
  */
-async function collectCrashStates(from: string, work: (deps: UpgradeDeps) => Promise<unknown>): Promise<string[]> {
+async function collectCrashStates(
+  from: string,
+  work: (deps: DataFolderUpgradeDeps) => Promise<unknown>,
+): Promise<string[]> {
   const path = copyOf(from);
   const states = new Map<string, string>();
   const snapshot = () => {
@@ -88,10 +94,10 @@ async function collectCrashStates(from: string, work: (deps: UpgradeDeps) => Pro
     });
   }
   syncBuiltinESMExports();
-  const open: StoreFactory['open'] = async (folder) => {
+  const open: KeyValueStoreFactory['open'] = async (folder) => {
     const store = await levelStoreFactory.open(folder);
     const commit = store.commit.bind(store);
-    return Object.assign(store, { commit: (ops: readonly StoreOp[]) => commit(ops).then(snapshot) });
+    return Object.assign(store, { commit: (ops: readonly KeyValueWriteOp[]) => commit(ops).then(snapshot) });
   };
   await work(depsOf(path, { stores: { ...levelStoreFactory, open } }));
   restoreDisk();
@@ -245,7 +251,7 @@ describe('an upgrade', () => {
 });
 
 it('the migration to format 3 and back, killed at any point, can be repeated and keeps every entry', async () => {
-  const thereAndBack = async (deps: UpgradeDeps) => {
+  const thereAndBack = async (deps: DataFolderUpgradeDeps) => {
     expect(await upgradeFolder({ ...deps, ...ALL })).toMatchObject({ to: 3 });
     expect(await undoUpgrade({ ...deps, ...ALL })).toEqual({ from: 3, to: 2 });
   };

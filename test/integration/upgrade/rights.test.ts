@@ -2,13 +2,13 @@
 import { join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
 import { Quotas } from '../../../node/accounts/quotas.js';
-import { Roles } from '../../../node/accounts/roles.js';
+import { UserRoleAndGroupService } from '../../../node/accounts/roles.js';
 import { type NodeCore, openNodeCore } from '../../../node/app/core.js';
 import { NODE_MIGRATIONS } from '../../../node/app/migrations.js';
 import { writeJoinedNetworkRecord } from '../../../node/network/network-record.js';
 import { NODE_OPTIONS } from '../../../node/options.js';
-import { LOG_NAMESPACE } from '../../../protocol/log/namespaces.js';
-import { createSegmentAuthenticator } from '../../../protocol/log/segment-trust.js';
+import { ACCOUNT_LOG_DB_NAMESPACES } from '../../../protocol/log/namespaces.js';
+import { createLogSegmentAuthenticator } from '../../../protocol/log/segment-trust.js';
 import { openAccountLog } from '../../../protocol/log/store-account-log.js';
 import { systemClock as clock } from '../../../protocol/runtime/clock.js';
 import { loadConfig } from '../../../protocol/runtime/config/config.js';
@@ -16,8 +16,8 @@ import { DataFolder } from '../../../protocol/runtime/data-folder.js';
 import { silentLogger as log } from '../../../protocol/runtime/logging/logger.js';
 import { systemRandom as random } from '../../../protocol/runtime/random.js';
 import { undoUpgrade } from '../../../protocol/runtime/store/migrations/upgrade.js';
-import { levelStoreFactory, openStore, readJson, type Store } from '../../../protocol/runtime/store/store.js';
-import { issueCredential } from '../../../protocol/trust/credential.js';
+import { type KeyValueStore, levelStoreFactory, openStore, readJson } from '../../../protocol/runtime/store/store.js';
+import { issueMemberCredential } from '../../../protocol/trust/credential.js';
 import { NodeKey } from '../../../protocol/trust/identity.js';
 import { initFolder } from '../../../protocol/trust/init-folder.js';
 import { institutionLogId } from '../../../protocol/trust/institution.js';
@@ -32,11 +32,11 @@ const keyOf = (seed: number) => NodeKey.fromSeed(new Uint8Array(32).fill(seed));
 const [coordinator, member, outsider] = [await keyOf(1), await keyOf(2), await keyOf(3)];
 const UPPSALA = institutionLogId('Uppsala');
 const [ADA, BEN] = [toHexEntityId(1), toHexEntityId(2)];
-const trust = createSegmentAuthenticator({ signer: outsider, coordinator: () => coordinator.peerId });
+const trust = createLogSegmentAuthenticator({ signer: outsider, coordinator: () => coordinator.peerId });
 
 /** Returns a credential that was issued in 1970 and has therefore expired. */
 const credentialOf = (peerId: string, name: string, signer = coordinator) =>
-  issueCredential(signer, { network: 'lab', peerId, name, nodeNumber: 1, location: null }, 0).token;
+  issueMemberCredential(signer, { network: 'lab', peerId, name, nodeNumber: 1, location: null }, 0).token;
 const leaseOf = (node: NodeKey, credential?: string) =>
   issueLease(node, { account: UPPSALA, epoch: 0, node: node.peerId, credential }, 0);
 const check = (lease: string, epoch = 0) =>
@@ -53,7 +53,7 @@ async function newNode(name: string) {
       const core = await openNodeCore(options, folder(), { clock, random, logger: log });
       return work(core).finally(() => core.lifecycle.stop());
     },
-    async afterUndo(work: (store: Store) => Promise<void>): Promise<void> {
+    async afterUndo(work: (store: KeyValueStore) => Promise<void>): Promise<void> {
       await undoUpgrade({ folder: folder(), migrations: NODE_MIGRATIONS, stores: levelStoreFactory, clock, log });
       const store = await openStore(join(dataFolder, 'store'));
       await work(store).finally(() => store.close());
@@ -113,7 +113,7 @@ it.each(['standalone', 'just joined', 'member'])(
 
     await node.afterUndo(async (store) => {
       const deps = { store, ids: { next: () => toHexEntityId(77) } };
-      const roles = new Roles(deps);
+      const roles = new UserRoleAndGroupService(deps);
       const quotas = new Quotas({ ...deps, roles });
       await Promise.all([roles.start(), quotas.start()]);
       expect(roles.list({ deleted: false })).toEqual([kept, purged]);
@@ -139,8 +139,8 @@ it("the upgrade deletes an outsider's segment that the older version had stored"
     await stored.append(UPPSALA, () => [{ type: 'institution_role.saved', payload: { id, users: { [BEN]: 1 } } }]);
     await stored.stop?.();
     // Version 0.2.0 records reducer version 10 for accounts whose entries it has applied.
-    const row = { ...readJson<object>(await store.get(LOG_NAMESPACE.account, UPPSALA)), reducer: 10 };
-    await store.commit([{ ns: LOG_NAMESPACE.account, key: UPPSALA, value: JSON.stringify(row) }]);
+    const row = { ...readJson<object>(await store.get(ACCOUNT_LOG_DB_NAMESPACES.account, UPPSALA)), reducer: 10 };
+    await store.commit([{ ns: ACCOUNT_LOG_DB_NAMESPACES.account, key: UPPSALA, value: JSON.stringify(row) }]);
   });
   await node.run(async ({ accounts }) => expect(accounts.roles.get(id)?.users).toEqual([ADA]));
 });

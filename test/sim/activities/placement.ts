@@ -1,5 +1,5 @@
 /** Searches the disks for logs and files that the placement rules forbid there. */
-import { LOG_NAMESPACE } from '../../../protocol/log/namespaces.js';
+import { ACCOUNT_LOG_DB_NAMESPACES } from '../../../protocol/log/namespaces.js';
 import { InvariantViolation } from '../checks.js';
 import type { RandomInstitutions } from '../institutions.js';
 import type { SimMachine } from '../machine.js';
@@ -42,7 +42,7 @@ export class PlacementRuleChecker {
     const { machines, watch } = this.world;
     for (const user of this.users) {
       for (const machine of machines.filter((one) => this.allows(user, one) === false)) {
-        const hasLog = machine.hasRowsBelow(LOG_NAMESPACE.entry, user.account as string);
+        const hasLog = machine.hasRowsBelow(ACCOUNT_LOG_DB_NAMESPACES.entry, user.account as string);
         const found = hasLog ? 'the log' : [...user.ownBlobs].find((blob) => machine.hasBlob(blob));
         if (found === undefined) continue;
         const owner = `${user.name} of ${user.institution}${user.isLocalOnly ? ', who is local-only' : ''}`;

@@ -2,7 +2,7 @@
  * Users share a history with one reader and later unshare it. Ten seconds after a change is replicated, the reader's
  * node must apply it or return 503. Before that, the change may exist only on an unreachable node.
  */
-import { LOG_NAMESPACE } from '../../../protocol/log/namespaces.js';
+import { ACCOUNT_LOG_DB_NAMESPACES } from '../../../protocol/log/namespaces.js';
 import { InvariantViolation } from '../checks.js';
 import { SimUnavailableError } from '../machine.js';
 import type { NodeMachine } from '../node-machine.js';
@@ -95,7 +95,7 @@ export class SharingActivity implements SimUserActivity {
   private isReplicated({ account = '' }: SimResearcher, writer: NodeMachine, row: string): boolean {
     if (!writer.isServing || writer.parts.replication.status().logAtRisk > 0) return false;
     const homes = this.world.nodes.filter((node) => node.isServing && node.parts.homes.status(account).at === 'here');
-    return homes.length > 0 && homes.every((node) => node.hasRow(LOG_NAMESPACE.entry, row));
+    return homes.length > 0 && homes.every((node) => node.hasRow(ACCOUNT_LOG_DB_NAMESPACES.entry, row));
   }
 
   private async read(share: Share, isSettled: boolean): Promise<void> {

@@ -2,8 +2,8 @@
 
 import { COORDINATOR_STORE_NAMESPACES } from '../../../coordinator/namespaces.js';
 import { hashApiKey } from '../../../node/accounts/auth/api-keys.js';
-import { NODE_NAMESPACE } from '../../../node/namespaces.js';
-import { LOG_NAMESPACE } from '../../../protocol/log/namespaces.js';
+import { NODE_DATABASE_NAMESPACES } from '../../../node/namespaces.js';
+import { ACCOUNT_LOG_DB_NAMESPACES } from '../../../protocol/log/namespaces.js';
 import { InvariantViolation } from '../checks.js';
 import type { CoordinatorMachine } from '../coordinator-machine.js';
 import type { NodeMachine } from '../node-machine.js';
@@ -83,16 +83,18 @@ export function checkStandbyCopy({ coordinator, nodes }: SimCluster, standby: Co
   const { accounts, emails, usernames, homes, keys, members, receipts } = COORDINATOR_STORE_NAMESPACES;
   const broken = (what: string) =>
     new InvariantViolation('the standby has everything', what, [coordinator.name, standby.name]);
-  for (const ns of [accounts, emails, usernames, homes, keys, members, receipts, LOG_NAMESPACE.entry]) {
+  for (const ns of [accounts, emails, usernames, homes, keys, members, receipts, ACCOUNT_LOG_DB_NAMESPACES.entry]) {
     const [theirs, ours] = [coordinator.rowsOf(ns), standby.rowsOf(ns)];
     const key = Object.keys({ ...theirs, ...ours }).find((one) => theirs[one] !== ours[one]);
     if (key !== undefined) throw broken(`${ns}/${key} differs`);
   }
-  for (const [key, endedAt] of Object.entries(coordinator.rowsOf(LOG_NAMESPACE.blob))) {
+  for (const [key, endedAt] of Object.entries(coordinator.rowsOf(ACCOUNT_LOG_DB_NAMESPACES.blob))) {
     const [blob = ''] = key.split('/');
     if (endedAt === '' && coordinator.hasBlob(blob) !== standby.hasBlob(blob))
       throw broken(`only one coordinator machine has ${blob}`);
   }
-  const holder = nodes.find((node) => node.isRunning && Object.keys(node.rowsOf(NODE_NAMESPACE.deposits)).length > 0);
+  const holder = nodes.find(
+    (node) => node.isRunning && Object.keys(node.rowsOf(NODE_DATABASE_NAMESPACES.deposits)).length > 0,
+  );
   if (holder !== undefined) throw broken(`${holder.name} still holds deposits`);
 }

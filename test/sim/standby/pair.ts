@@ -6,7 +6,7 @@ import { verifyReceipt } from '../../../coordinator/drains/receipts.js';
 import { COORDINATOR_STORE_NAMESPACES } from '../../../coordinator/namespaces.js';
 import type { StandbyPromotionResult } from '../../../coordinator/standby/roles.js';
 import type { StandbyStatus } from '../../../coordinator/standby/status.js';
-import { NODE_NAMESPACE } from '../../../node/namespaces.js';
+import { NODE_DATABASE_NAMESPACES } from '../../../node/namespaces.js';
 import { verifyCoordinatorList } from '../../../protocol/trust/coordinator-list.js';
 import { InvariantViolation } from '../checks.js';
 import { CoordinatorMachine } from '../coordinator-machine.js';
@@ -139,7 +139,7 @@ export class CoordinatorPair {
       token === undefined ? 0 : verifyCoordinatorList(token, { coordinator }).term;
     node.onCommit = (ops) => {
       for (const op of ops) {
-        if (op.ns !== NODE_NAMESPACE.roster || !('value' in op)) continue;
+        if (op.ns !== NODE_DATABASE_NAMESPACES.roster || !('value' in op)) continue;
         if (termIn(String(op.value)) >= termIn(node.rowsOf(op.ns)[op.key])) continue;
         this.world.watch.report(
           new InvariantViolation('a member keeps the highest term', `${node.name} stored a lower term`, [node.name]),

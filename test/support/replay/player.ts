@@ -6,7 +6,7 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { DEMO_INSTITUTIONS, DemoNetwork } from '../../../bin/demo/network.js';
 import { SimulatedUser } from '../../../bin/demo/simulated-user.js';
-import { ApiClient, type ApiClientResponse } from '../../../bin/node-commands/api-client.js';
+import { GalaxyApiClient, type GalaxyApiResponse } from '../../../bin/node-commands/api-client.js';
 import { sendControlCommand } from '../../../protocol/runtime/control.js';
 import { runProgram, runProgramToExit } from '../processes.js';
 import { readReleaseRecord } from '../releases/interface.js';
@@ -26,7 +26,7 @@ export interface RequestReplayerOptions {
 }
 
 export class RequestReplayer {
-  private readonly clients = new Map<string, () => ApiClient>();
+  private readonly clients = new Map<string, () => GalaxyApiClient>();
   private readonly variables = new Map<string, string>();
 
   constructor(private readonly options: RequestReplayerOptions) {}
@@ -60,7 +60,7 @@ export class RequestReplayer {
     return outcomes;
   }
 
-  private poll(caller: string, step: ReplayStep): Promise<ApiClientResponse> {
+  private poll(caller: string, step: ReplayStep): Promise<GalaxyApiResponse> {
     return eventually(step.text, async () => {
       const response = await this.send(caller, step);
       if (step.until.every(([field, value]) => fieldOf(response, field) === value)) return response;
@@ -68,7 +68,7 @@ export class RequestReplayer {
     });
   }
 
-  private send(caller: string, { method, path, body, headers }: ReplayStep): Promise<ApiClientResponse> {
+  private send(caller: string, { method, path, body, headers }: ReplayStep): Promise<GalaxyApiResponse> {
     const client = this.clients.get(caller)?.();
     if (client === undefined) throw new Error(`There is no caller "${caller}".`);
     const fill = (text: string) => text.replaceAll(VARIABLE, (_, name: string) => this.variables.get(name) ?? '');
@@ -91,12 +91,12 @@ export class RequestReplayer {
     const args = buildNodeStartArguments({ folder, listen: '127.0.3.71', more: this.nodeSettings() });
     const { url } = await runProgram('galaxy-node', args, { packageFolder }).ready;
     // Use a new client for each request, so that no anonymous session cookie persists.
-    this.clients.set('anonymous', () => new ApiClient(url));
+    this.clients.set('anonymous', () => new GalaxyApiClient(url));
     for (const name of ['owner', 'other', 'admin']) {
       const browser = new SimulatedUser(url);
       await browser.signUp(`${name}@example.org`, name, getTestPassword(name));
       const { id } = await browser.whoAmI();
-      const script = new ApiClient(url);
+      const script = new GalaxyApiClient(url);
       script.apiKey = await browser.api<string>(`/api/users/${id}/api_key`, {
         method: 'POST',
         headers: { origin: url },
@@ -132,9 +132,9 @@ export class RequestReplayer {
     const network = new DemoNetwork({ folder, logLevel: 'warn', port: 0, packageOf: () => packageFolder });
     await Promise.all([network.startCoordinator(), network.startNode('member', DEMO_INSTITUTIONS.uppsala)]);
     await network.join('member');
-    const operator = new ApiClient(network.networkUrl);
+    const operator = new GalaxyApiClient(network.networkUrl);
     this.clients.set('operator', () => operator);
-    this.clients.set('public', () => new ApiClient(network.networkUrl));
+    this.clients.set('public', () => new GalaxyApiClient(network.networkUrl));
     if (!('galaxy-coordinator dashboard' in readReleaseRecord(release, 'commands'))) return;
     const link = (await sendControlCommand(network.folderOf('coordinator'), 'dashboard-link', {})) as { url: string };
     this.variables.set('secret', link.url.replace(/.*[#=/]/, ''));
@@ -144,7 +144,7 @@ export class RequestReplayer {
 /**
  * Extracts a field from a JSON response or an HTML page's embedded JSON. `location` is the last segment of that header.
  */
-function fieldOf(response: ApiClientResponse, field: string): string | undefined {
+function fieldOf(response: GalaxyApiResponse, field: string): string | undefined {
   if (field === 'location') return response.headers.location?.split('/').at(-1);
   if (!response.headers['content-type']?.includes('json')) {
     return new RegExp(`"${field}":\\s*"([^"]+)"`).exec(response.body.toString())?.[1];

@@ -1,6 +1,6 @@
 /** A coordinator and two nodes, as real processes, each of which runs either an earlier release or this version. */
 import { DEMO_INSTITUTIONS, DemoNetwork, runJsonCommand } from '../../../bin/demo/network.js';
-import type { PeerListing } from '../../../coordinator/dashboard/pages.js';
+import type { PublicPeersPageData } from '../../../coordinator/dashboard/pages.js';
 import type { NodeStatusReport } from '../../../node/status/node-status.js';
 import { sendControlCommand } from '../../../protocol/runtime/control.js';
 import { runProgramToExit } from '../processes.js';
@@ -23,7 +23,7 @@ export function createMixedVersionNetwork(release: EarlierReleaseVersion, folder
 
   const programOf = (id: Id) => (id === 'coordinator' ? 'galaxy-coordinator' : 'galaxy-node');
   const control = (id: Id, command: string, args = {}) => sendControlCommand(network.folderOf(id), command, args);
-  const listing = async () => (await control('coordinator', 'peers')) as PeerListing;
+  const listing = async () => (await control('coordinator', 'peers')) as PublicPeersPageData;
   const statusOf = async (id: Id) => (await control(id, 'status')) as NodeStatusReport & { text: string[] };
   const command = (id: Id, ...args: string[]) =>
     runJsonCommand(programOf(id), [...args, '--data', network.folderOf(id)]);

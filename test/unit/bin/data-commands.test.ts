@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Command } from 'commander';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
-import { addDataCommands } from '../../../bin/node-commands/data-commands.js';
+import { addToolDataTableCommands } from '../../../bin/node-commands/data-commands.js';
 import type { NodeOptions } from '../../../node/options.js';
 import { initFolder } from '../../../protocol/trust/init-folder.js';
 
@@ -27,7 +27,7 @@ class Exit extends Error {
 /** Runs `galaxy-node data` in this process with `process.exit` mocked, and returns its exit code and output. */
 async function galaxyNode(...args: string[]): Promise<{ code: number; out: string; err: string }> {
   const program = new Command('galaxy-node').exitOverride();
-  addDataCommands(program, () => ({ options: {} as NodeOptions, folder }));
+  addToolDataTableCommands(program, () => ({ options: {} as NodeOptions, folder }));
   const output = { out: '', err: '' };
   let code: number | undefined;
   vi.spyOn(process.stdout, 'write').mockImplementation((text) => {

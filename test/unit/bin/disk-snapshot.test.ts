@@ -6,16 +6,16 @@ import { appendFileSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'n
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { diffDiskSnapshots, takeDiskSnapshot } from '../../../bin/demo/disk-snapshot.js';
+import { diffFileFingerprints, fingerprintFolderFiles } from '../../../bin/demo/disk-snapshot.js';
 import { systemClock as clock } from '../../../protocol/runtime/clock.js';
 import { silentLogger as log } from '../../../protocol/runtime/logging/logger.js';
 import { systemRandom as random } from '../../../protocol/runtime/random.js';
 import { DataFolderStartHistory } from '../../../protocol/runtime/store/lineage.js';
-import { openStore, type Store } from '../../../protocol/runtime/store/store.js';
+import { type KeyValueStore, openStore } from '../../../protocol/runtime/store/store.js';
 import { EntityIdGenerator } from '../../../protocol/wire/ids.js';
 
 let folder: string;
-let store: Store;
+let store: KeyValueStore;
 beforeEach(async () => {
   folder = mkdtempSync(join(tmpdir(), 'galaxy-footprint-'));
   mkdirSync(join(folder, 'node', 'blobs'), { recursive: true });
@@ -29,10 +29,10 @@ afterEach(async () => {
   rmSync(folder, { recursive: true, force: true });
 });
 
-const snapshot = () => takeDiskSnapshot([join(folder, 'node')], folder);
+const snapshot = () => fingerprintFolderFiles([join(folder, 'node')], folder);
 
 it('reports no difference if nothing changed', async () => {
-  expect(diffDiskSnapshots(await snapshot(), await snapshot())).toEqual([]);
+  expect(diffFileFingerprints(await snapshot(), await snapshot())).toEqual([]);
 });
 
 it('detects new, changed and deleted files', async () => {
@@ -40,7 +40,7 @@ it('detects new, changed and deleted files', async () => {
   writeFileSync(join(folder, 'node', 'blobs', 'two'), 'more');
   writeFileSync(join(folder, 'node', 'peers.json'), '[]');
   rmSync(join(folder, 'node', 'blobs', 'one'));
-  expect(diffDiskSnapshots(before, await snapshot()).sort()).toEqual([
+  expect(diffFileFingerprints(before, await snapshot()).sort()).toEqual([
     'node/blobs/one was deleted',
     'node/blobs/two is new',
     'node/peers.json changed',
@@ -50,9 +50,9 @@ it('detects new, changed and deleted files', async () => {
 it('detects a new record in the store, and ignores LevelDB’s own log', async () => {
   const before = await snapshot();
   appendFileSync(join(folder, 'node', 'store', 'LOG'), 'something\n');
-  expect(diffDiskSnapshots(before, await snapshot())).toEqual([]);
+  expect(diffFileFingerprints(before, await snapshot())).toEqual([]);
   await store.commit([{ ns: 'invitation', key: 'x', value: 'y' }]);
-  expect(diffDiskSnapshots(before, await snapshot())).toEqual([
+  expect(diffFileFingerprints(before, await snapshot())).toEqual([
     expect.stringMatching(/store\/\d+\.log has new rows: invitation x$/),
   ]);
 });
@@ -63,7 +63,7 @@ it('ignores the progress marks of the data folder lineage', async () => {
   const before = await snapshot();
   await lineage.announce();
   await lineage.note('witness', 'of another');
-  expect(diffDiskSnapshots(before, await snapshot())).toEqual([]);
+  expect(diffFileFingerprints(before, await snapshot())).toEqual([]);
   await lineage.stop();
 });
 
@@ -76,11 +76,11 @@ it('ignores renewals of the id horizon, but detects other writes in between', as
     await ids.start();
     await ids.stop();
   }
-  expect(diffDiskSnapshots(before, await snapshot())).toEqual([]);
+  expect(diffFileFingerprints(before, await snapshot())).toEqual([]);
   await store.commit([{ ns: 'member', key: 'x', value: '' }]);
   await ids.start();
   await ids.stop();
-  expect(diffDiskSnapshots(before, await snapshot())).toHaveLength(1);
+  expect(diffFileFingerprints(before, await snapshot())).toHaveLength(1);
 });
 
 it('ignores status rows of members and ledger rows, but detects the row of a non-member', async () => {
@@ -90,9 +90,9 @@ it('ignores status rows of members and ledger rows, but detects the row of a non
     { ns: 'ledger.blobs', key: 'b', value: '' },
     { ns: 'ledger.index', key: '1/000/b', value: '' },
   ]);
-  expect(diffDiskSnapshots(before, await snapshot(), ['member'])).toEqual([]);
+  expect(diffFileFingerprints(before, await snapshot(), ['member'])).toEqual([]);
   await store.commit([{ ns: 'peers', key: 'stranger', value: '{}' }]);
-  expect(diffDiskSnapshots(before, await snapshot(), ['member'])).toEqual([
+  expect(diffFileFingerprints(before, await snapshot(), ['member'])).toEqual([
     expect.stringMatching(/has new rows: peers stranger$/),
   ]);
 });
@@ -101,9 +101,9 @@ it('detects the inline content of a new small blob, and ignores its move to a sy
   const empty = await snapshot();
   await store.commit([{ ns: 'blob-bytes', key: 'small', value: 'bytes' }]);
   const before = await snapshot();
-  expect(diffDiskSnapshots(empty, before)).toEqual([expect.stringMatching(/has new rows: blob-bytes small$/)]);
+  expect(diffFileFingerprints(empty, before)).toEqual([expect.stringMatching(/has new rows: blob-bytes small$/)]);
   await store.commit([{ ns: 'blob-bytes', key: 'small', delete: true }]);
-  expect(diffDiskSnapshots(before, await snapshot())).toEqual([]);
+  expect(diffFileFingerprints(before, await snapshot())).toEqual([]);
   await store.commit([{ ns: 'blob', key: 'small', delete: true }]);
-  expect(diffDiskSnapshots(before, await snapshot())).toEqual([expect.stringMatching(/has new rows: blob small$/)]);
+  expect(diffFileFingerprints(before, await snapshot())).toEqual([expect.stringMatching(/has new rows: blob small$/)]);
 });

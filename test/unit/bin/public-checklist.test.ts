@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
-import { PUBLIC_NODE_CHECKLIST, type PublicChecklistInput } from '../../../bin/doctor/public-checklist.js';
+import { PUBLIC_NODE_CHECKLIST, type PublicNodeChecklistInput } from '../../../bin/doctor/public-checklist.js';
 import { NODE_OPTIONS } from '../../../node/options.js';
 import { loadConfig } from '../../../protocol/runtime/config/config.js';
 
@@ -15,7 +15,7 @@ const READY = {
   'uploads.fileSources': [{ ...source, groups: ['Lab'] }],
 };
 
-function unmet(flags: object, change: Partial<PublicChecklistInput> = {}): string[] {
+function unmet(flags: object, change: Partial<PublicNodeChecklistInput> = {}): string[] {
   const options = loadConfig(NODE_OPTIONS, { environment: {}, environmentPrefix: 'X_', flags: { ...READY, ...flags } });
   const input = { options, isRoot: false, quotaBytes: 1e9, lastBackupAt: now, now, network: undefined, ...change };
   return Object.entries(PUBLIC_NODE_CHECKLIST).flatMap(([name, assess]) =>
@@ -29,7 +29,7 @@ it('a prepared node passes every check, even if users reach it only through its 
   expect(unmet({ publicUrl: null, trustedProxies: [] }, { network })).toEqual([]);
 });
 
-it.each<[string, object, Partial<PublicChecklistInput>?]>([
+it.each<[string, object, Partial<PublicNodeChecklistInput>?]>([
   ['HTTPS', { publicUrl: 'http://galaxy.example' }],
   ['HTTPS', { listen: '0.0.0.0:8080' }],
   ['HTTPS', { trustedProxies: [] }],

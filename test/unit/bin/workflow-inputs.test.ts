@@ -5,7 +5,7 @@ import {
   listWorkflowToolVersions,
   summarizeWorkflowIo,
 } from '../../../bin/node-commands/workflow/needs.js';
-import { computeRunProgress, findLastErrorLine } from '../../../bin/node-commands/workflow/progress.js';
+import { computeInvocationProgress, findLastErrorLine } from '../../../bin/node-commands/workflow/progress.js';
 import { readWorkflow } from '../../../node/workflows/read.js';
 
 const definition = readWorkflow(`
@@ -127,7 +127,7 @@ describe('the progress of an invocation', () => {
     ...{ subworkflow_invocation_id: null, outputs: {}, output_collections: {}, ...more },
   });
   const at = (state: string, steps: object[], jobs: { id: string; states: Record<string, number> }[]) =>
-    computeRunProgress(definition, { state, steps } as Parameters<typeof computeRunProgress>[1], jobs);
+    computeInvocationProgress(definition, { state, steps } as Parameters<typeof computeInvocationProgress>[1], jobs);
 
   it('counts steps whose jobs have finished, and names the current step', () => {
     expect(at('ready', [step(6, { job_id: 'a' })], [{ id: 'a', states: { running: 1 } }])).toEqual({

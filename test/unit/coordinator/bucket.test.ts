@@ -5,7 +5,7 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { openBucket } from '../../../coordinator/repository/bucket.js';
-import type { Bucket } from '../../../protocol/blobs/bucket-storage.js';
+import type { ObjectStorageClient } from '../../../protocol/blobs/bucket-storage.js';
 import { systemClock as clock } from '../../../protocol/runtime/clock.js';
 import { testOptions } from '../../fixtures/coordinator/support.js';
 import { scratchFolder } from '../../support/processes.js';
@@ -19,7 +19,7 @@ const scratch = scratchFolder();
 const { signal } = new AbortController();
 const methods: (string | undefined)[] = [];
 let responseBody = '';
-let bucket: Bucket;
+let bucket: ObjectStorageClient;
 
 const server = createServer((request, response) => {
   request.resume().on('end', () => {
@@ -37,7 +37,7 @@ beforeAll(async () => {
   await once(server.listen(0, '127.0.0.1'), 'listening');
   const endpoint = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
   const options = testOptions(scratch.path, { 'repository.s3.endpoint': endpoint });
-  bucket = (await openBucket(options, { clock, environment: S3_TEST_CREDENTIALS })) as Bucket;
+  bucket = (await openBucket(options, { clock, environment: S3_TEST_CREDENTIALS })) as ObjectStorageClient;
   await writeFile(`${scratch.path}/large`, Buffer.alloc(LARGE_BYTES));
   await writeFile(`${scratch.path}/small`, 'x');
 });

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { CLIENT_QUEUE_TIMEOUT_MS, ClientRequestLimiter } from '../../../coordinator/http/client-limiter.js';
+import { ClientRequestLimiter, GATEWAY_REQUEST_QUEUE_TIMEOUT_MS } from '../../../coordinator/http/client-limiter.js';
 import { ManualClock } from '../../support/manual-clock.js';
 
 it('a request leaves the queue on timeout or disconnect, and a raised limit applies at the next release', async () => {
@@ -8,7 +8,7 @@ it('a request leaves the queue on timeout or disconnect, and a raised limit appl
   const limiter = new ClientRequestLimiter({ clock }, options);
   const release = await limiter.take('a');
   const late = limiter.take('a');
-  clock.advance(CLIENT_QUEUE_TIMEOUT_MS);
+  clock.advance(GATEWAY_REQUEST_QUEUE_TIMEOUT_MS);
   await expect(late).rejects.toMatchObject({ code: 'gateway/too-many-streams' });
   const gone = new AbortController();
   const abandoned = limiter.take('a', gone.signal);

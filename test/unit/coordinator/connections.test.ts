@@ -4,11 +4,11 @@ import { type AddressInfo, connect, type Socket } from 'node:net';
 import { afterEach, describe, expect, it } from 'vitest';
 import {
   applyGatewayConnectionLimits,
-  CONNECTION_LIMITS,
-  type ConnectionLimits,
+  GATEWAY_HTTP_CONNECTION_LIMITS,
+  type GatewayHttpConnectionLimits,
   getGatewayServerOptions,
 } from '../../../coordinator/http/connections.js';
-import type { Gateway } from '../../../coordinator/http/gateway.js';
+import type { CoordinatorHttpGateway } from '../../../coordinator/http/gateway.js';
 import { CoordinatorHttpServer } from '../../../coordinator/http/server.js';
 import { type Cidr, getClientIpOrSubnet, parseCidr } from '../../../protocol/runtime/addresses.js';
 import { systemClock } from '../../../protocol/runtime/clock.js';
@@ -23,8 +23,8 @@ describe('connections to the network address', () => {
     for (const cleanup of cleanups.splice(0)) await cleanup();
   });
 
-  async function startServer(change: Partial<ConnectionLimits>, trusted: Cidr[] = []): Promise<Server> {
-    const limits = { ...CONNECTION_LIMITS, ...change };
+  async function startServer(change: Partial<GatewayHttpConnectionLimits>, trusted: Cidr[] = []): Promise<Server> {
+    const limits = { ...GATEWAY_HTTP_CONNECTION_LIMITS, ...change };
     const server = createServer(getGatewayServerOptions(limits), (request, response) => {
       if (request.url !== '/hold') response.end('served');
     });
@@ -116,7 +116,7 @@ describe('connections to the network address', () => {
 
   it('are not idle while they carry a WebSocket, but become idle if the upgrade is declined', async () => {
     const server = createServer((_request, response) => response.end('served')).on('upgrade', () => {});
-    applyGatewayConnectionLimits(server, { ...CONNECTION_LIMITS, connectionsMax: 1 }, [], systemClock);
+    applyGatewayConnectionLimits(server, { ...GATEWAY_HTTP_CONNECTION_LIMITS, connectionsMax: 1 }, [], systemClock);
     await once(server.listen(0, '127.0.0.1'), 'listening');
     cleanups.push(() => server.close());
     (await open(server)).write('GET / HTTP/1.1\r\nHost: x\r\nConnection: upgrade\r\nUpgrade: websocket\r\n\r\n');
@@ -156,9 +156,9 @@ describe('connections to the network address', () => {
 
   async function createHttpServer(
     listen: string,
-    limits: Partial<ConnectionLimits> = {},
+    limits: Partial<GatewayHttpConnectionLimits> = {},
   ): Promise<CoordinatorHttpServer> {
-    const gateway = { refuse: () => {} } as unknown as Gateway;
+    const gateway = { refuse: () => {} } as unknown as CoordinatorHttpGateway;
     const deps = {
       gateway,
       sessions: {} as never,
@@ -171,7 +171,7 @@ describe('connections to the network address', () => {
     const httpServer = new CoordinatorHttpServer(deps, {
       listen,
       trustedProxies: [],
-      limits: { ...CONNECTION_LIMITS, ...limits },
+      limits: { ...GATEWAY_HTTP_CONNECTION_LIMITS, ...limits },
     });
     cleanups.push(() => httpServer.stop());
     return httpServer;

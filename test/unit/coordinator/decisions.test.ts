@@ -7,10 +7,10 @@ import {
 } from '../../../coordinator/drains/receipts.js';
 import { decideFailback } from '../../../coordinator/homes/failback.js';
 import { decideRehome, type RehomeDecisionInput } from '../../../coordinator/homes/rehome.js';
-import { decideNodeAdmission, type NodeAdmissionRecord } from '../../../coordinator/members/admission.js';
+import { decideNodeRegistration, type NodeRegistrationStanding } from '../../../coordinator/members/admission.js';
 import type { Peer } from '../../../coordinator/members/peer.js';
 import { computePeerPresence } from '../../../coordinator/members/presence.js';
-import type { RoutingCandidateNode } from '../../../coordinator/members/routing.js';
+import type { UserRoutingCandidateNode } from '../../../coordinator/members/routing.js';
 import { type DrainInventoryItem, toInventoryMerkleLeaf } from '../../../protocol/calls/handover.js';
 import { compareVersions } from '../../../protocol/wire/versions.js';
 
@@ -18,7 +18,7 @@ const NOW = 1_700_000_000_000;
 
 describe('the admission of a registering node', () => {
   const request = { peerId: 'p', boot: 5, bootNonce: 'n5', storeId: 's', nowMs: NOW, version: '1.2.0' };
-  const record: NodeAdmissionRecord = {
+  const record: NodeRegistrationStanding = {
     revoked: false,
     credentialExpiresAtMs: NOW + 1,
     last: { boot: 4, bootNonce: 'n4', storeId: 's' },
@@ -28,7 +28,9 @@ describe('the admission of a registering node', () => {
   };
   const rules = { nowMs: NOW, graceMs: 1000, versionMin: '1.0.0', requireReachableUrl: false };
 
-  it.each<[string, Partial<typeof request>, Partial<NodeAdmissionRecord> | undefined, Partial<typeof rules>, string]>([
+  it.each<
+    [string, Partial<typeof request>, Partial<NodeRegistrationStanding> | undefined, Partial<typeof rules>, string]
+  >([
     ['a non-member', {}, undefined, {}, 'not-a-member'],
     ['a revoked node', {}, { revoked: true }, {}, 'revoked'],
     ['an expired credential after its grace', {}, { credentialExpiresAtMs: NOW - 1001 }, {}, 'credential-expired'],
@@ -48,7 +50,7 @@ describe('the admission of a registering node', () => {
       'no-reachable-url',
     ],
   ])('rejects %s', (_name, changedRequest, changedRecord, changedRules, code) => {
-    const decision = decideNodeAdmission(
+    const decision = decideNodeRegistration(
       { ...request, ...changedRequest },
       changedRecord && { ...record, ...changedRecord },
       {
@@ -60,7 +62,7 @@ describe('the admission of a registering node', () => {
     expect(decision.reasons.length).toBeGreaterThan(0);
   });
 
-  it.each<[string, Partial<typeof request>, Partial<NodeAdmissionRecord>, boolean]>([
+  it.each<[string, Partial<typeof request>, Partial<NodeRegistrationStanding>, boolean]>([
     ['the first start', {}, { last: undefined }, false],
     ['a newer start', {}, {}, false],
     [
@@ -74,7 +76,7 @@ describe('the admission of a registering node', () => {
     ['a clock within the limit', { nowMs: NOW - 60_000 }, {}, false],
   ])('admits %s', (_name, changedRequest, changedRecord, resumed) => {
     expect(
-      decideNodeAdmission({ ...request, ...changedRequest }, { ...record, ...changedRecord }, rules),
+      decideNodeRegistration({ ...request, ...changedRequest }, { ...record, ...changedRecord }, rules),
     ).toMatchObject({
       admitted: true,
       resumed,
@@ -84,7 +86,7 @@ describe('the admission of a registering node', () => {
   it('detects a restored data folder from its start history, if both sides have recorded one', () => {
     const last = { boot: 4, bootNonce: 'n4', storeId: 's', mark: 9 };
     const decide = (starts: { nonce: string; mark: number }[] | undefined, storeId = 's', before = last) =>
-      decideNodeAdmission({ ...request, starts, storeId }, { ...record, last: before }, rules);
+      decideNodeRegistration({ ...request, starts, storeId }, { ...record, last: before }, rules);
     expect(decide([{ nonce: 'n4', mark: 9 }])).toMatchObject({ admitted: true, isNewStore: false });
     for (const starts of [[], [{ nonce: 'n4', mark: 8 }], [{ nonce: 'n3', mark: 20 }]]) {
       expect(decide(starts)).toMatchObject({ admitted: false, code: 'restored', data: { start: 'n4' } });
@@ -155,7 +157,7 @@ describe('presence', () => {
   });
 });
 
-const node = (peerId: string, change: Partial<RoutingCandidateNode> = {}): RoutingCandidateNode => ({
+const node = (peerId: string, change: Partial<UserRoutingCandidateNode> = {}): UserRoutingCandidateNode => ({
   peerId,
   name: peerId,
   state: 'serving',

@@ -1,7 +1,7 @@
 /** Tests an account that the directory has recovered from its log alone. */
 import { expect, it } from 'vitest';
-import { CoordinatorCounters } from '../../../coordinator/directory/counters.js';
-import { Directory } from '../../../coordinator/directory/directory.js';
+import { CoordinatorSerialNumberCounters } from '../../../coordinator/directory/counters.js';
+import { CoordinatorAccountDirectory } from '../../../coordinator/directory/directory.js';
 import {
   AccountDirectoryRecovery,
   type AccountDirectoryRecoveryDeps,
@@ -15,11 +15,11 @@ const names = { email: 'anna@example.org', username: 'anna' };
 async function createFixture() {
   const store = new MemoryStore();
   const signer = await NodeKey.generate();
-  const directory = new Directory({
+  const directory = new CoordinatorAccountDirectory({
     store,
     clock: new ManualClock(),
     signer,
-    counters: new CoordinatorCounters({ store }),
+    counters: new CoordinatorSerialNumberCounters({ store }),
   });
   const rehomings: unknown[] = [];
   directory.onRehomed((change) => rehomings.push(change));
@@ -51,7 +51,7 @@ it('a recovered account is updated as more of its log arrives, and retains a new
   expect(await directory.byKeyHash('first')).toBeUndefined();
 });
 
-it.each<[string, (directory: Directory) => Promise<unknown>]>([
+it.each<[string, (directory: CoordinatorAccountDirectory) => Promise<unknown>]>([
   ['shown its lease', (one) => one.restore({ account, ...names, passwordHash: 'told', home: 'lost', epoch: 1 })],
   ['changed it', (one) => one.update(account, { passwordHash: 'told' })],
 ])('a recovered account is no longer updated from its log once a home node has %s', async (_, update) => {

@@ -1,22 +1,23 @@
 import { expect, it } from 'vitest';
-import { AccountRunRequirementsStore } from '../../../coordinator/homes/demands.js';
+import { AccountToolAndReferenceNeedsStore } from '../../../coordinator/homes/demands.js';
 import { decideFailbackTiming } from '../../../coordinator/homes/fit.js';
-import { chooseBestNode, type RoutingCandidateNode } from '../../../coordinator/members/routing.js';
-import { fingerprintRequirement, ToolAndReferenceCatalog } from '../../../protocol/account/catalog.js';
-import type { RunRequirement } from '../../../protocol/account/needs.js';
+import { chooseBestNodeForUser, type UserRoutingCandidateNode } from '../../../coordinator/members/routing.js';
+import { fingerprintToolOrReference, ToolAndReferenceCatalog } from '../../../protocol/account/catalog.js';
+import type { ToolOrDataRequirement } from '../../../protocol/account/needs.js';
 import { ManualClock } from '../../support/manual-clock.js';
 import { MemoryStore } from '../../support/memory-store.js';
 
-const tool = (id: string, version = '1.0'): RunRequirement => ({ kind: 'tool', id, version });
-const needs = (ids: Iterable<string>) => [...ids].map((id) => fingerprintRequirement(tool(id)));
+const tool = (id: string, version = '1.0'): ToolOrDataRequirement => ({ kind: 'tool', id, version });
+const needs = (ids: Iterable<string>) => [...ids].map((id) => fingerprintToolOrReference(tool(id)));
 
 it('a catalog uses 8 bytes per tool, and distinguishes tool versions', () => {
   const ids = Array.from({ length: 3000 }, (_, index) => `tool ${index}`);
   const catalog = ToolAndReferenceCatalog.of(ids.map((id) => tool(id)));
   expect(catalog.bytes).toHaveLength(24_000);
-  const found = (version: string) => ids.filter((id) => catalog.has(fingerprintRequirement(tool(id, version)))).length;
+  const found = (version: string) =>
+    ids.filter((id) => catalog.has(fingerprintToolOrReference(tool(id, version)))).length;
   expect([found('1.0'), found(''), found('2.0')]).toEqual([3000, 3000, 0]);
-  expect(catalog.has(fingerprintRequirement(tool('other', '')))).toBe(false);
+  expect(catalog.has(fingerprintToolOrReference(tool('other', '')))).toBe(false);
 });
 
 it('a home is chosen by version, then open work, then recent work, then distance', () => {
@@ -27,7 +28,7 @@ it('a home is chosen by version, then open work, then recent work, then distance
     { isOld: false, open: 1, recent: 0 },
     { isOld: true, open: 0, recent: 0 },
   ].map(
-    (gap, rank): RoutingCandidateNode => ({
+    (gap, rank): UserRoutingCandidateNode => ({
       ...load,
       peerId: `${rank}`,
       name: `${rank}`,
@@ -35,7 +36,12 @@ it('a home is chosen by version, then open work, then recent work, then distance
       measuredRttMs: 400 - 100 * rank,
     }),
   );
-  expect(bestFirst.map((_, rank) => chooseBestNode({}, bestFirst.slice(rank)).node)).toEqual(['0', '1', '2', '3']);
+  expect(bestFirst.map((_, rank) => chooseBestNodeForUser({}, bestFirst.slice(rank)).node)).toEqual([
+    '0',
+    '1',
+    '2',
+    '3',
+  ]);
 });
 
 // Each letter is a tool. The home node has h and b, the preferred node has p and b, and no node has n.
@@ -60,7 +66,7 @@ it.each([
 
 it('recent requirements are limited in number, expire, and are erased with the account', async () => {
   const clock = new ManualClock();
-  const demands = new AccountRunRequirementsStore({ store: new MemoryStore(), isErased: () => false, clock });
+  const demands = new AccountToolAndReferenceNeedsStore({ store: new MemoryStore(), isErased: () => false, clock });
   const many = needs(Array.from({ length: 200 }, (_, index) => `tool ${index}`));
   await demands.record({ account: 'anna', open: needs('a'), used: [] });
   await demands.record({ account: 'anna', used: many });

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { LogEntryForwarder } from '../../../coordinator/repository/forwarding.js';
+import { AccountLogToHomeForwarder } from '../../../coordinator/repository/forwarding.js';
 import { yieldToEventLoop } from '../../../protocol/runtime/clock.js';
 import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
@@ -10,14 +10,14 @@ describe('forwarding entries to their home node', () => {
   const clock = new ManualClock();
   const changes = new Listeners<string>();
   let store: MemoryStore;
-  let forwarding: LogEntryForwarder;
+  let forwarding: AccountLogToHomeForwarder;
   let home: string;
   let down: Set<string>;
   let offered: string[];
   let duringOffer: (() => Promise<void>)[];
 
   const start = () => {
-    forwarding = new LogEntryForwarder({
+    forwarding = new AccountLogToHomeForwarder({
       ...{ store, clock, log: silentLogger },
       accounts: async function* () {
         yield* ['ada', 'bob'];

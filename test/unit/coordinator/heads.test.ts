@@ -1,16 +1,16 @@
 import { describe, expect, it } from 'vitest';
-import { ReportedLogHeads } from '../../../coordinator/repository/heads.js';
+import { NodeAccountLogPositionTracker } from '../../../coordinator/repository/heads.js';
 import { describeStrandedChanges } from '../../../node/network/homes/stranded-changes.js';
-import { UnreportedSegmentHeads } from '../../../node/peers/written-heads.js';
+import { UnreportedAccountLogHeads } from '../../../node/peers/written-heads.js';
 import type { AccountLogEntry, JsonObject } from '../../../protocol/account/entry.js';
 import { formatSegmentKey } from '../../../protocol/account/entry.js';
 import {
   type AccountLogHead,
   accountLogHeadSchema,
-  CHANGED_ITEMS_PER_HEAD_MAX,
   HEARTBEAT_CHANGED_ITEMS_MAX,
+  HEARTBEAT_CHANGES_PER_ACCOUNT_MAX,
 } from '../../../protocol/calls/register.js';
-import type { AccountLog, EntriesAppliedEvent } from '../../../protocol/log/account-log.js';
+import type { AccountLog, AccountLogEntriesAppliedEvent } from '../../../protocol/log/account-log.js';
 
 const ACCOUNT = '00000000000000a1';
 const WRITER = '00000000000000f1';
@@ -20,11 +20,11 @@ const has = (seq: number) => ({ [formatSegmentKey(KEY)]: { seq, hash } });
 const id = (number: number) => number.toString(16).padStart(16, '0');
 
 class Node {
-  private listener: (applied: EntriesAppliedEvent) => void = () => {};
+  private listener: (applied: AccountLogEntriesAppliedEvent) => void = () => {};
   private seq = new Map<string, number>();
-  readonly heads = new UnreportedSegmentHeads({
+  readonly heads = new UnreportedAccountLogHeads({
     accountLog: {
-      onApplied: (listener: (applied: EntriesAppliedEvent) => void) => {
+      onApplied: (listener: (applied: AccountLogEntriesAppliedEvent) => void) => {
         this.listener = listener;
         return () => {};
       },
@@ -60,7 +60,7 @@ const dataset = (number: number): [string, JsonObject] => ['dataset.created', { 
 
 describe('changes stranded on a dead node', () => {
   it('are counted as distinct items rather than entries, and only if missing elsewhere', async () => {
-    const heads = new ReportedLogHeads();
+    const heads = new NodeAccountLogPositionTracker();
     const peer = await node();
     peer.write([['history.created', { id: id(1) }], dataset(2), ['dataset.updated', { id: id(2) }], dataset(3)]);
     heads.observe('freiburg', peer.take());
@@ -77,7 +77,7 @@ describe('changes stranded on a dead node', () => {
   });
 
   it('exclude entries that a user would not notice', async () => {
-    const heads = new ReportedLogHeads();
+    const heads = new NodeAccountLogPositionTracker();
     const peer = await node();
     peer.write([['job.started', { id: id(1) }]]);
     heads.observe('freiburg', peer.take());
@@ -85,7 +85,7 @@ describe('changes stranded on a dead node', () => {
   });
 
   it('count an item once if two segments of the node refer to it', async () => {
-    const heads = new ReportedLogHeads();
+    const heads = new NodeAccountLogPositionTracker();
     const peer = await node();
     peer.write([dataset(1)]);
     peer.write([['dataset.updated', { id: id(1) }]], { epoch: 2 });
@@ -97,7 +97,7 @@ describe('changes stranded on a dead node', () => {
   });
 
   it('are counted as entries if the node does not report the items', () => {
-    const heads = new ReportedLogHeads();
+    const heads = new NodeAccountLogPositionTracker();
     heads.observe('brno', [{ ...KEY, seq: 7 }]);
     const missing = heads.missing(ACCOUNT, has(3)).get('brno');
     expect(missing?.changes).toBe(4);
@@ -107,14 +107,14 @@ describe('changes stranded on a dead node', () => {
 
   it('are reported within limits, preferring the latest, with the remaining accounts in the next heartbeat', async () => {
     const peer = await node();
-    const many = CHANGED_ITEMS_PER_HEAD_MAX + 5;
+    const many = HEARTBEAT_CHANGES_PER_ACCOUNT_MAX + 5;
     peer.write(Array.from({ length: many }, (_, index) => dataset(index)));
     const [head] = peer.take();
-    expect(head?.things).toHaveLength(CHANGED_ITEMS_PER_HEAD_MAX);
+    expect(head?.things).toHaveLength(HEARTBEAT_CHANGES_PER_ACCOUNT_MAX);
     expect(head?.things?.at(-1)).toEqual({ kind: 'dataset', id: id(many - 1), seq: many });
-    const accounts = HEARTBEAT_CHANGED_ITEMS_MAX / CHANGED_ITEMS_PER_HEAD_MAX + 1;
+    const accounts = HEARTBEAT_CHANGED_ITEMS_MAX / HEARTBEAT_CHANGES_PER_ACCOUNT_MAX + 1;
     for (let account = 0; account < accounts; account++) {
-      const entries = Array.from({ length: CHANGED_ITEMS_PER_HEAD_MAX }, (_, index) => dataset(index));
+      const entries = Array.from({ length: HEARTBEAT_CHANGES_PER_ACCOUNT_MAX }, (_, index) => dataset(index));
       peer.write(entries, { account: id(account) });
     }
     expect(peer.take()).toHaveLength(accounts - 1);

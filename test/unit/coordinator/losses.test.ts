@@ -1,6 +1,6 @@
 /** Tests a repository that detects lost files while nodes are connected. */
 import { expect, it, onTestFinished } from 'vitest';
-import { formatRepositoryDamage } from '../../../bin/coordinator-commands/repository-text.js';
+import { formatCoordinatorStorageDamage } from '../../../bin/coordinator-commands/repository-text.js';
 import type { DamagedBlob } from '../../../protocol/blobs/blob.js';
 import { openBlobStore } from '../../../protocol/blobs/blob-store.js';
 import { systemClock } from '../../../protocol/runtime/clock.js';
@@ -38,7 +38,7 @@ it('a repository loss makes nodes register again to learn the new store id, and 
   await after.stop();
   expect(after.welcome.repositoryStore).not.toBe(before.welcome.repositoryStore);
   const { scrub } = coordinator.status();
-  expect(scrub && formatRepositoryDamage(scrub)).toEqual([
+  expect(scrub && formatCoordinatorStorageDamage(scrub)).toEqual([
     expect.stringContaining('missing in the repository: 1 file'),
   ]);
 });

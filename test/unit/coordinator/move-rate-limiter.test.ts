@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import { beforeEach, describe, expect, it } from 'vitest';
 import type { Account } from '../../../coordinator/directory/directory.js';
 import { gatewayErrors } from '../../../coordinator/errors.js';
-import { Gateway, type GatewayDeps } from '../../../coordinator/http/gateway.js';
+import { CoordinatorHttpGateway, type CoordinatorHttpGatewayDeps } from '../../../coordinator/http/gateway.js';
 import { buildCoordinatorHttpApp } from '../../../coordinator/http/server.js';
 import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { systemRandom } from '../../../protocol/runtime/random.js';
@@ -41,11 +41,11 @@ describe('an unauthenticated client that names accounts', () => {
           throw gatewayErrors('no-node');
         },
       },
-    } as unknown as GatewayDeps;
+    } as unknown as CoordinatorHttpGatewayDeps;
     const options = { networkUrl: () => 'http://network', trustedProxies: [], streamsPerClientMax: 64 };
     app = buildCoordinatorHttpApp(
       {
-        gateway: new Gateway(deps, options),
+        gateway: new CoordinatorHttpGateway(deps, options),
         sessions: deps.sessions,
         registry: deps.registry,
         random: systemRandom,

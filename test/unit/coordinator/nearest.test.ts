@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
 import { chooseLatencyProbeNodes } from '../../../coordinator/members/candidates.js';
-import { findRedirectProblems } from '../../../coordinator/members/redirects.js';
+import { findNodesUnusableByBrowsers } from '../../../coordinator/members/redirects.js';
 import {
-  chooseBestNode,
-  type RoutingCandidateNode,
+  chooseBestNodeForUser,
+  type UserRoutingCandidateNode,
   withMeasuredLatencies,
 } from '../../../coordinator/members/routing.js';
 import { findPublicUrlProblem } from '../../../coordinator/peers/reachability.js';
@@ -14,14 +14,14 @@ import {
 } from '../../../protocol/runtime/http/timing-page.js';
 
 const IDLE = { state: 'serving', routable: true, slots: 2, queued: 0, running: 0, assigned: 0 } as const;
-const node = (peerId: string, more: Partial<RoutingCandidateNode> = {}): RoutingCandidateNode => ({
+const node = (peerId: string, more: Partial<UserRoutingCandidateNode> = {}): UserRoutingCandidateNode => ({
   ...IDLE,
   peerId,
   name: peerId,
   ...more,
 });
-const chosen = (report: string, ...nodes: RoutingCandidateNode[]) =>
-  chooseBestNode({}, withMeasuredLatencies(nodes, parseNodeLatencies(report))).node;
+const chosen = (report: string, ...nodes: UserRoutingCandidateNode[]) =>
+  chooseBestNodeForUser({}, withMeasuredLatencies(nodes, parseNodeLatencies(report))).node;
 
 describe('measured latencies', () => {
   it('rank an unmeasured node after nodes that responded, and before nodes that did not', () => {
@@ -34,7 +34,7 @@ describe('measured latencies', () => {
     expect(chosen('a.90_b.5', node('a'), node('b', { users: 30 }), node('c', { name: 'b' }))).toBe('c');
   });
 
-  it.each<Partial<RoutingCandidateNode>>([
+  it.each<Partial<UserRoutingCandidateNode>>([
     { forbidden: 'a placement rule' },
     { gap: { isOld: false, open: 1, recent: 0 } },
     { gap: { isOld: false, open: 0, recent: 1 } },
@@ -119,13 +119,13 @@ describe('redirects', () => {
   } as const;
 
   it('to plain http are reported in an https network, even where they are allowed', () => {
-    expect(findRedirectProblems([row], 'http://galaxy.example')).toEqual([]);
-    expect(findRedirectProblems([row], 'https://galaxy.example')[0]?.problem).toContain('plain HTTP');
+    expect(findNodesUnusableByBrowsers([row], 'http://galaxy.example')).toEqual([]);
+    expect(findNodesUnusableByBrowsers([row], 'https://galaxy.example')[0]?.problem).toContain('plain HTTP');
   });
 
   it('that fail at 1000 nodes are summarised in a short list', () => {
     const rows = Array.from({ length: 1000 }, (_, index) => ({ ...row, urlVerified: false, urlReason: `${index}` }));
-    const problems = findRedirectProblems(rows, 'https://galaxy.example');
+    const problems = findNodesUnusableByBrowsers(rows, 'https://galaxy.example');
     expect(problems).toHaveLength(11);
     expect(problems.at(-1)?.problem).toContain('985 more');
   });

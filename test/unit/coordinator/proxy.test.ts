@@ -9,9 +9,13 @@ import { type AddressInfo, connect } from 'node:net';
 import { afterEach, describe, expect, it } from 'vitest';
 import { systemClock } from '../../../protocol/runtime/clock.js';
 import { discardBodyAfterResponse } from '../../../protocol/runtime/http/rest-of-body.js';
-import { type ProxyOptions, type ProxyOutcome, proxyRequestToNode } from '../../../protocol/wire/http-proxy.js';
+import {
+  type HttpProxyOutcome,
+  type HttpProxyRequestOptions,
+  proxyRequestToNode,
+} from '../../../protocol/wire/http-proxy.js';
 import { acceptTunnel, KeyedSemaphore, TunnelAgent } from '../../../protocol/wire/http-tunnel.js';
-import { PROTOCOL_LIMITS, PROTOCOLS } from '../../../protocol/wire/limits.js';
+import { LIBP2P_PROTOCOLS, PROTOCOL_LIMITS } from '../../../protocol/wire/limits.js';
 import { HANG_MS } from '../../support/deadlines.js';
 import { MemoryNetwork } from '../../support/memory-streams.js';
 
@@ -23,16 +27,16 @@ afterEach(() => {
   for (const close of closers.splice(0)) close();
 });
 
-async function open(node: Handler, options: { proxy?: ProxyOptions; placesMax?: number } = {}) {
+async function open(node: Handler, options: { proxy?: HttpProxyRequestOptions; placesMax?: number } = {}) {
   const network = new MemoryNetwork();
   const clock = systemClock;
   const nodeServer = http.createServer(node);
   await network
     .host('node')
-    .handle(PROTOCOLS.http, PROTOCOL_LIMITS.http, (stream) => acceptTunnel(nodeServer, stream, { clock }));
+    .handle(LIBP2P_PROTOCOLS.http, PROTOCOL_LIMITS.http, (stream) => acceptTunnel(nodeServer, stream, { clock }));
   const agent = new TunnelAgent({ host: network.host('coordinator'), clock }, { streamsPerPeerMax: 64 });
   const places = new KeyedSemaphore({ placesMax: options.placesMax ?? 8, waitingMax: 1 });
-  const outcomes: ProxyOutcome[] = [];
+  const outcomes: HttpProxyOutcome[] = [];
   let settled = () => {};
   const front = http.createServer((request, response) => {
     discardBodyAfterResponse(request, response, clock);

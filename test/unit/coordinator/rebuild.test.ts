@@ -1,9 +1,9 @@
 /** Tests what a repository that has lost data requests from members, and when its rebuild finishes. */
 import { beforeEach, describe, expect, it } from 'vitest';
 import {
-  RepositoryRebuilder,
-  type RepositoryRebuilderDeps,
-  type RepositoryRebuildSources,
+  CoordinatorStorageRebuilder,
+  type CoordinatorStorageRebuilderDeps,
+  type CoordinatorStorageRebuildSources,
 } from '../../../coordinator/repository/rebuild.js';
 import type { DomainError } from '../../../protocol/runtime/errors.js';
 import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
@@ -38,9 +38,9 @@ beforeEach(() => {
   [storedBlobs, damaged, needed, homes, members, requests] = [new Set(), [], new Map(), new Map(), new Map(), []];
 });
 
-async function start(overrides: Partial<RepositoryRebuildSources> = {}): Promise<RepositoryRebuilder> {
+async function start(overrides: Partial<CoordinatorStorageRebuildSources> = {}): Promise<CoordinatorStorageRebuilder> {
   const member = (peer: string) => members.get(peer) ?? { alive: false, logs: [], files: [] };
-  const sources: RepositoryRebuildSources = {
+  const sources: CoordinatorStorageRebuildSources = {
     async *accounts(peer) {
       requests.push(peer);
       const { error, logs } = member(peer);
@@ -106,8 +106,8 @@ async function start(overrides: Partial<RepositoryRebuildSources> = {}): Promise
     sources,
     clock,
     log: silentLogger,
-  } as unknown as RepositoryRebuilderDeps;
-  const rebuild = new RepositoryRebuilder(deps, { startGraceMs: 15_000, bytesPerSecond: 1e9 });
+  } as unknown as CoordinatorStorageRebuilderDeps;
+  const rebuild = new CoordinatorStorageRebuilder(deps, { startGraceMs: 15_000, bytesPerSecond: 1e9 });
   await rebuild.start();
   return rebuild;
 }

@@ -2,7 +2,7 @@ import type { IncomingMessage } from 'node:http';
 import { PassThrough, Writable } from 'node:stream';
 import { finished } from 'node:stream/promises';
 import { expect, it } from 'vitest';
-import { ReplayableRequestBody, ReplayBufferBudget } from '../../../protocol/wire/replayable-body.js';
+import { ReplayableRequestBody, RequestReplayMemoryBudget } from '../../../protocol/wire/replayable-body.js';
 
 const limits = { eachMax: 10_000, allMax: 12_000 };
 const turn = () => new Promise<void>((resolve) => setImmediate(resolve));
@@ -25,7 +25,7 @@ class Node extends Writable {
 
 it('a request body is replayed in full to the next node, including data that arrives after the switch', async () => {
   const request = incoming();
-  const body = new ReplayableRequestBody(request, new ReplayBufferBudget(limits));
+  const body = new ReplayableRequestBody(request, new RequestReplayMemoryBudget(limits));
   const [first, second] = [new Node(), new Node()];
   body.sendTo(first);
   request.write('one ');
@@ -41,7 +41,7 @@ it('a request body is replayed in full to the next node, including data that arr
 });
 
 it('request bodies are buffered within a per-body and a total limit that count allocated memory', async () => {
-  const budget = new ReplayBufferBudget(limits);
+  const budget = new RequestReplayMemoryBudget(limits);
   const bodies = [1, 2, 3].map(() => {
     const request = incoming();
     const body = new ReplayableRequestBody(request, budget);
@@ -67,7 +67,10 @@ it('request bodies are buffered within a per-body and a total limit that count a
 });
 
 it('a request body whose declared length is too large is not buffered, and can be sent only once', () => {
-  const body = new ReplayableRequestBody(incoming({ 'content-length': '10001' }), new ReplayBufferBudget(limits));
+  const body = new ReplayableRequestBody(
+    incoming({ 'content-length': '10001' }),
+    new RequestReplayMemoryBudget(limits),
+  );
   expect(body.isWhole).toBe(true);
   body.sendTo(new Node());
   expect(body.isWhole).toBe(false);

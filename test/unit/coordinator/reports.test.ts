@@ -1,17 +1,17 @@
 /** Tests which reports a coordinator that has lost data waits for before it allows deletions. */
 import { expect, it } from 'vitest';
 import { toPeerListEntry } from '../../../coordinator/members/peer.js';
-import { MemberLogDeliveryReports } from '../../../coordinator/repository/reports.js';
+import { AccountLogDeliveryWatermarks } from '../../../coordinator/repository/reports.js';
 import { createRegistryPeer } from './registry-peer.js';
 
 const NO_DOUBTS = { isUnheard: () => false, isFromBefore: () => false, awaitsLogsOf: () => false };
 
 function listMissingReports(
-  doubts: Partial<NonNullable<ConstructorParameters<typeof MemberLogDeliveryReports>[0]['doubts']>>,
+  doubts: Partial<NonNullable<ConstructorParameters<typeof AccountLogDeliveryWatermarks>[0]['doubts']>>,
 ): string[] {
   const rows = () =>
     [createRegistryPeer('holder'), createRegistryPeer('unseen', { state: 'joined' })].map(toPeerListEntry);
-  const reports = new MemberLogDeliveryReports({
+  const reports = new AccountLogDeliveryWatermarks({
     registry: { rows },
     storeId: () => 'store',
     doubts: { ...NO_DOUBTS, ...doubts },

@@ -4,8 +4,8 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { StandaloneLeases } from '../../../node/accounts/local-leases.js';
 import { accountDirectoryCalls } from '../../../protocol/calls/directory.js';
-import { LogExchangeClient } from '../../../protocol/log/exchange.js';
-import { createSegmentAuthenticator } from '../../../protocol/log/segment-trust.js';
+import { AccountLogExchangeClient } from '../../../protocol/log/exchange.js';
+import { createLogSegmentAuthenticator } from '../../../protocol/log/segment-trust.js';
 import { openAccountLog } from '../../../protocol/log/store-account-log.js';
 import { systemClock } from '../../../protocol/runtime/clock.js';
 import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
@@ -46,10 +46,10 @@ async function writer(name: string): Promise<{ peer: TestPeer; push: () => Promi
   );
   const shared = { store, clock: systemClock, random: systemRandom, log: silentLogger };
   const leases = new StandaloneLeases({ signer: peer.key, clock: systemClock });
-  const trust = createSegmentAuthenticator({ signer: peer.key, coordinator: () => coordinator.key.peerId });
+  const trust = createLogSegmentAuthenticator({ signer: peer.key, coordinator: () => coordinator.key.peerId });
   const log = await openAccountLog({ ...shared, leases, trust }, { folder });
   await log.append(ACCOUNT, () => [historyCreated()]);
-  const exchange = new LogExchangeClient({ host: peer.host, log });
+  const exchange = new AccountLogExchangeClient({ host: peer.host, log });
   const push = async () => {
     const run = await log.read({ account: ACCOUNT, epoch: 0, writer: log.writer }, 1, 10_000);
     if (run === undefined) throw new Error('nothing was written');

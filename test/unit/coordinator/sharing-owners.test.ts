@@ -1,7 +1,7 @@
 /** Tests the listing of owners who share items with an account or publish them. */
 import { expect, it } from 'vitest';
 import { listOwnersSharingWith } from '../../../coordinator/peers/directory.js';
-import type { RecordKind } from '../../../protocol/account/kinds.js';
+import type { AccountRecordKind } from '../../../protocol/account/kinds.js';
 
 const hex = (number: number) => number.toString(16).padStart(16, '0');
 
@@ -9,7 +9,7 @@ const hex = (number: number) => number.toString(16).padStart(16, '0');
 function createSharedItems(itemCount: number, ownerOf: (item: number) => number) {
   const seen = { items: 0 };
   const log = {
-    async *listedFor(_whom: string, kind: RecordKind) {
+    async *listedFor(_whom: string, kind: AccountRecordKind) {
       for (let item = 0; item < itemCount; item += 1) {
         seen.items += 1;
         yield { kind, id: hex(item), account: hex(ownerOf(item)) };

@@ -4,8 +4,8 @@
  */
 import { expect, it } from 'vitest';
 import { bumpAccountRevisions, mergeAccountVersions } from '../../../coordinator/directory/account-merge.js';
-import { mergeCounters, nextCounterValueForMachine } from '../../../coordinator/directory/counters.js';
-import { ChangeFeed } from '../../../coordinator/standby/feed.js';
+import { mergeSerialNumberCounters, nextCounterValueForMachine } from '../../../coordinator/directory/counters.js';
+import { UnconfirmedStandbyChangeQueue } from '../../../coordinator/standby/feed.js';
 import { systemClock } from '../../../protocol/runtime/clock.js';
 import { systemRandom } from '../../../protocol/runtime/random.js';
 
@@ -21,7 +21,7 @@ it('gives consecutive coordinator machines disjoint numbers from any starting po
 
 it('retains the highest numbers that a former coordinator issued when it copies the counters', () => {
   const own = { term: 1, epoch: 9, nodeNumber: 17, revocation: 0, receipt: 9 };
-  const merged = mergeCounters(
+  const merged = mergeSerialNumberCounters(
     Buffer.from(JSON.stringify(own)),
     JSON.stringify({ ...own, term: 2, nodeNumber: 10, receipt: 2 }),
   );
@@ -39,7 +39,7 @@ it("merges one machine's new password with the other's new name and home, in eit
 });
 
 it('treats neither a read nor a cursor from before a reset as a confirmation', async ({ signal }) => {
-  const feed = new ChangeFeed<string>({ clock: systemClock, random: systemRandom });
+  const feed = new UnconfirmedStandbyChangeQueue<string>({ clock: systemClock, random: systemRandom });
   const begun = await feed.poll({ isStored: true }, signal);
   feed.add('first');
   const read = await feed.poll({ after: begun.next, isStored: true }, signal);

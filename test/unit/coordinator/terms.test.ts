@@ -1,14 +1,17 @@
 /** Tests how a restored coordinator starts a new term, and how it reports its progress to members. */
 import { beforeEach, describe, expect, it } from 'vitest';
-import { CoordinatorCounters, isCounterWrite } from '../../../coordinator/directory/counters.js';
-import { Invitations } from '../../../coordinator/directory/invitations.js';
+import {
+  CoordinatorSerialNumberCounters,
+  isSerialNumberCounterWrite,
+} from '../../../coordinator/directory/counters.js';
+import { NodeInvitationService } from '../../../coordinator/directory/invitations.js';
 import { SharedNetworkEncryptionKey } from '../../../coordinator/directory/network-key.js';
 import { CoordinatorTermTracker } from '../../../coordinator/directory/terms.js';
 import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { randomHex, systemRandom } from '../../../protocol/runtime/random.js';
 import { DataFolderStartHistory } from '../../../protocol/runtime/store/lineage.js';
 import { NodeKey } from '../../../protocol/trust/identity.js';
-import { MemberList } from '../../../protocol/trust/members.js';
+import { NodeMembershipList } from '../../../protocol/trust/members.js';
 import { verifyCoordinatorProgressToken } from '../../../protocol/trust/witness.js';
 import { ManualClock, MemoryStore } from '../../fixtures/coordinator/support.js';
 
@@ -22,16 +25,21 @@ beforeEach(async () => {
 
 /** Simulates a coordinator start on the given store. */
 async function startOn(disk: MemoryStore, isFromKey = false, knownKey?: string, restoredAs?: string) {
-  const lineage = await DataFolderStartHistory.open(disk, clock, randomHex(systemRandom, 16), isCounterWrite);
+  const lineage = await DataFolderStartHistory.open(
+    disk,
+    clock,
+    randomHex(systemRandom, 16),
+    isSerialNumberCounterWrite,
+  );
   const { store } = lineage;
-  const counters = new CoordinatorCounters({ store }, { isFromKey });
+  const counters = new CoordinatorSerialNumberCounters({ store }, { isFromKey });
   await counters.start();
-  const members = new MemberList(
+  const members = new NodeMembershipList(
     { store, log: silentLogger },
     { network: 'testnet', coordinator: key.peerId, namespace: 'members' },
   );
   const deps = { store, clock, signer: key, counters, members, random: systemRandom, memberOps: () => [] };
-  const invitations = new Invitations(deps, { network: 'testnet' });
+  const invitations = new NodeInvitationService(deps, { network: 'testnet' });
   const networkKey = new SharedNetworkEncryptionKey({ signer: key, random: systemRandom }, knownKey);
   const terms = new CoordinatorTermTracker(
     { store, lineage, counters, invitations, networkKey, signer: key, clock, log: silentLogger },

@@ -1,7 +1,7 @@
 /** Checks that the protocol documentation covers every call and field in the schemas. */
 import { describe, expect, it } from 'vitest';
 import type { z } from 'zod';
-import { PROTOCOLS } from '../../../protocol/wire/limits.js';
+import { LIBP2P_PROTOCOLS } from '../../../protocol/wire/limits.js';
 import { expectSection, listProjectFiles, readProjectFile } from '../../fixtures/docs/markdown.js';
 import { loadProtocolDefinitions } from '../../fixtures/fuzz/calls.js';
 import { formatSchemaShapes } from './shapes.js';
@@ -19,7 +19,7 @@ const exchange = (title: string, up: z.ZodType, down: z.ZodType) =>
 
 describe('the pages of the protocol', () => {
   it('give the shape of each JSON message', () => {
-    const parts = Object.entries(PROTOCOLS).flatMap(([name, id]) => {
+    const parts = Object.entries(LIBP2P_PROTOCOLS).flatMap(([name, id]) => {
       const exchanges = [
         ...calls
           .filter(({ protocol }) => protocol === name)

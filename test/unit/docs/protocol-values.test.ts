@@ -4,12 +4,12 @@
 import assert from 'node:assert/strict';
 import { blake3 } from '@noble/hashes/blake3.js';
 import { describe, expect, it } from 'vitest';
-import { chunkCount, computeBlobId, encodeManifest } from '../../../protocol/blobs/manifest.js';
+import { chunkCount, computeBlobId, encodeBlobManifest } from '../../../protocol/blobs/manifest.js';
 import { silentLogger as log } from '../../../protocol/runtime/logging/logger.js';
-import { issueCredential } from '../../../protocol/trust/credential.js';
+import { issueMemberCredential } from '../../../protocol/trust/credential.js';
 import { NodeKey } from '../../../protocol/trust/identity.js';
 import { issueInvitation, parseInvitation } from '../../../protocol/trust/invitation.js';
-import { MemberList } from '../../../protocol/trust/members.js';
+import { NodeMembershipList } from '../../../protocol/trust/members.js';
 import { BLOB_CHUNK_BYTES } from '../../../protocol/wire/limits.js';
 import { BlobGetReply, BlobPiece, BlobRequest } from '../../../protocol/wire/messages/blob.pb.js';
 import {
@@ -59,7 +59,7 @@ describe('the test values of docs/design/protocol/README.md', () => {
   it('have tokens that the product signs and the second client verifies', async () => {
     expect([coordinator.peerId, member.peerId]).toEqual([value('coordinator'), value('member')]);
     expect(issueInvitation(coordinator, parseInvitation(value('invitation')))).toBe(value('invitation'));
-    expect(issueCredential(coordinator, subject, ISSUED_AT).token).toBe(value('credential'));
+    expect(issueMemberCredential(coordinator, subject, ISSUED_AT).token).toBe(value('credential'));
     const credential = await readCredential(value('credential'), await readInvitation(value('invitation')));
     expect(credential.peerId).toBe(member.peerId);
   });
@@ -69,7 +69,7 @@ describe('the test values of docs/design/protocol/README.md', () => {
     ['list of one', [value('credential')]],
   ])('have the digest of the %s', async (name, tokens) => {
     const options = { network: 'example', coordinator: coordinator.peerId, namespace: 'members' };
-    const list = new MemberList({ store: new MemoryStore(), log }, options);
+    const list = new NodeMembershipList({ store: new MemoryStore(), log }, options);
     await list.merge(tokens);
     expect([list.version().digest, hashMemberTokens(tokens)]).toEqual([value(name), value(name)]);
   });
@@ -78,7 +78,7 @@ describe('the test values of docs/design/protocol/README.md', () => {
     const hashes = Array.from({ length: chunkCount(bytes.length) }, (_, chunk) =>
       blake3(bytes.subarray(chunk * BLOB_CHUNK_BYTES, (chunk + 1) * BLOB_CHUNK_BYTES)),
     );
-    expect(computeBlobId(encodeManifest(bytes.length, Buffer.concat(hashes)))).toBe(value(`${name} id`));
+    expect(computeBlobId(encodeBlobManifest(bytes.length, Buffer.concat(hashes)))).toBe(value(`${name} id`));
     expect(computeIdFromManifest(buildManifestFromContent(bytes))).toBe(value(`${name} id`));
   });
 
@@ -115,7 +115,7 @@ describe('the second client', () => {
 
   it('rejects a credential that the coordinator did not sign', async () => {
     const invitation = await readInvitation(value('invitation'));
-    const { token } = issueCredential(member, subject, ISSUED_AT);
+    const { token } = issueMemberCredential(member, subject, ISSUED_AT);
     await expect(readCredential(token, invitation)).rejects.toThrow("not the coordinator's");
     const renamed = [value('credential').split('.')[0], ...token.split('.').slice(1)].join('.');
     await expect(readCredential(renamed, invitation)).rejects.toThrow('signature');

@@ -4,7 +4,7 @@
  * name.
  */
 import { describe, expect, it } from 'vitest';
-import { listSupportedAssertions } from '../../../node/commands/tool-test/assertions.js';
+import { listSupportedToolTestAssertions } from '../../../node/commands/tool-test/assertions.js';
 import { createDataTables } from '../../../node/toolbox/data-tables/data-tables.js';
 import { parseDiscoverDatasets } from '../../../node/toolbox/outputs/discover-xml.js';
 import { parseOutputActions } from '../../../node/toolbox/outputs/output-actions.js';
@@ -291,7 +291,7 @@ describe('lists generated from the code', () => {
   });
 
   it('the assertions of tests', () => {
-    const names = listSupportedAssertions();
+    const names = listSupportedToolTestAssertions();
     expect(names.length).toBeGreaterThan(15);
     expectSection(FILE, 'assertions', names.map((name) => `\`${name}\``).join(' · '));
   });

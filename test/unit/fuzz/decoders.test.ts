@@ -39,7 +39,7 @@ const LOCAL_READERS: Record<string, string> = {
   'protocol/ops/backup/running-source.ts#openOnlineBackupSource': 'the control socket',
   'protocol/ops/backup/tables.ts#readUncopiedBlobs': 'backup files',
   'protocol/ops/backup/tables.ts#readSnapshotFileEntries': 'backup files',
-  'protocol/ops/usage/files.ts#readUsageFolderState': 'the data folder',
+  'protocol/ops/usage/files.ts#readUsageStatsFolderState': 'the data folder',
   'protocol/ops/usage/log-reader.ts#readNextUsageRows': 'the local store',
   'coordinator/drains/receipts.ts#checkInventoryCopies': 'items that are already decoded',
   'coordinator/members/location.ts#parseGeoDatabase': 'a local file',

@@ -1,12 +1,12 @@
 /** Minimised regression tests for bugs found by fuzzing. */
 import { describe, expect, it } from 'vitest';
 import { z } from 'zod';
-import { Bitmap } from '../../../protocol/blobs/bitmap.js';
-import { encodeHaveReply, readHaveReply } from '../../../protocol/blobs/frames.js';
-import { accountCalls } from '../../../protocol/calls/account.js';
+import { BlobChunkBitmap } from '../../../protocol/blobs/bitmap.js';
+import { encodeBlobHaveReply, readBlobHaveReply } from '../../../protocol/blobs/frames.js';
+import { homeNodeAccountCalls } from '../../../protocol/calls/account.js';
 import { validateWithSchema } from '../../../protocol/runtime/text/schema-messages.js';
 import { encodeFrame, FrameReader } from '../../../protocol/wire/bulk.js';
-import { MESSAGE_FIELDS_MAX } from '../../../protocol/wire/limits.js';
+import { PEER_MESSAGE_OBJECT_FIELDS_MAX } from '../../../protocol/wire/limits.js';
 import { decodeJsonMessage, validateWireMessage } from '../../../protocol/wire/rpc.js';
 import { createFakePeerStream } from '../../fixtures/fuzz/decoders.js';
 
@@ -15,12 +15,16 @@ describe('a peer cannot', () => {
     const brackets = '['.repeat(20_000) + ']'.repeat(20_000);
     const message = `{"content":{"runs":"tool","target":"cat1","state":{"a":${brackets}}}}`;
     const read = () =>
-      validateWireMessage('account', accountCalls.landing.response, decodeJsonMessage('account', Buffer.from(message)));
+      validateWireMessage(
+        'account',
+        homeNodeAccountCalls.landing.response,
+        decodeJsonMessage('account', Buffer.from(message)),
+      );
     expect(read).toThrow(expect.objectContaining({ code: 'wire/malformed' }));
   });
 
   it('force the validation of hundreds of thousands of fields', () => {
-    const fields = Array.from({ length: MESSAGE_FIELDS_MAX + 1 }, (_, at) => `"${at}":0`);
+    const fields = Array.from({ length: PEER_MESSAGE_OBJECT_FIELDS_MAX + 1 }, (_, at) => `"${at}":0`);
     const read = () => decodeJsonMessage('log', Buffer.from(`{"vector":{${fields}}}`));
     expect(read).toThrow(expect.objectContaining({ code: 'wire/malformed' }));
   });
@@ -62,8 +66,8 @@ describe('a peer cannot', () => {
   });
 
   it('get an arbitrarily long store id recorded for each blob that it confirms', async () => {
-    const reply = encodeFrame(encodeHaveReply('a'.repeat(1_000_000), Bitmap.of(1, [0])));
-    await expect(readHaveReply(new FrameReader(createFakePeerStream(reply)), 1)).rejects.toMatchObject({
+    const reply = encodeFrame(encodeBlobHaveReply('a'.repeat(1_000_000), BlobChunkBitmap.of(1, [0])));
+    await expect(readBlobHaveReply(new FrameReader(createFakePeerStream(reply)), 1)).rejects.toMatchObject({
       code: 'blobs/protocol',
     });
   });

@@ -5,7 +5,7 @@
 import { afterAll, expect, it } from 'vitest';
 import { datasetErrors } from '../../../node/data/datasets/errors.js';
 import { jobErrors } from '../../../node/jobs/errors.js';
-import type { StoredRecord } from '../../../protocol/account/patch.js';
+import type { StampedAccountRecord } from '../../../protocol/account/patch.js';
 import { MaterialisedAccountView } from '../../../protocol/log/view.js';
 import { closeTestApis, openTestApi } from '../../fixtures/node/api/data-api.js';
 
@@ -21,7 +21,7 @@ it('addTags adds each tag once, and usageOf lists the tags', async () => {
 });
 
 it('bump changes only the time at which a record was applied', () => {
-  const record: StoredRecord = { kind: 'history', id: 'h', last: {}, keys: {}, once: {}, best: {}, applied: 5 };
+  const record: StampedAccountRecord = { kind: 'history', id: 'h', last: {}, keys: {}, once: {}, best: {}, applied: 5 };
   const view = new MaterialisedAccountView('account', [record]);
   expect(view.appliedMax).toBe(5);
   expect(view.bump('history', 'h', 9)).toEqual({ ...record, applied: 9 });

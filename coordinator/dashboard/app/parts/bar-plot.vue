@@ -1,8 +1,8 @@
 <script setup lang="ts">
 /** A horizontal bar chart. Labels are above the bars, because tool names are long. Series are in legend order. */
 import { computed, useTemplateRef } from 'vue';
+import { formatWithUnit, type PlotUnit } from '../format.js';
 import { useWidth } from '../size.js';
-import { formatWithUnit, type PlotUnit } from '../words.js';
 
 const props = defineProps<{
   title: string;

@@ -1,7 +1,7 @@
 <script setup lang="ts">
 /** A confirmation dialog for irreversible actions. The native dialog traps the focus and closes on Escape. */
 import { useId, useTemplateRef } from 'vue';
-import { useAction } from '../asking.js';
+import { useAction } from '../requests.js';
 import ProblemNote from './problem-note.vue';
 
 const props = defineProps<{ title: string; verb: string; work: () => Promise<unknown> }>();

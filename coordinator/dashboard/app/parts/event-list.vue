@@ -1,11 +1,11 @@
 <script setup lang="ts">
 /** A paged list of events, newest first. The first page updates live. */
 import { computed, ref, watch } from 'vue';
-import type { NetworkEventPage } from '../../../watch/views.js';
-import { useApiQuery } from '../asking.js';
+import type { DashboardNetworkEventPage } from '../../../watch/views.js';
+import { capitalise, formatDay, formatTimeOfDay } from '../format.js';
 import { now, summary } from '../live.js';
-import { STATUS_ICON_PATH_BY_TONE } from '../standing.js';
-import { capitalise, formatDay, formatTimeOfDay } from '../words.js';
+import { STATUS_ICON_PATH_BY_TONE } from '../node-status.js';
+import { useApiQuery } from '../requests.js';
 import ProblemNote from './problem-note.vue';
 
 const props = defineProps<{ limit: number; node?: string; kind?: string; text?: string; isGlance?: boolean }>();
@@ -22,7 +22,7 @@ const query = computed(() => {
   const given = Object.entries({ limit, node, kind, text, before: pages.value.at(-1) }).filter(([, value]) => value);
   return new URLSearchParams(given.map(([name, value]) => [name, String(value)])).toString();
 });
-const { response, problem } = useApiQuery<NetworkEventPage>(() => `events?${query.value}`, {
+const { response, problem } = useApiQuery<DashboardNetworkEventPage>(() => `events?${query.value}`, {
   again: () => summary.value?.lastEvent,
 });
 const today = computed(() => formatDay(now.value));

@@ -1,8 +1,8 @@
 <script setup lang="ts">
 /** A line chart over time. Each series has its own dash pattern and colour, and a null leaves a gap. */
 import { computed, ref, useTemplateRef } from 'vue';
+import { formatWithUnit, type PlotUnit } from '../format.js';
 import { useWidth } from '../size.js';
-import { formatWithUnit, type PlotUnit } from '../words.js';
 
 const props = defineProps<{
   title: string;

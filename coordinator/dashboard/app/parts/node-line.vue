@@ -1,8 +1,8 @@
 <script setup lang="ts">
 import { computed } from 'vue';
 import type { DashboardNodeRow } from '../../../watch/views.js';
-import { getNodeStatus, getStatusReason, NODE_STATUS_STYLES } from '../standing.js';
-import { capitalise, formatBytes, formatCount } from '../words.js';
+import { capitalise, formatBytes, formatCount } from '../format.js';
+import { getNodeStatus, getStatusReason, NODE_STATUS_STYLES } from '../node-status.js';
 import StateMark from './state-mark.vue';
 
 const props = defineProps<{ node: DashboardNodeRow }>();

@@ -3,7 +3,7 @@
 import { computed, ref, watch } from 'vue';
 import type { DashboardNodeRow } from '../../../watch/views.js';
 import { nodes } from '../live.js';
-import { getNodeStatus, NODE_STATUS_STYLES, STATUSES_BY_SEVERITY } from '../standing.js';
+import { getNodeStatus, NODE_STATUS_STYLES, STATUSES_BY_SEVERITY } from '../node-status.js';
 import NodeLine from './node-line.vue';
 
 const PAGE_ROWS = 25;

@@ -1,5 +1,5 @@
 <script setup lang="ts">
-import type { StatusBadge } from '../standing.js';
+import type { StatusBadge } from '../node-status.js';
 
 defineProps<{ mark: StatusBadge }>();
 </script>

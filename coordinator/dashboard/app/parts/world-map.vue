@@ -4,11 +4,11 @@
  * node table and the list of flows give the same information to keyboard and screen reader users.
  */
 import { computed, shallowRef, useTemplateRef } from 'vue';
-import type { DashboardNodeRow, VisitorTrafficFlow } from '../../../watch/views.js';
+import type { DashboardNodeRow, MapCellToNodeUserFlow } from '../../../watch/views.js';
+import { pluralise } from '../format.js';
 import { listMarkerLabelCandidates, placeLabels } from '../labels.js';
+import { getNodeStatus, NODE_STATUS_STYLES, type NodeDisplayStatus, STATUSES_BY_SEVERITY } from '../node-status.js';
 import { useWidth } from '../size.js';
-import { getNodeStatus, NODE_STATUS_STYLES, type NodeDisplayStatus, STATUSES_BY_SEVERITY } from '../standing.js';
-import { pluralise } from '../words.js';
 import {
   BORDERS_SVG_PATH,
   clusterNodes,
@@ -23,7 +23,7 @@ import {
 } from '../world.js';
 import StateMark from './state-mark.vue';
 
-const props = defineProps<{ nodes: ReadonlyMap<string, DashboardNodeRow>; ways: readonly VisitorTrafficFlow[] }>();
+const props = defineProps<{ nodes: ReadonlyMap<string, DashboardNodeRow>; ways: readonly MapCellToNodeUserFlow[] }>();
 /** Maximum initial zoom, so that a network in one town is shown with the surrounding countries. */
 const FIRST_SCALE_MAX = 5;
 const FULL_NAMES_MAX = 8;

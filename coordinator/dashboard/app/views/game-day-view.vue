@@ -1,16 +1,16 @@
 <script setup lang="ts">
 import { computed, ref, useTemplateRef } from 'vue';
-import type { GameDayCheckResult, GameDayView } from '../../../watch/views.js';
-import { useAction, useApiQuery } from '../asking.js';
+import type { GameDayDrillCheckResult, GameDayDrillView } from '../../../watch/views.js';
+import { formatDateTime, formatDuration } from '../format.js';
 import { nodes, now, summary } from '../live.js';
+import { STATUS_ICON_PATHS, type StatusBadge } from '../node-status.js';
 import ConfirmDialog from '../parts/confirm-dialog.vue';
 import ProblemNote from '../parts/problem-note.vue';
 import StateMark from '../parts/state-mark.vue';
+import { useAction, useApiQuery } from '../requests.js';
 import { requestJson } from '../session.js';
-import { STATUS_ICON_PATHS, type StatusBadge } from '../standing.js';
-import { formatDateTime, formatDuration } from '../words.js';
 
-const VERDICTS: Record<GameDayCheckResult['verdict'], StatusBadge> = {
+const VERDICTS: Record<GameDayDrillCheckResult['verdict'], StatusBadge> = {
   kept: { label: 'Kept', tone: 'good', shape: STATUS_ICON_PATHS.tick },
   broken: { label: 'Broken', tone: 'bad', shape: STATUS_ICON_PATHS.cross },
   waiting: { label: 'Watching', tone: 'plain', shape: STATUS_ICON_PATHS.ring },
@@ -21,7 +21,7 @@ const {
   response,
   problem: loadProblem,
   refresh,
-} = useApiQuery<{ game: GameDayView | null }>(() => (summary.value?.isGameDay ? 'game-day' : undefined), {
+} = useApiQuery<{ game: GameDayDrillView | null }>(() => (summary.value?.isGameDay ? 'game-day' : undefined), {
   everyMs: 1000,
 });
 const { problem, act } = useAction();

@@ -1,11 +1,11 @@
 <script setup lang="ts">
 import { computed, ref, shallowRef } from 'vue';
 import type { InvitationView } from '../../../watch/views.js';
-import { useAction, useApiQuery } from '../asking.js';
+import { formatDateTime } from '../format.js';
 import { now, summary } from '../live.js';
 import ProblemNote from '../parts/problem-note.vue';
+import { useAction, useApiQuery } from '../requests.js';
 import { requestJson } from '../session.js';
-import { formatDateTime } from '../words.js';
 
 const {
   response,

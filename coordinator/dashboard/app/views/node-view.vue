@@ -1,15 +1,6 @@
 <script setup lang="ts">
 import { computed, ref, useTemplateRef } from 'vue';
 import type { DashboardNodeDetails, DrainStepProgress } from '../../../watch/views.js';
-import { useApiQuery } from '../asking.js';
-import { nodes } from '../live.js';
-import ConfirmDialog from '../parts/confirm-dialog.vue';
-import EventList from '../parts/event-list.vue';
-import LinePlot from '../parts/line-plot.vue';
-import ProblemNote from '../parts/problem-note.vue';
-import StateMark from '../parts/state-mark.vue';
-import { requestJson } from '../session.js';
-import { getNodeStatus, getStatusReason, NODE_STATUS_STYLES } from '../standing.js';
 import {
   capitalise,
   formatBytes,
@@ -18,7 +9,16 @@ import {
   formatDateTime,
   formatTimeOfDay,
   formatWithUnit,
-} from '../words.js';
+} from '../format.js';
+import { nodes } from '../live.js';
+import { getNodeStatus, getStatusReason, NODE_STATUS_STYLES } from '../node-status.js';
+import ConfirmDialog from '../parts/confirm-dialog.vue';
+import EventList from '../parts/event-list.vue';
+import LinePlot from '../parts/line-plot.vue';
+import ProblemNote from '../parts/problem-note.vue';
+import StateMark from '../parts/state-mark.vue';
+import { useApiQuery } from '../requests.js';
+import { requestJson } from '../session.js';
 
 const props = defineProps<{ peer: string }>();
 const node = computed(() => nodes.value.get(props.peer));

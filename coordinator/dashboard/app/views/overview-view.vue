@@ -1,12 +1,12 @@
 <script setup lang="ts">
 /** The overview page. Its headline summarises the network's health in one sentence. */
 import { computed } from 'vue';
+import { formatBytes, formatCoordinates, formatCount, pluralise } from '../format.js';
 import { connectionError, nodes, summary, ways } from '../live.js';
+import { getNodeStatus } from '../node-status.js';
 import EventList from '../parts/event-list.vue';
 import NodeTable from '../parts/node-table.vue';
 import WorldMap from '../parts/world-map.vue';
-import { getNodeStatus } from '../standing.js';
-import { formatBytes, formatCoordinates, formatCount, pluralise } from '../words.js';
 
 const FLOWS_LISTED = 20;
 

@@ -1,17 +1,17 @@
 <script setup lang="ts">
 import { ref, shallowRef } from 'vue';
-import type { ReceiptView } from '../../../watch/views.js';
-import { useAction, useApiQuery } from '../asking.js';
+import type { DashboardDrainReceipt } from '../../../watch/views.js';
+import { formatBytes, formatCount, formatDateTime, pluralise } from '../format.js';
 import { nodes } from '../live.js';
 import ProblemNote from '../parts/problem-note.vue';
+import { useAction, useApiQuery } from '../requests.js';
 import { requestJson } from '../session.js';
-import { formatBytes, formatCount, formatDateTime, pluralise } from '../words.js';
 
 const drained = () => [...nodes.value.values()].filter(({ receipt }) => receipt !== null).length;
-const { response, problem: listProblem } = useApiQuery<ReceiptView[]>(() => 'receipts', { again: drained });
+const { response, problem: listProblem } = useApiQuery<DashboardDrainReceipt[]>(() => 'receipts', { again: drained });
 const { problem, act } = useAction();
 const text = ref('');
-const valid = shallowRef<ReceiptView>();
+const valid = shallowRef<DashboardDrainReceipt>();
 
 async function download(number: number): Promise<void> {
   const receipt = await requestJson<{ text: string }>('GET', `receipts/${number}`);
@@ -21,7 +21,7 @@ async function download(number: number): Promise<void> {
 
 async function verify(): Promise<void> {
   valid.value = undefined;
-  valid.value = await requestJson<ReceiptView>('POST', 'receipts/verify', { text: text.value });
+  valid.value = await requestJson<DashboardDrainReceipt>('POST', 'receipts/verify', { text: text.value });
 }
 
 async function take({ target }: Event): Promise<void> {

@@ -1,12 +1,12 @@
 <script setup lang="ts">
 /** Shows a usage report as a chart and a table. The report's `plot` field selects the chart type. */
 import { computed, ref } from 'vue';
-import type { QueryResultCell, QueryResultTable, UsageReportInfo } from '../../../../protocol/ops/usage/report.js';
-import { useApiQuery } from '../asking.js';
+import type { QueryResultCell, UsageQueryResultTable, UsageReportInfo } from '../../../../protocol/ops/usage/report.js';
+import { columnTitle, formatCount, formatWithUnit } from '../format.js';
 import BarPlot from '../parts/bar-plot.vue';
 import LinePlot from '../parts/line-plot.vue';
 import ProblemNote from '../parts/problem-note.vue';
-import { columnTitle, formatCount, formatWithUnit } from '../words.js';
+import { useApiQuery } from '../requests.js';
 
 const PERIODS = { 1: 'Last day', 7: 'Last 7 days', 30: 'Last 30 days', 90: 'Last 90 days', 365: 'Last year' };
 const ROWS_MAX = 500;
@@ -19,7 +19,7 @@ const {
   response: table,
   problem,
   isBusy,
-} = useApiQuery<QueryResultTable>(
+} = useApiQuery<UsageQueryResultTable>(
   () => report.value && `reports/${encodeURIComponent(report.value.name)}${days.value && `?days=${days.value}`}`,
 );
 

@@ -1,18 +1,18 @@
 <script setup lang="ts">
 import { ref, shallowRef } from 'vue';
-import type { RoutingExplanation } from '../../../watch/views.js';
-import { useAction } from '../asking.js';
+import type { UserRoutingExplanation } from '../../../watch/views.js';
+import { capitalise, formatCoordinates, pluralise } from '../format.js';
 import ProblemNote from '../parts/problem-note.vue';
+import { useAction } from '../requests.js';
 import { requestJson } from '../session.js';
-import { capitalise, formatCoordinates, pluralise } from '../words.js';
 
 const address = ref('');
-const route = shallowRef<RoutingExplanation>();
+const route = shallowRef<UserRoutingExplanation>();
 const { problem, act } = useAction();
 
 async function explain(): Promise<void> {
   route.value = undefined;
-  route.value = await requestJson<RoutingExplanation>('POST', 'routing', { address: address.value });
+  route.value = await requestJson<UserRoutingExplanation>('POST', 'routing', { address: address.value });
 }
 </script>
 

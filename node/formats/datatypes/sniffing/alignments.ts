@@ -76,7 +76,7 @@ export function isAxt(sample: SniffedFileSample): boolean {
   return first.length === 1 && second.length === 1 && blank.length === 0;
 }
 
-export function isChain(sample: SniffedFileSample): boolean {
+export function isUcscChainFile(sample: SniffedFileSample): boolean {
   const { start } = sample;
   const head = /^\s*chain/.test(sample.lines[start] ?? '') ? splitOnWhitespace(sample.lines[start]) : [];
   if (head.length !== 12 && head.length !== 13) return false;

@@ -1,37 +1,37 @@
 /** Sniffers that identify archive formats by their members. */
-import type { SampleCompression, SampledArchiveMember, SniffedFileSample } from './sample.js';
+import type { SampledArchiveMember, SniffedFileCompression, SniffedFileSample } from './sample.js';
 
 const baseName = ({ name }: SampledArchiveMember) => name.slice(name.lastIndexOf('/') + 1).toLowerCase();
 
 export const isTar = (sample: SniffedFileSample): boolean => sample.has(257, 'ustar');
 
 /** Creates a sniffer for tar archives that contain, in any folder, a file with one of these name endings. */
-export const matchTarMemberSuffix =
+export const createTarFileSuffixSniffer =
   (...endings: string[]) =>
   (sample: SniffedFileSample): boolean =>
     isTar(sample) && sample.members.some((member) => endings.some((ending) => baseName(member).endsWith(ending)));
 
-export const matchTarMemberPath =
+export const createTarFilePathSniffer =
   (path: string) =>
   (sample: SniffedFileSample): boolean =>
     isTar(sample) && sample.members.some(({ name }) => name === path);
 
 /** Creates a sniffer for tar archives whose first file has one of these name endings. */
-export const matchTarFirstFile =
+export const createTarFirstFileSniffer =
   (...endings: string[]) =>
   (sample: SniffedFileSample): boolean => {
     const first = isTar(sample) ? sample.members.find(({ isFile }) => isFile) : undefined;
     return first !== undefined && endings.some((ending) => first.name.endsWith(ending));
   };
 
-export const isFast5 = matchTarFirstFile('.fast5');
+export const isFast5 = createTarFirstFileSniffer('.fast5');
 
-export const matchCompressedFast5 =
-  (packing: SampleCompression) =>
+export const createCompressedFast5Sniffer =
+  (packing: SniffedFileCompression) =>
   (sample: SniffedFileSample): boolean =>
     sample.packing === packing && isFast5(sample);
 
-export const isAugustus = matchTarFirstFile(
+export const isAugustus = createTarFirstFileSniffer(
   ...['_exon_probs.pbl', '_igenic_probs.pbl', '_intron_probs.pbl', '_utr_probs.pbl', '_weightmatrix.txt'],
   ...['_metapars.cfg', '_metapars.utr.cfg', '_parameters.cfg', '_parameters.cgp.cfg'],
 );
@@ -49,12 +49,12 @@ export function isVisium(sample: SniffedFileSample): boolean {
 const isZip = (sample: SniffedFileSample) => sample.packing === 'zip';
 
 /** Creates a sniffer for zip archives that contain all of these files. */
-export const matchZipMembers =
+export const createZipRequiredFilesSniffer =
   (...names: string[]) =>
   (sample: SniffedFileSample): boolean =>
     isZip(sample) && names.every((name) => sample.members.some((member) => member.name === name));
 
-export const matchZipMemberSuffix =
+export const createZipFileSuffixSniffer =
   (...endings: string[]) =>
   (sample: SniffedFileSample): boolean =>
     isZip(sample) && sample.members.some(({ name }) => endings.some((ending) => name.endsWith(ending)));
@@ -65,7 +65,7 @@ export function isSpatialData(sample: SniffedFileSample): boolean {
 }
 
 /** Creates a sniffer for QIIME 2 archives: one UUID-named folder, whose metadata.yaml gives the type. */
-export const matchQiime2Archive =
+export const createQiime2ArchiveSniffer =
   (isVisualization: boolean) =>
   (sample: SniffedFileSample): boolean => {
     const { members } = sample;

@@ -75,7 +75,7 @@ const PEPTIDES = [
 ];
 const FEATURES = ['FEATURE', 'FEATURE_MS1', 'FEATURE_MS2', 'FEATURE_TRANSITION', 'RUN'];
 
-export const isSwathResult = matchSqliteTables(...PEPTIDES, ...FEATURES);
+export const isOpenSwathResultFile = matchSqliteTables(...PEPTIDES, ...FEATURES);
 export const isPeptideQueryDatabase = (sample: SniffedFileSample): boolean =>
   matchSqliteTables(...PEPTIDES)(sample) && !matchSqliteTables(...FEATURES)(sample);
 

@@ -145,8 +145,8 @@ const containsAll =
   ({ text }: SniffedFileSample): boolean =>
     pieces.every((piece) => text.includes(piece));
 
-export const isStormSample = containsAll('Storm-pars', 'Result (initial states)');
-export const isStormCheck = containsAll('Storm ', 'Result (for initial states)');
+export const isStormModelCheckerSample = containsAll('Storm-pars', 'Result (initial states)');
+export const isStormModelCheckerResult = containsAll('Storm ', 'Result (for initial states)');
 export const isCtlCheckResult = containsAll('Result:', 'Number of satisfying states:');
 export const isPithyaModel = containsAll('VARS', 'EQ', 'THRES');
 

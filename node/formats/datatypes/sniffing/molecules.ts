@@ -22,7 +22,7 @@ export function isMol2(sample: SniffedFileSample): boolean {
   return sample.wholeLines.slice(0, 60).includes('@<TRIPOS>MOLECULE');
 }
 
-export function isFingerprints(sample: SniffedFileSample): boolean {
+export function isMolecularFingerprintFile(sample: SniffedFileSample): boolean {
   return sample.lines[0]?.split('\t')[0]?.trim() === '#FPS1';
 }
 

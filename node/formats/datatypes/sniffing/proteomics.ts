@@ -20,7 +20,7 @@ const begins =
   ({ lines }: SniffedFileSample): boolean =>
     (lines[0]?.startsWith(first) ?? false) && (lines[1]?.startsWith(second) ?? false);
 
-export const isMsp = begins('Name:', 'MW:');
+export const isMspSpectraFormat = begins('Name:', 'MW:');
 export const isSplib = begins('Name:', 'LibID:');
 
 export function isSpectrumLibrary(sample: SniffedFileSample): boolean {
@@ -72,7 +72,7 @@ const KROENIK = [
   ],
 ];
 
-export function isKroenik(sample: SniffedFileSample): boolean {
+export function isKroenikFormat(sample: SniffedFileSample): boolean {
   const row = (sample.lines[1] ?? '').split('\t');
   return (
     areStringListsEqual(names(sample), KROENIK) &&
@@ -113,7 +113,7 @@ export function isDta2d(sample: SniffedFileSample): boolean {
   return isNamed && sample.wholeLines.slice(1).every((row) => isPeak(row.trim().split(separator)));
 }
 
-export function isEdta(sample: SniffedFileSample): boolean {
+export function isEdtaFormat(sample: SniffedFileSample): boolean {
   const head = /^rt[ \t]/i.test(sample.text.slice(0, 3)) ? (sample.wholeLines[0] ?? '') : '';
   const separator = [' ', '\t'].find((char) => head.split(char).length >= 3);
   if (separator === undefined) return false;

@@ -5,14 +5,14 @@
 import { decodeText, detectTextEncoding } from '../text-encoding.js';
 import { type CsvDialect, guessDialect } from './csv.js';
 
-export type SampleCompression = 'gzip' | 'bzip2' | 'xz' | 'zip';
+export type SniffedFileCompression = 'gzip' | 'bzip2' | 'xz' | 'zip';
 
 export interface SniffedFileSampleParts {
   /** The start of the file, decompressed. */
   bytes: Buffer;
   /** Whether the file continues after `bytes`. */
   truncated: boolean;
-  packing?: SampleCompression | undefined;
+  packing?: SniffedFileCompression | undefined;
   /** The file's size on disk. */
   size: number;
   /** The file's last bytes, not decompressed. */
@@ -46,7 +46,7 @@ export const SNIFFED_ROWS_MAX = 60;
 export class SniffedFileSample {
   readonly bytes: Buffer;
   readonly truncated: boolean;
-  readonly packing: SampleCompression | undefined;
+  readonly packing: SniffedFileCompression | undefined;
   readonly size: number;
   readonly tail: Buffer;
   readonly members: readonly SampledArchiveMember[];

@@ -8,7 +8,7 @@ const PAGES_MAX = 500;
 const LEAF = 13;
 const INTERIOR = 5;
 
-export async function sqliteTables(file: LimitedFileReader): Promise<Map<string, boolean>> {
+export async function readSqliteTables(file: LimitedFileReader): Promise<Map<string, boolean>> {
   const header = await file.read(0, 100);
   const raw = header.readUInt16BE(16);
   const pageSize = raw === 1 ? 65_536 : raw;

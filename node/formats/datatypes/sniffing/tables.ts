@@ -83,7 +83,7 @@ export function isConnectivityTable(sample: SniffedFileSample): boolean {
 }
 
 /** Whether the file lists the significant components of a synonymous substitution (Ks) distribution. */
-export function isKsComponents(sample: SniffedFileSample): boolean {
+export function isKsComponentsTableFile(sample: SniffedFileSample): boolean {
   return sample.lines[0] === 'species\tn\tnumber_comp\tlnL\tAIC\tBIC\tmean\tvariance\tporportion';
 }
 

@@ -3,9 +3,15 @@
  * quotations, line blocks, tables, admonitions, classes, code, substitutions, footnotes and targets. Unsupported syntax
  * becomes a paragraph or is shown verbatim. It never causes an error, because the reader cannot fix the help.
  */
-import { normalizeReferenceName } from './inline.js';
+import { normalizeRstReferenceName } from './inline.js';
 import { countWhile, joinWithIndentedBlock, parseDirectiveParts, readIndentedBlock } from './lines.js';
-import { GRID_TABLE_BORDER, parseGridTable, parseSimpleTable, type RstTable, SIMPLE_TABLE_BORDER } from './tables.js';
+import {
+  parseGridTable,
+  parseSimpleTable,
+  RST_GRID_TABLE_BORDER_PATTERN,
+  RST_SIMPLE_TABLE_BORDER_PATTERN,
+  type RstTable,
+} from './tables.js';
 
 export type RstBlock =
   | { kind: 'heading'; level: number; text: string }
@@ -110,13 +116,13 @@ class Parser {
     }
     if (line.startsWith('..') && (line.length === 2 || line[2] === ' ')) return this.explicit(lines, at, depth);
     if (line.startsWith('__ ')) return { used: 1, found: [] };
-    if (GRID_TABLE_BORDER.test(line.trimEnd())) {
+    if (RST_GRID_TABLE_BORDER_PATTERN.test(line.trimEnd())) {
       const grid = parseGridTable(lines.slice(at, at + TABLE_LINES_MAX));
       if (grid) return { used: grid.used, found: [{ kind: 'table', table: grid.table }] };
       const drawn = countWhile(lines, at, (one) => one.trim() !== '');
       return { used: drawn, found: [{ kind: 'literal', text: lines.slice(at, at + drawn).join('\n') }] };
     }
-    if (SIMPLE_TABLE_BORDER.test(line)) {
+    if (RST_SIMPLE_TABLE_BORDER_PATTERN.test(line)) {
       const simple = parseSimpleTable(lines.slice(at, at + TABLE_LINES_MAX));
       if (simple) return { used: simple.used, found: [{ kind: 'table', table: simple.table }] };
     }
@@ -142,7 +148,7 @@ class Parser {
   private headingOf(text: string, adornment: string, used: number): { used: number; found: RstBlock[] } {
     if (!this.adornments.includes(adornment)) this.adornments.push(adornment);
     const level = Math.min(6, this.adornments.indexOf(adornment) + 2);
-    this.targets.set(normalizeReferenceName(text), '');
+    this.targets.set(normalizeRstReferenceName(text), '');
     return { used, found: [{ kind: 'heading', level, text }] };
   }
 
@@ -292,7 +298,7 @@ class Parser {
     const target = /^\.\. +_(?:`([^`]+)`|((?:\\:|[^:])+)):\s*(.*)$/.exec(line);
     if (target) {
       const address = [target[3] ?? '', ...rest.lines.map((one) => one.trim())].join('');
-      this.targets.set(normalizeReferenceName((target[1] ?? target[2] ?? '').replace(/\\/g, '')), address);
+      this.targets.set(normalizeRstReferenceName((target[1] ?? target[2] ?? '').replace(/\\/g, '')), address);
       return { used, found: [] };
     }
     const footnote = /^\.\. +\[([^\]\s]+)\]\s+(.*)$/.exec(line);
@@ -306,7 +312,7 @@ class Parser {
     const { args, options, content } = parseDirectiveParts(line.slice(whole.length), rest);
     if (substituted !== undefined) {
       const text = name === 'replace' ? [args, ...content].join(' ').trim() : imageText(args, options);
-      this.substitutions.set(normalizeReferenceName(substituted), text);
+      this.substitutions.set(normalizeRstReferenceName(substituted), text);
       return { used, found: [] };
     }
     return { used, ...this.directive(name.toLowerCase(), args, options, content, depth) };

@@ -112,7 +112,7 @@ class Scanner {
     this.at += ending.length;
     const embedded = /^([\s\S]*?)(?<!\s)\s*<([^<>]+)>$/.exec(shown);
     const label = (embedded?.[1] || embedded?.[2]) ?? shown;
-    const target = embedded?.[2] ?? this.references.targets.get(normalizeReferenceName(shown));
+    const target = embedded?.[2] ?? this.references.targets.get(normalizeRstReferenceName(shown));
     this.html += renderHtmlLink(this.resolved(target), escapeHtml(label.replace(/\s+/g, ' ')));
     return true;
   }
@@ -121,7 +121,7 @@ class Scanner {
   private resolved(target: string | undefined): string | undefined {
     const name = /^(.*[^_])_$/.exec(target ?? '')?.[1];
     if (target === undefined || name === undefined || /^[a-z]+:/i.test(target)) return target?.replace(/\s+/g, '');
-    return this.references.targets.get(normalizeReferenceName(name));
+    return this.references.targets.get(normalizeRstReferenceName(name));
   }
 
   private role(): boolean {
@@ -138,7 +138,7 @@ class Scanner {
   private substitution(): boolean {
     const from = this.at;
     const name = this.between('|', '|', /[\s'")\]}>\-/:.,;!?\\_]/);
-    const text = name === undefined ? undefined : this.references.substitutions.get(normalizeReferenceName(name));
+    const text = name === undefined ? undefined : this.references.substitutions.get(normalizeRstReferenceName(name));
     if (text === undefined || this.depth >= SUBSTITUTIONS_DEEP) {
       this.at = from;
       return false;
@@ -177,7 +177,7 @@ class Scanner {
     const word = WORD.exec(this.text)?.[0] ?? (this.text[this.at] as string);
     this.at += word.length;
     const rest = /^__?(?![A-Za-z0-9_])/.exec(this.text.slice(this.at, this.at + 3))?.[0];
-    const target = rest === undefined ? undefined : this.references.targets.get(normalizeReferenceName(word));
+    const target = rest === undefined ? undefined : this.references.targets.get(normalizeRstReferenceName(word));
     if (rest !== undefined && target !== undefined) {
       this.at += rest.length;
       this.html += renderHtmlLink(this.resolved(target), escapeHtml(word));
@@ -241,6 +241,6 @@ function unescaped(text: string): string {
 }
 
 /** Normalises a reference name, because references ignore case and differences in whitespace. */
-export function normalizeReferenceName(text: string): string {
+export function normalizeRstReferenceName(text: string): string {
   return text.replace(/\s+/g, ' ').trim().toLowerCase();
 }

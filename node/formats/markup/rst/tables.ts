@@ -16,8 +16,8 @@ export interface RstTable {
 const COLUMNS_MAX = 100;
 const ROWS_MAX = 5000;
 
-export const SIMPLE_TABLE_BORDER = /^={2,}(?: +={2,})* *$/;
-export const GRID_TABLE_BORDER = /^\+(?:[-=]+\+)+$/;
+export const RST_SIMPLE_TABLE_BORDER_PATTERN = /^={2,}(?: +={2,})* *$/;
+export const RST_GRID_TABLE_BORDER_PATTERN = /^\+(?:[-=]+\+)+$/;
 
 /** Parses a simple table (with `==== ====` borders), or returns undefined. `used` is the number of lines consumed. */
 export function parseSimpleTable(lines: readonly string[]): { table: RstTable; used: number } | undefined {
@@ -29,7 +29,7 @@ export function parseSimpleTable(lines: readonly string[]): { table: RstTable; u
   const borders: number[] = [0];
   for (let at = 1; at < lines.length && borders.length < 3; at++) {
     const line = lines[at] as string;
-    if (SIMPLE_TABLE_BORDER.test(line) && line.includes('=')) {
+    if (RST_SIMPLE_TABLE_BORDER_PATTERN.test(line) && line.includes('=')) {
       borders.push(at);
       // The last border has a blank line or nothing after it.
       if ((lines[at + 1] ?? '').trim() === '') break;
@@ -75,11 +75,15 @@ export function parseGridTable(lines: readonly string[]): { table: RstTable; use
   while (used < lines.length && /^[+|]/.test(lines[used] as string)) used++;
   const drawn = lines.slice(0, used).map((line) => line.trimEnd());
   const width = drawn[0]?.length ?? 0;
-  if (used < 3 || !GRID_TABLE_BORDER.test(drawn.at(-1) ?? '') || drawn.some((line) => line.length !== width))
+  if (
+    used < 3 ||
+    !RST_GRID_TABLE_BORDER_PATTERN.test(drawn.at(-1) ?? '') ||
+    drawn.some((line) => line.length !== width)
+  )
     return undefined;
   const edges = new Set<number>();
   for (const line of drawn) {
-    if (GRID_TABLE_BORDER.test(line)) for (const { index } of line.matchAll(/\+/g)) edges.add(index);
+    if (RST_GRID_TABLE_BORDER_PATTERN.test(line)) for (const { index } of line.matchAll(/\+/g)) edges.add(index);
     // A partial border indicates a cell that spans rows, which is not supported.
     else if (/\+[-=]{2,}\+|\+[-=]{2,}\||\|[-=]{2,}\+/.test(line)) return undefined;
   }
@@ -89,7 +93,7 @@ export function parseGridTable(lines: readonly string[]): { table: RstTable; use
   let rows: RstTableCell[][] = [];
   let block: string[] = [];
   for (const line of drawn.slice(1)) {
-    if (!GRID_TABLE_BORDER.test(line)) {
+    if (!RST_GRID_TABLE_BORDER_PATTERN.test(line)) {
       block.push(line);
       continue;
     }

@@ -1,7 +1,7 @@
 /** Errors of upgrading and downgrading a data folder. */
 import { defineErrors } from '../../errors.js';
 
-export const upgradeErrors = defineErrors('upgrade', {
+export const dataFolderUpgradeErrors = defineErrors('upgrade', {
   'too-old': {
     kind: 'bad-request',
     say: '{folder} has format {found}, but this version can only upgrade folders of format {oldest} or later.',

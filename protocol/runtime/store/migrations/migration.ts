@@ -2,10 +2,10 @@
 import type { Clock } from '../../clock.js';
 import type { DataFolder } from '../../data-folder.js';
 import type { Logger } from '../../logging/logger.js';
-import type { Store } from '../store.js';
+import type { KeyValueStore } from '../store.js';
 
 export interface MigrationStepDeps {
-  store: Store;
+  store: KeyValueStore;
   folder: Pick<DataFolder, 'path' | 'file'>;
   clock: Pick<Clock, 'now'>;
   log: Logger;
@@ -22,7 +22,7 @@ export interface MigrationStep {
   run(deps: MigrationStepDeps): Promise<void>;
 }
 
-export interface Migration {
+export interface DataFolderMigration {
   /** The format that this migration produces from format `to - 1`. */
   to: number;
   /** The last release that uses the previous format. */
@@ -32,12 +32,12 @@ export interface Migration {
   /** Lists the reasons why the older version would not find the folder's files, each with a hint. */
   filesAway(folder: MigrationStepDeps['folder']): Promise<string[]>;
   /** Lists the stored data that prevents a downgrade, each with a hint. */
-  obstacles(store: Store): Promise<string[]>;
+  obstacles(store: KeyValueStore): Promise<string[]>;
 }
 
 export async function collectDowngradeBlockers(
-  store: Store,
-  checks: readonly Migration['obstacles'][],
+  store: KeyValueStore,
+  checks: readonly DataFolderMigration['obstacles'][],
 ): Promise<string[]> {
   return (await Promise.all(checks.map((check) => check(store)))).flat();
 }
@@ -55,15 +55,15 @@ export interface DataFormatVersions {
 
 /** Returns the pending migrations in order, or undefined if the folder is too old for the list. */
 export function selectPendingMigrations(
-  migrations: readonly Migration[],
+  migrations: readonly DataFolderMigration[],
   formats: DataFormatVersions,
-): Migration[] | undefined {
+): DataFolderMigration[] | undefined {
   const whole = Math.min(formats.folder, formats.store);
   const pending = migrations.filter(({ to }) => to > whole).sort((a, b) => a.to - b.to);
   return pending.every(({ to }, index) => to === whole + 1 + index) ? pending : undefined;
 }
 
 /** Whether this migration, or its reversal, has started but not finished. */
-export function isMigrationInProgress({ to }: Pick<Migration, 'to'>, formats: DataFormatVersions): boolean {
+export function isMigrationInProgress({ to }: Pick<DataFolderMigration, 'to'>, formats: DataFormatVersions): boolean {
   return formats.folder === to && formats.store < to;
 }

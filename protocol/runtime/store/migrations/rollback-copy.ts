@@ -22,8 +22,8 @@ import { yieldToEventLoop } from '../../clock.js';
 import { type DataFolder, dataFolderErrors, makeFolder, writeDurably } from '../../data-folder.js';
 import { describeError, isDomainError } from '../../errors.js';
 import { assertStoreIntact } from '../store.js';
-import { upgradeErrors } from './errors.js';
-import { STORE_FOLDER_NAME, writeStoreFormat } from './store-format.js';
+import { dataFolderUpgradeErrors } from './errors.js';
+import { LEVELDB_FOLDER_NAME, writeDatabaseFormatVersion } from './store-format.js';
 
 const COPIES = 'upgrade';
 const METADATA_FILE = 'copy.json';
@@ -65,9 +65,9 @@ export async function createRollbackCopy(
   const tempPath = `${path}.tmp`;
   try {
     rmSync(tempPath, { recursive: true, force: true });
-    await clone(folder.file(STORE_FOLDER_NAME), join(tempPath, STORE_FOLDER_NAME), progress);
-    writeStoreFormat(join(tempPath, STORE_FOLDER_NAME), format);
-    assertStoreIntact(join(tempPath, STORE_FOLDER_NAME), { mustExist: true });
+    await clone(folder.file(LEVELDB_FOLDER_NAME), join(tempPath, LEVELDB_FOLDER_NAME), progress);
+    writeDatabaseFormatVersion(join(tempPath, LEVELDB_FOLDER_NAME), format);
+    assertStoreIntact(join(tempPath, LEVELDB_FOLDER_NAME), { mustExist: true });
     writeDurably(tempPath, 'folder.json', readFileSync(folder.file('folder.json')));
     writeDurably(tempPath, METADATA_FILE, JSON.stringify({ takenAt: now, isOvertaken: false }));
     remove(path);
@@ -77,7 +77,7 @@ export async function createRollbackCopy(
   } catch (cause) {
     if (existsSync(tempPath)) rmSync(tempPath, { recursive: true });
     const reason = (isDomainError(cause) ? cause.message : describeError(cause)).replace(/\.$/, '');
-    throw upgradeErrors('no-copy-made', { folder: folder.path, reason }, { cause });
+    throw dataFolderUpgradeErrors('no-copy-made', { folder: folder.path, reason }, { cause });
   }
 }
 
@@ -96,7 +96,7 @@ export function findRollbackCopy(folder: Folder, format: number): RollbackCopy |
   const path = getCopyPath(folder, format);
   try {
     const metadata = metadataSchema.parse(JSON.parse(readFileSync(join(path, METADATA_FILE), 'utf8')));
-    return { format, path, bytes: getStoreSizeBytes(join(path, STORE_FOLDER_NAME)), ...metadata };
+    return { format, path, bytes: getStoreSizeBytes(join(path, LEVELDB_FOLDER_NAME)), ...metadata };
   } catch {
     return undefined;
   }
@@ -140,9 +140,9 @@ export async function finishPendingRollback(
   const copy = findRollbackCopy(folder, Number(readFileSync(file, 'latin1')));
   if (copy === undefined)
     throw dataFolderErrors('damaged', { file, reason: 'the rollback copy that it refers to is missing' });
-  const store = folder.file(STORE_FOLDER_NAME);
+  const store = folder.file(LEVELDB_FOLDER_NAME);
   for (const name of listFiles(store)) rmSync(join(store, name));
-  await clone(join(copy.path, STORE_FOLDER_NAME), store, progress);
+  await clone(join(copy.path, LEVELDB_FOLDER_NAME), store, progress);
   // Remove the marker before lowering the format: once an older version can run, its store must not be replaced again.
   rmSync(file);
   sync(folder.file(COPIES));

@@ -13,14 +13,14 @@ import {
 } from '../../data-folder.js';
 import type { DataFormatVersions } from './migration.js';
 
-export const STORE_FOLDER_NAME = 'store';
+export const LEVELDB_FOLDER_NAME = 'store';
 const FORMAT = 'FORMAT';
 
 /**
  * Reads the store's format version. Undefined if there is no FORMAT file, as in format 1.
  * @throws `folder/damaged`
  */
-export function readStoreFormat(storeFolder: string): number | undefined {
+export function readDatabaseFormatVersion(storeFolder: string): number | undefined {
   const file = join(storeFolder, FORMAT);
   let text: string;
   try {
@@ -35,7 +35,7 @@ export function readStoreFormat(storeFolder: string): number | undefined {
   return Number(text);
 }
 
-export function writeStoreFormat(storeFolder: string, format: number): void {
+export function writeDatabaseFormatVersion(storeFolder: string, format: number): void {
   makeFolder(storeFolder);
   writeDurably(storeFolder, FORMAT, `${format}\n`);
 }
@@ -46,10 +46,10 @@ export function writeStoreFormat(storeFolder: string, format: number): void {
  */
 export function readFormatVersions(folder: DataFolder): DataFormatVersions {
   const { format } = DataFolder.open(folder.path, folder.info.kind).info;
-  const store = readStoreFormat(folder.file(STORE_FOLDER_NAME)) ?? format;
+  const store = readDatabaseFormatVersion(folder.file(LEVELDB_FOLDER_NAME)) ?? format;
   if (store > DATA_FOLDER_FORMAT_VERSION) {
     throw dataFolderErrors('newer', {
-      folder: folder.file(STORE_FOLDER_NAME),
+      folder: folder.file(LEVELDB_FOLDER_NAME),
       found: store,
       format: DATA_FOLDER_FORMAT_VERSION,
     });

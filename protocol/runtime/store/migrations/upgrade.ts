@@ -11,9 +11,14 @@ import type { Clock } from '../../clock.js';
 import { DataFolder } from '../../data-folder.js';
 import { describeError } from '../../errors.js';
 import type { Logger } from '../../logging/logger.js';
-import { levelStoreFactory, type Store, type StoreFactory } from '../store.js';
-import { upgradeErrors } from './errors.js';
-import { isMigrationInProgress, type Migration, type MigrationStep, selectPendingMigrations } from './migration.js';
+import { type KeyValueStore, type KeyValueStoreFactory, levelStoreFactory } from '../store.js';
+import { dataFolderUpgradeErrors } from './errors.js';
+import {
+  type DataFolderMigration,
+  isMigrationInProgress,
+  type MigrationStep,
+  selectPendingMigrations,
+} from './migration.js';
 import {
   createRollbackCopy,
   findRollbackCopy,
@@ -21,23 +26,28 @@ import {
   markRollbackCopyOutdated,
   restoreRollbackCopy,
 } from './rollback-copy.js';
-import { readFormatVersions, readStoreFormat, STORE_FOLDER_NAME, writeStoreFormat } from './store-format.js';
+import {
+  LEVELDB_FOLDER_NAME,
+  readDatabaseFormatVersion,
+  readFormatVersions,
+  writeDatabaseFormatVersion,
+} from './store-format.js';
 
-export interface UpgradeProgress {
+export interface DataFolderUpgradeProgress {
   doing: string;
   unit: 'bytes' | 'steps';
   done: number;
   total: number;
 }
 
-export interface UpgradeDeps {
+export interface DataFolderUpgradeDeps {
   folder: DataFolder;
-  migrations: readonly Migration[];
-  stores: StoreFactory;
+  migrations: readonly DataFolderMigration[];
+  stores: KeyValueStoreFactory;
   clock: Pick<Clock, 'now' | 'monotonic'>;
   log: Logger;
   /** Receives progress updates. By default they are logged. */
-  onProgress?: (progress: UpgradeProgress) => void;
+  onProgress?: (progress: DataFolderUpgradeProgress) => void;
 }
 
 export interface DataFolderFormatChange {
@@ -51,7 +61,7 @@ const LOG_EVERY_MS = 5000;
  * Runs all pending migrations on a data folder.
  * @throws `upgrade/…`, `folder/newer`, or store errors
  */
-export async function upgradeFolder(baseDeps: UpgradeDeps): Promise<DataFolderFormatChange> {
+export async function upgradeFolder(baseDeps: DataFolderUpgradeDeps): Promise<DataFolderFormatChange> {
   const deps = withProgress(baseDeps);
   const { folder, log } = deps;
   await finishPendingRollback(folder, bytes(deps, 'restoring the rollback copy'));
@@ -67,9 +77,9 @@ export async function upgradeFolder(baseDeps: UpgradeDeps): Promise<DataFolderFo
   const to = pending.at(-1)?.to ?? from;
   // Another process may have upgraded the folder since this one read `folder.json`.
   if (folder.info.format !== to) folder.setFormat(to);
-  const isNew = folder.info.boot === 0 && readStoreFormat(folder.file(STORE_FOLDER_NAME)) === undefined;
+  const isNew = folder.info.boot === 0 && readDatabaseFormatVersion(folder.file(LEVELDB_FOLDER_NAME)) === undefined;
   // An injected store is not in this folder, so it gets no FORMAT file.
-  if (isNew && deps.stores === levelStoreFactory) writeStoreFormat(folder.file(STORE_FOLDER_NAME), to);
+  if (isNew && deps.stores === levelStoreFactory) writeDatabaseFormatVersion(folder.file(LEVELDB_FOLDER_NAME), to);
   return { from, to };
 }
 
@@ -77,26 +87,33 @@ export async function upgradeFolder(baseDeps: UpgradeDeps): Promise<DataFolderFo
  * Returns a folder's pending migrations without changing anything.
  * @throws `upgrade/too-old`, `folder/newer`
  */
-export function getPendingMigrations({ folder, migrations }: Pick<UpgradeDeps, 'folder' | 'migrations'>): Migration[] {
+export function getPendingMigrations({
+  folder,
+  migrations,
+}: Pick<DataFolderUpgradeDeps, 'folder' | 'migrations'>): DataFolderMigration[] {
   const formats = readFormatVersions(folder);
   const pending = selectPendingMigrations(migrations, formats);
   if (pending !== undefined) return pending;
   const oldest = Math.min(...migrations.map(({ to }) => to - 1));
-  throw upgradeErrors('too-old', { folder: folder.path, found: Math.min(formats.folder, formats.store), oldest });
+  throw dataFolderUpgradeErrors('too-old', {
+    folder: folder.path,
+    found: Math.min(formats.folder, formats.store),
+    oldest,
+  });
 }
 
-async function forward(deps: Required<UpgradeDeps>, migration: Migration): Promise<void> {
+async function forward(deps: Required<DataFolderUpgradeDeps>, migration: DataFolderMigration): Promise<void> {
   const { folder } = deps;
   const { to } = migration;
   // Take a fresh rollback copy unless resuming. An existing one may be stale: the older version can have run after an
   // attempt that failed before raising the format.
   if (!isMigrationInProgress(migration, readFormatVersions(folder))) await copyStore(deps, to - 1);
   await withStore(deps, async (store) => {
-    writeStoreFormat(folder.file(STORE_FOLDER_NAME), to - 1);
+    writeDatabaseFormatVersion(folder.file(LEVELDB_FOLDER_NAME), to - 1);
     if (readFormatVersions(folder).folder < to) folder.setFormat(to);
     await runSteps(deps, store, migration.forward, to);
     markRollbackCopyOutdated(folder, to - 1);
-    writeStoreFormat(folder.file(STORE_FOLDER_NAME), to);
+    writeDatabaseFormatVersion(folder.file(LEVELDB_FOLDER_NAME), to);
   });
 }
 
@@ -104,7 +121,7 @@ async function forward(deps: Required<UpgradeDeps>, migration: Migration): Promi
  * Downgrades a data folder by one format, preserving all data.
  * @throws `upgrade/…`, or store errors
  */
-export async function undoUpgrade(baseDeps: UpgradeDeps): Promise<DataFolderFormatChange> {
+export async function undoUpgrade(baseDeps: DataFolderUpgradeDeps): Promise<DataFolderFormatChange> {
   const deps = withProgress(baseDeps);
   const { folder } = deps;
   const migration = getLastMigration(deps);
@@ -114,7 +131,7 @@ export async function undoUpgrade(baseDeps: UpgradeDeps): Promise<DataFolderForm
   assertNoBlockers(folder, change, [...(await migration.filesAway(folder)), ...obstacles]);
   if (!isMigrationInProgress(migration, readFormatVersions(folder))) await copyStore(deps, change.from);
   await withStore(deps, async (store) => {
-    writeStoreFormat(folder.file(STORE_FOLDER_NAME), change.to);
+    writeDatabaseFormatVersion(folder.file(LEVELDB_FOLDER_NAME), change.to);
     await runSteps(deps, store, migration.back, change.to);
     markRollbackCopyOutdated(folder, change.to);
     folder.setFormat(change.to);
@@ -129,7 +146,7 @@ export async function undoUpgrade(baseDeps: UpgradeDeps): Promise<DataFolderForm
  * @throws `upgrade/…`, or store errors
  */
 export async function undoUpgradeFromCopy(
-  baseDeps: UpgradeDeps,
+  baseDeps: DataFolderUpgradeDeps,
   storeId: string,
 ): Promise<DataFolderFormatChange & { isRestored: boolean }> {
   const deps = withProgress(baseDeps);
@@ -137,14 +154,14 @@ export async function undoUpgradeFromCopy(
   const migration = getLastMigration(deps);
   const change = { from: migration.to, to: migration.to - 1 };
   const copy = findRollbackCopy(folder, change.to);
-  if (copy === undefined) throw upgradeErrors('no-copy', { folder: folder.path, format: change.to });
+  if (copy === undefined) throw dataFolderUpgradeErrors('no-copy', { folder: folder.path, format: change.to });
   const done = { ...change, isRestored: copy.isOvertaken };
   const progress = bytes(deps, 'restoring the rollback copy');
   if (await finishPendingRollback(folder, progress)) return done;
-  stores.refuseDamaged(`${copy.path}/${STORE_FOLDER_NAME}`, { mustExist: true });
+  stores.refuseDamaged(`${copy.path}/${LEVELDB_FOLDER_NAME}`, { mustExist: true });
   if (copy.isOvertaken) {
     // A rolled-back coordinator would reissue node numbers and epochs.
-    if (folder.info.kind === 'coordinator') throw upgradeErrors('would-forget');
+    if (folder.info.kind === 'coordinator') throw dataFolderUpgradeErrors('would-forget');
     assertNoBlockers(folder, change, await migration.filesAway(folder));
   }
   if (copy.isOvertaken && !isMigrationInProgress(migration, readFormatVersions(folder)))
@@ -157,29 +174,32 @@ export async function undoUpgradeFromCopy(
 }
 
 /** The migration that led to the folder's format. */
-function getLastMigration({ folder, migrations }: UpgradeDeps): Migration {
+function getLastMigration({ folder, migrations }: DataFolderUpgradeDeps): DataFolderMigration {
   const found = readFormatVersions(folder).folder;
   const migration = migrations.find(({ to }) => to === found);
-  if (migration === undefined) throw upgradeErrors('no-way-back', { folder: folder.path, found });
+  if (migration === undefined) throw dataFolderUpgradeErrors('no-way-back', { folder: folder.path, found });
   return migration;
 }
 
 function assertNoBlockers(folder: DataFolder, { to }: DataFolderFormatChange, obstacles: readonly string[]): void {
   if (obstacles.length === 0) return;
-  throw upgradeErrors('in-the-way', { folder: folder.path, format: to, obstacles: obstacles.join('; ') });
+  throw dataFolderUpgradeErrors('in-the-way', { folder: folder.path, format: to, obstacles: obstacles.join('; ') });
 }
 
-async function copyStore(deps: Required<UpgradeDeps>, format: number): Promise<void> {
+async function copyStore(deps: Required<DataFolderUpgradeDeps>, format: number): Promise<void> {
   // Opening the store proves exclusive access and recovers from a crash. Closing writes its checksum file, so that the
   // rollback copy can be verified.
   await withStore(deps, async () => {});
   await createRollbackCopy(deps.folder, format, deps.clock.now(), bytes(deps, 'copying the store'));
 }
 
-async function withStore<T>({ folder, stores }: UpgradeDeps, work: (store: Store) => Promise<T>): Promise<T> {
+async function withStore<T>(
+  { folder, stores }: DataFolderUpgradeDeps,
+  work: (store: KeyValueStore) => Promise<T>,
+): Promise<T> {
   const { boot } = DataFolder.open(folder.path, folder.info.kind).info;
-  stores.refuseDamaged(folder.file(STORE_FOLDER_NAME), { mustExist: boot > 0, tables: false });
-  const store = await stores.open(folder.file(STORE_FOLDER_NAME));
+  stores.refuseDamaged(folder.file(LEVELDB_FOLDER_NAME), { mustExist: boot > 0, tables: false });
+  const store = await stores.open(folder.file(LEVELDB_FOLDER_NAME));
   try {
     return await work(store);
   } finally {
@@ -187,7 +207,12 @@ async function withStore<T>({ folder, stores }: UpgradeDeps, work: (store: Store
   }
 }
 
-async function runSteps(deps: Required<UpgradeDeps>, store: Store, steps: readonly MigrationStep[], format: number) {
+async function runSteps(
+  deps: Required<DataFolderUpgradeDeps>,
+  store: KeyValueStore,
+  steps: readonly MigrationStep[],
+  format: number,
+) {
   const { folder, clock, log, onProgress } = deps;
   for (const { doing, run } of steps) {
     const progress = (done: number, total: number) => onProgress({ doing, unit: 'steps', done, total });
@@ -195,18 +220,18 @@ async function runSteps(deps: Required<UpgradeDeps>, store: Store, steps: readon
       await run({ store, folder, clock, log, progress });
     } catch (cause) {
       const reason = describeError(cause).replace(/\.?$/, '.');
-      throw upgradeErrors('failed', { folder: folder.path, format, doing, reason }, { cause });
+      throw dataFolderUpgradeErrors('failed', { folder: folder.path, format, doing, reason }, { cause });
     }
   }
 }
 
-function bytes({ onProgress }: Required<UpgradeDeps>, doing: string) {
+function bytes({ onProgress }: Required<DataFolderUpgradeDeps>, doing: string) {
   return (done: number, total: number) => onProgress({ doing, unit: 'bytes', done, total });
 }
 
-function withProgress(deps: UpgradeDeps): Required<UpgradeDeps> {
+function withProgress(deps: DataFolderUpgradeDeps): Required<DataFolderUpgradeDeps> {
   let last: { doing: string; at: number } | undefined;
-  const logged = (progress: UpgradeProgress) => {
+  const logged = (progress: DataFolderUpgradeProgress) => {
     const at = deps.clock.monotonic();
     if (last?.doing === progress.doing && at - last.at < LOG_EVERY_MS) return;
     last = { doing: progress.doing, at };

@@ -2,7 +2,7 @@
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import type { NodeOptions } from '../../../../node/options.js';
 import { systemClock } from '../../../../protocol/runtime/clock.js';
-import { STEPS_PER_YIELD } from '../../../../protocol/runtime/event-loop-yielder.js';
+import { ITERATIONS_PER_EVENT_LOOP_YIELD } from '../../../../protocol/runtime/event-loop-yielder.js';
 import { closeTestApis, MASTER_KEY, openTestApi, type TestApi } from '../../../fixtures/node/api/data-api.js';
 import { datasetCreated, toHexEntityId } from '../../../fixtures/protocol/log/fixture.js';
 import { HANG_MS } from '../../../support/deadlines.js';
@@ -213,13 +213,15 @@ describe('expiry of anonymous accounts', () => {
     const { api, visitor, history } = await withAnonymousUser();
     const { log, accounts } = api.core;
     const account = accounts.sessions.open(visitor.cookie())?.account ?? '';
-    const ids = Array.from({ length: 3 * STEPS_PER_YIELD }, (_, index) => toHexEntityId(0x1000 + index));
+    const ids = Array.from({ length: 3 * ITERATIONS_PER_EVENT_LOOP_YIELD }, (_, index) =>
+      toHexEntityId(0x1000 + index),
+    );
     await log.append(account, () => ids.map((id, index) => datasetCreated(id, index + 1, { history: history.id })));
     const batches: string[][] = [];
     log.onApplied(({ entries }) => batches.push(entries.map(({ type }) => type)));
     await aMonthLater(() => accounts.visitors.forgetOld());
     expect(batches[0]?.[0]).toBe('account.updated');
-    expect(Math.max(...batches.map(({ length }) => length))).toBe(STEPS_PER_YIELD + 1);
+    expect(Math.max(...batches.map(({ length }) => length))).toBe(ITERATIONS_PER_EVENT_LOOP_YIELD + 1);
     expect([...(await log.view(account)).list('dataset')].filter(({ purged }) => purged)).toHaveLength(ids.length);
   });
 });

@@ -3,13 +3,13 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
-import { Collections } from '../../../../node/data/collections/collections.js';
+import { DatasetCollectionService } from '../../../../node/data/collections/collections.js';
 import { createDatatypes } from '../../../../node/formats/datatypes/datatype-registry.js';
 import type { JobHandlerPool } from '../../../../node/jobs/handler/handler-pool.js';
 import { createToolContext } from '../../../../node/jobs/submit/tool-context.js';
 import { planToolRun } from '../../../../node/jobs/submit/tool-run.js';
 import { resolveHidCollisions } from '../../../../node/network/homes/hid-collisions.js';
-import { RequirementResolver } from '../../../../node/toolbox/requirements/requirements.js';
+import { ToolDependencyResolver } from '../../../../node/toolbox/requirements/requirements.js';
 import type { Toolbox } from '../../../../node/toolbox/tool.js';
 import { createToolbox } from '../../../../node/toolbox/toolbox.js';
 import type { JsonObject } from '../../../../protocol/account/entry.js';
@@ -144,7 +144,7 @@ const hda = (id: string) => ({ src: 'hda', id });
 async function createList(...datasets: string[]): Promise<string> {
   const idle = { local: () => undefined, touchedAt: () => 0 };
   const ids = { next: nextId };
-  const collections = new Collections({
+  const collections = new DatasetCollectionService({
     log: fixture.log,
     ids,
     clock: systemClock,
@@ -259,7 +259,7 @@ describe('a dataset in a format that the tool does not accept', () => {
 
   it("causes the run to be rejected if the converter's program is missing, naming the program", async () => {
     const options = { path: '/nowhere', environment: null, container: null };
-    fixture.deps.programs = new RequirementResolver({ clock: systemClock }, options);
+    fixture.deps.programs = new ToolDependencyResolver({ clock: systemClock }, options);
     await fixture.close();
     await pool.stop();
     await startNode();

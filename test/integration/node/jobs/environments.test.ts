@@ -7,13 +7,13 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { createDatatypes } from '../../../../node/formats/datatypes/datatype-registry.js';
 import type { JobHandlerPool } from '../../../../node/jobs/handler/handler-pool.js';
-import { findRunProcesses } from '../../../../node/jobs/handler/process-sweep.js';
-import { getRunFolderPaths } from '../../../../node/jobs/run-spec.js';
+import { findJobProcessesUnderFolder } from '../../../../node/jobs/handler/process-sweep.js';
+import { getJobRunFolderPaths } from '../../../../node/jobs/run-spec.js';
 import { canDisableUserNamespaces } from '../../../../node/jobs/runners/sandbox-program.js';
 import {
-  RequirementResolver,
-  type RequirementResolverOptions,
   type ToolContainerConfig,
+  ToolDependencyResolver,
+  type ToolDependencyResolverOptions,
 } from '../../../../node/toolbox/requirements/requirements.js';
 import { SoftwareInventory } from '../../../../node/toolbox/requirements/software-inventory.js';
 import { createToolbox } from '../../../../node/toolbox/toolbox.js';
@@ -55,7 +55,7 @@ interface Wrapper {
 }
 
 /** Starts the fixture with a single tool, whose id is `it` and which has one output. */
-async function open(wrapper: Wrapper, options: Partial<RequirementResolverOptions> = {}): Promise<void> {
+async function open(wrapper: Wrapper, options: Partial<ToolDependencyResolverOptions> = {}): Promise<void> {
   const { command, requirements = '', confined = false, more = '' } = wrapper;
   const folder = join(fixture.folder, 'tools');
   mkdirSync(folder, { recursive: true });
@@ -69,7 +69,7 @@ async function open(wrapper: Wrapper, options: Partial<RequirementResolverOption
   const settings = { path: process.env.PATH ?? '', environment: null, container: null, ...options };
   const stock = new SoftwareInventory({ clock: systemClock, log: silentLogger }, settings);
   await stock.look();
-  const programs = new RequirementResolver({ clock: { monotonic: () => now }, stock }, settings);
+  const programs = new ToolDependencyResolver({ clock: { monotonic: () => now }, stock }, settings);
   const toolbox = await createToolbox(
     { datatypes: createDatatypes(), log: silentLogger, programs },
     { folders: [folder], bundled: false },
@@ -111,7 +111,7 @@ async function submit(input?: string): Promise<{ job: string; out: string }> {
 
 /** Polls for the marker file that shows that the tool's first process has started. */
 async function waitForToolStart(job: string, attempt: number): Promise<void> {
-  const { entered: mark } = getRunFolderPaths(join(fixture.folder, 'jobs', `${job}-${attempt}`));
+  const { entered: mark } = getJobRunFolderPaths(join(fixture.folder, 'jobs', `${job}-${attempt}`));
   while (!existsSync(mark)) await sleep(systemClock, 10);
 }
 
@@ -285,10 +285,10 @@ describe('a tool in the sandbox', () => {
     const { job } = await submit();
     await waitForToolStart(job, 1);
     // Poll, because processes are identified by their environment, which is unreadable during an exec.
-    while (findRunProcesses(join(fixture.folder, 'jobs')).length < 2) await sleep(systemClock, 10);
+    while (findJobProcessesUnderFolder(join(fixture.folder, 'jobs')).length < 2) await sleep(systemClock, 10);
     await fixture.jobs.cancel(ANNA_ACCOUNT_ID, job);
     expect(await fixture.ended(job)).toMatchObject({ state: 'deleted' });
-    expect(findRunProcesses(join(fixture.folder, 'jobs'))).toEqual([]);
+    expect(findJobProcessesUnderFolder(join(fixture.folder, 'jobs'))).toEqual([]);
   });
 
   itWithPrograms('bwrap')('cannot create a user namespace if bubblewrap supports disabling them', async () => {
@@ -567,7 +567,7 @@ describe('a tool in a container', () => {
     expect(await opened.containers()).toHaveLength(1);
     await fixture.jobs.cancel(ANNA_ACCOUNT_ID, job);
     expect(await fixture.ended(job)).toMatchObject({ state: 'deleted' });
-    expect(findRunProcesses(join(fixture.folder, 'jobs'))).toEqual([]);
+    expect(findJobProcessesUnderFolder(join(fixture.folder, 'jobs'))).toEqual([]);
     expect(await opened.containers()).toEqual([]);
   });
 
@@ -581,7 +581,7 @@ describe('a tool in a container', () => {
     process.kill(Number(supervisor), 'SIGKILL');
     expect(await fixture.ended(job)).toMatchObject({ state: 'ok', attempt: 2 });
     expect((await fixture.bytes(out)).toString()).toBe(`${join(fixture.folder, 'jobs', `${job}-2`, 'home')}\n`);
-    expect(findRunProcesses(join(fixture.folder, 'jobs'))).toEqual([]);
+    expect(findJobProcessesUnderFolder(join(fixture.folder, 'jobs'))).toEqual([]);
     expect((await opened.containers()).filter((name) => name.includes('-2-'))).toEqual([]);
   });
 

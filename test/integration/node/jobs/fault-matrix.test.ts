@@ -5,8 +5,8 @@
 import { existsSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { cp } from 'node:fs/promises';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { findRunProcesses } from '../../../../node/jobs/handler/process-sweep.js';
-import { readRunMarkers, runStateFile } from '../../../../node/jobs/handler/run-state.js';
+import { findJobProcessesUnderFolder } from '../../../../node/jobs/handler/process-sweep.js';
+import { getJobRunStateFile, readJobRunMarkerFiles } from '../../../../node/jobs/handler/run-state.js';
 import type { DatasetDiscoveryRule } from '../../../../node/toolbox/tool.js';
 import { compileEntry } from '../../../fixtures/compile.js';
 import { FakeExecutor } from '../../../fixtures/node/jobs/fakes.js';
@@ -45,8 +45,8 @@ async function expectFinishesOnce({ job, output }: { job: string; output: string
 }
 
 const readSupervisorPid = (job: string) =>
-  Number(readFileSync(runStateFile(node.folderOf(job), 'id'), 'utf8').split(':')[0]);
-const waitForDoneMarker = (job: string) => pollForValue(() => readRunMarkers(node.folderOf(job)).isDone);
+  Number(readFileSync(getJobRunStateFile(node.folderOf(job), 'id'), 'utf8').split(':')[0]);
+const waitForDoneMarker = (job: string) => pollForValue(() => readJobRunMarkerFiles(node.folderOf(job)).isDone);
 
 describe('killing a job handler', () => {
   it('before the tool starts uses up an attempt, and the tool runs once', async () => {
@@ -182,8 +182,8 @@ describe('a node', () => {
     node.killHandler('SIGSTOP');
     node.release();
     await waitForDoneMarker(job.job);
-    await pollForValue(() => findRunProcesses(node.folderOf(job.job)).length === 0);
-    const file = runStateFile(node.folderOf(job.job), 'run.json');
+    await pollForValue(() => findJobProcessesUnderFolder(node.folderOf(job.job)).length === 0);
+    const file = getJobRunStateFile(node.folderOf(job.job), 'run.json');
     writeFileSync(file, JSON.stringify({ ...JSON.parse(readFileSync(file, 'utf8')), machineBoot: 'an earlier one' }));
     // Kill the supervisor first: if it outlived its handler, it would sync the outputs.
     const pid = readSupervisorPid(job.job);
@@ -212,7 +212,7 @@ describe('a run whose supervisor', () => {
   it.each(['SIGKILL', 'SIGTERM'] as const)('receives %s is killed completely and retried', async (signal) => {
     await node.start();
     const job = await startBlockedJob();
-    await pollForValue(() => readRunMarkers(node.folderOf(job.job)).group);
+    await pollForValue(() => readJobRunMarkerFiles(node.folderOf(job.job)).group);
     process.kill(readSupervisorPid(job.job), signal);
     await node.started(2);
     await waitForPidExit(job.pid);

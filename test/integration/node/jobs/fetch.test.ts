@@ -8,7 +8,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { createDatatypes } from '../../../../node/formats/datatypes/datatype-registry.js';
 import type { Datatypes } from '../../../../node/formats/datatypes/datatypes.js';
 import { InsufficientSpaceError } from '../../../../node/jobs/disk-space.js';
-import type { UploadRunItem } from '../../../../node/jobs/run-spec.js';
+import type { UploadFileRunSpec } from '../../../../node/jobs/run-spec.js';
 import { convertUploadedFile } from '../../../../node/jobs/upload/fetch.js';
 import { LineNormalizer } from '../../../../node/jobs/upload/text-lines.js';
 import type { UploadSizeOptions } from '../../../../node/jobs/upload/unpack-upload.js';
@@ -26,7 +26,7 @@ afterEach(() => rmSync(folder, { recursive: true, force: true }));
 
 async function processUpload(
   bytes: Uint8Array | string,
-  options: Partial<UploadRunItem> & { extension?: string; bytesMax?: number; datatypes?: Datatypes } & Partial<
+  options: Partial<UploadFileRunSpec> & { extension?: string; bytesMax?: number; datatypes?: Datatypes } & Partial<
       Pick<UploadSizeOptions, 'spaceAt'>
     > = {},
 ) {

@@ -17,12 +17,12 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { createDatatypes } from '../../../../node/formats/datatypes/datatype-registry.js';
 import { JobHandler } from '../../../../node/jobs/handler/handler.js';
 import {
-  getRunFolderPaths,
-  type MessageFromHandler,
-  type MessageToHandler,
-  type RunResult,
-  type RunSpec,
-  type RunWorkload,
+  getJobRunFolderPaths,
+  type JobRunResult,
+  type JobRunSpec,
+  type JobRunWorkload,
+  type MessageFromJobHandlerProcess,
+  type MessageToJobHandlerProcess,
 } from '../../../../node/jobs/run-spec.js';
 import type { DatasetDiscoveryRule } from '../../../../node/toolbox/tool.js';
 import { systemClock } from '../../../../protocol/runtime/clock.js';
@@ -30,9 +30,9 @@ import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
 
 let root: string;
 let folder: string;
-let sendToHandler: (message: MessageToHandler) => void;
+let sendToHandler: (message: MessageToJobHandlerProcess) => void;
 let close: () => void;
-let finished: Promise<RunResult>;
+let finished: Promise<JobRunResult>;
 let waiting: Promise<void>;
 let freeBytes: number;
 
@@ -47,7 +47,7 @@ beforeEach(() => {
   });
   finished = new Promise((resolve) => {
     const channel = {
-      send: (message: MessageFromHandler) => {
+      send: (message: MessageFromJobHandlerProcess) => {
         if (message.type === 'finished') resolve(message.result);
         if (message.type === 'waiting') onWaiting();
       },
@@ -78,21 +78,24 @@ afterEach(() => {
 
 const output = (id: string, overrides: object = {}) => ({
   name: `out${id}`,
-  file: join(getRunFolderPaths(folder).outputs, `dataset_0${id}.dat`),
+  file: join(getJobRunFolderPaths(folder).outputs, `dataset_0${id}.dat`),
   extension: 'txt',
   ...overrides,
 });
 
-function buildSpec(work: RunWorkload): RunSpec {
+function buildSpec(work: JobRunWorkload): JobRunSpec {
   const limits = { walltimeMs: null, logBytesMax: 2 ** 20, killGraceMs: 5000, fetchBytesMax: 2 ** 20 };
   return { job: 'j', attempt: 1, folder, work, limits, cores: 1, memoryMb: 100 };
 }
 
-function sendRun(work: RunWorkload): void {
+function sendRun(work: JobRunWorkload): void {
   sendToHandler({ type: 'run', spec: buildSpec(work) });
 }
 
-const command = (script: string, overrides: Partial<Extract<RunWorkload, { kind: 'command' }>> = {}): RunWorkload => ({
+const command = (
+  script: string,
+  overrides: Partial<Extract<JobRunWorkload, { kind: 'command' }>> = {},
+): JobRunWorkload => ({
   kind: 'command',
   command: { script, configFiles: [], environment: {}, failureRules: [] },
   outputs: [],
@@ -119,7 +122,7 @@ describe('preparing a run while its start is being synced', () => {
     const spec = buildSpec(command('ls'));
     sendToHandler({ type: 'prepare', spec });
     expect(readdirSync(`${folder}.run`)).toEqual([]);
-    writeFileSync(join(getRunFolderPaths(folder).working, 'kept'), '');
+    writeFileSync(join(getJobRunFolderPaths(folder).working, 'kept'), '');
     sendToHandler({ type: 'run', spec, isPrepared: true });
     expect(await finished).toMatchObject({ state: 'ok', stdout: { head: 'kept\n' } });
   });
@@ -245,14 +248,14 @@ describe('a discovered output', () => {
     const [extra, ...others] = outputs[0]?.extra ?? [];
     expect([extra?.path, others]).toEqual(['in/x.png', []]);
     expect(readFileSync(extra?.file ?? '', 'utf8')).toBe('x\n');
-    expect(extra?.file.startsWith(`${getRunFolderPaths(folder).outputs}/`)).toBe(true);
+    expect(extra?.file.startsWith(`${getJobRunFolderPaths(folder).outputs}/`)).toBe(true);
   });
 
   it('is never written through a link that the tool left among the outputs', async () => {
     const outside = join(root, 'outside');
     mkdirSync(outside);
     const metadata = { out1: { datasets: [{ filename: 'a', extra_files: 'd' }] } };
-    const { outputs } = getRunFolderPaths(folder);
+    const { outputs } = getJobRunFolderPaths(folder);
     const script = `echo a > a; mkdir d; echo theirs > d/file; echo '${JSON.stringify(metadata)}' > galaxy.json
       mkdir -p ${outputs}/found; ln -s ${outside} ${outputs}/found/0_files; ln -s ${outside} ${outputs}/found/1_files`;
     sendRun(command(script, { outputs: [output('1', { discover: [rule('a')] })] }));
@@ -265,7 +268,7 @@ describe('a discovered output', () => {
   it('is not collected if the tool replaced the output folder with a link', async () => {
     const outside = join(root, 'outside');
     mkdirSync(outside);
-    const { outputs } = getRunFolderPaths(folder);
+    const { outputs } = getJobRunFolderPaths(folder);
     sendRun(
       command(`echo a > a; rm -r ${outputs}; ln -s ${outside} ${outputs}`, {
         outputs: [output('1', { discover: [rule('a')] })],
@@ -287,7 +290,7 @@ describe('a failed environment set-up', () => {
     const { state, message, stderr } = await finished;
     expect(state).toBe('error');
     expect(message).toBe('The programs of this tool could not be set up on this node: no module samtools.');
-    expect(stderr.file).toBe(getRunFolderPaths(folder).stderr);
+    expect(stderr.file).toBe(getJobRunFolderPaths(folder).stderr);
   });
 });
 

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { JobHandlerPool, type JobHandlerPoolOptions } from '../../../../node/jobs/handler/handler-pool.js';
-import { findRunProcesses } from '../../../../node/jobs/handler/process-sweep.js';
+import { findJobProcessesUnderFolder } from '../../../../node/jobs/handler/process-sweep.js';
 import type { UploadJobItem } from '../../../../node/jobs/job.js';
 import { getDatasetContent } from '../../../../protocol/account/records.js';
 import { systemClock } from '../../../../protocol/runtime/clock.js';
@@ -172,7 +172,7 @@ describe('cancelling a running job', () => {
     expect(await fixture.ended(job)).toMatchObject({ state: 'deleted' });
     await waitForPidExit(inner);
     await waitForPidExit(outer);
-    expect(findRunProcesses(join(fixture.folder, 'jobs'))).toEqual([]);
+    expect(findJobProcessesUnderFolder(join(fixture.folder, 'jobs'))).toEqual([]);
   });
 });
 

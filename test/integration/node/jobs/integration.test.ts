@@ -2,8 +2,8 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
-import { Collections } from '../../../../node/data/collections/collections.js';
-import { getDatasetInfo } from '../../../../node/data/datasets/item-info.js';
+import { DatasetCollectionService } from '../../../../node/data/collections/collections.js';
+import { getComputedDatasetState } from '../../../../node/data/datasets/item-info.js';
 import type { JobHandlerPool } from '../../../../node/jobs/handler/handler-pool.js';
 import { createToolContext } from '../../../../node/jobs/submit/tool-context.js';
 import { planToolRun } from '../../../../node/jobs/submit/tool-run.js';
@@ -244,7 +244,7 @@ describe('the job subsystem with real handlers and tools', () => {
     await fixture.ended(job);
     const getState = async () => {
       const view = await fixture.view();
-      return getDatasetInfo(view, view.get('dataset', dataset) as DatasetRecord, idle).state;
+      return getComputedDatasetState(view, view.get('dataset', dataset) as DatasetRecord, idle).state;
     };
     expect(await getState()).toBe('deferred');
     const early = await run('cat1', { input1: { src: 'hda', id: dataset } });
@@ -288,7 +288,7 @@ describe('the job subsystem with real handlers and tools', () => {
     const first = await upload('one.txt', 'one\n');
     const second = await upload('two.txt', 'two\n');
     const { log } = fixture;
-    const collections = new Collections({
+    const collections = new DatasetCollectionService({
       log,
       ids: { next: nextId },
       clock: systemClock,

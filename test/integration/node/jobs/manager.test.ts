@@ -6,8 +6,12 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { standaloneHomeNodeClient } from '../../../../node/jobs/handover/outbox.js';
 import type { UploadJobSubmission } from '../../../../node/jobs/job.js';
-import { JOB_NAMESPACES } from '../../../../node/jobs/namespaces.js';
-import { getRunFolderPaths, RUN_MARKER_ENV_VARIABLE, type RunSpec } from '../../../../node/jobs/run-spec.js';
+import { JOB_DB_NAMESPACES } from '../../../../node/jobs/namespaces.js';
+import {
+  getJobRunFolderPaths,
+  JOB_PROCESS_MARKER_ENV_VARIABLE,
+  type JobRunSpec,
+} from '../../../../node/jobs/run-spec.js';
 import type { JobOutcome } from '../../../../protocol/account/entries.js';
 import { getDatasetContent } from '../../../../protocol/account/records.js';
 import { blobErrors } from '../../../../protocol/blobs/errors.js';
@@ -32,7 +36,7 @@ afterEach(removeJobFixtures);
 
 async function listQueueRecords(): Promise<string[]> {
   const keys: string[] = [];
-  for await (const [key] of fixture.store.iterate(JOB_NAMESPACES.queue)) keys.push(key);
+  for await (const [key] of fixture.store.iterate(JOB_DB_NAMESPACES.queue)) keys.push(key);
   return keys;
 }
 
@@ -252,7 +256,7 @@ describe('on a full disk', () => {
     await fixture.fake.until(1);
     const [spec] = fixture.fake.given;
     if (spec?.work.kind !== 'command') throw new Error('not a command');
-    mkdirSync(getRunFolderPaths(spec.folder).outputs, { recursive: true });
+    mkdirSync(getJobRunFolderPaths(spec.folder).outputs, { recursive: true });
     const results = spec.work.outputs.map(({ name, file }) => {
       writeFileSync(file, `bytes of ${name}`);
       return { ...errorOutput(), name, file, state: 'ok' as const };
@@ -300,7 +304,7 @@ describe('on a full disk', () => {
     fixture.executor = new FakeExecutor();
     await fixture.open();
     await fixture.fake.until(1);
-    const { work } = fixture.fake.given[0] as RunSpec;
+    const { work } = fixture.fake.given[0] as JobRunSpec;
     expect(readFileSync(work.kind === 'fetch' ? (work.items[0]?.source ?? '') : '', 'utf8')).toBe('mine');
     fixture.fake.finish(job);
     expect(await fixture.ended(job)).toMatchObject({ state: 'ok' });
@@ -521,7 +525,7 @@ describe('crash recovery', () => {
     const left = spawn('sleep', ['1000'], {
       detached: true,
       stdio: 'ignore',
-      env: { [RUN_MARKER_ENV_VARIABLE]: folder },
+      env: { [JOB_PROCESS_MARKER_ENV_VARIABLE]: folder },
     });
     await once(left, 'spawn');
     fixture.executor = new FakeExecutor();
@@ -607,7 +611,7 @@ describe('a change of home node', () => {
     const start = { id: started, attempt: 1, executor: 'node-b', startedAt: 1 };
     await fixture.log.append(ANNA_ACCOUNT_ID, () => [{ type: 'job.started', payload: start }]);
     const old = [started, never].map((job, order) => ({
-      ns: JOB_NAMESPACES.queue,
+      ns: JOB_DB_NAMESPACES.queue,
       key: job,
       value: JSON.stringify({ account: ANNA_ACCOUNT_ID, job, order, epoch: 1, forgiven: 0, elsewhere: true }),
     }));

@@ -1,14 +1,14 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { clipText, getJsonByteLength, shrinkOutcomeToFit } from '../../../../node/data/datasets/outcome-size.js';
-import { buildOutcomeFromRun, type RunOutcomeDetails } from '../../../../node/jobs/outputs/outcome.js';
-import type { RunResult } from '../../../../node/jobs/run-spec.js';
+import { buildOutcomeFromRun, type JobExecutionDetails } from '../../../../node/jobs/outputs/outcome.js';
+import type { JobRunResult } from '../../../../node/jobs/run-spec.js';
 import { type JobOutcome, logEntrySchemas } from '../../../../protocol/account/entries.js';
-import { ENTRY_PAYLOAD_BYTES_MAX } from '../../../../protocol/wire/limits.js';
+import { ACCOUNT_LOG_ENTRY_PAYLOAD_BYTES_MAX } from '../../../../protocol/wire/limits.js';
 
 const base = { id: '00000000000000c1', epoch: 1, attempt: 1, executor: 'node-a', endedAt: 5 };
 
-const buildDetails = (outputs: number, names: string): RunOutcomeDetails => ({
+const buildDetails = (outputs: number, names: string): JobExecutionDetails => ({
   commandLine: names.repeat(100),
   cores: 1,
   memoryMb: 1000,
@@ -19,7 +19,7 @@ const buildDetails = (outputs: number, names: string): RunOutcomeDetails => ({
   createdFrom: new Map(Array.from({ length: outputs }, (_, i) => [`output${i}`, names])),
 });
 
-const buildResult = (outputs: number, text: string): RunResult => ({
+const buildResult = (outputs: number, text: string): JobRunResult => ({
   state: 'ok',
   exitCode: 0,
   message: text,
@@ -48,7 +48,7 @@ describe('an outcome', () => {
     fc.assert(
       fc.property(fc.integer({ min: 1, max: 100 }), text, (count, sample) => {
         const outcome = buildOutcomeFromRun(base, buildResult(count, sample), buildDetails(count, sample));
-        expect(getJsonByteLength(outcome)).toBeLessThanOrEqual(ENTRY_PAYLOAD_BYTES_MAX);
+        expect(getJsonByteLength(outcome)).toBeLessThanOrEqual(ACCOUNT_LOG_ENTRY_PAYLOAD_BYTES_MAX);
         expect(logEntrySchemas['job.outcome'].safeParse(outcome).error).toBeUndefined();
         for (let index = 0; index < count; index++) {
           expect(outcome.outputs[`output${index}`]).toMatchObject({

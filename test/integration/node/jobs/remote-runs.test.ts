@@ -1,5 +1,5 @@
 import { afterEach, describe, expect, it, vi } from 'vitest';
-import { type HomeNodeClient, standaloneHomeNodeClient } from '../../../../node/jobs/handover/outbox.js';
+import { type HomeNodeJobReportClient, standaloneHomeNodeClient } from '../../../../node/jobs/handover/outbox.js';
 import {
   classifyPeerLiveness,
   getReclaimGraceMs,
@@ -9,9 +9,9 @@ import {
   type RemoteJob,
   RemoteJobMonitor,
   type RemoteJobStatus,
-  UPLOAD_GRACE_MULTIPLIER,
+  UPLOAD_JOB_RECLAIM_DELAY_FACTOR,
 } from '../../../../node/jobs/handover/remote-runs.js';
-import { JOB_NAMESPACES } from '../../../../node/jobs/namespaces.js';
+import { JOB_DB_NAMESPACES } from '../../../../node/jobs/namespaces.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
 import { FakeExecutor } from '../../../fixtures/node/jobs/fakes.js';
 import {
@@ -416,7 +416,7 @@ describe('an upload whose files are on another node', () => {
     await nextTick();
     peers.setLiveness(silent);
     await nextTick();
-    peers.clock.advance((UPLOAD_GRACE_MULTIPLIER - 1) * GRACE_MS);
+    peers.clock.advance((UPLOAD_JOB_RECLAIM_DELAY_FACTOR - 1) * GRACE_MS);
     await nextTick();
     expect(peers.asked).toEqual([[job]]);
     expect(fixture.jobs.across.elsewhere()).toMatchObject([{ job, peer: 'node-b', isUpload: true }]);
@@ -472,7 +472,7 @@ describe('an upload whose files are on another node', () => {
       'node-b',
       new AbortController().signal,
     );
-    await former.store.commit([{ ns: JOB_NAMESPACES.queue, key: job, delete: true }]);
+    await former.store.commit([{ ns: JOB_DB_NAMESPACES.queue, key: job, delete: true }]);
     await former.close();
     former.leases.set(ANNA_ACCOUNT_ID, 3);
     await former.open();
@@ -489,7 +489,7 @@ describe('an upload whose files are on another node', () => {
     former.leases.set(ANNA_ACCOUNT_ID, undefined);
     await former.jobs.across.release(ANNA_ACCOUNT_ID);
     let home = second;
-    const deliver: HomeNodeClient['deliver'] = (account, outcome, signal) =>
+    const deliver: HomeNodeJobReportClient['deliver'] = (account, outcome, signal) =>
       home.jobs.across.acceptOutcome(account, outcome, 'node-b', signal);
     former.deps = { home: { ...standaloneHomeNodeClient, deliver } };
     await former.close();
@@ -515,7 +515,7 @@ describe('an upload whose files are on another node', () => {
     const { former, fixture: second, job } = await upload();
     former.leases.set(ANNA_ACCOUNT_ID, undefined);
     await former.jobs.across.release(ANNA_ACCOUNT_ID);
-    const deliver: HomeNodeClient['deliver'] = (account, outcome, signal) =>
+    const deliver: HomeNodeJobReportClient['deliver'] = (account, outcome, signal) =>
       second.jobs.across.acceptOutcome(account, outcome, 'node-b', signal);
     former.deps = { home: { ...standaloneHomeNodeClient, deliver } };
     await former.close();

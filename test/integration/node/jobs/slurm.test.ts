@@ -2,7 +2,7 @@
 import { writeFileSync } from 'node:fs';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest';
 import { loadRouting } from '../../../../node/jobs/routing/load.js';
-import { SlurmBatchSystem, sbatchArguments } from '../../../../node/jobs/runners/slurm.js';
+import { buildSbatchArguments, SlurmBatchSystem } from '../../../../node/jobs/runners/slurm.js';
 import { compileEntry } from '../../../fixtures/compile.js';
 import { ANNA_ACCOUNT_ID, type JobManagerFixture } from '../../../fixtures/node/jobs/job-manager-fixture.js';
 import { waitForPidExit } from '../../../fixtures/node/jobs/processes.js';
@@ -103,7 +103,7 @@ describe('SlurmBatchSystem', () => {
   const job = { name: 'n', script: '/s', messages: '/100%/m', cores: 2, memoryMb: 10, gpus: 1, walltimeMs: 61_000 };
 
   it("orders sbatch arguments: the job's resources, the administrator's options, then the node's required options", () => {
-    expect(sbatchArguments({ ...job, arguments: ['--qos=long'] }).join(' ')).toBe(
+    expect(buildSbatchArguments({ ...job, arguments: ['--qos=long'] }).join(' ')).toBe(
       '--ntasks=1 --cpus-per-task=2 --mem=10M --gpus=1 --time=2 --qos=long ' +
         '--parsable --no-requeue --job-name=n --chdir=/ --output=/100%%/m --error=/100%%/m /s',
     );

@@ -3,11 +3,15 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync 
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { ActiveRun } from '../../../../node/jobs/handler/active-run.js';
+import { ActiveJobRun } from '../../../../node/jobs/handler/active-run.js';
 import { waitForRunExit } from '../../../../node/jobs/handler/follow-run.js';
 import { buildRunEnvironment, createToolRunFolder } from '../../../../node/jobs/handler/run-environment.js';
-import { readRunMarkers, runStateFile, saveRun } from '../../../../node/jobs/handler/run-state.js';
-import { getRunFolderPaths, type RunLimits, type RunSpec } from '../../../../node/jobs/run-spec.js';
+import {
+  getJobRunStateFile,
+  persistJobRunState,
+  readJobRunMarkerFiles,
+} from '../../../../node/jobs/handler/run-state.js';
+import { getJobRunFolderPaths, type JobRunResourceLimits, type JobRunSpec } from '../../../../node/jobs/run-spec.js';
 import { LocalJobRunner } from '../../../../node/jobs/runners/local-runner.js';
 import { findSupervisorBash } from '../../../../node/jobs/runners/shells.js';
 import type { ToolCommandWorkload } from '../../../../node/jobs/runners/start.js';
@@ -32,20 +36,20 @@ afterEach(() => {
 
 interface RunOverrides {
   environment?: Record<string, string>;
-  limits?: Partial<RunLimits>;
+  limits?: Partial<JobRunResourceLimits>;
 }
 
 async function start(script: string, { environment = {}, limits }: RunOverrides = {}) {
   const folder = join(root, `job-${++runs}`);
   const command = { script, configFiles: [], environment, failureRules: [] };
   const work: ToolCommandWorkload = { kind: 'command', command, outputs: [] };
-  const spec: RunSpec = {
+  const spec: JobRunSpec = {
     ...{ job: 'job', attempt: runs, folder, work, cores: 1, memoryMb: 100 },
     limits: { walltimeMs: null, logBytesMax: 2 ** 20, killGraceMs: 20, fetchBytesMax: 1, ...limits },
   };
   createToolRunFolder(spec, work);
-  saveRun({ spec, machineBoot: '', givenAt: 0 });
-  const argv = ['/bin/sh', getRunFolderPaths(folder).script];
+  persistJobRunState({ spec, machineBoot: '', givenAt: 0 });
+  const argv = ['/bin/sh', getJobRunFolderPaths(folder).script];
   const id = await runner.start(spec, { argv, environment: buildRunEnvironment(spec, PATH, environment) });
   return { spec, id, folder, supervisor: Number(id.split(':')[0]) };
 }
@@ -55,12 +59,13 @@ async function run(script: string, overrides?: RunOverrides) {
   const events = { started: () => {}, queued: () => {} };
   await waitForRunExit(
     { runner, clock, freeBytes: async () => 1e12 },
-    { spec, id, active: new ActiveRun(folder) },
+    { spec, id, active: new ActiveJobRun(folder) },
     events,
   );
   const [stdout, stderr] = ['stdout', 'stderr'].map((log) => readFileSync(join(folder, log), 'latin1'));
-  const isSignalled = (readRunMarkers(folder).exitCode ?? 0) > 128 && statSync(runStateFile(folder, 'said')).size > 0;
-  return { ...readRunMarkers(folder), supervisor, stdout, stderr, isSignalled, folder };
+  const isSignalled =
+    (readJobRunMarkerFiles(folder).exitCode ?? 0) > 128 && statSync(getJobRunStateFile(folder, 'said')).size > 0;
+  return { ...readJobRunMarkerFiles(folder), supervisor, stdout, stderr, isSignalled, folder };
 }
 
 describe.each([
@@ -100,7 +105,7 @@ describe.each([
 
   it('kills its tool when it is killed itself, even without a handler', async () => {
     const { folder, supervisor } = await start('sleep 1000');
-    const tool = await pollForValue(() => readRunMarkers(folder).group);
+    const tool = await pollForValue(() => readJobRunMarkerFiles(folder).group);
     runner.close();
     if (bash !== undefined) await pollForValue(() => countChildren(supervisor) === 4);
     process.kill(supervisor, 'SIGKILL');
@@ -137,7 +142,7 @@ describe.runIf(findSupervisorBash())('consecutive runs', () => {
     writeFileSync(historyFile, 'a\nb\n');
     const environment = { OPTIND: 'a[$(: >evaluated)]', HISTFILE: historyFile, HISTFILESIZE: '0' };
     const { folder } = await run('true', { environment });
-    expect(existsSync(join(getRunFolderPaths(folder).working, 'evaluated'))).toBe(false);
+    expect(existsSync(join(getJobRunFolderPaths(folder).working, 'evaluated'))).toBe(false);
     expect(readFileSync(historyFile, 'utf8')).toBe('a\nb\n');
   });
 
@@ -154,7 +159,7 @@ describe.runIf(findSupervisorBash())('consecutive runs', () => {
     const first = await run('true');
     await pollForValue(() => countChildren(first.supervisor) >= 4);
     const { spec, id, folder, supervisor } = await start('echo $$ >pid; exec sleep 100');
-    const pid = join(getRunFolderPaths(folder).working, 'pid');
+    const pid = join(getJobRunFolderPaths(folder).working, 'pid');
     const tool = await pollForValue(() => (existsSync(pid) && Number(readFileSync(pid, 'utf8'))) || undefined);
     process.kill(-supervisor, 'SIGKILL');
     await runner.release(spec, id);

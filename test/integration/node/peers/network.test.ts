@@ -2,14 +2,14 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it } from 'vitest';
-import { HeldLeases } from '../../../../node/accounts/held-leases.js';
+import { HeldAccountLeases } from '../../../../node/accounts/held-leases.js';
 import type { JoinedNetworkRecord } from '../../../../node/network/network-record.js';
 import { NodePeerNetwork } from '../../../../node/peers/network.js';
 import type { BlobStore } from '../../../../protocol/blobs/blob.js';
 import { openBlobStore } from '../../../../protocol/blobs/blob-store.js';
 import { accountDirectoryCalls } from '../../../../protocol/calls/directory.js';
 import type { AccountLog } from '../../../../protocol/log/account-log.js';
-import { createSegmentAuthenticator } from '../../../../protocol/log/segment-trust.js';
+import { createLogSegmentAuthenticator } from '../../../../protocol/log/segment-trust.js';
 import { openAccountLog } from '../../../../protocol/log/store-account-log.js';
 import { systemClock as clock } from '../../../../protocol/runtime/clock.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
@@ -37,7 +37,7 @@ afterEach(async () => {
 interface TestMember {
   network: NodePeerNetwork;
   key: NodeKey;
-  leases: HeldLeases;
+  leases: HeldAccountLeases;
   log: AccountLog;
   blobs: BlobStore;
 }
@@ -52,9 +52,9 @@ async function startMember(
   folders.push(folder);
   const key = await NodeKey.generate();
   const store = new MemoryStore();
-  const leases = new HeldLeases({ store, own: { current: () => undefined }, isOwn: () => false });
+  const leases = new HeldAccountLeases({ store, own: { current: () => undefined }, isOwn: () => false });
   const { peerId: coordinator } = issuer.coordinator;
-  const trust = createSegmentAuthenticator({ signer: key, coordinator: () => coordinator });
+  const trust = createLogSegmentAuthenticator({ signer: key, coordinator: () => coordinator });
   const log = await openAccountLog({ store, clock, random, log: silentLogger, leases, trust }, { folder: '' });
   const blobs = await openBlobStore(
     { store, clock, log: silentLogger, random },

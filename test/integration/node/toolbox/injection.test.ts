@@ -9,7 +9,7 @@ import { createDatatypes } from '../../../../node/formats/datatypes/datatype-reg
 import { collectOutputs } from '../../../../node/jobs/outputs/collect.js';
 import { discoverDatasets } from '../../../../node/jobs/outputs/discover.js';
 import { readToolProvidedMetadata } from '../../../../node/jobs/outputs/provided-metadata.js';
-import { getRunFolderPaths } from '../../../../node/jobs/run-spec.js';
+import { getJobRunFolderPaths } from '../../../../node/jobs/run-spec.js';
 import type { DatasetDiscoveryRule } from '../../../../node/toolbox/tool.js';
 import { parseXml } from '../../../../node/toolbox/wrapper/wrapper-xml.js';
 import type { JsonObject } from '../../../../protocol/account/entry.js';
@@ -358,7 +358,7 @@ describe('files left by a run', () => {
     try {
       const folder = join(outer.path, 'run');
       const secret = join(outer.path, 'secret');
-      for (const one of [getRunFolderPaths(folder).working, getRunFolderPaths(folder).outputs])
+      for (const one of [getJobRunFolderPaths(folder).working, getJobRunFolderPaths(folder).outputs])
         await mkdir(one, { recursive: true });
       await writeFile(secret, 'not for you\n');
       await prepare(folder, secret);
@@ -370,7 +370,7 @@ describe('files left by a run', () => {
   const deps = { datatypes: createDatatypes() };
   const output = (folder: string, more: object) => ({
     name: 'out',
-    file: join(getRunFolderPaths(folder).outputs, 'dataset_0.dat'),
+    file: join(getJobRunFolderPaths(folder).outputs, 'dataset_0.dat'),
     extension: 'txt',
     ...more,
   });
@@ -478,7 +478,7 @@ describe('files left by a run', () => {
         none,
       );
       expect(found.files).toHaveLength(1);
-      expect(found.files[0]?.file.startsWith(join(getRunFolderPaths(folder).outputs, 'found'))).toBe(true);
+      expect(found.files[0]?.file.startsWith(join(getJobRunFolderPaths(folder).outputs, 'found'))).toBe(true);
       expect(found.files[0]?.name.length).toBeLessThanOrEqual(255);
     });
   });

@@ -4,7 +4,7 @@ import { beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { asLoadedTool } from '../../../../node/toolbox/loaded.js';
 import {
   migrateJobParameters,
-  migrateOutputName,
+  migrateLegacyToolOutputName,
   migrateParameterPath,
 } from '../../../../node/toolbox/parameters/former.js';
 import { type JoinToolParameters, runJoinTool } from '../../../../node/toolbox/table-program/join.js';
@@ -216,8 +216,8 @@ describe('parameter names and values from 0.2.0', () => {
   it('are translated in versions, connections and outputs, but only for bundled tools', () => {
     expect(toolbox.tool('trimmer', '0.1.0')?.version).toBe('0.0.2');
     expect(migrateParameterPath(toolOf('mergeCols1'), 'columns_set_2|datacol')).toBe('columns_2|datacol');
-    expect(migrateOutputName(toolOf('head'), 'output')).toBe('out_file1');
-    expect(migrateOutputName({ id: 'head' }, 'output')).toBe('output');
+    expect(migrateLegacyToolOutputName(toolOf('head'), 'output')).toBe('out_file1');
+    expect(migrateLegacyToolOutputName({ id: 'head' }, 'output')).toBe('output');
   });
 
   it('are translated and completed in a queued job', () => {

@@ -5,7 +5,7 @@ import { expect, it, onTestFinished } from 'vitest';
 import { getSelectChoices } from '../../../../node/toolbox/parameters/dynamic-options.js';
 import { parseInputs } from '../../../../node/toolbox/parameters/parameter-xml.js';
 import { UrlSelectOptionsLoader } from '../../../../node/toolbox/parameters/remote-choices.js';
-import { ParameterScope } from '../../../../node/toolbox/parameters/scope.js';
+import { ToolParameterScope } from '../../../../node/toolbox/parameters/scope.js';
 import { parseXml } from '../../../../node/toolbox/wrapper/wrapper-xml.js';
 import { systemClock } from '../../../../protocol/runtime/clock.js';
 import { createInThreadIsolate } from '../../../fixtures/node/toolbox/user-tool/in-thread-isolate.js';
@@ -30,7 +30,9 @@ async function loadTwice(body: string, privateHosts: string[], expression = `$($
   });
   await remote.load(inputs);
   await remote.load(inputs);
-  const [choices] = inputs.map((input) => getSelectChoices(input, { context: undefined, scope: new ParameterScope() }));
+  const [choices] = inputs.map((input) =>
+    getSelectChoices(input, { context: undefined, scope: new ToolParameterScope() }),
+  );
   return { requests, values: choices?.options.map(({ value }) => value), missing: choices?.missing };
 }
 

@@ -2,7 +2,7 @@ import { link, mkdir, readdir, readFile, rename, rm, stat, symlink, writeFile } 
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { computeBlobId } from '../../../../protocol/blobs/manifest.js';
-import { storeErrors } from '../../../../protocol/runtime/store/store.js';
+import { keyValueStoreErrors } from '../../../../protocol/runtime/store/store.js';
 import {
   BlobFixture,
   enospc,
@@ -218,7 +218,7 @@ describe('adopting an existing file', () => {
 
   it('leaves the file in the store when the outcome of the commit is unknown', async () => {
     await writeFile(source(), generateTestBytes(3000));
-    fixture.commitError = storeErrors('unknown', { folder: '', reason: 'EIO' });
+    fixture.commitError = keyValueStoreErrors('unknown', { folder: '', reason: 'EIO' });
     await expect(fixture.blobs.adopt(source())).rejects.toMatchObject({ code: 'store/unknown' });
     fixture.commitError = undefined;
     await fixture.restart();

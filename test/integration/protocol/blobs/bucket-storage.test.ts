@@ -4,7 +4,7 @@ import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { openBucket } from '../../../../coordinator/repository/bucket.js';
-import { ChunkReader } from '../../../../protocol/blobs/chunk-reader.js';
+import { VerifyingBlobChunkReader } from '../../../../protocol/blobs/chunk-reader.js';
 import { systemClock as clock } from '../../../../protocol/runtime/clock.js';
 import { testOptions } from '../../../fixtures/coordinator/support.js';
 import {
@@ -45,7 +45,7 @@ describe.skipIf(SEAWEEDFS_PATH === undefined)('a bucket (needs SeaweedFS)', () =
     const ids = refs.map(({ blob }) => blob);
     await eventually('the large file is in the bucket alone', () => !existsSync(fixture.blobs.path(ids[1] as string)));
     expect(Buffer.compare(await readStreamToBuffer(fixture.blobs.read(ids[1] as string)), large)).toBe(0);
-    const chunks = new ChunkReader(fixture.blobs);
+    const chunks = new VerifyingBlobChunkReader(fixture.blobs);
     const manifest = await fixture.blobs.manifest(ids[1] as string);
     expect((await chunks.read(ids[1] as string, manifest, 20)).length).toBe(5);
     await chunks.close();

@@ -2,7 +2,7 @@
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { computeBlobId, encodeManifest } from '../../../../protocol/blobs/manifest.js';
+import { computeBlobId, encodeBlobManifest } from '../../../../protocol/blobs/manifest.js';
 import { blake3 } from '../../../../protocol/runtime/blake3.js';
 import {
   BlobFixture,
@@ -66,7 +66,7 @@ describe('a blob that was acknowledged before the power was cut', () => {
   it('survives when it was written with direct I/O, even with a power cut during the transfer', async () => {
     const bytes = generateTestBytes(20.5 * MiB, 4);
     const chunks = Array.from({ length: 21 }, (_, chunk) => bytes.subarray(chunk * MiB, (chunk + 1) * MiB));
-    const manifest = encodeManifest(bytes.length, Buffer.concat(chunks.map(blake3)));
+    const manifest = encodeBlobManifest(bytes.length, Buffer.concat(chunks.map(blake3)));
     const blob = computeBlobId(manifest);
     const receive = async (chunksMax: number) => {
       const partial = await fixture.blobs.partial(blob, manifest, { isCold: true });

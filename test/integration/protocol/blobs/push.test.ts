@@ -2,12 +2,12 @@ import { chmod, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { queryHeldBlobs } from '../../../../protocol/blobs/held.js';
-import { encodeManifest } from '../../../../protocol/blobs/manifest.js';
+import { encodeBlobManifest } from '../../../../protocol/blobs/manifest.js';
 import { blake3 } from '../../../../protocol/runtime/blake3.js';
 import { systemClock } from '../../../../protocol/runtime/clock.js';
-import { STEPS_PER_YIELD } from '../../../../protocol/runtime/event-loop-yielder.js';
+import { ITERATIONS_PER_EVENT_LOOP_YIELD } from '../../../../protocol/runtime/event-loop-yielder.js';
 import { encodeFrame, FrameReader, writeFrame } from '../../../../protocol/wire/bulk.js';
-import { BLOB_UNWRITTEN_BYTES_MAX, PROTOCOL_LIMITS, PROTOCOLS } from '../../../../protocol/wire/limits.js';
+import { BLOB_UNWRITTEN_BYTES_MAX, LIBP2P_PROTOCOLS, PROTOCOL_LIMITS } from '../../../../protocol/wire/limits.js';
 import { BlobOfferReply, BlobPiece, BlobRequest } from '../../../../protocol/wire/messages/blob.pb.js';
 import { generateTestBytes, MiB, putTestBlob, readStreamToBuffer } from '../../../fixtures/protocol/blobs/fixture.js';
 import {
@@ -106,7 +106,7 @@ describe('a push', () => {
       return { allowed: true };
     };
     await home.push('holder', ids);
-    expect(most).toBe(STEPS_PER_YIELD);
+    expect(most).toBe(ITERATIONS_PER_EVENT_LOOP_YIELD);
   });
 
   it('does not send a blob that the holder already has', async () => {
@@ -178,11 +178,11 @@ describe('a push', () => {
 
   it('with a corrupt chunk is reported, and the chunk is not stored', async () => {
     const bytes = generateTestBytes(10);
-    const manifest = encodeManifest(10, blake3(generateTestBytes(10, 99)));
+    const manifest = encodeBlobManifest(10, blake3(generateTestBytes(10, 99)));
     const { blob: good } = await putTestBlob(home.blobs, bytes);
     const { computeBlobId } = await import('../../../../protocol/blobs/manifest.js');
     const id = computeBlobId(manifest);
-    const stream = await home.host.openStream('holder', PROTOCOLS.blob, new AbortController().signal);
+    const stream = await home.host.openStream('holder', LIBP2P_PROTOCOLS.blob, new AbortController().signal);
     const reader = new FrameReader(stream);
     await writeFrame(
       stream,
@@ -320,7 +320,7 @@ describe('a push', () => {
 
   it('still works after the holder has aborted streams with malformed messages', async () => {
     for (const junk of [generateTestBytes(300), encodeFrame(generateTestBytes(50)), encodeFrame(new Uint8Array())]) {
-      const stream = await home.host.openStream('holder', PROTOCOLS.blob, new AbortController().signal);
+      const stream = await home.host.openStream('holder', LIBP2P_PROTOCOLS.blob, new AbortController().signal);
       await stream.write(junk);
       await stream.closeWrite();
       await expect(readStreamToBuffer(stream.source())).rejects.toThrow();

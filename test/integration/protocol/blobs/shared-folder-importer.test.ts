@@ -2,7 +2,7 @@ import { chmod, mkdir, readdir, rm, stat, symlink, writeFile } from 'node:fs/pro
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { IncomingBlob, IncomingBlobCallback } from '../../../../protocol/blobs/blob.js';
-import { SHARED_MANIFEST_BLOB_BYTES_MIN } from '../../../../protocol/blobs/shared-folder-importer.js';
+import { PUBLISH_MANIFEST_BLOB_BYTES_MIN } from '../../../../protocol/blobs/shared-folder-importer.js';
 import {
   BlobFixture,
   generateTestBytes,
@@ -43,7 +43,7 @@ async function corruptFile(path: string, length: number): Promise<void> {
 
 /** Stores a large blob on node A, and blocks node B from linking it until `go` is called. */
 async function prepareBlockedImport() {
-  const bytes = Buffer.from(generateTestBytes(SHARED_MANIFEST_BLOB_BYTES_MIN + 10));
+  const bytes = Buffer.from(generateTestBytes(PUBLISH_MANIFEST_BLOB_BYTES_MIN + 10));
   const { blob } = await putTestBlob(a.blobs, bytes, MiB);
   await a.restart();
   let go = () => {};
@@ -133,7 +133,9 @@ describe("another node's large file in the shared folder", () => {
     const incoming = await new Promise<IncomingBlob>((resolve) =>
       importBlob(blob, resolve, impatient.signal)?.catch(() => {}),
     );
-    expect(Buffer.from((await incoming.chunk(8, NEVER)) ?? [])).toEqual(bytes.subarray(SHARED_MANIFEST_BLOB_BYTES_MIN));
+    expect(Buffer.from((await incoming.chunk(8, NEVER)) ?? [])).toEqual(
+      bytes.subarray(PUBLISH_MANIFEST_BLOB_BYTES_MIN),
+    );
     const added = new Promise((resolve) => b.blobs.onAdded(resolve));
     impatient.abort();
     go();

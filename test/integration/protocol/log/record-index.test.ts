@@ -1,13 +1,13 @@
 /** Tests that a view that loads records lazily from the record index equals a fully loaded view. */
 import fc from 'fast-check';
 import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
-import type { DraftEntry } from '../../../../protocol/account/entry.js';
-import type { StoredRecord } from '../../../../protocol/account/patch.js';
+import type { DraftLogEntry } from '../../../../protocol/account/entry.js';
+import type { StampedAccountRecord } from '../../../../protocol/account/patch.js';
 import type { AccountView } from '../../../../protocol/account/records.js';
-import { LOG_NAMESPACE, toSortableKey } from '../../../../protocol/log/namespaces.js';
+import { ACCOUNT_LOG_DB_NAMESPACES, toSortableKey } from '../../../../protocol/log/namespaces.js';
 import { readRecordIndex } from '../../../../protocol/log/record-index-rows.js';
-import { LogRowReader } from '../../../../protocol/log/rows.js';
-import type { SegmentEntryBatch } from '../../../../protocol/log/segment.js';
+import { AccountLogRowParser } from '../../../../protocol/log/rows.js';
+import type { LogSegmentEntryBatch } from '../../../../protocol/log/segment.js';
 import { MaterialisedAccountView, viewToCanonicalJson } from '../../../../protocol/log/view.js';
 import { yieldToEventLoop } from '../../../../protocol/runtime/clock.js';
 import { type Logger, silentLogger } from '../../../../protocol/runtime/logging/logger.js';
@@ -37,7 +37,7 @@ const content = fc
   .map(([blob, size]) => singleFileContent(blob, size));
 const job = fc.constantFrom(toHexEntityId(0xe1), toHexEntityId(0xe2));
 
-const draft: fc.Arbitrary<DraftEntry> = fc.oneof(
+const draft: fc.Arbitrary<DraftLogEntry> = fc.oneof(
   history.map((one) => historyCreated(one)),
   fc
     .tuple(id, hid, history, content)
@@ -73,9 +73,9 @@ function queryView(view: AccountView) {
   return { items, jobs, made, colliding, usage: view.usage(), records: viewToCanonicalJson(view) };
 }
 
-async function recordsOf({ store }: TestLog): Promise<StoredRecord[]> {
-  const rows = await collect(store.iterate(LOG_NAMESPACE.record));
-  return rows.map(([, row]) => JSON.parse(Buffer.from(row).toString()) as StoredRecord);
+async function recordsOf({ store }: TestLog): Promise<StampedAccountRecord[]> {
+  const rows = await collect(store.iterate(ACCOUNT_LOG_DB_NAMESPACES.record));
+  return rows.map(([, row]) => JSON.parse(Buffer.from(row).toString()) as StampedAccountRecord);
 }
 
 describe('a view opened from the record index', () => {
@@ -87,12 +87,12 @@ describe('a view opened from the record index', () => {
         fc.infiniteStream(fc.nat(100)),
         async (lists, share, chance) => {
           const target = await openTestLog({ node: 'holder' });
-          const runs: (SegmentEntryBatch | undefined)[][] = [];
+          const runs: (LogSegmentEntryBatch | undefined)[][] = [];
           for (const [index, drafts] of lists.entries()) {
             const source = await openTestLog({ node: `node-${index}` });
             for (const one of drafts) await source.log.append(ACCOUNT, () => [one]);
             // Use one entry per batch, each with its own signed head.
-            const own: (SegmentEntryBatch | undefined)[] = [];
+            const own: (LogSegmentEntryBatch | undefined)[] = [];
             for (const [text, { seq }] of Object.entries(await source.log.vector(ACCOUNT))) {
               const [, epoch, writer] = text.split('/') as [string, string, string];
               for (let from = 1; from <= seq; from++) {
@@ -134,11 +134,13 @@ describe('a view opened from the record index', () => {
       jobSubmitted(toHexEntityId(2), toHexEntityId(1)),
     ]);
     const before = queryView(await first.log.view(ACCOUNT));
-    const row = JSON.parse(Buffer.from((await first.store.get(LOG_NAMESPACE.account, ACCOUNT)) ?? []).toString());
-    const outlines = await collect(first.store.iterate(LOG_NAMESPACE.outline));
+    const row = JSON.parse(
+      Buffer.from((await first.store.get(ACCOUNT_LOG_DB_NAMESPACES.account, ACCOUNT)) ?? []).toString(),
+    );
+    const outlines = await collect(first.store.iterate(ACCOUNT_LOG_DB_NAMESPACES.outline));
     await first.store.commit([
-      { ns: LOG_NAMESPACE.account, key: ACCOUNT, value: JSON.stringify({ ...row, outlines: undefined }) },
-      ...outlines.map(([key]) => ({ ns: LOG_NAMESPACE.outline, key, delete: true as const })),
+      { ns: ACCOUNT_LOG_DB_NAMESPACES.account, key: ACCOUNT, value: JSON.stringify({ ...row, outlines: undefined }) },
+      ...outlines.map(([key]) => ({ ns: ACCOUNT_LOG_DB_NAMESPACES.outline, key, delete: true as const })),
     ]);
     await first.close();
     const second = await openTestLog({ folder: first.folder });
@@ -162,7 +164,7 @@ describe('a view opened from the record index', () => {
       await again.log.append(ACCOUNT, () => [jobSubmitted(toHexEntityId(0xe0 + rows), toHexEntityId(1))]);
       before.jobs.push(toHexEntityId(0xe0 + rows));
       before.records = viewToCanonicalJson(await again.log.view(ACCOUNT));
-      expect(await collect(again.store.iterate(LOG_NAMESPACE.outline))).toHaveLength(rows + 1);
+      expect(await collect(again.store.iterate(ACCOUNT_LOG_DB_NAMESPACES.outline))).toHaveLength(rows + 1);
       await again.close();
     }
   });
@@ -170,7 +172,7 @@ describe('a view opened from the record index', () => {
   it('writes one compacted row per event loop turn, so that opening a long history does not block', async () => {
     const ids = Array.from({ length: 28_000 }, (_, number) => toHexEntityId(number + 1));
     async function* iterate(ns: string): AsyncIterable<[string, Uint8Array]> {
-      for (let row = 0; ns === LOG_NAMESPACE.outline && row < 70; row++) {
+      for (let row = 0; ns === ACCOUNT_LOG_DB_NAMESPACES.outline && row < 70; row++) {
         // Every row also mentions the first dataset; the last row must win.
         const dataset = [ids[0], ...ids.slice(400 * row, 400 * (row + 1))].map((id) => ({ id, hid: row }));
         yield [`${ACCOUNT}/${toSortableKey(row + 1)}`, Buffer.from(`{"dataset":${JSON.stringify(dataset)}}`)];
@@ -179,7 +181,10 @@ describe('a view opened from the record index', () => {
     const written = vi.spyOn(JSON, 'stringify');
     onTestFinished(() => written.mockRestore());
     let isRead = false;
-    const reading = readRecordIndex({ store: { iterate }, rows: new LogRowReader({ folder: 'nowhere' }) }, ACCOUNT);
+    const reading = readRecordIndex(
+      { store: { iterate }, rows: new AccountLogRowParser({ folder: 'nowhere' }) },
+      ACCOUNT,
+    );
     void reading.finally(() => (isRead = true));
     const rowsOfTurns: number[] = [];
     while (!isRead) {
@@ -206,8 +211,10 @@ describe('a long log', () => {
       payload: { id: HISTORY, name: `n${index}` },
     }));
     await first.log.append(ACCOUNT, () => many);
-    const [[key] = ['']] = await collect(first.store.iterate(LOG_NAMESPACE.entry, { reverse: true, limit: 1 }));
-    await first.store.commit([{ ns: LOG_NAMESPACE.entry, key, delete: true }]);
+    const [[key] = ['']] = await collect(
+      first.store.iterate(ACCOUNT_LOG_DB_NAMESPACES.entry, { reverse: true, limit: 1 }),
+    );
+    await first.store.commit([{ ns: ACCOUNT_LOG_DB_NAMESPACES.entry, key, delete: true }]);
     await first.close();
     let onError: () => void = () => {};
     const errorLogged = new Promise<void>((resolve) => {

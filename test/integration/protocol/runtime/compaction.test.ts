@@ -1,13 +1,13 @@
 import { hash } from 'node:crypto';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { deleteRows } from '../../../../protocol/runtime/store/delete-rows.js';
-import { openStore, type Store } from '../../../../protocol/runtime/store/store.js';
+import { type KeyValueStore, openStore } from '../../../../protocol/runtime/store/store.js';
 import { scratchFolder } from '../../../support/processes.js';
 import { findTextsInFiles } from '../../../support/traces.js';
 
 const [KEY, VALUE] = ['QZXKWJVY', 'MPTGHRLN'];
 let folder: ReturnType<typeof scratchFolder>;
-let store: Store;
+let store: KeyValueStore;
 
 beforeEach(async () => {
   folder = scratchFolder();

@@ -1,9 +1,13 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { COORDINATOR_OPTION_SOURCE } from '../../../../bin/coordinator-commands/source.js';
+import { COORDINATOR_CONFIG_SPEC } from '../../../../bin/coordinator-commands/source.js';
 import { addCaddyAdminSocket, addCaddySiteImport, removeCaddySiteImport } from '../../../../bin/install/caddy.js';
-import { getHttpsInstallRecordPath, type HttpsFlags, planHttpsInstall } from '../../../../bin/install/https-plan.js';
+import {
+  getHttpsInstallRecordPath,
+  type HttpsInstallCliFlags,
+  planHttpsInstall,
+} from '../../../../bin/install/https-plan.js';
 import { parseDomain } from '../../../../bin/install/https-settings.js';
 import { DataFolder } from '../../../../protocol/runtime/data-folder.js';
 import { scratchFolder } from '../../../support/processes.js';
@@ -62,8 +66,8 @@ describe('the plan for an existing coordinator', () => {
     write('data/galaxy-coordinator.yml', JSON.stringify(options));
     const identity = { peerId: 'peer', storeId: '0'.repeat(32), createdAt: new Date(0).toISOString() };
     DataFolder.create(join(root, 'data'), { kind: 'coordinator', ...identity });
-    const install = (flags: HttpsFlags) => {
-      const plan = planHttpsInstall({ kind: 'coordinator', root, folder: '/data' }, COORDINATOR_OPTION_SOURCE, flags);
+    const install = (flags: HttpsInstallCliFlags) => {
+      const plan = planHttpsInstall({ kind: 'coordinator', root, folder: '/data' }, COORDINATOR_CONFIG_SPEC, flags);
       write(plan.record.configFile, JSON.stringify(plan.options));
       write(getHttpsInstallRecordPath('coordinator'), JSON.stringify(plan.record));
       return plan;

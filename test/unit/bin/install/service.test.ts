@@ -2,7 +2,7 @@ import { spawnSync } from 'node:child_process';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { MAINTAINER_SCRIPTS, STOP_NODE_SHELL_FUNCTION } from '../../../../bin/build/deb-scripts.js';
+import { DEB_MAINTAINER_SCRIPTS, STOP_NODE_SHELL_FUNCTION } from '../../../../bin/build/deb-scripts.js';
 import { shouldUseServiceFolder } from '../../../../bin/install/before-command.js';
 import { findInstalledService } from '../../../../bin/install/find-service.js';
 import {
@@ -94,7 +94,8 @@ describe('the Debian package', () => {
   });
 
   it('never restarts a node by signal, and has syntactically valid shell scripts', () => {
-    expect(MAINTAINER_SCRIPTS.postinst).not.toMatch(/restart.*galaxy-node/);
-    for (const input of Object.values(MAINTAINER_SCRIPTS)) expect(spawnSync('sh', ['-n'], { input }).status).toBe(0);
+    expect(DEB_MAINTAINER_SCRIPTS.postinst).not.toMatch(/restart.*galaxy-node/);
+    for (const input of Object.values(DEB_MAINTAINER_SCRIPTS))
+      expect(spawnSync('sh', ['-n'], { input }).status).toBe(0);
   });
 });

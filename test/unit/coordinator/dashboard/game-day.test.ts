@@ -5,14 +5,14 @@
 import { describe, expect, it } from 'vitest';
 import type { Peer } from '../../../../coordinator/members/peer.js';
 import { GameDayDataAudit } from '../../../../coordinator/watch/audit.js';
-import { type GameDayObservations, gradeGameDay } from '../../../../coordinator/watch/grades.js';
+import { type GameDayDrillObservations, gradeGameDayDrill } from '../../../../coordinator/watch/grades.js';
 import { GameDayFaultInjector } from '../../../../node/peers/faults.js';
 import { FAULT_INJECTION_DELAY_MS, type InjectedFault } from '../../../../protocol/calls/fault.js';
 import { silentLogger as log } from '../../../../protocol/runtime/logging/logger.js';
 import { allowAllPeersGate } from '../../../../protocol/trust/gater.js';
 import { ManualClock } from '../../../fixtures/coordinator/support.js';
 
-it.each<[Partial<GameDayObservations>, string]>([
+it.each<[Partial<GameDayDrillObservations>, string]>([
   [{ nowMs: 1 }, 'waiting, waiting, waiting, waiting, waiting'],
   [{ nowMs: 1000 }, 'broken, broken, broken, broken, waiting'],
   [{ nowMs: 1000, cutMs: 10, noticedMs: 6 }, 'broken, broken, broken, broken, broken'],
@@ -26,7 +26,7 @@ it.each<[Partial<GameDayObservations>, string]>([
     'kept, not tested, not tested, not tested, not tested',
   ],
 ])('grades the observations %j as: %s', (change, expected) => {
-  const observations: GameDayObservations = {
+  const observations: GameDayDrillObservations = {
     nowMs: 1000,
     isOver: false,
     cutMs: undefined,
@@ -35,7 +35,7 @@ it.each<[Partial<GameDayObservations>, string]>([
     moved: 0,
     ...change,
   };
-  const grades = gradeGameDay(observations, { noticeMs: 5, rehomeMs: 15, catchUpMs: 60, repairMs: 100 });
+  const grades = gradeGameDayDrill(observations, { noticeMs: 5, rehomeMs: 15, catchUpMs: 60, repairMs: 100 });
   expect(grades.map(({ verdict }) => verdict).join(', ')).toBe(expected);
 });
 

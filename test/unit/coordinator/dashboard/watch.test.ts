@@ -22,7 +22,7 @@ import {
   OPERATOR_SESSIONS_MAX,
   OperatorSessions,
 } from '../../../../coordinator/watch/operator-sessions.js';
-import { TrafficFlowCounter } from '../../../../coordinator/watch/traffic-flows.js';
+import { GeoTrafficFlowCounter } from '../../../../coordinator/watch/traffic-flows.js';
 import type { DashboardFeedUpdate, DashboardNodeRow } from '../../../../coordinator/watch/views.js';
 import { silentLogger as log } from '../../../../protocol/runtime/logging/logger.js';
 import { systemRandom as random } from '../../../../protocol/runtime/random.js';
@@ -156,7 +156,7 @@ it('the load history records the maximum per interval, leaves gaps, and drops ol
 
 it('traffic flows count distinct clients by coarse location, and expire', () => {
   const clock = new ManualClock();
-  const flows = new TrafficFlowCounter(clock);
+  const flows = new GeoTrafficFlowCounter(clock);
   for (let request = 0; request < 2000; request++)
     flows.add(`192.0.2.${request % 200}`, { lat: 59.33, lon: 18.07 }, 'a');
   const [flow, ...others] = flows.list();

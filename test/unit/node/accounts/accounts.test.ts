@@ -6,13 +6,13 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { checkEmail, checkPassword, checkUsername } from '../../../../node/accounts/account-rules.js';
 import { accountOfApiKey, loadSecretCipher, newApiKey, SecretCipher } from '../../../../node/accounts/auth/api-keys.js';
 import { SignInThrottle } from '../../../../node/accounts/auth/attempts.js';
-import { Passwords } from '../../../../node/accounts/auth/passwords.js';
-import { type SessionIssuers, Sessions } from '../../../../node/accounts/auth/session.js';
+import { PasswordHashingService } from '../../../../node/accounts/auth/passwords.js';
+import { SessionTokenService, type TrustedSessionTokenIssuers } from '../../../../node/accounts/auth/session.js';
 import { StandaloneUserDirectory } from '../../../../node/accounts/local-directory.js';
 import { StandaloneLeases } from '../../../../node/accounts/local-leases.js';
-import type { LeaseSource } from '../../../../protocol/log/account-log.js';
+import type { AccountLogWriteLeaseSource } from '../../../../protocol/log/account-log.js';
 import { systemRandom } from '../../../../protocol/runtime/random.js';
-import { openStore, type Store } from '../../../../protocol/runtime/store/store.js';
+import { type KeyValueStore, openStore } from '../../../../protocol/runtime/store/store.js';
 import { NodeKey } from '../../../../protocol/trust/identity.js';
 import { checkLease, issueLease } from '../../../../protocol/trust/lease.js';
 import { ManualClock } from '../../../support/manual-clock.js';
@@ -96,7 +96,7 @@ describe('API keys', () => {
 });
 
 describe('passwords', () => {
-  const passwords = new Passwords({ memoryKiB: 8, iterations: 1, parallelism: 1 });
+  const passwords = new PasswordHashingService({ memoryKiB: 8, iterations: 1, parallelism: 1 });
 
   it('are stored as salted argon2id hashes with their cost parameters', async () => {
     const [one, two] = await Promise.all([passwords.hash('secret'), passwords.hash('secret')]);
@@ -150,7 +150,7 @@ describe('failed sign-ins', () => {
 });
 
 describe('the local directory', () => {
-  let store: Store;
+  let store: KeyValueStore;
   let directory: StandaloneUserDirectory;
   const claim = { account: ACCOUNT, email: 'Ada@Example.org', username: 'ada', passwordHash: 'hash' };
 
@@ -206,17 +206,17 @@ describe('the local directory', () => {
 });
 
 describe('sessions', () => {
-  const none: LeaseSource = { current: () => undefined };
+  const none: AccountLogWriteLeaseSource = { current: () => undefined };
 
   async function setUp() {
     const [node, other, coordinator] = await Promise.all([NodeKey.generate(), NodeKey.generate(), NodeKey.generate()]);
     const clock = new ManualClock();
     const at = (
       signer: NodeKey,
-      leases: LeaseSource,
-      trust: Omit<SessionIssuers, 'admits'> & Partial<SessionIssuers>,
+      leases: AccountLogWriteLeaseSource,
+      trust: Omit<TrustedSessionTokenIssuers, 'admits'> & Partial<TrustedSessionTokenIssuers>,
     ) =>
-      new Sessions(
+      new SessionTokenService(
         { clock, random, signer, leases, trust: () => ({ admits: () => true, ...trust }) },
         { sessionHours: 12 },
       );
@@ -238,7 +238,7 @@ describe('sessions', () => {
   it('from another node are valid if they include its lease for the same account', async () => {
     const { node, other, coordinator, clock, at } = await setUp();
     const sessions = at(node, none, { issuers: [node.peerId], coordinator: coordinator.peerId });
-    const leaseFor = (account: string, holder: NodeKey, signer: NodeKey): LeaseSource => ({
+    const leaseFor = (account: string, holder: NodeKey, signer: NodeKey): AccountLogWriteLeaseSource => ({
       current: () => ({
         account,
         epoch: 7,
@@ -263,7 +263,7 @@ describe('sessions', () => {
       admits: (peer) => members.has(peer),
     });
     const token = issueLease(coordinator, { account: ACCOUNT, epoch: 7, node: other.peerId }, clock.now());
-    const leases: LeaseSource = { current: () => ({ account: ACCOUNT, epoch: 7, token }) };
+    const leases: AccountLogWriteLeaseSource = { current: () => ({ account: ACCOUNT, epoch: 7, token }) };
     const foreign = at(other, leases, { issuers: [], coordinator: coordinator.peerId }).issue(ACCOUNT);
     expect(sessions.open(foreign.token)?.account).toBe(ACCOUNT);
     members.clear();
@@ -280,7 +280,7 @@ describe('sessions', () => {
     expect(sessions.isDue(session)).toBe(true);
     clock.advance(1);
     expect(sessions.open(token)).toBeUndefined();
-    const longLived = new Sessions(
+    const longLived = new SessionTokenService(
       {
         clock,
         random,

@@ -5,16 +5,16 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { LinkedIdentities } from '../../../../node/accounts/auth/identities.js';
 import { StandaloneUserDirectory } from '../../../../node/accounts/local-directory.js';
-import type { DraftEntry } from '../../../../protocol/account/entry.js';
+import type { DraftLogEntry } from '../../../../protocol/account/entry.js';
 import type { AccountView } from '../../../../protocol/account/records.js';
-import { openStore, type Store } from '../../../../protocol/runtime/store/store.js';
+import { type KeyValueStore, openStore } from '../../../../protocol/runtime/store/store.js';
 import { ManualClock } from '../../../support/manual-clock.js';
 
 const ACCOUNT = '0123456789abcdef';
 const NORA = { provider: 'institute', issuer: 'https://id.example.org', subject: 'n-1', email: 'nora@example.org' };
 
 let folder: string;
-let store: Store;
+let store: KeyValueStore;
 beforeEach(async () => {
   folder = await mkdtemp(join(tmpdir(), 'galaxy-identities-'));
   store = await openStore(join(folder, 'store'));
@@ -34,7 +34,7 @@ it('an identity lookup takes one directory query, plus one for each time the ide
     accountLog: {
       view: async () => view,
       append: async (_account, decide) => {
-        for (const { type, payload } of decide(view) as DraftEntry[]) {
+        for (const { type, payload } of decide(view) as DraftLogEntry[]) {
           linked.set(payload.id, { ...linked.get(payload.id), ...payload, revoked: type === 'identity.unlinked' });
         }
         return { entries: [], view };

@@ -5,8 +5,8 @@ import { listUserSummaries } from '../../../../node/accounts/user-summary.js';
 import { openNodeCore } from '../../../../node/app/core.js';
 import { createNode, type GalaxyNode } from '../../../../node/node.js';
 import { NODE_OPTIONS } from '../../../../node/options.js';
-import type { DraftEntry } from '../../../../protocol/account/entry.js';
-import { LOG_NAMESPACE } from '../../../../protocol/log/namespaces.js';
+import type { DraftLogEntry } from '../../../../protocol/account/entry.js';
+import { ACCOUNT_LOG_DB_NAMESPACES } from '../../../../protocol/log/namespaces.js';
 import { systemClock } from '../../../../protocol/runtime/clock.js';
 import { loadConfig } from '../../../../protocol/runtime/config/config.js';
 import { DataFolder } from '../../../../protocol/runtime/data-folder.js';
@@ -44,7 +44,7 @@ let loadedAtStart: number[];
 
 const takeLoaded = () => count.take().map((account) => accounts.indexOf(account));
 
-function createEntries(user: number): DraftEntry[] {
+function createEntries(user: number): DraftLogEntry[] {
   const [history, job, dataset] = [historyOf(user), jobOf(user), toHexEntityId(0x3000 + user)];
   const submitted = jobSubmitted(job, dataset);
   const invocation = {
@@ -94,7 +94,7 @@ beforeAll(async () => {
   }
   await core.accounts.grantAdmin(accounts[0] as string);
   // Add a corrupt account whose key sorts first, so that every scan of the accounts encounters it.
-  await core.store.commit([{ ns: LOG_NAMESPACE.account, key: toHexEntityId(1), value: 'damaged' }]);
+  await core.store.commit([{ ns: ACCOUNT_LOG_DB_NAMESPACES.account, key: toHexEntityId(1), value: 'damaged' }]);
   await core.lifecycle.stop();
 
   const stores = {
@@ -113,7 +113,9 @@ beforeAll(async () => {
   await node.parts.log.append(accounts[WAITING_USER] as string, () => [
     jobEnded(jobOf(WAITING_USER), { state: 'error', outputs: {} }),
   ]);
-  await node.parts.jobs.jobSide.store.commit([{ ns: LOG_NAMESPACE.account, key: toHexEntityId(1), delete: true }]);
+  await node.parts.jobs.jobSide.store.commit([
+    { ns: ACCOUNT_LOG_DB_NAMESPACES.account, key: toHexEntityId(1), delete: true },
+  ]);
   loadedAtStart.push(...takeLoaded());
   for (const key of Object.values(keys)) await get('/api/users/current', key);
   count.take();

@@ -1,7 +1,7 @@
 import type { FastifyRequest } from 'fastify';
 import { expect, it } from 'vitest';
 import { getDirectTransferUrl } from '../../../../node/api/entrance/direct-transfers.js';
-import type { ApiContext } from '../../../../node/api/http/route-file.js';
+import type { ApiRouteDepsAndOptions } from '../../../../node/api/http/route-file.js';
 
 const PUBLIC_CLIENT = '130.238.0.1';
 
@@ -17,7 +17,7 @@ function isSentTo(directUrl: string, client: string, headers = {}): boolean {
   const context = {
     options: { 'network.directBytesMin': 1, publicUrl: directUrl },
     server: { detour: () => ({ routes: { directUrl } }) },
-  } as unknown as ApiContext;
+  } as unknown as ApiRouteDepsAndOptions;
   return getDirectTransferUrl(request, context, 1) === directUrl;
 }
 

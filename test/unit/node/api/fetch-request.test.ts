@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { planFetchTargets as plan, planFetchItems } from '../../../../node/api/uploads/fetch-request.js';
+import { planFetchTargets as plan, planFetchUploadItems } from '../../../../node/api/uploads/fetch-request.js';
 import { planLegacyUpload } from '../../../../node/api/uploads/upload-form.js';
 import { isDomainError } from '../../../../protocol/runtime/errors.js';
 
@@ -8,7 +8,7 @@ const hdas = { destination: { type: 'hdas' } };
 const none = () => false;
 
 it('numbers files across all targets, as the form does', () => {
-  const items = planFetchItems({
+  const items = planFetchUploadItems({
     targets: JSON.stringify([
       { ...hdas, elements: [{ src: 'files', name: 'a' }, { src: 'pasted', paste_content: 'x' }, { src: 'files' }] },
       { ...hdas, items: [{ src: 'files', ext: 'bed', dbkey: 'hg19' }] },
@@ -23,7 +23,7 @@ it('numbers files across all targets, as the form does', () => {
 
 it('element options override target options, which override request options', () => {
   const pasted = { src: 'pasted', paste_content: 'x' };
-  const [one, two, three] = planFetchItems({
+  const [one, two, three] = planFetchUploadItems({
     auto_decompress: true,
     targets: [
       { ...hdas, auto_decompress: false, elements: [{ ...pasted, auto_decompress: 'true' }, pasted] },
@@ -64,7 +64,7 @@ it('a null to_posix_lines preserves line endings, and upload1 decompresses files
     autoDecompress: false,
   });
   const element = { src: 'files', to_posix_lines: null, info: 'from plate 7' };
-  const fetched = planFetchItems({
+  const fetched = planFetchUploadItems({
     to_posix_lines: true,
     targets: [{ ...hdas, elements: [element, { src: 'files' }] }],
   });
@@ -77,7 +77,7 @@ it('attaches extra files to their dataset, with nested elements as folders', () 
     src: 'files',
     extra_files: { elements: [text('Log'), { name: 'images', elements: [{ src: 'files', name: 'a.png' }] }] },
   };
-  const [main, next] = planFetchItems({ targets: [{ ...hdas, elements: [element, { src: 'files' }] }] });
+  const [main, next] = planFetchUploadItems({ targets: [{ ...hdas, elements: [element, { src: 'files' }] }] });
   expect(main?.extra).toEqual([
     { path: 'Log', source: { kind: 'text', text: 'Log' } },
     { path: 'images/a.png', source: { kind: 'upload', index: 1 } },
@@ -85,9 +85,10 @@ it('attaches extra files to their dataset, with nested elements as folders', () 
   expect(next).toMatchObject({ source: { index: 2 } });
   for (const name of ['../a', '/etc/passwd', 'a//b', '']) {
     const extra_files = { elements: [text(name)] };
-    expect(() => planFetchItems({ targets: [{ ...hdas, elements: [{ ...element, extra_files }] }] }), name).toThrow(
-      'relative',
-    );
+    expect(
+      () => planFetchUploadItems({ targets: [{ ...hdas, elements: [{ ...element, extra_files }] }] }),
+      name,
+    ).toThrow('relative');
   }
 });
 
@@ -103,7 +104,7 @@ it('recognises URLs where Galaxy does: in a url source, and line by line in the 
   for (const text of ['see http://a/b', 'a\nhttp://a/b', 'http:', '>seq1\nACGT']) {
     expect(form(text)).toEqual([{ kind: 'text', text }]);
   }
-  const fetched = (element: object) => planFetchItems({ targets: [{ ...hdas, elements: [element] }] })[0];
+  const fetched = (element: object) => planFetchUploadItems({ targets: [{ ...hdas, elements: [element] }] })[0];
   expect(fetched({ src: 'pasted', paste_content: 'http://a/b' })?.source).toEqual({ kind: 'text', text: 'http://a/b' });
   expect(fetched({ src: 'url', url: 'base64://aGVsbG8=' })).toMatchObject({
     name: 'Pasted Entry',
@@ -136,7 +137,7 @@ it('preserves the nesting of elements for a collection, and flattens them for a 
     { name: '', source: { index: 0 }, place: { ...place, around: ['one'] } },
     { name: '2', toPosixLines: false, place: { ...place, around: [] }, hashes: [{ algorithm: 'md5', value: 'AB12' }] },
   ]);
-  expect(planFetchItems({ targets: [{ ...hdas, elements }] }).map((item) => item.place)).toEqual(
+  expect(planFetchUploadItems({ targets: [{ ...hdas, elements }] }).map((item) => item.place)).toEqual(
     Array(3).fill(undefined),
   );
 });
@@ -170,7 +171,7 @@ it('expands a target’s archive at the top level, and an element’s archive un
 it('a composite dataset is an HTML page plus extra files with the names that tools expect', () => {
   const part = (name: string | null) => ({ src: 'pasted', paste_content: 'x', name });
   const composite = (ext: string, parts: object[], more: object = {}) =>
-    planFetchItems({
+    planFetchUploadItems({
       targets: [{ ...hdas, items: [{ src: 'composite', ext, composite: { items: parts }, ...more }] }],
     })[0];
   const bed = composite('pbed', [part('my.fam'), part(null), part('my.bim')], { metadata: { base_name: 'study' } });
@@ -200,8 +201,8 @@ it('arbitrary JSON is either accepted or rejected with a domain error', () => {
   fc.assert(
     fc.property(fc.jsonValue(), fc.jsonValue(), (targets, inputs) => {
       for (const attempt of [
-        () => planFetchItems({ targets }),
-        () => planFetchItems(targets),
+        () => planFetchUploadItems({ targets }),
+        () => planFetchUploadItems(targets),
         () => planLegacyUpload(inputs, none),
       ]) {
         try {

@@ -1,6 +1,6 @@
 /** Tests that users can still read all their data when the disk is full. */
 import { afterEach, expect, it } from 'vitest';
-import { storeErrors } from '../../../../protocol/runtime/store/store.js';
+import { keyValueStoreErrors } from '../../../../protocol/runtime/store/store.js';
 import { closeTestApis, openTestApi } from '../../../fixtures/node/api/data-api.js';
 
 afterEach(closeTestApis);
@@ -37,7 +37,7 @@ it('reads still work on a full disk, and a change fails with 507 and can be retr
   expect(before.filter(([, status]) => status === 200).length).toBeGreaterThanOrEqual(10);
   const { commit } = core.store;
   core.store.commit = async (ops) => {
-    if (ops.length > 0) throw storeErrors('full', { folder: '/data' });
+    if (ops.length > 0) throw keyValueStoreErrors('full', { folder: '/data' });
   };
   const rename = () => ana.put(`/api/histories/${history}`, { name: 'renamed' });
   expect((await rename()).status).toBe(507);

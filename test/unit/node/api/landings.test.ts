@@ -11,8 +11,8 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import {
   generateLandingUuid,
-  LANDING_BYTES_MAX,
-  LANDING_LIFETIME_MS,
+  LANDING_REQUEST_BYTES_MAX,
+  LANDING_REQUEST_LIFETIME_MS,
   LandingRequests,
 } from '../../../../node/data/landings/landings.js';
 import { standaloneNetworkClient } from '../../../../node/network/network-client.js';
@@ -108,7 +108,7 @@ it('rejects a state that is invalid for the tool, and names the parameter', asyn
   }
   expect((await left({}, 'nothing')).status).toBe(404);
   expect((await site.post('/api/tool_landings', { tool_id: 'sleeper', request: {} })).status).toBe(400);
-  expect((await left({ how: { kind: 'some', lines: 'x'.repeat(LANDING_BYTES_MAX) } })).status).toBe(413);
+  expect((await left({ how: { kind: 'some', lines: 'x'.repeat(LANDING_REQUEST_BYTES_MAX) } })).status).toBe(413);
   expect((await anna.get('/api/tool_landings/12')).status).toBe(400);
   expect((await anna.get('/api/tool_landings/5b0e4c1c-7f0e-4c8e-9d0a-0a4b5c60001c')).status).toBe(404);
 });
@@ -186,7 +186,7 @@ it('requests expire, and one address cannot use all of the storage', async () =>
   await expect(again.answer({ ...query, account: '00000000000000b2' })).rejects.toMatchObject({
     code: 'landings/claimed',
   });
-  clock.advance(LANDING_LIFETIME_MS);
+  clock.advance(LANDING_REQUEST_LIFETIME_MS);
   expect(await again.answer(query)).toBeUndefined();
   await again.create(content, { isPublic: true, from: 'a' });
   const left: string[] = [];

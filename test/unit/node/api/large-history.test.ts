@@ -1,7 +1,7 @@
 /** Tests that requests for a large history read only the records that they return. */
 import { afterEach, expect, it, vi } from 'vitest';
 import { INDEX_RECORDS_PER_BATCH } from '../../../../node/data/histories/backlog.js';
-import type { DraftEntry } from '../../../../protocol/account/entry.js';
+import type { DraftLogEntry } from '../../../../protocol/account/entry.js';
 import { yieldToEventLoop } from '../../../../protocol/runtime/clock.js';
 import { closeTestApis, openTestApi, type TestUser } from '../../../fixtures/node/api/data-api.js';
 import { datasetCreated, jobEnded, jobSubmitted, toHexEntityId } from '../../../fixtures/protocol/log/fixture.js';
@@ -22,7 +22,7 @@ async function largeHistory() {
   const { account } = ana;
   page.cookies.set('galaxysession', api.core.accounts.sessions.issue(account).token);
   const { id: history } = (await page.get('/history/create_new_current')).body;
-  const drafts: DraftEntry[] = [];
+  const drafts: DraftLogEntry[] = [];
   for (let hid = 1; hid <= ITEMS; hid++) {
     drafts.push(datasetCreated(datasetId(hid), hid, { history, job: jobId(hid), output: 'out' }));
     if (hid > JOBS) continue;
@@ -113,7 +113,7 @@ it('includes state_ids when requested, except in the web client’s poll of a la
 
 it('lists a large, recently changed collection without its elements unless they are requested', async () => {
   const { api, page, account, history, url } = await largeHistory();
-  const list = (hid: number, length: number): DraftEntry => {
+  const list = (hid: number, length: number): DraftLogEntry => {
     const elements = Array.from({ length }, (_, at) => ({
       identifier: `${at}`,
       kind: 'dataset',

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { ContainerImageTagIndex } from '../../../../node/toolbox/requirements/image-names.js';
-import { RequirementResolver } from '../../../../node/toolbox/requirements/requirements.js';
+import { ToolDependencyResolver } from '../../../../node/toolbox/requirements/requirements.js';
 import { closeTestApis } from '../../../fixtures/node/api/data-api.js';
 import { openToolApi } from './tool-api.js';
 
@@ -37,7 +37,7 @@ it('a tool with a missing program is listed separately with the reason, opens it
     join(folder, 'tools', 'sections.yml'),
     '- {id: a, name: A, tools: [it, runs]}\n- {id: test, name: Test, tools: [trial], hidden: true}\n',
   );
-  const programs = new RequirementResolver(
+  const programs = new ToolDependencyResolver(
     { clock: { monotonic: () => 0 } },
     { path: folder, environment: null, container: null },
   );
@@ -87,7 +87,7 @@ it('a tool with a missing program is listed separately with the reason, opens it
 });
 
 it('an administrator sees which programs tools require, and which are missing', async () => {
-  const programs = new RequirementResolver(
+  const programs = new ToolDependencyResolver(
     { clock: { monotonic: () => 0 } },
     { path: folder, environment: null, container: null },
   );
@@ -169,7 +169,7 @@ it('an administrator sees the cached image that matches a tool’s packages', as
   );
   const inFolder = new ContainerImageTagIndex();
   inFolder.add('absent:2--0');
-  const programs = new RequirementResolver(
+  const programs = new ToolDependencyResolver(
     { clock: { monotonic: () => 0 }, stock: { inFolder, inEngine: undefined, environments: undefined, problems: [] } },
     {
       path: folder,

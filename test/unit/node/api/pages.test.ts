@@ -1,6 +1,6 @@
 /** Tests creating, reading, revising and listing pages, and the sanitising of HTML content. */
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { PAGE_CHARS_MAX } from '../../../../node/data/pages/pages.js';
+import { GALAXY_PAGE_CHARS_MAX } from '../../../../node/data/pages/pages.js';
 import { closeTestApis, openTestApi, type TestUser } from '../../../fixtures/node/api/data-api.js';
 
 let user: TestUser;
@@ -31,7 +31,7 @@ it('stores a long text in full, and rejects one over the limit', async () => {
   const text = 'Ωx🧬\n'.repeat(50_000);
   const { body: page } = await write({ title: 'Long', content: text });
   expect((await user.get(`/api/pages/${page.id}`)).body).toMatchObject({ content: text });
-  expect((await write({ title: 'Longer', content: 'x'.repeat(PAGE_CHARS_MAX + 1) })).status).toBe(413);
+  expect((await write({ title: 'Longer', content: 'x'.repeat(GALAXY_PAGE_CHARS_MAX + 1) })).status).toBe(413);
 });
 
 it('derives a slug from the title, and rejects a duplicate or invalid slug', async () => {

@@ -1,6 +1,6 @@
 import { afterEach, expect, it, vi } from 'vitest';
 import { EventLoopYielder } from '../../../../protocol/runtime/event-loop-yielder.js';
-import { FairShareScheduler } from '../../../../protocol/runtime/input/shares.js';
+import { ApiCallerFairShareScheduler } from '../../../../protocol/runtime/input/shares.js';
 import { closeTestApis, openTestApi, type TestUser } from '../../../fixtures/node/api/data-api.js';
 
 afterEach(closeTestApis);
@@ -140,8 +140,11 @@ it('a workflow is saved while multipart forms and an archive import hold their s
   await paste('one\n');
   const { uri } = await exported(`/api/histories/${history}`);
   // Simulate transfers that are still running by never closing their scheduler shares.
-  const { open } = FairShareScheduler.prototype;
-  vi.spyOn(FairShareScheduler.prototype, 'open').mockImplementation(function (this: FairShareScheduler, name) {
+  const { open } = ApiCallerFairShareScheduler.prototype;
+  vi.spyOn(ApiCallerFairShareScheduler.prototype, 'open').mockImplementation(function (
+    this: ApiCallerFairShareScheduler,
+    name,
+  ) {
     return { ...open.call(this, name), close: () => {} };
   });
   const padding = 'x'.repeat(70_000);

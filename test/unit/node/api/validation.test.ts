@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { z } from 'zod';
 import { entityId, parseRequestInput, parseRequestList } from '../../../../node/api/http/validation.js';
-import { STEPS_PER_YIELD } from '../../../../protocol/runtime/event-loop-yielder.js';
+import { ITERATIONS_PER_EVENT_LOOP_YIELD } from '../../../../protocol/runtime/event-loop-yielder.js';
 
 const item = z.object({ id: entityId, count: z.coerce.number() });
 const good = (length: number) => Array.from({ length }, (_, count) => ({ id: 'f'.repeat(16), count: String(count) }));
@@ -20,7 +20,7 @@ describe('a long list in a request', () => {
     });
     const items = await parseRequestList(counting, good(1000), 'items').finally(() => clearImmediate(next));
     expect(items.map(({ count }) => count)).toEqual([...Array(1000).keys()]);
-    expect(most).toBe(STEPS_PER_YIELD);
+    expect(most).toBe(ITERATIONS_PER_EVENT_LOOP_YIELD);
   });
 
   it.each([

@@ -1,16 +1,16 @@
 import { expect, it } from 'vitest';
 import {
+  ARCHIVE_PREFETCH_BYTES_MAX,
+  ARCHIVE_PREFETCH_FILES_MAX,
   createArchivePrefetcher,
-  FETCH_AHEAD_BYTES_MAX,
-  FETCH_AHEAD_FILES_MAX,
 } from '../../../../node/data/datasets/fetch-ahead.js';
-import type { ToolContext } from '../../../../node/toolbox/tool.js';
-import { DatasetValueReader } from '../../../../node/workflows/invocations/step-values.js';
+import type { ToolParameterDataLookup } from '../../../../node/toolbox/tool.js';
+import { WorkflowStepDatasetValueReader } from '../../../../node/workflows/invocations/step-values.js';
 import { yieldToEventLoop } from '../../../../protocol/runtime/clock.js';
 
 it.each([
-  [1, FETCH_AHEAD_FILES_MAX],
-  [FETCH_AHEAD_BYTES_MAX / 4, 4],
+  [1, ARCHIVE_PREFETCH_FILES_MAX],
+  [ARCHIVE_PREFETCH_BYTES_MAX / 4, 4],
 ])('files of %i bytes are fetched %i ahead of the reader, despite failures, until it aborts', async (size, lead) => {
   const files = Array.from({ length: 2000 }, (_, index) => ({ blob: String(index), size }));
   const reader = new AbortController();
@@ -37,8 +37,8 @@ it('the values of a mapped step are fetched together with the first one', async 
       yield Buffer.from(blob);
     },
   };
-  const values = new DatasetValueReader(
-    context as unknown as ToolContext,
+  const values = new WorkflowStepDatasetValueReader(
+    context as unknown as ToolParameterDataLookup,
     blobs,
     async (blob) => void stored.add(blob),
   );

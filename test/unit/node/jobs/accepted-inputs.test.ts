@@ -5,7 +5,7 @@ import { afterEach, describe, expect, it, vi } from 'vitest';
 import { NODE_MIGRATIONS } from '../../../../node/app/migrations.js';
 import { DatasetFiles } from '../../../../node/data/datasets/dataset-files.js';
 import { createToolContext } from '../../../../node/jobs/submit/tool-context.js';
-import { DatasetValueReader } from '../../../../node/workflows/invocations/step-values.js';
+import { WorkflowStepDatasetValueReader } from '../../../../node/workflows/invocations/step-values.js';
 import { createDraftEntry } from '../../../../protocol/account/entries.js';
 import { systemClock } from '../../../../protocol/runtime/clock.js';
 import { FakeExecutor } from '../../../fixtures/node/jobs/fakes.js';
@@ -147,9 +147,9 @@ it.each([flipByte, rmSync])(
   'a damaged file is fetched again for a parameter of a workflow step (%#)',
   async (damage) => {
     const { fixture, id, bringBlob } = await createDamagedInput(8, damage);
-    expect(await new DatasetValueReader(await createContext(fixture), fixture.blobs, bringBlob).read(id)).toBe(
-      'ACGTACGT',
-    );
+    expect(
+      await new WorkflowStepDatasetValueReader(await createContext(fixture), fixture.blobs, bringBlob).read(id),
+    ).toBe('ACGTACGT');
   },
 );
 

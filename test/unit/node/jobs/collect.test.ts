@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { collectOutputs } from '../../../../node/jobs/outputs/collect.js';
-import { getRunFolderPaths, type RunOutputSpec } from '../../../../node/jobs/run-spec.js';
+import { getJobRunFolderPaths, type JobRunOutputSpec } from '../../../../node/jobs/run-spec.js';
 import { FakeDatatypes } from '../../../fixtures/node/jobs/fakes.js';
 
 let root: string;
@@ -23,10 +23,10 @@ afterEach(() => rmSync(root, { recursive: true, force: true }));
 
 const working = (name: string) => join(folder, 'working', name);
 
-async function collect(fields: Partial<RunOutputSpec> = {}) {
-  const output: RunOutputSpec = {
+async function collect(fields: Partial<JobRunOutputSpec> = {}) {
+  const output: JobRunOutputSpec = {
     name: 'out',
-    file: join(getRunFolderPaths(folder).outputs, 'a.dat'),
+    file: join(getJobRunFolderPaths(folder).outputs, 'a.dat'),
     extension: 'txt',
     ...fields,
   };
@@ -47,7 +47,7 @@ describe('collecting outputs', () => {
 
   it('gives each output its own copy of a shared from_work_dir file', async () => {
     writeFileSync(working('made.txt'), 'made\n');
-    const file = (name: string) => join(getRunFolderPaths(folder).outputs, name);
+    const file = (name: string) => join(getJobRunFolderPaths(folder).outputs, name);
     const outputs = ['made.txt', 'made.txt', 'm*.txt'].map((fromWorkDir, index) => ({
       name: `o${index}`,
       file: file(`${index}.dat`),

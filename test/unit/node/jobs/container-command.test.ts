@@ -3,11 +3,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import type { ContainerSpec } from '../../../../node/jobs/run-spec.js';
-import { containerCommand } from '../../../../node/jobs/runners/container.js';
+import { buildContainerCommand } from '../../../../node/jobs/runners/container.js';
 import {
   buildEnvironmentScript,
   buildSandboxEntryScript,
-  type SandboxedRun,
+  type SandboxedJobLaunch,
 } from '../../../../node/jobs/runners/enclosed.js';
 import { sandboxCommand } from '../../../../node/jobs/runners/sandbox.js';
 import { canDisableUserNamespaces } from '../../../../node/jobs/runners/sandbox-program.js';
@@ -18,7 +18,7 @@ const FOLDER = '/data/jobs/00000000000000c1-2';
 const ANNA = { uid: 1000, gid: 1001 };
 const ROOT = { uid: 0, gid: 0 };
 
-function run(options: Partial<SandboxedRun> = {}): SandboxedRun {
+function run(options: Partial<SandboxedJobLaunch> = {}): SandboxedJobLaunch {
   return {
     spec: { job: '00000000000000c1', attempt: 2, folder: FOLDER, cores: 4, memoryMb: 2048 },
     purpose: 'tool',
@@ -46,7 +46,7 @@ function container(options: Partial<ContainerSpec> = {}): ContainerSpec {
 
 describe('the command line of a container', () => {
   it('for rootless podman keeps the user id, drops all capabilities and mounts everything at its host path', () => {
-    expect(containerCommand(run(), container(), ANNA)).toEqual({
+    expect(buildContainerCommand(run(), container(), ANNA)).toEqual({
       argv: [
         'podman',
         'run',
@@ -81,7 +81,7 @@ describe('the command line of a container', () => {
 
   it('for docker sets the user, and allows network access and no limits if configured', () => {
     const sandbox = container({ engine: 'docker', network: true, limits: false, reads: [] });
-    const { argv, end } = containerCommand(run({ writes: ['/data/jobs/home'] }), sandbox, ANNA);
+    const { argv, end } = buildContainerCommand(run({ writes: ['/data/jobs/home'] }), sandbox, ANNA);
     expect(argv).toEqual([
       'docker',
       'run',
@@ -109,7 +109,7 @@ describe('the command line of a container', () => {
     'for %s uses --containall and passes the run marker variable',
     (engine) => {
       const sandbox = container({ engine, image: 'docker://busybox:1.36', reads: ['/data/blobs/ab/abcd'] });
-      expect(containerCommand(run(), sandbox, ANNA)).toEqual({
+      expect(buildContainerCommand(run(), sandbox, ANNA)).toEqual({
         argv: [
           engine,
           '--silent',
@@ -139,7 +139,7 @@ describe('the command line of a container', () => {
 
   it('for an untrusted tool makes only its own folders writable, and pulls no image', () => {
     const sandbox = container({ confined: true, pull: false, reads: [] });
-    const { argv } = containerCommand(run(), sandbox, ROOT);
+    const { argv } = buildContainerCommand(run(), sandbox, ROOT);
     expect(argv).toEqual([
       'podman',
       'run',
@@ -173,7 +173,9 @@ describe('the command line of a container', () => {
   it('quotes paths with commas, quotes, colons and spaces as CSV fields', () => {
     const odd = '/srv/a, b:c "d"';
     const listMounts = (engine: ContainerSpec['engine']) =>
-      containerCommand(run(), container({ engine, reads: [odd] }), ANNA).argv.filter((one) => one.includes('a, b'));
+      buildContainerCommand(run(), container({ engine, reads: [odd] }), ANNA).argv.filter((one) =>
+        one.includes('a, b'),
+      );
     expect(listMounts('podman')).toEqual([
       '--mount=type=bind,"source=/srv/a, b:c ""d""","target=/srv/a, b:c ""d""",readonly',
     ]);
@@ -184,14 +186,14 @@ describe('the command line of a container', () => {
 
   it.each(['--privileged', '-v/:/host', 'a b', '', 'dir\n/etc'])('rejects the image name %j', (image) => {
     for (const engine of ['podman', 'docker'] as const) {
-      expect(() => containerCommand(run(), container({ engine, image }), ANNA)).toThrow(
+      expect(() => buildContainerCommand(run(), container({ engine, image }), ANNA)).toThrow(
         /The container image name .* is not valid/s,
       );
     }
   });
 
   it('uses different container names for the version command and for another data folder', () => {
-    const getName = (one: SandboxedRun) => containerCommand(one, container(), ANNA).end?.at(-1);
+    const getName = (one: SandboxedJobLaunch) => buildContainerCommand(one, container(), ANNA).end?.at(-1);
     const otherRun = run();
     otherRun.spec = { ...otherRun.spec, folder: '/other/jobs/00000000000000c1-2' };
     const names = [getName(run()), getName(run({ purpose: 'version' })), getName(otherRun)];
@@ -200,7 +202,7 @@ describe('the command line of a container', () => {
 
   it('rejects a job with more input files than fit on a command line', () => {
     const reads = Array.from({ length: 4001 }, (_, index) => `/data/blobs/${index}`);
-    expect(() => containerCommand(run(), container({ reads }), ANNA)).toThrow('The job reads 4001 files');
+    expect(() => buildContainerCommand(run(), container({ reads }), ANNA)).toThrow('The job reads 4001 files');
   });
 });
 

@@ -5,7 +5,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { createDatatypes } from '../../../../node/formats/datatypes/datatype-registry.js';
 import { discoverDatasets } from '../../../../node/jobs/outputs/discover.js';
 import type { ToolProvidedMetadata } from '../../../../node/jobs/outputs/provided-metadata.js';
-import { getRunFolderPaths } from '../../../../node/jobs/run-spec.js';
+import { getJobRunFolderPaths } from '../../../../node/jobs/run-spec.js';
 import type { DatasetDiscoveryRule } from '../../../../node/toolbox/tool.js';
 
 let folder: string;
@@ -43,7 +43,7 @@ const deps = { datatypes: createDatatypes() };
 const none: ToolProvidedMetadata = new Map();
 const output = (name: string, id: string, ...rules: DatasetDiscoveryRule[]) => ({
   name,
-  file: join(getRunFolderPaths(folder).outputs, `dataset_${id}.dat`),
+  file: join(getJobRunFolderPaths(folder).outputs, `dataset_${id}.dat`),
   extension: 'txt',
   label: name.toUpperCase(),
   discover: rules,

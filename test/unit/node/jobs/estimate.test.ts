@@ -2,29 +2,29 @@ import { describe, expect, it } from 'vitest';
 import {
   describeWait,
   expectedWaitMs,
-  RunDurationStats,
-  type WaitEstimateInput,
+  type JobWaitEstimateInput,
+  RecentJobDurationStats,
 } from '../../../../node/jobs/queue/estimate.js';
 
 const MINUTE = 60_000;
 
-function buildStats(runs: Record<string, number[]>): RunDurationStats {
-  const times = new RunDurationStats();
+function buildStats(runs: Record<string, number[]>): RecentJobDurationStats {
+  const times = new RecentJobDurationStats();
   for (const [tool, durations] of Object.entries(runs)) for (const ms of durations) times.record(tool, ms);
   return times;
 }
 
-function wait(input: Partial<WaitEstimateInput>, times = buildStats({ sort: [100] })): number | undefined {
+function wait(input: Partial<JobWaitEstimateInput>, times = buildStats({ sort: [100] })): number | undefined {
   return expectedWaitMs({ ahead: { jobs: 0, cost: 0 }, running: [], slots: 1, cost: 1, ...input }, times);
 }
 
 const run = (ranMs: number, cost = 1, tool = 'sort') => ({ tool, ranMs, cost });
 
-describe('RunDurationStats', () => {
+describe('RecentJobDurationStats', () => {
   it('uses the median per tool and the overall mean, ignoring invalid durations', () => {
     const times = buildStats({ sort: [10, 900, 20, -5, Number.NaN], cut: [70] });
     expect([times.expectedMs('sort'), times.expectedMs('bwa'), times.usualMs]).toEqual([20, undefined, 250]);
-    expect(new RunDurationStats().usualMs).toBeUndefined();
+    expect(new RecentJobDurationStats().usualMs).toBeUndefined();
   });
 
   it('evicts old runs and the least recently used tools', () => {
@@ -40,8 +40,8 @@ describe('RunDurationStats', () => {
 
 describe('the expected wait', () => {
   it('is unknown with no recorded runs and no free slot, or for a job that can never fit', () => {
-    expect(wait({ running: [run(5)] }, new RunDurationStats())).toBeUndefined();
-    expect(wait({ running: [run(5)], slots: 2 }, new RunDurationStats())).toBe(0);
+    expect(wait({ running: [run(5)] }, new RecentJobDurationStats())).toBeUndefined();
+    expect(wait({ running: [run(5)], slots: 2 }, new RecentJobDurationStats())).toBe(0);
     expect(wait({ slots: 0 })).toBeUndefined();
     expect(wait({ cost: 2 })).toBeUndefined();
   });

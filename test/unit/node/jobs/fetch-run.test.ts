@@ -8,10 +8,10 @@ import { gzipSync } from 'node:zlib';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { createDatatypes } from '../../../../node/formats/datatypes/datatype-registry.js';
 import {
-  getRunFolderPaths,
-  type RunSpec,
-  type UploadRunCollection,
-  type UploadRunItem,
+  getJobRunFolderPaths,
+  type JobRunSpec,
+  type UploadCollectionNameAndType,
+  type UploadFileRunSpec,
 } from '../../../../node/jobs/run-spec.js';
 import { runUploadJob } from '../../../../node/jobs/upload/fetch-run.js';
 import { systemClock } from '../../../../protocol/runtime/clock.js';
@@ -48,7 +48,7 @@ afterEach(async () => {
   rmSync(folder, { recursive: true, force: true });
 });
 
-interface TestUploadItem extends Partial<Omit<UploadRunItem, 'remote'>> {
+interface TestUploadItem extends Partial<Omit<UploadFileRunSpec, 'remote'>> {
   url?: string;
   headers?: Record<string, string>;
   form?: string;
@@ -59,16 +59,16 @@ interface TestUploadItem extends Partial<Omit<UploadRunItem, 'remote'>> {
 async function run(
   uploads: TestUploadItem[],
   options: {
-    collections?: UploadRunCollection[];
-    limits?: Partial<RunSpec['limits']>;
+    collections?: UploadCollectionNameAndType[];
+    limits?: Partial<JobRunSpec['limits']>;
     resolve?: (host: string) => Promise<string[]>;
     onProgress?: () => void;
   } = {},
 ) {
-  const paths = getRunFolderPaths(join(folder, 'run'));
+  const paths = getJobRunFolderPaths(join(folder, 'run'));
   rmSync(join(folder, 'run'), { recursive: true, force: true });
   for (const one of [paths.outputs, paths.temporary]) mkdirSync(one, { recursive: true });
-  const items = uploads.map(({ url, headers, form, bytes, extension = 'auto', ...item }, index): UploadRunItem => {
+  const items = uploads.map(({ url, headers, form, bytes, extension = 'auto', ...item }, index): UploadFileRunSpec => {
     const source = url === undefined ? join(folder, `source${index}`) : join(paths.temporary, String(index));
     if (url === undefined) writeFileSync(source, bytes ?? 'text\n');
     return {
@@ -92,7 +92,7 @@ async function run(
     privateHosts: ['127.0.0.1'],
     ...options.limits,
   };
-  const spec = { folder: join(folder, 'run'), limits } as unknown as RunSpec;
+  const spec = { folder: join(folder, 'run'), limits } as unknown as JobRunSpec;
   const { collections = [], resolve } = options;
   const result = await runUploadJob(
     {

@@ -1,15 +1,20 @@
 import { describe, expect, it } from 'vitest';
 import { deriveNestedCollectionId } from '../../../../node/data/collections/collection-drafts.js';
-import { trimDiscoveredOutputList } from '../../../../node/jobs/outputs/fitted-list.js';
 import {
   buildDiscoveredOutputEntries,
   DISCOVERED_OUTPUT_LIST_BYTES_MAX,
   type DiscoveredOutputList,
   discoveredDatasetId,
   readDiscoveredOutputList,
-} from '../../../../node/jobs/outputs/found.js';
-import { storeRunOutputs } from '../../../../node/jobs/outputs/store-outputs.js';
-import type { DiscoveredFileResult, RunOutputResult, RunResult, RunSpec } from '../../../../node/jobs/run-spec.js';
+} from '../../../../node/jobs/outputs/discovered-list.js';
+import { trimDiscoveredOutputList } from '../../../../node/jobs/outputs/fitted-list.js';
+import { storeJobOutputsAsBlobs } from '../../../../node/jobs/outputs/store-outputs.js';
+import type {
+  DiscoveredFileResult,
+  JobRunOutputResult,
+  JobRunResult,
+  JobRunSpec,
+} from '../../../../node/jobs/run-spec.js';
 import type { JobOutcome } from '../../../../protocol/account/entries.js';
 import type { JsonObject } from '../../../../protocol/account/entry.js';
 import type { AccountView } from '../../../../protocol/account/records.js';
@@ -205,7 +210,7 @@ describe('readDiscoveredOutputList', () => {
   });
 });
 
-describe('storeRunOutputs', () => {
+describe('storeJobOutputsAsBlobs', () => {
   const adopted: string[] = [];
   const put: string[] = [];
   const deps = {
@@ -225,8 +230,8 @@ describe('storeRunOutputs', () => {
   const spec = {
     folder: '/run',
     work: { kind: 'command', outputs: [{ name: 'out', file: '/run/outputs/dataset_1.dat', extension: 'txt' }] },
-  } as unknown as RunSpec;
-  const result = (outputs: Partial<RunOutputResult>[], overrides: Partial<RunResult> = {}) =>
+  } as unknown as JobRunSpec;
+  const result = (outputs: Partial<JobRunOutputResult>[], overrides: Partial<JobRunResult> = {}) =>
     ({
       outputs: outputs.map((one) => ({
         name: 'out',
@@ -240,10 +245,10 @@ describe('storeRunOutputs', () => {
         ...one,
       })),
       ...overrides,
-    }) as RunResult;
+    }) as JobRunResult;
 
   it('stores declared outputs with their indexes and extra files', async () => {
-    const stored = await storeRunOutputs(
+    const stored = await storeJobOutputsAsBlobs(
       deps,
       spec,
       result([
@@ -262,10 +267,10 @@ describe('storeRunOutputs', () => {
 
   it('stores no file with an unexpected name or path', async () => {
     adopted.length = 0;
-    const stored = await storeRunOutputs(deps, spec, result([{ name: 'other' }, { file: '/etc/passwd' }]));
+    const stored = await storeJobOutputsAsBlobs(deps, spec, result([{ name: 'other' }, { file: '/etc/passwd' }]));
     expect([stored.adopted.size, adopted]).toEqual([0, []]);
     for (const file of ['/etc/passwd', '/run/outputs/../secret', '/run/outputs-other/x']) {
-      await expect(storeRunOutputs(deps, spec, result([{ extra: [{ path: 'x', file }] }]))).rejects.toThrow(
+      await expect(storeJobOutputsAsBlobs(deps, spec, result([{ extra: [{ path: 'x', file }] }]))).rejects.toThrow(
         "outside the run's output folder",
       );
     }
@@ -286,7 +291,7 @@ describe('storeRunOutputs', () => {
       metadata: {},
       info: '',
     };
-    const { found: list, adopted: stored } = await storeRunOutputs(
+    const { found: list, adopted: stored } = await storeJobOutputsAsBlobs(
       deps,
       spec,
       result([{ extra, label: 'Mine', genomeBuild: 'hg38' }], {
@@ -325,7 +330,7 @@ describe('storeRunOutputs', () => {
 
   it('supports a discovered dataset with over a thousand extra files', async () => {
     const extra = Array.from({ length: 1500 }, (_, index) => ({ path: `f${index}`, file: `/run/outputs/x/${index}` }));
-    const { found: list } = await storeRunOutputs(deps, spec, result([], { found: [{ ...part, extra }] }));
+    const { found: list } = await storeJobOutputsAsBlobs(deps, spec, result([], { found: [{ ...part, extra }] }));
     const storedList = await readDiscoveredOutputList(putList(), { found: list });
     const drafts = buildDiscoveredOutputEntries(account(), outcome, storedList);
     const files = drafts.flatMap(({ payload }) => {
@@ -340,7 +345,7 @@ describe('storeRunOutputs', () => {
       path: `${index}/`.padEnd(3000, 'long/'),
       file: `/run/outputs/x/${index}`,
     }));
-    const { found: list, adopted: stored } = await storeRunOutputs(deps, spec, result([{ extra }]));
+    const { found: list, adopted: stored } = await storeJobOutputsAsBlobs(deps, spec, result([{ extra }]));
     expect(stored.get('out')?.more).toEqual([]);
     expect((await readDiscoveredOutputList(putList(), { found: list }))?.files.out).toHaveLength(20);
   });
@@ -353,7 +358,7 @@ describe('storeRunOutputs', () => {
       peek: 'p'.repeat(4096),
       metadata,
     }));
-    const { found: list } = await storeRunOutputs(deps, spec, result([], { found: many }));
+    const { found: list } = await storeJobOutputsAsBlobs(deps, spec, result([], { found: many }));
     expect(list?.size).toBeLessThanOrEqual(DISCOVERED_OUTPUT_LIST_BYTES_MAX);
     const storedList = await readDiscoveredOutputList(putList(), { found: list });
     expect(storedList?.datasets).toHaveLength(5000);

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { afterAll, expect, it, onTestFinished, vi } from 'vitest';
 import type { NodeCore } from '../../../../node/app/core.js';
 import { getJobIsolationOptions } from '../../../../node/app/isolation-options.js';
-import { type JobAccessRequirements, JobIsolation } from '../../../../node/jobs/isolation/job-isolation.js';
+import { JobIsolation, type JobSandboxAccessNeeds } from '../../../../node/jobs/isolation/job-isolation.js';
 import type { BubblewrapInfo } from '../../../../node/jobs/run-spec.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
 import { ManualClock } from '../../../support/manual-clock.js';
@@ -39,7 +39,7 @@ async function accessOfJob(sources: string[], reference: string, more = {}) {
     linkedFiles: [],
     tables: [[[at(reference)]]],
     environment: {},
-  } as unknown as JobAccessRequirements);
+  } as unknown as JobSandboxAccessNeeds);
   return (name: string) => isolation?.rules.findLast(({ path }) => path === at(name))?.access;
 }
 

@@ -1,20 +1,20 @@
 /** Tests the mounts generated from path access rules. test/e2e/isolation.test.ts runs them in bubblewrap. */
 import { expect, it } from 'vitest';
-import { buildMountArguments, type ResolvedPathAccessRule } from '../../../../node/jobs/isolation/mount-plan.js';
+import { buildMountArguments, type ResolvedSandboxPathRule } from '../../../../node/jobs/isolation/mount-plan.js';
 
 function rule(
-  access: ResolvedPathAccessRule['access'],
+  access: ResolvedSandboxPathRule['access'],
   real: string,
-  more: Partial<ResolvedPathAccessRule> = {},
-): ResolvedPathAccessRule {
+  more: Partial<ResolvedSandboxPathRule> = {},
+): ResolvedSandboxPathRule {
   return { access, real, isFolder: true, links: [], ...more };
 }
 
-const lines = (rules: ResolvedPathAccessRule[]) =>
+const lines = (rules: ResolvedSandboxPathRule[]) =>
   buildMountArguments(rules)
     .join(' ')
     .split(/ (?=--)/);
-const added = (...rules: ResolvedPathAccessRule[]) => lines(rules).filter((line) => !lines([]).includes(line));
+const added = (...rules: ResolvedSandboxPathRule[]) => lines(rules).filter((line) => !lines([]).includes(line));
 
 it('starts with a read-only root and private /proc and /dev', () => {
   expect(lines([])).toEqual(['--ro-bind / /', '--proc /proc', '--dev /dev', '--remount-ro /dev']);

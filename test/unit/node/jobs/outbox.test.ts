@@ -3,10 +3,10 @@ import { afterEach, expect, it } from 'vitest';
 import {
   JobOutcomeOutbox,
   type JobOutcomeOutboxDeps,
-  OUTCOME_RETENTION_MS,
-  RETAINED_OUTCOMES_MAX,
+  RETAINED_SENT_JOB_OUTCOMES_MAX,
+  SENT_JOB_OUTCOME_RETENTION_MS,
 } from '../../../../node/jobs/handover/outbox.js';
-import { JOB_NAMESPACES } from '../../../../node/jobs/namespaces.js';
+import { JOB_DB_NAMESPACES } from '../../../../node/jobs/namespaces.js';
 import type { JobOutcome } from '../../../../protocol/account/entries.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
 import { FakeLeases } from '../../../fixtures/node/jobs/fakes.js';
@@ -35,7 +35,7 @@ async function startOutbox(store = new MemoryStore(), clock = new ManualClock())
   await outbox.start();
   const rows = async () => {
     const keys: string[] = [];
-    for await (const [key] of store.iterate(JOB_NAMESPACES.outbox)) keys.push(key);
+    for await (const [key] of store.iterate(JOB_DB_NAMESPACES.outbox)) keys.push(key);
     return keys;
   };
   const post = async (job: string) => {
@@ -58,7 +58,7 @@ it('resends delivered outcomes after days offline until the home node responds, 
   const { outbox, clock, delivered, rows, post, home } = await startOutbox();
   await post('a');
   await post('b');
-  clock.advance(3 * OUTCOME_RETENTION_MS);
+  clock.advance(3 * SENT_JOB_OUTCOME_RETENTION_MS);
   const { deliver } = home;
   home.deliver = () => Promise.reject(new Error('the home is down'));
   outbox.repeatDelivered();
@@ -75,12 +75,12 @@ it('retains a delivered outcome and protects its outputs for a day', async () =>
   const { outbox, store, clock, delivered, rows, post } = await startOutbox();
   const began = clock.now() - 5;
   await post('a');
-  clock.advance(OUTCOME_RETENTION_MS);
+  clock.advance(SENT_JOB_OUTCOME_RETENTION_MS);
   expect([...outbox.startsOfRuns()]).toEqual([began]);
   expect(outbox.brings(ANNA_ACCOUNT_ID, ['a', 'b'])).toEqual(new Set(['a']));
   await nextTick();
   expect(delivered).toEqual(['a', 'a']);
-  clock.advance(OUTCOME_RETENTION_MS + 1);
+  clock.advance(SENT_JOB_OUTCOME_RETENTION_MS + 1);
   expect([...outbox.startsOfRuns()]).toEqual([]);
   const again = await startOutbox(store, clock);
   expect(again.outbox.brings(ANNA_ACCOUNT_ID, ['a'])).toEqual(new Set());
@@ -91,9 +91,9 @@ it('retains a delivered outcome and protects its outputs for a day', async () =>
 
 it('evicts the oldest delivered outcomes at the limit, without delaying new ones', async () => {
   const { outbox, delivered, rows, post } = await startOutbox();
-  for (let at = 0; at < RETAINED_OUTCOMES_MAX + 2; at++) await post(numbered(at));
-  expect(delivered).toHaveLength(RETAINED_OUTCOMES_MAX + 2);
-  expect(await rows()).toHaveLength(RETAINED_OUTCOMES_MAX);
+  for (let at = 0; at < RETAINED_SENT_JOB_OUTCOMES_MAX + 2; at++) await post(numbered(at));
+  expect(delivered).toHaveLength(RETAINED_SENT_JOB_OUTCOMES_MAX + 2);
+  expect(await rows()).toHaveLength(RETAINED_SENT_JOB_OUTCOMES_MAX);
   expect(outbox.brings(ANNA_ACCOUNT_ID, [0, 1, 2].map(numbered))).toEqual(new Set([numbered(2)]));
 });
 

@@ -3,10 +3,10 @@ import { chmodSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, wr
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { ActiveRun } from '../../../../node/jobs/handler/active-run.js';
-import { ToolVersionCache } from '../../../../node/jobs/handler/tool-versions.js';
-import { OutputIndexer } from '../../../../node/jobs/outputs/index-files.js';
-import type { RunOutputResult } from '../../../../node/jobs/run-spec.js';
+import { ActiveJobRun } from '../../../../node/jobs/handler/active-run.js';
+import { ToolVersionCommandCache } from '../../../../node/jobs/handler/tool-versions.js';
+import { JobOutputFileIndexer } from '../../../../node/jobs/outputs/index-files.js';
+import type { JobRunOutputResult } from '../../../../node/jobs/run-spec.js';
 import { ManualClock } from '../../../support/manual-clock.js';
 
 let folder: string;
@@ -24,16 +24,16 @@ const writeScript = (name: string, text: string) => {
   chmodSync(join(folder, 'bin', name), 0o755);
 };
 
-type IndexedOutput = Pick<RunOutputResult, 'file' | 'extension' | 'state' | 'metadataFiles'>;
+type IndexedOutput = Pick<JobRunOutputResult, 'file' | 'extension' | 'state' | 'metadataFiles'>;
 
 describe('the index of a file', () => {
   const clock = new ManualClock();
-  const createIndexer = (run = new ActiveRun(folder)) => {
+  const createIndexer = (run = new ActiveJobRun(folder)) => {
     const start = (script: string, given: Record<string, string>) => ({
       argv: ['/bin/sh', script],
       environment: given,
     });
-    return new OutputIndexer({ clock }, { folder, environment: environment(), killGraceMs: 100, start, run });
+    return new JobOutputFileIndexer({ clock }, { folder, environment: environment(), killGraceMs: 100, start, run });
   };
   const indexOutput = (
     extension: string,
@@ -92,7 +92,7 @@ describe('the index of a file', () => {
 
   it('is not created for a cancelled run', async () => {
     writeScript('samtools', 'echo index > "$INDEX_TO"');
-    const run = new ActiveRun(folder);
+    const run = new ActiveJobRun(folder);
     run.stop();
     expect((await indexOutput('bam', 'ok', createIndexer(run))).metadataFiles).toBeUndefined();
   });
@@ -100,11 +100,11 @@ describe('the index of a file', () => {
 
 describe("a tool's version string", () => {
   const clock = new ManualClock();
-  const getVersion = (versions: ToolVersionCache, script: string, where = 'here') =>
+  const getVersion = (versions: ToolVersionCommandCache, script: string, where = 'here') =>
     versions.of(script, { folder, where, start: (file) => ({ argv: ['/bin/sh', file], environment: environment() }) });
 
   it("is the version command's stdout, or else its stderr", async () => {
-    const versions = new ToolVersionCache({ clock });
+    const versions = new ToolVersionCommandCache({ clock });
     expect(await getVersion(versions, "printf '  v1.2\\n\\n'")).toBe('v1.2');
     expect(await getVersion(versions, 'echo v3 >&2; exit 1')).toBe('v3');
     expect(await getVersion(versions, 'exit 3')).toBeUndefined();
@@ -112,7 +112,7 @@ describe("a tool's version string", () => {
   });
 
   it('is cached per environment until it expires', async () => {
-    const versions = new ToolVersionCache({ clock });
+    const versions = new ToolVersionCommandCache({ clock });
     const script = `echo . >> '${join(folder, 'asked')}'; wc -l < '${join(folder, 'asked')}'`;
     expect([await getVersion(versions, script), await getVersion(versions, script)]).toEqual(['1', '1']);
     expect(await getVersion(versions, script, 'elsewhere')).toBe('2');

@@ -1,9 +1,9 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { describeQueuePosition, JobQueue, type QueuedJob } from '../../../../node/jobs/queue/queue.js';
-import type { Store } from '../../../../protocol/runtime/store/store.js';
+import type { KeyValueStore } from '../../../../protocol/runtime/store/store.js';
 
-const noStore = {} as Store;
+const noStore = {} as KeyValueStore;
 
 function createQueue(items: readonly QueuedJob[]): JobQueue {
   const queue = new JobQueue({ store: noStore }, { queueMax: 1000 });

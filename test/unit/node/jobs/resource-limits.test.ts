@@ -6,7 +6,7 @@ import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, 
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import type { RunSpec } from '../../../../node/jobs/run-spec.js';
+import type { JobRunSpec } from '../../../../node/jobs/run-spec.js';
 import { applyResourceLimits, detectResourceLimitBackend } from '../../../../node/jobs/runners/resource-limits.js';
 
 let root: string;
@@ -45,7 +45,7 @@ it("creates a cgroup v2 group with the run's limits, and a script that enters it
     folder: '/jobs/j-1',
     bounds: { by: 'cgroup v2', folder },
     limits,
-  } as RunSpec);
+  } as JobRunSpec);
   const group = join(folder, readdirSync(folder).find((name) => name.startsWith('galaxy-j-1-')) ?? '');
   const written = ['memory.max', 'memory.swap.max', 'cpu.max', 'pids.max'].map((file) =>
     readFileSync(join(group, file), 'utf8'),

@@ -2,9 +2,9 @@ import { Readable } from 'node:stream';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { iterateCollectionDatasets } from '../../../../node/data/collections/traversal.js';
 import { appendOutcome } from '../../../../node/jobs/handover/outbox.js';
-import { type DiscoveredOutputList, discoveredDatasetId } from '../../../../node/jobs/outputs/found.js';
+import { type DiscoveredOutputList, discoveredDatasetId } from '../../../../node/jobs/outputs/discovered-list.js';
 import { createDraftEntry, type DatasetContent, type JobOutcome } from '../../../../protocol/account/entries.js';
-import type { DraftEntry } from '../../../../protocol/account/entry.js';
+import type { DraftLogEntry } from '../../../../protocol/account/entry.js';
 import { type CollectionRecord, type JobRecord, listNeededBlobs } from '../../../../protocol/account/records.js';
 import {
   ANNA_ACCOUNT_ID,
@@ -30,7 +30,7 @@ beforeEach(async () => {
 afterEach(removeJobFixtures);
 
 const put = (text: string) => home.blobs.put(Readable.from([Buffer.from(text)]));
-const write = (fixture: JobManagerFixture, ...drafts: DraftEntry[]) =>
+const write = (fixture: JobManagerFixture, ...drafts: DraftLogEntry[]) =>
   fixture.log.append(ANNA_ACCOUNT_ID, () => drafts);
 const readText = async (dataset = '') => (await home.bytes(dataset)).toString();
 const getJob = async (job: string) => (await home.view()).get('job', job) as JobRecord;

@@ -3,20 +3,20 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
 import {
-  describeRunCorruption,
-  readSavedRun,
-  removeRun,
-  runStateFolder,
-  saveRun,
+  describeJobRunStateCorruption,
+  getJobRunStateFolder,
+  persistJobRunState,
+  readPersistedJobRunState,
+  removeJobRunFolders,
 } from '../../../../node/jobs/handler/run-state.js';
-import type { RunSpec, RunWorkload } from '../../../../node/jobs/run-spec.js';
-import { uniqueRunName } from '../../../../node/jobs/runners/run-name.js';
+import type { JobRunSpec, JobRunWorkload } from '../../../../node/jobs/run-spec.js';
+import { buildUniqueJobRunName } from '../../../../node/jobs/runners/run-name.js';
 import type { DatasetDiscoveryRule } from '../../../../node/toolbox/tool.js';
 import { TEST_ENTRY_POINT } from './interactive/spec.js';
 
 const root = mkdtempSync(join(tmpdir(), 'run-state-'));
 const folder = join(root, 'j-1');
-mkdirSync(runStateFolder(folder));
+mkdirSync(getJobRunStateFolder(folder));
 afterAll(() => rmSync(root, { recursive: true }));
 
 const rule: Required<DatasetDiscoveryRule> = {
@@ -25,7 +25,7 @@ const rule: Required<DatasetDiscoveryRule> = {
   ...{ recurse: true, matchRelativePath: false, visible: true, assignPrimary: false },
   ...{ sortNumeric: false, fromProvidedMetadata: false },
 };
-const work: Required<Extract<RunWorkload, { kind: 'command' }>> = {
+const work: Required<Extract<JobRunWorkload, { kind: 'command' }>> = {
   validates: true,
   ...{ kind: 'command', sharedHome: '/home', setUp: 'true', environment: { A: 'b' } },
   isolation: {
@@ -50,7 +50,7 @@ const work: Required<Extract<RunWorkload, { kind: 'command' }>> = {
     ...{ pull: false, network: false, limits: true, confined: true },
   },
 };
-const spec: Required<RunSpec> = {
+const spec: Required<JobRunSpec> = {
   request: 'ticket-4711',
   ...{ job: 'j', attempt: 1, folder, work, cores: 1, memoryMb: 100, slots: 0 },
   limits: { walltimeMs: null, logBytesMax: 1, killGraceMs: 1, fetchBytesMax: 0, coresMax: 0.5, privateHosts: [] },
@@ -59,9 +59,9 @@ const spec: Required<RunSpec> = {
   facts: { commandLine: 'true', inputBlobs: { d: 'b' }, epoch: 0 },
 };
 
-function readBack(changes: object): RunSpec | undefined {
-  saveRun({ spec: { ...spec, ...changes }, machineBoot: '', givenAt: 0 });
-  return readSavedRun(folder)?.spec;
+function readBack(changes: object): JobRunSpec | undefined {
+  persistJobRunState({ spec: { ...spec, ...changes }, machineBoot: '', givenAt: 0 });
+  return readPersistedJobRunState(folder)?.spec;
 }
 
 describe('a run saved on disk', () => {
@@ -90,22 +90,23 @@ describe('a run saved on disk', () => {
     ['no limits', { limits: {} }],
   ])('is rejected with %s, naming the invalid field', (_case, changes) => {
     expect(readBack(changes)).toBeUndefined();
-    expect(describeRunCorruption(folder)).toMatch(
+    expect(describeJobRunStateCorruption(folder)).toMatch(
       new RegExp(`^the job's run.json is invalid at spec.${Object.keys(changes)[0]}`),
     );
   });
 
   it('has a name that is stable across releases', () => {
-    expect(uniqueRunName('j-1', 'abc')).toBe('galaxy-j-1-ba7816bf');
+    expect(buildUniqueJobRunName('j-1', 'abc')).toBe('galaxy-j-1-ba7816bf');
   });
 });
 
 it('removes a run completely without following its links', async () => {
   const place = join(root, 'removed');
   const [theirs, full, linked] = [join(place, 'theirs'), join(place, 'a-1'), join(place, 'b-1')];
-  for (const one of [theirs, join(full, 'working', 'deep'), runStateFolder(full)]) mkdirSync(one, { recursive: true });
+  for (const one of [theirs, join(full, 'working', 'deep'), getJobRunStateFolder(full)])
+    mkdirSync(one, { recursive: true });
   for (const one of [theirs, full, join(full, 'working', 'deep')]) writeFileSync(join(one, 'file'), '');
   for (const link of [linked, join(full, 'outputs')]) symlinkSync(theirs, link);
-  for (const run of [full, linked]) await removeRun(run);
+  for (const run of [full, linked]) await removeJobRunFolders(run);
   expect(readdirSync(place, { recursive: true }).sort()).toEqual(['theirs', 'theirs/file']);
 });

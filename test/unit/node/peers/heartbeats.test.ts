@@ -4,7 +4,7 @@ import { decodeHeartbeat, encodeHeartbeat, heartbeatTopic } from '../../../../pr
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
 import type { P2pHost } from '../../../../protocol/runtime/p2p/host.js';
 import { NodeKey } from '../../../../protocol/trust/identity.js';
-import type { MemberList } from '../../../../protocol/trust/members.js';
+import type { NodeMembershipList } from '../../../../protocol/trust/members.js';
 import { TEST_NETWORK_NAME, TestCredentialIssuer } from '../../../fixtures/node/peers/fixture.js';
 import { ManualClock } from '../../../support/manual-clock.js';
 
@@ -40,7 +40,7 @@ class FakeGossip implements Pick<P2pHost, 'subscribe' | 'publish' | 'peerId'> {
 describe('heartbeats', () => {
   let clock: ManualClock;
   let gossip: FakeGossip;
-  let members: MemberList;
+  let members: NodeMembershipList;
   let issuer: TestCredentialIssuer;
   let own: NodeKey;
   let other: NodeKey;

@@ -1,8 +1,8 @@
 /** Tests fetching a large blob from several holders, from `BlobFinder` down to the streams. */
 import { afterEach, expect, it } from 'vitest';
 import { BlobFinder } from '../../../../node/network/replication/blob-finder.js';
-import type { HolderList } from '../../../../node/network/replication/holders.js';
-import { ReplicationTransport } from '../../../../node/peers/lanes.js';
+import type { ReplicaHolderList } from '../../../../node/network/replication/holders.js';
+import { ReplicationTransport } from '../../../../node/peers/replication-channels.js';
 import type { AccountLog } from '../../../../protocol/log/account-log.js';
 import { BackgroundTasks } from '../../../../protocol/runtime/lifecycle.js';
 import { silentLogger as log } from '../../../../protocol/runtime/logging/logger.js';
@@ -48,7 +48,7 @@ it('a large blob is fetched from all its holders in parallel, and a stalled hold
       {
         ...{ blobs, lane, clock, random, logger: log, background, isWanted: () => true },
         ledger: { confirmBlobs: async () => {} },
-        holders: { list: () => [] } as unknown as HolderList,
+        holders: { list: () => [] } as unknown as ReplicaHolderList,
         allowance: { fetchInMs: () => 0, chargeFetch: () => () => {} },
         onFound: () => (blobs.has(id) ? resolve() : find()),
       },

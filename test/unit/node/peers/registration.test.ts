@@ -1,16 +1,16 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { decideNodeAdmission } from '../../../../coordinator/members/admission.js';
-import { CoordinatorRegistration, type CoordinatorRegistrationDeps } from '../../../../node/peers/registration.js';
+import { decideNodeRegistration } from '../../../../coordinator/members/admission.js';
+import { NodeRegistrationClient, type NodeRegistrationClientDeps } from '../../../../node/peers/registration.js';
 import {
   type CoordinatorToNodeMessage,
-  HELLO_BOOT_HISTORY_MAX,
+  NODE_REGISTRATION_PAST_BOOTS_MAX,
   type NodeRegistrationHelloMessage,
   type NodeToCoordinatorMessage,
   nodeRegistrationChannel,
 } from '../../../../protocol/calls/register.js';
 import { nodeRegistrationErrors } from '../../../../protocol/calls/register-errors.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
-import { hostErrors } from '../../../../protocol/runtime/p2p/host-errors.js';
+import { p2pHostErrors } from '../../../../protocol/runtime/p2p/host-errors.js';
 import { DataFolderStartHistory } from '../../../../protocol/runtime/store/lineage.js';
 import { NodeKey } from '../../../../protocol/trust/identity.js';
 import { type MessageChannel, serveChannel } from '../../../../protocol/wire/channel.js';
@@ -38,7 +38,7 @@ const DIGEST = {
   heads: [],
 };
 
-let running: CoordinatorRegistration[] = [];
+let running: NodeRegistrationClient[] = [];
 let key: NodeKey;
 let issuer: TestCredentialIssuer;
 beforeEach(async () => {
@@ -102,7 +102,7 @@ class FakeCoordinator {
   }
 }
 
-async function createFixture(change: Partial<CoordinatorRegistrationDeps> = {}) {
+async function createFixture(change: Partial<NodeRegistrationClientDeps> = {}) {
   const clock = new ManualClock();
   const network = new MemoryNetwork();
   const coordinator = new FakeCoordinator(clock);
@@ -113,7 +113,7 @@ async function createFixture(change: Partial<CoordinatorRegistrationDeps> = {}) 
   const members = await issuer.list();
   const token = issuer.credential(key, 'own', clock.now());
   const events: string[] = [];
-  const registration = new CoordinatorRegistration(
+  const registration = new NodeRegistrationClient(
     {
       host: network.host(key.peerId),
       members,
@@ -307,7 +307,7 @@ describe('registration', () => {
         boot: 31,
         bootNonce: lineage.nonce,
         storeId: '0'.repeat(32),
-        starts: [...lineage.earlierStarts(HELLO_BOOT_HISTORY_MAX, asked)],
+        starts: [...lineage.earlierStarts(NODE_REGISTRATION_PAST_BOOTS_MAX, asked)],
         version: '1.0.0',
         publicUrl: null,
         addresses: [],
@@ -318,7 +318,7 @@ describe('registration', () => {
     coordinator.answer = () => {
       const hello = coordinator.received.at(-1) as NodeRegistrationHelloMessage;
       const last = { boot: 2, bootNonce: nonceOf(2), storeId: hello.storeId, mark: 0 };
-      const admission = decideNodeAdmission(
+      const admission = decideNodeRegistration(
         { peerId: key.peerId, nowMs: 0, ...hello },
         { revoked: false, credentialExpiresAtMs: 1, last, live: false, reachable: true, reachableReason: '' },
         { nowMs: 0, graceMs: 1, versionMin: '0', requireReachableUrl: false },
@@ -353,12 +353,12 @@ describe('registration', () => {
     let asked = 0;
     let revocation: string | undefined;
     const network = new MemoryNetwork();
-    const refusingHost: CoordinatorRegistrationDeps['host'] = {
+    const refusingHost: NodeRegistrationClientDeps['host'] = {
       ...network.host(key.peerId),
       peerId: key.peerId,
       isConnected: () => false,
       connect: async (peer) => {
-        throw hostErrors('refused', { peer });
+        throw p2pHostErrors('refused', { peer });
       },
     };
     const members = await issuer.list();
@@ -385,13 +385,13 @@ describe('registration', () => {
     let attempts = 0;
     let asked = 0;
     const network = new MemoryNetwork();
-    const refusingHost: CoordinatorRegistrationDeps['host'] = {
+    const refusingHost: NodeRegistrationClientDeps['host'] = {
       ...network.host(key.peerId),
       peerId: key.peerId,
       isConnected: () => false,
       connect: async (peer) => {
         attempts += 1;
-        throw attempts < 3 ? new Error('the line broke') : hostErrors('refused', { peer });
+        throw attempts < 3 ? new Error('the line broke') : p2pHostErrors('refused', { peer });
       },
     };
     const members = await issuer.list();

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import type { Toolbox, ToolContext } from '../../../../node/toolbox/tool.js';
+import type { Toolbox, ToolParameterDataLookup } from '../../../../node/toolbox/tool.js';
 import type { JsonObject, JsonValue } from '../../../../protocol/account/entry.js';
 import { fakeContext, fakeDatasetId } from '../../../fixtures/node/toolbox/fake-context.js';
 import { createTestToolbox, loadTestWrappers, temporaryFolder } from '../../../fixtures/node/toolbox/run-tool.js';
@@ -8,7 +8,7 @@ const COLLECTION = 'c'.repeat(16);
 let bundled: Toolbox;
 let toolbox: Toolbox;
 let folder: Awaited<ReturnType<typeof temporaryFolder>>;
-const context: ToolContext = fakeContext(
+const context: ToolParameterDataLookup = fakeContext(
   [
     { id: fakeDatasetId(1), hid: 1, extension: 'bed', metadata: { columns: 3, column_types: ['str', 'int', 'int'] } },
     { id: fakeDatasetId(2), hid: 2 },

@@ -4,8 +4,8 @@ import { join, relative } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { createDatatypes } from '../../../../node/formats/datatypes/datatype-registry.js';
 import { createToolbox } from '../../../../node/toolbox/toolbox.js';
-import { listToolboxCodeFiles, WrapperLoadCache } from '../../../../node/toolbox/wrapper/load-cache.js';
-import { SourceFileCache } from '../../../../node/toolbox/wrapper/sources.js';
+import { listToolLoaderSourceFiles, WrapperLoadCache } from '../../../../node/toolbox/wrapper/load-cache.js';
+import { ToolWrapperFileCache } from '../../../../node/toolbox/wrapper/sources.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
 import { runTool, temporaryFolder } from '../../../fixtures/node/toolbox/run-tool.js';
 
@@ -80,7 +80,7 @@ describe('load results are cached across restarts', () => {
 describe('the cache fingerprint', () => {
   it('covers all toolbox code that affects wrapper parsing', async () => {
     const folder = join(import.meta.dirname, '../../../../node/toolbox');
-    const files = new Set((await listToolboxCodeFiles()).map((path) => relative(folder, path)));
+    const files = new Set((await listToolLoaderSourceFiles()).map((path) => relative(folder, path)));
     for (const one of ['cheetah/parser', 'parameters/parameter-xml', 'outputs/output-xml', 'wrapper/macros']) {
       expect(files).toContain(`${one}.ts`);
     }
@@ -186,7 +186,7 @@ describe('an unusable cache is discarded and rebuilt', () => {
   it('a missing cache starts from its seed, unless the seed is from another version', async () => {
     await writeFile(file('a.xml'), wrapper('a'));
     await start();
-    const library = new SourceFileCache();
+    const library = new ToolWrapperFileCache();
     const find = async () => {
       const seeded = await WrapperLoadCache.open(log, join(folder.path, 'own'), { writes: false, seed: cache() });
       return seeded.find(await library.read(file('a.xml')), join(folder.path, 'tools'), library);

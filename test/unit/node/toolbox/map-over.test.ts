@@ -6,7 +6,11 @@ import {
   getBatchInputDimension,
   JOBS_PER_REQUEST_MAX,
 } from '../../../../node/toolbox/parameters/map-over.js';
-import type { ToolContext, ToolInputCollection, ToolInputCollectionElement } from '../../../../node/toolbox/tool.js';
+import type {
+  ToolInputCollection,
+  ToolInputCollectionElement,
+  ToolParameterDataLookup,
+} from '../../../../node/toolbox/tool.js';
 import { fakeContext, fakeDataset, fakeDatasetId } from '../../../fixtures/node/toolbox/fake-context.js';
 
 const parameter = (more: Partial<LoadedToolParameter>) => ({ type: 'data', ...more }) as LoadedToolParameter;
@@ -45,7 +49,7 @@ const collections = new Map([
   ['flat', collection('flat', 'list', [leaf('a', 1), leaf('b', 2)])],
   ['none', collection('none', 'list', [])],
 ]);
-const context: ToolContext = { ...fakeContext([]), collection: (wanted) => collections.get(wanted) };
+const context: ToolParameterDataLookup = { ...fakeContext([]), collection: (wanted) => collections.get(wanted) };
 const hdca = (name: string, more: object = {}) => ({ src: 'hdca', id: name, ...more });
 const axis = (more: Partial<LoadedToolParameter>, raw: unknown) =>
   getBatchInputDimension('in', parameter(more), raw as never, context);

@@ -13,10 +13,10 @@ import {
   getImageQueryForPackages,
 } from '../../../../node/toolbox/requirements/image-names.js';
 import {
-  condaPrefixes,
-  RequirementResolver,
-  type RequirementResolverOptions,
+  listCondaPrefixes,
   type ToolContainerConfig,
+  ToolDependencyResolver,
+  type ToolDependencyResolverOptions,
 } from '../../../../node/toolbox/requirements/requirements.js';
 import { SoftwareInventory } from '../../../../node/toolbox/requirements/software-inventory.js';
 import { yieldToEventLoop } from '../../../../protocol/runtime/clock.js';
@@ -60,7 +60,7 @@ function names(all: readonly string[] = []): ContainerImageTagIndex {
 }
 
 function resolver(
-  options: Partial<RequirementResolverOptions>,
+  options: Partial<ToolDependencyResolverOptions>,
   has: { folder?: string[]; engine?: string[]; conda?: string[] },
 ) {
   const stock = {
@@ -69,7 +69,7 @@ function resolver(
     environments: new Set(has.conda),
     problems: [],
   };
-  return new RequirementResolver(
+  return new ToolDependencyResolver(
     { clock: { monotonic: () => 0 }, stock },
     { path: bin, environment: null, container: null, ...options },
   );
@@ -172,7 +172,7 @@ describe('the image of a tool', () => {
 describe('the conda environment of a tool', () => {
   const MERGED = 'mulled-v1-ca195b12c14e35565e393a2d07f2deac7610d8126cc3460d217504efd11d4347';
   const used = (conda: string[], ...specs: string[]) =>
-    condaPrefixes(resolver({ conda: '/c' }, { conda }).resolve(needs(...specs)).packages).map((one) =>
+    listCondaPrefixes(resolver({ conda: '/c' }, { conda }).resolve(needs(...specs)).packages).map((one) =>
       one.slice('/c/envs/'.length),
     );
 
@@ -217,7 +217,7 @@ describe('a folder of images', () => {
     };
     const options = { path: bin, environment: null, container: APPTAINER };
     const stock = new SoftwareInventory({ clock, log: silentLogger, disk }, options);
-    const one = new RequirementResolver({ clock, stock }, options);
+    const one = new ToolDependencyResolver({ clock, stock }, options);
     return { clock, seen, stock, has: (spec: string) => one.lacks(needs(spec)) === undefined };
   }
 

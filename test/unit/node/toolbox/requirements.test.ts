@@ -6,9 +6,9 @@ import { filterContainerEngineEnv } from '../../../../node/toolbox/requirements/
 import { addMissingSoftwareNotice } from '../../../../node/toolbox/requirements/requirement-notice.js';
 import {
   buildPackageSetupScript,
-  RequirementResolver,
-  type RequirementResolverOptions,
   type ToolContainerConfig,
+  ToolDependencyResolver,
+  type ToolDependencyResolverOptions,
 } from '../../../../node/toolbox/requirements/requirements.js';
 
 let bin: string;
@@ -28,8 +28,8 @@ function install(...names: string[]): void {
   }
 }
 
-function resolver(options: Partial<RequirementResolverOptions> = {}): RequirementResolver {
-  return new RequirementResolver(
+function resolver(options: Partial<ToolDependencyResolverOptions> = {}): ToolDependencyResolver {
+  return new ToolDependencyResolver(
     { clock: { monotonic: () => now } },
     { path: bin, environment: null, container: null, ...options },
   );

@@ -3,13 +3,13 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { createDataTables } from '../../../../node/toolbox/data-tables/data-tables.js';
-import type { ToolContext } from '../../../../node/toolbox/tool.js';
+import type { ToolParameterDataLookup } from '../../../../node/toolbox/tool.js';
 import type { JsonObject } from '../../../../protocol/account/entry.js';
 import { fakeContext, fakeDatasetId } from '../../../fixtures/node/toolbox/fake-context.js';
 import { loadTestWrappers, temporaryFolder } from '../../../fixtures/node/toolbox/run-tool.js';
 
 let folder: Awaited<ReturnType<typeof temporaryFolder>>;
-let context: ToolContext;
+let context: ToolParameterDataLookup;
 
 beforeAll(async () => {
   folder = await temporaryFolder();

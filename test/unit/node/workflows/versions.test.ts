@@ -12,15 +12,15 @@ import {
 } from '../../../../node/workflows/versions.js';
 import { Workflows, type WorkflowsDeps } from '../../../../node/workflows/workflows.js';
 import { logEntrySchemas } from '../../../../protocol/account/entries.js';
-import type { DraftEntry, JsonObject } from '../../../../protocol/account/entry.js';
+import type { DraftLogEntry, JsonObject } from '../../../../protocol/account/entry.js';
 import { formatHybridTime } from '../../../../protocol/log/hybrid-clock.js';
-import { reduceEntries } from '../../../../protocol/log/reduce.js';
+import { reduceLogEntriesToRecords } from '../../../../protocol/log/reduce.js';
 import { MaterialisedAccountView } from '../../../../protocol/log/view.js';
 
 const ACCOUNT = '0'.repeat(16);
 const WORKFLOW = '1'.repeat(16);
 
-function buildView(drafts: readonly DraftEntry[]): MaterialisedAccountView {
+function buildView(drafts: readonly DraftLogEntry[]): MaterialisedAccountView {
   const entries = drafts.map(({ type, payload }, index) => {
     expect(logEntrySchemas[type as keyof typeof logEntrySchemas].safeParse(payload).error).toBeUndefined();
     const place = {
@@ -32,7 +32,7 @@ function buildView(drafts: readonly DraftEntry[]): MaterialisedAccountView {
     };
     return { ...place, type, version: 1, payload };
   });
-  return new MaterialisedAccountView(ACCOUNT, reduceEntries(entries).values());
+  return new MaterialisedAccountView(ACCOUNT, reduceLogEntriesToRecords(entries).values());
 }
 
 /** Generates text that compresses poorly. */
@@ -61,7 +61,7 @@ it("finds a workflow by its own or a subworkflow's UUID, decompressing only vers
   const [own, inner] = ['5f1f6d0e-8d3c-4a57-9a8e-0c5a4ce3b002', '5f1f6d0e-8d3c-4a57-9a8e-0c5a4ce3b003'];
   const within = { type: 'subworkflow', subworkflow: { name: 'Inner', uuid: inner, steps: {} } };
   const definition = parseGaWorkflow({ name: 'Outer', uuid: own, steps: [within] });
-  const drafts: DraftEntry[] = [
+  const drafts: DraftLogEntry[] = [
     { type: 'workflow.created', payload: { id: WORKFLOW, createdAt: 1, name: 'Outer' } },
     ...buildWorkflowVersionDrafts({ id: '2'.repeat(16), workflow: WORKFLOW, createdAt: 1 }, definition),
   ];

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import {
-  type ChangedObjectCounts,
+  type ChangedUserItemCounts,
   countChangedObjects,
   describeChangedObjects,
   getChangedObjects,
@@ -14,7 +14,7 @@ const SET = '00000000000000d1';
 
 const count = (...entries: [type: string, payload: JsonObject][]) =>
   countChangedObjects(entries.flatMap(([type, payload]) => getChangedObjects({ account: ACCOUNT, type, payload })));
-const only = (counts: Partial<ChangedObjectCounts>) => ({
+const only = (counts: Partial<ChangedUserItemCounts>) => ({
   dataset: 0,
   collection: 0,
   history: 0,
@@ -37,7 +37,7 @@ describe('the count of changed objects', () => {
     expect(count(...upload.slice(3))).toEqual(only({ dataset: 1 }));
   });
 
-  it.each<[string, [string, JsonObject][], Partial<ChangedObjectCounts>]>([
+  it.each<[string, [string, JsonObject][], Partial<ChangedUserItemCounts>]>([
     ['a dataset that was changed twice', [1, 2].map(() => ['dataset.updated', { id: SET }]), { dataset: 1 }],
     [
       'a history and its new name',

@@ -1,18 +1,18 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { entryToPatches, type LogEntryType, logEntrySchemas } from '../../../../protocol/account/entries.js';
+import { type LogEntryType, logEntrySchemas, logEntryToRecordPatches } from '../../../../protocol/account/entries.js';
 import type { AccountLogEntry, JsonObject } from '../../../../protocol/account/entry.js';
-import type { StoredRecord } from '../../../../protocol/account/patch.js';
+import type { StampedAccountRecord } from '../../../../protocol/account/patch.js';
 import { getDatasetContent } from '../../../../protocol/account/records.js';
 import { formatHybridTime } from '../../../../protocol/log/hybrid-clock.js';
-import { reduceEntries } from '../../../../protocol/log/reduce.js';
+import { reduceLogEntriesToRecords } from '../../../../protocol/log/reduce.js';
 import { MaterialisedAccountView, viewToCanonicalJson } from '../../../../protocol/log/view.js';
 import { ACCOUNT, entryPayloadArbitraries, segmentsArbitrary } from './arbitraries.js';
 
 const runs = { numRuns: 300 };
 
 /** Returns the complete reduced state for comparison: the stored records with their timestamps, and their view. */
-function result(records: Map<string, StoredRecord>): unknown {
+function result(records: Map<string, StampedAccountRecord>): unknown {
   const sorted = [...records].sort(([a], [b]) => (a < b ? -1 : 1));
   return { records: sorted, view: viewToCanonicalJson(new MaterialisedAccountView(ACCOUNT, records.values())) };
 }
@@ -32,7 +32,7 @@ describe('applying entries', () => {
       fc.assert(
         fc.property(entryPayloadArbitraries[type] as fc.Arbitrary<object>, (payload) => {
           expect(logEntrySchemas[type].safeParse(JSON.parse(JSON.stringify(payload))).error).toBeUndefined();
-          expect(entryToPatches(type, payload as JsonObject)).not.toEqual([]);
+          expect(logEntryToRecordPatches(type, payload as JsonObject)).not.toEqual([]);
         }),
         { numRuns: 30 },
       );
@@ -47,7 +47,7 @@ describe('applying entries', () => {
           return fc.tuple(fc.constant(entries), disordered(entries));
         }),
         ([entries, other]) => {
-          expect(result(reduceEntries(other))).toEqual(result(reduceEntries(entries)));
+          expect(result(reduceLogEntriesToRecords(other))).toEqual(result(reduceLogEntriesToRecords(entries)));
         },
       ),
       runs,
@@ -68,10 +68,12 @@ describe('applying entries', () => {
             if (next) interleaved.push(next);
           }
           interleaved.push(...queues.flat());
-          const prefix = reduceEntries(interleaved.slice(0, cut));
+          const prefix = reduceLogEntriesToRecords(interleaved.slice(0, cut));
           // Round-trip through JSON, as if the records had been stored on disk.
-          const stored = new Map(JSON.parse(JSON.stringify([...prefix])) as [string, StoredRecord][]);
-          expect(result(reduceEntries(interleaved.slice(cut), stored))).toEqual(result(reduceEntries(lists.flat())));
+          const stored = new Map(JSON.parse(JSON.stringify([...prefix])) as [string, StampedAccountRecord][]);
+          expect(result(reduceLogEntriesToRecords(interleaved.slice(cut), stored))).toEqual(
+            result(reduceLogEntriesToRecords(lists.flat())),
+          );
         },
       ),
       runs,
@@ -86,15 +88,15 @@ describe('applying entries', () => {
         let applied = 0;
         for (const entry of entries) {
           applied++;
-          for (const patch of entryToPatches(entry.type, entry.payload)) {
+          for (const patch of logEntryToRecordPatches(entry.type, entry.payload)) {
             view.apply(patch, entry.time + entry.writer, applied);
           }
         }
-        const whole = new MaterialisedAccountView(ACCOUNT, reduceEntries(entries).values());
+        const whole = new MaterialisedAccountView(ACCOUNT, reduceLogEntriesToRecords(entries).values());
         expect(viewToCanonicalJson(view)).toBe(viewToCanonicalJson(whole));
         const reloaded = new MaterialisedAccountView(
           ACCOUNT,
-          JSON.parse(JSON.stringify([...view.stored()])) as StoredRecord[],
+          JSON.parse(JSON.stringify([...view.stored()])) as StampedAccountRecord[],
         );
         expect(reloaded.size).toBe(view.size);
         const left = new Set<unknown>();
@@ -145,7 +147,7 @@ describe('individual merge rules', () => {
     payload,
   });
   const viewOf = (...entries: AccountLogEntry[]) =>
-    new MaterialisedAccountView(ACCOUNT, reduceEntries(entries).values());
+    new MaterialisedAccountView(ACCOUNT, reduceLogEntriesToRecords(entries).values());
   const id = (n: number) => n.toString(16).padStart(16, '0');
   const history = entry('history.created', { id: id(1), name: 'first', createdAt: 1 }, 1);
   const submitted = entry(

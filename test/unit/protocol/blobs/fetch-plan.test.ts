@@ -1,11 +1,11 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { Bitmap } from '../../../../protocol/blobs/bitmap.js';
-import { ChunkFetchScheduler, HEDGE_AFTER_CHUNKS } from '../../../../protocol/blobs/fetch-plan.js';
+import { BlobChunkBitmap } from '../../../../protocol/blobs/bitmap.js';
+import { CHUNKS_BEFORE_DUPLICATE_FETCH, ChunkFetchScheduler } from '../../../../protocol/blobs/fetch-plan.js';
 
 describe('a fetch plan', () => {
   it('assigns each missing chunk only once while unassigned chunks remain', () => {
-    const plan = new ChunkFetchScheduler(Bitmap.of(10, [0, 4, 5]));
+    const plan = new ChunkFetchScheduler(BlobChunkBitmap.of(10, [0, 4, 5]));
     expect(plan.left).toBe(7);
     expect(plan.take('a', 16)).toEqual({ start: 1, count: 3 });
     expect(plan.take('b', 2)).toEqual({ start: 6, count: 2 });
@@ -14,26 +14,26 @@ describe('a fetch plan', () => {
   });
 
   it('continues from the chunk that a reader waits for, and returns to the skipped ones later', () => {
-    const plan = new ChunkFetchScheduler(Bitmap.empty(8));
+    const plan = new ChunkFetchScheduler(BlobChunkBitmap.empty(8));
     plan.take('a', 2);
     plan.want(5);
     expect([1, 2, 3, 4].map(() => plan.take('a', 2)?.start)).toEqual([5, 7, 2, 4]);
   });
 
   it('asks another source for a reader’s chunk once many others have overtaken it', () => {
-    const plan = new ChunkFetchScheduler(Bitmap.empty(1000));
+    const plan = new ChunkFetchScheduler(BlobChunkBitmap.empty(1000));
     plan.take('hangs', 2);
     plan.want(0);
-    for (let chunk = 2; chunk < 2 + HEDGE_AFTER_CHUNKS; chunk++) {
+    for (let chunk = 2; chunk < 2 + CHUNKS_BEFORE_DUPLICATE_FETCH; chunk++) {
       expect(plan.take('b', 1)?.start).toBe(chunk);
       plan.got(chunk);
     }
     expect(plan.take('b', 4)).toEqual({ start: 0, count: 2 });
-    expect(plan.take('c', 1)?.start).toBe(2 + HEDGE_AFTER_CHUNKS);
+    expect(plan.take('c', 1)?.start).toBe(2 + CHUNKS_BEFORE_DUPLICATE_FETCH);
   });
 
   it('reassigns the chunks that a dropped source did not deliver', () => {
-    const plan = new ChunkFetchScheduler(Bitmap.empty(4));
+    const plan = new ChunkFetchScheduler(BlobChunkBitmap.empty(4));
     plan.take('a', 16);
     plan.got(1);
     plan.drop('a');
@@ -43,7 +43,7 @@ describe('a fetch plan', () => {
   });
 
   it("assigns a slow source's outstanding chunks to at most one idle source", () => {
-    const plan = new ChunkFetchScheduler(Bitmap.empty(3));
+    const plan = new ChunkFetchScheduler(BlobChunkBitmap.empty(3));
     plan.take('slow', 16);
     expect(plan.take('quick', 2)).toEqual({ start: 0, count: 2 });
     expect(plan.take('third', 16)).toEqual({ start: 2, count: 1 });
@@ -54,7 +54,7 @@ describe('a fetch plan', () => {
     const step = fc.record({ source: fc.integer({ min: 0, max: 3 }), brings: fc.nat(8), drops: fc.boolean() });
     fc.assert(
       fc.property(fc.integer({ min: 0, max: 60 }), fc.array(step, { maxLength: 60 }), (chunks, steps) => {
-        const plan = new ChunkFetchScheduler(Bitmap.empty(chunks));
+        const plan = new ChunkFetchScheduler(BlobChunkBitmap.empty(chunks));
         for (const { source, brings, drops } of steps) {
           const run = plan.take(`${source}`, 7);
           for (let index = 0; run !== undefined && index < Math.min(brings, run.count); index++)

@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { CID } from 'multiformats/cid';
 import { create as createDigest } from 'multiformats/hashes/digest';
 import { describe, expect, it } from 'vitest';
-import { Bitmap } from '../../../../protocol/blobs/bitmap.js';
+import { BlobChunkBitmap } from '../../../../protocol/blobs/bitmap.js';
 import {
   BLOB_BYTES_MAX,
   chunkCount,
@@ -118,9 +118,9 @@ describe('a bitmap', () => {
   it('preserves its bits through serialisation and inversion', () => {
     fc.assert(
       fc.property(bits, ([length, set]) => {
-        const bitmap = Bitmap.empty(length);
+        const bitmap = BlobChunkBitmap.empty(length);
         for (const index of set) bitmap.add(index);
-        const read = Bitmap.parse(length, bitmap.bytes);
+        const read = BlobChunkBitmap.parse(length, bitmap.bytes);
         const expected = [...new Set(set)].sort((a, b) => a - b);
         expect([...(read?.present() ?? [])]).toEqual(expected);
         expect(read?.count).toBe(expected.length);
@@ -131,8 +131,8 @@ describe('a bitmap', () => {
   });
 
   it('is rejected with a wrong length or with bits set past its end', () => {
-    expect(Bitmap.parse(9, new Uint8Array(1))).toBeUndefined();
-    expect(Bitmap.parse(9, Uint8Array.of(255, 2))).toBeUndefined();
-    expect(Bitmap.parse(9, Uint8Array.of(255, 1))?.isFull).toBe(true);
+    expect(BlobChunkBitmap.parse(9, new Uint8Array(1))).toBeUndefined();
+    expect(BlobChunkBitmap.parse(9, Uint8Array.of(255, 2))).toBeUndefined();
+    expect(BlobChunkBitmap.parse(9, Uint8Array.of(255, 1))?.isFull).toBe(true);
   });
 });

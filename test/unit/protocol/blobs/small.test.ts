@@ -3,7 +3,7 @@ import { chmod, type FileHandle, mkdtemp, readdir, readFile, rm, stat, writeFile
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
-import { SMALL_BLOB_SYNC_DELAY_MS, UNSYNCED_SMALL_BLOB_LIMITS } from '../../../../protocol/blobs/backlog.js';
+import { SMALL_BLOB_FSYNC_BACKLOG_LIMITS, SMALL_BLOB_FSYNC_DELAY_MS } from '../../../../protocol/blobs/backlog.js';
 import type { BlobStore } from '../../../../protocol/blobs/blob.js';
 import { BlobCommitter } from '../../../../protocol/blobs/blob-committer.js';
 import { BLOB_CONTENT_NAMESPACE, SMALL_BLOB_BYTES_MAX } from '../../../../protocol/blobs/blob-index.js';
@@ -265,7 +265,7 @@ describe('the database copy of a small blob', () => {
   it('is deleted after a minute, once the file and folder are synced', async () => {
     const one = await stored();
     const reached = pauseAt('committed');
-    clock.advance(SMALL_BLOB_SYNC_DELAY_MS);
+    clock.advance(SMALL_BLOB_FSYNC_DELAY_MS);
     await reached;
     expect(blobsInDatabase()).toEqual([]);
     await cutPower();
@@ -282,7 +282,7 @@ describe('the database copy of a small blob', () => {
   it('is retained when the blob was deleted and stored again while its first file was being synced', async () => {
     const one = await stored();
     const reached = pauseAt('folder');
-    clock.advance(SMALL_BLOB_SYNC_DELAY_MS);
+    clock.advance(SMALL_BLOB_FSYNC_DELAY_MS);
     const resume = await reached;
     await blobs.remove(one.blob, async () => true);
     await putTestBlob(blobs, one.bytes);
@@ -314,8 +314,8 @@ describe('the database copy of a small blob', () => {
   });
 
   it('has a limited backlog: syncing starts at half the limit, and beyond it each file is synced immediately', async () => {
-    const usual = UNSYNCED_SMALL_BLOB_LIMITS.blobs;
-    UNSYNCED_SMALL_BLOB_LIMITS.blobs = 4;
+    const usual = SMALL_BLOB_FSYNC_BACKLOG_LIMITS.blobs;
+    SMALL_BLOB_FSYNC_BACKLOG_LIMITS.blobs = 4;
     try {
       const reached = pauseAt('folder');
       const all = [await stored(), await stored()];
@@ -325,24 +325,24 @@ describe('the database copy of a small blob', () => {
       await cutPower();
       for (const one of all) await expectIntact(one);
     } finally {
-      UNSYNCED_SMALL_BLOB_LIMITS.blobs = usual;
+      SMALL_BLOB_FSYNC_BACKLOG_LIMITS.blobs = usual;
     }
   });
 
   it('is deleted once the disk recovers, even when the backlog is full', async () => {
-    const usual = UNSYNCED_SMALL_BLOB_LIMITS.blobs;
-    UNSYNCED_SMALL_BLOB_LIMITS.blobs = 1;
+    const usual = SMALL_BLOB_FSYNC_BACKLOG_LIMITS.blobs;
+    SMALL_BLOB_FSYNC_BACKLOG_LIMITS.blobs = 1;
     try {
       onStep = (step) => (step === 'folder' ? Promise.reject(new Error('EIO')) : undefined);
       await stored();
       await vi.waitUntil(() => steps.includes('folder'), HANG_MS);
       onStep = () => {};
       await vi.waitUntil(() => {
-        clock.advance(SMALL_BLOB_SYNC_DELAY_MS);
+        clock.advance(SMALL_BLOB_FSYNC_DELAY_MS);
         return blobsInDatabase().length === 0;
       }, HANG_MS);
     } finally {
-      UNSYNCED_SMALL_BLOB_LIMITS.blobs = usual;
+      SMALL_BLOB_FSYNC_BACKLOG_LIMITS.blobs = usual;
     }
   });
 

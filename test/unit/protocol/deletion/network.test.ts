@@ -3,12 +3,12 @@
  * manual clock. A partitioned member exchanges no messages, and may reference blobs that others purge.
  */
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { RepositoryDeletionChecker } from '../../../../coordinator/repository/deletion-checker.js';
-import { MemberLogDeliveryReports } from '../../../../coordinator/repository/reports.js';
+import { UnreferencedBlobChecker } from '../../../../coordinator/repository/deletion-checker.js';
+import { AccountLogDeliveryWatermarks } from '../../../../coordinator/repository/reports.js';
 import { NodeBlobDeletionPolicy } from '../../../../node/network/deletion/deletion-policy.js';
-import { LogWatermarkTracker } from '../../../../node/network/deletion/log-watermark.js';
-import { Ledger } from '../../../../node/network/replication/ledger.js';
-import type { DraftEntry } from '../../../../protocol/account/entry.js';
+import { AccountLogWatermarkTracker } from '../../../../node/network/deletion/log-watermark.js';
+import { ReplicationLedger } from '../../../../node/network/replication/ledger.js';
+import type { DraftLogEntry } from '../../../../protocol/account/entry.js';
 import { DAY_MS } from '../../../../protocol/deletion/decision.js';
 import { BlobGarbageCollector } from '../../../../protocol/deletion/deletion.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
@@ -31,7 +31,7 @@ const COORDINATOR = 'coordinator';
 
 let clock: ManualClock;
 let repository: TestLog;
-let reports: MemberLogDeliveryReports;
+let reports: AccountLogDeliveryWatermarks;
 let states: Map<string, string>;
 let stores: BlobFixture[];
 
@@ -42,7 +42,7 @@ beforeEach(async () => {
   states = new Map();
   stores = [];
   const rows = () => [...states].map(([peerId, state]) => ({ peerId, name: peerId, state })) as never;
-  reports = new MemberLogDeliveryReports({ registry: { rows }, storeId: () => STORE });
+  reports = new AccountLogDeliveryWatermarks({ registry: { rows }, storeId: () => STORE });
 });
 
 afterEach(async () => {
@@ -57,13 +57,13 @@ async function member(name: string, account: string) {
   stores.push(fixture);
   fixture.clock = clock;
   const blobs = await fixture.open();
-  const ledger = new Ledger({ store: test.store, clock });
+  const ledger = new ReplicationLedger({ store: test.store, clock });
   await ledger.start();
   states.set(name, 'serving');
   let isCutOff = false;
   let busySince: number | undefined;
   let lookUps = 0;
-  const coordinator = new RepositoryDeletionChecker({ accounts: () => repository.log, reports, clock }, { graceMs });
+  const coordinator = new UnreferencedBlobChecker({ accounts: () => repository.log, reports, clock }, { graceMs });
   const judges = new NodeBlobDeletionPolicy(
     {
       log: {
@@ -87,7 +87,7 @@ async function member(name: string, account: string) {
   );
   test.log.needs.onNeeded((named) => blobs.refer(named));
   const deletion = new BlobGarbageCollector({ blobs, judges, clock, log: silentLogger }, { graceMs });
-  const written = new LogWatermarkTracker({
+  const written = new AccountLogWatermarkTracker({
     log: test.log,
     ledger,
     repository: () => ({ peer: COORDINATOR, storeId: STORE }),
@@ -104,7 +104,7 @@ async function member(name: string, account: string) {
     blobs,
     ledger,
     deletion,
-    append: (...drafts: DraftEntry[]) => test.log.append(account, () => drafts),
+    append: (...drafts: DraftLogEntry[]) => test.log.append(account, () => drafts),
     cutOff: (now: boolean) => {
       isCutOff = now;
     },
@@ -134,7 +134,7 @@ async function advanceDays(count: number, ...members: Member[]): Promise<void> {
   }
 }
 
-const datasetWithBlob = (id: string, { blob, size }: { blob: string; size: number }): DraftEntry =>
+const datasetWithBlob = (id: string, { blob, size }: { blob: string; size: number }): DraftLogEntry =>
   datasetCreated(id, 1, {
     content: {
       state: 'ok',
@@ -147,7 +147,7 @@ const datasetWithBlob = (id: string, { blob, size }: { blob: string; size: numbe
       metadata: {},
     },
   });
-const purged = (id: string): DraftEntry => ({ type: 'dataset.purged', payload: { id } });
+const purged = (id: string): DraftLogEntry => ({ type: 'dataset.purged', payload: { id } });
 
 describe('blobs in a network', () => {
   it('are deleted from every holder only after all members have reported', async () => {

@@ -2,10 +2,10 @@
  * Tests that per-account totals are correct for any order of entries, and that missing totals never hide an open job.
  */
 import { afterEach, expect, it } from 'vitest';
-import type { DraftEntry } from '../../../../protocol/account/entry.js';
+import type { DraftLogEntry } from '../../../../protocol/account/entry.js';
 import type { AccountView } from '../../../../protocol/account/records.js';
 import type { AccountTotals } from '../../../../protocol/log/account-totals.js';
-import { LOG_NAMESPACE } from '../../../../protocol/log/namespaces.js';
+import { ACCOUNT_LOG_DB_NAMESPACES } from '../../../../protocol/log/namespaces.js';
 import { readJson } from '../../../../protocol/runtime/store/store.js';
 import {
   ACCOUNT,
@@ -27,7 +27,7 @@ import { AccountLoadCounter } from '../../../support/load-count.js';
 afterEach(removeTestLogs);
 
 const blob = (letter: string) => `bafkr4i${letter.repeat(52)}`;
-const invoked = (id: string, more: DraftEntry['payload'] = {}): DraftEntry => ({
+const invoked = (id: string, more: DraftLogEntry['payload'] = {}): DraftLogEntry => ({
   type: 'invocation.created',
   payload: {
     id,
@@ -39,16 +39,16 @@ const invoked = (id: string, more: DraftEntry['payload'] = {}): DraftEntry => ({
     ...more,
   },
 });
-const scheduled = (id: string): DraftEntry => ({
+const scheduled = (id: string): DraftLogEntry => ({
   type: 'invocation.ended',
   payload: { id, state: 'scheduled', endedAt: 2 },
 });
-const job = (number: number): DraftEntry[] => [
+const job = (number: number): DraftLogEntry[] => [
   jobSubmitted(toHexEntityId(number), toHexEntityId(number + 100)),
   datasetCreated(toHexEntityId(number + 100), number, { job: toHexEntityId(number), output: 'out' }),
 ];
 
-const STEPS: DraftEntry[][] = [
+const STEPS: DraftLogEntry[][] = [
   [historyCreated(), historyCreated(toHexEntityId(50)), ...job(1), ...job(2), ...job(3)],
   [
     jobEnded(toHexEntityId(1), { outputs: { out: singleFileContent(blob('a'), 700) } }),
@@ -120,8 +120,10 @@ it.each([
   const first = await openTestLog();
   await first.log.append(ACCOUNT, () => STEPS.flat());
   await first.log.append(toHexEntityId(7), () => [historyCreated(toHexEntityId(8))]);
-  const row = readJson<object>(await first.store.get(LOG_NAMESPACE.account, ACCOUNT));
-  await first.store.commit([{ ns: LOG_NAMESPACE.account, key: ACCOUNT, value: JSON.stringify({ ...row, ...change }) }]);
+  const row = readJson<object>(await first.store.get(ACCOUNT_LOG_DB_NAMESPACES.account, ACCOUNT));
+  await first.store.commit([
+    { ns: ACCOUNT_LOG_DB_NAMESPACES.account, key: ACCOUNT, value: JSON.stringify({ ...row, ...change }) },
+  ]);
   await first.close();
 
   const second = await openTestLog({ folder: first.folder });
@@ -136,7 +138,7 @@ it.each([
 it('rebuilds an account whose row is missing, instead of restarting its totals at zero', async () => {
   const first = await openTestLog();
   await first.log.append(ACCOUNT, () => STEPS.flat());
-  await first.store.commit([{ ns: LOG_NAMESPACE.account, key: ACCOUNT, delete: true }]);
+  await first.store.commit([{ ns: ACCOUNT_LOG_DB_NAMESPACES.account, key: ACCOUNT, delete: true }]);
   await first.close();
   const { log } = await openTestLog({ folder: first.folder });
   await log.view(ACCOUNT);
@@ -147,7 +149,7 @@ it('lists an account whose row is unreadable, and continues with the others', as
   const { log, store } = await openTestLog();
   for (const account of [toHexEntityId(1), toHexEntityId(2)])
     await log.append(account, () => [historyCreated(), ...job(1)]);
-  await store.commit([{ ns: LOG_NAMESPACE.account, key: toHexEntityId(1), value: '{"redu' }]);
+  await store.commit([{ ns: ACCOUNT_LOG_DB_NAMESPACES.account, key: toHexEntityId(1), value: '{"redu' }]);
   expect(await collect(log.census.where(({ openJobs }) => openJobs > 0))).toEqual([toHexEntityId(1), toHexEntityId(2)]);
 });
 

@@ -1,7 +1,7 @@
 import { afterEach, describe, expect, it } from 'vitest';
-import type { DraftEntry } from '../../../../protocol/account/entry.js';
-import type { EntriesAppliedEvent } from '../../../../protocol/log/account-log.js';
-import { LOG_NAMESPACE } from '../../../../protocol/log/namespaces.js';
+import type { DraftLogEntry } from '../../../../protocol/account/entry.js';
+import type { AccountLogEntriesAppliedEvent } from '../../../../protocol/log/account-log.js';
+import { ACCOUNT_LOG_DB_NAMESPACES } from '../../../../protocol/log/namespaces.js';
 import {
   ACCOUNT,
   collect,
@@ -20,7 +20,7 @@ afterEach(removeTestLogs);
 describe('appending to an account log', () => {
   it('applies the entries, numbers them from 1 and notifies listeners after the fsync', async () => {
     const { log } = await openTestLog();
-    const reported: EntriesAppliedEvent[] = [];
+    const reported: AccountLogEntriesAppliedEvent[] = [];
     log.onApplied((applied) => reported.push(applied));
     const { entries, view } = await log.append(ACCOUNT, () => [historyCreated(), datasetCreated(toHexEntityId(1), 1)]);
     expect(entries.map(({ seq, type, epoch }) => ({ seq, type, epoch }))).toEqual([
@@ -65,7 +65,7 @@ describe('appending to an account log', () => {
   it('rejects an unknown type, an invalid or unknown field, excessive nesting and an oversized entry', async () => {
     const { log } = await openTestLog();
     const nested = JSON.parse(`${'['.repeat(200)}${']'.repeat(200)}`) as string[];
-    const wrong: { draft: DraftEntry; code: string; reason: RegExp }[] = [
+    const wrong: { draft: DraftLogEntry; code: string; reason: RegExp }[] = [
       {
         draft: { type: 'history.exploded', payload: {} },
         code: 'log/invalid-entry',
@@ -103,7 +103,7 @@ describe('appending to an account log', () => {
     expect(Buffer.from((await store.get('queue', 'job')) ?? []).toString()).toBe('waiting');
     await log.append(ACCOUNT, () => ({ drafts: [], also: [{ ns: 'queue', key: 'job', delete: true }] }));
     expect(await store.get('queue', 'job')).toBeUndefined();
-    const trespass = [{ ns: LOG_NAMESPACE.entry, key: 'x', value: '' }];
+    const trespass = [{ ns: ACCOUNT_LOG_DB_NAMESPACES.entry, key: 'x', value: '' }];
     await expect(log.append(ACCOUNT, () => ({ drafts: [], also: trespass }))).rejects.toThrow(
       'is reserved for the account log',
     );

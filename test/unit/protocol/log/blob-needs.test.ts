@@ -1,10 +1,10 @@
 /** Tests the index of blobs that accounts reference, including accounts stored by a version without the index. */
 import { afterEach, describe, expect, it } from 'vitest';
-import type { DraftEntry } from '../../../../protocol/account/entry.js';
-import type { LogEntryDefinition } from '../../../../protocol/account/kind.js';
-import { RECORD_KIND_DEFINITIONS } from '../../../../protocol/account/kinds.js';
+import type { DraftLogEntry } from '../../../../protocol/account/entry.js';
+import type { AccountLogEntryDefinition } from '../../../../protocol/account/kind.js';
+import { ACCOUNT_RECORD_KIND_DEFINITIONS } from '../../../../protocol/account/kinds.js';
 import { findBlobsInUnknownFields } from '../../../../protocol/log/blob-needs.js';
-import { LOG_NAMESPACE } from '../../../../protocol/log/namespaces.js';
+import { ACCOUNT_LOG_DB_NAMESPACES } from '../../../../protocol/log/namespaces.js';
 import {
   ACCOUNT,
   collect,
@@ -22,7 +22,7 @@ import {
 afterEach(removeTestLogs);
 
 const blob = (letter: string) => `bafkr4i${letter.repeat(52)}`;
-const purged = (id: string): DraftEntry => ({ type: 'dataset.purged', payload: { id } });
+const purged = (id: string): DraftLogEntry => ({ type: 'dataset.purged', payload: { id } });
 
 describe('the blobs that an account references', () => {
   it('are those of unpurged datasets, and the time when the last reference ended is recorded', async () => {
@@ -89,12 +89,12 @@ describe('the blobs that an account references', () => {
       historyCreated(),
       datasetCreated(toHexEntityId(1), 1, { content: singleFileContent(blob('a')) }),
     ]);
-    const rows = await collect(first.store.iterate(LOG_NAMESPACE.blob));
-    const row = await first.store.get(LOG_NAMESPACE.account, ACCOUNT);
+    const rows = await collect(first.store.iterate(ACCOUNT_LOG_DB_NAMESPACES.blob));
+    const row = await first.store.get(ACCOUNT_LOG_DB_NAMESPACES.account, ACCOUNT);
     const old = { ...JSON.parse(Buffer.from(row ?? []).toString()), reducer: 7 };
     await first.store.commit([
-      ...rows.map(([key]) => ({ ns: LOG_NAMESPACE.blob, key, delete: true as const })),
-      { ns: LOG_NAMESPACE.account, key: ACCOUNT, value: JSON.stringify(old) },
+      ...rows.map(([key]) => ({ ns: ACCOUNT_LOG_DB_NAMESPACES.blob, key, delete: true as const })),
+      { ns: ACCOUNT_LOG_DB_NAMESPACES.account, key: ACCOUNT, value: JSON.stringify(old) },
     ]);
     await first.close();
     const { log } = await openTestLog({ folder: first.folder });
@@ -102,8 +102,8 @@ describe('the blobs that an account references', () => {
   });
 
   it('are declared by every record kind whose entries can contain a blob id', () => {
-    const naming = Object.entries(RECORD_KIND_DEFINITIONS).filter(([, { entries }]) =>
-      Object.values<LogEntryDefinition>(entries).some(({ blobs }) => blobs !== 'none'),
+    const naming = Object.entries(ACCOUNT_RECORD_KIND_DEFINITIONS).filter(([, { entries }]) =>
+      Object.values<AccountLogEntryDefinition>(entries).some(({ blobs }) => blobs !== 'none'),
     );
     expect(naming.map(([kind]) => kind)).toContain('dataset');
     expect(naming.filter(([, kind]) => !('needs' in kind)).map(([kind]) => kind)).toEqual([]);

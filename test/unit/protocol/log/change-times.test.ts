@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { ChangeTimestampSource, TIMESTAMP_LEAD_MS_MAX } from '../../../../protocol/log/change-times.js';
+import { ChangeTimestampSource, UPDATE_TIME_CLOCK_LEAD_MS_MAX } from '../../../../protocol/log/change-times.js';
 import { ManualClock } from '../../../support/manual-clock.js';
 
 it('stays less than a second ahead of the clock over 50,000 changes, even with a poll after each', () => {
@@ -16,7 +16,7 @@ it('stays less than a second ahead of the clock over 50,000 changes, even with a
       lead = Math.max(lead, time - clock.now());
     }
     expect(missed).toBe(0);
-    expect(lead).toBeLessThanOrEqual(TIMESTAMP_LEAD_MS_MAX);
+    expect(lead).toBeLessThanOrEqual(UPDATE_TIME_CLOCK_LEAD_MS_MAX);
     // After the burst a poll receives the exact change time, so polling stops seeing changes.
     const last = times.next();
     clock.advance(1);

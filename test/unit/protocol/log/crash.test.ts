@@ -1,12 +1,12 @@
 import fc from 'fast-check';
 import { afterEach, describe, expect, it } from 'vitest';
 import type { AccountLogEntry } from '../../../../protocol/account/entry.js';
-import type { StoredRecord } from '../../../../protocol/account/patch.js';
-import { getEntryStoreKey, LOG_NAMESPACE, parseSegmentKey } from '../../../../protocol/log/namespaces.js';
-import { reduceEntries } from '../../../../protocol/log/reduce.js';
-import { decodeEntry } from '../../../../protocol/log/segment.js';
+import type { StampedAccountRecord } from '../../../../protocol/account/patch.js';
+import { ACCOUNT_LOG_DB_NAMESPACES, getEntryStoreKey, parseSegmentKey } from '../../../../protocol/log/namespaces.js';
+import { reduceLogEntriesToRecords } from '../../../../protocol/log/reduce.js';
+import { decodeAccountLogEntry } from '../../../../protocol/log/segment.js';
 import { viewToCanonicalJson } from '../../../../protocol/log/view.js';
-import { openStore, type Store } from '../../../../protocol/runtime/store/store.js';
+import { type KeyValueStore, openStore } from '../../../../protocol/runtime/store/store.js';
 import {
   ACCOUNT,
   collect,
@@ -36,21 +36,23 @@ async function openFaulty(folder?: string) {
 }
 
 /** Reads the entries and records directly from the store. */
-async function onDisk(store: Store): Promise<{ entries: AccountLogEntry[]; records: Map<string, StoredRecord> }> {
+async function onDisk(
+  store: KeyValueStore,
+): Promise<{ entries: AccountLogEntry[]; records: Map<string, StampedAccountRecord> }> {
   const entries: AccountLogEntry[] = [];
-  for (const [key, row] of await collect(store.iterate(LOG_NAMESPACE.entry))) {
+  for (const [key, row] of await collect(store.iterate(ACCOUNT_LOG_DB_NAMESPACES.entry))) {
     const segment = parseSegmentKey(key.slice(0, key.lastIndexOf('/')));
-    if (segment) entries.push(decodeEntry(segment, row.subarray(32)));
+    if (segment) entries.push(decodeAccountLogEntry(segment, row.subarray(32)));
   }
-  const records = new Map<string, StoredRecord>();
-  for (const [, row] of await collect(store.iterate(LOG_NAMESPACE.record))) {
-    const record = JSON.parse(Buffer.from(row).toString()) as StoredRecord;
+  const records = new Map<string, StampedAccountRecord>();
+  for (const [, row] of await collect(store.iterate(ACCOUNT_LOG_DB_NAMESPACES.record))) {
+    const record = JSON.parse(Buffer.from(row).toString()) as StampedAccountRecord;
     records.set(`${record.kind}/${record.id}`, { ...record, applied: 0 });
   }
   return { entries, records };
 }
 
-const stripped = (records: Map<string, StoredRecord>) =>
+const stripped = (records: Map<string, StampedAccountRecord>) =>
   new Map([...records].map(([name, record]) => [name, { ...record, applied: 0 }]));
 
 describe('an account log whose store fails', () => {
@@ -144,7 +146,7 @@ describe('an account log whose store fails', () => {
           const store = await openStore(folder);
           const { entries, records } = await onDisk(store);
           await store.close();
-          expect(stripped(reduceEntries(entries))).toEqual(records);
+          expect(stripped(reduceLogEntriesToRecords(entries))).toEqual(records);
           // Appends are atomic: either both entries are stored or neither is.
           const ids = new Set(entries.map(({ payload }) => payload.id as string));
           for (const known of ids) expect(ids).toContain(toHexEntityId(((Number.parseInt(known, 16) - 1) ^ 1) + 1));
@@ -178,12 +180,12 @@ describe('an account log after a power cut', () => {
     expect(view.get('history', HISTORY)?.name).toBe('acknowledged');
     expect([...view.list('dataset')].map(({ id }) => id)).toEqual(ids);
     const { entries, records } = await onDisk(again.store);
-    expect(stripped(reduceEntries(entries))).toEqual(records);
+    expect(stripped(reduceLogEntriesToRecords(entries))).toEqual(records);
   });
 });
 
 describe('a damaged store', () => {
-  async function damaged(harm: (store: Store, segment: string) => Promise<void>): Promise<Promise<unknown>> {
+  async function damaged(harm: (store: KeyValueStore, segment: string) => Promise<void>): Promise<Promise<unknown>> {
     const first = await openTestLog();
     await first.log.append(ACCOUNT, () => [historyCreated(), historyRenamed('b'), historyRenamed('c')]);
     const [segment] = Object.keys(await first.log.vector(ACCOUNT));
@@ -199,9 +201,9 @@ describe('a damaged store', () => {
     return refused as Promise<unknown>;
   }
 
-  async function everything(store: Store): Promise<[string, string][]> {
+  async function everything(store: KeyValueStore): Promise<[string, string][]> {
     const rows: [string, string][] = [];
-    for (const ns of Object.values(LOG_NAMESPACE)) {
+    for (const ns of Object.values(ACCOUNT_LOG_DB_NAMESPACES)) {
       for (const [key, value] of await collect(store.iterate(ns))) rows.push([ns + key, Buffer.from(value).toString()]);
     }
     return rows;
@@ -212,7 +214,7 @@ describe('a damaged store', () => {
 
   it('with a missing entry is rejected, naming the key, and is not overwritten', async () => {
     const refused = await damaged((store, segment) =>
-      store.commit([gone(LOG_NAMESPACE.entry, getEntryStoreKey(segment, 2))]),
+      store.commit([gone(ACCOUNT_LOG_DB_NAMESPACES.entry, getEntryStoreKey(segment, 2))]),
     );
     expect(refused).toMatchObject({
       data: { key: expect.stringMatching(/log\.entry .*0000002$/), reason: 'it is missing' },
@@ -221,34 +223,37 @@ describe('a damaged store', () => {
 
   it('with a missing last entry is rejected', async () => {
     const refused = await damaged((store, segment) =>
-      store.commit([gone(LOG_NAMESPACE.entry, getEntryStoreKey(segment, 3))]),
+      store.commit([gone(ACCOUNT_LOG_DB_NAMESPACES.entry, getEntryStoreKey(segment, 3))]),
     );
     expect(refused).toMatchObject({ data: { key: expect.stringMatching(/0000003$/), reason: 'it is missing' } });
   });
 
   it('with a modified entry is rejected', async () => {
     const refused = await damaged(async (store, segment) => {
-      const row = Buffer.from((await store.get(LOG_NAMESPACE.entry, getEntryStoreKey(segment, 2))) ?? []);
+      const row = Buffer.from((await store.get(ACCOUNT_LOG_DB_NAMESPACES.entry, getEntryStoreKey(segment, 2))) ?? []);
       row.writeUInt8(row.readUInt8(row.length - 4) ^ 1, row.length - 4);
-      await store.commit([put(LOG_NAMESPACE.entry, getEntryStoreKey(segment, 2), row)]);
+      await store.commit([put(ACCOUNT_LOG_DB_NAMESPACES.entry, getEntryStoreKey(segment, 2), row)]);
     });
     expect(refused).toMatchObject({ data: { reason: 'its hash does not match' } });
   });
 
   it('with an unreadable record is rejected', async () => {
     const refused = await damaged((store) =>
-      store.commit([put(LOG_NAMESPACE.record, `${ACCOUNT}/history/${HISTORY}`, '{"kind":"hist')]),
+      store.commit([put(ACCOUNT_LOG_DB_NAMESPACES.record, `${ACCOUNT}/history/${HISTORY}`, '{"kind":"hist')]),
     );
     expect(refused).toMatchObject({ data: { key: `log.record ${ACCOUNT}/history/${HISTORY}` } });
   });
 
   it('with a missing header, position or segment is rejected', async () => {
-    for (const ns of [LOG_NAMESPACE.segment, LOG_NAMESPACE.position]) {
+    for (const ns of [ACCOUNT_LOG_DB_NAMESPACES.segment, ACCOUNT_LOG_DB_NAMESPACES.position]) {
       const refused = await damaged((store, segment) => store.commit([gone(ns, segment)]));
       expect(refused).toMatchObject({ data: { key: expect.stringContaining(ns), reason: 'it is missing' } });
     }
     const refused = await damaged((store, segment) =>
-      store.commit([gone(LOG_NAMESPACE.segment, segment), gone(LOG_NAMESPACE.position, segment)]),
+      store.commit([
+        gone(ACCOUNT_LOG_DB_NAMESPACES.segment, segment),
+        gone(ACCOUNT_LOG_DB_NAMESPACES.position, segment),
+      ]),
     );
     expect(refused).toMatchObject({ code: 'log/corrupt' });
   });
@@ -268,15 +273,15 @@ describe('records written by another reducer version', () => {
     await first.close();
     const store = await openStore(first.folder);
     const account = JSON.parse(
-      Buffer.from((await store.get(LOG_NAMESPACE.account, ACCOUNT)) ?? []).toString(),
+      Buffer.from((await store.get(ACCOUNT_LOG_DB_NAMESPACES.account, ACCOUNT)) ?? []).toString(),
     ) as object;
     const dataset = `${ACCOUNT}/dataset/${toHexEntityId(1)}`;
-    const record = Buffer.from((await store.get(LOG_NAMESPACE.record, dataset)) ?? []).toString();
+    const record = Buffer.from((await store.get(ACCOUNT_LOG_DB_NAMESPACES.record, dataset)) ?? []).toString();
     await store.commit([
-      { ns: LOG_NAMESPACE.account, key: ACCOUNT, value: JSON.stringify({ ...account, reducer: 0 }) },
-      { ns: LOG_NAMESPACE.record, key: dataset, value: record.replace('"txt"', '"old"') },
+      { ns: ACCOUNT_LOG_DB_NAMESPACES.account, key: ACCOUNT, value: JSON.stringify({ ...account, reducer: 0 }) },
+      { ns: ACCOUNT_LOG_DB_NAMESPACES.record, key: dataset, value: record.replace('"txt"', '"old"') },
       {
-        ns: LOG_NAMESPACE.record,
+        ns: ACCOUNT_LOG_DB_NAMESPACES.record,
         key: `${ACCOUNT}/dataset/${toHexEntityId(9)}`,
         value: JSON.stringify({
           kind: 'dataset',
@@ -296,7 +301,7 @@ describe('records written by another reducer version', () => {
     // The rebuild changed a dataset, so its history gets a new apply time.
     expect(view.get('history', HISTORY)?.applied).toBeGreaterThan(applied as number);
     const { entries, records } = await onDisk(second.store);
-    expect(stripped(reduceEntries(entries))).toEqual(records);
+    expect(stripped(reduceLogEntriesToRecords(entries))).toEqual(records);
     await second.close();
     const third = await openTestLog({ folder: first.folder });
     expect(viewToCanonicalJson(await third.log.view(ACCOUNT))).toBe(digest);

@@ -1,10 +1,13 @@
 import { afterEach, expect, it } from 'vitest';
 import { generateLibraryTransfer } from '../../../../node/data/libraries/transfer.js';
-import { buildLegacyJournalPush, buildNextJournalPush } from '../../../../node/network/replication/journal-push.js';
-import { PUBLISHED_INDEX_KEY } from '../../../../protocol/account/kind.js';
+import {
+  buildLegacyAccountLogPush,
+  buildNextAccountLogPush,
+} from '../../../../node/network/replication/journal-push.js';
+import { PUBLISHED_RECORDS_INDEX_KEY } from '../../../../protocol/account/kind.js';
 import { decideErasedBlobDeletion } from '../../../../protocol/deletion/decision.js';
 import { deleteAccountLog } from '../../../../protocol/erasure/log-rows.js';
-import { LOG_NAMESPACES } from '../../../../protocol/log/namespaces.js';
+import { ACCOUNT_LOG_DB_NAMESPACE_SET } from '../../../../protocol/log/namespaces.js';
 import {
   ACCOUNT,
   collect,
@@ -44,7 +47,7 @@ it('deletes every row of the log, and drops the entries when a peer sends them a
   await copyAccountLog(home.log, holder.log);
   await holder.erase();
   await copyAccountLog(home.log, holder.log);
-  for (const ns of LOG_NAMESPACES) expect(await collect(holder.store.iterate(ns)), ns).toEqual([]);
+  for (const ns of ACCOUNT_LOG_DB_NAMESPACE_SET) expect(await collect(holder.store.iterate(ns)), ns).toEqual([]);
   expect((await holder.log.view(ACCOUNT)).get('history', HISTORY)).toBeUndefined();
 });
 
@@ -59,11 +62,11 @@ it('pushes a journal past erased entries, and pads it for an older peer', async 
   const { log, erase } = await openHolder('home');
   await log.append(ACCOUNT, () => [historyCreated(), historyRenamed('x')]);
   await erase();
-  expect(await buildLegacyJournalPush(log, log.writer, 0)).toBeUndefined();
+  expect(await buildLegacyAccountLogPush(log, log.writer, 0)).toBeUndefined();
   await log.append(OTHER, () => [historyCreated(toHexEntityId(2))]);
   const run = { key: { account: OTHER }, entries: [expect.anything()] };
-  expect(await buildNextJournalPush(log, log.writer, 0)).toMatchObject({ through: 3, erased: 2, runs: [run] });
-  expect(await buildLegacyJournalPush(log, log.writer, 0)).toMatchObject({ through: 3, runs: [run, run, run] });
+  expect(await buildNextAccountLogPush(log, log.writer, 0)).toMatchObject({ through: 3, erased: 2, runs: [run] });
+  expect(await buildLegacyAccountLogPush(log, log.writer, 0)).toMatchObject({ through: 3, runs: [run, run, run] });
 });
 
 it.each([
@@ -80,7 +83,7 @@ it.each([
   await home.log.append(OTHER, () => [...generateLibraryTransfer(view, OTHER)].flat());
   for (const account of accounts) await copyAccountLog(home.log, holder.log, account);
   await holder.erase();
-  expect(await collect(holder.log.listedFor(PUBLISHED_INDEX_KEY, 'library'))).toMatchObject([
+  expect(await collect(holder.log.listedFor(PUBLISHED_RECORDS_INDEX_KEY, 'library'))).toMatchObject([
     { id: library, account: OTHER },
   ]);
   expect(await holder.log.ownerOf(dataset)).toBe(OTHER);

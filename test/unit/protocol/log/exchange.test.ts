@@ -2,12 +2,12 @@ import { afterEach, describe, expect, it } from 'vitest';
 import { z } from 'zod';
 import type { AccountLog } from '../../../../protocol/log/account-log.js';
 import {
+  AccountLogExchangeClient,
+  type AccountLogExchangePermissions,
   accountLogRpcCalls,
-  LogExchangeClient,
-  type LogExchangePolicy,
   serveAccountLogProtocol,
 } from '../../../../protocol/log/exchange.js';
-import type { SegmentEntryBatch } from '../../../../protocol/log/segment.js';
+import type { LogSegmentEntryBatch } from '../../../../protocol/log/segment.js';
 import { splitEntryBatches } from '../../../../protocol/log/short-runs.js';
 import { systemClock } from '../../../../protocol/runtime/clock.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
@@ -32,7 +32,9 @@ const STORE_ID = 'ab'.repeat(16);
 const OTHER_ACCOUNT = '00000000000000a2';
 const timeout = () => AbortSignal.timeout(HANG_MS);
 
-async function pair(options: { policy?: Partial<LogExchangePolicy>; serve?: (log: AccountLog) => AccountLog } = {}) {
+async function pair(
+  options: { policy?: Partial<AccountLogExchangePermissions>; serve?: (log: AccountLog) => AccountLog } = {},
+) {
   const network = new MemoryNetwork();
   const here = await openTestLog({ node: 'here' });
   const there = await openTestLog({ node: 'there' });
@@ -46,7 +48,7 @@ async function pair(options: { policy?: Partial<LogExchangePolicy>; serve?: (log
     storeId: STORE_ID,
     policy: { mayRead: () => undefined, mayPush: () => undefined, ...options.policy },
   });
-  return { network, host, here, there, exchange: new LogExchangeClient({ host, log: here.log }) };
+  return { network, host, here, there, exchange: new AccountLogExchangeClient({ host, log: here.log }) };
 }
 
 async function write(test: TestLog, count: number, account = ACCOUNT): Promise<void> {
@@ -60,7 +62,7 @@ async function wholePush(test: TestLog, through?: number) {
   const { writer } = test.log;
   const [mine] = await test.log.writers();
   const items = await test.log.journal(writer, 1, 10_000);
-  const runs: SegmentEntryBatch[] = [];
+  const runs: LogSegmentEntryBatch[] = [];
   for (const account of new Set(items.map(({ key }) => key.account))) {
     const run = await test.log.read({ account, epoch: 1, writer }, 1, 1_000_000);
     if (run) runs.push(run);

@@ -1,8 +1,8 @@
 /** Tests the account log on a full disk: reads work, no entry builds on a failed write, and recovery is automatic. */
 import { afterEach, expect, it } from 'vitest';
-import { LOG_NAMESPACE } from '../../../../protocol/log/namespaces.js';
-import type { Store, StoreOp } from '../../../../protocol/runtime/store/store.js';
-import { storeErrors } from '../../../../protocol/runtime/store/store.js';
+import { ACCOUNT_LOG_DB_NAMESPACES } from '../../../../protocol/log/namespaces.js';
+import type { KeyValueStore, KeyValueWriteOp } from '../../../../protocol/runtime/store/store.js';
+import { keyValueStoreErrors } from '../../../../protocol/runtime/store/store.js';
 import {
   ACCOUNT,
   HISTORY,
@@ -19,14 +19,14 @@ class FullDisk {
   isFull = false;
   private readonly listeners = new Set<() => void>();
 
-  wrap = (store: Store): Store => ({
+  wrap = (store: KeyValueStore): KeyValueStore => ({
     get: (...args) => store.get(...args),
     getSync: (...args) => store.getSync(...args),
     iterate: (...args) => store.iterate(...args),
-    commit: async (ops: readonly StoreOp[]) => {
+    commit: async (ops: readonly KeyValueWriteOp[]) => {
       if (!this.isFull || ops.length === 0) return store.commit(ops);
       for (const listener of this.listeners) listener();
-      throw storeErrors('full', { folder: '/data' });
+      throw keyValueStoreErrors('full', { folder: '/data' });
     },
     onFailure: (listener) => {
       this.listeners.add(listener);
@@ -73,10 +73,12 @@ it('continues in a new segment once there is space', async () => {
 it("rebuilds an earlier version's records in memory, and saves them once there is space", async () => {
   const { store, disk, folder, close } = await openOnFullDisk();
   disk.isFull = false;
-  const row = JSON.parse(Buffer.from((await store.get(LOG_NAMESPACE.account, ACCOUNT)) as Uint8Array).toString());
+  const row = JSON.parse(
+    Buffer.from((await store.get(ACCOUNT_LOG_DB_NAMESPACES.account, ACCOUNT)) as Uint8Array).toString(),
+  );
   await store.commit([
-    { ns: LOG_NAMESPACE.account, key: ACCOUNT, value: JSON.stringify({ ...row, reducer: 0 }) },
-    { ns: LOG_NAMESPACE.record, key: `${ACCOUNT}/history/${HISTORY}`, delete: true },
+    { ns: ACCOUNT_LOG_DB_NAMESPACES.account, key: ACCOUNT, value: JSON.stringify({ ...row, reducer: 0 }) },
+    { ns: ACCOUNT_LOG_DB_NAMESPACES.record, key: `${ACCOUNT}/history/${HISTORY}`, delete: true },
   ]);
   await close();
   const full = new FullDisk();
@@ -86,6 +88,8 @@ it("rebuilds an earlier version's records in memory, and saves them once there i
   full.isFull = false;
   await again.log.append(ACCOUNT, () => [historyRenamed('with room')]);
   expect(
-    JSON.parse(Buffer.from((await again.store.get(LOG_NAMESPACE.account, ACCOUNT)) as Uint8Array).toString()).reducer,
+    JSON.parse(
+      Buffer.from((await again.store.get(ACCOUNT_LOG_DB_NAMESPACES.account, ACCOUNT)) as Uint8Array).toString(),
+    ).reducer,
   ).not.toBe(0);
 });

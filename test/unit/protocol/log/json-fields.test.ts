@@ -1,10 +1,10 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import {
-  entryToPatches,
   getCompiledEntrySchema,
   type LogEntryType,
   logEntrySchemas,
+  logEntryToRecordPatches,
 } from '../../../../protocol/account/entries.js';
 import { anyJsonSchema } from '../../../../protocol/account/kind.js';
 import { entryPayloadArbitraries } from '../account/arbitraries.js';
@@ -23,7 +23,7 @@ describe('an entry field that accepts any JSON', () => {
 
   it('is applied as a copy without `__proto__`', () => {
     const metadata = JSON.parse('{"a":[{"__proto__":{"x":1},"constructor":null}],"b":-1.5}');
-    const [patch] = entryToPatches('dataset.updated', { id: '0'.repeat(16), metadata });
+    const [patch] = logEntryToRecordPatches('dataset.updated', { id: '0'.repeat(16), metadata });
     expect(JSON.stringify(patch?.keys)).toBe('{"metadata":{"a":[{"constructor":null}],"b":-1.5}}');
     expect(patch?.keys?.metadata?.a).not.toBe(metadata.a);
   });

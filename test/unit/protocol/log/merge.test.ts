@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { JsonObject, JsonValue } from '../../../../protocol/account/entry.js';
-import type { RecordPatch, StoredRecord } from '../../../../protocol/account/patch.js';
+import type { AccountRecordPatch, StampedAccountRecord } from '../../../../protocol/account/patch.js';
 import { mergePatch, toPlainRecord } from '../../../../protocol/log/merge.js';
 
 const field = fc.constantFrom('a', 'b', '__proto__', 'constructor');
@@ -15,7 +15,7 @@ const ranked = fc
   .map((one) => ({ ...one, variant: one.value === true ? undefined : typeof one.value }));
 
 /** Generates patches whose timestamps often collide, because a faulty writer must not make nodes diverge. */
-const patch: fc.Arbitrary<[RecordPatch, string]> = fc.tuple(
+const patch: fc.Arbitrary<[AccountRecordPatch, string]> = fc.tuple(
   fc.record(
     {
       kind: fc.constant('thing'),
@@ -27,12 +27,15 @@ const patch: fc.Arbitrary<[RecordPatch, string]> = fc.tuple(
       best: fc.dictionary(field, ranked, { maxKeys: 2 }),
     },
     { requiredKeys: ['kind', 'id'] },
-  ) as fc.Arbitrary<RecordPatch>,
+  ) as fc.Arbitrary<AccountRecordPatch>,
   fc.constantFrom('s1', 's2', 's3'),
 );
 
-const mergeAll = (patches: [RecordPatch, string][]) =>
-  patches.reduce<StoredRecord | undefined>((record, [next, stamp]) => mergePatch(record, next, stamp), undefined);
+const mergeAll = (patches: [AccountRecordPatch, string][]) =>
+  patches.reduce<StampedAccountRecord | undefined>(
+    (record, [next, stamp]) => mergePatch(record, next, stamp),
+    undefined,
+  );
 
 describe('merging patches', () => {
   it('gives the same record for any order and repetition, even with equal timestamps', () => {
@@ -57,7 +60,7 @@ describe('merging patches', () => {
   it('returns the same object when a patch changes nothing, and never mutates the record', () => {
     fc.assert(
       fc.property(fc.array(patch, { minLength: 1, maxLength: 6 }), (patches) => {
-        const record = mergeAll(patches) as StoredRecord;
+        const record = mergeAll(patches) as StampedAccountRecord;
         const before = structuredClone(record);
         for (const [again, stamp] of patches) expect(mergePatch(record, again, stamp)).toBe(record);
         expect(record).toEqual(before);

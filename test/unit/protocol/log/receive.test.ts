@@ -1,15 +1,15 @@
 import fc from 'fast-check';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
-import type { DraftEntry, JsonObject, SegmentKey } from '../../../../protocol/account/entry.js';
+import type { AccountLogSegmentKey, DraftLogEntry, JsonObject } from '../../../../protocol/account/entry.js';
 import { formatHybridTime, HYBRID_CLOCK_MS_MAX } from '../../../../protocol/log/hybrid-clock.js';
-import { getEntryStoreKey, LOG_NAMESPACE } from '../../../../protocol/log/namespaces.js';
+import { ACCOUNT_LOG_DB_NAMESPACES, getEntryStoreKey } from '../../../../protocol/log/namespaces.js';
 import {
-  encodeEntry,
-  encodeEntryPayload,
+  type AccountLogSegmentHead,
+  encodeAccountLogEntry,
+  encodeLogEntryPayload,
   extendChainHash,
   hashSegmentHeader,
-  type SegmentEntryBatch,
-  type SegmentHead,
+  type LogSegmentEntryBatch,
   toHex,
 } from '../../../../protocol/log/segment.js';
 import { viewToCanonicalJson } from '../../../../protocol/log/view.js';
@@ -41,13 +41,13 @@ interface ForgedEntry {
   bytes?: Uint8Array;
 }
 
-const KEY: SegmentKey = { account: ACCOUNT, epoch: 1, writer: 'eeeeeeeeeeeeeeee' };
+const KEY: AccountLogSegmentKey = { account: ACCOUNT, epoch: 1, writer: 'eeeeeeeeeeeeeeee' };
 
 /** Builds a correctly chained and signed batch from another writer, with arbitrary entries. */
 function forge(
   entries: ForgedEntry[],
-  options: { key?: SegmentKey; node?: string; base?: SegmentEntryBatch['base'] } = {},
-): SegmentEntryBatch {
+  options: { key?: AccountLogSegmentKey; node?: string; base?: LogSegmentEntryBatch['base'] } = {},
+): LogSegmentEntryBatch {
   const key = options.key ?? KEY;
   const node = options.node ?? 'node-e';
   const lease = leaseToken(key.account, key.epoch, node);
@@ -56,7 +56,7 @@ function forge(
   const list = entries.map((entry, index) => {
     const bytes =
       entry.bytes ??
-      encodeEntry(
+      encodeAccountLogEntry(
         {
           seq: entry.seq ?? index + 1,
           time: entry.time ?? formatHybridTime(1_760_000_000_000 + index, 0),
@@ -65,18 +65,18 @@ function forge(
         },
         typeof entry.payload === 'string'
           ? Buffer.from(entry.payload)
-          : encodeEntryPayload(
+          : encodeLogEntryPayload(
               (entry.payload ?? { id: toHexEntityId(index + 1), name: `h${index}`, createdAt: 1 }) as JsonObject,
             ),
       );
     hash = extendChainHash(hash, bytes);
     return bytes;
   });
-  const head: SegmentHead = { ...key, seq: list.length, hash: toHex(hash) };
+  const head: AccountLogSegmentHead = { ...key, seq: list.length, hash: toHex(hash) };
   return { key, lease, base, from: 1, entries: list, head: createFakeAuthenticator(node).signHead(head) };
 }
 
-async function pair(): Promise<{ from: TestLog; to: TestLog; key: SegmentKey }> {
+async function pair(): Promise<{ from: TestLog; to: TestLog; key: AccountLogSegmentKey }> {
   const from = await openTestLog({ node: 'node-a' });
   const to = await openTestLog({ node: 'node-b' });
   await from.log.append(ACCOUNT, () => [historyCreated()]);
@@ -84,7 +84,12 @@ async function pair(): Promise<{ from: TestLog; to: TestLog; key: SegmentKey }> 
   return { from, to, key: { account: ACCOUNT, epoch: 1, writer: from.log.writer } };
 }
 
-async function read(test: TestLog, key: SegmentKey, from = 1, maxBytes = 1_000_000): Promise<SegmentEntryBatch> {
+async function read(
+  test: TestLog,
+  key: AccountLogSegmentKey,
+  from = 1,
+  maxBytes = 1_000_000,
+): Promise<LogSegmentEntryBatch> {
   const run = await test.log.read(key, from, maxBytes);
   if (!run) throw new Error('nothing there');
   return run;
@@ -204,7 +209,7 @@ describe('receiving entries from a peer', () => {
   it('updates the change times of a job’s outputs, their collections and their history', async () => {
     const { from, to, key } = await pair();
     const job = toHexEntityId(0x70b);
-    const drafts: DraftEntry[] = [
+    const drafts: DraftLogEntry[] = [
       {
         type: 'job.submitted',
         payload: {
@@ -261,13 +266,13 @@ describe('receiving entries from a peer', () => {
   describe('rejects, without storing anything,', () => {
     async function expectRejected(
       to: TestLog,
-      run: SegmentEntryBatch,
+      run: LogSegmentEntryBatch,
       code: string,
       message: RegExp,
     ): Promise<unknown> {
       const rows = async () => {
         const all: string[] = [];
-        for (const ns of Object.values(LOG_NAMESPACE)) {
+        for (const ns of Object.values(ACCOUNT_LOG_DB_NAMESPACES)) {
           for (const [key] of await collect(to.store.iterate(ns))) all.push(ns + key);
         }
         return [all, viewToCanonicalJson(await to.log.view(ACCOUNT))];
@@ -311,7 +316,7 @@ describe('receiving entries from a peer', () => {
       const { from, to, key } = await pair();
       const run = await read(from, key);
       const position = { seq: 3, hash: 'ab'.repeat(32) };
-      const sign = (head: SegmentHead) => createFakeAuthenticator('node-a').signHead(head);
+      const sign = (head: AccountLogSegmentHead) => createFakeAuthenticator('node-a').signHead(head);
       await expectRejected(to, { ...run, head: 'nonsense' }, 'log/untrusted', /the signed head is invalid/);
       await expectRejected(
         to,
@@ -413,7 +418,9 @@ describe('receiving entries from a peer', () => {
       await relay.log.receive(await read(from, key, index + 1));
     }
     const text = Object.keys(await from.log.vector(ACCOUNT))[0] as string;
-    const heads = await collect(relay.store.iterate(LOG_NAMESPACE.head, { gte: getEntryStoreKey(text, 0) }));
+    const heads = await collect(
+      relay.store.iterate(ACCOUNT_LOG_DB_NAMESPACES.head, { gte: getEntryStoreKey(text, 0) }),
+    );
     expect(heads.length).toBeLessThan(10);
     let steps = 0;
     for (let next = 1; next <= 60; steps++) {

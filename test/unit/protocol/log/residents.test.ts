@@ -1,7 +1,7 @@
 /** Tests which accounts stay in memory when they do not all fit. */
 import { expect, it } from 'vitest';
-import type { AccountState } from '../../../../protocol/log/account-state.js';
-import { AccountEvictionPolicy } from '../../../../protocol/log/residents.js';
+import type { InMemoryAccountLogState } from '../../../../protocol/log/account-state.js';
+import { AccountCacheEvictionPolicy } from '../../../../protocol/log/residents.js';
 import { manualClock } from '../../../fixtures/protocol/log/fixture.js';
 
 const RECORDS_MAX = 1000;
@@ -14,7 +14,7 @@ function setUp() {
   const clock = manualClock();
   const loads: string[] = [];
   const read = new Map<string, number>();
-  const residents = new AccountEvictionPolicy(
+  const residents = new AccountCacheEvictionPolicy(
     { clock, onEvicted: ({ account }) => read.delete(account) },
     { viewRecordsMax: RECORDS_MAX },
   );
@@ -26,7 +26,7 @@ function setUp() {
       },
       forgetSaved: () => read.set(account, 0),
     };
-    const state = { account, view, segments: new Map(), users: 0 } as unknown as AccountState;
+    const state = { account, view, segments: new Map(), users: 0 } as unknown as InMemoryAccountLogState;
     loads.push(account);
     residents.add(state);
     return state;

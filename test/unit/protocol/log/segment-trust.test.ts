@@ -3,10 +3,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { accountDirectoryErrors } from '../../../../protocol/calls/directory-errors.js';
-import type { LeaseSource } from '../../../../protocol/log/account-log.js';
-import { LogExchangeClient, serveAccountLogProtocol } from '../../../../protocol/log/exchange.js';
+import type { AccountLogWriteLeaseSource } from '../../../../protocol/log/account-log.js';
+import { AccountLogExchangeClient, serveAccountLogProtocol } from '../../../../protocol/log/exchange.js';
 import { findAccountOriginProblem } from '../../../../protocol/log/origin.js';
-import { createSegmentAuthenticator } from '../../../../protocol/log/segment-trust.js';
+import { createLogSegmentAuthenticator } from '../../../../protocol/log/segment-trust.js';
 import { openAccountLog } from '../../../../protocol/log/store-account-log.js';
 import { viewToCanonicalJson } from '../../../../protocol/log/view.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
@@ -37,11 +37,11 @@ describe('the account log with real signatures', () => {
 
   afterAll(() => rm(folder, { recursive: true, force: true }));
 
-  const trustOf = (signer: NodeKey) => createSegmentAuthenticator({ signer, coordinator: () => coordinator.peerId });
+  const trustOf = (signer: NodeKey) => createLogSegmentAuthenticator({ signer, coordinator: () => coordinator.peerId });
   const lease = (signer: NodeKey, node: NodeKey, epoch: number, account = ACCOUNT) =>
     issueLease(signer, { account, epoch, node: node.peerId }, clock.now());
 
-  async function open(signer: NodeKey, leases: LeaseSource) {
+  async function open(signer: NodeKey, leases: AccountLogWriteLeaseSource) {
     const path = join(folder, systemRandom.float().toString(36));
     const store = await openStore(path);
     const deps = { store, clock, random: systemRandom, log: silentLogger, leases, trust: trustOf(signer) };
@@ -82,7 +82,7 @@ describe('the account log with real signatures', () => {
   it('accepts epoch 0 only from the node that created the account, once that node is known', async () => {
     const [a, b] = nodes;
     const origin = (account: string) => (account === ACCOUNT ? a.peerId : undefined);
-    const trust = createSegmentAuthenticator({ signer: b, coordinator: () => coordinator.peerId, origin });
+    const trust = createLogSegmentAuthenticator({ signer: b, coordinator: () => coordinator.peerId, origin });
     const key = (epoch: number, account = ACCOUNT) => ({ account, epoch, writer: toHexEntityId(1) });
     expect(trust.checkLease(lease(a, a, 0), key(0))).toEqual({ node: a.peerId });
     expect(() => trust.checkLease(lease(b, b, 0), key(0))).toThrow(/not from the node that created/);
@@ -115,7 +115,7 @@ describe('the account log with real signatures', () => {
         },
       },
     });
-    const exchange = new LogExchangeClient({ host: network.host('from'), log: from.log });
+    const exchange = new AccountLogExchangeClient({ host: network.host('from'), log: from.log });
     const push = async () => {
       const run = await from.log.read({ account: ACCOUNT, epoch: 0, writer: from.log.writer }, 1, 10_000);
       if (!run) throw new Error('nothing to read');
@@ -167,7 +167,7 @@ describe('the account log with real signatures', () => {
       policy: { mayRead: () => undefined, mayPush: () => undefined },
     });
     let origin = b.peerId;
-    const exchange = new LogExchangeClient({
+    const exchange = new AccountLogExchangeClient({
       host: network.host('taker'),
       log: receiver.log,
       mayStore: async ({ node }) => findAccountOriginProblem({ node, pusher: b.peerId }, { origin }),

@@ -1,7 +1,7 @@
 /** Tests that a view over its memory limit evicts only records that are already on disk. */
 import { describe, expect, it } from 'vitest';
-import type { StoredRecord } from '../../../../protocol/account/patch.js';
-import { RecordIndex } from '../../../../protocol/log/record-index.js';
+import type { StampedAccountRecord } from '../../../../protocol/account/patch.js';
+import { AccountRecordIndex } from '../../../../protocol/log/record-index.js';
 import { MaterialisedAccountView } from '../../../../protocol/log/view.js';
 import { ACCOUNT, toHexEntityId } from '../../../fixtures/protocol/log/fixture.js';
 
@@ -10,14 +10,14 @@ const OLD = [1, 2, 3, 4, 5, 6, 7, 8, 9, 10];
 
 /** Returns a view of ten saved histories over a fake disk whose commits the test completes. */
 function smallView() {
-  const disk = new Map<string, StoredRecord>();
+  const disk = new Map<string, StampedAccountRecord>();
   const read = (_kind: string, id: string) => disk.get(id) ?? expect.unreachable(`${id} is not on the disk`);
   const view = MaterialisedAccountView.stored(
     ACCOUNT,
-    { outlines: new RecordIndex(), times: new Map(), read },
+    { outlines: new AccountRecordIndex(), times: new Map(), read },
     RECORDS_MAX,
   );
-  const changed: StoredRecord[] = [];
+  const changed: StampedAccountRecord[] = [];
   let time = 0;
   const rename = (number: number, name: string) => {
     time += 1;

@@ -1,14 +1,14 @@
 import { expect, it } from 'vitest';
 import {
+  type DataOwnerPlacementRules,
+  type DataPlacementNodeTraits,
   findHostingRuleViolation,
   findStorageRuleViolation,
   intersectAllowLists,
-  type PlacementNodeInfo,
-  type PlacementOwnerInfo,
 } from '../../../../protocol/placement/decisions.js';
 
-const owner: PlacementOwnerInfo = { institution: 'Uppsala', maySendTo: null, isLocalOnly: false };
-const node: PlacementNodeInfo = {
+const owner: DataOwnerPlacementRules = { institution: 'Uppsala', maySendTo: null, isLocalOnly: false };
+const node: DataPlacementNodeTraits = {
   institution: 'Lyon',
   knowsRules: true,
   isOrigin: false,
@@ -16,7 +16,7 @@ const node: PlacementNodeInfo = {
   hosts: null,
 };
 
-it.each<[string, Partial<PlacementOwnerInfo>, Partial<PlacementNodeInfo>, boolean]>([
+it.each<[string, Partial<DataOwnerPlacementRules>, Partial<DataPlacementNodeTraits>, boolean]>([
   ['an unrestricted account at an older node', {}, { knowsRules: false }, true],
   ['a restricted account at an allowed but older node', { maySendTo: ['Lyon'] }, { knowsRules: false }, false],
   [

@@ -12,7 +12,7 @@ import {
   loadConfig,
   writeToConfig,
 } from '../../../../protocol/runtime/config/config.js';
-import { LiveOptions } from '../../../../protocol/runtime/config/live-options.js';
+import { ReloadableConfig } from '../../../../protocol/runtime/config/live-options.js';
 import { createLogger } from '../../../../protocol/runtime/logging/logger.js';
 import { ManualClock } from '../../../support/manual-clock.js';
 import { scratchFolder } from '../../../support/processes.js';
@@ -43,7 +43,13 @@ function running(yaml: string, environment = {}, flags = {}) {
   const log = createLogger({ level: 'info', name: 'test', output: { write: (line) => lines.push(line) } });
   const values = loadConfig(specs, sources);
   const clock = new ManualClock();
-  return { file: sources.file, values, lines, clock, live: new LiveOptions({ log, clock }, specs, values, sources) };
+  return {
+    file: sources.file,
+    values,
+    lines,
+    clock,
+    live: new ReloadableConfig({ log, clock }, specs, values, sources),
+  };
 }
 
 describe('setting an option', () => {

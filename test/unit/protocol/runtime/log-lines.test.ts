@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { asError, describeError } from '../../../../protocol/runtime/errors.js';
 import { ensureRequestId } from '../../../../protocol/runtime/http/request-id.js';
-import { LOG_DEDUPLICATION_LIMITS, LogDeduplicator } from '../../../../protocol/runtime/logging/log-deduplicator.js';
+import { LOGGER_DEDUPLICATION_LIMITS, LogDeduplicator } from '../../../../protocol/runtime/logging/log-deduplicator.js';
 import { createLogger, type LogLevel, redactUrl } from '../../../../protocol/runtime/logging/logger.js';
 import { systemRandom } from '../../../../protocol/runtime/random.js';
 import { ManualClock } from '../../../support/manual-clock.js';
@@ -34,10 +34,10 @@ describe('repeated log lines', () => {
     for (let index = 0; index < 500; index++)
       deduplicator.take('warn', fetchFailure(index), 'a blob could not be fetched');
     expect(lines).toHaveLength(3);
-    clock.advance(LOG_DEDUPLICATION_LIMITS.windowMs);
-    const some = Array.from({ length: LOG_DEDUPLICATION_LIMITS.idsMax }, (_, index) => blobOf(index + 3));
+    clock.advance(LOGGER_DEDUPLICATION_LIMITS.windowMs);
+    const some = Array.from({ length: LOGGER_DEDUPLICATION_LIMITS.idsMax }, (_, index) => blobOf(index + 3));
     expect(lines.slice(3)).toEqual([{ ...fetchFailure(499), repeated: { times: 497, withinMs: 60_000, blob: some } }]);
-    clock.advance(LOG_DEDUPLICATION_LIMITS.windowMs);
+    clock.advance(LOGGER_DEDUPLICATION_LIMITS.windowMs);
     deduplicator.take('warn', fetchFailure(1), 'a blob could not be fetched');
     expect(lines.slice(4)).toEqual([fetchFailure(1)]);
   });
@@ -55,10 +55,10 @@ describe('repeated log lines', () => {
 
   it('are all written when there are too many kinds to track', () => {
     const { lines, deduplicator } = setUp();
-    for (let index = 0; index < LOG_DEDUPLICATION_LIMITS.kindsMax; index++)
+    for (let index = 0; index < LOGGER_DEDUPLICATION_LIMITS.kindsMax; index++)
       deduplicator.take('warn', {}, `kind ${index}`);
     for (let index = 0; index < 10; index++) deduplicator.take('warn', {}, 'one more');
-    expect(lines).toHaveLength(LOG_DEDUPLICATION_LIMITS.kindsMax + 10);
+    expect(lines).toHaveLength(LOGGER_DEDUPLICATION_LIMITS.kindsMax + 10);
   });
 
   it('are summarised on flush, and are not suppressed at debug level, which child loggers inherit', () => {

@@ -1,14 +1,14 @@
 import { beforeEach, expect, it } from 'vitest';
 import { yieldToEventLoop } from '../../../../protocol/runtime/clock.js';
 import {
-  FAIR_SHARE_WAIT_MS_MAX,
-  FairShareScheduler,
+  ApiCallerFairShareScheduler,
   QUEUED_REQUESTS_PER_CALLER_MAX,
+  REQUEST_SLOT_WAIT_MS_MAX,
 } from '../../../../protocol/runtime/input/shares.js';
 import { ManualClock } from '../../../support/manual-clock.js';
 
 let clock: ManualClock;
-let shares: FairShareScheduler;
+let shares: ApiCallerFairShareScheduler;
 let heapPercent: number;
 let workedMs: number;
 let done: string[];
@@ -18,7 +18,7 @@ beforeEach(() => {
   [heapPercent, workedMs, done] = [0, 0, []];
   const monotonic = clock.monotonic.bind(clock);
   clock.monotonic = () => monotonic() + workedMs;
-  shares = new FairShareScheduler({ clock, heapPercent: () => heapPercent });
+  shares = new ApiCallerFairShareScheduler({ clock, heapPercent: () => heapPercent });
 });
 
 async function work(caller: string, ms: number): Promise<void> {
@@ -83,7 +83,7 @@ it('limits how many requests wait, and for how long', async () => {
   await reserve();
   const waiting = Array.from({ length: QUEUED_REQUESTS_PER_CALLER_MAX }, reserve);
   expect(await reserve()).toContain('1000 of them are already waiting');
-  await clock.advance(FAIR_SHARE_WAIT_MS_MAX);
+  await clock.advance(REQUEST_SLOT_WAIT_MS_MAX);
   expect(await waiting.at(-1)).toContain('waited for 10 minutes');
 });
 

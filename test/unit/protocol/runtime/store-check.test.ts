@@ -3,13 +3,13 @@ import { cpSync, readdirSync, readFileSync, rmSync, statSync, truncateSync, writ
 import { join } from 'node:path';
 import fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { findLogCorruptionOffset } from '../../../../protocol/runtime/store/leveldb-log.js';
+import { findLevelDbLogCorruptionOffset } from '../../../../protocol/runtime/store/leveldb-log.js';
 import {
-  findTableCorruptionOffset,
+  findLevelDbTableCorruptionOffset,
   readLiveLevelDbTableSizes,
 } from '../../../../protocol/runtime/store/leveldb-table.js';
 import { openStore } from '../../../../protocol/runtime/store/store.js';
-import { findStoreDamage } from '../../../../protocol/runtime/store/store-check.js';
+import { findLevelDbDamage } from '../../../../protocol/runtime/store/store-check.js';
 import { scratchFolder } from '../../../support/processes.js';
 
 const scratch = scratchFolder();
@@ -46,16 +46,16 @@ function copyOf(folder: string): string {
 describe('the integrity check before opening a store', () => {
   it('passes after a clean close and after a crash', () => {
     expect(log.length).toBeGreaterThan(2 * 32 * 1024);
-    expect(findStoreDamage(closed)).toBeUndefined();
-    expect(findStoreDamage(crashed)).toBeUndefined();
-    expect(findStoreDamage(join(scratch.path, 'nothing'))).toBeUndefined();
-    expect(findStoreDamage(join(scratch.path, 'nothing'), { mustExist: true })).toBe('its files are missing');
+    expect(findLevelDbDamage(closed)).toBeUndefined();
+    expect(findLevelDbDamage(crashed)).toBeUndefined();
+    expect(findLevelDbDamage(join(scratch.path, 'nothing'))).toBeUndefined();
+    expect(findLevelDbDamage(join(scratch.path, 'nothing'), { mustExist: true })).toBe('its files are missing');
   });
 
   it('accepts a write-ahead log that a crash truncated at any point', () => {
     fc.assert(
       fc.property(fc.integer({ min: 0, max: log.length }), (end) => {
-        expect(findLogCorruptionOffset(log.subarray(0, end))).toBeUndefined();
+        expect(findLevelDbLogCorruptionOffset(log.subarray(0, end))).toBeUndefined();
       }),
     );
   });
@@ -67,7 +67,7 @@ describe('the integrity check before opening a store', () => {
         changed[at] = (changed[at] as number) ^ mask;
         // The zero padding at the end of a block is not part of any record.
         if (log.subarray(at - (at % 32_768), at + 1).length > 32_761 && log[at] === 0) return;
-        expect(findLogCorruptionOffset(changed)).toBeLessThanOrEqual(at);
+        expect(findLevelDbLogCorruptionOffset(changed)).toBeLessThanOrEqual(at);
       }),
     );
   });
@@ -76,7 +76,7 @@ describe('the integrity check before opening a store', () => {
     const lastBlockAt = lastRecordAt - (lastRecordAt % 32_768);
     const changed = Buffer.from(log);
     changed[lastBlockAt + offset] = changed.readUInt8(lastBlockAt + offset) ^ 0x40;
-    expect(findLogCorruptionOffset(changed)).toBe(lastBlockAt);
+    expect(findLevelDbLogCorruptionOffset(changed)).toBe(lastBlockAt);
   });
 
   it('names a truncated, modified or missing file after a clean close', async () => {
@@ -94,9 +94,9 @@ describe('the integrity check before opening a store', () => {
       await expect(openStore(folder)).rejects.toMatchObject({ code: 'store/corrupt' });
       expect(readdirSync(folder).map((file) => [file, readFileSync(join(folder, file), 'latin1')])).toEqual(files);
     }
-    expect(findStoreDamage(shorter)).toContain(name(onlyLog(closed)));
-    expect(findStoreDamage(other)).toContain(`${name(onlyLog(closed))} has changed`);
-    expect(findStoreDamage(incomplete)).toBe('its log file is missing');
+    expect(findLevelDbDamage(shorter)).toContain(name(onlyLog(closed)));
+    expect(findLevelDbDamage(other)).toContain(`${name(onlyLog(closed))} has changed`);
+    expect(findLevelDbDamage(incomplete)).toBe('its log file is missing');
   });
 
   it('uses a SEAL file that is removed on opening and rewritten on closing', async () => {
@@ -106,7 +106,7 @@ describe('the integrity check before opening a store', () => {
     await store.commit([{ ns: 'n', key: 'more', value: 'm' }]);
     await store.close();
     expect(readdirSync(folder)).toContain('SEAL');
-    expect(findStoreDamage(folder)).toBeUndefined();
+    expect(findLevelDbDamage(folder)).toBeUndefined();
     const again = await openStore(folder);
     expect(Buffer.from((await again.get('n', '59')) as Uint8Array).length).toBe(50 + 59 * 40);
     await again.close();
@@ -147,7 +147,7 @@ describe('the tables of a store after a crash', () => {
   const manifestOf = (of: string) => readFileSync(join(of, readFileSync(join(of, 'CURRENT'), 'utf8').trim()));
 
   it('pass the check and match the manifest', () => {
-    expect(findStoreDamage(folder)).toBeUndefined();
+    expect(findLevelDbDamage(folder)).toBeUndefined();
     expect(tables(folder).length).toBeGreaterThan(1);
     const numbers = [...(readLiveLevelDbTableSizes(manifestOf(folder)) ?? [])];
     const found = tables(folder).map((file) => [Number.parseInt(file, 10), statSync(join(folder, file)).size]);
@@ -160,7 +160,7 @@ describe('the tables of a store after a crash', () => {
       fc.property(fc.integer({ min: 0, max: table.length - 1 }), fc.integer({ min: 1, max: 255 }), (at, mask) => {
         const changed = Buffer.from(table);
         changed[at] = (changed[at] as number) ^ mask;
-        expect(findTableCorruptionOffset(changed)).toBeLessThanOrEqual(at + 48);
+        expect(findLevelDbTableCorruptionOffset(changed)).toBeLessThanOrEqual(at + 48);
       }),
       { numRuns: 300 },
     );
@@ -171,7 +171,7 @@ describe('the tables of a store after a crash', () => {
       for (let bit = 0; bit < 8; bit++) {
         const changed = Buffer.from(table);
         changed[at] = (changed[at] as number) ^ (1 << bit);
-        expect(findTableCorruptionOffset(changed)).toBeLessThanOrEqual(at);
+        expect(findLevelDbTableCorruptionOffset(changed)).toBeLessThanOrEqual(at);
       }
     }
   });
@@ -179,13 +179,13 @@ describe('the tables of a store after a crash', () => {
   it('fail the check when truncated or replaced by random bytes', () => {
     fc.assert(
       fc.property(fc.integer({ min: 0, max: table.length - 1 }), (end) => {
-        expect(findTableCorruptionOffset(table.subarray(0, end))).toBeDefined();
+        expect(findLevelDbTableCorruptionOffset(table.subarray(0, end))).toBeDefined();
       }),
       { numRuns: 50 },
     );
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), (bytes) => {
-        expect(findTableCorruptionOffset(bytes)).toBeDefined();
+        expect(findLevelDbTableCorruptionOffset(bytes)).toBeDefined();
       }),
     );
   });
@@ -202,16 +202,16 @@ describe('the tables of a store after a crash', () => {
     expect(readFileSync(join(changed, name))).toEqual(bytes);
     const missing = copyOf(folder);
     rmSync(join(missing, name));
-    expect(findStoreDamage(missing)).toBe(`the table ${Number.parseInt(name, 10)} is missing`);
+    expect(findLevelDbDamage(missing)).toBe(`the table ${Number.parseInt(name, 10)} is missing`);
     const cut = copyOf(folder);
     truncateSync(join(cut, name), table.length - 1);
-    expect(findStoreDamage(cut)).toContain(`the file ${name} has ${table.length - 1} bytes`);
+    expect(findLevelDbDamage(cut)).toContain(`the file ${name} has ${table.length - 1} bytes`);
   });
 
   it('are ignored when left over from an interrupted compaction', () => {
     const copy = copyOf(folder);
     writeFileSync(join(copy, '000999.ldb'), table.subarray(0, 1000));
-    expect(findStoreDamage(copy)).toBeUndefined();
+    expect(findLevelDbDamage(copy)).toBeUndefined();
   });
 
   it('are named in every read error when they become corrupt while open, and other data stays readable', async () => {

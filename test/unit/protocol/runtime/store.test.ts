@@ -3,11 +3,11 @@ import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
 import { describeError } from '../../../../protocol/runtime/errors.js';
 import {
+  type KeyValueStore,
+  type KeyValueStoreDeps,
   type LevelDatabase,
   openLevel,
   openStore,
-  type Store,
-  type StoreDeps,
 } from '../../../../protocol/runtime/store/store.js';
 import { MemoryStore, MemoryStoreRows } from '../../../support/memory-store.js';
 import { scratchFolder } from '../../../support/processes.js';
@@ -19,7 +19,7 @@ const fresh = () => join(scratch.path, `store-${count++}`);
 const text = (bytes: Uint8Array | undefined) => (bytes === undefined ? undefined : Buffer.from(bytes).toString());
 
 const disks = new Map<string, MemoryStoreRows>();
-const STORES: [name: string, open: (folder: string) => Promise<Store>][] = [
+const STORES: [name: string, open: (folder: string) => Promise<KeyValueStore>][] = [
   ['the store', (folder) => openStore(folder)],
   [
     'the store in memory',
@@ -120,14 +120,14 @@ describe('the store on disk', () => {
   });
 });
 
-async function all(store: Store, ns: string): Promise<string[]> {
+async function all(store: KeyValueStore, ns: string): Promise<string[]> {
   const keys: string[] = [];
   for await (const [key] of store.iterate(ns)) keys.push(key);
   return keys;
 }
 
 /** Simulates a disk that can fill up. While it is full, writes and opening fail as they do in LevelDB. */
-class FullDisk implements StoreDeps {
+class FullDisk implements KeyValueStoreDeps {
   isFull = false;
   opened = 0;
   private db: LevelDatabase | undefined;
@@ -248,7 +248,7 @@ describe('the store on a full disk', () => {
 });
 
 /** Simulates a failed fsync, after which the write may or may not be on disk. With `isDead`, the disk keeps failing. */
-class FailingSync implements StoreDeps {
+class FailingSync implements KeyValueStoreDeps {
   next: 'works' | 'kept' | 'lost' = 'works';
   isDead = false;
 

@@ -1,12 +1,12 @@
 import fc from 'fast-check';
 import { beforeAll, describe, expect, it } from 'vitest';
 import {
-  CREDENTIAL_GRACE_MS,
-  CREDENTIAL_LIFETIME_MS,
-  CREDENTIAL_RENEW_AFTER_MS,
-  checkCredential,
   getCredentialValidity,
-  issueCredential,
+  issueMemberCredential,
+  MEMBER_CREDENTIAL_GRACE_MS,
+  MEMBER_CREDENTIAL_LIFETIME_MS,
+  MEMBER_CREDENTIAL_RENEW_AFTER_MS,
+  verifyMemberCredential,
 } from '../../../../protocol/trust/credential.js';
 import { COORDINATOR_TERM_MAX, composeEpoch } from '../../../../protocol/trust/epoch.js';
 import { NodeKey } from '../../../../protocol/trust/identity.js';
@@ -52,48 +52,48 @@ describe('a credential', () => {
   });
 
   it('identifies the node for 90 days', () => {
-    const { token, credential } = issueCredential(coordinator, subject(), NOW);
-    expect(checkCredential(token, { network: NETWORK, coordinator: coordinator.peerId })).toEqual(credential);
+    const { token, credential } = issueMemberCredential(coordinator, subject(), NOW);
+    expect(verifyMemberCredential(token, { network: NETWORK, coordinator: coordinator.peerId })).toEqual(credential);
     expect(credential).toEqual({ ...subject(), issuedAt: NOW, expiresAt: NOW + 90 * DAY });
   });
 
   it('is valid only when signed by this network’s coordinator', () => {
-    const forged = issueCredential(stranger, subject(), NOW).token;
+    const forged = issueMemberCredential(stranger, subject(), NOW).token;
     const expected = { network: NETWORK, coordinator: coordinator.peerId };
-    expect(() => checkCredential(forged, expected)).toThrow(code('trust/wrong-signer'));
-    const elsewhere = issueCredential(coordinator, { ...subject(), network: 'other' }, NOW).token;
-    expect(() => checkCredential(elsewhere, expected)).toThrow(code('trust/wrong-network'));
+    expect(() => verifyMemberCredential(forged, expected)).toThrow(code('trust/wrong-signer'));
+    const elsewhere = issueMemberCredential(coordinator, { ...subject(), network: 'other' }, NOW).token;
+    expect(() => verifyMemberCredential(elsewhere, expected)).toThrow(code('trust/wrong-network'));
   });
 
   it('is due for renewal after a third of its lifetime, and expires at the end', () => {
-    const { credential } = issueCredential(coordinator, subject(), NOW);
+    const { credential } = issueMemberCredential(coordinator, subject(), NOW);
     const at = (ms: number, heard = NOW + ms) => getCredentialValidity(credential, NOW + ms, heard).state;
     expect(at(0)).toBe('fresh');
-    expect(at(CREDENTIAL_RENEW_AFTER_MS - 1)).toBe('fresh');
-    expect(at(CREDENTIAL_RENEW_AFTER_MS)).toBe('renew');
-    expect(at(CREDENTIAL_LIFETIME_MS - 1)).toBe('renew');
-    expect(at(CREDENTIAL_LIFETIME_MS)).toBe('expired');
+    expect(at(MEMBER_CREDENTIAL_RENEW_AFTER_MS - 1)).toBe('fresh');
+    expect(at(MEMBER_CREDENTIAL_RENEW_AFTER_MS)).toBe('renew');
+    expect(at(MEMBER_CREDENTIAL_LIFETIME_MS - 1)).toBe('renew');
+    expect(at(MEMBER_CREDENTIAL_LIFETIME_MS)).toBe('expired');
   });
 
   it('is honoured for 30 days after expiry by peers that have had no contact with the coordinator since', () => {
-    const { credential } = issueCredential(coordinator, subject(), NOW);
+    const { credential } = issueMemberCredential(coordinator, subject(), NOW);
     const end = credential.expiresAt;
     expect(getCredentialValidity(credential, end + DAY, end - 1)).toMatchObject({ state: 'grace', honoured: true });
     expect(getCredentialValidity(credential, end + DAY, 0)).toMatchObject({ state: 'grace', honoured: true });
     expect(getCredentialValidity(credential, end + DAY, end)).toMatchObject({ state: 'expired', honoured: false });
-    expect(getCredentialValidity(credential, end + CREDENTIAL_GRACE_MS - 1, 0).honoured).toBe(true);
-    expect(getCredentialValidity(credential, end + CREDENTIAL_GRACE_MS, 0).honoured).toBe(false);
+    expect(getCredentialValidity(credential, end + MEMBER_CREDENTIAL_GRACE_MS - 1, 0).honoured).toBe(true);
+    expect(getCredentialValidity(credential, end + MEMBER_CREDENTIAL_GRACE_MS, 0).honoured).toBe(false);
   });
 
   it('dated in the future is honoured only within the allowed clock skew', () => {
-    const { credential } = issueCredential(coordinator, subject(), NOW);
+    const { credential } = issueMemberCredential(coordinator, subject(), NOW);
     expect(getCredentialValidity(credential, NOW - CLOCK_SKEW_MAX_MS, 0).honoured).toBe(true);
     expect(getCredentialValidity(credential, NOW - CLOCK_SKEW_MAX_MS - 1, 0).state).toBe('early');
   });
 
   it('is not issued for a node number in the standalone range, or for invalid coordinates', () => {
-    expect(() => issueCredential(coordinator, { ...subject(), nodeNumber: 2 ** 17 }, NOW)).toThrow();
-    expect(() => issueCredential(coordinator, { ...subject(), location: { lat: 91, lon: 0 } }, NOW)).toThrow();
+    expect(() => issueMemberCredential(coordinator, { ...subject(), nodeNumber: 2 ** 17 }, NOW)).toThrow();
+    expect(() => issueMemberCredential(coordinator, { ...subject(), location: { lat: 91, lon: 0 } }, NOW)).toThrow();
   });
 });
 

@@ -4,8 +4,8 @@ import { join } from 'node:path';
 import fc from 'fast-check';
 import { beforeAll, describe, expect, it } from 'vitest';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
-import { openStore, type Store } from '../../../../protocol/runtime/store/store.js';
-import { CREDENTIAL_LIFETIME_MS, issueCredential } from '../../../../protocol/trust/credential.js';
+import { type KeyValueStore, openStore } from '../../../../protocol/runtime/store/store.js';
+import { issueMemberCredential, MEMBER_CREDENTIAL_LIFETIME_MS } from '../../../../protocol/trust/credential.js';
 import {
   allowAllPeersGate,
   createMembersOnlyGate,
@@ -13,7 +13,7 @@ import {
   disconnectUnadmittedPeers,
 } from '../../../../protocol/trust/gater.js';
 import { NodeKey } from '../../../../protocol/trust/identity.js';
-import { MemberList } from '../../../../protocol/trust/members.js';
+import { NodeMembershipList } from '../../../../protocol/trust/members.js';
 import { issueRevocation } from '../../../../protocol/trust/revocation.js';
 import { MemoryStore, SteppedTestClock } from '../../../fixtures/protocol/wire/fixture.js';
 import { ManualClock } from '../../../support/manual-clock.js';
@@ -34,7 +34,7 @@ const peer = (i: number) => (nodes[i] as NodeKey).peerId;
 
 function credential(i: number, issuedAt = NOW, signer = coordinator, name = `node ${i}`): string {
   const subject = { network: NETWORK, peerId: peer(i), name, nodeNumber: i, location: null };
-  return issueCredential(signer, subject, issuedAt).token;
+  return issueMemberCredential(signer, subject, issuedAt).token;
 }
 
 function revocation(i: number, number = i + 1): string {
@@ -42,8 +42,8 @@ function revocation(i: number, number = i + 1): string {
   return issueRevocation(coordinator, content, NOW);
 }
 
-async function list(store: Store = new MemoryStore(), membersMax?: number): Promise<MemberList> {
-  const members = new MemberList(
+async function list(store: KeyValueStore = new MemoryStore(), membersMax?: number): Promise<NodeMembershipList> {
+  const members = new NodeMembershipList(
     { store, log: silentLogger },
     {
       network: NETWORK,
@@ -56,7 +56,7 @@ async function list(store: Store = new MemoryStore(), membersMax?: number): Prom
   return members;
 }
 
-const state = (members: MemberList) => ({ tokens: members.tokens(), version: members.version() });
+const state = (members: NodeMembershipList) => ({ tokens: members.tokens(), version: members.version() });
 
 describe('the member list', () => {
   it('admits valid members and the coordinator, and gives the reason for rejecting others', async () => {
@@ -74,7 +74,7 @@ describe('the member list', () => {
   it('honours an expired credential until there is contact with the coordinator again', async () => {
     const members = await list();
     await members.merge([credential(0)]);
-    const later = NOW + CREDENTIAL_LIFETIME_MS + 1;
+    const later = NOW + MEMBER_CREDENTIAL_LIFETIME_MS + 1;
     expect(members.admits(peer(0), later)).toBe(true);
     members.coordinatorHeard(later);
     expect(members.admission(peer(0), later)).toEqual({ admitted: false, reason: 'expired' });
@@ -109,7 +109,7 @@ describe('the member list', () => {
 
   it('rejects tokens that the coordinator did not sign, and accepts the valid ones in the same batch', async () => {
     const members = await list();
-    const foreign = issueCredential(
+    const foreign = issueMemberCredential(
       coordinator,
       { network: 'other', peerId: peer(1), name: 'x', nodeNumber: 1, location: null },
       NOW,

@@ -4,7 +4,7 @@ import { CompactSign, compactVerify } from 'jose';
 import { beforeAll, describe, expect, it } from 'vitest';
 import { z } from 'zod';
 import { getPublicKeyFromPeerId, NodeKey } from '../../../../protocol/trust/identity.js';
-import { signToken, TOKEN_CHARS_MAX, verifySignedToken } from '../../../../protocol/trust/signed.js';
+import { SIGNED_TOKEN_CHARS_MAX, signToken, verifySignedToken } from '../../../../protocol/trust/signed.js';
 
 const schema = z.object({ account: z.string(), n: z.number().int() });
 const seed = (n: number) => new Uint8Array(32).fill(n);
@@ -138,8 +138,8 @@ describe('signed tokens', () => {
   });
 
   it('over the size limit can be neither verified nor created', () => {
-    expect(() => verifySignedToken('a'.repeat(TOKEN_CHARS_MAX + 1), 'thing', schema)).toThrow(/characters/);
-    expect(() => signToken(key, 'thing', { account: 'a'.repeat(TOKEN_CHARS_MAX), n: 1 })).toThrow(
+    expect(() => verifySignedToken('a'.repeat(SIGNED_TOKEN_CHARS_MAX + 1), 'thing', schema)).toThrow(/characters/);
+    expect(() => signToken(key, 'thing', { account: 'a'.repeat(SIGNED_TOKEN_CHARS_MAX), n: 1 })).toThrow(
       /exceeds the token size limit/,
     );
   });

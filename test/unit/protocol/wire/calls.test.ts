@@ -6,7 +6,7 @@ import { type Logger, silentLogger } from '../../../../protocol/runtime/logging/
 import type { P2pHost } from '../../../../protocol/runtime/p2p/host.js';
 import { encodeFrame, FrameReader } from '../../../../protocol/wire/bulk.js';
 import { defineChannel, type MessageChannel, openChannel, serveChannel } from '../../../../protocol/wire/channel.js';
-import { CALL_STREAM_IDLE_MS, PROTOCOL_LIMITS, PROTOCOLS } from '../../../../protocol/wire/limits.js';
+import { LIBP2P_PROTOCOLS, PROTOCOL_LIMITS, RPC_STREAM_IDLE_TIMEOUT_MS } from '../../../../protocol/wire/limits.js';
 import { PeerRateLimiter } from '../../../../protocol/wire/quota.js';
 import { callPeer, defineCall, defineRpcHandler, serveCalls } from '../../../../protocol/wire/rpc.js';
 import { connect, hangTimeoutSignal, TestHostPool } from '../../../fixtures/protocol/runtime/p2p/fixture.js';
@@ -120,7 +120,7 @@ describe('RPCs', () => {
     await expect(callPeer(a, b.peerId, greet, { name: large })).rejects.toMatchObject({ code: 'wire/too-large' });
     await expect(callPeer(a, b.peerId, greet, { name: 'x' })).rejects.toMatchObject({ code: 'wire/too-large' });
 
-    const stream = await a.openStream(b.peerId, PROTOCOLS.directory, hangTimeoutSignal());
+    const stream = await a.openStream(b.peerId, LIBP2P_PROTOCOLS.directory, hangTimeoutSignal());
     await stream.write(encodeFrame(Buffer.alloc(PROTOCOL_LIMITS.directory.messageBytesMax + 1)));
     const reply = await new FrameReader(stream).readFrame(10_000);
     expect(JSON.parse(Buffer.from(reply ?? []).toString())).toMatchObject({ error: { code: 'wire/too-large' } });
@@ -129,7 +129,7 @@ describe('RPCs', () => {
   it('that are not valid JSON requests are rejected', async () => {
     const [a, b] = await pair();
     await serveCalls(serving(b), 'directory', []);
-    const stream = await a.openStream(b.peerId, PROTOCOLS.directory, hangTimeoutSignal());
+    const stream = await a.openStream(b.peerId, LIBP2P_PROTOCOLS.directory, hangTimeoutSignal());
     const reader = new FrameReader(stream);
     for (const bytes of [Buffer.from('{"call":'), Buffer.from([0xff, 0xfe]), Buffer.from('[]'), Buffer.alloc(0)]) {
       await stream.write(encodeFrame(bytes));
@@ -225,7 +225,7 @@ describe('RPCs', () => {
       },
     };
     await callPeer(counting, b.peerId, greet, { name: '1' }, undefined, clock);
-    clock.pass(CALL_STREAM_IDLE_MS);
+    clock.pass(RPC_STREAM_IDLE_TIMEOUT_MS);
     await callPeer(counting, b.peerId, greet, { name: '2' }, undefined, clock);
     expect(opened).toBe(2);
   });
@@ -305,7 +305,7 @@ describe('channels', () => {
     const pad = 'x'.repeat(PROTOCOL_LIMITS.register.messageBytesMax);
     await expect(channel.send({ n: 1, pad })).rejects.toMatchObject({ code: 'wire/too-large' });
 
-    const raw = await a.openStream(b.peerId, PROTOCOLS.register, hangTimeoutSignal());
+    const raw = await a.openStream(b.peerId, LIBP2P_PROTOCOLS.register, hangTimeoutSignal());
     await raw.write(encodeFrame(Buffer.from('{"n":"one"}')));
     expect(await failed.promise).toMatchObject({ code: 'wire/malformed' });
   });

@@ -3,21 +3,21 @@ import fc from 'fast-check';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { LiveJobStateTracker } from '../../../../../node/data/datasets/activity.js';
 import type { HistoryContentsQuery } from '../../../../../node/data/datasets/contents.js';
-import { UPDATE_TIME_SLACK_MS } from '../../../../../node/data/datasets/contents.js';
+import { UPDATE_TIME_FILTER_MARGIN_MS } from '../../../../../node/data/datasets/contents.js';
 import type { LiveJobStates } from '../../../../../node/data/datasets/item-info.js';
 import { compareJobsNewestFirst, type JobQuery, selectJobs } from '../../../../../node/data/datasets/job-queries.js';
 import { getJobState, type JobState, type LocalJobState } from '../../../../../node/data/datasets/job-state.js';
 import { listHistoryItems } from '../../../../../node/data/datasets/listing.js';
 import { listHistoryItemsLazily } from '../../../../../node/data/datasets/long-lists.js';
-import { INDEX_RECORDS_PER_BATCH, IndexBacklog } from '../../../../../node/data/histories/backlog.js';
+import { INDEX_RECORDS_PER_BATCH, UnindexedRecordBacklog } from '../../../../../node/data/histories/backlog.js';
 import { Histories } from '../../../../../node/data/histories/histories.js';
-import { HistoryRowBlocks } from '../../../../../node/data/histories/row-blocks.js';
+import { HistoryIndexRowsByHidBlock } from '../../../../../node/data/histories/row-blocks.js';
 import { computeHistoryStats, getHistoryUpdateTime } from '../../../../../node/data/histories/stats.js';
-import { entryToPatches } from '../../../../../protocol/account/entries.js';
-import { type DraftEntry, getWriteStamp } from '../../../../../protocol/account/entry.js';
+import { logEntryToRecordPatches } from '../../../../../protocol/account/entries.js';
+import { type DraftLogEntry, getWriteStamp } from '../../../../../protocol/account/entry.js';
 import type { HistoryRecord, JobRecord } from '../../../../../protocol/account/records.js';
 import { formatHybridTime } from '../../../../../protocol/log/hybrid-clock.js';
-import { RecordIndex } from '../../../../../protocol/log/record-index.js';
+import { AccountRecordIndex } from '../../../../../protocol/log/record-index.js';
 import { MaterialisedAccountView } from '../../../../../protocol/log/view.js';
 import { yieldToEventLoop } from '../../../../../protocol/runtime/clock.js';
 import { Listeners } from '../../../../../protocol/runtime/waiting/listeners.js';
@@ -44,7 +44,7 @@ const history = fc.constantFrom(HISTORY, ...HISTORIES);
 const hid = fc.constantFrom(1, 2, 3, 255, 256, 257, 600, 5000);
 const content = fc.nat(2).map((number) => singleFileContent(BLOBS[number] as string, 5 + number));
 const some = (fields: Record<string, fc.Arbitrary<unknown>>) =>
-  fc.record(fields, { requiredKeys: [], noNullPrototype: true }) as fc.Arbitrary<DraftEntry['payload']>;
+  fc.record(fields, { requiredKeys: [], noNullPrototype: true }) as fc.Arbitrary<DraftLogEntry['payload']>;
 const marks = { deleted: fc.boolean(), visible: fc.boolean(), name: fc.constantFrom('x', 'y') };
 const element = fc.oneof(
   { weight: 3, arbitrary: dataset.map((id) => ({ identifier: id, kind: 'dataset', id })) },
@@ -53,9 +53,9 @@ const element = fc.oneof(
 const elements = fc.array(element, { maxLength: 2 });
 const rank = { epoch: fc.nat(1), attempt: fc.integer({ min: 1, max: 2 }) };
 const entry = (type: string, fields: Record<string, fc.Arbitrary<unknown>>, optional = some({})) =>
-  fc.tuple(fc.record(fields), optional).map(([must, may]) => ({ type, payload: { ...must, ...may } }) as DraftEntry);
+  fc.tuple(fc.record(fields), optional).map(([must, may]) => ({ type, payload: { ...must, ...may } }) as DraftLogEntry);
 
-const draft: fc.Arbitrary<DraftEntry> = fc.oneof(
+const draft: fc.Arbitrary<DraftLogEntry> = fc.oneof(
   fc
     .tuple(dataset, hid, history, content)
     .map(([id, at, history, content]) => datasetCreated(id, at, { history, content })),
@@ -96,7 +96,7 @@ const filter = fc.oneof(
   fc.tuple(fc.constantFrom('hid-ge', 'hid-gt', 'hid-le', 'hid-lt', 'hid-eq'), hid.map(String)),
   fc.tuple(
     fc.constantFrom('update_time-ge', 'update_time-gt'),
-    fc.nat(60).map((steps) => new Date(START + UPDATE_TIME_SLACK_MS + steps * STEP_MS).toISOString()),
+    fc.nat(60).map((steps) => new Date(START + UPDATE_TIME_FILTER_MARGIN_MS + steps * STEP_MS).toISOString()),
   ),
   fc.tuple(fc.constant('state'), fc.constantFrom('ok', 'new', 'paused', 'running')),
   fc.constantFrom<[string, string]>(['name-contains', 'x'], ['history_content_type', 'dataset']),
@@ -117,7 +117,7 @@ const query: fc.Arbitrary<HistoryContentsQuery> = fc
   .map(([filters, rest]) => ({ q: filters.map(([name]) => name), qv: filters.map(([, value]) => value), ...rest }));
 
 type Step =
-  | { draft: DraftEntry; written: number }
+  | { draft: DraftLogEntry; written: number }
   | { job: string; state: LocalJobState['state'] | 'forgotten' }
   | { history: string; query: HistoryContentsQuery };
 
@@ -144,9 +144,9 @@ function createFixture() {
   });
   /** A `LiveJobStates` without change notifications, which forces every query to do a full scan. */
   const scanning: LiveJobStates = { local: (id) => activity.local(id), touchedAt: (id) => activity.touchedAt(id) };
-  const apply = ({ type, payload }: DraftEntry, written: number) => {
+  const apply = ({ type, payload }: DraftLogEntry, written: number) => {
     const stamp = getWriteStamp({ time: formatHybridTime(START + written, 0), writer: toHexEntityId(1) });
-    for (const patch of entryToPatches(type, payload)) view.apply(patch, stamp, clock.ms);
+    for (const patch of logEntryToRecordPatches(type, payload)) view.apply(patch, stamp, clock.ms);
     if (type !== 'job.outcome') return;
     locals.delete(String(payload.id));
     changes.tell({ account: ACCOUNT, job: String(payload.id), state: 'ok' });
@@ -215,7 +215,7 @@ it('history stats do not collect ids until the ids are read', async () => {
   const { view, activity, clock, apply } = createFixture();
   apply(datasetCreated(toHexEntityId(0xc0), 1, { content: singleFileContent('a-blob') }), 1);
   const histories = new Histories({ log: (await openTestLog()).log, ids: { next: () => '' }, clock, activity });
-  const idRuns = vi.spyOn(HistoryRowBlocks.prototype, 'idRuns');
+  const idRuns = vi.spyOn(HistoryIndexRowsByHidBlock.prototype, 'idRuns');
   onTestFinished(() => idRuns.mockRestore());
   const stats = histories.stats(view, view.get('history', HISTORY) as HistoryRecord);
   expect([stats.count, idRuns.mock.calls]).toEqual([1, []]);
@@ -246,7 +246,7 @@ it('indexes built in batches include changes made between batches', () => {
     history,
     from: [`job/${history}`],
   });
-  const outlines = new RecordIndex();
+  const outlines = new AccountRecordIndex();
   outlines.load(
     'dataset',
     Array.from({ length: 5000 }, (_, number) => outline(number, one)),
@@ -271,7 +271,7 @@ it('a backlog runs one batch per tick for all waiters, and resolves even while i
     for (let left = count; left > 0; left--) ids.add(String(added++));
   };
   add(5 * INDEX_RECORDS_PER_BATCH);
-  const backlog = new IndexBacklog([{ ids, look: () => seen++ }]);
+  const backlog = new UnindexedRecordBacklog([{ ids, look: () => seen++ }]);
   let isOver = false;
   const waiting = Promise.all([backlog.shorten(), backlog.shorten()]).then(() => {
     isOver = true;
@@ -294,7 +294,7 @@ it('a record that could not be read is retried', async () => {
     if (isBroken && id === '7') throw new Error('the disk fails');
     seen.add(id);
   };
-  const backlog = new IndexBacklog([{ ids, look }]);
+  const backlog = new UnindexedRecordBacklog([{ ids, look }]);
   await expect(backlog.shorten()).rejects.toThrow('the disk fails');
   isBroken = false;
   await backlog.shorten();

@@ -1,6 +1,9 @@
 import { afterEach, describe, expect, it } from 'vitest';
-import { REMOTE_JOB_GRACE_MS } from '../../../../../node/jobs/handover/remote-runs.js';
-import { LOAN_INPUT_FETCH_TIMEOUT_MS_MIN, LOAN_RENEW_INTERVAL_MS } from '../../../../../node/jobs/lending/lender.js';
+import { REMOTE_JOB_RECLAIM_DELAY_MS_MIN } from '../../../../../node/jobs/handover/remote-runs.js';
+import {
+  LENT_JOB_INPUT_FETCH_TIMEOUT_MS_MIN,
+  LENT_JOB_RENEW_INTERVAL_MS,
+} from '../../../../../node/jobs/lending/lender.js';
 import { FakeExecutor } from '../../../../fixtures/node/jobs/fakes.js';
 import { ANNA_ACCOUNT_ID, BERT_ACCOUNT_ID } from '../../../../fixtures/node/jobs/job-manager-fixture.js';
 import { loadJobConfText } from '../../../../fixtures/node/jobs/routing/support.js';
@@ -23,7 +26,7 @@ async function lendAndReclaim() {
   pair.isCut = true;
   pair.setLenderStatus({ routable: false });
   await pair.until(() => {
-    pair.clock.advance(REMOTE_JOB_GRACE_MS / 4);
+    pair.clock.advance(REMOTE_JOB_RECLAIM_DELAY_MS_MIN / 4);
     return pair.home.jobs.local(job)?.state === 'queued';
   });
   pair.home.fake.finish(first);
@@ -130,8 +133,8 @@ describe('a rejection by the lender', () => {
     pair.beforeBlob = () => Promise.reject(new Error('nobody has it'));
     const { job } = await pair.waiting();
     await pair.until(() => pair.peer.jobs.local(job));
-    pair.clock.setBy(LOAN_INPUT_FETCH_TIMEOUT_MS_MIN);
-    pair.clock.advance(LOAN_RENEW_INTERVAL_MS);
+    pair.clock.setBy(LENT_JOB_INPUT_FETCH_TIMEOUT_MS_MIN);
+    pair.clock.advance(LENT_JOB_RENEW_INTERVAL_MS);
     await pair.until(() => pair.givenBack.includes("the job's inputs did not arrive in time"));
     await waitUntilQueued(pair, job);
   });
@@ -194,7 +197,7 @@ describe('faults', () => {
   it('if the lender stays unreachable, the home node runs the job and the lender stops its run on reconnecting', async () => {
     const { pair, job } = await lendAndReclaim();
     pair.isCut = false;
-    pair.clock.advance(LOAN_RENEW_INTERVAL_MS);
+    pair.clock.advance(LENT_JOB_RENEW_INTERVAL_MS);
     await pair.peerIsFree();
     pair.finish(pair.home, job, 'at home');
     expect(await pair.outcome(job)).toMatchObject({ executor: 'node-a', attempt: 2 });
@@ -204,7 +207,7 @@ describe('faults', () => {
     const pair = await LendingNodePair.create();
     const { job } = await pair.lent();
     pair.isCut = true;
-    pair.clock.advance(LOAN_RENEW_INTERVAL_MS);
+    pair.clock.advance(LENT_JOB_RENEW_INTERVAL_MS);
     pair.finish(pair.peer, job, 'behind the cut');
     await pair.until(() => pair.peer.jobs.local(job) === undefined);
     pair.isCut = false;

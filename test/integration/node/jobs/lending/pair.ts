@@ -3,13 +3,13 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { setTimeout as realPause } from 'node:timers/promises';
 import { getDeclaredRunOutputs } from '../../../../../node/jobs/dispatch/prepared-run.js';
-import { runStateFolder, saveRun } from '../../../../../node/jobs/handler/run-state.js';
+import { getJobRunStateFolder, persistJobRunState } from '../../../../../node/jobs/handler/run-state.js';
 import { RemoteJobMonitor } from '../../../../../node/jobs/handover/remote-runs.js';
-import type { LenderCandidate } from '../../../../../node/jobs/lending/choice.js';
-import { Lender, type LenderOptions } from '../../../../../node/jobs/lending/lender.js';
+import type { JobSlotLenderCandidate } from '../../../../../node/jobs/lending/choice.js';
+import { JobSlotLender, type JobSlotLenderOptions } from '../../../../../node/jobs/lending/lender.js';
 import { JobOffloader } from '../../../../../node/jobs/lending/offloader.js';
-import type { JobRunCallbacks, RunSpec } from '../../../../../node/jobs/run-spec.js';
-import { type LendingJobOffer, offerJobCall } from '../../../../../protocol/calls/lending.js';
+import type { JobRunCallbacks, JobRunSpec } from '../../../../../node/jobs/run-spec.js';
+import { type JobOfferToLender, offerJobCall } from '../../../../../protocol/calls/lending.js';
 import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
 import { Listeners } from '../../../../../protocol/runtime/waiting/listeners.js';
 import { FakeExecutor } from '../../../../fixtures/node/jobs/fakes.js';
@@ -24,36 +24,43 @@ import { ManualClock } from '../../../../support/manual-clock.js';
 
 /** A fake executor that saves its runs to disk, so that they are recovered after a restart like real ones. */
 class PersistentExecutor extends FakeExecutor {
-  override run(spec: RunSpec, events: JobRunCallbacks): boolean {
-    mkdirSync(runStateFolder(spec.folder), { recursive: true });
-    saveRun({ spec, machineBoot: '', givenAt: 0 });
+  override run(spec: JobRunSpec, events: JobRunCallbacks): boolean {
+    mkdirSync(getJobRunStateFolder(spec.folder), { recursive: true });
+    persistJobRunState({ spec, machineBoot: '', givenAt: 0 });
     return super.run(spec, events);
   }
 
-  follow(spec: RunSpec, events: JobRunCallbacks): void {
+  follow(spec: JobRunSpec, events: JobRunCallbacks): void {
     this.runs.push({ spec, events, cancelled: false });
   }
 }
 
-type LendingService = Lender | JobOffloader | RemoteJobMonitor;
+type LendingService = JobSlotLender | JobOffloader | RemoteJobMonitor;
 
 const pairs: LendingNodePair[] = [];
 
 export class LendingNodePair {
   readonly clock = new ManualClock();
-  readonly offers: LendingJobOffer[] = [];
+  readonly offers: JobOfferToLender[] = [];
   /** The reasons that the lender gave for returning jobs. The home node may detect a return earlier by polling. */
   readonly givenBack: string[] = [];
-  lenderOptions: LenderOptions = { slots: 1, mayHoldFrom: null };
+  lenderOptions: JobSlotLenderOptions = { slots: 1, mayHoldFrom: null };
   maySendTo: string[] | null = null;
   /** The lender's status, as the coordinator would report it. */
-  status: LenderCandidate = { peerId: 'node-b', name: 'Lyon', state: 'serving', routable: true, slots: 2, running: 0 };
+  status: JobSlotLenderCandidate = {
+    peerId: 'node-b',
+    name: 'Lyon',
+    state: 'serving',
+    routable: true,
+    slots: 2,
+    running: 0,
+  };
   isCut = false;
   /** Test hooks, called before an offer is sent, after the lender has responded, and before a blob is copied. */
   beforeOffer = async () => {};
   afterOffer = async () => {};
   beforeBlob = async () => {};
-  lender!: Lender;
+  lender!: JobSlotLender;
   private readonly services = new Map<JobManagerFixture, LendingService[]>();
   private readonly changes = new Listeners();
 
@@ -135,9 +142,9 @@ export class LendingNodePair {
     };
     await peer.open();
     const createHomeLender = () =>
-      new Lender({ ...names, side: home.jobs.jobSide, renew: async () => false }, this.lenderOptions);
+      new JobSlotLender({ ...names, side: home.jobs.jobSide, renew: async () => false }, this.lenderOptions);
     const names = { nameOf: () => 'Uppsala', epochOf: (lease: string) => Number(lease.split(':')[2]) };
-    this.lender = new Lender(
+    this.lender = new JobSlotLender(
       {
         ...names,
         side: peer.jobs.jobSide,
@@ -154,7 +161,7 @@ export class LendingNodePair {
     await Promise.all([fixture.crash(), ...parts.map((service) => service.stop())]);
   }
 
-  setLenderStatus(status: Partial<LenderCandidate>): void {
+  setLenderStatus(status: Partial<JobSlotLenderCandidate>): void {
     this.status = { ...this.status, ...status };
     this.changes.tell();
   }

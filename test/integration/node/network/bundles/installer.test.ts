@@ -3,11 +3,11 @@ import { mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { createDatatypes } from '../../../../../node/formats/datatypes/datatype-registry.js';
-import { LocalBundleStore } from '../../../../../node/network/bundles/held.js';
-import { BundleInstaller } from '../../../../../node/network/bundles/installer.js';
+import { ToolAndDataBundleStore } from '../../../../../node/network/bundles/held.js';
+import { ToolOrDataBundleInstaller } from '../../../../../node/network/bundles/installer.js';
 import type { LocalToolboxAccess } from '../../../../../node/network/bundles/local-tools.js';
 import { publishBundle } from '../../../../../node/network/bundles/publisher.js';
-import { listBundleSources, type PublishableBundleSource } from '../../../../../node/network/bundles/sources.js';
+import { listBundleSources, type PublishableToolOrDataSource } from '../../../../../node/network/bundles/sources.js';
 import { addDataTableRow } from '../../../../../node/toolbox/data-tables/data-table-row.js';
 import { createDataTables } from '../../../../../node/toolbox/data-tables/data-tables.js';
 import { ReferenceDataDigests } from '../../../../../node/toolbox/data-tables/reference-data.js';
@@ -47,8 +47,8 @@ async function start(name: string, store = new MemoryStore(), minFreeBytes = 0) 
     toolFolders: () => [],
     createPrograms: async () => [],
   };
-  const held = new LocalBundleStore({ store, log }, { dataFolder });
-  const installer = new BundleInstaller(
+  const held = new ToolAndDataBundleStore({ store, log }, { dataFolder });
+  const installer = new ToolOrDataBundleInstaller(
     { host: here.host, held, local, advertise: async () => {}, clock, log },
     { dataFolder, minFreeBytes },
   );
@@ -58,8 +58,10 @@ async function start(name: string, store = new MemoryStore(), minFreeBytes = 0) 
   return { store, local, held, installer, usable };
 }
 
-async function requestFor(name: string, change = (source: PublishableBundleSource) => source) {
-  const source = (await listBundleSources(publisher.local)).find((one) => one.name === name) as PublishableBundleSource;
+async function requestFor(name: string, change = (source: PublishableToolOrDataSource) => source) {
+  const source = (await listBundleSources(publisher.local)).find(
+    (one) => one.name === name,
+  ) as PublishableToolOrDataSource;
   const bundle = {
     ...(await publishBundle({ held: publisher.held, sign: () => SIGNATURE }, change(source), () => {}, signal)),
     ...SIGNATURE,

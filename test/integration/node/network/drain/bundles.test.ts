@@ -1,7 +1,7 @@
 import { expect, it, onTestFinished } from 'vitest';
-import type { LocalBundle } from '../../../../../node/network/bundles/held.js';
+import type { StoredToolOrDataBundle } from '../../../../../node/network/bundles/held.js';
 import { drainCommand } from '../../../../../node/network/drain/command.js';
-import type { BundleOfferResponse } from '../../../../../protocol/calls/bundles.js';
+import type { ToolOrDataBundleOfferResponse } from '../../../../../protocol/calls/bundles.js';
 import {
   advanceClockUntil,
   advanceUntilSettled,
@@ -10,7 +10,7 @@ import {
 } from '../../../../fixtures/node/network/drain/fixture.js';
 
 const MINUTE_MS = 60_000;
-const GENOME: LocalBundle = {
+const GENOME: StoredToolOrDataBundle = {
   id: 'genome',
   name: 'data:all_fasta/g1',
   bytes: 1000,
@@ -22,7 +22,7 @@ const GENOME: LocalBundle = {
 };
 
 /** Returns a member's response at the given number of minutes into the drain, or undefined if it does not respond. */
-type Member = (minutes: number) => BundleOfferResponse | undefined;
+type Member = (minutes: number) => ToolOrDataBundleOfferResponse | undefined;
 
 const response = (state: 'held' | 'wanted', receivedBytes = 0) => ({
   bundles: [{ id: GENOME.id, state }],
@@ -53,7 +53,7 @@ async function drain(members: Record<string, Member>) {
     peers: { list },
     discovery: {
       async offer(_bundles, _mode, recipients) {
-        const responses = new Map<string, BundleOfferResponse>();
+        const responses = new Map<string, ToolOrDataBundleOfferResponse>();
         for (const { peer } of recipients) {
           const given = members[peer]?.(elapsed());
           if (given) responses.set(peer, given);

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
-import { NODE_NAMESPACE } from '../../../../../node/namespaces.js';
+import { NODE_DATABASE_NAMESPACES } from '../../../../../node/namespaces.js';
 import { drainCommand } from '../../../../../node/network/drain/command.js';
 import type { DrainProgress } from '../../../../../node/network/drain/report.js';
 import { BlobReplicator } from '../../../../../node/network/replication/blob-replicator.js';
@@ -165,7 +165,7 @@ describe('a drain', () => {
     expect(node.drain.state).toBe('serving');
     expect(node.gate.refusal('replicas')).toBeUndefined();
     expect(fixture.uploads.closed).toBeUndefined();
-    expect([...fixture.disk.rows.keys()].filter((key) => key.startsWith(NODE_NAMESPACE.drain))).toEqual([]);
+    expect([...fixture.disk.rows.keys()].filter((key) => key.startsWith(NODE_DATABASE_NAMESPACES.drain))).toEqual([]);
     expect(rows.size).toBe(fixture.disk.rows.size);
   });
 
@@ -313,8 +313,8 @@ describe('a blocked drain', () => {
     let rejections = 3;
     coordinator.rehome = async (account) => {
       if (account.endsWith('a1') && rejections-- > 0) {
-        const { handoverErrors } = await import('../../../../../protocol/calls/handover-errors.js');
-        throw handoverErrors('no-new-home', { account });
+        const { drainAndReceiptErrors } = await import('../../../../../protocol/calls/handover-errors.js');
+        throw drainAndReceiptErrors('no-new-home', { account });
       }
       return rehome(account);
     };

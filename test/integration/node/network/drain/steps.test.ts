@@ -4,12 +4,12 @@ import { join } from 'node:path';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { findInventoryOrderError, signReceipt } from '../../../../../coordinator/drains/receipts.js';
-import { HeldLeases } from '../../../../../node/accounts/held-leases.js';
+import { HeldAccountLeases } from '../../../../../node/accounts/held-leases.js';
 import type { UnderReplicatedDataSummary } from '../../../../../node/network/drain/handover.js';
 import {
-  InventoryDrainStep,
   listDrainInventory,
   paginateInventory,
+  SendInventoryDrainStep,
 } from '../../../../../node/network/drain/inventory.js';
 import { JobsDrainStep } from '../../../../../node/network/drain/jobs.js';
 import { formatLinkedFilesSummary, summarizeLinkedFiles } from '../../../../../node/network/drain/linked-files.js';
@@ -21,27 +21,27 @@ import {
   verifyOwnDrainReceipt,
 } from '../../../../../node/network/drain/receipt.js';
 import {
+  DRAIN_RECEIPT_FILE,
   DrainReceiptFile,
-  OUTDATED_RECEIPT_FILE,
-  RECEIPT_FILE,
+  OUTDATED_DRAIN_RECEIPT_FILE,
 } from '../../../../../node/network/drain/receipt-file.js';
-import type { DrainStepContext, RemainingDrainWork } from '../../../../../node/network/drain/step.js';
+import type { NodeDrainStepContext, RemainingDrainWork } from '../../../../../node/network/drain/step.js';
 import { UploadsDrainStep } from '../../../../../node/network/drain/uploads.js';
 import { ACCOUNT_ARRIVAL_WAIT_MS, AccountHomeManager } from '../../../../../node/network/homes/homes.js';
 import { BlobReplicator } from '../../../../../node/network/replication/blob-replicator.js';
-import { Ledger } from '../../../../../node/network/replication/ledger.js';
-import { HandoverClient } from '../../../../../node/peers/handover-client.js';
-import type { DraftEntry } from '../../../../../protocol/account/entry.js';
+import { ReplicationLedger } from '../../../../../node/network/replication/ledger.js';
+import { DrainAndAccountMoveClient } from '../../../../../node/peers/handover-client.js';
+import type { DraftLogEntry } from '../../../../../protocol/account/entry.js';
 import type { AccountView } from '../../../../../protocol/account/records.js';
 import type { BlobStore } from '../../../../../protocol/blobs/blob.js';
 import {
+  DRAIN_INVENTORY_ITEMS_MAX,
+  type DrainInventoryComparisonResponse,
   type DrainInventoryItem,
-  handoverCalls,
-  INVENTORY_ITEMS_MAX,
-  type InventoryComparisonResponse,
+  nodeDrainCalls,
   toInventoryMerkleLeaf,
 } from '../../../../../protocol/calls/handover.js';
-import { handoverErrors } from '../../../../../protocol/calls/handover-errors.js';
+import { drainAndReceiptErrors } from '../../../../../protocol/calls/handover-errors.js';
 import { openAccountLog } from '../../../../../protocol/log/store-account-log.js';
 import { systemClock } from '../../../../../protocol/runtime/clock.js';
 import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
@@ -77,8 +77,8 @@ import { MemoryNetwork } from '../../../../support/memory-streams.js';
 
 function context(
   clock: ManualClock,
-  change: Partial<DrainStepContext> = {},
-): DrainStepContext & { reports: RemainingDrainWork[] } {
+  change: Partial<NodeDrainStepContext> = {},
+): NodeDrainStepContext & { reports: RemainingDrainWork[] } {
   const reports: RemainingDrainWork[] = [];
   return {
     signal: new AbortController().signal,
@@ -222,7 +222,7 @@ describe('linked files', () => {
       ...{ startedAt: 1, endedAt: 2, outputs: { out: content(DRAINING_NODE_ID) } },
     };
     const job = { tool: 'upload', toolVersion: '1', history: HISTORY, params: {}, inputs: {}, outputs: {} };
-    const draftsByAccount: [number, DraftEntry[]][] = [
+    const draftsByAccount: [number, DraftLogEntry[]][] = [
       [1, [datasetCreated(id(11), 1, { content: content(DRAINING_NODE_ID) })]],
       [2, [datasetCreated(id(12), 1, { content: content('elsewhere') })]],
       [3, [datasetCreated(id(13), 1)]],
@@ -380,12 +380,12 @@ describe('an inventory that is too large', () => {
     const handover = { inventory: async (page: number) => sent.push(page) };
     const source = { log: fixture.log, blobs: fixture.blobStore, handover };
     const { reports, ...rest } = context(fixture.clock);
-    await expect(new InventoryDrainStep(source, { itemsMax: 14 }).run(rest)).rejects.toMatchObject({
+    await expect(new SendInventoryDrainStep(source, { itemsMax: 14 }).run(rest)).rejects.toMatchObject({
       code: 'handover/inventory-too-large',
       data: { max: 14 },
     });
     expect([sent, reports]).toEqual([[], []]);
-    const step = new InventoryDrainStep(source, { itemsMax: 15 });
+    const step = new SendInventoryDrainStep(source, { itemsMax: 15 });
     expect(await step.run(rest)).toBeUndefined();
     expect([sent, step.root?.length]).toEqual([[0], 64]);
   });
@@ -395,12 +395,12 @@ describe('an inventory that is too large', () => {
     const node = await fixture.start();
     expect((await node.leaving.plan(undefined)).possible).toBe(true);
     const { blobStore } = fixture;
-    const many = { ...blobStore, list: () => manyBlobs(INVENTORY_ITEMS_MAX) };
+    const many = { ...blobStore, list: () => manyBlobs(DRAIN_INVENTORY_ITEMS_MAX) };
     Object.defineProperty(fixture, 'blobStore', { get: () => many });
     const next = await fixture.start();
     const plan = await next.leaving.plan(undefined);
     expect(plan.possible).toBe(false);
-    expect(plan.reasons.join()).toContain(`has more than ${INVENTORY_ITEMS_MAX} objects and accounts`);
+    expect(plan.reasons.join()).toContain(`has more than ${DRAIN_INVENTORY_ITEMS_MAX} objects and accounts`);
     await node.stop();
     await next.stop();
   });
@@ -418,7 +418,7 @@ describe("during the coordinator's comparison", () => {
     const of = (objects: number) => ({ objects, bytes: objects * 10 });
     const missing = { ...of(1), first: [{ kind: 'blob' as const, id: 'x', reason: 'r' }] };
     const none = { ...of(0), first: [] };
-    const responses: (InventoryComparisonResponse | Error)[] = [
+    const responses: (DrainInventoryComparisonResponse | Error)[] = [
       { state: 'comparing', checked: of(0), total: of(4), missing: none },
       { state: 'comparing', checked: of(2), total: of(4), missing },
       { state: 'unsafe', checked: of(4), total: of(4), missing },
@@ -426,7 +426,7 @@ describe("during the coordinator's comparison", () => {
       new Error('the answer was lost'),
       { state: 'safe', checked: of(4), total: of(4), missing: none },
     ];
-    const receipts: (string | Error)[] = [handoverErrors('not-compared'), 'the receipt'];
+    const receipts: (string | Error)[] = [drainAndReceiptErrors('not-compared'), 'the receipt'];
     const next = <T>(from: (T | Error)[]): T => {
       const value = from.shift() as T | Error;
       if (value instanceof Error) throw value;
@@ -587,9 +587,9 @@ describe('finishing a drain', () => {
       const file = new DrainReceiptFile({ path, file: (...parts) => join(path, ...parts) });
       file.retire();
       file.save('a.b.c');
-      expect(await readFile(join(path, RECEIPT_FILE), 'utf8')).toBe('a.b.c\n');
+      expect(await readFile(join(path, DRAIN_RECEIPT_FILE), 'utf8')).toBe('a.b.c\n');
       file.retire();
-      expect(await readFile(join(path, OUTDATED_RECEIPT_FILE), 'utf8')).toBe('a.b.c\n');
+      expect(await readFile(join(path, OUTDATED_DRAIN_RECEIPT_FILE), 'utf8')).toBe('a.b.c\n');
       await expect(readFile(file.path)).rejects.toMatchObject({ code: 'ENOENT' });
     } finally {
       await rm(path, { recursive: true, force: true });
@@ -614,7 +614,7 @@ describe('the handover client', () => {
     const network = new MemoryNetwork();
     const [node, coordinator] = [network.host('node'), network.host('coordinator')];
     await node.connect(coordinator.peerId, [], new AbortController().signal);
-    const client = new HandoverClient({ host: node, coordinator: coordinator.peerId, registered });
+    const client = new DrainAndAccountMoveClient({ host: node, coordinator: coordinator.peerId, registered });
     return { client, coordinator };
   }
 
@@ -622,18 +622,18 @@ describe('the handover client', () => {
     const { client, coordinator } = await pair();
     const seen: unknown[] = [];
     await serveCalls({ host: coordinator, clock: systemClock, log: silentLogger }, 'handover', [
-      defineRpcHandler(handoverCalls.announce, async (request) => {
+      defineRpcHandler(nodeDrainCalls.announce, async (request) => {
         seen.push(request);
         return { copies: 2, domains: 3, accounts: 4 };
       }),
-      defineRpcHandler(handoverCalls.inventory, async ({ items, page, last }) => {
+      defineRpcHandler(nodeDrainCalls.inventory, async ({ items, page, last }) => {
         seen.push({ page, last });
         return { items: items.length };
       }),
-      defineRpcHandler(handoverCalls.receipt, async () => {
-        throw handoverErrors('accounts-left', { count: 3 });
+      defineRpcHandler(nodeDrainCalls.receipt, async () => {
+        throw drainAndReceiptErrors('accounts-left', { count: 3 });
       }),
-      defineRpcHandler(handoverCalls.cancel, async () => {
+      defineRpcHandler(nodeDrainCalls.cancel, async () => {
         throw new Error('a fault');
       }),
     ]);
@@ -664,7 +664,7 @@ describe('an account sealed for handover', () => {
   async function homes() {
     const clock = new ManualClock();
     const store = new CrashableStore();
-    const leases = new HeldLeases({ store, own: { current: () => undefined }, isOwn: () => false });
+    const leases = new HeldAccountLeases({ store, own: { current: () => undefined }, isOwn: () => false });
     await leases.grant(ACCOUNT, 1, leaseToken(ACCOUNT, 1, 'node'));
     const log = await openAccountLog(
       { store, clock, random: systemRandom, log: silentLogger, leases, trust: createFakeAuthenticator('node') },
@@ -739,7 +739,7 @@ describe('an account sealed for handover', () => {
 describe('replication in a drain', () => {
   it('sends blobs without any copy first, and creates the agreed number of copies', async () => {
     const clock = new ManualClock();
-    const ledger = new Ledger({ store: new CrashableStore(), clock });
+    const ledger = new ReplicationLedger({ store: new CrashableStore(), clock });
     const holders = ['repo', 'b', 'c'].map(
       (peer) => new FakeHolder(peer, peer, peer === 'repo' ? 'repository' : 'node'),
     );

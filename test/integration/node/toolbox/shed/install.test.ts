@@ -5,7 +5,7 @@ import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { isToolShedReference } from '../../../../../bin/node-commands/shed-commands.js';
 import { installShedRepositories } from '../../../../../node/commands/tool-admin/shed-offline.js';
 import { createDatatypes } from '../../../../../node/formats/datatypes/datatype-registry.js';
-import { TpvToolPattern } from '../../../../../node/jobs/routing/id-pattern.js';
+import { TpvToolIdPattern } from '../../../../../node/jobs/routing/id-pattern.js';
 import { unpackToolShedArchive } from '../../../../../node/toolbox/shed/archive.js';
 import { shedErrors } from '../../../../../node/toolbox/shed/errors.js';
 import { getShedRevisionApiId } from '../../../../../node/toolbox/shed/installed.js';
@@ -80,7 +80,7 @@ describe('a repository', () => {
     expect(found('mirror.example/repos/ada/sort/sort/1.9')).toBe(`${lineage}/1.9`);
     expect([found('sort'), found('sort', '1.9'), found(lineage, '3')]).toEqual(['sort', `${lineage}/1.9`, undefined]);
     expect(tools.sections()).toContainEqual({ id: 'order', name: 'Order', tools: [lineage] });
-    const rule = new TpvToolPattern(`${shed.host}/repos/ada/sort/.*`);
+    const rule = new TpvToolIdPattern(`${shed.host}/repos/ada/sort/.*`);
     const matched = tools.tools().filter((tool) => tool.repository && rule.matches(tool));
     expect(matched.map(({ version }) => version)).toEqual(['1.10', '1.9']);
   });

@@ -6,7 +6,7 @@ import {
   addTaintMarks,
   removeTaintMarks,
   splitByTaint,
-  TAINT_MODES,
+  TAINTED_CHARACTER_SETS,
 } from '../../../../../node/toolbox/user-tool/marks.js';
 import { buildSafeShellScript } from '../../../../../node/toolbox/user-tool/shell-text.js';
 import { HANG_MS } from '../../../../support/deadlines.js';
@@ -17,7 +17,7 @@ const LOCATION = { file: 'tool.yml', line: 7 };
 function script(template: string, value: string): { script: string; shown: string } {
   const pieces = splitByTaint(
     value,
-    TAINT_MODES.map((marking) => addTaintMarks(value, marking)),
+    TAINTED_CHARACTER_SETS.map((marking) => addTaintMarks(value, marking)),
     true,
   );
   const parts = template
@@ -148,7 +148,7 @@ describe('taint marks', () => {
   it('can be removed to restore the original text', () => {
     fc.assert(
       fc.property(fc.string({ unit: 'binary-ascii' }), (text) =>
-        TAINT_MODES.every((marking) => removeTaintMarks(addTaintMarks(text, marking)) === text),
+        TAINTED_CHARACTER_SETS.every((marking) => removeTaintMarks(addTaintMarks(text, marking)) === text),
       ),
     );
   });
@@ -158,7 +158,7 @@ describe('taint marks', () => {
     expect(
       splitByTaint(
         `x '${user}' y`,
-        TAINT_MODES.map((one) => `x '${addTaintMarks(user, one)}' y`),
+        TAINTED_CHARACTER_SETS.map((one) => `x '${addTaintMarks(user, one)}' y`),
         true,
       ),
     ).toEqual([

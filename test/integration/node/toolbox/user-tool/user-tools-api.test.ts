@@ -3,8 +3,8 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it } from 'vitest';
 import { createDatatypes } from '../../../../../node/formats/datatypes/datatype-registry.js';
-import { prepareRun } from '../../../../../node/jobs/dispatch/prepared-run.js';
-import { RequirementResolver } from '../../../../../node/toolbox/requirements/requirements.js';
+import { prepareJobRun } from '../../../../../node/jobs/dispatch/prepared-run.js';
+import { ToolDependencyResolver } from '../../../../../node/toolbox/requirements/requirements.js';
 import { createToolbox } from '../../../../../node/toolbox/toolbox.js';
 import { systemClock } from '../../../../../protocol/runtime/clock.js';
 import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
@@ -124,11 +124,11 @@ describe('a user-defined tool', () => {
     if (!job) throw new Error('there is no job');
     expect(job.tool).toBe(uuid);
     const prepared = (path: string) => {
-      const resolver = new RequirementResolver({ clock: systemClock }, { path, environment: null, container: null });
+      const resolver = new ToolDependencyResolver({ clock: systemClock }, { path, environment: null, container: null });
       const tables = { table: () => undefined };
       const limits = { walltimeMs: null, logBytesMax: 1, killGraceMs: 1, fetchBytesMax: 1 };
       const folder = '/data/jobs/1';
-      return prepareRun(
+      return prepareJobRun(
         { toolbox, blobs: core.blobs, tables, programs: resolver, links: { path: () => Promise.reject(new Error()) } },
         { job, view, fetch: undefined, sharedHome: '/x', run: { attempt: 1, folder, limits, cores: 2, memoryMb: 1 } },
       );

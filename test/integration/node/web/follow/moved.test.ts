@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import type { RouteFile } from '../../../../../node/api/http/route-file.js';
+import type { ApiRouteModuleInstaller } from '../../../../../node/api/http/route-file.js';
 import { accountHomeErrors } from '../../../../../node/network/homes/home-errors.js';
 import {
   type AccountHomeGate,
@@ -155,7 +155,7 @@ describe('a change to an account that is moving', () => {
 
   beforeEach(async () => {
     await fixture.close();
-    const steps: RouteFile = (app) => {
+    const steps: ApiRouteModuleInstaller = (app) => {
       app.post('/api/step/:what', async (request) => {
         await changes[(request.params as { what: string }).what]?.();
         return 'done';

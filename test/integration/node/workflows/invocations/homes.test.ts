@@ -1,7 +1,7 @@
 import { afterAll, afterEach, beforeAll, expect, it } from 'vitest';
 import type { JobHandlerPool } from '../../../../../node/jobs/handler/handler-pool.js';
 import { lastExecutor } from '../../../../../node/jobs/handover/job-handover.js';
-import type { JobExecutor, JobRunCallbacks, RunSpec } from '../../../../../node/jobs/run-spec.js';
+import type { JobExecutor, JobRunCallbacks, JobRunSpec } from '../../../../../node/jobs/run-spec.js';
 import type { Toolbox } from '../../../../../node/toolbox/tool.js';
 import { deriveStepJobId, resolveStepOutput } from '../../../../../node/workflows/invocations/progress.js';
 import type { AccountView } from '../../../../../protocol/account/records.js';
@@ -50,7 +50,7 @@ class HeldExecutor implements JobExecutor {
 
   constructor(private readonly pool: JobHandlerPool) {}
 
-  run(spec: RunSpec, events: JobRunCallbacks): boolean {
+  run(spec: JobRunSpec, events: JobRunCallbacks): boolean {
     return this.pool.run(spec, {
       started: (at) => events.started(at),
       waiting: () => events.waiting(),

@@ -5,7 +5,7 @@ import { describe, expect, it } from 'vitest';
 import { withTaskPool } from '../../../../../protocol/ops/backup/pool.js';
 import { readBackupStatus } from '../../../../../protocol/ops/backup/record.js';
 import { blake3Hex } from '../../../../../protocol/ops/backup/snapshot.js';
-import { SnapshotTableWriter } from '../../../../../protocol/ops/backup/tables.js';
+import { BackupTableWriter } from '../../../../../protocol/ops/backup/tables.js';
 import { BackupTarget } from '../../../../../protocol/ops/backup/target.js';
 import { DATA_FOLDER_FORMAT_VERSION, DataFolder } from '../../../../../protocol/runtime/data-folder.js';
 import { initFolder } from '../../../../../protocol/trust/init-folder.js';
@@ -99,7 +99,7 @@ describe('damage in a backup', () => {
     const { site, snapshot } = await twoSnapshots();
     await site.with('write', async (target) => {
       const files = await withTaskPool(site.deps.signal, async (begin) => {
-        const table = new SnapshotTableWriter(target, begin);
+        const table = new BackupTableWriter(target, begin);
         await table.addJson('../../../outside', { is: 'folder', mode: 0o700 });
         return table.end();
       });

@@ -5,12 +5,12 @@
  */
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
-import { BULK_SLICE_WEIGHT_MAX } from '../../../../../node/data/bulk/plan.js';
-import { LogRowReader } from '../../../../../protocol/log/rows.js';
+import { BULK_CHANGE_BATCH_WRITE_COST_MAX } from '../../../../../node/data/bulk/plan.js';
+import { AccountLogRowParser } from '../../../../../protocol/log/rows.js';
 import type { MaterialisedAccountView } from '../../../../../protocol/log/view.js';
 import { yieldToEventLoop } from '../../../../../protocol/runtime/clock.js';
 import { openEventLoopProbe } from '../../../../../protocol/runtime/event-loop.js';
-import { STEPS_PER_YIELD } from '../../../../../protocol/runtime/event-loop-yielder.js';
+import { ITERATIONS_PER_EVENT_LOOP_YIELD } from '../../../../../protocol/runtime/event-loop-yielder.js';
 import { BackgroundTasks } from '../../../../../protocol/runtime/lifecycle.js';
 import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
 import { HISTORY } from '../../../../fixtures/protocol/log/fixture.js';
@@ -24,7 +24,7 @@ const HELD_MS_MIN = 200;
  * Maximum record reads per event loop turn. A step may read a dataset and its job, and the first turn of a change runs
  * twice as many steps.
  */
-const READS_MAX = 5 * STEPS_PER_YIELD;
+const READS_MAX = 5 * ITERATIONS_PER_EVENT_LOOP_YIELD;
 const WHOLE_BYTES_MAX = 512 * 1024;
 
 const scratch = scratchFolder();
@@ -43,7 +43,7 @@ afterAll(async () => {
 /** Tracks the highest number of records read from disk in one event loop turn. */
 function countReads(): { most: number } {
   const counted = { most: 0 };
-  const spy = vi.spyOn(LogRowReader.prototype, 'record');
+  const spy = vi.spyOn(AccountLogRowParser.prototype, 'record');
   const turn = () => {
     counted.most = Math.max(counted.most, spy.mock.calls.length);
     spy.mockClear();
@@ -79,9 +79,9 @@ it('no large operation blocks the event loop, or reads or writes more than one b
     expect({ name, status, holds }).toEqual({ name, status: 200, holds: [] });
     expect(isWhole ? bytes : 0, name).toBeLessThan(WHOLE_BYTES_MAX);
     // The first batch of a new object has two extra entries, which create it and mark it as deleted.
-    expect(most, name).toBeLessThanOrEqual(BULK_SLICE_WEIGHT_MAX + 2);
+    expect(most, name).toBeLessThanOrEqual(BULK_CHANGE_BATCH_WRITE_COST_MAX + 2);
   }
-  expect(mostRead).toBeGreaterThanOrEqual(STEPS_PER_YIELD);
+  expect(mostRead).toBeGreaterThanOrEqual(ITERATIONS_PER_EVENT_LOOP_YIELD);
   const datasets = [...view.list('dataset')];
   expect([datasets.length, datasets.every(({ purged }) => purged)]).toEqual([3 * ITEMS, true]);
 });

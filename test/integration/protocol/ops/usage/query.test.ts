@@ -9,7 +9,7 @@ import {
   toTerminalSafeJson,
 } from '../../../../../bin/shared-commands/usage-text.js';
 import { USAGE_QUERY_LIMITS } from '../../../../../protocol/ops/usage/engine.js';
-import { UsageFolderWriter } from '../../../../../protocol/ops/usage/files.js';
+import { UsageStatsFolderWriter } from '../../../../../protocol/ops/usage/files.js';
 import { buildUsageReportQuery, listUsageReports } from '../../../../../protocol/ops/usage/named-reports.js';
 import { queryUsageTables } from '../../../../../protocol/ops/usage/query.js';
 import type { QueryResultCell, UsageReportInfo } from '../../../../../protocol/ops/usage/report.js';
@@ -52,7 +52,7 @@ beforeAll(async () => {
   };
   const job = { tool: 'cat', node: 'Uppsala', state: 'ok', cores: 2, submitted_at: NOW, in_workflow: false };
   const stored = { event: 'made', datatype: 'txt', is_copy: false };
-  const files = new UsageFolderWriter({ engine: testUsageQueryEngine }, folder);
+  const files = new UsageStatsFolderWriter({ engine: testUsageQueryEngine }, folder);
   await files.beginAnew({ format: USAGE_FILE_FORMAT_VERSION, source: '', generation: '', merged: 0, isFilled: true });
   await files.add(
     [

@@ -10,11 +10,11 @@ import {
   type ToolExitStatus,
 } from '../../../../../node/jobs/handler/tool-exit.js';
 import { applyToolFailureRules } from '../../../../../node/jobs/outputs/failure-detection.js';
-import type { RunSpec } from '../../../../../node/jobs/run-spec.js';
+import type { JobRunSpec } from '../../../../../node/jobs/run-spec.js';
 import { parseGaWorkflow } from '../../../../../node/workflows/ga.js';
 import { deriveStepJobId, deriveSubInvocationId } from '../../../../../node/workflows/invocations/progress.js';
 import { buildWorkflowVersionDrafts } from '../../../../../node/workflows/versions.js';
-import type { DraftEntry } from '../../../../../protocol/account/entry.js';
+import type { DraftLogEntry } from '../../../../../protocol/account/entry.js';
 import { classifyJobFailure } from '../../../../../protocol/ops/usage/rows.js';
 import {
   ACCOUNT,
@@ -255,7 +255,7 @@ describe('the usage records', () => {
       ids,
       timeOf: () => now,
     };
-    const [first, second] = buildImportedJobs([archived], into).drafts as [DraftEntry, DraftEntry];
+    const [first, second] = buildImportedJobs([archived], into).drafts as [DraftLogEntry, DraftLogEntry];
     await appendTestEntries(node, first);
     await usage.refresh();
     await usage.merge();
@@ -264,7 +264,7 @@ describe('the usage records', () => {
   });
 
   it("classify a failure from the job's error message", () => {
-    const spec = { limits: { walltimeMs: 1000, logBytesMax: 10, outputBytesMax: 10 }, work: {} } as RunSpec;
+    const spec = { limits: { walltimeMs: 1000, logBytesMax: 10, outputBytesMax: 10 }, work: {} } as JobRunSpec;
     const stopped = (marks: object) => {
       const evidence = { marks, logBytes: { stdout: 0, stderr: 0 }, outputBytes: 0 } as ToolExitEvidence;
       return (determineToolExit(spec, evidence) as ToolExitStatus).stopped?.message;

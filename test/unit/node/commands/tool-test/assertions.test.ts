@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { checkAssertions, listSupportedAssertions } from '../../../../../node/commands/tool-test/assertions.js';
+import { checkAssertions, listSupportedToolTestAssertions } from '../../../../../node/commands/tool-test/assertions.js';
 import { ToolTestFile } from '../../../../../node/commands/tool-test/test-file.js';
 import type { ToolTestAssertion } from '../../../../../node/toolbox/wrapper/test-case.js';
 import { buildSimpleTar, buildSimpleZip } from '../../../../fixtures/node/commands/tool-test/archives.js';
@@ -163,7 +163,7 @@ describe('an assertion that cannot be evaluated', () => {
   });
 
   it('is not listed as supported', () => {
-    expect(listSupportedAssertions()).toContain('has_archive_member');
-    expect(listSupportedAssertions()).not.toContain('has_h5_keys');
+    expect(listSupportedToolTestAssertions()).toContain('has_archive_member');
+    expect(listSupportedToolTestAssertions()).not.toContain('has_h5_keys');
   });
 });

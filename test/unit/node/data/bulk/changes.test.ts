@@ -3,16 +3,20 @@
  */
 import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { NODE_MIGRATIONS } from '../../../../../node/app/migrations.js';
-import { BulkChanges, type BulkChangesDeps } from '../../../../../node/data/bulk/changes.js';
-import { BULK_SLICE_WEIGHT_MAX, type BulkChangePlan, type BulkChangeStep } from '../../../../../node/data/bulk/plan.js';
-import { Collections } from '../../../../../node/data/collections/collections.js';
+import { BulkAccountChangeService, type BulkAccountChangeServiceDeps } from '../../../../../node/data/bulk/changes.js';
+import {
+  type AccountLogBulkChangePlan,
+  BULK_CHANGE_BATCH_WRITE_COST_MAX,
+  type BulkChangeDraftLogEntry,
+} from '../../../../../node/data/bulk/plan.js';
+import { DatasetCollectionService } from '../../../../../node/data/collections/collections.js';
 import { generateHistoryDeletion } from '../../../../../node/data/histories/purge.js';
-import { NODE_NAMESPACE } from '../../../../../node/namespaces.js';
+import { NODE_DATABASE_NAMESPACES } from '../../../../../node/namespaces.js';
 import type { HistoryRecord } from '../../../../../protocol/account/records.js';
 import { systemClock } from '../../../../../protocol/runtime/clock.js';
 import { EventLoopYielder } from '../../../../../protocol/runtime/event-loop-yielder.js';
 import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
-import { storeErrors } from '../../../../../protocol/runtime/store/store-errors.js';
+import { keyValueStoreErrors } from '../../../../../protocol/runtime/store/store-errors.js';
 import {
   ACCOUNT,
   collect,
@@ -31,8 +35,8 @@ import { eventually } from '../../../../support/stand-alone.js';
 
 afterEach(removeTestLogs);
 
-const IDS = Array.from({ length: 4 * BULK_SLICE_WEIGHT_MAX }, (_, index) => toHexEntityId(0x1000 + index));
-const PURGE: BulkChangePlan = {
+const IDS = Array.from({ length: 4 * BULK_CHANGE_BATCH_WRITE_COST_MAX }, (_, index) => toHexEntityId(0x1000 + index));
+const PURGE: AccountLogBulkChangePlan = {
   name: 'purging',
   steps: (view) => generateHistoryDeletion(view, view.get('history', HISTORY) as HistoryRecord, true),
 };
@@ -45,16 +49,21 @@ async function openFilledLog(): Promise<TestLog> {
 }
 
 /**
- * Creates a `BulkChanges` that awaits `before(n)` ahead of its nth append. Two appends precede the first stored slice.
+ * Creates a `BulkAccountChangeService` that awaits `before(n)` ahead of its nth append. Two appends precede the first
+ * stored slice.
  */
-function createChanges(test: TestLog, before?: (append: number) => unknown, more: Partial<BulkChangesDeps> = {}) {
+function createChanges(
+  test: TestLog,
+  before?: (append: number) => unknown,
+  more: Partial<BulkAccountChangeServiceDeps> = {},
+) {
   let [appends, id] = [0, 0x9000];
   const ids = { next: () => toHexEntityId(++id) };
   const append: TestLog['log']['append'] = async (...given) => {
     await before?.(++appends);
     return test.log.append(...given);
   };
-  const changes = new BulkChanges({
+  const changes = new BulkAccountChangeService({
     ...{ log: { append }, store: test.store, leases: test.leases, whenHere: async () => {} },
     ...{ ids, clock: systemClock, logger: silentLogger, ...more },
   });
@@ -65,7 +74,8 @@ function createChanges(test: TestLog, before?: (append: number) => unknown, more
 const failsAt = (wanted: number) => (append: number) => {
   if (append === wanted) throw new Error('no more');
 };
-const countStoredSlices = async ({ store }: TestLog) => (await collect(store.iterate(NODE_NAMESPACE.changes))).length;
+const countStoredSlices = async ({ store }: TestLog) =>
+  (await collect(store.iterate(NODE_DATABASE_NAMESPACES.changes))).length;
 const finished = (test: TestLog) => eventually('no slice is left', async () => (await countStoredSlices(test)) === 0);
 
 async function purged({ log }: TestLog) {
@@ -82,7 +92,7 @@ async function crashMidPurge(): Promise<TestLog> {
   await changes.stop();
   await test.close();
   const again = await openTestLog({ folder: test.folder });
-  expect(await purged(again)).toEqual({ history: false, datasets: 2 * BULK_SLICE_WEIGHT_MAX - 1 });
+  expect(await purged(again)).toEqual({ history: false, datasets: 2 * BULK_CHANGE_BATCH_WRITE_COST_MAX - 1 });
   return again;
 }
 
@@ -93,10 +103,10 @@ describe('a bulk change', () => {
     test.log.onApplied(({ entries }) => sizes.push(entries.length));
     await createChanges(test).changes.write(ACCOUNT, PURGE);
     expect(sizes).toEqual([
-      BULK_SLICE_WEIGHT_MAX,
-      BULK_SLICE_WEIGHT_MAX,
-      BULK_SLICE_WEIGHT_MAX,
-      BULK_SLICE_WEIGHT_MAX,
+      BULK_CHANGE_BATCH_WRITE_COST_MAX,
+      BULK_CHANGE_BATCH_WRITE_COST_MAX,
+      BULK_CHANGE_BATCH_WRITE_COST_MAX,
+      BULK_CHANGE_BATCH_WRITE_COST_MAX,
       2,
     ]);
     expect(await countStoredSlices(test)).toBe(0);
@@ -104,7 +114,10 @@ describe('a bulk change', () => {
 
   it('writes nothing when its last step is rejected', async () => {
     const test = await openFilledLog();
-    const steps: BulkChangePlan['steps'] = (view) => [...PURGE.steps(view), { type: 'dataset.purged', payload: {} }];
+    const steps: AccountLogBulkChangePlan['steps'] = (view) => [
+      ...PURGE.steps(view),
+      { type: 'dataset.purged', payload: {} },
+    ];
     const written = createChanges(test).changes.write(ACCOUNT, { ...PURGE, steps });
     await expect(written).rejects.toMatchObject({ code: 'log/invalid-entry' });
     expect([await purged(test), await countStoredSlices(test)]).toEqual([{ history: false, datasets: 0 }, 0]);
@@ -143,7 +156,7 @@ describe('a bulk change', () => {
 
   it('is reported as interrupted if the disk fills up after it has started', async () => {
     const fullAt = (wanted: number) => (append: number) => {
-      if (append === wanted) throw storeErrors('full', { folder: 'store' });
+      if (append === wanted) throw keyValueStoreErrors('full', { folder: 'store' });
     };
     const test = await openFilledLog();
     const write = (append: number) => createChanges(test, fullAt(append)).changes.write(ACCOUNT, PURGE);
@@ -154,7 +167,8 @@ describe('a bulk change', () => {
   it('stores a long plan in commits of limited size, and discards it if it never started', async () => {
     const test = await openFilledLog();
     const annotation = 'words '.repeat(2000);
-    const steps = () => IDS.map((id): BulkChangeStep => ({ type: 'dataset.updated', payload: { id, annotation } }));
+    const steps = () =>
+      IDS.map((id): BulkChangeDraftLogEntry => ({ type: 'dataset.updated', payload: { id, annotation } }));
     const { changes } = createChanges(test, failsAt(2));
     const commit = vi.spyOn(test.store, 'commit');
     await expect(changes.write(ACCOUNT, { name: 'notes', steps })).rejects.toThrow('no more');
@@ -193,7 +207,7 @@ describe('a bulk change', () => {
       test.log.append(ACCOUNT, () => [{ type: 'dataset.updated', payload: { id: last, tags: ['own'] } }]);
     const retag = { add: ['all'], remove: [] };
     const steps = () =>
-      IDS.map((id): BulkChangeStep => ({ type: 'dataset.updated', payload: { id, tags: ['all'] }, retag }));
+      IDS.map((id): BulkChangeDraftLogEntry => ({ type: 'dataset.updated', payload: { id, tags: ['all'] }, retag }));
     const { changes } = createChanges(test, (append) => append === 3 && tag());
     expect((await changes.write(ACCOUNT, { name: 'tags', steps })).get('dataset', last)?.tags).toEqual(['own', 'all']);
   });
@@ -208,7 +222,13 @@ describe('a bulk change', () => {
       }),
     );
     const activity = { local: () => undefined, touchedAt: () => 0 };
-    const collections = new Collections({ ...test, changes, ids, activity, unwanted: { deleted: () => {} } });
+    const collections = new DatasetCollectionService({
+      ...test,
+      changes,
+      ids,
+      activity,
+      unwanted: { deleted: () => {} },
+    });
     const elements = IDS.map((dataset) => ({ identifier: dataset, dataset }));
     const wanted = { history: HISTORY, name: 'all', type: 'list', elements, copyElements: true, hideSource: true };
     expect(await collections.create(ACCOUNT, wanted)).toMatchObject({ deleted: false, states: { ok: IDS.length } });

@@ -2,14 +2,18 @@ import { describe, expect, it } from 'vitest';
 import {
   buildElementTree,
   buildElementTreeDrafts,
+  type CollectionElementWithPath,
   deriveNestedCollectionId,
-  type ElementWithPath,
   mapCollectionDatasets,
 } from '../../../../../node/data/collections/collection-drafts.js';
 import type { AccountView, CollectionRecord } from '../../../../../protocol/account/records.js';
 
 const base = { history: '00000000000000b1', hid: 1, createdAt: 1, collectionType: 'list' };
-const dataset = (id: string, ...identifiers: string[]): ElementWithPath => ({ identifiers, kind: 'dataset', id });
+const dataset = (id: string, ...identifiers: string[]): CollectionElementWithPath => ({
+  identifiers,
+  kind: 'dataset',
+  id,
+});
 
 describe('the elements of a new collection', () => {
   it('are split into parts that fit in log entries', () => {

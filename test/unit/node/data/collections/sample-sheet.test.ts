@@ -1,9 +1,9 @@
 import { expect, it } from 'vitest';
 import { buildNewCollectionDrafts } from '../../../../../node/data/collections/collection-drafts.js';
 import { getPopulatedState } from '../../../../../node/data/collections/traversal.js';
-import { entryToPatches } from '../../../../../protocol/account/entries.js';
-import type { DraftEntry, WriteStamp } from '../../../../../protocol/account/entry.js';
-import type { StoredRecord } from '../../../../../protocol/account/patch.js';
+import { logEntryToRecordPatches } from '../../../../../protocol/account/entries.js';
+import type { DraftLogEntry, WriteStamp } from '../../../../../protocol/account/entry.js';
+import type { StampedAccountRecord } from '../../../../../protocol/account/patch.js';
 import type { AccountView, CollectionRecord } from '../../../../../protocol/account/records.js';
 import { mergePatch, toPlainRecord } from '../../../../../protocol/log/merge.js';
 
@@ -14,12 +14,12 @@ function creation(samples: number) {
   return { id, history: id, hid: 1, name: 'sheet', collectionType: 'sample_sheet', elements: [], createdAt: 0, sheet };
 }
 
-function applyDrafts(drafts: DraftEntry[]): CollectionRecord {
-  let stored: StoredRecord | undefined;
-  for (const patch of drafts.flatMap(({ type, payload }) => entryToPatches(type, payload))) {
+function applyDrafts(drafts: DraftLogEntry[]): CollectionRecord {
+  let stored: StampedAccountRecord | undefined;
+  for (const patch of drafts.flatMap(({ type, payload }) => logEntryToRecordPatches(type, payload))) {
     stored = mergePatch(stored, patch, '1' as WriteStamp);
   }
-  return toPlainRecord(stored as StoredRecord) as unknown as CollectionRecord;
+  return toPlainRecord(stored as StampedAccountRecord) as unknown as CollectionRecord;
 }
 
 it('writes a sheet of up to 48 KiB in the one entry that 0.2.0 reads', () => {

@@ -1,7 +1,11 @@
 import { expect, it } from 'vitest';
 import { LiveJobStateTracker } from '../../../../../node/data/datasets/activity.js';
 import { buildDatasetCopyDraft } from '../../../../../node/data/datasets/copies.js';
-import { getCollectionInfo, getDatasetInfo, type LiveJobStates } from '../../../../../node/data/datasets/item-info.js';
+import {
+  getComputedCollectionState,
+  getComputedDatasetState,
+  type LiveJobStates,
+} from '../../../../../node/data/datasets/item-info.js';
 import type { JobState, LocalJobState } from '../../../../../node/data/datasets/job-state.js';
 import { deriveDatasetUuid } from '../../../../../node/formats/uuid.js';
 import { logEntrySchemas } from '../../../../../protocol/account/entries.js';
@@ -87,7 +91,8 @@ function viewOf(...records: (DatasetRecord | JobRecord)[]): AccountView {
 
 it("a dataset's state comes from its content, then from its job, and defaults to new", () => {
   const stateWith = (job: JobRecord | undefined, local?: LocalJobState) =>
-    getDatasetInfo(viewOf(dataset, ...(job ? [job] : [])), dataset, { ...noActivity, local: () => local }).state;
+    getComputedDatasetState(viewOf(dataset, ...(job ? [job] : [])), dataset, { ...noActivity, local: () => local })
+      .state;
   expect(stateWith(jobWith(outcome('ok', { out: content })))).toBe('ok');
   expect(stateWith(jobWith(outcome('error', { out: { ...content, state: 'error' } })))).toBe('error');
   expect(stateWith(jobWith(outcome('ok', {})))).toBe('error');
@@ -104,28 +109,30 @@ it("a dataset's state comes from its content, then from its job, and defaults to
 
 it('the datatype auto resolves to the detected one, and a datatype set by the user is kept', () => {
   const view = viewOf(jobWith(outcome('ok', { out: content })));
-  expect(getDatasetInfo(view, dataset, noActivity).extension).toBe('bed');
-  expect(getDatasetInfo(view, { ...dataset, extension: 'tabular' }, noActivity).extension).toBe('tabular');
+  expect(getComputedDatasetState(view, dataset, noActivity).extension).toBe('bed');
+  expect(getComputedDatasetState(view, { ...dataset, extension: 'tabular' }, noActivity).extension).toBe('tabular');
 });
 
 it('metadata edited by the user overrides detected metadata', () => {
   const view = viewOf(jobWith(outcome('ok', { out: content })));
-  const info = getDatasetInfo(view, { ...dataset, metadata: { columns: 4 } }, noActivity);
+  const info = getComputedDatasetState(view, { ...dataset, metadata: { columns: 4 } }, noActivity);
   expect(info.metadata).toEqual({ columns: 4, data_lines: 1 });
   expect(info).toMatchObject({ size: 7, info: 'from the content', genomeBuild: '?', updatedAt: 30 });
 });
 
 it("a failed job's message is shown as the info of its outputs", () => {
   const view = viewOf(jobWith(outcome('error', {}, 'It ended with code 1.')));
-  expect(getDatasetInfo(view, dataset, noActivity).info).toBe('It ended with code 1.');
+  expect(getComputedDatasetState(view, dataset, noActivity).info).toBe('It ended with code 1.');
 });
 
 it("a paused job's reason is shown as the info of its outputs, unless the user set the info", () => {
   const local = { state: 'paused' as const, reason: 'Dataset 3 failed; the job is paused' };
   const paused = { ...noActivity, local: () => local };
-  expect(getDatasetInfo(viewOf(jobWith({})), dataset, paused).info).toBe(local.reason);
-  expect(getDatasetInfo(viewOf(jobWith({})), { ...dataset, info: 'mine' }, paused).info).toBe('mine');
-  expect(getDatasetInfo(viewOf(jobWith(outcome('ok', { out: content }))), dataset, paused).info).toBe(content.info);
+  expect(getComputedDatasetState(viewOf(jobWith({})), dataset, paused).info).toBe(local.reason);
+  expect(getComputedDatasetState(viewOf(jobWith({})), { ...dataset, info: 'mine' }, paused).info).toBe('mine');
+  expect(getComputedDatasetState(viewOf(jobWith(outcome('ok', { out: content }))), dataset, paused).info).toBe(
+    content.info,
+  );
 });
 
 it('a collection has the worst state of its elements', () => {
@@ -142,9 +149,9 @@ it('a collection has the worst state of its elements', () => {
     writtenAt: 2,
     elements: [done.id, dataset.id, '00000000000000ff'].map((id) => ({ identifier: id, kind: 'dataset' as const, id })),
   };
-  const info = getCollectionInfo(view, record, noActivity);
+  const info = getComputedCollectionState(view, record, noActivity);
   expect(info).toMatchObject({ state: 'new', states: { ok: 1, new: 1 }, extensions: ['auto', 'bed'], updatedAt: 30 });
-  const whole = getCollectionInfo(view, { ...record, elements: record.elements.slice(0, 1) }, noActivity);
+  const whole = getComputedCollectionState(view, { ...record, elements: record.elements.slice(0, 1) }, noActivity);
   expect(whole.state).toBe('ok');
 });
 
@@ -190,14 +197,14 @@ it("the time of a job's last local state change is tracked until the job finishe
   clock.advance(500);
   notify({ account: 'a', job: JOB, state: 'paused' });
   expect(activity.touchedAt(JOB)).toBe(1500);
-  expect(getDatasetInfo(viewOf(dataset, jobWith({})), dataset, activity).updatedAt).toBe(1500);
+  expect(getComputedDatasetState(viewOf(dataset, jobWith({})), dataset, activity).updatedAt).toBe(1500);
   notify({ account: 'a', job: JOB, state: 'ok' });
   expect(activity.touchedAt(JOB)).toBe(0);
 });
 
 it('an error about one uploaded file is not shown on another', () => {
   const found = outcome('ok', { out: { ...content, info: '' } }, 'the other file is damaged');
-  const info = (tool: string) => getDatasetInfo(viewOf(jobWith({ tool, ...found })), dataset, noActivity).info;
+  const info = (tool: string) => getComputedDatasetState(viewOf(jobWith({ tool, ...found })), dataset, noActivity).info;
   expect(info('__DATA_FETCH__')).toBe('');
   expect(info('cat1')).toBe('the other file is damaged');
 });

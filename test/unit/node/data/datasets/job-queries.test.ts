@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { selectJobs } from '../../../../../node/data/datasets/job-queries.js';
-import { entryToPatches, type LogEntryType } from '../../../../../protocol/account/entries.js';
+import { type LogEntryType, logEntryToRecordPatches } from '../../../../../protocol/account/entries.js';
 import type { JsonObject } from '../../../../../protocol/account/entry.js';
 import { formatHybridTime } from '../../../../../protocol/log/hybrid-clock.js';
 import { MaterialisedAccountView } from '../../../../../protocol/log/view.js';
@@ -10,7 +10,7 @@ const [FIRST, SECOND, HISTORY] = ['00000000000000a1', '00000000000000a2', '00000
 it('orders jobs by update time even if all entries were applied at the same time', () => {
   const view = new MaterialisedAccountView('00000000000000c1');
   const write = (type: LogEntryType, ms: number, payload: JsonObject) => {
-    for (const patch of entryToPatches(type, payload))
+    for (const patch of logEntryToRecordPatches(type, payload))
       view.apply(patch, `${formatHybridTime(ms, 0)}1111111111111111`, 1000);
   };
   const submit = (id: string, ms: number) =>

@@ -1,11 +1,15 @@
 import { expect, it } from 'vitest';
-import { decodeExportId, type ExportRequest, encodeExportId } from '../../../../../node/data/model-store/exports.js';
+import {
+  type ArchiveExportRequest,
+  decodeExportId,
+  encodeExportId,
+} from '../../../../../node/data/model-store/exports.js';
 
 const ID = '0ae4091292800040';
 const BOOLEANS = [true, false];
 
 it('an export id encodes the whole request, so any node can produce the export', () => {
-  const requests: ExportRequest[] = [{ of: 'collection', collection: ID }];
+  const requests: ArchiveExportRequest[] = [{ of: 'collection', collection: ID }];
   for (const format of ['tar.gz', 'tar', 'zip'] as const) {
     for (const includeFiles of BOOLEANS) {
       for (const includeDeleted of BOOLEANS) {

@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { buildImportedJobs } from '../../../../../node/data/model-store/imported-jobs.js';
 import { UNAVAILABLE_INPUT_REF } from '../../../../../node/data/provenance/job-references.js';
 import { validateDraftEntry } from '../../../../../protocol/log/draft-check.js';
-import { ENTRY_PAYLOAD_BYTES_MAX } from '../../../../../protocol/wire/limits.js';
+import { ACCOUNT_LOG_ENTRY_PAYLOAD_BYTES_MAX } from '../../../../../protocol/wire/limits.js';
 
 const [HISTORY, READS, TABLE] = ['00000000000000b1', '00000000000000d1', '00000000000000d2'];
 
@@ -57,7 +57,7 @@ it('an imported job fits in log entries, however large it is in the archive', ()
   });
   for (const draft of drafts) {
     validateDraftEntry(draft);
-    expect(JSON.stringify(draft.payload).length).toBeLessThan(ENTRY_PAYLOAD_BYTES_MAX);
+    expect(JSON.stringify(draft.payload).length).toBeLessThan(ACCOUNT_LOG_ENTRY_PAYLOAD_BYTES_MAX);
   }
   expect(drafts[0]?.payload).toMatchObject({ outputs: { out: TABLE } });
 });

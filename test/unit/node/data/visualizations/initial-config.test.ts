@@ -1,14 +1,14 @@
 /** Tests the initial configuration of visualisations, such as the genome that the genome browser opens with. */
 import { describe, expect, it } from 'vitest';
-import type { DatasetInfo } from '../../../../../node/data/datasets/item-info.js';
+import type { ComputedDatasetState } from '../../../../../node/data/datasets/item-info.js';
 import {
-  buildInitialPluginConfig,
+  buildInitialVisualizationConfig,
   type ReferenceGenomeLookup,
   removeRemoteGenomeOption,
   usesHistoryGenome,
 } from '../../../../../node/data/visualizations/initial-config.js';
 
-const datasetInfo = (id: string, extension: string, more: Partial<DatasetInfo> = {}): DatasetInfo =>
+const datasetInfo = (id: string, extension: string, more: Partial<ComputedDatasetState> = {}): ComputedDatasetState =>
   ({
     kind: 'dataset',
     id,
@@ -22,7 +22,7 @@ const datasetInfo = (id: string, extension: string, more: Partial<DatasetInfo> =
     purged: false,
     record: { name: `${id}.${extension}`, history: 'h' },
     ...more,
-  }) as DatasetInfo;
+  }) as ComputedDatasetState;
 
 const madeFrom = (inputs: Record<string, string[]>) =>
   ({
@@ -31,22 +31,24 @@ const madeFrom = (inputs: Record<string, string[]>) =>
         Object.entries(inputs).map(([name, ids]) => [name, ids.map((id) => ({ kind: 'dataset', id }))]),
       ),
     },
-  }) as unknown as Partial<DatasetInfo>;
+  }) as unknown as Partial<ComputedDatasetState>;
 
 const sequence = (id: string, first: string) =>
-  datasetInfo(id, 'fasta', { content: { peek: `>${first} something\nACGT\n` } } as unknown as Partial<DatasetInfo>);
+  datasetInfo(id, 'fasta', {
+    content: { peek: `>${first} something\nACGT\n` },
+  } as unknown as Partial<ComputedDatasetState>);
 
-const source = (all: DatasetInfo[]): ReferenceGenomeLookup => ({
+const source = (all: ComputedDatasetState[]): ReferenceGenomeLookup => ({
   find: (id) => all.find((one) => one.id === id),
   sequences: () => all.filter(({ extension }) => extension === 'fasta'),
 });
 const noTables = { table: () => undefined };
 const genomeOf = (
-  one: DatasetInfo,
-  all: DatasetInfo[],
-  tables: Parameters<typeof buildInitialPluginConfig>[3] = noTables,
+  one: ComputedDatasetState,
+  all: ComputedDatasetState[],
+  tables: Parameters<typeof buildInitialVisualizationConfig>[3] = noTables,
 ) => {
-  const config = buildInitialPluginConfig('igv', one, source(all), tables);
+  const config = buildInitialVisualizationConfig('igv', one, source(all), tables);
   const { settings } = config as { settings?: { source: { genome: { id: string } } } };
   expect(usesHistoryGenome('igv', config)).toBe(settings !== undefined);
   return settings?.source.genome.id;
@@ -67,7 +69,9 @@ describe('the initial genome for a dataset', () => {
   it("is the history's FASTA with matching sequence names, for an uploaded dataset", () => {
     const all = [sequence('a', 'chr1'), sequence('b', 'lambda')];
     expect(genomeOf(datasetInfo('bam', 'bam', { metadata: { reference_names: ['lambda'] } }), all)).toBe('b');
-    const bed = datasetInfo('bed', 'bed', { content: { peek: 'chr1\t1\t5\n' } } as unknown as Partial<DatasetInfo>);
+    const bed = datasetInfo('bed', 'bed', {
+      content: { peek: 'chr1\t1\t5\n' },
+    } as unknown as Partial<ComputedDatasetState>);
     expect(genomeOf(bed, all)).toBe('a');
     expect(genomeOf(datasetInfo('vcf', 'vcf'), all)).toBeUndefined();
   });
@@ -112,9 +116,9 @@ describe('the initial genome for a dataset', () => {
 describe('a Cytoscape network', () => {
   it('gets a default layout only if its file has no node positions', () => {
     const network = (peek: string) =>
-      buildInitialPluginConfig(
+      buildInitialVisualizationConfig(
         'cytoscape',
-        datasetInfo('net', 'cytoscapejson', { content: { peek } } as unknown as Partial<DatasetInfo>),
+        datasetInfo('net', 'cytoscapejson', { content: { peek } } as unknown as Partial<ComputedDatasetState>),
         source([]),
         noTables,
       );

@@ -3,8 +3,8 @@ import type { SampleSheetColumn } from '../../../../../node/data/collections/sam
 import { inferColumnTypeFromTitle } from '../../../../../node/data/workbooks/column-titles.js';
 import {
   buildUploadWorkbookTemplate,
-  type FetchCollectionType,
   parseUploadWorkbook,
+  type WorkbookUploadCollectionType,
 } from '../../../../../node/data/workbooks/fetch-workbook.js';
 import {
   buildCollectionSheetTemplate,
@@ -109,7 +109,7 @@ it("a sheet for an existing collection may only list that collection's elements,
   expect(() => parseCollectionSheet(sheetOf(['Element'], ['a'], ['a']), names, [])).toThrow(/line 3 refers to "a"/);
 });
 
-it.each<[FetchCollectionType, SpreadsheetCell[]]>([
+it.each<[WorkbookUploadCollectionType, SpreadsheetCell[]]>([
   ['list', ['https://a.org/s1.fastq.gz', null]],
   ['list:list', ['https://a.org/s1.fastq.gz', 'outer', 'inner']],
   ['list:paired', ['https://a.org/s1_1.fastq', 'https://a.org/s1_2.fastq', null]],

@@ -8,15 +8,18 @@ import { type AddressInfo, connect, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
-import { runStateFolder, saveRun } from '../../../../../node/jobs/handler/run-state.js';
-import type { EntryPointAddress } from '../../../../../node/jobs/interactive/addresses.js';
+import { getJobRunStateFolder, persistJobRunState } from '../../../../../node/jobs/handler/run-state.js';
+import type { InteractiveToolEntryPointRef } from '../../../../../node/jobs/interactive/addresses.js';
 import { interactiveStopFilePath } from '../../../../../node/jobs/interactive/interactive-run.js';
 import {
-  INTERACTIVE_CONNECTIONS_MAX,
+  INTERACTIVE_TOOL_CONNECTIONS_MAX,
   InteractiveTools,
   type InteractiveToolsDeps,
 } from '../../../../../node/jobs/interactive/interactive-tools.js';
-import { filterHeadersForBrowser, rewritePathForTool } from '../../../../../node/jobs/interactive/proxy-headers.js';
+import {
+  filterHeadersForBrowser,
+  rewriteInteractiveToolUrlPath,
+} from '../../../../../node/jobs/interactive/proxy-headers.js';
 import type { Tool } from '../../../../../node/toolbox/tool.js';
 import type { AccountView, JobRecord } from '../../../../../protocol/account/records.js';
 import { type AuthFixture, MASTER_KEY, openAuthFixture } from '../../../../fixtures/node/api/auth/auth-fixture.js';
@@ -59,7 +62,7 @@ const tool = createServer(async (incoming, response) => {
 
 /** Presents the test job as belonging to its owner, although the job is not in any account log. */
 class TestInteractiveTools extends InteractiveTools {
-  override at(view: AccountView, address: EntryPointAddress) {
+  override at(view: AccountView, address: InteractiveToolEntryPointRef) {
     return super.at(view.account === owner ? ({ get: () => record } as unknown as AccountView) : view, address);
   }
 }
@@ -106,8 +109,8 @@ const getStatus = async (...incoming: Parameters<typeof send>) =>
   (await send(...incoming)).response.resume().statusCode;
 
 beforeAll(async () => {
-  for (const path of [folder, runStateFolder(folder)]) mkdirSync(path);
-  saveRun({ spec: buildInteractiveRunSpec(folder), machineBoot: '', givenAt: 0 });
+  for (const path of [folder, getJobRunStateFolder(folder)]) mkdirSync(path);
+  persistJobRunState({ spec: buildInteractiveRunSpec(folder), machineBoot: '', givenAt: 0 });
   await once(tool.listen(0, '127.0.0.1'), 'listening');
   await tools.start();
   const options = { allowUserImpersonation: true, masterApiKey: MASTER_KEY };
@@ -172,7 +175,7 @@ it("scopes the tool's cookies and redirects to its own path", async () => {
 
 it('forwards the full path to a tool that requires it, and does not rewrite its redirects', () => {
   const route = { prefix: PREFIX, point: { keepsPath: true }, origin: 'http://galaxy.example' };
-  expect(rewritePathForTool('/lab', route)).toBe(`${PREFIX}/lab`);
+  expect(rewriteInteractiveToolUrlPath('/lab', route)).toBe(`${PREFIX}/lab`);
   const toolHeaders = { location: '/next', 'set-cookie': [`a=1; path=${PREFIX}/lab`] };
   expect(filterHeadersForBrowser(toolHeaders, route)).toMatchObject({
     location: '/next',
@@ -222,7 +225,9 @@ it('a WebSocket carries bytes both ways, and is closed when the run has ended', 
 });
 
 it('limits the number of connections to a tool', async () => {
-  const sockets = await Promise.all(Array.from({ length: INTERACTIVE_CONNECTIONS_MAX }, () => tools.connect(entry)));
+  const sockets = await Promise.all(
+    Array.from({ length: INTERACTIVE_TOOL_CONNECTIONS_MAX }, () => tools.connect(entry)),
+  );
   expect(await getStatus(`${PREFIX}/`, ada)).toBe(429);
   for (const socket of sockets) socket.destroy();
 });

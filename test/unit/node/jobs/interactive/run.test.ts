@@ -2,10 +2,10 @@
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { adaptSpecForInteractiveTool } from '../../../../../node/jobs/interactive/interactive-run.js';
-import type { RunSpec } from '../../../../../node/jobs/run-spec.js';
+import type { JobRunSpec } from '../../../../../node/jobs/run-spec.js';
 import { lintFile } from '../../../../../node/toolbox/lint/lint.js';
 import { checkInteractivePrerequisites } from '../../../../../node/toolbox/requirements/interactive-needs.js';
-import { RequirementResolver } from '../../../../../node/toolbox/requirements/requirements.js';
+import { ToolDependencyResolver } from '../../../../../node/toolbox/requirements/requirements.js';
 import { packageRoot } from '../../../../../protocol/runtime/package.js';
 import { loadTestWrappers, temporaryFolder } from '../../../../fixtures/node/toolbox/run-tool.js';
 import { buildInteractiveRunSpec, INTERACTIVE_JOB_ID, TEST_ENTRY_POINT } from './spec.js';
@@ -82,7 +82,7 @@ describe('the prerequisites of an interactive tool', () => {
   it('require the feature to be enabled and a container engine', () => {
     const tool = { id: 't', requirements: [], entryPoints: [TEST_ENTRY_POINT] };
     const resolver = (more: object) =>
-      new RequirementResolver(
+      new ToolDependencyResolver(
         { clock: { monotonic: () => 0 } },
         { path: '', environment: null, container: null, ...more },
       );
@@ -116,7 +116,7 @@ describe("an interactive tool's run", () => {
   });
 
   it('is rejected on a batch system', () => {
-    const spec: RunSpec = { ...buildInteractiveRunSpec('/run'), batch: { system: 'slurm', gpus: 0, arguments: [] } };
+    const spec: JobRunSpec = { ...buildInteractiveRunSpec('/run'), batch: { system: 'slurm', gpus: 0, arguments: [] } };
     expect(() => adaptSpecForInteractiveTool(spec, 't', 1000)).toThrow('send t to slurm');
   });
 });

@@ -1,5 +1,5 @@
 /** A sample run spec of an interactive tool, as produced by the toolbox and the requirement resolver. */
-import type { RunSpec } from '../../../../../node/jobs/run-spec.js';
+import type { JobRunSpec } from '../../../../../node/jobs/run-spec.js';
 import type { ToolEntryPointDefinition } from '../../../../../node/toolbox/tool.js';
 
 export const INTERACTIVE_JOB_ID = '0123456789abcdef';
@@ -8,7 +8,7 @@ export const TEST_ENTRY_POINT: ToolEntryPointDefinition = {
   spot: { file: 't.xml', line: 1 },
 };
 
-export function buildInteractiveRunSpec(folder: string): RunSpec {
+export function buildInteractiveRunSpec(folder: string): JobRunSpec {
   return {
     ...{ job: INTERACTIVE_JOB_ID, attempt: 1, folder, cores: 1, memoryMb: 100 },
     limits: { walltimeMs: null, logBytesMax: 1000, killGraceMs: 1000, fetchBytesMax: 0 },

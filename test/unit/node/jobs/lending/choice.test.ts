@@ -3,7 +3,7 @@ import {
   checkLenderEligibility,
   chooseFastestLender,
   estimateLocalWait,
-  type LenderCandidate,
+  type JobSlotLenderCandidate,
   OFFLOAD_OVERHEAD_MS,
   type OffloadDecisionInput,
 } from '../../../../../node/jobs/lending/choice.js';
@@ -57,8 +57,15 @@ describe('choosing a lender', () => {
     expect(estimateLocalWait(40, { costAhead: 9, slots: 2, oldestRunMs: 1000 })).toEqual({ ms: 40, isAssumed: false });
   });
 
-  const peer: LenderCandidate = { peerId: 'l', name: 'Lyon', state: 'serving', routable: true, slots: 2, running: 1 };
-  it.each<[string | undefined, Partial<LenderCandidate>, string[] | null, boolean]>([
+  const peer: JobSlotLenderCandidate = {
+    peerId: 'l',
+    name: 'Lyon',
+    state: 'serving',
+    routable: true,
+    slots: 2,
+    running: 1,
+  };
+  it.each<[string | undefined, Partial<JobSlotLenderCandidate>, string[] | null, boolean]>([
     [undefined, {}, ['Lyon'], false],
     ['it is not listed in replication.maySendTo', {}, ['Oslo'], false],
     ['it is leaving the network', { state: 'draining' }, null, false],

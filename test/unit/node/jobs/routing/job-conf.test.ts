@@ -4,7 +4,7 @@ import { Command } from 'commander';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { readOptions } from '../../../../../bin/cli/options.js';
 import { addConfigValidateCommand } from '../../../../../bin/node-commands/config-validate.js';
-import { NODE_OPTION_SOURCE } from '../../../../../bin/node-commands/node-source.js';
+import { NODE_CONFIG_SPEC } from '../../../../../bin/node-commands/node-source.js';
 import { loadRouting } from '../../../../../node/jobs/routing/load.js';
 import { parseNativeSpecification } from '../../../../../node/jobs/routing/native-specification.js';
 import {
@@ -294,7 +294,7 @@ describe('config validate', () => {
       vi.spyOn(process, 'exit').mockImplementation((given) => resolve(given) as never),
     );
     const config = new Command();
-    addConfigValidateCommand(config, (flags) => readOptions(NODE_OPTION_SOURCE, flags));
+    addConfigValidateCommand(config, (flags) => readOptions(NODE_CONFIG_SPEC, flags));
     const set = `jobs.tpv=[${join(folder, 't.yml')}]`;
     void config.parseAsync(['validate', '--data', folder, '--set', set, ...more], { from: 'user' });
     return { code: await code, out };

@@ -2,7 +2,7 @@
  * Tests common site uses of TPV: local files that override a published one, repository-wide keys, helpers and typos.
  */
 import { describe, expect, it } from 'vitest';
-import { formatRoutingProblem } from '../../../../../node/jobs/routing/problems.js';
+import { formatJobRoutingConfigProblem } from '../../../../../node/jobs/routing/problems.js';
 import {
   buildRoutingInput,
   formatRoutingResult,
@@ -21,7 +21,7 @@ describe('a resource formula that refers to itself', () => {
       'tools:\n x:\n  mem: 4\n  rules:\n  - if: input_size > 2\n    mem: mem * 2',
       LOCAL_DESTINATION,
     );
-    expect(routing.problems.map(formatRoutingProblem)).toEqual([
+    expect(routing.problems.map(formatJobRoutingConfigProblem)).toEqual([
       expect.stringMatching(/^rule 1 of tool x \(.*tpv0.yml:6\): `mem` depends on itself/),
     ]);
     expect(requireDestination(routing.route(buildRoutingInput('x'))).memoryMb).toBe(4096);

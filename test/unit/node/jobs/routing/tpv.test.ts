@@ -1,5 +1,5 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { TpvIdPattern, TpvToolPattern } from '../../../../../node/jobs/routing/id-pattern.js';
+import { TpvIdPattern, TpvToolIdPattern } from '../../../../../node/jobs/routing/id-pattern.js';
 import {
   buildFailedRunInfo,
   buildRoutingInput,
@@ -85,7 +85,7 @@ destinations:
     ['shed.org/repos/o/r/bwa/.*', 'shed.org/repos/o/r/bwa/1.0', true],
     ['shed.org/repos/o/r/bwa/.*', 'shed.org/repos/other/r/bwa/1.0', false],
   ])('match by id: %s and %s', (key, id, expected) => {
-    expect(new TpvToolPattern(key).matches({ id, version: '1.0' })).toBe(expected);
+    expect(new TpvToolIdPattern(key).matches({ id, version: '1.0' })).toBe(expected);
   });
 
   it('are matched once for each tool, however many jobs it has', async () => {

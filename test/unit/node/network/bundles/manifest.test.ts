@@ -1,12 +1,12 @@
 import { describe, expect, it } from 'vitest';
 import {
-  type BundleManifest,
   parseBundleManifest,
   summarizeBundleManifest,
+  type ToolOrDataBundleManifest,
 } from '../../../../../node/network/bundles/manifest.js';
 import { hashSmallBlob } from '../../../../../protocol/blobs/manifest.js';
-import { signBundle, verifyBundleSignature } from '../../../../../protocol/trust/bundle.js';
-import { issueCredential } from '../../../../../protocol/trust/credential.js';
+import { signToolOrDataBundle, verifyBundleSignature } from '../../../../../protocol/trust/bundle.js';
+import { issueMemberCredential } from '../../../../../protocol/trust/credential.js';
 import { NodeKey } from '../../../../../protocol/trust/identity.js';
 
 const { blob } = hashSmallBlob(Buffer.from('ACGT'));
@@ -36,7 +36,7 @@ const repository = (more = {}) => ({
   files: [],
 });
 const summaryOf = (manifest: object) => ({
-  ...summarizeBundleManifest(manifest as BundleManifest),
+  ...summarizeBundleManifest(manifest as ToolOrDataBundleManifest),
   id: blob,
   manifestBytes: 1,
 });
@@ -96,12 +96,12 @@ describe("a peer's manifest", () => {
 it("a signature is valid only with the signer's own credential for this network, even an expired one", async () => {
   const [coordinator, node, other] = await Promise.all([NodeKey.generate(), NodeKey.generate(), NodeKey.generate()]);
   const check = (signer: NodeKey, issuer: NodeKey, network = 'net') => {
-    const { token } = issueCredential(
+    const { token } = issueMemberCredential(
       issuer,
       { network, peerId: node.peerId, name: 'Uppsala', nodeNumber: 1, location: null },
       0,
     );
-    return verifyBundleSignature(signBundle(signer, token, summaryOf(data())), {
+    return verifyBundleSignature(signToolOrDataBundle(signer, token, summaryOf(data())), {
       network: 'net',
       coordinator: coordinator.peerId,
     });

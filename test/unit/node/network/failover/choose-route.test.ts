@@ -1,7 +1,10 @@
 import { describe, expect, it } from 'vitest';
-import { type AccountLocationReport, chooseFallbackRoute } from '../../../../../node/network/failover/choose-route.js';
+import {
+  type AccountLocationReport,
+  chooseCoordinatorOutageUserRoute,
+} from '../../../../../node/network/failover/choose-route.js';
 import { searchMembersForAccount } from '../../../../../node/network/failover/search.js';
-import type { Holder } from '../../../../../node/network/replication/holders.js';
+import type { ReplicaHolder } from '../../../../../node/network/replication/holders.js';
 import { rankLikelyHolders } from '../../../../../node/network/replication/placement.js';
 import type { AccountLocationResponse } from '../../../../../protocol/calls/fallback-routing.js';
 import type { Liveness } from '../../../../../protocol/membership/liveness.js';
@@ -23,7 +26,10 @@ describe('the route to an account while the coordinator is unreachable', () => {
     lease: { account, epoch: 5, home: 'home', token: '', ...lease },
   });
   const route = (reports: AccountLocationReport[], liveness: Liveness = 'dead', allReadGuests = true) =>
-    chooseFallbackRoute({ words: reports, isCoordinatorHeard: false }, { livenessOf: () => liveness, allReadGuests });
+    chooseCoordinatorOutageUserRoute(
+      { words: reports, isCoordinatorHeard: false },
+      { livenessOf: () => liveness, allReadGuests },
+    );
 
   it('leads to a home node that responds, even if it is considered dead', () => {
     expect(route([report('a', 'ready'), report('home', 'home')])).toMatchObject({ to: 'home', peer: 'home' });
@@ -63,7 +69,7 @@ it('a search among a thousand members finds a log partner of the dead home node,
   const key = (digit: number) => NodeKey.fromSeed(new Uint8Array(32).fill(digit));
   const [coordinator, origin, home] = await Promise.all([key(1), key(2), key(3)]);
   const members = [...Array.from({ length: 1000 }, (_, index) => `node ${index}`), origin.peerId].map(
-    (peer, index): Holder => ({
+    (peer, index): ReplicaHolder => ({
       ...{ peer, domain: peer, kind: 'node', capacityBytes: 1, freeBytes: 1 },
       ...{ serving: true, connected: index < 50, reachable: true },
     }),
@@ -90,7 +96,7 @@ it('a search among a thousand members finds a log partner of the dead home node,
     { account },
     new BackgroundTasks({ log: silentLogger }).signal,
   );
-  expect(chooseFallbackRoute(result, { livenessOf: () => 'dead', allReadGuests: true })).toMatchObject({
+  expect(chooseCoordinatorOutageUserRoute(result, { livenessOf: () => 'dead', allReadGuests: true })).toMatchObject({
     peer: partner,
   });
   expect(queries).toBeLessThan(70);

@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
-import { Sessions } from '../../../../../node/accounts/auth/session.js';
+import { SessionTokenService } from '../../../../../node/accounts/auth/session.js';
 import { findNewestLeaseToken, isAccountLogGapFree } from '../../../../../node/network/failover/held-log.js';
-import { createSegmentAuthenticator } from '../../../../../protocol/log/segment-trust.js';
+import { createLogSegmentAuthenticator } from '../../../../../protocol/log/segment-trust.js';
 import { openAccountLog } from '../../../../../protocol/log/store-account-log.js';
 import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
-import { issueCredential } from '../../../../../protocol/trust/credential.js';
+import { issueMemberCredential } from '../../../../../protocol/trust/credential.js';
 import { NodeKey } from '../../../../../protocol/trust/identity.js';
 import { issueLease } from '../../../../../protocol/trust/lease.js';
 import { issueTemporaryHomeLease } from '../../../../../protocol/trust/temporary-home-lease.js';
@@ -27,7 +27,8 @@ const random = seededRandom();
 const lease = issueLease(coordinator, { account: ACCOUNT, epoch: 7, node: home.peerId }, 0);
 
 function credentialOf({ peerId }: NodeKey, signer = coordinator): string {
-  return issueCredential(signer, { network: 'lab', peerId, name: 'Lyon', nodeNumber: 2, location: null }, 0).token;
+  return issueMemberCredential(signer, { network: 'lab', peerId, name: 'Lyon', nodeNumber: 2, location: null }, 0)
+    .token;
 }
 
 const temporaryLease = (more = {}) =>
@@ -35,7 +36,7 @@ const temporaryLease = (more = {}) =>
 
 /** Opens an account log that writes under any given lease token without checking it, as a faulty member would. */
 function openLog(signer: NodeKey, token = '') {
-  const trust = createSegmentAuthenticator({ signer, coordinator: () => coordinator.peerId });
+  const trust = createLogSegmentAuthenticator({ signer, coordinator: () => coordinator.peerId });
   const leases = { current: (account: string) => ({ account, epoch: 7, token }) };
   return openAccountLog({ store: new MemoryStore(), clock, random, log: silentLogger, leases, trust }, { folder: '' });
 }
@@ -78,7 +79,7 @@ describe('a segment written by a temporary home', () => {
 
 it('a session from a temporary home is valid at other members only around a coordinator outage', () => {
   const at = (signer: NodeKey, takesDetours: boolean, isMember = true) =>
-    new Sessions(
+    new SessionTokenService(
       {
         ...{ clock, random, signer },
         leases: { current: (account) => ({ account, epoch: 7, token: temporaryLease(), standIn: signer.peerId }) },

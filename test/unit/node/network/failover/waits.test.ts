@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { FailoverAwareLeases } from '../../../../../node/network/failover/failover-leases.js';
-import { FallbackRouter } from '../../../../../node/network/failover/fallback-router.js';
+import { HomeAndTemporaryHomeLeases } from '../../../../../node/network/failover/failover-leases.js';
+import { CoordinatorOutageUserRouter } from '../../../../../node/network/failover/fallback-router.js';
 import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
 import { NodeKey } from '../../../../../protocol/trust/identity.js';
 import { advanceUntilSettled } from '../../../../fixtures/node/network/drain/fixture.js';
@@ -15,8 +15,8 @@ const nothing = async () => undefined;
 function createFixture() {
   const clock = new ManualClock();
   const leases = { current: () => undefined, movedTo: () => undefined, onChange: () => () => {} };
-  const guests = new FailoverAwareLeases({ store: new MemoryStore(), held: leases });
-  const detours = new FallbackRouter({
+  const guests = new HomeAndTemporaryHomeLeases({ store: new MemoryStore(), held: leases });
+  const detours = new CoordinatorOutageUserRouter({
     ...{ self: signer.peerId, signer, coordinator: '', credential: '', leases, guests, clock, logger: silentLogger },
     ...{ ask: never, hints: never, accountNamed: never, locate: never },
     homes: { status: () => ({ at: 'elsewhere', home: undefined }), whenHere: never, leave: never },

@@ -1,7 +1,7 @@
 /** Tests a user who worked anonymously on one node and then signs in to an account that is homed on another. */
 import { afterEach, expect, it } from 'vitest';
 import { AnonymousUsers } from '../../../../../node/accounts/anonymous-users.js';
-import type { Session } from '../../../../../node/accounts/auth/session.js';
+import type { SessionTokenClaims } from '../../../../../node/accounts/auth/session.js';
 import { AccountRpcEndpoint } from '../../../../../node/peers/account-calls.js';
 import { type Clock, systemClock } from '../../../../../protocol/runtime/clock.js';
 import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
@@ -89,7 +89,7 @@ it("an anonymous user's data is moved to the account, even if its home node was 
     id: '00000000000000d4',
     issuedAt: clock.now(),
     visitor: true,
-  } as Session;
+  } as SessionTokenClaims;
   expect(await here.viewOf(session)).toBeDefined();
   await here.signedIn(session, HOMES_TEST_ACCOUNT_ID);
   // The anonymous session is closed, because new data could miss the pending transfer.

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import {
-  type DirectoryResyncDeps,
+  type AccountDirectoryResyncDeps,
   resyncRestoredDirectory,
 } from '../../../../../node/network/homes/directory-resync.js';
 import { accountDirectoryErrors } from '../../../../../protocol/calls/directory-errors.js';
@@ -13,7 +13,7 @@ import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js'
 function createFixture(held: Record<string, number>, gone: Record<string, number> = {}) {
   const calls: string[] = [];
   const lease = (account: string) => ({ account, epoch: held[account] ?? -1, token: `lease ${held[account]}` });
-  const deps: DirectoryResyncDeps = {
+  const deps: AccountDirectoryResyncDeps = {
     self: 'me',
     leases: {
       accounts: () => Object.keys(held),

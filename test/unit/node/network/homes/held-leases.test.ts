@@ -1,13 +1,13 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { HeldLeases } from '../../../../../node/accounts/held-leases.js';
+import { HeldAccountLeases } from '../../../../../node/accounts/held-leases.js';
 import { deferred, flushEventLoop, MemoryStore } from '../../../../fixtures/protocol/wire/fixture.js';
 
 const ACCOUNT = '00000000000000a1';
 
 async function open(store = new MemoryStore(), isOwn: (account: string) => boolean = () => false) {
   const own = { current: (account: string) => ({ account, epoch: 0, token: 'own' }) };
-  const leases = new HeldLeases({ store, own, isOwn });
+  const leases = new HeldAccountLeases({ store, own, isOwn });
   await leases.start();
   return { leases, store };
 }

@@ -1,10 +1,10 @@
 import { afterEach, describe, expect, it } from 'vitest';
-import { HeldLeases } from '../../../../../node/accounts/held-leases.js';
-import { BulkChanges } from '../../../../../node/data/bulk/changes.js';
-import { BULK_SLICE_WEIGHT_MAX } from '../../../../../node/data/bulk/plan.js';
+import { HeldAccountLeases } from '../../../../../node/accounts/held-leases.js';
+import { BulkAccountChangeService } from '../../../../../node/data/bulk/changes.js';
+import { BULK_CHANGE_BATCH_WRITE_COST_MAX } from '../../../../../node/data/bulk/plan.js';
 import { AccountHomeManager, type HomeChangeListener } from '../../../../../node/network/homes/homes.js';
 import type { AccountLogTransport } from '../../../../../node/network/homes/log-collector.js';
-import type { Holder, HolderList } from '../../../../../node/network/replication/holders.js';
+import type { ReplicaHolder, ReplicaHolderList } from '../../../../../node/network/replication/holders.js';
 import { getHistoryItemNumber } from '../../../../../protocol/account/records.js';
 import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
 import { advanceClockUntil, advanceUntilSettled } from '../../../../fixtures/node/network/drain/fixture.js';
@@ -27,11 +27,11 @@ afterEach(removeTestLogs);
 
 const never = new AbortController().signal;
 
-class FakeHolders implements HolderList {
+class FakeHolders implements ReplicaHolderList {
   readonly connected = new Set<string>();
   private readonly listeners = new Set<() => void>();
 
-  list(): Holder[] {
+  list(): ReplicaHolder[] {
     return [...this.connected].map((peer) => ({
       peer,
       domain: peer,
@@ -60,9 +60,9 @@ async function createFixture() {
   const clock = new ManualClock();
   const mine = await openTestLog({ node: 'me', clock: Object.assign(clock, { ms: 0 }), wrap: () => new MemoryStore() });
   const own = { current: () => undefined };
-  const leases = new HeldLeases({ store: mine.store, own, isOwn: () => false });
+  const leases = new HeldAccountLeases({ store: mine.store, own, isOwn: () => false });
   await leases.start();
-  // Make the log use the real `HeldLeases` instead of the fixture's leases.
+  // Make the log use the real `HeldAccountLeases` instead of the fixture's leases.
   mine.leases.current = (account: string) => leases.current(account) as ReturnType<typeof mine.leases.current>;
   const others = new Map<string, TestLog>();
   const hanging = new Set<string>();
@@ -97,7 +97,7 @@ async function createFixture() {
     },
   };
   const holders = new FakeHolders();
-  const changes = new BulkChanges({
+  const changes = new BulkAccountChangeService({
     ...{ log: mine.log, store: mine.store, leases, clock, logger: silentLogger },
     ...{ whenHere: async () => {}, ids: { next: () => toHexEntityId(0x9000) } },
   });
@@ -316,7 +316,7 @@ describe('a merge', () => {
   it('lets a bulk change finish before the account is sealed, even if its request starts another', async () => {
     const { clock, mine, homes, changes } = await atHome();
     const write = (first: number) => {
-      const steps = Array.from({ length: 3 * BULK_SLICE_WEIGHT_MAX }, (_, at) =>
+      const steps = Array.from({ length: 3 * BULK_CHANGE_BATCH_WRITE_COST_MAX }, (_, at) =>
         datasetCreated(toHexEntityId(first + at), first + at),
       );
       return changes.write(ACCOUNT, { name: 'making', steps: () => steps });
@@ -327,7 +327,7 @@ describe('a merge', () => {
     });
     await write(0x1000);
     expect(homes.status(ACCOUNT)).toEqual({ at: 'here' });
-    expect((await write(0x2000)).itemIds(HISTORY, 'dataset')).toHaveLength(1 + 6 * BULK_SLICE_WEIGHT_MAX);
+    expect((await write(0x2000)).itemIds(HISTORY, 'dataset')).toHaveLength(1 + 6 * BULK_CHANGE_BATCH_WRITE_COST_MAX);
     await advanceUntilSettled(clock, sealed as Promise<void>);
     await expect(write(0x3000)).rejects.toMatchObject({ code: 'log/sealed' });
     await homes.stop();

@@ -1,19 +1,22 @@
 import { afterEach, describe, expect, it } from 'vitest';
-import { type StrandedChanges, StrandedChangesTracker } from '../../../../../node/network/homes/stranded-changes.js';
+import {
+  type StrandedAccountChanges,
+  StrandedAccountChangesTracker,
+} from '../../../../../node/network/homes/stranded-changes.js';
 import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
 import { ManualClock } from '../../../../support/manual-clock.js';
 
 const ANNA = '00000000000000a1';
-const AT_UPPSALA: StrandedChanges = { name: 'Uppsala', changes: 2, things: undefined };
-let waiting: StrandedChangesTracker | undefined;
+const AT_UPPSALA: StrandedAccountChanges = { name: 'Uppsala', changes: 2, things: undefined };
+let waiting: StrandedAccountChangesTracker | undefined;
 
 afterEach(() => waiting?.stop());
 
-async function startTracker(responses: (StrandedChanges[] | Error)[]) {
+async function startTracker(responses: (StrandedAccountChanges[] | Error)[]) {
   const clock = new ManualClock();
   const came: string[] = [];
   let asks = 0;
-  waiting = new StrandedChangesTracker({
+  waiting = new StrandedAccountChangesTracker({
     ask: async () => {
       asks += 1;
       const response = responses.shift() ?? [];

@@ -1,6 +1,6 @@
 import { describe, expect, it, vi } from 'vitest';
 import { BlobReplicator } from '../../../../../node/network/replication/blob-replicator.js';
-import { Ledger } from '../../../../../node/network/replication/ledger.js';
+import { ReplicationLedger } from '../../../../../node/network/replication/ledger.js';
 import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
 import {
   advanceClockUntil,
@@ -16,7 +16,7 @@ async function createFixture(
 ) {
   const clock = new ManualClock();
   const store = new MemoryStore();
-  const ledger = new Ledger({ store, clock });
+  const ledger = new ReplicationLedger({ store, clock });
   await ledger.start();
   const holders = new FakeHolders(
     overrides.holders ?? [new FakeHolder('repo', 'repository', 'repository'), new FakeHolder('b'), new FakeHolder('c')],
@@ -299,7 +299,7 @@ describe('the blobs of an adopted account', () => {
     await first.ledger.track([{ blob: 'far', size: 1 }]);
     await first.replicator.stop();
     const { clock, holders, lanes, store } = first;
-    const ledger = new Ledger({ store, clock });
+    const ledger = new ReplicationLedger({ store, clock });
     await ledger.start();
     for (const peer of ['repo', 'b']) holders.of(peer).blobs.add('far');
     const replicator = new BlobReplicator(

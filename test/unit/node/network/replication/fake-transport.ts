@@ -3,11 +3,11 @@ import type {
   AccountLogPushChannel,
   BlobPushResult,
   BlobTransferChannel,
-  Holder,
-  HolderList,
-  JournalPushChannel,
   LogEntryPushBatch,
+  ReplicaHolder,
+  ReplicaHolderList,
   TransferRateLimiter,
+  WriterLogEntryPushChannel,
 } from '../../../../../node/network/replication/holders.js';
 
 export class FakeHolder {
@@ -33,19 +33,19 @@ export class FakeHolder {
     this.storeId = `store of ${peer}`;
   }
 
-  get holder(): Holder {
+  get holder(): ReplicaHolder {
     const { peer, domain, kind, freeBytes, serving, connected } = this;
     return { peer, domain, kind, capacityBytes: 1e12, freeBytes, serving, connected };
   }
 }
 
-export class FakeHolders implements HolderList {
+export class FakeHolders implements ReplicaHolderList {
   readonly domain = 'own';
   private readonly listeners = new Set<() => void>();
 
   constructor(readonly all: FakeHolder[]) {}
 
-  list(): Holder[] {
+  list(): ReplicaHolder[] {
     return this.all.map(({ holder }) => holder);
   }
 
@@ -63,7 +63,7 @@ export class FakeHolders implements HolderList {
   }
 }
 
-export class FakeReplicationTransport implements BlobTransferChannel, JournalPushChannel, AccountLogPushChannel {
+export class FakeReplicationTransport implements BlobTransferChannel, WriterLogEntryPushChannel, AccountLogPushChannel {
   readonly sent: { peer: string; blobs: readonly string[] }[] = [];
   readonly asked: { peer: string; blobs: readonly string[] }[] = [];
   readonly pushed: { peer: string; push: LogEntryPushBatch }[] = [];

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { flushToPeers } from '../../../../../node/network/replication/flush-to-peers.js';
-import { Ledger } from '../../../../../node/network/replication/ledger.js';
+import { ReplicationLedger } from '../../../../../node/network/replication/ledger.js';
 import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
 import { advanceUntilSettled } from '../../../../fixtures/node/network/drain/fixture.js';
 import { ManualClock } from '../../../../support/manual-clock.js';
@@ -16,7 +16,7 @@ function createFixture() {
   const warnings: unknown[] = [];
   const logger = Object.assign(Object.create(silentLogger), { warn: (data: unknown) => warnings.push(data) });
   const state = { left: only, isPaused: false, isStuck: false };
-  const ledger = new Ledger({ store: new MemoryStore(), clock });
+  const ledger = new ReplicationLedger({ store: new MemoryStore(), clock });
   const replication = { onlyHere: () => state.left };
   const begun = clock.now();
   const leave = (signal = new AbortController().signal) =>

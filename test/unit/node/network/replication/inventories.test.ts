@@ -1,7 +1,7 @@
 import { afterEach, describe, expect, it } from 'vitest';
 import { BlobReplicator } from '../../../../../node/network/replication/blob-replicator.js';
 import { getNextScheduledSlot, HolderCopyAuditor } from '../../../../../node/network/replication/inventories.js';
-import { Ledger } from '../../../../../node/network/replication/ledger.js';
+import { ReplicationLedger } from '../../../../../node/network/replication/ledger.js';
 import { silentLogger as logger } from '../../../../../protocol/runtime/logging/logger.js';
 import { advanceClockUntil, constantRandom as random } from '../../../../fixtures/node/network/drain/fixture.js';
 import { ManualClock } from '../../../../support/manual-clock.js';
@@ -23,7 +23,7 @@ afterEach(async () => {
 async function createFixture(held: Record<string, string[]>) {
   const clock = new ManualClock();
   const store = new MemoryStore();
-  const ledger = new Ledger({ store, clock });
+  const ledger = new ReplicationLedger({ store, clock });
   await ledger.start();
   const holders = new FakeHolders([...'abc'].map((peer) => new FakeHolder(peer)));
   for (const [peers, blobs] of Object.entries(held)) {

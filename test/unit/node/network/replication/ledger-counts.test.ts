@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { getConfirmedFailureDomains, Ledger } from '../../../../../node/network/replication/ledger.js';
-import type { StoreOp } from '../../../../../protocol/runtime/store/store.js';
+import { getConfirmedFailureDomains, ReplicationLedger } from '../../../../../node/network/replication/ledger.js';
+import type { KeyValueWriteOp } from '../../../../../protocol/runtime/store/store.js';
 import { ManualClock } from '../../../../support/manual-clock.js';
 import { MemoryStore } from '../../../../support/memory-store.js';
 
@@ -10,9 +10,9 @@ class FlakyStore extends MemoryStore {
   fails: 'lost' | 'comes back' | undefined;
   /** Number of writes that succeed before the failure. */
   left = 0;
-  private hidden: StoreOp[] = [];
+  private hidden: KeyValueWriteOp[] = [];
 
-  override async commit(ops: readonly StoreOp[]): Promise<void> {
+  override async commit(ops: readonly KeyValueWriteOp[]): Promise<void> {
     if (this.fails !== undefined && ops.length > 0 && this.left-- <= 0) {
       if (this.fails === 'comes back') this.hidden.push(...ops);
       this.fails = undefined;
@@ -53,7 +53,7 @@ const views = [undefined, ...PEERS].map((absent) => (name: string) => {
 
 type Copies = Map<string, { size: number; since: number; peers: Set<string> }>;
 
-async function copiesIn(ledger: Ledger): Promise<Copies> {
+async function copiesIn(ledger: ReplicationLedger): Promise<Copies> {
   const copies: Copies = new Map();
   for await (const [id, { size, since, confirmations }] of ledger.tracked())
     copies.set(id, { size, since, peers: new Set(confirmations.map((one) => one.peer)) });
@@ -61,7 +61,7 @@ async function copiesIn(ledger: Ledger): Promise<Copies> {
 }
 
 /** Asserts that the ledger's counts and under-replicated sets match a full scan of its blobs. */
-async function expectCounted(ledger: Ledger, now: number): Promise<void> {
+async function expectCounted(ledger: ReplicationLedger, now: number): Promise<void> {
   const tracked = new Map<string, Parameters<typeof getConfirmedFailureDomains>[0]>();
   for await (const [id, one] of ledger.tracked()) tracked.set(id, one);
   for (const domainOf of views) {
@@ -119,7 +119,7 @@ describe('the ledger', () => {
       fc.asyncProperty(fc.array(anyAction, { minLength: 1, maxLength: 25 }), async (actions) => {
         const store = new FlakyStore();
         const clock = new ManualClock();
-        let ledger = new Ledger({ store, clock });
+        let ledger = new ReplicationLedger({ store, clock });
         await ledger.start();
         let expected: Copies = new Map();
         const stores = new Map<string, string>();
@@ -133,7 +133,7 @@ describe('the ledger', () => {
             else if (one.do === 'release') await ledger.release(one.blobs, async () => false);
             else if (one.do === 'fail') Object.assign(store, one);
             else {
-              ledger = new Ledger({ store, clock });
+              ledger = new ReplicationLedger({ store, clock });
               await ledger.start();
             }
           };
@@ -172,7 +172,7 @@ describe('ledger rows from an earlier version', () => {
 
   async function expectMigrated(store: MemoryStore): Promise<void> {
     const clock = new ManualClock();
-    const ledger = new Ledger({ store, clock });
+    const ledger = new ReplicationLedger({ store, clock });
     await ledger.start();
     expect(await ledger.blob('a')).toEqual({
       size: 1,
@@ -199,7 +199,7 @@ describe('ledger rows from an earlier version', () => {
       await store.commit(old);
       store.left = cut;
       store.fails = cut % 2 === 0 ? 'lost' : 'comes back';
-      const ended = await new Ledger({ store, clock: new ManualClock() }).start().then(
+      const ended = await new ReplicationLedger({ store, clock: new ManualClock() }).start().then(
         () => true,
         () => false,
       );
@@ -212,7 +212,7 @@ describe('ledger rows from an earlier version', () => {
 
   it('are also counted if that version ran again after the migration', async () => {
     const store = new MemoryStore();
-    const before = new Ledger({ store, clock: new ManualClock() });
+    const before = new ReplicationLedger({ store, clock: new ManualClock() });
     await before.start();
     await before.track([
       { blob: 'a', size: 3 },

@@ -1,19 +1,19 @@
 import { afterAll, afterEach, describe, expect, it } from 'vitest';
-import { Ledger, type LedgerChange } from '../../../../../node/network/replication/ledger.js';
+import { ReplicationLedger, type ReplicationLedgerChange } from '../../../../../node/network/replication/ledger.js';
 import { systemClock } from '../../../../../protocol/runtime/clock.js';
-import { openStore, type Store } from '../../../../../protocol/runtime/store/store.js';
+import { type KeyValueStore, openStore } from '../../../../../protocol/runtime/store/store.js';
 import { ManualClock } from '../../../../support/manual-clock.js';
 import { MemoryStore } from '../../../../support/memory-store.js';
 import { scratchFolder } from '../../../../support/processes.js';
 
 const scratch = scratchFolder();
-const open: Store[] = [];
+const open: KeyValueStore[] = [];
 let count = 0;
 
 async function openLedger(folder = `${scratch.path}/${count++}`) {
   const store = await openStore(folder);
   open.push(store);
-  const ledger = new Ledger({ store, clock: systemClock });
+  const ledger = new ReplicationLedger({ store, clock: systemClock });
   await ledger.start();
   return { ledger, folder, store };
 }
@@ -93,10 +93,10 @@ describe('the ledger on an in-memory store', () => {
   async function openInMemory() {
     const store = new MemoryStore();
     const clock = new ManualClock();
-    const ledger = new Ledger({ store, clock });
+    const ledger = new ReplicationLedger({ store, clock });
     await ledger.start();
     const again = async () => {
-      const restarted = new Ledger({ store, clock });
+      const restarted = new ReplicationLedger({ store, clock });
       await restarted.start();
       return restarted;
     };
@@ -134,7 +134,7 @@ describe('the ledger on an in-memory store', () => {
 
   it('notifies listeners of changed blobs and logs, and only on actual changes', async () => {
     const { ledger } = await openInMemory();
-    const changes: LedgerChange[] = [];
+    const changes: ReplicationLedgerChange[] = [];
     ledger.onChange((change) => changes.push(change));
     await ledger.track([
       { blob: 'b1', size: 5 },
@@ -182,7 +182,7 @@ describe('the ledger on an in-memory store', () => {
 
   it('drops the confirmations of released blobs, even if one is tracked again concurrently', async () => {
     const store = new MemoryStore();
-    const ledger = new Ledger({ store, clock: new ManualClock() });
+    const ledger = new ReplicationLedger({ store, clock: new ManualClock() });
     await ledger.start();
     const [gone, needed] = [
       { blob: 'gone', size: 1 },
@@ -193,7 +193,7 @@ describe('the ledger on an in-memory store', () => {
     const released = ledger.release(['gone', 'needed'], async (blob) => blob === 'needed');
     const [count, fresh] = await Promise.all([released, ledger.track([gone, needed])]);
     expect([count, fresh]).toEqual([1, ['gone']]);
-    const again = new Ledger({ store, clock: new ManualClock() });
+    const again = new ReplicationLedger({ store, clock: new ManualClock() });
     await again.start();
     for (const one of [ledger, again]) {
       expect((await one.blob('gone'))?.confirmations).toEqual([]);
@@ -204,7 +204,7 @@ describe('the ledger on an in-memory store', () => {
   it("invalidates all confirmations when the node's own store id changes", async () => {
     const store = new MemoryStore();
     const start = async (storeId: string) => {
-      const ledger = new Ledger({ store, clock: new ManualClock() }, { storeId });
+      const ledger = new ReplicationLedger({ store, clock: new ManualClock() }, { storeId });
       await ledger.start();
       return ledger;
     };

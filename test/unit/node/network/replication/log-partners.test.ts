@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { getLogPartnerCount } from '../../../../../node/app/member-services.js';
+import { getAccountLogReplicaPeerCount } from '../../../../../node/app/member-services.js';
 
 it('a log has enough partners to reach the required copies without the repository', () => {
-  expect([1, 2, 3, 5].map(getLogPartnerCount)).toEqual([2, 2, 3, 5]);
+  expect([1, 2, 3, 5].map(getAccountLogReplicaPeerCount)).toEqual([2, 2, 3, 5]);
 });

@@ -1,8 +1,8 @@
 import { afterEach, describe, expect, it } from 'vitest';
 import { createServingFailureDomainLookup } from '../../../../../node/network/replication/holders.js';
-import { buildNextJournalPush } from '../../../../../node/network/replication/journal-push.js';
-import { Ledger } from '../../../../../node/network/replication/ledger.js';
-import { LogReplicator } from '../../../../../node/network/replication/log-replicator.js';
+import { buildNextAccountLogPush } from '../../../../../node/network/replication/journal-push.js';
+import { ReplicationLedger } from '../../../../../node/network/replication/ledger.js';
+import { AccountLogReplicator } from '../../../../../node/network/replication/log-replicator.js';
 import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
 import { PROTOCOL_LIMITS } from '../../../../../protocol/wire/limits.js';
 import { encodeJsonMessage } from '../../../../../protocol/wire/rpc.js';
@@ -36,7 +36,7 @@ async function createFixture(
   const clock = new ManualClock();
   const store = new MemoryStore();
   const mine = await openTestLog({ node: 'me', clock: Object.assign(clock, { ms: 0 }), wrap: () => store });
-  const ledger = new Ledger({ store, clock });
+  const ledger = new ReplicationLedger({ store, clock });
   await ledger.start();
   const holders = new FakeHolders(all);
   const lanes = new FakeReplicationTransport(holders);
@@ -49,7 +49,7 @@ async function createFixture(
     },
   };
   const make = () =>
-    new LogReplicator(
+    new AccountLogReplicator(
       { log: mine.log, ledger, leases, lane: lanes, holders, clock, random: constantRandom, logger: silentLogger },
       { peerId: 'me', partners: 2, maySendTo: null, paused: false, ...more },
     );
@@ -125,14 +125,14 @@ describe('journal replication', () => {
       await Promise.all(accounts.map((account) => mine.log.append(account, () => [draft])));
     }
     let [reading, most] = [0, 0];
-    const log: Parameters<typeof buildNextJournalPush>[0] = {
+    const log: Parameters<typeof buildNextAccountLogPush>[0] = {
       journal: (...args) => mine.log.journal(...args),
       read: (...args) => {
         most = Math.max(most, ++reading);
         return mine.log.read(...args).finally(() => reading--);
       },
     };
-    expect((await buildNextJournalPush(log, mine.log.writer, 0))?.through).toBe(900);
+    expect((await buildNextAccountLogPush(log, mine.log.writer, 0))?.through).toBe(900);
     expect(most).toBe(300);
   });
 
@@ -144,10 +144,10 @@ describe('journal replication', () => {
     await Promise.all(
       Array.from({ length: 300 }, (_, number) => mine.log.append(toHexEntityId(0x1000 + number), () => drafts)),
     );
-    const first = await buildNextJournalPush(mine.log, mine.log.writer, 0);
+    const first = await buildNextAccountLogPush(mine.log, mine.log.writer, 0);
     expect(first?.runs.flatMap(({ entries }) => entries)).toHaveLength(first?.through ?? 0);
     expect(first?.through).toBeLessThan(900);
-    expect((await buildNextJournalPush(mine.log, mine.log.writer, first?.through ?? 0))?.through).toBe(900);
+    expect((await buildNextAccountLogPush(mine.log, mine.log.writer, first?.through ?? 0))?.through).toBe(900);
   });
 
   it('uses smaller pushes on a connection that is too slow for a full one', async () => {

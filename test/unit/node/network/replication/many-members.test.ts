@@ -7,7 +7,7 @@ import {
   createServingFailureDomainLookup,
   excludeOfflineHolders,
 } from '../../../../../node/network/replication/holders.js';
-import { Ledger } from '../../../../../node/network/replication/ledger.js';
+import { ReplicationLedger } from '../../../../../node/network/replication/ledger.js';
 import { rankLikelyHolders } from '../../../../../node/network/replication/placement.js';
 import { silentLogger as logger } from '../../../../../protocol/runtime/logging/logger.js';
 import { advanceClockUntil, constantRandom as random } from '../../../../fixtures/node/network/drain/fixture.js';
@@ -23,7 +23,7 @@ afterEach(async () => {
 
 async function createFixture() {
   const clock = new ManualClock();
-  const ledger = new Ledger({ store: new MemoryStore(), clock });
+  const ledger = new ReplicationLedger({ store: new MemoryStore(), clock });
   await ledger.start();
   const nodes = Array.from({ length: 200 }, (_, n) => new FakeHolder(`node ${n}`));
   const all = new FakeHolders([...nodes, new FakeHolder('repo', 'repository', 'repository')]);

@@ -1,9 +1,9 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import type { Holder } from '../../../../../node/network/replication/holders.js';
+import type { ReplicaHolder } from '../../../../../node/network/replication/holders.js';
 import { chooseHolders, type ReplicaPlacementRequest } from '../../../../../node/network/replication/placement.js';
 
-const holder = (peer: string, change: Partial<Holder> = {}): Holder => ({
+const holder = (peer: string, change: Partial<ReplicaHolder> = {}): ReplicaHolder => ({
   peer,
   domain: peer,
   kind: 'node',
@@ -22,7 +22,7 @@ const request = (change: Partial<ReplicaPlacementRequest> = {}): ReplicaPlacemen
   maySendTo: null,
   ...change,
 });
-const peers = (holders: Holder[]) => holders.map(({ peer }) => peer);
+const peers = (holders: ReplicaHolder[]) => holders.map(({ peer }) => peer);
 
 const anyHolder = fc.record({
   peer: fc.string({ minLength: 1, maxLength: 6 }),

@@ -2,7 +2,7 @@ import { afterEach, describe, expect, it, vi } from 'vitest';
 import { BlobReplicator, type BlobReplicatorOptions } from '../../../../../node/network/replication/blob-replicator.js';
 import { HolderAbsenceMonitor } from '../../../../../node/network/replication/holder-watch.js';
 import { createServingFailureDomainLookup } from '../../../../../node/network/replication/holders.js';
-import { Ledger } from '../../../../../node/network/replication/ledger.js';
+import { ReplicationLedger } from '../../../../../node/network/replication/ledger.js';
 import type { PeerStatus } from '../../../../../protocol/calls/register.js';
 import { silentLogger as logger } from '../../../../../protocol/runtime/logging/logger.js';
 import { advanceClockUntil, constantRandom as random } from '../../../../fixtures/node/network/drain/fixture.js';
@@ -29,7 +29,7 @@ async function createFixture(
   members = 'abc',
 ) {
   const clock = new ManualClock();
-  const ledger = new Ledger({ store: new MemoryStore(), clock });
+  const ledger = new ReplicationLedger({ store: new MemoryStore(), clock });
   await ledger.start();
   for (const [blob, by] of Object.entries(held)) {
     await ledger.track([{ blob, size: BYTES }]);

@@ -1,5 +1,5 @@
 import { afterEach, describe, expect, it } from 'vitest';
-import { Ledger } from '../../../../../node/network/replication/ledger.js';
+import { ReplicationLedger } from '../../../../../node/network/replication/ledger.js';
 import { DurabilityTracker, getReferencedBlobs } from '../../../../../node/network/replication/replication.js';
 import { listNeededBlobs } from '../../../../../protocol/account/records.js';
 import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
@@ -41,7 +41,7 @@ async function createFixture() {
   // Use separate stores, so that the ledger's store can fail while the log's still works.
   const store = new MemoryStore();
   const mine = await openTestLog({ node: 'me', clock: Object.assign(clock, { ms: 0 }), wrap: () => new MemoryStore() });
-  const ledger = new Ledger({ store, clock });
+  const ledger = new ReplicationLedger({ store, clock });
   await ledger.start();
   const holders = new FakeHolders([new FakeHolder('repo', 'repository', 'repository'), new FakeHolder('b')]);
   const foreign = { atRisk: 3, isSafe: true, uploadsLeft: 0 };

@@ -1,5 +1,5 @@
 import { afterEach, expect, it } from 'vitest';
-import { Ledger } from '../../../../../node/network/replication/ledger.js';
+import { ReplicationLedger } from '../../../../../node/network/replication/ledger.js';
 import { RestoredHolderDetector } from '../../../../../node/network/replication/restored-holders.js';
 import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
 import { ManualClock } from '../../../../support/manual-clock.js';
@@ -9,7 +9,7 @@ let stop: () => Promise<void> = async () => {};
 afterEach(() => stop());
 
 it("a restored holder's earlier confirmations are invalidated, and those of other holders are retained", async () => {
-  const ledger = new Ledger({ store: new MemoryStore(), clock: new ManualClock() });
+  const ledger = new ReplicationLedger({ store: new MemoryStore(), clock: new ManualClock() });
   await ledger.track([{ blob: 'b', size: 1 }]);
   await ledger.confirmBlobs('restored', 'old', ['b']);
   await ledger.confirmBlobs('other', 'same', ['b']);

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { JournalPushCache } from '../../../../../node/network/replication/journal-push.js';
+import { AccountLogPushCache } from '../../../../../node/network/replication/journal-push.js';
 import type { AccountLog } from '../../../../../protocol/log/account-log.js';
 
 const key = { account: 'a'.repeat(16), epoch: 1, writer: 'b'.repeat(16) };
@@ -19,7 +19,7 @@ function createFixture(length: number) {
       return { key, lease: 'lease', base: {}, from, entries, head: 'head' };
     },
   };
-  const pushes = new JournalPushCache({ log, partners: () => 3 });
+  const pushes = new AccountLogPushCache({ log, partners: () => 3 });
   const through = async (after: number, width = 1) => (await pushes.next(key.writer, after, width))?.through;
   return { state, through };
 }

@@ -13,7 +13,7 @@ import { afterAll, beforeEach, describe, expect, it } from 'vitest';
 import { createDatatypes } from '../../../../../node/formats/datatypes/datatype-registry.js';
 import { DataManagers } from '../../../../../node/jobs/data-managers/data-managers.js';
 import { checkToolOffloadable } from '../../../../../node/jobs/lending/lendable.js';
-import type { RunResult, RunSpec } from '../../../../../node/jobs/run-spec.js';
+import type { JobRunResult, JobRunSpec } from '../../../../../node/jobs/run-spec.js';
 import { addDataTableRow } from '../../../../../node/toolbox/data-tables/data-table-row.js';
 import { createDataTables } from '../../../../../node/toolbox/data-tables/data-tables.js';
 import { createToolbox } from '../../../../../node/toolbox/toolbox.js';
@@ -59,7 +59,7 @@ describe('a data manager', () => {
       folder: at('node/jobs/j-1'),
       work: { kind: 'command', command: { dataManager }, outputs, isolation, links: [{ target: at('source/linked') }] },
     };
-    return managers().fillTables(spec as RunSpec, { state, outputs: [] } as unknown as RunResult);
+    return managers().fillTables(spec as JobRunSpec, { state, outputs: [] } as unknown as JobRunResult);
   };
   const rows = () => tables().table('toy_genomes')?.rows;
   const line = { value: 'g', name: 'G', path: 'g.fa' };

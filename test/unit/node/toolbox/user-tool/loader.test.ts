@@ -5,7 +5,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { createDatatypes } from '../../../../../node/formats/datatypes/datatype-registry.js';
 import { lintFile } from '../../../../../node/toolbox/lint/lint.js';
 import type { LoadedTool } from '../../../../../node/toolbox/loaded.js';
-import type { Toolbox, ToolContext } from '../../../../../node/toolbox/tool.js';
+import type { Toolbox, ToolParameterDataLookup } from '../../../../../node/toolbox/tool.js';
 import { createToolbox } from '../../../../../node/toolbox/toolbox.js';
 import { readUserTool } from '../../../../../node/toolbox/user-tool/user-tool.js';
 import type { JsonObject } from '../../../../../protocol/account/entry.js';
@@ -274,7 +274,7 @@ describe('a folder with YAML tools', () => {
     box: Toolbox,
     name: string,
     inputs: JsonObject,
-    context: ToolContext,
+    context: ToolParameterDataLookup,
   ): Promise<{ script: string; commandLine: string | undefined; files: Record<string, string> }> {
     const tool = box.tool(name) as LoadedTool;
     const { jobs, errors } = box.expand(tool, inputs, context);

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import type { Holder } from '../../../../../node/network/replication/holders.js';
+import type { ReplicaHolder } from '../../../../../node/network/replication/holders.js';
 import { buildPeerReports } from '../../../../../node/status/node-status.js';
 import type { PeerStatus } from '../../../../../protocol/calls/register.js';
 import {
@@ -23,7 +23,7 @@ afterEach(() => fixture.close());
 
 const get = (url: string, from = browser) => from.send({ method: 'GET', url, headers: ACCEPT_JSON_HEADERS });
 
-const holder = (peer: string, domain: string, kind: Holder['kind'] = 'node'): Holder => ({
+const holder = (peer: string, domain: string, kind: ReplicaHolder['kind'] = 'node'): ReplicaHolder => ({
   peer,
   domain,
   kind,

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import type { Toolbox, ToolContext } from '../../../../../node/toolbox/tool.js';
+import type { Toolbox, ToolParameterDataLookup } from '../../../../../node/toolbox/tool.js';
 import { validateWorkflowParameters } from '../../../../../node/workflows/invocations/validate-steps.js';
 import type { JsonObject } from '../../../../../protocol/account/entry.js';
 import type { AccountView } from '../../../../../protocol/account/records.js';
@@ -16,7 +16,7 @@ beforeAll(async () => {
 });
 afterAll(removeCollectionTools);
 
-const context: ToolContext = {
+const context: ToolParameterDataLookup = {
   dataset: () => undefined,
   collection: () => undefined,
   choices: () => [],

@@ -6,7 +6,10 @@ import { systemClock } from '../../../../../protocol/runtime/clock.js';
 import { ControlSocketServer } from '../../../../../protocol/runtime/control.js';
 import { DataFolder } from '../../../../../protocol/runtime/data-folder.js';
 import { silentLogger as log } from '../../../../../protocol/runtime/logging/logger.js';
-import { readFormatVersions, writeStoreFormat } from '../../../../../protocol/runtime/store/migrations/store-format.js';
+import {
+  readFormatVersions,
+  writeDatabaseFormatVersion,
+} from '../../../../../protocol/runtime/store/migrations/store-format.js';
 import { upgradeFolder } from '../../../../../protocol/runtime/store/migrations/upgrade.js';
 import { levelStoreFactory as stores } from '../../../../../protocol/runtime/store/store.js';
 import { BackupFixture } from '../../../../fixtures/protocol/ops/backup/fixture.js';
@@ -34,7 +37,7 @@ describe('a backup', () => {
 
   it('preserves the state of an unfinished upgrade', async () => {
     const { site } = await oldFormatFixture();
-    writeStoreFormat(`${site.data}/store`, 1);
+    writeDatabaseFormatVersion(`${site.data}/store`, 1);
     open(site.data).setFormat(2);
     await site.backup();
     await site.restore();
@@ -54,9 +57,9 @@ describe('a backup', () => {
 
   it('rejects a newer or partly restored store, and a process that does not support backups', async () => {
     const site = new BackupFixture();
-    writeStoreFormat(`${site.data}/store`, 99);
+    writeDatabaseFormatVersion(`${site.data}/store`, 99);
     await expect(site.backup()).rejects.toMatchObject({ code: 'folder/newer' });
-    writeStoreFormat(`${site.data}/store`, 2);
+    writeDatabaseFormatVersion(`${site.data}/store`, 2);
     const control = new ControlSocketServer({ folder: open(site.data).lock(''), log }, {});
     await control.start();
     onTestFinished(() => control.stop());

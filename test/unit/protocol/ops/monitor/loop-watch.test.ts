@@ -7,7 +7,7 @@ import { Metrics } from '../../../../../protocol/ops/monitor/metrics.js';
 import { openEventLoopProbe } from '../../../../../protocol/runtime/event-loop.js';
 import { BackgroundTasks } from '../../../../../protocol/runtime/lifecycle.js';
 import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
-import { onTaskActivity } from '../../../../../protocol/runtime/work-marks.js';
+import { onEventLoopTaskMark } from '../../../../../protocol/runtime/work-marks.js';
 import { parseMetricSeries } from '../../../../fixtures/protocol/ops/monitor/support.js';
 
 function setUp() {
@@ -29,7 +29,7 @@ function setUp() {
       open: (listener) => ({
         cpuMs: () => time.cpu,
         afterCallback: (run) => afterCallback.push(run),
-        close: onTaskActivity(listener),
+        close: onEventLoopTaskMark(listener),
       }),
       metrics,
     },

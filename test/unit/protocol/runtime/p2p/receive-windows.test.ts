@@ -4,13 +4,13 @@ import {
   RECEIVE_WINDOW_BYTES_MAX,
   RECEIVE_WINDOW_BYTES_MIN,
   RECEIVE_WINDOW_POOL_BYTES,
-  ReceiveWindowManager,
+  YamuxReceiveWindowSizer,
 } from '../../../../../protocol/runtime/p2p/receive-windows.js';
 import { YAMUX_STATE_ESTABLISHED } from '../../../../../protocol/runtime/p2p/window-updates.js';
 
 function host() {
   let now = 0;
-  const windows = new ReceiveWindowManager({ monotonic: () => now });
+  const windows = new YamuxReceiveWindowSizer({ monotonic: () => now });
   return (roundTripMs = 150) => {
     const stream = {
       state: YAMUX_STATE_ESTABLISHED,

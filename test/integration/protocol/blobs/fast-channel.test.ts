@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
+import { fastChannelNegotiation } from '../../../../protocol/blobs/fast-channel-messages.js';
 import { encodeBlobRequest, readOfferReply, readPushConfirmations } from '../../../../protocol/blobs/frames.js';
-import { fastChannelNegotiation } from '../../../../protocol/blobs/lane-messages.js';
 import { type ByteStream, FAST_CHANNEL_CONNECTIONS_MAX } from '../../../../protocol/runtime/p2p/host.js';
 import { FrameReader, writeFrame } from '../../../../protocol/wire/bulk.js';
 import { openChannel } from '../../../../protocol/wire/channel.js';
@@ -9,7 +9,7 @@ import {
   FAST_CHANNEL_BACKOFF_MS,
   FAST_CHANNEL_BYTES_MIN,
   FAST_CHANNEL_DIAL_TIMEOUT_MS,
-  PROTOCOLS,
+  LIBP2P_PROTOCOLS,
 } from '../../../../protocol/wire/limits.js';
 import { BlobPiece } from '../../../../protocol/wire/messages/blob.pb.js';
 import {
@@ -21,7 +21,7 @@ import {
 } from '../../../fixtures/protocol/blobs/fixture.js';
 import { connect, hangTimeoutSignal } from '../../../fixtures/protocol/runtime/p2p/fixture.js';
 import { HANG_MS } from '../../../support/deadlines.js';
-import { FastChannelFixture, type FastChannelTestNode } from './lane-fixture.js';
+import { FastChannelFixture, type FastChannelTestNode } from './channel-fixture.js';
 
 const BYTES = generateTestBytes(FAST_CHANNEL_BYTES_MIN + 6 * MiB + 5);
 
@@ -192,7 +192,7 @@ describe('an open fast transfer channel', () => {
     const theirs = await control.receive();
     if (theirs?.type !== 'agree') throw new Error('the holder does not agree');
     const pass = { ...theirs, key: Buffer.from(theirs.key, 'hex') };
-    await home.host.lanes?.dial(holder.peer, PROTOCOLS.blob, pass, hangTimeoutSignal());
+    await home.host.lanes?.dial(holder.peer, LIBP2P_PROTOCOLS.blob, pass, hangTimeoutSignal());
     await control.send({ type: 'dialled', ok: true });
     await until(() => expect(holder.lanes()?.open).toBe(1));
     await control.close();

@@ -12,12 +12,12 @@
 
 import { z } from 'zod';
 import {
-  contentFileSchema,
   createDraftEntry,
+  datasetContentFileSchema,
   datasetContentSchema,
   type JobOutcome,
 } from '../../../protocol/account/entries.js';
-import type { DraftEntry } from '../../../protocol/account/entry.js';
+import type { DraftLogEntry } from '../../../protocol/account/entry.js';
 import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
 import { getHistoryItemNumber } from '../../../protocol/account/records.js';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
@@ -52,7 +52,7 @@ export const discoveredDatasetSchema = z.object({
   /** The dataset's own tags, in addition to those inherited from the job's inputs. */
   tags: z.array(z.string().max(255)).max(200).optional(),
   /** The dataset's content. Files that do not fit in one log entry are written as separate entries. */
-  content: datasetContentSchema.extend({ files: z.array(contentFileSchema).max(FILES_MAX) }),
+  content: datasetContentSchema.extend({ files: z.array(datasetContentFileSchema).max(FILES_MAX) }),
 });
 
 export const discoveredElementSchema = z.object({
@@ -68,7 +68,7 @@ export const discoveredOutputListSchema = z.object({
   /** Collection elements, by output name. */
   collections: z.record(z.string(), z.array(discoveredElementSchema).max(DISCOVERED_DATASETS_MAX)),
   /** Extra files of the declared outputs, by output name. */
-  files: z.record(z.string(), z.array(contentFileSchema).max(EXTRA_FILES_MAX)),
+  files: z.record(z.string(), z.array(datasetContentFileSchema).max(EXTRA_FILES_MAX)),
   /** Dataset names and genome builds that the tool provided, by output name. */
   said: z.record(z.string(), z.object({ name: z.string().max(255), genomeBuild: z.string().max(255) }).partial()),
 });
@@ -142,11 +142,11 @@ export function buildDiscoveredOutputEntries(
   view: AccountView,
   outcome: JobOutcome,
   list: DiscoveredOutputList | undefined,
-): DraftEntry[] {
+): DraftLogEntry[] {
   const job = view.get('job', outcome.id);
   if (job === undefined || list === undefined) return [];
   const made = { epoch: outcome.epoch, attempt: outcome.attempt };
-  const drafts: DraftEntry[] = [];
+  const drafts: DraftLogEntry[] = [];
   const tags = inputNameTags(view, job);
   let hid = view.nextHid(job.history);
   for (const found of list.datasets) {
@@ -198,7 +198,7 @@ function collectionDrafts(
   id: string,
   elements: readonly DiscoveredElement[],
   outcome: JobOutcome,
-): DraftEntry[] {
+): DraftLogEntry[] {
   const record = view.get('collection', id);
   const root = buildElementTree(
     elements.map((one) => ({

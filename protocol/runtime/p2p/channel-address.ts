@@ -5,7 +5,7 @@
 import { parseAddress } from '../addresses.js';
 import type { TcpAddress } from './first-to-answer.js';
 
-export interface OpenConnection {
+export interface PeerConnectionAddressAndRtt {
   /** The remote's multiaddr. */
   address: string;
   /** Whether this node dialled the connection, in which case the peer listens on its remote port. */
@@ -18,7 +18,7 @@ export interface OpenConnection {
  * address with the same IP. Undefined for a peer behind NAT that announces none.
  */
 export function selectFastChannelAddress(
-  connections: readonly OpenConnection[],
+  connections: readonly PeerConnectionAddressAndRtt[],
   announced: readonly string[],
 ): TcpAddress | undefined {
   const outbound = connections.find(({ isOutbound }) => isOutbound);

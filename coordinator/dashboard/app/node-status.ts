@@ -2,11 +2,11 @@
  * Combines a node's state and presence into one display status. Each has its own shape, so that nothing depends on
  * colour alone.
  */
-import type { DashboardNodeRow, NetworkEvent } from '../../watch/views.js';
+import type { DashboardNetworkEvent, DashboardNodeRow } from '../../watch/views.js';
 
 export interface StatusBadge {
   label: string;
-  tone: NetworkEvent['tone'];
+  tone: DashboardNetworkEvent['tone'];
   /** An SVG path around 0,0 that fits 14 by 14. */
   shape: string;
 }

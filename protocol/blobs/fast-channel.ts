@@ -22,17 +22,17 @@ import {
   FAST_CHANNEL_BACKOFF_MS,
   FAST_CHANNEL_BROKEN_BACKOFF_MS,
   FAST_CHANNEL_DIAL_TIMEOUT_MS,
-  PEERS_MAX,
+  LIBP2P_PROTOCOLS,
   PROTOCOL_LIMITS,
-  PROTOCOLS,
+  TRACKED_PEERS_MAX,
 } from '../wire/limits.js';
-import { createBlobProtocolError } from './frames.js';
 import {
   FAST_CHANNEL_ADDRESSES_MAX,
   FAST_CHANNEL_KEY_BYTES,
   FAST_CHANNEL_NAME_BYTES,
   fastChannelNegotiation,
-} from './lane-messages.js';
+} from './fast-channel-messages.js';
+import { createBlobProtocolError } from './frames.js';
 
 export interface FastTransferChannelDeps {
   /**
@@ -77,9 +77,9 @@ export function isTransferConnectionError(error: unknown): boolean {
 
 export class FastTransferChannel {
   /** For each peer, the time before which no new fast channel is requested. */
-  private readonly backoffUntil = new LruCache<string, number>(PEERS_MAX);
+  private readonly backoffUntil = new LruCache<string, number>(TRACKED_PEERS_MAX);
   /** For each peer that could not be dialled, the back-off deadline and reason. The peer may still dial this node. */
-  private readonly dialFailures = new LruCache<string, { until: number; reason: string }>(PEERS_MAX);
+  private readonly dialFailures = new LruCache<string, { until: number; reason: string }>(TRACKED_PEERS_MAX);
 
   constructor(private readonly deps: FastTransferChannelDeps) {}
 
@@ -183,7 +183,7 @@ export class FastTransferChannel {
       addresses: host.addresses().slice(0, FAST_CHANNEL_ADDRESSES_MAX),
       ...(stripes > 1 && { stripes }),
     };
-    const expected = lanes.expect(peer, PROTOCOLS.blob, toCredentials(ours));
+    const expected = lanes.expect(peer, LIBP2P_PROTOCOLS.blob, toCredentials(ours));
     let isTaken = false;
     try {
       const { lane, hasComeIn } = await agree(ours, expected);
@@ -230,7 +230,7 @@ export class FastTransferChannel {
     if ((this.dialFailures.get(peer)?.until ?? 0) > clock.monotonic()) return undefined;
     try {
       return await runWithTimeout(clock, FAST_CHANNEL_DIAL_TIMEOUT_MS, signal, (limit) =>
-        lanes.dial(peer, PROTOCOLS.blob, { ...toCredentials(theirs), addresses: theirs.addresses }, limit),
+        lanes.dial(peer, LIBP2P_PROTOCOLS.blob, { ...toCredentials(theirs), addresses: theirs.addresses }, limit),
       );
     } catch (error) {
       signal.throwIfAborted();

@@ -3,12 +3,12 @@ import { type AddressInfo, connect, createServer, type Server, type Socket } fro
 import { connect as connectTls } from 'node:tls';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { yieldToEventLoop } from '../../../../../protocol/runtime/clock.js';
-import { selectFastChannelAddress } from '../../../../../protocol/runtime/p2p/lane-address.js';
+import { selectFastChannelAddress } from '../../../../../protocol/runtime/p2p/channel-address.js';
 import {
-  SOCKET_AUTH_TIMEOUT_MS,
+  FAST_CHANNEL_AUTH_TIMEOUT_MS,
   TlsFastChannelTransport,
   UNAUTHENTICATED_SOCKETS_MAX,
-} from '../../../../../protocol/runtime/p2p/lane-sockets.js';
+} from '../../../../../protocol/runtime/p2p/channel-sockets.js';
 import { createLibp2pNode } from '../../../../../protocol/runtime/p2p/libp2p-node.js';
 import { allowAllPeersGate } from '../../../../../protocol/trust/gater.js';
 import { NodeKey } from '../../../../../protocol/trust/identity.js';
@@ -98,7 +98,7 @@ describe('the port of a host', () => {
     const channel = await dial();
     await silent[0];
     const reader = new FrameReader(await arrived);
-    clock.advance(SOCKET_AUTH_TIMEOUT_MS);
+    clock.advance(FAST_CHANNEL_AUTH_TIMEOUT_MS);
     await Promise.all(silent);
     await channel.write(Uint8Array.of(7));
     expect([...(await reader.readExactly(1))]).toEqual([7]);

@@ -1,17 +1,17 @@
 /** The transfer channels of replication: log entries over `/galaxy/log/1`, and blobs over `/galaxy/blob/1`. */
 import type { BlobRef, BlobStore, IncomingBlobCallback } from '../../protocol/blobs/blob.js';
-import type { FastTransferChannel } from '../../protocol/blobs/fast-lane.js';
-import { BlobFetcher, type BlobSource } from '../../protocol/blobs/fetch.js';
+import type { FastTransferChannel } from '../../protocol/blobs/fast-channel.js';
+import { BlobFetcher, type BlobSourcePeer } from '../../protocol/blobs/fetch.js';
 import { canBatchBlobFetch } from '../../protocol/blobs/fetch-many.js';
 import { queryHeldBlobs } from '../../protocol/blobs/held.js';
 import { pushBlobs } from '../../protocol/blobs/push.js';
-import { placementErrors } from '../../protocol/calls/placement.js';
+import { dataPlacementErrors } from '../../protocol/calls/placement.js';
 import type { AccountLog } from '../../protocol/log/account-log.js';
-import { LogExchangeClient, type LogTransferResult } from '../../protocol/log/exchange.js';
+import { AccountLogExchangeClient, type AccountLogTransferResult } from '../../protocol/log/exchange.js';
 import type { VersionVector } from '../../protocol/log/segment.js';
 import type { BlobPlacementRules } from '../../protocol/placement/blob-rules.js';
-import type { PlacementRuleExchange } from '../../protocol/placement/exchange.js';
-import type { PlacementPolicy } from '../../protocol/placement/policy.js';
+import type { DataPlacementRuleExchange } from '../../protocol/placement/exchange.js';
+import type { DataPlacementPolicy } from '../../protocol/placement/policy.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { defineErrors } from '../../protocol/runtime/errors.js';
 import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
@@ -23,23 +23,23 @@ import type {
   AccountLogPushChannel,
   BlobPushResult,
   BlobTransferChannel,
-  JournalPushChannel,
   LogEntryPushBatch,
   TransferRateLimiter,
+  WriterLogEntryPushChannel,
 } from '../network/replication/holders.js';
 
 type LanesHost = Pick<P2pHost, 'openStream' | 'connect' | 'isConnected' | 'findProviders'>;
 
 /** Returns the peers that probably have a blob, most likely first, without querying the DHT. */
-export type LikelyHolderLookup = (blob: string) => BlobSource[];
+export type LikelyHolderLookup = (blob: string) => BlobSourcePeer[];
 
 /**
  * The placement rules against which each transfer is checked again, because they may have changed while it was queued.
  */
-export interface TransferPlacementRules {
-  policy: PlacementPolicy;
+export interface TransferDataPlacementRules {
+  policy: DataPlacementPolicy;
   blobRules: BlobPlacementRules;
-  exchange: Pick<PlacementRuleExchange, 'tell'>;
+  exchange: Pick<DataPlacementRuleExchange, 'tell'>;
 }
 
 export interface BlobFetchCounts {
@@ -64,12 +64,17 @@ const DHT_HEAD_START_MS = 150;
 const DHT_SOURCES_MAX = 8;
 
 export class ReplicationTransport
-  implements JournalPushChannel, AccountLogPushChannel, BlobTransferChannel, AccountLogTransport, LifecycleService
+  implements
+    WriterLogEntryPushChannel,
+    AccountLogPushChannel,
+    BlobTransferChannel,
+    AccountLogTransport,
+    LifecycleService
 {
   /** Number of blobs fetched since startup, by how they were located: from likely holders or through the DHT. */
   readonly fetched: BlobFetchCounts = { asked: 0, dht: 0 };
   private readonly counted = new WeakSet<BlobRef>();
-  private readonly exchange: LogExchangeClient;
+  private readonly exchange: AccountLogExchangeClient;
   private readonly fetcher: BlobFetcher;
 
   constructor(
@@ -79,9 +84,9 @@ export class ReplicationTransport
       accountLog: AccountLog;
       blobs: BlobStore;
       likelyHolders: LikelyHolderLookup;
-      placement?: (() => TransferPlacementRules | undefined) | undefined;
+      placement?: (() => TransferDataPlacementRules | undefined) | undefined;
       /** The other nodes of this institution, which hold its local-only files. */
-      siblings?: () => BlobSource[];
+      siblings?: () => BlobSourcePeer[];
       /**
        * Returns the reason to reject a segment that `node` wrote without a coordinator's lease (epoch 0), or undefined
        * to accept it (origin-check.ts).
@@ -95,7 +100,7 @@ export class ReplicationTransport
       log: Logger;
     },
   ) {
-    this.exchange = new LogExchangeClient({ host: deps.host, log: deps.accountLog, mayStore: deps.mayStore });
+    this.exchange = new AccountLogExchangeClient({ host: deps.host, log: deps.accountLog, mayStore: deps.mayStore });
     this.fetcher = new BlobFetcher({
       host: deps.host,
       fastLane: deps.fastLane,
@@ -140,13 +145,13 @@ export class ReplicationTransport
     return this.exchange.pull(peer, account, signal, onVector);
   }
 
-  async offerAccount(peer: string, account: string, signal: AbortSignal): Promise<LogTransferResult> {
+  async offerAccount(peer: string, account: string, signal: AbortSignal): Promise<AccountLogTransferResult> {
     if (this.rules) await this.requireAllowed(peer, [account], signal);
     return this.exchange.offerAccount(peer, account, signal);
   }
 
   /** The placement rules to enforce, or undefined if the network has none. */
-  private get rules(): TransferPlacementRules | undefined {
+  private get rules(): TransferDataPlacementRules | undefined {
     const rules = this.deps.placement?.();
     return rules?.policy.isUnused ? undefined : rules;
   }
@@ -160,10 +165,13 @@ export class ReplicationTransport
    * Returns the peers to fetch a blob from if it is local-only.
    * @throws `placement/forbidden` if this node may not hold the blob
    */
-  private async localSources({ policy, blobRules }: TransferPlacementRules, blob: string): Promise<BlobSource[]> {
+  private async localSources(
+    { policy, blobRules }: TransferDataPlacementRules,
+    blob: string,
+  ): Promise<BlobSourcePeer[]> {
     const { localTo, whyNot } = blobRules.ruleFor(await blobRules.localOwners(blob));
     const reason = whyNot(policy.self) && (await blobRules.whyNotGiven(blob, policy.self));
-    if (reason !== undefined) throw placementErrors('forbidden', { reason });
+    if (reason !== undefined) throw dataPlacementErrors('forbidden', { reason });
     return localTo === undefined ? [] : (this.deps.siblings?.() ?? []);
   }
 
@@ -190,7 +198,7 @@ export class ReplicationTransport
     signal: AbortSignal,
     onComing?: IncomingBlobCallback,
     spared?: ReadonlySet<string>,
-    given: readonly BlobSource[] = [],
+    given: readonly BlobSourcePeer[] = [],
     size?: number,
   ): Promise<void> {
     const { blobs, host, clock, log } = this.deps;
@@ -199,19 +207,19 @@ export class ReplicationTransport
     const known = given.length > 0 ? given : local.filter(({ peer }) => !spared?.has(peer));
     if (blobs.takeFromSibling && (await blobs.takeFromSibling(blob, signal, onComing))) return;
     const sizeHint = size ?? (await this.deps.sizeOf?.(blob));
-    const fetchFrom = (all: readonly BlobSource[]) => {
+    const fetchFrom = (all: readonly BlobSourcePeer[]) => {
       if (all.length === 0) throw blobSourceErrors('no-holder', { blob });
       const sources = [...all].sort((a, b) => Number(host.isConnected(b.peer)) - Number(host.isConnected(a.peer)));
       return this.fetcher.fetch({ id: blob, sizeHint, sources, onComing }, signal);
     };
     const ended = new AbortController();
-    const providers: BlobSource[] = [];
+    const providers: BlobSourcePeer[] = [];
     const lookUp = () => this.findProviders(blob, providers, [signal, ended.signal], spared);
     const lookup = !canBatchBlobFetch(sizeHint) && (await this.deps.isLarge(blob)) ? lookUp() : undefined;
     if (lookup !== undefined) await waitAtMost(clock, DHT_HEAD_START_MS, lookup);
     let result: BlobRef;
     try {
-      const isOther = ({ peer }: BlobSource) => !spared?.has(peer) && !known.some((one) => one.peer === peer);
+      const isOther = ({ peer }: BlobSourcePeer) => !spared?.has(peer) && !known.some((one) => one.peer === peer);
       result = await fetchFrom([...known, ...providers, ...this.deps.likelyHolders(blob).filter(isOther)]);
     } catch (error) {
       signal.throwIfAborted();
@@ -234,7 +242,7 @@ export class ReplicationTransport
   /** Looks up a blob's providers in the DHT, and adds them to `found` and to any fetch in progress. Never rejects. */
   private async findProviders(
     blob: string,
-    found: BlobSource[],
+    found: BlobSourcePeer[],
     signals: AbortSignal[],
     spared: ReadonlySet<string> | undefined,
   ): Promise<void> {

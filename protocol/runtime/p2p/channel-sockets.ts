@@ -9,6 +9,8 @@ import { connect, createSecureContext, createServer, type SecureContext, type Se
 import type { Cancel, Clock } from '../clock.js';
 import { asError } from '../errors.js';
 import { raceWithAbortSignal } from '../waiting/deadline.js';
+import { type PeerConnectionAddressAndRtt, selectFastChannelAddress } from './channel-address.js';
+import { TlsChannelStream } from './channel-stream.js';
 import {
   type AwaitedInboundFastChannel,
   FAST_CHANNEL_CONNECTIONS_MAX,
@@ -17,9 +19,7 @@ import {
   type FastChannelStream,
   type FastChannelTransport,
 } from './host.js';
-import { type OpenConnection, selectFastChannelAddress } from './lane-address.js';
-import { TlsChannelStream } from './lane-stream.js';
-import { StripedChannelStream } from './striped-lane.js';
+import { StripedChannelStream } from './striped-channel.js';
 
 /** The first byte of a TLS handshake. A libp2p connection starts with 0x13, the length of its greeting. */
 const TLS_FIRST_BYTE = 0x16;
@@ -29,13 +29,13 @@ const TLS = { minVersion: 'TLSv1.3', ciphers: 'TLS_AES_128_GCM_SHA256:TLS_CHACHA
  * Maximum number of unauthenticated sockets. The oldest is closed first, so that silent clients cannot block others.
  */
 export const UNAUTHENTICATED_SOCKETS_MAX = 256;
-export const SOCKET_AUTH_TIMEOUT_MS = 10_000;
+export const FAST_CHANNEL_AUTH_TIMEOUT_MS = 10_000;
 /** The round-trip time above which default kernel buffers limit one connection to less than 1 Gbit/s. */
 const HIGH_LATENCY_MS = 40;
 
 export interface TlsFastChannelTransportDeps {
   clock: Pick<Clock, 'after'>;
-  connectionsTo(peer: string): OpenConnection[];
+  connectionsTo(peer: string): PeerConnectionAddressAndRtt[];
 }
 
 interface Expected {
@@ -82,7 +82,7 @@ export class TlsFastChannelTransport implements FastChannelTransport {
     this.forget(ends)?.destroy();
     this.unauthenticated.set(ends, {
       socket,
-      cancel: this.deps.clock.after(SOCKET_AUTH_TIMEOUT_MS, () => socket.destroy()),
+      cancel: this.deps.clock.after(FAST_CHANNEL_AUTH_TIMEOUT_MS, () => socket.destroy()),
     });
     socket.once('close', () => this.unauthenticated.get(ends)?.socket === socket && this.forget(ends));
     socket.once('data', (first: Buffer) => {

@@ -1,7 +1,7 @@
 /** Real hosts on loopback, each with a blob store and behind a test firewall that can block or corrupt TLS. */
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import type { CorruptDataReport } from '../../../../protocol/blobs/access.js';
-import { FastTransferChannel } from '../../../../protocol/blobs/fast-lane.js';
+import { FastTransferChannel } from '../../../../protocol/blobs/fast-channel.js';
 import { BlobFetcher } from '../../../../protocol/blobs/fetch.js';
 import { type BlobPushDeps, type BlobPushOutcome, pushBlobs } from '../../../../protocol/blobs/push.js';
 import { serveBlobs } from '../../../../protocol/blobs/serve.js';
