@@ -86,7 +86,7 @@ it('replication follows changes to the copy count, hours, bandwidth limits, capa
       const { now } = home.parts.neighbours;
       expect(now).toHaveProperty('blobReplicator.allowance.busy.perSecond', 200_000);
       expect(now).toHaveProperty('blobReplicator.allowance.repairsOut.perSecond', 300_000);
-      expect(now).toHaveProperty('parts.inventories.options.intervalMs', 7_200_000);
+      expect(now).toHaveProperty('services.inventories.options.intervalMs', 7_200_000);
     },
   }));
 
