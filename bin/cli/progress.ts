@@ -41,7 +41,7 @@ export class ProgressFormatter {
     const parts =
       unit === 'bytes'
         ? [total > 0 ? `${formatBytes(done)} of ${formatBytes(total)}` : formatBytes(done)]
-        : [total > 0 && done >= total ? 'done' : `step ${done + 1} of ${total > 0 ? total : '?'}`];
+        : [total > 0 && done >= total ? 'done' : `${done} of ${total > 0 ? total : '?'} done`];
     if (unit === 'bytes' && rate !== undefined) parts.push(`${formatBytes(rate)}/s`);
     if (unit === 'steps' && at - this.startedAt >= SHOW_ELAPSED_AFTER_MS)
       parts.push(`${formatDuration(at - this.startedAt)} elapsed`);

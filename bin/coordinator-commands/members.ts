@@ -35,7 +35,7 @@ export function addRevokeAndRehomeCommands(program: Command): void {
         const result = (await sendCoordinatorCommand(flags, 'rehome', args)) as { moved: number; to: string };
         printResult(flags, result, () => [
           result.moved === 0
-            ? `No accounts were moved: ${result.to} is already their home node.`
+            ? `No accounts were moved: there were none, or ${result.to} is already their home node.`
             : `${pluralise(result.moved, 'account')} moved to ${result.to}.`,
         ]);
         return 0;

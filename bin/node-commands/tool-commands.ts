@@ -115,7 +115,7 @@ Example:
           reloaded
             ? 'The running node has loaded the new tools.'
             : 'The node will load the new tools at its next start.',
-          ...installed.tables.map((table) => `The data table ${table} is defined now.`),
+          ...installed.tables.map((table) => `Added the data table ${table}.`),
           ...installed.refused.map(({ message }) => `Skipped: ${message}`),
           ...installed.lacking.map(({ message, tools: ids }) => `Still missing for ${ids.join(', ')}: ${message}`),
         ]);

@@ -89,9 +89,9 @@ export function formatPruneResult({ removed, kept, freed }: BackupPruneResult): 
 }
 
 const AFTER_RESTORE_NOTES: Record<DataFolderKind, string> = {
-  node: 'In a network, the node fetches newer data from the other nodes automatically. Never start the old folder again.',
+  node: 'In a network, the node fetches newer data from the other nodes automatically. Never use the old data folder again.',
   coordinator:
-    'The coordinator starts a new term and fetches newer data from the nodes. Unused invitations are withdrawn. Never start the old folder again.',
+    'The coordinator starts a new term and fetches newer data from the nodes. Unused invitations are withdrawn. Never use the old data folder again.',
 };
 
 export function formatRestoreResult(

@@ -154,7 +154,7 @@ export function createWebFrontend(deps: WebFrontendDeps, options: WebFrontendOpt
         const { name, '*': file } = request.params as { name: string; '*': string };
         const files = deps.visualizations?.files(name);
         if (files === undefined) return reply.callNotFound();
-        // Block scripts in HTML files: visualisation packages include demo pages that would show a dataset unsanitised.
+        // Block scripts in all but .js files: the packages' demo pages would show a dataset unsanitised.
         if (!file.endsWith('.js')) reply.header(CSP_HEADER, buildContentSecurityPolicy({ 'script-src': "'none'" }));
         return reply
           .header('cache-control', 'public, no-cache')

@@ -78,7 +78,10 @@ describe('messages', () => {
 
   it('name the right program when given the data folder of the other one', async () => {
     const result = await runProgramToExit('galaxy-node', ['status', '--data', network.folderOf('coordinator')]);
-    expect(result).toMatchObject({ code: 1, stderr: expect.stringContaining('Use `galaxy-coordinator` for it') });
+    expect(result).toMatchObject({
+      code: 1,
+      stderr: expect.stringContaining('Use `galaxy-coordinator` for this folder'),
+    });
   });
 
   it('report an unreadable data folder as a permission error, not as a stopped node', async () => {
@@ -159,7 +162,7 @@ describe('doctor', () => {
     const other = await runProgramToExit('galaxy-coordinator', ['doctor', '--data', network.folderOf('coordinator')]);
     expect(other).toMatchObject({
       code: 0,
-      stdout: expect.stringMatching(/warning +public URLs +1 failed.*\n +→ Use a/),
+      stdout: expect.stringMatching(/warning +public URLs +1 public URL failed.*\n +→ Use a/),
     });
   });
 

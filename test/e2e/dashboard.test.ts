@@ -66,7 +66,7 @@ describe('the operator of a real network', () => {
   let link = '';
 
   async function beginGame(name: string, fault: 'Disconnect the node' | 'Kill the node'): Promise<void> {
-    await page.getByLabel('Node').selectOption({ label: name });
+    await page.getByLabel(/^\s*Node/).selectOption({ label: name });
     await page.getByLabel('Fault').selectOption({ label: fault });
     // The disconnection must outlast the guaranteed failover time, or a slow failover would be graded as not tested.
     if (fault === 'Disconnect the node') await page.getByLabel('Seconds').fill('12');

@@ -201,7 +201,7 @@ export function formatWorkflowReadiness(readiness: WorkflowReadiness, isExact: b
   const problems = formatMissingDependencies(readiness);
   const summary = isExact
     ? 'The workflow is ready to run.'
-    : 'The workflow can run, but the exact program versions could not be installed. Use --no-programs to accept the existing ones.';
+    : 'The workflow can run, but the exact program versions could not be installed. Its tools will use the versions on this machine.';
   return [
     ...(fromPath.length > 0
       ? [`These required packages come from PATH, which may have other versions: ${fromPath.join(', ')}.`]

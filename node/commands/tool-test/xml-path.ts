@@ -1,5 +1,5 @@
 /**
- * Parses XML outputs and finds elements by Python CollectionElementTree paths (`./a/b`, `.//b`, `*`, `..`, `[@x]`,
+ * Parses XML outputs and finds elements by Python ElementTree paths (`./a/b`, `.//b`, `*`, `..`, `[@x]`,
  * `[@x='1']`, `[b]`, `[b='text']`, `[.='text']`, `[2]`, `[last()]`, `{namespace}b`).
  */
 
@@ -13,7 +13,7 @@ export interface XmlNode {
   /** The element's name, as `{namespace}name` if it has a namespace. */
   tag: string;
   attributes: Readonly<Record<string, string>>;
-  /** The text before the first child element, as in CollectionElementTree. */
+  /** The text before the first child element, as in ElementTree. */
   text: string;
   children: XmlNode[];
   parent: XmlNode | undefined;
@@ -45,7 +45,7 @@ export function serializeXmlNode(node: XmlNode): string {
 
 export function findXmlElements(root: XmlNode, path: string): XmlNode[] {
   let current: XmlNode[] = [root];
-  // Treat an absolute path as relative to the root element, as CollectionElementTree does.
+  // Treat an absolute path as relative to the root element, as ElementTree does.
   const steps = splitSteps(path.replace(/^\/(?!\/)/, ''));
   for (const step of steps) {
     if (step === '' || step === '.') continue;

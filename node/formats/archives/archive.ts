@@ -95,7 +95,7 @@ export async function readBagItPayload(all: readonly ExtractedArchiveFile[]): Pr
   if (!byPath.has('bagit.txt')) throw new Error('The archive is not a BagIt bag: it has no bagit.txt file.');
   if (byPath.has('fetch.txt')) {
     throw new Error(
-      'The BagIt bag refers to remote files (fetch.txt). Add those files to the bag and upload it again.',
+      'The BagIt bag refers to remote files (fetch.txt). Add those files to the bag, remove fetch.txt, and upload it again.',
     );
   }
   const algorithm = ALGORITHMS.find((one) => byPath.has(`manifest-${one}.txt`));

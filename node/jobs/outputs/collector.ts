@@ -142,7 +142,7 @@ export class JobRunResultCollector {
     const end = determineToolExit(spec, { marks, gone, isSignalled, logBytes, outputBytes });
     if ('lost' in end) return end;
     for (const log of ['stdout', 'stderr'] as const) {
-      // The supervisor limits logs only to a whole block. Write the marker first, as truncating hides that the log was
+      // The supervisor rounds the log limit up to a whole block. Write the marker first, as truncating hides that the log was
       // too long.
       if (logBytes[log] <= spec.limits.logBytesMax) continue;
       writeStopMarker(folder, log);

@@ -98,7 +98,7 @@ export function formatDrainToolCoverageGaps(unserved: DrainToolCoverageGaps | nu
   const lines = [
     ...formatList('Tools that no other node has', tools),
     ...formatList('Reference data that no other node has with the same content', references),
-    ...formatList('Users whose work no other node can run', users),
+    ...formatList('Users whose open or recent work no other node can run', users),
   ];
   if (lines.length === 0) return ['Other nodes have all tools and reference data of this node.'];
   if (unserved.unknownNodes > 0) {

@@ -314,7 +314,7 @@ class Libp2pHost implements P2pHost {
     if (this.node.services.dht === undefined) throw p2pHostErrors('no-dht');
     try {
       for await (const _event of this.node.services.dht.provide(dhtKey(key), { signal })) {
-        // The record is published only when the query has been consumed completely.
+        // Read all events, because the DHT publishes the provider record only when the query finishes.
       }
       this.dhtCounts.provides.ok += 1;
     } catch (error) {

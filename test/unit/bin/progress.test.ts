@@ -17,8 +17,8 @@ describe('progress text', () => {
 
   it('for steps shows the current step, the elapsed time and the remaining time', () => {
     const text = new ProgressFormatter();
-    expect(text.at(0, 0, 5, 'steps')).toBe('step 1 of 5');
-    expect(text.at(3000, 2, 5, 'steps')).toBe('step 3 of 5, 3 s elapsed, about 5 s left');
+    expect(text.at(0, 0, 5, 'steps')).toBe('0 of 5 done');
+    expect(text.at(3000, 2, 5, 'steps')).toBe('2 of 5 done, 3 s elapsed, about 5 s left');
     expect(text.at(6000, 5, 5, 'steps')).toBe('done, 6 s elapsed');
   });
 
@@ -41,8 +41,8 @@ describe('progress without a terminal', () => {
     bar.end();
     bar.end();
     expect(lines).toEqual([
-      'reaching the coordinator: step 1 of 3\n',
-      'presenting the invitation: step 2 of 3\n',
+      'reaching the coordinator: 0 of 3 done\n',
+      'presenting the invitation: 1 of 3 done\n',
       'joined: done\n',
     ]);
   });
