@@ -10,7 +10,7 @@ import { join, resolve } from 'node:path';
 import { Command, InvalidArgumentError } from 'commander';
 import { useOneLineUsageErrors } from './cli/options.js';
 import { runCommandAndExit } from './cli/run.js';
-import { rejoinChapter } from './demo/chapters/return.js';
+import { nodeRejoinDemoChapter } from './demo/chapters/return.js';
 import { type DemoChapter, DemoContext } from './demo/context.js';
 import { formatDemoFinalScreen } from './demo/last-screen.js';
 import { type DemoReporter, GuidedDemoReporter, TerseDemoReporter, wordWrap } from './demo/narrator.js';
@@ -104,7 +104,7 @@ async function runAsTour(flags: Flags): Promise<number> {
     isTerminal: process.stdout.isTTY && process.stderr.isTTY,
   });
   print(wordWrap(WELCOME, columns).join('\n'));
-  const chapters = [...DEMO_CHAPTERS, rejoinChapter];
+  const chapters = [...DEMO_CHAPTERS, nodeRejoinDemoChapter];
   return runDemo(flags, { port: flags.port ?? DEFAULT_TOUR_PORT, chapters, narrator }, async (scene, outcome, stop) => {
     if (outcome === 'interrupted') return 1;
     const { report, network } = scene;

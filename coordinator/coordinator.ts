@@ -34,14 +34,14 @@ import { addStandby, removeStandby } from './app/standby-services.js';
 import { buildPeerListing, type CoordinatorStatus } from './app/status.js';
 import type { PublicPeersPageData } from './dashboard/pages.js';
 import type { CoordinatorAccountDirectory } from './directory/directory.js';
-import type { InvitationListEntry } from './directory/invitations.js';
+import type { NodeInvitationSummary } from './directory/invitations.js';
 import { CoordinatorRoleAndListTracker } from './directory/seat.js';
 import type { HomeNodeAssigner } from './homes/homes.js';
-import type { GeoDatabaseSource } from './members/default-geo.js';
+import type { GeoIpDatabaseFileProvider } from './members/default-geo.js';
 import type { MemberNodeRegistry } from './members/registry.js';
 import type { CoordinatorOptions, LiveCoordinatorOptions } from './options.js';
 import type { CoordinatorDataRepository } from './repository/repository.js';
-import type { LeaderElectionKey } from './standby/election.js';
+import type { EtcdLeaderKeyClient } from './standby/election.js';
 import { CoordinatorElection } from './standby/election.js';
 import { EtcdLeaderKey } from './standby/etcd.js';
 import type { StandbyPromotionResult } from './standby/roles.js';
@@ -70,9 +70,9 @@ export interface CoordinatorDeps {
   /** Creates the HTTP server for users. */
   createDoor?: CreateCoordinatorHttpServer;
   /** Provides the default location database. Without it, only `locations` and `geo.database` are used. */
-  geoSource?: GeoDatabaseSource;
+  geoSource?: GeoIpDatabaseFileProvider;
   /** A custom leader election backend, used instead of etcd. */
-  leaderKey?: LeaderElectionKey | undefined;
+  leaderKey?: EtcdLeaderKeyClient | undefined;
 }
 
 /** Internal services exposed to programs that embed a coordinator. */
@@ -96,8 +96,8 @@ export interface Coordinator {
   addresses(): CoordinatorAddresses;
   /** Creates an invitation and returns the text that a node needs to join. `at` is the location as 'LAT,LON'. */
   invite(invitation: { name: string; at?: string; days?: number }): Promise<{ line: string; expiresAt: number }>;
-  invitations(): Promise<InvitationListEntry[]>;
-  withdraw(id: string): Promise<InvitationListEntry>;
+  invitations(): Promise<NodeInvitationSummary[]>;
+  withdraw(id: string): Promise<NodeInvitationSummary>;
   /** Manages sign-in to the operator dashboard. */
   readonly dashboard: DashboardSignInControl;
   /** Lists the nodes. Nodes that left long ago are included only if `all` is set. */

@@ -30,7 +30,7 @@ import { type StoredJobOutputContent, toContentFiles } from './jobs/outputs/outc
 import type { LocalProcessHandle } from './jobs/runners/local.js';
 import { createParameterFinder } from './toolbox/parameters/finder.js';
 import type { ToolParameter } from './toolbox/tool.js';
-import { getStepConnections, type Invocation } from './workflows/invocations/progress.js';
+import { getStepConnections, type ResolvedWorkflowInvocation } from './workflows/invocations/progress.js';
 import {
   getSubcollectionTypePerJob,
   getSubworkflowMapOverDepths,
@@ -122,7 +122,7 @@ export function historyMembers(...given: Parameters<typeof buildHistoryArchiveMe
   for (let next = steps.next(); ; next = steps.next()) if (next.done) return next.value;
 }
 
-export function partsFor(invocation: Invocation, step: number): SubcollectionTypeLookup {
+export function partsFor(invocation: ResolvedWorkflowInvocation, step: number): SubcollectionTypeLookup {
   const levels = getSubworkflowMapOverDepths(invocation);
   const sources = getStepConnections(invocation.definition, step);
   return (path, parameter, id) => {

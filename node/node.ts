@@ -23,7 +23,7 @@ import type { LifecycleService } from '../protocol/runtime/lifecycle.js';
 import type { ApiServer } from './api/server.js';
 import { createNodeControlCommands } from './app/control.js';
 import { type NodeCore, type NodeSystemInterfaces, openNodeCore, systemRuntime } from './app/core.js';
-import { createErasureServices } from './app/erasure.js';
+import { createNodeAccountErasureServices } from './app/erasure.js';
 import { createNodeHttpServer, type NodeHttpServerDeps } from './app/http.js';
 import { joinNetworkAndSaveRecord } from './app/join-command.js';
 import { registerNodeMetrics } from './app/metrics.js';
@@ -34,7 +34,7 @@ import { HttpServerState } from './app/site.js';
 import { createStatusReports, type NodeStatusDetails } from './app/status.js';
 import { type AuditCommands, withAudit } from './commands/audit.js';
 import { rejectDataFolderOverlap } from './data/file-sources/source-folder.js';
-import { isDeletionPaused } from './network/deletion/pause.js';
+import { isBlobDeletionPaused } from './network/deletion/pause.js';
 import { DrainIncomingDataGate } from './network/drain/gate.js';
 import type { JoinedNetworkRecord } from './network/network-record.js';
 import { NodeShutdownController } from './network/shutdown.js';
@@ -72,12 +72,12 @@ export interface EmbeddedNodeServices
 /**
  * Factories of the HTTP server and the control socket. The simulator replaces them to run many nodes in one process.
  */
-export interface NodeServerFactories {
+export interface HttpAndControlServerFactories {
   createDoors(deps: NodeHttpServerDeps): Promise<Pick<ApiServer, 'start' | 'stop' | 'httpServer'>>;
   createControl(core: NodeCore, commands: Record<string, ControlCommandHandler>): LifecycleService;
 }
 
-const DEFAULT_ADAPTERS: NodeServerFactories = {
+const DEFAULT_ADAPTERS: HttpAndControlServerFactories = {
   createDoors: createNodeHttpServer,
   createControl: ({ folder, runtime }, commands) =>
     new ControlSocketServer({ folder, log: runtime.logger, clock: runtime.clock }, commands),
@@ -87,7 +87,7 @@ export async function createNode(
   options: NodeOptions,
   folder: DataFolder,
   runtime: NodeSystemInterfaces = systemRuntime(options),
-  adapters: NodeServerFactories = DEFAULT_ADAPTERS,
+  adapters: HttpAndControlServerFactories = DEFAULT_ADAPTERS,
 ): Promise<GalaxyNode> {
   const { clock, logger: log, eventLoop } = runtime;
   const monitor = await HealthAndMetricsService.create({ program: 'node', clock, log, eventLoop }, options);
@@ -102,7 +102,7 @@ export async function createNode(
 
 async function assemble(
   core: NodeCore,
-  adapters: NodeServerFactories,
+  adapters: HttpAndControlServerFactories,
   monitor: HealthAndMetricsService,
 ): Promise<GalaxyNode> {
   const { options, live, lifecycle, log, blobs, accounts, membership, neighbours } = core;
@@ -187,7 +187,11 @@ async function createServices(
   // Services that write are added after this one and so stop before it, which lets their last changes reach the peers.
   lifecycle.add('network', { stop: disconnect });
   const isPaused = (): boolean =>
-    isDeletionPaused({ drain: drain.state, isMember: membership.record !== undefined, isAlone: neighbours.isAlone });
+    isBlobDeletionPaused({
+      drain: drain.state,
+      isMember: membership.record !== undefined,
+      isAlone: neighbours.isAlone,
+    });
   const domain: NodeFeatureServices = await createNodeFeatureServices({
     core,
     ledger,
@@ -205,12 +209,12 @@ async function createServices(
     secondHolder,
     gate,
     drain,
-    erasure: createErasureServices(core, domain, isPaused),
+    erasure: createNodeAccountErasureServices(core, domain, isPaused),
   };
 }
 
 /** A stopped node's data folder, opened so that commands can run against it. */
-export interface OpenedStoppedNode {
+export interface OpenedOfflineNodeDataFolder {
   commands: ReturnType<typeof createOfflineUserCommands> & AuditCommands;
   join(line: string, onProgress: (progress: Record<string, unknown>) => void): Promise<NetworkJoinResult>;
   close(): Promise<void>;
@@ -220,7 +224,7 @@ export async function openCore(
   options: NodeOptions,
   folder: DataFolder,
   runtime: NodeSystemInterfaces = systemRuntime(options),
-): Promise<OpenedStoppedNode> {
+): Promise<OpenedOfflineNodeDataFolder> {
   const core = await openNodeCore(options, folder, runtime);
   return {
     commands: withAudit(core, createOfflineUserCommands(core)),

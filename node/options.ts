@@ -523,4 +523,4 @@ export type NodeOptions = OptionValues<typeof NODE_OPTIONS>;
 
 export type LiveNodeOptions = ReloadableConfig<typeof NODE_OPTIONS>;
 
-export const NODE_ENVIRONMENT_PREFIX = 'GALAXY_NODE_';
+export const NODE_OPTION_ENV_VAR_PREFIX = 'GALAXY_NODE_';

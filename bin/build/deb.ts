@@ -35,14 +35,14 @@ import { packageRoot } from '../../protocol/runtime/package.js';
 import { COMPLETION_SHELLS } from '../cli/help/completion.js';
 import { printResult, useOneLineUsageErrors } from '../cli/options.js';
 import { runCommandAndExit } from '../cli/run.js';
-import { fetchGeoDatabase, getGeoDatabaseFolder } from '../coordinator-commands/geo-asset.js';
+import { downloadGeoIpDatabase, getGeoIpDatabaseFolder } from '../coordinator-commands/geo-asset.js';
 import { writeServiceFile } from '../install/service.js';
 import {
   getProgramName,
   getServiceDefaults,
   getServiceFilePaths,
   JOB_CGROUPS_DROP_IN,
-  renderEnvironmentFile,
+  renderSystemdEnvironmentFile,
   renderSystemdUnit,
   renderSysusersEntry,
 } from '../install/service-files.js';
@@ -163,9 +163,9 @@ function addProgram(stage: string): void {
 async function addClient(stage: string): Promise<void> {
   await fetchWebClient({ folder: getWebClientFolder() });
   await fetchVisualizations({ folder: visualizationsFolder() });
-  await fetchGeoDatabase(getGeoDatabaseFolder());
+  await downloadGeoIpDatabase(getGeoIpDatabaseFolder());
   const visualizations = VISUALIZATION_ASSETS.map((pin) => folderOfVisualization(visualizationsFolder(), pin));
-  for (const folder of [getWebClientFolder(), getGeoDatabaseFolder(), ...visualizations]) {
+  for (const folder of [getWebClientFolder(), getGeoIpDatabaseFolder(), ...visualizations]) {
     if (existsSync(folder)) copy(folder, join(stage, DEB_INSTALL_FOLDER, relative(source, folder)));
   }
 }
@@ -184,7 +184,7 @@ function addServices(stage: string, { systemNode }: Flags): void {
     put(`/usr/bin/${program}`, `#!/bin/sh\n${home}\nexec ${node} "$home/runtime/${program}" "$@"\n`, 0o755);
     put(paths.unit, renderSystemdUnit(service));
     put(paths.user, renderSysusersEntry(service));
-    put(paths.environment, renderEnvironmentFile(kind), 0o600);
+    put(paths.environment, renderSystemdEnvironmentFile(kind), 0o600);
     // Run the staged copy, which also verifies that the staged files are complete.
     const runStaged = (...args: string[]) =>
       runSystemCommand([process.execPath, join(stage, DEB_INSTALL_FOLDER, 'runtime', program), ...args]);

@@ -7,7 +7,7 @@ import { fetchWebClient, getWebClientFolder } from '../../node/remote/assets/cli
 import { fetchVisualizations, visualizationsFolder } from '../../node/remote/assets/visualization-assets.js';
 import { describeError } from '../../protocol/runtime/errors.js';
 import { createProgressBar } from '../cli/progress.js';
-import { fetchGeoDatabase, getGeoDatabaseFolder } from '../coordinator-commands/geo-asset.js';
+import { downloadGeoIpDatabase, getGeoIpDatabaseFolder } from '../coordinator-commands/geo-asset.js';
 
 const STEP_LABELS = {
   fetch: 'downloading the Galaxy web client from npm (13 MB)',
@@ -36,7 +36,7 @@ try {
   process.stderr.write(`${describeError(error)}\n`);
 }
 try {
-  await fetchGeoDatabase(getGeoDatabaseFolder(), { deadlineMs: 60_000 });
+  await downloadGeoIpDatabase(getGeoIpDatabaseFolder(), { deadlineMs: 60_000 });
   process.stderr.write('The location database is installed (IP Geolocation by DB-IP, https://db-ip.com).\n');
 } catch (error) {
   process.stderr.write(`${describeError(error)}\n`);

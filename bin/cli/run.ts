@@ -12,7 +12,7 @@ import { disableV8Pretenuring } from './garbage.js';
 /** Delay before re-checking the terminal after SIGHUP, because some terminals send the signal before they close. */
 const TERMINAL_CLOSE_DELAY_MS = 1000;
 
-export interface ServerHandle {
+export interface RunningServerControls {
   /** Shuts down gracefully. Called on SIGINT and by the `stop` command. */
   stop(): Promise<void>;
   /** Handles SIGTERM. Defaults to `stop`. */
@@ -49,11 +49,11 @@ export async function runCommandAndExit(
 
 /** Runs a server until a signal or command stops it. A signal during startup takes effect once startup completes. */
 export async function runUntilStopped(
-  start: () => Promise<ServerHandle>,
+  start: () => Promise<RunningServerControls>,
   options: { json?: boolean } = {},
 ): Promise<never> {
-  let started: (running: ServerHandle) => void = () => {};
-  const running = new Promise<ServerHandle>((resolve) => {
+  let started: (running: RunningServerControls) => void = () => {};
+  const running = new Promise<RunningServerControls>((resolve) => {
     started = resolve;
   });
   const receivedSignals = new Set<string>();

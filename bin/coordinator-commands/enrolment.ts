@@ -23,20 +23,20 @@ const enrolmentFile = z.object({
   options: z.record(z.string(), z.unknown()),
 });
 
-export interface StandbyEnrolment {
+export interface StandbyCoordinatorEnrolment {
   key: NodeKey;
   roster: string;
   options: Record<string, unknown>;
 }
 
-export function pickNetworkWideOptions({ options }: EffectiveConfig): StandbyEnrolment['options'] {
+export function pickNetworkWideOptions({ options }: EffectiveConfig): StandbyCoordinatorEnrolment['options'] {
   const shared = Object.entries(options).filter(
     ([name, { origin }]) => SHARED_OPTIONS.test(name) && origin !== 'default',
   );
   return Object.fromEntries(shared.map(([name, { value }]) => [name, value]));
 }
 
-export function serializeStandbyEnrolment({ key, ...rest }: StandbyEnrolment): string {
+export function serializeStandbyEnrolment({ key, ...rest }: StandbyCoordinatorEnrolment): string {
   return `${JSON.stringify({ key: Buffer.from(key.seed()).toString('hex'), ...rest })}\n`;
 }
 
@@ -44,7 +44,10 @@ export function serializeStandbyEnrolment({ key, ...rest }: StandbyEnrolment): s
  * Enrols a standby and writes its enrolment file. The file is created first, so a bad path changes nothing.
  * @throws `standby/bad-file`
  */
-export async function writeStandbyEnrolmentFile(file: string, enrol: () => Promise<StandbyEnrolment>): Promise<void> {
+export async function writeStandbyEnrolmentFile(
+  file: string,
+  enrol: () => Promise<StandbyCoordinatorEnrolment>,
+): Promise<void> {
   const handle = await open(file, 'wx', 0o600).catch((cause: unknown) => {
     throw standbyErrors('bad-file', { file, reason: getErrorMessage(cause) }, { cause });
   });
@@ -63,7 +66,7 @@ export async function writeStandbyEnrolmentFile(file: string, enrol: () => Promi
  * Reads and verifies an enrolment file. The path `-` means standard input.
  * @throws `standby/bad-file`
  */
-export async function readStandbyEnrolmentFile(file: string): Promise<StandbyEnrolment> {
+export async function readStandbyEnrolmentFile(file: string): Promise<StandbyCoordinatorEnrolment> {
   let text = '';
   try {
     for await (const part of (file === '-' ? process.stdin : createReadStream(file)).setEncoding('utf8')) {

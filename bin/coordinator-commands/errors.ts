@@ -1,7 +1,7 @@
 /** Errors for invalid arguments to the coordinator's commands. */
 import { defineErrors } from '../../protocol/runtime/errors.js';
 
-export const coordinatorCommandErrors = defineErrors('coordinator-command', {
+export const coordinatorCliArgumentErrors = defineErrors('coordinator-command', {
   'bad-arguments': { kind: 'bad-request', say: 'Invalid arguments: {reason}.', mend: 'See --help.' },
   'bad-lifetime': {
     kind: 'bad-request',

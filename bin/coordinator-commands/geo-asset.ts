@@ -3,7 +3,7 @@
  * the web client.
  */
 import { join } from 'node:path';
-import type { GeoDatabasePaths, GeoDatabaseSource } from '../../coordinator/members/default-geo.js';
+import type { GeoDatabasePaths, GeoIpDatabaseFileProvider } from '../../coordinator/members/default-geo.js';
 import { npmPack } from '../../node/remote/assets/npm-pack.js';
 import {
   checkIntegrity,
@@ -67,7 +67,7 @@ const SHAPE: NpmPackageLayout = {
 const DEADLINE_MS = 600_000;
 
 /** The database's folder inside `parent`, which by default is this installation's cache. */
-export function getGeoDatabaseFolder(parent = join(packageRoot(), '.cache')): string {
+export function getGeoIpDatabaseFolder(parent = join(packageRoot(), '.cache')): string {
   return join(parent, 'geo', GEO_ASSET.version);
 }
 
@@ -83,7 +83,7 @@ function pathsIn(folder: string): GeoDatabasePaths {
  * Downloads the location database into `folder` unless it is already installed.
  * @throws `geo/…`, `tar/unsafe`
  */
-export async function fetchGeoDatabase(
+export async function downloadGeoIpDatabase(
   folder: string,
   { signal, deadlineMs = DEADLINE_MS }: { signal?: AbortSignal; deadlineMs?: number } = {},
 ): Promise<GeoDatabasePaths> {
@@ -101,14 +101,14 @@ export async function fetchGeoDatabase(
  * Returns the source of the location database. It prefers the installation's cache, and falls back to the data folder
  * because a system service usually cannot write to the installation.
  */
-export function createGeoDatabaseSource(dataFolder: string): GeoDatabaseSource {
-  const fallbackFolder = getGeoDatabaseFolder(dataFolder);
+export function createGeoIpDatabaseSource(dataFolder: string): GeoIpDatabaseFileProvider {
+  const fallbackFolder = getGeoIpDatabaseFolder(dataFolder);
   return {
-    find: async () => (await findInstalledFiles(getGeoDatabaseFolder())) ?? findInstalledFiles(fallbackFolder),
+    find: async () => (await findInstalledFiles(getGeoIpDatabaseFolder())) ?? findInstalledFiles(fallbackFolder),
     fetch: (signal) =>
-      fetchGeoDatabase(getGeoDatabaseFolder(), { signal }).catch((error: unknown) => {
+      downloadGeoIpDatabase(getGeoIpDatabaseFolder(), { signal }).catch((error: unknown) => {
         if (!isDomainError(error, 'geo/unwritable')) throw error;
-        return fetchGeoDatabase(fallbackFolder, { signal });
+        return downloadGeoIpDatabase(fallbackFolder, { signal });
       }),
   };
 }

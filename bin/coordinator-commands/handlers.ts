@@ -5,7 +5,7 @@ import type { Coordinator } from '../../coordinator/coordinator.js';
 import { createConfigControlHandlers } from '../../protocol/runtime/config/live-options.js';
 import type { ControlCommandHandler } from '../../protocol/runtime/control.js';
 import { formatSchemaProblem, validateWithSchema } from '../../protocol/runtime/text/schema-messages.js';
-import { coordinatorCommandErrors } from './errors.js';
+import { coordinatorCliArgumentErrors } from './errors.js';
 
 const inviteArgs = z.object({
   name: z
@@ -89,5 +89,5 @@ function currentHandlers(coordinator: Coordinator, finish: () => void): Record<s
 function parse<S extends z.ZodType>(schema: S, args: unknown): z.output<S> {
   const { data, problem } = validateWithSchema(schema, args);
   if (problem === undefined) return data;
-  throw coordinatorCommandErrors('bad-arguments', { reason: formatSchemaProblem(problem) });
+  throw coordinatorCliArgumentErrors('bad-arguments', { reason: formatSchemaProblem(problem) });
 }

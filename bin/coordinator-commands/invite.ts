@@ -1,10 +1,10 @@
 /** `galaxy-coordinator invite`, `invitations` and `withdraw`: manage invitations to the network. */
 import type { Command } from 'commander';
-import type { InvitationListEntry } from '../../coordinator/directory/invitations.js';
+import type { NodeInvitationSummary } from '../../coordinator/directory/invitations.js';
 import { systemClock } from '../../protocol/runtime/clock.js';
 import { addCommonFlags, type CommonCliFlags, printResult } from '../cli/options.js';
 import { runCommandAndExit } from '../cli/run.js';
-import { coordinatorCommandErrors } from './errors.js';
+import { coordinatorCliArgumentErrors } from './errors.js';
 import { formatInvitationTable } from './invitation-table.js';
 import { sendCoordinatorCommand } from './source.js';
 
@@ -36,7 +36,7 @@ export function addInviteCommands(program: Command): void {
     .action((flags: CommonCliFlags) =>
       runCommandAndExit(async () => {
         const { invitations } = (await sendCoordinatorCommand(flags, 'invitations', {})) as {
-          invitations: InvitationListEntry[];
+          invitations: NodeInvitationSummary[];
         };
         printResult(flags, { invitations }, () => formatInvitationTable(invitations, systemClock.now()));
         return 0;
@@ -49,7 +49,7 @@ export function addInviteCommands(program: Command): void {
     .addHelpText('after', '\nExample:\n  $ galaxy-coordinator withdraw 3fa91c02\n')
     .action((id: string, flags: CommonCliFlags) =>
       runCommandAndExit(async () => {
-        const withdrawn = (await sendCoordinatorCommand(flags, 'withdraw', { id })) as InvitationListEntry;
+        const withdrawn = (await sendCoordinatorCommand(flags, 'withdraw', { id })) as NodeInvitationSummary;
         printResult(flags, withdrawn, () => [`Withdrew the invitation for ${withdrawn.name}.`]);
         return 0;
       }, flags),
@@ -66,6 +66,6 @@ const LIFETIME_DAYS_MAX = 3650;
 function parseLifetimeDays(text: string): number {
   const match = /^(\d+(?:\.\d+)?)([dhms])$/.exec(text.trim());
   const days = match === null ? 0 : Number(match[1]) / PER_DAY[match[2] as keyof typeof PER_DAY];
-  if (days * 86_400 < 1 || days > LIFETIME_DAYS_MAX) throw coordinatorCommandErrors('bad-lifetime', { text });
+  if (days * 86_400 < 1 || days > LIFETIME_DAYS_MAX) throw coordinatorCliArgumentErrors('bad-lifetime', { text });
   return days;
 }

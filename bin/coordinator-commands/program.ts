@@ -21,7 +21,7 @@ import { addDrainReceiptCommands } from './receipt.js';
 import { COORDINATOR_CONFIG_SPEC, readCoordinatorOptions } from './source.js';
 import { addStandbyCommands } from './standby.js';
 import { addCoordinatorStartCommands } from './start.js';
-import { addStatusCommands } from './status.js';
+import { addCoordinatorStatusCommands } from './status.js';
 
 export function createCoordinatorProgram(): Command {
   const program = useOneLineUsageErrors(new Command('galaxy-coordinator'))
@@ -41,7 +41,7 @@ Example:
 
   addCoordinatorStartCommands(program);
   addInviteCommands(program);
-  addStatusCommands(program);
+  addCoordinatorStatusCommands(program);
   addDoctorCommand(
     program,
     'coordinator',

@@ -6,7 +6,7 @@ import { formatBytes, pluralise } from '../../protocol/runtime/text/amounts.js';
 import { printResult } from '../cli/options.js';
 import { runCommandAndExit } from '../cli/run.js';
 
-import { coordinatorCommandErrors } from './errors.js';
+import { coordinatorCliArgumentErrors } from './errors.js';
 
 export function addDrainReceiptCommands(program: Command): void {
   const receipt = program
@@ -23,7 +23,7 @@ export function addDrainReceiptCommands(program: Command): void {
     .action((file: string, flags: { coordinator?: string; json?: boolean }) =>
       runCommandAndExit(async () => {
         const text = await readFile(file, 'utf8').catch((cause: Error) => {
-          throw coordinatorCommandErrors('unreadable', { file, reason: cause.message }, { cause });
+          throw coordinatorCliArgumentErrors('unreadable', { file, reason: cause.message }, { cause });
         });
         const verified = verifyReceipt(text, flags.coordinator);
         printResult(flags, verified, () => receiptText(verified));

@@ -7,7 +7,7 @@ import { ControlSocketServer } from '../../protocol/runtime/control.js';
 import { DataFolder, dataFolderErrors } from '../../protocol/runtime/data-folder.js';
 import { openEventLoopProbe } from '../../protocol/runtime/event-loop.js';
 import { createLogger } from '../../protocol/runtime/logging/logger.js';
-import { finishPendingRollback } from '../../protocol/runtime/store/migrations/rollback-copy.js';
+import { finishPendingMigrationRollback } from '../../protocol/runtime/store/migrations/rollback-copy.js';
 import { assertStoreIntact } from '../../protocol/runtime/store/store.js';
 import { loadNodeKey } from '../../protocol/trust/identity.js';
 import { initFolder, KEY_FILES } from '../../protocol/trust/init-folder.js';
@@ -19,8 +19,8 @@ import {
   readValidOptions,
   renderConfigFile,
 } from '../cli/options.js';
-import { runCommandAndExit, runUntilStopped, type ServerHandle } from '../cli/run.js';
-import type { StandbyEnrolment } from './enrolment.js';
+import { type RunningServerControls, runCommandAndExit, runUntilStopped } from '../cli/run.js';
+import type { StandbyCoordinatorEnrolment } from './enrolment.js';
 import { readStandbyEnrolmentFile } from './enrolment.js';
 import { createCoordinatorControlCommands } from './handlers.js';
 import { COORDINATOR_CONFIG_SPEC, readCoordinatorOptions } from './source.js';
@@ -77,7 +77,11 @@ export function addCoordinatorStartCommands(program: Command): void {
 
 type StartFlags = CommonCliFlags & { sources: ConfigSources };
 
-async function start(options: CoordinatorOptions, folder: DataFolder, flags: StartFlags): Promise<ServerHandle> {
+async function start(
+  options: CoordinatorOptions,
+  folder: DataFolder,
+  flags: StartFlags,
+): Promise<RunningServerControls> {
   const log = createLogger({ level: options.logLevel, name: 'galaxy-coordinator' });
   const key = await loadNodeKey(folder.file(KEY_FILES.coordinator));
   if (key.peerId !== folder.info.peerId) {
@@ -85,10 +89,10 @@ async function start(options: CoordinatorOptions, folder: DataFolder, flags: Sta
   }
   folder.lock(new Date().toISOString());
   try {
-    await finishPendingRollback(folder);
+    await finishPendingMigrationRollback(folder);
     assertStoreIntact(folder.file('store'), { mustExist: folder.info.boot > 0, tables: false });
     const { createCoordinator } = await import('../../coordinator/coordinator.js');
-    const { createGeoDatabaseSource } = await import('./geo-asset.js');
+    const { createGeoIpDatabaseSource } = await import('./geo-asset.js');
     const coordinator = await createCoordinator(options, {
       folder,
       key,
@@ -96,7 +100,7 @@ async function start(options: CoordinatorOptions, folder: DataFolder, flags: Sta
       sources: flags.sources,
       eventLoop: openEventLoopProbe,
       followsUsage: true,
-      geoSource: createGeoDatabaseSource(folder.path),
+      geoSource: createGeoIpDatabaseSource(folder.path),
     });
     folder.countStart();
     let finish: () => void = () => {};
@@ -148,7 +152,7 @@ function init(
   flags: CommonCliFlags,
   overrides: Record<string, unknown>,
   key?: string,
-  standby?: StandbyEnrolment,
+  standby?: StandbyCoordinatorEnrolment,
 ) {
   const isGiven = (name: string) => flags.set?.some((pair) => pair.startsWith(`${name}=`));
   const inherited = Object.fromEntries(Object.entries(standby?.options ?? {}).filter(([name]) => !isGiven(name)));

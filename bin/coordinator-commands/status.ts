@@ -17,7 +17,7 @@ import {
 } from './repository-text.js';
 import { sendCoordinatorCommand } from './source.js';
 
-export function addStatusCommands(program: Command): void {
+export function addCoordinatorStatusCommands(program: Command): void {
   addCommonFlags(program.command('peers'))
     .description('List the nodes with their state, location, load, accounts, data at risk and last contact.')
     .option('--watch', 'refresh every second until Ctrl+C')

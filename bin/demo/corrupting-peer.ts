@@ -10,7 +10,7 @@ import { openBlobStore } from '../../protocol/blobs/blob-store.js';
 import { serveBlobs } from '../../protocol/blobs/serve.js';
 import { systemClock as clock, createTimeoutSignal } from '../../protocol/runtime/clock.js';
 import { silentLogger as log } from '../../protocol/runtime/logging/logger.js';
-import type { ByteStream, P2pHost } from '../../protocol/runtime/p2p/host.js';
+import type { P2pByteStream, P2pHost } from '../../protocol/runtime/p2p/host.js';
 import { createLibp2pHost } from '../../protocol/runtime/p2p/libp2p-host.js';
 import { systemRandom as random } from '../../protocol/runtime/random.js';
 import { openStore } from '../../protocol/runtime/store/store.js';
@@ -84,7 +84,7 @@ export class CorruptDataDemoPeer {
     return this.close();
   }
 
-  private corruptStream(stream: ByteStream): ByteStream {
+  private corruptStream(stream: P2pByteStream): P2pByteStream {
     const member = this;
     return {
       remotePeer: stream.remotePeer,

@@ -6,9 +6,9 @@
  */
 import { readdir, readFile, stat } from 'node:fs/promises';
 import { join, relative } from 'node:path';
-import { BLOB_CONTENT_NAMESPACE } from '../../protocol/blobs/blob-index.js';
+import { SMALL_BLOB_CONTENT_DB_NAMESPACE } from '../../protocol/blobs/blob-index.js';
 import { readLevelDbLogRecords, readWriteBatchKeys } from '../../protocol/runtime/store/leveldb-log.js';
-import { DATA_FOLDER_WRITE_MARK_INTERVAL_MS } from '../../protocol/runtime/store/lineage.js';
+import { STORE_WRITE_COUNTER_SAVE_INTERVAL_MS } from '../../protocol/runtime/store/lineage.js';
 import { sha256OfFile } from './hashes.js';
 import { pause } from './waits.js';
 
@@ -35,12 +35,12 @@ const HOUSEKEEPING = [
  * Key prefix of small blob content in the store. Deletions are ignored, because they follow automatically once the
  * blob's file is synced. Insertions count as changes.
  */
-const INLINE_BLOB_PREFIX = `${BLOB_CONTENT_NAMESPACE}\0`;
+const INLINE_BLOB_PREFIX = `${SMALL_BLOB_CONTENT_DB_NAMESPACE}\0`;
 /**
  * Time for background writes to finish. After its last write, a process saves the write counter that detects a restore
  * from backup, and the coordinator stores that counter at the next heartbeat.
  */
-const QUIET_MS = DATA_FOLDER_WRITE_MARK_INTERVAL_MS + 1200;
+const QUIET_MS = STORE_WRITE_COUNTER_SAVE_INTERVAL_MS + 1200;
 const LARGE_BYTES = 2 ** 20;
 
 export async function fingerprintFolderFiles(

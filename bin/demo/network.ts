@@ -3,11 +3,11 @@ import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { sendControlCommand } from '../../protocol/runtime/control.js';
 import {
-  type ProgramReadyInfo,
-  runProgram,
   runProgramToExit,
   type SpawnedProgram,
+  type SpawnedProgramReadyMessage,
   type SpawnProgramOptions,
+  spawnProgram,
 } from './processes.js';
 import { rejectAfterTimeout } from './waits.js';
 
@@ -86,7 +86,7 @@ export class RunningDemoNode {
     readonly place: DemoInstitution,
     readonly folder: string,
     readonly program: SpawnedProgram,
-    readonly ready: ProgramReadyInfo,
+    readonly ready: SpawnedProgramReadyMessage,
   ) {}
 
   command(...args: string[]): Promise<Record<string, unknown>> {
@@ -127,7 +127,7 @@ export async function runJsonCommand(
 
 export class DemoNetwork {
   coordinator: SpawnedProgram | undefined;
-  private announced: ProgramReadyInfo | undefined;
+  private announced: SpawnedProgramReadyMessage | undefined;
   networkUrl = '';
   readonly nodes = new Map<string, RunningDemoNode>();
 
@@ -146,11 +146,11 @@ export class DemoNetwork {
     return join(this.options.folder, name);
   }
 
-  async startCoordinator(more: string[] = []): Promise<ProgramReadyInfo> {
+  async startCoordinator(more: string[] = []): Promise<SpawnedProgramReadyMessage> {
     const port = this.networkUrl === '' ? this.options.port : Number(new URL(this.networkUrl).port);
     const address = this.options.machines?.address ?? DEMO_COORDINATOR_ADDRESS;
     const listen = (option: string) => `${option}=["/ip4/${address}/tcp/${this.coordinatorPorts[option] ?? 0}"]`;
-    this.coordinator = runProgram(
+    this.coordinator = spawnProgram(
       'galaxy-coordinator',
       [
         'start',
@@ -203,7 +203,7 @@ export class DemoNetwork {
     const port = before === undefined ? this.options.port : new URL(before.ready.url).port;
     const peerPort = this.peerPorts.get(id) ?? 0;
     const folder = this.folderOf(id);
-    const program = runProgram(
+    const program = spawnProgram(
       'galaxy-node',
       [
         'start',
@@ -235,7 +235,7 @@ export class DemoNetwork {
     return joined;
   }
 
-  get coordinatorReady(): ProgramReadyInfo {
+  get coordinatorReady(): SpawnedProgramReadyMessage {
     if (this.announced === undefined) throw new Error('the coordinator was never started');
     return this.announced;
   }

@@ -10,7 +10,7 @@ import { packageRoot } from '../../protocol/runtime/package.js';
 
 const root = packageRoot();
 
-export interface ProgramReadyInfo {
+export interface SpawnedProgramReadyMessage {
   ready: true;
   url: string;
   peerId: string;
@@ -26,7 +26,7 @@ export class SpawnedProgram {
 
   constructor(
     readonly child: ChildProcess,
-    readonly ready: Promise<ProgramReadyInfo>,
+    readonly ready: Promise<SpawnedProgramReadyMessage>,
   ) {
     this.exited = new Promise((resolve) => child.once('close', (code, signal) => resolve({ code, signal })));
   }
@@ -74,7 +74,7 @@ const LINES_MAX = 20_000;
 
 const running = new Set<SpawnedProgram>();
 
-export function runProgram(
+export function spawnProgram(
   name: 'galaxy-node' | 'galaxy-coordinator' | 'demo',
   args: string[],
   options: SpawnProgramOptions = {},
@@ -96,9 +96,9 @@ export function runProgram(
   // Ignore EPIPE from a command that fails before it reads its input.
   child.stdin?.once('error', () => {});
   child.stdin?.end(options.input);
-  let announce: (ready: ProgramReadyInfo) => void = () => {};
+  let announce: (ready: SpawnedProgramReadyMessage) => void = () => {};
   let refuse: (error: Error) => void = () => {};
-  const ready = new Promise<ProgramReadyInfo>((resolve, reject) => {
+  const ready = new Promise<SpawnedProgramReadyMessage>((resolve, reject) => {
     announce = resolve;
     refuse = reject;
   });
@@ -107,7 +107,7 @@ export function runProgram(
   running.add(started);
   createInterface({ input: child.stdout as NodeJS.ReadableStream }).on('line', (line) => {
     appendLine(started.output, line);
-    if (line.startsWith('{"ready":true')) announce(JSON.parse(line) as ProgramReadyInfo);
+    if (line.startsWith('{"ready":true')) announce(JSON.parse(line) as SpawnedProgramReadyMessage);
   });
   if (options.logFile !== undefined) child.stderr?.pipe(createWriteStream(options.logFile, { flags: 'a' }));
   createInterface({ input: child.stderr as NodeJS.ReadableStream }).on('line', (line) =>
@@ -144,7 +144,7 @@ export async function runProgramToExit(
   args: string[],
   options: SpawnProgramOptions = {},
 ): Promise<{ code: number | null; stdout: string; stderr: string }> {
-  const program = runProgram(name, args, options);
+  const program = spawnProgram(name, args, options);
   const { code } = await program.exited;
   return { code, stdout: program.output.join('\n'), stderr: program.errors.join('\n') };
 }

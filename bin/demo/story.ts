@@ -11,7 +11,7 @@ import { crashChapter } from './chapters/crash.js';
 import { nodeDrainDemoChapter } from './chapters/drain.js';
 import { joinChapter } from './chapters/join.js';
 import { jobSlotLendingDemoChapter } from './chapters/lending.js';
-import { recoveryChapter } from './chapters/recovery.js';
+import { crashedNodeRestartChapter } from './chapters/recovery.js';
 import { rejectedPeersChapter } from './chapters/refused.js';
 import { restartChapter } from './chapters/restart.js';
 import { uploadAndRunToolsDemoChapter } from './chapters/work.js';
@@ -25,7 +25,7 @@ export const DEMO_CHAPTERS: readonly DemoChapter[] = [
   nodeDrainDemoChapter,
   crashChapter,
   workflowChapter,
-  recoveryChapter,
+  crashedNodeRestartChapter,
   coordinatorOutageChapter,
   rejectedPeersChapter,
   corruptDataChapter,

@@ -22,11 +22,11 @@ export function addDoctorCommand<T>(
     .action((flags: CommonCliFlags) =>
       runCommandAndExit(async () => {
         const { options, folder } = optionsOf(flags);
-        const [{ runChecks }, { formatDoctorFindings }] = await Promise.all([
+        const [{ runDoctorChecks }, { formatDoctorFindings }] = await Promise.all([
           import('./machine.js'),
           import('./findings.js'),
         ]);
-        const findings = await runChecks(await (await load())(options, DataFolder.open(folder, kind)));
+        const findings = await runDoctorChecks(await (await load())(options, DataFolder.open(folder, kind)));
         const healthy = findings.every(({ level }) => level !== 'failed');
         printResult(flags, { healthy, findings }, () => formatDoctorFindings(findings));
         return healthy ? 0 : 1;

@@ -1,6 +1,6 @@
 /** Pure functions that turn the observations of `doctor` into findings, each with a suggested fix. */
 
-import type { ConnectionDiagnostics } from '../../node/network/network-snapshot.js';
+import type { PeerConnectionDiagnostics } from '../../node/network/network-snapshot.js';
 import type { NodeStatusReport } from '../../node/status/node-status.js';
 import { isDomainError, sanitiseForDisplay } from '../../protocol/runtime/errors.js';
 import { getRejectedPublicUrlHint } from '../../protocol/runtime/http/public-url.js';
@@ -167,7 +167,7 @@ export function assessPublicUrl(reachable: { ok: boolean; reason: string } | nul
 }
 
 export function assessCredentialExpiry(
-  credential: ConnectionDiagnostics['credential'],
+  credential: PeerConnectionDiagnostics['credential'],
   now: number,
 ): DoctorCheckResult {
   const invite = "Ask the coordinator's operator for a new invitation.";

@@ -29,7 +29,7 @@ export type DoctorChecks = Record<string, () => DoctorCheckResult | undefined | 
 const PROGRAM_MS = 10_000;
 
 /** Runs the checks in order. A check that throws is recorded as failed, and the others still run. */
-export async function runChecks(checks: DoctorChecks): Promise<DoctorFinding[]> {
+export async function runDoctorChecks(checks: DoctorChecks): Promise<DoctorFinding[]> {
   const findings: DoctorFinding[] = [];
   for (const [check, run] of Object.entries(checks)) {
     const result = await Promise.resolve().then(run).catch(errorToCheckResult);

@@ -4,7 +4,7 @@ import { readFileSync, statSync } from 'node:fs';
 import { isMixedContent } from '../../coordinator/members/redirects.js';
 import { listTools } from '../../node/commands/tool-admin/tool-list.js';
 import { openToolbox } from '../../node/commands/tool-admin/toolbox-offline.js';
-import type { ConnectionDiagnostics } from '../../node/network/network-snapshot.js';
+import type { PeerConnectionDiagnostics } from '../../node/network/network-snapshot.js';
 import type { NodeOptions } from '../../node/options.js';
 import { assertWebClientComplete, hasWebClient } from '../../node/remote/assets/client-asset.js';
 import type { NodeStatusReport } from '../../node/status/node-status.js';
@@ -46,7 +46,7 @@ export async function createNodeDoctorChecks(options: NodeOptions, folder: DataF
   const { isRunning } = probe;
   const report = await probe.ask<NodeStatusReport>('status');
   const network = report?.network ?? undefined;
-  const diagnosis = network && (await probe.ask<ConnectionDiagnostics>('diagnosis'));
+  const diagnosis = network && (await probe.ask<PeerConnectionDiagnostics>('diagnosis'));
   const effective = await getEffectiveOptions(options, probe);
   const checklist = await publicChecks(effective, folder, probe, network);
   const { listen, 'network.listen': peers, 'metrics.listen': metrics } = options;

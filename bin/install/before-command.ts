@@ -29,7 +29,7 @@ export interface DataFolderSelectionInput {
  * Whether a command should use the system service's data folder. Installing a service never changes the folder of a
  * command that already had one.
  */
-export function shouldUseServiceFolder({ command, hasOwn, awaitsInit }: DataFolderSelectionInput): boolean {
+export function shouldUseSystemServiceDataFolder({ command, hasOwn, awaitsInit }: DataFolderSelectionInput): boolean {
   // `start` never defaults to the service's folder: only systemd starts the service, and `npm start` in a clone runs a
   // separate node.
   if (hasOwn || command === 'start') return false;
@@ -58,7 +58,7 @@ export async function selectDataFolderAndSystemUser(
   if (serviceFolder !== undefined) {
     const isSet = flags.set?.some((text) => text.startsWith('dataFolder=')) ?? false;
     const hasOwn = named !== undefined || flags.config !== undefined || isSet || existsSync(defaultFolder);
-    if (shouldUseServiceFolder({ command: words.join(' '), hasOwn, awaitsInit: awaitsInit(serviceFolder) })) {
+    if (shouldUseSystemServiceDataFolder({ command: words.join(' '), hasOwn, awaitsInit: awaitsInit(serviceFolder) })) {
       command.setOptionValue('data', serviceFolder);
       if (service?.config !== undefined) command.setOptionValue('config', join(root, service.config));
     }

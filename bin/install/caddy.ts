@@ -3,7 +3,7 @@ import { chmodSync, existsSync, mkdirSync, readFileSync, realpathSync, rmSync, s
 import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import { type DataFolderKind, writeDurably } from '../../protocol/runtime/data-folder.js';
-import { serviceInstallErrors } from './errors.js';
+import { systemServiceInstallErrors } from './errors.js';
 import { tryReadTextFile } from './find-service.js';
 import { CADDY_SITE_MARKER, stripDomainPort } from './https-settings.js';
 import { getProgramName } from './service-files.js';
@@ -79,12 +79,13 @@ export function draftCaddyfile(
   site: string,
 ): { caddyfile: string; isAdminOpen: boolean } {
   const { problem } = runCaddy('version');
-  if (problem !== undefined) throw serviceInstallErrors('no-caddy', { reason: problem });
+  if (problem !== undefined) throw systemServiceInstallErrors('no-caddy', { reason: problem });
   const file = join(root, getCaddySitePath(kind));
   if (tryReadTextFile(file)?.startsWith(CADDY_SITE_MARKER) === false) {
-    throw serviceInstallErrors('foreign-unit', { file, program: getProgramName(kind) });
+    throw systemServiceInstallErrors('foreign-unit', { file, program: getProgramName(kind) });
   }
-  const conflict = (reason: string) => serviceInstallErrors('caddy-conflict', { file: join(root, CADDYFILE), reason });
+  const conflict = (reason: string) =>
+    systemServiceInstallErrors('caddy-conflict', { file: join(root, CADDYFILE), reason });
   if (isSystemdRunning(root) && isSystemdUnitActive('caddy-api'))
     throw conflict('the running service caddy-api does not read it');
 
@@ -156,6 +157,6 @@ export function reloadCaddy(before: string, after: string): void {
   const { problem } = trySystemCommand(['systemctl', isBlank(after) ? 'stop' : verb, 'caddy.service']);
   if (problem !== undefined) {
     const reason = `${problem}. Another web server may have port 80 or 443, or the user caddy may be unable to read a certificate`;
-    throw serviceInstallErrors('not-started', { unit: 'caddy', reason });
+    throw systemServiceInstallErrors('not-started', { unit: 'caddy', reason });
   }
 }

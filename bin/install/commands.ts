@@ -14,7 +14,7 @@ import { renderManPage } from '../cli/help/man-page.js';
 import { type ProgramConfigSpec, printResult } from '../cli/options.js';
 import { runCommandAndExit } from '../cli/run.js';
 import { selectDataFolderAndSystemUser } from './before-command.js';
-import { serviceInstallErrors } from './errors.js';
+import { systemServiceInstallErrors } from './errors.js';
 import { findInstalledService, SYSTEM_ROOT_OVERRIDE_ENV_VAR } from './find-service.js';
 import type { HttpsInstallCliFlags, StandbyCoordinatorSetupData } from './https-plan.js';
 import type { ServiceInstallPlan } from './service.js';
@@ -121,7 +121,7 @@ function addServiceCommands(
         const { domain } = flags;
         const dependent = dependentFlags.find((flag) => flag.attributeName() in flags);
         if (domain === undefined && dependent)
-          throw serviceInstallErrors('needs-domain', { flag: `--${dependent.name()}` });
+          throw systemServiceInstallErrors('needs-domain', { flag: `--${dependent.name()}` });
         const { installService, planServiceInstall } = await import('./service.js');
         const plan = planServiceInstall({ ...flags, kind, root: rootOf(flags) }, { ...help, manual: help.manual() });
         const { user, folder, files } = plan;

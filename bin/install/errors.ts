@@ -1,7 +1,7 @@
 /** Errors from installing a service, and from running commands as root on a service's data folder. */
 import { defineErrors } from '../../protocol/runtime/errors.js';
 
-export const serviceInstallErrors = defineErrors('service', {
+export const systemServiceInstallErrors = defineErrors('service', {
   'not-root': {
     kind: 'forbidden',
     say: 'Only root can add or remove a service.',

@@ -10,12 +10,12 @@ import { getServiceFilePaths, parseSystemdUnit } from './service-files.js';
 /** Environment variable that overrides the system root `/`, for image builds and tests. */
 export const SYSTEM_ROOT_OVERRIDE_ENV_VAR = 'GALAXY_SERVICE_ROOT';
 
-export type InstalledService = NonNullable<ReturnType<typeof parseSystemdUnit>>;
+export type InstalledSystemdUnitSettings = NonNullable<ReturnType<typeof parseSystemdUnit>>;
 
 /**
  * Returns the installed service's settings, or undefined if there is no unit. The paths are not prefixed with `root`.
  */
-export function findInstalledService(kind: DataFolderKind, root: string): InstalledService | undefined {
+export function findInstalledService(kind: DataFolderKind, root: string): InstalledSystemdUnitSettings | undefined {
   const own = join(root, getServiceFilePaths(kind, 'administrator').unit);
   const unit = tryReadTextFile(own) ?? tryReadTextFile(join(root, getServiceFilePaths(kind, 'package').unit));
   if (unit === undefined) return undefined;

@@ -12,7 +12,7 @@ import { constants } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { describeError } from '../../protocol/runtime/errors.js';
-import { serviceInstallErrors } from './errors.js';
+import { systemServiceInstallErrors } from './errors.js';
 import {
   findSystemUser,
   getSystemGroupIds,
@@ -64,7 +64,7 @@ export async function switchToFolderOwner({
     try {
       return work();
     } catch (cause) {
-      throw serviceInstallErrors(
+      throw systemServiceInstallErrors(
         'cannot-switch',
         { folder, user: owner.name, reason: describeError(cause) },
         { cause },
@@ -88,7 +88,7 @@ export async function switchToFolderOwner({
     if (trySystemCommand([...launcher, 'true']).problem === undefined) return runAgain(launcher);
   }
   if (unreadablePath !== undefined)
-    throw serviceInstallErrors('out-of-reach', { folder, user: owner.name, path: unreadablePath });
+    throw systemServiceInstallErrors('out-of-reach', { folder, user: owner.name, path: unreadablePath });
   switching(() => process.setuid?.(owner.uid));
   return undefined;
 }

@@ -9,13 +9,13 @@ import { DataFolder, type DataFolderKind, dataFolderErrors } from '../../protoco
 import { getErrorMessage } from '../../protocol/runtime/errors.js';
 import type { NodeKey } from '../../protocol/trust/identity.js';
 import { type ProgramConfigSpec, parseSetFlags } from '../cli/options.js';
-import { serviceInstallErrors } from './errors.js';
+import { systemServiceInstallErrors } from './errors.js';
 import { findInstalledService, tryReadTextFile } from './find-service.js';
 import {
   deriveHttpsOptions,
   listSiteDomains,
+  normaliseDomainName,
   type OptionValueMap,
-  parseDomain,
   renderCaddySite,
   type SiteDomains,
   stripDomainPort,
@@ -79,7 +79,11 @@ export function readHttpsInstallRecord(kind: DataFolderKind, root: string): Http
   try {
     return recordSchema.parse(JSON.parse(readFileSync(file, 'utf8')));
   } catch (cause) {
-    throw serviceInstallErrors('failed', { what: `Reading ${file}`, reason: 'it is damaged, so delete it' }, { cause });
+    throw systemServiceInstallErrors(
+      'failed',
+      { what: `Reading ${file}`, reason: 'it is damaged, so delete it' },
+      { cause },
+    );
   }
 }
 
@@ -118,7 +122,7 @@ export function planHttpsInstall(
   flags: HttpsInstallCliFlags,
   standby?: StandbyCoordinatorSetupData,
 ): HttpsInstallPlan {
-  const domain = parseDomain(flags.domain);
+  const domain = normaliseDomainName(flags.domain);
   const existing = DataFolder.exists(join(root, folder)) ? DataFolder.open(join(root, folder), kind).info : undefined;
   if (existing && standby && existing.enrolment !== standby.roster) {
     throw dataFolderErrors('already-initialised', { folder, kind });
@@ -146,9 +150,9 @@ export function planHttpsInstall(
   const url = kind === 'coordinator' ? String(own.publicUrl) : '';
   const inherited = url.startsWith('https://') ? new URL(url).host : undefined;
   const wanted = flags.networkDomain ?? (last && existing ? last.networkDomain : inherited) ?? false;
-  const shared = wanted === false ? undefined : parseDomain(wanted);
+  const shared = wanted === false ? undefined : normaliseDomainName(wanted);
   if (shared === domain && (kind === 'node' || standby || existing?.enrolment)) {
-    throw serviceInstallErrors('shared-domain', { domain });
+    throw systemServiceInstallErrors('shared-domain', { domain });
   }
   const names: SiteDomains = { domain, networkDomain: shared === domain ? undefined : shared };
 
@@ -169,7 +173,7 @@ export function planHttpsInstall(
 }
 
 function conflict(option: string, value: unknown, reason: string): Error {
-  return serviceInstallErrors('option-conflict', { option, value: JSON.stringify(value), reason });
+  return systemServiceInstallErrors('option-conflict', { option, value: JSON.stringify(value), reason });
 }
 
 /**
@@ -190,7 +194,7 @@ function certificateFor(
   root: string,
 ): TlsCertificateFiles | undefined {
   const certFile = tlsCert ?? last?.cert ?? false;
-  const certificateError = (reason: string) => serviceInstallErrors('bad-certificate', { reason });
+  const certificateError = (reason: string) => systemServiceInstallErrors('bad-certificate', { reason });
   if (tlsKey !== undefined && !tlsCert) throw certificateError('--tls-key needs --tls-cert');
   if (certFile === false) return undefined;
   const [cert, key] = [resolve(certFile), resolve((tlsCert ? tlsKey : last?.key) ?? certFile)];

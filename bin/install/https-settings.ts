@@ -3,7 +3,7 @@ import { domainToASCII } from 'node:url';
 import { isLoopbackHost } from '../../protocol/runtime/addresses.js';
 import type { DataFolderKind } from '../../protocol/runtime/data-folder.js';
 import { splitHostPort } from '../../protocol/runtime/p2p/listen.js';
-import { serviceInstallErrors } from './errors.js';
+import { systemServiceInstallErrors } from './errors.js';
 import { getProgramName } from './service-files.js';
 
 export type OptionValueMap = Record<string, unknown>;
@@ -35,11 +35,11 @@ const HOST_NAME = /^(?=.{1,253}$)((?!-)[a-z0-9-]{1,63}(?<!-)\.)+[a-z][a-z0-9-]{0
  * Normalises a host name to the form that browsers send: lower-case ASCII, without port 443.
  * @throws `service/bad-domain`
  */
-export function parseDomain(text: string): string {
+export function normaliseDomainName(text: string): string {
   const [, name = '', port = '443'] = /^([\p{L}\p{M}\p{N}.-]+)(?::([1-9]\d{0,4}))?$/u.exec(text) ?? [];
   const host = domainToASCII(name).replace(/\.$/, '');
   if (!HOST_NAME.test(host) || port === '80' || Number(port) > 65_535) {
-    throw serviceInstallErrors('bad-domain', { domain: JSON.stringify(text) });
+    throw systemServiceInstallErrors('bad-domain', { domain: JSON.stringify(text) });
   }
   return port === '443' ? host : `${host}:${port}`;
 }

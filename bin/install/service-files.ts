@@ -1,7 +1,7 @@
 /** The contents and paths of the systemd service files, shared by `service install` and the Debian package. No I/O. */
 import type { DataFolderKind } from '../../protocol/runtime/data-folder.js';
 import type { CompletionShell } from '../cli/help/completion.js';
-import { serviceInstallErrors } from './errors.js';
+import { systemServiceInstallErrors } from './errors.js';
 
 export interface SystemdService {
   kind: DataFolderKind;
@@ -13,14 +13,14 @@ export interface SystemdService {
   programsFolder?: string | undefined;
 }
 
-export interface ServiceInstallFile {
+export interface SystemdServiceFile {
   path: string;
   text: string;
   mode: number;
 }
 
 /** Who installed the service files: the Debian package (under /usr) or an administrator (under /etc and /usr/local). */
-export type ServiceFileOrigin = 'package' | 'administrator';
+export type SystemdFileInstalledBy = 'package' | 'administrator';
 
 export const GENERATED_SYSTEMD_UNIT_MARKER =
   '# Part of Distributed Galaxy, and replaced with it. Keep your own changes apart: systemctl edit';
@@ -41,7 +41,7 @@ export function getServiceDefaults(kind: DataFolderKind): Pick<SystemdService, '
   return { kind, user: getProgramName(kind), folder: `/var/lib/${getProgramName(kind)}` };
 }
 
-export function getServiceFilePaths(kind: DataFolderKind, origin: ServiceFileOrigin) {
+export function getServiceFilePaths(kind: DataFolderKind, origin: SystemdFileInstalledBy) {
   const program = getProgramName(kind);
   const isPackage = origin === 'package';
   const system = isPackage ? '/usr/lib' : '/etc';
@@ -119,11 +119,11 @@ AmbientCapabilities=CAP_NET_BIND_SERVICE`,
  * @throws `service/bad-user`
  */
 export function renderSysusersEntry({ kind, user }: Pick<SystemdService, 'kind' | 'user'>): string {
-  if (!/^[a-z_][\w-]{0,30}$/i.test(user) || user === 'root') throw serviceInstallErrors('bad-user', { user });
+  if (!/^[a-z_][\w-]{0,30}$/i.test(user) || user === 'root') throw systemServiceInstallErrors('bad-user', { user });
   return `u ${user} - "Galaxy ${kind}" /nonexistent\n`;
 }
 
-export function renderEnvironmentFile(kind: DataFolderKind): string {
+export function renderSystemdEnvironmentFile(kind: DataFolderKind): string {
   const program = getProgramName(kind);
   return `# The environment of the service ${program}, as NAME=value. Only root can read this file, so it may hold secrets.
 # The options are in ${program}.yml in the data folder; \`man ${program}\` names the variable that overrides each.
@@ -134,7 +134,7 @@ export function renderEnvironmentFile(kind: DataFolderKind): string {
 }
 
 function quoteUnitWord(text: string): string {
-  if (/["'\\%$\p{Cc}]/u.test(text)) throw serviceInstallErrors('bad-path', { path: text });
+  if (/["'\\%$\p{Cc}]/u.test(text)) throw systemServiceInstallErrors('bad-path', { path: text });
   return /\s/.test(text) ? `"${text}"` : text;
 }
 

@@ -9,7 +9,7 @@ import { sendControlCommand, sendControlCommandWithTimeout } from '../../protoco
 import { DataFolder } from '../../protocol/runtime/data-folder.js';
 import { getErrorMessage } from '../../protocol/runtime/errors.js';
 import { runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
-import { serviceInstallErrors } from './errors.js';
+import { systemServiceInstallErrors } from './errors.js';
 import type { OptionValueMap } from './https-settings.js';
 import { getProgramName, type SystemdService } from './service-files.js';
 import { isSystemdUnitActive, runSystemCommand } from './system.js';
@@ -48,12 +48,12 @@ export async function ensureServiceRunning(service: Target, options: OptionValue
     const reason = isSystemdUnitActive(unit)
       ? 'it is not responding'
       : 'it exited. Another program may be using one of its ports';
-    throw serviceInstallErrors('not-started', { unit, reason });
+    throw systemServiceInstallErrors('not-started', { unit, reason });
   }
   const option = differing(effective);
   if (option !== undefined) {
     const reason = `the unit overrides it (see \`systemctl cat ${unit}\`)`;
-    throw serviceInstallErrors('option-conflict', { option, value: JSON.stringify(options[option]), reason });
+    throw systemServiceInstallErrors('option-conflict', { option, value: JSON.stringify(options[option]), reason });
   }
 }
 
@@ -68,7 +68,7 @@ export async function stopService({ kind, folder }: Target): Promise<void> {
     await (kind === 'node' ? send('away').catch(() => send('stop')) : send('stop'));
     await poll(STOP_MS, hasExited);
     if (!(await hasExited()))
-      throw serviceInstallErrors('failed', { what: `Stopping the ${kind}`, reason: 'it is still running' });
+      throw systemServiceInstallErrors('failed', { what: `Stopping the ${kind}`, reason: 'it is still running' });
   }
   runSystemCommand(['systemctl', 'stop', `${getProgramName(kind)}.service`], { timeout: STOP_MS });
 }

@@ -13,7 +13,7 @@ import {
 import { describeError, isDomainError } from '../../protocol/runtime/errors.js';
 import { KEY_FILES } from '../../protocol/trust/init-folder.js';
 import { COMPLETION_SHELLS, type CompletionShell } from '../cli/help/completion.js';
-import { serviceInstallErrors } from './errors.js';
+import { systemServiceInstallErrors } from './errors.js';
 import { findInstalledService, tryReadTextFile } from './find-service.js';
 import {
   GENERATED_SYSTEMD_UNIT_MARKER,
@@ -22,13 +22,13 @@ import {
   getServiceFilePaths,
   JOB_CGROUPS_DROP_IN,
   JOB_CGROUPS_SYSTEMD_VERSION_MIN,
-  renderEnvironmentFile,
+  renderSystemdEnvironmentFile,
   renderSystemdUnit,
   renderSysusersEntry,
-  type ServiceFileOrigin,
-  type ServiceInstallFile,
   SYSTEMD_DEFAULT_PATH,
+  type SystemdFileInstalledBy,
   type SystemdService,
+  type SystemdServiceFile,
 } from './service-files.js';
 import { findSystemUser, getSystemdVersion, isSystemdRunning, runSystemCommand, trySystemCommand } from './system.js';
 
@@ -42,7 +42,7 @@ export interface ServiceInstallRequest {
 
 export interface ServiceInstallPlan extends SystemdService {
   root: string;
-  files: ServiceInstallFile[];
+  files: SystemdServiceFile[];
 }
 
 /** Uid of `nobody`, used to test file access for a service user that does not exist yet. */
@@ -77,7 +77,7 @@ export function planServiceInstall(
   if (request.domain !== undefined && isServiceFromDebPackage(kind, root) && isUnitUnchanged)
     return { ...service, root, files: [] };
   const paths = getServiceFilePaths(kind, 'administrator');
-  const file = (path: string, text: string, mode = 0o644): ServiceInstallFile => ({ path, text, mode });
+  const file = (path: string, text: string, mode = 0o644): SystemdServiceFile => ({ path, text, mode });
   const hasJobGroups = kind === 'node' && (getSystemdVersion() ?? 0) >= JOB_CGROUPS_SYSTEMD_VERSION_MIN;
   const user = renderSysusersEntry(service);
   const isUserNew = findSystemUser(service.user, root) === undefined;
@@ -85,7 +85,9 @@ export function planServiceInstall(
     file(paths.unit, renderSystemdUnit(service)),
     ...(hasJobGroups ? [file(paths.jobGroups, JOB_CGROUPS_DROP_IN)] : []),
     ...(isUserNew ? [file(paths.user, user)] : []),
-    ...(existsSync(join(root, paths.environment)) ? [] : [file(paths.environment, renderEnvironmentFile(kind), 0o600)]),
+    ...(existsSync(join(root, paths.environment))
+      ? []
+      : [file(paths.environment, renderSystemdEnvironmentFile(kind), 0o600)]),
     file(paths.manual, help.manual),
     ...COMPLETION_SHELLS.map((shell) => file(paths.completion[shell], help.completion(shell))),
   ];
@@ -94,7 +96,7 @@ export function planServiceInstall(
 
 /** Whether the service's unit is the one of the Debian package. */
 export function isServiceFromDebPackage(kind: DataFolderKind, root: string): boolean {
-  const has = (origin: ServiceFileOrigin) => existsSync(join(root, getServiceFilePaths(kind, origin).unit));
+  const has = (origin: SystemdFileInstalledBy) => existsSync(join(root, getServiceFilePaths(kind, origin).unit));
   return has('package') && !has('administrator');
 }
 
@@ -113,7 +115,7 @@ export function installService(plan: ServiceInstallPlan): void {
   const folder = join(root, plan.folder);
   assertCanManageService(kind, root);
   const known = findSystemUser(user, root);
-  if (known?.uid === 0) throw serviceInstallErrors('bad-user', { user });
+  if (known?.uid === 0) throw systemServiceInstallErrors('bad-user', { user });
   // The folder is chowned recursively, so reject one with unrelated content: the path may be mistyped.
   if (DataFolder.exists(folder)) DataFolder.open(folder, kind);
   else assertNoUnexpectedFiles(folder, [KEY_FILES[kind], `${getProgramName(kind)}.yml`], kind);
@@ -126,7 +128,8 @@ export function installService(plan: ServiceInstallPlan): void {
     gid: known?.gid ?? NOBODY,
     cwd: '/',
   });
-  if (problem !== undefined) throw serviceInstallErrors('unusable', { user, path: command.join(' '), reason: problem });
+  if (problem !== undefined)
+    throw systemServiceInstallErrors('unusable', { user, path: command.join(' '), reason: problem });
 
   wrapServiceFileErrors(() => {
     // New folders must be accessible to systemd, man and all users' shells, whatever root's umask is.
@@ -136,7 +139,7 @@ export function installService(plan: ServiceInstallPlan): void {
       runSystemCommand(['systemd-sysusers', ...(root === '/' ? [] : [`--root=${root}`]), join(root, paths.user)]);
     const account = findSystemUser(user, root);
     if (account === undefined)
-      throw serviceInstallErrors('failed', {
+      throw systemServiceInstallErrors('failed', {
         what: `Creating the user ${user}`,
         reason: 'the user still does not exist',
       });
@@ -157,7 +160,7 @@ export function installService(plan: ServiceInstallPlan): void {
  */
 export function listInstalledServiceFiles(kind: DataFolderKind, root: string): string[] {
   const { unit, jobGroups, user, manual, completion } = getServiceFilePaths(kind, 'administrator');
-  if (!existsSync(join(root, unit))) throw serviceInstallErrors('not-installed', { file: join(root, unit) });
+  if (!existsSync(join(root, unit))) throw systemServiceInstallErrors('not-installed', { file: join(root, unit) });
   // Remove the unit last, so that an interrupted uninstall can be re-run.
   return [jobGroups, user, manual, ...Object.values(completion), unit].filter((path) => existsSync(join(root, path)));
 }
@@ -178,13 +181,13 @@ export function uninstallService(kind: DataFolderKind, root: string, paths: read
  * @throws `service/not-root`, `service/foreign-unit`
  */
 export function assertCanManageService(kind: DataFolderKind, root: string): void {
-  if (process.getuid?.() !== 0) throw serviceInstallErrors('not-root');
+  if (process.getuid?.() !== 0) throw systemServiceInstallErrors('not-root');
   const file = join(root, getServiceFilePaths(kind, 'administrator').unit);
   if (tryReadTextFile(file)?.startsWith(GENERATED_SYSTEMD_UNIT_MARKER) === false)
-    throw serviceInstallErrors('foreign-unit', { file, program: getProgramName(kind) });
+    throw systemServiceInstallErrors('foreign-unit', { file, program: getProgramName(kind) });
 }
 
-export function writeServiceFile(root: string, { path, text, mode }: ServiceInstallFile): void {
+export function writeServiceFile(root: string, { path, text, mode }: SystemdServiceFile): void {
   const file = join(root, path);
   mkdirSync(dirname(file), { recursive: true });
   writeFileSync(file, text, { mode });
@@ -197,7 +200,7 @@ export function wrapServiceFileErrors<T>(work: () => T): T {
     return work();
   } catch (cause) {
     if (isDomainError(cause)) throw cause;
-    throw serviceInstallErrors(
+    throw systemServiceInstallErrors(
       'failed',
       { what: 'Changing the files of the service', reason: describeError(cause) },
       { cause },

@@ -2,7 +2,7 @@
 import { type ChildProcess, type SpawnSyncOptions, spawn, spawnSync } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { serviceInstallErrors } from './errors.js';
+import { systemServiceInstallErrors } from './errors.js';
 
 export interface SystemUser {
   name: string;
@@ -45,7 +45,7 @@ export function trySystemCommand(
 export function runSystemCommand(command: readonly string[], options: SpawnSyncOptions = {}): string {
   const outcome = trySystemCommand(command, options);
   if (outcome.problem !== undefined)
-    throw serviceInstallErrors('failed', { what: command.join(' '), reason: outcome.problem });
+    throw systemServiceInstallErrors('failed', { what: command.join(' '), reason: outcome.problem });
   return outcome.output;
 }
 

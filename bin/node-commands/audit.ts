@@ -16,7 +16,7 @@ interface AuditFlags extends CommonCliFlags {
   limit: number;
 }
 
-export function addAuditCommand(program: Command, optionsOf: OptionsResolver<NodeOptions>): void {
+export function addAuditLogCommand(program: Command, optionsOf: OptionsResolver<NodeOptions>): void {
   addCommonFlags(program.command('audit'))
     .description("Show sign-ups, sign-ins, administrators' actions, permission changes and reads of others' data.")
     .addOption(new Option('--type <types...>', 'only events of these types').choices(AUDIT_EVENT_TYPES))

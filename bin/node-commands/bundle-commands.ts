@@ -1,7 +1,7 @@
 /** `galaxy-node bundle …`: exchanges tools and reference data with other members. The running node does the work. */
 import { type Command, InvalidArgumentError } from 'commander';
 import type { ToolAndDataBundleListing, ToolOrDataBundleCommandResult } from '../../node/network/bundles/bundles.js';
-import { shortenBundleId } from '../../node/network/bundles/names.js';
+import { shortenToolOrDataBundleId } from '../../node/network/bundles/names.js';
 import type { ToolAndDataSubscriptionStatus } from '../../node/network/bundles/subscriptions.js';
 import type { NodeOptions } from '../../node/options.js';
 import { sendControlCommand } from '../../protocol/runtime/control.js';
@@ -132,7 +132,7 @@ function resultsText({ bundles = [] }: Results): string[] {
     [
       `${name}: ${state}`,
       bytes === undefined ? [] : formatBytes(bytes),
-      id === undefined ? [] : `id ${shortenBundleId(id)}`,
+      id === undefined ? [] : `id ${shortenToolOrDataBundleId(id)}`,
     ]
       .flat()
       .join(', '),
@@ -142,7 +142,7 @@ function resultsText({ bundles = [] }: Results): string[] {
 
 function listingText({ bundles, subscriptions, silent }: ToolAndDataBundleListing): string[] {
   const rows = bundles.map((one) => [
-    shortenBundleId(one.id),
+    shortenToolOrDataBundleId(one.id),
     one.name,
     formatBytes(one.bytes),
     one.publishers.join(', '),

@@ -1,9 +1,9 @@
 /** The node's option specs, environment variable prefix and configuration file name, shared by all commands. */
-import { NODE_ENVIRONMENT_PREFIX, NODE_OPTIONS } from '../../node/options.js';
+import { NODE_OPTION_ENV_VAR_PREFIX, NODE_OPTIONS } from '../../node/options.js';
 
 export const NODE_CONFIG_SPEC = {
   specs: NODE_OPTIONS,
   kind: 'node',
-  prefix: NODE_ENVIRONMENT_PREFIX,
+  prefix: NODE_OPTION_ENV_VAR_PREFIX,
   configName: 'galaxy-node.yml',
 } as const;

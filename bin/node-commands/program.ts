@@ -13,7 +13,7 @@ import { addBackupCommands } from '../shared-commands/backup-commands.js';
 import { addDataFolderUpgradeCommand } from '../shared-commands/upgrade-command.js';
 import { addUsageCommands } from '../shared-commands/usage-commands.js';
 import { addVersionCommand } from '../shared-commands/version-command.js';
-import { addAuditCommand } from './audit.js';
+import { addAuditLogCommand } from './audit.js';
 import { addToolAndDataBundleCommands } from './bundle-commands.js';
 import { addConfigCommands } from './config.js';
 import { addToolDataTableCommands } from './data-commands.js';
@@ -68,7 +68,7 @@ Example:
   addVersionCommand(program, 'node', readNodeOptions);
   addBackupCommands(program, { kind: 'node', optionsOf: readNodeOptions });
   addUserCommands(program, readNodeOptions);
-  addAuditCommand(program, readNodeOptions);
+  addAuditLogCommand(program, readNodeOptions);
   addConfigCommands(program);
   addToolCommands(program, readNodeOptions);
   addToolDataTableCommands(program, readNodeOptions);

@@ -92,7 +92,10 @@ export function installFromShed(
       // The tool id may come from an untrusted workflow, so its Tool Shed must be one of the configured ones.
       const named = byId ? { ...byId, shed: requireAllowedShed(byId.shed, sheds) } : parseShedRepositoryName(target);
       if (named === undefined) throw shedErrors('bad-name', { text: target });
-      const { wanted, added } = await installer.install({ ...defaults, ...named }, createDownloadProgress(signal));
+      const { wanted, added } = await installer.install(
+        { ...defaults, ...named },
+        createDownloadProgressPrinter(signal),
+      );
       const state = added.length > 0 ? 'installed' : 'already-installed';
       return finishAndReport([{ repository: formatRepositoryLabel(wanted), state, added }], place, flags, signal);
     },
@@ -221,7 +224,7 @@ async function installAll(
   { place, flags, signal }: { place: NodeOptionsAndDataFolder; flags: ToolInstallFlags; signal: AbortSignal },
 ): Promise<number> {
   const { installShedRepositories } = await loadAdmin();
-  const outcomes = await installShedRepositories(installer, entries, createDownloadProgress(signal)).catch(
+  const outcomes = await installShedRepositories(installer, entries, createDownloadProgressPrinter(signal)).catch(
     async (error: unknown) => {
       await reloadToolsIfRunning(place.folder);
       throw error;
@@ -244,7 +247,7 @@ async function finishAndReport(
   const chosen = (toolbox: Toolbox) =>
     toolbox.tools().filter(({ repository }) => repository && labels.has(formatRepositoryLabel(repository)));
   const environments = flags.programs
-    ? await installToolCondaEnvironments(systemClock, place, chosen, createDownloadProgress(signal))
+    ? await installToolCondaEnvironments(systemClock, place, chosen, createDownloadProgressPrinter(signal))
     : [];
   // Reload even if nothing new was installed: an earlier command may have exited before notifying the node.
   const reloaded = await reloadToolsIfRunning(place.folder);
@@ -300,7 +303,7 @@ function printProgress(line: string): void {
   process.stderr.write(`${sanitiseForDisplay(line)}\n`);
 }
 
-export function createDownloadProgress(signal: AbortSignal) {
+export function createDownloadProgressPrinter(signal: AbortSignal) {
   let printedAt = systemClock.monotonic();
   const printNow = (line: string) => {
     printedAt = systemClock.monotonic();

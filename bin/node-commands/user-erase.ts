@@ -4,7 +4,7 @@
  */
 import type { Command } from 'commander';
 import type { AccountErasureReport } from '../../node/commands/user-erase.js';
-import type { HolderErasureStatus } from '../../protocol/calls/erasure.js';
+import type { HolderAccountErasureStatus } from '../../protocol/calls/erasure.js';
 import { sanitiseForDisplay } from '../../protocol/runtime/errors.js';
 import { formatUtcDateTime, pluralise } from '../../protocol/runtime/text/amounts.js';
 import { formatColumns } from '../cli/columns.js';
@@ -13,7 +13,7 @@ import { runCommandAndExit } from '../cli/run.js';
 
 type Flags = CommonCliFlags & { yes?: boolean; librariesTo?: string };
 
-const STATE_TEXT: Record<HolderErasureStatus['state'], string> = {
+const STATE_TEXT: Record<HolderAccountErasureStatus['state'], string> = {
   erased: 'confirmed',
   'records-erased': 'records erased; files will be erased once other holders and running jobs are done',
   pending: 'not confirmed yet',

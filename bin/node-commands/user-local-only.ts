@@ -1,14 +1,14 @@
 /** `galaxy-node user local-only`: keeps an account's data inside the institution, and lists the copies outside. */
 import { Argument, type Command } from 'commander';
 import type { UserDataPlacementReport } from '../../node/commands/user-placement.js';
-import type { OutsideHolderErasureStatus } from '../../node/network/placement/outside-copies.js';
+import type { OutsideInstitutionErasureStatus } from '../../node/network/placement/outside-copies.js';
 import { sanitiseForDisplay } from '../../protocol/runtime/errors.js';
 import { pluralise } from '../../protocol/runtime/text/amounts.js';
 import { formatColumns } from '../cli/columns.js';
 import { addCommonFlags, type CommonCliFlags, printResult } from '../cli/options.js';
 import { runCommandAndExit } from '../cli/run.js';
 
-const STATE_TEXT: Record<OutsideHolderErasureStatus['state'], string> = {
+const STATE_TEXT: Record<OutsideInstitutionErasureStatus['state'], string> = {
   erased: 'erased',
   pending: 'being erased',
   unreachable: 'may remain: the holder is unreachable, and will erase its copies when it returns',
@@ -54,7 +54,7 @@ function reportText(login: string, { localOnly, explanation, outside }: UserData
   return lines;
 }
 
-function holderText({ state, sharedFiles, problem }: OutsideHolderErasureStatus): string {
+function holderText({ state, sharedFiles, problem }: OutsideInstitutionErasureStatus): string {
   if (state === 'pending' && problem !== null) return `${STATE_TEXT[state]}: ${problem}`;
   const shared =
     state === 'erased' && sharedFiles > 0 ? `, except ${pluralise(sharedFiles, 'file')} that other users have too` : '';

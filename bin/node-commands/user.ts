@@ -1,6 +1,6 @@
 /** `galaxy-node user …`: manages the users of a running or stopped node. */
 import type { Command } from 'commander';
-import type { OpenedStoppedNode } from '../../node/node.js';
+import type { OpenedOfflineNodeDataFolder } from '../../node/node.js';
 import type { NodeOptions } from '../../node/options.js';
 import { sendControlCommand } from '../../protocol/runtime/control.js';
 import { DataFolder } from '../../protocol/runtime/data-folder.js';
@@ -97,7 +97,7 @@ function createdText({ username, created, wasAdmin }: CreatedUser, email: string
  */
 export async function runCommandOnLiveOrStoppedNode(
   { options, folder }: { options: NodeOptions; folder: string },
-  command: keyof OpenedStoppedNode['commands'],
+  command: keyof OpenedOfflineNodeDataFolder['commands'],
   args: Record<string, unknown>,
 ): Promise<unknown> {
   if (DataFolder.running(folder)) return sendControlCommand(folder, command, args);

@@ -2,7 +2,7 @@
 
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import type { Command } from 'commander';
-import type { MissingTool, WorkflowToolAvailability } from '../../node/commands/workflows.js';
+import type { MissingWorkflowToolDemand, WorkflowToolAvailability } from '../../node/commands/workflows.js';
 import type { NodeOptions } from '../../node/options.js';
 import { buildToolInstallHint } from '../../node/toolbox/shed/names.js';
 import type { WorkflowDefinition } from '../../node/workflows/definition.js';
@@ -17,7 +17,7 @@ import { runCommandAndExit, runInterruptible } from '../cli/run.js';
 import { TOOL_INSTALL_INTERRUPTED_MESSAGE } from './shed-commands.js';
 import { workflowCommandErrors } from './workflow/errors.js';
 import type { WorkflowInputFileSystem } from './workflow/inputs.js';
-import type { WorkflowInstallFlags } from './workflow/install.js';
+import type { WorkflowToolsInstallFlags } from './workflow/install.js';
 import type { WorkflowRunResult } from './workflow/run.js';
 
 interface RunFlags extends CommonCliFlags {
@@ -103,7 +103,7 @@ Example:
       'after',
       '\nExit code 1 when a tool or a program is still missing.\n\nExample:\n  $ galaxy-node workflow install rnaseq.ga\n',
     )
-    .action((file: string, flags: WorkflowInstallFlags) =>
+    .action((file: string, flags: WorkflowToolsInstallFlags) =>
       runInterruptible(
         async (signal) => {
           const { runWorkflowToolsInstallCommand } = await import('./workflow/install.js');
@@ -119,7 +119,7 @@ Example:
     .action((flags: CommonCliFlags) =>
       runCommandAndExit(async () => {
         const found = (await sendControlCommand(optionsOf(flags).folder, 'missing-tools', {})) as {
-          tools: MissingTool[];
+          tools: MissingWorkflowToolDemand[];
           total: number;
         };
         const rows = found.tools.map(({ users, workflows, id }) => [
@@ -152,10 +152,10 @@ Example:
         const definition = await read(file);
         const { summarizeWorkflowIo, formatWorkflowCheck } = await import('./workflow/needs.js');
         const found = await queryToolAvailability(place.folder, definition);
-        const { formatMissingDependencies, checkWorkflowReadiness } = await import(
+        const { formatMissingDependencies, findMissingWorkflowDependencies } = await import(
           '../../node/commands/tool-admin/workflow-install.js'
         );
-        const { missingData } = await checkWorkflowReadiness(definition, place);
+        const { missingData } = await findMissingWorkflowDependencies(definition, place);
         const needs = { ...summarizeWorkflowIo(definition), ...found, missingData };
         printResult(flags, needs, () =>
           [...formatWorkflowCheck(needs), ...formatMissingDependencies(needs)].map(sanitiseListForDisplay),

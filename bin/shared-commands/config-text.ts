@@ -11,7 +11,7 @@ import {
 import type { EffectiveConfig } from '../../protocol/runtime/config/live-options.js';
 import { redactUrlCredentials } from '../../protocol/runtime/logging/redaction.js';
 
-export interface ConfigDisplayInput {
+export interface ConfigShowCommandData {
   specs: OptionSpecs;
   prefix: string;
   kind: string;
@@ -27,7 +27,7 @@ const ORIGINS: Record<Exclude<OptionValueSource, 'environment'>, string> = {
 };
 
 export function formatConfigAsYaml(
-  { specs, prefix, kind, isRunning, state }: ConfigDisplayInput,
+  { specs, prefix, kind, isRunning, state }: ConfigShowCommandData,
   withOrigins: boolean,
 ): string {
   const lines: string[] = [];
@@ -53,7 +53,7 @@ export function formatConfigAsYaml(
 }
 
 /** Returns option values by name, or with `withOrigins` the full state of each option. Secrets are always omitted. */
-export function formatConfigAsJson({ specs, isRunning, state }: ConfigDisplayInput, withOrigins: boolean): object {
+export function formatConfigAsJson({ specs, isRunning, state }: ConfigShowCommandData, withOrigins: boolean): object {
   const entries = Object.entries(state.options)
     .filter(([name]) => specs[name] !== undefined && !specs[name].secret)
     .map(([name, known]) => [name, withOrigins ? { ...known, live: specs[name]?.live === true } : known.value]);

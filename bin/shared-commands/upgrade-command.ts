@@ -8,7 +8,7 @@ import { DATA_FOLDER_FORMAT_VERSION, DataFolder, type DataFolderKind } from '../
 import { randomHex, systemRandom } from '../../protocol/runtime/random.js';
 import { dataFolderUpgradeErrors } from '../../protocol/runtime/store/migrations/errors.js';
 import type { DataFolderMigration } from '../../protocol/runtime/store/migrations/migration.js';
-import type { RollbackCopy } from '../../protocol/runtime/store/migrations/rollback-copy.js';
+import type { PreMigrationDatabaseCopy } from '../../protocol/runtime/store/migrations/rollback-copy.js';
 import type {
   DataFolderUpgradeDeps,
   DataFolderUpgradeProgress,
@@ -76,11 +76,11 @@ export function addDataFolderUpgradeCommand<T>(
 }
 
 async function check(folder: DataFolder, migrations: readonly DataFolderMigration[]): Promise<CommandOutput> {
-  const { getPendingMigrations, listRollbackCopies, getStoreSizeBytes, LEVELDB_FOLDER_NAME } = await load();
+  const { getPendingMigrations, listRollbackCopies, getKeyValueStoreSizeBytes, LEVELDB_FOLDER_NAME } = await load();
   const pending = getPendingMigrations({ folder, migrations });
   const format = (pending[0]?.to ?? DATA_FOLDER_FORMAT_VERSION + 1) - 1;
   const steps = pending.flatMap(({ forward }) => forward.map(({ doing }) => doing));
-  const bytes = getStoreSizeBytes(folder.file(LEVELDB_FOLDER_NAME));
+  const bytes = getKeyValueStoreSizeBytes(folder.file(LEVELDB_FOLDER_NAME));
   const copies = listRollbackCopies(folder);
   const pid = DataFolder.running(folder.path)?.pid ?? null;
   const due = [
@@ -105,12 +105,12 @@ async function check(folder: DataFolder, migrations: readonly DataFolderMigratio
 
 /** Deletes the pre-upgrade copies of the store. Works while the server runs, but not during an unfinished migration. */
 async function clean(folder: DataFolder): Promise<CommandOutput> {
-  const { readFormatVersions, isRollbackInProgress, listRollbackCopies, removeRollbackCopies } = await load();
+  const { readFormatVersions, isMigrationRollbackInProgress, listRollbackCopies, removeRollbackCopies } = await load();
   const formats = readFormatVersions(folder);
   const isRunning = DataFolder.running(folder.path) !== undefined;
   if (
     formats.store !== formats.folder ||
-    isRollbackInProgress(folder) ||
+    isMigrationRollbackInProgress(folder) ||
     (isRunning && formats.folder < DATA_FOLDER_FORMAT_VERSION)
   ) {
     throw dataFolderUpgradeErrors('unfinished', { folder: folder.path });
@@ -168,7 +168,7 @@ async function change(
   }
 }
 
-function copyText({ format, takenAt, path, bytes }: RollbackCopy): string {
+function copyText({ format, takenAt, path, bytes }: PreMigrationDatabaseCopy): string {
   return `A copy of the store in format ${format}, from ${formatUtcDateTime(takenAt)}, is in ${path} (${formatBytes(bytes)}).`;
 }
 

@@ -3,16 +3,20 @@
  * child of the command, so a heavy query does not block the server and Ctrl+C cancels it.
  */
 import { type Command, InvalidArgumentError, Option } from 'commander';
-import { createDuckDbProcessRunner, USAGE_QUERY_LIMITS, UsageQueryEngine } from '../../protocol/ops/usage/engine.js';
-import { USAGE_FOLDER } from '../../protocol/ops/usage/layout.js';
+import {
+  createDuckDbProcessRunner,
+  USAGE_STATISTICS_QUERY_LIMITS,
+  UsageStatisticsQueryEngine,
+} from '../../protocol/ops/usage/engine.js';
+import { USAGE_STATS_FOLDER } from '../../protocol/ops/usage/layout.js';
 import { buildUsageReportQuery, listUsageReports } from '../../protocol/ops/usage/named-reports.js';
-import { queryUsageTables, type UsageQueryResult } from '../../protocol/ops/usage/query.js';
+import { queryUsageStatsTables, type UsageStatsQueryResult } from '../../protocol/ops/usage/query.js';
 import type { UsageQueryResultTable } from '../../protocol/ops/usage/report.js';
 import {
   firstDayOfRecentPeriod,
   getUsageColumns,
+  USAGE_STATISTICS_TABLES,
   USAGE_TABLE_NAMES,
-  USAGE_TABLES,
 } from '../../protocol/ops/usage/tables.js';
 import { systemClock as clock } from '../../protocol/runtime/clock.js';
 import { sendControlCommand } from '../../protocol/runtime/control.js';
@@ -108,20 +112,34 @@ function addQueryFlags(command: Command): Command {
     .addOption(new Option('--table', 'print a plain table').conflicts('json'))
     .option(
       '--timeout <time>',
-      `stop the query after this time (default: ${USAGE_QUERY_LIMITS.timeMs / 1000}s)`,
+      `stop the query after this time (default: ${USAGE_STATISTICS_QUERY_LIMITS.timeMs / 1000}s)`,
       timeout,
     )
-    .option('--memory-mb <size>', 'memory limit of the query', between(128, 2 ** 20), USAGE_QUERY_LIMITS.memoryMb)
-    .option('--rows <count>', 'maximum number of rows to print', between(1, 1_000_000), USAGE_QUERY_LIMITS.rowsMax);
+    .option(
+      '--memory-mb <size>',
+      'memory limit of the query',
+      between(128, 2 ** 20),
+      USAGE_STATISTICS_QUERY_LIMITS.memoryMb,
+    )
+    .option(
+      '--rows <count>',
+      'maximum number of rows to print',
+      between(1, 1_000_000),
+      USAGE_STATISTICS_QUERY_LIMITS.rowsMax,
+    );
 }
 
 /** Runs a query on the usage tables. The result's `lacking` explains why recent records may be missing. */
 async function executeQuery(folder: DataFolder, work: { sql: string; from: string }, flags: Flags) {
   const refreshed = DataFolder.running(folder.path) ? await refresh(folder) : undefined;
-  const limits = { timeMs: flags.timeout ?? USAGE_QUERY_LIMITS.timeMs, memoryMb: flags.memoryMb, rowsMax: flags.rows };
-  const result = await queryUsageTables(new UsageQueryEngine(createDuckDbProcessRunner(clock)), {
+  const limits = {
+    timeMs: flags.timeout ?? USAGE_STATISTICS_QUERY_LIMITS.timeMs,
+    memoryMb: flags.memoryMb,
+    rowsMax: flags.rows,
+  };
+  const result = await queryUsageStatsTables(new UsageStatisticsQueryEngine(createDuckDbProcessRunner(clock)), {
     ...work,
-    folder: folder.file(USAGE_FOLDER),
+    folder: folder.file(USAGE_STATS_FOLDER),
     limits,
   });
   const lacking = refreshed === undefined ? lackingWhenStopped(folder, result) : refreshed;
@@ -142,7 +160,7 @@ async function refresh(folder: DataFolder): Promise<string | null> {
   }
 }
 
-function lackingWhenStopped({ info }: DataFolder, { state }: UsageQueryResult): string | null {
+function lackingWhenStopped({ info }: DataFolder, { state }: UsageStatsQueryResult): string | null {
   if (info.boot === 0 || state?.wholeAtBoot === info.boot) return null;
   return `The ${info.kind} is stopped, and ${state?.isFilled ? 'its latest records' : 'its records'} will be added after its next start.`;
 }
@@ -179,7 +197,7 @@ function schemaLines({ columns, rows }: UsageQueryResultTable): string[] {
   const lines = USAGE_TABLE_NAMES.flatMap((table) => {
     const own = rows.filter(([name]) => name === table).map((row) => row.slice(1));
     const [, ...body] = formatUsageTable({ columns: columns.slice(1), rows: own, isCut: false });
-    return [`${table}: ${USAGE_TABLES[table].about}`, ...body.map((line) => `  ${line}`), ''];
+    return [`${table}: ${USAGE_STATISTICS_TABLES[table].about}`, ...body.map((line) => `  ${line}`), ''];
   });
   return [...lines, 'Days and times are in UTC.'];
 }

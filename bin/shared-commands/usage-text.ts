@@ -2,7 +2,11 @@
  * Formats usage query results. Cells are sanitised against terminal control codes and spreadsheet formula injection.
  */
 
-import type { QueryResultCell, UsageQueryResultTable, UsageReportInfo } from '../../protocol/ops/usage/report.js';
+import type {
+  QueryResultCell,
+  UsageQueryResultTable,
+  UsageReportDescription,
+} from '../../protocol/ops/usage/report.js';
 import { formatBytes } from '../../protocol/runtime/text/amounts.js';
 import { replaceControlCharacters } from '../../protocol/runtime/text/text.js';
 
@@ -64,7 +68,7 @@ export function toTerminalSafeJson(value: object): string {
 }
 
 /** Formats a report's table with human-readable sizes and a bar chart of its first plotted column. */
-export function formatUsageReport({ plot }: UsageReportInfo, table: UsageQueryResultTable): string[] {
+export function formatUsageReport({ plot }: UsageReportDescription, table: UsageQueryResultTable): string[] {
   const drawn = table.columns.indexOf(plot.y[0] ?? '');
   const values = table.rows.map((row) => Math.max(0, Number(row[drawn] ?? 0)));
   const most = values.reduce((a, b) => Math.max(a, b), 0);

@@ -4,14 +4,14 @@
  */
 import type { Command } from 'commander';
 import { z } from 'zod';
-import { formatVersionMismatch } from '../../node/status/version-text.js';
+import { formatCoordinatorVersionWarning } from '../../node/status/version-text.js';
 import { systemClock } from '../../protocol/runtime/clock.js';
 import { sendControlCommand } from '../../protocol/runtime/control.js';
 import { DATA_FOLDER_FORMAT_VERSION, DataFolder, type DataFolderKind } from '../../protocol/runtime/data-folder.js';
 import { describeError, sanitiseForDisplay } from '../../protocol/runtime/errors.js';
 import { packageVersion } from '../../protocol/runtime/package.js';
 import { raceWithAbortSignal, runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
-import { compareVersions, FIRST_RELEASE_VERSION, OLDEST_PEER_VERSION } from '../../protocol/wire/versions.js';
+import { compareVersions, FIRST_RELEASE_VERSION, OLDEST_SUPPORTED_PEER_VERSION } from '../../protocol/wire/versions.js';
 import { addCommonFlags, type CommonCliFlags, type OptionsResolver, printResult } from '../cli/options.js';
 import { runCommandAndExit } from '../cli/run.js';
 import { formatPeerVersionSkew } from './peers-behind.js';
@@ -73,7 +73,7 @@ async function versions(kind: DataFolderKind, folder: string): Promise<{ result:
   const running =
     DataFolder.running(folder)?.control === undefined ? undefined : await queryRunningVersion(kind, folder);
   const lines = [
-    `This version writes data format ${DATA_FOLDER_FORMAT_VERSION} and works with peers of version ${OLDEST_PEER_VERSION} or later.`,
+    `This version writes data format ${DATA_FOLDER_FORMAT_VERSION} and works with peers of version ${OLDEST_SUPPORTED_PEER_VERSION} or later.`,
   ];
   if (format === null)
     lines.push(
@@ -90,7 +90,7 @@ async function versions(kind: DataFolderKind, folder: string): Promise<{ result:
   }
   const result = {
     version,
-    oldestPeerVersion: OLDEST_PEER_VERSION,
+    oldestPeerVersion: OLDEST_SUPPORTED_PEER_VERSION,
     programFormat: DATA_FOLDER_FORMAT_VERSION,
     folder,
     format,
@@ -110,7 +110,7 @@ function queryRunningVersion(kind: DataFolderKind, folder: string): Promise<Runn
       return {
         version: node.version,
         coordinatorVersion,
-        lines: formatVersionMismatch(node.version, coordinatorVersion),
+        lines: formatCoordinatorVersionWarning(node.version, coordinatorVersion),
       };
     }
     const { version, peers } = listing.parse(await call('peers'));

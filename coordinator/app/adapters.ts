@@ -9,10 +9,10 @@ import { AccountProxyNodePolicy } from '../../protocol/placement/proxies.js';
 import type { LifecycleService, ServiceLifecycleManager } from '../../protocol/runtime/lifecycle.js';
 import { stripPeerIdsFromAddresses } from '../../protocol/trust/coordinator-list.js';
 import { acceptTunnel, KeyedSemaphore, TunnelAgent } from '../../protocol/wire/http-tunnel.js';
-import { LIBP2P_PROTOCOLS, PROTOCOL_LIMITS } from '../../protocol/wire/limits.js';
-import { OLDEST_PEER_VERSION } from '../../protocol/wire/versions.js';
+import { LIBP2P_PROTOCOL_LIMITS, LIBP2P_PROTOCOLS } from '../../protocol/wire/limits.js';
+import { OLDEST_SUPPORTED_PEER_VERSION } from '../../protocol/wire/versions.js';
 import { createPublicPageRoutes } from '../dashboard/pages.js';
-import { LatencyProbePages } from '../http/first-visit.js';
+import { BrowserLatencyProbePlanner } from '../http/first-visit.js';
 import { CoordinatorHttpGateway } from '../http/gateway.js';
 import {
   CoordinatorHttpServer,
@@ -30,12 +30,12 @@ import { UnregisteredNodeDialer } from '../peers/member-search.js';
 import { serveMemberListRpc } from '../peers/members.js';
 import { createDataPlacementRuleExchange } from '../peers/placement.js';
 import { NodeRegistrationServer } from '../peers/registration.js';
-import { serveCoordinatorSharingRpc } from '../peers/sharing.js';
+import { serveCoordinatorItemSharingRpc } from '../peers/sharing.js';
 import { serveStandbyReplicationRpc } from '../peers/standby.js';
 import { listNodesWithStrandedChanges } from '../repository/log-gaps.js';
 import type { CoordinatorCore } from './core.js';
 import { createOperatorDashboard, type OperatorDashboard } from './operator-page.js';
-import { createCoordinatorListHooks, createStandbySyncService } from './standby-services.js';
+import { createFailoverRegistrationHooks, createStandbySyncService } from './standby-services.js';
 import { buildPeerListing, type CoordinatorServersStatusSource, getCoordinatorStatus } from './status.js';
 
 const WAITING_PER_NODE_MAX = 1024;
@@ -81,7 +81,10 @@ export function createCoordinatorServers(deps: CoordinatorServersDeps): Coordina
   const page = createOperatorDashboard({ core, facts: statusSource, lifecycle, reports: deps.reports });
   const proxies = new AccountProxyNodePolicy(core);
   const usesDbIp = () => core.geoStatus().state === 'ready';
-  const firstVisits = new LatencyProbePages({ homes, registry, locate: core.locate, usesDbIp }, { networkUrl });
+  const firstVisits = new BrowserLatencyProbePlanner(
+    { homes, registry, locate: core.locate, usesDbIp },
+    { networkUrl },
+  );
   const gateway = new CoordinatorHttpGateway(
     {
       agent,
@@ -124,7 +127,7 @@ export function createCoordinatorServers(deps: CoordinatorServersDeps): Coordina
     {
       host,
       terms,
-      rosters: createCoordinatorListHooks(core),
+      rosters: createFailoverRegistrationHooks(core),
       registry,
       members,
       directory,
@@ -138,7 +141,7 @@ export function createCoordinatorServers(deps: CoordinatorServersDeps): Coordina
     },
     core.live.follow(() => ({
       network,
-      versionMin: OLDEST_PEER_VERSION,
+      versionMin: OLDEST_SUPPORTED_PEER_VERSION,
       requireReachableUrl: options.requireReachableUrl,
       redialMs: options['liveness.redialMs'],
       networkUrl,
@@ -153,7 +156,7 @@ export function createCoordinatorServers(deps: CoordinatorServersDeps): Coordina
   lifecycle.add('http', httpServer);
   lifecycle.add('relayed requests', {
     start: () =>
-      host.handle(LIBP2P_PROTOCOLS.http, PROTOCOL_LIMITS.http, async (stream) => {
+      host.handle(LIBP2P_PROTOCOLS.http, LIBP2P_PROTOCOL_LIMITS.http, async (stream) => {
         if (httpServer.server === undefined) stream.abort(new Error('this coordinator has no HTTP server'));
         else await acceptTunnel(httpServer.server, stream, { clock });
       }),
@@ -216,7 +219,7 @@ async function serveCalls(
   });
   await serveBlobDeletionRpc({ host, judges, calls: createErasureCallHandlers(core), clock, log });
   await serveToolCatalogRpc(core);
-  await serveCoordinatorSharingRpc(core);
+  await serveCoordinatorItemSharingRpc(core);
   await serveStandbyReplicationRpc(core);
   await serveNodeDrainRpc({
     host,

@@ -22,7 +22,7 @@ import type { NodeKey } from '../../protocol/trust/identity.js';
 import { isSerialNumberCounterWrite } from '../directory/counters.js';
 import { SharedNetworkEncryptionKey } from '../directory/network-key.js';
 import { CoordinatorRoleAndListTracker } from '../directory/seat.js';
-import { DefaultGeoDatabase, type GeoDatabaseSource, type GeoDatabaseStatus } from '../members/default-geo.js';
+import { DefaultGeoDatabase, type GeoDatabaseStatus, type GeoIpDatabaseFileProvider } from '../members/default-geo.js';
 import { openIpLocator } from '../members/location.js';
 import type { CoordinatorOptions, LiveCoordinatorOptions } from '../options.js';
 import { openBucket } from '../repository/bucket.js';
@@ -46,7 +46,7 @@ export interface CoordinatorCoreDeps {
   /** The lifecycle to which the services are added. */
   lifecycle: ServiceLifecycleManager;
   followsUsage?: boolean;
-  geoSource?: GeoDatabaseSource;
+  geoSource?: GeoIpDatabaseFileProvider;
   /**
    * This machine's entry in the coordinator list. Programs that build the core directly omit `seat` and `feeds`, and
    * have no standby.

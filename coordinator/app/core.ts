@@ -20,10 +20,10 @@ import type { CoordinatorAccountDirectory } from '../directory/directory.js';
 import type { NodeInvitationService } from '../directory/invitations.js';
 import type { SharedNetworkEncryptionKey } from '../directory/network-key.js';
 import type { CoordinatorRoleAndListTracker } from '../directory/seat.js';
-import type { GatewaySessions } from '../directory/sessions.js';
+import type { GatewayBrowserSessions } from '../directory/sessions.js';
 import type { SignInPasswordVerifier } from '../directory/sign-in.js';
 import type { CoordinatorTermTracker } from '../directory/terms.js';
-import type { NodeDrainManager } from '../drains/drains.js';
+import type { CoordinatorDrainManager } from '../drains/drains.js';
 import type { AccountToolAndReferenceNeedsStore } from '../homes/demands.js';
 import type { HomeNodeAssigner } from '../homes/homes.js';
 import type { AccountMover } from '../homes/moves.js';
@@ -37,13 +37,13 @@ import type { NodeReachabilityChecker } from '../peers/reachability.js';
 import type { NodeAccountLogAndBlobFetcher } from '../peers/sources.js';
 import type { UnreferencedBlobChecker } from '../repository/deletion-checker.js';
 import type { AccountDirectoryRecovery } from '../repository/directory-recovery.js';
-import type { AccountErasureCoordinator } from '../repository/erasures.js';
+import type { CoordinatorAccountErasureService } from '../repository/erasures.js';
 import type { AccountLogToHomeForwarder } from '../repository/forwarding.js';
 import type { NodeAccountLogPositionTracker } from '../repository/heads.js';
 import type { CoordinatorStorageRebuilder } from '../repository/rebuild.js';
 import type { AccountLogDeliveryWatermarks } from '../repository/reports.js';
 import type { CoordinatorDataRepository } from '../repository/repository.js';
-import type { CoordinatorQuorum } from '../standby/authority.js';
+import type { CoordinatorWriteQuorumGuard } from '../standby/authority.js';
 import type { StandbyChangeFeeds } from '../standby/feed.js';
 import { AccountDirectoryChangeReplicator } from '../standby/second-machine.js';
 import { type CoordinatorCoreDeps, openCoordinatorSharedResources } from './base.js';
@@ -90,7 +90,7 @@ export interface CoordinatorCore
   /** The tools and reference data that each account requires. */
   demands: AccountToolAndReferenceNeedsStore;
   moves: AccountMover;
-  sessions: GatewaySessions;
+  sessions: GatewayBrowserSessions;
   signIn: SignInPasswordVerifier;
   invitations: NodeInvitationService;
   terms: CoordinatorTermTracker;
@@ -109,17 +109,17 @@ export interface CoordinatorCore
   deletion: BlobGarbageCollector;
   scrub: BlobScrubber;
   tombstones: AccountTombstoneStore;
-  erasures: AccountErasureCoordinator;
+  erasures: CoordinatorAccountErasureService;
   placement: DataPlacementPolicy;
   blobRules: BlobPlacementRules;
   eviction: LocalOnlyDataEvictor;
   reachability: NodeReachabilityChecker;
-  drains: NodeDrainManager;
+  drains: CoordinatorDrainManager;
   evicted: EvictedLocalOnlyAccountLogs;
   /** This machine's role and its entry in the coordinator list. */
   seat: CoordinatorRoleAndListTracker;
   feeds: StandbyChangeFeeds;
-  authority: CoordinatorQuorum;
+  authority: CoordinatorWriteQuorumGuard;
   /** Replicates directory changes to the standby or, while it is down, to the members. */
   secondMachine: AccountDirectoryChangeReplicator;
 }

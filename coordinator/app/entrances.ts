@@ -3,10 +3,10 @@
  * member list.
  */
 import { issueMemberCredential } from '../../protocol/trust/credential.js';
-import { memberStoreKey } from '../../protocol/trust/members.js';
+import { getNodeCredentialDbKey } from '../../protocol/trust/members.js';
 import { isAtLeastVersion030 } from '../../protocol/wire/versions.js';
 import { coordinatorErrors } from '../errors.js';
-import type { Peer } from '../members/peer.js';
+import type { CoordinatorPeerView } from '../members/peer.js';
 import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
 import type { CoordinatorCore } from './core.js';
 
@@ -49,17 +49,17 @@ export async function setEntranceApproval(
     core.log.info({ peer: peerId, isApproved }, 'entrance approval changed');
   }
   await core.secondMachine.secure(
-    [{ ns: COORDINATOR_STORE_NAMESPACES.members, key: memberStoreKey(peerId) }],
+    [{ ns: COORDINATOR_STORE_NAMESPACES.members, key: getNodeCredentialDbKey(peerId) }],
     'mergeable',
   );
   return toEntranceRow(peer);
 }
 
-function getIneligibleReason({ record }: Peer): string | undefined {
+function getIneligibleReason({ record }: CoordinatorPeerView): string | undefined {
   if (record.state !== 'serving') return `it is ${record.state}`;
   return isAtLeastVersion030(record.version) ? undefined : `it runs version ${record.version}`;
 }
 
-function toEntranceRow({ record, routable }: Peer): EntranceNodeListEntry {
+function toEntranceRow({ record, routable }: CoordinatorPeerView): EntranceNodeListEntry {
   return { peerId: record.peerId, name: record.name, publicUrl: record.publicUrl, isServing: routable };
 }

@@ -6,7 +6,7 @@
 import { FastTransferChannel } from '../../protocol/blobs/fast-channel.js';
 import { indirectProbeCall } from '../../protocol/calls/members.js';
 import { readBackupStatus } from '../../protocol/ops/backup/record.js';
-import type { ConnectionGate, P2pHost } from '../../protocol/runtime/p2p/host.js';
+import type { P2pHost, PeerConnectionGate } from '../../protocol/runtime/p2p/host.js';
 import { isOrWasCoordinatorMachine } from '../../protocol/trust/coordinator-list.js';
 import { allowAllPeersGate, createMembersOnlyGate } from '../../protocol/trust/gater.js';
 import { NodeMembershipList } from '../../protocol/trust/members.js';
@@ -14,10 +14,10 @@ import { callPeer } from '../../protocol/wire/rpc.js';
 import { CoordinatorSerialNumberCounters } from '../directory/counters.js';
 import { CoordinatorAccountDirectory } from '../directory/directory.js';
 import { NodeInvitationService } from '../directory/invitations.js';
-import { GatewaySessions } from '../directory/sessions.js';
+import { GatewayBrowserSessions } from '../directory/sessions.js';
 import { SignInPasswordVerifier } from '../directory/sign-in.js';
 import { CoordinatorTermTracker } from '../directory/terms.js';
-import { NodeDrainManager } from '../drains/drains.js';
+import { CoordinatorDrainManager } from '../drains/drains.js';
 import { AccountToolAndReferenceNeedsStore } from '../homes/demands.js';
 import { createUnmetRequirementCounter } from '../homes/fit.js';
 import { HomeNodeAssigner } from '../homes/homes.js';
@@ -29,13 +29,13 @@ import { locateNode } from '../members/location.js';
 import { MemberNodeRegistry } from '../members/registry.js';
 import { IndirectNodeProber } from '../members/witnesses.js';
 import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
-import { HolderQueryClient } from '../peers/holders.js';
+import { DrainHolderQueryClient } from '../peers/holders.js';
 import { NodeReachabilityChecker } from '../peers/reachability.js';
 import type { AccountLogToHomeForwarder } from '../repository/forwarding.js';
 import { NodeAccountLogPositionTracker } from '../repository/heads.js';
 import { countChangesOnUnreachableNodes, countLogEntriesAtCoordinator } from '../repository/log-gaps.js';
 import type { CoordinatorDataRepository } from '../repository/repository.js';
-import { CoordinatorQuorum } from '../standby/authority.js';
+import { CoordinatorWriteQuorumGuard } from '../standby/authority.js';
 import type { CoordinatorSharedResources } from './base.js';
 
 export type NodeAndAccountRegistries = ReturnType<typeof createNodeAndAccountRegistries>;
@@ -93,7 +93,7 @@ export function createNodeAndAccountRegistries(
     ),
   );
   base.placement.use({ members, statusOf: (peer) => registry.get(peer)?.record, standby: () => seat.partner });
-  const authority = new CoordinatorQuorum({
+  const authority = new CoordinatorWriteQuorumGuard({
     seat,
     registry,
     holdsLease: () => base.election?.status().holdsLease ?? false,
@@ -174,7 +174,7 @@ export function createSignInAndInvitationServices(
   const { options, lifecycle, network, networkKey, folder, key, store, lineage, clock, random, log } = base;
   const sessions = lifecycle.add(
     'sessions',
-    new GatewaySessions({ store, clock, random, signer: key, directory }, options),
+    new GatewayBrowserSessions({ store, clock, random, signer: key, directory }, options),
   );
   const signIn = new SignInPasswordVerifier({ directory, clock });
   const invitations = lifecycle.add(
@@ -215,7 +215,7 @@ export async function createCoordinatorLibp2pHosts(
   const { options, createHost, key, clock, random, log } = base;
   const hostDeps = { key, log, clock };
   const membersOnly = createMembersOnlyGate({ members, clock });
-  const gate: ConnectionGate = {
+  const gate: PeerConnectionGate = {
     admits: (peer) => membersOnly.admits(peer) || isOrWasCoordinatorMachine(base.seat.roster, peer),
   };
   const host = await createHost(
@@ -260,14 +260,14 @@ export function createNodeLossAndDrainServices(
   const reachability = new NodeReachabilityChecker({ clock, random, fetch: fetcher }, options);
   const drains = lifecycle.add(
     'drains',
-    new NodeDrainManager(
+    new CoordinatorDrainManager(
       {
         registry,
         directory,
         counters,
         store,
         isErased: base.tombstones.has,
-        queries: new HolderQueryClient({ host, repository, clock }),
+        queries: new DrainHolderQueryClient({ host, repository, clock }),
         signer: key,
         clock,
         random,

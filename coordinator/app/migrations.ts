@@ -7,7 +7,7 @@ import { dropForgedAccountLogSegments } from '../../protocol/erasure/forged-segm
 import {
   buildAccountIndexesStep,
   dropAccountIndexesStep,
-  findLogDowngradeBlockers,
+  findAccountLogDowngradeBlockers,
 } from '../../protocol/log/format-2.js';
 import { findLibraryDowngradeBlockers } from '../../protocol/log/library-obstacles.js';
 import { DataFolder } from '../../protocol/runtime/data-folder.js';
@@ -47,7 +47,7 @@ export function coordinatorMigrations(
       forward: [buildAccountIndexesStep],
       back: [writeSmallBlobsToFilesStep, dropAccountIndexesStep],
       filesAway: async () => (options['repository.s3.endpoint'] === null ? [] : [inBucket]),
-      obstacles: findLogDowngradeBlockers,
+      obstacles: findAccountLogDowngradeBlockers,
     },
     {
       to: 3,

@@ -2,7 +2,7 @@
 import type { Metrics } from '../../protocol/ops/monitor/metrics.js';
 import { countByLabel, msToSeconds } from '../../protocol/ops/monitor/samples.js';
 import type { CoordinatorAccountDirectory } from '../directory/directory.js';
-import { PEER_STATES, type Peer } from '../members/peer.js';
+import { type CoordinatorPeerView, PEER_STATES } from '../members/peer.js';
 import type { PeerPresence } from '../members/presence.js';
 import type { MemberNodeRegistry } from '../members/registry.js';
 
@@ -11,22 +11,22 @@ export interface NetworkNodeMetricsDeps {
   directory: Pick<CoordinatorAccountDirectory, 'homes'>;
 }
 
-export const NODES_WITH_METRICS_MAX = 1000;
+export const NODES_WITH_OWN_METRIC_SERIES_MAX = 1000;
 const PRESENCES: readonly PeerPresence[] = ['alive', 'away', 'unroutable', 'dead', 'left'];
 /** Per-node labels. Nodes of one institution share a name, so the node number distinguishes them. */
 const LABELS = ['node', 'number'];
 
 /** Whether the node should be running: it has started before, and has neither left nor been revoked. */
-function isExpected({ record: { state }, presence }: Peer): boolean {
+function isExpected({ record: { state }, presence }: CoordinatorPeerView): boolean {
   return state !== 'revoked' && state !== 'joined' && presence !== 'left';
 }
 
 /** Selects the nodes that get their own series. Nodes that are down come first, so that their alerts always fire. */
-function selectReportedNodes(expected: readonly Peer[]): Peer[] {
-  const rank = ({ presence }: Peer) => Number(presence === 'alive');
+function selectReportedNodes(expected: readonly CoordinatorPeerView[]): CoordinatorPeerView[] {
+  const rank = ({ presence }: CoordinatorPeerView) => Number(presence === 'alive');
   return [...expected]
     .sort((a, b) => rank(a) - rank(b) || a.record.nodeNumber - b.record.nodeNumber)
-    .slice(0, NODES_WITH_METRICS_MAX);
+    .slice(0, NODES_WITH_OWN_METRIC_SERIES_MAX);
 }
 
 export function declareNetworkNodeMetrics(metrics: Metrics, { registry, directory }: NetworkNodeMetricsDeps): void {
@@ -52,15 +52,15 @@ export function declareNetworkNodeMetrics(metrics: Metrics, { registry, director
   );
   metrics.gauge(
     'galaxy_network_nodes_omitted',
-    `Nodes that have no per-node series because the limit of ${NODES_WITH_METRICS_MAX} was reached.`,
+    `Nodes that have no per-node series because the limit of ${NODES_WITH_OWN_METRIC_SERIES_MAX} was reached.`,
     () => expected().length - shown().length,
   );
 
-  const labelsOf = ({ record }: Peer) => [record.name, String(record.nodeNumber)];
-  const perNodeGauge = (name: string, help: string, read: (peer: Peer) => number | undefined) =>
+  const labelsOf = ({ record }: CoordinatorPeerView) => [record.name, String(record.nodeNumber)];
+  const perNodeGauge = (name: string, help: string, read: (peer: CoordinatorPeerView) => number | undefined) =>
     metrics.gauges(name, help, LABELS, () => shown().map((peer) => [labelsOf(peer), read(peer)]));
   // The last reported load is stale once a node stops sending heartbeats.
-  const loadOf = (peer: Peer) => (peer.presence === 'alive' ? peer.load : undefined);
+  const loadOf = (peer: CoordinatorPeerView) => (peer.presence === 'alive' ? peer.load : undefined);
   metrics.gauges(
     'galaxy_network_node_info',
     "Always 1. The labels give a node's PeerId and version.",

@@ -12,7 +12,7 @@ import { DASHBOARD_PATH, rejectRootServiceWorkers } from '../dashboard/guard.js'
 import { addDashboardRoutes, addDashboardUnavailableRoutes, DashboardServer } from '../dashboard/site.js';
 import type { CoordinatorHttpServerDeps } from '../http/server.js';
 import { findNodesUnusableByBrowsers } from '../members/redirects.js';
-import { HolderQueryClient } from '../peers/holders.js';
+import { DrainHolderQueryClient } from '../peers/holders.js';
 import { formatStandbyStatus, getStandbyWarnings } from '../standby/status.js';
 import { DrainProgressMonitor } from '../watch/drain-watch.js';
 import { dashboardErrors } from '../watch/errors.js';
@@ -20,7 +20,7 @@ import { NetworkEventLog } from '../watch/event-log.js';
 import { NetworkEventRecorder } from '../watch/event-recorder.js';
 import { GameDayDrillRunner } from '../watch/game-day.js';
 import { NodeLoadHistory } from '../watch/load-history.js';
-import { OperatorSessions } from '../watch/operator-sessions.js';
+import { OperatorDashboardSessions } from '../watch/operator-sessions.js';
 import { DrainReceiptReader } from '../watch/receipt-book.js';
 import { explainUserRouting } from '../watch/routing-view.js';
 import { GeoTrafficFlowCounter } from '../watch/traffic-flows.js';
@@ -65,7 +65,7 @@ export function createOperatorDashboard({ core, facts, lifecycle, reports }: Ope
   // No node depends on dashboard data, so its writes do not advance the counter that detects a restore from backup.
   const store = { iterate: core.store.iterate, get: core.store.get, commit: core.lineage.uncounted.commit };
   const events = new NetworkEventLog({ store, clock, log });
-  const sessions = new OperatorSessions({ store, clock, random });
+  const sessions = new OperatorDashboardSessions({ store, clock, random });
   const ways = new GeoTrafficFlowCounter(clock);
   const loads = new NodeLoadHistory();
   const drains = new DrainProgressMonitor(core);
@@ -183,7 +183,7 @@ function createGameDay(core: CoordinatorCore, events: NetworkEventLog): GameDayD
       events,
       clock,
       log,
-      queries: new HolderQueryClient({ host, repository, clock }),
+      queries: new DrainHolderQueryClient({ host, repository, clock }),
       needed: () => repository.accounts.needs.all(),
       repository: key.peerId,
       inflict: async (node, fault, signal) => (await callPeer(host, node, injectFaultCall, { fault }, signal)).isAgreed,

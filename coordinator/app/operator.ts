@@ -1,6 +1,6 @@
 /** Operator commands that change the network. They are documented on `Coordinator` (coordinator.ts). */
 import { DAY_MS } from '../../protocol/deletion/decision.js';
-import { revocationStoreKey } from '../../protocol/trust/members.js';
+import { getNodeRevocationDbKey } from '../../protocol/trust/members.js';
 import { issueRevocation } from '../../protocol/trust/revocation.js';
 import { coordinatorErrors } from '../errors.js';
 import { parseLocation } from '../members/location.js';
@@ -34,7 +34,7 @@ export async function revokeNode(
     await members.merge([issueRevocation(key, { network, number, peerId, name, reason }, clock.now())]);
   }
   await core.secondMachine?.secure(
-    [{ ns: COORDINATOR_STORE_NAMESPACES.members, key: revocationStoreKey(peerId) }],
+    [{ ns: COORDINATOR_STORE_NAMESPACES.members, key: getNodeRevocationDbKey(peerId) }],
     'mergeable',
   );
   return { peerId, name };

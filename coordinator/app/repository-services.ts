@@ -15,7 +15,7 @@ import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
 import { NodeAccountLogAndBlobFetcher } from '../peers/sources.js';
 import { UnreferencedBlobChecker } from '../repository/deletion-checker.js';
 import { AccountDirectoryRecovery } from '../repository/directory-recovery.js';
-import { AccountErasureCoordinator } from '../repository/erasures.js';
+import { CoordinatorAccountErasureService } from '../repository/erasures.js';
 import { AccountLogToHomeForwarder } from '../repository/forwarding.js';
 import { CoordinatorStorageRebuilder } from '../repository/rebuild.js';
 import { AccountLogDeliveryWatermarks } from '../repository/reports.js';
@@ -209,7 +209,7 @@ export function createBlobCleanupAndRepair(
     { accounts: () => repository.accounts, reports, clock: new JumpResistantClock(clock) },
     grace,
   );
-  const maintenance = createDeletionAndScrub(base, repository, judges, {
+  const maintenance = createBlobDeletionAndScrub(base, repository, judges, {
     heal: (blob, signal) => rebuild.bring(blob, signal),
     isElsewhere: (blob, signal) => rebuild.isElsewhere(blob, signal),
     isBusy: () => rebuild.isBusy,
@@ -218,7 +218,7 @@ export function createBlobCleanupAndRepair(
 }
 
 /** Creates the blob deletion and scrub services, which also run on a standby. */
-export function createDeletionAndScrub(
+export function createBlobDeletionAndScrub(
   { options, live, lifecycle, lineage, clock, log }: CoordinatorSharedResources,
   repository: CoordinatorDataRepository,
   judges: BlobDeletionPolicy,
@@ -264,11 +264,11 @@ export function createAccountErasureServices(
     reports,
     usage,
   }: { repository: CoordinatorDataRepository; reports: AccountLogDeliveryWatermarks; usage: UsageStatisticsService },
-): AccountErasureCoordinator {
+): CoordinatorAccountErasureService {
   const { lifecycle, folder, key, store, tombstones, clock, log: logger } = base;
   const log = () => repository.accounts;
   const files = new ErasedAccountBlobList({ store, log });
-  const erasures = new AccountErasureCoordinator({
+  const erasures = new CoordinatorAccountErasureService({
     store,
     tombstones,
     files,

@@ -11,7 +11,7 @@ import type { CoordinatorOptions, LiveCoordinatorOptions } from '../options.js';
 import { COORDINATOR_OPTIONS } from '../options.js';
 import type { CoordinatorDataRepository } from '../repository/repository.js';
 import { StandbyChangeFeeds } from '../standby/feed.js';
-import { scopeStoreToCoordinatorRole } from '../standby/role-store.js';
+import { wrapStoreForActiveOrStandbyRole } from '../standby/role-store.js';
 import type { RunningCoordinatorRole } from '../standby/roles.js';
 import type { CoordinatorServers, CreateCoordinatorHttpServer } from './adapters.js';
 import { createCoordinatorServers } from './adapters.js';
@@ -63,7 +63,7 @@ export async function createCoordinatorRole(
   const isStandby = !deps.seat.isActive;
   const lifecycle = new ServiceLifecycleManager({ log });
   const feeds = new StandbyChangeFeeds(deps);
-  const opened = scopeStoreToCoordinatorRole(deps.opened, storeFolder, (ops) => feeds.record(ops));
+  const opened = wrapStoreForActiveOrStandbyRole(deps.opened, storeFolder, (ops) => feeds.record(ops));
   lifecycle.add('use of the store', { stop: () => opened.close() });
   const live = new ReloadableConfig({ log, clock }, COORDINATOR_OPTIONS, options, deps.sources);
   const monitor = lifecycle.add(

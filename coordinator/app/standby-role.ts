@@ -17,7 +17,7 @@ import { readBackupStatus } from '../../protocol/ops/backup/record.js';
 import { registerDiskMetrics } from '../../protocol/ops/monitor/disk-metrics.js';
 import { type HealthAndMetricsService, MONITOR_PATHS } from '../../protocol/ops/monitor/monitor.js';
 import { MetricsHttpServer } from '../../protocol/ops/monitor/monitor-port.js';
-import { USAGE_FOLDER } from '../../protocol/ops/usage/layout.js';
+import { USAGE_STATS_FOLDER } from '../../protocol/ops/usage/layout.js';
 import { LocalOnlyDataEvictor } from '../../protocol/placement/eviction.js';
 import { describeError } from '../../protocol/runtime/errors.js';
 import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
@@ -26,7 +26,7 @@ import { packageVersion } from '../../protocol/runtime/package.js';
 import { stripPeerIdsFromAddresses } from '../../protocol/trust/coordinator-list.js';
 import { createSinglePeerGate } from '../../protocol/trust/gater.js';
 import { callPeer } from '../../protocol/wire/rpc.js';
-import { parseAccount } from '../directory/account-rows.js';
+import { parseAccountDirectoryEntry } from '../directory/account-rows.js';
 import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
 import type { CoordinatorOptions } from '../options.js';
 import { NodeAccountLogAndBlobFetcher } from '../peers/sources.js';
@@ -35,12 +35,12 @@ import { CoordinatorDataRepository } from '../repository/repository.js';
 import { StandbyAccountDirectoryReplica } from '../standby/directory-copy.js';
 import { STANDBY_SILENCE_TIMEOUT_MS } from '../standby/feed.js';
 import { StandbyReplicator } from '../standby/follower.js';
-import { StandbyRepositoryReplica } from '../standby/repository-copy.js';
+import { StandbyAccountLogAndBlobSync } from '../standby/repository-copy.js';
 import type { StandbyStatus } from '../standby/status.js';
 import type { CoordinatorCoreDeps, CoordinatorSharedResources } from './base.js';
 import { openCoordinatorSharedResources } from './base.js';
 import { declareStandbyMetrics } from './metrics.js';
-import { createDeletionAndScrub, getCoordinatorStorageOptions } from './repository-services.js';
+import { createBlobDeletionAndScrub, getCoordinatorStorageOptions } from './repository-services.js';
 import type { CoordinatorStatus } from './status.js';
 
 export interface StandbyCoordinatorServices {
@@ -61,7 +61,7 @@ export async function createStandbyCoordinatorServices(
 ): Promise<StandbyCoordinatorServices> {
   const base = await openCoordinatorSharedResources(options, deps);
   const { lifecycle, folder, key, seat, clock, random, log } = base;
-  await rm(join(folder.path, USAGE_FOLDER), { recursive: true, force: true });
+  await rm(join(folder.path, USAGE_STATS_FOLDER), { recursive: true, force: true });
   const host = await base.createHost(
     { key: await seat.key(), gate: createSinglePeerGate(key.peerId), log, clock },
     {
@@ -87,7 +87,7 @@ export async function createStandbyCoordinatorServices(
       ...base,
       host,
       directory,
-      repository: new StandbyRepositoryReplica({ ...base, host, fastLane, repository, sources, eviction }),
+      repository: new StandbyAccountLogAndBlobSync({ ...base, host, fastLane, repository, sources, eviction }),
       lobby: () => predictLobbyAddresses(options, host.addresses()),
       untouched: () => getUnerasedBackupInfo(folder),
     }),
@@ -141,7 +141,8 @@ function createRepository(
     directory: {
       homeOf: () => undefined,
       holds: () => false,
-      byId: async (account) => parseAccount(await store.get(COORDINATOR_STORE_NAMESPACES.accounts, account)),
+      byId: async (account) =>
+        parseAccountDirectoryEntry(await store.get(COORDINATOR_STORE_NAMESPACES.accounts, account)),
     },
     isErased: (account) => tombstones.has(account) || evicted.has(account),
   };
@@ -191,7 +192,7 @@ function createCleaners(
   };
   return {
     eviction: lifecycle.add('eviction', new LocalOnlyDataEvictor({ ...held, blobRules, evicted })),
-    ...createDeletionAndScrub(base, repository, judges, {
+    ...createBlobDeletionAndScrub(base, repository, judges, {
       heal: (blob, signal) => sources.fetch(blob, [coordinator], signal),
       isElsewhere: async (blob, signal) => (await sources.held(coordinator, [blob], signal)).has(blob),
       isBusy: () => false,

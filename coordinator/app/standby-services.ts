@@ -4,7 +4,7 @@ import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import { SOLE_COORDINATOR_MACHINE_NUMBER } from '../../protocol/trust/coordinator-list.js';
 import { isAtLeastVersion030, isMemberReadyForVersion030 } from '../../protocol/wire/versions.js';
 import type { NodeRegistrationServerDeps } from '../peers/registration.js';
-import { requireUpgradedMembers } from '../standby/authority.js';
+import { assertNodeVersionsSupportStandby } from '../standby/authority.js';
 import type { StandbyStatus } from '../standby/status.js';
 import { pollCoordinatorLists } from '../standby/survey.js';
 import type { CoordinatorCore } from './core.js';
@@ -43,7 +43,7 @@ export function createStandbySyncService(core: CoordinatorCore): LifecycleServic
  * Creates the hooks that run when a member registers. They check that no newer coordinator has taken over, and fetch
  * any account directory changes that the member stored while the standby was offline.
  */
-export function createCoordinatorListHooks({
+export function createFailoverRegistrationHooks({
   seat,
   terms,
   host,
@@ -97,7 +97,7 @@ export async function addStandby(
   institution: string,
 ): Promise<string> {
   counters.assertHeard();
-  requireUpgradedMembers(authority.voters().map(({ record }) => record));
+  assertNodeVersionsSupportStandby(authority.voters().map(({ record }) => record));
   // Save the counters for epochs and node numbers now. If none was issued yet, there is no stored row for the standby
   // to copy.
   await store.commit([counters.sameTerm()]);

@@ -5,7 +5,7 @@ import type { BlobGarbageCollectionStatus } from '../../protocol/deletion/deleti
 import { type BackupStatus, readBackupStatus } from '../../protocol/ops/backup/record.js';
 import { packageVersion } from '../../protocol/runtime/package.js';
 import type { PublicPeersPageData } from '../dashboard/pages.js';
-import { formatRestoreNotice } from '../directory/terms.js';
+import { formatCoordinatorRestoreNotice } from '../directory/terms.js';
 import type { GeoDatabaseStatus } from '../members/default-geo.js';
 import { hasLeftLongAgo } from '../members/peer.js';
 import type { StatusAudience } from '../peers/commands.js';
@@ -119,5 +119,5 @@ function getPeerRows(
 
 function getRestoreNotice({ terms }: CoordinatorCore): string | null {
   const restored = terms.notice();
-  return restored && formatRestoreNotice(restored);
+  return restored && formatCoordinatorRestoreNotice(restored);
 }

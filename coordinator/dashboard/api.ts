@@ -6,7 +6,7 @@ import { injectedFaultSchema } from '../../protocol/calls/fault.js';
 import type { UsageReportRunner } from '../../protocol/ops/usage/report.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { assertJsonTextWithinBudget } from '../../protocol/runtime/input/json.js';
-import { InputLimitTracker } from '../../protocol/runtime/input/limits.js';
+import { UntrustedInputLimitTracker } from '../../protocol/runtime/input/limits.js';
 import type { NodeInvitationService } from '../directory/invitations.js';
 import type { MemberNodeRegistry } from '../members/registry.js';
 import type { DrainProgressMonitor } from '../watch/drain-watch.js';
@@ -14,12 +14,12 @@ import { dashboardErrors } from '../watch/errors.js';
 import type { NetworkEventLog } from '../watch/event-log.js';
 import type { GameDayDrillRunner } from '../watch/game-day.js';
 import type { NodeLoadHistory } from '../watch/load-history.js';
-import { OPERATOR_SESSION_LIFETIME_MS, type OperatorSessions } from '../watch/operator-sessions.js';
+import { OPERATOR_SESSION_LIFETIME_MS, type OperatorDashboardSessions } from '../watch/operator-sessions.js';
 import type { DrainReceiptReader } from '../watch/receipt-book.js';
 import {
   DASHBOARD_EVENT_KINDS,
   type DashboardNodeDetails,
-  type InvitationView,
+  type DashboardNodeInvitation,
   type OperatorSignInResponse,
   type UserRoutingExplanation,
 } from '../watch/views.js';
@@ -34,7 +34,7 @@ import {
 } from './guard.js';
 
 export interface DashboardApiDeps {
-  sessions: OperatorSessions;
+  sessions: OperatorDashboardSessions;
   feed: DashboardFeed;
   events: NetworkEventLog;
   loads: NodeLoadHistory;
@@ -84,7 +84,7 @@ export function addDashboardApi(app: FastifyInstance, deps: DashboardApiDeps): v
   const parsing = { parseAs: 'string', bodyLimit: BODY_BYTES_MAX } as const;
   const parseJson = app.getDefaultJsonParser('error', 'error');
   app.addContentTypeParser<string>('application/json', parsing, (request, body, done) => {
-    assertJsonTextWithinBudget(body.trimStart(), new InputLimitTracker('request', 'The JSON of the request'));
+    assertJsonTextWithinBudget(body.trimStart(), new UntrustedInputLimitTracker('request', 'The JSON of the request'));
     parseJson(request, body, done);
   });
   app.addHook('onRequest', async (request) => assertRequestFromDashboard(request));
@@ -141,7 +141,7 @@ function addMonitoringRoutes(app: FastifyInstance, deps: DashboardApiDeps): void
 
 function addMembership(app: FastifyInstance, deps: DashboardApiDeps): void {
   const { invitations, registry, receipts } = deps;
-  app.get('/invitations', (): Promise<InvitationView[]> => invitations.list());
+  app.get('/invitations', (): Promise<DashboardNodeInvitation[]> => invitations.list());
   app.post('/invitations', async (request) => deps.invite(parseDashboardInput(invitation, request.body)));
   app.delete('/invitations/:id', async (request) =>
     invitations.withdraw(parseDashboardInput(idParams, request.params).id),

@@ -8,17 +8,22 @@ import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
 import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import { dashboardErrors } from '../watch/errors.js';
 import { humaniseDurationInText } from '../watch/event-recorder.js';
-import type { DashboardFeedUpdate, DashboardNodeRow, MapCellToNodeUserFlow, NetworkSummary } from '../watch/views.js';
+import type {
+  DashboardFeedUpdate,
+  DashboardMapUserFlow,
+  DashboardNetworkSummary,
+  DashboardNodeRow,
+} from '../watch/views.js';
 
 export const DASHBOARD_UPDATE_INTERVAL_MS = 1000;
 export const DASHBOARD_CLIENTS_MAX = 64;
 /** A client that has not read its data for this many updates is disconnected. */
-export const DASHBOARD_UNREAD_UPDATES_MAX = 20;
+export const DASHBOARD_CLIENT_BACKLOG_UPDATES_MAX = 20;
 const TRAFFIC_INTERVAL_MS = 5000;
 
 export interface DashboardFeedDeps {
-  look: () => { nodes: readonly DashboardNodeRow[]; summary: NetworkSummary };
-  ways: () => MapCellToNodeUserFlow[];
+  look: () => { nodes: readonly DashboardNodeRow[]; summary: DashboardNetworkSummary };
+  ways: () => DashboardMapUserFlow[];
   clock: Clock;
 }
 
@@ -32,8 +37,8 @@ interface FeedClient {
 export class DashboardFeed implements LifecycleService {
   private readonly pages = new Set<FeedClient>();
   private nodes = new Map<string, DashboardNodeRow>();
-  private summary: NetworkSummary | undefined;
-  private ways: MapCellToNodeUserFlow[] = [];
+  private summary: DashboardNetworkSummary | undefined;
+  private ways: DashboardMapUserFlow[] = [];
   private waysAtMs = Number.NEGATIVE_INFINITY;
   private cancel: Cancel | undefined;
 
@@ -67,7 +72,8 @@ export class DashboardFeed implements LifecycleService {
     const changes = toEventFrame(delta);
     let snapshot: string | undefined;
     for (const page of this.pages) {
-      if (!page.isAllowed() || page.line.destroyed || page.missed > DASHBOARD_UNREAD_UPDATES_MAX) this.drop(page);
+      if (!page.isAllowed() || page.line.destroyed || page.missed > DASHBOARD_CLIENT_BACKLOG_UPDATES_MAX)
+        this.drop(page);
       else if (page.line.writableNeedDrain) page.missed += 1;
       else if (page.missed === 0) page.line.write(changes);
       else {

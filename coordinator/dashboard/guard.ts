@@ -8,7 +8,7 @@ import { type ErrorKind, isDomainError } from '../../protocol/runtime/errors.js'
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import { formatSchemaProblem, validateWithSchema } from '../../protocol/runtime/text/schema-messages.js';
 import { dashboardErrors } from '../watch/errors.js';
-import type { OperatorSessions } from '../watch/operator-sessions.js';
+import type { OperatorDashboardSessions } from '../watch/operator-sessions.js';
 
 export const DASHBOARD_PATH = '/operator';
 /** Name of the operator's session cookie. The gateway never forwards cookies that begin with `galaxy_network`. */
@@ -68,7 +68,10 @@ export function getOperatorCookies({ headers }: FastifyRequest): string[] {
  * Returns the request's operator session.
  * @throws `dashboard/signed-out`
  */
-export function requireOperatorSession(request: FastifyRequest, sessions: Pick<OperatorSessions, 'find'>): string {
+export function requireOperatorSession(
+  request: FastifyRequest,
+  sessions: Pick<OperatorDashboardSessions, 'find'>,
+): string {
   for (const cookie of getOperatorCookies(request)) {
     const session = sessions.find(cookie, String(request.headers[OPERATOR_KEY_HEADER]));
     if (session !== undefined) return session;
@@ -96,7 +99,7 @@ export function parseDashboardInput<S extends z.ZodType>(schema: S, value: unkno
   throw dashboardErrors('bad-request', { reason: formatSchemaProblem(problem) });
 }
 
-export function sendError(reply: FastifyReply, thrown: unknown, log: Logger): void {
+export function sendDashboardError(reply: FastifyReply, thrown: unknown, log: Logger): void {
   const { statusCode = 500 } = thrown as { statusCode?: number };
   // Replace the parser's message, which would quote the body and could expose a secret.
   const error =

@@ -8,7 +8,7 @@ import type { FastifyInstance } from 'fastify';
 import type { BlobGarbageCollectionStatus } from '../../protocol/deletion/deletion.js';
 import { buildContentSecurityPolicy } from '../../protocol/runtime/http/content-policy.js';
 import { packageRoot } from '../../protocol/runtime/package.js';
-import type { PeerListEntry } from '../members/peer.js';
+import type { OperatorNodeListEntry } from '../members/peer.js';
 import type { CoordinatorStorageRebuildStatus } from '../repository/rebuild.js';
 
 export interface PublicPeersPageData {
@@ -26,7 +26,7 @@ export interface PublicPeersPageData {
   /** A notice about the coordinator itself, such as a recent restore or takeover. */
   notice: string | null;
   /** The nodes. `problem` describes a command that the node failed to carry out; the public page omits account ids. */
-  peers: (PeerListEntry & { accounts: number; problem: string | null })[];
+  peers: (OperatorNodeListEntry & { accounts: number; problem: string | null })[];
   /** Number of nodes omitted from `peers` because they left long ago. */
   leftBefore: number;
 }

@@ -16,7 +16,7 @@ import { HTTP_KEEP_ALIVE_TIMEOUT_MS, splitHostPort } from '../../protocol/runtim
 import { packageRoot } from '../../protocol/runtime/package.js';
 import { dashboardErrors } from '../watch/errors.js';
 import { addDashboardApi, type DashboardApiDeps } from './api.js';
-import { DASHBOARD_PATH, DASHBOARD_SECURITY_HEADERS, sendError } from './guard.js';
+import { DASHBOARD_PATH, DASHBOARD_SECURITY_HEADERS, sendDashboardError } from './guard.js';
 
 const TYPES: Record<string, string> = {
   '.html': 'text/html; charset=utf-8',
@@ -31,7 +31,7 @@ const REQUEST_MS = 30_000;
 export function addDashboardRoutes(app: FastifyInstance, deps: DashboardApiDeps & { log: Logger }): void {
   app.register(async (site) => {
     site.addHook('onRequest', async (_request, reply) => void reply.headers(DASHBOARD_SECURITY_HEADERS));
-    site.setErrorHandler((error, _request, reply) => sendError(reply, error, deps.log));
+    site.setErrorHandler((error, _request, reply) => sendDashboardError(reply, error, deps.log));
     site.get(DASHBOARD_PATH, (_request, reply) => reply.redirect(`${DASHBOARD_PATH}/`));
     site.get(`${DASHBOARD_PATH}/`, (_request, reply) => sendFile(reply, 'index.html', dashboardErrors('not-built')));
     site.get<{ Params: { name: string } }>(`${DASHBOARD_PATH}/assets/:name`, async ({ params: { name } }, reply) => {

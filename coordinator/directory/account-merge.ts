@@ -1,7 +1,7 @@
 /** Pure functions that merge two versions of an account written by the coordinator's two machines. */
 
 import { z } from 'zod';
-import { composeEpoch, getCoordinatorTermFromEpoch } from '../../protocol/trust/epoch.js';
+import { composeEpochFromCoordinatorTerm, getCoordinatorTermFromEpoch } from '../../protocol/trust/epoch.js';
 
 const FIELDS = ['email', 'username', 'passwordHash'] as const;
 type Field = (typeof FIELDS)[number];
@@ -19,7 +19,8 @@ export function bumpAccountRevisions<T extends WithRevisions>(before: T, after: 
   const changed = FIELDS.filter((field) => before[field] !== after[field]);
   if (changed.length === 0) return after;
   const revisions = { ...before.revisions };
-  for (const field of changed) revisions[field] = Math.max(revisions[field] ?? 0, composeEpoch(term, 0)) + 1;
+  for (const field of changed)
+    revisions[field] = Math.max(revisions[field] ?? 0, composeEpochFromCoordinatorTerm(term, 0)) + 1;
   return { ...after, revisions };
 }
 
@@ -58,6 +59,6 @@ export function isLaterNameClaim(claimant: WithRevisions, holder: WithRevisions,
   );
 }
 
-export function getConflictPlaceholderName(account: string, field: NameField): string {
+export function getPlaceholderForAccountNameClash(account: string, field: NameField): string {
   return field === 'email' ? `${account}@name-conflict.invalid` : `user-${account}`;
 }

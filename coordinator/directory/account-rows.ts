@@ -7,7 +7,7 @@ import { entityIdSchema } from '../../protocol/wire/ids.js';
 import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
 import { accountFieldRevisionsSchema } from './account-merge.js';
 
-export const directoryAccountSchema = z.object({
+export const accountDirectoryEntrySchema = z.object({
   account: entityIdSchema,
   email: z.string(),
   username: z.string(),
@@ -33,19 +33,19 @@ export const directoryAccountSchema = z.object({
   /** Per-field revisions for merging. Written only in a network that has or had a standby. */
   revisions: accountFieldRevisionsSchema.optional(),
 });
-export type Account = z.output<typeof directoryAccountSchema>;
+export type AccountDirectoryEntry = z.output<typeof accountDirectoryEntrySchema>;
 
 export const accountDirectoryApiKeySchema = z.object({ account: entityIdSchema, revoked: z.boolean() });
 
-export function buildAccountDirectoryPutOp(account: Account): KeyValueWriteOp {
+export function buildAccountDirectoryPutOp(account: AccountDirectoryEntry): KeyValueWriteOp {
   return { ns: COORDINATOR_STORE_NAMESPACES.accounts, key: account.account, value: JSON.stringify(account) };
 }
 
-export function buildAccountsByHomeIndexDeleteOp({ home, account }: Account): KeyValueWriteOp {
+export function buildAccountsByHomeIndexDeleteOp({ home, account }: AccountDirectoryEntry): KeyValueWriteOp {
   return { ns: COORDINATOR_STORE_NAMESPACES.homes, key: `${home}/${account}`, delete: true };
 }
 
-export function buildAccountsByHomeIndexPutOp(account: Account): KeyValueWriteOp {
+export function buildAccountsByHomeIndexPutOp(account: AccountDirectoryEntry): KeyValueWriteOp {
   return {
     ns: COORDINATOR_STORE_NAMESPACES.homes,
     key: `${account.home}/${account.account}`,
@@ -53,7 +53,7 @@ export function buildAccountsByHomeIndexPutOp(account: Account): KeyValueWriteOp
   };
 }
 
-export function parseAccount(bytes: Uint8Array | undefined): Account | undefined {
+export function parseAccountDirectoryEntry(bytes: Uint8Array | undefined): AccountDirectoryEntry | undefined {
   const found = readJson<unknown>(bytes);
-  return found === undefined ? undefined : directoryAccountSchema.parse(found);
+  return found === undefined ? undefined : accountDirectoryEntrySchema.parse(found);
 }

@@ -9,7 +9,7 @@ import { z } from 'zod';
 import { type KeyValueStore, type KeyValueWriteOp, readJson } from '../../protocol/runtime/store/store.js';
 import { SOLE_COORDINATOR_MACHINE_NUMBER } from '../../protocol/trust/coordinator-list.js';
 import { NODE_NUMBER_MAX } from '../../protocol/trust/credential.js';
-import { composeEpoch } from '../../protocol/trust/epoch.js';
+import { composeEpochFromCoordinatorTerm } from '../../protocol/trust/epoch.js';
 import { coordinatorErrors } from '../errors.js';
 import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
 
@@ -30,7 +30,7 @@ const KEY = 'counters';
  */
 const SKIPPED = 1000;
 
-export interface AllocatedSerialNumber {
+export interface IssuedCoordinatorSerialNumber {
   number: number;
   op: KeyValueWriteOp;
 }
@@ -49,13 +49,13 @@ const SEAT_MODULUS = 8;
  * Returns a machine's residue modulo `SEAT_MODULUS`. 0 is reserved for a single coordinator that replaces both
  * machines.
  */
-export function getCoordinatorCounterOffset(seat: number): number {
+export function getCoordinatorSerialNumberOffset(seat: number): number {
   return seat === SOLE_COORDINATOR_MACHINE_NUMBER ? 0 : 1 + ((seat - 1) % (SEAT_MODULUS - 1));
 }
 
 /** Returns the lowest number above `last` that the given coordinator machine may issue. */
-export function nextCounterValueForMachine(last: number, seat: number): number {
-  return last + SEAT_MODULUS - ((last + SEAT_MODULUS - getCoordinatorCounterOffset(seat)) % SEAT_MODULUS);
+export function getNextCoordinatorSerialNumber(last: number, seat: number): number {
+  return last + SEAT_MODULUS - ((last + SEAT_MODULUS - getCoordinatorSerialNumberOffset(seat)) % SEAT_MODULUS);
 }
 
 /**
@@ -161,33 +161,33 @@ export class CoordinatorSerialNumberCounters {
     this.numbers = { ...this.numbers, [kind]: Math.max(this.numbers[kind], number) };
   }
 
-  nextEpoch(): AllocatedSerialNumber {
-    return this.next('epoch', (count, term) => composeEpoch(term, count));
+  nextEpoch(): IssuedCoordinatorSerialNumber {
+    return this.next('epoch', (count, term) => composeEpochFromCoordinatorTerm(term, count));
   }
 
   /**
    * Allocates the next node number.
    * @throws `coordinator/numbers-exhausted`
    */
-  nextNodeNumber(): AllocatedSerialNumber {
+  nextNodeNumber(): IssuedCoordinatorSerialNumber {
     if (this.nextValue('nodeNumber') > NODE_NUMBER_MAX) {
       throw coordinatorErrors('numbers-exhausted', { max: NODE_NUMBER_MAX });
     }
     return this.next('nodeNumber', (count) => count);
   }
 
-  nextRevocation(): AllocatedSerialNumber {
-    return this.next('revocation', (count, term) => composeEpoch(term, count));
+  nextRevocation(): IssuedCoordinatorSerialNumber {
+    return this.next('revocation', (count, term) => composeEpochFromCoordinatorTerm(term, count));
   }
 
-  nextReceipt(): AllocatedSerialNumber {
+  nextReceipt(): IssuedCoordinatorSerialNumber {
     return this.next('receipt', (count) => count);
   }
 
   private next(
     kind: Exclude<keyof Numbers, 'term'>,
     make: (count: number, term: number) => number,
-  ): AllocatedSerialNumber {
+  ): IssuedCoordinatorSerialNumber {
     this.assertHeard();
     this.deps.seat?.requireActive();
     this.numbers = { ...this.numbers, [kind]: this.nextValue(kind) };
@@ -200,7 +200,7 @@ export class CoordinatorSerialNumberCounters {
    */
   private nextValue(kind: keyof Numbers): number {
     const isDivided = this.isSeated && (kind === 'nodeNumber' || kind === 'receipt');
-    return isDivided ? nextCounterValueForMachine(this.numbers[kind], this.seat) : this.numbers[kind] + 1;
+    return isDivided ? getNextCoordinatorSerialNumber(this.numbers[kind], this.seat) : this.numbers[kind] + 1;
   }
 
   private op(): KeyValueWriteOp {

@@ -19,27 +19,27 @@ import { type KeyValueStore, type KeyValueWriteOp, readJson } from '../../protoc
 import { KeyedMutex } from '../../protocol/runtime/waiting/keyed-mutex.js';
 import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
 import type { Signer } from '../../protocol/trust/identity.js';
-import { isInstitutionLog } from '../../protocol/trust/institution.js';
+import { isRoleGroupQuotaLogId } from '../../protocol/trust/institution.js';
 import { issueLease } from '../../protocol/trust/lease.js';
 import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
 import {
   ACCOUNT_NAME_FIELDS,
   bumpAccountRevisions,
-  getConflictPlaceholderName,
+  getPlaceholderForAccountNameClash,
   isLaterNameClaim,
   mergeAccountVersions,
 } from './account-merge.js';
-import type { Account } from './account-rows.js';
+import type { AccountDirectoryEntry } from './account-rows.js';
 import {
   accountDirectoryApiKeySchema,
   buildAccountDirectoryPutOp,
   buildAccountsByHomeIndexDeleteOp,
   buildAccountsByHomeIndexPutOp,
-  parseAccount,
+  parseAccountDirectoryEntry,
 } from './account-rows.js';
 import type { CoordinatorSerialNumberCounters } from './counters.js';
 
-export type { Account };
+export type { AccountDirectoryEntry };
 
 export interface DirectoryAccountRegistration {
   account: string;
@@ -93,8 +93,9 @@ export class CoordinatorAccountDirectory {
    * response may have been lost.
    * @throws `directory/email-taken`, `directory/username-taken`, `directory/account-exists`
    */
-  async claim(claim: DirectoryAccountRegistration, home: string): Promise<Account> {
-    if (isInstitutionLog(claim.account)) throw accountDirectoryErrors('account-exists', { account: claim.account });
+  async claim(claim: DirectoryAccountRegistration, home: string): Promise<AccountDirectoryEntry> {
+    if (isRoleGroupQuotaLogId(claim.account))
+      throw accountDirectoryErrors('account-exists', { account: claim.account });
     const names = [
       `email/${normaliseLoginName(claim.email)}`,
       `username/${normaliseLoginName(claim.username)}`,
@@ -114,7 +115,7 @@ export class CoordinatorAccountDirectory {
       if (await this.isTaken(COORDINATOR_STORE_NAMESPACES.usernames, claim.username))
         throw accountDirectoryErrors('username-taken');
       const { number: epoch, op } = this.deps.counters.nextEpoch();
-      const account: Account = {
+      const account: AccountDirectoryEntry = {
         ...claim,
         home,
         epoch,
@@ -135,13 +136,13 @@ export class CoordinatorAccountDirectory {
     });
   }
 
-  async byId(account: string): Promise<Account | undefined> {
+  async byId(account: string): Promise<AccountDirectoryEntry | undefined> {
     if (this.uncertain.has(account)) await this.resolveUncertain(account);
     return this.read(account);
   }
 
   /** Finds an account by e-mail address or public name, ignoring case. */
-  async find(login: string): Promise<Account | undefined> {
+  async find(login: string): Promise<AccountDirectoryEntry | undefined> {
     const key = normaliseLoginName(login);
     const id =
       (await this.deps.store.get(COORDINATOR_STORE_NAMESPACES.emails, key)) ??
@@ -150,7 +151,7 @@ export class CoordinatorAccountDirectory {
   }
 
   /** Finds an account by the SHA-256 of an API key. Returns undefined if the key is revoked. */
-  async byKeyHash(hash: string): Promise<Account | undefined> {
+  async byKeyHash(hash: string): Promise<AccountDirectoryEntry | undefined> {
     const key = await this.key(hash);
     return key === undefined || key.revoked ? undefined : this.byId(key.account);
   }
@@ -179,7 +180,7 @@ export class CoordinatorAccountDirectory {
     id: string,
     change: { email?: string; username?: string; passwordHash?: string },
     { endSessions = false } = {},
-  ): Promise<Account> {
+  ): Promise<AccountDirectoryEntry> {
     const names = [`account/${id}`];
     if (change.email !== undefined) names.push(`email/${normaliseLoginName(change.email)}`);
     if (change.username !== undefined) names.push(`username/${normaliseLoginName(change.username)}`);
@@ -198,7 +199,10 @@ export class CoordinatorAccountDirectory {
    * Returns the operations that update the name indexes. The caller must lock the new names.
    * @throws `directory/email-taken`, `directory/username-taken`
    */
-  private async renameOps(before: Account | undefined, after: Account): Promise<KeyValueWriteOp[]> {
+  private async renameOps(
+    before: AccountDirectoryEntry | undefined,
+    after: AccountDirectoryEntry,
+  ): Promise<KeyValueWriteOp[]> {
     const ops: KeyValueWriteOp[] = [];
     for (const [ns, was, is, taken] of [
       [COORDINATOR_STORE_NAMESPACES.emails, before?.email, after.email, 'email-taken'],
@@ -218,12 +222,12 @@ export class CoordinatorAccountDirectory {
    * `from`. The change is durable before listeners are notified.
    * @returns The current account.
    */
-  async rehome(id: string, from: string, to: string): Promise<Account> {
+  async rehome(id: string, from: string, to: string): Promise<AccountDirectoryEntry> {
     return this.locks.take(`account/${id}`, async () => {
       const before = await this.requireAccount(id);
       if (before.home !== from || from === to) return before;
       const { number: epoch, op } = this.deps.counters.nextEpoch();
-      const after: Account = { ...before, home: to, epoch };
+      const after: AccountDirectoryEntry = { ...before, home: to, epoch };
       await this.write(
         after,
         [
@@ -242,11 +246,11 @@ export class CoordinatorAccountDirectory {
   /**
    * Sets the account's preferred node, to which it fails back when that node is healthy. The next lease includes it.
    */
-  async prefer(id: string, preferred: string): Promise<Account> {
+  async prefer(id: string, preferred: string): Promise<AccountDirectoryEntry> {
     return this.locks.take(`account/${id}`, async () => {
       const before = await this.requireAccount(id);
       if (getPreferredHome(before) === preferred) return before;
-      const after: Account = { ...before, preferred };
+      const after: AccountDirectoryEntry = { ...before, preferred };
       if (before.home === preferred) {
         // The account is already on its preferred node, so no move will issue a new lease. Renew the lease now.
         const renewed = await this.grantNewLease(after);
@@ -263,7 +267,7 @@ export class CoordinatorAccountDirectory {
    * the result.
    * @throws `directory/email-taken`, `directory/username-taken`
    */
-  async restore(reported: Omit<Account, 'createdAt' | 'sessionsAfter'>): Promise<Account> {
+  async restore(reported: Omit<AccountDirectoryEntry, 'createdAt' | 'sessionsAfter'>): Promise<AccountDirectoryEntry> {
     const { account: id, email, username, home, epoch } = reported;
     return this.locks.take(
       [`email/${normaliseLoginName(email)}`, `username/${normaliseLoginName(username)}`, `account/${id}`],
@@ -275,7 +279,7 @@ export class CoordinatorAccountDirectory {
         if (before !== undefined && before.epoch === epoch && before.home !== home) return this.grantNewLease(before);
         const isSame = before?.passwordHash === reported.passwordHash;
         const now = this.deps.clock.now();
-        const after: Account = {
+        const after: AccountDirectoryEntry = {
           ...before,
           ...reported,
           isFromLog: reported.isFromLog,
@@ -303,10 +307,10 @@ export class CoordinatorAccountDirectory {
    * Merges a version of an account that the coordinator's other machine wrote. If two accounts claim one name, the
    * later term wins and the other account gets a placeholder. `isInUse` means that the home node already has the lease.
    */
-  async merge(other: Account, isInUse = false): Promise<void> {
+  async merge(other: AccountDirectoryEntry, isInUse = false): Promise<void> {
     const { account: id } = other;
     if (this.deps.isErased?.(id)) return;
-    const holderOf = async (field: 'email' | 'username', names: Account) => {
+    const holderOf = async (field: 'email' | 'username', names: AccountDirectoryEntry) => {
       const holder = await this.deps.store.get(
         COORDINATOR_STORE_NAMESPACES[`${field}s`],
         normaliseLoginName(names[field]),
@@ -329,12 +333,12 @@ export class CoordinatorAccountDirectory {
           if (holderId === undefined || holderId === id) continue;
           const holder = locked.has(holderId) ? await this.byId(holderId) : undefined;
           if (holder !== undefined && isLaterNameClaim(after, holder, field)) {
-            const renamed = { ...holder, [field]: getConflictPlaceholderName(holderId, field) };
+            const renamed = { ...holder, [field]: getPlaceholderForAccountNameClash(holderId, field) };
             await this.write(renamed, [
               buildAccountDirectoryPutOp(renamed),
               ...(await this.renameOps(holder, renamed)),
             ]);
-          } else after[field] = before?.[field] ?? getConflictPlaceholderName(id, field);
+          } else after[field] = before?.[field] ?? getPlaceholderForAccountNameClash(id, field);
         }
         if (JSON.stringify(after) === JSON.stringify(before)) return;
         const left =
@@ -357,7 +361,7 @@ export class CoordinatorAccountDirectory {
     );
   }
 
-  private revised(before: Account | undefined, after: Account): Account {
+  private revised(before: AccountDirectoryEntry | undefined, after: AccountDirectoryEntry): AccountDirectoryEntry {
     const { isSeated, term } = this.deps.counters;
     return isSeated && before !== undefined ? bumpAccountRevisions(before, after, term) : after;
   }
@@ -367,7 +371,7 @@ export class CoordinatorAccountDirectory {
     await this.locks.take(`account/${id}`, async () => {
       const before = await this.byId(id);
       if (before?.home !== from || before.epoch >= to.epoch || to.home === from) return;
-      const after: Account = { ...before, ...to };
+      const after: AccountDirectoryEntry = { ...before, ...to };
       await this.write(
         after,
         [
@@ -408,7 +412,7 @@ export class CoordinatorAccountDirectory {
     const { store } = this.deps;
     return this.locks.take(`account/${id}`, async () => {
       await deleteRows(store, COORDINATOR_STORE_NAMESPACES.keys, {}, (_hash, value) => value.includes(`"${id}"`));
-      const account = parseAccount(await store.get(COORDINATOR_STORE_NAMESPACES.accounts, id));
+      const account = parseAccountDirectoryEntry(await store.get(COORDINATOR_STORE_NAMESPACES.accounts, id));
       if (account !== undefined) {
         await store.commit([
           { ns: COORDINATOR_STORE_NAMESPACES.accounts, key: id, delete: true },
@@ -425,15 +429,15 @@ export class CoordinatorAccountDirectory {
   }
 
   /** Issues a new lease with a higher epoch to the account's current home. */
-  private async grantNewLease(before: Account): Promise<Account> {
+  private async grantNewLease(before: AccountDirectoryEntry): Promise<AccountDirectoryEntry> {
     const { number: epoch, op } = this.deps.counters.nextEpoch();
-    const after: Account = { ...before, epoch };
+    const after: AccountDirectoryEntry = { ...before, epoch };
     await this.write(after, [op, buildAccountDirectoryPutOp(after), buildAccountsByHomeIndexPutOp(after)], 'new lease');
     return after;
   }
 
   /** Signs a lease for the account's current home. A lease may be signed many times; only its epoch matters. */
-  lease(account: Account): string {
+  lease(account: AccountDirectoryEntry): string {
     const { account: id, epoch, home, origin, preferred } = account;
     const lease = {
       account: id,
@@ -453,9 +457,9 @@ export class CoordinatorAccountDirectory {
   }
 
   /** Iterates over all accounts in id order, starting after the id `after`. */
-  async *accounts(after = ''): AsyncIterable<Account> {
+  async *accounts(after = ''): AsyncIterable<AccountDirectoryEntry> {
     for await (const [id, bytes] of this.deps.store.iterate(COORDINATOR_STORE_NAMESPACES.accounts, { gt: after })) {
-      const account = this.deps.isErased?.(id) ? undefined : parseAccount(bytes);
+      const account = this.deps.isErased?.(id) ? undefined : parseAccountDirectoryEntry(bytes);
       if (account !== undefined) yield account;
     }
   }
@@ -481,7 +485,11 @@ export class CoordinatorAccountDirectory {
     return this.listeners.add(listener);
   }
 
-  private async write(account: Account, ops: readonly KeyValueWriteOp[], what?: 'new lease'): Promise<void> {
+  private async write(
+    account: AccountDirectoryEntry,
+    ops: readonly KeyValueWriteOp[],
+    what?: 'new lease',
+  ): Promise<void> {
     if (this.deps.isErased?.(account.account)) throw accountErasureErrors('erased', { account: account.account });
     // Limit the number of uncertain accounts, which would otherwise grow with every claim while the disk is full.
     const [oldest] = this.uncertain.keys();
@@ -509,16 +517,16 @@ export class CoordinatorAccountDirectory {
     else this.setHome(id, account.home);
   }
 
-  private notifyMoved({ account, home: to, epoch }: Account): void {
+  private notifyMoved({ account, home: to, epoch }: AccountDirectoryEntry): void {
     const from = this.home.get(account);
     if (from === undefined || from === to) return;
     this.setHome(account, to);
     this.listeners.tell({ account, from, to, epoch });
   }
 
-  private async read(account: string): Promise<Account | undefined> {
+  private async read(account: string): Promise<AccountDirectoryEntry | undefined> {
     if (this.deps.isErased?.(account)) return undefined;
-    return parseAccount(await this.row(COORDINATOR_STORE_NAMESPACES.accounts, account));
+    return parseAccountDirectoryEntry(await this.row(COORDINATOR_STORE_NAMESPACES.accounts, account));
   }
 
   /**
@@ -534,7 +542,7 @@ export class CoordinatorAccountDirectory {
     }
   }
 
-  private async requireAccount(id: string): Promise<Account> {
+  private async requireAccount(id: string): Promise<AccountDirectoryEntry> {
     const account = await this.byId(id);
     if (account === undefined) throw accountDirectoryErrors('not-found');
     return account;
@@ -558,12 +566,12 @@ export class CoordinatorAccountDirectory {
 }
 
 /** Returns the account's preferred node, or else the node that created it, if that is known. */
-export function getPreferredHome({ preferred, origin }: Account): string | undefined {
+export function getPreferredHome({ preferred, origin }: AccountDirectoryEntry): string | undefined {
   return preferred ?? origin;
 }
 
 /** Returns the preferred node if it is not the current home, so that the home can fail the account back later. */
-export function getFailbackTarget(account: Account): { preferred?: string } {
+export function getFailbackTarget(account: AccountDirectoryEntry): { preferred?: string } {
   const preferred = getPreferredHome(account);
   return preferred === undefined || preferred === account.home ? {} : { preferred };
 }

@@ -14,9 +14,9 @@ import { type KeyValueStore, type KeyValueWriteOp, readJson } from '../../protoc
 import { KeyedMutex } from '../../protocol/runtime/waiting/keyed-mutex.js';
 import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
 import {
+  COORDINATOR_STORAGE_FAILURE_DOMAIN,
   issueMemberCredential,
   MEMBER_CREDENTIAL_GRACE_MS,
-  REPOSITORY_FAILURE_DOMAIN,
 } from '../../protocol/trust/credential.js';
 import type { Signer } from '../../protocol/trust/identity.js';
 import { hashInvitationSecret, issueInvitation } from '../../protocol/trust/invitation.js';
@@ -49,7 +49,7 @@ export interface RedeemedInvitation {
   again: boolean;
 }
 
-export interface InvitationListEntry {
+export interface NodeInvitationSummary {
   /** A short id: the first 8 hex digits of the secret's hash. */
   id: string;
   name: string;
@@ -58,7 +58,7 @@ export interface InvitationListEntry {
   usedBy?: string;
 }
 
-export interface InvitationChange {
+export interface NodeInvitationEvent {
   name: string;
   what: 'made' | 'withdrawn';
 }
@@ -78,7 +78,7 @@ export interface NodeInvitationServiceDeps {
 
 export class NodeInvitationService implements LifecycleService {
   private readonly locks = new KeyedMutex();
-  private readonly listeners = new Listeners<InvitationChange>();
+  private readonly listeners = new Listeners<NodeInvitationEvent>();
   private cancel: Cancel | undefined;
 
   constructor(
@@ -113,8 +113,8 @@ export class NodeInvitationService implements LifecycleService {
     // before then.
     this.deps.counters.assertHeard();
     await this.deps.requireAuthority?.();
-    if (normaliseLoginName(invitation.name) === normaliseLoginName(REPOSITORY_FAILURE_DOMAIN)) {
-      throw coordinatorErrors('reserved-name', { name: REPOSITORY_FAILURE_DOMAIN });
+    if (normaliseLoginName(invitation.name) === normaliseLoginName(COORDINATOR_STORAGE_FAILURE_DOMAIN)) {
+      throw coordinatorErrors('reserved-name', { name: COORDINATOR_STORAGE_FAILURE_DOMAIN });
     }
     if ((await this.prune()) >= INVITATIONS_MAX) {
       throw coordinatorErrors('too-many-invitations', { max: INVITATIONS_MAX });
@@ -188,7 +188,7 @@ export class NodeInvitationService implements LifecycleService {
    * Withdraws an unused invitation.
    * @throws `coordinator/unknown-invitation`, `coordinator/invitation-used`
    */
-  async withdraw(id: string): Promise<InvitationListEntry> {
+  async withdraw(id: string): Promise<NodeInvitationSummary> {
     const known = (await this.all()).find(({ open }) => open.id === id);
     if (known === undefined) throw coordinatorErrors('unknown-invitation', { id });
     return this.locks.take([known.key], async () => {
@@ -217,17 +217,17 @@ export class NodeInvitationService implements LifecycleService {
     });
   }
 
-  onChange(listener: (change: InvitationChange) => void): Cancel {
+  onChange(listener: (change: NodeInvitationEvent) => void): Cancel {
     return this.listeners.add(listener);
   }
 
   /** Lists all invitations, oldest first. */
-  async list(): Promise<InvitationListEntry[]> {
+  async list(): Promise<NodeInvitationSummary[]> {
     return (await this.all()).map(({ open }) => open).sort((a, b) => a.createdAt - b.createdAt);
   }
 
-  private async all(): Promise<{ key: string; open: InvitationListEntry }[]> {
-    const all: { key: string; open: InvitationListEntry }[] = [];
+  private async all(): Promise<{ key: string; open: NodeInvitationSummary }[]> {
+    const all: { key: string; open: NodeInvitationSummary }[] = [];
     for await (const [key, value] of this.deps.store.iterate(COORDINATOR_STORE_NAMESPACES.invitations)) {
       const { name, createdAt, expiresAt, used } = invitationSchema.parse(readJson(value));
       const open = { id: key.slice(0, 8), name, createdAt, expiresAt, ...(used ? { usedBy: used.peerId } : {}) };

@@ -9,7 +9,7 @@ import { createHash } from 'node:crypto';
 import { z } from 'zod';
 import { standbyErrors } from '../../protocol/calls/standby.js';
 import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
-import type { DataFolderInfo } from '../../protocol/runtime/data-folder.js';
+import type { DataFolderIdentity } from '../../protocol/runtime/data-folder.js';
 import type { Random } from '../../protocol/runtime/random.js';
 import { randomHex } from '../../protocol/runtime/random.js';
 import type { KeyValueStore } from '../../protocol/runtime/store/store.js';
@@ -32,7 +32,7 @@ import {
 import type { Signer } from '../../protocol/trust/identity.js';
 import { NodeKey } from '../../protocol/trust/identity.js';
 import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
-import { getCoordinatorCounterOffset, nextCounterValueForMachine } from './counters.js';
+import { getCoordinatorSerialNumberOffset, getNextCoordinatorSerialNumber } from './counters.js';
 
 const KEY = 'seat';
 
@@ -72,7 +72,7 @@ export class CoordinatorRoleAndListTracker {
 
   static async open(
     deps: CoordinatorRoleAndListTrackerDeps,
-    { storeId, enrolment }: Pick<DataFolderInfo, 'storeId' | 'enrolment'>,
+    { storeId, enrolment }: Pick<DataFolderIdentity, 'storeId' | 'enrolment'>,
   ): Promise<CoordinatorRoleAndListTracker> {
     const found = storedSeat.optional().parse(readJson(await deps.store.get(COORDINATOR_STORE_NAMESPACES.meta, KEY)));
     const seat = new CoordinatorRoleAndListTracker(
@@ -209,7 +209,7 @@ export class CoordinatorRoleAndListTracker {
       if (this.partner !== undefined) throw standbyErrors('exists');
       const active = this.isSole ? 1 : this.number;
       let seat = Math.max(active, this.current.lastSeat) + 1;
-      if (getCoordinatorCounterOffset(seat) === getCoordinatorCounterOffset(active)) seat += 1;
+      if (getCoordinatorSerialNumberOffset(seat) === getCoordinatorSerialNumberOffset(active)) seat += 1;
       const machine = this.state.machine ?? randomHex(this.deps.random, 16);
       const noAddresses = { addresses: [], lobby: [] };
       const seats = [
@@ -250,7 +250,7 @@ export class CoordinatorRoleAndListTracker {
   /** Makes this machine active, in a new term above both `highestTerm` and the term of its coordinator list. */
   promote(highestTerm: number): Promise<void> {
     return this.mutex.run(() => {
-      const term = nextCounterValueForMachine(Math.max(highestTerm, this.term), this.number);
+      const term = getNextCoordinatorSerialNumber(Math.max(highestTerm, this.term), this.number);
       return this.issue({ term, active: this.number }, { isActive: true });
     });
   }

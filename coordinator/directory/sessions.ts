@@ -17,8 +17,8 @@ import { issueSignInTicket } from '../../protocol/trust/ticket.js';
 import { VerifiedTokenCache } from '../../protocol/trust/token-cache.js';
 import { entityIdSchema } from '../../protocol/wire/ids.js';
 import { gatewayErrors } from '../errors.js';
-import type { Account, CoordinatorAccountDirectory } from './directory.js';
-import { SpentTokens } from './spent.js';
+import type { AccountDirectoryEntry, CoordinatorAccountDirectory } from './directory.js';
+import { SpentSingleUseTokenStore } from './spent.js';
 
 const HAND_OFF = 'hand-off';
 const NETWORK_SESSION = 'network-session';
@@ -38,11 +38,11 @@ const session = z.object({
   /** Whether the user signed in with a password. Copied to tickets, because the home node may not accept passwords. */
   byPassword: z.boolean().optional(),
 });
-export type GatewaySession = z.output<typeof session>;
+export type GatewayBrowserSession = z.output<typeof session>;
 
-export class GatewaySessions {
+export class GatewayBrowserSessions {
   /** Hand-off tokens that have already been used. */
-  private readonly spent: SpentTokens;
+  private readonly spent: SpentSingleUseTokenStore;
   private readonly handOffs = new VerifiedTokenCache(HAND_OFF, session);
   private readonly cookies = new VerifiedTokenCache(NETWORK_SESSION, session);
 
@@ -56,7 +56,7 @@ export class GatewaySessions {
     },
     private readonly options: { sessionDays: number },
   ) {
-    this.spent = new SpentTokens(deps);
+    this.spent = new SpentSingleUseTokenStore(deps);
   }
 
   async start(): Promise<void> {
@@ -92,7 +92,7 @@ export class GatewaySessions {
    * Returns the account of a network cookie, or undefined if the cookie is invalid, expired or predates a password
    * change.
    */
-  async account(cookie: string | undefined): Promise<Account | undefined> {
+  async account(cookie: string | undefined): Promise<AccountDirectoryEntry | undefined> {
     if (cookie === undefined) return undefined;
     const found = this.open(cookie, this.cookies);
     return found === undefined ? undefined : this.accountOf(found);
@@ -124,10 +124,10 @@ export class GatewaySessions {
       cutoff,
       expiresAt: now + lifeMs,
       byPassword,
-    } satisfies GatewaySession);
+    } satisfies GatewayBrowserSession);
   }
 
-  private open(token: string, kind: VerifiedTokenCache<typeof session>): GatewaySession | undefined {
+  private open(token: string, kind: VerifiedTokenCache<typeof session>): GatewayBrowserSession | undefined {
     const { signer: self, clock } = this.deps;
     try {
       return kind.open(token, ({ payload, signer }) => signer === self.peerId && clock.now() < payload.expiresAt);
@@ -136,7 +136,7 @@ export class GatewaySessions {
     }
   }
 
-  private async accountOf(found: GatewaySession): Promise<Account | undefined> {
+  private async accountOf(found: GatewayBrowserSession): Promise<AccountDirectoryEntry | undefined> {
     const account = await this.deps.directory.byId(found.account);
     return account !== undefined && (found.cutoff ?? found.issuedAt) >= account.sessionsAfter ? account : undefined;
   }

@@ -7,8 +7,8 @@ import { accountDirectoryErrors } from '../../protocol/calls/directory-errors.js
 import { type Clock, sleep } from '../../protocol/runtime/clock.js';
 import { PasswordAttemptLimiter } from '../../protocol/runtime/waiting/password-attempt-limiter.js';
 import { Semaphore } from '../../protocol/runtime/waiting/semaphore.js';
-import { PROTOCOL_LIMITS } from '../../protocol/wire/limits.js';
-import { type Account, type CoordinatorAccountDirectory, normaliseLoginName } from './directory.js';
+import { LIBP2P_PROTOCOL_LIMITS } from '../../protocol/wire/limits.js';
+import { type AccountDirectoryEntry, type CoordinatorAccountDirectory, normaliseLoginName } from './directory.js';
 
 export interface SignInPasswordVerifierOptions {
   /** Maximum number of password hashes computed concurrently. */
@@ -62,7 +62,7 @@ export class SignInPasswordVerifier {
       atOnceMax: Number.POSITIVE_INFINITY,
       waitingMax,
       waitingPerKeyMax: waitingMax / 2,
-      waitMs: PROTOCOL_LIMITS.directory.deadlineMs,
+      waitMs: LIBP2P_PROTOCOL_LIMITS.directory.deadlineMs,
       busy,
       spent: busy,
     });
@@ -72,7 +72,7 @@ export class SignInPasswordVerifier {
    * Verifies a password on behalf of `node` and returns the account.
    * @throws `directory/wrong-password` (also for an unknown name), `directory/busy`
    */
-  check(login: string, password: string, node: string): Promise<Account> {
+  check(login: string, password: string, node: string): Promise<AccountDirectoryEntry> {
     const name = normaliseLoginName(login);
     const nameAtNode = `${node} ${name}`;
     const left = () => this.options.failuresPerMinuteMax - this.countFailures(nameAtNode);
@@ -85,7 +85,7 @@ export class SignInPasswordVerifier {
     login: string,
     password: string,
     { name, there }: { name: string; there: string },
-  ): Promise<Account> {
+  ): Promise<AccountDirectoryEntry> {
     if (this.countFailures(name) >= this.options.failuresSlowAfter) await this.slowDown();
     const account = await this.deps.directory.find(login);
     // The decoy hash for unknown names uses the nodes' default cost parameters.

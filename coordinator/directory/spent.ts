@@ -17,7 +17,7 @@ interface Token {
   expiresAt: number;
 }
 
-export class SpentTokens {
+export class SpentSingleUseTokenStore {
   private readonly ids = new Set<string>();
   private readonly byExpiry: Token[] = [];
 

@@ -23,16 +23,16 @@ import { type KeyValueStore, type KeyValueWriteOp, readJson } from '../../protoc
 import { Semaphore } from '../../protocol/runtime/waiting/semaphore.js';
 import type { SignedCoordinatorList } from '../../protocol/trust/coordinator-list.js';
 import { SOLE_COORDINATOR_MACHINE_NUMBER } from '../../protocol/trust/coordinator-list.js';
-import { composeEpoch, getCoordinatorTermFromEpoch } from '../../protocol/trust/epoch.js';
+import { composeEpochFromCoordinatorTerm, getCoordinatorTermFromEpoch } from '../../protocol/trust/epoch.js';
 import type { Signer } from '../../protocol/trust/identity.js';
 import {
-  type CoordinatorProgressToken,
-  issueCoordinatorProgressToken,
-  verifyCoordinatorProgressToken,
+  type CoordinatorStateWatermark,
+  issueCoordinatorStateWatermark,
+  verifyCoordinatorStateWatermark,
 } from '../../protocol/trust/witness.js';
 import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
 import type { CoordinatorSerialNumberCounters } from './counters.js';
-import { nextCounterValueForMachine } from './counters.js';
+import { getNextCoordinatorSerialNumber } from './counters.js';
 import type { NodeInvitationService } from './invitations.js';
 import type { SharedNetworkEncryptionKey } from './network-key.js';
 import type { CoordinatorRoleAndListTracker } from './seat.js';
@@ -178,7 +178,7 @@ export class CoordinatorTermTracker {
   /** Returns the signed record of the coordinator's progress that members store. Call `announce` first. */
   witness(): string {
     const { lineage, counters, signer, networkKey } = this.deps;
-    const witness: CoordinatorProgressToken = {
+    const witness: CoordinatorStateWatermark = {
       network: this.options.network,
       term: this.term,
       ...lineage.now,
@@ -186,7 +186,7 @@ export class CoordinatorTermTracker {
       networkKey: networkKey?.sealed,
     };
     const of = JSON.stringify(witness);
-    if (this.last?.of !== of) this.last = { of, token: issueCoordinatorProgressToken(signer, witness) };
+    if (this.last?.of !== of) this.last = { of, token: issueCoordinatorStateWatermark(signer, witness) };
     return this.last.token;
   }
 
@@ -196,9 +196,9 @@ export class CoordinatorTermTracker {
    */
   async hear(token: string, from: string, roster?: SignedCoordinatorList): Promise<void> {
     const { signer, lineage, counters, log } = this.deps;
-    let reported: CoordinatorProgressToken;
+    let reported: CoordinatorStateWatermark;
     try {
-      reported = verifyCoordinatorProgressToken(token, { network: this.options.network, coordinator: signer.peerId });
+      reported = verifyCoordinatorStateWatermark(token, { network: this.options.network, coordinator: signer.peerId });
     } catch (error) {
       log.warn({ from, reason: describeError(error) }, 'member presented an invalid coordinator progress token');
       return;
@@ -231,7 +231,7 @@ export class CoordinatorTermTracker {
   async hearEpoch(epoch: number, from: string): Promise<void> {
     await this.mutex.run(async () => {
       const { counters } = this.deps;
-      if (epoch <= composeEpoch(this.term, counters.epoch)) return;
+      if (epoch <= composeEpochFromCoordinatorTerm(this.term, counters.epoch)) return;
       this.rejectHigherTerm(getCoordinatorTermFromEpoch(epoch));
       await this.begin(getCoordinatorTermFromEpoch(epoch) + 1, counters.nodeNumber, from);
     });
@@ -263,7 +263,7 @@ export class CoordinatorTermTracker {
     const above = counters.isUnheard ? this.termByClock : 0;
     const lowest = Math.max(term, above);
     const next =
-      counters.isSeated || this.knowsOfSeats ? nextCounterValueForMachine(lowest - 1, counters.seat) : lowest;
+      counters.isSeated || this.knowsOfSeats ? getNextCoordinatorSerialNumber(lowest - 1, counters.seat) : lowest;
     return this.write(said, () => counters.beginTerm(next, nodeNumber));
   }
 
@@ -299,14 +299,14 @@ export class CoordinatorTermTracker {
  * from backup. Records from earlier terms are ignored.
  */
 export function hasLostCoordinatorState(
-  reported: CoordinatorProgressToken,
+  reported: CoordinatorStateWatermark,
   own: { term: number; starts: readonly { nonce: string; mark: number }[] },
 ): boolean {
   if (reported.term !== own.term) return reported.term > own.term;
   return !startHistoryIncludes(reported, own.starts);
 }
 
-export function formatRestoreNotice({
+export function formatCoordinatorRestoreNotice({
   said,
   invitations,
   isTakeover,

@@ -16,7 +16,7 @@ import type { BackgroundTasks } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { Semaphore } from '../../protocol/runtime/waiting/semaphore.js';
 import type { HolderCopyVerifier, ReplicaHolderIdentity } from './holder-verifier.js';
-import type { DrainInventoryPageResult, DrainInventoryStore, DrainRecord } from './inventories.js';
+import type { DrainInventoryPageComparison, DrainInventoryStatus, DrainInventoryStore } from './inventories.js';
 import { checkInventoryCopies } from './receipts.js';
 
 export interface DrainInventoryVerifierDeps {
@@ -50,7 +50,7 @@ export interface DrainVerificationSummary {
 }
 
 export class DrainInventoryVerifier {
-  private readonly results = new Map<number, DrainInventoryPageResult>();
+  private readonly results = new Map<number, DrainInventoryPageComparison>();
   private readonly controller = new AbortController();
   private isRunning = false;
   private failure: { error: unknown } | undefined;
@@ -58,7 +58,7 @@ export class DrainInventoryVerifier {
   constructor(
     private readonly deps: DrainInventoryVerifierDeps,
     private readonly peer: string,
-    private readonly record: DrainRecord,
+    private readonly record: DrainInventoryStatus,
   ) {}
 
   /** Loads the page results saved before a restart. */
@@ -182,7 +182,7 @@ export class DrainInventoryVerifier {
       (item) => replies.found.get(item) ?? new Set(),
       copies,
     );
-    const result: DrainInventoryPageResult = {
+    const result: DrainInventoryPageComparison = {
       round,
       copies,
       size: sizeOf(items),
@@ -222,7 +222,7 @@ export class DrainInventoryVerifier {
     return undefined;
   }
 
-  private isValid({ copies, round, missing, holders }: DrainInventoryPageResult): boolean {
+  private isValid({ copies, round, missing, holders }: DrainInventoryPageComparison): boolean {
     if (copies !== this.record.copies) return false;
     if (missing.objects > 0 && round !== this.record.round) return false;
     return holders.every((holder) => this.record.wrong[holder.peerId] === undefined && this.deps.counts(holder));

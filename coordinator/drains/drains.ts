@@ -23,27 +23,27 @@ import type { Random } from '../../protocol/runtime/random.js';
 import type { KeyValueStore } from '../../protocol/runtime/store/store.js';
 import { KeyedMutex } from '../../protocol/runtime/waiting/keyed-mutex.js';
 import { Semaphore } from '../../protocol/runtime/waiting/semaphore.js';
-import { REPOSITORY_FAILURE_DOMAIN } from '../../protocol/trust/credential.js';
+import { COORDINATOR_STORAGE_FAILURE_DOMAIN } from '../../protocol/trust/credential.js';
 import type { Signer } from '../../protocol/trust/identity.js';
 import type { CoordinatorSerialNumberCounters } from '../directory/counters.js';
 import type { CoordinatorAccountDirectory } from '../directory/directory.js';
-import type { Peer, PeerRecord } from '../members/peer.js';
+import type { CoordinatorPeerView, PeerRecord } from '../members/peer.js';
 import type { MemberNodeRegistry } from '../members/registry.js';
 import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
 import { DrainInventoryVerifier, type DrainVerificationSummary } from './comparison.js';
 import { type HolderContentQueries, HolderCopyVerifier, type ReplicaHolderIdentity } from './holder-verifier.js';
-import { DrainInventoryStore, type DrainRecord } from './inventories.js';
+import { type DrainInventoryStatus, DrainInventoryStore } from './inventories.js';
 import { decideWhetherNodeMayDrain } from './may-leave.js';
-import { findInventoryOrderError, RECEIPT_HOLDERS_MAX, signReceipt, verifyReceipt } from './receipts.js';
+import { DRAIN_RECEIPT_HOLDERS_MAX, findInventoryOrderError, signReceipt, verifyReceipt } from './receipts.js';
 
 interface Drain {
-  readonly record: DrainRecord;
+  readonly record: DrainInventoryStatus;
   comparison: DrainInventoryVerifier;
   /** Merkle tree over the pages received so far. Undefined once the inventory is complete. */
   tree: MerkleTree | undefined;
 }
 
-export interface NodeDrainManagerDeps {
+export interface CoordinatorDrainManagerDeps {
   registry: Pick<
     MemberNodeRegistry,
     'find' | 'get' | 'list' | 'draining' | 'drainCancelled' | 'drainReopened' | 'drainedOp' | 'startedAtMs'
@@ -59,7 +59,7 @@ export interface NodeDrainManagerDeps {
   log: Logger;
 }
 
-export interface NodeDrainManagerOptions {
+export interface CoordinatorDrainManagerOptions {
   network: string;
   copies: number;
   /** Time allowed for holders to reconnect after the coordinator starts, before any comparison runs. */
@@ -71,7 +71,7 @@ const PAGE_CONCURRENCY = 4;
 /** Placeholder store id for the repository, which is queried directly in this process. */
 const OWN_STORE = 'own';
 
-export class NodeDrainManager implements LifecycleService {
+export class CoordinatorDrainManager implements LifecycleService {
   private readonly drains = new Map<string, Drain>();
   private readonly locks = new KeyedMutex();
   private readonly inventories: DrainInventoryStore;
@@ -80,8 +80,8 @@ export class NodeDrainManager implements LifecycleService {
   private readonly pages = new Semaphore(PAGE_CONCURRENCY);
 
   constructor(
-    private readonly deps: NodeDrainManagerDeps,
-    private readonly options: NodeDrainManagerOptions,
+    private readonly deps: CoordinatorDrainManagerDeps,
+    private readonly options: CoordinatorDrainManagerOptions,
   ) {
     this.inventories = new DrainInventoryStore(deps);
     this.questions = new HolderCopyVerifier(deps);
@@ -136,7 +136,7 @@ export class NodeDrainManager implements LifecycleService {
       } else {
         before?.comparison.stop();
         await this.inventories.clear(peer);
-        const fresh: DrainRecord = { start, copies, ...emptyInventory() };
+        const fresh: DrainInventoryStatus = { start, copies, ...emptyInventory() };
         await this.inventories.save(peer, fresh);
         this.add(peer, fresh);
       }
@@ -253,7 +253,7 @@ export class NodeDrainManager implements LifecycleService {
     return text;
   }
 
-  private buildReceipt(peer: string, record: DrainRecord, compared: DrainVerificationSummary) {
+  private buildReceipt(peer: string, record: DrainInventoryStatus, compared: DrainVerificationSummary) {
     const { registry, counters, signer, clock } = this.deps;
     const { record: known, location } = registry.find(peer);
     const { accounts, blobs, bytes, copies, root } = record;
@@ -272,7 +272,7 @@ export class NodeDrainManager implements LifecycleService {
       copiesAsked: copies,
       copiesLeast: accounts + blobs === 0 ? copies : compared.copiesLeast,
       root,
-      holders: compared.holders.slice(0, RECEIPT_HOLDERS_MAX).map((peerId) => {
+      holders: compared.holders.slice(0, DRAIN_RECEIPT_HOLDERS_MAX).map((peerId) => {
         const { name = '', domain = '' } = domains.get(peerId) ?? {};
         return { peerId, name, domain };
       }),
@@ -311,7 +311,7 @@ export class NodeDrainManager implements LifecycleService {
       throw drainAndReceiptErrors('inventory-order', { reason: 'the last page has already been received' });
     const accounts = items.filter(({ kind }) => kind === 'account').length;
     const end = items.at(-1) ?? record.last;
-    const next: DrainRecord = {
+    const next: DrainInventoryStatus = {
       ...record,
       pages: record.pages + 1,
       accounts: record.accounts + accounts,
@@ -341,7 +341,7 @@ export class NodeDrainManager implements LifecycleService {
     return JSON.stringify(await this.inventories.page(peer, page)) === JSON.stringify(items);
   }
 
-  private add(peer: string, record: DrainRecord): Drain {
+  private add(peer: string, record: DrainInventoryStatus): Drain {
     const isCurrent = () => this.drains.get(peer) === drain && this.isFromCurrentBoot(peer, drain);
     const comparison = new DrainInventoryVerifier(
       {
@@ -384,7 +384,7 @@ export class NodeDrainManager implements LifecycleService {
   }
 
   /** Returns the members of other institutions. Nodes of the leaving node's institution share its failure domain. */
-  private others(leaver: string): Peer[] {
+  private others(leaver: string): CoordinatorPeerView[] {
     const { registry } = this.deps;
     const own = registry.get(leaver)?.record.name;
     return registry.list().filter(({ record }) => record.name !== own);
@@ -394,7 +394,10 @@ export class NodeDrainManager implements LifecycleService {
    * Returns the serving, reachable nodes. By default this includes the leaving node's institution, which counts for
    * local-only data.
    */
-  private nodes(leaver: string, among: readonly Peer[] = this.deps.registry.list()): ReplicaHolderIdentity[] {
+  private nodes(
+    leaver: string,
+    among: readonly CoordinatorPeerView[] = this.deps.registry.list(),
+  ): ReplicaHolderIdentity[] {
     return among
       .filter((peer) => peer.record.peerId !== leaver)
       .filter((peer) => peer.record.state === 'serving' && peer.routable && peer.awayUntil === undefined)
@@ -407,8 +410,8 @@ export class NodeDrainManager implements LifecycleService {
     const nodes = this.nodes(leaver, this.others(leaver));
     const repository = {
       peerId: signer.peerId,
-      name: REPOSITORY_FAILURE_DOMAIN,
-      domain: REPOSITORY_FAILURE_DOMAIN,
+      name: COORDINATOR_STORAGE_FAILURE_DOMAIN,
+      domain: COORDINATOR_STORAGE_FAILURE_DOMAIN,
       storeId: OWN_STORE,
     };
     return [repository, ...nodes];

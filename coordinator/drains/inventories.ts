@@ -1,9 +1,9 @@
 /**
  * Stores the inventories of draining nodes and their comparison results, page by page, so that a large inventory is
  * never fully in memory and a restarted coordinator can resume. The namespaces hold JSON:
- * - drains: peer → `DrainRecord`
+ * - drains: peer → `DrainInventoryStatus`
  * - inventories: peer/page → the page's items
- * - comparisons: peer/page → `DrainInventoryPageResult` and the items that lack copies
+ * - comparisons: peer/page → `DrainInventoryPageComparison` and the items that lack copies
  */
 import { z } from 'zod';
 import {
@@ -18,7 +18,7 @@ import type { UnderReplicatedItem } from './receipts.js';
 
 const count = z.number().int().nonnegative();
 
-export const drainRecordSchema = z.object({
+export const drainInventoryStatusSchema = z.object({
   /** Identifies the boot of the node that announced the drain. A restart invalidates the inventory. */
   start: z.string(),
   copies: z.number().int().positive(),
@@ -36,7 +36,7 @@ export const drainRecordSchema = z.object({
   /** Holder → the chunk and round of its failed spot check. None of its copies count until it passes. */
   wrong: z.record(z.string(), z.object({ id: z.string(), chunk: count, round: count })),
 });
-export type DrainRecord = z.output<typeof drainRecordSchema>;
+export type DrainInventoryStatus = z.output<typeof drainInventoryStatusSchema>;
 
 const amount = z.object({ objects: count, bytes: count });
 
@@ -51,7 +51,7 @@ const pageResult = z.object({
   holders: z.array(z.object({ peerId: z.string(), storeId: z.string() })),
   sampled: count,
 });
-export type DrainInventoryPageResult = z.output<typeof pageResult>;
+export type DrainInventoryPageComparison = z.output<typeof pageResult>;
 
 const unsafe = z.object({ kind: z.enum(DRAIN_INVENTORY_ITEM_KINDS), id: z.string(), bytes: count, reason: z.string() });
 const storedResult = pageResult.extend({ unsafe: z.array(unsafe).max(DRAIN_RESULT_AT_RISK_ITEMS_MAX) });
@@ -61,18 +61,23 @@ const DELETES_PER_BATCH = 1000;
 export class DrainInventoryStore {
   constructor(private readonly deps: { store: Pick<KeyValueStore, 'get' | 'iterate' | 'commit'> }) {}
 
-  async *all(): AsyncIterable<[string, DrainRecord]> {
+  async *all(): AsyncIterable<[string, DrainInventoryStatus]> {
     for await (const [peer, bytes] of this.deps.store.iterate(COORDINATOR_STORE_NAMESPACES.drains)) {
-      yield [peer, drainRecordSchema.parse(readJson(bytes))];
+      yield [peer, drainInventoryStatusSchema.parse(readJson(bytes))];
     }
   }
 
-  async save(peer: string, record: DrainRecord): Promise<void> {
+  async save(peer: string, record: DrainInventoryStatus): Promise<void> {
     await this.deps.store.commit([recordOp(peer, record)]);
   }
 
   /** Saves an inventory page and the updated drain record atomically. */
-  async addPage(peer: string, page: number, items: readonly DrainInventoryItem[], record: DrainRecord): Promise<void> {
+  async addPage(
+    peer: string,
+    page: number,
+    items: readonly DrainInventoryItem[],
+    record: DrainInventoryStatus,
+  ): Promise<void> {
     const value = JSON.stringify(items);
     await this.deps.store.commit([
       { ns: COORDINATOR_STORE_NAMESPACES.inventories, key: pageKey(peer, page), value },
@@ -90,7 +95,7 @@ export class DrainInventoryStore {
   async saveResult(
     peer: string,
     page: number,
-    result: DrainInventoryPageResult,
+    result: DrainInventoryPageComparison,
     unsafe: readonly UnderReplicatedItem[],
   ): Promise<void> {
     const value = JSON.stringify({ ...result, unsafe: unsafe.slice(0, DRAIN_RESULT_AT_RISK_ITEMS_MAX) });
@@ -98,7 +103,7 @@ export class DrainInventoryStore {
   }
 
   /** Iterates over the saved comparison results in page order. */
-  async *results(peer: string): AsyncIterable<[number, DrainInventoryPageResult]> {
+  async *results(peer: string): AsyncIterable<[number, DrainInventoryPageComparison]> {
     for await (const [key, bytes] of this.deps.store.iterate(COORDINATOR_STORE_NAMESPACES.comparisons, rangeOf(peer))) {
       yield [Number(key.slice(peer.length + 1)), pageResult.parse(readJson(bytes))];
     }
@@ -135,7 +140,7 @@ export class DrainInventoryStore {
   }
 }
 
-function recordOp(peer: string, record: DrainRecord): KeyValueWriteOp {
+function recordOp(peer: string, record: DrainInventoryStatus): KeyValueWriteOp {
   return { ns: COORDINATOR_STORE_NAMESPACES.drains, key: peer, value: JSON.stringify(record) };
 }
 

@@ -3,7 +3,7 @@
  * announced an absence or have just registered will probably serve soon, as will all nodes just after a coordinator
  * start. If they would suffice, the result is `wait` and the node retries. `not` aborts the drain.
  */
-import type { Peer } from '../members/peer.js';
+import type { CoordinatorPeerView } from '../members/peer.js';
 
 /** How long a drain waits for a lost node to return, counted from its loss or from the coordinator's start. */
 export const DRAIN_WAIT_FOR_LOST_NODE_MS = 60_000;
@@ -12,7 +12,7 @@ export interface NodeDrainApprovalInput {
   /** The failure domains that are serving now, excluding that of the leaving node. */
   present: ReadonlySet<string>;
   /** Members of other institutions. */
-  others: readonly Pick<Peer, 'record' | 'lostAtMs' | 'awayUntil'>[];
+  others: readonly Pick<CoordinatorPeerView, 'record' | 'lostAtMs' | 'awayUntil'>[];
   copies: number;
   /** The current monotonic time, comparable with `lostAtMs`. */
   nowMs: number;

@@ -7,20 +7,24 @@ import { z } from 'zod';
 import { DRAIN_RECEIPT_TOKEN_KIND, type DrainInventoryItem } from '../../protocol/calls/handover.js';
 import { drainAndReceiptErrors } from '../../protocol/calls/handover-errors.js';
 import { isDomainError } from '../../protocol/runtime/errors.js';
-import { geoCoordinatesSchema, nameSchema, networkNameSchema } from '../../protocol/trust/credential.js';
+import {
+  geoCoordinatesSchema,
+  networkNameSchema,
+  nodeOrInstitutionNameSchema,
+} from '../../protocol/trust/credential.js';
 import { peerIdSchema, type Signer } from '../../protocol/trust/identity.js';
 import { signToken, verifySignedToken } from '../../protocol/trust/signed.js';
 
 const count = z.number().int().nonnegative();
 /** Maximum number of holders listed in a receipt, so that it fits in one message. */
-export const RECEIPT_HOLDERS_MAX = 256;
+export const DRAIN_RECEIPT_HOLDERS_MAX = 256;
 
 export const drainReceiptSchema = z.object({
   number: z.number().int().positive(),
   network: networkNameSchema,
   /** PeerId of the drained node. */
   node: peerIdSchema,
-  name: nameSchema,
+  name: nodeOrInstitutionNameSchema,
   location: geoCoordinatesSchema.nullable(),
   boot: count,
   accounts: count,

@@ -2,13 +2,13 @@
  * Pure decision on whether a failed-over account returns to its preferred node. That node must have been healthy for a
  * while, so that accounts do not follow a flapping node.
  */
-import type { Peer } from '../members/peer.js';
+import type { CoordinatorPeerView } from '../members/peer.js';
 import { isOverloaded, toUserRoutingCandidateNode } from '../members/routing.js';
 
 export type FailbackDecision = { go: true; to: string; reason: string } | { go: false; reason: string };
 
 export function decideFailback(
-  { home, preferred, nowMs }: { home: string; preferred: Peer | undefined; nowMs: number },
+  { home, preferred, nowMs }: { home: string; preferred: CoordinatorPeerView | undefined; nowMs: number },
   { wellMs }: { wellMs: number },
 ): FailbackDecision {
   if (preferred === undefined) return { go: false, reason: "the user's preferred node is no longer a member" };

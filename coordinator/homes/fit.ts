@@ -1,7 +1,7 @@
 /** Pure functions that compare the tools and reference data of nodes with an account's requirements. */
-import { ToolAndReferenceCatalog } from '../../protocol/account/catalog.js';
+import { AdvertisedToolsAndReferenceData } from '../../protocol/account/catalog.js';
 import type { ToolAndReferenceCatalogsByNode } from '../members/catalogs.js';
-import type { UnmetRequirementCounts } from '../members/routing.js';
+import type { MissingToolAndReferenceDataCounts } from '../members/routing.js';
 import type { AccountToolAndReferenceNeeds } from './demands.js';
 
 export type NodeToolCatalogLookup = Pick<ToolAndReferenceCatalogsByNode, 'of' | 'isOld'>;
@@ -10,9 +10,9 @@ export type NodeToolCatalogLookup = Pick<ToolAndReferenceCatalogsByNode, 'of' | 
 export function createUnmetRequirementCounter(
   demand: Pick<AccountToolAndReferenceNeeds, 'open' | 'recent'>,
   catalogs: NodeToolCatalogLookup,
-): (peer: string) => UnmetRequirementCounts {
-  const open = ToolAndReferenceCatalog.lacking(demand.open);
-  const recent = ToolAndReferenceCatalog.lacking(demand.recent);
+): (peer: string) => MissingToolAndReferenceDataCounts {
+  const open = AdvertisedToolsAndReferenceData.lacking(demand.open);
+  const recent = AdvertisedToolsAndReferenceData.lacking(demand.recent);
   return (peer) => {
     const catalog = catalogs.of(peer);
     return { isOld: catalogs.isOld(peer), open: open(catalog).length, recent: recent(catalog).length };

@@ -10,15 +10,19 @@ import type { DataPlacementPolicy } from '../../protocol/placement/policy.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import type { NodeLatencies } from '../../protocol/runtime/http/timing-page.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
-import { type Account, type CoordinatorAccountDirectory, getPreferredHome } from '../directory/directory.js';
+import {
+  type AccountDirectoryEntry,
+  type CoordinatorAccountDirectory,
+  getPreferredHome,
+} from '../directory/directory.js';
 import type { LatLon } from '../members/location.js';
-import type { Peer } from '../members/peer.js';
+import type { CoordinatorPeerView } from '../members/peer.js';
 import type { MemberNodeRegistry } from '../members/registry.js';
 import {
   chooseBestNodeForUser,
   estimateUserLoad,
   findBlockingPlacementRule,
-  type UnmetRequirementCounts,
+  type MissingToolAndReferenceDataCounts,
   type UserRoutingCandidateNode,
   type UserRoutingResult,
   withMeasuredLatencies,
@@ -27,13 +31,13 @@ import type { IndirectNodeProber } from '../members/witnesses.js';
 import type { AccountToolAndReferenceNeeds } from './demands.js';
 import { decideFailback, type FailbackDecision } from './failback.js';
 import { needsNodeThatChecksReferenceData } from './fit.js';
-import { AnonymousUsersPerNodeCounter } from './recent-visitors.js';
+import { RecentAnonymousUsersPerNode } from './recent-visitors.js';
 import { decideRehome, type RehomeDecisionInput } from './rehome.js';
 
 export interface ResolvedHomeNode {
-  account: Account;
+  account: AccountDirectoryEntry;
   /** The home node, if it is responding. */
-  home: Peer | undefined;
+  home: CoordinatorPeerView | undefined;
   reasons: string[];
   retryAfterMs: number;
   /** Message for the user while failover is delayed: the reason and the maximum wait. */
@@ -50,7 +54,7 @@ const UNCHECKED_REFERENCES_REASON =
 
 /** The tools and reference data that an account needs, and how many of them each node lacks. */
 interface Fit {
-  gapOf(peer: string): UnmetRequirementCounts;
+  gapOf(peer: string): MissingToolAndReferenceDataCounts;
   demand: AccountToolAndReferenceNeeds;
 }
 
@@ -61,7 +65,7 @@ export interface HomeNodeAssignerOptions {
 }
 
 export class HomeNodeAssigner {
-  private readonly visitors: AnonymousUsersPerNodeCounter;
+  private readonly visitors: RecentAnonymousUsersPerNode;
 
   constructor(
     private readonly deps: {
@@ -70,7 +74,7 @@ export class HomeNodeAssigner {
       witnesses: Pick<IndirectNodeProber, 'about'>;
       placement?: Pick<DataPlacementPolicy, 'whyNotHome'>;
       /** Returns the number of the account's changes that exist only on unreachable nodes, or undefined if unknown. */
-      missing: (account: Account) => Promise<number | undefined>;
+      missing: (account: AccountDirectoryEntry) => Promise<number | undefined>;
       /** Returns the number of entries in the repository's copy of the account log. */
       logEntries: (account: string) => Promise<number>;
       /**
@@ -83,14 +87,14 @@ export class HomeNodeAssigner {
     },
     private readonly options: HomeNodeAssignerOptions,
   ) {
-    this.visitors = new AnonymousUsersPerNodeCounter(deps.clock);
+    this.visitors = new RecentAnonymousUsersPerNode(deps.clock);
   }
 
   /**
    * Returns the account's home, failing over first if necessary. `mayMove` is a rate limit, checked just before a move.
    */
   async resolve(
-    account: Account,
+    account: AccountDirectoryEntry,
     client?: LatLon,
     mayMove: () => boolean = () => true,
     timings?: NodeLatencies,
@@ -153,7 +157,7 @@ export class HomeNodeAssigner {
   }
 
   /** Returns the reason why the placement rules forbid the account's current home, for example after a rule change. */
-  whyMisplaced(account: Account): string | undefined {
+  whyMisplaced(account: AccountDirectoryEntry): string | undefined {
     return this.deps.placement?.whyNotHome(account, account.home);
   }
 
@@ -161,13 +165,13 @@ export class HomeNodeAssigner {
    * Checks that the placement rules allow `peer` as the account's home.
    * @throws `placement/forbidden`
    */
-  requireAllowed(account: Account, peer: string): void {
+  requireAllowed(account: AccountDirectoryEntry, peer: string): void {
     const reason = this.deps.placement?.whyNotHome(account, peer);
     if (reason !== undefined) throw dataPlacementErrors('forbidden', { reason: `for ${account.username}, ${reason}` });
   }
 
   /** Like `requireAllowed`, but also rejects a node that would not verify the reference data of unfinished work. */
-  async requireSafe(account: Account, peer: string): Promise<void> {
+  async requireSafe(account: AccountDirectoryEntry, peer: string): Promise<void> {
     this.requireAllowed(account, peer);
     const fit = peer === account.home ? undefined : await this.deps.fit?.(account.account);
     if (fit?.gapOf(peer).isOld && needsNodeThatChecksReferenceData(fit.demand, peer === getPreferredHome(account))) {
@@ -175,7 +179,7 @@ export class HomeNodeAssigner {
     }
   }
 
-  private async leaveForbiddenHome(account: Account, rule: string): Promise<ResolvedHomeNode> {
+  private async leaveForbiddenHome(account: AccountDirectoryEntry, rule: string): Promise<ResolvedHomeNode> {
     const nodes = await this.candidates(account);
     const home = nodes.find(({ peerId, gap }) => peerId === getPreferredHome(account) && !gap?.open)?.peerId;
     const { node } = chooseBestNodeForUser({ home, exclude: [account.home] }, nodes);
@@ -185,7 +189,7 @@ export class HomeNodeAssigner {
   }
 
   /** Decides whether an idle user's account can fail back to its preferred node. */
-  homecoming(account: Account, wellMs = this.options.wellMs): FailbackDecision {
+  homecoming(account: AccountDirectoryEntry, wellMs = this.options.wellMs): FailbackDecision {
     const preferred = this.deps.registry.get(getPreferredHome(account) ?? '');
     const rule = preferred && this.deps.placement?.whyNotHome(account, preferred.record.peerId);
     if (rule !== undefined) return { go: false, reason: rule };
@@ -197,14 +201,14 @@ export class HomeNodeAssigner {
    * Fails an account back to its preferred node.
    * @throws `handover/stays`
    */
-  async goHome(account: Account): Promise<{ account: Account; reasons: string[] }> {
+  async goHome(account: AccountDirectoryEntry): Promise<{ account: AccountDirectoryEntry; reasons: string[] }> {
     const decision = this.homecoming(account);
     if (!decision.go) throw drainAndReceiptErrors('stays', { account: account.account, reason: decision.reason });
     return { account: await this.move(account, decision.to, decision.reason), reasons: [decision.reason] };
   }
 
   /** Moves an account from its current home to the node `to`. */
-  async move(account: Account, to: string, reason: string): Promise<Account> {
+  async move(account: AccountDirectoryEntry, to: string, reason: string): Promise<AccountDirectoryEntry> {
     this.requireAllowed(account, to);
     const moved = await this.deps.directory.rehome(account.account, account.home, to);
     const { account: id, home, epoch } = moved;
@@ -219,7 +223,9 @@ export class HomeNodeAssigner {
    * Chooses and assigns a new home for an account whose home node is leaving.
    * @throws `handover/no-new-home`, `handover/no-allowed-home`
    */
-  async handOver(account: Account): Promise<{ account: Account; route: UserRoutingResult }> {
+  async handOver(
+    account: AccountDirectoryEntry,
+  ): Promise<{ account: AccountDirectoryEntry; route: UserRoutingResult }> {
     const home = this.deps.registry.get(account.home);
     const location = home?.location;
     const logEntries = await this.deps.logEntries(account.account);
@@ -240,7 +246,7 @@ export class HomeNodeAssigner {
   }
 
   /** Returns all nodes, annotated with this account's placement rules and missing requirements. */
-  async candidates(account: Account): Promise<UserRoutingCandidateNode[]> {
+  async candidates(account: AccountDirectoryEntry): Promise<UserRoutingCandidateNode[]> {
     return this.nodesFor(account, await this.deps.fit?.(account.account));
   }
 
@@ -262,10 +268,10 @@ export class HomeNodeAssigner {
    * reconnect together, would be sent to the same node.
    */
   private async assignHome(
-    { account, home }: Account,
+    { account, home }: AccountDirectoryEntry,
     to: string,
     nodes: readonly UserRoutingCandidateNode[],
-  ): Promise<Account> {
+  ): Promise<AccountDirectoryEntry> {
     const { registry, directory } = this.deps;
     registry.assigned(to, account, estimateUserLoad(nodes));
     const moved = await directory.rehome(account, home, to);
@@ -274,7 +280,7 @@ export class HomeNodeAssigner {
     return moved;
   }
 
-  private nodesFor(account: Account, fit: Fit | undefined): UserRoutingCandidateNode[] {
+  private nodesFor(account: AccountDirectoryEntry, fit: Fit | undefined): UserRoutingCandidateNode[] {
     const nodes = this.nodes(account.home);
     for (const node of nodes) {
       node.forbidden = this.deps.placement?.whyNotHome(account, node.peerId);
@@ -294,6 +300,6 @@ export class HomeNodeAssigner {
   }
 }
 
-function blockedByRule(account: Account, rule: string): ResolvedHomeNode {
+function blockedByRule(account: AccountDirectoryEntry, rule: string): ResolvedHomeNode {
   return { account, home: undefined, reasons: [rule], retryAfterMs: MOVE_RETRY_MS, hold: rule, isForbidden: true };
 }

@@ -8,7 +8,7 @@ import { describeError } from '../../protocol/runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { CoordinatorAccountDirectory } from '../directory/directory.js';
-import type { Peer, PeerRecord } from '../members/peer.js';
+import type { CoordinatorPeerView, PeerRecord } from '../members/peer.js';
 import type { MemberNodeRegistry } from '../members/registry.js';
 import type { IndirectNodeProber } from '../members/witnesses.js';
 import type { HomeNodeAssigner } from './homes.js';
@@ -23,7 +23,7 @@ export interface LostNodeFailoverDeps {
 }
 
 export interface LostNodeCheckInput {
-  home: Pick<Peer, 'lostAtMs'> & { record: Pick<PeerRecord, 'state' | 'awayUntil'> };
+  home: Pick<CoordinatorPeerView, 'lostAtMs'> & { record: Pick<PeerRecord, 'state' | 'awayUntil'> };
   /**
    * Monotonic time since which the coordinator has continuously reached at least one node. Undefined if it reaches
    * none.

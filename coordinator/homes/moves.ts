@@ -4,14 +4,14 @@
  * its next job and the home cannot; or the preferred node is gone, the two are equal on the next job, and that node
  * lacks strictly fewer requirements.
  */
-import { ToolAndReferenceCatalog, type ToolOrReferenceFingerprint } from '../../protocol/account/catalog.js';
+import { AdvertisedToolsAndReferenceData, type ToolOrReferenceFingerprint } from '../../protocol/account/catalog.js';
 import { TOOLS_AND_REFERENCES_PER_RPC_MAX } from '../../protocol/calls/catalog.js';
 import { drainAndReceiptErrors } from '../../protocol/calls/handover-errors.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { LruCache } from '../../protocol/runtime/lru-cache.js';
-import { type Account, getPreferredHome } from '../directory/directory.js';
+import { type AccountDirectoryEntry, getPreferredHome } from '../directory/directory.js';
 import type { ToolAndReferenceCatalogsByNode } from '../members/catalogs.js';
-import type { Peer } from '../members/peer.js';
+import type { CoordinatorPeerView } from '../members/peer.js';
 import type { MemberNodeRegistry } from '../members/registry.js';
 import { chooseBestNodeForUser } from '../members/routing.js';
 import type { AccountToolAndReferenceNeeds, AccountToolAndReferenceNeedsStore } from './demands.js';
@@ -63,7 +63,7 @@ export class AccountMover {
     private readonly options: { wellMs: number; graceMs: number },
   ) {}
 
-  async decide(account: Account): Promise<AccountMoveDecision> {
+  async decide(account: AccountDirectoryEntry): Promise<AccountMoveDecision> {
     const { registry, demands, catalogs, clock } = this.deps;
     const demand = await demands.of(account.account);
     const failback = this.toPreferredNode(account, demand);
@@ -71,7 +71,7 @@ export class AccountMover {
     if (homeCatalog === undefined || (failback.go && failback.isUrgent)) return failback;
     const own = registry.get(getPreferredHome(account) ?? account.home);
     const lacks = (needs: ToolOrReferenceFingerprint[]) =>
-      ToolAndReferenceCatalog.lacking(needs)(homeCatalog).length > 0;
+      AdvertisedToolsAndReferenceData.lacking(needs)(homeCatalog).length > 0;
     if (lacks(demand.open) && this.isGone(own)) return this.toThirdNode(account, demand, true);
     const changedAtMs = own?.wellSinceMs ?? own?.awaySinceMs ?? own?.lostAtMs ?? Number.NEGATIVE_INFINITY;
     const mayReturnSoon = failback.isUrgent && clock.monotonic() - changedAtMs < RESTART_MS;
@@ -80,7 +80,7 @@ export class AccountMover {
     return onward.go ? onward : failback;
   }
 
-  private toPreferredNode(account: Account, demand: AccountToolAndReferenceNeeds): AccountMoveDecision {
+  private toPreferredNode(account: AccountDirectoryEntry, demand: AccountToolAndReferenceNeeds): AccountMoveDecision {
     const { homes, catalogs } = this.deps;
     const { home } = account;
     const preferred = getPreferredHome(account) ?? home;
@@ -94,7 +94,7 @@ export class AccountMover {
    * Whether a change at another node could justify moving the account immediately for its tools or reference data, so
    * that its home should query again.
    */
-  async mayBecomeUrgent(account: Account): Promise<boolean> {
+  async mayBecomeUrgent(account: AccountDirectoryEntry): Promise<boolean> {
     const { registry, demands, catalogs } = this.deps;
     const gap = createUnmetRequirementCounter(await demands.of(account.account), catalogs)(account.home);
     return gap.open > 0 || (gap.recent > 0 && !hasLeft(registry.get(getPreferredHome(account) ?? '')));
@@ -104,7 +104,7 @@ export class AccountMover {
    * Moves an account after its home node has stopped writing to it.
    * @throws `handover/stays`
    */
-  async carryOut(account: Account): Promise<{ account: Account; reasons: string[] }> {
+  async carryOut(account: AccountDirectoryEntry): Promise<{ account: AccountDirectoryEntry; reasons: string[] }> {
     const move = await this.decide(account);
     if (!move.go) throw drainAndReceiptErrors('stays', { account: account.account, reason: move.reason });
     this.movedAt.set(account.account, this.deps.clock.monotonic());
@@ -115,7 +115,7 @@ export class AccountMover {
    * Records tools that the user requested but the home lacks, unless the preferred node lacks them too.
    * @returns Whether the account should move now.
    */
-  async requested(account: Account, needs: readonly ToolOrReferenceFingerprint[]): Promise<boolean> {
+  async requested(account: AccountDirectoryEntry, needs: readonly ToolOrReferenceFingerprint[]): Promise<boolean> {
     const catalog = this.deps.catalogs.of(getPreferredHome(account) ?? account.home);
     const used = needs.filter((need) => catalog?.has(need) ?? true);
     if (used.length === 0) return false;
@@ -128,7 +128,7 @@ export class AccountMover {
    * Returns the tools and reference data that the account would lose if its home left now: undefined if none, or an
    * empty list if no node can accept the account.
    */
-  async lossOnLeaving(account: Account): Promise<ToolOrReferenceFingerprint[] | undefined> {
+  async lossOnLeaving(account: AccountDirectoryEntry): Promise<ToolOrReferenceFingerprint[] | undefined> {
     const { homes, demands, catalogs } = this.deps;
     const { node } = chooseBestNodeForUser({ exclude: [account.home] }, await homes.candidates(account));
     const { open, recent } = await demands.of(account.account);
@@ -136,7 +136,7 @@ export class AccountMover {
       .filter((need) => catalogs.of(account.home)?.has(need))
       .slice(0, TOOLS_AND_REFERENCES_PER_RPC_MAX);
     if (node === undefined) return [];
-    const lost = ToolAndReferenceCatalog.lacking(met)(catalogs.of(node));
+    const lost = AdvertisedToolsAndReferenceData.lacking(met)(catalogs.of(node));
     return lost.length > 0 ? lost : undefined;
   }
 
@@ -145,16 +145,16 @@ export class AccountMover {
    * qualifies even if it cannot run the next job.
    */
   private async toThirdNode(
-    account: Account,
+    account: AccountDirectoryEntry,
     { open, next }: AccountToolAndReferenceNeeds,
     takesPartial: boolean,
   ): Promise<AccountMoveDecision> {
     const { homes, registry, catalogs, clock } = this.deps;
-    const lacked = ToolAndReferenceCatalog.lacking(open)(catalogs.of(account.home));
+    const lacked = AdvertisedToolsAndReferenceData.lacking(open)(catalogs.of(account.home));
     // Return early if no other node has any tool or reference data that the home lacks. The home may poll for weeks, so
     // avoid ranking the nodes.
     if (catalogs.uniqueTo(account.home, lacked).needs.length === lacked.length) return NO_BETTER_NODE;
-    const lacking = ToolAndReferenceCatalog.lacking(next);
+    const lacking = AdvertisedToolsAndReferenceData.lacking(next);
     const runsNext = (peer: string) => lacking(catalogs.of(peer)).length === 0;
     const runsAtHome = runsNext(account.home);
     const wellBefore = clock.monotonic() - this.urgentWellMs(account);
@@ -175,7 +175,7 @@ export class AccountMover {
     };
   }
 
-  private urgentWellMs({ account }: Account): number {
+  private urgentWellMs({ account }: AccountDirectoryEntry): number {
     const sinceMs = this.deps.clock.monotonic() - (this.movedAt.get(account) ?? Number.NEGATIVE_INFINITY);
     return sinceMs < REPEAT_MS ? this.options.wellMs : Math.min(URGENT_HEALTHY_MS, this.options.wellMs);
   }
@@ -184,13 +184,13 @@ export class AccountMover {
    * Whether a node is not expected back: it is draining, has left, or has been unreachable beyond any announced absence
    * and the grace period.
    */
-  private isGone(peer: Peer | undefined): boolean {
+  private isGone(peer: CoordinatorPeerView | undefined): boolean {
     if (peer === undefined || hasLeft(peer) || peer.record.state === 'draining') return true;
     if (peer.awayUntil !== undefined || peer.lostAtMs === undefined) return false;
     return this.deps.clock.monotonic() - peer.lostAtMs >= this.options.graceMs;
   }
 }
 
-function hasLeft(peer: Peer | undefined): boolean {
+function hasLeft(peer: CoordinatorPeerView | undefined): boolean {
   return peer === undefined || peer.record.state === 'drained' || peer.record.state === 'revoked';
 }

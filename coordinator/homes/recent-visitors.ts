@@ -7,7 +7,7 @@ import type { Clock } from '../../protocol/runtime/clock.js';
 /** Length of a counting period. A user counts for the rest of the current period and all of the next. */
 const PERIOD_MS = 60_000;
 
-export class AnonymousUsersPerNodeCounter {
+export class RecentAnonymousUsersPerNode {
   private period = 0;
   /** PeerId → number of anonymous users in the current period. */
   private current = new Map<string, number>();

@@ -11,7 +11,7 @@ import { ABSENCE_ACCOUNT_HANDOVER_TIMEOUT_MS } from '../../protocol/calls/handov
 import type { PeerState } from '../members/peer.js';
 import type { PeerPresence } from '../members/presence.js';
 import { chooseBestNodeForUser, type UserRoutingCandidateNode, type UserRoutingRequest } from '../members/routing.js';
-import type { IndirectProbeReports } from '../members/witnesses.js';
+import type { IndirectNodeProbeResults } from '../members/witnesses.js';
 
 export interface RehomeDecisionInput extends Omit<UserRoutingRequest, 'home' | 'exclude' | 'institution'> {
   /** The current monotonic time. All times in this input are monotonic. */
@@ -29,7 +29,7 @@ export interface RehomeDecisionInput extends Omit<UserRoutingRequest, 'home' | '
   /** All serving members, each with the time at which it became unreachable, if it has. */
   servers: readonly { peerId: string; lostAtMs?: number }[];
   /** Other nodes' reports on whether they can reach the home node; see witnesses.ts. */
-  witnesses: IndirectProbeReports;
+  witnesses: IndirectNodeProbeResults;
   /** Number of the account's changes that exist only on unreachable nodes, or undefined if unknown. */
   missing: number | undefined;
   self: { startedAtMs: number; loopLateMs: number };

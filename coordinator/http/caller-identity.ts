@@ -7,8 +7,8 @@ import type { Clock } from '../../protocol/runtime/clock.js';
 import { isDomainError } from '../../protocol/runtime/errors.js';
 import { VerifiedTokenCache } from '../../protocol/trust/token-cache.js';
 import { entityIdSchema } from '../../protocol/wire/ids.js';
-import type { Account, CoordinatorAccountDirectory } from '../directory/directory.js';
-import type { GatewaySessions } from '../directory/sessions.js';
+import type { AccountDirectoryEntry, CoordinatorAccountDirectory } from '../directory/directory.js';
+import type { GatewayBrowserSessions } from '../directory/sessions.js';
 import { gatewayErrors } from '../errors.js';
 import type { MemberNodeRegistry } from '../members/registry.js';
 import {
@@ -20,14 +20,14 @@ import {
 } from './request-kind.js';
 
 export interface GatewayCallerIdentity {
-  account: Account | undefined;
+  account: AccountDirectoryEntry | undefined;
   /** Whether a valid cookie or known API key proves the identity. If false, the caller has only named the account. */
   isShown: boolean;
 }
 
 export interface GatewayCallerDeps {
   directory: Pick<CoordinatorAccountDirectory, 'byId' | 'byKeyHash' | 'find' | 'isKeyRevoked'>;
-  sessions: Pick<GatewaySessions, 'account'>;
+  sessions: Pick<GatewayBrowserSessions, 'account'>;
 }
 
 /**
@@ -79,7 +79,7 @@ export class NodeSessionCookieResolver {
     },
   ) {}
 
-  async account(token: string | undefined): Promise<Account | undefined> {
+  async account(token: string | undefined): Promise<AccountDirectoryEntry | undefined> {
     const { directory, registry, clock } = this.deps;
     if (!token) return undefined;
     try {

@@ -18,7 +18,7 @@ import {
 } from '../../protocol/wire/http-proxy.js';
 import { ReplayableRequestBody, RequestReplayMemoryBudget } from '../../protocol/wire/replayable-body.js';
 import { gatewayErrors } from '../errors.js';
-import type { Peer } from '../members/peer.js';
+import type { CoordinatorPeerView } from '../members/peer.js';
 
 /** How long the gateway holds a request while its account's home node is being chosen or is offline. */
 export const HOME_NODE_WAIT_MS = 10_000;
@@ -29,9 +29,9 @@ type Failure = Exclude<HttpProxyOutcome, { kind: 'answered' }>;
 
 export interface RequestForwardingOptions {
   /** Candidate nodes, best first. Never empty. */
-  nodes: readonly Peer[];
+  nodes: readonly CoordinatorPeerView[];
   /** Resolves the account's home again, returning undefined if no node serves it. Absent for anonymous requests. */
-  homeAnew?: () => Promise<Peer | undefined>;
+  homeAnew?: () => Promise<CoordinatorPeerView | undefined>;
   /**
    * Whether the client can handle a node's "account moved" response, as the web client can. If so, it gets that
    * response when the wait for the new home expires.
@@ -39,7 +39,7 @@ export interface RequestForwardingOptions {
   takesWord: boolean;
   forwarded: ForwardedRequestOrigin;
   /** Returns extra response headers for the given node. */
-  headersFrom: (node: Peer) => Record<string, string>;
+  headersFrom: (node: CoordinatorPeerView) => Record<string, string>;
   /** Aborts when the client disconnects. */
   signal: AbortSignal;
 }
@@ -53,7 +53,11 @@ export class GatewayRequestForwarder {
    * Proxies the request and returns the node that responded.
    * @throws `gateway/home-away`, `gateway/node-failed`, `tunnel/busy`, or the signal's reason
    */
-  async deliver(request: IncomingMessage, response: ServerResponse, plan: RequestForwardingOptions): Promise<Peer> {
+  async deliver(
+    request: IncomingMessage,
+    response: ServerResponse,
+    plan: RequestForwardingOptions,
+  ): Promise<CoordinatorPeerView> {
     const body = new ReplayableRequestBody(request, this.share);
     try {
       return await this.tryAll(request, response, body, plan);
@@ -67,10 +71,10 @@ export class GatewayRequestForwarder {
     response: ServerResponse,
     body: ReplayableRequestBody,
     plan: RequestForwardingOptions,
-  ): Promise<Peer> {
+  ): Promise<CoordinatorPeerView> {
     const { homeAnew, takesWord, forwarded, signal } = plan;
     const [first, ...others] = plan.nodes;
-    let node = first as Peer;
+    let node = first as CoordinatorPeerView;
     const until = this.deps.clock.monotonic() + HOME_NODE_WAIT_MS;
     const isLate = () => this.deps.clock.monotonic() >= until;
     for (let attempts = 1; ; attempts++) {
@@ -103,7 +107,7 @@ export class GatewayRequestForwarder {
   private async resolveHomeAgain(
     outcome: Failure,
     { homeAnew, signal }: RequestForwardingOptions,
-  ): Promise<Peer | undefined> {
+  ): Promise<CoordinatorPeerView | undefined> {
     if (homeAnew === undefined) return undefined;
     // Retry a broken connection immediately. After other failures, wait for the home to be decided.
     if (outcome.kind !== 'broken') await sleep(this.deps.clock, HOME_NODE_POLL_MS, signal);

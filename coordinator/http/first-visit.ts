@@ -21,7 +21,7 @@ export const HEALTH_PATH = '/healthz';
  */
 const SCRIPT_PATH = '/static/galaxy-node/follow.js';
 
-export interface LatencyProbePagesDeps {
+export interface BrowserLatencyProbePlannerDeps {
   homes: Pick<HomeNodeAssigner, 'nearest'>;
   registry: Pick<MemberNodeRegistry, 'get'>;
   locate(address: string): GeolocationResult;
@@ -29,9 +29,9 @@ export interface LatencyProbePagesDeps {
   usesDbIp(): boolean;
 }
 
-export class LatencyProbePages {
+export class BrowserLatencyProbePlanner {
   constructor(
-    private readonly deps: LatencyProbePagesDeps,
+    private readonly deps: BrowserLatencyProbePlannerDeps,
     private readonly options: { networkUrl(): string },
   ) {}
 

@@ -19,14 +19,14 @@ import {
 } from '../../protocol/runtime/http/timing-page.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import { runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
-import { SIGN_IN_HAND_OFF_PATH, verifyReturnUrlToken } from '../../protocol/trust/return-url.js';
+import { SIGN_IN_RETURN_TO_NODE_PATH, verifyReturnUrlToken } from '../../protocol/trust/return-url.js';
 import { getTunnelPeer, type HttpProxyDeps } from '../../protocol/wire/http-proxy.js';
-import type { Account, CoordinatorAccountDirectory } from '../directory/directory.js';
-import type { GatewaySessions } from '../directory/sessions.js';
+import type { AccountDirectoryEntry, CoordinatorAccountDirectory } from '../directory/directory.js';
+import type { GatewayBrowserSessions } from '../directory/sessions.js';
 import { gatewayErrors } from '../errors.js';
 import type { HomeNodeAssigner, ResolvedHomeNode } from '../homes/homes.js';
 import type { LatLon } from '../members/location.js';
-import type { Peer } from '../members/peer.js';
+import type { CoordinatorPeerView } from '../members/peer.js';
 import type { MemberNodeRegistry } from '../members/registry.js';
 import type { GeoTrafficFlowCounter } from '../watch/traffic-flows.js';
 import {
@@ -39,7 +39,7 @@ import { ClientRequestLimiter } from './client-limiter.js';
 import { GatewayRequestForwarder, HOME_NODE_POLL_MS, HOME_NODE_WAIT_MS } from './delivery.js';
 import { getClientDisconnectSignal } from './disconnect-signal.js';
 import { sendGatewayError, toGatewayErrorResponse, writeGatewayError } from './error-responses.js';
-import { HEALTH_PATH, type LatencyProbePages, NODE_LATENCY_PING_PATH } from './first-visit.js';
+import { type BrowserLatencyProbePlanner, HEALTH_PATH, NODE_LATENCY_PING_PATH } from './first-visit.js';
 import { AccountMoveRateLimiter } from './move-rate-limiter.js';
 import { enforceEntranceRestrictions, getRelayedClientAddress, requireApprovedProxy } from './relayed.js';
 import {
@@ -57,7 +57,7 @@ const SESSION_COOKIE = 'galaxysession';
 export const NODE_SIGN_IN_PATH = '/galaxy-node/enter';
 
 export interface CoordinatorHttpGatewayDeps extends HttpProxyDeps {
-  sessions: GatewaySessions;
+  sessions: GatewayBrowserSessions;
   directory: CoordinatorAccountDirectory;
   homes: HomeNodeAssigner;
   registry: MemberNodeRegistry;
@@ -66,7 +66,7 @@ export interface CoordinatorHttpGatewayDeps extends HttpProxyDeps {
   /** Returns the geographic location of a client's IP address. */
   locate: (address: string) => LatLon | undefined;
   /** Provides the latency measurement page. If omitted, browsers do not measure the nodes. */
-  firstVisits?: Pick<LatencyProbePages, 'pageFor'> | undefined;
+  firstVisits?: Pick<BrowserLatencyProbePlanner, 'pageFor'> | undefined;
   /** Records traffic flows from users to nodes, for the dashboard's map. */
   ways?: Pick<GeoTrafficFlowCounter, 'add'>;
   clock: Clock;
@@ -126,7 +126,8 @@ export class CoordinatorHttpGateway {
         ...(await identifyGatewayCaller(this.deps, facts, request.cookies[NETWORK_SESSION_COOKIE])),
         signal: gone,
       };
-      const isEntering = getUrlPath(facts.url) === NODE_SIGN_IN_PATH || getUrlPath(facts.url) === SIGN_IN_HAND_OFF_PATH;
+      const isEntering =
+        getUrlPath(facts.url) === NODE_SIGN_IN_PATH || getUrlPath(facts.url) === SIGN_IN_RETURN_TO_NODE_PATH;
       if (visit.account === undefined && !isEntering && extractApiKey(facts) === undefined) {
         visit.account = await this.nodeSessions.account(request.cookies[SESSION_COOKIE]);
         visit.hasOnlySession = visit.account !== undefined;
@@ -170,7 +171,7 @@ export class CoordinatorHttpGateway {
     const { url, node } = this.parseReturnToken(back);
     reply.header('set-cookie', cookie);
     const base = url === this.options.networkUrl().replace(/\/$/, '') ? '' : url;
-    redirect(reply, `${base}${SIGN_IN_HAND_OFF_PATH}?${new URLSearchParams({ node, state: stateHash, to })}`);
+    redirect(reply, `${base}${SIGN_IN_RETURN_TO_NODE_PATH}?${new URLSearchParams({ node, state: stateHash, to })}`);
   }
 
   private parseReturnToken(back: string): { url: string; node: string } {
@@ -337,7 +338,7 @@ export class CoordinatorHttpGateway {
     request: FastifyRequest,
     reply: FastifyReply,
     visit: RequestContext,
-    nodes: readonly Peer[],
+    nodes: readonly CoordinatorPeerView[],
     sticky: boolean,
   ): Promise<void> {
     const { account, client, facts, signal } = visit;
@@ -362,7 +363,10 @@ export class CoordinatorHttpGateway {
   }
 
   /** Reloads the account and resolves its home, which may have changed since the request arrived. */
-  private async resolveHomeAgain(visit: RequestContext, { account }: Account): Promise<Peer | undefined> {
+  private async resolveHomeAgain(
+    visit: RequestContext,
+    { account }: AccountDirectoryEntry,
+  ): Promise<CoordinatorPeerView | undefined> {
     visit.account = (await this.deps.directory.byId(account)) ?? visit.account;
     return (await this.home(visit)).home;
   }
@@ -378,7 +382,7 @@ export class CoordinatorHttpGateway {
   private async home(visit: RequestContext): Promise<ResolvedHomeNode> {
     const { clock } = this.deps;
     const until = clock.monotonic() + HOME_NODE_WAIT_MS;
-    let account = visit.account as Account;
+    let account = visit.account as AccountDirectoryEntry;
     for (;;) {
       const resolved = await this.resolve(visit, account);
       account = resolved.account;
@@ -390,18 +394,18 @@ export class CoordinatorHttpGateway {
   }
 
   /** Resolves the home once. Moves triggered by unauthenticated callers are rate-limited. */
-  private resolve(visit: RequestContext, account: Account): Promise<ResolvedHomeNode> {
+  private resolve(visit: RequestContext, account: AccountDirectoryEntry): Promise<ResolvedHomeNode> {
     const mayMove = () => visit.isShown || this.moves.take(account.account, visit.client);
     return this.deps.homes.resolve(account, visit.location, mayMove, visit.timings);
   }
 
-  private nearest(visit: RequestContext): Peer | undefined {
+  private nearest(visit: RequestContext): CoordinatorPeerView | undefined {
     const { node } = this.deps.homes.nearest(visit.location, [], visit.timings);
     return node === undefined ? undefined : this.deps.registry.get(node);
   }
 
   /** Returns the node that this client was last proxied to, if it is still serving. */
-  private affinity(request: FastifyRequest): Peer | undefined {
+  private affinity(request: FastifyRequest): CoordinatorPeerView | undefined {
     const peerId = request.cookies[AFFINITY_COOKIE];
     const peer = peerId === undefined ? undefined : this.deps.registry.get(peerId);
     return peer?.routable && peer.record.state === 'serving' ? peer : undefined;
@@ -439,7 +443,7 @@ function timingsOf(request: FastifyRequest): NodeLatencies {
 }
 
 /** Returns a node's sign-in URL: on its public URL if that is verified, otherwise on the network's address. */
-function enterUrl(node: Peer, to: string): string {
+function enterUrl(node: CoordinatorPeerView, to: string): string {
   const base = node.url.verified ? (node.record.publicUrl?.replace(/\/$/, '') ?? '') : '';
   return `${base}${NODE_SIGN_IN_PATH}?node=${node.record.peerId}&to=${encodeURIComponent(validateRedirectTarget(to) ?? '/')}`;
 }

@@ -3,10 +3,10 @@
  * docs/design/protocol/entrances.md.
  */
 import type { IncomingMessage } from 'node:http';
-import { type AccountProxyNodePolicy, entranceErrors } from '../../protocol/placement/proxies.js';
+import { type AccountProxyNodePolicy, entranceNodeProxyErrors } from '../../protocol/placement/proxies.js';
 import { parseAddress } from '../../protocol/runtime/addresses.js';
 import { getTunnelPeer } from '../../protocol/wire/http-proxy.js';
-import type { Account } from '../directory/directory.js';
+import type { AccountDirectoryEntry } from '../directory/directory.js';
 import type { MemberNodeRegistry } from '../members/registry.js';
 
 export interface RelayedRequestCheckDeps {
@@ -35,11 +35,11 @@ export function getRelayedClientAddress(
 export function requireApprovedProxy(
   { proxies, registry }: RelayedRequestCheckDeps,
   request: IncomingMessage,
-  account?: Account,
+  account?: AccountDirectoryEntry,
 ): void {
   const peer = getTunnelPeer(request);
   if (peer === undefined || proxies?.isProxyFor(account, peer)) return;
-  throw entranceErrors('not-approved', { node: registry.get(peer)?.record.name ?? peer });
+  throw entranceNodeProxyErrors('not-approved', { node: registry.get(peer)?.record.name ?? peer });
 }
 
 /**
@@ -49,10 +49,11 @@ export function requireApprovedProxy(
 export function enforceEntranceRestrictions(
   { proxies, registry }: RelayedRequestCheckDeps,
   request: IncomingMessage,
-  account?: Account,
+  account?: AccountDirectoryEntry,
 ) {
   if (proxies === undefined) return;
-  if (request.url?.startsWith('/interactivetool/') && proxies.hasEntrances) throw entranceErrors('interactive-tool');
+  if (request.url?.startsWith('/interactivetool/') && proxies.hasEntrances)
+    throw entranceNodeProxyErrors('interactive-tool');
   const peer = getTunnelPeer(request);
   if (peer === undefined || account === undefined) return;
   const rejection = proxies.refusal(account, peer, registry.get(account.home)?.record.publicUrl);

@@ -21,7 +21,7 @@ import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import { splitHostPort, toHttpListenError } from '../../protocol/runtime/p2p/listen.js';
 import { type Random, randomHex } from '../../protocol/runtime/random.js';
 import { validateWithSchema } from '../../protocol/runtime/text/schema-messages.js';
-import type { GatewaySessions } from '../directory/sessions.js';
+import type { GatewayBrowserSessions } from '../directory/sessions.js';
 import { gatewayErrors } from '../errors.js';
 import type { MemberNodeRegistry } from '../members/registry.js';
 import {
@@ -39,7 +39,7 @@ export interface CoordinatorHttpServerDeps {
   gateway: CoordinatorHttpGateway;
   /** Answers /healthz, /readyz and /metrics. */
   monitor?: HealthAndMetricsHttpHooks | undefined;
-  sessions: GatewaySessions;
+  sessions: GatewayBrowserSessions;
   registry: MemberNodeRegistry;
   proxies?: RelayedRequestCheckDeps['proxies'];
   random: Random;

@@ -6,7 +6,7 @@
  * far in it. Only a new store id, set by `rejoin`, resets this check.
  */
 import type { ErrorData } from '../../protocol/runtime/errors.js';
-import { type ProcessStartMarker, startHistoryIncludes } from '../../protocol/runtime/store/lineage.js';
+import { type DataFolderStartHistoryEntry, startHistoryIncludes } from '../../protocol/runtime/store/lineage.js';
 import { CLOCK_SKEW_MAX_MS } from '../../protocol/wire/limits.js';
 import { findVersionIncompatibility, type MemberNodeVersionRange } from './versions.js';
 
@@ -16,7 +16,7 @@ export interface NodeRegistrationAttempt {
   bootNonce: string;
   storeId: string;
   /** The data folder's history of process starts. Older versions omit it. */
-  starts?: readonly ProcessStartMarker[] | undefined;
+  starts?: readonly DataFolderStartHistoryEntry[] | undefined;
   /** The node's wall-clock time when it sent the request. */
   nowMs: number;
   version: string;
@@ -35,7 +35,7 @@ export interface LastRegisteredNodeBoot {
   mark?: number | undefined;
 }
 
-export interface NodeRegistrationStanding {
+export interface RegisteringNodeKnownStatus {
   revoked: boolean;
   credentialExpiresAtMs: number;
   /** The node's last admitted process start. Undefined if it has never registered. */
@@ -86,7 +86,7 @@ export type NodeRegistrationDecision =
 
 export function decideNodeRegistration(
   request: NodeRegistrationAttempt,
-  record: NodeRegistrationStanding | undefined,
+  record: RegisteringNodeKnownStatus | undefined,
   rules: NodeRegistrationRules,
 ): NodeRegistrationDecision {
   if (record === undefined) return reject('not-a-member', {}, 'no credential was issued to this PeerId');

@@ -1,5 +1,5 @@
 /** Pure selection of the few nodes to which a new user's browser measures its latency. */
-import { LATENCY_CANDIDATES_MAX } from '../../protocol/runtime/http/timing-page.js';
+import { LATENCY_PROBE_NODES_MAX } from '../../protocol/runtime/http/timing-page.js';
 import type { LatLon } from './location.js';
 import { greatCircleKm } from './routing.js';
 
@@ -39,14 +39,14 @@ export function chooseLatencyProbeNodes<T extends LatencyProbeCandidate>(
   const unlocated = rotated.filter(({ location }) => !location);
   const order = new Set([...located.slice(0, BY_LOCATION), ...unlocated, ...located, ...ranked]);
   let relayed = 0;
-  return [...order].filter(({ isRelayed }) => !isRelayed || ++relayed <= RELAYED_MAX).slice(0, LATENCY_CANDIDATES_MAX);
+  return [...order].filter(({ isRelayed }) => !isRelayed || ++relayed <= RELAYED_MAX).slice(0, LATENCY_PROBE_NODES_MAX);
 }
 
 /** Picks geographically spread nodes for a user of unknown location: each is the farthest from those already picked. */
 function pickSpreadOut<T extends LatencyProbeCandidate>(nodes: readonly T[]): T[] {
   let left = nodes.flatMap((node) => (node.location ? [{ node, at: node.location, km: Infinity }] : []));
   const taken: T[] = [];
-  while (left.length > 0 && taken.length < LATENCY_CANDIDATES_MAX) {
+  while (left.length > 0 && taken.length < LATENCY_PROBE_NODES_MAX) {
     const next = left.reduce((best, one) => (one.km > best.km ? one : best));
     taken.push(next.node);
     left = left.filter((one) => one !== next);

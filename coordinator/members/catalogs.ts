@@ -1,21 +1,21 @@
 /**
  * Each member's catalog of tools and reference data. Held only in memory, because nodes resend it at each registration.
  */
-import { ToolAndReferenceCatalog, type ToolOrReferenceFingerprint } from '../../protocol/account/catalog.js';
+import { AdvertisedToolsAndReferenceData, type ToolOrReferenceFingerprint } from '../../protocol/account/catalog.js';
 import { isAtLeastVersion030 } from '../../protocol/wire/versions.js';
 import type { MemberNodeRegistry } from './registry.js';
 
 export class ToolAndReferenceCatalogsByNode {
-  private readonly byPeer = new Map<string, ToolAndReferenceCatalog>();
+  private readonly byPeer = new Map<string, AdvertisedToolsAndReferenceData>();
 
   constructor(private readonly deps: { registry: Pick<MemberNodeRegistry, 'get' | 'list'> }) {}
 
-  set(peer: string, catalog: ToolAndReferenceCatalog): void {
+  set(peer: string, catalog: AdvertisedToolsAndReferenceData): void {
     this.byPeer.set(peer, catalog);
   }
 
   /** Returns a node's catalog. Undefined if the node has not advertised one or has been downgraded. */
-  of(peer: string): ToolAndReferenceCatalog | undefined {
+  of(peer: string): AdvertisedToolsAndReferenceData | undefined {
     return this.isOld(peer) ? undefined : this.byPeer.get(peer);
   }
 
@@ -25,7 +25,7 @@ export class ToolAndReferenceCatalogsByNode {
   }
 
   nodesWith(needs: readonly ToolOrReferenceFingerprint[], except: string): string[] {
-    const lacking = ToolAndReferenceCatalog.lacking(needs);
+    const lacking = AdvertisedToolsAndReferenceData.lacking(needs);
     return this.serving(except).filter((peer) => lacking(this.of(peer)).length === 0);
   }
 
@@ -39,7 +39,7 @@ export class ToolAndReferenceCatalogsByNode {
   ): { needs: ToolOrReferenceFingerprint[]; unknown: number } {
     const others = this.serving(peer).map((other) => this.of(other));
     const isUnique = (need: ToolOrReferenceFingerprint) => {
-      const lacking = ToolAndReferenceCatalog.lacking([need]);
+      const lacking = AdvertisedToolsAndReferenceData.lacking([need]);
       return others.every((catalog) => lacking(catalog).length > 0);
     };
     return { needs: needs.filter(isUnique), unknown: others.filter((catalog) => catalog === undefined).length };

@@ -19,7 +19,7 @@ export interface GeoDatabasePaths {
   ipv6: string;
 }
 
-export interface GeoDatabaseSource {
+export interface GeoIpDatabaseFileProvider {
   /** Returns the database files if they are already installed. */
   find(): Promise<GeoDatabasePaths | undefined>;
   fetch(signal: AbortSignal): Promise<GeoDatabasePaths>;
@@ -40,7 +40,7 @@ export class DefaultGeoDatabase implements GeoDatabase, LifecycleService {
   private readonly opened = new Map<string, GeoDatabase | null>();
   private readonly background: BackgroundTasks;
 
-  constructor(private readonly deps: { source: GeoDatabaseSource; clock: Clock; log: Logger }) {
+  constructor(private readonly deps: { source: GeoIpDatabaseFileProvider; clock: Clock; log: Logger }) {
     this.background = new BackgroundTasks(deps);
   }
 

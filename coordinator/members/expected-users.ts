@@ -5,7 +5,7 @@ import type { Clock } from '../../protocol/runtime/clock.js';
 const EXPECTED_MS = 30_000;
 const EXPECTED_MAX = 10_000;
 
-export class PendingUserArrivals {
+export class RoutedUsersNotYetArrived {
   /** Account → when it was routed, and its weight as a number of queued jobs. */
   private readonly sent = new Map<string, { at: number; weight: number }>();
   private weights = 0;

@@ -84,7 +84,7 @@ export interface PublicUrlCheckResult {
   atMs: number;
 }
 
-export interface Peer {
+export interface CoordinatorPeerView {
   readonly record: PeerRecord;
   readonly location: LatLon | undefined;
   readonly presence: PeerPresence;
@@ -108,7 +108,7 @@ export interface Peer {
 }
 
 /** One row of the node list shown to operators. */
-export interface PeerListEntry {
+export interface OperatorNodeListEntry {
   peerId: string;
   name: string;
   nodeNumber: number;
@@ -140,7 +140,7 @@ export interface PeerListEntry {
 export const DEPARTED_PEER_LISTED_MS = 30 * 24 * 3600 * 1000;
 
 export function hasLeftLongAgo(
-  { presence, leftAtMs }: Pick<PeerListEntry, 'presence' | 'leftAtMs'>,
+  { presence, leftAtMs }: Pick<OperatorNodeListEntry, 'presence' | 'leftAtMs'>,
   now: number,
 ): boolean {
   return presence === 'left' && now - (leftAtMs ?? 0) >= DEPARTED_PEER_LISTED_MS;
@@ -195,11 +195,11 @@ export function createPeerRecord(peerId: string, now: number): PeerRecord {
 }
 
 export function createInitialPublicUrlCheck(publicUrl: string | null): PublicUrlCheckResult {
-  const reason = publicUrl === null ? 'it has no public URL' : 'not checked yet';
+  const reason = publicUrl === null ? 'no public URL is set' : 'not checked yet';
   return { verified: false, reason, atMs: Number.NEGATIVE_INFINITY };
 }
 
-export function toPeerListEntry(peer: Peer): PeerListEntry {
+export function toOperatorNodeListEntry(peer: CoordinatorPeerView): OperatorNodeListEntry {
   return {
     peerId: peer.record.peerId,
     name: peer.record.name,
@@ -225,6 +225,6 @@ export function toPeerListEntry(peer: Peer): PeerListEntry {
   };
 }
 
-function isBehind({ record: { version, state }, presence }: Peer): boolean {
+function isBehind({ record: { version, state }, presence }: CoordinatorPeerView): boolean {
   return version !== '' && state !== 'revoked' && presence !== 'left' && compareVersions(version, packageVersion()) < 0;
 }

@@ -1,10 +1,10 @@
 /** Explains to the operator which nodes browsers cannot use directly. Pure. */
 import { isLoopbackHost } from '../../protocol/runtime/addresses.js';
 import { getRejectedPublicUrlHint } from '../../protocol/runtime/http/public-url.js';
-import type { PeerListEntry } from './peer.js';
+import type { OperatorNodeListEntry } from './peer.js';
 
 /** A problem that affects redirects to a group of nodes, and its fix. */
-export interface BrowserAccessProblem {
+export interface BrowserRedirectToNodeProblem {
   problem: string;
   remedy: string;
 }
@@ -17,9 +17,9 @@ export function isMixedContent(publicUrl: string, networkUrl: string): boolean {
   return networkUrl.startsWith('https:') && /^http:/i.test(publicUrl) && !isLoopbackHost(new URL(publicUrl).hostname);
 }
 
-type Row = Pick<PeerListEntry, 'name' | 'state' | 'presence' | 'publicUrl' | 'urlVerified' | 'urlReason'>;
+type Row = Pick<OperatorNodeListEntry, 'name' | 'state' | 'presence' | 'publicUrl' | 'urlVerified' | 'urlReason'>;
 
-export function findNodesUnusableByBrowsers(rows: readonly Row[], networkUrl: string): BrowserAccessProblem[] {
+export function findNodesUnusableByBrowsers(rows: readonly Row[], networkUrl: string): BrowserRedirectToNodeProblem[] {
   const alive = rows.filter(({ presence, state }) => presence === 'alive' && state !== 'revoked');
   const byReason = new Map<string, Row[]>();
   for (const row of alive.filter(({ urlVerified }) => !urlVerified)) {

@@ -12,25 +12,25 @@ import type { NodeMembershipList } from '../../protocol/trust/members.js';
 import { isMemberReadyForVersion030 } from '../../protocol/wire/versions.js';
 import { coordinatorErrors } from '../errors.js';
 import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
-import type { NodeRegistrationStanding } from './admission.js';
-import { PendingUserArrivals } from './expected-users.js';
+import type { RegisteringNodeKnownStatus } from './admission.js';
+import { RoutedUsersNotYetArrived } from './expected-users.js';
 import type { LatLon } from './location.js';
 import { EventLoopLagTracker } from './loop-lateness.js';
 import {
   applyRegistrationToRecord,
   assertPeerTransition,
+  type CoordinatorPeerView,
   createInitialPublicUrlCheck,
   createPeerRecord,
+  type OperatorNodeListEntry,
   PEER_STATE_TRANSITIONS,
-  type Peer,
-  type PeerListEntry,
   type PeerLoad,
   type PeerRecord,
   type PeerRegistrationInfo,
   type PeerState,
   type PublicUrlCheckResult,
   peerRecordSchema,
-  toPeerListEntry,
+  toOperatorNodeListEntry,
   withPeerState,
 } from './peer.js';
 import {
@@ -57,7 +57,7 @@ interface Entry {
   logPartners: readonly string[];
   /** Whether a drain was announced over `/galaxy/handover/1`, so that a delayed heartbeat cannot cancel it. */
   drainAnnounced: boolean;
-  expected: PendingUserArrivals;
+  expected: RoutedUsersNotYetArrived;
 }
 
 const SWEEP_MS = 250;
@@ -68,7 +68,7 @@ export interface MemberNodeRegistryOptions extends Omit<PeerPresenceTimingRules,
 
 export class MemberNodeRegistry {
   private readonly peers = new Map<string, Entry>();
-  private readonly listeners = new Listeners<Peer>();
+  private readonly listeners = new Listeners<CoordinatorPeerView>();
   private cancelSweep: Cancel | undefined;
   private unsubscribe: (() => void) | undefined;
   private readonly lateness: EventLoopLagTracker;
@@ -110,27 +110,27 @@ export class MemberNodeRegistry {
     this.unsubscribe?.();
   }
 
-  get(peerId: string): Peer | undefined {
+  get(peerId: string): CoordinatorPeerView | undefined {
     const entry = this.peers.get(peerId);
     return entry && this.view(entry);
   }
 
   /** Returns all peers, ordered by node number. */
-  list(): Peer[] {
+  list(): CoordinatorPeerView[] {
     return [...this.peers.values()]
       .sort((a, b) => a.record.nodeNumber - b.record.nodeNumber)
       .map((entry) => this.view(entry));
   }
 
-  rows(): PeerListEntry[] {
-    return this.list().map(toPeerListEntry);
+  rows(): OperatorNodeListEntry[] {
+    return this.list().map(toOperatorNodeListEntry);
   }
 
   /**
    * Finds a peer by PeerId or by a unique name.
    * @throws `coordinator/no-such-peer`, `coordinator/peer-ambiguous`
    */
-  find(nameOrId: string): Peer {
+  find(nameOrId: string): CoordinatorPeerView {
     const byId = this.get(nameOrId);
     if (byId) return byId;
     const named = this.list().filter((peer) => peer.record.name === nameOrId && peer.record.state !== 'revoked');
@@ -152,7 +152,7 @@ export class MemberNodeRegistry {
     return [this.op({ ...(before ?? createPeerRecord(member.peerId, this.deps.clock.now())), ...member })];
   }
 
-  admissionRecord(peerId: string, live: boolean): NodeRegistrationStanding | undefined {
+  admissionRecord(peerId: string, live: boolean): RegisteringNodeKnownStatus | undefined {
     const revoked = this.deps.members.revocationOf(peerId) !== undefined;
     const credential = this.deps.members.get(peerId)?.credential;
     const entry = this.peers.get(peerId);
@@ -353,7 +353,7 @@ export class MemberNodeRegistry {
     return this.lateness.ms;
   }
 
-  onChange(listener: (peer: Peer) => void): () => void {
+  onChange(listener: (peer: CoordinatorPeerView) => void): () => void {
     return this.listeners.add(listener);
   }
 
@@ -429,7 +429,7 @@ export class MemberNodeRegistry {
       url: createInitialPublicUrlCheck(record.publicUrl),
       logPartners: [],
       drainAnnounced: false,
-      expected: new PendingUserArrivals(this.deps.clock),
+      expected: new RoutedUsersNotYetArrived(this.deps.clock),
     };
     this.peers.set(peerId, entry);
     return entry;
@@ -468,7 +468,7 @@ export class MemberNodeRegistry {
     return entry;
   }
 
-  private view(entry: Entry): Peer {
+  private view(entry: Entry): CoordinatorPeerView {
     const { clock } = this.deps;
     const { record, location, presence, presenceReason, lostAtMs, wellSinceMs, load, url, logPartners } = entry;
     const { lastHeardMs } = entry.heard;

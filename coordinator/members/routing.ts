@@ -11,10 +11,10 @@
 
 import { getLatencyCookieKey, type NodeLatencies } from '../../protocol/runtime/http/timing-page.js';
 import type { LatLon } from './location.js';
-import type { Peer, PeerState } from './peer.js';
+import type { CoordinatorPeerView, PeerState } from './peer.js';
 
 /** How many of an account's required tools and reference data a node lacks. */
-export interface UnmetRequirementCounts {
+export interface MissingToolAndReferenceDataCounts {
   /** Whether the node predates 0.3.0, and so ignores the pinned tool versions and reference data of submitted work. */
   isOld: boolean;
   open: number;
@@ -46,11 +46,14 @@ export interface UserRoutingCandidateNode {
   /** Whether the node already replicates the account log, and so need not fetch it. */
   hasLog?: boolean;
   /** The account's requirements that the node lacks. Set only when choosing a home. */
-  gap?: UnmetRequirementCounts;
+  gap?: MissingToolAndReferenceDataCounts;
 }
 
 /** Converts a peer to routing input. `partners` are the PeerIds of the current home's log partners. */
-export function toUserRoutingCandidateNode(peer: Peer, partners?: readonly string[]): UserRoutingCandidateNode {
+export function toUserRoutingCandidateNode(
+  peer: CoordinatorPeerView,
+  partners?: readonly string[],
+): UserRoutingCandidateNode {
   const { peerId, name, state } = peer.record;
   return {
     peerId,
@@ -165,7 +168,7 @@ export function isOverloaded(node: Pick<UserRoutingCandidateNode, 'slots' | 'que
   return node.queued + node.assigned > Math.max(1, node.slots) * OVERLOAD_QUEUED_JOBS_PER_SLOT;
 }
 
-export function loadPenaltyMs(
+export function computeNodeLoadPenaltyMs(
   node: Pick<UserRoutingCandidateNode, 'slots' | 'queued' | 'running' | 'assigned'>,
 ): number {
   const slots = Math.max(1, node.slots);
@@ -227,7 +230,7 @@ export function chooseBestNodeForUser(
   return { node: best.peerId, reasons: [`${best.name}: ${best.why}`, ...reasons], ranked };
 }
 
-const GAP_REASONS: Record<keyof UnmetRequirementCounts, string> = {
+const GAP_REASONS: Record<keyof MissingToolAndReferenceDataCounts, string> = {
   isOld: 'it runs an older version',
   open: 'it lacks tools or reference data that unfinished work needs',
   recent: 'it lacks tools or reference data that recent work needed',
@@ -236,7 +239,7 @@ const GAP_REASONS: Record<keyof UnmetRequirementCounts, string> = {
 /** Keeps the nodes that best meet one kind of requirement, and records a reason for excluding each of the others. */
 function bestFitting(
   nodes: UserRoutingCandidateNode[],
-  respect: keyof UnmetRequirementCounts,
+  respect: keyof MissingToolAndReferenceDataCounts,
   reasons: string[],
 ): UserRoutingCandidateNode[] {
   const gapOf = (node: UserRoutingCandidateNode) => Number(node.gap?.[respect] ?? 0);
@@ -297,7 +300,7 @@ function rank(request: UserRoutingRequest, nodes: readonly UserRoutingCandidateN
   return nodes
     .map((node) => {
       const { rttMs, how } = roundTrip(request.client, node);
-      const loadMs = loadPenaltyMs(node);
+      const loadMs = computeNodeLoadPenaltyMs(node);
       const fetchMs = PENALTY_NO_LOG_MS + Math.round((request.logEntries ?? 0) / ENTRIES_PER_PENALTY_MS);
       const logMs = node.hasLog === false ? fetchMs : 0;
       const costMs = rttMs + loadMs + logMs;

@@ -1,6 +1,6 @@
 /** Pure check that a node's version is compatible with the coordinator and with every other connected node. */
 import { findVersionMismatch, type SupportedPeerVersionRange } from '../../protocol/wire/versions.js';
-import type { Peer } from './peer.js';
+import type { CoordinatorPeerView } from './peer.js';
 
 export interface MemberNodeVersionRange extends SupportedPeerVersionRange {
   name: string;
@@ -13,7 +13,7 @@ export interface VersionIncompatibility {
 }
 
 /** Returns the versions of the other connected nodes. Dead and absent nodes are checked when they return. */
-export function getOtherNodeVersions(peers: readonly Peer[], own: string): MemberNodeVersionRange[] {
+export function getOtherNodeVersions(peers: readonly CoordinatorPeerView[], own: string): MemberNodeVersionRange[] {
   return peers
     .filter(({ record, presence }) => record.peerId !== own && (presence === 'alive' || presence === 'unroutable'))
     .map(({ record }) => record);

@@ -7,11 +7,11 @@ import { describeError, isDomainError } from '../../protocol/runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import { startDeadline } from '../../protocol/runtime/waiting/deadline.js';
-import type { Peer } from './peer.js';
+import type { CoordinatorPeerView } from './peer.js';
 import type { MemberNodeRegistry } from './registry.js';
 
 /** The names of the nodes that can (`reach`) and cannot (`lack`) reach the lost node. */
-export interface IndirectProbeReports {
+export interface IndirectNodeProbeResults {
   reach: readonly string[];
   lack: readonly string[];
   /** Serving nodes that have not responded yet. Set only while there are fewer than two reports. */
@@ -77,7 +77,7 @@ export class IndirectNodeProber implements LifecycleService {
     await this.background.stop();
   }
 
-  about(peerId: string): IndirectProbeReports {
+  about(peerId: string): IndirectNodeProbeResults {
     const { registry } = this.deps;
     const round = this.refresh(registry.get(peerId));
     const reportersOf = (result: ProbeResult) =>
@@ -91,7 +91,7 @@ export class IndirectNodeProber implements LifecycleService {
     return { reach, lack, isAsking, ...(isShort ? { awaited: late.map(nameOf) } : {}) };
   }
 
-  private changed(peer: Peer): void {
+  private changed(peer: CoordinatorPeerView): void {
     const { peerId, state } = peer.record;
     if (peer.routable && state === 'serving') this.serving.add(peerId);
     else this.serving.delete(peerId);
@@ -111,7 +111,7 @@ export class IndirectNodeProber implements LifecycleService {
    * Returns a peer's probe round, starting a new one if it is due. Undefined if the peer is reachable or announced its
    * departure.
    */
-  private refresh(peer: Peer | undefined): ProbeRound | undefined {
+  private refresh(peer: CoordinatorPeerView | undefined): ProbeRound | undefined {
     if (peer?.lostAtMs === undefined || peer.awayUntil !== undefined || peer.presence === 'left') return undefined;
     const { lostAtMs, record } = peer;
     const now = this.deps.clock.monotonic();
@@ -159,7 +159,7 @@ export class IndirectNodeProber implements LifecycleService {
    * Chooses the nodes to ask: first the lost node's log partners, which had the latest contact, then those that
    * responded before.
    */
-  private witnessesFor({ logPartners }: Peer, { said }: ProbeRound): string[] {
+  private witnessesFor({ logPartners }: CoordinatorPeerView, { said }: ProbeRound): string[] {
     const answered = [...(said ?? [])].filter(([, result]) => isAnswer(result)).map(([witness]) => witness);
     const chosen = new Set([...logPartners, ...answered].filter((witness) => this.serving.has(witness)));
     for (const witness of this.serving) {

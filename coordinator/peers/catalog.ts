@@ -2,13 +2,13 @@
  * The coordinator's handlers for `/galaxy/catalog/1`. A node may report on and query only the accounts whose home it
  * is.
  */
-import { ToolAndReferenceCatalog } from '../../protocol/account/catalog.js';
+import { AdvertisedToolsAndReferenceData } from '../../protocol/account/catalog.js';
 import { toolAndReferenceCatalogCalls } from '../../protocol/calls/catalog.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
 import { defineRpcHandler, serveCalls } from '../../protocol/wire/rpc.js';
-import type { Account, CoordinatorAccountDirectory } from '../directory/directory.js';
+import type { AccountDirectoryEntry, CoordinatorAccountDirectory } from '../directory/directory.js';
 import type { AccountToolAndReferenceNeedsStore } from '../homes/demands.js';
 import type { AccountMover } from '../homes/moves.js';
 import type { ToolAndReferenceCatalogsByNode } from '../members/catalogs.js';
@@ -27,11 +27,11 @@ export async function serveToolCatalogRpc(deps: ToolCatalogRpcHandlerDeps): Prom
   const { directory, catalogs, demands, moves } = deps;
   const homedAt = async (peer: string, ids: string[]) => {
     const accounts = await Promise.all(ids.map((id) => directory.byId(id)));
-    return accounts.filter((account): account is Account => account?.home === peer);
+    return accounts.filter((account): account is AccountDirectoryEntry => account?.home === peer);
   };
   await serveCalls(deps, 'catalog', [
     defineRpcHandler(toolAndReferenceCatalogCalls.advertise, async ({ catalog }, { peer }) => {
-      catalogs.set(peer, new ToolAndReferenceCatalog(Buffer.from(catalog, 'base64')));
+      catalogs.set(peer, new AdvertisedToolsAndReferenceData(Buffer.from(catalog, 'base64')));
       return {};
     }),
     defineRpcHandler(toolAndReferenceCatalogCalls.nodesWith, async ({ needs }, { peer }) => ({

@@ -9,7 +9,7 @@ import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import { getExponentialDelayMs } from '../../protocol/runtime/waiting/backoff.js';
 
-export interface FailedNodeCommand {
+export interface FailedCoordinatorToNodeCommand {
   what: CoordinatorAccountCommand['what'];
   account: string;
   /** The node's error code, or 'unanswered' after a timeout. */
@@ -21,7 +21,7 @@ export interface FailedNodeCommand {
   again: boolean;
 }
 
-export interface NodeCommandTrackerDeps {
+export interface CoordinatorToNodeCommandSenderDeps {
   /** Sends a command. Returns false if the node is not connected. */
   send: (peer: string, id: number, command: CoordinatorAccountCommand) => boolean;
   /** Whether the command is still consistent with the account's current home in the directory. */
@@ -53,14 +53,14 @@ const RESPONSE_TIMEOUT_MS = 3 * 60_000;
 const COMMANDS_MAX = 10_000;
 const SHOWN_MAX = 20;
 
-export class NodeCommandTracker {
+export class CoordinatorToNodeCommandSender {
   /** PeerId → pending commands, keyed by kind and account. */
   private readonly peers = new Map<string, Map<string, PendingCommand>>();
   /** Commands awaiting a response, by id. */
   private readonly sent = new Map<number, { peer: string; name: string }>();
   private nextId = 1;
 
-  constructor(private readonly deps: NodeCommandTrackerDeps) {}
+  constructor(private readonly deps: CoordinatorToNodeCommandSenderDeps) {}
 
   /**
    * Sends a command and tracks it. Returns false if the node is not connected; it fetches its leases when it
@@ -107,8 +107,8 @@ export class NodeCommandTracker {
   }
 
   /** Returns the number of a node's failed, still current commands, and the first few of them. */
-  failures(peer: string): { count: number; first: FailedNodeCommand[] } {
-    const first: FailedNodeCommand[] = [];
+  failures(peer: string): { count: number; first: FailedCoordinatorToNodeCommand[] } {
+    const first: FailedCoordinatorToNodeCommand[] = [];
     let count = 0;
     for (const { command, failure, attempts, isOver } of this.peers.get(peer)?.values() ?? []) {
       if (failure === undefined || !this.deps.isMeant(peer, command)) continue;
@@ -167,7 +167,7 @@ export type StatusAudience = 'public' | 'operator';
 
 /** Describes the first failed command in readable text. Returns null if there is none. */
 export function describeFailedCommands(
-  { count, first: [worst] }: ReturnType<NodeCommandTracker['failures']>,
+  { count, first: [worst] }: ReturnType<CoordinatorToNodeCommandSender['failures']>,
   audience: StatusAudience,
 ): string | null {
   if (worst === undefined) return null;

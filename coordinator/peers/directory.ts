@@ -3,10 +3,10 @@
 import { PUBLISHED_RECORDS_INDEX_KEY } from '../../protocol/account/kind.js';
 import { type AccountRecordKind, SHAREABLE_ITEM_KINDS } from '../../protocol/account/records.js';
 import {
+  ACCOUNT_LEASES_PER_PAGE_MAX,
+  type AccountDirectoryWireRecord,
   accountDirectoryCalls,
   DIRECTORY_ACCOUNTS_PER_CALL_MAX,
-  type DirectoryAccountMessage,
-  LEASES_PAGE_MAX,
   SHARING_OWNERS_LISTED_MAX,
 } from '../../protocol/calls/directory.js';
 import { accountDirectoryErrors } from '../../protocol/calls/directory-errors.js';
@@ -21,19 +21,19 @@ import { institutionOfAccount } from '../../protocol/trust/institution.js';
 import type { NodeMembershipList } from '../../protocol/trust/members.js';
 import { defineRpcHandler, serveCalls, withCallerCheck } from '../../protocol/wire/rpc.js';
 import {
-  type Account,
+  type AccountDirectoryEntry,
   type CoordinatorAccountDirectory,
   getFailbackTarget,
   getPreferredHome,
 } from '../directory/directory.js';
-import type { GatewaySessions } from '../directory/sessions.js';
+import type { GatewayBrowserSessions } from '../directory/sessions.js';
 import { isAcceptablePasswordHash, type SignInPasswordVerifier } from '../directory/sign-in.js';
 import type { HomeNodeAssigner } from '../homes/homes.js';
 import type { MemberNodeRegistry } from '../members/registry.js';
 import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
 import type { AccountDirectoryRecovery } from '../repository/directory-recovery.js';
 import type { UnreplicatedAccountChangeCounts } from '../repository/heads.js';
-import type { CoordinatorQuorum } from '../standby/authority.js';
+import type { CoordinatorWriteQuorumGuard } from '../standby/authority.js';
 import type { AccountDirectoryChangeReplicator } from '../standby/second-machine.js';
 
 const ACCOUNTS_SCANNED_MAX = 10_000;
@@ -44,14 +44,14 @@ export interface AccountDirectoryRpcDeps {
   registry: Pick<MemberNodeRegistry, 'get'>;
   members?: Pick<NodeMembershipList, 'byNumber' | 'institutionOf'>;
   homes: HomeNodeAssigner;
-  authority?: Pick<CoordinatorQuorum, 'require'>;
+  authority?: Pick<CoordinatorWriteQuorumGuard, 'require'>;
   secondMachine?: Pick<AccountDirectoryChangeReplicator, 'secure'>;
   /**
    * Whether the member's calls may be served. False if it may know a higher term, or hold changes that the directory
    * lacks.
    */
   mayAnswer?(peer: string): boolean;
-  sessions: GatewaySessions;
+  sessions: GatewayBrowserSessions;
   signIn: SignInPasswordVerifier;
   reminders: AccountDirectoryRecovery;
   /** Returns the account's unreplicated changes that are stranded on other nodes. */
@@ -65,13 +65,13 @@ export interface AccountDirectoryRpcDeps {
 export async function serveAccountDirectoryRpc(deps: AccountDirectoryRpcDeps): Promise<void> {
   const { directory, sessions } = deps;
 
-  const requireHome = async (account: string, peer: string): Promise<Account> => {
+  const requireHome = async (account: string, peer: string): Promise<AccountDirectoryEntry> => {
     const found = await directory.byId(account);
     if (found === undefined) throw accountDirectoryErrors('not-found');
     if (found.home !== peer) throw accountDirectoryErrors('not-home', { account });
     return found;
   };
-  const message = (account: Account, peer: string): DirectoryAccountMessage => ({
+  const message = (account: AccountDirectoryEntry, peer: string): AccountDirectoryWireRecord => ({
     account: account.account,
     email: account.email,
     username: account.username,
@@ -80,7 +80,7 @@ export async function serveAccountDirectoryRpc(deps: AccountDirectoryRpcDeps): P
     epoch: account.epoch,
     ...(account.origin === undefined ? {} : { origin: account.origin }),
   });
-  const found = (account: Account | undefined, peer: string) => ({
+  const found = (account: AccountDirectoryEntry | undefined, peer: string) => ({
     account: account === undefined ? null : message(account, peer),
   });
 
@@ -210,7 +210,7 @@ export async function serveAccountDirectoryRpc(deps: AccountDirectoryRpcDeps): P
     defineRpcHandler(accountDirectoryCalls.leases, async ({ after }, { peer }) => {
       const leases = [];
       for await (const id of directory.homedAt(peer, after)) {
-        if (leases.length === LEASES_PAGE_MAX) return { leases, more: true };
+        if (leases.length === ACCOUNT_LEASES_PER_PAGE_MAX) return { leases, more: true };
         const account = await directory.byId(id);
         if (account?.home !== peer) continue;
         const lease = { account: id, epoch: account.epoch, lease: directory.lease(account) };

@@ -1,13 +1,13 @@
 /** The coordinator's handlers for the erasure calls of `/galaxy/deletion/1`. */
 import {
+  ACCOUNT_ERASURE_HOLDERS_PAGE_MAX,
   ACCOUNT_TOMBSTONES_PAGE_MAX,
   accountErasureCalls,
-  ERASURE_HOLDERS_PAGE_MAX,
 } from '../../protocol/calls/erasure.js';
 import { ACCOUNT_TOMBSTONES_DB_NAMESPACE, type AccountTombstoneStore } from '../../protocol/erasure/tombstones.js';
 import { verifySignedErasureOrder } from '../../protocol/trust/erasure.js';
 import { defineRpcHandler, type RpcHandler } from '../../protocol/wire/rpc.js';
-import type { AccountErasureCoordinator } from '../repository/erasures.js';
+import type { CoordinatorAccountErasureService } from '../repository/erasures.js';
 import type { AccountDirectoryChangeReplicator } from '../standby/second-machine.js';
 
 export function createErasureCallHandlers({
@@ -15,7 +15,7 @@ export function createErasureCallHandlers({
   tombstones,
   secondMachine,
 }: {
-  erasures: AccountErasureCoordinator;
+  erasures: CoordinatorAccountErasureService;
   tombstones: AccountTombstoneStore;
   secondMachine?: Pick<AccountDirectoryChangeReplicator, 'secure'>;
 }): RpcHandler[] {
@@ -43,7 +43,7 @@ export function createErasureCallHandlers({
       blobs: await erasures.unsharedFiles(account, after),
     })),
     defineRpcHandler(accountErasureCalls.holders, async ({ account, offset }) => ({
-      holders: (await erasures.holders(account)).slice(offset, offset + ERASURE_HOLDERS_PAGE_MAX),
+      holders: (await erasures.holders(account)).slice(offset, offset + ACCOUNT_ERASURE_HOLDERS_PAGE_MAX),
     })),
   ];
 }

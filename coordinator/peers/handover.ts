@@ -9,13 +9,13 @@ import type { Clock } from '../../protocol/runtime/clock.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
 import { defineRpcHandler, serveCalls } from '../../protocol/wire/rpc.js';
-import type { Account, CoordinatorAccountDirectory } from '../directory/directory.js';
-import type { NodeDrainManager } from '../drains/drains.js';
+import type { AccountDirectoryEntry, CoordinatorAccountDirectory } from '../directory/directory.js';
+import type { CoordinatorDrainManager } from '../drains/drains.js';
 import type { HomeNodeAssigner } from '../homes/homes.js';
 import type { AccountMover } from '../homes/moves.js';
 import type { MemberNodeRegistry } from '../members/registry.js';
 import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
-import type { CoordinatorQuorum } from '../standby/authority.js';
+import type { CoordinatorWriteQuorumGuard } from '../standby/authority.js';
 import type { AccountDirectoryChangeReplicator } from '../standby/second-machine.js';
 
 /** The reason returned when a node repeats a handover request whose response was lost. */
@@ -23,8 +23,8 @@ const ALREADY_HANDED_OVER = ['the account has already been handed over'];
 
 export interface NodeDrainRpcHandlerDeps {
   host: Pick<P2pHost, 'handle'>;
-  drains: NodeDrainManager;
-  authority?: Pick<CoordinatorQuorum, 'require'>;
+  drains: CoordinatorDrainManager;
+  authority?: Pick<CoordinatorWriteQuorumGuard, 'require'>;
   secondMachine?: Pick<AccountDirectoryChangeReplicator, 'secure'>;
   homes: HomeNodeAssigner;
   /** Checks tool requirements before failback. If omitted, accounts fail back regardless of them. */
@@ -37,7 +37,7 @@ export interface NodeDrainRpcHandlerDeps {
 
 export async function serveNodeDrainRpc(deps: NodeDrainRpcHandlerDeps): Promise<void> {
   const { drains, directory, registry } = deps;
-  const newHome = ({ home, epoch }: Account, reasons: readonly string[]) => {
+  const newHome = ({ home, epoch }: AccountDirectoryEntry, reasons: readonly string[]) => {
     const peer = registry.get(home);
     return {
       home,

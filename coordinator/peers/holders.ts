@@ -13,7 +13,7 @@ import { defineErrors } from '../../protocol/runtime/errors.js';
 import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
 import { runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
 import { abortStreamOnSignal, FrameReader, writeFrame } from '../../protocol/wire/bulk.js';
-import { LIBP2P_PROTOCOLS, PROTOCOL_LIMITS } from '../../protocol/wire/limits.js';
+import { LIBP2P_PROTOCOL_LIMITS, LIBP2P_PROTOCOLS } from '../../protocol/wire/limits.js';
 import { callPeer } from '../../protocol/wire/rpc.js';
 import type { HolderContentQueries } from '../drains/holder-verifier.js';
 
@@ -30,14 +30,14 @@ export const drainHolderQueryErrors = defineErrors('holder', {
   },
 });
 
-export interface HolderQueryClientDeps {
+export interface DrainHolderQueryClientDeps {
   host: Pick<P2pHost, 'openStream' | 'peerId'>;
   repository: { readonly blobs: BlobStore; readonly accounts: AccountLog };
   clock: Clock;
 }
 
-export class HolderQueryClient implements HolderContentQueries {
-  constructor(private readonly deps: HolderQueryClientDeps) {}
+export class DrainHolderQueryClient implements HolderContentQueries {
+  constructor(private readonly deps: DrainHolderQueryClientDeps) {}
 
   async held(peer: string, ids: readonly string[], signal: AbortSignal): Promise<ReadonlySet<string>> {
     if (this.isLocal(peer)) return this.deps.repository.blobs.keep(ids);
@@ -47,14 +47,14 @@ export class HolderQueryClient implements HolderContentQueries {
 
   checkChunk(peer: string, id: string, chunk: number, signal: AbortSignal): Promise<void> {
     if (this.isLocal(peer)) return this.checkLocal(id, chunk);
-    return runWithTimeout(this.deps.clock, PROTOCOL_LIMITS.blob.deadlineMs, signal, (limit) =>
+    return runWithTimeout(this.deps.clock, LIBP2P_PROTOCOL_LIMITS.blob.deadlineMs, signal, (limit) =>
       this.checkRemote(peer, id, chunk, limit),
     );
   }
 
   private async checkRemote(peer: string, id: string, chunk: number, limit: AbortSignal): Promise<void> {
     const inner = await this.deps.host.openStream(peer, LIBP2P_PROTOCOLS.blob, limit);
-    const stream = new IdleTimeoutStream(inner, this.deps.clock, PROTOCOL_LIMITS.blob.deadlineMs);
+    const stream = new IdleTimeoutStream(inner, this.deps.clock, LIBP2P_PROTOCOL_LIMITS.blob.deadlineMs);
     const unwatch = abortStreamOnSignal(stream, limit);
     try {
       const reader = new FrameReader(stream);

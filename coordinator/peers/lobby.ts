@@ -3,7 +3,7 @@
  * a node joins or learns why it is being rejected. All other hosts drop non-members before stream multiplexing.
  */
 
-import { joinCall, revocationStatusCall } from '../../protocol/calls/join.js';
+import { joinCall, nodeRevocationStatusCall } from '../../protocol/calls/join.js';
 import { joinErrors } from '../../protocol/calls/join-errors.js';
 import { nodeRegistrationErrors } from '../../protocol/calls/register-errors.js';
 import { PEER_ADDRESSES_MAX } from '../../protocol/calls/shapes.js';
@@ -13,7 +13,7 @@ import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
 import { packageVersion } from '../../protocol/runtime/package.js';
 import type { NodeMembershipList } from '../../protocol/trust/members.js';
 import { defineRpcHandler, serveCalls } from '../../protocol/wire/rpc.js';
-import { OLDEST_PEER_VERSION } from '../../protocol/wire/versions.js';
+import { OLDEST_SUPPORTED_PEER_VERSION } from '../../protocol/wire/versions.js';
 import type { NodeInvitationService } from '../directory/invitations.js';
 import { findVersionIncompatibility } from '../members/versions.js';
 import type { NodeReachabilityChecker } from './reachability.js';
@@ -44,7 +44,10 @@ export async function serveJoinRequests(
   const join = defineRpcHandler(joinCall, async (request, { peer, signal }) => {
     if (request.network !== options.network) throw joinErrors('wrong-network');
     // Check the version first, so that a rejection does not use up the invitation.
-    const unfit = findVersionIncompatibility(request, { version: packageVersion(), oldest: OLDEST_PEER_VERSION });
+    const unfit = findVersionIncompatibility(request, {
+      version: packageVersion(),
+      oldest: OLDEST_SUPPORTED_PEER_VERSION,
+    });
     if (unfit !== undefined) throw nodeRegistrationErrors(unfit.code, unfit.data);
     const redeemed = await deps.invitations.redeem(request.secret, peer).catch((error: unknown) => {
       deps.log.warn({ peer, err: error }, 'join request rejected');
@@ -71,7 +74,7 @@ export async function serveJoinRequests(
       time: deps.clock.now(),
     };
   });
-  const standing = defineRpcHandler(revocationStatusCall, async ({ network, credential }, { peer }) => {
+  const standing = defineRpcHandler(nodeRevocationStatusCall, async ({ network, credential }, { peer }) => {
     if (network !== options.network) throw joinErrors('wrong-network');
     // Merging an unknown credential is safe: it is signed, and any revocation overrides it.
     if (credential !== undefined && deps.members.get(peer) === undefined) await deps.members.merge([credential]);

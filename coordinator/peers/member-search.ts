@@ -15,7 +15,7 @@ import { runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
 import { Semaphore } from '../../protocol/runtime/waiting/semaphore.js';
 import { callPeer } from '../../protocol/wire/rpc.js';
 import type { PeerRecord } from '../members/peer.js';
-import type { CoordinatorQuorum } from '../standby/authority.js';
+import type { CoordinatorWriteQuorumGuard } from '../standby/authority.js';
 import type { StandbyChangeFeeds } from '../standby/feed.js';
 import type { CoordinatorListPollDeps } from '../standby/survey.js';
 import { pollCoordinatorLists } from '../standby/survey.js';
@@ -26,7 +26,7 @@ const DIAL_CONCURRENCY = 32;
 
 export interface UnregisteredNodeDialerDeps extends CoordinatorListPollDeps {
   host: Pick<P2pHost, 'connect' | 'openStream'>;
-  authority: Pick<CoordinatorQuorum, 'voters'>;
+  authority: Pick<CoordinatorWriteQuorumGuard, 'voters'>;
   feeds: StandbyChangeFeeds;
 }
 

@@ -4,10 +4,10 @@
  */
 
 import {
+  PUBLIC_URL_PROOF_TOKEN_KIND,
+  type PublicUrlReachability,
+  publicUrlProofSchema,
   REACHABILITY_PATH,
-  REACHABILITY_TOKEN_KIND,
-  type ReachabilityCheckResult,
-  reachabilityProofSchema,
 } from '../../protocol/calls/join.js';
 import { isLoopbackHost } from '../../protocol/runtime/addresses.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
@@ -44,7 +44,7 @@ export class NodeReachabilityChecker {
 
   async url(publicUrl: string | null, peerId: string, signal?: AbortSignal): Promise<PublicUrlCheckResult> {
     const atMs = this.deps.clock.monotonic();
-    if (publicUrl === null) return { verified: false, reason: 'it has no public URL', atMs };
+    if (publicUrl === null) return { verified: false, reason: 'no public URL is set', atMs };
     const problem = findPublicUrlProblem(publicUrl, this.options);
     if (problem !== undefined) return { verified: false, reason: problem, atMs };
     const nonce = randomHex(this.deps.random, 16);
@@ -72,7 +72,7 @@ export class NodeReachabilityChecker {
     peerId: string,
     addresses: readonly string[],
     signal?: AbortSignal,
-  ): Promise<ReachabilityCheckResult> {
+  ): Promise<PublicUrlReachability> {
     if (addresses.length === 0) return { ok: false, reason: 'it advertised no address to dial' };
     if (host.isConnected(peerId)) return { ok: true, reason: 'already connected' };
     try {
@@ -108,7 +108,7 @@ function hasRemoteVisitors({ publicUrl, listen }: PublicUrlRules): boolean {
 
 function parseProof(text: string) {
   try {
-    return verifySignedToken(extractToken(text), REACHABILITY_TOKEN_KIND, reachabilityProofSchema);
+    return verifySignedToken(extractToken(text), PUBLIC_URL_PROOF_TOKEN_KIND, publicUrlProofSchema);
   } catch {
     throw new Error("another server responds at that URL, without a node's signature");
   }

@@ -27,17 +27,17 @@ import { issueMemberCredential, MEMBER_CREDENTIAL_GRACE_MS } from '../../protoco
 import type { Signer } from '../../protocol/trust/identity.js';
 import type { NodeMembershipList } from '../../protocol/trust/members.js';
 import { type MessageChannel, serveChannel } from '../../protocol/wire/channel.js';
-import { PROTOCOL_LIMITS } from '../../protocol/wire/limits.js';
+import { LIBP2P_PROTOCOL_LIMITS } from '../../protocol/wire/limits.js';
 import { type CoordinatorAccountDirectory, getFailbackTarget } from '../directory/directory.js';
 import type { CoordinatorTermTracker } from '../directory/terms.js';
 import { decideNodeRegistration, type NodeRegistrationDecision } from '../members/admission.js';
-import type { Peer } from '../members/peer.js';
+import type { CoordinatorPeerView } from '../members/peer.js';
 import type { MemberNodeRegistry } from '../members/registry.js';
 import { getOtherNodeVersions } from '../members/versions.js';
-import type { AccountErasureCoordinator } from '../repository/erasures.js';
+import type { CoordinatorAccountErasureService } from '../repository/erasures.js';
 import type { NodeAccountLogPositionTracker } from '../repository/heads.js';
 import type { AccountLogDeliveryWatermarks } from '../repository/reports.js';
-import { describeFailedCommands, NodeCommandTracker, type StatusAudience } from './commands.js';
+import { CoordinatorToNodeCommandSender, describeFailedCommands, type StatusAudience } from './commands.js';
 import type { NodeReachabilityChecker } from './reachability.js';
 import { PeerStatusBroadcaster, toPeerStatus } from './status-broadcaster.js';
 import { PublicUrlMonitor } from './url-checks.js';
@@ -76,7 +76,7 @@ export interface NodeRegistrationServerDeps {
   reachability: NodeReachabilityChecker;
   heads: Pick<NodeAccountLogPositionTracker, 'observe'>;
   reports?: Pick<AccountLogDeliveryWatermarks, 'observe'>;
-  erasures?: Pick<AccountErasureCoordinator, 'news'>;
+  erasures?: Pick<CoordinatorAccountErasureService, 'news'>;
   signer: Signer;
   clock: Clock;
   log: Logger;
@@ -110,7 +110,7 @@ export class NodeRegistrationServer {
   private readonly noRedialUntil = new Map<string, number>();
   private readonly locks = new KeyedMutex();
   private readonly undo: Cancel[] = [];
-  private readonly commands: NodeCommandTracker;
+  private readonly commands: CoordinatorToNodeCommandSender;
   private readonly urls: PublicUrlMonitor;
   private readonly broadcaster: PeerStatusBroadcaster;
 
@@ -120,7 +120,7 @@ export class NodeRegistrationServer {
   ) {
     this.background = new BackgroundTasks({ log: deps.log });
     const { clock, log, directory } = deps;
-    this.commands = new NodeCommandTracker({
+    this.commands = new CoordinatorToNodeCommandSender({
       send: (peer, id, command) => this.sendCommand(peer, id, command),
       isMeant: (peer, { what, account }) => (directory.homeOf(account) === peer) === (what === 'adopt'),
       clock,
@@ -197,7 +197,7 @@ export class NodeRegistrationServer {
   }
 
   private async handleStream(channel: Channel): Promise<void> {
-    const hello = await this.receive(channel, PROTOCOL_LIMITS.register.deadlineMs);
+    const hello = await this.receive(channel, LIBP2P_PROTOCOL_LIMITS.register.deadlineMs);
     if (hello?.kind !== 'hello') throw nodeRegistrationErrors('not-a-member');
     await this.recoverState(channel.peer, hello);
     // Serialise by PeerId, so that two clones registering together are not both checked against the same earlier state.
@@ -228,7 +228,7 @@ export class NodeRegistrationServer {
     const { witness, members } = hello;
     const name = registry.get(peer)?.record.name ?? peer;
     if (rosters !== undefined) {
-      await runWithTimeout(clock, PROTOCOL_LIMITS.register.deadlineMs, this.background.signal, (limit) =>
+      await runWithTimeout(clock, LIBP2P_PROTOCOL_LIMITS.register.deadlineMs, this.background.signal, (limit) =>
         rosters.hear(peer, name, hello, limit),
       );
     } else if (witness !== undefined) await terms.hear(witness, name);
@@ -422,7 +422,7 @@ export class NodeRegistrationServer {
    * Disconnects a dead node. A cut connection looks open for minutes; closing it makes pending requests fail over
    * immediately.
    */
-  private disconnectIfDead({ record: { peerId }, presence }: Peer): void {
+  private disconnectIfDead({ record: { peerId }, presence }: CoordinatorPeerView): void {
     if (presence !== 'dead') return void this.disconnected.delete(peerId);
     if (this.disconnected.has(peerId)) return;
     this.disconnected.add(peerId);

@@ -14,7 +14,7 @@ import type { IndirectNodeProber } from '../members/witnesses.js';
 import type { NodeAccountLogPositionTracker } from '../repository/heads.js';
 import type { CoordinatorDataRepository } from '../repository/repository.js';
 
-export interface CoordinatorSharingRpcDeps {
+export interface CoordinatorItemSharingRpcDeps {
   host: Pick<P2pHost, 'handle'>;
   directory: Pick<CoordinatorAccountDirectory, 'byId'>;
   registry: Pick<MemberNodeRegistry, 'get'>;
@@ -25,7 +25,7 @@ export interface CoordinatorSharingRpcDeps {
   log: Logger;
 }
 
-export async function serveCoordinatorSharingRpc(deps: CoordinatorSharingRpcDeps): Promise<void> {
+export async function serveCoordinatorItemSharingRpc(deps: CoordinatorItemSharingRpcDeps): Promise<void> {
   const { directory, registry, witnesses, heads, repository } = deps;
   const extent = defineRpcHandler(sharedItemFailoverCalls.extent, async ({ account }) => {
     const home = (await directory.byId(account))?.home;

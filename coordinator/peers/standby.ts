@@ -17,17 +17,17 @@ import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
 import { defineRpcHandler, serveCalls, withCallerCheck } from '../../protocol/wire/rpc.js';
 import type { CoordinatorRoleAndListTracker } from '../directory/seat.js';
 import type { CoordinatorDataRepository } from '../repository/repository.js';
-import type { CoordinatorQuorum } from '../standby/authority.js';
+import type { CoordinatorWriteQuorumGuard } from '../standby/authority.js';
 import type { StandbyChangeFeeds } from '../standby/feed.js';
 import { computeAccountLogDigest } from '../standby/repository-copy.js';
-import type { StandbyRowMergeDeps } from '../standby/rows.js';
+import type { CoordinatorDbRowMergeDeps } from '../standby/rows.js';
 import { iterateReplicatedRows, mergeOtherCoordinatorRows } from '../standby/rows.js';
 
-export interface StandbyRpcHandlerDeps extends StandbyRowMergeDeps {
+export interface StandbyRpcHandlerDeps extends CoordinatorDbRowMergeDeps {
   host: Pick<P2pHost, 'handle'>;
   seat: CoordinatorRoleAndListTracker;
   feeds: StandbyChangeFeeds;
-  authority: CoordinatorQuorum;
+  authority: CoordinatorWriteQuorumGuard;
   repository: Pick<CoordinatorDataRepository, 'accounts' | 'blobs'>;
   blobRules: BlobPlacementRules;
   evicted: Pick<EvictedLocalOnlyAccountLogs, 'has'>;

@@ -6,7 +6,7 @@
 import type { PeerStatus } from '../../protocol/calls/register.js';
 import { isSignificantFreeSpaceChange } from '../../protocol/membership/announcement.js';
 import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
-import type { Peer } from '../members/peer.js';
+import type { CoordinatorPeerView } from '../members/peer.js';
 
 /** Above this many connected nodes, changes are batched, since all nodes change together after a restart. */
 const UNBATCHED_NODES_MAX = 50;
@@ -27,7 +27,7 @@ export class PeerStatusBroadcaster {
 
   constructor(private readonly deps: PeerStatusBroadcasterDeps) {}
 
-  changed(peer: Peer): void {
+  changed(peer: CoordinatorPeerView): void {
     const { peerId } = peer.record;
     const status = toPeerStatus(peer);
     const told = this.lastSent.get(peerId);
@@ -58,7 +58,7 @@ function isSignificant(told: PeerStatus, now: PeerStatus): boolean {
   return lasting(told) !== lasting(now) || isSignificantFreeSpaceChange(told.freeBytes, now.freeBytes);
 }
 
-export function toPeerStatus(peer: Peer): PeerStatus {
+export function toPeerStatus(peer: CoordinatorPeerView): PeerStatus {
   const { record, load } = peer;
   return {
     peerId: record.peerId,

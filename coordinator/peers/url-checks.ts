@@ -1,6 +1,6 @@
 /** Schedules the verification of nodes' public URLs, and reports the results to the registry and the node. */
 
-import type { ReachabilityCheckResult } from '../../protocol/calls/join.js';
+import type { PublicUrlReachability } from '../../protocol/calls/join.js';
 import type { BackgroundTasks } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { MemberNodeRegistry } from '../members/registry.js';
@@ -16,7 +16,7 @@ export interface PublicUrlMonitorDeps {
   background: BackgroundTasks;
   log: Logger;
   /** Sends the result to the node. */
-  tell(peer: string, url: ReachabilityCheckResult): void;
+  tell(peer: string, url: PublicUrlReachability): void;
 }
 
 export class PublicUrlMonitor {

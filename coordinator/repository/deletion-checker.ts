@@ -2,11 +2,11 @@
  * Decides which blobs are no longer referenced anywhere in the network, for the repository and for holders that ask.
  * The repository has every account log, and each member reports up to what time it has delivered its entries.
  */
-import type { RetainedBlob } from '../../protocol/blobs/blob.js';
+import type { BlobRefWithLastKeptTime } from '../../protocol/blobs/blob.js';
 import {
   type BlobDeletionClock,
-  type BlobDeletionContext,
   type BlobDeletionDecision,
+  type BlobDeletionDecisionInputs,
   clampFutureTimestamps,
   decideBlobDeletion,
 } from '../../protocol/deletion/decision.js';
@@ -26,13 +26,13 @@ export class UnreferencedBlobChecker implements BlobDeletionPolicy {
     private readonly options: { graceMs: number },
   ) {}
 
-  judge(blobs: readonly Omit<RetainedBlob, 'size'>[]): Promise<BlobDeletionDecision[]> {
+  judge(blobs: readonly Omit<BlobRefWithLastKeptTime, 'size'>[]): Promise<BlobDeletionDecision[]> {
     return this.judgeFor(blobs, { graceMs: this.options.graceMs, busySince: undefined });
   }
 
   async judgeFor(
-    blobs: readonly Omit<RetainedBlob, 'size'>[],
-    holder: Pick<BlobDeletionContext, 'graceMs' | 'busySince'>,
+    blobs: readonly Omit<BlobRefWithLastKeptTime, 'size'>[],
+    holder: Pick<BlobDeletionDecisionInputs, 'graceMs' | 'busySince'>,
   ): Promise<BlobDeletionDecision[]> {
     const { accounts, reports, clock } = this.deps;
     // Read the members' log delivery reports before the blob reference index, so that the index includes every entry
@@ -48,7 +48,7 @@ export class UnreferencedBlobChecker implements BlobDeletionPolicy {
     return decisions;
   }
 
-  async mayGo({ blob }: RetainedBlob): Promise<boolean> {
+  async mayGo({ blob }: BlobRefWithLastKeptTime): Promise<boolean> {
     return (await this.deps.accounts().needs.of(blob)).neededBy.size === 0;
   }
 }

@@ -6,10 +6,14 @@
 import { getCredentialHashes } from '../../protocol/account/records.js';
 import { accountErasureErrors } from '../../protocol/calls/erasure.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
-import { composeEpoch } from '../../protocol/trust/epoch.js';
+import { composeEpochFromCoordinatorTerm } from '../../protocol/trust/epoch.js';
 import { checkLeaseFor } from '../../protocol/trust/lease.js';
 import type { NodeMembershipList } from '../../protocol/trust/members.js';
-import type { Account, CoordinatorAccountDirectory, DirectoryAccountRegistration } from '../directory/directory.js';
+import type {
+  AccountDirectoryEntry,
+  CoordinatorAccountDirectory,
+  DirectoryAccountRegistration,
+} from '../directory/directory.js';
 import type { CoordinatorTermTracker } from '../directory/terms.js';
 import type { MemberNodeRegistry } from '../members/registry.js';
 import type { CoordinatorDataRepository } from './repository.js';
@@ -32,7 +36,7 @@ export class AccountDirectoryRecovery {
    * Restores an account from the lease that its home node holds.
    * @throws `directory/email-taken`, `directory/username-taken`, and the errors of `checkLeaseFor`
    */
-  async held(peer: string, claim: DirectoryAccountRegistration, lease: string): Promise<Account> {
+  async held(peer: string, claim: DirectoryAccountRegistration, lease: string): Promise<AccountDirectoryEntry> {
     const { directory, terms, coordinator } = this.deps;
     const { epoch, origin, preferred } = checkLeaseFor(lease, { account: claim.account, node: peer, coordinator });
     await terms.hearEpoch(epoch, this.nameOf(peer));
@@ -59,7 +63,7 @@ export class AccountDirectoryRecovery {
    */
   async gone(peer: string, account: string, { epoch, home }: { epoch: number; home: string }): Promise<void> {
     const { directory, terms, members } = this.deps;
-    if (epoch >= composeEpoch(terms.term, 0) || members.get(home) === undefined) return;
+    if (epoch >= composeEpochFromCoordinatorTerm(terms.term, 0) || members.get(home) === undefined) return;
     await directory.wentOn(account, peer, { epoch, home });
   }
 

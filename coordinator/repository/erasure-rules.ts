@@ -2,7 +2,7 @@
  * Pure decisions about an account's erasure: which institution may order it, and which erasure state is shown for each
  * member.
  */
-import type { HolderErasureStatus } from '../../protocol/calls/erasure.js';
+import type { HolderAccountErasureStatus } from '../../protocol/calls/erasure.js';
 import { compareVersions } from '../../protocol/wire/versions.js';
 import type { PeerState } from '../members/peer.js';
 
@@ -27,7 +27,11 @@ export function isVersionTooOldForErasure({ state, version }: Member): boolean {
  * Returns the institution that may erase an account: the user's own, or that of the home node once all its nodes have
  * left.
  */
-export function getErasingInstitution(own: string, home: string | undefined, members: readonly Member[]): string {
+export function getInstitutionAllowedToErase(
+  own: string,
+  home: string | undefined,
+  members: readonly Member[],
+): string {
   return members.some((member) => member.name === own && !hasMemberLeft(member)) ? own : (home ?? own);
 }
 
@@ -35,7 +39,7 @@ export function getHolderErasureState(
   member: Member,
   confirmed: 'records-erased' | 'erased' | undefined,
   isReachable: boolean,
-): HolderErasureStatus['state'] {
+): HolderAccountErasureStatus['state'] {
   if (confirmed === 'erased') return confirmed;
   if (hasMemberLeft(member)) return 'left';
   if (isVersionTooOldForErasure(member)) return 'older-version';

@@ -3,20 +3,20 @@ import { z } from 'zod';
 import {
   type accountErasureCalls,
   accountErasureErrors,
+  type BackupsSurvivingErasure,
+  backupsSurvivingErasureSchema,
   confirmedErasureStageSchema,
-  type HolderErasureStatus,
-  type UnerasedBackups,
-  unerasedBackupsSchema,
+  type HolderAccountErasureStatus,
 } from '../../protocol/calls/erasure.js';
-import type { ErasureSyncState } from '../../protocol/calls/register.js';
-import { DATASET_READ_TO_COPY_DELAY_MS_MAX } from '../../protocol/deletion/decision.js';
+import type { AccountErasureSyncDigest } from '../../protocol/calls/register.js';
+import { DATASET_COPY_AFTER_PURGE_MS_MAX } from '../../protocol/deletion/decision.js';
 import type { ErasedAccountBlobList } from '../../protocol/erasure/erased-files.js';
 import type { AccountErasureState, AccountTombstoneStore } from '../../protocol/erasure/tombstones.js';
 import { ACCOUNT_LOG_DB_NAMESPACES, keyRangeUnder, toSortableKey } from '../../protocol/log/namespaces.js';
 import { accountLogSegmentRowSchema } from '../../protocol/log/rows.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { type KeyValueStore, type KeyValueWriteOp, readJson } from '../../protocol/runtime/store/store.js';
-import { REPOSITORY_FAILURE_DOMAIN } from '../../protocol/trust/credential.js';
+import { COORDINATOR_STORAGE_FAILURE_DOMAIN } from '../../protocol/trust/credential.js';
 import {
   countersignErasure,
   signNextErasureRound,
@@ -30,8 +30,8 @@ import type { CoordinatorAccountDirectory } from '../directory/directory.js';
 import type { MemberNodeRegistry } from '../members/registry.js';
 import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
 import {
-  getErasingInstitution,
   getHolderErasureState,
+  getInstitutionAllowedToErase,
   hasMemberLeft,
   isVersionTooOldForErasure,
 } from './erasure-rules.js';
@@ -45,11 +45,11 @@ const confirmationRow = z.object({
   /** The node's store id at confirmation. A restored node has a new one and must confirm again. */
   nodeStore: z.string().optional(),
   repositoryStore: z.string(),
-  untouched: unerasedBackupsSchema,
+  untouched: backupsSurvivingErasureSchema,
 });
 type Confirmation = z.output<typeof confirmationRow>;
 
-export interface AccountErasureCoordinatorDeps {
+export interface CoordinatorAccountErasureDeps {
   store: KeyValueStore;
   tombstones: AccountTombstoneStore;
   files: ErasedAccountBlobList;
@@ -59,7 +59,7 @@ export interface AccountErasureCoordinatorDeps {
   repository: Pick<CoordinatorDataRepository, 'accounts' | 'newestLease'>;
   reports: Pick<AccountLogDeliveryWatermarks, 'list'>;
   signer: Signer;
-  untouched: () => UnerasedBackups;
+  untouched: () => BackupsSurvivingErasure;
   onProgress: () => void;
   standby?(): { peerId: string; name: string } | undefined;
   /** Rejects if another coordinator may be active. */
@@ -67,13 +67,13 @@ export interface AccountErasureCoordinatorDeps {
   clock: Pick<Clock, 'now'>;
 }
 
-export class AccountErasureCoordinator {
+export class CoordinatorAccountErasureService {
   private progress = 0;
 
-  constructor(private readonly deps: AccountErasureCoordinatorDeps) {}
+  constructor(private readonly deps: CoordinatorAccountErasureDeps) {}
 
   /** Returns the erasure summary that is sent to every node with each heartbeat. */
-  news(): ErasureSyncState {
+  news(): AccountErasureSyncDigest {
     return { digest: this.deps.tombstones.digest, progress: this.progress };
   }
 
@@ -154,16 +154,16 @@ export class AccountErasureCoordinator {
       const storeId = confirmations.get(peer)?.repositoryStore;
       return storeId === undefined ? undefined : { storeId, until: Number.MAX_SAFE_INTEGER };
     });
-    const isReported = reports.every(({ until = 0 }) => until > orderedAt + DATASET_READ_TO_COPY_DELAY_MS_MAX);
+    const isReported = reports.every(({ until = 0 }) => until > orderedAt + DATASET_COPY_AFTER_PURGE_MS_MAX);
     return isReported ? this.deps.files.unshared(account, after) : null;
   }
 
   /** Returns the erasure status of every member, since any of them may have fetched the log or a file. */
-  async holders(account: string): Promise<HolderErasureStatus[]> {
+  async holders(account: string): Promise<HolderAccountErasureStatus[]> {
     const { registry, signer, untouched } = this.deps;
     const { stage, round } = this.requireErasure(account);
     const confirmations = await this.confirmations(account);
-    const nodes = registry.list().map(({ record, presence }): HolderErasureStatus => {
+    const nodes = registry.list().map(({ record, presence }): HolderAccountErasureStatus => {
       const { peerId, name, last } = record;
       const confirmed = confirmations.get(peerId);
       const current = confirmed?.round === round && confirmed.nodeStore === last?.storeId ? confirmed.stage : undefined;
@@ -180,7 +180,10 @@ export class AccountErasureCoordinator {
       });
     }
     const state = stage === 'ordered' ? 'pending' : stage;
-    return [{ peerId: signer.peerId, name: REPOSITORY_FAILURE_DOMAIN, state, untouched: untouched() }, ...nodes];
+    return [
+      { peerId: signer.peerId, name: COORDINATOR_STORAGE_FAILURE_DOMAIN, state, untouched: untouched() },
+      ...nodes,
+    ];
   }
 
   /**
@@ -205,7 +208,7 @@ export class AccountErasureCoordinator {
     const entry = await directory.byId(account);
     const home = entry && registry.get(entry.home)?.record;
     const records = registry.list().map(({ record }) => record);
-    const institution = getErasingInstitution(own, home?.name, records);
+    const institution = getInstitutionAllowedToErase(own, home?.name, records);
     if (members.institutionOf(peer) !== institution) throw accountErasureErrors('other-institution', { institution });
     if (home !== undefined && !hasMemberLeft(home) && isVersionTooOldForErasure(home)) {
       throw accountErasureErrors('older-home', { home: home.name, version: home.version });

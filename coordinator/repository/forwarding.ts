@@ -28,7 +28,7 @@ const HOME_CONCURRENCY = 16;
  */
 const KEEPS_MARKS = 'forwarding';
 /** Store operation that makes the next start mark every account for forwarding. */
-export const FORWARD_ALL_ACCOUNT_LOGS_DB_OP: KeyValueWriteOp = {
+export const FORWARD_ACCOUNT_LOGS_ON_START_DB_OP: KeyValueWriteOp = {
   ns: COORDINATOR_STORE_NAMESPACES.meta,
   key: KEEPS_MARKS,
   delete: true,

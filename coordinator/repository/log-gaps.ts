@@ -1,5 +1,5 @@
 /** How much of an account's log the repository has, and which changes nodes have announced that it lacks. */
-import type { Account } from '../directory/directory.js';
+import type { AccountDirectoryEntry } from '../directory/directory.js';
 import type { MemberNodeRegistry } from '../members/registry.js';
 import type { NodeAccountLogPositionTracker } from './heads.js';
 import type { CoordinatorDataRepository } from './repository.js';
@@ -18,7 +18,7 @@ const WAITING_MAX = 64;
  */
 export async function countChangesOnUnreachableNodes(
   { heads, registry, repository }: CoordinatorAccountLogGapDeps,
-  { account, home }: Account,
+  { account, home }: AccountDirectoryEntry,
 ): Promise<number | undefined> {
   if ((registry.get(home)?.presence ?? 'away') === 'away') return undefined;
   const missing = heads.missing(account, await repository.accounts.vector(account));

@@ -18,7 +18,7 @@ import { type KeyValueStore, readJson } from '../../protocol/runtime/store/store
 import { Semaphore } from '../../protocol/runtime/waiting/semaphore.js';
 import type { CoordinatorAccountDirectory } from '../directory/directory.js';
 import type { CoordinatorTermTracker } from '../directory/terms.js';
-import type { Peer } from '../members/peer.js';
+import type { CoordinatorPeerView } from '../members/peer.js';
 import type { MemberNodeRegistry } from '../members/registry.js';
 import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
 import type { AccountDirectoryRecovery } from './directory-recovery.js';
@@ -380,7 +380,7 @@ export class CoordinatorStorageRebuilder implements LifecycleService {
   }
 }
 
-function isAvailable({ presence, record }: Peer): boolean {
+function isAvailable({ presence, record }: CoordinatorPeerView): boolean {
   return presence === 'alive' && (record.state === 'serving' || record.state === 'draining');
 }
 

@@ -3,7 +3,7 @@
  * could reference it have reported. Held only in memory, so after a restart each member counts as late until its first
  * heartbeat.
  */
-import { type NodeWriteWatermark, sortReportsOldestFirst } from '../../protocol/deletion/decision.js';
+import { type NodeWriteWatermark, sortWatermarksOldestFirst } from '../../protocol/deletion/decision.js';
 import type { MemberNodeRegistry } from '../members/registry.js';
 
 export class AccountLogDeliveryWatermarks {
@@ -49,6 +49,6 @@ export class AccountLogDeliveryWatermarks {
       const counts = written?.storeId === storeId && !doubts?.awaitsLogsOf(peerId);
       reports.push({ name, until: counts ? written.until : undefined });
     }
-    return sortReportsOldestFirst(reports);
+    return sortWatermarksOldestFirst(reports);
   }
 }

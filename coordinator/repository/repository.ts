@@ -25,7 +25,7 @@ import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
 import type { Random } from '../../protocol/runtime/random.js';
 import type { KeyValueStore } from '../../protocol/runtime/store/store.js';
 import type { Signer } from '../../protocol/trust/identity.js';
-import { isInstitutionLog, isStandaloneInstitutionLog } from '../../protocol/trust/institution.js';
+import { isRoleGroupQuotaLogId, isStandaloneRoleGroupQuotaLogId } from '../../protocol/trust/institution.js';
 import type { HomeNodeLease } from '../../protocol/trust/lease.js';
 import type { NodeMembershipList } from '../../protocol/trust/members.js';
 import { verifyLogSegmentLease } from '../../protocol/trust/temporary-home-lease.js';
@@ -98,7 +98,7 @@ export class CoordinatorDataRepository implements LifecycleService {
         // The repository holds no leases, because it never writes entries itself.
         leases: { current: () => undefined },
         // Also drop standalone logs: only a node downgraded to 0.2.0 sends one, and no other node needs it.
-        isErased: (account) => isStandaloneInstitutionLog(account) || this.deps.isErased?.(account) === true,
+        isErased: (account) => isStandaloneRoleGroupQuotaLogId(account) || this.deps.isErased?.(account) === true,
         trust: createLogSegmentAuthenticator({ signer, coordinator: () => signer.peerId }),
         withReceived: (key, node) => {
           // A clone of the home's data folder writes under the same lease, so check that the registered process wrote
@@ -177,7 +177,7 @@ export class CoordinatorDataRepository implements LifecycleService {
       mayRead: (peer, account) => {
         if (this.deps.isStandby?.(peer)) return undefined;
         // Every member may read an institution's log, since it may host that institution's users or read their data.
-        if (isInstitutionLog(account)) return this.getRejection(peer);
+        if (isRoleGroupQuotaLogId(account)) return this.getRejection(peer);
         // Any node of its institution may have to fetch the log of a local-only account before it is erased here.
         const policy = this.deps.blobRules?.policy;
         if (policy?.isLocalOnly(account) && policy.mayPlace(account, peer)) return undefined;

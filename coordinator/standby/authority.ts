@@ -8,7 +8,7 @@ import type { Clock } from '../../protocol/runtime/clock.js';
 import { sleep } from '../../protocol/runtime/clock.js';
 import { isMemberReadyForVersion030 } from '../../protocol/wire/versions.js';
 import type { CoordinatorRoleAndListTracker } from '../directory/seat.js';
-import type { Peer, PeerRecord } from '../members/peer.js';
+import type { CoordinatorPeerView, PeerRecord } from '../members/peer.js';
 import type { MemberNodeRegistry } from '../members/registry.js';
 
 const FRESH_MS = 5000;
@@ -25,7 +25,7 @@ export function getMajoritySize(members: number): number {
   return members === 0 ? 0 : Math.floor(members / 2) + 1;
 }
 
-export interface CoordinatorQuorumDeps {
+export interface CoordinatorWriteQuorumGuardDeps {
   seat: CoordinatorRoleAndListTracker;
   registry: Pick<MemberNodeRegistry, 'list'>;
   holdsLease(): boolean;
@@ -34,8 +34,8 @@ export interface CoordinatorQuorumDeps {
   clock: Clock;
 }
 
-export class CoordinatorQuorum {
-  constructor(private readonly deps: CoordinatorQuorumDeps) {}
+export class CoordinatorWriteQuorumGuard {
+  constructor(private readonly deps: CoordinatorWriteQuorumGuardDeps) {}
 
   get isHeld(): boolean {
     return this.allows('decision');
@@ -58,7 +58,7 @@ export class CoordinatorQuorum {
     return this.deps.seat.isTermAccepted && this.deps.holdsLease();
   }
 
-  voters(): Peer[] {
+  voters(): CoordinatorPeerView[] {
     return this.deps.registry.list().filter(({ record }) => countsTowardCoordinatorQuorum(record));
   }
 
@@ -90,7 +90,7 @@ export class CoordinatorQuorum {
  * Checks that all members are new enough to store terms and hold changes for the standby.
  * @throws `standby/older-members`
  */
-export function requireUpgradedMembers(members: readonly PeerRecord[]): void {
+export function assertNodeVersionsSupportStandby(members: readonly PeerRecord[]): void {
   const older = members.filter((record) => !isMemberReadyForVersion030(record)).map(({ name }) => name);
   if (older.length > 0) throw standbyErrors('older-members', { names: older.join(', ') });
 }

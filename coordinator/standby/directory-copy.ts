@@ -5,9 +5,9 @@
 
 import type {
   CoordinatorDirectoryRow,
+  StandbyChangeFeedPollRequest,
   StandbyFeedCursor,
   StandbyFeedLag,
-  StandbyFeedRequest,
 } from '../../protocol/calls/standby.js';
 import { splitIntoStandbySyncPages, standbyErrors, standbyReplicationCalls } from '../../protocol/calls/standby.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
@@ -17,7 +17,7 @@ import { runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
 import { callPeer } from '../../protocol/wire/rpc.js';
 import { isSerialNumberCounterWrite, mergeSerialNumberCounters } from '../directory/counters.js';
 import type { CoordinatorRoleAndListTracker } from '../directory/seat.js';
-import type { SignedStandbyRowMergeDeps } from './rows.js';
+import type { TombstoneAndDataRuleMergeDeps } from './rows.js';
 import {
   isRowReplicatedToStandby,
   iterateReplicatedRows,
@@ -26,7 +26,7 @@ import {
   STANDBY_REPLICATED_NAMESPACES,
 } from './rows.js';
 
-export interface StandbyAccountDirectoryReplicaDeps extends SignedStandbyRowMergeDeps {
+export interface StandbyAccountDirectoryReplicaDeps extends TombstoneAndDataRuleMergeDeps {
   host: Pick<P2pHost, 'openStream'>;
   seat: CoordinatorRoleAndListTracker;
   store: KeyValueStore;
@@ -49,7 +49,7 @@ export class StandbyAccountDirectoryReplica {
   async advance(signal: AbortSignal): Promise<void> {
     const { host, key, seat, clock } = this.deps;
     let pending: CoordinatorDirectoryRow[] = [];
-    let poll: StandbyFeedRequest = { after: this.cursor, isStored: true };
+    let poll: StandbyChangeFeedPollRequest = { after: this.cursor, isStored: true };
     for (let more = true; more; ) {
       const page = await runWithTimeout(clock, POLL_TIMEOUT_MS, signal, (limit) =>
         callPeer(host, key.peerId, standbyReplicationCalls.directory, poll, limit),

@@ -9,7 +9,7 @@ import { BackgroundTasks } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { CoordinatorRoleAndListTracker } from '../directory/seat.js';
 
-export interface LeaderElectionRecord {
+export interface EtcdLeaderKeyValue {
   value: string;
   revision: string;
 }
@@ -18,23 +18,23 @@ export interface LeaderElectionRecord {
  * The key used for leader election. Both methods have their own timeout.
  * @throws `standby/etcd`
  */
-export interface LeaderElectionKey {
-  read(signal: AbortSignal): Promise<LeaderElectionRecord | undefined>;
+export interface EtcdLeaderKeyClient {
+  read(signal: AbortSignal): Promise<EtcdLeaderKeyValue | undefined>;
   /**
    * Renews this machine's lease, and makes the key hold `value` under it, unless the key has changed since it was
    * `seen`.
    */
-  hold(value: string, seen: LeaderElectionRecord | undefined, signal: AbortSignal): Promise<boolean>;
+  hold(value: string, seen: EtcdLeaderKeyValue | undefined, signal: AbortSignal): Promise<boolean>;
 }
 
-export interface ElectionStatus {
+export interface CoordinatorElectionStatus {
   holdsLease: boolean;
   problem: string | null;
 }
 
 export interface CoordinatorElectionDeps {
   seat: CoordinatorRoleAndListTracker;
-  leaderKey: LeaderElectionKey;
+  leaderKey: EtcdLeaderKeyClient;
   /** Decides whether the standby should take over. Called while no machine holds the leader key. */
   shouldTakeOver(signal: AbortSignal): Promise<boolean>;
   takeOver(): Promise<void>;
@@ -88,7 +88,7 @@ export class CoordinatorElection implements LifecycleService {
     return this.background.stop();
   }
 
-  status(): ElectionStatus {
+  status(): CoordinatorElectionStatus {
     const { seat, clock } = this.deps;
     const holdsLease = seat.isActive && this.lease.term === seat.term && clock.monotonic() < this.lease.untilMs;
     return { holdsLease, problem: this.problem };
@@ -112,7 +112,7 @@ export class CoordinatorElection implements LifecycleService {
     if (!mayHold || isRejected || !(await this.hold(seen, signal))) this.lease.untilMs = 0;
   }
 
-  private async hold(seen: LeaderElectionRecord | undefined, signal: AbortSignal): Promise<boolean> {
+  private async hold(seen: EtcdLeaderKeyValue | undefined, signal: AbortSignal): Promise<boolean> {
     const { seat, leaderKey, clock } = this.deps;
     const lease = { term: seat.term, untilMs: clock.monotonic() + this.options.leaseMs - MARGIN_MS };
     const isHeld = await leaderKey.hold(JSON.stringify({ seat: seat.number, roster: seat.token }), seen, signal);

@@ -12,7 +12,7 @@ import { getErrorMessage, sanitiseForDisplay } from '../../protocol/runtime/erro
 import { formatSchemaProblem, validateWithSchema } from '../../protocol/runtime/text/schema-messages.js';
 import { raceWithAbortSignal, runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
 import type { CoordinatorOptions } from '../options.js';
-import type { LeaderElectionKey, LeaderElectionRecord } from './election.js';
+import type { EtcdLeaderKeyClient, EtcdLeaderKeyValue } from './election.js';
 
 const REQUEST_MS = 2000;
 const RESPONSE_CHARS_MAX = 256 * 1024;
@@ -28,7 +28,7 @@ const txnResponse = z.object({ header: z.object({ revision: z.string() }), succe
 
 export type EtcdOptions = Pick<CoordinatorOptions, Extract<keyof CoordinatorOptions, `etcd.${string}`>>;
 
-export class EtcdLeaderKey implements LeaderElectionKey {
+export class EtcdLeaderKey implements EtcdLeaderKeyClient {
   private readonly key: string;
   private lease: string | undefined;
   /** The revision at which the key was written under the present lease. */
@@ -43,12 +43,12 @@ export class EtcdLeaderKey implements LeaderElectionKey {
     this.key = base64(`/distributed-galaxy/${deps.coordinator}/leader`);
   }
 
-  async read(signal: AbortSignal): Promise<LeaderElectionRecord | undefined> {
+  async read(signal: AbortSignal): Promise<EtcdLeaderKeyValue | undefined> {
     const [found] = (await this.request('kv/range', { key: this.key }, rangeResponse, signal)).kvs;
     return found && { value: Buffer.from(found.value, 'base64').toString('utf8'), revision: found.mod_revision };
   }
 
-  async hold(value: string, seen: LeaderElectionRecord | undefined, signal: AbortSignal): Promise<boolean> {
+  async hold(value: string, seen: EtcdLeaderKeyValue | undefined, signal: AbortSignal): Promise<boolean> {
     await this.renewLease(signal);
     // Skip an unchanged value, because each write grows etcd's history.
     if (seen?.value === value && seen.revision === this.written) return true;

@@ -4,11 +4,11 @@
  */
 
 import type {
+  ChangedAccountLogOrBlobRef,
   CoordinatorDirectoryRow,
-  CoordinatorRepositoryChange,
+  StandbyChangeFeedPollRequest,
   StandbyFeedCursor,
   StandbyFeedLag,
-  StandbyFeedRequest,
 } from '../../protocol/calls/standby.js';
 import { STANDBY_SYNC_PAGE_ITEMS, takeFirstStandbySyncPage } from '../../protocol/calls/standby.js';
 import { EVICTED_ACCOUNT_LOGS_NAMESPACE } from '../../protocol/placement/eviction.js';
@@ -67,7 +67,7 @@ export class UnconfirmedStandbyChangeQueue<T> {
   }
 
   async poll(
-    { after, isStored }: StandbyFeedRequest,
+    { after, isStored }: StandbyChangeFeedPollRequest,
     signal: AbortSignal,
   ): Promise<{ items: T[] | null; next: StandbyFeedCursor; more: boolean }> {
     this.polledAtMs = this.deps.clock.monotonic();
@@ -119,7 +119,7 @@ export class UnconfirmedStandbyChangeQueue<T> {
 /** The change feeds for the standby. The directory has its own, so that a large file never delays a sign-up. */
 export class StandbyChangeFeeds {
   readonly directory: UnconfirmedStandbyChangeQueue<CoordinatorDirectoryRow>;
-  readonly repository: UnconfirmedStandbyChangeQueue<CoordinatorRepositoryChange>;
+  readonly repository: UnconfirmedStandbyChangeQueue<ChangedAccountLogOrBlobRef>;
 
   constructor(deps: { clock: Clock; random: Random }) {
     this.directory = new UnconfirmedStandbyChangeQueue(deps);

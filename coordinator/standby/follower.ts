@@ -3,7 +3,7 @@
  * erasures.
  */
 
-import type { UnerasedBackups } from '../../protocol/calls/erasure.js';
+import type { BackupsSurvivingErasure } from '../../protocol/calls/erasure.js';
 import {
   ACCOUNT_TOMBSTONES_PAGE_MAX,
   accountErasureCalls,
@@ -25,7 +25,7 @@ import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
 import { stripPeerIdsFromAddresses } from '../../protocol/trust/coordinator-list.js';
 import { callPeer } from '../../protocol/wire/rpc.js';
 import type { StandbyAccountDirectoryReplica } from './directory-copy.js';
-import type { StandbyRepositoryReplica } from './repository-copy.js';
+import type { StandbyAccountLogAndBlobSync } from './repository-copy.js';
 import type { CoordinatorListPollDeps } from './survey.js';
 import { exchangeCoordinatorLists, pollCoordinatorLists, readVotingMembers } from './survey.js';
 
@@ -39,11 +39,11 @@ export interface StandbyReplicatorDeps extends CoordinatorListPollDeps {
   host: P2pHost;
   store: KeyValueStore;
   directory: StandbyAccountDirectoryReplica;
-  repository: StandbyRepositoryReplica;
+  repository: StandbyAccountLogAndBlobSync;
   tombstones: AccountTombstoneStore;
   /** Returns the addresses on which this machine would accept joining nodes after promotion. */
   lobby(): string[];
-  untouched(): UnerasedBackups;
+  untouched(): BackupsSurvivingErasure;
 }
 
 export class StandbyReplicator implements LifecycleService {

@@ -6,7 +6,7 @@ import { hash } from 'node:crypto';
 import type { FastTransferChannel } from '../../protocol/blobs/fast-channel.js';
 import type { BlobPushOutcome } from '../../protocol/blobs/push.js';
 import { pushBlobs } from '../../protocol/blobs/push.js';
-import type { CoordinatorRepositoryChange, StandbyFeedCursor } from '../../protocol/calls/standby.js';
+import type { ChangedAccountLogOrBlobRef, StandbyFeedCursor } from '../../protocol/calls/standby.js';
 import { splitIntoStandbySyncPages, standbyReplicationCalls } from '../../protocol/calls/standby.js';
 import type { AccountTombstoneStore } from '../../protocol/erasure/tombstones.js';
 import type { AccountLog } from '../../protocol/log/account-log.js';
@@ -29,7 +29,7 @@ export async function computeAccountLogDigest(log: Pick<AccountLog, 'vector'>, a
   return hash('sha256', segments.sort().join());
 }
 
-export interface StandbyRepositoryReplicaDeps {
+export interface StandbyAccountLogAndBlobSyncDeps {
   host: Pick<P2pHost, 'openStream'>;
   fastLane: Pick<FastTransferChannel, 'open'>;
   key: Pick<Signer, 'peerId'>;
@@ -44,7 +44,7 @@ export interface StandbyRepositoryReplicaDeps {
   log: Logger;
 }
 
-export class StandbyRepositoryReplica {
+export class StandbyAccountLogAndBlobSync {
   private cursor: StandbyFeedCursor | undefined;
   /**
    * Files to copy for the current page of changes. Retained after a failure, because the page's entries will not arrive
@@ -52,7 +52,7 @@ export class StandbyRepositoryReplica {
    */
   private readonly files = new Set<string>();
 
-  constructor(private readonly deps: StandbyRepositoryReplicaDeps) {}
+  constructor(private readonly deps: StandbyAccountLogAndBlobSyncDeps) {}
 
   /** Acknowledges the stored changes, long-polls for new ones and copies them. */
   async advance(signal: AbortSignal): Promise<void> {
@@ -81,7 +81,7 @@ export class StandbyRepositoryReplica {
     }
   }
 
-  private async copyChanges(items: readonly CoordinatorRepositoryChange[], signal: AbortSignal): Promise<void> {
+  private async copyChanges(items: readonly ChangedAccountLogOrBlobRef[], signal: AbortSignal): Promise<void> {
     const logs = new Set<string>();
     for (const { kind, id } of items) (kind === 'log' ? logs : this.files).add(id);
     const release = this.deps.repository.accounts.needs.onNeeded((blobs) => {

@@ -8,7 +8,7 @@ import { keyValueStoreErrors } from '../../protocol/runtime/store/store-errors.j
  * Wraps the store for one role. `onSaved` runs after each commit, before the writer continues. `close` leaves the store
  * open, but removes the role's listeners and rejects its later writes, which could corrupt the next role's data.
  */
-export function scopeStoreToCoordinatorRole(
+export function wrapStoreForActiveOrStandbyRole(
   store: KeyValueStore,
   folder: string,
   onSaved: (ops: readonly KeyValueWriteOp[]) => void,

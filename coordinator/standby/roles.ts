@@ -17,8 +17,8 @@ import { Semaphore } from '../../protocol/runtime/waiting/semaphore.js';
 import { CoordinatorSerialNumberCounters } from '../directory/counters.js';
 import type { PeerRecord } from '../members/peer.js';
 import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
-import { FORWARD_ALL_ACCOUNT_LOGS_DB_OP } from '../repository/forwarding.js';
-import { requireUpgradedMembers } from './authority.js';
+import { FORWARD_ACCOUNT_LOGS_ON_START_DB_OP } from '../repository/forwarding.js';
+import { assertNodeVersionsSupportStandby } from './authority.js';
 import type { StandbyStatus } from './status.js';
 import type { CoordinatorListPollDeps } from './survey.js';
 import { pollCoordinatorLists, readVotingMembers } from './survey.js';
@@ -137,7 +137,7 @@ export class CoordinatorRoleSwitcher<R extends RunningCoordinatorRole> implement
           await deleteRows(store, ns, {});
         // Discard operator sessions from an earlier term, which may have been signed out on the other machine.
         await deleteRows(store, COORDINATOR_STORE_NAMESPACES.operators, {});
-        await store.commit([FORWARD_ALL_ACCOUNT_LOGS_DB_OP]);
+        await store.commit([FORWARD_ACCOUNT_LOGS_ON_START_DB_OP]);
         const counters = new CoordinatorSerialNumberCounters({ store });
         await counters.start();
         await seat.promote(counters.term);
@@ -162,7 +162,7 @@ export class CoordinatorRoleSwitcher<R extends RunningCoordinatorRole> implement
   private requirePromotable(silent: readonly PeerRecord[]): void {
     if (this.deps.seat.own === undefined) throw standbyErrors('not-enrolled');
     if (!this.deps.seat.hasCopy) throw standbyErrors('no-copy');
-    requireUpgradedMembers(silent);
+    assertNodeVersionsSupportStandby(silent);
   }
 
   private get isInRole(): boolean {

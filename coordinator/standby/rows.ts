@@ -13,7 +13,7 @@ import type { KeyValueStore, StoreKeyRange } from '../../protocol/runtime/store/
 import { verifyAccountTombstone } from '../../protocol/trust/erasure.js';
 import type { Signer } from '../../protocol/trust/identity.js';
 import type { NodeMembershipList } from '../../protocol/trust/members.js';
-import { accountDirectoryApiKeySchema, directoryAccountSchema } from '../directory/account-rows.js';
+import { accountDirectoryApiKeySchema, accountDirectoryEntrySchema } from '../directory/account-rows.js';
 import type { CoordinatorSerialNumberCounters } from '../directory/counters.js';
 import type { CoordinatorAccountDirectory } from '../directory/directory.js';
 import { verifyReceipt } from '../drains/receipts.js';
@@ -81,7 +81,7 @@ export async function* iterateReplicatedRows(
     if (isRowReplicatedToStandby({ ns, key })) yield toStandbyReplicatedRow(ns, key, value);
 }
 
-export interface SignedStandbyRowMergeDeps {
+export interface TombstoneAndDataRuleMergeDeps {
   tombstones: AccountTombstoneStore;
   placement: Pick<DataPlacementPolicy, 'rules'>;
   key: Pick<Signer, 'peerId'>;
@@ -89,7 +89,7 @@ export interface SignedStandbyRowMergeDeps {
 
 /** Merges a tombstone or placement rule, which each machine enforces itself. Returns false for any other row. */
 export async function mergeTombstoneOrDataPlacementRule(
-  deps: SignedStandbyRowMergeDeps,
+  deps: TombstoneAndDataRuleMergeDeps,
   { ns, value }: CoordinatorDirectoryRow,
 ): Promise<boolean> {
   if (ns !== ACCOUNT_TOMBSTONES_DB_NAMESPACE && ns !== DATA_PLACEMENT_RULES_DB_NAMESPACE) return false;
@@ -102,7 +102,7 @@ export async function mergeTombstoneOrDataPlacementRule(
   return true;
 }
 
-export interface StandbyRowMergeDeps extends SignedStandbyRowMergeDeps {
+export interface CoordinatorDbRowMergeDeps extends TombstoneAndDataRuleMergeDeps {
   store: KeyValueStore;
   directory: CoordinatorAccountDirectory;
   members: Pick<NodeMembershipList, 'merge'>;
@@ -112,7 +112,7 @@ export interface StandbyRowMergeDeps extends SignedStandbyRowMergeDeps {
 
 /** Merges rows written by the other coordinator machine. Idempotent; outdated rows are ignored. */
 export async function mergeOtherCoordinatorRows(
-  deps: StandbyRowMergeDeps,
+  deps: CoordinatorDbRowMergeDeps,
   rows: readonly CoordinatorDirectoryRow[],
 ): Promise<void> {
   for (const row of rows) {
@@ -123,7 +123,7 @@ export async function mergeOtherCoordinatorRows(
       const isErased = ns === ACCOUNT_TOMBSTONES_DB_NAMESPACE && deps.tombstones.has(key);
       if (isErased && deps.directory.homeOf(key) !== undefined) await deps.directory.erase(key);
     } else if (ns === COORDINATOR_STORE_NAMESPACES.accounts)
-      await deps.directory.merge(directoryAccountSchema.parse(JSON.parse(value)));
+      await deps.directory.merge(accountDirectoryEntrySchema.parse(JSON.parse(value)));
     else if (ns === COORDINATOR_STORE_NAMESPACES.keys) await mergeKey(deps, key, value);
     else if (ns === COORDINATOR_STORE_NAMESPACES.members) await deps.members.merge([value]);
     else if (ns === COORDINATOR_STORE_NAMESPACES.peers)
@@ -133,7 +133,11 @@ export async function mergeOtherCoordinatorRows(
   }
 }
 
-async function mergeKey({ directory, tombstones }: StandbyRowMergeDeps, hash: string, value: string): Promise<void> {
+async function mergeKey(
+  { directory, tombstones }: CoordinatorDbRowMergeDeps,
+  hash: string,
+  value: string,
+): Promise<void> {
   const key = accountDirectoryApiKeySchema.parse(JSON.parse(value));
   if (tombstones.has(key.account)) return;
   await directory.putKey({ ...key, hash }).catch((error: unknown) => {
@@ -143,7 +147,7 @@ async function mergeKey({ directory, tombstones }: StandbyRowMergeDeps, hash: st
 
 /** Merges a drain receipt and marks its node drained, so that the node does not count as a missing member for ever. */
 async function mergeReceipt(
-  { store, registry, counters, key: signer }: StandbyRowMergeDeps,
+  { store, registry, counters, key: signer }: CoordinatorDbRowMergeDeps,
   value: string,
 ): Promise<void> {
   const { number, node, boot } = verifyReceipt(value, signer.peerId).receipt;

@@ -3,10 +3,10 @@
  * down, the members, which store an encrypted copy (a deposit) until the standby has the change.
  */
 
-import type { EncryptedDirectoryChange } from '../../protocol/calls/standby.js';
+import type { EncryptedAccountDirectoryChange } from '../../protocol/calls/standby.js';
 import {
   coordinatorDirectoryRowsSchema,
-  directoryChangeEscrowCalls,
+  offlineStandbyChangeBufferCalls,
   standbyErrors,
 } from '../../protocol/calls/standby.js';
 import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
@@ -19,15 +19,15 @@ import { readJson } from '../../protocol/runtime/store/store.js';
 import { runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
 import { WakeupSignal } from '../../protocol/runtime/waiting/wakeup.js';
 import type { Signer } from '../../protocol/trust/identity.js';
-import { memberStoreKey } from '../../protocol/trust/members.js';
+import { getNodeCredentialDbKey } from '../../protocol/trust/members.js';
 import { callPeer } from '../../protocol/wire/rpc.js';
 import { isMemberReadyForVersion030 } from '../../protocol/wire/versions.js';
 import { decryptWithSignerDerivedKey, encryptWithSignerDerivedKey } from '../directory/sealing.js';
 import type { CoordinatorRoleAndListTracker } from '../directory/seat.js';
 import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
-import { type CoordinatorQuorum, countsTowardCoordinatorQuorum, getMajoritySize } from './authority.js';
+import { type CoordinatorWriteQuorumGuard, countsTowardCoordinatorQuorum, getMajoritySize } from './authority.js';
 import type { StandbyChangeFeeds } from './feed.js';
-import type { StandbyRowMergeDeps, StoreRowKey } from './rows.js';
+import type { CoordinatorDbRowMergeDeps, StoreRowKey } from './rows.js';
 import { mergeOtherCoordinatorRows, toStandbyReplicatedRow } from './rows.js';
 
 /**
@@ -39,9 +39,9 @@ const DEPOSIT_MS = 4000;
 const RELEASE_MS = 10_000;
 const MERGED_MAX = 500_000;
 
-export interface AccountDirectoryChangeReplicatorDeps extends StandbyRowMergeDeps {
+export interface AccountDirectoryChangeReplicatorDeps extends CoordinatorDbRowMergeDeps {
   seat: CoordinatorRoleAndListTracker;
-  authority: CoordinatorQuorum;
+  authority: CoordinatorWriteQuorumGuard;
   feeds: StandbyChangeFeeds;
   host: Pick<P2pHost, 'openStream' | 'isConnected'>;
   key: Signer;
@@ -116,7 +116,7 @@ export class AccountDirectoryChangeReplicator implements LifecycleService {
       const { deposits } = await callPeer(
         host,
         peer,
-        directoryChangeEscrowCalls.collect,
+        offlineStandbyChangeBufferCalls.collect,
         { roster: seat.activeToken(), after },
         signal,
       );
@@ -145,7 +145,7 @@ export class AccountDirectoryChangeReplicator implements LifecycleService {
       // A new member that is not connected came from the other machine's rows, so it needs no replication.
       if (seat.partner === undefined || (!hasLeft && presence !== 'alive')) return;
       const rows = [
-        { ns: COORDINATOR_STORE_NAMESPACES.members, key: memberStoreKey(peerId) },
+        { ns: COORDINATOR_STORE_NAMESPACES.members, key: getNodeCredentialDbKey(peerId) },
         { ns: COORDINATOR_STORE_NAMESPACES.peers, key: peerId },
       ];
       this.background.run('replicate a membership change', () =>
@@ -169,7 +169,7 @@ export class AccountDirectoryChangeReplicator implements LifecycleService {
     if (2 * accepting.length >= voters.length) await seat.note({ acceptedTerm: this.deps.counters.term });
   }
 
-  private async seal(names: readonly StoreRowKey[]): Promise<EncryptedDirectoryChange> {
+  private async seal(names: readonly StoreRowKey[]): Promise<EncryptedAccountDirectoryChange> {
     const { store, counters, key: signer } = this.deps;
     const rows = await Promise.all(
       names.map(async ({ ns, key }) => toStandbyReplicatedRow(ns, key, await store.get(ns, key))),
@@ -183,7 +183,7 @@ export class AccountDirectoryChangeReplicator implements LifecycleService {
     };
   }
 
-  private async merge({ number, sealed }: EncryptedDirectoryChange, peer: string): Promise<void> {
+  private async merge({ number, sealed }: EncryptedAccountDirectoryChange, peer: string): Promise<void> {
     if (this.merged.has(number)) return;
     const plain = decryptWithSignerDerivedKey(this.deps.key, purposeOf(number), sealed);
     if (plain === undefined)
@@ -200,7 +200,7 @@ export class AccountDirectoryChangeReplicator implements LifecycleService {
    * Sends an encrypted directory change to the peers. Returns how many stored it, as soon as `enough` have or all calls
    * have finished.
    */
-  private deposit(deposit: EncryptedDirectoryChange, peers: readonly string[], enough: number): Promise<number> {
+  private deposit(deposit: EncryptedAccountDirectoryChange, peers: readonly string[], enough: number): Promise<number> {
     const { host, seat, clock, log } = this.deps;
     const request = { ...deposit, roster: seat.activeToken() };
     let holding = 0;
@@ -208,7 +208,7 @@ export class AccountDirectoryChangeReplicator implements LifecycleService {
       const sent = peers.map(async (peer) => {
         try {
           await runWithTimeout(clock, DEPOSIT_MS, this.background.signal, (limit) =>
-            callPeer(host, peer, directoryChangeEscrowCalls.put, request, limit),
+            callPeer(host, peer, offlineStandbyChangeBufferCalls.put, request, limit),
           );
           if (++holding >= enough) resolve(holding);
         } catch (error) {
@@ -236,7 +236,13 @@ export class AccountDirectoryChangeReplicator implements LifecycleService {
     if (seat.partner !== undefined && !(await feeds.directory.isConfirmedWithin(RELEASE_MS, signal))) return;
     const releasing = holders.map(async ([peer, through]) => {
       try {
-        await callPeer(host, peer, directoryChangeEscrowCalls.release, { roster: seat.activeToken(), through }, signal);
+        await callPeer(
+          host,
+          peer,
+          offlineStandbyChangeBufferCalls.release,
+          { roster: seat.activeToken(), through },
+          signal,
+        );
         if (this.holders.get(peer) === through) this.holders.delete(peer);
       } catch (error) {
         log.debug(

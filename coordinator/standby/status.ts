@@ -1,7 +1,7 @@
 /** The standby status that both machines report, and its text for `status`, `doctor` and the dashboard. */
 
 import { formatDuration } from '../../protocol/runtime/text/amounts.js';
-import type { ElectionStatus } from './election.js';
+import type { CoordinatorElectionStatus } from './election.js';
 
 export interface StandbyStatus {
   /** The role of the reporting machine. */
@@ -19,7 +19,7 @@ export interface StandbyStatus {
    */
   hasAuthority: boolean;
   /** The leader election status, or null if etcd is not configured. */
-  etcd: ElectionStatus | null;
+  etcd: CoordinatorElectionStatus | null;
   /** Members whose version prevents a promotion. Only the active coordinator lists them. */
   olderMembers: string[];
   /** Institutions whose `replication.maySendTo` excludes the standby's. Only the active coordinator lists them. */

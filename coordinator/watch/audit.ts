@@ -3,7 +3,7 @@
  * records their copies; afterwards it queries the holders again. It never relies on a node's own health report.
  */
 import { Semaphore } from '../../protocol/runtime/waiting/semaphore.js';
-import { REPOSITORY_FAILURE_DOMAIN } from '../../protocol/trust/credential.js';
+import { COORDINATOR_STORAGE_FAILURE_DOMAIN } from '../../protocol/trust/credential.js';
 import type { CoordinatorAccountDirectory } from '../directory/directory.js';
 import type { HolderContentQueries } from '../drains/holder-verifier.js';
 import { versionVectorCovers } from '../drains/receipts.js';
@@ -112,7 +112,7 @@ export class GameDayDataAudit {
   private holders(): Holder[] {
     const nodes = this.deps.registry.list().filter(({ routable }) => routable);
     return [
-      { peerId: this.deps.repository, domain: REPOSITORY_FAILURE_DOMAIN },
+      { peerId: this.deps.repository, domain: COORDINATOR_STORAGE_FAILURE_DOMAIN },
       ...nodes.map(({ record }) => ({ peerId: record.peerId, domain: record.name })),
     ];
   }

@@ -9,7 +9,7 @@ import { BackgroundTasks, type LifecycleService } from '../../protocol/runtime/l
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import { formatDuration } from '../../protocol/runtime/text/amounts.js';
 import type { CoordinatorAccountDirectory } from '../directory/directory.js';
-import type { NodeDrainManager } from '../drains/drains.js';
+import type { CoordinatorDrainManager } from '../drains/drains.js';
 import type { MemberNodeRegistry } from '../members/registry.js';
 import type { DashboardDrainProgress, DrainStepProgress } from './views.js';
 
@@ -64,7 +64,7 @@ export function estimateDrainProgress({ since, most, looks }: DrainProgressHisto
 export interface DrainProgressMonitorDeps {
   registry: Pick<MemberNodeRegistry, 'list'>;
   directory: Pick<CoordinatorAccountDirectory, 'homes'>;
-  drains: Pick<NodeDrainManager, 'progress'>;
+  drains: Pick<CoordinatorDrainManager, 'progress'>;
   clock: Clock;
   log: Logger;
 }

@@ -7,7 +7,7 @@ import { formatDuration, formatUtcDateTime, pluralise } from '../../protocol/run
 import type { NodeMembershipList } from '../../protocol/trust/members.js';
 import type { CoordinatorAccountDirectory } from '../directory/directory.js';
 import type { NodeInvitationService } from '../directory/invitations.js';
-import type { Peer } from '../members/peer.js';
+import type { CoordinatorPeerView } from '../members/peer.js';
 import type { MemberNodeRegistry } from '../members/registry.js';
 import type { NetworkEventLog, NewNetworkEvent } from './event-log.js';
 
@@ -22,7 +22,11 @@ export function humaniseDurationInText(reason: string): string {
 }
 
 /** Returns the events that describe the difference between two snapshots of a node. */
-export function describePeerChanges(before: Peer | undefined, after: Peer, revokedBecause?: string): EventText[] {
+export function describePeerChanges(
+  before: CoordinatorPeerView | undefined,
+  after: CoordinatorPeerView,
+  revokedBecause?: string,
+): EventText[] {
   const { name, state, version, receipt, last } = after.record;
   if (before === undefined) return [{ tone: 'good', text: `${name} joined the network` }];
   const described: EventText[] = [];
@@ -67,7 +71,7 @@ export interface NetworkEventRecorderDeps {
 
 export class NetworkEventRecorder implements LifecycleService {
   /** The last snapshot of each member, by PeerId. */
-  private readonly seen = new Map<string, Peer>();
+  private readonly seen = new Map<string, CoordinatorPeerView>();
   private readonly moves = new Map<string, { from: string; to: string; count: number; reason: string }>();
   private readonly releases: Cancel[] = [];
   private cancelMoves: Cancel | undefined;
@@ -100,7 +104,7 @@ export class NetworkEventRecorder implements LifecycleService {
     this.deps.events.add({ kind: 'coordinator', tone: 'plain', text: 'The coordinator stopped', nodes: [] });
   }
 
-  private changed(peer: Peer): void {
+  private changed(peer: CoordinatorPeerView): void {
     const { peerId, state } = peer.record;
     const because = state === 'revoked' ? this.deps.members.revocationOf(peerId)?.reason : undefined;
     for (const described of describePeerChanges(this.seen.get(peerId), peer, because)) {
@@ -130,7 +134,7 @@ export class NetworkEventRecorder implements LifecycleService {
   }
 }
 
-function whyMoved(home: Peer | undefined): string {
+function whyMoved(home: CoordinatorPeerView | undefined): string {
   if (home === undefined) return 'the previous home node is no longer a member';
   if (home.record.state !== 'serving') return `the previous home node is ${home.record.state}`;
   if (home.awayUntil !== undefined) return 'the previous home node is temporarily away';

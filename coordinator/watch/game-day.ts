@@ -12,13 +12,13 @@ import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import { runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
 import type { CoordinatorAccountDirectory } from '../directory/directory.js';
 import type { HomeNodeAssigner } from '../homes/homes.js';
-import type { Peer } from '../members/peer.js';
+import type { CoordinatorPeerView } from '../members/peer.js';
 import type { MemberNodeRegistry } from '../members/registry.js';
 import { GameDayDataAudit, type GameDayDataAuditDeps } from './audit.js';
 import { dashboardErrors } from './errors.js';
 import type { NetworkEventLog, NewNetworkEvent } from './event-log.js';
 import { type GameDayDrillObservations, type GameDayDrillTimeLimits, gradeGameDayDrill } from './grades.js';
-import type { GameDayDrillView } from './views.js';
+import type { DashboardGameDayDrill } from './views.js';
 
 const POLL_INTERVAL_MS = 200;
 /** Range of the interval between holder checks, which grows as the game day goes on. */
@@ -46,7 +46,7 @@ export interface GameDayDrillRunnerOptions {
 }
 
 interface Game {
-  about: Omit<GameDayDrillView, 'isOver' | 'grades'>;
+  about: Omit<DashboardGameDayDrill, 'isOver' | 'grades'>;
   /** Monotonic time at which the fault takes effect. */
   faultAtMs: number;
   seen: GameDayDrillObservations;
@@ -73,7 +73,7 @@ export class GameDayDrillRunner implements LifecycleService {
   }
 
   /** Returns the running game day (failure drill), or else the last one. */
-  view(): GameDayDrillView | null {
+  view(): DashboardGameDayDrill | null {
     if (this.game === undefined) return null;
     const { about, seen, limits } = this.game;
     return { ...about, isOver: seen.isOver, grades: gradeGameDayDrill(seen, limits) };
@@ -147,12 +147,12 @@ export class GameDayDrillRunner implements LifecycleService {
     }
   }
 
-  private getStartBlocker({ record, routable }: Peer): string | undefined {
+  private getStartBlocker({ record, routable }: CoordinatorPeerView): string | undefined {
     const { registry, clock } = this.deps;
     if (this.isBeginning || this.game?.seen.isOver === false) return 'another game day is running';
     if (clock.monotonic() - registry.startedAtMs < this.options.startGraceMs) return 'the coordinator has just started';
     if (!routable || record.state !== 'serving') return `${record.name} is not serving`;
-    const isOther = (peer: Peer) =>
+    const isOther = (peer: CoordinatorPeerView) =>
       peer.routable && peer.record.state === 'serving' && peer.record.peerId !== record.peerId;
     return registry.list().some(isOther) ? undefined : 'no other node is serving';
   }

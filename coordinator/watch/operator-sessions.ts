@@ -12,12 +12,12 @@ import { type KeyValueStore, readJson } from '../../protocol/runtime/store/store
 import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
 import { dashboardErrors } from './errors.js';
 
-export const OPERATOR_LINK_LIFETIME_MS = 5 * 60_000;
+export const OPERATOR_SIGN_IN_LINK_LIFETIME_MS = 5 * 60_000;
 export const OPERATOR_SESSION_LIFETIME_MS = 7 * 24 * 3_600_000;
 export const OPERATOR_SESSIONS_MAX = 32;
 const LINKS_MAX = 16;
 
-export class OperatorSessions implements LifecycleService {
+export class OperatorDashboardSessions implements LifecycleService {
   /** Hash of each sign-in link → expiry time, oldest first. Links do not survive a restart. */
   private readonly links = new Map<string, number>();
   private readonly sessions = new Map<string, number>();
@@ -36,7 +36,7 @@ export class OperatorSessions implements LifecycleService {
 
   newLink(): { secret: string; expiresAt: number } {
     const secret = randomHex(this.deps.random, 32);
-    const expiresAt = this.deps.clock.now() + OPERATOR_LINK_LIFETIME_MS;
+    const expiresAt = this.deps.clock.now() + OPERATOR_SIGN_IN_LINK_LIFETIME_MS;
     this.links.set(hashOf(secret), expiresAt);
     for (const id of [...this.links.keys()].slice(0, -LINKS_MAX)) this.links.delete(id);
     return { secret, expiresAt };

@@ -3,7 +3,7 @@
  * of 1024 bits, from which the number of distinct addresses is estimated (linear counting).
  */
 import type { Clock } from '../../protocol/runtime/clock.js';
-import type { MapCellToNodeUserFlow, MapCoordinates } from './views.js';
+import type { DashboardMapUserFlow, MapCoordinates } from './views.js';
 
 const CELL_DEGREES = 5;
 /** Length of a counting period. A user counts for the rest of the current period and all of the next. */
@@ -40,7 +40,7 @@ export class GeoTrafficFlowCounter {
    * Returns the estimated number of recent visitors routed from each map cell to each node, largest first and limited
    * to `SHOWN_MAX` pairs.
    */
-  list(): MapCellToNodeUserFlow[] {
+  list(): DashboardMapUserFlow[] {
     this.rotate();
     return [...this.flows.values()]
       .map(({ from, to, current, former }) => ({ from, to, visitors: visitorsOf(current | former) }))

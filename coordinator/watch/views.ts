@@ -34,7 +34,7 @@ export interface DashboardNodeRow {
   problem: string | null;
 }
 
-export interface NetworkSummary {
+export interface DashboardNetworkSummary {
   network: string;
   version: string;
   repository: { bytes: number; freeBytes: number };
@@ -52,7 +52,7 @@ export interface NetworkSummary {
 }
 
 /** A traffic flow: the number of users routed from one map cell to one node. */
-export interface MapCellToNodeUserFlow {
+export interface DashboardMapUserFlow {
   from: MapCoordinates;
   to: string;
   visitors: number;
@@ -64,8 +64,8 @@ export interface DashboardFeedUpdate {
   isWhole: boolean;
   nodes: (Partial<DashboardNodeRow> & { peerId: string })[];
   gone: string[];
-  summary?: NetworkSummary;
-  ways?: MapCellToNodeUserFlow[];
+  summary?: DashboardNetworkSummary;
+  ways?: DashboardMapUserFlow[];
 }
 
 export const DASHBOARD_EVENT_KINDS = ['node', 'accounts', 'operator', 'game day', 'coordinator'] as const;
@@ -127,7 +127,7 @@ export interface UserRoutingExplanation {
   others: number;
 }
 
-export interface InvitationView {
+export interface DashboardNodeInvitation {
   id: string;
   name: string;
   createdAt: number;
@@ -152,7 +152,7 @@ export interface GameDayDrillCheckResult {
   seen: string;
 }
 
-export interface GameDayDrillView {
+export interface DashboardGameDayDrill {
   node: string;
   name: string;
   fault: 'kill' | 'cut';

@@ -27,14 +27,14 @@ import { checkEmail, checkPassword, checkUsername } from './account-rules.js';
 import { redactIfPurged, UserAdministration, type UserFilter } from './administration/administration.js';
 import { RemoteUserAdministration, type RemoteUserAdministrationDeps } from './administration/remote-users.js';
 import { Admins } from './admins.js';
-import { isEmailUnverified, UserAdmission, type UserAdmissionDeps } from './admission/admission.js';
-import type { EmailAddressSource, UserAdmissionRules } from './admission/policy.js';
+import { isEmailUnverified, SignUpAndSignInGuard, type SignUpAndSignInGuardDeps } from './admission/admission.js';
+import type { EmailAddressSource, SignUpAndSignInRules } from './admission/policy.js';
 import { AnonymousUsers, type AnonymousUsersDeps } from './anonymous-users.js';
 import {
   AccountApiKeys,
   hasCoordinatorLease,
   listActiveApiKeys,
-  type WaitForLocalAccount,
+  type WaitUntilAccountServedHere,
 } from './auth/account-keys.js';
 import type { SecretCipher } from './auth/api-keys.js';
 import { LinkedIdentities } from './auth/identities.js';
@@ -43,14 +43,14 @@ import type { PasswordHasher, PasswordHashingOptions } from './auth/passwords.js
 import { OpenedSharingLinks } from './auth/presented-links.js';
 import { applyMissedRevocations, getNextSessionCutoff, type QueryRevocations } from './auth/revocations.js';
 import {
-  getSessionsNotBefore,
+  getSessionRevocationCutoff,
   isSessionRevoked,
   SESSION_LIFETIME_MS_MAX,
   type SessionTokenClaims,
   SessionTokenService,
   type TrustedSessionTokenIssuers,
 } from './auth/session.js';
-import { type DirectoryAccount, retryOnCoordinatorFailover, type UserDirectory } from './directory.js';
+import { retryOnCoordinatorFailover, type UserDirectory, type UserDirectoryAccount } from './directory.js';
 import { accountErrors } from './errors.js';
 import { type AccountScanFilter, HomeAccountScanner } from './homed-accounts.js';
 import type { InstitutionRoleGroupQuotaLogs } from './institution/institutions.js';
@@ -60,7 +60,7 @@ import { UserRoleAndGroupService } from './roles.js';
 import { DiskQuotaChecker } from './usage.js';
 import { UserLookup } from './user-lookup.js';
 
-export interface AccountsDeps extends Pick<UserAdmissionDeps, 'audit' | 'isOwnUser'> {
+export interface AccountsDeps extends Pick<SignUpAndSignInGuardDeps, 'audit' | 'isOwnUser'> {
   /** Returns this node's storage limit for a user of another institution. Null for its own users or if unlimited. */
   hostedQuota?: (account: string) => number | null;
   store: KeyValueStore;
@@ -89,7 +89,7 @@ export interface AccountsOptions {
   passwordHashing: PasswordHashingOptions;
   sessionHours: number;
   /** Restrictions on sign-up and sign-in. If omitted, anyone may sign up. */
-  rules?: UserAdmissionRules;
+  rules?: SignUpAndSignInRules;
 }
 
 export interface SignInResult {
@@ -105,7 +105,7 @@ export class Accounts implements LifecycleService {
   readonly sessions: SessionTokenService;
   readonly links: OpenedSharingLinks;
   readonly admins: Admins;
-  readonly admission: UserAdmission;
+  readonly admission: SignUpAndSignInGuard;
   readonly keys: AccountApiKeys;
   readonly identities: LinkedIdentities;
   readonly roles: UserRoleAndGroupService;
@@ -128,7 +128,7 @@ export class Accounts implements LifecycleService {
     this.sessions = new SessionTokenService({ clock, random, signer, leases, trust }, options);
     this.links = new OpenedSharingLinks(deps.sealer);
     this.admins = new Admins({ store, clock });
-    this.admission = new UserAdmission(deps, options.rules);
+    this.admission = new SignUpAndSignInGuard(deps, options.rules);
     this.roles = new UserRoleAndGroupService(deps);
     this.quotas = new Quotas({ ...deps, roles: this.roles });
     this.usage = new DiskQuotaChecker({ ...deps, quotas: this.quotas });
@@ -236,7 +236,7 @@ export class Accounts implements LifecycleService {
    */
   async sessionOf(
     token: string,
-    whenHere: WaitForLocalAccount = this.mustBeHere,
+    whenHere: WaitUntilAccountServedHere = this.mustBeHere,
   ): Promise<{ session: SessionTokenClaims; view: AccountView } | undefined> {
     const session = this.sessions.open(token);
     if (!session || this.deps.isErased?.(session.account)) return undefined;
@@ -268,7 +268,7 @@ export class Accounts implements LifecycleService {
       account,
       undefined,
       actor,
-      getSessionsNotBefore(await this.deps.accountLog.view(account)),
+      getSessionRevocationCutoff(await this.deps.accountLog.view(account)),
     );
   }
 
@@ -407,7 +407,7 @@ export class Accounts implements LifecycleService {
     return redactIfPurged((await this.viewOf(account)).get('account', account) as AccountRecord);
   }
 
-  byLogin(login: string): Promise<DirectoryAccount | undefined> {
+  byLogin(login: string): Promise<UserDirectoryAccount | undefined> {
     return retryOnCoordinatorFailover(this.deps.directory, () => this.deps.directory.find(login));
   }
 
@@ -473,7 +473,7 @@ export class Accounts implements LifecycleService {
     }
   }
 
-  private readonly mustBeHere: WaitForLocalAccount = async (account) => {
+  private readonly mustBeHere: WaitUntilAccountServedHere = async (account) => {
     if (!this.isHome(account)) throw accountErrors('elsewhere');
   };
 
@@ -484,7 +484,7 @@ export class Accounts implements LifecycleService {
     return known ? this.deps.accountLog.view(account) : undefined;
   }
 
-  private async ensureCreated(known: DirectoryAccount, source: EmailAddressSource): Promise<void> {
+  private async ensureCreated(known: UserDirectoryAccount, source: EmailAddressSource): Promise<void> {
     const { account, email, username, passwordHash } = known;
     const view = await this.deps.accountLog.view(account);
     const isDone = (record: AccountRecord | undefined) => record !== undefined && !isAnonymousAccount(record);

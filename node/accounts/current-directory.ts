@@ -5,10 +5,10 @@
  */
 import { isDomainError } from '../../protocol/runtime/errors.js';
 import {
-  type DirectoryAccount,
   type PasswordVerifier,
   retryOnCoordinatorFailover,
   type UserDirectory,
+  type UserDirectoryAccount,
   type VerifiedSignIn,
 } from './directory.js';
 
@@ -33,20 +33,25 @@ export class DelegatingUserDirectory implements UserDirectory {
     this.changing = listener;
   }
 
-  claim(claim: { account: string; email: string; username: string; passwordHash: string }): Promise<DirectoryAccount> {
+  claim(claim: {
+    account: string;
+    email: string;
+    username: string;
+    passwordHash: string;
+  }): Promise<UserDirectoryAccount> {
     this.changing();
     return this.retryDuringTakeover(() => (this.network ?? this.own).claim(claim));
   }
 
-  find(login: string): Promise<DirectoryAccount | undefined> {
+  find(login: string): Promise<UserDirectoryAccount | undefined> {
     return this.lookUp((directory) => directory.find(login));
   }
 
-  byId(account: string): Promise<DirectoryAccount | undefined> {
+  byId(account: string): Promise<UserDirectoryAccount | undefined> {
     return this.directoryFor(account).byId(account);
   }
 
-  async byKeyHash(hash: string): Promise<DirectoryAccount | 'revoked' | undefined> {
+  async byKeyHash(hash: string): Promise<UserDirectoryAccount | 'revoked' | undefined> {
     let isRevoked = false;
     const found = await this.lookUp(async (directory) => {
       const result = await directory.byKeyHash(hash);
@@ -99,8 +104,8 @@ export class DelegatingUserDirectory implements UserDirectory {
 
   /** Queries the network's directory, then falls back to the local one for accounts that exist only on this node. */
   private async lookUp(
-    query: (directory: UserDirectory) => Promise<DirectoryAccount | undefined>,
-  ): Promise<DirectoryAccount | undefined> {
+    query: (directory: UserDirectory) => Promise<UserDirectoryAccount | undefined>,
+  ): Promise<UserDirectoryAccount | undefined> {
     if (this.network === undefined) return query(this.own);
     const local = async () => {
       const found = await query(this.own);

@@ -4,7 +4,7 @@
  * implementation.
  */
 
-export interface DirectoryAccount {
+export interface UserDirectoryAccount {
   account: string;
   email: string;
   username: string;
@@ -23,7 +23,7 @@ export interface PasswordVerifier {
 }
 
 export interface VerifiedSignIn {
-  account: DirectoryAccount;
+  account: UserDirectoryAccount;
   /** Token that signs the browser in at the network's address. Absent on a standalone node. */
   handOff?: string;
 }
@@ -33,15 +33,20 @@ export interface UserDirectory {
    * Atomically reserves the e-mail address and name for a new account, with this node as its home.
    * @throws `directory/email-taken`, `directory/username-taken`, `directory/away`
    */
-  claim(claim: { account: string; email: string; username: string; passwordHash: string }): Promise<DirectoryAccount>;
+  claim(claim: {
+    account: string;
+    email: string;
+    username: string;
+    passwordHash: string;
+  }): Promise<UserDirectoryAccount>;
   /**
    * Finds an account by e-mail address or username, ignoring case.
    * @throws `directory/away` if the directory is unreachable
    */
-  find(login: string): Promise<DirectoryAccount | undefined>;
-  byId(account: string): Promise<DirectoryAccount | undefined>;
+  find(login: string): Promise<UserDirectoryAccount | undefined>;
+  byId(account: string): Promise<UserDirectoryAccount | undefined>;
   /** Finds an account by the SHA-256 of an API key. Returns undefined if the key was never issued. */
-  byKeyHash(hash: string): Promise<DirectoryAccount | 'revoked' | undefined>;
+  byKeyHash(hash: string): Promise<UserDirectoryAccount | 'revoked' | undefined>;
   /** Registers an API key's hash, or permanently revokes it. Resolves once the change is durable. */
   putKey(key: { account: string; hash: string; revoked: boolean; isReminder?: boolean }): Promise<void>;
   update(account: string, change: { email?: string; username?: string; passwordHash?: string }): Promise<void>;

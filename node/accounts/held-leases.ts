@@ -8,7 +8,7 @@
  * sending unreplicated entries to the new home (`given`).
  */
 import { z } from 'zod';
-import type { AccountLogWriteLeaseSource, WriteLease } from '../../protocol/log/account-log.js';
+import type { AccountLogWriteLease, AccountLogWriteLeaseSource } from '../../protocol/log/account-log.js';
 import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import { type KeyValueStore, readJson } from '../../protocol/runtime/store/store.js';
 import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
@@ -28,7 +28,7 @@ const gone = z.object({
   given: z.boolean().default(false),
 });
 type LostLease = z.output<typeof gone>;
-type HeldLease = WriteLease & { arriving: boolean };
+type HeldLease = AccountLogWriteLease & { arriving: boolean };
 
 export class HeldAccountLeases implements AccountLogWriteLeaseSource, LifecycleService {
   private readonly held = new Map<string, HeldLease>();
@@ -62,7 +62,7 @@ export class HeldAccountLeases implements AccountLogWriteLeaseSource, LifecycleS
       this.gone.set(account, gone.parse(readJson(bytes)));
   }
 
-  current(account: string): WriteLease | undefined {
+  current(account: string): AccountLogWriteLease | undefined {
     if (this.deps.isErased?.(account)) return undefined;
     const lease = this.held.get(account);
     if (lease !== undefined) return lease;
@@ -124,7 +124,7 @@ export class HeldAccountLeases implements AccountLogWriteLeaseSource, LifecycleS
   }
 
   /** Returns the leases of accounts that this node has not finished taking over. */
-  arriving(): WriteLease[] {
+  arriving(): AccountLogWriteLease[] {
     return [...this.held.values()].filter(({ arriving }) => arriving);
   }
 

@@ -2,7 +2,7 @@
  * The user directory of a standalone node: names, keys and password hashes in the local store. Claims are serialised,
  * so that checking and reserving a name is atomic; each commits one fsynced batch.
  * Namespaces:
- * - `directory.account`: account → JSON of a `DirectoryAccount`
+ * - `directory.account`: account → JSON of a `UserDirectoryAccount`
  * - `directory.email`: lower-case e-mail address → account
  * - `directory.username`: lower-case name → account
  * - `directory.key`: SHA-256 of an API key → JSON {account, revoked}, retained after revocation
@@ -12,7 +12,7 @@ import { accountDirectoryErrors } from '../../protocol/calls/directory-errors.js
 import { deleteRows } from '../../protocol/runtime/store/delete-rows.js';
 import { type KeyValueStore, type KeyValueWriteOp, readJson } from '../../protocol/runtime/store/store.js';
 import { Semaphore } from '../../protocol/runtime/waiting/semaphore.js';
-import type { DirectoryAccount, PasswordVerifier, UserDirectory, VerifiedSignIn } from './directory.js';
+import type { PasswordVerifier, UserDirectory, UserDirectoryAccount, VerifiedSignIn } from './directory.js';
 
 const NS = {
   account: 'directory.account',
@@ -22,7 +22,7 @@ const NS = {
 } as const;
 
 /** Store namespaces that are keyed by e-mail address or username. */
-export const LOGIN_NAME_NAMESPACES = [NS.email, NS.username];
+export const LOGIN_NAME_DB_NAMESPACES = [NS.email, NS.username];
 
 interface StoredKey {
   account: string;
@@ -34,9 +34,14 @@ export class StandaloneUserDirectory implements UserDirectory {
 
   constructor(private readonly deps: { store: KeyValueStore; peerId: string; onClaimed?: (account: string) => void }) {}
 
-  claim(claim: { account: string; email: string; username: string; passwordHash: string }): Promise<DirectoryAccount> {
+  claim(claim: {
+    account: string;
+    email: string;
+    username: string;
+    passwordHash: string;
+  }): Promise<UserDirectoryAccount> {
     return this.mutex.run(async () => {
-      const record: DirectoryAccount = { ...claim, home: this.deps.peerId, epoch: 0 };
+      const record: UserDirectoryAccount = { ...claim, home: this.deps.peerId, epoch: 0 };
       const before = await this.byId(claim.account);
       if (before) {
         if (sameDetails(before, record)) return before;
@@ -55,16 +60,16 @@ export class StandaloneUserDirectory implements UserDirectory {
     for await (const [account] of this.deps.store.iterate(NS.account)) yield account;
   }
 
-  async find(login: string): Promise<DirectoryAccount | undefined> {
+  async find(login: string): Promise<UserDirectoryAccount | undefined> {
     const account = (await this.owner('email', login)) ?? (await this.owner('username', login));
     return account === undefined ? undefined : this.byId(account);
   }
 
-  async byId(account: string): Promise<DirectoryAccount | undefined> {
-    return readJson<DirectoryAccount>(await this.deps.store.get(NS.account, account));
+  async byId(account: string): Promise<UserDirectoryAccount | undefined> {
+    return readJson<UserDirectoryAccount>(await this.deps.store.get(NS.account, account));
   }
 
-  async byKeyHash(hash: string): Promise<DirectoryAccount | 'revoked' | undefined> {
+  async byKeyHash(hash: string): Promise<UserDirectoryAccount | 'revoked' | undefined> {
     const key = readJson<StoredKey>(await this.deps.store.get(NS.key, hash));
     if (key?.revoked) return 'revoked';
     return key === undefined ? undefined : this.byId(key.account);
@@ -83,7 +88,7 @@ export class StandaloneUserDirectory implements UserDirectory {
     return this.mutex.run(async () => {
       const before = await this.byId(account);
       if (!before) throw accountDirectoryErrors('not-found');
-      const after: DirectoryAccount = {
+      const after: UserDirectoryAccount = {
         ...before,
         ...(change.email !== undefined ? { email: change.email } : {}),
         ...(change.username !== undefined ? { username: change.username } : {}),
@@ -102,7 +107,7 @@ export class StandaloneUserDirectory implements UserDirectory {
   /** Deletes the rows of an erased account, which frees its address and name. */
   erase(account: string): Promise<void> {
     return this.mutex.run(async () => {
-      for (const ns of LOGIN_NAME_NAMESPACES)
+      for (const ns of LOGIN_NAME_DB_NAMESPACES)
         await deleteRows(this.deps.store, ns, {}, (_name, owner) => owner === account);
       await deleteRows(this.deps.store, NS.key, {}, (_hash, value) => value.includes(`"${account}"`));
       await this.deps.store.commit([{ ns: NS.account, key: account, delete: true }]);
@@ -126,14 +131,14 @@ export class StandaloneUserDirectory implements UserDirectory {
   }
 }
 
-function put(record: DirectoryAccount): KeyValueWriteOp {
+function put(record: UserDirectoryAccount): KeyValueWriteOp {
   return { ns: NS.account, key: record.account, value: JSON.stringify(record) };
 }
 
-function name(kind: 'email' | 'username', record: DirectoryAccount): KeyValueWriteOp {
+function name(kind: 'email' | 'username', record: UserDirectoryAccount): KeyValueWriteOp {
   return { ns: NS[kind], key: record[kind].toLowerCase(), value: record.account };
 }
 
-function sameDetails(a: DirectoryAccount, b: DirectoryAccount): boolean {
+function sameDetails(a: UserDirectoryAccount, b: UserDirectoryAccount): boolean {
   return a.email === b.email && a.username === b.username && a.passwordHash === b.passwordHash;
 }

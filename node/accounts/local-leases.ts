@@ -2,7 +2,7 @@
  * Self-signed leases with epoch 0, for a node that has never joined a network. Any lease from a coordinator has a
  * higher epoch and supersedes them.
  */
-import type { AccountLogWriteLeaseSource, WriteLease } from '../../protocol/log/account-log.js';
+import type { AccountLogWriteLease, AccountLogWriteLeaseSource } from '../../protocol/log/account-log.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import type { Signer } from '../../protocol/trust/identity.js';
 import { issueLease } from '../../protocol/trust/lease.js';
@@ -10,11 +10,11 @@ import { issueLease } from '../../protocol/trust/lease.js';
 const HELD_MAX = 10_000;
 
 export class StandaloneLeases implements AccountLogWriteLeaseSource {
-  private readonly held = new Map<string, WriteLease>();
+  private readonly held = new Map<string, AccountLogWriteLease>();
 
   constructor(private readonly deps: { signer: Signer; clock: Clock }) {}
 
-  current(account: string): WriteLease {
+  current(account: string): AccountLogWriteLease {
     const held = this.held.get(account);
     if (held) return held;
     const { signer, clock } = this.deps;

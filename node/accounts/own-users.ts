@@ -2,7 +2,7 @@
 import type { NodeMembershipList } from '../../protocol/trust/members.js';
 import { getNodeNumberFromId } from '../../protocol/wire/ids.js';
 
-export interface UserSignUpInstitutionFacts {
+export interface OwnInstitutionUserCheckInput {
   /** This node's name and number in its network. Undefined on a standalone node. */
   self: { name: string; nodeNumber: number } | undefined;
   /**
@@ -19,7 +19,7 @@ export interface UserSignUpInstitutionFacts {
 /** Whether the user signed up at this node's institution (any node with the same name). False if unknown. */
 export function isOwnInstitutionUser(
   account: string,
-  { self, isFromBeforeJoining, origin, members }: UserSignUpInstitutionFacts,
+  { self, isFromBeforeJoining, origin, members }: OwnInstitutionUserCheckInput,
 ): boolean {
   if (self === undefined || isFromBeforeJoining) return true;
   if (origin !== undefined && members !== undefined) return members.institutionOf(origin) === self.name;

@@ -19,7 +19,7 @@ import {
 } from './institution/rights.js';
 import { appendIdToName } from './institution/rights-entries.js';
 import { RowBackedRoleGroupQuotaStore } from './institution/row-rights.js';
-import { assertNameAvailable, type UserRoleAndGroupService } from './roles.js';
+import { assertRoleGroupQuotaNameAvailable, type UserRoleAndGroupService } from './roles.js';
 
 export { getPersonalQuotaName, PERSONAL_QUOTA_DESCRIPTION } from './institution/rights.js';
 
@@ -94,7 +94,7 @@ export class Quotas {
   async create(fields: Omit<Quota, 'id' | 'deleted'>): Promise<Quota> {
     const after = { ...fields, id: this.deps.ids.next(), deleted: false };
     await this.rights.update((own) => {
-      assertNameAvailable('quota', own.quota, after.name);
+      assertRoleGroupQuotaNameAvailable('quota', own.quota, after.name);
       return [{ kind: 'quota', id: after.id, after }, ...formerDefaults(own, after)];
     });
     return after;
@@ -111,7 +111,7 @@ export class Quotas {
     const isAssigned = Boolean(change.users ?? change.groups ?? change.defaultFor);
     const after = { ...before, ...change, ...(isAssigned && before.importedFrom ? { importedFrom: null } : {}) };
     await this.rights.update((own) => {
-      assertNameAvailable('quota', own.quota, after.name, id);
+      assertRoleGroupQuotaNameAvailable('quota', own.quota, after.name, id);
       const displaced = after.importedFrom && !before.deleted ? [] : formerDefaults(own, after);
       return [{ kind: 'quota', id, before, after }, ...displaced, ...duplicatesOf(own, id)];
     });

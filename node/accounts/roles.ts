@@ -16,7 +16,7 @@ import {
 import { RowBackedRoleGroupQuotaStore } from './institution/row-rights.js';
 
 export type Role = RoleGroupOrQuota<'role'>;
-export type Group = RoleGroupOrQuota<'group'>;
+export type UserGroup = RoleGroupOrQuota<'group'>;
 
 /** Maximum number of roles, of groups and of quotas, all of which are held in memory. */
 const ENTRIES_MAX = 10_000;
@@ -52,7 +52,7 @@ export class UserRoleAndGroupService {
     return { roles, groups: this.groupsOf(account).map(({ name }) => name) };
   }
 
-  groupsOf(account: string): Group[] {
+  groupsOf(account: string): UserGroup[] {
     return listUserGroups(this.rights.own(), account);
   }
 
@@ -61,7 +61,7 @@ export class UserRoleAndGroupService {
     return (owner === undefined ? this.rights.own() : this.rights.defining(id, owner))?.role.get(id);
   }
 
-  group(id: string): Group | undefined {
+  group(id: string): UserGroup | undefined {
     return this.rights.own().group.get(id);
   }
 
@@ -76,7 +76,7 @@ export class UserRoleAndGroupService {
     return rights ? listByDeletedState(rights.role, false) : [];
   }
 
-  listGroups({ deleted }: { deleted: boolean }): Group[] {
+  listGroups({ deleted }: { deleted: boolean }): UserGroup[] {
     return listByDeletedState(this.rights.own().group, deleted);
   }
 
@@ -91,7 +91,7 @@ export class UserRoleAndGroupService {
   }
 
   /** Creates a group. With `ownRole`, atomically creates a role of the same name too. */
-  async createGroup(fields: Omit<Group, 'id' | 'deleted'>, { ownRole = false } = {}): Promise<Group> {
+  async createGroup(fields: Omit<UserGroup, 'id' | 'deleted'>, { ownRole = false } = {}): Promise<UserGroup> {
     const { name } = fields;
     const role = { name, description: `Role for group ${name}`, type: 'admin', users: [], deleted: false };
     const created = ownRole ? [{ ...role, id: this.deps.ids.next() }] : [];
@@ -108,7 +108,7 @@ export class UserRoleAndGroupService {
     return this.edit('role', id, change);
   }
 
-  changeGroup(id: string, change: Partial<Omit<Group, 'id'>>): Promise<Group> {
+  changeGroup(id: string, change: Partial<Omit<UserGroup, 'id'>>): Promise<UserGroup> {
     return this.edit('group', id, change);
   }
 
@@ -138,7 +138,7 @@ export class UserRoleAndGroupService {
     if (before === undefined) throw accountErrors(kind === 'role' ? 'no-role' : 'no-group', { id });
     const after = { ...before, ...change };
     await this.rights.update((own) => {
-      assertNameAvailable(kind, own[kind], after.name, id);
+      assertRoleGroupQuotaNameAvailable(kind, own[kind], after.name, id);
       return [{ kind, id, before, after }];
     });
     return after;
@@ -158,7 +158,7 @@ export class UserRoleAndGroupService {
 }
 
 function buildCreateChange(own: RoleGroupQuotaSnapshot, kind: 'role' | 'group', after: RoleGroupOrQuota) {
-  assertNameAvailable(kind, own[kind], after.name);
+  assertRoleGroupQuotaNameAvailable(kind, own[kind], after.name);
   return { kind, id: after.id, after };
 }
 
@@ -166,7 +166,7 @@ function buildCreateChange(own: RoleGroupQuotaSnapshot, kind: 'role' | 'group', 
  * Checks that a role, group or quota name is unused, and that a new record does not exceed the count limit.
  * @throws `accounts/name-taken`, `accounts/quota-exists`, `accounts/too-many`
  */
-export function assertNameAvailable(
+export function assertRoleGroupQuotaNameAvailable(
   kind: string,
   known: ReadonlyMap<string, { id: string; name: string }>,
   name: string,

@@ -16,7 +16,7 @@ import { historyItemArchiveRoutes } from './histories/content-stores.js';
 import { historyContentsRoutes } from './histories/contents.js';
 import { copyDatasetsRoutes } from './histories/copy-datasets.js';
 import { historyRoutes } from './histories/histories.js';
-import { historyArchiveRoutes } from './histories/history-archives.js';
+import { historyExportRoutes } from './histories/history-archives.js';
 import { historyGraphRoutes } from './histories/history-graph.js';
 import { historyLegacyRoutes } from './histories/history-legacy.js';
 import { historySummaryRoutes } from './histories/history-summaries.js';
@@ -73,7 +73,7 @@ import { pageRoutes } from './visualizations/pages.js';
 import { visualizationPluginRoutes } from './visualizations/plugins.js';
 import { visualizationRoutes } from './visualizations/visualizations.js';
 import { invocationArchiveRoutes } from './workflows/invocation-archives.js';
-import { invocationReportRoutes } from './workflows/invocation-reports.js';
+import { invocationErrorReportRoutes } from './workflows/invocation-reports.js';
 import { invocationRoutes } from './workflows/invocations.js';
 import { workflowRegistryRoutes } from './workflows/registries.js';
 import { workflowEditorRoutes } from './workflows/workflow-editor.js';
@@ -99,9 +99,9 @@ export const API_ROUTE_MODULES: readonly ApiRouteModuleInstaller[] = [
   customGenomeBuildRoutes,
   notificationRoutes,
   licenseRoutes,
-  historyArchiveRoutes,
+  historyExportRoutes,
   historyItemArchiveRoutes,
-  invocationReportRoutes,
+  invocationErrorReportRoutes,
   historyRoutes,
   historySummaryRoutes,
   historyGraphRoutes,

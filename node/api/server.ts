@@ -26,13 +26,13 @@ import { isSafeToRetryRequest } from '../../protocol/wire/http-proxy.js';
 import { API_BODY_BYTES_MAX } from '../../protocol/wire/limits.js';
 import { accountHomeErrors } from '../network/homes/home-errors.js';
 import { installDirectDownloads } from './entrance/direct-transfers.js';
-import { installToolOriginGuard } from './entrance/tool-origin.js';
+import { installInteractiveToolOriginGuard } from './entrance/tool-origin.js';
 import { installAudit } from './http/audit.js';
 import { cookieOptions, installAuth, isStateChangingRequest } from './http/auth.js';
 import { installBodyParsers } from './http/bodies.js';
 import { installWaitForReplication } from './http/confirmed-writes.js';
 import type { ApiDeps } from './http/context.js';
-import type { RequestEffectTracker } from './http/effects.js';
+import type { HttpRequestSideEffectTracker } from './http/effects.js';
 import { apiErrors, toGalaxyErrorResponse } from './http/errors.js';
 import { installSignInHandOff } from './http/hand-off.js';
 import { abortOnIdleBody, BODY_IDLE_TIMEOUT_MS } from './http/idle-bodies.js';
@@ -58,7 +58,7 @@ export interface WebClientServer {
 export interface ApiServerDeps extends ApiDeps {
   web?: WebClientServer | undefined;
   /** Tracks whether requests changed anything. If omitted, responses are never marked as having had no effect. */
-  effects?: RequestEffectTracker;
+  effects?: HttpRequestSideEffectTracker;
 }
 
 export interface ApiServer {
@@ -193,7 +193,7 @@ export async function createApiServer(deps: ApiServerDeps, options: ApiServerOpt
   installJsonStreaming(app, log);
   if (options.secondHolder) installWaitForReplication(app, options.secondHolder);
   installAuth(app, deps, options);
-  installToolOriginGuard(app, context);
+  installInteractiveToolOriginGuard(app, context);
   installDirectDownloads(app, context);
   installEmailAndTermsCheck(app, deps);
   if (deps.audit) installAudit(app, deps.audit);

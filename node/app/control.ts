@@ -4,10 +4,10 @@ import { createBackupHandlers } from '../../protocol/ops/backup/service.js';
 import { createConfigControlHandlers } from '../../protocol/runtime/config/live-options.js';
 import type { ControlCommandHandler } from '../../protocol/runtime/control.js';
 import { createBundleControlCommands } from '../commands/bundles.js';
-import { createJobCommandHandlers } from '../commands/jobs.js';
+import { createJobCliCommandHandlers } from '../commands/jobs.js';
 import { createUserAdminHandlers } from '../commands/user-admin.js';
-import { createPasswordLinkHandlers, createUserCommandHandlers } from '../commands/users.js';
-import { createWorkflowControlCommands, listMissingWorkflowTools } from '../commands/workflows.js';
+import { createPasswordResetLinkCommands, createUserCommandHandlers } from '../commands/users.js';
+import { createWorkflowCliSocketHandlers, listMissingWorkflowTools } from '../commands/workflows.js';
 import { formatIsolationWarning } from '../jobs/isolation/job-isolation.js';
 import { createTemporaryShutdownCommand } from '../network/away/command.js';
 import { drainCommand } from '../network/drain/command.js';
@@ -49,13 +49,13 @@ export function createNodeControlCommands(deps: NodeControlCommandDeps): Record<
   return {
     ...createBackupHandlers({ folder, store, blobs: () => blobs, clock, log: logger }),
     ...createUserCommandHandlers(accounts),
-    ...createPasswordLinkHandlers(accounts, passwords),
+    ...createPasswordResetLinkCommands(accounts, passwords),
     ...createUserAdminHandlers({ accounts, histories }),
     ...(deps.eraseUser && { 'user-erase': deps.eraseUser }),
     'user-local-only': domain.userPlacement.command,
-    ...createWorkflowControlCommands(accounts, toolbox, deps.url),
+    ...createWorkflowCliSocketHandlers(accounts, toolbox, deps.url),
     'missing-tools': () => listMissingWorkflowTools(accounts, core.log, toolbox),
-    ...createJobCommandHandlers({ jobs, viewWith: (job) => histories.items.viewWithJob(job) }),
+    ...createJobCliCommandHandlers({ jobs, viewWith: (job) => histories.items.viewWithJob(job) }),
     ...createBundleControlCommands(() => neighbours.now.bundles),
     ...createConfigControlHandlers(core.live),
     drain: drainCommand({ drain, leaving: () => neighbours.now.leaving, receiptPath: folder.file(DRAIN_RECEIPT_FILE) }),

@@ -20,7 +20,7 @@ import { JumpResistantClock } from '../../protocol/runtime/cautious-clock.js';
 import { type Clock, systemClock } from '../../protocol/runtime/clock.js';
 import type { ConfigSources } from '../../protocol/runtime/config/config.js';
 import { EMPTY_CONFIG_SOURCES, ReloadableConfig } from '../../protocol/runtime/config/live-options.js';
-import { type DataFolder, type DataFolderInfo, dataFolderErrors } from '../../protocol/runtime/data-folder.js';
+import { type DataFolder, type DataFolderIdentity, dataFolderErrors } from '../../protocol/runtime/data-folder.js';
 import { type EventLoopProbeFactory, openEventLoopProbe } from '../../protocol/runtime/event-loop.js';
 import { type LifecycleService, ServiceLifecycleManager } from '../../protocol/runtime/lifecycle.js';
 import { createLogger, type Logger } from '../../protocol/runtime/logging/logger.js';
@@ -35,11 +35,11 @@ import {
 } from '../../protocol/runtime/store/store.js';
 import { loadNodeKey, type NodeKey } from '../../protocol/trust/identity.js';
 import { KEY_FILES } from '../../protocol/trust/init-folder.js';
-import { isInstitutionLog } from '../../protocol/trust/institution.js';
+import { isRoleGroupQuotaLogId } from '../../protocol/trust/institution.js';
 import type { NodeMembershipList } from '../../protocol/trust/members.js';
 import { EntityIdGenerator } from '../../protocol/wire/ids.js';
 import { Accounts } from '../accounts/accounts.js';
-import { hasAdmissionRestrictions } from '../accounts/admission/policy.js';
+import { hasSignUpOrSignInRestrictions } from '../accounts/admission/policy.js';
 import { allowsAnonymousUsers, listAnonymousAccounts } from '../accounts/anonymous-users.js';
 import { deriveAuditEvent } from '../accounts/audit-entries.js';
 import { AuditLog } from '../accounts/audit-log.js';
@@ -54,12 +54,12 @@ import { LogBackedRoleGroupQuotaStore } from '../accounts/institution/log-rights
 import { StandaloneUserDirectory } from '../accounts/local-directory.js';
 import { StandaloneLeases } from '../accounts/local-leases.js';
 import { isOwnInstitutionUser } from '../accounts/own-users.js';
-import { JobHandlerPool, type JobHandlerPoolOptions } from '../jobs/handler/handler-pool.js';
+import { JobHandlerProcessPool, type JobHandlerProcessPoolOptions } from '../jobs/handler/handler-pool.js';
 import type { JobExecutor } from '../jobs/run-spec.js';
 import { NODE_DATABASE_NAMESPACES } from '../namespaces.js';
 import { HomeAndTemporaryHomeLeases } from '../network/failover/failover-leases.js';
 import { AccountOriginNodeCache } from '../network/homes/origins.js';
-import { UnmergedLogEntryStore } from '../network/homes/unmerged.js';
+import { UnmergedAccountLogEntryTracker } from '../network/homes/unmerged.js';
 import { StandaloneOrJoinedNetworkClient } from '../network/network-client.js';
 import { type JoinedNetworkRecord, readJoinedNetworkRecord } from '../network/network-record.js';
 import { type LiveNodeOptions, NODE_OPTIONS, type NodeOptions } from '../options.js';
@@ -93,7 +93,7 @@ export interface NodeSystemInterfaces {
   /** Creates the executor that runs jobs. Defaults to a pool of handler processes. */
   createExecutor?: (
     deps: { clock: Clock; log: Logger },
-    options: JobHandlerPoolOptions,
+    options: JobHandlerProcessPoolOptions,
   ) => JobExecutor & LifecycleService;
 }
 
@@ -105,7 +105,7 @@ const DEFAULT_RUNTIME = {
   bundledTools: true,
   visualizations: true,
   followsUsage: false,
-  createExecutor: (...given) => new JobHandlerPool(...given),
+  createExecutor: (...given) => new JobHandlerProcessPool(...given),
 } satisfies Partial<NodeSystemInterfaces>;
 
 export interface NodeCore {
@@ -115,7 +115,7 @@ export interface NodeCore {
   runtime: Omit<Required<NodeSystemInterfaces>, 'hasher' | 'eventLoop' | 'referenceDisk' | 'fetch'> &
     Pick<NodeSystemInterfaces, 'hasher' | 'referenceDisk' | 'fetch'>;
   folder: DataFolder;
-  info: DataFolderInfo;
+  info: DataFolderIdentity;
   key: NodeKey;
   store: KeyValueStore;
   lineage: DataFolderStartHistory;
@@ -129,7 +129,7 @@ export interface NodeCore {
    * home.
    */
   guests: HomeAndTemporaryHomeLeases;
-  unmerged: UnmergedLogEntryStore;
+  unmerged: UnmergedAccountLogEntryTracker;
   origins: AccountOriginNodeCache;
   institutions: InstitutionRoleGroupQuotaLogs;
   /** The placement rules that decide which nodes may hold each account's log and files, and run its jobs. */
@@ -142,7 +142,7 @@ export interface NodeCore {
   audit: AuditLog;
   /** The issuers whose sessions this node accepts. */
   sessionTrust: () => TrustedSessionTokenIssuers;
-  membership: NetworkMembershipState;
+  membership: OwnNetworkJoinState;
   /** Whether the user signed up at this node's institution, regardless of the account's current home node. */
   isOwnUser: (account: string) => boolean;
   /** The health and metrics monitor. Undefined when a command opens the data folder of a stopped node. */
@@ -152,7 +152,7 @@ export interface NodeCore {
 }
 
 /** Tracks whether this node belongs to a network, and holds the network record once it has joined. */
-export class NetworkMembershipState {
+export class OwnNetworkJoinState {
   /** The network's member list, once the network client exists. */
   members: NodeMembershipList | undefined;
   private isListed: (peer: string) => boolean = () => false;
@@ -259,7 +259,7 @@ async function openStorage({ options, runtime, folder, key, monitor, lifecycle }
 /** Loads which network this node belongs to, and which accounts it may write. */
 async function openOwnership({ runtime, key, lifecycle }: CoreBase, { store, lineage }: Storage) {
   const { clock, random, logger } = runtime;
-  const membership = new NetworkMembershipState(await readJoinedNetworkRecord(store));
+  const membership = new OwnNetworkJoinState(await readJoinedNetworkRecord(store));
   const ids = lifecycle.add(
     'ids',
     new EntityIdGenerator(
@@ -282,7 +282,8 @@ async function openOwnership({ runtime, key, lifecycle }: CoreBase, { store, lin
       store,
       isErased: tombstones.has,
       own: new StandaloneLeases({ signer: key, clock }),
-      isOwn: (account) => !isInstitutionLog(account) && (membership.record === undefined || unclaimed.has(account)),
+      isOwn: (account) =>
+        !isRoleGroupQuotaLogId(account) && (membership.record === undefined || unclaimed.has(account)),
     }),
   );
   const guests = lifecycle.add(
@@ -307,7 +308,7 @@ async function openData(
   const coordinator = () => membership.record?.coordinator;
   const origins = new AccountOriginNodeCache({ leases, coordinator });
   const trust = createLogSegmentAuthenticator({ signer: key, coordinator, origin: (account) => origins.of(account) });
-  const unmerged = new UnmergedLogEntryStore({ store, leases });
+  const unmerged = new UnmergedAccountLogEntryTracker({ store, leases });
   const lease = new InstitutionLogLeaseSource({ signer: key, clock, membership });
   const originOf = (account: string) => (unclaimed.has(account) ? key.peerId : origins.of(account));
   const placement = new DataPlacementPolicy({
@@ -326,7 +327,7 @@ async function openData(
         clock,
         random,
         log: logger,
-        leases: { current: (account) => (isInstitutionLog(account) ? lease : guests).current(account) },
+        leases: { current: (account) => (isRoleGroupQuotaLogId(account) ? lease : guests).current(account) },
         trust,
         isErased: (account) => tombstones.has(account) || lease.isRetired(account) || evicted.has(account),
         withReceived: (segment, _node, entries) => unmerged.note(segment, entries),
@@ -384,7 +385,7 @@ function createAccounts(
     for (const event of own ? entries.map(deriveAuditEvent) : []) if (event !== undefined) void audit.record(event);
   });
   const allowsVisitors = () =>
-    hasAdmissionRestrictions(options) ? options.requireLogin === false : allowsAnonymousUsers(options);
+    hasSignUpOrSignInRestrictions(options) ? options.requireLogin === false : allowsAnonymousUsers(options);
   const accounts = lifecycle.add(
     'accounts',
     new Accounts(
@@ -402,7 +403,7 @@ function createAccounts(
         hasher: runtime.hasher,
         visitors: {
           mayCome: () => membership.record === undefined && allowsVisitors(),
-          mayStay: () => !(options.requireLogin ?? hasAdmissionRestrictions(options)),
+          mayStay: () => !(options.requireLogin ?? hasSignUpOrSignInRestrictions(options)),
           onCome: (account) => unclaimed.add(account),
           elsewhere: () => neighbours.now.accountCalls,
         },

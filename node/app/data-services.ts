@@ -1,18 +1,18 @@
 /** Builds the services that store and maintain users' data. Called by services.ts. */
 
-import type { IncomingBlobCallback } from '../../protocol/blobs/blob.js';
+import type { FetchingBlobReaderCallback } from '../../protocol/blobs/blob.js';
 import { BlobScrubber } from '../../protocol/blobs/scrub.js';
 import { DAY_MS } from '../../protocol/deletion/decision.js';
 import { BlobGarbageCollector } from '../../protocol/deletion/deletion.js';
 import { JumpResistantClock } from '../../protocol/runtime/cautious-clock.js';
 import { Semaphore } from '../../protocol/runtime/waiting/semaphore.js';
-import { isInstitutionLog } from '../../protocol/trust/institution.js';
-import { BulkAccountChangeService } from '../data/bulk/changes.js';
+import { isRoleGroupQuotaLogId } from '../../protocol/trust/institution.js';
+import { BulkAccountLogWriteService } from '../data/bulk/changes.js';
 import { DatasetCollectionService } from '../data/collections/collections.js';
 import type { LiveJobStateTracker } from '../data/datasets/activity.js';
 import { DatasetChecksumService } from '../data/datasets/checksums.js';
 import { Datasets } from '../data/datasets/datasets.js';
-import { LinkedFiles } from '../data/file-sources/linked-files.js';
+import { LinkedDatasetFileReader } from '../data/file-sources/linked-files.js';
 import { Histories } from '../data/histories/histories.js';
 import type { MultiAccountLibraryServices } from '../data/libraries/library-finder.js';
 import { InstitutionLibraryMirror } from '../data/libraries/library-mirror.js';
@@ -30,7 +30,7 @@ export type FetchAccountBlob = (
   account: string,
   blob: string,
   signal: AbortSignal,
-  onComing?: IncomingBlobCallback,
+  onComing?: FetchingBlobReaderCallback,
   size?: number,
 ) => Promise<void>;
 
@@ -112,8 +112,8 @@ const CONCURRENT_LOG_FETCHES_MAX = 16;
 
 function createLibraryHost({ institutions, neighbours, accounts, placement }: NodeCore): MultiAccountLibraryServices {
   const refresh = async (id: string, maxAgeMs?: number) => {
-    if (!isInstitutionLog(id)) await neighbours.now.otherHomes.refresh(id, maxAgeMs);
-    await institutions.refresh(id, isInstitutionLog(id) ? maxAgeMs : undefined);
+    if (!isRoleGroupQuotaLogId(id)) await neighbours.now.otherHomes.refresh(id, maxAgeMs);
+    await institutions.refresh(id, isRoleGroupQuotaLogId(id) ? maxAgeMs : undefined);
   };
   return {
     ownInstitution: () => institutions.id,
@@ -130,7 +130,7 @@ function createLibraryHost({ institutions, neighbours, accounts, placement }: No
   };
 }
 
-export function createLibraryMaintenance(
+export function createInstitutionLibraryMirror(
   core: NodeCore,
   libraryHost: MultiAccountLibraryServices,
   isPaused: () => boolean,
@@ -163,7 +163,7 @@ export function createHistoryServices(core: NodeCore, deps: HistoryServicesDeps)
   const whenHere = (account: string) => neighbours.homes.whenHere(account);
   const changes = lifecycle.add(
     'large changes',
-    new BulkAccountChangeService({ log, store, leases, whenHere, ids, clock, logger }),
+    new BulkAccountLogWriteService({ log, store, leases, whenHere, ids, clock, logger }),
   );
   const histories = new Histories({ ...sharing, activity, changes });
   const datasets = new Datasets({
@@ -174,7 +174,9 @@ export function createHistoryServices(core: NodeCore, deps: HistoryServicesDeps)
     activity,
     unwanted,
     blobs,
-    links: new LinkedFiles(live.follow(() => ({ node: key.peerId, sources: options['uploads.fileSources'] }))),
+    links: new LinkedDatasetFileReader(
+      live.follow(() => ({ node: key.peerId, sources: options['uploads.fileSources'] })),
+    ),
     datatypes: createThreadedInspector({ datatypes, clock }),
     bringBlob,
   });

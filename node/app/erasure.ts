@@ -9,10 +9,10 @@ import { readEmailFromLog } from '../../protocol/erasure/log-rows.js';
 import { deleteRows, keyRangeForId } from '../../protocol/runtime/store/delete-rows.js';
 import { raceWithAbortSignal, runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
 import { runAdminActionOnUser } from '../accounts/administration/user-actions.js';
-import { LOGIN_NAME_NAMESPACES } from '../accounts/local-directory.js';
+import { LOGIN_NAME_DB_NAMESPACES } from '../accounts/local-directory.js';
 import { createUserEraseHandler } from '../commands/user-erase.js';
 import { NODE_DATABASE_NAMESPACES } from '../namespaces.js';
-import { createLocalErasureAuthority } from '../network/erasure/authority.js';
+import { createSingleNodeErasureAuthority } from '../network/erasure/authority.js';
 import { removeErasedAccountFromShares } from '../network/erasure/shares.js';
 import type { NodeCore } from './core.js';
 import type { NodeFeatureServices } from './services.js';
@@ -20,15 +20,15 @@ import type { NodeFeatureServices } from './services.js';
 /** How long one erasure attempt waits for the account's uploads, jobs and bulk changes to stop. */
 const WORK_WAIT_MS = 30_000;
 
-export type NodeErasureServices = ReturnType<typeof createErasureServices>;
+export type AccountErasureServices = ReturnType<typeof createNodeAccountErasureServices>;
 
-export function createErasureServices(core: NodeCore, domain: NodeFeatureServices, isPaused: () => boolean) {
+export function createNodeAccountErasureServices(core: NodeCore, domain: NodeFeatureServices, isPaused: () => boolean) {
   const { store, log, blobs, tombstones, accounts, neighbours, membership, lifecycle } = core;
   const { clock, logger } = core.runtime;
   const files = new ErasedAccountBlobList({ store, log: () => log });
   const untouched = () => getUnerasedBackupInfo(core.folder);
   const self = () => ({ peerId: core.key.peerId, name: 'this node', untouched: untouched() });
-  const local = createLocalErasureAuthority({ tombstones, files, self, clock });
+  const local = createSingleNodeErasureAuthority({ tombstones, files, self, clock });
   const authorityFor = (account: string) => {
     const known = tombstones.get(account);
     const isLocal = known === undefined ? membership.record === undefined : known.token === undefined;
@@ -38,7 +38,7 @@ export function createErasureServices(core: NodeCore, domain: NodeFeatureService
     return authority;
   };
   const holder: AccountErasureHooks = {
-    personalKeys: LOGIN_NAME_NAMESPACES,
+    personalKeys: LOGIN_NAME_DB_NAMESPACES,
     forget: (account, signal) => eraseLocalState(core, domain, files, account, signal),
     unsharedFiles: async (account, ...rest) =>
       isPaused() ? null : authorityFor(account).unsharedFiles(account, ...rest),

@@ -6,7 +6,7 @@
 import type { ControlCommandHandler } from '../../protocol/runtime/control.js';
 import { listUserSummaries } from '../accounts/user-summary.js';
 import { type RequestStartListener, trackActiveRequests } from '../api/http/active-requests.js';
-import { RequestEffectTracker } from '../api/http/effects.js';
+import { HttpRequestSideEffectTracker } from '../api/http/effects.js';
 import { type ApiServer, createApiServer } from '../api/server.js';
 import { ticketSignInRoutes } from '../api/site/enter.js';
 import { nodeAdminRoutes } from '../api/site/node-admin.js';
@@ -15,7 +15,7 @@ import { dataPlacementRoutes, enforceDataPlacementOnProxies } from '../api/site/
 import { preferredNodeRoutes } from '../api/site/preferred-node.js';
 import { reachabilityRoutes } from '../api/site/reachability.js';
 import { listMissingWorkflowTools } from '../commands/workflows.js';
-import { createNetworkUrlCheck } from '../network/address-check.js';
+import { createNetworkUrlDownCheck } from '../network/address-check.js';
 import type { WriteReplicationWaiter } from '../network/replication/second-holder.js';
 import type { NodeStatusReporter } from '../status/node-status.js';
 import type { NodeAdminOverviewService } from '../status/overview.js';
@@ -61,7 +61,7 @@ export async function createNodeHttpServer(deps: NodeHttpServerDeps): Promise<Ap
       welcome: ({ caller }) => userCopies?.welcome(caller.view),
     }),
   );
-  const effects = new RequestEffectTracker(() => networkUrl() !== undefined);
+  const effects = new HttpRequestSideEffectTracker(() => networkUrl() !== undefined);
   log.onApplied(({ own }) => own && effects.note());
   core.neighbours.directory.beforeChange(() => effects.note());
   return createApiServer(
@@ -72,7 +72,7 @@ export async function createNodeHttpServer(deps: NodeHttpServerDeps): Promise<Ap
       monitor: core.monitor,
       secondHolder: deps.secondHolder,
       networkUrl,
-      isNetworkUrlDown: createNetworkUrlCheck({
+      isNetworkUrlDown: createNetworkUrlDownCheck({
         facts: () => core.neighbours.now.facts(),
         fetch: core.runtime.fetch ?? fetch,
         clock,

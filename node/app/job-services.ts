@@ -11,7 +11,7 @@ import { JobIsolation } from '../jobs/isolation/job-isolation.js';
 import { JOB_MANAGER_DEFAULT_OPTIONS, JobManager } from '../jobs/manager.js';
 import type { JobEmailNotifier } from '../jobs/notices.js';
 import { WorkerJsIsolate } from '../toolbox/user-tool/isolate.js';
-import { WorkflowRequirementPinner } from '../workflows/invocations/requirements.js';
+import { WorkflowToolAndDataPinner } from '../workflows/invocations/requirements.js';
 import { InvocationScheduler } from '../workflows/invocations/scheduler.js';
 import { WorkflowStepRunner } from '../workflows/invocations/step-run.js';
 import { loadWorkflowDefinition } from '../workflows/versions.js';
@@ -116,7 +116,7 @@ export function createJobServices(core: NodeCore, tools: ToolServices, { jobs, b
         }),
       )
     : undefined;
-  const needs = new WorkflowRequirementPinner({
+  const needs = new WorkflowToolAndDataPinner({
     toolbox,
     tables,
     blobs,

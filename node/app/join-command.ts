@@ -1,5 +1,5 @@
 /** Implements `galaxy-node join` for a stopped node, and for a running node, which connects immediately. */
-import type { ControlCommandHandler, ControlProgressCallback } from '../../protocol/runtime/control.js';
+import type { ControlCommandHandler, ControlCommandProgressCallback } from '../../protocol/runtime/control.js';
 import { runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
 import { type JoinedNetworkRecord, readJoinedNetworkRecord } from '../network/network-record.js';
 import type { NetworkJoinResult } from '../peers/join.js';
@@ -17,7 +17,7 @@ const JOIN_STEPS = 5;
 export async function joinNetworkAndSaveRecord(
   { key, store, options, runtime, neighbours }: NodeCore,
   line: string,
-  onProgress: ControlProgressCallback,
+  onProgress: ControlCommandProgressCallback,
   signal?: AbortSignal,
 ): Promise<NetworkJoinResult> {
   const { joinNetwork } = await import('../peers/join.js');

@@ -6,14 +6,14 @@ import { isDomainError } from '../../protocol/runtime/errors.js';
 import { lastExecutor } from '../jobs/handover/job-handover.js';
 import type { RemoteJobMonitor, RemoteNodesByJobId } from '../jobs/handover/remote-runs.js';
 import type { ToolCapabilityReporter } from '../network/fit/reporter.js';
-import type { HomeChangeListener } from '../network/homes/homes.js';
+import type { HomeNodeChangeListener } from '../network/homes/homes.js';
 import { RecentFilePrefetcher } from '../network/homes/prefetch.js';
 import type { StrandedAccountChangesTracker } from '../network/homes/stranded-changes.js';
 import type { UnreachableNodeItemDetector } from '../network/homes/waiting-ids.js';
 import { listNonServingPeers } from '../network/replication/blob-finder.js';
 import type { BlobReplicator } from '../network/replication/blob-replicator.js';
 import type { HolderAbsenceMonitor } from '../network/replication/holder-watch.js';
-import type { DurabilityTracker } from '../network/replication/replication.js';
+import type { ReplicationDurabilityTracker } from '../network/replication/replication.js';
 import type { NodePeerNetwork } from '../peers/network.js';
 import type { NodeCore } from './core.js';
 import type { NodeFeatureServices } from './services.js';
@@ -22,7 +22,7 @@ export interface AccountHomeChangeHandlerDeps {
   core: NodeCore;
   domain: Pick<NodeFeatureServices, 'jobs' | 'scheduler'>;
   network: Pick<NodePeerNetwork, 'directory' | 'peers'>;
-  replication: Pick<DurabilityTracker, 'adopt'>;
+  replication: Pick<ReplicationDurabilityTracker, 'adopt'>;
   blobReplicator: Pick<BlobReplicator, 'survey'>;
   holders: Pick<HolderAbsenceMonitor, 'isLost'>;
   waiting: Pick<StrandedAccountChangesTracker, 'look'>;
@@ -31,7 +31,7 @@ export interface AccountHomeChangeHandlerDeps {
   reporter?: () => Pick<ToolCapabilityReporter, 'adopted' | 'released'>;
 }
 
-export class AccountHomeChangeHandler implements HomeChangeListener {
+export class AccountHomeChangeHandler implements HomeNodeChangeListener {
   /** Accounts that are being adopted from a lost home node. */
   private readonly inherited = new Set<string>();
 
@@ -45,7 +45,7 @@ export class AccountHomeChangeHandler implements HomeChangeListener {
   }
 
   /** Adds an adopted account's blobs to the ledger, making this node responsible for their replication. */
-  async answerFor(account: string, blobs: Parameters<DurabilityTracker['adopt']>[0]): Promise<void> {
+  async answerFor(account: string, blobs: Parameters<ReplicationDurabilityTracker['adopt']>[0]): Promise<void> {
     const { replication, blobReplicator } = this.deps;
     const isHomeLost = this.inherited.delete(account);
     // The former home has already placed copies, so query the holders before sending any blob again.

@@ -1,6 +1,6 @@
 /** Builds a member node's drain from the services whose work the drain hands over. */
 
-import { summarizeLinkedFiles } from '../network/drain/linked-files.js';
+import { summarizeLinkedInPlaceFiles } from '../network/drain/linked-files.js';
 import { createDrainProcedure, type DrainProcedure } from '../network/drain/procedure.js';
 import type { AccountHomeManager } from '../network/homes/homes.js';
 import type { BlobReplicator } from '../network/replication/blob-replicator.js';
@@ -8,19 +8,19 @@ import type { HolderAbsenceMonitor } from '../network/replication/holder-watch.j
 import type { DrainAndAccountMoveClient } from '../peers/handover-client.js';
 import type { NodePeerNetwork } from '../peers/network.js';
 import type { ToolAndDataBundleServices } from './member-bundles.js';
-import type { ProxyAndFallbackServices } from './member-failover.js';
-import type { ToolAwareHomeServices } from './member-fit.js';
+import type { ProxyAndFallbackRoutingServices } from './member-failover.js';
+import type { AccountToolMatchingServices } from './member-fit.js';
 import type { JoinedNodeServicesDeps } from './member-peers.js';
 import type { NodeDataPlacementServices } from './member-placement.js';
 
 interface DrainedServices {
   network: NodePeerNetwork;
   homes: AccountHomeManager;
-  detour: ProxyAndFallbackServices;
+  detour: ProxyAndFallbackRoutingServices;
   holders: HolderAbsenceMonitor;
   blobReplicator: BlobReplicator;
   bundles: ToolAndDataBundleServices;
-  fit: ToolAwareHomeServices;
+  fit: AccountToolMatchingServices;
   placement: NodeDataPlacementServices;
   isPaused(): boolean;
   setPaused(paused: boolean): void;
@@ -68,7 +68,7 @@ export function createNodeDrainProcedure(
       },
       unserved: parts.fit.unserved,
       blobRules,
-      staying: (signal) => summarizeLinkedFiles(log, core.key.peerId, signal),
+      staying: (signal) => summarizeLinkedInPlaceFiles(log, core.key.peerId, signal),
       clock,
       logger,
     },

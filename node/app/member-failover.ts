@@ -10,7 +10,7 @@ import type { NodePeerNetwork } from '../peers/network.js';
 import type { NodeCore } from './core.js';
 import type { NodeFeatureServices } from './services.js';
 
-export interface ProxyAndFallbackServicesDeps {
+export interface ProxyAndFallbackRoutingDeps {
   core: NodeCore;
   domain: NodeFeatureServices;
   record: JoinedNetworkRecord;
@@ -23,14 +23,14 @@ export interface ProxyAndFallbackServicesDeps {
   digest?: () => { state: string };
 }
 
-export interface ProxyAndFallbackServices extends RequestProxyServices {
+export interface ProxyAndFallbackRoutingServices extends RequestProxyServices {
   guide: CoordinatorOutageUserRouter;
   calls: FallbackUserRoutingRpcEndpoint;
 }
 
 const ENTRANCES_MAX = 3;
 
-export function createProxyAndFallbackServices(deps: ProxyAndFallbackServicesDeps): ProxyAndFallbackServices {
+export function createProxyAndFallbackRouting(deps: ProxyAndFallbackRoutingDeps): ProxyAndFallbackRoutingServices {
   const { core, homes, member, isLeaving } = deps;
   const { key, log, leases, guests } = core;
   const { clock, logger } = core.runtime;

@@ -4,7 +4,7 @@
  */
 import { isDomainError } from '../../protocol/runtime/errors.js';
 import { type DrainToolCoverageGaps, findDrainToolCoverageGaps } from '../network/drain/unserved.js';
-import { JobRequirementDigestUpdater } from '../network/fit/digest-updates.js';
+import { JobToolAndDataDigestUpdater } from '../network/fit/digest-updates.js';
 import { ToolCapabilityReporter } from '../network/fit/reporter.js';
 import { MissingToolAccountMover, type MissingToolAccountMoverDeps } from '../network/fit/urgent-moves.js';
 import type { AccountHomeManager } from '../network/homes/homes.js';
@@ -12,7 +12,7 @@ import { ToolCatalogRpcEndpoint } from '../peers/catalog-calls.js';
 import type { NodePeerNetwork } from '../peers/network.js';
 import type { JoinedNodeServicesDeps } from './member-peers.js';
 
-export type ToolAwareHomeServices = ReturnType<typeof createToolAwareHomeServices>;
+export type AccountToolMatchingServices = ReturnType<typeof createAccountToolMatchingServices>;
 
 interface ToolMatchingDeps extends Pick<MissingToolAccountMoverDeps, 'homecoming' | 'isAsking'> {
   network: NodePeerNetwork;
@@ -20,7 +20,10 @@ interface ToolMatchingDeps extends Pick<MissingToolAccountMoverDeps, 'homecoming
   isLeaving(): boolean;
 }
 
-export function createToolAwareHomeServices({ core, domain, record }: JoinedNodeServicesDeps, deps: ToolMatchingDeps) {
+export function createAccountToolMatchingServices(
+  { core, domain, record }: JoinedNodeServicesDeps,
+  deps: ToolMatchingDeps,
+) {
   const { homes, homecoming, isAsking, isLeaving } = deps;
   const { host, registration, peers } = deps.network;
   const { log, leases } = core;
@@ -68,7 +71,7 @@ export function createToolAwareHomeServices({ core, domain, record }: JoinedNode
     onStepWaits: (listener) => domain.scheduler.waits.add(listener),
     onReported: (accounts) => moves.consider(accounts),
   });
-  const digests = new JobRequirementDigestUpdater({
+  const digests = new JobToolAndDataDigestUpdater({
     log,
     capabilities,
     clock,

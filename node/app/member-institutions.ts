@@ -1,11 +1,14 @@
 /** Builds the services that fetch and replicate institutions' logs on a member node. Called by member-services.ts. */
 
 import { type AdminActionOnUser, administerUserCall } from '../../protocol/calls/administration.js';
-import { institutionOfAccount, isInstitutionLog } from '../../protocol/trust/institution.js';
+import { institutionOfAccount, isRoleGroupQuotaLogId } from '../../protocol/trust/institution.js';
 import { callPeer } from '../../protocol/wire/rpc.js';
 import { isAtLeastVersion030 } from '../../protocol/wire/versions.js';
 import { handleRemoteAdminActionOnUser } from '../accounts/administration/user-actions.js';
-import { InstitutionLogsToReplicate, type InstitutionLogsToReplicateDeps } from '../network/institutions/custody.js';
+import {
+  InstitutionLogReplicationTracker,
+  type InstitutionLogReplicationTrackerDeps,
+} from '../network/institutions/custody.js';
 import { InstitutionLogFollower } from '../network/institutions/follower.js';
 import { InstitutionNodeIndex } from '../network/institutions/node-index.js';
 import { RemoteUserAdminClient, type RemoteUserAdminClientDeps } from '../network/institutions/user-homes.js';
@@ -13,11 +16,11 @@ import type { HolderAbsenceMonitor } from '../network/replication/holder-watch.j
 import type { NodePeerNetwork } from '../peers/network.js';
 import type { JoinedNodeServicesDeps } from './member-peers.js';
 
-export function createInstitutionServices(
+export function createRoleGroupQuotaSyncServices(
   { core, record, gate }: JoinedNodeServicesDeps,
   { members, peers, lanes }: NodePeerNetwork,
   holders: HolderAbsenceMonitor,
-  answerFor: InstitutionLogsToReplicateDeps['answerFor'],
+  answerFor: InstitutionLogReplicationTrackerDeps['answerFor'],
 ) {
   const { institutions, log } = core;
   const { clock, logger } = core.runtime;
@@ -43,7 +46,7 @@ export function createInstitutionServices(
     hasUpgradedNode: (id) =>
       nodesOf(id).some((peer) => peer === self || isAtLeastVersion030(peers.status(peer)?.version)),
   };
-  const custody = new InstitutionLogsToReplicate({
+  const custody = new InstitutionLogReplicationTracker({
     institutions,
     homed: () => core.leases.accounts(),
     leases: core.guests,
@@ -78,7 +81,7 @@ export function createRemoteUserAdmin(
 ) {
   const { institutions, accounts, log } = core;
   const institutionOf = async (account: string) => {
-    if (isInstitutionLog(account)) return undefined;
+    if (isRoleGroupQuotaLogId(account)) return undefined;
     if (Object.keys(await log.vector(account)).length === 0) {
       const listed = await directory.byId(account);
       return listed && institutionOfAccount(listed, members);

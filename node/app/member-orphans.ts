@@ -7,7 +7,7 @@ import type { HolderAbsenceMonitor } from '../network/replication/holder-watch.j
 import type { NodePeerNetwork } from '../peers/network.js';
 import type { JoinedNodeServicesDeps } from './member-peers.js';
 
-export function createLostNodeLogForwarder(
+export function createLostNodeAccountLogForwarder(
   { core, record }: JoinedNodeServicesDeps,
   parts: { network: NodePeerNetwork; holders: HolderAbsenceMonitor; isPaused(): boolean },
   homeOf: LostNodeAccountLogForwarderDeps['homeOf'],

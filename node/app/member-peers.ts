@@ -1,21 +1,21 @@
 /** Builds a member node's libp2p adapter (peers/). Part of the composition root. */
 
 import type { BandwidthThrottle } from '../../protocol/blobs/pace.js';
-import type { CoordinatorAccountCommand, ErasureSyncState } from '../../protocol/calls/register.js';
+import type { AccountErasureSyncDigest, CoordinatorAccountCommand } from '../../protocol/calls/register.js';
 import type { DomainError } from '../../protocol/runtime/errors.js';
-import type { ByteStream } from '../../protocol/runtime/p2p/host.js';
-import type { AccountLogWatermarkTracker } from '../network/deletion/log-watermark.js';
+import type { P2pByteStream } from '../../protocol/runtime/p2p/host.js';
+import type { AccountLogDeliveryTimeTracker } from '../network/deletion/log-watermark.js';
 import type { DrainIncomingDataGate } from '../network/drain/gate.js';
 import type { JoinedNetworkRecord } from '../network/network-record.js';
 import { writeJoinedNetworkRecord } from '../network/network-record.js';
 import type { ReplicationLedger } from '../network/replication/ledger.js';
-import type { DurabilityTracker } from '../network/replication/replication.js';
+import type { ReplicationDurabilityTracker } from '../network/replication/replication.js';
 import type { WriteReplicationWaiter } from '../network/replication/second-holder.js';
 import { type NodeHeartbeatLoadReport, NodePeerNetwork } from '../peers/network.js';
 import type { RegistrationWelcome } from '../peers/registration.js';
 import type { TransferDataPlacementRules } from '../peers/replication-channels.js';
 import type { NodeCore } from './core.js';
-import type { NodeErasureServices } from './erasure.js';
+import type { AccountErasureServices } from './erasure.js';
 import type { NodeFeatureServices } from './services.js';
 
 export interface JoinedNodeServicesDeps {
@@ -23,12 +23,12 @@ export interface JoinedNodeServicesDeps {
   domain: NodeFeatureServices;
   record: JoinedNetworkRecord;
   ledger: ReplicationLedger;
-  replication: DurabilityTracker;
+  replication: ReplicationDurabilityTracker;
   secondHolder?: WriteReplicationWaiter;
   gate: DrainIncomingDataGate;
-  erasure?: NodeErasureServices | undefined;
+  erasure?: AccountErasureServices | undefined;
   digest: () => NodeHeartbeatLoadReport;
-  acceptTunnel: (stream: ByteStream) => Promise<void>;
+  acceptTunnel: (stream: P2pByteStream) => Promise<void>;
   onClone: (refusal: DomainError) => void;
 }
 
@@ -37,7 +37,7 @@ export const DHT_ANNOUNCED_BLOB_BYTES_MIN = 64 * 2 ** 20;
 
 /** The state that the libp2p adapter reads from the member services, and the events that it reports to them. */
 export interface PeerNetworkCallbacks {
-  readonly written: AccountLogWatermarkTracker['written'];
+  readonly written: AccountLogDeliveryTimeTracker['written'];
   readonly takesDetours: boolean;
   readonly placement?: TransferDataPlacementRules;
   readonly blobReplicator?: { pace: BandwidthThrottle };
@@ -45,7 +45,7 @@ export interface PeerNetworkCallbacks {
   followers?(): string[];
   onWelcome(welcome: RegistrationWelcome): Promise<void>;
   onAway(): void;
-  onErasures?(news: ErasureSyncState): void;
+  onErasures?(news: AccountErasureSyncDigest): void;
   onCommand(command: CoordinatorAccountCommand): Promise<void>;
 }
 

@@ -1,5 +1,5 @@
 /** Builds the services that apply placement rules on a member node. Part of the composition root. */
-import { type BlobOwner, dataPlacementCalls } from '../../protocol/calls/placement.js';
+import { type BlobOwnerAccount, dataPlacementCalls } from '../../protocol/calls/placement.js';
 import { BlobPlacementRules } from '../../protocol/placement/blob-rules.js';
 import { LocalOnlyDataEvictor } from '../../protocol/placement/eviction.js';
 import { DataPlacementRuleExchange } from '../../protocol/placement/exchange.js';
@@ -13,8 +13,8 @@ import { LocalOnlyFileCopyReconciler } from '../network/placement/local-files.js
 import { OutsideInstitutionCopyEraser } from '../network/placement/outside-copies.js';
 import { OwnDataPlacementRulePublisher } from '../network/placement/own-rule.js';
 import {
-  PlacementRestrictedLogReplicator,
-  type PlacementRestrictedLogReplicatorDeps,
+  RestrictedAccountLogReplicator,
+  type RestrictedAccountLogReplicatorDeps,
 } from '../network/placement/separate-logs.js';
 import type { BlobReplicator } from '../network/replication/blob-replicator.js';
 import type { NodePeerNetwork } from '../peers/network.js';
@@ -32,7 +32,7 @@ interface LateBoundServices {
 export type NodeDataPlacementServices = ReturnType<typeof createDataPlacementServices>;
 
 export function createDataPlacementServices(
-  deps: JoinedNodeServicesDeps & Pick<PlacementRestrictedLogReplicatorDeps, 'leases'>,
+  deps: JoinedNodeServicesDeps & Pick<RestrictedAccountLogReplicatorDeps, 'leases'>,
   network: NodePeerNetwork,
   later: LateBoundServices,
 ) {
@@ -67,7 +67,7 @@ export function createDataPlacementServices(
   );
   live.onChange(['replication.maySendTo', 'replication.mayHoldFrom', 'hosting.institutions'], () => ownRule.publish());
   const isPaused = () => later.blobReplicator().isPaused();
-  const separate = new PlacementRestrictedLogReplicator(
+  const separate = new RestrictedAccountLogReplicator(
     { policy, store, log, leases: deps.leases, lane: lanes, holders: peers, storeOf, isPaused, clock, logger },
     live.follow(() => ({ partners: later.logPartners(), maySendTo: options['replication.maySendTo'] })),
   );
@@ -87,7 +87,7 @@ export function createDataPlacementServices(
   return { policy, blobRules, exchange, separate, outsideCopies, beforeNetwork, afterNetwork };
 }
 
-async function queryBlobOwners({ host, members }: NodePeerNetwork, blobs: string[]): Promise<BlobOwner[][]> {
+async function queryBlobOwners({ host, members }: NodePeerNetwork, blobs: string[]): Promise<BlobOwnerAccount[][]> {
   const ask = (signal: AbortSignal) =>
     callPeer(host, members.coordinator, dataPlacementCalls.owners, { blobs }, signal);
   try {

@@ -3,13 +3,13 @@
  * client on top of them.
  */
 
-import type { CoordinatorAccountCommand, ErasureSyncState } from '../../protocol/calls/register.js';
+import type { AccountErasureSyncDigest, CoordinatorAccountCommand } from '../../protocol/calls/register.js';
 import { type LifecycleService, ServiceLifecycleManager } from '../../protocol/runtime/lifecycle.js';
 import { checkLease } from '../../protocol/trust/lease.js';
 import { RemoteJobMonitor } from '../jobs/handover/remote-runs.js';
-import { TemporaryShutdown } from '../network/away/absence.js';
+import { TemporaryNodeShutdown } from '../network/away/absence.js';
 import { ActiveUserTracker } from '../network/away/active-users.js';
-import { AccountLogWatermarkTracker } from '../network/deletion/log-watermark.js';
+import { AccountLogDeliveryTimeTracker } from '../network/deletion/log-watermark.js';
 import type { DrainProcedure } from '../network/drain/procedure.js';
 import { HomeAssignmentSync } from '../network/homes/assignments.js';
 import { AccountFailback } from '../network/homes/failback.js';
@@ -22,9 +22,9 @@ import { BlobReplicator } from '../network/replication/blob-replicator.js';
 import { flushToPeers } from '../network/replication/flush-to-peers.js';
 import { HolderAbsenceMonitor } from '../network/replication/holder-watch.js';
 import { createServingFailureDomainLookup } from '../network/replication/holders.js';
-import { HolderCopyAuditor } from '../network/replication/inventories.js';
+import { BlobReplicaAuditor } from '../network/replication/inventories.js';
 import { AccountLogReplicator } from '../network/replication/log-replicator.js';
-import { RestoredHolderDetector } from '../network/replication/restored-holders.js';
+import { HolderBackupRestoreDetector } from '../network/replication/restored-holders.js';
 import { AccountRpcEndpoint } from '../peers/account-calls.js';
 import { ErasureClient } from '../peers/erasure-client.js';
 import { DrainAndAccountMoveClient } from '../peers/handover-client.js';
@@ -35,11 +35,11 @@ import type { RegistrationWelcome } from '../peers/registration.js';
 import { AccountHomeChangeHandler, createBlobPrefetcher } from './member-adoption.js';
 import { createToolAndDataBundleServices, type ToolAndDataBundleServices } from './member-bundles.js';
 import { createNodeDrainProcedure } from './member-drain.js';
-import { createProxyAndFallbackServices, type ProxyAndFallbackServices } from './member-failover.js';
-import { createToolAwareHomeServices, type ToolAwareHomeServices } from './member-fit.js';
-import { createInstitutionServices, createRemoteUserAdmin } from './member-institutions.js';
+import { createProxyAndFallbackRouting, type ProxyAndFallbackRoutingServices } from './member-failover.js';
+import { type AccountToolMatchingServices, createAccountToolMatchingServices } from './member-fit.js';
+import { createRemoteUserAdmin, createRoleGroupQuotaSyncServices } from './member-institutions.js';
 import { createJobLendingServices } from './member-lending.js';
-import { createLostNodeLogForwarder } from './member-orphans.js';
+import { createLostNodeAccountLogForwarder } from './member-orphans.js';
 import {
   DHT_ANNOUNCED_BLOB_BYTES_MIN,
   type JoinedNodeServicesDeps,
@@ -71,25 +71,25 @@ export class MemberNodeServices implements PeerNetworkCallbacks, LifecycleServic
   readonly network: NodePeerNetwork;
   readonly homes: AccountHomeManager;
   readonly homecoming: AccountFailback;
-  readonly fit: ToolAwareHomeServices;
-  readonly detour: ProxyAndFallbackServices;
+  readonly fit: AccountToolMatchingServices;
+  readonly detour: ProxyAndFallbackRoutingServices;
   readonly logReplicator: AccountLogReplicator;
   readonly blobReplicator: BlobReplicator;
   readonly holders: HolderAbsenceMonitor;
   readonly bundles: ToolAndDataBundleServices;
   readonly leaving: DrainProcedure;
-  readonly absence: TemporaryShutdown;
+  readonly absence: TemporaryNodeShutdown;
   readonly jobCalls: JobHandoverRpcEndpoint;
   readonly accountCalls: AccountRpcEndpoint;
   readonly administration: ReturnType<typeof createRemoteUserAdmin>;
   readonly otherHomes: RemoteAccountReader;
-  readonly inventories: HolderCopyAuditor;
+  readonly inventories: BlobReplicaAuditor;
   readonly placement: NodeDataPlacementServices;
   readonly erasures: ErasureClient | undefined;
-  private readonly writtenUntil: AccountLogWatermarkTracker;
+  private readonly writtenUntil: AccountLogDeliveryTimeTracker;
   /** The repository's PeerId and store id, from the last registration with the coordinator. */
   private repository: { peer: string; storeId: string } | undefined;
-  private readonly institutions: ReturnType<typeof createInstitutionServices>;
+  private readonly institutions: ReturnType<typeof createRoleGroupQuotaSyncServices>;
   private readonly sharedReads: RemoteSharingServices;
   private readonly adoption: AccountHomeChangeHandler;
   private readonly prefetch: RecentFilePrefetcher;
@@ -112,7 +112,7 @@ export class MemberNodeServices implements PeerNetworkCallbacks, LifecycleServic
     this.lifecycle = new ServiceLifecycleManager({ log: logger });
     const grace = live.follow(() => ({ graceMs: options['replication.graceMinutes'] * 60_000 }));
     this.holders = new HolderAbsenceMonitor({ peers: network.peers, clock, log: logger }, grace);
-    this.institutions = createInstitutionServices(deps, network, this.holders, (id, blobs) =>
+    this.institutions = createRoleGroupQuotaSyncServices(deps, network, this.holders, (id, blobs) =>
       this.adoption.answerFor(id, blobs),
     );
     this.placement = createDataPlacementServices({ ...deps, leases: this.institutions.custody }, network, {
@@ -160,14 +160,14 @@ export class MemberNodeServices implements PeerNetworkCallbacks, LifecycleServic
       this.logReplicator.assign();
       separate.reviewAll();
     });
-    this.inventories = new HolderCopyAuditor(
+    this.inventories = new BlobReplicaAuditor(
       { store: core.store, ledger, lane: network.lanes, holders: this.holders, clock, logger },
       live.follow(() => ({
         self: core.key.peerId,
         intervalMs: Math.ceil(options['replication.compareHours'] * 3_600_000),
       })),
     );
-    this.writtenUntil = new AccountLogWatermarkTracker({
+    this.writtenUntil = new AccountLogDeliveryTimeTracker({
       log,
       ledger,
       repository: () => this.repository,
@@ -258,9 +258,9 @@ export class MemberNodeServices implements PeerNetworkCallbacks, LifecycleServic
     );
     const { homes, homecoming } = this;
     const isAsking = (account: string) => this.atWork.isAsking(account);
-    this.fit = createToolAwareHomeServices(deps, { network, homes, homecoming, isAsking, isLeaving });
+    this.fit = createAccountToolMatchingServices(deps, { network, homes, homecoming, isAsking, isLeaving });
     const partners = () => this.logReplicator.partners();
-    this.detour = createProxyAndFallbackServices({ ...deps, network, homes, member, logPartners: partners, isLeaving });
+    this.detour = createProxyAndFallbackRouting({ ...deps, network, homes, member, logPartners: partners, isLeaving });
     this.assignments = new HomeAssignmentSync({
       core,
       coordinator: record.coordinator,
@@ -311,7 +311,7 @@ export class MemberNodeServices implements PeerNetworkCallbacks, LifecycleServic
     this.bundles = createToolAndDataBundleServices(deps, network, (signal) => this.fit.reporter.flushCatalog(signal));
     this.leaving = createNodeDrainProcedure(deps, this, handover);
     this.atWork = new ActiveUserTracker({ clock });
-    this.absence = new TemporaryShutdown({
+    this.absence = new TemporaryNodeShutdown({
       leases,
       homes,
       uploads,
@@ -363,7 +363,7 @@ export class MemberNodeServices implements PeerNetworkCallbacks, LifecycleServic
       this.lifecycle.add('holder monitor', this.holders);
       for (const part of this.placement.afterNetwork) this.lifecycle.add(...part);
       this.lifecycle.add('log replicator', this.logReplicator);
-      const orphaned = createLostNodeLogForwarder(this.deps, this, (account) => this.homeOf(account));
+      const orphaned = createLostNodeAccountLogForwarder(this.deps, this, (account) => this.homeOf(account));
       this.lifecycle.add('entries of lost nodes', orphaned);
       this.lifecycle.add('blob replicator', this.blobReplicator);
       this.lifecycle.add("custody of institutions' logs", this.institutions.custody);
@@ -373,7 +373,7 @@ export class MemberNodeServices implements PeerNetworkCallbacks, LifecycleServic
       this.lifecycle.add('log watermark', this.writtenUntil);
       this.lifecycle.add(
         'restored holders',
-        new RestoredHolderDetector({ holders: network.peers, ledger: this.deps.ledger, log }),
+        new HolderBackupRestoreDetector({ holders: network.peers, ledger: this.deps.ledger, log }),
       );
       const { host } = network;
       this.lifecycle.add(
@@ -430,7 +430,7 @@ export class MemberNodeServices implements PeerNetworkCallbacks, LifecycleServic
     this.placement.separate.reviewAll();
   }
 
-  get written(): AccountLogWatermarkTracker['written'] {
+  get written(): AccountLogDeliveryTimeTracker['written'] {
     return this.writtenUntil.written;
   }
 
@@ -451,7 +451,7 @@ export class MemberNodeServices implements PeerNetworkCallbacks, LifecycleServic
     this.detour.guide.missCoordinator();
   }
 
-  onErasures(news: ErasureSyncState): void {
+  onErasures(news: AccountErasureSyncDigest): void {
     this.erasures?.onNews(news);
   }
 

@@ -3,11 +3,11 @@
  * root.
  */
 import type { AccountIdOrLogin } from '../../protocol/calls/fallback-routing.js';
-import { isInstitutionLog } from '../../protocol/trust/institution.js';
+import { isRoleGroupQuotaLogId } from '../../protocol/trust/institution.js';
 import { searchMembersForAccount } from '../network/failover/search.js';
 import { RemoteAccountReader } from '../network/homes/other-homes.js';
 import { AccountLogCopyRefresher } from '../network/sharing/copy-check.js';
-import { ItemOwnerSearch } from '../network/sharing/owner-search.js';
+import { NetworkSharedItemOwnerSearch } from '../network/sharing/owner-search.js';
 import type { FallbackUserRoutingRpcEndpoint } from '../peers/fallback-calls.js';
 import type { NodePeerNetwork } from '../peers/network.js';
 import { SharedItemLookupRpcEndpoint } from '../peers/sharing-calls.js';
@@ -49,8 +49,8 @@ export function createRemoteSharingServices(
     ...base,
     leases: core.guests,
     placement,
-    directory: new ItemOwnerSearch({ ...base, followersOf, member, ask: calls.owners.bind(calls) }),
-    check: (id) => (isInstitutionLog(id) ? core.institutions.refresh(id).then(() => true) : copies.check(id)),
+    directory: new NetworkSharedItemOwnerSearch({ ...base, followersOf, member, ask: calls.owners.bind(calls) }),
+    check: (id) => (isRoleGroupQuotaLogId(id) ? core.institutions.refresh(id).then(() => true) : copies.check(id)),
     named: async (login) => (await searchMembers({ login })).words[0]?.lease.account,
   });
   return { calls, copies, otherHomes };

@@ -4,21 +4,21 @@
  */
 
 import type { ToolOrDataRequirement } from '../../protocol/account/needs.js';
-import type { IncomingBlobCallback } from '../../protocol/blobs/blob.js';
-import type { ReachabilityCheckResult } from '../../protocol/calls/join.js';
+import type { FetchingBlobReaderCallback } from '../../protocol/blobs/blob.js';
+import type { PublicUrlReachability } from '../../protocol/calls/join.js';
 import { queryDeletableBlobs } from '../../protocol/deletion/ask.js';
 import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import { runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
-import { PROTOCOL_LIMITS } from '../../protocol/wire/limits.js';
-import type { HomeNodeUserAdminClient } from '../accounts/administration/remote-users.js';
+import { LIBP2P_PROTOCOL_LIMITS } from '../../protocol/wire/limits.js';
+import type { RemoteUserAdministrationClient } from '../accounts/administration/remote-users.js';
 import type { UserDirectory } from '../accounts/directory.js';
-import type { TemporaryShutdown } from '../network/away/absence.js';
+import type { TemporaryNodeShutdown } from '../network/away/absence.js';
 import type { ToolAndDataBundleService } from '../network/bundles/bundles.js';
 import type { NetworkBlobDeletionCheck } from '../network/deletion/deletion-policy.js';
 import type { DrainProcedure } from '../network/drain/procedure.js';
 import type { AccountErasureAuthority } from '../network/erasure/authority.js';
 import type { AccountFailback } from '../network/homes/failback.js';
-import type { AccountHomeGate } from '../network/homes/home-gate.js';
+import type { AccountServedHereGate } from '../network/homes/home-gate.js';
 import type { AccountHomeManager } from '../network/homes/homes.js';
 import type { RemoteAccountReader } from '../network/homes/other-homes.js';
 import { describeStrandedChanges } from '../network/homes/stranded-changes.js';
@@ -34,8 +34,8 @@ import type { AccountLogReplicator } from '../network/replication/log-replicator
 import type { AccountRpcEndpoint } from '../peers/account-calls.js';
 import type { JobHandoverRpcEndpoint } from '../peers/job-calls.js';
 import type { NodePeerNetwork } from '../peers/network.js';
-import type { BlobFetchCounts } from '../peers/replication-channels.js';
-import type { ProxyAndFallbackServices } from './member-failover.js';
+import type { BlobFetchCountsByLookupMethod } from '../peers/replication-channels.js';
+import type { ProxyAndFallbackRoutingServices } from './member-failover.js';
 import { createNodePeerNetwork, type JoinedNodeServicesDeps } from './member-peers.js';
 import { MemberNodeServices } from './member-services.js';
 
@@ -48,15 +48,15 @@ export class MemberNetworkClient implements JoinedNetworkClient, LifecycleServic
   readonly network: NodePeerNetwork;
   readonly homes: AccountHomeManager;
   readonly homecoming: AccountFailback;
-  readonly detour: ProxyAndFallbackServices;
+  readonly detour: ProxyAndFallbackRoutingServices;
   readonly logReplicator: AccountLogReplicator;
   readonly blobReplicator: BlobReplicator;
   readonly holders: HolderAbsenceMonitor;
   readonly leaving: DrainProcedure;
-  readonly absence: TemporaryShutdown;
+  readonly absence: TemporaryNodeShutdown;
   readonly jobCalls: JobHandoverRpcEndpoint;
   readonly accountCalls: AccountRpcEndpoint;
-  readonly userHomes: HomeNodeUserAdminClient;
+  readonly userHomes: RemoteUserAdministrationClient;
   readonly libraryLinks: DataLibraryAccountLogLocator;
   readonly otherHomes: RemoteAccountReader;
 
@@ -121,7 +121,7 @@ export class MemberNetworkClient implements JoinedNetworkClient, LifecycleServic
     return this.services.bundles.commands;
   }
 
-  get served(): AccountHomeGate {
+  get served(): AccountServedHereGate {
     return this.detour.guide;
   }
 
@@ -191,7 +191,7 @@ export class MemberNetworkClient implements JoinedNetworkClient, LifecycleServic
     return this.network.peers.isUpgraded(this.network.registration.coordinatorVersion);
   }
 
-  get fetched(): BlobFetchCounts {
+  get fetched(): BlobFetchCountsByLookupMethod {
     return this.network.lanes.fetched;
   }
 
@@ -203,7 +203,7 @@ export class MemberNetworkClient implements JoinedNetworkClient, LifecycleServic
     return this.homes.whenChecked();
   }
 
-  async whenRegistered(signal: AbortSignal): Promise<ReachabilityCheckResult | undefined> {
+  async whenRegistered(signal: AbortSignal): Promise<PublicUrlReachability | undefined> {
     await this.network.registration.whenRegistered(signal);
     // The public URL check during the join ran before this node served the network, so wait for the final check.
     return this.network.whenReachable(signal);
@@ -249,7 +249,7 @@ export class MemberNetworkClient implements JoinedNetworkClient, LifecycleServic
   }
 
   readonly mayDelete: NetworkBlobDeletionCheck = (blobs, holder, signal) =>
-    runWithTimeout(this.deps.core.runtime.clock, PROTOCOL_LIMITS.deletion.deadlineMs, signal, (limit) =>
+    runWithTimeout(this.deps.core.runtime.clock, LIBP2P_PROTOCOL_LIMITS.deletion.deadlineMs, signal, (limit) =>
       queryDeletableBlobs({ host: this.network.host, coordinator: this.deps.record.coordinator }, blobs, holder, limit),
     );
 
@@ -261,7 +261,7 @@ export class MemberNetworkClient implements JoinedNetworkClient, LifecycleServic
   bringBlob(
     blob: string,
     signal: AbortSignal,
-    onComing?: IncomingBlobCallback,
+    onComing?: FetchingBlobReaderCallback,
     from?: string,
     size?: number,
   ): Promise<void> {

@@ -3,7 +3,7 @@ import { registerBackupMetrics } from '../../protocol/ops/monitor/backups.js';
 import { registerDiskMetrics } from '../../protocol/ops/monitor/disk-metrics.js';
 import type { HealthAndMetricsService } from '../../protocol/ops/monitor/monitor.js';
 import type { NodeReadinessInputs } from '../../protocol/ops/monitor/readiness.js';
-import type { NetworkClientRef, NetworkStatus, NodeDepartureControl } from '../network/network-client.js';
+import type { NetworkClientRef, NodeDepartureControl, PeerNetworkStatusReader } from '../network/network-client.js';
 import { registerJobMetrics } from '../status/job-metrics.js';
 import { type NetworkMetricSources, registerNetworkMetrics } from '../status/network-metrics.js';
 import type { NodeCore } from './core.js';
@@ -11,7 +11,7 @@ import type { NodeFeatureServices } from './services.js';
 
 export interface NodeMetricsSources {
   core: Pick<NodeCore, 'options' | 'runtime' | 'folder' | 'log' | 'blobs' | 'lifecycle'> & {
-    neighbours: NetworkClientRef<NetworkStatus & NodeDepartureControl>;
+    neighbours: NetworkClientRef<PeerNetworkStatusReader & NodeDepartureControl>;
   };
   domain: Pick<NodeFeatureServices, 'jobs' | 'scrub' | 'deletion'>;
   replication: NetworkMetricSources['replication'];

@@ -8,7 +8,7 @@ import { dropForgedAccountLogSegments } from '../../protocol/erasure/forged-segm
 import {
   buildAccountIndexesStep,
   dropAccountIndexesStep,
-  findLogDowngradeBlockers,
+  findAccountLogDowngradeBlockers,
 } from '../../protocol/log/format-2.js';
 import { findLibraryDowngradeBlockers } from '../../protocol/log/library-obstacles.js';
 import { toPartialPlainRecord } from '../../protocol/log/merge.js';
@@ -21,13 +21,16 @@ import {
 } from '../../protocol/runtime/store/migrations/migration.js';
 import { type KeyValueStore, readJson } from '../../protocol/runtime/store/store.js';
 import { pluralise } from '../../protocol/runtime/text/amounts.js';
-import { getStandaloneInstitutionLogId, institutionLogId } from '../../protocol/trust/institution.js';
+import {
+  getInstitutionRoleGroupQuotaLogId,
+  getStandaloneRoleGroupQuotaLogId,
+} from '../../protocol/trust/institution.js';
 import { exportLegacyRoleGroupQuotaRows } from '../accounts/institution/rights-migration.js';
 import { JOB_DB_NAMESPACES } from '../jobs/namespaces.js';
 import type { JobQueueRecord } from '../jobs/queue/queue.js';
 import { NODE_DATABASE_NAMESPACES } from '../namespaces.js';
 import { readJoinedNetworkRecord } from '../network/network-record.js';
-import { findNodePlacementDowngradeBlockers } from '../network/placement/undo.js';
+import { findDataPlacementDowngradeBlockers } from '../network/placement/undo.js';
 import { BlobHolderConfirmationsTable } from '../network/replication/blob-table.js';
 import { findStandbyChangeDowngradeBlockers } from '../peers/deposits.js';
 
@@ -99,7 +102,7 @@ async function forkedInvocations(store: KeyValueStore): Promise<string[]> {
 const FORMAT_3_OBSTACLES: readonly DataFolderMigration['obstacles'][] = [
   jobsWithReferences,
   forkedInvocations,
-  findNodePlacementDowngradeBlockers,
+  findDataPlacementDowngradeBlockers,
   findLibraryDowngradeBlockers,
   findStandbyChangeDowngradeBlockers,
 ];
@@ -109,7 +112,7 @@ const checkInstitutionLogs: MigrationStep = {
   async run(deps) {
     const coordinator = (await readJoinedNetworkRecord(deps.store))?.coordinator;
     const { peerId } = DataFolder.open(deps.folder.path, 'node').info;
-    await dropForgedAccountLogSegments(deps, { coordinator, ownLog: getStandaloneInstitutionLogId(peerId) });
+    await dropForgedAccountLogSegments(deps, { coordinator, ownLog: getStandaloneRoleGroupQuotaLogId(peerId) });
   },
 };
 
@@ -121,7 +124,10 @@ const exportRights: MigrationStep = {
     // A node that has not started since it joined still has its roles, groups and quotas in the standalone log.
     await exportLegacyRoleGroupQuotaRows(
       store,
-      [...(name === undefined ? [] : [institutionLogId(name)]), getStandaloneInstitutionLogId(peerId)],
+      [
+        ...(name === undefined ? [] : [getInstitutionRoleGroupQuotaLogId(name)]),
+        getStandaloneRoleGroupQuotaLogId(peerId),
+      ],
       peerId,
     );
   },
@@ -144,7 +150,7 @@ export const NODE_MIGRATIONS: readonly DataFolderMigration[] = [
     obstacles: async (store) => [
       ...(await unfinishedJobs(store)),
       ...(await unfinishedChanges(store)),
-      ...(await findLogDowngradeBlockers(store)),
+      ...(await findAccountLogDowngradeBlockers(store)),
     ],
   },
   {

@@ -12,10 +12,10 @@ import { waitUntilPagesStopPolling } from '../network/drain/quiet.js';
 import { DrainReceiptFile } from '../network/drain/receipt-file.js';
 import type { JoinedNetworkRecord } from '../network/network-record.js';
 import { ReplicationLedger } from '../network/replication/ledger.js';
-import { DurabilityTracker } from '../network/replication/replication.js';
+import { ReplicationDurabilityTracker } from '../network/replication/replication.js';
 import { WriteReplicationWaiter } from '../network/replication/second-holder.js';
 import type { NodeCore } from './core.js';
-import type { NodeErasureServices } from './erasure.js';
+import type { AccountErasureServices } from './erasure.js';
 import type { JoinedNodeServicesDeps } from './member-peers.js';
 import type { NodeFeatureServices } from './services.js';
 import type { HttpServerState } from './site.js';
@@ -26,7 +26,7 @@ export function createReplication(core: NodeCore, uploadsLeft: () => JobManager[
   const ledger = lifecycle.add('ledger', new ReplicationLedger({ store, clock }, { storeId: core.info.storeId }));
   const replication = lifecycle.add(
     'replication',
-    new DurabilityTracker(
+    new ReplicationDurabilityTracker(
       {
         log,
         ledger,
@@ -86,11 +86,11 @@ export interface NodeServices {
   core: NodeCore;
   domain: NodeFeatureServices;
   ledger: ReplicationLedger;
-  replication: DurabilityTracker;
+  replication: ReplicationDurabilityTracker;
   secondHolder: WriteReplicationWaiter;
   gate: DrainIncomingDataGate;
   drain: NodeDrainService;
-  erasure: NodeErasureServices;
+  erasure: AccountErasureServices;
 }
 
 interface MemberDeps {

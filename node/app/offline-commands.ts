@@ -4,14 +4,16 @@ import { PasswordResetLinks } from '../accounts/auth/password-links.js';
 import { OutgoingMailQueue } from '../accounts/mail/mail.js';
 import { createUserAdminHandlers, type UserAdminCommands } from '../commands/user-admin.js';
 import {
-  createPasswordLinkHandlers,
+  createPasswordResetLinkCommands,
   createUserCommandHandlers,
-  type PasswordLinkCommands,
-  type UserCommands,
+  type PasswordResetLinkCommands,
+  type UserCreateAndPasswordCommands,
 } from '../commands/users.js';
 import type { NodeCore } from './core.js';
 
-export function createOfflineUserCommands(core: NodeCore): UserCommands & PasswordLinkCommands & UserAdminCommands {
+export function createOfflineUserCommands(
+  core: NodeCore,
+): UserCreateAndPasswordCommands & PasswordResetLinkCommands & UserAdminCommands {
   const { options, accounts, leases, key, membership } = core;
   const { clock, logger } = core.runtime;
   const own =
@@ -29,7 +31,7 @@ export function createOfflineUserCommands(core: NodeCore): UserCommands & Passwo
   });
   return {
     ...createUserCommandHandlers(accounts),
-    ...createPasswordLinkHandlers(accounts, passwords),
+    ...createPasswordResetLinkCommands(accounts, passwords),
     ...createUserAdminHandlers({ accounts, mayHaveMoved: membership.record !== undefined }),
   };
 }

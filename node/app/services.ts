@@ -24,14 +24,14 @@ import type { NodeCore } from './core.js';
 import {
   createBlobMaintenance,
   createHistoryServices,
-  createLibraryMaintenance,
+  createInstitutionLibraryMirror,
   createShareableItemDeps,
   type FetchAccountBlob,
 } from './data-services.js';
 import { createJobManager, createJobServices } from './job-services.js';
 import { registerOptionChangeHandlers } from './live-options.js';
 import { createToolServices } from './tool-services.js';
-import { createUsageTables } from './usage.js';
+import { createUsageStatsTables } from './usage.js';
 
 export interface NodeFeatureServicesDeps {
   core: NodeCore;
@@ -52,7 +52,7 @@ export async function createNodeFeatureServices({ core, ledger, siteUrl, isDelet
     neighbours.now.bringBlob(blob, signal, onComing, undefined, size);
 
   // The usage tables stop after the jobs, so that they read the jobs' last entries.
-  const usage = lifecycle.add('usage tables', createUsageTables(core));
+  const usage = lifecycle.add('usage tables', createUsageStatsTables(core));
   const tools = await createToolServices(core);
   const { datatypes, toolbox, userTools, dynamicTools, tables, sheds } = tools;
   const jobs = await createJobManager(core, tools);
@@ -67,7 +67,7 @@ export async function createNodeFeatureServices({ core, ledger, siteUrl, isDelet
   const maintenance = createBlobMaintenance(core, { ledger, jobs, isDeletionPaused });
   const sharing = createShareableItemDeps(core);
   const historyServices = createHistoryServices(core, { sharing, datatypes, activity, unwanted, bringBlob });
-  lifecycle.add('libraries', createLibraryMaintenance(core, sharing.libraryHost, isDeletionPaused));
+  lifecycle.add('libraries', createInstitutionLibraryMirror(core, sharing.libraryHost, isDeletionPaused));
   const site = await createSiteServices(core);
   registerOptionChangeHandlers(core, { jobs, mail, openId, toolbox, tours: site.tours });
 

@@ -3,7 +3,7 @@
 import { createDatatypes } from '../formats/datatypes/datatype-registry.js';
 import { DataManagers } from '../jobs/data-managers/data-managers.js';
 import { ToolAndDataBundleStore } from '../network/bundles/held.js';
-import type { LocalToolboxAccess } from '../network/bundles/local-tools.js';
+import type { NodeToolboxAndDataTables } from '../network/bundles/local-tools.js';
 import { ToolAndReferenceDataChecker } from '../toolbox/capabilities.js';
 import { createDataTables } from '../toolbox/data-tables/data-tables.js';
 import { ReferenceDataDigests } from '../toolbox/data-tables/reference-data.js';
@@ -104,7 +104,7 @@ export async function createToolServices(core: NodeCore) {
     'bundles',
     new ToolAndDataBundleStore({ store, log: logger }, { dataFolder: folder.path }),
   );
-  const localTools: LocalToolboxAccess = {
+  const localTools: NodeToolboxAndDataTables = {
     datatypes,
     toolbox,
     tables,

@@ -6,7 +6,7 @@ import { isDomainError } from '../../protocol/runtime/errors.js';
 import type { Accounts } from '../accounts/accounts.js';
 import { extractEntityIds } from '../accounts/audit-entries.js';
 import { AUDIT_EVENT_TYPES, type AuditLog, type AuditRecord } from '../accounts/audit-log.js';
-import { nodeCliCommandErrors, parseArguments } from './users.js';
+import { nodeCliCommandErrors, parseControlCommandArguments } from './users.js';
 
 export interface AuditCommandDeps {
   audit: AuditLog;
@@ -83,7 +83,7 @@ function recorded(
 }
 
 async function report({ audit, accounts, log }: AuditCommandDeps, args: unknown): Promise<AuditLogQueryResult> {
-  const { limit, type: types, user, since, before: beforeSeq } = parseArguments(auditArgs, args);
+  const { limit, type: types, user, since, before: beforeSeq } = parseControlCommandArguments(auditArgs, args);
   const id = user === undefined ? undefined : await idOf(accounts, user);
   const found = await audit.find({ limit: limit + 1, types, id, since, beforeSeq });
   const events = found.slice(0, limit).reverse();

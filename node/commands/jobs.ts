@@ -7,7 +7,7 @@ import type { JobDestination } from '../jobs/destination.js';
 import { jobErrors } from '../jobs/errors.js';
 import type { JobManager } from '../jobs/manager.js';
 import type { JobRoutingResult } from '../jobs/routing/routing.js';
-import { parseArguments } from './users.js';
+import { parseControlCommandArguments } from './users.js';
 
 export interface JobExplanation extends Record<string, unknown> {
   job: string;
@@ -25,13 +25,13 @@ export interface JobExplanation extends Record<string, unknown> {
 
 const explainArgs = z.object({ job: z.string().regex(/^[0-9a-f]{16}$/, 'must be the id of a job: 16 hex digits') });
 
-export function createJobCommandHandlers(deps: {
+export function createJobCliCommandHandlers(deps: {
   jobs: Pick<JobManager, 'local' | 'routeOf' | 'lendingOf'>;
   viewWith(job: string): Promise<AccountView | undefined>;
 }) {
   return {
     'job-explain': async (args: Record<string, unknown>): Promise<JobExplanation> => {
-      const { job } = parseArguments(explainArgs, args);
+      const { job } = parseControlCommandArguments(explainArgs, args);
       const view = await deps.viewWith(job);
       const record = view?.get('job', job);
       if (view === undefined || record === undefined) throw jobErrors('not-found', { job });

@@ -11,7 +11,7 @@ import type { PurgeUserDeps } from '../accounts/purge-user.js';
 import { getPersonalQuotaName, PERSONAL_QUOTA_DESCRIPTION, parseQuotaAmount, type Quotas } from '../accounts/quotas.js';
 import { listUserSummaries, summarizeUser, type UserSummary } from '../accounts/user-summary.js';
 import { countAccountJobs } from '../data/datasets/job-queries.js';
-import { nodeCliCommandErrors, parseArguments } from './users.js';
+import { nodeCliCommandErrors, parseControlCommandArguments } from './users.js';
 
 export interface UserAdminCommandDeps {
   accounts: Accounts;
@@ -65,12 +65,12 @@ export function createUserAdminHandlers({
   const writable = (args: unknown): Promise<string> => {
     if (mayHaveMoved)
       throw nodeCliCommandErrors('needs-running', { reason: 'the account may have moved to another node' });
-    return find(parseArguments(z.object({ login }), args).login);
+    return find(parseControlCommandArguments(z.object({ login }), args).login);
   };
 
   return {
     async 'user-list'(args) {
-      const { search, all } = parseArguments(listArgs, args);
+      const { search, all } = parseControlCommandArguments(listArgs, args);
       const part = search?.toLowerCase() ?? '';
       const users = (await listUserSummaries(accounts)).filter(
         ({ state, email, username }) =>
@@ -79,7 +79,7 @@ export function createUserAdminHandlers({
       return { users: users.slice(0, LISTED_MAX), total: users.length };
     },
     async 'user-show'(args) {
-      const account = await find(parseArguments(z.object({ login }), args).login);
+      const account = await find(parseControlCommandArguments(z.object({ login }), args).login);
       const { view } = await accounts.administration.user(account);
       return {
         ...(summarizeUser(accounts, view) as UserSummary),
@@ -90,7 +90,7 @@ export function createUserAdminHandlers({
     },
     async 'user-revoke'(args) {
       const account = await writable(args);
-      const { identities } = parseArguments(z.object({ identities: z.boolean().optional() }), args);
+      const { identities } = parseControlCommandArguments(z.object({ identities: z.boolean().optional() }), args);
       const revoked = await runAdminActionOnUser({ accounts }, account, {
         type: 'revoke-access',
         identities: identities ?? false,
@@ -103,13 +103,13 @@ export function createUserAdminHandlers({
       return summary(account);
     },
     async 'user-disable'(args) {
-      const request = parseArguments(z.object({ login, disabled: z.boolean() }), args);
+      const request = parseControlCommandArguments(z.object({ login, disabled: z.boolean() }), args);
       const account = await writable(request);
       await runAdminActionOnUser({ accounts }, account, { type: 'disable', disabled: request.disabled });
       return summary(account);
     },
     async 'user-delete'(args) {
-      const request = parseArguments(z.object({ login, yes: z.boolean() }), args);
+      const request = parseControlCommandArguments(z.object({ login, yes: z.boolean() }), args);
       if (histories === undefined)
         throw nodeCliCommandErrors('needs-running', { reason: "the user's jobs have to be cancelled" });
       const account = await find(request.login);
@@ -128,7 +128,7 @@ export function createUserAdminHandlers({
       return summary(account);
     },
     async 'user-quota'(args) {
-      const request = parseArguments(z.object({ login, amount }), args);
+      const request = parseControlCommandArguments(z.object({ login, amount }), args);
       const account = await find(request.login);
       if (request.amount !== null && !accounts.quotas.applyTo(account))
         throw nodeCliCommandErrors('hosted-quota', { login: request.login });
@@ -136,7 +136,7 @@ export function createUserAdminHandlers({
       return summary(account);
     },
     async 'default-quota'(args) {
-      const request = parseArguments(z.object({ amount }), args);
+      const request = parseControlCommandArguments(z.object({ amount }), args);
       const { quotas } = accounts;
       await accounts.refreshRights(undefined);
       const current = () => quotas.defaultFor('registered');

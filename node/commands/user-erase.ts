@@ -4,7 +4,7 @@
  */
 import { z } from 'zod';
 import type { AccountView } from '../../protocol/account/records.js';
-import type { HolderErasureStatus } from '../../protocol/calls/erasure.js';
+import type { HolderAccountErasureStatus } from '../../protocol/calls/erasure.js';
 import type { AccountTombstoneStore } from '../../protocol/erasure/tombstones.js';
 import type { AccountLog } from '../../protocol/log/account-log.js';
 import { type Clock, sleep } from '../../protocol/runtime/clock.js';
@@ -19,7 +19,7 @@ import type { AuditLog } from '../accounts/audit-log.js';
 import type { MultiAccountLibraryServices } from '../data/libraries/library-finder.js';
 import { moveLibrariesBeforeErasure } from '../data/libraries/rescue.js';
 import type { AccountErasureAuthority } from '../network/erasure/authority.js';
-import { nodeCliCommandErrors, parseArguments } from './users.js';
+import { nodeCliCommandErrors, parseControlCommandArguments } from './users.js';
 
 const eraseErrors = defineErrors('erase', {
   'not-confirmed': {
@@ -53,7 +53,7 @@ export interface AccountErasureReport {
   id: string;
   /** Whether every holder has confirmed the erasure. Copies in backups and `upgrade/` folders are not covered. */
   complete: boolean;
-  holders: HolderErasureStatus[];
+  holders: HolderAccountErasureStatus[];
   /** Number of data libraries that this run of the command transferred to a new owner. */
   librariesTransferred: number;
 }
@@ -78,7 +78,7 @@ export function createUserEraseHandler(deps: UserEraseDeps): ControlCommandHandl
   const oneAtATime = new Semaphore(1);
   return async (args, _progress, signal): Promise<AccountErasureReport> => {
     const { tombstones, clock } = deps;
-    const request = parseArguments(eraseArgs, args);
+    const request = parseControlCommandArguments(eraseArgs, args);
     const id = await findAccount(deps, request.login);
     const librariesTransferred = await oneAtATime.run(async () => (tombstones.has(id) ? 0 : order(deps, id, request)));
     const authority = deps.authorityFor(id);
@@ -93,7 +93,7 @@ export function createUserEraseHandler(deps: UserEraseDeps): ControlCommandHandl
   };
 }
 
-function isAdvancing(holders: readonly HolderErasureStatus[]): boolean {
+function isAdvancing(holders: readonly HolderAccountErasureStatus[]): boolean {
   const states = new Set(holders.map(({ state }) => state));
   const areFilesHeldUp = states.has('unreachable') || states.has('older-version');
   return states.has('pending') || (states.has('records-erased') && !areFilesHeldUp);

@@ -10,9 +10,9 @@ import type { Accounts } from '../accounts/accounts.js';
 import { runAdminActionOnUser } from '../accounts/administration/user-actions.js';
 import type { Notifications } from '../accounts/notifications/notifications.js';
 import type { NetworkClient, NetworkClientRef } from '../network/network-client.js';
-import type { OutsideHolderErasureStatus } from '../network/placement/outside-copies.js';
+import type { OutsideInstitutionErasureStatus } from '../network/placement/outside-copies.js';
 import { findAdministeredAccount } from './user-admin.js';
-import { nodeCliCommandErrors, parseArguments } from './users.js';
+import { nodeCliCommandErrors, parseControlCommandArguments } from './users.js';
 
 export interface UserDataPlacementReport {
   id: string;
@@ -28,7 +28,7 @@ export interface UserDataPlacementReport {
    * Erasure status of the holders outside the institution that may have had copies when the account became local-only.
    * Null if another node tracks them.
    */
-  outside: OutsideHolderErasureStatus[] | null;
+  outside: OutsideInstitutionErasureStatus[] | null;
 }
 
 export interface UserDataPlacementServiceDeps {
@@ -50,7 +50,7 @@ export class UserDataPlacementService {
 
   readonly command = async (args: Record<string, unknown>): Promise<UserDataPlacementReport> => {
     const { accounts } = this.deps;
-    const { login, localOnly } = parseArguments(commandArgs, args);
+    const { login, localOnly } = parseControlCommandArguments(commandArgs, args);
     // Placement rules are stored locally, so they can be shown while the user's home node is unreachable.
     const held = localOnly === undefined ? await accounts.heldByLogin(login) : undefined;
     const account = held ?? (await findAdministeredAccount(accounts, login));

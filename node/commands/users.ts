@@ -62,7 +62,7 @@ const createArgs = z.object({
 const linkArgs = z.object({ login: z.string() });
 const passwdArgs = z.object({ login: z.string(), password: z.string() });
 
-export interface UserCommands {
+export interface UserCreateAndPasswordCommands {
   /**
    * Creates a user, or grants admin rights to an existing one. `wasAdmin` is whether the user already had them.
    * @throws `command/user-exists` if the user exists and `admin` is false, and sign-up errors
@@ -76,10 +76,10 @@ export interface UserCommands {
 export function createUserCommandHandlers(
   accounts: Pick<Accounts, 'byLogin' | 'signUp' | 'isAdmin' | 'grantAdmin' | 'changePassword'> &
     Partial<Pick<Accounts, 'remote'>>,
-): UserCommands {
+): UserCreateAndPasswordCommands {
   return {
     async 'user-create'(args) {
-      const { email, username, admin, password } = parseArguments(createArgs, args);
+      const { email, username, admin, password } = parseControlCommandArguments(createArgs, args);
       const before = await accounts.byLogin(email);
       // Fail for an existing user, so that the caller does not assume that the new password was set.
       if (before !== undefined && !admin) throw nodeCliCommandErrors('user-exists', { email });
@@ -90,7 +90,7 @@ export function createUserCommandHandlers(
       return { id, username: name, created: before === undefined, wasAdmin };
     },
     async 'user-passwd'(args) {
-      const { login, password } = parseArguments(passwdArgs, args);
+      const { login, password } = parseControlCommandArguments(passwdArgs, args);
       const found = await accounts.byLogin(login);
       if (found === undefined) throw nodeCliCommandErrors('no-user', { login });
       const { remote } = accounts;
@@ -103,18 +103,18 @@ export function createUserCommandHandlers(
   };
 }
 
-export interface PasswordLinkCommands {
+export interface PasswordResetLinkCommands {
   /** Creates a password reset link. */
   'user-link'(args: Record<string, unknown>): Promise<{ url: string; hours: number }>;
 }
 
-export function createPasswordLinkHandlers(
+export function createPasswordResetLinkCommands(
   accounts: Pick<Accounts, 'byLogin'> & Partial<Pick<Accounts, 'remote'>>,
   passwords: Pick<PasswordResetLinks, 'issue'>,
-): PasswordLinkCommands {
+): PasswordResetLinkCommands {
   return {
     async 'user-link'(args) {
-      const { login } = parseArguments(linkArgs, args);
+      const { login } = parseControlCommandArguments(linkArgs, args);
       const found = await accounts.byLogin(login);
       if (found === undefined) throw nodeCliCommandErrors('no-user', { login });
       const { remote } = accounts;
@@ -136,7 +136,7 @@ function nameFrom(email: string): string {
  * Validates a command's arguments against a schema.
  * @throws `command/bad-arguments`
  */
-export function parseArguments<S extends z.ZodType>(schema: S, args: unknown): z.output<S> {
+export function parseControlCommandArguments<S extends z.ZodType>(schema: S, args: unknown): z.output<S> {
   const { data, problem } = validateWithSchema(schema, args);
   if (problem === undefined) return data;
   throw nodeCliCommandErrors('bad-arguments', { reason: formatSchemaProblem(problem) });

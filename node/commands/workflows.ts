@@ -11,7 +11,7 @@ import { flattenWorkflowSteps } from '../workflows/definition.js';
 import { findMissingToolVersion } from '../workflows/missing.js';
 import { resolveStepTool } from '../workflows/step-model.js';
 import { getLatestWorkflowVersionIds, loadWorkflowDefinition } from '../workflows/versions.js';
-import { nodeCliCommandErrors, parseArguments } from './users.js';
+import { nodeCliCommandErrors, parseControlCommandArguments } from './users.js';
 
 export interface CliUserSession {
   /** The node's URL as seen from this machine. */
@@ -39,7 +39,7 @@ const toolsArgs = z.object({
     .max(TOOLS_PER_AVAILABILITY_QUERY_MAX),
 });
 
-export interface WorkflowControlCommands {
+export interface WorkflowCliSocketHandlers {
   /**
    * Opens a session for `login`, or for the node's only user if `login` is null.
    * @throws `command/no-user`, `command/which-user`, `accounts/elsewhere`
@@ -48,11 +48,11 @@ export interface WorkflowControlCommands {
   'tools-there'(args: Record<string, unknown>): Promise<WorkflowToolAvailability>;
 }
 
-export function createWorkflowControlCommands(
+export function createWorkflowCliSocketHandlers(
   accounts: Pick<Accounts, 'byLogin' | 'list' | 'record' | 'openSession'>,
   toolbox: Toolbox,
   url: () => string,
-): WorkflowControlCommands {
+): WorkflowCliSocketHandlers {
   const accountOf = async (login: string | null) => {
     if (login !== null) {
       const found = await accounts.byLogin(login);
@@ -67,7 +67,7 @@ export function createWorkflowControlCommands(
   };
   return {
     async session(args) {
-      const { login } = parseArguments(sessionArgs, args);
+      const { login } = parseControlCommandArguments(sessionArgs, args);
       const { id, username, deleted } = await accounts.record(await accountOf(login));
       if (deleted) throw nodeCliCommandErrors('no-user', { login: login ?? username });
       const { token, session } = await accounts.openSession(id);
@@ -75,7 +75,7 @@ export function createWorkflowControlCommands(
     },
     async 'tools-there'(args) {
       const found: WorkflowToolAvailability = { missing: [], changes: [] };
-      for (const tool of parseArguments(toolsArgs, args).tools) {
+      for (const tool of parseControlCommandArguments(toolsArgs, args).tools) {
         const resolved = resolveStepTool({ tool }, { toolbox, ownTool: () => undefined });
         if (resolved.tool === undefined) found.missing.push(tool.id);
         if (resolved.change) found.changes.push(resolved.change);
@@ -87,7 +87,7 @@ export function createWorkflowControlCommands(
   };
 }
 
-export interface MissingTool {
+export interface MissingWorkflowToolDemand {
   id: string;
   workflows: number;
   users: number;
@@ -102,7 +102,7 @@ export async function listMissingWorkflowTools(
   accounts: Pick<Accounts, 'list'>,
   log: Pick<AccountLog, 'view'>,
   toolbox: Toolbox,
-): Promise<{ tools: MissingTool[]; total: number }> {
+): Promise<{ tools: MissingWorkflowToolDemand[]; total: number }> {
   const found = new Map<string, { workflows: number; users: Set<string> }>();
   const slices = new EventLoopYielder('looking for missing tools');
   for (const { id: account } of await accounts.list({ deleted: false })) {

@@ -20,7 +20,7 @@ import {
   stringify,
   type Tags,
 } from 'yaml';
-import { InputLimitTracker } from '../../protocol/runtime/input/limits.js';
+import { UntrustedInputLimitTracker } from '../../protocol/runtime/input/limits.js';
 import { createTooDeepError, USER_JSON_DEPTH_MAX } from '../../protocol/runtime/json-bounds.js';
 
 /** Size limits for serialising with the YAML library, which takes about half a second for this much. */
@@ -43,7 +43,7 @@ type Fail = (message: string, offset: number | undefined) => never;
  * @throws `input/over-limit`, `json/too-deep`, or a `SyntaxError` if the text is not YAML.
  */
 export function parseUserYaml(text: string, what: string): unknown {
-  const budget = new InputLimitTracker('yaml', what);
+  const budget = new UntrustedInputLimitTracker('yaml', what);
   budget.check('characters', text.length);
   // Count lines separately: a block scalar is one token, but the library processes each of its lines.
   for (let at = text.indexOf('\n'); at >= 0; at = text.indexOf('\n', at + 1)) budget.spend('lines');
@@ -66,7 +66,7 @@ export function stringifyYamlWithJsonFallback(value: object): string {
   return isLarge ? `${json}\n` : stringify(value, { lineWidth: 0 });
 }
 
-function* tokensOf(text: string, budget: InputLimitTracker): Generator<CST.Token> {
+function* tokensOf(text: string, budget: UntrustedInputLimitTracker): Generator<CST.Token> {
   // Lexing is the cheapest stage, so the whole text is counted before any of it is parsed.
   const lexemes: string[] = [];
   for (const lexeme of new Lexer().lex(text)) budget.check('tokens', lexemes.push(lexeme));
@@ -101,7 +101,7 @@ function compose(tokens: Iterable<CST.Token>, fail: Fail): Document | undefined 
 }
 
 /** Checks the keys, and counts the document as if every alias were written out. */
-function checkNodes(root: unknown, budget: InputLimitTracker, fail: Fail): void {
+function checkNodes(root: unknown, budget: UntrustedInputLimitTracker, fail: Fail): void {
   /** The expanded size of each anchor. Undefined until the anchor's node has been fully traversed. */
   const anchors = new Map<string, { size?: number }>();
   const sizeOf = (node: unknown): number => {

@@ -18,11 +18,11 @@ export interface JobDestination {
   setUp?: string;
   /** Extra arguments for the batch system's submit command. */
   submitArguments: string[];
-  claim: JobSchedulingPolicy;
+  claim: JobQueuePriorityAndLimits;
 }
 
 /** A job's priority, fair-share weight and concurrency limits in the queue. */
-export interface JobSchedulingPolicy {
+export interface JobQueuePriorityAndLimits {
   /** Orders the jobs of one account. A higher value starts first. */
   priority: number;
   /** The account's fair-share weight within its group or, without a group, against groups and ungrouped accounts. */

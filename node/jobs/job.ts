@@ -136,7 +136,7 @@ export type UploadSource =
   | ({ kind: 'url' } & RemoteFileRequest);
 
 /** Target of an upload item whose dataset or datasets are only created when the job finishes. */
-export interface UploadTargetCreatedAtJobEnd {
+export interface DiscoveredUploadDatasetTarget {
   /** Name of the target collection. If omitted, the item becomes a dataset in the history. */
   collection?: string;
   /** Element identifiers from the outermost list inwards. Files extracted from an archive append their own. */
@@ -181,7 +181,7 @@ export interface UploadJobItem {
   takesServerName?: boolean | undefined;
   /** If set, the file is linked instead of copied. Identifies the node on whose disk the file stays. */
   link?: Pick<LinkedFile, 'node' | 'nodeName'> | undefined;
-  place?: UploadTargetCreatedAtJobEnd | undefined;
+  place?: DiscoveredUploadDatasetTarget | undefined;
   /** Target history, or library folder for a library upload. Defaults to the target of the whole upload. */
   history?: string | undefined;
   archive?: UploadArchiveExtractionOptions | undefined;

@@ -1,6 +1,6 @@
 /** The job manager's options, and the settings derived from them for its components. */
 import type { FileSource } from '../data/file-sources/file-sources.js';
-import { LinkedFiles } from '../data/file-sources/linked-files.js';
+import { LinkedDatasetFileReader } from '../data/file-sources/linked-files.js';
 import type { JobTrackerOptions } from './dispatch/tracker.js';
 
 export interface JobManagerOptions {
@@ -72,6 +72,9 @@ export function toJobTrackerOptions(options: JobManagerOptions, jobsFolder: stri
   };
 }
 
-export function createLinkedFiles({ peerId, fileSources = [] }: JobManagerOptions): LinkedFiles {
-  return new LinkedFiles({ node: peerId, sources: fileSources });
+export function createLinkedDatasetFileResolver({
+  peerId,
+  fileSources = [],
+}: JobManagerOptions): LinkedDatasetFileReader {
+  return new LinkedDatasetFileReader({ node: peerId, sources: fileSources });
 }

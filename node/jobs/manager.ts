@@ -18,7 +18,7 @@ import { BackgroundTasks, type LifecycleService } from '../../protocol/runtime/l
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import { deleteRows } from '../../protocol/runtime/store/delete-rows.js';
 import type { KeyValueStore } from '../../protocol/runtime/store/store.js';
-import type { LocalJobState } from '../data/datasets/job-state.js';
+import type { InMemoryActiveJobState } from '../data/datasets/job-state.js';
 import type { ToolAndReferenceDataChecker } from '../toolbox/capabilities.js';
 import type { DataTables } from '../toolbox/data-tables/data-tables.js';
 import type { Toolbox } from '../toolbox/tool.js';
@@ -47,7 +47,7 @@ import type {
 } from './job.js';
 import { withJobRequestIds } from './job-log.js';
 import { type JobManagerPartsForLending, returnWaitingJobsToBorrowers } from './lending/job-side.js';
-import { createLinkedFiles, type JobManagerOptions, toJobTrackerOptions } from './manager-options.js';
+import { createLinkedDatasetFileResolver, type JobManagerOptions, toJobTrackerOptions } from './manager-options.js';
 import { JOB_DB_NAMESPACES } from './namespaces.js';
 import { buildOutcomeWithoutRun } from './outputs/outcome.js';
 import { JobQueue } from './queue/queue.js';
@@ -148,7 +148,7 @@ export class JobManager implements JobService, LifecycleService {
       queue: this.queue,
       outbox: this.outbox,
       background: this.background,
-      links: createLinkedFiles(options),
+      links: createLinkedDatasetFileResolver(options),
       onGaveUp: tellGaveUp,
       onLoanEnded,
     };
@@ -184,7 +184,7 @@ export class JobManager implements JobService, LifecycleService {
 
   /** Applies changed options or routing rules. Waiting jobs are routed again; running jobs are unaffected. */
   reconfigure(rules: ReloadableJobSettings): void {
-    Object.assign(this.keeperDeps, rules, { links: createLinkedFiles(this.options) });
+    Object.assign(this.keeperDeps, rules, { links: createLinkedDatasetFileResolver(this.options) });
     Object.assign(this.keeperOptions, toJobTrackerOptions(this.options, this.jobsFolder));
     this.keeper.placeAnew();
   }
@@ -271,7 +271,7 @@ export class JobManager implements JobService, LifecycleService {
     if (item?.account === account) this.keeper.consider(item, await this.deps.log.view(account));
   }
 
-  local(job: string): LocalJobState | undefined {
+  local(job: string): InMemoryActiveJobState | undefined {
     return this.keeper.local(job);
   }
 

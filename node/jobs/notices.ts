@@ -5,7 +5,7 @@
  */
 
 import type { DraftLogEntry } from '../../protocol/account/entry.js';
-import { JOBS_PER_NOTIFICATION_MAX } from '../../protocol/account/kinds/job-notice.js';
+import { JOBS_PER_EMAIL_REQUEST_MAX } from '../../protocol/account/kinds/job-notice.js';
 import type { AccountView, JobRecord } from '../../protocol/account/records.js';
 import type { AccountLog, AccountLogWriteLeaseSource } from '../../protocol/log/account-log.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
@@ -79,9 +79,9 @@ export class JobEmailNotifier implements LifecycleService {
     const drafts: DraftLogEntry[] = [];
     if (!mail.isOn) return drafts;
     const createdAt = clock.now();
-    for (let from = 0; from < jobs.length; from += JOBS_PER_NOTIFICATION_MAX) {
+    for (let from = 0; from < jobs.length; from += JOBS_PER_EMAIL_REQUEST_MAX) {
       const id = ids.next();
-      const payload = { id, jobs: jobs.slice(from, from + JOBS_PER_NOTIFICATION_MAX), createdAt };
+      const payload = { id, jobs: jobs.slice(from, from + JOBS_PER_EMAIL_REQUEST_MAX), createdAt };
       await store.commit([{ ns: NODE_DATABASE_NAMESPACES.jobNotices, key: id, value: account }]);
       drafts.push({ type: 'notice.asked', payload });
     }

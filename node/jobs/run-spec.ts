@@ -8,13 +8,13 @@
  */
 
 import { z } from 'zod';
-import { fileValidationSchema } from '../../protocol/account/content.js';
+import { fileValidationResultSchema } from '../../protocol/account/content.js';
 import type { JobOutcome } from '../../protocol/account/entries.js';
 import {
-  deferredUploadSchema,
+  deferredDatasetUploadOptionsSchema,
   type LinkedFile,
   linkedFileSchema,
-  uploadOriginSchema,
+  uploadSourceAndHashesSchema,
 } from '../../protocol/account/entries.js';
 import type { JsonObject } from '../../protocol/account/entry.js';
 import type { FileSource } from '../data/file-sources/file-sources.js';
@@ -24,10 +24,10 @@ import type { ContainerEngine } from '../toolbox/requirements/requirement-engine
 import type { DatasetDiscoveryRule, RenderedJobCommand } from '../toolbox/tool.js';
 import type { JobDestination } from './destination.js';
 import type {
+  DiscoveredUploadDatasetTarget,
   FileHash,
   UploadArchiveExtractionOptions,
   UploadCollectionSpec,
-  UploadTargetCreatedAtJobEnd,
 } from './job.js';
 
 export interface JobRunOutputSpec {
@@ -66,7 +66,7 @@ export interface JobInputFileLink {
 }
 
 /** One item of an upload run: a local file that the run only reads, or a file that it downloads. */
-export interface UploadFileRunSpec {
+export interface UploadJobFileSpec {
   name: string;
   source: string;
   /** The remote file to download to `source` first. */
@@ -90,7 +90,7 @@ export interface UploadFileRunSpec {
   /** The name of the uploaded file, or else the dataset's original name. */
   createdFrom?: string;
   /** Target of an item that is not one of the job's declared outputs. */
-  place?: UploadTargetCreatedAtJobEnd;
+  place?: DiscoveredUploadDatasetTarget;
   archive?: UploadArchiveExtractionOptions;
   hashes?: FileHash[];
   tags?: string[];
@@ -122,7 +122,7 @@ export type JobRunWorkload =
        */
       isolation?: JobIsolationSpec;
     }
-  | { kind: 'fetch'; items: UploadFileRunSpec[]; collections?: UploadCollectionNameAndType[] };
+  | { kind: 'fetch'; items: UploadJobFileSpec[]; collections?: UploadCollectionNameAndType[] };
 
 /** The sandbox or container in which a tool and its version command run. There is no fallback if it fails. */
 export type SandboxOrContainer = SandboxSpec | ContainerSpec;
@@ -264,9 +264,9 @@ const runOutputResult = z.object({
   /** Set instead of `file` for an upload that was linked rather than copied. */
   linked: linkedFileSchema.optional(),
   /** The source of an upload's content. */
-  origin: uploadOriginSchema.optional(),
-  deferred: deferredUploadSchema.optional(),
-  validation: fileValidationSchema.optional(),
+  origin: uploadSourceAndHashesSchema.optional(),
+  deferred: deferredDatasetUploadOptionsSchema.optional(),
+  validation: fileValidationResultSchema.optional(),
   state: z.enum(['ok', 'empty', 'error', 'failed_metadata']),
   extension: z.string(),
   peek: z.string(),
@@ -322,9 +322,9 @@ export const jobRunResultSchema = z.object({
   elements: z.record(z.string(), z.array(z.object({ identifiers: z.array(z.string()), key: z.string() }))).optional(),
 });
 
-export type DiscoveredFileResult = z.output<typeof foundFile>;
+export type DiscoveredJobOutputFile = z.output<typeof foundFile>;
 export type JobRunOutputResult = z.output<typeof runOutputResult>;
-export type JobRunCapturedLog = z.output<typeof runLog>;
+export type CapturedJobStdoutOrStderr = z.output<typeof runLog>;
 export type JobRunResult = z.output<typeof jobRunResultSchema>;
 
 /**

@@ -7,7 +7,7 @@
  * the run or the uploaded files, and will report the outcome.
  */
 
-import type { LocalJobState } from '../data/datasets/job-state.js';
+import type { InMemoryActiveJobState } from '../data/datasets/job-state.js';
 import type { JobDestination } from './destination.js';
 import { describeQueuePosition, type JobQueue, type JobQueueRecord, type QueuedJob } from './queue/queue.js';
 
@@ -64,7 +64,7 @@ export function createTrackedJob(
   return { account, job, order, note, tool: '', startFailures: 0, ...fresh, ...history };
 }
 
-const STATES: Record<JobPhase, LocalJobState['state']> = {
+const STATES: Record<JobPhase, InMemoryActiveJobState['state']> = {
   waiting: 'waiting',
   paused: 'paused',
   queued: 'queued',
@@ -74,7 +74,7 @@ const STATES: Record<JobPhase, LocalJobState['state']> = {
   elsewhere: 'waiting',
 };
 
-export function phaseToJobState(phase: JobPhase, lender?: string): LocalJobState['state'] {
+export function phaseToJobState(phase: JobPhase, lender?: string): InMemoryActiveJobState['state'] {
   return lender === undefined ? STATES[phase] : 'running';
 }
 
@@ -82,7 +82,7 @@ export function describeTrackedJob(
   job: TrackedJob,
   queue: Pick<JobQueue<TrackedJob>, 'position'>,
   now: { running: number; slots: number; hindrance?: string | undefined },
-): LocalJobState {
+): InMemoryActiveJobState {
   const position = job.phase === 'queued' ? queue.position(job.job) : undefined;
   const reason =
     position === undefined

@@ -12,7 +12,7 @@ const CHECK_TIMEOUT_MS = 2000;
 /** How long a failed check is cached, so that each sign-in does not wait for the timeout again. */
 const FAILURE_CACHE_MS = 30_000;
 
-export interface NetworkUrlCheckDeps {
+export interface NetworkUrlDownCheckDeps {
   facts(): Pick<PeerNetworkStatusSnapshot, 'url' | 'coordinatorSites'> | undefined;
   fetch: typeof fetch;
   clock: Clock;
@@ -23,7 +23,12 @@ export interface NetworkUrlCheckDeps {
  * Returns a function that reports whether the network's address is down. A network that never had a standby is not
  * checked.
  */
-export function createNetworkUrlCheck({ facts, fetch, clock, logger }: NetworkUrlCheckDeps): () => Promise<boolean> {
+export function createNetworkUrlDownCheck({
+  facts,
+  fetch,
+  clock,
+  logger,
+}: NetworkUrlDownCheckDeps): () => Promise<boolean> {
   let failure: { url: string; untilMs: number } | undefined;
   return async () => {
     const network = facts();

@@ -6,13 +6,13 @@
  */
 
 import type { ToolOrDataRequirement } from '../../protocol/account/needs.js';
-import type { IncomingBlobCallback } from '../../protocol/blobs/blob.js';
+import type { FetchingBlobReaderCallback } from '../../protocol/blobs/blob.js';
 import { accountDirectoryErrors } from '../../protocol/calls/directory-errors.js';
-import type { ReachabilityCheckResult } from '../../protocol/calls/join.js';
+import type { PublicUrlReachability } from '../../protocol/calls/join.js';
 import type { AccountLogWriteLeaseSource } from '../../protocol/log/account-log.js';
 import { defineErrors } from '../../protocol/runtime/errors.js';
 import type { P2pHostStats } from '../../protocol/runtime/p2p/host.js';
-import type { HomeNodeUserAdminClient } from '../accounts/administration/remote-users.js';
+import type { RemoteUserAdministrationClient } from '../accounts/administration/remote-users.js';
 import type { RemoteAnonymousDataImporter } from '../accounts/anonymous-users.js';
 import type { HomeNodePasswordResetClient } from '../accounts/auth/password-links.js';
 import { DelegatingUserDirectory } from '../accounts/current-directory.js';
@@ -20,16 +20,16 @@ import type { UserDirectory } from '../accounts/directory.js';
 import { accountErrors } from '../accounts/errors.js';
 import type { HomeNodeOpenIdSignInClient } from '../accounts/openid/sign-in.js';
 import type { RemoteLandingRequestClient } from '../data/landings/landings.js';
-import type { RemoteLibraryCopyRestrictor } from '../data/sharing/copy-restrictions.js';
-import type { RemoteAccountItemAccess } from '../data/sharing/owners.js';
-import { type HomeNodeJobReportClient, standaloneHomeNodeClient } from '../jobs/handover/outbox.js';
-import type { TemporaryShutdown } from './away/absence.js';
+import type { LibraryDatasetCopyRestrictor } from '../data/sharing/copy-restrictions.js';
+import type { OtherNodeSharedItemAccess } from '../data/sharing/owners.js';
+import { alwaysFailingJobReportClient, type HomeNodeJobReportClient } from '../jobs/handover/outbox.js';
+import type { TemporaryNodeShutdown } from './away/absence.js';
 import type { ToolAndDataBundleService } from './bundles/bundles.js';
 import type { NetworkBlobDeletionCheck } from './deletion/deletion-policy.js';
 import type { DrainProcedure } from './drain/procedure.js';
 import type { AccountErasureAuthority } from './erasure/authority.js';
 import type { RequestProxyServices } from './failover/fallback-router.js';
-import { type AccountHomeGate, SwitchableAccountHomeGate } from './homes/home-gate.js';
+import { type AccountServedHereGate, SwitchableAccountServedHereGate } from './homes/home-gate.js';
 import type { UnreachableNodeItemDetector } from './homes/waiting-ids.js';
 import type { DataLibraryAccountLogLocator } from './institutions/library-links.js';
 import type { PeerNetworkStatusSnapshot } from './network-snapshot.js';
@@ -73,7 +73,7 @@ export interface NetworkDataReplicationClient {
   bringBlob(
     blob: string,
     signal: AbortSignal,
-    onComing?: IncomingBlobCallback,
+    onComing?: FetchingBlobReaderCallback,
     from?: string,
     size?: number,
   ): Promise<void>;
@@ -99,11 +99,11 @@ export interface NetworkAccountsClient {
     HomeNodeOpenIdSignInClient &
     RemoteAnonymousDataImporter &
     RemoteLandingRequestClient &
-    RemoteLibraryCopyRestrictor;
+    LibraryDatasetCopyRestrictor;
   /** Finds the owner of an item at another home, and fetches that account's latest entries. */
-  readonly otherHomes: RemoteAccountItemAccess;
+  readonly otherHomes: OtherNodeSharedItemAccess;
   /** Administers the institution's users on their home nodes. Absent on a standalone node, like `libraryLinks`. */
-  readonly userHomes?: HomeNodeUserAdminClient;
+  readonly userHomes?: RemoteUserAdministrationClient;
   readonly libraryLinks?: Pick<DataLibraryAccountLogLocator, 'of'>;
   /** Explains that an unknown id may belong to data that only an unreachable node has. Absent on a standalone node. */
   readonly waitingIds?: Pick<UnreachableNodeItemDetector, 'explain'>;
@@ -116,13 +116,13 @@ export interface NetworkAccountsClient {
   prefer(account: string, node?: string): Promise<HomeNodePreference>;
 }
 
-export interface NetworkJobsClient {
+export interface NetworkJobReportingClient {
   /** Reports finished and abandoned jobs to their account's home. */
   readonly jobCalls: HomeNodeJobReportClient;
 }
 
 /** Queries about the tools and reference data that other nodes have. */
-export interface NetworkToolsClient {
+export interface NetworkToolAvailabilityClient {
   /** Returns the PeerIds of the other serving nodes that advertise all of `needs`. Placement rules are not applied. */
   nodesWith(needs: readonly ToolOrDataRequirement[], signal: AbortSignal): Promise<string[]>;
   /** Returns the distinct display names of the other serving nodes that advertise all of `needs`. */
@@ -147,7 +147,7 @@ export interface UserRequestIngressSettings {
   readonly networkUrl: string | undefined;
 }
 
-export interface NetworkStatus {
+export interface PeerNetworkStatusReader {
   /** Returns the addresses at which peers can reach this node. */
   addresses(): string[];
   /** Whether all members and the coordinator run 0.3.0 or later. It becomes false again if an older node joins. */
@@ -164,14 +164,14 @@ export interface NetworkStartupSignals {
   /** Resolves when this node has verified which accounts it is still the home of. */
   whenChecked(): Promise<void>;
   /** Resolves when this node is registered, with the result of the coordinator's check of its public URL. */
-  whenRegistered(signal: AbortSignal): Promise<ReachabilityCheckResult | undefined>;
+  whenRegistered(signal: AbortSignal): Promise<PublicUrlReachability | undefined>;
 }
 
 export interface NodeDepartureControl {
   /** The steps and planning of a drain. Undefined on a standalone node. */
   readonly leaving: DrainProcedure | undefined;
   /** Performs the temporary shutdown of `galaxy-node away`. Undefined on a standalone node. */
-  readonly absence: TemporaryShutdown | undefined;
+  readonly absence: TemporaryNodeShutdown | undefined;
   /** Flushes to peers the data that only this node has. */
   bringAway(what: 'all' | 'last changes'): Promise<void>;
   stop(): Promise<void>;
@@ -181,10 +181,10 @@ export interface NodeDepartureControl {
 export interface NetworkClient
   extends NetworkDataReplicationClient,
     NetworkAccountsClient,
-    NetworkJobsClient,
-    NetworkToolsClient,
+    NetworkJobReportingClient,
+    NetworkToolAvailabilityClient,
     UserRequestIngressSettings,
-    NetworkStatus,
+    PeerNetworkStatusReader,
     NetworkStartupSignals,
     NodeDepartureControl {}
 
@@ -197,7 +197,7 @@ export interface NetworkClientRef<T> {
 export interface JoinedNetworkClient extends NetworkClient {
   readonly holders: ReplicaHolderList;
   /** Decides which accounts this node serves, as their home or as their temporary home. */
-  readonly served: AccountHomeGate;
+  readonly served: AccountServedHereGate;
   readonly directory: UserDirectory;
 }
 
@@ -210,7 +210,7 @@ export const standaloneNetworkClient: NetworkClient = {
     landing: async () => undefined,
     restrictCopies: () => Promise.reject(accountErrors('elsewhere')),
   },
-  jobCalls: standaloneHomeNodeClient,
+  jobCalls: alwaysFailingJobReportClient,
   otherHomes: {
     ownerOf: async () => undefined,
     refresh: async () => {},
@@ -252,12 +252,12 @@ export const standaloneNetworkClient: NetworkClient = {
 
 export class StandaloneOrJoinedNetworkClient {
   readonly holders = new SwitchableHolderList();
-  readonly homes: SwitchableAccountHomeGate;
+  readonly homes: SwitchableAccountServedHereGate;
   readonly directory: DelegatingUserDirectory;
   private current = standaloneNetworkClient;
 
   constructor(deps: { leases: AccountLogWriteLeaseSource; directory: UserDirectory }) {
-    this.homes = new SwitchableAccountHomeGate(deps);
+    this.homes = new SwitchableAccountServedHereGate(deps);
     // On a member, epoch 0 marks an account that was created before joining and that the network's directory has not
     // accepted.
     this.directory = new DelegatingUserDirectory(

@@ -2,8 +2,8 @@
 import type { PeerStatus } from '../../protocol/calls/register.js';
 import type { Liveness } from '../../protocol/membership/liveness.js';
 import type { FastChannelCounters } from '../../protocol/runtime/p2p/host.js';
-import type { BlobRepairTotals } from './replication/blob-replicator.js';
-import type { MissingHolder } from './replication/holder-watch.js';
+import type { BlobRepairBacklogTotals } from './replication/blob-replicator.js';
+import type { UnreachableReplicaHolder } from './replication/holder-watch.js';
 import type { ReplicaHolder } from './replication/holders.js';
 
 /** A snapshot of the peer adapter's state, in plain values that keep no connection alive. */
@@ -24,7 +24,7 @@ export interface PeerNetworkStatusSnapshot {
   /** The result of the coordinator's check that browsers can reach this node's public URL. */
   reachable: { ok: boolean; reason: string } | undefined;
   /** Connection details for `galaxy-node doctor`. */
-  diagnosis?: ConnectionDiagnostics;
+  diagnosis?: PeerConnectionDiagnostics;
   holders: readonly ReplicaHolder[];
   /** Number of failed-over accounts that this node served as a temporary home and has not handed back yet. */
   guests?: number;
@@ -36,7 +36,7 @@ export interface PeerNetworkStatusSnapshot {
   waitingFor?: (account: string) => readonly UserChangesWaitingOnOtherNode[];
 }
 
-export interface ConnectionDiagnostics {
+export interface PeerConnectionDiagnostics {
   /** Why the last registration failed; null while the node is registered. */
   failure: string | null;
   /** How far this machine's clock is ahead of the coordinator's; null until it has been measured. */
@@ -47,9 +47,9 @@ export interface ConnectionDiagnostics {
   fastLane?: FastChannelCounters | undefined;
 }
 
-export interface ReplicaRepairStatus extends BlobRepairTotals {
+export interface ReplicaRepairStatus extends BlobRepairBacklogTotals {
   /** Holders whose copies are not counted because the holder is not responding. */
-  missing: MissingHolder[];
+  missing: UnreachableReplicaHolder[];
   /** Time since a holder's confirmed copies were last checked; null if never. Older versions omit the field. */
   comparedAgoMs?: number | null;
 }

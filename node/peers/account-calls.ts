@@ -4,7 +4,7 @@
  */
 
 import type { LandingRequestContent } from '../../protocol/account/kinds/landing.js';
-import { type DatasetRestrictionChange, homeNodeAccountCalls } from '../../protocol/calls/account.js';
+import { type DatasetAccessRolesChange, homeNodeAccountCalls } from '../../protocol/calls/account.js';
 import {
   type AdminActionOnUser,
   type AdminActionResult,
@@ -134,7 +134,7 @@ export class AccountRpcEndpoint
     return (await callPeer(this.deps.host, peer, homeNodeAccountCalls.landing, request)).content;
   }
 
-  async restrictCopies(account: string, changes: DatasetRestrictionChange[]): Promise<void> {
+  async restrictCopies(account: string, changes: DatasetAccessRolesChange[]): Promise<void> {
     await callPeer(this.deps.host, await this.home(account), homeNodeAccountCalls.restrictCopies, { account, changes });
   }
 

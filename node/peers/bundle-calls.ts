@@ -19,13 +19,13 @@ import type {
   ToolAndDataBundlePeerClient,
 } from '../network/bundles/discovery.js';
 import type { ToolAndDataBundleSubscriber } from '../network/bundles/subscriptions.js';
-import type { PeerBook } from './peer-book.js';
+import type { KnownMemberNodes } from './peer-book.js';
 
 export class ToolAndDataBundleRpcEndpoint implements ToolAndDataBundlePeerClient {
   constructor(
     private readonly deps: {
       host: Pick<P2pHost, 'handle' | 'openStream'>;
-      peers: Pick<PeerBook, 'statuses' | 'get' | 'onChange'>;
+      peers: Pick<KnownMemberNodes, 'statuses' | 'get' | 'onChange'>;
       clock: Clock;
       log: Logger;
     },

@@ -1,8 +1,8 @@
 /** A node's client and server of `/galaxy/catalog/1`, which reports and finds tools and reference data. */
 import type { z } from 'zod';
 import {
+  AdvertisedToolsAndReferenceData,
   fingerprintToolOrReference,
-  ToolAndReferenceCatalog,
   type ToolOrReferenceFingerprint,
 } from '../../protocol/account/catalog.js';
 import { getShortNodeHash, type ToolOrDataRequirement } from '../../protocol/account/needs.js';
@@ -28,7 +28,7 @@ export interface ToolCatalogRpcEndpointDeps {
   coordinator: string;
   registration: Pick<NodeRegistrationClient, 'registered' | 'coordinatorVersion'>;
   peers: Pick<ReplicaHolderList, 'list'>;
-  catalog(): ToolAndReferenceCatalog;
+  catalog(): AdvertisedToolsAndReferenceData;
   newerDigest(need: ToolOrDataRequirement): string | undefined;
   isLeaving(): boolean;
   clock: Clock;
@@ -44,7 +44,7 @@ export class ToolCatalogRpcEndpoint implements DrainToolCoverageQueries, Lifecyc
     const { host, catalog, isLeaving } = this.deps;
     await serveCalls(this.deps, 'catalog', [
       defineRpcHandler(toolAndReferenceCatalogCalls.nodesWith, async ({ needs }) => ({
-        nodes: isLeaving() || ToolAndReferenceCatalog.lacking(needs)(catalog()).length > 0 ? [] : [host.peerId],
+        nodes: isLeaving() || AdvertisedToolsAndReferenceData.lacking(needs)(catalog()).length > 0 ? [] : [host.peerId],
       })),
       defineRpcHandler(toolAndReferenceCatalogCalls.newerDigests, async ({ needs }) => ({
         digests: needs.map((need) => this.deps.newerDigest(need) ?? null),
@@ -89,7 +89,7 @@ export class ToolCatalogRpcEndpoint implements DrainToolCoverageQueries, Lifecyc
     }
   }
 
-  async advertise({ bytes }: ToolAndReferenceCatalog, signal: AbortSignal): Promise<void> {
+  async advertise({ bytes }: AdvertisedToolsAndReferenceData, signal: AbortSignal): Promise<void> {
     await this.callCoordinator(toolAndReferenceCatalogCalls.advertise, { catalog: bytes.toString('base64') }, signal);
   }
 

@@ -8,7 +8,7 @@ import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
 import { describeError } from '../../protocol/runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
-import type { ByteStream, P2pHost } from '../../protocol/runtime/p2p/host.js';
+import type { P2pByteStream, P2pHost } from '../../protocol/runtime/p2p/host.js';
 import type { Random } from '../../protocol/runtime/random.js';
 import { backoffMs, getExponentialDelayMs } from '../../protocol/runtime/waiting/backoff.js';
 import { raceWithAbortSignal, runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
@@ -18,7 +18,7 @@ import { WakeupSignal } from '../../protocol/runtime/waiting/wakeup.js';
 const DIAL_MS = 8000;
 const CONCURRENT_DIALS_MAX = 8;
 /** Delay before the first redial after a connection is lost. */
-export const REDIAL_MS = 250;
+export const PEER_FIRST_REDIAL_DELAY_MS = 250;
 /** Backoff for dialling an unreachable member to which this node keeps no permanent connection. */
 const DIAL_BACKOFF = { firstMs: 1000, mostMs: 600_000 };
 /** Number of consecutive failed dials after which another member is chosen for a permanent connection instead. */
@@ -33,9 +33,9 @@ const IDLE_CHECK_MS = 60_000;
 const STREAM_PRUNE_THRESHOLD = 100;
 
 /** A stream that keeps its connection from counting as idle until it closes. */
-type Use = Pick<ByteStream, 'closed'>;
+type Use = Pick<P2pByteStream, 'closed'>;
 
-export interface DialableMember extends GossipContactCandidate {
+export interface DialableMemberNode extends GossipContactCandidate {
   addresses: readonly string[];
 }
 
@@ -47,7 +47,7 @@ export interface PeerConnectionManagerDeps {
   /** This node's institution. */
   domain: () => string;
   /** Members that may be dialled. */
-  members: () => readonly DialableMember[];
+  members: () => readonly DialableMemberNode[];
   /** Called when a connection opens or closes, or a peer's dial backoff expires. */
   onChange: () => void;
 }
@@ -82,7 +82,7 @@ export class PeerConnectionManager implements LifecycleService {
   private readonly releases: Cancel[] = [];
   private readonly losses = new Listeners<LostPeerConnection>();
   private readonly choices = new Listeners<readonly string[]>();
-  private members = new Map<string, DialableMember>();
+  private members = new Map<string, DialableMemberNode>();
   private chosen: ReadonlySet<string> = new Set();
 
   constructor(private readonly deps: PeerConnectionManagerDeps) {
@@ -237,14 +237,14 @@ export class PeerConnectionManager implements LifecycleService {
     // On-demand connections close when idle, which must not make a log partner count as unreachable.
     if (!this.chosen.has(peer)) return;
     line.isLost = true;
-    line.nextDialAt = this.deps.clock.monotonic() + REDIAL_MS;
+    line.nextDialAt = this.deps.clock.monotonic() + PEER_FIRST_REDIAL_DELAY_MS;
   }
 
   private async keepConnected(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       const now = this.deps.clock.monotonic();
       let next = Number.POSITIVE_INFINITY;
-      const due: { member: DialableMember; line: ConnectionState }[] = [];
+      const due: { member: DialableMemberNode; line: ConnectionState }[] = [];
       for (const peer of this.chosen) {
         const member = this.members.get(peer);
         if (member === undefined || member.addresses.length === 0) continue;
@@ -263,7 +263,7 @@ export class PeerConnectionManager implements LifecycleService {
   }
 
   /** Dials a member and records any failure, so that callers need not await the result. */
-  private dial({ peer, addresses }: DialableMember): Promise<void> {
+  private dial({ peer, addresses }: DialableMemberNode): Promise<void> {
     const { clock, host } = this.deps;
     const { signal } = this.background;
     const line = this.connection(peer);
@@ -332,7 +332,7 @@ export class PeerConnectionManager implements LifecycleService {
   }
 }
 
-function shouldRedialNow(before: DialableMember | undefined, now: DialableMember): boolean {
+function shouldRedialNow(before: DialableMemberNode | undefined, now: DialableMemberNode): boolean {
   return before === undefined || (now.isWell && !before.isWell) || before.addresses.join() !== now.addresses.join();
 }
 

@@ -4,8 +4,8 @@
  */
 
 import {
-  directoryChangeEscrowCalls,
   exchangeCoordinatorListCall,
+  offlineStandbyChangeBufferCalls,
   standbyErrors,
   takeFirstStandbySyncPage,
 } from '../../protocol/calls/standby.js';
@@ -30,7 +30,7 @@ import type { NodeMembershipList } from '../../protocol/trust/members.js';
 import type { RpcHandler } from '../../protocol/wire/rpc.js';
 import { callPeer, defineRpcHandler, serveCalls } from '../../protocol/wire/rpc.js';
 import { NODE_DATABASE_NAMESPACES } from '../namespaces.js';
-import { StandbyDirectoryChangeEscrow } from './deposits.js';
+import { OfflineStandbyChangeBuffer } from './deposits.js';
 
 const KEY = 'newest';
 
@@ -51,13 +51,13 @@ export class CoordinatorListTracker implements LifecycleService {
    * coordinator cannot add a change after its successor has fetched them.
    */
   private readonly mutex = new Semaphore(1);
-  private readonly deposits: StandbyDirectoryChangeEscrow;
+  private readonly deposits: OfflineStandbyChangeBuffer;
   private readonly background: BackgroundTasks;
   private failures = 0;
   private release: Cancel | undefined;
 
   constructor(private readonly deps: CoordinatorListTrackerDeps) {
-    this.deposits = new StandbyDirectoryChangeEscrow(deps.store);
+    this.deposits = new OfflineStandbyChangeBuffer(deps.store);
     this.background = new BackgroundTasks(deps);
   }
 
@@ -134,14 +134,14 @@ export class CoordinatorListTracker implements LifecycleService {
         if (peer === this.deps.members.coordinator) this.deps.onFound();
         return { roster: this.roster?.token };
       }),
-      defineRpcHandler(directoryChangeEscrowCalls.put, async ({ roster, ...deposit }, { peer }) => {
+      defineRpcHandler(offlineStandbyChangeBufferCalls.put, async ({ roster, ...deposit }, { peer }) => {
         await fenced(roster, peer, () => deposits.put(deposit));
         return {};
       }),
-      defineRpcHandler(directoryChangeEscrowCalls.collect, async ({ roster, after }, { peer }) => ({
+      defineRpcHandler(offlineStandbyChangeBufferCalls.collect, async ({ roster, after }, { peer }) => ({
         deposits: await fenced(roster, peer, () => takeFirstStandbySyncPage(deposits.after(after))),
       })),
-      defineRpcHandler(directoryChangeEscrowCalls.release, async ({ roster, through }, { peer }) => {
+      defineRpcHandler(offlineStandbyChangeBufferCalls.release, async ({ roster, through }, { peer }) => {
         await fenced(roster, peer, () => deposits.release(through));
         return {};
       }),

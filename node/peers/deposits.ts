@@ -3,7 +3,7 @@
  * offline.
  */
 
-import type { EncryptedDirectoryChange } from '../../protocol/calls/standby.js';
+import type { EncryptedAccountDirectoryChange } from '../../protocol/calls/standby.js';
 import { standbyErrors } from '../../protocol/calls/standby.js';
 import { toSortableKey } from '../../protocol/log/namespaces.js';
 import { deleteRows } from '../../protocol/runtime/store/delete-rows.js';
@@ -14,7 +14,7 @@ const NS = NODE_DATABASE_NAMESPACES.deposits;
 const CHARS_MAX = 128 * 2 ** 20;
 
 /** The encrypted directory changes stored for an offline standby. Not safe for concurrent calls. */
-export class StandbyDirectoryChangeEscrow {
+export class OfflineStandbyChangeBuffer {
   private chars = 0;
 
   constructor(private readonly store: KeyValueStore) {}
@@ -28,13 +28,13 @@ export class StandbyDirectoryChangeEscrow {
    * Stores one encrypted directory change.
    * @throws `standby/deposits-full`
    */
-  async put({ number, sealed }: EncryptedDirectoryChange): Promise<void> {
+  async put({ number, sealed }: EncryptedAccountDirectoryChange): Promise<void> {
     if (this.chars + sealed.length > CHARS_MAX) throw standbyErrors('deposits-full');
     await this.store.commit([{ ns: NS, key: toSortableKey(number), value: sealed }]);
     this.chars += sealed.length;
   }
 
-  async *after(number: number): AsyncIterable<EncryptedDirectoryChange> {
+  async *after(number: number): AsyncIterable<EncryptedAccountDirectoryChange> {
     for await (const [key, value] of this.store.iterate(NS, { gt: toSortableKey(number) })) {
       yield { number: Number(key), sealed: Buffer.from(value).toString('utf8') };
     }

@@ -1,6 +1,6 @@
 /**
  * Runs failure detection among the members (protocol/membership/detector.ts): probes over open connections, gossip of
- * changes, and pairwise state exchange. `PeerBook` uses the result while the coordinator is down; otherwise the
+ * changes, and pairwise state exchange. `KnownMemberNodes` uses the result while the coordinator is down; otherwise the
  * coordinator's view applies.
  */
 import {
@@ -8,7 +8,7 @@ import {
   encodeMembershipGossip,
   isSignificantFreeSpaceChange,
   issueMembershipAnnouncement,
-  type MemberAnnouncement,
+  type MemberNodeAnnouncement,
   membershipGossipTopic,
   verifyMemberAnnouncement,
 } from '../../protocol/membership/announcement.js';
@@ -21,7 +21,7 @@ import {
   FailureDetector,
   type FailureDetectorAction,
   LIVENESS_PROBE_TIMEOUT_MS,
-  type MemberLivenessClaim,
+  type NodeLivenessAnnouncement,
 } from '../../protocol/membership/detector.js';
 import type { Liveness } from '../../protocol/membership/liveness.js';
 import { type Cancel, type Clock, sleep } from '../../protocol/runtime/clock.js';
@@ -52,7 +52,7 @@ const GOSSIP_FIRST_MS = 100;
 /** Maximum number of response pages in one state exchange with a peer. The rest follows in the next exchange. */
 const EXCHANGE_PAGES_MAX = 40;
 
-export type OwnAnnouncedNodeStatus = Omit<MemberAnnouncement, 'peer' | 'refutation' | 'sequence' | 'leaves'>;
+export type OwnAnnouncedNodeStatus = Omit<MemberNodeAnnouncement, 'peer' | 'refutation' | 'sequence' | 'leaves'>;
 
 export interface FailureDetectionServiceDeps {
   host: Pick<P2pHost, 'peerId' | 'clock' | 'subscribe' | 'publish' | 'openStream' | 'onPeer' | 'connectedPeers'>;
@@ -140,13 +140,15 @@ export class FailureDetectionService implements LifecycleService {
   }
 
   /** Returns the members' view of a peer's liveness, or undefined if nothing is known about the peer. */
-  get(peer: string): { liveness: Liveness; reason: string; announcement: MemberAnnouncement | undefined } | undefined {
+  get(
+    peer: string,
+  ): { liveness: Liveness; reason: string; announcement: MemberNodeAnnouncement | undefined } | undefined {
     const known = this.detector.get(peer);
     return known && { liveness: known.liveness, reason: known.reason, announcement: this.standings.get(peer) };
   }
 
   /** Records a heartbeat from a peer of an older version, which sends no announcements. */
-  heard(heartbeat: Pick<MemberLivenessClaim, 'peer' | 'boot' | 'sequence'> & { silenceMs: number }): void {
+  heard(heartbeat: Pick<NodeLivenessAnnouncement, 'peer' | 'boot' | 'sequence'> & { silenceMs: number }): void {
     if (this.standings.get(heartbeat.peer)?.boot === heartbeat.boot) return;
     this.applyEffects(this.detector.announced({ ...heartbeat, refutation: 0 }));
   }

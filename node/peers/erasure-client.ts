@@ -4,10 +4,10 @@ import {
   ACCOUNT_TOMBSTONES_PAGE_MAX,
   accountErasureCalls,
   accountErasureErrors,
-  type HolderErasureStatus,
-  type UnerasedBackups,
+  type BackupsSurvivingErasure,
+  type HolderAccountErasureStatus,
 } from '../../protocol/calls/erasure.js';
-import type { ErasureSyncState } from '../../protocol/calls/register.js';
+import type { AccountErasureSyncDigest } from '../../protocol/calls/register.js';
 import type { ErasedAccountBlobList } from '../../protocol/erasure/erased-files.js';
 import { ERASURE_RETRY_BACKOFF } from '../../protocol/erasure/eraser.js';
 import type { AccountErasureState, AccountTombstoneStore } from '../../protocol/erasure/tombstones.js';
@@ -36,7 +36,7 @@ export interface ErasureClientDeps {
    * before it has left.
    */
   isPaused: () => boolean;
-  untouched: () => UnerasedBackups;
+  untouched: () => BackupsSurvivingErasure;
   /** Called when an erasure has progressed at some holder. */
   onProgress: () => void;
   clock: Clock;
@@ -50,7 +50,7 @@ export class ErasureClient implements AccountErasureAuthority, LifecycleService 
    * The coordinator's latest erasure summary. Undefined before the first registration, or if the coordinator is too
    * old.
    */
-  private news: ErasureSyncState | undefined;
+  private news: AccountErasureSyncDigest | undefined;
   /**
    * The erasure stages confirmed since the last registration. A restored coordinator may have lost earlier
    * confirmations.
@@ -97,14 +97,14 @@ export class ErasureClient implements AccountErasureAuthority, LifecycleService 
    * Exchanges tombstones after a registration. Must finish before accounts are reconciled with the directory, so that
    * no erased account is revived.
    */
-  async onWelcome(news: ErasureSyncState | undefined): Promise<void> {
+  async onWelcome(news: AccountErasureSyncDigest | undefined): Promise<void> {
     this.news = news;
     this.confirmed = new Map();
     await this.exchangeTombstones();
     this.wake();
   }
 
-  onNews(news: ErasureSyncState): void {
+  onNews(news: AccountErasureSyncDigest): void {
     if (news.digest === this.news?.digest && news.progress === this.news.progress) return;
     this.news = news;
     this.wake();
@@ -129,8 +129,8 @@ export class ErasureClient implements AccountErasureAuthority, LifecycleService 
     return (await this.callCoordinator(accountErasureCalls.files, { account, after })).blobs;
   }
 
-  async holders(account: string): Promise<HolderErasureStatus[]> {
-    const all: HolderErasureStatus[] = [];
+  async holders(account: string): Promise<HolderAccountErasureStatus[]> {
+    const all: HolderAccountErasureStatus[] = [];
     for (;;) {
       const { holders } = await this.callCoordinator(accountErasureCalls.holders, { account, offset: all.length });
       if (holders.length === 0) return all;

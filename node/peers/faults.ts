@@ -8,7 +8,7 @@ import { FAULT_INJECTION_DELAY_MS, type InjectedFault, injectFaultCall } from '.
 import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
 import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
-import type { ConnectionGate, P2pHost } from '../../protocol/runtime/p2p/host.js';
+import type { P2pHost, PeerConnectionGate } from '../../protocol/runtime/p2p/host.js';
 import { defineRpcHandler, type RpcHandler } from '../../protocol/wire/rpc.js';
 
 type ConnectionControl = Pick<P2pHost, 'connectedPeers' | 'disconnect' | 'onPeer'>;
@@ -28,7 +28,7 @@ export class GameDayFaultInjector implements LifecycleService {
     this.cancel?.();
   }
 
-  around(gate: ConnectionGate): ConnectionGate {
+  around(gate: PeerConnectionGate): PeerConnectionGate {
     return { admits: (peer) => !this.isCut && gate.admits(peer) };
   }
 

@@ -4,7 +4,7 @@
  * Safe to repeat if the response is lost.
  */
 
-import { joinCall, type ReachabilityCheckResult, revocationStatusCall } from '../../protocol/calls/join.js';
+import { joinCall, nodeRevocationStatusCall, type PublicUrlReachability } from '../../protocol/calls/join.js';
 import { PEER_ADDRESSES_MAX } from '../../protocol/calls/shapes.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { defineErrors, getErrorMessage } from '../../protocol/runtime/errors.js';
@@ -18,9 +18,9 @@ import { createSinglePeerGate } from '../../protocol/trust/gater.js';
 import type { NodeKey } from '../../protocol/trust/identity.js';
 import { assertInvitationNotExpired, parseInvitation } from '../../protocol/trust/invitation.js';
 import { NodeMembershipList } from '../../protocol/trust/members.js';
-import { CLOCK_SKEW_MAX_MS, PROTOCOL_LIMITS } from '../../protocol/wire/limits.js';
+import { CLOCK_SKEW_MAX_MS, LIBP2P_PROTOCOL_LIMITS } from '../../protocol/wire/limits.js';
 import { callPeer } from '../../protocol/wire/rpc.js';
-import { OLDEST_PEER_VERSION } from '../../protocol/wire/versions.js';
+import { OLDEST_SUPPORTED_PEER_VERSION } from '../../protocol/wire/versions.js';
 import { NODE_DATABASE_NAMESPACES } from '../namespaces.js';
 import {
   type JoinedNetworkRecord,
@@ -101,7 +101,7 @@ export async function joinNetwork(
   try {
     await lobby.start();
     reportStep(1, `connecting to the coordinator of "${invitation.network}"`);
-    const response = await runWithTimeout(clock, PROTOCOL_LIMITS.join.deadlineMs, signal, async (limit) => {
+    const response = await runWithTimeout(clock, LIBP2P_PROTOCOL_LIMITS.join.deadlineMs, signal, async (limit) => {
       await lobby.connect(invitation.coordinator, invitation.lobby, limit).catch((cause: unknown) => {
         throw joinErrors('unreachable', { network: invitation.network, reason: reasonOf(cause) }, { cause });
       });
@@ -110,7 +110,7 @@ export async function joinNetwork(
         network: invitation.network,
         secret: invitation.secret,
         version: packageVersion(),
-        oldest: OLDEST_PEER_VERSION,
+        oldest: OLDEST_SUPPORTED_PEER_VERSION,
         addresses: (about.listening ?? lobby.addresses()).slice(0, PEER_ADDRESSES_MAX),
         publicUrl: about.publicUrl,
       };
@@ -183,10 +183,15 @@ export async function checkOwnRevocation(
   );
   try {
     await host.start();
-    const { revocation } = await runWithTimeout(clock, PROTOCOL_LIMITS.join.deadlineMs, signal, async (limit) => {
-      await host.connect(coordinator, lobby, limit);
-      return callPeer(host, coordinator, revocationStatusCall, { network, credential }, limit);
-    });
+    const { revocation } = await runWithTimeout(
+      clock,
+      LIBP2P_PROTOCOL_LIMITS.join.deadlineMs,
+      signal,
+      async (limit) => {
+        await host.connect(coordinator, lobby, limit);
+        return callPeer(host, coordinator, nodeRevocationStatusCall, { network, credential }, limit);
+      },
+    );
     if (revocation !== null) await members.merge([revocation]);
     return true;
   } catch (error) {
@@ -197,7 +202,7 @@ export async function checkOwnRevocation(
   }
 }
 
-export function describeReachability({ ok, reason }: ReachabilityCheckResult): string {
+export function describeReachability({ ok, reason }: PublicUrlReachability): string {
   return ok ? 'directly' : `through the coordinator only (${reason})`;
 }
 

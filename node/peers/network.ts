@@ -9,8 +9,8 @@ import { FastTransferChannel } from '../../protocol/blobs/fast-channel.js';
 import type { BandwidthThrottle } from '../../protocol/blobs/pace.js';
 import type { ServableExternalBlobs } from '../../protocol/blobs/serve.js';
 import { fetchMemberList } from '../../protocol/calls/fetch-members.js';
-import type { ReachabilityCheckResult } from '../../protocol/calls/join.js';
-import type { ErasureSyncState } from '../../protocol/calls/register.js';
+import type { PublicUrlReachability } from '../../protocol/calls/join.js';
+import type { AccountErasureSyncDigest } from '../../protocol/calls/register.js';
 import {
   type CoordinatorAccountCommand,
   HEARTBEAT_ACCOUNT_LOG_HEADS_MAX,
@@ -18,16 +18,16 @@ import {
 } from '../../protocol/calls/register.js';
 import { PEER_ADDRESSES_MAX } from '../../protocol/calls/shapes.js';
 import type { AccountLog } from '../../protocol/log/account-log.js';
-import { ANNOUNCED_LOG_PARTNERS_MAX } from '../../protocol/membership/announcement.js';
+import { ANNOUNCED_ACCOUNT_LOG_PARTNERS_MAX } from '../../protocol/membership/announcement.js';
 import { getLivenessTimeouts } from '../../protocol/membership/liveness.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
-import type { DataFolderInfo } from '../../protocol/runtime/data-folder.js';
+import type { DataFolderIdentity } from '../../protocol/runtime/data-folder.js';
 import type { DomainError } from '../../protocol/runtime/errors.js';
 import { getRejectedPublicUrlHint } from '../../protocol/runtime/http/public-url.js';
 import { BackgroundTasks, type LifecycleService, ServiceLifecycleManager } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { P2pHostFactory } from '../../protocol/runtime/p2p/create-host.js';
-import type { ByteStream, ConnectionGate, P2pHost } from '../../protocol/runtime/p2p/host.js';
+import type { P2pByteStream, P2pHost, PeerConnectionGate } from '../../protocol/runtime/p2p/host.js';
 import { packageVersion } from '../../protocol/runtime/package.js';
 import type { Random } from '../../protocol/runtime/random.js';
 import type { DataFolderStartHistory } from '../../protocol/runtime/store/lineage.js';
@@ -39,7 +39,7 @@ import type { NodeKey } from '../../protocol/trust/identity.js';
 import { checkLeaseFor } from '../../protocol/trust/lease.js';
 import { NodeMembershipList } from '../../protocol/trust/members.js';
 import { TRACKED_PEERS_MAX } from '../../protocol/wire/limits.js';
-import { OLDEST_PEER_VERSION } from '../../protocol/wire/versions.js';
+import { OLDEST_SUPPORTED_PEER_VERSION } from '../../protocol/wire/versions.js';
 import type { HeldAccountLeases } from '../accounts/held-leases.js';
 import { NODE_DATABASE_NAMESPACES } from '../namespaces.js';
 import type { DrainIncomingDataGate } from '../network/drain/gate.js';
@@ -51,8 +51,8 @@ import { FailureDetectionService } from './detection.js';
 import { GameDayFaultInjector } from './faults.js';
 import { LegacyGossipHeartbeats } from './heartbeats.js';
 import { checkOwnRevocation } from './join.js';
-import { AccountOriginValidator } from './origin-check.js';
-import { PeerBook } from './peer-book.js';
+import { EpochZeroLogWriterValidator } from './origin-check.js';
+import { KnownMemberNodes } from './peer-book.js';
 import { PeerAccessPolicy, type PeerAccessPolicyOptions } from './peer-rights.js';
 import { servePeerProtocols } from './peer-services.js';
 import {
@@ -64,7 +64,7 @@ import {
 import { AccountDirectoryClient } from './remote-directory.js';
 import type { TransferDataPlacementRules } from './replication-channels.js';
 import { ReplicationTransport } from './replication-channels.js';
-import { StandbyTakeoverRetrier } from './takeover-wait.js';
+import { CoordinatorFailoverRequestRetrier } from './takeover-wait.js';
 import { UnreportedAccountLogHeads } from './written-heads.js';
 
 /** The load and state that a node reports in each heartbeat. */
@@ -90,7 +90,7 @@ export interface NodePeerNetworkDeps {
   placement?: () => TransferDataPlacementRules | undefined;
   /** Decides which incoming data this node rejects during a drain. */
   gate: Pick<DrainIncomingDataGate, 'refusal'>;
-  info: DataFolderInfo;
+  info: DataFolderIdentity;
   lineage: Pick<DataFolderStartHistory, 'announce' | 'earlierStarts' | 'now' | 'keep' | 'noted' | 'note'>;
   /** The path of the file that caches the list of peers. */
   peersFile: string;
@@ -104,14 +104,14 @@ export interface NodePeerNetworkDeps {
   isLarge: (blob: string) => boolean | Promise<boolean>;
   sizeOf?: (blob: string) => Promise<number | undefined>;
   /** Serves the HTTP requests that arrive on a tunnel stream from the coordinator or a member. */
-  acceptTunnel: (stream: ByteStream) => Promise<void>;
+  acceptTunnel: (stream: P2pByteStream) => Promise<void>;
   /** Whether HTTP tunnels are accepted from members as well as from the coordinator. */
   takesDetours?: () => boolean;
   /** Called after each registration with the coordinator, to reconcile anything that changed in between. */
   onRegistered: (welcome: RegistrationWelcome) => Promise<void>;
   /** Called when an attempt to register with the coordinator fails. */
   onAway: () => void;
-  onErasures?: (news: ErasureSyncState) => void;
+  onErasures?: (news: AccountErasureSyncDigest) => void;
   onCommand: (command: CoordinatorAccountCommand) => Promise<void>;
   onClone: (refusal: DomainError) => void;
   /** Kills the process immediately. Present only if the node allows game days (failure drills). */
@@ -138,7 +138,7 @@ const WITNESS = 'witness';
 
 export class NodePeerNetwork implements LifecycleService {
   readonly members: NodeMembershipList;
-  readonly peers: PeerBook;
+  readonly peers: KnownMemberNodes;
   readonly registration: NodeRegistrationClient;
   readonly coordinators: CoordinatorListTracker;
   readonly directory: AccountDirectoryClient;
@@ -147,13 +147,13 @@ export class NodePeerNetwork implements LifecycleService {
   readonly detection: FailureDetectionService;
   readonly host: P2pHost;
   readonly fastLane: FastTransferChannel;
-  private readonly origins: AccountOriginValidator;
+  private readonly origins: EpochZeroLogWriterValidator;
   private readonly lifecycle: ServiceLifecycleManager;
   private readonly heads: UnreportedAccountLogHeads;
   private readonly background: BackgroundTasks;
   private record: JoinedNetworkRecord;
-  private reached: ReachabilityCheckResult | undefined;
-  private readonly urlChecks = new Listeners<ReachabilityCheckResult>();
+  private reached: PublicUrlReachability | undefined;
+  private readonly urlChecks = new Listeners<PublicUrlReachability>();
 
   static async create(deps: NodePeerNetworkDeps, options: NodePeerNetworkOptions): Promise<NodePeerNetwork> {
     const { key, store, clock, log, record } = deps;
@@ -162,10 +162,10 @@ export class NodePeerNetwork implements LifecycleService {
       { network: record.network, coordinator: record.coordinator, namespace: NODE_DATABASE_NAMESPACES.members },
     );
     const membersOnly = createMembersOnlyGate({ members, clock });
-    const admitting: ConnectionGate = {
+    const admitting: PeerConnectionGate = {
       admits: (peer) => membersOnly.admits(peer) || network.coordinators.isSeat(peer),
     };
-    const connecting: ConnectionGate = {
+    const connecting: PeerConnectionGate = {
       admits: (peer) => admitting.admits(peer) && !network.isSecondCoordinator(peer),
     };
     const faults = new GameDayFaultInjector({ die: deps.die, clock, log }, record);
@@ -182,7 +182,7 @@ export class NodePeerNetwork implements LifecycleService {
     private readonly deps: NodePeerNetworkDeps,
     private readonly options: NodePeerNetworkOptions,
     members: NodeMembershipList,
-    private readonly admitting: ConnectionGate,
+    private readonly admitting: PeerConnectionGate,
     connected: P2pHost,
     private readonly faults: GameDayFaultInjector,
   ) {
@@ -198,7 +198,7 @@ export class NodePeerNetwork implements LifecycleService {
     const host = dialOnDemand(connected, () => this.peers.contacts);
     this.host = host;
     const counts = () => !this.registration.registered;
-    this.peers = new PeerBook({
+    this.peers = new KnownMemberNodes({
       host: connected,
       members,
       file: deps.peersFile,
@@ -232,7 +232,7 @@ export class NodePeerNetwork implements LifecycleService {
           const followers = deps
             .followers?.()
             ?.filter((peer) => peer !== record.coordinator)
-            .slice(0, ANNOUNCED_LOG_PARTNERS_MAX);
+            .slice(0, ANNOUNCED_ACCOUNT_LOG_PARTNERS_MAX);
           return {
             boot: info.boot,
             state,
@@ -272,7 +272,7 @@ export class NodePeerNetwork implements LifecycleService {
       clock,
       log,
     });
-    const takeover = new StandbyTakeoverRetrier({
+    const takeover = new CoordinatorFailoverRequestRetrier({
       hasStandby: () => getStandbyCoordinatorEntry(this.coordinators.roster) !== undefined,
       stopping: () => this.background.signal,
       clock,
@@ -286,7 +286,7 @@ export class NodePeerNetwork implements LifecycleService {
         if (lease.epoch === epoch) await deps.leases.grant(account, epoch, token);
       },
     });
-    this.origins = new AccountOriginValidator({ known: deps.originOf, directory: this.directory });
+    this.origins = new EpochZeroLogWriterValidator({ known: deps.originOf, directory: this.directory });
     this.heartbeats = new LegacyGossipHeartbeats(
       {
         host,
@@ -404,7 +404,7 @@ export class NodePeerNetwork implements LifecycleService {
   }
 
   /** The result of the coordinator's check that browsers can reach the public URL. Undefined until it has run. */
-  get reachable(): ReachabilityCheckResult | undefined {
+  get reachable(): PublicUrlReachability | undefined {
     return this.reached;
   }
 
@@ -412,7 +412,7 @@ export class NodePeerNetwork implements LifecycleService {
    * Waits for the coordinator's check of the public URL. Returns undefined if there is no public URL or `signal` aborts
    * first.
    */
-  whenReachable(signal: AbortSignal): Promise<ReachabilityCheckResult | undefined> {
+  whenReachable(signal: AbortSignal): Promise<PublicUrlReachability | undefined> {
     if (this.reached !== undefined || this.options.publicUrl === null || signal.aborted)
       return Promise.resolve(this.reached);
     return this.urlChecks.next(signal).catch(() => this.reached);
@@ -444,7 +444,7 @@ export class NodePeerNetwork implements LifecycleService {
       ...(witness === undefined ? {} : { witness }),
       roster: this.coordinators.roster?.token,
       version: packageVersion(),
-      oldest: OLDEST_PEER_VERSION,
+      oldest: OLDEST_SUPPORTED_PEER_VERSION,
       publicUrl: options.publicUrl,
       addresses: host.addresses().slice(0, PEER_ADDRESSES_MAX),
       capacityBytes: options.capacityBytes,

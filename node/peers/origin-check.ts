@@ -4,17 +4,17 @@
  * unchecked pushes then fail, and their senders retry.
  */
 import { findAccountOriginProblem } from '../../protocol/log/origin.js';
-import type { DirectoryAccount } from '../accounts/directory.js';
+import type { UserDirectoryAccount } from '../accounts/directory.js';
 
 const VOUCHED_MAX = 10_000;
 
-export class AccountOriginValidator {
+export class EpochZeroLogWriterValidator {
   private readonly vouched = new Set<string>();
 
   constructor(
     private readonly deps: {
       known: (account: string) => string | undefined;
-      directory: { byId(account: string): Promise<Pick<DirectoryAccount, 'origin'> | undefined> };
+      directory: { byId(account: string): Promise<Pick<UserDirectoryAccount, 'origin'> | undefined> };
     },
   ) {}
 

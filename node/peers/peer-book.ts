@@ -15,7 +15,7 @@ import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { Random } from '../../protocol/runtime/random.js';
 import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
-import { REPOSITORY_FAILURE_DOMAIN } from '../../protocol/trust/credential.js';
+import { COORDINATOR_STORAGE_FAILURE_DOMAIN } from '../../protocol/trust/credential.js';
 import type { NodeMembershipList } from '../../protocol/trust/members.js';
 import { TRACKED_PEERS_MAX } from '../../protocol/wire/limits.js';
 import { isAtLeastVersion030, isMemberReadyForVersion030 } from '../../protocol/wire/versions.js';
@@ -36,7 +36,7 @@ export interface GossipLivenessView {
   counts(): boolean;
 }
 
-export interface PeerBookDeps {
+export interface KnownMemberNodesDeps {
   host: ConstructorParameters<typeof PeerConnectionManager>[0]['host'];
   members: NodeMembershipList;
   /** The path of `peers.json` in the data folder: a cache of peer addresses, which an operator may read or delete. */
@@ -48,7 +48,7 @@ export interface PeerBookDeps {
   word?: () => GossipLivenessView;
 }
 
-export class PeerBook implements ReplicaHolderList, LifecycleService {
+export class KnownMemberNodes implements ReplicaHolderList, LifecycleService {
   readonly contacts: PeerConnectionManager;
   private readonly known = new Map<string, PeerStatus>();
   private readonly listeners = new Listeners();
@@ -64,7 +64,7 @@ export class PeerBook implements ReplicaHolderList, LifecycleService {
   /** The repository's PeerId. The repository does not report its free space, and rejects data when it is full. */
   private repository: string | undefined;
 
-  constructor(private readonly deps: PeerBookDeps) {
+  constructor(private readonly deps: KnownMemberNodesDeps) {
     const { host, clock, random, log } = deps;
     this.contacts = new PeerConnectionManager({
       host,
@@ -197,7 +197,7 @@ export class PeerBook implements ReplicaHolderList, LifecycleService {
   }
 
   nameOf(peer: string): string {
-    if (peer === this.repository) return REPOSITORY_FAILURE_DOMAIN;
+    if (peer === this.repository) return COORDINATOR_STORAGE_FAILURE_DOMAIN;
     return this.deps.members.get(peer)?.credential.name ?? peer;
   }
 
@@ -216,7 +216,7 @@ export class PeerBook implements ReplicaHolderList, LifecycleService {
     if (peer === this.repository) {
       return {
         peer,
-        domain: REPOSITORY_FAILURE_DOMAIN,
+        domain: COORDINATOR_STORAGE_FAILURE_DOMAIN,
         kind: 'repository',
         capacityBytes: Number.MAX_SAFE_INTEGER,
         freeBytes: Number.MAX_SAFE_INTEGER,

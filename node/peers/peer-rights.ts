@@ -5,16 +5,16 @@
 
 import type { BlobAccessPolicy } from '../../protocol/blobs/access.js';
 import type { BlobPlacementRules } from '../../protocol/placement/blob-rules.js';
-import type { AccountOrBlobOwner } from '../../protocol/placement/policy.js';
+import type { AccountWithOptionalOriginNode } from '../../protocol/placement/policy.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import type { NodeMembershipList } from '../../protocol/trust/members.js';
 import type { DrainIncomingDataGate } from '../network/drain/gate.js';
-import type { PeerBook } from './peer-book.js';
+import type { KnownMemberNodes } from './peer-book.js';
 import type { TransferDataPlacementRules } from './replication-channels.js';
 
 export interface PeerAccessPolicyDeps {
   members: Pick<NodeMembershipList, 'admits'>;
-  peers: Pick<PeerBook, 'nameOf'>;
+  peers: Pick<KnownMemberNodes, 'nameOf'>;
   gate: Pick<DrainIncomingDataGate, 'refusal'>;
   clock: Pick<Clock, 'now'>;
   isHome?: (account: string) => boolean;
@@ -83,7 +83,7 @@ export class PeerAccessPolicy {
    * Whether this node accepts data of the owner's institution. Checked when the sender's institution is not allowed,
    * since a node also sends data of other institutions' users.
    */
-  private holdsDataOf(owner: AccountOrBlobOwner): boolean {
+  private holdsDataOf(owner: AccountWithOptionalOriginNode): boolean {
     const policy = this.deps.placement?.policy;
     if (policy === undefined) return false;
     const { institution } = policy.factsOf(owner);

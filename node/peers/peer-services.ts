@@ -15,16 +15,16 @@ import type { AccountLog } from '../../protocol/log/account-log.js';
 import { serveAccountLogProtocol } from '../../protocol/log/exchange.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
-import type { ByteStream, P2pHost } from '../../protocol/runtime/p2p/host.js';
+import type { P2pByteStream, P2pHost } from '../../protocol/runtime/p2p/host.js';
 import type { KeyValueStore } from '../../protocol/runtime/store/store.js';
 import { runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
 import type { NodeMembershipList } from '../../protocol/trust/members.js';
-import { LIBP2P_PROTOCOLS, PROTOCOL_LIMITS } from '../../protocol/wire/limits.js';
+import { LIBP2P_PROTOCOL_LIMITS, LIBP2P_PROTOCOLS } from '../../protocol/wire/limits.js';
 import { callPeer, defineRpcHandler, serveCalls } from '../../protocol/wire/rpc.js';
 import type { FailureDetectionService } from './detection.js';
 import type { GameDayFaultInjector } from './faults.js';
-import type { AccountOriginValidator } from './origin-check.js';
-import type { PeerBook } from './peer-book.js';
+import type { EpochZeroLogWriterValidator } from './origin-check.js';
+import type { KnownMemberNodes } from './peer-book.js';
 import type { PeerAccessPolicy } from './peer-rights.js';
 import type { TransferDataPlacementRules } from './replication-channels.js';
 
@@ -33,10 +33,10 @@ export interface PeerProtocolServersDeps {
   fastLane: FastTransferChannel;
   coordinator: string;
   members: NodeMembershipList;
-  peers: Pick<PeerBook, 'status'>;
+  peers: Pick<KnownMemberNodes, 'status'>;
   rights: PeerAccessPolicy;
   placement?: TransferDataPlacementRules | undefined;
-  origins: Pick<AccountOriginValidator, 'whyNot'>;
+  origins: Pick<EpochZeroLogWriterValidator, 'whyNot'>;
   detection: Pick<FailureDetectionService, 'call'>;
   faults: Pick<GameDayFaultInjector, 'call'>;
   accountLog: AccountLog;
@@ -47,7 +47,7 @@ export interface PeerProtocolServersDeps {
   store: KeyValueStore;
   storeId: string;
   /** Serves the HTTP requests that arrive on a tunnel stream from the coordinator or a member. */
-  acceptTunnel: (stream: ByteStream) => Promise<void>;
+  acceptTunnel: (stream: P2pByteStream) => Promise<void>;
   /** Whether HTTP tunnels are accepted from members as well as from the coordinator. */
   takesDetours?: (() => boolean) | undefined;
   clock: Clock;
@@ -96,7 +96,7 @@ export async function servePeerProtocols(deps: PeerProtocolServersDeps): Promise
   const whyNotGiven = async (peer: string, blob: string) => placement?.blobRules.whyNotGiven(blob, peer);
   const access = { ...rights.toBlobs(), whyNotGiven };
   await serveBlobs({ host, fastLane, blobs, published, access, clock, log }, { storeId });
-  await host.handle(LIBP2P_PROTOCOLS.http, PROTOCOL_LIMITS.http, async (stream) => {
+  await host.handle(LIBP2P_PROTOCOLS.http, LIBP2P_PROTOCOL_LIMITS.http, async (stream) => {
     if (stream.remotePeer !== deps.coordinator && !deps.takesDetours?.()) {
       stream.abort(new Error('only the coordinator may open an HTTP tunnel to this node'));
       return;

@@ -21,7 +21,7 @@ const REPUBLISH_MS = 12 * 3600 * 1000;
 const SETTLE_MS = 2000;
 /** Maximum number of new blobs queued for publishing. Beyond it, all blobs are scanned instead. */
 const WAITING_MAX = 10_000;
-export const UNTHROTTLED_DHT_ACCOUNTS_MAX = 100;
+export const DHT_UNTHROTTLED_ACCOUNT_PUBLISHES_MAX = 100;
 /**
  * Pause between the provider records of throttled accounts. Shortened if a round would exceed the republish interval.
  */
@@ -137,7 +137,7 @@ export class DhtProviderPublisher implements LifecycleService {
     const accounts = [...this.deps.homed()];
     const pauseMs = Math.min(DHT_ACCOUNT_PUBLISH_PAUSE_MS, REPUBLISH_MS / accounts.length);
     for (const [index, account] of accounts.entries()) {
-      if (index >= UNTHROTTLED_DHT_ACCOUNTS_MAX) await sleep(this.deps.clock, pauseMs, signal).catch(() => {});
+      if (index >= DHT_UNTHROTTLED_ACCOUNT_PUBLISHES_MAX) await sleep(this.deps.clock, pauseMs, signal).catch(() => {});
       yield getAccountDhtKey(account);
     }
   }

@@ -6,11 +6,11 @@
  * action.
  */
 import type { z } from 'zod';
-import type { ReachabilityCheckResult } from '../../protocol/calls/join.js';
+import type { PublicUrlReachability } from '../../protocol/calls/join.js';
 import {
+  type AccountErasureSyncDigest,
   type CoordinatorAccountCommand,
   type CoordinatorToNodeMessage,
-  type ErasureSyncState,
   type NodeRegistrationHelloMessage,
   nodeRegistrationChannel,
   type nodeRegistrationWelcomeSchema,
@@ -37,7 +37,7 @@ import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
 import { WakeupSignal } from '../../protocol/runtime/waiting/wakeup.js';
 import type { NodeMembershipList } from '../../protocol/trust/members.js';
 import { type MessageChannel, openChannel } from '../../protocol/wire/channel.js';
-import { PROTOCOL_LIMITS } from '../../protocol/wire/limits.js';
+import { LIBP2P_PROTOCOL_LIMITS } from '../../protocol/wire/limits.js';
 import { compareVersions, FIRST_RELEASE_VERSION } from '../../protocol/wire/versions.js';
 
 export const nodeRegistrationClientErrors = defineErrors('registration', {
@@ -86,7 +86,7 @@ export interface NodeRegistrationClientDeps {
    * was rejected as a copy.
    */
   onAway: () => void;
-  onErasures?: ((news: ErasureSyncState) => void) | undefined;
+  onErasures?: ((news: AccountErasureSyncDigest) => void) | undefined;
   onPeers: (peers: PeerStatus[]) => void;
   /**
    * Called with the coordinator's signed progress record. The node returns it at its next registration, so that the
@@ -94,7 +94,7 @@ export interface NodeRegistrationClientDeps {
    */
   onWitness?: (witness: string) => void;
   /** Called with the result of the coordinator's check of this node's public URL. */
-  onReachable: (url: ReachabilityCheckResult) => void;
+  onReachable: (url: PublicUrlReachability) => void;
   /** Called when the coordinator rejects this data folder as a copy. Two processes must not run with the same key. */
   onClone: (refusal: DomainError) => void;
   /**
@@ -259,7 +259,7 @@ export class NodeRegistrationClient implements LifecycleService {
 
   private async runSession(signal: AbortSignal, onRegistered: () => void): Promise<void> {
     const { host, coordinator, members, clock } = this.deps;
-    const limit = startDeadline(clock, PROTOCOL_LIMITS.register.deadlineMs, signal);
+    const limit = startDeadline(clock, LIBP2P_PROTOCOL_LIMITS.register.deadlineMs, signal);
     this.isWelcome = false;
     let channel: Channel | undefined;
     let welcomed: Promise<void> | undefined;

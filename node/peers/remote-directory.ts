@@ -10,9 +10,9 @@ import { DomainError } from '../../protocol/runtime/errors.js';
 import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
 import type { RpcMethodDefinition } from '../../protocol/wire/rpc.js';
 import { callPeer } from '../../protocol/wire/rpc.js';
-import type { DirectoryAccount, UserDirectory } from '../accounts/directory.js';
+import type { UserDirectory, UserDirectoryAccount } from '../accounts/directory.js';
 import type { StrandedAccountChanges } from '../network/homes/stranded-changes.js';
-import type { StandbyTakeoverRetrier } from './takeover-wait.js';
+import type { CoordinatorFailoverRequestRetrier } from './takeover-wait.js';
 
 export interface AccountHomeLocation {
   home: string;
@@ -27,7 +27,7 @@ export class AccountDirectoryClient implements UserDirectory {
     private readonly deps: {
       host: Pick<P2pHost, 'openStream' | 'isConnected'>;
       coordinator: string;
-      takeover?: Pick<StandbyTakeoverRetrier, 'retry'>;
+      takeover?: Pick<CoordinatorFailoverRequestRetrier, 'retry'>;
       /** Stores a lease that arrived in a response. Awaited before the response is returned. */
       onLease: (account: string, epoch: number, token: string) => Promise<void>;
     },
@@ -38,23 +38,23 @@ export class AccountDirectoryClient implements UserDirectory {
     email: string;
     username: string;
     passwordHash: string;
-  }): Promise<DirectoryAccount> {
+  }): Promise<UserDirectoryAccount> {
     const response = await this.callDirectory(accountDirectoryCalls.claim, claim);
     await this.deps.onLease(response.account.account, response.account.epoch, response.lease);
     return response.account;
   }
 
-  async find(login: string): Promise<DirectoryAccount | undefined> {
+  async find(login: string): Promise<UserDirectoryAccount | undefined> {
     if (!isValidRequest(accountDirectoryCalls.find, { login })) return undefined;
     return (await this.callDirectory(accountDirectoryCalls.find, { login })).account ?? undefined;
   }
 
-  async byId(account: string): Promise<DirectoryAccount | undefined> {
+  async byId(account: string): Promise<UserDirectoryAccount | undefined> {
     if (!isValidRequest(accountDirectoryCalls.byId, { account })) return undefined;
     return (await this.callDirectory(accountDirectoryCalls.byId, { account })).account ?? undefined;
   }
 
-  async byKeyHash(hash: string): Promise<DirectoryAccount | 'revoked' | undefined> {
+  async byKeyHash(hash: string): Promise<UserDirectoryAccount | 'revoked' | undefined> {
     const { account, revoked } = await this.callDirectory(accountDirectoryCalls.byKeyHash, { hash });
     // An older coordinator does not distinguish unknown keys from revoked ones.
     return account ?? (revoked === false ? undefined : 'revoked');
@@ -68,7 +68,7 @@ export class AccountDirectoryClient implements UserDirectory {
     await this.callDirectory(accountDirectoryCalls.update, { account, change });
   }
 
-  async signIn(login: string, password: string): Promise<{ account: DirectoryAccount; handOff: string }> {
+  async signIn(login: string, password: string): Promise<{ account: UserDirectoryAccount; handOff: string }> {
     if (!isValidRequest(accountDirectoryCalls.signIn, { login, password }))
       throw accountDirectoryErrors('wrong-password');
     return this.callDirectory(accountDirectoryCalls.signIn, { login, password });
@@ -118,7 +118,7 @@ export class AccountDirectoryClient implements UserDirectory {
     username: string;
     passwordHash: string;
     lease: string;
-  }): Promise<DirectoryAccount> {
+  }): Promise<UserDirectoryAccount> {
     return (await this.callDirectory(accountDirectoryCalls.restore, account)).account;
   }
 

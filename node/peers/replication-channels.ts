@@ -1,5 +1,5 @@
 /** The transfer channels of replication: log entries over `/galaxy/log/1`, and blobs over `/galaxy/blob/1`. */
-import type { BlobRef, BlobStore, IncomingBlobCallback } from '../../protocol/blobs/blob.js';
+import type { BlobRef, BlobStore, FetchingBlobReaderCallback } from '../../protocol/blobs/blob.js';
 import type { FastTransferChannel } from '../../protocol/blobs/fast-channel.js';
 import { BlobFetcher, type BlobSourcePeer } from '../../protocol/blobs/fetch.js';
 import { canBatchBlobFetch } from '../../protocol/blobs/fetch-many.js';
@@ -20,12 +20,12 @@ import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
 import { startDeadline, waitAtMost } from '../../protocol/runtime/waiting/deadline.js';
 import type { AccountLogTransport } from '../network/homes/log-collector.js';
 import type {
-  AccountLogPushChannel,
+  AccountLogBatchPushChannel,
+  AccountLogPushBatch,
   BlobPushResult,
   BlobTransferChannel,
-  LogEntryPushBatch,
+  SingleAccountLogPushChannel,
   TransferRateLimiter,
-  WriterLogEntryPushChannel,
 } from '../network/replication/holders.js';
 
 type LanesHost = Pick<P2pHost, 'openStream' | 'connect' | 'isConnected' | 'findProviders'>;
@@ -42,12 +42,12 @@ export interface TransferDataPlacementRules {
   exchange: Pick<DataPlacementRuleExchange, 'tell'>;
 }
 
-export interface BlobFetchCounts {
+export interface BlobFetchCountsByLookupMethod {
   asked: number;
   dht: number;
 }
 
-export const blobSourceErrors = defineErrors('lane', {
+export const blobHolderLookupErrors = defineErrors('lane', {
   'no-holder': {
     kind: 'unavailable',
     say: 'Cannot find a node that holds the file {blob} at the moment.',
@@ -65,14 +65,14 @@ const DHT_SOURCES_MAX = 8;
 
 export class ReplicationTransport
   implements
-    WriterLogEntryPushChannel,
-    AccountLogPushChannel,
+    AccountLogBatchPushChannel,
+    SingleAccountLogPushChannel,
     BlobTransferChannel,
     AccountLogTransport,
     LifecycleService
 {
   /** Number of blobs fetched since startup, by how they were located: from likely holders or through the DHT. */
-  readonly fetched: BlobFetchCounts = { asked: 0, dht: 0 };
+  readonly fetched: BlobFetchCountsByLookupMethod = { asked: 0, dht: 0 };
   private readonly counted = new WeakSet<BlobRef>();
   private readonly exchange: AccountLogExchangeClient;
   private readonly fetcher: BlobFetcher;
@@ -118,7 +118,7 @@ export class ReplicationTransport
 
   async push(
     peer: string,
-    push: LogEntryPushBatch,
+    push: AccountLogPushBatch,
     signal: AbortSignal,
   ): Promise<{ position: number; storeId: string }> {
     if (this.rules)
@@ -196,7 +196,7 @@ export class ReplicationTransport
   async fetch(
     blob: string,
     signal: AbortSignal,
-    onComing?: IncomingBlobCallback,
+    onComing?: FetchingBlobReaderCallback,
     spared?: ReadonlySet<string>,
     given: readonly BlobSourcePeer[] = [],
     size?: number,
@@ -208,7 +208,7 @@ export class ReplicationTransport
     if (blobs.takeFromSibling && (await blobs.takeFromSibling(blob, signal, onComing))) return;
     const sizeHint = size ?? (await this.deps.sizeOf?.(blob));
     const fetchFrom = (all: readonly BlobSourcePeer[]) => {
-      if (all.length === 0) throw blobSourceErrors('no-holder', { blob });
+      if (all.length === 0) throw blobHolderLookupErrors('no-holder', { blob });
       const sources = [...all].sort((a, b) => Number(host.isConnected(b.peer)) - Number(host.isConnected(a.peer)));
       return this.fetcher.fetch({ id: blob, sizeHint, sources, onComing }, signal);
     };

@@ -12,7 +12,7 @@ import { isDomainError } from '../../protocol/runtime/errors.js';
 const TAKEOVER_MS = 25_000;
 const RETRY_MS = 500;
 
-export class StandbyTakeoverRetrier {
+export class CoordinatorFailoverRequestRetrier {
   private changedAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(private readonly deps: { hasStandby(): boolean; stopping(): AbortSignal; clock: Clock }) {}

@@ -7,7 +7,7 @@ import { type ChangedAccountObjectRef, getChangedObjects } from '../../protocol/
 import { formatSegmentKey } from '../../protocol/account/entry.js';
 import {
   type AccountLogHead,
-  HEARTBEAT_CHANGED_ITEMS_MAX,
+  HEARTBEAT_CHANGED_USER_ITEMS_MAX,
   HEARTBEAT_CHANGES_PER_ACCOUNT_MAX,
 } from '../../protocol/calls/register.js';
 import type { AccountLog } from '../../protocol/log/account-log.js';
@@ -68,7 +68,7 @@ export class UnreportedAccountLogHeads implements LifecycleService {
     const heads: AccountLogHead[] = [];
     let things = 0;
     for (const [key, written] of this.changed) {
-      if (heads.length >= max || things + written.things.size > HEARTBEAT_CHANGED_ITEMS_MAX) break;
+      if (heads.length >= max || things + written.things.size > HEARTBEAT_CHANGED_USER_ITEMS_MAX) break;
       this.changed.delete(key);
       things += written.things.size;
       heads.push({ ...written, things: [...written.things.values()] });

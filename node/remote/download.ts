@@ -10,8 +10,8 @@ import { getExponentialDelayMs } from '../../protocol/runtime/waiting/backoff.js
 import { startDeadline } from '../../protocol/runtime/waiting/deadline.js';
 import { formatRedactedUrl } from './allowed-hosts.js';
 import { decodeContentEncoding } from './content-coding.js';
-import { HostRateLimits, retryAfterMs } from './host-pauses.js';
-import { describeHttpStatus, followRedirects, rangeHeaders, responseToDownload } from './http.js';
+import { RetryAfterPausesByHost, retryAfterMs } from './host-pauses.js';
+import { describeHttpStatus, followRedirects, rangeHeaders, wrapResponseAsDownload } from './http.js';
 import {
   type DownloadDeps,
   type DownloadOptions,
@@ -105,7 +105,7 @@ function isTransient(error: unknown): boolean {
 }
 
 class RemoteFile {
-  private readonly pauses: HostRateLimits;
+  private readonly pauses: RetryAfterPausesByHost;
   private readonly waitMaxMs: number;
   private waitedMs = 0;
 
@@ -114,7 +114,7 @@ class RemoteFile {
     private readonly remote: RemoteFileRequest,
     private readonly options: DownloadOptions,
   ) {
-    this.pauses = deps.pauses ?? new HostRateLimits();
+    this.pauses = deps.pauses ?? new RetryAfterPausesByHost();
     this.waitMaxMs = options.waitMaxMs ?? WAIT_MAX_MS;
   }
 
@@ -191,7 +191,7 @@ class RemoteFile {
       const pauseMs = requestedPause(response, refusals, deps.clock.now());
       if (pauseMs === undefined) {
         pauses.served(url.host, deps.clock.monotonic());
-        return responseToDownload(remote, url, response, span, options.keepsGzip);
+        return wrapResponseAsDownload(remote, url, response, span, options.keepsGzip);
       }
       response.destroy();
       // Other downloads do not observe a pause above the wait limit, so that one response cannot block a host for all

@@ -8,14 +8,14 @@ const PAUSE_MIN_MS = 1000;
 /** A rate limit response within this time after a pause counts as part of the same series. */
 const SERIES_GAP_MS = 60_000;
 
-export interface HostRateLimitPause {
+export interface RemoteHostRetryAfterPause {
   remainingMs: number;
   /** Time from the host's first consecutive rate limit response to the end of the current pause. */
   totalMs: number;
 }
 
 /** Tracks the rate limit pauses that hosts have requested. All times are monotonic. */
-export class HostRateLimits {
+export class RetryAfterPausesByHost {
   private readonly pauses = new LruCache<string, { since: number; until: number }>(HOSTS_MAX);
 
   refused(host: string, pauseMs: number, now: number): void {
@@ -30,7 +30,7 @@ export class HostRateLimits {
     if (last !== undefined) last.since = now;
   }
 
-  current(host: string, now: number): HostRateLimitPause | undefined {
+  current(host: string, now: number): RemoteHostRetryAfterPause | undefined {
     const last = this.pauses.get(host);
     if (last === undefined || last.until <= now) return undefined;
     return { remainingMs: last.until - now, totalMs: last.until - last.since };

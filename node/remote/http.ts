@@ -75,7 +75,7 @@ export function describeHttpStatus({ statusCode, statusMessage = '' }: IncomingM
 }
 
 /** Wraps a response from `url` as a transfer. Closes it and throws if it does not contain the requested range. */
-export function responseToDownload(
+export function wrapResponseAsDownload(
   remote: RemoteFileRequest,
   url: URL,
   response: IncomingMessage,

@@ -3,7 +3,7 @@ import { lookup } from 'node:dns/promises';
 import { isIP } from 'node:net';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { checkDownloadHost, getBareHostname } from './allowed-hosts.js';
-import type { HostRateLimits } from './host-pauses.js';
+import type { RetryAfterPausesByHost } from './host-pauses.js';
 
 export interface RemoteFileRequest {
   url: string;
@@ -18,7 +18,7 @@ export interface DownloadDeps {
   /** Resolves a host name to all its IP addresses. */
   resolve?: (host: string) => Promise<string[]>;
   /** Downloads that share this object all wait when a server tells one of them to. */
-  pauses?: HostRateLimits;
+  pauses?: RetryAfterPausesByHost;
 }
 
 export interface DownloadOptions {

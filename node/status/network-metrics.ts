@@ -5,13 +5,13 @@
 import { registerP2pMetrics } from '../../protocol/ops/monitor/host-metrics.js';
 import type { Metrics } from '../../protocol/ops/monitor/metrics.js';
 import { booleanToGauge, countByLabel, msToSeconds, toMetricSamples } from '../../protocol/ops/monitor/samples.js';
-import type { NetworkClientRef, NetworkStatus } from '../network/network-client.js';
+import type { NetworkClientRef, PeerNetworkStatusReader } from '../network/network-client.js';
 import type { PeerNetworkStatusSnapshot } from '../network/network-snapshot.js';
-import type { DurabilityTracker } from '../network/replication/replication.js';
+import type { ReplicationDurabilityTracker } from '../network/replication/replication.js';
 
 export interface NetworkMetricSources {
-  neighbours: NetworkClientRef<Pick<NetworkStatus, 'facts' | 'figures'>>;
-  replication: Pick<DurabilityTracker, 'recentStatus' | 'lagMs'>;
+  neighbours: NetworkClientRef<Pick<PeerNetworkStatusReader, 'facts' | 'figures'>>;
+  replication: Pick<ReplicationDurabilityTracker, 'recentStatus' | 'lagMs'>;
 }
 
 const MEMBER_STATES = ['alive', 'suspect', 'dead', 'away', 'left', 'unknown'];

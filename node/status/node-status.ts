@@ -149,7 +149,7 @@ export interface DatasetReplicationInfo {
 }
 
 const PEERS_MAX = 1000;
-export const STATUS_DATASETS_MAX = 50;
+export const NODE_STATUS_LISTED_DATASETS_MAX = 50;
 
 export class NodeStatusReporter {
   private readonly startedAt: number;
@@ -233,7 +233,7 @@ export class NodeStatusReporter {
       types: ['dataset'],
       deleted: false,
       order: 'hid-dsc',
-      limit: STATUS_DATASETS_MAX,
+      limit: NODE_STATUS_LISTED_DATASETS_MAX,
     };
     const found = listHistoryItems(view, [id], wanted, activity).items;
     const latest = found.flatMap((item) => (item.kind === 'dataset' ? item.record : []));

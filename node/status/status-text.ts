@@ -7,7 +7,7 @@ import { getRejectedPublicUrlHint } from '../../protocol/runtime/http/public-url
 import { formatBytes, formatDuration, formatUtcDateTime, pluralise } from '../../protocol/runtime/text/amounts.js';
 import type { ReplicaRepairStatus } from '../network/network-snapshot.js';
 import type { NodeStatusReport } from './node-status.js';
-import { formatVersionMismatch } from './version-text.js';
+import { formatCoordinatorVersionWarning } from './version-text.js';
 
 /** Maximum number of peers listed by name. */
 const NAMED_MAX = 5;
@@ -49,7 +49,7 @@ export function formatNodeStatus(
         `The coordinator proxies this node's users, because the public URL failed its check: ${sanitiseForDisplay(reason)}. ${getRejectedPublicUrlHint(reason)}`,
       );
     }
-    lines.push(...formatVersionMismatch(node.version, network.coordinatorVersion));
+    lines.push(...formatCoordinatorVersionWarning(node.version, network.coordinatorVersion));
     const { safe, atRisk } = copies;
     lines.push(
       `Safe (${pluralise(copies.wanted, 'other holder')}): ${pluralise(safe.objects, 'file')}, ${formatBytes(safe.bytes)}`,

@@ -2,7 +2,7 @@
 import { type AccountView, type DatasetRecord, getDatasetContent } from '../../protocol/account/records.js';
 import { pluralise } from '../../protocol/runtime/text/amounts.js';
 import { findHolder, type ReplicaHolderList } from '../network/replication/holders.js';
-import type { DurabilityTracker } from '../network/replication/replication.js';
+import type { ReplicationDurabilityTracker } from '../network/replication/replication.js';
 import type { WriteReplicationWaiter } from '../network/replication/second-holder.js';
 import type { NodeStatusReporter } from './node-status.js';
 
@@ -22,7 +22,7 @@ export interface UserDataLocationDescriberDeps {
   isPaused: () => boolean;
   blobs: { has(blob: string): boolean };
   holders: ReplicaHolderList;
-  replication: Pick<DurabilityTracker, 'durability'>;
+  replication: Pick<ReplicationDurabilityTracker, 'durability'>;
   secondHolder: Pick<WriteReplicationWaiter, 'isAvailable'>;
   status: Pick<NodeStatusReporter, 'datasets' | 'report'>;
 }

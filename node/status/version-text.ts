@@ -3,7 +3,7 @@ import { sanitiseForDisplay } from '../../protocol/runtime/errors.js';
 import { compareVersions } from '../../protocol/wire/versions.js';
 
 /** Returns a warning if the versions differ. `coordinator` is undefined until the node has registered. */
-export function formatVersionMismatch(own: string, coordinator: string | undefined): string[] {
+export function formatCoordinatorVersionWarning(own: string, coordinator: string | undefined): string[] {
   const order = coordinator === undefined ? 0 : compareVersions(own, coordinator);
   if (order === 0) return [];
   const theirs = sanitiseForDisplay(coordinator ?? '');

@@ -8,8 +8,8 @@ import {
   getDigestWithoutNode,
   getRequirementOriginNodeHash,
   getToolOrDataRequirementKey,
-  NODE_LOCAL_DIGEST_PREFIX,
   type ToolOrDataRequirement,
+  UNHASHED_FILES_DIGEST_PREFIX,
 } from '../../protocol/account/needs.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { EventLoopYielder } from '../../protocol/runtime/event-loop-yielder.js';
@@ -22,7 +22,7 @@ import { groupRowsByKey } from './data-tables/line-files.js';
 import type { ReferenceDataAvailability, ReferenceDataDigests } from './data-tables/reference-data.js';
 import { getLegacyToolVersions } from './parameters/former.js';
 import type { Tool, Toolbox } from './tool.js';
-import { toolCodeDigest } from './tool-digest.js';
+import { computePortableToolCodeDigest } from './tool-digest.js';
 
 export interface ToolAndReferenceDataCheckerDeps {
   toolbox: Pick<Toolbox, 'tool' | 'tools' | 'lacks'>;
@@ -133,7 +133,7 @@ export class ToolAndReferenceDataChecker implements LifecycleService {
       );
     }
     const state = this.references.stateOf(need);
-    if (state === 'different' && need.digest?.startsWith(NODE_LOCAL_DIGEST_PREFIX)) {
+    if (state === 'different' && need.digest?.startsWith(UNHASHED_FILES_DIGEST_PREFIX)) {
       return `${describeToolOrDataRequirement(need)}, whose content on this node is not known to match the content at the time of submission`;
     }
     return state === 'present' ? undefined : `${describeToolOrDataRequirement(need)}, ${UNMET_REASONS[state]}`;
@@ -145,7 +145,7 @@ export class ToolAndReferenceDataChecker implements LifecycleService {
    */
   codeOf(tool: Tool): string | undefined {
     if (tool.confine !== undefined || tool.action === 'operation' || tool.action === 'internal') return undefined;
-    const code = `${tool.bundled ? BUILT_IN_TOOL_CODE_DIGEST : toolCodeDigest(tool)}@${this.references.node}`;
+    const code = `${tool.bundled ? BUILT_IN_TOOL_CODE_DIGEST : computePortableToolCodeDigest(tool)}@${this.references.node}`;
     const before = this.codes.get(tool);
     this.codes.set(tool, code);
     if (before !== undefined && before !== code) this.listeners.tell();

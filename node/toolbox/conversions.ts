@@ -13,9 +13,9 @@ import type {
   DatatypeConverter,
   ExpandedJobParameters,
   ImplicitConversion,
-  ToolDataset,
   ToolInputCollection,
   ToolInputCollectionElement,
+  ToolInputDataset,
   ToolParameterDataLookup,
 } from './tool.js';
 
@@ -159,7 +159,7 @@ const COMPRESSED_EXTENSION = /^(?:gz|bz2|xz|zip|tgz|bgzip)$|.[._](?:gz|bz2|xz|zi
  * Creates a check that returns the reason to reject an unconvertible input. Only compressed datasets are rejected,
  * because many tools would exit successfully with garbage output. Other datasets pass unchanged, as in Galaxy.
  */
-export function createUnconvertibleCheck(
+export function createCompressedInputCheck(
   datatypes: DatatypeLookup,
 ): (formats: readonly string[], extension: string) => string | undefined {
   return (formats, extension) => {
@@ -199,7 +199,7 @@ export function findRequiredConversions(
 export function resolveInputDatasets(
   references: ExpandedJobParameters['inputs'][string],
   context: ToolParameterDataLookup,
-): ToolDataset[] {
+): ToolInputDataset[] {
   return references.flatMap(({ kind, id }) => {
     if (kind === 'collection') return context.collection(id)?.elements.map(({ dataset }) => dataset) ?? [];
     return context.dataset(id) ?? [];
@@ -229,7 +229,7 @@ function* dataParameters(
 }
 
 /** Returns a placeholder for the result of a conversion, so that outputs can be planned before the converter runs. */
-export function predictConvertedDataset({ source, to }: ImplicitConversion): ToolDataset {
+export function predictConvertedDataset({ source, to }: ImplicitConversion): ToolInputDataset {
   const { record, hid } = source;
   const genomeBuild = getEffectiveGenomeBuild(source);
   return { hid, content: undefined, record: { ...record, extension: to, metadata: {}, genomeBuild } };
@@ -243,12 +243,12 @@ export function substituteConvertedInputs(
   job: ExpandedJobParameters,
   context: ToolParameterDataLookup,
   conversions: readonly ImplicitConversion[],
-  getConverted: (conversion: ImplicitConversion) => ToolDataset,
+  getConverted: (conversion: ImplicitConversion) => ToolInputDataset,
 ): { job: ExpandedJobParameters; context: ToolParameterDataLookup } {
   if (conversions.length === 0) return { job, context };
-  const datasets = new Map<string, ToolDataset>();
+  const datasets = new Map<string, ToolInputDataset>();
   const collections = new Map<string, ToolInputCollection>();
-  const byPath = new Map<string, Map<string, ToolDataset>>();
+  const byPath = new Map<string, Map<string, ToolInputDataset>>();
   for (const conversion of conversions) {
     const { path, source, to } = conversion;
     const dataset = getConverted(conversion);
@@ -256,7 +256,7 @@ export function substituteConvertedInputs(
     const id = record.id === source.record.id ? `${record.id}/${to}` : record.id;
     const named = { ...dataset, record: { ...record, id } };
     datasets.set(id, named);
-    const ofPath = byPath.get(path) ?? new Map<string, ToolDataset>();
+    const ofPath = byPath.get(path) ?? new Map<string, ToolInputDataset>();
     byPath.set(path, ofPath.set(source.record.id, named));
   }
   const inputs = { ...job.inputs };
@@ -286,9 +286,9 @@ export function substituteConvertedInputs(
 function convertedCollection(
   collection: ToolInputCollection,
   id: string,
-  converted: ReadonlyMap<string, ToolDataset>,
+  converted: ReadonlyMap<string, ToolInputDataset>,
 ): ToolInputCollection {
-  const one = <T extends { dataset: ToolDataset }>(element: T): T => ({
+  const one = <T extends { dataset: ToolInputDataset }>(element: T): T => ({
     ...element,
     dataset: converted.get(element.dataset.record.id) ?? element.dataset,
   });

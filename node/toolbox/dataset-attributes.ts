@@ -1,15 +1,15 @@
 /** Resolves dataset attributes for which the user, the wrapper and the content may give different values. */
-import type { ToolDataset } from './tool.js';
+import type { ToolInputDataset } from './tool.js';
 
 /**
  * Returns a dataset's datatype: the one set by the user or the wrapper, otherwise the one detected from its content.
  */
-export function getEffectiveExtension({ record, content }: ToolDataset): string {
+export function getEffectiveExtension({ record, content }: ToolInputDataset): string {
   const undecided = record.extension === '' || record.extension === 'auto' || record.extension === '_sniff_';
   return undecided ? (content?.extension ?? (record.extension || 'auto')) : record.extension;
 }
 
-export function getEffectiveGenomeBuild({ record, content }: Pick<ToolDataset, 'record' | 'content'>): string {
+export function getEffectiveGenomeBuild({ record, content }: Pick<ToolInputDataset, 'record' | 'content'>): string {
   const known = record.genomeBuild ?? content?.metadata.dbkey;
   const build = Array.isArray(known) ? known[0] : known;
   return typeof build === 'string' && build !== '' ? build : '?';

@@ -1,12 +1,12 @@
 /** Serialises a tool in Galaxy's format for GET /api/tools/{id}. */
 import type { JsonObject, JsonValue } from '../../protocol/account/entry.js';
 import type { LoadedTool, LoadedToolOutput } from './loaded.js';
-import { ParameterModelBuilder, type ParameterModelDeps } from './parameters/parameter-model.js';
+import { ToolFormParameterModelBuilder, type ToolFormParameterModelDeps } from './parameters/parameter-model.js';
 import { indexSubmittedInputs } from './parameters/parameters.js';
 
 export function describeTool(
   tool: LoadedTool,
-  deps: Pick<ParameterModelDeps, 'datatypes'>,
+  deps: Pick<ToolFormParameterModelDeps, 'datatypes'>,
   options: { ioDetails: boolean; linkDetails: boolean },
 ): JsonObject {
   const description: JsonObject = {
@@ -44,7 +44,7 @@ export function describeTool(
     description.target = tool.dataSource ? '_top' : 'galaxy_main';
   }
   if (options.ioDetails) {
-    const models = new ParameterModelBuilder({ datatypes: deps.datatypes });
+    const models = new ToolFormParameterModelBuilder({ datatypes: deps.datatypes });
     description.inputs = models.group(tool.inputs, indexSubmittedInputs({}));
     description.outputs = tool.outputs.map((output) => outputModel(output, deps));
   }
@@ -62,7 +62,10 @@ function repositoryModel({ repository }: LoadedTool): JsonValue {
   return { name, owner, changeset_revision: revision, tool_shed: shed };
 }
 
-function outputModel(output: LoadedToolOutput, { datatypes }: Pick<ParameterModelDeps, 'datatypes'>): JsonValue {
+function outputModel(
+  output: LoadedToolOutput,
+  { datatypes }: Pick<ToolFormParameterModelDeps, 'datatypes'>,
+): JsonValue {
   if (output.kind === 'collection') return collectionModel(output);
   const type = datatypes.get(output.format);
   return {

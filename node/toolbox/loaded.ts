@@ -11,7 +11,7 @@ import type { DynamicSelectOptionsSpec } from './parameters/options-xml.js';
 import type { TextSanitizer } from './parameters/sanitizer.js';
 import type { ToolParameterValueValidator } from './parameters/validator.js';
 import type { ToolParameterValidatorModel } from './parameters/validator-model.js';
-import type { WrapperWarning } from './problem.js';
+import type { ToolWrapperWarning } from './problem.js';
 import type { DatasetDiscoveryRule, Tool, ToolFailureRule, ToolOutput, ToolParameter } from './tool.js';
 import type { TextOrJsExpression } from './user-tool/expression.js';
 import type { ToolPythonHook } from './wrapper/code-xml.js';
@@ -58,7 +58,7 @@ export interface LoadedToolOutput extends ToolOutput {
   changeByDataset: { input: string; attribute: string; value: string; format: string }[];
 }
 
-export type ToolConfigFile =
+export type ToolJobConfigFileDefinition =
   | {
       kind: 'template';
       name: string;
@@ -92,7 +92,7 @@ export interface ToolAuthorInfo {
 export interface ToolMetadata extends Omit<Tool, 'section' | 'inputs' | 'outputs' | 'source'> {
   license: string | undefined;
   creators: ToolAuthorInfo[];
-  notes: WrapperWarning[];
+  notes: ToolWrapperWarning[];
   /** Location where the wrapper declares itself a data manager. Absent for other tools. */
   managesData?: WrapperSourcePosition;
 }
@@ -114,11 +114,11 @@ export interface ToolFormAndCommandDefinition {
   /**
    * The command of a GalaxyUserTool, used instead of `command`: text with JavaScript that is evaluated for each job.
    */
-  userCommand?: UserToolCommand | undefined;
+  userCommand?: UserDefinedToolCommandTemplate | undefined;
   /** The JavaScript of an expression tool, which has no `command`. */
   expression?: { code: string; spot: WrapperSourcePosition } | undefined;
   hooks?: ToolPythonHook[] | undefined;
-  configFiles: ToolConfigFile[];
+  configFiles: ToolJobConfigFileDefinition[];
   environment: ToolEnvironmentVariable[];
   failureRules: ToolFailureRule[];
   rules: ToolProfileBehaviour;
@@ -144,7 +144,7 @@ export function asLoadedTool(tool: Tool): LoadedTool {
 }
 
 /** The parsed command and config files of a user-defined tool, before their expressions are evaluated. */
-export interface UserToolCommand {
+export interface UserDefinedToolCommandTemplate {
   parts: TextOrJsExpression[];
   configFiles: { name: string; filename: string | undefined; parts: TextOrJsExpression[] }[];
   /** JavaScript libraries available to all expressions, each with its source location. */

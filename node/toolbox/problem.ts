@@ -22,7 +22,7 @@ export interface ToolLoadProblem {
 }
 
 /** A non-fatal diagnostic about a wrapper feature that has no effect on this node. */
-export interface WrapperWarning {
+export interface ToolWrapperWarning {
   file: string;
   line: number;
   message: string;

@@ -28,14 +28,15 @@ interface Digests {
 
 const digests = new WeakMap<DigestedTool, Digests>();
 
-export function toolDigest(tool: DigestedTool): string {
+export function computeNodeSpecificToolDigest(tool: DigestedTool): string {
   return getDigests(tool).run;
 }
 
 /**
- * Like `toolDigest`, but excludes the release and modification times, so nodes with the same files get the same digest.
+ * Like `computeNodeSpecificToolDigest`, but excludes the release and modification times, so nodes with the same files
+ * get the same digest.
  */
-export function toolCodeDigest(tool: DigestedTool): string {
+export function computePortableToolCodeDigest(tool: DigestedTool): string {
   return getDigests(tool).code;
 }
 

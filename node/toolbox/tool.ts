@@ -148,7 +148,7 @@ export interface DataSourceParameterTranslation {
 }
 
 /** A web server in the container of an interactive tool. In a `Tool` name and url are templates. */
-export interface ToolEntryPointDefinition {
+export interface InteractiveToolEntryPointSpec {
   name: string;
   label?: string;
   port: number;
@@ -191,7 +191,7 @@ export interface Tool {
   action: 'command' | 'internal' | 'operation' | 'source' | 'expression';
   dataSource?: DataSourceToolConfig;
   /** The web servers of an interactive tool. Such a tool only runs on the machine of the user's own node. */
-  entryPoints?: ToolEntryPointDefinition[];
+  entryPoints?: InteractiveToolEntryPointSpec[];
   /** Set for data managers, which administrators run to populate the data tables of their node. */
   dataManager?: DataManagerConfig;
   /** The repository of a tool installed from a Tool Shed; `id` is then the full Tool Shed id. `shed` is a host name. */
@@ -205,7 +205,7 @@ export interface Tool {
 }
 
 /** A dataset that a tool reads, as its template sees it. */
-export interface ToolDataset {
+export interface ToolInputDataset {
   record: DatasetRecord;
   content: DatasetContent | undefined;
   hid: number;
@@ -213,7 +213,7 @@ export interface ToolDataset {
 
 /** A collection element: a dataset or a nested collection. */
 export type ToolInputCollectionElement =
-  | { identifier: string; dataset: ToolDataset; id?: string }
+  | { identifier: string; dataset: ToolInputDataset; id?: string }
   | { identifier: string; id: string; collectionType: string; elements: ToolInputCollectionElement[] };
 
 export interface ToolInputCollection {
@@ -225,7 +225,7 @@ export interface ToolInputCollection {
   sheetType?: string;
   sheet?: SampleSheet | undefined;
   /** The collection's datasets in order, including those of nested collections. */
-  elements: { identifier: string; dataset: ToolDataset }[];
+  elements: { identifier: string; dataset: ToolInputDataset }[];
   /** The elements with their nesting. Absent for a flat collection. */
   tree?: ToolInputCollectionElement[];
   tags?: readonly string[];
@@ -233,11 +233,11 @@ export interface ToolInputCollection {
 
 /** The datasets, collections and data tables that parameters are resolved against. Supplied by the API layer. */
 export interface ToolParameterDataLookup {
-  dataset(id: string): ToolDataset | undefined;
+  dataset(id: string): ToolInputDataset | undefined;
   /** Looks up a collection by id, including nested collections. */
   collection(id: string): ToolInputCollection | undefined;
   /** The target history's datasets, visible and not deleted, newest first: choices for the form. */
-  choices(): ToolDataset[];
+  choices(): ToolInputDataset[];
   /** The target history's visible collections, offered as choices in the form. */
   collections?(): ToolInputCollection[];
   /** Looks up a collection element by the id that the client sends (`dce`). */
@@ -279,7 +279,7 @@ export interface DatatypeConverter {
 export interface ImplicitConversion extends DatatypeConverter {
   /** The path of the parameter: `queries_0|input2`. */
   path: string;
-  source: ToolDataset;
+  source: ToolInputDataset;
   /** Why the dataset cannot be converted. If set, there is no converter tool and the job must not run. */
   hopeless?: string | undefined;
 }
@@ -295,7 +295,7 @@ export interface MapOverStructure {
 }
 
 /** Options for expanding a tool request into jobs. Used by workflows, which expand each job of a step separately. */
-export interface JobExpansionOptions {
+export interface ToolRequestExpansionOptions {
   /** Interpreter step budget for regular expressions and Python expressions, shared by several calls. */
   effort?: InterpreterStepBudget;
   /** Whether to return an invalid job along with its errors, with null for each invalid value. */
@@ -377,7 +377,7 @@ export interface RenderedJobCommand {
   home?: 'job' | 'shared';
   /** File in the working folder in which the tool describes its outputs. */
   providedMetadataFile?: string;
-  entryPoints?: ToolEntryPointDefinition[];
+  entryPoints?: InteractiveToolEntryPointSpec[];
   /** For data managers: how the outputs are added to data tables. */
   dataManager?: DataManagerConfig;
   /** Requires a sandbox, like `Tool.confine`. Setting either is sufficient. */
@@ -409,7 +409,7 @@ export interface AdminAddedTool {
 }
 
 /** Reads at most `bytes` from the start of a dataset, as text. */
-export type DatasetHeadReader = (dataset: ToolDataset, bytes: number) => Promise<string>;
+export type DatasetHeadReader = (dataset: ToolInputDataset, bytes: number) => Promise<string>;
 
 export interface Toolbox {
   tools(): Tool[];
@@ -437,7 +437,7 @@ export interface Toolbox {
     tool: Tool,
     inputs: JsonObject,
     context: ToolParameterDataLookup,
-    options?: JobExpansionOptions,
+    options?: ToolRequestExpansionOptions,
   ): ToolRequestExpansion;
   outputPlan(tool: Tool, job: ExpandedJobParameters, context: ToolParameterDataLookup): JobOutputPlan;
   /** Returns only the output datasets of `outputPlan`. */

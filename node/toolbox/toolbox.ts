@@ -12,8 +12,8 @@ import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import { packageRoot } from '../../protocol/runtime/package.js';
 import type { Datatypes } from '../formats/datatypes/datatypes.js';
 import {
+  createCompressedInputCheck,
   createConverterFinder,
-  createUnconvertibleCheck,
   findRequiredConversions,
   listConverters,
   predictConvertedDataset,
@@ -36,7 +36,11 @@ import { runValidationHooks } from './rendering/code-hooks.js';
 import { prepareCommand } from './rendering/command.js';
 import { addMissingSoftwareNotice } from './requirements/requirement-notice.js';
 import type { ToolDependencyResolver } from './requirements/requirements.js';
-import { type InstalledShedRepository, type RequestedPanelSection, ToolShedRepositoryStore } from './shed/installed.js';
+import {
+  type InstalledShedRepository,
+  InstalledShedRepositoryStore,
+  type RequestedPanelSection,
+} from './shed/installed.js';
 import {
   assignShedToolSections,
   findToolsMatchingId,
@@ -47,13 +51,13 @@ import {
 import type { ExpandedJobParameters, JobOutputPlan, Tool, Toolbox, ToolParameterDataLookup } from './tool.js';
 import { parseShedToolId } from './tool-address.js';
 import { checkUserToolExpressionSyntax, prepareUserToolCommand } from './user-tool/command.js';
-import { getDynamicToolId, normalizeToolClass } from './user-tool/dynamic-tools.js';
+import { getDynamicToolId, rewriteClassToGalaxyUserTool } from './user-tool/dynamic-tools.js';
 import type { JavaScriptIsolate } from './user-tool/evaluation.js';
 import { evaluateExpressionTool } from './user-tool/expression-tool.js';
 import { WorkerJsIsolate } from './user-tool/isolate.js';
-import { UserToolCache } from './user-tool/user-tool-cache.js';
+import { UserDefinedToolCache } from './user-tool/user-tool-cache.js';
 import { DATA_MANAGERS_SECTION, readDataManagerConfig } from './wrapper/data-manager-conf.js';
-import { WrapperLoadCache } from './wrapper/load-cache.js';
+import { ToolWrapperLoadCache } from './wrapper/load-cache.js';
 import { getMacroImportRootFolder, ToolWrapperFileCache, type WrapperSourceFile } from './wrapper/sources.js';
 import {
   DEFAULT_PANEL_SECTION,
@@ -98,7 +102,7 @@ export interface ToolboxOptions {
 }
 
 interface LoadDeps {
-  cache: WrapperLoadCache;
+  cache: ToolWrapperLoadCache;
   bodies: ToolBodyCache;
 }
 
@@ -127,7 +131,7 @@ export async function createToolbox(deps: ToolboxDeps, options: ToolboxOptions):
     isolate,
     privateHosts: () => options.privateHosts ?? [],
   });
-  const adopted = new UserToolCache();
+  const adopted = new UserDefinedToolCache();
   const known = new WeakMap<Tool, LoadedTool>();
   let installed: ToolCatalogue = { versions: new Map(), ofSheds: new Map(), sections: [], problems: [] };
   /** Tools that administrators added through the API, by UUID. */
@@ -136,7 +140,7 @@ export async function createToolbox(deps: ToolboxDeps, options: ToolboxOptions):
   let catalogue = installed;
   let loading: Promise<void> | undefined;
   const loadDeps: LoadDeps = {
-    cache: await WrapperLoadCache.open(log, options.cache, {
+    cache: await ToolWrapperLoadCache.open(log, options.cache, {
       writes: options.keepsCache ?? true,
       seed: BUNDLED_TOOLS_CACHE,
     }),
@@ -149,7 +153,7 @@ export async function createToolbox(deps: ToolboxDeps, options: ToolboxOptions):
     if (own !== undefined && existsSync(own)) folders.push(own);
     const unread: ToolLoadProblem[] = [];
     const failed = (file: string, error: unknown) => unread.push(toToolLoadProblem(file, error));
-    const repositories = own === undefined ? [] : await new ToolShedRepositoryStore(own).all(failed);
+    const repositories = own === undefined ? [] : await new InstalledShedRepositoryStore(own).all(failed);
     const next = await loadCatalogue(folders, [...repositories, ...(options.repositories ?? [])], loadDeps);
     next.problems.push(...unread.slice(0, PROBLEMS_MAX));
     for (const tool of [...next.versions.values()].flat()) known.set(tool, tool);
@@ -167,7 +171,7 @@ export async function createToolbox(deps: ToolboxDeps, options: ToolboxOptions):
 
   const isInstalled = (tool: string) => catalogue.versions.has(tool);
   const converterFor = createConverterFinder(deps.datatypes, isInstalled);
-  const checkUnconvertible = createUnconvertibleCheck(deps.datatypes);
+  const checkUnconvertible = createCompressedInputCheck(deps.datatypes);
   const conversions = (tool: Tool, job: ExpandedJobParameters, context: ToolParameterDataLookup) =>
     findRequiredConversions(loaded(tool).inputs, job, context, converterFor, checkUnconvertible);
   const edamFormat = (extension: string) => deps.datatypes.get(extension)?.edamFormat;
@@ -252,7 +256,11 @@ export async function createToolbox(deps: ToolboxDeps, options: ToolboxOptions):
     place(tools) {
       const entries = tools.flatMap(({ uuid, hidden, representation }): [string, LoadedTool][] => {
         try {
-          const tool = { ...adopted.get(uuid, normalizeToolClass(representation)), hidden, section: ADDED_SECTION };
+          const tool = {
+            ...adopted.get(uuid, rewriteClassToGalaxyUserTool(representation)),
+            hidden,
+            section: ADDED_SECTION,
+          };
           return [[uuid, { ...tool, id: getDynamicToolId({ uuid, representation }) }]];
         } catch (error) {
           log.warn({ uuid, error }, 'failed to load a tool added by an administrator');

@@ -6,7 +6,7 @@
 import { escapeHtml } from '../../protocol/runtime/text/text.js';
 import { WEB_CLIENT_PACKAGE } from '../remote/assets/client-asset.js';
 
-export interface ClientPageOptions {
+export interface WebClientPageOptions {
   /** The page title, shown until the client sets its own. */
   title: string;
   /** The startup options passed to the Galaxy client's `config.set`. */
@@ -47,13 +47,15 @@ const hidden = [
   .join('');
 
 /** Returns the client page's inline scripts, which its Content Security Policy allows by hash. */
-export function buildInlineScripts({ options, network }: ClientPageOptions): { config: string; network?: string } {
-  const config = `config.set(${embedJson({ options, bootstrapped: {}, form_input_auto_focus: false })});`;
-  return network === undefined ? { config } : { config, network: `window.galaxyNetwork=${embedJson(network)};` };
+export function buildInlineScripts({ options, network }: WebClientPageOptions): { config: string; network?: string } {
+  const config = `config.set(${serializeJsonForScriptTag({ options, bootstrapped: {}, form_input_auto_focus: false })});`;
+  return network === undefined
+    ? { config }
+    : { config, network: `window.galaxyNetwork=${serializeJsonForScriptTag(network)};` };
 }
 
 /** Renders the single page that serves every client route. The client reads its root URL from the `index` link. */
-export function renderClientPage(page: ClientPageOptions): string {
+export function renderClientPage(page: WebClientPageOptions): string {
   const { title, scripts = [], hasInteractiveTools } = page;
   const { config, network } = buildInlineScripts(page);
   const asset = (name: string) => `/static/dist/${name}?v=${WEB_CLIENT_PACKAGE.version}`;
@@ -163,7 +165,7 @@ ${body}
  * Serialises JSON for a script element, escaping characters that could close the element or break a line in old
  * engines.
  */
-export function embedJson(value: unknown): string {
+export function serializeJsonForScriptTag(value: unknown): string {
   return JSON.stringify(value).replace(
     /[<>&\u2028\u2029]/g,
     (char) => `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`,

@@ -6,7 +6,7 @@
 import { z } from 'zod';
 import type { JsonObject } from '../../protocol/account/entry.js';
 import { assertJsonWithinBudget } from '../../protocol/runtime/input/json.js';
-import { InputLimitTracker } from '../../protocol/runtime/input/limits.js';
+import { UntrustedInputLimitTracker } from '../../protocol/runtime/input/limits.js';
 import { validateWithSchema } from '../../protocol/runtime/text/schema-messages.js';
 import { createBadStepError } from './check.js';
 import { ORDER_ONLY_CONNECTION } from './definition.js';
@@ -28,7 +28,7 @@ type StepIndices = ReadonlyMap<string, number>;
 /** The named workflows in a `$graph` that steps can use as subworkflows, and the size budget charged for each use. */
 interface Graph {
   named: ReadonlyMap<string, Fields>;
-  budget: InputLimitTracker;
+  budget: UntrustedInputLimitTracker;
 }
 
 const sourceNames = z.array(z.union([z.string(), z.number().transform(String)]));
@@ -44,7 +44,10 @@ export function isFormat2(given: unknown): given is Fields {
  * Converts a Format 2 workflow to .ga format.
  * @throws `workflows/not-a-workflow`, `workflows/bad-step`, `input/over-limit`
  */
-export function convertFormat2ToGa(given: Fields, budget = new InputLimitTracker('workflow', 'The workflow')): object {
+export function convertFormat2ToGa(
+  given: Fields,
+  budget = new UntrustedInputLimitTracker('workflow', 'The workflow'),
+): object {
   assertJsonWithinBudget(given, budget);
   if (!Array.isArray(given.$graph)) return workflow(given, { named: new Map(), budget }, 0);
   const named = new Map(given.$graph.filter(isObject).map((one) => [scalarText(one.id ?? ''), one]));

@@ -8,7 +8,7 @@ import type { AccountView } from '../../protocol/account/records.js';
 import type { WorkflowDefinition } from './definition.js';
 import { workflowErrors } from './errors.js';
 import type { SubworkflowResolver } from './ga.js';
-import { getStepDefaults, isDataDefault } from './step-defaults.js';
+import { getStepDefaults, isFileOrCollectionDefault } from './step-defaults.js';
 import { listWorkflowVersions, loadWorkflowDefinition } from './versions.js';
 
 /** Display-only step fields, which are regenerated each time a workflow is opened. */
@@ -43,9 +43,11 @@ export function restoreNonEditorFields(saved: WorkflowDefinition, before: Workfl
     for (const name of old.tool?.id === step.tool?.id ? ['tool_shed_repository', 'tool_representation'] : []) {
       if (old.rest[name]) rest[name] = old.rest[name];
     }
-    const defaults = getStepDefaults(old).filter(([, value]) => step.subworkflow || isDataDefault(value));
+    const defaults = getStepDefaults(old).filter(([, value]) => step.subworkflow || isFileOrCollectionDefault(value));
     if (defaults.length > 0) rest.in = Object.fromEntries(defaults.map(([path, value]) => [path, { default: value }]));
-    const state = isDataDefault(old.state.default) ? { ...step.state, default: old.state.default } : step.state;
+    const state = isFileOrCollectionDefault(old.state.default)
+      ? { ...step.state, default: old.state.default }
+      : step.state;
     return { ...step, state, rest: { ...rest, ...step.rest } };
   });
   const { release, report } = before.rest;

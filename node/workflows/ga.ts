@@ -29,7 +29,7 @@ import { ORDER_ONLY_CONNECTION } from './definition.js';
 import { workflowErrors } from './errors.js';
 import { normalizeInputStepState } from './input-state.js';
 import { type StepRenumbering, sortStepsTopologically } from './order.js';
-import { applyStepDefaults, isDataDefault } from './step-defaults.js';
+import { applyStepDefaults, isFileOrCollectionDefault } from './step-defaults.js';
 
 export const SUBWORKFLOW_DEPTH_MAX = 20;
 /**
@@ -338,7 +338,7 @@ function writeStep(step: WorkflowStep, id: number): JsonObject {
     ...(type === 'tool' || step.actions.length > 0 ? { post_job_actions: serializePostJobActions(step.actions) } : {}),
     ...rest,
     // Galaxy reads the default of a data input only from the `in` field.
-    ...(isInputStepType(type) && isDataDefault(step.state.default)
+    ...(isInputStepType(type) && isFileOrCollectionDefault(step.state.default)
       ? { in: { input: { default: step.state.default } } }
       : {}),
     ...(subworkflow ? { subworkflow: serializeGaWorkflow(subworkflow) } : {}),

@@ -81,13 +81,13 @@ function choicesIn(text: JsonValue | undefined): JsonValue[] {
     });
 }
 
-export interface WorkflowInputChoice {
+export interface WorkflowParameterSelectOption {
   value: string;
   label?: string;
 }
 
 /** Normalises an input's stored restrictions or suggestions to values with optional labels. */
-export function normalizeInputChoices(choices: JsonValue | undefined): WorkflowInputChoice[] {
+export function normalizeInputChoices(choices: JsonValue | undefined): WorkflowParameterSelectOption[] {
   return listOf(choices).map((one) => {
     const { value, label } = objectOf(one) ?? { value: one };
     return { value: String(value ?? ''), ...(label == null ? {} : { label: String(label) }) };

@@ -3,7 +3,7 @@
  */
 import { isDomainError } from '../../protocol/runtime/errors.js';
 import { assertJsonTextWithinBudget, assertJsonWithinBudget } from '../../protocol/runtime/input/json.js';
-import { InputLimitTracker } from '../../protocol/runtime/input/limits.js';
+import { UntrustedInputLimitTracker } from '../../protocol/runtime/input/limits.js';
 import { parseUserYaml } from '../formats/yaml.js';
 import { isObject } from '../toolbox/parameters/data-reference.js';
 import type { WorkflowDefinition } from './definition.js';
@@ -40,8 +40,8 @@ export function readWorkflow(
   return parseGaWorkflow(withSharedSubworkflows(file, budget), findCounted);
 }
 
-export function createWorkflowSizeBudget(): InputLimitTracker {
-  return new InputLimitTracker('workflow', SUBJECT);
+export function createWorkflowSizeBudget(): UntrustedInputLimitTracker {
+  return new UntrustedInputLimitTracker('workflow', SUBJECT);
 }
 
 /**
@@ -63,7 +63,7 @@ function rejectUndeclaredFormat2(file: unknown): void {
 /**
  * Inlines the subworkflows that a .ga file stores once under `subworkflows` and references as `content_id: "#name"`.
  */
-function withSharedSubworkflows(file: unknown, budget: InputLimitTracker): unknown {
+function withSharedSubworkflows(file: unknown, budget: UntrustedInputLimitTracker): unknown {
   if (!isObject(file)) return file;
   const { subworkflows, ...main } = file;
   if (!isObject(subworkflows)) return file;

@@ -4,12 +4,12 @@ import type { Datatypes } from '../formats/datatypes/datatypes.js';
 import { escapeActiveMarkup } from '../formats/markup/inert-text.js';
 import type { LoadedToolParameter } from '../toolbox/loaded.js';
 import { isObject } from '../toolbox/parameters/data-reference.js';
-import { ParameterModelBuilder } from '../toolbox/parameters/parameter-model.js';
+import { ToolFormParameterModelBuilder } from '../toolbox/parameters/parameter-model.js';
 import { indexSubmittedInputs } from '../toolbox/parameters/parameters.js';
 import type { ToolParameterDataLookup, ToolSelectOption } from '../toolbox/tool.js';
 import type { WorkflowDefinition, WorkflowStep } from './definition.js';
-import { isTrue, normalizeInputChoices, type WorkflowInputChoice } from './input-state.js';
-import { isDataDefault } from './step-defaults.js';
+import { isTrue, normalizeInputChoices, type WorkflowParameterSelectOption } from './input-state.js';
+import { isFileOrCollectionDefault } from './step-defaults.js';
 import { resolveStepTool, type WorkflowEditorStepModelDeps } from './step-model.js';
 import { buildToolStepForm } from './tool-form.js';
 
@@ -21,10 +21,13 @@ export function buildRunFormInput(
   index: number,
   deps: { datatypes: Pick<Datatypes, 'accepts' | 'get'>; context: ToolParameterDataLookup },
   formats: readonly string[],
-  choices?: readonly WorkflowInputChoice[],
+  choices?: readonly WorkflowParameterSelectOption[],
 ): JsonObject[] {
   const step = steps[index] as WorkflowStep;
-  const inputs = new ParameterModelBuilder(deps).group([parameterOf(step, formats, choices)], indexSubmittedInputs({}));
+  const inputs = new ToolFormParameterModelBuilder(deps).group(
+    [parameterOf(step, formats, choices)],
+    indexSubmittedInputs({}),
+  );
   // The client applies the validators while the user types.
   if (Array.isArray(step.state.validators)) for (const input of inputs) input.validators = step.state.validators;
   return step.type === 'data_collection_input'
@@ -56,9 +59,9 @@ export function getConnectedSelectOptions(
   { steps }: WorkflowDefinition,
   index: number,
   fieldsOf: WorkflowStepFormFieldLookup,
-): WorkflowInputChoice[] | undefined {
+): WorkflowParameterSelectOption[] | undefined {
   const lists = steps.flatMap((step) =>
-    step.connections.flatMap(({ from, input, inner = -1 }): WorkflowInputChoice[][] => {
+    step.connections.flatMap(({ from, input, inner = -1 }): WorkflowParameterSelectOption[][] => {
       if (from.step !== index) return [];
       const { type, options } = fieldsOf(step).get(input) ?? {};
       const own =
@@ -106,13 +109,13 @@ function getCollectionStructure({ state: { column_definitions: columns, fields }
 function parameterOf(
   { type, label, state, annotation }: WorkflowStep,
   formats: readonly string[],
-  choices?: readonly WorkflowInputChoice[],
+  choices?: readonly WorkflowParameterSelectOption[],
 ): LoadedToolParameter {
   const common = {
     name: 'input',
     label: label ?? '',
     help: escapeActiveMarkup(annotation),
-    optional: state.optional === true || isDataDefault(state.default),
+    optional: state.optional === true || isFileOrCollectionDefault(state.default),
     attributes: (typeof state.tag === 'string' ? { tag: state.tag } : {}) as Record<string, string>,
     spot: { file: 'workflow', line: 1 },
     validators: [],
@@ -137,7 +140,7 @@ function parameterOf(
 
 function valueField(
   state: JsonObject,
-  choices: readonly WorkflowInputChoice[] | undefined,
+  choices: readonly WorkflowParameterSelectOption[] | undefined,
 ): Pick<LoadedToolParameter, 'type' | 'value' | 'options' | 'multiple' | 'min' | 'max'> {
   const value = state.default ?? null;
   const initial = value === null ? {} : { value };
@@ -170,7 +173,7 @@ function rangeOf({ validators }: JsonObject): JsonObject {
   return all.find((one) => one?.type === 'in_range') ?? {};
 }
 
-function optionsOf(choices: readonly WorkflowInputChoice[], chosen: JsonValue): ToolSelectOption[] {
+function optionsOf(choices: readonly WorkflowParameterSelectOption[], chosen: JsonValue): ToolSelectOption[] {
   const selected = new Set((Array.isArray(chosen) ? chosen : chosen === null ? [] : [chosen]).map(String));
   return choices.map(({ value, label }) => ({
     value,

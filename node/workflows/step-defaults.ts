@@ -5,7 +5,9 @@ import { getSubworkflowInputs, isInputStepType } from './check.js';
 import type { WorkflowStep } from './definition.js';
 
 /** Whether a default names data that must be fetched when the workflow is invoked. */
-export function isDataDefault(value: JsonValue | undefined): value is JsonObject & { class: 'File' | 'Collection' } {
+export function isFileOrCollectionDefault(
+  value: JsonValue | undefined,
+): value is JsonObject & { class: 'File' | 'Collection' } {
   return isObject(value) && (value.class === 'File' || value.class === 'Collection');
 }
 
@@ -38,7 +40,7 @@ export function applyStepDefaults(step: WorkflowStep): WorkflowStep {
     return { ...step, subworkflow: { ...step.subworkflow, steps } };
   }
   const state = structuredClone(step.state);
-  for (const [path, value] of defaults) if (!isDataDefault(value)) setStepValueAtPath(state, path, value);
+  for (const [path, value] of defaults) if (!isFileOrCollectionDefault(value)) setStepValueAtPath(state, path, value);
   return { ...step, state };
 }
 

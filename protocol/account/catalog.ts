@@ -46,7 +46,7 @@ function toCatalogEntries(need: ToolOrReferenceFingerprint): string[] {
   return code ? [name + variant, name + code, NODE_NAME + node] : [need];
 }
 
-export class ToolAndReferenceCatalog {
+export class AdvertisedToolsAndReferenceData {
   private readonly entries: DataView;
   readonly size: number;
 
@@ -55,8 +55,8 @@ export class ToolAndReferenceCatalog {
     this.size = Math.floor(bytes.length / ADVERTISED_TOOL_HASH_BYTES);
   }
 
-  static of(needs: readonly ToolOrDataRequirement[]): ToolAndReferenceCatalog {
-    return new ToolAndReferenceCatalog(
+  static of(needs: readonly ToolOrDataRequirement[]): AdvertisedToolsAndReferenceData {
+    return new AdvertisedToolsAndReferenceData(
       Buffer.from([...new Set(needs.map(fingerprintToolOrReference).flatMap(toCatalogEntries))].sort().join(''), 'hex'),
     );
   }
@@ -64,13 +64,13 @@ export class ToolAndReferenceCatalog {
   /** Returns a function that lists which of `needs` a catalog lacks. It parses them once for any number of catalogs. */
   static lacking(
     needs: readonly ToolOrReferenceFingerprint[],
-  ): (catalog: ToolAndReferenceCatalog | undefined) => ToolOrReferenceFingerprint[] {
+  ): (catalog: AdvertisedToolsAndReferenceData | undefined) => ToolOrReferenceFingerprint[] {
     const parsed = needs.map((need) => {
       const [required, ...alternatives] = toCatalogEntries(need).map((entry) => ({
         name: Number.parseInt(entry.slice(0, 8), 16),
         variant: Number.parseInt(entry.slice(8), 16),
       }));
-      const isIn = (catalog: ToolAndReferenceCatalog | undefined) =>
+      const isIn = (catalog: AdvertisedToolsAndReferenceData | undefined) =>
         required &&
         catalog?.contains(required) &&
         (alternatives.length === 0 || alternatives.some((entry) => catalog.contains(entry)));
@@ -80,7 +80,7 @@ export class ToolAndReferenceCatalog {
   }
 
   has(need: ToolOrReferenceFingerprint): boolean {
-    return ToolAndReferenceCatalog.lacking([need])(this).length === 0;
+    return AdvertisedToolsAndReferenceData.lacking([need])(this).length === 0;
   }
 
   private contains({ name, variant }: { name: number; variant: number }): boolean {

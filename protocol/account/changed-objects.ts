@@ -5,12 +5,12 @@
 
 import { getLogEntryDefinition } from './entries.js';
 import type { AccountLogEntry } from './entry.js';
-import { CHANGED_OBJECT_KINDS, type ChangedAccountObjectRef, type ChangedObjectKind } from './kind.js';
+import { CHANGED_ACCOUNT_OBJECT_KINDS, type ChangedAccountObjectKind, type ChangedAccountObjectRef } from './kind.js';
 
-export { CHANGED_OBJECT_KINDS, type ChangedAccountObjectRef, type ChangedObjectKind } from './kind.js';
+export { CHANGED_ACCOUNT_OBJECT_KINDS, type ChangedAccountObjectKind, type ChangedAccountObjectRef } from './kind.js';
 
 /** The number of changed objects in each category. */
-export type ChangedUserItemCounts = Record<ChangedObjectKind, number>;
+export type ChangedUserItemCounts = Record<ChangedAccountObjectKind, number>;
 
 export function getChangedObjects({
   account,
@@ -34,7 +34,7 @@ export function countChangedObjects(objects: Iterable<ChangedAccountObjectRef>):
   return counts;
 }
 
-const PLURALS: Record<ChangedObjectKind, [one: string, many: string]> = {
+const PLURALS: Record<ChangedAccountObjectKind, [one: string, many: string]> = {
   dataset: ['1 dataset', 'datasets'],
   collection: ['1 collection', 'collections'],
   history: ['1 history', 'histories'],
@@ -44,7 +44,7 @@ const PLURALS: Record<ChangedObjectKind, [one: string, many: string]> = {
 
 /** Formats the counts, for example "2 datasets and 1 history". Returns an empty string if all are zero. */
 export function describeChangedObjects(counts: ChangedUserItemCounts): string {
-  const parts = CHANGED_OBJECT_KINDS.filter((kind) => counts[kind] > 0).map((kind) => {
+  const parts = CHANGED_ACCOUNT_OBJECT_KINDS.filter((kind) => counts[kind] > 0).map((kind) => {
     const [one, many] = PLURALS[kind];
     return counts[kind] === 1 ? one : `${counts[kind]} ${many}`;
   });

@@ -1,7 +1,7 @@
 /** Schemas for dataset content as stored in log entries. */
 import { createHash } from 'node:crypto';
 import { z } from 'zod';
-import { jsonObject, type ReferencedBlob, timestampSchema } from './kind.js';
+import { type BlobReferencedByLogEntry, jsonObject, timestampSchema } from './kind.js';
 
 /** One file of a dataset's content. `path` is relative and only for extra and metadata files. */
 export const datasetContentFileSchema = z.object({
@@ -37,13 +37,13 @@ export type FileHash = z.output<typeof fileHashSchema>;
 export const GALAXY_HASH_ALGORITHM_NAMES = { md5: 'MD5', sha1: 'SHA-1', sha256: 'SHA-256', sha512: 'SHA-512' } as const;
 
 /** The source URI of an upload and the checksums that it was verified against. */
-export const uploadOriginSchema = z.object({
+export const uploadSourceAndHashesSchema = z.object({
   uri: z.string().max(1024).optional(),
   hashes: z.array(fileHashSchema).max(10).optional(),
 });
 
 /** Upload options for a deferred dataset, applied when its content is fetched. */
-export const deferredUploadSchema = z.object({
+export const deferredDatasetUploadOptionsSchema = z.object({
   /** The datatype, or `auto` to detect it from the content. */
   extension: z.string().max(255),
   toPosixLines: z.boolean(),
@@ -52,12 +52,12 @@ export const deferredUploadSchema = z.object({
 });
 
 /** The result of validating a whole file. It applies only while the dataset has this extension. */
-export const fileValidationSchema = z.object({
+export const fileValidationResultSchema = z.object({
   extension: z.string().max(255),
   state: z.enum(['ok', 'invalid', 'unknown']),
   message: z.string().max(255),
 });
-export type FileValidationResult = z.output<typeof fileValidationSchema>;
+export type FileValidationResult = z.output<typeof fileValidationResultSchema>;
 
 /**
  * A dataset's content, set by its job's outcome, or at creation for a copy. It counts as safe (fully replicated) when
@@ -69,10 +69,10 @@ export const datasetContentSchema = z.object({
   /** The dataset's files, primary file first unless it is `linked`. Empty if the job failed before writing output. */
   files: z.array(datasetContentFileSchema).max(1000),
   linked: linkedFileSchema.optional(),
-  origin: uploadOriginSchema.optional(),
+  origin: uploadSourceAndHashesSchema.optional(),
   /** Present if the content has not been fetched. There are then no files, regardless of `state`. */
-  deferred: deferredUploadSchema.optional(),
-  validation: fileValidationSchema.optional(),
+  deferred: deferredDatasetUploadOptionsSchema.optional(),
+  validation: fileValidationResultSchema.optional(),
   size: z.number().int().nonnegative(),
   /** A preview of the first lines as plain text, at most 4 KiB. The API layer converts it to HTML. */
   peek: z.string().max(8192),
@@ -95,7 +95,7 @@ export const recomputedMetadataSchema = z.object({
   peek: z.string().max(8192),
   blurb: z.string().max(1024),
   metadata: jsonObject,
-  validation: fileValidationSchema.optional(),
+  validation: fileValidationResultSchema.optional(),
 });
 export type RecomputedMetadata = z.output<typeof recomputedMetadataSchema>;
 
@@ -108,7 +108,7 @@ export function getLinkedFileIndexKeys(contents: readonly (Pick<DatasetContent, 
   return contents.flatMap((one) => (one?.linked === undefined ? [] : [getLinkedFileIndexKey(one.linked.node)]));
 }
 
-export function getFileBlobs(files: readonly DatasetContentFile[] | undefined): ReferencedBlob[] {
+export function getFileBlobs(files: readonly DatasetContentFile[] | undefined): BlobReferencedByLogEntry[] {
   return (files ?? []).map(({ blob, size }) => ({ blob, size }));
 }
 

@@ -7,7 +7,7 @@
  */
 import { z } from 'zod';
 import type { AccountLogEntry, DraftLogEntry, JsonObject } from './entry.js';
-import type { AccountLogEntryDefinition, ReferencedBlob } from './kind.js';
+import type { AccountLogEntryDefinition, BlobReferencedByLogEntry } from './kind.js';
 import { ACCOUNT_RECORD_KIND_DEFINITIONS, type AccountRecordKind } from './kinds.js';
 import type { AccountRecordPatch } from './patch.js';
 
@@ -22,13 +22,13 @@ export type {
 export {
   datasetContentFileSchema,
   datasetContentSchema,
-  deferredUploadSchema,
+  deferredDatasetUploadOptionsSchema,
   GALAXY_HASH_ALGORITHM_NAMES,
   getLinkedFileIndexKey,
   getPrimaryFile,
   linkedFileSchema,
   recomputedMetadataSchema,
-  uploadOriginSchema,
+  uploadSourceAndHashesSchema,
 } from './content.js';
 export { entityId } from './kind.js';
 export { collectionElementSchema, type SampleSheet, sampleSheetSchema } from './kinds/collection.js';
@@ -85,7 +85,10 @@ export function logEntryToRecordPatches(type: string, payload: JsonObject): Acco
 }
 
 /** Returns all blobs that an entry references. */
-export function getReferencedBlobs({ type, payload }: Pick<AccountLogEntry, 'type' | 'payload'>): ReferencedBlob[] {
+export function getReferencedBlobs({
+  type,
+  payload,
+}: Pick<AccountLogEntry, 'type' | 'payload'>): BlobReferencedByLogEntry[] {
   const blobs = getLogEntryDefinition(type)?.blobs;
   return blobs === undefined || blobs === 'none' ? [] : blobs(payload);
 }

@@ -14,7 +14,7 @@ export type JsonObject = { [key: string]: JsonValue };
 export type HybridTime = string;
 
 /** Identifies a process that writes to logs: 16 random lower-case hex digits, generated at each start. */
-export type LogWriterId = string;
+export type AccountLogWriterProcessId = string;
 
 /**
  * The sequence number of an account's lease: `term * 2 ** 32 + n`. The coordinator's term ensures that a restored
@@ -25,7 +25,7 @@ export type LeaseEpoch = number;
 export interface AccountLogSegmentKey {
   account: string;
   epoch: LeaseEpoch;
-  writer: LogWriterId;
+  writer: AccountLogWriterProcessId;
 }
 
 export interface AccountLogEntry extends AccountLogSegmentKey {
@@ -49,13 +49,13 @@ export interface DraftLogEntry {
  * Orders writes to a field: a hybrid timestamp followed by the writer id. It has 32 hex digits and is unique within an
  * account.
  */
-export type WriteStamp = string;
+export type HybridTimeWriterStamp = string;
 
-export function getWriteStamp(entry: Pick<AccountLogEntry, 'time' | 'writer'>): WriteStamp {
+export function getWriteStamp(entry: Pick<AccountLogEntry, 'time' | 'writer'>): HybridTimeWriterStamp {
   return entry.time + entry.writer;
 }
 
-export function getStampTime(stamp: WriteStamp): HybridTime {
+export function getStampTime(stamp: HybridTimeWriterStamp): HybridTime {
   return stamp.slice(0, 16);
 }
 

@@ -11,7 +11,7 @@ import type { AccountRecordPatch } from './patch.js';
 /** Schema for an entity id: 16 lower-case hex digits. See protocol/wire/ids.ts. */
 export const entityId = z.string().regex(/^[0-9a-f]{16}$/);
 export const timestampSchema = z.number().int().nonnegative();
-export const recordNameSchema = z.string().max(1024);
+export const accountRecordNameSchema = z.string().max(1024);
 export const annotationSchema = z.string().max(65535).nullable();
 export const tagListSchema = z.array(z.string().max(255)).max(200);
 /**
@@ -31,18 +31,21 @@ export const jobAttemptSchema = z.object({
   attempt: z.number().int().nonnegative(),
 });
 /** Fields for one part of a list that is too long for a single entry. Parts are numbered from 0. */
-export const splitListPartFields = { part: z.number().int().nonnegative().max(9999), ...jobAttemptSchema.shape };
+export const multiEntryJobListPartFields = {
+  part: z.number().int().nonnegative().max(9999),
+  ...jobAttemptSchema.shape,
+};
 
 /** The object categories in which changes are counted for users. All versions expect exactly these five. */
-export const CHANGED_OBJECT_KINDS = ['dataset', 'collection', 'history', 'job', 'settings'] as const;
-export type ChangedObjectKind = (typeof CHANGED_OBJECT_KINDS)[number];
+export const CHANGED_ACCOUNT_OBJECT_KINDS = ['dataset', 'collection', 'history', 'job', 'settings'] as const;
+export type ChangedAccountObjectKind = (typeof CHANGED_ACCOUNT_OBJECT_KINDS)[number];
 
 export interface ChangedAccountObjectRef {
-  kind: ChangedObjectKind;
+  kind: ChangedAccountObjectKind;
   id: string;
 }
 
-export interface ReferencedBlob {
+export interface BlobReferencedByLogEntry {
   blob: string;
   /** Size in bytes, or undefined if the entry does not record it. */
   size: number | undefined;
@@ -63,9 +66,9 @@ export interface AccountLogEntryDefinition<S extends z.ZodObject = z.ZodObject> 
    * The user-visible object (dataset, history, …) that a log entry of this type changes: a category, `nothing`, or a
    * function that lists the objects.
    */
-  thing: ChangedObjectKind | 'nothing' | ((payload: z.output<S>, account: string) => ChangedAccountObjectRef[]);
+  thing: ChangedAccountObjectKind | 'nothing' | ((payload: z.output<S>, account: string) => ChangedAccountObjectRef[]);
   /** Lists the blobs that the entry references, which are then replicated and retained. */
-  blobs: 'none' | ((payload: z.output<S>) => ReferencedBlob[]);
+  blobs: 'none' | ((payload: z.output<S>) => BlobReferencedByLogEntry[]);
 }
 
 /** Identity function that infers the payload type of an entry definition from its schema. */
@@ -115,7 +118,7 @@ export interface AccountRecordKindDefinition<
    * (protocol/log/blob-needs.ts). Called when an entry creates the record or changes a `once` or `best` field, possibly
    * before the creation entry has arrived.
    */
-  needs?(record: Partial<R>, outcomeOf: (job: string) => JobOutputFiles | undefined): ReferencedBlob[];
+  needs?(record: Partial<R>, outcomeOf: (job: string) => JobOutputFiles | undefined): BlobReferencedByLogEntry[];
   /** Derives fields from lists that were split across entries. May be called before the creation entry has arrived. */
   fromParts?(record: Partial<R>): Partial<R>;
   /** Phantom property that carries the record type. Never set at runtime. */

@@ -15,7 +15,7 @@ import { jobRecordKind } from './kinds/job.js';
 import { jobEmailRequestRecordKind } from './kinds/job-notice.js';
 import { landingRequestKind } from './kinds/landing.js';
 import { libraryFolderKind, libraryKind } from './kinds/library.js';
-import { libraryEditRecordKind, libraryLinkRecordKind } from './kinds/library-parts.js';
+import { libraryEditRecordKind, libraryPartMarkerRecordKind } from './kinds/library-parts.js';
 import { notificationKind } from './kinds/notification.js';
 import { galaxyPageRecordKind, pageRevisionRecordKind } from './kinds/page.js';
 import { institutionRoleRecordKind, quotaRecordKind, userGroupRecordKind } from './kinds/rights.js';
@@ -49,7 +49,7 @@ export const ACCOUNT_RECORD_KIND_DEFINITIONS = {
   visualizationRevision: visualizationRevisionRecordKind,
   library: libraryKind,
   libraryFolder: libraryFolderKind,
-  libraryLink: libraryLinkRecordKind,
+  libraryLink: libraryPartMarkerRecordKind,
   libraryEdit: libraryEditRecordKind,
   workflow: workflowKind,
   workflowVersion: workflowVersionKind,
@@ -66,7 +66,9 @@ export type AccountRecordsByKind = { [K in AccountRecordKind]: RecordOf<(typeof 
 type RecordOf<D extends { record?: unknown }> = NonNullable<D['record']>;
 
 /** Returns the definition of a record kind, or undefined for a kind that a newer version introduced. */
-export function getRecordKind(kind: string): AccountRecordKindDefinition<AccountLogRecordBase> | undefined {
+export function getAccountRecordKindDefinition(
+  kind: string,
+): AccountRecordKindDefinition<AccountLogRecordBase> | undefined {
   return Object.hasOwn(ACCOUNT_RECORD_KIND_DEFINITIONS, kind)
     ? (ACCOUNT_RECORD_KIND_DEFINITIONS[
         kind as AccountRecordKind
@@ -76,5 +78,5 @@ export function getRecordKind(kind: string): AccountRecordKindDefinition<Account
 
 /** Returns a copy of the default field values of a record kind. */
 export function getAccountRecordDefaults(kind: string): JsonObject {
-  return deepCopyJson((getRecordKind(kind)?.defaults ?? {}) as JsonObject) as JsonObject;
+  return deepCopyJson((getAccountRecordKindDefinition(kind)?.defaults ?? {}) as JsonObject) as JsonObject;
 }

@@ -66,15 +66,15 @@ export function describeToolOrDataRequirement(need: ToolOrDataRequirement): stri
 }
 
 /** A digest with this prefix identifies files that were not hashed yet. Only the node that made it can match it. */
-export const NODE_LOCAL_DIGEST_PREFIX = 'local:';
+export const UNHASHED_FILES_DIGEST_PREFIX = 'local:';
 /**
  * Digest prefix for a folder tree that is too large to list. Such a digest identifies the location, not the content.
  */
-export const OVERSIZED_TREE_DIGEST_PREFIX = `${NODE_LOCAL_DIGEST_PREFIX}unlisted:`;
+export const OVERSIZED_FOLDER_DIGEST_PREFIX = `${UNHASHED_FILES_DIGEST_PREFIX}unlisted:`;
 
 /** Whether the digest is a node-local placeholder that will be replaced once the files have been hashed. */
 export function hasProvisionalDigest({ digest = '' }: RequiredDataTableRow): boolean {
-  return digest.startsWith(NODE_LOCAL_DIGEST_PREFIX) && !digest.startsWith(OVERSIZED_TREE_DIGEST_PREFIX);
+  return digest.startsWith(UNHASHED_FILES_DIGEST_PREFIX) && !digest.startsWith(OVERSIZED_FOLDER_DIGEST_PREFIX);
 }
 
 export const REQUIRED_DATA_TABLE_ROWS_MAX = 500;

@@ -7,7 +7,7 @@
  * - `best`: the highest [epoch, attempt] wins, then the earliest stamp, so that a displayed value is stable. The best
  *   value of each other `variant` is retained in `rivals`.
  */
-import type { JsonObject, JsonValue, WriteStamp } from './entry.js';
+import type { HybridTimeWriterStamp, JsonObject, JsonValue } from './entry.js';
 
 export type FieldMergeRule = 'last' | 'keys' | 'once' | 'best';
 
@@ -24,7 +24,7 @@ export interface AccountRecordPatch {
 
 export interface AttemptRankedFieldValue {
   rank: [number, number];
-  stamp: WriteStamp;
+  stamp: HybridTimeWriterStamp;
   value: JsonValue;
   variant?: string;
 }
@@ -34,14 +34,14 @@ export interface StampedAccountRecord {
   kind: string;
   id: string;
   /** The stamp of the earliest creation entry. Absent if only updates have arrived so far. */
-  created?: WriteStamp;
-  last: { [field: string]: [WriteStamp, JsonValue] };
-  keys: { [field: string]: { [key: string]: [WriteStamp, JsonValue] } };
+  created?: HybridTimeWriterStamp;
+  last: { [field: string]: [HybridTimeWriterStamp, JsonValue] };
+  keys: { [field: string]: { [key: string]: [HybridTimeWriterStamp, JsonValue] } };
   once: { [field: string]: true };
   best: { [field: string]: AttemptRankedFieldValue & { rivals?: AttemptRankedFieldValue[] } };
   /**
    * When this node applied the last change, in ms. Node-local, and ignored when comparing views. See
-   * `ChangeTimestampSource`.
+   * `MonotonicUpdateTimeClock`.
    */
   applied: number;
 }

@@ -1,10 +1,10 @@
 /** An account's records as the API reads them. A record is visible only once its creation entry has been applied. */
 
-import { CLOCK_ERROR_THRESHOLD_MS } from '../runtime/cautious-clock.js';
+import { WRONG_CLOCK_SKEW_THRESHOLD_MS } from '../runtime/cautious-clock.js';
 import type { AccountViewChangeFeed } from './changes.js';
 import { type DatasetContent, getPrimaryFile } from './content.js';
 import type { JsonObject } from './entry.js';
-import type { AccountLogRecordBase, ReferencedBlob } from './kind.js';
+import type { AccountLogRecordBase, BlobReferencedByLogEntry } from './kind.js';
 import type { CollectionRecord } from './kinds/collection.js';
 import type { DatasetRecord } from './kinds/dataset.js';
 import type { JobRecord } from './kinds/job.js';
@@ -12,7 +12,7 @@ import {
   ACCOUNT_RECORD_KIND_DEFINITIONS,
   type AccountRecordKind,
   type AccountRecordsByKind,
-  getRecordKind,
+  getAccountRecordKindDefinition,
 } from './kinds.js';
 
 export type { AccountRecord, ApiKeyRecord, RevokedSessionRecord } from './kinds/account.js';
@@ -109,10 +109,10 @@ function withMoreFiles(
 }
 
 /** Yields every blob that the account's records currently need, possibly with duplicates. */
-export function* listNeededBlobs(view: AccountView): Generator<ReferencedBlob, void, undefined> {
+export function* listNeededBlobs(view: AccountView): Generator<BlobReferencedByLogEntry, void, undefined> {
   const outcomeOf = (job: string) => view.get('job', job)?.outcome;
   for (const kind of Object.keys(ACCOUNT_RECORD_KIND_DEFINITIONS) as AccountRecordKind[]) {
-    const needs = getRecordKind(kind)?.needs;
+    const needs = getAccountRecordKindDefinition(kind)?.needs;
     if (needs) for (const record of view.list(kind)) yield* needs(record, outcomeOf);
   }
 }
@@ -140,5 +140,5 @@ export function getLastChangeTime(...records: readonly Pick<AccountLogRecordBase
 
 /** Returns the creation time for display. If a wrong clock put it after the last change, returns that change's time. */
 export function getCreationTime({ createdAt, applied }: { createdAt: number; applied: number }): number {
-  return applied > 0 && createdAt > applied + CLOCK_ERROR_THRESHOLD_MS ? applied : createdAt;
+  return applied > 0 && createdAt > applied + WRONG_CLOCK_SKEW_THRESHOLD_MS ? applied : createdAt;
 }

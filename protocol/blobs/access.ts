@@ -12,7 +12,7 @@ export interface BlobAccessPolicy {
   mayHold(peer: string, ref: BlobRef): BlobAccessDecision | Promise<BlobAccessDecision>;
 }
 
-export interface CorruptDataReport {
+export interface CorruptBlobFromPeerReport {
   peer: string;
   id: BlobId;
   /** Index of the corrupt chunk, or undefined if the manifest was invalid. */

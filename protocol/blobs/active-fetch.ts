@@ -17,23 +17,23 @@ import {
   BLOB_FETCH_SOURCES_MAX,
   BLOB_GET_CHUNKS_MAX,
   CONCURRENT_SOURCES_PER_BLOB_FETCH,
-  FAST_CHANNEL_BYTES_MIN,
-  PROTOCOL_LIMITS,
+  FAST_CHANNEL_TRANSFER_BYTES_MIN,
+  LIBP2P_PROTOCOL_LIMITS,
 } from '../wire/limits.js';
-import type { CorruptDataReport } from './access.js';
+import type { CorruptBlobFromPeerReport } from './access.js';
 import { BlobChunkBitmap } from './bitmap.js';
 import type {
   BlobId,
   BlobRef,
   BlobStore,
   BufferOrBuffers,
-  IncomingBlob,
-  IncomingBlobCallback,
+  FetchingBlobReader,
+  FetchingBlobReaderCallback,
   PartialBlob,
 } from './blob.js';
 import { blobErrors } from './errors.js';
 import { type FastTransferChannel, isTransferConnectionError } from './fast-channel.js';
-import { ChunkFetchScheduler, type ChunkRange } from './fetch-plan.js';
+import { type BlobChunkRange, ChunkFetchScheduler } from './fetch-plan.js';
 import { createBlobProtocolError, encodeBlobRequest, readBlobGetReply, readChunkHeader } from './frames.js';
 import { chunkCount, chunkLength, getBlobManifestByteLength, verifyManifest } from './manifest.js';
 import type { SmallBlobClient } from './small-gets.js';
@@ -53,7 +53,7 @@ export interface BlobFetchDeps {
   blobs: Pick<BlobStore, 'size' | 'partial'>;
   clock: Clock;
   log: Logger;
-  onWrongBytes?: (report: CorruptDataReport) => void;
+  onWrongBytes?: (report: CorruptBlobFromPeerReport) => void;
 }
 
 const BUSY_RETRY_MS = 250;
@@ -71,7 +71,7 @@ const READ_GETS_MAX = 8;
 /** Interval at which another source is added while a reader waits for the manifest. */
 const READ_HEDGE_MS = 250;
 
-export class ActiveBlobFetch implements IncomingBlob {
+export class ActiveBlobFetch implements FetchingBlobReader {
   /** Settles when the fetch succeeds or fails. Cleanup may still be running. */
   readonly ended: Promise<BlobRef>;
   private settle: { resolve: (ref: BlobRef) => void; reject: (error: unknown) => void } | undefined;
@@ -117,7 +117,7 @@ export class ActiveBlobFetch implements IncomingBlob {
     if (this.isStarted) this.advance();
   }
 
-  addReader(onIncoming: IncomingBlobCallback): void {
+  addReader(onIncoming: FetchingBlobReaderCallback): void {
     this.isRead = true;
     if (this.plan !== undefined) onIncoming(this);
     else if (this.settle !== undefined) {
@@ -266,7 +266,7 @@ export class ActiveBlobFetch implements IncomingBlob {
     try {
       await withSourceConnection(stream, { clock, signal }, async (connection) => {
         if (this.plan === undefined) await this.begin(connection);
-        if ((this.plan?.left ?? 0) * BLOB_CHUNK_BYTES >= FAST_CHANNEL_BYTES_MIN)
+        if ((this.plan?.left ?? 0) * BLOB_CHUNK_BYTES >= FAST_CHANNEL_TRANSFER_BYTES_MIN)
           lane.ask(() => this.workAvailable.tell());
         await this.fetchChunks(connection, lane);
       });
@@ -320,7 +320,7 @@ export class ActiveBlobFetch implements IncomingBlob {
    * @throws The errors of `BlobStore.partial`
    */
   private async open(manifest: Uint8Array): Promise<void> {
-    const until = this.deps.clock.monotonic() + PROTOCOL_LIMITS.blob.deadlineMs;
+    const until = this.deps.clock.monotonic() + LIBP2P_PROTOCOL_LIMITS.blob.deadlineMs;
     while (true) {
       try {
         this.partial = await this.deps.blobs.partial(this.id, manifest);
@@ -345,7 +345,7 @@ export class ActiveBlobFetch implements IncomingBlob {
 
   /** Fetches chunks on this stream until the blob is complete or the fast channel `lane` is ready to take over. */
   private async fetchChunks({ peer, stream, reader }: BlobSourceConnection, lane?: PendingFastChannel): Promise<void> {
-    const requested: ChunkRange[] = [];
+    const requested: BlobChunkRange[] = [];
     let depth = BLOB_CHUNK_REQUESTS_PER_SOURCE;
     while (!this.stop.signal.aborted) {
       while (requested.length < depth && lane?.stream === undefined) {
@@ -388,7 +388,7 @@ export class ActiveBlobFetch implements IncomingBlob {
       throw createBlobProtocolError(`the blob size is ${size}, expected ${expected}`);
   }
 
-  private async receive(peer: string, reader: FrameReader, { start, count }: ChunkRange): Promise<void> {
+  private async receive(peer: string, reader: FrameReader, { start, count }: BlobChunkRange): Promise<void> {
     for (let chunk = start; chunk < start + count; chunk++) {
       const piece = await readChunkHeader(reader);
       if (piece.givenUp !== undefined) throw blobErrors('refused', { ...piece.givenUp });
@@ -416,7 +416,7 @@ export class ActiveBlobFetch implements IncomingBlob {
     this.progress.tell();
   }
 
-  private report(report: CorruptDataReport): void {
+  private report(report: CorruptBlobFromPeerReport): void {
     this.deps.log.warn(
       { peer: report.peer, blob: report.id, chunk: report.chunk },
       'received corrupt data from a source',

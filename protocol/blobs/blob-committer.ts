@@ -40,18 +40,18 @@ export interface BlobFileToCommit extends BlobRef {
   manifest: Uint8Array;
 }
 
-export interface SmallBlobToCommit extends BlobRef {
+export interface InMemoryBlobToCommit extends BlobRef {
   bytes: Uint8Array;
   manifest: Uint8Array;
 }
 
 /** Enables deferred syncing of small blobs. Without it, they are synced before being recorded, like other blobs. */
-export interface DeferredFsyncDeps {
+export interface DeferredBlobFsyncDeps {
   backlog: Pick<SmallBlobFsyncQueue, 'hasRoom' | 'add' | 'forget'>;
   create: NonNullable<DiskOperations['create']>;
 }
 
-type PendingCommit = (BlobFileToCommit | SmallBlobToCommit) & {
+type PendingCommit = (BlobFileToCommit | InMemoryBlobToCommit) & {
   resolve: () => void;
   reject: (error: unknown) => void;
 };
@@ -77,7 +77,7 @@ export class BlobCommitter {
       log: Logger;
       random?: Random;
       offsite?: RemoteBlobStorage | undefined;
-      small?: DeferredFsyncDeps | undefined;
+      small?: DeferredBlobFsyncDeps | undefined;
     },
     private readonly folder: string,
   ) {}
@@ -114,7 +114,7 @@ export class BlobCommitter {
   }
 
   /** Commits a blob. If it already exists, renews its retention, leaves the source file in place and returns false. */
-  async place(placement: BlobFileToCommit | SmallBlobToCommit): Promise<boolean> {
+  async place(placement: BlobFileToCommit | InMemoryBlobToCommit): Promise<boolean> {
     const { index, keeping } = this.deps;
     const checking = this.checkExisting?.(placement.blob);
     if (checking !== undefined) await checking;
@@ -143,7 +143,7 @@ export class BlobCommitter {
     return offsite.put(placement, placement.file).then(() => this.enqueue(placement));
   }
 
-  private async placeBytes(placement: SmallBlobToCommit): Promise<void> {
+  private async placeBytes(placement: InMemoryBlobToCommit): Promise<void> {
     try {
       if (await this.writes.run(() => this.createUnsynced(placement))) await this.enqueue(placement);
       else await this.placeSynced(placement);
@@ -153,7 +153,7 @@ export class BlobCommitter {
   }
 
   /** Writes a small blob's file without syncing. Returns false if the caller must use a synced write instead. */
-  private async createUnsynced({ blob, bytes }: SmallBlobToCommit): Promise<boolean> {
+  private async createUnsynced({ blob, bytes }: InMemoryBlobToCommit): Promise<boolean> {
     const { small } = this.deps;
     if (!small?.backlog.hasRoom) return false;
     try {
@@ -166,7 +166,7 @@ export class BlobCommitter {
     }
   }
 
-  private async placeSynced({ bytes, ...described }: SmallBlobToCommit): Promise<void> {
+  private async placeSynced({ bytes, ...described }: InMemoryBlobToCommit): Promise<void> {
     const file = this.tempFile();
     try {
       await this.writes.run(() => writeReadOnlyFile(this.deps.disk, file, bytes));
@@ -177,7 +177,7 @@ export class BlobCommitter {
     }
   }
 
-  private enqueue(placement: BlobFileToCommit | SmallBlobToCommit): Promise<void> {
+  private enqueue(placement: BlobFileToCommit | InMemoryBlobToCommit): Promise<void> {
     return new Promise<void>((resolve, reject) => {
       this.waiting.push({ resolve, reject, ...placement });
       this.flushing ??= this.flush();

@@ -5,14 +5,14 @@
  */
 import { z } from 'zod';
 import type { KeyValueStore, KeyValueWriteOp } from '../runtime/store/store.js';
-import type { BlobId, BlobRef, DamagedBlob, RetainedBlob } from './blob.js';
+import type { BlobId, BlobRef, BlobRefWithLastKeptTime, DamagedBlob } from './blob.js';
 import { blobErrors } from './errors.js';
 import { getBlobManifestByteLength, hashSmallBlob } from './manifest.js';
 import type { SmallFileIo } from './small-files.js';
 
 export const BLOB_INDEX_DB_NAMESPACE = 'blob';
 export const BLOB_MANIFEST_DB_NAMESPACE = 'blob-manifest';
-export const BLOB_CONTENT_NAMESPACE = 'blob-bytes';
+export const SMALL_BLOB_CONTENT_DB_NAMESPACE = 'blob-bytes';
 /** Maximum size of a small blob, for which writing the content twice is cheaper than syncing its file and folder. */
 export const SMALL_BLOB_BYTES_MAX = 32 * 1024;
 const PIECE_BYTES = 1024 * 1024;
@@ -89,7 +89,7 @@ export class BlobIndex {
   async record(blobs: readonly NewBlob[], addedAt: number): Promise<void> {
     const ops: KeyValueWriteOp[] = [];
     for (const { blob, size, manifest, bytes } of blobs) {
-      if (bytes !== undefined) ops.push({ ns: BLOB_CONTENT_NAMESPACE, key: blob, value: bytes });
+      if (bytes !== undefined) ops.push({ ns: SMALL_BLOB_CONTENT_DB_NAMESPACE, key: blob, value: bytes });
       ops.push({ ns: BLOB_INDEX_DB_NAMESPACE, key: blob, value: JSON.stringify({ size, addedAt, state: 'here' }) });
       for (let start = 0, piece = 0; start < manifest.length; start += PIECE_BYTES, piece++) {
         const value = manifest.subarray(start, start + PIECE_BYTES);
@@ -118,17 +118,17 @@ export class BlobIndex {
 
   /** Returns a small blob's content from its store row. Undefined if there is no row or it does not match the id. */
   async row(id: BlobId): Promise<Uint8Array | undefined> {
-    const bytes = await this.deps.store.get(BLOB_CONTENT_NAMESPACE, id);
+    const bytes = await this.deps.store.get(SMALL_BLOB_CONTENT_DB_NAMESPACE, id);
     return bytes !== undefined && hashSmallBlob(bytes).blob === id ? bytes : undefined;
   }
 
   async *rowIds(): AsyncGenerator<BlobId, void, undefined> {
-    for await (const [id] of this.deps.store.iterate(BLOB_CONTENT_NAMESPACE)) yield id;
+    for await (const [id] of this.deps.store.iterate(SMALL_BLOB_CONTENT_DB_NAMESPACE)) yield id;
   }
 
   async dropRows(ids: readonly BlobId[]): Promise<void> {
     if (ids.length > 0)
-      await this.deps.store.commit(ids.map((key) => ({ ns: BLOB_CONTENT_NAMESPACE, key, delete: true })));
+      await this.deps.store.commit(ids.map((key) => ({ ns: SMALL_BLOB_CONTENT_DB_NAMESPACE, key, delete: true })));
   }
 
   /** Returns when the blob was stored or its retention was last renewed. Undefined if the blob is absent. */
@@ -192,7 +192,7 @@ export class BlobIndex {
   }
 
   /** Lists blobs in id order. Blobs added during iteration may or may not be included. */
-  async *list(after?: BlobId): AsyncGenerator<RetainedBlob, void, undefined> {
+  async *list(after?: BlobId): AsyncGenerator<BlobRefWithLastKeptTime, void, undefined> {
     const range = after === undefined ? {} : { gt: after };
     for await (const [blob, value] of this.deps.store.iterate(BLOB_INDEX_DB_NAMESPACE, range)) {
       const size = this.sizes.get(blob);
@@ -222,8 +222,8 @@ export function parseBlobRecordRow({ ns, key }: { ns: string; key: string }, val
 }
 
 /** Returns the id of the small blob whose content a store row holds. Undefined for other rows. */
-export function getContentRowBlobId({ ns, key }: { ns: string; key: string }): BlobId | undefined {
-  return ns === BLOB_CONTENT_NAMESPACE ? key : undefined;
+export function getSmallBlobIdFromDbKey({ ns, key }: { ns: string; key: string }): BlobId | undefined {
+  return ns === SMALL_BLOB_CONTENT_DB_NAMESPACE ? key : undefined;
 }
 
 function pieceKey(id: BlobId, piece: number): string {
@@ -240,7 +240,7 @@ function readRecord(id: BlobId, value: Uint8Array): BlobRecord {
 
 function removalOps(id: BlobId, size: number): KeyValueWriteOp[] {
   const ops: KeyValueWriteOp[] = [{ ns: BLOB_INDEX_DB_NAMESPACE, key: id, delete: true }];
-  if (size <= SMALL_BLOB_BYTES_MAX) ops.push({ ns: BLOB_CONTENT_NAMESPACE, key: id, delete: true });
+  if (size <= SMALL_BLOB_BYTES_MAX) ops.push({ ns: SMALL_BLOB_CONTENT_DB_NAMESPACE, key: id, delete: true });
   for (let start = 0, piece = 0; start < getBlobManifestByteLength(size); start += PIECE_BYTES, piece++) {
     ops.push({ ns: BLOB_MANIFEST_DB_NAMESPACE, key: pieceKey(id, piece), delete: true });
   }

@@ -23,11 +23,11 @@ import type {
   BlobReadHandle,
   BlobRecheckResult,
   BlobRef,
+  BlobRefWithLastKeptTime,
   BlobStore,
   DamagedBlob,
-  IncomingBlobCallback,
+  FetchingBlobReaderCallback,
   PartialBlob,
-  RetainedBlob,
 } from './blob.js';
 import { BlobCommitter } from './blob-committer.js';
 import { BlobIndex, type BlobIndexDeps, SMALL_BLOB_BYTES_MAX } from './blob-index.js';
@@ -36,7 +36,7 @@ import { BlobDeletionLock } from './deletion-lock.js';
 import { DirectIoWriter, supportsDirectWrites } from './direct-writes.js';
 import { type DiskOperations, getErrnoCode, systemDisk } from './disk.js';
 import { blobErrors } from './errors.js';
-import { BlobImporter } from './intake.js';
+import { FileAndStreamBlobWriter } from './intake.js';
 import { BlobIntegrityChecker } from './integrity.js';
 import { parseManifest, verifyManifest } from './manifest.js';
 import { countReceivedBytes, PartialBlobFile, type PartialBlobPaths, readSavedChunkBitmap } from './partial.js';
@@ -127,7 +127,7 @@ class FileBlobStore implements BlobStore {
   private readonly partials = new Map<BlobId, PartialBlob | undefined>();
   private readonly writes = new Semaphore(WRITE_CONCURRENCY);
   private readonly direct: DirectIoWriter | undefined;
-  private readonly intake: BlobImporter;
+  private readonly intake: FileAndStreamBlobWriter;
   readonly open?: (id: BlobId) => Promise<BlobReadHandle>;
   readonly problem?: () => string | null;
   readonly comparison?: () => { isUnderWay: boolean; missing: number };
@@ -135,7 +135,11 @@ class FileBlobStore implements BlobStore {
   readonly wasDamaged?: BlobIntegrityChecker['wasDamaged'];
   private readonly integrity?: BlobIntegrityChecker;
   readonly siblings?: SharedFolderBlobImporter;
-  readonly takeFromSibling?: (id: BlobId, signal: AbortSignal, onComing?: IncomingBlobCallback) => Promise<boolean>;
+  readonly takeFromSibling?: (
+    id: BlobId,
+    signal: AbortSignal,
+    onComing?: FetchingBlobReaderCallback,
+  ) => Promise<boolean>;
   /** Quarantines in progress. A new copy of the blob waits for them, so that its file is not quarantined too. */
   private readonly quarantining = new Map<BlobId, Promise<void>>();
   private stopped = false;
@@ -182,7 +186,7 @@ class FileBlobStore implements BlobStore {
       { freeBytes: () => disk.freeBytes(options.folder), storedBytes: () => index.bytes },
       options,
     );
-    this.intake = new BlobImporter({ ...deps, space: this.space, writes: this.writes }, options.folder);
+    this.intake = new FileAndStreamBlobWriter({ ...deps, space: this.space, writes: this.writes }, options.folder);
   }
 
   has(id: BlobId): boolean {
@@ -214,7 +218,7 @@ class FileBlobStore implements BlobStore {
     return this.deps.index.damaged();
   }
 
-  list(after?: BlobId): AsyncIterable<RetainedBlob> {
+  list(after?: BlobId): AsyncIterable<BlobRefWithLastKeptTime> {
     return this.deps.index.list(after);
   }
 
@@ -226,7 +230,7 @@ class FileBlobStore implements BlobStore {
     this.deps.keeping.refer(ids);
   }
 
-  remove(id: BlobId, canDelete: (kept: RetainedBlob) => Promise<boolean>): Promise<boolean> {
+  remove(id: BlobId, canDelete: (kept: BlobRefWithLastKeptTime) => Promise<boolean>): Promise<boolean> {
     if (this.stopped) return Promise.resolve(false);
     const size = this.size(id) ?? 0;
     return this.track(this.deps.keeping.remove(id, canDelete, () => this.deleteFile(id, size)));

@@ -10,7 +10,7 @@ export interface BlobRef {
   size: number;
 }
 
-export interface RetainedBlob extends BlobRef {
+export interface BlobRefWithLastKeptTime extends BlobRef {
   /** When the blob was stored, or last confirmed to a caller that relies on it, in Unix milliseconds. */
   keptAt: number;
 }
@@ -52,7 +52,7 @@ export interface PartialBlob {
 }
 
 /** Read access to a blob while it is still being fetched. */
-export interface IncomingBlob {
+export interface FetchingBlobReader {
   /**
    * Returns a verified chunk, fetching it with priority if necessary. Undefined once the whole blob is in the store.
    * @throws The fetch's error, or the signal's reason
@@ -61,7 +61,7 @@ export interface IncomingBlob {
 }
 
 /** Called when a blob's manifest has arrived, so that reading can start during the fetch. */
-export type IncomingBlobCallback = (incoming: IncomingBlob) => void;
+export type FetchingBlobReaderCallback = (incoming: FetchingBlobReader) => void;
 
 /** A readable handle to a blob's file or bucket object. */
 export interface BlobReadHandle {
@@ -81,7 +81,7 @@ export type BlobRecheckResult = 'whole' | 'wrong' | 'unreadable';
 export type BlobHashedCallback = (ref: BlobRef) => void;
 
 /** The consumer for which a blob is verified. A job can wait for a full check; a download or preview cannot. */
-export type BlobConsumerKind = 'job' | 'reader';
+export type BlobVerificationPurpose = 'job' | 'reader';
 
 export interface BlobStore extends LifecycleService {
   has(id: BlobId): boolean;
@@ -105,7 +105,7 @@ export interface BlobStore extends LifecycleService {
    * copy.
    * @throws The signal's reason
    */
-  takeFromSibling?(id: BlobId, signal: AbortSignal, onIncoming?: IncomingBlobCallback): Promise<boolean>;
+  takeFromSibling?(id: BlobId, signal: AbortSignal, onIncoming?: FetchingBlobReaderCallback): Promise<boolean>;
   manifest(id: BlobId): Promise<BlobManifest>;
   /** Fast, unverified read of a small blob. If it returns undefined, use `read`, which reports any error. */
   readSmall?(id: BlobId): Promise<Uint8Array | undefined>;
@@ -133,7 +133,7 @@ export interface BlobStore extends LifecycleService {
    * Whether the blob's file is present and intact (integrity.ts). A damaged file is quarantined so that it can be
    * fetched again. Callers share one check, so `signal` should abort only at shutdown. Not available with a bucket.
    */
-  verify?(id: BlobId, user: BlobConsumerKind, signal?: AbortSignal): Promise<boolean>;
+  verify?(id: BlobId, user: BlobVerificationPurpose, signal?: AbortSignal): Promise<boolean>;
   /**
    * Whether any of a job's input blobs is damaged, or was damaged and replaced in the last `ranMs`. Not available with
    * a bucket.
@@ -146,7 +146,7 @@ export interface BlobStore extends LifecycleService {
   /** Lists the blobs that must be fetched again because they are quarantined or their file is missing. */
   damaged(): readonly DamagedBlob[];
   /** Lists blobs in id order, starting after the given id. */
-  list(after?: BlobId): AsyncIterable<RetainedBlob>;
+  list(after?: BlobId): AsyncIterable<BlobRefWithLastKeptTime>;
   /**
    * Returns which of the blobs are present, and durably restarts their retention period so that the caller can rely on
    * them.
@@ -158,7 +158,7 @@ export interface BlobStore extends LifecycleService {
    * Deletes a blob if `canDelete` agrees and the blob is not stored, confirmed or referenced meanwhile. Returns whether
    * it was deleted. A crash leaves the blob either intact or deleted.
    */
-  remove(id: BlobId, canDelete: (kept: RetainedBlob) => Promise<boolean>): Promise<boolean>;
+  remove(id: BlobId, canDelete: (kept: BlobRefWithLastKeptTime) => Promise<boolean>): Promise<boolean>;
   /** Deletes a blob's quarantined and partial files. Returns false if the blob is stored or being fetched. */
   removeRemnants?(id: BlobId): Promise<boolean>;
   /** Suspends all deletions, for a backup. Call the returned function exactly once to resume them. */

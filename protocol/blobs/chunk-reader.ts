@@ -3,7 +3,7 @@
  * may run concurrently. The last blob's file stays open, because chunks are requested in order.
  */
 import { open } from 'node:fs/promises';
-import type { ByteStream } from '../runtime/p2p/host.js';
+import type { P2pByteStream } from '../runtime/p2p/host.js';
 import { BLOB_CHUNK_BYTES } from '../wire/limits.js';
 import type { BlobId, BlobManifest, BlobReadHandle, BlobStore } from './blob.js';
 import { getErrnoCode } from './disk.js';
@@ -57,7 +57,7 @@ export class VerifyingBlobChunkReader {
    * Returns an it-pipe transform, placed before `batchIntoPackets`, that recycles chunk buffers if the stream copies
    * its writes. Fresh memory costs a page fault per 4 KiB.
    */
-  reusing({ copiesWrites }: Pick<ByteStream, 'copiesWrites'>) {
+  reusing({ copiesWrites }: Pick<P2pByteStream, 'copiesWrites'>) {
     const { spare } = this;
     return async function* (
       pieces: AsyncIterable<BlobChunkMessage>,

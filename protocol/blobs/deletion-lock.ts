@@ -9,7 +9,7 @@
  * The opposite order would look like damage.
  */
 import type { Clock } from '../runtime/clock.js';
-import type { BlobId, RetainedBlob } from './blob.js';
+import type { BlobId, BlobRefWithLastKeptTime } from './blob.js';
 import type { BlobIndex } from './blob-index.js';
 
 interface Removal {
@@ -73,7 +73,7 @@ export class BlobDeletionLock {
 
   async remove(
     id: BlobId,
-    canDelete: (kept: RetainedBlob) => Promise<boolean>,
+    canDelete: (kept: BlobRefWithLastKeptTime) => Promise<boolean>,
     deleteFile: () => Promise<void>,
   ): Promise<boolean> {
     const { index } = this.deps;

@@ -2,10 +2,10 @@
  * Messages of `/galaxy/lane/1`, which negotiates a fast transfer channel for blobs. See docs/design/protocol/blob.md.
  */
 import { z } from 'zod';
-import { FAST_CHANNEL_CONNECTIONS_MAX } from '../runtime/p2p/host.js';
+import { CONNECTIONS_PER_FAST_CHANNEL_MAX } from '../runtime/p2p/host.js';
 import { defineChannel } from '../wire/channel.js';
 
-export const FAST_CHANNEL_NAME_BYTES = 16;
+export const FAST_CHANNEL_CREDENTIAL_ID_BYTES = 16;
 export const FAST_CHANNEL_KEY_BYTES = 32;
 export const FAST_CHANNEL_ADDRESSES_MAX = 32;
 
@@ -14,7 +14,7 @@ const invitation = {
   name: z.string().regex(/^[0-9a-f]{32}$/),
   key: z.string().regex(/^[0-9a-f]{64}$/),
   addresses: z.array(z.string().min(1).max(512)).max(FAST_CHANNEL_ADDRESSES_MAX),
-  stripes: z.number().int().min(1).max(FAST_CHANNEL_CONNECTIONS_MAX).optional(),
+  stripes: z.number().int().min(1).max(CONNECTIONS_PER_FAST_CHANNEL_MAX).optional(),
 };
 
 const dialled = z.object({ type: z.literal('dialled'), ok: z.boolean() });

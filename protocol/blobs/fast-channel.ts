@@ -10,26 +10,26 @@ import type { Logger } from '../runtime/logging/logger.js';
 import { LruCache } from '../runtime/lru-cache.js';
 import type {
   AwaitedInboundFastChannel,
-  ByteStream,
   FastChannelStream,
   FastChannelTransport,
+  P2pByteStream,
   P2pHost,
 } from '../runtime/p2p/host.js';
 import { type Random, randomHex } from '../runtime/random.js';
 import { raceWithAbortSignal, runWithTimeout, waitAtMost } from '../runtime/waiting/deadline.js';
 import { openChannel, serveChannel } from '../wire/channel.js';
 import {
-  FAST_CHANNEL_BACKOFF_MS,
   FAST_CHANNEL_BROKEN_BACKOFF_MS,
   FAST_CHANNEL_DIAL_TIMEOUT_MS,
+  FAST_CHANNEL_OPEN_FAILED_BACKOFF_MS,
+  LIBP2P_PROTOCOL_LIMITS,
   LIBP2P_PROTOCOLS,
-  PROTOCOL_LIMITS,
   TRACKED_PEERS_MAX,
 } from '../wire/limits.js';
 import {
   FAST_CHANNEL_ADDRESSES_MAX,
+  FAST_CHANNEL_CREDENTIAL_ID_BYTES,
   FAST_CHANNEL_KEY_BYTES,
-  FAST_CHANNEL_NAME_BYTES,
   fastChannelNegotiation,
 } from './fast-channel-messages.js';
 import { createBlobProtocolError } from './frames.js';
@@ -89,12 +89,12 @@ export class FastTransferChannel {
   }
 
   /** Opens a fast channel to a peer. Returns undefined on failure or abort; never rejects. */
-  async open(peer: string, role: 'receiver' | 'sender', signal?: AbortSignal): Promise<ByteStream | undefined> {
+  async open(peer: string, role: 'receiver' | 'sender', signal?: AbortSignal): Promise<P2pByteStream | undefined> {
     const { host, clock } = this.deps;
     const { lanes } = host;
     if (lanes === undefined || !this.mayOpen(peer)) return undefined;
     try {
-      return await runWithTimeout(clock, PROTOCOL_LIMITS.lane.deadlineMs, signal, (limit) =>
+      return await runWithTimeout(clock, LIBP2P_PROTOCOL_LIMITS.lane.deadlineMs, signal, (limit) =>
         this.request(lanes, peer, role === 'receiver', limit),
       );
     } catch (error) {
@@ -108,12 +108,12 @@ export class FastTransferChannel {
   }
 
   /** Accepts fast channels and passes each to the given `/galaxy/blob/1` stream handler. */
-  async serve(handleStream: (stream: ByteStream) => Promise<void>): Promise<void> {
+  async serve(handleStream: (stream: P2pByteStream) => Promise<void>): Promise<void> {
     const { host, clock } = this.deps;
     const { lanes } = host;
     if (lanes === undefined) return;
     await serveChannel({ host, clock }, fastChannelNegotiation, async (control) => {
-      const lane = await runWithTimeout(clock, PROTOCOL_LIMITS.lane.deadlineMs, undefined, async (limit) => {
+      const lane = await runWithTimeout(clock, LIBP2P_PROTOCOL_LIMITS.lane.deadlineMs, undefined, async (limit) => {
         const theirs = await control.receive(limit);
         if (theirs?.type !== 'ask')
           throw createBlobProtocolError('fast channel negotiation must start with an "ask" message');
@@ -126,7 +126,7 @@ export class FastTransferChannel {
       try {
         await handleStream(lane);
         // The initiator closes the control stream after it has read all data.
-        await waitAtMost(clock, PROTOCOL_LIMITS.lane.deadlineMs, Promise.all([lane.closeWrite(), tied]));
+        await waitAtMost(clock, LIBP2P_PROTOCOL_LIMITS.lane.deadlineMs, Promise.all([lane.closeWrite(), tied]));
       } finally {
         lane.abort(new Error('the blob exchange has finished'));
       }
@@ -178,7 +178,7 @@ export class FastTransferChannel {
   ): Promise<FastChannelStream> {
     const { host, random } = this.deps;
     const ours = {
-      name: randomHex(random, FAST_CHANNEL_NAME_BYTES),
+      name: randomHex(random, FAST_CHANNEL_CREDENTIAL_ID_BYTES),
       key: randomHex(random, FAST_CHANNEL_KEY_BYTES),
       addresses: host.addresses().slice(0, FAST_CHANNEL_ADDRESSES_MAX),
       ...(stripes > 1 && { stripes }),
@@ -235,14 +235,19 @@ export class FastTransferChannel {
     } catch (error) {
       signal.throwIfAborted();
       this.dialFailures.set(peer, {
-        until: clock.monotonic() + FAST_CHANNEL_BACKOFF_MS,
+        until: clock.monotonic() + FAST_CHANNEL_OPEN_FAILED_BACKOFF_MS,
         reason: getErrorMessage(error),
       });
       return undefined;
     }
   }
 
-  private backOff(lanes: FastChannelTransport, peer: string, error: unknown, ms = FAST_CHANNEL_BACKOFF_MS): void {
+  private backOff(
+    lanes: FastChannelTransport,
+    peer: string,
+    error: unknown,
+    ms = FAST_CHANNEL_OPEN_FAILED_BACKOFF_MS,
+  ): void {
     const { clock, log } = this.deps;
     lanes.counts.missed += 1;
     if (this.mayOpen(peer)) {

@@ -14,7 +14,7 @@ const SOURCES_PER_CHUNK_MAX = 2;
  */
 export const CHUNKS_BEFORE_DUPLICATE_FETCH = 24;
 
-export interface ChunkRange {
+export interface BlobChunkRange {
   start: number;
   count: number;
 }
@@ -62,7 +62,7 @@ export class ChunkFetchScheduler {
   }
 
   /** Assigns the next chunk range to a source. Returns undefined if there is currently no work for it. */
-  take(source: string, countMax: number): ChunkRange | undefined {
+  take(source: string, countMax: number): BlobChunkRange | undefined {
     return (
       this.takeWanted(source, countMax) ??
       this.takeReturned(source, countMax) ??
@@ -72,7 +72,7 @@ export class ChunkFetchScheduler {
   }
 
   /** Assigns to a source the chunks that were requested from it outside of `take`. */
-  claim(source: string, { start, count }: ChunkRange): void {
+  claim(source: string, { start, count }: BlobChunkRange): void {
     for (let chunk = start; chunk < start + count; chunk++)
       if (!this.received.has(chunk)) this.assignChunk(source, chunk);
   }
@@ -98,7 +98,7 @@ export class ChunkFetchScheduler {
     this.returned.sort((a, b) => a - b);
   }
 
-  private takeWanted(source: string, countMax: number): ChunkRange | undefined {
+  private takeWanted(source: string, countMax: number): BlobChunkRange | undefined {
     const isOvertaken = (chunk: number) =>
       this.outstanding.get(chunk)?.includes(source) === false &&
       this.received.count - (this.assignedAt.get(chunk) ?? 0) >= CHUNKS_BEFORE_DUPLICATE_FETCH;
@@ -114,7 +114,7 @@ export class ChunkFetchScheduler {
     return undefined;
   }
 
-  private takeReturned(source: string, countMax: number): ChunkRange | undefined {
+  private takeReturned(source: string, countMax: number): BlobChunkRange | undefined {
     this.returned = this.returned.filter((chunk) => !this.received.has(chunk));
     const start = this.returned[0];
     if (start === undefined) return undefined;
@@ -124,7 +124,7 @@ export class ChunkFetchScheduler {
     return this.assignRange(source, start, count);
   }
 
-  private takeNew(source: string, countMax: number): ChunkRange | undefined {
+  private takeNew(source: string, countMax: number): BlobChunkRange | undefined {
     if (this.assigned.isFull) return undefined;
     while (this.assigned.has(this.cursor)) this.cursor = (this.cursor + 1) % this.assigned.length;
     const start = this.cursor;
@@ -133,7 +133,7 @@ export class ChunkFetchScheduler {
     return this.assignRange(source, start, count);
   }
 
-  private steal(source: string, countMax: number): ChunkRange | undefined {
+  private steal(source: string, countMax: number): BlobChunkRange | undefined {
     const isFree = (chunk: number) => {
       const sources = this.outstanding.get(chunk);
       return sources !== undefined && sources.length < SOURCES_PER_CHUNK_MAX && !sources.includes(source);
@@ -147,7 +147,7 @@ export class ChunkFetchScheduler {
     return undefined;
   }
 
-  private assignRange(source: string, start: number, count: number): ChunkRange {
+  private assignRange(source: string, start: number, count: number): BlobChunkRange {
     for (let chunk = start; chunk < start + count; chunk++) this.assignChunk(source, chunk);
     return { start, count };
   }

@@ -10,7 +10,7 @@ import {
   SMALL_BLOB_FETCH_CONCURRENCY,
 } from '../wire/limits.js';
 import { ActiveBlobFetch, type BlobFetchDeps, type BlobSourcePeer } from './active-fetch.js';
-import type { BlobId, BlobRef, IncomingBlobCallback } from './blob.js';
+import type { BlobId, BlobRef, FetchingBlobReaderCallback } from './blob.js';
 import { blobErrors } from './errors.js';
 import { canBatchBlobFetch } from './fetch-many.js';
 import { isBlobId } from './manifest.js';
@@ -27,7 +27,7 @@ export interface BlobFetchRequest {
   /** The peers to fetch from, in order of preference. */
   sources: readonly BlobSourcePeer[];
   /** Lets the caller read the blob while it is being fetched. */
-  onComing?: IncomingBlobCallback | undefined;
+  onComing?: FetchingBlobReaderCallback | undefined;
 }
 
 export class BlobFetcher implements LifecycleService {

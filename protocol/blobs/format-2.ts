@@ -4,7 +4,7 @@ import { dirname, join } from 'node:path';
 import { createFoldersDurably, fsyncPath } from '../runtime/folders.js';
 import type { MigrationStep } from '../runtime/store/migrations/migration.js';
 import { recreateBlobFile, syncAndVerifyFile } from './backlog.js';
-import { BLOB_CONTENT_NAMESPACE } from './blob-index.js';
+import { SMALL_BLOB_CONTENT_DB_NAMESPACE } from './blob-index.js';
 import { systemDisk } from './disk.js';
 
 const DELETE_BATCH_SIZE = 1000;
@@ -22,7 +22,7 @@ export const writeSmallBlobsToFilesStep: MigrationStep = {
     const subfolders = new Set<string>();
     progress(0, 1);
     await rm(aside, { force: true });
-    for await (const [blob, bytes] of store.iterate(BLOB_CONTENT_NAMESPACE)) {
+    for await (const [blob, bytes] of store.iterate(SMALL_BLOB_CONTENT_DB_NAMESPACE)) {
       const subfolder = join(blobs, blob.slice(-2));
       if (subfolders.size === 0) await createFoldersDurably(dirname(aside));
       if (!subfolders.has(subfolder)) await createFoldersDurably(subfolder);
@@ -35,7 +35,7 @@ export const writeSmallBlobsToFilesStep: MigrationStep = {
     for (const subfolder of subfolders) await fsyncPath(subfolder);
     while (written.length > 0) {
       await store.commit(
-        written.splice(0, DELETE_BATCH_SIZE).map((key) => ({ ns: BLOB_CONTENT_NAMESPACE, key, delete: true })),
+        written.splice(0, DELETE_BATCH_SIZE).map((key) => ({ ns: SMALL_BLOB_CONTENT_DB_NAMESPACE, key, delete: true })),
       );
     }
     progress(1, 1);

@@ -6,7 +6,7 @@ import {
   BLOB_HAVE_IDS_MAX,
   BLOB_OFFER_CHUNKS_MAX,
   BLOB_OFFER_ITEMS_MAX,
-  PROTOCOL_LIMITS,
+  LIBP2P_PROTOCOL_LIMITS,
 } from '../wire/limits.js';
 import {
   BlobConfirm,
@@ -68,7 +68,7 @@ export function encodeBlobRequest(request: BlobProtocolRequest): Uint8Array {
  */
 export async function readBlobRequest(reader: FrameReader): Promise<BlobProtocolRequest | undefined> {
   const limits = { offer: { items: BLOB_OFFER_ITEMS_MAX }, have: { ids: BLOB_HAVE_IDS_MAX } };
-  const frame = await reader.readFrame(PROTOCOL_LIMITS.blob.messageBytesMax);
+  const frame = await reader.readFrame(LIBP2P_PROTOCOL_LIMITS.blob.messageBytesMax);
   if (frame === undefined) return undefined;
   const { offer, get, have } = decode(BlobRequest, frame, limits);
   if ([offer, get, have].filter((part) => part !== undefined).length !== 1)
@@ -257,7 +257,7 @@ function decodeHeader<T>(reader: FrameReader, codec: Decoder<T>, frame: Uint8Arr
 }
 
 async function nextFrame(reader: FrameReader): Promise<Uint8Array> {
-  const frame = await reader.readFrame(PROTOCOL_LIMITS.blob.messageBytesMax);
+  const frame = await reader.readFrame(LIBP2P_PROTOCOL_LIMITS.blob.messageBytesMax);
   if (frame === undefined) throw createBlobProtocolError('the stream ended unexpectedly');
   return frame;
 }

@@ -3,20 +3,20 @@
  * direction counts, so waiting for a confirmation during a long upload does not time out.
  */
 import type { Cancel, Clock } from '../runtime/clock.js';
-import type { ByteStream } from '../runtime/p2p/host.js';
+import type { P2pByteStream } from '../runtime/p2p/host.js';
 import { blobErrors } from './errors.js';
 
 /** Maximum size of one write. Larger writes are split, so that progress is visible on a slow link. */
 const WRITE_BYTES = 256 * 1024;
 
-export class IdleTimeoutStream implements ByteStream {
+export class IdleTimeoutStream implements P2pByteStream {
   private waits = 0;
   private lastProgressAt = 0;
   private cancel: Cancel | undefined;
   private stalled: Error | undefined;
 
   constructor(
-    private readonly inner: ByteStream,
+    private readonly inner: P2pByteStream,
     private readonly clock: Clock,
     private readonly deadlineMs: number,
   ) {}

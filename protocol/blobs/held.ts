@@ -5,7 +5,7 @@ import { asError } from '../runtime/errors.js';
 import type { P2pHost } from '../runtime/p2p/host.js';
 import { runWithTimeout } from '../runtime/waiting/deadline.js';
 import { abortStreamOnSignal, FrameReader, writeFrame } from '../wire/bulk.js';
-import { BLOB_HAVE_IDS_MAX, LIBP2P_PROTOCOLS, PROTOCOL_LIMITS } from '../wire/limits.js';
+import { BLOB_HAVE_IDS_MAX, LIBP2P_PROTOCOL_LIMITS, LIBP2P_PROTOCOLS } from '../wire/limits.js';
 import type { BlobId } from './blob.js';
 import { encodeBlobRequest, readBlobHaveReply } from './frames.js';
 import { IdleTimeoutStream } from './guarded-stream.js';
@@ -24,10 +24,10 @@ export async function queryHeldBlobs(
   request: { peer: string; ids: readonly BlobId[] },
   signal?: AbortSignal,
 ): Promise<HeldBlobsReport> {
-  const inner = await runWithTimeout(deps.clock, PROTOCOL_LIMITS.blob.deadlineMs, signal, (limit) =>
+  const inner = await runWithTimeout(deps.clock, LIBP2P_PROTOCOL_LIMITS.blob.deadlineMs, signal, (limit) =>
     deps.host.openStream(request.peer, LIBP2P_PROTOCOLS.blob, limit),
   );
-  const stream = new IdleTimeoutStream(inner, deps.clock, PROTOCOL_LIMITS.blob.deadlineMs);
+  const stream = new IdleTimeoutStream(inner, deps.clock, LIBP2P_PROTOCOL_LIMITS.blob.deadlineMs);
   const unwatch = abortStreamOnSignal(stream, signal);
   const reader = new FrameReader(stream);
   const held = new Set<BlobId>();

@@ -21,7 +21,7 @@ import type { DiskSpaceReservation, DiskSpaceTracker } from './space.js';
 
 const READ_BYTES = 256 * 1024;
 
-export interface BlobImporterDeps {
+export interface FileAndStreamBlobWriterDeps {
   shelf: Pick<BlobCommitter, 'place' | 'tempFile'>;
   space: Pick<DiskSpaceTracker, 'reserve' | 'room'>;
   disk: Pick<DiskOperations, 'write'>;
@@ -31,13 +31,13 @@ export interface BlobImporterDeps {
   log: Logger;
 }
 
-export class BlobImporter {
+export class FileAndStreamBlobWriter {
   private readonly uploads = new Set<AbortController>();
   private stopped = false;
   private realFolder: string | undefined;
 
   constructor(
-    private readonly deps: BlobImporterDeps,
+    private readonly deps: FileAndStreamBlobWriterDeps,
     private readonly folder: string,
   ) {}
 

@@ -7,7 +7,7 @@ import { statSync } from 'node:fs';
 import { blake3 } from '../runtime/blake3.js';
 import type { Clock } from '../runtime/clock.js';
 import { isDomainError } from '../runtime/errors.js';
-import type { BlobConsumerKind, BlobId, BlobStore } from './blob.js';
+import type { BlobId, BlobStore, BlobVerificationPurpose } from './blob.js';
 import { splitIntoChunks } from './chunker.js';
 import { getErrnoCode } from './disk.js';
 import { computeBlobId, encodeBlobManifest } from './manifest.js';
@@ -15,7 +15,7 @@ import { PackedHashBuffer } from './recover.js';
 
 const MIB = 2 ** 20;
 /** Files up to these sizes are hashed before every use, since disk corruption does not change the modification time. */
-const ALWAYS_HASHED_BYTES: Record<BlobConsumerKind, number> = { job: 16 * MIB, reader: MIB };
+const ALWAYS_HASHED_BYTES: Record<BlobVerificationPurpose, number> = { job: 16 * MIB, reader: MIB };
 /** Maximum file size that is hashed before a download or preview, unless the file is known to have changed. */
 const READER_HASHED_BYTES_MAX = 64 * MIB;
 /**
@@ -93,7 +93,7 @@ export class BlobIntegrityChecker {
   }
 
   /** Whether the blob's file is present and intact. Quarantines a damaged file. */
-  async verify(blob: BlobId, user: BlobConsumerKind, signal?: AbortSignal): Promise<boolean> {
+  async verify(blob: BlobId, user: BlobVerificationPurpose, signal?: AbortSignal): Promise<boolean> {
     const size = this.blobs.size(blob);
     if (size === undefined) return false;
     const stamp = this.getFileStamp(blob);

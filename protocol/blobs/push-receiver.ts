@@ -7,16 +7,16 @@
 import { isDomainError } from '../runtime/errors.js';
 import { EventLoopYielder } from '../runtime/event-loop-yielder.js';
 import type { Logger } from '../runtime/logging/logger.js';
-import type { ByteStream } from '../runtime/p2p/host.js';
+import type { P2pByteStream } from '../runtime/p2p/host.js';
 import { type FrameReader, writeFrame } from '../wire/bulk.js';
 import {
   BLOB_AWAITING_FSYNC_BYTES_MAX,
   BLOB_OFFER_ITEMS_MAX,
-  BLOB_UNWRITTEN_BYTES_MAX,
-  BLOB_UNWRITTEN_CHUNKS_MAX,
+  BLOB_RECEIVE_BUFFER_BYTES_MAX,
+  BLOB_RECEIVE_BUFFER_CHUNKS_MAX,
   BLOBS_AWAITING_FSYNC_MAX,
 } from '../wire/limits.js';
-import type { BlobAccessDecision, BlobAccessPolicy, CorruptDataReport } from './access.js';
+import type { BlobAccessDecision, BlobAccessPolicy, CorruptBlobFromPeerReport } from './access.js';
 import { BlobChunkBitmap } from './bitmap.js';
 import type { BlobStore, PartialBlob } from './blob.js';
 import { blobErrors } from './errors.js';
@@ -38,7 +38,7 @@ export interface BlobPushReceiverDeps {
   blobs: Pick<BlobStore, 'keep' | 'partial'>;
   access: Pick<BlobAccessPolicy, 'mayHold'>;
   log: Logger;
-  onWrongBytes?: (report: CorruptDataReport) => void;
+  onWrongBytes?: (report: CorruptBlobFromPeerReport) => void;
 }
 
 type Permission = BlobAccessDecision | 'held';
@@ -57,8 +57,8 @@ interface IncomingItem {
 export class BlobPushReceiver {
   private readonly incoming = new Map<number, IncomingItem>();
   private readonly writing = new BackpressureWindow({
-    bytesMax: BLOB_UNWRITTEN_BYTES_MAX,
-    worksMax: BLOB_UNWRITTEN_CHUNKS_MAX,
+    bytesMax: BLOB_RECEIVE_BUFFER_BYTES_MAX,
+    worksMax: BLOB_RECEIVE_BUFFER_CHUNKS_MAX,
   });
   /** Limits concurrent syncs separately from writes, so that receiving continues while the disk syncs. */
   private readonly finishing = new BackpressureWindow({
@@ -70,7 +70,7 @@ export class BlobPushReceiver {
 
   constructor(
     private readonly deps: BlobPushReceiverDeps,
-    private readonly wire: { stream: ByteStream; reader: FrameReader },
+    private readonly wire: { stream: P2pByteStream; reader: FrameReader },
     private readonly options: { storeId: string },
   ) {}
 

@@ -6,7 +6,7 @@ import { pipe } from 'it-pipe';
 import type { Clock } from '../runtime/clock.js';
 import { asError, isDomainError } from '../runtime/errors.js';
 import type { Logger } from '../runtime/logging/logger.js';
-import type { ByteStream, P2pHost } from '../runtime/p2p/host.js';
+import type { P2pByteStream, P2pHost } from '../runtime/p2p/host.js';
 import { runWithTimeout } from '../runtime/waiting/deadline.js';
 import { abortStreamOnSignal, FrameReader, toStreamSink, writeFrame } from '../wire/bulk.js';
 import {
@@ -16,9 +16,9 @@ import {
   BLOB_OFFER_MANIFEST_BYTES_MAX,
   BLOB_READ_AHEAD_BYTES_MAX,
   BLOB_READ_AHEAD_CHUNKS_MAX,
-  FAST_CHANNEL_BYTES_MIN,
+  FAST_CHANNEL_TRANSFER_BYTES_MIN,
+  LIBP2P_PROTOCOL_LIMITS,
   LIBP2P_PROTOCOLS,
-  PROTOCOL_LIMITS,
 } from '../wire/limits.js';
 import type { BlobChunkBitmap } from './bitmap.js';
 import type { BlobId, BlobManifest, BlobRef, BlobStore } from './blob.js';
@@ -73,8 +73,8 @@ export interface BlobPushRequest {
 export async function pushBlobs(deps: BlobPushDeps, request: BlobPushRequest, signal?: AbortSignal): Promise<void> {
   let push: Push | undefined;
   const openPush = async (first: readonly BlobRef[]) => {
-    const isLarge = first.reduce((sum, { size }) => sum + size, 0) >= FAST_CHANNEL_BYTES_MIN;
-    const stream = await runWithTimeout(deps.clock, PROTOCOL_LIMITS.blob.deadlineMs, signal, async (limit) => {
+    const isLarge = first.reduce((sum, { size }) => sum + size, 0) >= FAST_CHANNEL_TRANSFER_BYTES_MIN;
+    const stream = await runWithTimeout(deps.clock, LIBP2P_PROTOCOL_LIMITS.blob.deadlineMs, signal, async (limit) => {
       const lane = isLarge ? await deps.fastLane?.open(request.peer, 'sender', limit) : undefined;
       return lane ?? deps.host.openStream(request.peer, LIBP2P_PROTOCOLS.blob, limit);
     });
@@ -136,7 +136,7 @@ interface OfferedItem {
 }
 
 class Push {
-  private readonly stream: ByteStream;
+  private readonly stream: P2pByteStream;
   private readonly reader: FrameReader;
   private readonly chunks: VerifyingBlobChunkReader;
   private readonly unwatch: () => void;
@@ -144,10 +144,10 @@ class Push {
   constructor(
     private readonly deps: BlobPushDeps,
     private readonly request: BlobPushRequest,
-    inner: ByteStream,
+    inner: P2pByteStream,
     private readonly signal: AbortSignal | undefined,
   ) {
-    this.stream = new IdleTimeoutStream(inner, deps.clock, PROTOCOL_LIMITS.blob.deadlineMs);
+    this.stream = new IdleTimeoutStream(inner, deps.clock, LIBP2P_PROTOCOL_LIMITS.blob.deadlineMs);
     this.reader = new FrameReader(this.stream);
     this.chunks = new VerifyingBlobChunkReader(deps.blobs);
     this.unwatch = abortStreamOnSignal(this.stream, signal);

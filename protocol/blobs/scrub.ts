@@ -14,7 +14,7 @@ import { BackgroundTasks, type LifecycleService } from '../runtime/lifecycle.js'
 import type { Logger } from '../runtime/logging/logger.js';
 import { type KeyValueStore, readJson } from '../runtime/store/store.js';
 import { WakeupSignal } from '../runtime/waiting/wakeup.js';
-import type { BlobId, BlobStore, RetainedBlob } from './blob.js';
+import type { BlobId, BlobRefWithLastKeptTime, BlobStore } from './blob.js';
 import { getErrnoCode } from './disk.js';
 import { verifyBlobContent } from './integrity.js';
 
@@ -142,7 +142,7 @@ export class BlobScrubber implements LifecycleService {
 
   private async checkBatch(signal: AbortSignal): Promise<void> {
     const { blobs, clock } = this.deps;
-    const batch: RetainedBlob[] = [];
+    const batch: BlobRefWithLastKeptTime[] = [];
     for await (const blob of blobs.list(this.round.after)) if (batch.push(blob) >= BATCH_SIZE) break;
     if (batch.length === 0) {
       const now = clock.now();

@@ -6,23 +6,23 @@ import { pipe } from 'it-pipe';
 import type { Clock } from '../runtime/clock.js';
 import { isDomainError } from '../runtime/errors.js';
 import type { Logger } from '../runtime/logging/logger.js';
-import type { ByteStream, P2pHost } from '../runtime/p2p/host.js';
+import type { P2pByteStream, P2pHost } from '../runtime/p2p/host.js';
 import { FrameReader, toStreamSink, writeFrame } from '../wire/bulk.js';
 import {
   BLOB_READ_AHEAD_BYTES_MAX,
   BLOB_READ_AHEAD_CHUNKS_MAX,
+  LIBP2P_PROTOCOL_LIMITS,
   LIBP2P_PROTOCOLS,
-  PROTOCOL_LIMITS,
 } from '../wire/limits.js';
 import type { BlobRefusal } from '../wire/messages/blob.pb.js';
 import { PeerRateLimiter } from '../wire/quota.js';
-import type { BlobAccessPolicy, CorruptDataReport } from './access.js';
+import type { BlobAccessPolicy, CorruptBlobFromPeerReport } from './access.js';
 import { BlobChunkBitmap } from './bitmap.js';
 import type { BlobId, BlobManifest, BlobStore } from './blob.js';
 import { VerifyingBlobChunkReader } from './chunk-reader.js';
 import { blobErrors } from './errors.js';
 import type { FastTransferChannel } from './fast-channel.js';
-import type { ChunkRange } from './fetch-plan.js';
+import type { BlobChunkRange } from './fetch-plan.js';
 import {
   type BlobChunkMessage,
   type BlobProtocolRequest,
@@ -56,7 +56,7 @@ export interface BlobServerDeps {
   clock: Clock;
   log: Logger;
   /** Called when a peer pushes a chunk that does not match its manifest. */
-  onWrongBytes?: (report: CorruptDataReport) => void;
+  onWrongBytes?: (report: CorruptBlobFromPeerReport) => void;
 }
 
 export interface BlobServerOptions {
@@ -68,13 +68,13 @@ export interface BlobServerOptions {
 }
 
 export async function serveBlobs(deps: BlobServerDeps, options: BlobServerOptions): Promise<void> {
-  const quota = new PeerRateLimiter({ perMinute: PROTOCOL_LIMITS.blob.callsPerMinuteMax });
-  const handleStream = async (inner: ByteStream) => {
-    const stream = new IdleTimeoutStream(inner, deps.clock, PROTOCOL_LIMITS.blob.deadlineMs);
+  const quota = new PeerRateLimiter({ perMinute: LIBP2P_PROTOCOL_LIMITS.blob.callsPerMinuteMax });
+  const handleStream = async (inner: P2pByteStream) => {
+    const stream = new IdleTimeoutStream(inner, deps.clock, LIBP2P_PROTOCOL_LIMITS.blob.deadlineMs);
     const session = new BlobSession(deps, options, stream);
     await session.run(() => quota.take(stream.remotePeer, deps.clock.monotonic()));
   };
-  await deps.host.handle(LIBP2P_PROTOCOLS.blob, PROTOCOL_LIMITS.blob, handleStream);
+  await deps.host.handle(LIBP2P_PROTOCOLS.blob, LIBP2P_PROTOCOL_LIMITS.blob, handleStream);
   await deps.fastLane?.serve(handleStream);
 }
 
@@ -89,7 +89,7 @@ class BlobSession {
   constructor(
     private readonly deps: BlobServerDeps,
     private readonly options: BlobServerOptions,
-    private readonly stream: ByteStream,
+    private readonly stream: P2pByteStream,
   ) {
     this.reader = new FrameReader(stream);
     this.chunks = new VerifyingBlobChunkReader(deps.blobs);
@@ -169,7 +169,7 @@ class BlobSession {
     chunks: VerifyingBlobChunkReader,
     id: BlobId,
     manifest: BlobManifest,
-    { start, count }: ChunkRange,
+    { start, count }: BlobChunkRange,
   ): Generator<ReadAheadTask<BlobChunkMessage>, void, undefined> {
     for (let chunk = start; chunk < start + count; chunk++) {
       yield {

@@ -4,14 +4,14 @@
  */
 import { type Clock, sleep } from '../runtime/clock.js';
 import { asError } from '../runtime/errors.js';
-import type { ByteStream } from '../runtime/p2p/host.js';
+import type { P2pByteStream } from '../runtime/p2p/host.js';
 import { raceWithAbortSignal } from '../runtime/waiting/deadline.js';
 import { Listeners } from '../runtime/waiting/listeners.js';
 import { encodeFrame, type FrameReader } from '../wire/bulk.js';
 import {
+  LIBP2P_PROTOCOL_LIMITS,
   PIPELINED_BLOB_BYTES_MAX,
   PIPELINED_BLOB_STREAMS_MAX,
-  PROTOCOL_LIMITS,
   SMALL_BLOB_FETCH_CONCURRENCY,
 } from '../wire/limits.js';
 import type { BlobRefusal } from '../wire/messages/blob.pb.js';
@@ -46,7 +46,7 @@ export class SmallBlobClient {
    * Limits requests to 75 % of the source's quota, leaving the rest for pushes and large fetches. Exceeding it aborts
    * the streams.
    */
-  private readonly quota = new PeerRateLimiter({ perMinute: PROTOCOL_LIMITS.blob.callsPerMinuteMax * 0.75 });
+  private readonly quota = new PeerRateLimiter({ perMinute: LIBP2P_PROTOCOL_LIMITS.blob.callsPerMinuteMax * 0.75 });
 
   constructor(private readonly deps: BlobSourceDialDeps) {}
 
@@ -96,7 +96,7 @@ class Pipeline {
   private readonly wakeups = new Listeners();
   private readonly requests: Request[] = [];
   private readonly unsent: Uint8Array[] = [];
-  private stream: ByteStream | undefined;
+  private stream: P2pByteStream | undefined;
   private isEnding = false;
 
   constructor(deps: BlobSourceDialDeps, source: BlobSourcePeer) {

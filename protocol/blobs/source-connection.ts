@@ -1,10 +1,10 @@
 /** A fetch's connection to one source, over a libp2p stream or a fast transfer channel. */
 import type { Clock } from '../runtime/clock.js';
 import { asError } from '../runtime/errors.js';
-import type { ByteStream, P2pHost } from '../runtime/p2p/host.js';
+import type { P2pByteStream, P2pHost } from '../runtime/p2p/host.js';
 import { runWithTimeout } from '../runtime/waiting/deadline.js';
 import { abortStreamOnSignal, FrameReader } from '../wire/bulk.js';
-import { BLOB_STREAM_CLOSE_TIMEOUT_MS, LIBP2P_PROTOCOLS, PROTOCOL_LIMITS } from '../wire/limits.js';
+import { BLOB_STREAM_CLOSE_TIMEOUT_MS, LIBP2P_PROTOCOL_LIMITS, LIBP2P_PROTOCOLS } from '../wire/limits.js';
 import type { FastTransferChannel } from './fast-channel.js';
 import { createBlobProtocolError } from './frames.js';
 import { IdleTimeoutStream } from './guarded-stream.js';
@@ -22,13 +22,13 @@ export interface BlobSourceDialDeps {
 
 export interface BlobSourceConnection {
   peer: string;
-  stream: ByteStream;
+  stream: P2pByteStream;
   reader: FrameReader;
 }
 
 /** A fast transfer channel that is negotiated in the background while the fetch continues over libp2p. */
 export class PendingFastChannel {
-  stream: ByteStream | undefined;
+  stream: P2pByteStream | undefined;
   isAwaited = false;
   private readonly cancellation = new AbortController();
   private opening: Promise<void> | undefined;
@@ -60,8 +60,8 @@ export function dialSource(
   { host, clock }: BlobSourceDialDeps,
   { peer, addresses }: BlobSourcePeer,
   signal: AbortSignal,
-): Promise<ByteStream> {
-  return runWithTimeout(clock, PROTOCOL_LIMITS.blob.deadlineMs, signal, async (limit) => {
+): Promise<P2pByteStream> {
+  return runWithTimeout(clock, LIBP2P_PROTOCOL_LIMITS.blob.deadlineMs, signal, async (limit) => {
     if (!host.isConnected(peer)) await host.connect(peer, addresses ?? [], limit);
     return host.openStream(peer, LIBP2P_PROTOCOLS.blob, limit);
   });
@@ -72,11 +72,11 @@ export function dialSource(
  * aborts.
  */
 export async function withSourceConnection(
-  inner: ByteStream,
+  inner: P2pByteStream,
   { clock, signal }: { clock: Clock; signal: AbortSignal },
   use: (connection: BlobSourceConnection) => Promise<void>,
 ): Promise<void> {
-  const stream = new IdleTimeoutStream(inner, clock, PROTOCOL_LIMITS.blob.deadlineMs);
+  const stream = new IdleTimeoutStream(inner, clock, LIBP2P_PROTOCOL_LIMITS.blob.deadlineMs);
   const unwatch = abortStreamOnSignal(stream, signal);
   try {
     const connection = { peer: inner.remotePeer, stream, reader: new FrameReader(stream) };

@@ -12,8 +12,8 @@ import { entityId, peerId, signedTokenSchema } from './shapes.js';
 const signInResponse = z.object({ home: peerId, handOff: signedTokenSchema.optional() });
 
 const restrictionChange = z.object({ dataset: entityId, access: roleIdsSchema });
-export type DatasetRestrictionChange = z.output<typeof restrictionChange>;
-export const DATASET_RESTRICTIONS_PER_CALL = 100;
+export type DatasetAccessRolesChange = z.output<typeof restrictionChange>;
+export const DATASET_ACCESS_CHANGES_PER_CALL = 100;
 
 export const homeNodeAccountCalls = {
   /** E-mails the account's owner a password reset link, if the home node can send e-mail. */
@@ -82,7 +82,7 @@ export const homeNodeAccountCalls = {
   restrictCopies: defineCall({
     protocol: 'account',
     name: 'restrict-copies',
-    request: z.object({ account: entityId, changes: z.array(restrictionChange).max(DATASET_RESTRICTIONS_PER_CALL) }),
+    request: z.object({ account: entityId, changes: z.array(restrictionChange).max(DATASET_ACCESS_CHANGES_PER_CALL) }),
     response: z.object({}),
   }),
 };

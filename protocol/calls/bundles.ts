@@ -4,7 +4,7 @@
  */
 import { z } from 'zod';
 import { signedToolOrDataBundleSchema, toolOrDataBundleIdSchema } from '../trust/bundle.js';
-import { nameSchema } from '../trust/credential.js';
+import { nodeOrInstitutionNameSchema } from '../trust/credential.js';
 import { TOOL_AND_DATA_BUNDLES_PER_MESSAGE } from '../wire/limits.js';
 import { defineCall } from '../wire/rpc.js';
 import { shortTextSchema } from './shapes.js';
@@ -15,7 +15,7 @@ const cursor = z.string().max(200);
 export const toolAndDataBundleListCall = defineCall({
   protocol: 'bundles',
   name: 'list',
-  request: z.object({ institution: nameSchema.optional(), after: cursor.optional() }),
+  request: z.object({ institution: nodeOrInstitutionNameSchema.optional(), after: cursor.optional() }),
   response: z.object({ bundles, next: cursor.optional() }),
 });
 

@@ -11,7 +11,7 @@ import { entityId, peerId } from './shapes.js';
 
 const protocol = 'catalog';
 
-export const NODE_TOOLS_AND_REFERENCES_MAX = 90_000;
+export const TOOLS_AND_REFERENCE_DATA_PER_NODE_MAX = 90_000;
 /** Maximum length of each list of an account's required tools and reference data. */
 export const ACCOUNT_TOOL_AND_DATA_NEEDS_MAX = 128;
 export const TOOLS_AND_REFERENCES_PER_RPC_MAX = 256;
@@ -45,7 +45,7 @@ export const toolAndReferenceCatalogCalls = {
     protocol,
     name: 'advertise',
     request: z.object({
-      catalog: z.string().max((NODE_TOOLS_AND_REFERENCES_MAX * ADVERTISED_TOOL_HASH_BYTES * 4) / 3),
+      catalog: z.string().max((TOOLS_AND_REFERENCE_DATA_PER_NODE_MAX * ADVERTISED_TOOL_HASH_BYTES * 4) / 3),
     }),
     response: z.object({}),
   }),

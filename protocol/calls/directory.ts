@@ -3,7 +3,7 @@
  * the connection's PeerId, and only an account's home node may change it. See docs/design/protocol/directory.md.
  */
 import { z } from 'zod';
-import { CHANGED_OBJECT_KINDS } from '../account/changed-objects.js';
+import { CHANGED_ACCOUNT_OBJECT_KINDS } from '../account/changed-objects.js';
 import { defineCall } from '../wire/rpc.js';
 import { email, entityId, passwordHash, peerId, sha256HexSchema, signedTokenSchema, username } from './shapes.js';
 // Registers the error definitions, so that callers can rebuild remote errors from their codes.
@@ -18,7 +18,7 @@ export const REVOCATION_CHECK_API_KEYS_MAX = 200;
 /** Maximum number of accounts in a `sharedWith` or `published` response. */
 export const SHARING_OWNERS_LISTED_MAX = 200;
 
-export const directoryAccountMessageSchema = z.object({
+export const accountDirectoryWireRecordSchema = z.object({
   account: entityId,
   email,
   username,
@@ -30,9 +30,9 @@ export const directoryAccountMessageSchema = z.object({
   /** PeerId of the node that registered the account, if recorded. */
   origin: peerId.optional(),
 });
-export type DirectoryAccountMessage = z.output<typeof directoryAccountMessageSchema>;
+export type AccountDirectoryWireRecord = z.output<typeof accountDirectoryWireRecordSchema>;
 
-const found = z.object({ account: directoryAccountMessageSchema.nullable() });
+const found = z.object({ account: accountDirectoryWireRecordSchema.nullable() });
 
 /**
  * A single-use token, valid for a minute, that the signing-in browser redeems at `<networkUrl>/network/signed-in`; see
@@ -52,7 +52,7 @@ export const accountDirectoryCalls = {
     protocol,
     name: 'claim',
     request: z.object({ account: entityId, email, username, passwordHash: passwordHash.min(1) }),
-    response: z.object({ account: directoryAccountMessageSchema, lease: signedTokenSchema, handOff }),
+    response: z.object({ account: accountDirectoryWireRecordSchema, lease: signedTokenSchema, handOff }),
   }),
   /** Finds an account by e-mail address or public name. */
   find: defineCall({ protocol, name: 'find', request: z.object({ login }), response: found }),
@@ -72,7 +72,7 @@ export const accountDirectoryCalls = {
     protocol,
     name: 'signIn',
     request: z.object({ login, password: z.string().min(1).max(1024) }),
-    response: z.object({ account: directoryAccountMessageSchema, handOff }),
+    response: z.object({ account: accountDirectoryWireRecordSchema, handOff }),
   }),
   /**
    * Issues a network sign-in token for a user who is already signed in at the calling home node.
@@ -121,7 +121,7 @@ export const accountDirectoryCalls = {
        */
       endSessions: z.boolean().optional(),
     }),
-    response: z.object({ account: directoryAccountMessageSchema, sessionsEnded: z.boolean().optional() }),
+    response: z.object({ account: accountDirectoryWireRecordSchema, sessionsEnded: z.boolean().optional() }),
   }),
   /**
    * Returns the account's preferred node, after setting it to `node` if given.
@@ -190,7 +190,7 @@ export const accountDirectoryCalls = {
       passwordHash: passwordHash.min(1),
       lease: signedTokenSchema,
     }),
-    response: z.object({ account: directoryAccountMessageSchema }),
+    response: z.object({ account: accountDirectoryWireRecordSchema }),
   }),
   /** Tells a restored coordinator that an account has since moved from the caller to another home. */
   wentOn: defineCall({
@@ -260,7 +260,7 @@ export const accountDirectoryCalls = {
             name: z.string().max(200),
             /** Number of changed items, or of log entries if the node did not report items. */
             changes: z.number().int().positive(),
-            things: z.record(z.enum(CHANGED_OBJECT_KINDS), z.number().int().nonnegative()).optional(),
+            things: z.record(z.enum(CHANGED_ACCOUNT_OBJECT_KINDS), z.number().int().nonnegative()).optional(),
           }),
         )
         .max(64),
@@ -268,4 +268,4 @@ export const accountDirectoryCalls = {
   }),
 } as const;
 
-export const LEASES_PAGE_MAX = 200;
+export const ACCOUNT_LEASES_PER_PAGE_MAX = 200;

@@ -36,18 +36,21 @@ export const accountErasureErrors = defineErrors('erasure', {
 });
 
 export const ACCOUNT_TOMBSTONES_PAGE_MAX = 200;
-export const ERASURE_FILES_PAGE_MAX = 1000;
-export const ERASURE_HOLDERS_PAGE_MAX = 500;
+export const ACCOUNT_ERASURE_BLOBS_PAGE_MAX = 1000;
+export const ACCOUNT_ERASURE_HOLDERS_PAGE_MAX = 500;
 
 const protocol = 'deletion';
 const count = z.number().int().nonnegative();
 const blob = z.string().regex(/^bafkr4i[a-z2-7]{52}$/);
-const blobs = z.array(blob).max(ERASURE_FILES_PAGE_MAX);
+const blobs = z.array(blob).max(ACCOUNT_ERASURE_BLOBS_PAGE_MAX);
 const tombstones = z.array(signedTokenSchema).max(ACCOUNT_TOMBSTONES_PAGE_MAX);
 
 /** Backups and pre-upgrade copies of a data folder, which an erasure does not affect. */
-export const unerasedBackupsSchema = z.object({ lastBackupAt: unixMillisSchema.nullable(), upgradeCopies: count });
-export type UnerasedBackups = z.output<typeof unerasedBackupsSchema>;
+export const backupsSurvivingErasureSchema = z.object({
+  lastBackupAt: unixMillisSchema.nullable(),
+  upgradeCopies: count,
+});
+export type BackupsSurvivingErasure = z.output<typeof backupsSurvivingErasureSchema>;
 
 export const confirmedErasureStageSchema = z.enum(['records-erased', 'erased']);
 
@@ -67,9 +70,9 @@ const holderStatus = z.object({
   name: shortTextSchema,
   state: z.enum([...confirmedErasureStageSchema.options, 'pending', 'unreachable', 'older-version', 'left']),
   /** The holder's backups that the erasure does not affect. Null until the holder has reported. */
-  untouched: unerasedBackupsSchema.nullable(),
+  untouched: backupsSurvivingErasureSchema.nullable(),
 });
-export type HolderErasureStatus = z.output<typeof holderStatus>;
+export type HolderAccountErasureStatus = z.output<typeof holderStatus>;
 
 export const accountErasureCalls = {
   /** Dry run: checks that the caller may erase the account, and counts its data in the repository. */
@@ -116,7 +119,7 @@ export const accountErasureCalls = {
     request: z.object({
       accounts: z.array(progress).max(ACCOUNT_TOMBSTONES_PAGE_MAX),
       repositoryStore: z.string().max(64),
-      untouched: unerasedBackupsSchema,
+      untouched: backupsSurvivingErasureSchema,
     }),
     response: z.object({}),
   }),
@@ -131,6 +134,6 @@ export const accountErasureCalls = {
     protocol,
     name: 'erasure-holders',
     request: z.object({ account: entityId, offset: count }),
-    response: z.object({ holders: z.array(holderStatus).max(ERASURE_HOLDERS_PAGE_MAX) }),
+    response: z.object({ holders: z.array(holderStatus).max(ACCOUNT_ERASURE_HOLDERS_PAGE_MAX) }),
   }),
 } as const;

@@ -18,12 +18,12 @@ import {
 import './join-errors.js';
 import './register-errors.js';
 
-export const reachabilityResultSchema = z.object({
+export const publicUrlReachabilitySchema = z.object({
   /** Whether the address responded. */
   ok: z.boolean(),
   reason: shortTextSchema,
 });
-export type ReachabilityCheckResult = z.output<typeof reachabilityResultSchema>;
+export type PublicUrlReachability = z.output<typeof publicUrlReachabilitySchema>;
 
 export const joinRequest = z.object({
   network: networkNameSchema,
@@ -52,7 +52,7 @@ export const joinResponse = z.object({
   /** As much of the member list as fits; the rest comes on `/galaxy/members/1`. */
   members: z.array(signedTokenSchema).max(1000),
   /** Results of the coordinator's checks of the node's libp2p address and public URL. */
-  reachable: z.object({ libp2p: reachabilityResultSchema, url: reachabilityResultSchema }),
+  reachable: z.object({ libp2p: publicUrlReachabilitySchema, url: publicUrlReachabilitySchema }),
   time: unixMillisSchema,
 });
 
@@ -62,7 +62,7 @@ export const joinCall = defineCall({ protocol: 'join', name: 'join', request: jo
  * Asks the coordinator, on its endpoint for non-members, whether the caller was revoked. Members drop a revoked node's
  * connections without giving a reason.
  */
-export const revocationStatusCall = defineCall({
+export const nodeRevocationStatusCall = defineCall({
   protocol: 'join',
   name: 'standing',
   request: z.object({
@@ -75,6 +75,6 @@ export const revocationStatusCall = defineCall({
 });
 
 /** Token kind of the signed response to `<publicUrl>/galaxy-node/reachability?nonce=…`. */
-export const REACHABILITY_TOKEN_KIND = 'reachability';
+export const PUBLIC_URL_PROOF_TOKEN_KIND = 'reachability';
 export const REACHABILITY_PATH = '/galaxy-node/reachability';
-export const reachabilityProofSchema = z.object({ nonce: z.string().max(128) });
+export const publicUrlProofSchema = z.object({ nonce: z.string().max(128) });

@@ -13,9 +13,9 @@ import { defineCall } from '../wire/rpc.js';
 import { entityId, shortTextSchema, signedTokenSchema } from './shapes.js';
 
 /** Maximum number of datasets, collections or files of a job sent to a lender. Larger jobs run on their home node. */
-export const LENT_JOB_ITEMS_MAX = 1000;
+export const DATA_ITEMS_PER_LENT_JOB_MAX = 1000;
 /** Maximum JSON size of the records of a job sent to a lender. */
-export const LENT_JOB_RECORD_BYTES_MAX = 512 * 1024;
+export const LENT_JOB_ACCOUNT_DATA_BYTES_MAX = 512 * 1024;
 
 const datasetFields = logEntrySchemas['dataset.created'].pick({
   id: true,
@@ -44,7 +44,7 @@ const collectionFields = logEntrySchemas['collection.created'].pick({
 const extension = z.string().regex(/^[\w.+-]{0,255}$/);
 
 /** The only account data that a lender receives. Inputs include their current content; outputs have none. */
-export const lentJobRecordsSchema = z.object({
+export const lentJobAccountDataSchema = z.object({
   job: logEntrySchemas['job.submitted'].omit({ copiedFrom: true, standIn: true }),
   /** The job's owner. Absent for an anonymous user. */
   user: z.object({ email: z.string().max(255), username: z.string().max(255) }).optional(),
@@ -61,12 +61,12 @@ export const lentJobRecordsSchema = z.object({
           .optional(),
       }),
     )
-    .max(LENT_JOB_ITEMS_MAX),
+    .max(DATA_ITEMS_PER_LENT_JOB_MAX),
   collections: z
     .array(collectionFields.extend({ elements: z.array(collectionElementSchema).max(10_000) }))
-    .max(LENT_JOB_ITEMS_MAX),
+    .max(DATA_ITEMS_PER_LENT_JOB_MAX),
 });
-export type LentJobRecords = z.output<typeof lentJobRecordsSchema>;
+export type LentJobAccountData = z.output<typeof lentJobAccountDataSchema>;
 
 /**
  * A lender's rejection and its scope: `busy` (retry shortly), `tool` (all jobs of this tool), `job` (this job) or
@@ -84,7 +84,9 @@ const slotRequest = z.object({
   toolDigest,
   toolCode: toolCodeDigestSchema.optional(),
   references: requiredDataTableRowsSchema.optional(),
-  files: z.array(z.object({ blob: z.string().max(128), size: z.number().int().nonnegative() })).max(LENT_JOB_ITEMS_MAX),
+  files: z
+    .array(z.object({ blob: z.string().max(128), size: z.number().int().nonnegative() }))
+    .max(DATA_ITEMS_PER_LENT_JOB_MAX),
 });
 export type JobSlotAvailabilityRequest = z.output<typeof slotRequest>;
 
@@ -107,7 +109,7 @@ const offer = z.object({
   /** The lease that proves that the caller is the account's home, and in which epoch. */
   lease: signedTokenSchema,
   attempt: z.number().int().positive(),
-  records: lentJobRecordsSchema,
+  records: lentJobAccountDataSchema,
   /**
    * Set if the home node lacks the job's tool or reference data, and so could not check that the records sent to the
    * lender suffice to render the same command line.

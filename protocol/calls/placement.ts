@@ -55,7 +55,7 @@ export const OWNERS_PER_BLOB_MAX = 16;
 const blobs = z.array(z.string().regex(/^bafkr4i[a-z2-7]{52}$/)).max(DATA_PLACEMENT_BLOBS_PAGE_MAX);
 const count = z.number().int().nonnegative();
 const owner = z.object({ account: entityId, origin: peerId.optional() });
-export type BlobOwner = z.output<typeof owner>;
+export type BlobOwnerAccount = z.output<typeof owner>;
 
 export const dataPlacementCalls = {
   /**

@@ -6,9 +6,9 @@
  * (`/galaxy/directory/1`) again. See docs/design/protocol/register.md.
  */
 import { z } from 'zod';
-import { CHANGED_OBJECT_KINDS } from '../account/changed-objects.js';
+import { CHANGED_ACCOUNT_OBJECT_KINDS } from '../account/changed-objects.js';
 import { defineChannel } from '../wire/channel.js';
-import { reachabilityResultSchema } from './join.js';
+import { publicUrlReachabilitySchema } from './join.js';
 import { memberListVersionSchema } from './members.js';
 import {
   entityId,
@@ -88,7 +88,7 @@ export const HEARTBEAT_ACCOUNT_LOG_HEADS_MAX = 500;
 
 /** Maximum number of changed items reported for one account in a heartbeat. */
 export const HEARTBEAT_CHANGES_PER_ACCOUNT_MAX = 100;
-export const HEARTBEAT_CHANGED_ITEMS_MAX = 5000;
+export const HEARTBEAT_CHANGED_USER_ITEMS_MAX = 5000;
 
 /** The last entry that the sender wrote for an account. */
 export const accountLogHeadSchema = z.object({
@@ -101,7 +101,7 @@ export const accountLogHeadSchema = z.object({
    * listed if there are too many.
    */
   things: z
-    .array(z.object({ kind: z.enum(CHANGED_OBJECT_KINDS), id: entityId, seq: z.number().int().positive() }))
+    .array(z.object({ kind: z.enum(CHANGED_ACCOUNT_OBJECT_KINDS), id: entityId, seq: z.number().int().positive() }))
     .max(HEARTBEAT_CHANGES_PER_ACCOUNT_MAX)
     .optional(),
 });
@@ -145,7 +145,7 @@ export type NodeToCoordinatorMessage = z.output<typeof nodeToCoordinatorSchema>;
  * versions omit it.
  */
 const erasureState = z.object({ digest: z.string().max(64), progress: mark });
-export type ErasureSyncState = z.output<typeof erasureState>;
+export type AccountErasureSyncDigest = z.output<typeof erasureState>;
 
 export const nodeRegistrationWelcomeSchema = z.object({
   kind: z.literal('welcome'),
@@ -245,7 +245,7 @@ export const coordinatorToNodeSchema = z.discriminatedUnion('kind', [
   }),
   z.object({ kind: z.literal('peers'), peers: z.array(peerStatusSchema).max(1000) }),
   /** The result of the latest check of the node's public URL. */
-  z.object({ kind: z.literal('reachable'), url: reachabilityResultSchema }),
+  z.object({ kind: z.literal('reachable'), url: publicUrlReachabilitySchema }),
   /** The coordinator's heartbeat, sent every second. */
   z.object({
     kind: z.literal('beat'),

@@ -87,7 +87,7 @@ export type CoordinatorDirectoryRow = z.output<typeof row>;
 export const coordinatorDirectoryRowsSchema = page(row);
 
 const deposit = z.object({ number: count, sealed: z.string().max(STANDBY_SYNC_PAGE_CHARS) });
-export type EncryptedDirectoryChange = z.output<typeof deposit>;
+export type EncryptedAccountDirectoryChange = z.output<typeof deposit>;
 
 /** Exchanges coordinator lists with a member or the active coordinator. Both sides keep the newer one. */
 export const exchangeCoordinatorListCall = defineCall({
@@ -102,7 +102,7 @@ export const exchangeCoordinatorListCall = defineCall({
  * coordinator list first.
  * @throws `standby/superseded`
  */
-export const directoryChangeEscrowCalls = {
+export const offlineStandbyChangeBufferCalls = {
   put: defineCall({
     protocol,
     name: 'deposit',
@@ -128,7 +128,7 @@ const cursor = z.object({ feed: name, position: count });
 export type StandbyFeedCursor = z.output<typeof cursor>;
 /** A request for the changes after a cursor. `isStored` acknowledges everything up to `after`. */
 const poll = z.object({ after: cursor.optional(), isStored: z.boolean() });
-export type StandbyFeedRequest = z.output<typeof poll>;
+export type StandbyChangeFeedPollRequest = z.output<typeof poll>;
 /**
  * A page of changes. If `items` is null the cursor is unknown, and the caller must compare everything and continue from
  * `next`.
@@ -137,7 +137,7 @@ const changes = <T extends z.ZodType>(item: T) =>
   z.object({ items: page(item).nullable(), next: cursor, more: z.boolean() });
 
 const repositoryChange = z.object({ kind: z.enum(['log', 'file']), id: name });
-export type CoordinatorRepositoryChange = z.output<typeof repositoryChange>;
+export type ChangedAccountLogOrBlobRef = z.output<typeof repositoryChange>;
 
 const lag = z.object({ changes: count, ms: count }).nullable();
 /** How far the standby lags behind a feed. Null during a full comparison. */

@@ -1,14 +1,14 @@
 /** Queries the coordinator, over `/galaxy/deletion/1`, for the blobs that can be deleted. */
-import type { RetainedBlob } from '../blobs/blob.js';
+import type { BlobRefWithLastKeptTime } from '../blobs/blob.js';
 import { checkBlobDeletionCall } from '../calls/deletion.js';
 import type { P2pHost } from '../runtime/p2p/host.js';
 import { callPeer } from '../wire/rpc.js';
-import type { BlobDeletionContext, BlobDeletionDecision } from './decision.js';
+import type { BlobDeletionDecision, BlobDeletionDecisionInputs } from './decision.js';
 
 export async function queryDeletableBlobs(
   deps: { host: Pick<P2pHost, 'openStream'>; coordinator: string },
-  candidates: readonly RetainedBlob[],
-  { graceMs, busySince }: Pick<BlobDeletionContext, 'graceMs' | 'busySince'>,
+  candidates: readonly BlobRefWithLastKeptTime[],
+  { graceMs, busySince }: Pick<BlobDeletionDecisionInputs, 'graceMs' | 'busySince'>,
   signal: AbortSignal,
 ): Promise<BlobDeletionDecision[]> {
   const blobs = candidates.map(({ blob, keptAt }) => ({ blob, keptAt }));

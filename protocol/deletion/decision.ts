@@ -13,7 +13,7 @@ export const DAY_MS = 24 * 3_600_000;
  */
 export const BLOB_DELETION_GRACE_DAYS_MIN = 1;
 /** Maximum delay between reading another user's dataset, just before its purge, and logging a copy of it. */
-export const DATASET_READ_TO_COPY_DELAY_MS_MAX = 3_600_000;
+export const DATASET_COPY_AFTER_PURGE_MS_MAX = 3_600_000;
 
 const ERASED_GRACE_MS = 5000;
 
@@ -35,7 +35,7 @@ export interface NodeWriteWatermark {
   until: number | undefined;
 }
 
-export interface BlobDeletionContext {
+export interface BlobDeletionDecisionInputs {
   now: number;
   graceMs: number;
   /**
@@ -43,7 +43,7 @@ export interface BlobDeletionContext {
    * logged yet.
    */
   busySince: number | undefined;
-  /** The reports of all other members that may reference the blob, oldest first. See `sortReportsOldestFirst`. */
+  /** The reports of all other members that may reference the blob, oldest first. See `sortWatermarksOldestFirst`. */
   reports: readonly NodeWriteWatermark[];
 }
 
@@ -58,7 +58,7 @@ export type BlobDeletionDecision =
 
 export function decideBlobDeletion(
   { isNeeded, endedAt, keptAt }: BlobRetentionInfo,
-  context: BlobDeletionContext,
+  context: BlobDeletionDecisionInputs,
 ): BlobDeletionDecision {
   const { now, graceMs, busySince, reports } = context;
   if (isNeeded) return { may: 'stay', because: 'needed' };
@@ -68,10 +68,7 @@ export function decideBlobDeletion(
   if (busySince !== undefined && lastUse >= busySince - CLOCK_SKEW_MAX_MS) return { may: 'stay', because: 'work' };
   const of: string[] = [];
   for (const { name, until: reported } of reports) {
-    if (
-      (reported ?? 0) > lastUse + DATASET_READ_TO_COPY_DELAY_MS_MAX ||
-      of.length === BLOB_DELETION_BLOCKERS_LISTED_MAX
-    )
+    if ((reported ?? 0) > lastUse + DATASET_COPY_AFTER_PURGE_MS_MAX || of.length === BLOB_DELETION_BLOCKERS_LISTED_MAX)
       break;
     of.push(name);
   }
@@ -84,7 +81,7 @@ export function decideBlobDeletion(
  */
 export function decideErasedBlobDeletion(
   { isNeeded, keptAt }: Omit<BlobRetentionInfo, 'endedAt'>,
-  { now, busySince }: Pick<BlobDeletionContext, 'now' | 'busySince'>,
+  { now, busySince }: Pick<BlobDeletionDecisionInputs, 'now' | 'busySince'>,
 ): BlobDeletionDecision {
   if (isNeeded) return { may: 'stay', because: 'needed' };
   if (now < keptAt + ERASED_GRACE_MS) return { may: 'stay', because: 'grace', until: keptAt + ERASED_GRACE_MS };
@@ -107,6 +104,6 @@ export function clampFutureTimestamps<T extends { keptAt: number; endedAt?: numb
 }
 
 /** Sorts member reports, oldest first. */
-export function sortReportsOldestFirst(reports: readonly NodeWriteWatermark[]): NodeWriteWatermark[] {
+export function sortWatermarksOldestFirst(reports: readonly NodeWriteWatermark[]): NodeWriteWatermark[] {
   return [...reports].sort((a, b) => (a.until ?? 0) - (b.until ?? 0) || (a.name < b.name ? -1 : 1));
 }

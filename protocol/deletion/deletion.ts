@@ -6,7 +6,7 @@
  * import, a superseded run), and offline holders would need to be notified again. A pass costs one index lookup per
  * blob.
  */
-import type { BlobStore, RetainedBlob } from '../blobs/blob.js';
+import type { BlobRefWithLastKeptTime, BlobStore } from '../blobs/blob.js';
 import { DELETION_CHECK_BLOBS_MAX } from '../calls/deletion.js';
 import { type Clock, sleep, yieldToEventLoop } from '../runtime/clock.js';
 import { describeError } from '../runtime/errors.js';
@@ -25,25 +25,25 @@ const BLOCKING_NODES_MAX = 1000;
 
 export interface BlobDeletionPolicy {
   /** Returns a deletion decision for each blob, in order. If it rejects, the pass is retried later. */
-  judge(blobs: readonly RetainedBlob[], signal: AbortSignal): Promise<BlobDeletionDecision[]>;
+  judge(blobs: readonly BlobRefWithLastKeptTime[], signal: AbortSignal): Promise<BlobDeletionDecision[]>;
   /** Rechecks, under the deletion lock, whether the blob can still be deleted. */
-  mayGo(blob: RetainedBlob): Promise<boolean>;
+  mayGo(blob: BlobRefWithLastKeptTime): Promise<boolean>;
   /** Called before each deletion pass. */
   prepare?(signal: AbortSignal): Promise<void>;
 }
 
-export interface ObjectAndByteCount {
+export interface BlobAndByteCount {
   objects: number;
   bytes: number;
 }
 
 export interface BlobGarbageCollectionStatus {
   /** Unreferenced blobs that were still stored at the last pass. */
-  waiting: ObjectAndByteCount;
+  waiting: BlobAndByteCount;
   /** Blobs past their grace period whose deletion waits for reports from the nodes in `by`, largest share first. */
-  heldUp: ObjectAndByteCount & { by: ({ name: string } & ObjectAndByteCount)[] };
+  heldUp: BlobAndByteCount & { by: ({ name: string } & BlobAndByteCount)[] };
   /** Blobs deleted since startup. */
-  deleted: ObjectAndByteCount;
+  deleted: BlobAndByteCount;
   /** When the last pass finished, in Unix milliseconds. Null if none has since startup. */
   lookedAt: number | null;
   /** Why the last pass failed, or null if it succeeded. */
@@ -62,7 +62,7 @@ export interface BlobGarbageCollectorDeps {
 export class BlobGarbageCollector implements LifecycleService {
   private readonly background: BackgroundTasks;
   private found: Pick<BlobGarbageCollectionStatus, 'waiting' | 'heldUp'> = createEmptyCounts();
-  private readonly deleted: ObjectAndByteCount = { objects: 0, bytes: 0 };
+  private readonly deleted: BlobAndByteCount = { objects: 0, bytes: 0 };
   private lookedAt: number | null = null;
   private problem: string | null = null;
 
@@ -100,7 +100,7 @@ export class BlobGarbageCollector implements LifecycleService {
     const { blobs, judges, clock, log } = this.deps;
     if (this.deps.isPaused?.()) return false;
     const found = createEmptyCounts();
-    const by = new Map<string, ObjectAndByteCount>();
+    const by = new Map<string, BlobAndByteCount>();
     const before = { ...this.deleted };
     try {
       await judges.prepare?.(signal);
@@ -137,7 +137,7 @@ export class BlobGarbageCollector implements LifecycleService {
     }
   }
 
-  private async isStillDeletable(evaluated: RetainedBlob, now: RetainedBlob): Promise<boolean> {
+  private async isStillDeletable(evaluated: BlobRefWithLastKeptTime, now: BlobRefWithLastKeptTime): Promise<boolean> {
     return now.keptAt === evaluated.keptAt && (await this.deps.judges.mayGo(now)) && !this.deps.isPaused?.();
   }
 }
@@ -146,20 +146,22 @@ function createEmptyCounts(): Pick<BlobGarbageCollectionStatus, 'waiting' | 'hel
   return { waiting: { objects: 0, bytes: 0 }, heldUp: { objects: 0, bytes: 0, by: [] } };
 }
 
-function add(amount: ObjectAndByteCount, bytes: number): void {
+function add(amount: BlobAndByteCount, bytes: number): void {
   amount.objects += 1;
   amount.bytes += bytes;
 }
 
 /** Returns the counter for a blocking node. New nodes are not recorded once the limit is reached. */
-function getCounter(by: Map<string, ObjectAndByteCount>, name: string): ObjectAndByteCount {
+function getCounter(by: Map<string, BlobAndByteCount>, name: string): BlobAndByteCount {
   const known = by.get(name) ?? { objects: 0, bytes: 0 };
   if (by.size < BLOCKING_NODES_MAX) by.set(name, known);
   return known;
 }
 
-async function* inBatches(blobs: AsyncIterable<RetainedBlob>): AsyncGenerator<RetainedBlob[], void, undefined> {
-  let part: RetainedBlob[] = [];
+async function* inBatches(
+  blobs: AsyncIterable<BlobRefWithLastKeptTime>,
+): AsyncGenerator<BlobRefWithLastKeptTime[], void, undefined> {
+  let part: BlobRefWithLastKeptTime[] = [];
   for await (const blob of blobs) {
     part.push(blob);
     if (part.length < DELETION_CHECK_BLOBS_MAX) continue;

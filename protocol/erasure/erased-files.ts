@@ -2,7 +2,7 @@
  * Stores the ids of the blobs that erased accounts referenced. A node deletes its list when it has finished. The
  * coordinator retains its list, because a restored node may hold such a blob without the log that referenced it.
  */
-import { ERASURE_FILES_PAGE_MAX } from '../calls/erasure.js';
+import { ACCOUNT_ERASURE_BLOBS_PAGE_MAX } from '../calls/erasure.js';
 import type { AccountLog } from '../log/account-log.js';
 import { keyRangeUnder } from '../log/namespaces.js';
 import { deleteRows } from '../runtime/store/delete-rows.js';
@@ -17,14 +17,15 @@ export class ErasedAccountBlobList {
     const ops: KeyValueWriteOp[] = [];
     for await (const blob of blobs) {
       ops.push({ ns: ERASED_ACCOUNT_BLOBS_DB_NAMESPACE, key: `${account}/${blob}`, value: '' });
-      if (ops.length === ERASURE_FILES_PAGE_MAX) await this.deps.store.commit(ops.splice(0));
+      if (ops.length === ACCOUNT_ERASURE_BLOBS_PAGE_MAX) await this.deps.store.commit(ops.splice(0));
     }
     await this.deps.store.commit(ops);
   }
 
   async *pages(account: string): AsyncIterable<string[]> {
     const page: string[] = [];
-    for await (const blob of this.list(account)) if (page.push(blob) === ERASURE_FILES_PAGE_MAX) yield page.splice(0);
+    for await (const blob of this.list(account))
+      if (page.push(blob) === ACCOUNT_ERASURE_BLOBS_PAGE_MAX) yield page.splice(0);
     if (page.length > 0) yield page;
   }
 
@@ -36,7 +37,7 @@ export class ErasedAccountBlobList {
     const page: string[] = [];
     for await (const blob of this.list(account, after)) {
       const { neededBy, endedAt } = await this.deps.log().needs.of(blob);
-      if (neededBy.size === 0 && endedAt === undefined && page.push(blob) === ERASURE_FILES_PAGE_MAX) break;
+      if (neededBy.size === 0 && endedAt === undefined && page.push(blob) === ACCOUNT_ERASURE_BLOBS_PAGE_MAX) break;
     }
     return page;
   }

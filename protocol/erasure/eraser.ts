@@ -3,8 +3,8 @@
  * coordinator. Records are deleted immediately, and files once no other account is known to reference them. Each stage
  * is idempotent, and is marked as done only after the store has been compacted.
  */
-import type { BlobStore, RetainedBlob } from '../blobs/blob.js';
-import type { UnerasedBackups } from '../calls/erasure.js';
+import type { BlobRefWithLastKeptTime, BlobStore } from '../blobs/blob.js';
+import type { BackupsSurvivingErasure } from '../calls/erasure.js';
 import { decideErasedBlobDeletion } from '../deletion/decision.js';
 import type { AccountLog } from '../log/account-log.js';
 import { readBackupStatus } from '../ops/backup/record.js';
@@ -20,7 +20,7 @@ import type { KeyValueStore } from '../runtime/store/store.js';
 import { getExponentialDelayMs } from '../runtime/waiting/backoff.js';
 import { WakeupSignal } from '../runtime/waiting/wakeup.js';
 import type { ErasedAccountBlobList } from './erased-files.js';
-import { deleteAccountLog, listBlobsInLog } from './log-rows.js';
+import { deleteAccountLog, listBlobIdsInAccountLog } from './log-rows.js';
 import type { AccountErasureState, AccountTombstoneStore } from './tombstones.js';
 
 export const ERASURE_RETRY_BACKOFF = { firstMs: 1000, mostMs: 60_000 };
@@ -121,7 +121,7 @@ export class AccountEraser implements LifecycleService {
   private async eraseRecords(account: string, signal: AbortSignal): Promise<boolean> {
     const { store, log, files, holder, usage } = this.deps;
     await log().unload?.(account);
-    await files.add(account, listBlobsInLog(store, account));
+    await files.add(account, listBlobIdsInAccountLog(store, account));
     await holder.forget(account, signal);
     await deleteAccountLog(store, account);
     // The usage tables notice the new tombstone, and are rebuilt from the remaining logs.
@@ -152,7 +152,7 @@ export class AccountEraser implements LifecycleService {
     const { holder, clock } = this.deps;
     const blobs = this.deps.blobs();
     if (await holder.isNeeded(blob)) return true;
-    const canDelete = async ({ keptAt }: RetainedBlob) => {
+    const canDelete = async ({ keptAt }: BlobRefWithLastKeptTime) => {
       const context = { now: clock.now(), busySince: holder.busySince?.() };
       return decideErasedBlobDeletion({ isNeeded: await holder.isNeeded(blob), keptAt }, context).may === 'go';
     };
@@ -161,6 +161,6 @@ export class AccountEraser implements LifecycleService {
   }
 }
 
-export function getUnerasedBackupInfo(folder: DataFolder): UnerasedBackups {
+export function getUnerasedBackupInfo(folder: DataFolder): BackupsSurvivingErasure {
   return { lastBackupAt: readBackupStatus(folder.path).lastBackupAt, upgradeCopies: listRollbackCopies(folder).length };
 }

@@ -8,7 +8,11 @@ import { accountLogSegmentRowSchema } from '../log/rows.js';
 import { isDomainError } from '../runtime/errors.js';
 import type { MigrationStepDeps } from '../runtime/store/migrations/migration.js';
 import { type KeyValueWriteOp, readJson } from '../runtime/store/store.js';
-import { checkInstitutionLease, isInstitutionLog, isStandaloneInstitutionLog } from '../trust/institution.js';
+import {
+  assertLeaseNodeInInstitution,
+  isRoleGroupQuotaLogId,
+  isStandaloneRoleGroupQuotaLogId,
+} from '../trust/institution.js';
 import { checkLease } from '../trust/lease.js';
 import { deleteAccountLog } from './log-rows.js';
 
@@ -22,10 +26,10 @@ export async function dropForgedAccountLogSegments(
   const { segment, position, entry, head } = ACCOUNT_LOG_DB_NAMESPACES;
   for await (const [name, bytes] of store.iterate(segment)) {
     const [id = ''] = name.split('/');
-    if (isStandaloneInstitutionLog(id) && id !== ownLog) {
+    if (isStandaloneRoleGroupQuotaLogId(id) && id !== ownLog) {
       await deleteAccountLog(store, id);
     } else if (
-      isInstitutionLog(id) &&
+      isRoleGroupQuotaLogId(id) &&
       !isGenuine(accountLogSegmentRowSchema.parse(readJson(bytes)).lease, coordinator)
     ) {
       log.warn({ segment: name }, 'deleted an institution log segment written by a node outside the institution');
@@ -40,7 +44,7 @@ export async function dropForgedAccountLogSegments(
 
 function isGenuine(lease: string, coordinator: string | undefined): boolean {
   try {
-    checkInstitutionLease(checkLease(lease, { coordinator }), { coordinator });
+    assertLeaseNodeInInstitution(checkLease(lease, { coordinator }), { coordinator });
     return true;
   } catch (error) {
     if (isDomainError(error)) return false;

@@ -2,7 +2,7 @@
 
 import type { StampedAccountRecord } from '../account/patch.js';
 import { extractBlobIds } from '../log/blob-needs.js';
-import { ACCOUNT_LOG_DB_NAMESPACES, getRecordStoreKey, keyRangeUnder } from '../log/namespaces.js';
+import { ACCOUNT_LOG_DB_NAMESPACES, getAccountRecordDbKey, keyRangeUnder } from '../log/namespaces.js';
 import { createSharingIndexOps } from '../log/shareable.js';
 import { deleteRows, keyRangeForId } from '../runtime/store/delete-rows.js';
 import { type KeyValueStore, type KeyValueWriteOp, readJson } from '../runtime/store/store.js';
@@ -30,14 +30,14 @@ const ACCOUNT_ID_LOCATION: Record<keyof typeof ACCOUNT_LOG_DB_NAMESPACES, 'key p
 };
 
 /** Yields every blob id in an account's log, including those of purged datasets and unknown entry types. */
-export async function* listBlobsInLog(store: KeyValueStore, account: string): AsyncIterable<string> {
+export async function* listBlobIdsInAccountLog(store: KeyValueStore, account: string): AsyncIterable<string> {
   for await (const [, bytes] of store.iterate(ACCOUNT_LOG_DB_NAMESPACES.entry, keyRangeUnder(account))) {
     yield* extractBlobIds(Buffer.from(bytes).toString('latin1'));
   }
 }
 
 export async function readEmailFromLog(store: KeyValueStore, account: string): Promise<string | undefined> {
-  const bytes = await store.get(ACCOUNT_LOG_DB_NAMESPACES.record, getRecordStoreKey(account, 'account', account));
+  const bytes = await store.get(ACCOUNT_LOG_DB_NAMESPACES.record, getAccountRecordDbKey(account, 'account', account));
   try {
     const email = readJson<StampedAccountRecord>(bytes)?.last.email?.[1];
     return typeof email === 'string' ? email : undefined;
@@ -47,7 +47,7 @@ export async function readEmailFromLog(store: KeyValueStore, account: string): P
 }
 
 /** Deletes the records and indexes of a log, and keeps its segments. */
-export function deleteDerivedLogRows(store: KeyValueStore, account: string): Promise<void> {
+export function deleteAccountRecordsAndIndexes(store: KeyValueStore, account: string): Promise<void> {
   return deleteAccountLog(store, account, ['position', 'segment', 'head', 'entry']);
 }
 

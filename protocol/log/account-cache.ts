@@ -9,9 +9,13 @@ import { isDomainError } from '../runtime/errors.js';
 import { BackgroundTasks } from '../runtime/lifecycle.js';
 import type { Logger } from '../runtime/logging/logger.js';
 import type { KeyValueStore } from '../runtime/store/store.js';
-import { loadAccount, verifyAccountLog } from './account-loader.js';
-import { type AccountLogSegmentState, createAccountRowOp, type InMemoryAccountLogState } from './account-state.js';
-import { ChangeTimestampSource } from './change-times.js';
+import { loadAccountFromDisk, verifyAccountLog } from './account-loader.js';
+import {
+  type AccountLogSegmentState,
+  buildAccountLogSummaryPutOp,
+  type InMemoryAccountLogState,
+} from './account-state.js';
+import { MonotonicUpdateTimeClock } from './change-times.js';
 import { AccountCacheEvictionPolicy } from './residents.js';
 import type { AccountLogRowParser } from './rows.js';
 import type { MaterialisedAccountView } from './view.js';
@@ -25,7 +29,7 @@ const RECORDS_PER_CHECKED = 4;
 /** Why an account is loaded. `pass` is a read during a scan of many accounts. */
 export type AccountCacheLoadReason = 'read' | 'write' | 'pass';
 
-export interface AccountCacheDeps {
+export interface AccountViewCacheDeps {
   store: Pick<KeyValueStore, 'get' | 'getSync' | 'iterate' | 'commit'>;
   clock: Pick<Clock, 'now'>;
   log: Logger;
@@ -39,14 +43,14 @@ export interface AccountCacheDeps {
 }
 
 /** An empty store from which erased accounts are loaded, because their real rows may be partly deleted. */
-const EMPTY_STORE: AccountCacheDeps['store'] = {
+const EMPTY_STORE: AccountViewCacheDeps['store'] = {
   get: async () => undefined,
   getSync: () => undefined,
   iterate: async function* () {},
   commit: async () => {},
 };
 
-export class AccountCache {
+export class AccountViewCache {
   private generation = 0;
   private readonly residents: AccountCacheEvictionPolicy;
   private readonly loading = new Map<string, Promise<void>>();
@@ -62,14 +66,14 @@ export class AccountCache {
   private readonly background: BackgroundTasks;
   /** The last queued background verification. They run one at a time, since each may read a gigabyte. */
   private checking: Promise<void> = Promise.resolve();
-  readonly times: ChangeTimestampSource;
+  readonly times: MonotonicUpdateTimeClock;
 
   constructor(
-    private readonly deps: AccountCacheDeps,
+    private readonly deps: AccountViewCacheDeps,
     private readonly options: { viewRecordsMax: number },
   ) {
     this.background = new BackgroundTasks({ log: deps.log });
-    this.times = new ChangeTimestampSource(deps);
+    this.times = new MonotonicUpdateTimeClock(deps);
     this.residents = new AccountCacheEvictionPolicy(
       { clock: deps.clock, onEvicted: (state) => this.retainWeakly(state) },
       options,
@@ -130,7 +134,7 @@ export class AccountCache {
     this.generation++;
   }
 
-  /** Returns the timestamp for the next applied change. See `ChangeTimestampSource`. */
+  /** Returns the timestamp for the next applied change. See `MonotonicUpdateTimeClock`. */
   nextApplied(state?: InMemoryAccountLogState): number {
     return this.times.next(state?.clock.lastMs);
   }
@@ -139,7 +143,7 @@ export class AccountCache {
     const { generation } = this;
     try {
       const deps = this.deps.isErased?.(account) ? { ...this.deps, store: EMPTY_STORE } : this.deps;
-      const loaded = await loadAccount(deps, {
+      const loaded = await loadAccountFromDisk(deps, {
         account,
         generation,
         check: !this.checked.has(account),
@@ -164,7 +168,7 @@ export class AccountCache {
       const { substitute } = view.shownTimes;
       if (substitute !== undefined && loaded.applied > this.times.ceiling && !this.deps.isInDoubt()) {
         this.deps.store
-          .commit([createAccountRowOp(account, clock.last, substitute, tally, substitute)])
+          .commit([buildAccountLogSummaryPutOp(account, clock.last, substitute, tally, substitute)])
           .catch(() => {});
       }
       if (unchecked)

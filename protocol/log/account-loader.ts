@@ -12,7 +12,7 @@ import { sanitiseForDisplay } from '../runtime/errors.js';
 import type { KeyValueStore, KeyValueWriteOp } from '../runtime/store/store.js';
 import {
   type AccountLogSegmentState,
-  createAccountRowOp,
+  buildAccountLogSummaryPutOp,
   type InMemoryAccountLogState,
   restoreAccountLogSegmentState,
 } from './account-state.js';
@@ -22,8 +22,8 @@ import { canonicalJson } from './canonical.js';
 import { HYBRID_TIME_ZERO, HybridClock } from './hybrid-clock.js';
 import {
   ACCOUNT_LOG_DB_NAMESPACES,
-  getEntryStoreKey,
-  getRecordStoreKey,
+  getAccountLogEntryDbKey,
+  getAccountRecordDbKey,
   keyRangeUnder,
   parseSegmentKey,
 } from './namespaces.js';
@@ -32,11 +32,11 @@ import { createIndexUpdateOps, createRecordIndexDeletionOps, readRecordIndex } f
 import { ACCOUNT_LOG_REDUCER_VERSION, applyLogEntryToAccountRecords } from './reduce.js';
 import {
   type AccountLogRowParser,
-  type AccountRow,
+  type AccountLogSummaryRow,
+  accountLogSegmentEndRowSchema,
   accountLogSegmentRowSchema,
-  accountRowSchema,
+  accountLogSummaryRowSchema,
   createRecordPutOp,
-  logSegmentPositionRowSchema,
 } from './rows.js';
 import { decodeAccountLogEntry, extendChainHash, hashSegmentHeader } from './segment.js';
 import { createSharingIndexOps } from './shareable.js';
@@ -48,7 +48,7 @@ export interface AccountLoaderDeps {
   rows: AccountLogRowParser;
 }
 
-export interface AccountLoadRequest {
+export interface LoadAccountFromDiskRequest {
   account: string;
   generation: number;
   /** Whether to verify the hash chain of every segment. */
@@ -66,7 +66,7 @@ export interface AccountLoadRequest {
   onRead?: () => void;
 }
 
-export interface AccountLoadResult {
+export interface LoadAccountFromDiskResult {
   state: InMemoryAccountLogState;
   /** The number of rows written by a rebuild for another reducer version. Undefined if there was no rebuild. */
   refolded: number | undefined;
@@ -84,11 +84,14 @@ const INLINE_VERIFY_ENTRIES_MAX = 10_000;
  * Loads an account from the store, rebuilding its records if necessary.
  * @throws `log/corrupt`, or store errors
  */
-export async function loadAccount(deps: AccountLoaderDeps, request: AccountLoadRequest): Promise<AccountLoadResult> {
+export async function loadAccountFromDisk(
+  deps: AccountLoaderDeps,
+  request: LoadAccountFromDiskRequest,
+): Promise<LoadAccountFromDiskResult> {
   const { account, generation } = request;
   const { store, rows } = deps;
   const bytes = await store.get(ACCOUNT_LOG_DB_NAMESPACES.account, account);
-  const row = bytes && rows.json(accountRowSchema, ACCOUNT_LOG_DB_NAMESPACES.account, account, bytes);
+  const row = bytes && rows.json(accountLogSummaryRowSchema, ACCOUNT_LOG_DB_NAMESPACES.account, account, bytes);
   const segments = await loadSegments(deps, account);
   if (segments.size === 0 && (row !== undefined || (await hasRecords(deps, account)))) {
     throw rows.corrupt(ACCOUNT_LOG_DB_NAMESPACES.segment, account, 'the account has records but no segment');
@@ -156,7 +159,7 @@ async function check(
 }
 
 /** Opens a view for a new account. It is store-backed like any other, since the account may grow large. */
-function openEmpty(deps: AccountLoaderDeps, request: AccountLoadRequest): OpenedView {
+function openEmpty(deps: AccountLoaderDeps, request: LoadAccountFromDiskRequest): OpenedView {
   const stored = { outlines: new AccountRecordIndex(), times: new Map(), read: createRecordReader(deps, request) };
   return {
     view: MaterialisedAccountView.stored(request.account, stored, request.recordsMax),
@@ -165,7 +168,11 @@ function openEmpty(deps: AccountLoaderDeps, request: AccountLoadRequest): Opened
   };
 }
 
-async function openStored(deps: AccountLoaderDeps, request: AccountLoadRequest, row: AccountRow): Promise<OpenedView> {
+async function openStored(
+  deps: AccountLoaderDeps,
+  request: LoadAccountFromDiskRequest,
+  row: AccountLogSummaryRow,
+): Promise<OpenedView> {
   const { account, save } = request;
   const { outlines, times, last, joining } = await readRecordIndex(deps, account);
   // Not awaited: later writes are ordered after this one, and a failure invalidates the whole cache.
@@ -180,7 +187,12 @@ async function openStored(deps: AccountLoaderDeps, request: AccountLoadRequest, 
   for await (const [key, bytes] of deps.store.iterate(ACCOUNT_LOG_DB_NAMESPACES.record, keyRangeUnder(account))) {
     addRecordToTotals(tally, deps.rows.record(key, bytes), 1);
   }
-  return { view, tally, lastOutlines: last, unsavedRow: createAccountRowOp(account, row.clock, row.applied, tally) };
+  return {
+    view,
+    tally,
+    lastOutlines: last,
+    unsavedRow: buildAccountLogSummaryPutOp(account, row.clock, row.applied, tally),
+  };
 }
 
 /**
@@ -189,12 +201,12 @@ async function openStored(deps: AccountLoaderDeps, request: AccountLoadRequest, 
  */
 async function rebuildView(
   deps: AccountLoaderDeps,
-  request: AccountLoadRequest,
+  request: LoadAccountFromDiskRequest,
   {
     row,
     segments,
     isFolded,
-  }: { row: AccountRow | undefined; segments: Map<string, AccountLogSegmentState>; isFolded: boolean },
+  }: { row: AccountLogSummaryRow | undefined; segments: Map<string, AccountLogSegmentState>; isFolded: boolean },
 ): Promise<OpenedView> {
   const { account } = request;
   const existing = await loadRecords(deps, account);
@@ -224,7 +236,7 @@ async function rebuildView(
   for (const record of records.values()) addRecordToTotals(tally, record, 1);
   const news = createIndexUpdateOps(account, view.takeNews(), 0);
   if (request.save) {
-    await deps.store.commit([...ops, ...news.ops, createAccountRowOp(account, clockLast, applied, tally)]);
+    await deps.store.commit([...ops, ...news.ops, buildAccountLogSummaryPutOp(account, clockLast, applied, tally)]);
   }
   if (request.save) view.isStored(createRecordReader(deps, request));
   view.saved();
@@ -233,11 +245,11 @@ async function rebuildView(
 
 function createRecordReader(
   { store, rows }: AccountLoaderDeps,
-  { account, onRead }: AccountLoadRequest,
+  { account, onRead }: LoadAccountFromDiskRequest,
 ): PersistedAccountViewData['read'] {
   return (kind, id) => {
     onRead?.();
-    const key = getRecordStoreKey(account, kind, id);
+    const key = getAccountRecordDbKey(account, kind, id);
     const bytes = store.getSync(ACCOUNT_LOG_DB_NAMESPACES.record, key);
     if (bytes === undefined) throw rows.corrupt(ACCOUNT_LOG_DB_NAMESPACES.record, key, 'it is missing');
     return rows.record(key, bytes);
@@ -263,7 +275,7 @@ async function loadSegments(deps: AccountLoaderDeps, account: string): Promise<M
     const header = headers.get(text);
     if (header === undefined) throw rows.corrupt(ACCOUNT_LOG_DB_NAMESPACES.segment, text, 'it is missing');
     headers.delete(text);
-    const position = rows.json(logSegmentPositionRowSchema, ACCOUNT_LOG_DB_NAMESPACES.position, text, bytes);
+    const position = rows.json(accountLogSegmentEndRowSchema, ACCOUNT_LOG_DB_NAMESPACES.position, text, bytes);
     const segment = rows.json(accountLogSegmentRowSchema, ACCOUNT_LOG_DB_NAMESPACES.segment, text, header);
     segments.set(text, restoreAccountLogSegmentState(key, segment, position));
   }
@@ -309,7 +321,7 @@ async function walkEntries(
       throw rows.corrupt(ACCOUNT_LOG_DB_NAMESPACES.segment, text, 'it is missing');
     }
     if (mayGrow && at.seq === segment.chain.seq) continue;
-    const expected = getEntryStoreKey(text, at.seq + 1);
+    const expected = getAccountLogEntryDbKey(text, at.seq + 1);
     if (key !== expected) throw rows.corrupt(ns, expected, 'it is missing');
     if (at.seq >= segment.chain.seq) throw rows.corrupt(ns, key, 'it is past the end of its segment');
     const { hash, bytes } = rows.entry(key, row);
@@ -326,7 +338,8 @@ async function walkEntries(
   }
   for (const segment of segments.values()) {
     const at = reached.get(segment.text) as { seq: number; hash: Uint8Array };
-    if (at.seq < segment.chain.seq) throw rows.corrupt(ns, getEntryStoreKey(segment.text, at.seq + 1), 'it is missing');
+    if (at.seq < segment.chain.seq)
+      throw rows.corrupt(ns, getAccountLogEntryDbKey(segment.text, at.seq + 1), 'it is missing');
     if (Buffer.compare(at.hash, segment.chain.hash) !== 0) {
       throw rows.corrupt(ACCOUNT_LOG_DB_NAMESPACES.position, segment.text, 'its hash does not match the entries');
     }
@@ -359,7 +372,7 @@ function replaceRecords(
     if (rebuilt.has(name)) continue;
     ops.push({
       ns: ACCOUNT_LOG_DB_NAMESPACES.record,
-      key: getRecordStoreKey(account, record.kind, record.id),
+      key: getAccountRecordDbKey(account, record.kind, record.id),
       delete: true,
     });
     ops.push(...createSharingIndexOps(account, record, undefined));

@@ -4,13 +4,18 @@
  * batch.
  */
 
-import type { AccountLogEntry, AccountLogSegmentKey, DraftLogEntry, LogWriterId } from '../account/entry.js';
+import type {
+  AccountLogEntry,
+  AccountLogSegmentKey,
+  AccountLogWriterProcessId,
+  DraftLogEntry,
+} from '../account/entry.js';
 import type { AccountRecordKind, AccountView } from '../account/records.js';
 import type { LifecycleService } from '../runtime/lifecycle.js';
 import type { KeyValueWriteOp } from '../runtime/store/store.js';
 import type { AccountSummaryReader } from './account-summaries.js';
 import type { BlobReferenceIndex } from './blob-needs.js';
-import type { ChangeTimestampSource } from './change-times.js';
+import type { MonotonicUpdateTimeClock } from './change-times.js';
 import type { AccountLogSegmentPosition, LogSegmentEntryBatch, VersionVector } from './segment.js';
 import type { UserSharedItemRef } from './shareable.js';
 
@@ -18,7 +23,7 @@ import type { UserSharedItemRef } from './shareable.js';
  * A lease this process may write under. `token` is the signed lease (protocol/trust/lease.ts) that goes with the
  * segment.
  */
-export interface WriteLease {
+export interface AccountLogWriteLease {
   account: string;
   epoch: number;
   token: string;
@@ -32,7 +37,7 @@ export interface AccountLogWriteLeaseSource {
    * Returns the account's lease. Undefined if this node is not its home, in which case appends fail with
    * `log/not-home`.
    */
-  current(account: string): WriteLease | undefined;
+  current(account: string): AccountLogWriteLease | undefined;
 }
 
 /**
@@ -53,7 +58,7 @@ export interface AccountLogEntriesAppliedEvent {
   /** Whether this process wrote the entries. */
   own: boolean;
   /** The journal position of the last entry, if this process wrote the entries. */
-  journal?: { writer: LogWriterId; position: number };
+  journal?: { writer: AccountLogWriterProcessId; position: number };
 }
 
 export interface AccountLog extends LifecycleService {
@@ -61,7 +66,7 @@ export interface AccountLog extends LifecycleService {
    * This process's writer id. It changes after a failed write, so that a segment in an unknown state is never
    * continued.
    */
-  readonly writer: LogWriterId;
+  readonly writer: AccountLogWriterProcessId;
   /** The index of the blobs that locally stored accounts reference. */
   readonly needs: Pick<BlobReferenceIndex, 'of' | 'all' | 'onNeeded'>;
   /** Totals and names of all locally stored accounts, available without loading them. */
@@ -113,14 +118,14 @@ export interface AccountLog extends LifecycleService {
   /** Reads and decodes one entry. */
   entry(key: AccountLogSegmentKey, seq: number): Promise<AccountLogEntry | undefined>;
   /** The journal of one writer, from `position` on (1 is the first). */
-  journal(writer: LogWriterId, position: number, limit: number): Promise<AccountLogJournalItem[]>;
+  journal(writer: AccountLogWriterProcessId, position: number, limit: number): Promise<AccountLogJournalItem[]>;
   /** Lists the local journals, of this process and of earlier starts, with the last position of each. */
-  writers(): Promise<{ writer: LogWriterId; last: number }[]>;
+  writers(): Promise<{ writer: AccountLogWriterProcessId; last: number }[]>;
   /**
    * Returns the journal position that covers this process's writes up to a record's `applied` time, including
    * uncommitted ones. Changes older than this journal are in those of earlier writers.
    */
-  writtenBy(applied: number): { writer: LogWriterId; position: number };
+  writtenBy(applied: number): { writer: AccountLogWriterProcessId; position: number };
   /** Closes this process's segment of the account. Appends fail with `log/sealed` until there is a newer lease. */
   seal(account: string): Promise<AccountLogSegmentPosition | undefined>;
   /** Reverts `seal` after a cancelled handover. The segment continues under the same lease. */
@@ -133,7 +138,7 @@ export interface AccountLog extends LifecycleService {
   /** Waits for the work that began before an account was erased, and drops the account from memory. */
   unload?(account: string): Promise<void>;
   /** The source of `applied` timestamps, for polling and for changes that are not logged. */
-  readonly times: Pick<ChangeTimestampSource, 'next' | 'tell'> & { readonly ceiling?: number };
+  readonly times: Pick<MonotonicUpdateTimeClock, 'next' | 'tell'> & { readonly ceiling?: number };
   /** Registers a listener that is called after each batch of entries is fsynced. */
   onApplied(listener: (applied: AccountLogEntriesAppliedEvent) => void): () => void;
 }

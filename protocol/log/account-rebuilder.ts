@@ -6,9 +6,9 @@ import type { KeyValueStore } from '../runtime/store/store.js';
 import { accountLogErrors } from './errors.js';
 import { ACCOUNT_LOG_DB_NAMESPACES } from './namespaces.js';
 import { ACCOUNT_LOG_REDUCER_VERSION } from './reduce.js';
-import { type AccountLogRowParser, accountRowSchema } from './rows.js';
+import { type AccountLogRowParser, accountLogSummaryRowSchema } from './rows.js';
 
-export class OutdatedAccountRebuilder {
+export class OutdatedAccountViewRebuilder {
   private done: Promise<void> | undefined;
   private isSaved = false;
 
@@ -62,7 +62,7 @@ export class OutdatedAccountRebuilder {
     for await (const [account, bytes] of store.iterate(ACCOUNT_LOG_DB_NAMESPACES.account)) {
       if (this.deps.isErased?.(account)) continue;
       if (
-        rows.json(accountRowSchema, ACCOUNT_LOG_DB_NAMESPACES.account, account, bytes).reducer !==
+        rows.json(accountLogSummaryRowSchema, ACCOUNT_LOG_DB_NAMESPACES.account, account, bytes).reducer !==
         ACCOUNT_LOG_REDUCER_VERSION
       )
         old.push(account);

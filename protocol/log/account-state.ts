@@ -12,15 +12,15 @@ import { type AccountTotals, updateAccountTotals } from './account-totals.js';
 import { BlobReferenceDiff } from './blob-needs.js';
 import { deepFreeze } from './canonical.js';
 import type { HybridClock } from './hybrid-clock.js';
-import { ACCOUNT_LOG_DB_NAMESPACES, getEntryStoreKey } from './namespaces.js';
+import { ACCOUNT_LOG_DB_NAMESPACES, getAccountLogEntryDbKey } from './namespaces.js';
 import { createIndexUpdateOps } from './record-index-rows.js';
 import { ACCOUNT_LOG_REDUCER_VERSION } from './reduce.js';
 import {
+  type AccountLogSegmentEndRow,
   type AccountLogSegmentRow,
-  type AccountRow,
+  type AccountLogSummaryRow,
   createJsonPutOp,
   createRecordPutOp,
-  type LogSegmentPositionRow,
 } from './rows.js';
 import { type HashChainedLogEntry, type HashChainTip, hashSegmentHeader, toHex } from './segment.js';
 import { createSharingIndexOps } from './shareable.js';
@@ -86,7 +86,7 @@ export function createAccountLogSegmentState(
 export function restoreAccountLogSegmentState(
   key: AccountLogSegmentKey,
   row: AccountLogSegmentRow,
-  position: LogSegmentPositionRow,
+  position: AccountLogSegmentEndRow,
 ): AccountLogSegmentState {
   const segment = createAccountLogSegmentState(key, row);
   segment.chain = { seq: position.seq, hash: Buffer.from(position.hash, 'hex'), time: position.time };
@@ -119,7 +119,7 @@ export function applyAccountLogEntriesInMemory(
   for (const { entry, bytes, hash } of entries) {
     ops.push({
       ns: ACCOUNT_LOG_DB_NAMESPACES.entry,
-      key: getEntryStoreKey(segment.text, entry.seq),
+      key: getAccountLogEntryDbKey(segment.text, entry.seq),
       value: Buffer.concat([hash, bytes]),
     });
     segment.chain = { seq: entry.seq, hash, time: entry.time };
@@ -143,7 +143,7 @@ export function applyAccountLogEntriesInMemory(
   updateAccountTotals(state, changed.values(), head === undefined);
   const { ops: rows, needed } = needs.ops(applied);
   ops.push(...takeIndexUpdateOps(state));
-  ops.push(...rows, putPosition(segment), createAccountStateOp(state, applied));
+  ops.push(...rows, putPosition(segment), buildAccountLogStatePutOp(state, applied));
   return { ops, needed };
 }
 
@@ -157,26 +157,33 @@ export function takeIndexUpdateOps(state: InMemoryAccountLogState): KeyValueWrit
   return ops;
 }
 
-export function createAccountStateOp(
+export function buildAccountLogStatePutOp(
   { account, clock, tally, view }: InMemoryAccountLogState,
   applied: number,
 ): KeyValueWriteOp {
-  return createAccountRowOp(account, clock.last, applied, tally, view.shownTimes.substitute);
+  return buildAccountLogSummaryPutOp(account, clock.last, applied, tally, view.shownTimes.substitute);
 }
 
-export function createAccountRowOp(
+export function buildAccountLogSummaryPutOp(
   account: string,
   clock: HybridTime,
   applied: number,
   tally?: AccountTotals,
   substitute?: number,
 ): KeyValueWriteOp {
-  const row: AccountRow = { reducer: ACCOUNT_LOG_REDUCER_VERSION, clock, applied, outlines: 1, tally, substitute };
+  const row: AccountLogSummaryRow = {
+    reducer: ACCOUNT_LOG_REDUCER_VERSION,
+    clock,
+    applied,
+    outlines: 1,
+    tally,
+    substitute,
+  };
   return createJsonPutOp(ACCOUNT_LOG_DB_NAMESPACES.account, account, row);
 }
 
 function putPosition(segment: AccountLogSegmentState): KeyValueWriteOp {
-  const row: LogSegmentPositionRow = {
+  const row: AccountLogSegmentEndRow = {
     seq: segment.chain.seq,
     hash: toHex(segment.chain.hash),
     time: segment.chain.time,
@@ -190,13 +197,17 @@ function putPosition(segment: AccountLogSegmentState): KeyValueWriteOp {
 function storeHead(segment: AccountLogSegmentState, token: string): KeyValueWriteOp[] {
   const { seq } = segment.chain;
   const ops: KeyValueWriteOp[] = [
-    { ns: ACCOUNT_LOG_DB_NAMESPACES.head, key: getEntryStoreKey(segment.text, seq), value: token },
+    { ns: ACCOUNT_LOG_DB_NAMESPACES.head, key: getAccountLogEntryDbKey(segment.text, seq), value: token },
   ];
   const before = segment.head;
   if (before && before.seq !== seq) {
     const kept = segment.checkpoint ?? { seq: 0, bytes: 0 };
     if (segment.bytes - kept.bytes <= ACCOUNT_LOG_CHECKPOINT_GAP_BYTES && seq - kept.seq <= HEAD_SPACING_ENTRIES) {
-      ops.push({ ns: ACCOUNT_LOG_DB_NAMESPACES.head, key: getEntryStoreKey(segment.text, before.seq), delete: true });
+      ops.push({
+        ns: ACCOUNT_LOG_DB_NAMESPACES.head,
+        key: getAccountLogEntryDbKey(segment.text, before.seq),
+        delete: true,
+      });
     } else segment.checkpoint = before;
   }
   segment.head = { seq, bytes: segment.bytes };

@@ -5,12 +5,12 @@
 import type { AccountRecord, AccountView } from '../account/records.js';
 import { isDomainError } from '../runtime/errors.js';
 import type { KeyValueStore } from '../runtime/store/store.js';
-import type { OutdatedAccountRebuilder } from './account-rebuilder.js';
+import type { OutdatedAccountViewRebuilder } from './account-rebuilder.js';
 import type { AccountTotals } from './account-totals.js';
 import { toPlainRecord } from './merge.js';
-import { ACCOUNT_LOG_DB_NAMESPACES, getRecordStoreKey } from './namespaces.js';
+import { ACCOUNT_LOG_DB_NAMESPACES, getAccountRecordDbKey } from './namespaces.js';
 import { ACCOUNT_LOG_REDUCER_VERSION } from './reduce.js';
-import { type AccountLogRowParser, type AccountRow, accountRowSchema } from './rows.js';
+import { type AccountLogRowParser, type AccountLogSummaryRow, accountLogSummaryRowSchema } from './rows.js';
 
 export interface StoredAccountSummary {
   account: string;
@@ -25,7 +25,7 @@ export interface StoredAccountSummary {
 export interface AccountSummaryReaderDeps {
   store: Pick<KeyValueStore, 'get' | 'getSync' | 'iterate'>;
   rows: AccountLogRowParser;
-  refolding: Pick<OutdatedAccountRebuilder, 'noneIsOld'>;
+  refolding: Pick<OutdatedAccountViewRebuilder, 'noneIsOld'>;
   /** Loads an account without evicting active ones. */
   view: (account: string) => Promise<AccountView>;
 }
@@ -72,7 +72,7 @@ export class AccountSummaryReader {
   async recordOf({ account, tally }: StoredAccountSummary): Promise<AccountRecord | undefined> {
     const { store, rows, view } = this.deps;
     if (tally === undefined) return (await view(account)).get('account', account);
-    const key = getRecordStoreKey(account, 'account', account);
+    const key = getAccountRecordDbKey(account, 'account', account);
     const bytes = store.getSync(ACCOUNT_LOG_DB_NAMESPACES.record, key);
     return bytes && (toPlainRecord(rows.record(key, bytes)) as unknown as AccountRecord | undefined);
   }
@@ -81,9 +81,9 @@ export class AccountSummaryReader {
    * Parses an account row. Returns undefined if it is from another reducer version or corrupt; loading the account
    * reports corruption.
    */
-  private parseCurrentRow(account: string, bytes: Uint8Array): AccountRow | undefined {
+  private parseCurrentRow(account: string, bytes: Uint8Array): AccountLogSummaryRow | undefined {
     try {
-      const row = this.deps.rows.json(accountRowSchema, ACCOUNT_LOG_DB_NAMESPACES.account, account, bytes);
+      const row = this.deps.rows.json(accountLogSummaryRowSchema, ACCOUNT_LOG_DB_NAMESPACES.account, account, bytes);
       return row.reducer === ACCOUNT_LOG_REDUCER_VERSION ? row : undefined;
     } catch (error) {
       if (isDomainError(error, 'log/corrupt')) return undefined;
@@ -92,6 +92,6 @@ export class AccountSummaryReader {
   }
 }
 
-function toSummary(account: string, row: AccountRow | undefined): StoredAccountSummary {
+function toSummary(account: string, row: AccountLogSummaryRow | undefined): StoredAccountSummary {
   return { account, tally: row?.tally, changedUntil: row?.applied ?? Number.MAX_SAFE_INTEGER };
 }

@@ -7,17 +7,17 @@
 import { getLogEntryDefinition } from '../account/entries.js';
 import type { AccountLogEntry } from '../account/entry.js';
 import type { AccountLogRecordBase, JobOutputFiles } from '../account/kind.js';
-import { getRecordKind } from '../account/kinds.js';
+import { getAccountRecordKindDefinition } from '../account/kinds.js';
 import type { AccountRecordPatch } from '../account/patch.js';
 import type { KeyValueStore, KeyValueWriteOp } from '../runtime/store/store.js';
 import { Listeners } from '../runtime/waiting/listeners.js';
-import type { OutdatedAccountRebuilder } from './account-rebuilder.js';
+import type { OutdatedAccountViewRebuilder } from './account-rebuilder.js';
 import { toPartialPlainRecord } from './merge.js';
 import { ACCOUNT_LOG_DB_NAMESPACES, keyRangeUnder } from './namespaces.js';
 import { ACCOUNT_LOG_REDUCER_VERSION } from './reduce.js';
 import type { MaterialisedAccountView } from './view.js';
 
-export interface BlobReferenceInfo {
+export interface BlobReferencingAccounts {
   /** The accounts with a record that references the blob. */
   neededBy: ReadonlySet<string>;
   /** When the last locally known reference was removed, in Unix milliseconds. Undefined if none was removed. */
@@ -93,7 +93,7 @@ export class BlobReferenceIndex {
   constructor(
     private readonly deps: {
       store: Pick<KeyValueStore, 'iterate'>;
-      refolding: Pick<OutdatedAccountRebuilder, 'whenSaved'>;
+      refolding: Pick<OutdatedAccountViewRebuilder, 'whenSaved'>;
     },
   ) {}
 
@@ -101,7 +101,7 @@ export class BlobReferenceIndex {
    * Returns which accounts reference a blob, and when the last reference was removed.
    * @throws `log/not-folded`
    */
-  async of(blob: string): Promise<BlobReferenceInfo> {
+  async of(blob: string): Promise<BlobReferencingAccounts> {
     await this.deps.refolding.whenSaved();
     const neededBy = new Set<string>();
     let endedAt: number | undefined;
@@ -179,7 +179,7 @@ function getAffectedRecords(
   { kind, id, creates, once, best, keys }: AccountRecordPatch,
 ): string[] {
   const mayMatter = creates || once !== undefined || best !== undefined || keys?.keptResults !== undefined;
-  if (!mayMatter || getRecordKind(kind)?.needs === undefined) return [];
+  if (!mayMatter || getAccountRecordKindDefinition(kind)?.needs === undefined) return [];
   const outputs = kind === 'job' && best !== undefined ? view.madeBy(id) : [];
   return [`${kind}/${id}`, ...outputs.map((dataset) => `dataset/${dataset}`)];
 }
@@ -190,7 +190,10 @@ function getRecordBlobs(view: MaterialisedAccountView, name: string): BlobIdSet 
   if (record === undefined) return new Set();
   const outcomeOf = (job: string) => view.storedOf('job', job)?.best.outcome?.value as JobOutputFiles | undefined;
   const needs =
-    getRecordKind(kind)?.needs?.(toPartialPlainRecord(record) as Partial<AccountLogRecordBase>, outcomeOf) ?? [];
+    getAccountRecordKindDefinition(kind)?.needs?.(
+      toPartialPlainRecord(record) as Partial<AccountLogRecordBase>,
+      outcomeOf,
+    ) ?? [];
   // Ignore malformed blob ids, which only a faulty node writes and no blob can have.
   return new Set(needs.map(({ blob }) => blob).filter((blob) => BLOB_ID.test(blob)));
 }
@@ -198,7 +201,7 @@ function getRecordBlobs(view: MaterialisedAccountView, name: string): BlobIdSet 
 function getAllRecordBlobs(view: MaterialisedAccountView): Map<string, BlobIdSet> {
   const all = new Map<string, BlobIdSet>();
   for (const { kind, id } of view.stored()) {
-    if (getRecordKind(kind)?.needs) all.set(`${kind}/${id}`, getRecordBlobs(view, `${kind}/${id}`));
+    if (getAccountRecordKindDefinition(kind)?.needs) all.set(`${kind}/${id}`, getRecordBlobs(view, `${kind}/${id}`));
   }
   return all;
 }

@@ -23,7 +23,7 @@ export const UPDATE_TIME_CLOCK_LEAD_MS_MAX = 480;
  */
 const REWIND_AFTER_MS = 90 * 60_000;
 
-export class ChangeTimestampSource {
+export class MonotonicUpdateTimeClock {
   private last = 0;
   /** The highest timestamp adopted from another writer or from the store. */
   private followed = 0;

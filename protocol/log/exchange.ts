@@ -12,9 +12,9 @@ import type { Logger } from '../runtime/logging/logger.js';
 import type { P2pHost } from '../runtime/p2p/host.js';
 import type { KeyValueStore } from '../runtime/store/store.js';
 import { KeyedMutex } from '../runtime/waiting/keyed-mutex.js';
-import { isInstitutionLog } from '../trust/institution.js';
+import { isRoleGroupQuotaLogId } from '../trust/institution.js';
 import { checkLease } from '../trust/lease.js';
-import { PROTOCOL_LIMITS } from '../wire/limits.js';
+import { LIBP2P_PROTOCOL_LIMITS } from '../wire/limits.js';
 import { callPeer, defineCall, defineRpcHandler, serveCalls } from '../wire/rpc.js';
 import type { AccountLog } from './account-log.js';
 import { accountLogErrors } from './errors.js';
@@ -57,12 +57,12 @@ const protocol = 'log';
 export { ACCOUNT_LOG_BATCHES_PER_MESSAGE_MAX };
 
 /** Maximum concurrent origin checks. Each may query the directory, so this equals the directory's stream limit. */
-const ORIGIN_CHECK_CONCURRENCY = PROTOCOL_LIMITS.directory.outboundStreamsMax;
+const ORIGIN_CHECK_CONCURRENCY = LIBP2P_PROTOCOL_LIMITS.directory.outboundStreamsMax;
 /** Entries processed per event loop turn. Verifying and applying them takes about 20 ms. */
 const ENTRIES_PER_TURN = 100;
 const ACCOUNTS_PAGE_MAX = 1000;
 /** A base64 string. The syntax is not checked, because invalid input fails the hash chain verification. */
-const base64 = z.string().max(PROTOCOL_LIMITS.log.messageBytesMax);
+const base64 = z.string().max(LIBP2P_PROTOCOL_LIMITS.log.messageBytesMax);
 const accountId = z.string().regex(/^[0-9a-f]{16}$/);
 const writerId = z.string().regex(/^[0-9a-f]{16}$/);
 const storeId = z.string().regex(/^[0-9a-f]{32}$/);
@@ -136,7 +136,7 @@ export const accountLogRpcCalls = {
 /**
  * Maximum entry bytes per read response. Leaves space for base64 overhead and for the segment's header and signature.
  */
-export const ACCOUNT_LOG_READ_BYTES_MAX = PROTOCOL_LIMITS.log.messageBytesMax / 4;
+export const ACCOUNT_LOG_READ_BYTES_MAX = LIBP2P_PROTOCOL_LIMITS.log.messageBytesMax / 4;
 
 const NS_FOLLOWED = 'log.followed';
 
@@ -423,7 +423,7 @@ async function checkOrigin(
 ): Promise<void> {
   // Check the account's creator only for self-signed (epoch 0) leases of users. The lease of an institution's log
   // itself proves who may write.
-  if (key.epoch !== 0 || isInstitutionLog(key.account)) return;
+  if (key.epoch !== 0 || isRoleGroupQuotaLogId(key.account)) return;
   const segment = formatSegmentKey(key);
   const { node } = checkLease(lease, { coordinator: undefined });
   const reason = await mayStore({ account: key.account, node }).catch(async (error: unknown) => {

@@ -7,10 +7,15 @@ import type { MigrationStep } from '../runtime/store/migrations/migration.js';
 import { LEVELDB_FOLDER_NAME } from '../runtime/store/migrations/store-format.js';
 import { type KeyValueStore, type KeyValueWriteOp, readJson } from '../runtime/store/store.js';
 import { checkLease } from '../trust/lease.js';
-import { loadAccount } from './account-loader.js';
+import { loadAccountFromDisk } from './account-loader.js';
 import { ACCOUNT_LOG_DB_NAMESPACES } from './namespaces.js';
 import { ACCOUNT_LOG_REDUCER_VERSION } from './reduce.js';
-import { AccountLogRowParser, accountLogSegmentRowSchema, accountRowSchema, createJsonPutOp } from './rows.js';
+import {
+  AccountLogRowParser,
+  accountLogSegmentRowSchema,
+  accountLogSummaryRowSchema,
+  createJsonPutOp,
+} from './rows.js';
 
 const BATCH_ROWS = 4096;
 /** A reducer version that no release uses, which forces every release to rebuild the account. */
@@ -26,10 +31,15 @@ export const buildAccountIndexesStep: MigrationStep = {
     progress(done, total);
     for await (const [account, bytes] of store.iterate(ACCOUNT_LOG_DB_NAMESPACES.account)) {
       try {
-        const { reducer, outlines } = rows.json(accountRowSchema, ACCOUNT_LOG_DB_NAMESPACES.account, account, bytes);
+        const { reducer, outlines } = rows.json(
+          accountLogSummaryRowSchema,
+          ACCOUNT_LOG_DB_NAMESPACES.account,
+          account,
+          bytes,
+        );
         const request = { account, generation: 0, check: false, save: true, applied: clock.now() };
         if (reducer !== ACCOUNT_LOG_REDUCER_VERSION || outlines !== 1)
-          await loadAccount({ store, clock, rows }, request);
+          await loadAccountFromDisk({ store, clock, rows }, request);
       } catch (error) {
         // A corrupt account stays unreadable, as before, but must not block the upgrade for other users.
         if (!isDomainError(error, 'log/corrupt')) throw error;
@@ -68,7 +78,7 @@ export const dropAccountIndexesStep: MigrationStep = {
 type Edit = (key: string, value: Uint8Array) => KeyValueWriteOp | undefined;
 
 function markForRebuild(account: string, value: Uint8Array): KeyValueWriteOp {
-  const { clock, applied } = accountRowSchema.parse(readJson(value));
+  const { clock, applied } = accountLogSummaryRowSchema.parse(readJson(value));
   return createJsonPutOp(ACCOUNT_LOG_DB_NAMESPACES.account, account, { reducer: NEEDS_REBUILD, clock, applied });
 }
 
@@ -86,7 +96,7 @@ async function editAll(store: KeyValueStore, ns: string, edit: Edit): Promise<vo
 /**
  * Returns the reasons why the logs prevent a downgrade to format 1, which rejects segments written by a temporary home.
  */
-export async function findLogDowngradeBlockers(store: Pick<KeyValueStore, 'iterate'>): Promise<string[]> {
+export async function findAccountLogDowngradeBlockers(store: Pick<KeyValueStore, 'iterate'>): Promise<string[]> {
   for await (const [, bytes] of store.iterate(ACCOUNT_LOG_DB_NAMESPACES.segment)) {
     const { lease } = accountLogSegmentRowSchema.parse(readJson(bytes));
     try {

@@ -2,9 +2,9 @@
  * Hides the future change timestamps that a fast clock left in an account, displaying the time of detection instead.
  * They are not rewritten on disk, because the current clock may be the wrong one.
  */
-import { CLOCK_ERROR_THRESHOLD_MS } from '../runtime/cautious-clock.js';
+import { WRONG_CLOCK_SKEW_THRESHOLD_MS } from '../runtime/cautious-clock.js';
 
-export class FutureTimestampMask {
+export class FutureUpdateTimeMask {
   /** The latest change timestamp of the account that is still plausible. Later ones came from a fast clock. */
   private ceiling = Number.POSITIVE_INFINITY;
   private highestHidden: number | undefined;
@@ -33,7 +33,7 @@ export class FutureTimestampMask {
    */
   notBefore(applied: number, writtenAt: number): number {
     const isReached = Number.isFinite(this.ceiling) && writtenAt <= this.ceiling;
-    return isReached && writtenAt > applied + CLOCK_ERROR_THRESHOLD_MS ? writtenAt : applied;
+    return isReached && writtenAt > applied + WRONG_CLOCK_SKEW_THRESHOLD_MS ? writtenAt : applied;
   }
 
   of(time: number): number {

@@ -8,7 +8,7 @@
  */
 
 import type { HybridTime } from '../account/entry.js';
-import { CLOCK_ERROR_THRESHOLD_MS } from '../runtime/cautious-clock.js';
+import { WRONG_CLOCK_SKEW_THRESHOLD_MS } from '../runtime/cautious-clock.js';
 import type { Clock } from '../runtime/clock.js';
 
 const COUNTER_MAX = 0xffff;
@@ -82,7 +82,7 @@ export class HybridClock {
    */
   keepPace(): void {
     const now = this.deps.clock.now();
-    if (this.ms > now + CLOCK_ERROR_THRESHOLD_MS && now > this.pacedAt) {
+    if (this.ms > now + WRONG_CLOCK_SKEW_THRESHOLD_MS && now > this.pacedAt) {
       const paced = this.ms + Math.floor(now / 2) - Math.floor(this.pacedAt / 2);
       if (paced <= PACED_MS_MAX) this.ms = paced;
     }

@@ -9,7 +9,7 @@ interface Mark {
   before: number;
 }
 
-export class JournalPositionsByApplyTime {
+export class AccountLogJournalTimeIndex {
   private marks: Mark[] = [];
   private end = 0;
 

@@ -6,20 +6,20 @@
 import {
   type AccountLogEntry,
   type AccountLogSegmentKey,
+  type AccountLogWriterProcessId,
   formatSegmentKey,
-  type LogWriterId,
 } from '../account/entry.js';
 import { sanitiseForDisplay } from '../runtime/errors.js';
 import type { KeyValueStore, StoreKeyRange } from '../runtime/store/store.js';
 import type { AccountLogJournalItem } from './account-log.js';
-import { ACCOUNT_LOG_DB_NAMESPACES, getEntryStoreKey, keyRangeUnder, toSortableKey } from './namespaces.js';
+import { ACCOUNT_LOG_DB_NAMESPACES, getAccountLogEntryDbKey, keyRangeUnder, toSortableKey } from './namespaces.js';
 import {
   type AccountLogRowParser,
+  type AccountLogSegmentEndRow,
   accountLogJournalRowSchema,
+  accountLogSegmentEndRowSchema,
   accountLogSegmentRowSchema,
-  type LogSegmentPositionRow,
   logJournalLastPositionSchema,
-  logSegmentPositionRowSchema,
 } from './rows.js';
 import {
   ACCOUNT_LOG_BATCH_BYTES_MAX,
@@ -36,15 +36,15 @@ import type { AccountLogSegmentAuthenticator } from './trust.js';
 export const ACCOUNT_LOG_JOURNAL_READ_ITEMS_MAX = 10_000;
 const HEADS_MAX = 1000;
 
-export interface ReplicationLogReaderDeps {
+export interface AccountLogReplicationReaderDeps {
   store: Pick<KeyValueStore, 'get' | 'iterate'>;
   rows: AccountLogRowParser;
   trust: Pick<AccountLogSegmentAuthenticator, 'self' | 'signHead'>;
   isErased?: ((account: string) => boolean) | undefined;
 }
 
-export class ReplicationLogReader {
-  constructor(private readonly deps: ReplicationLogReaderDeps) {}
+export class AccountLogReplicationReader {
+  constructor(private readonly deps: AccountLogReplicationReaderDeps) {}
 
   async *accounts(after = ''): AsyncIterable<string> {
     for await (const [account] of this.deps.store.iterate(ACCOUNT_LOG_DB_NAMESPACES.account, { gt: after })) {
@@ -60,7 +60,7 @@ export class ReplicationLogReader {
       keyRangeUnder(account),
     )) {
       const { seq, hash } = this.deps.rows.json(
-        logSegmentPositionRowSchema,
+        accountLogSegmentEndRowSchema,
         ACCOUNT_LOG_DB_NAMESPACES.position,
         text,
         bytes,
@@ -70,9 +70,9 @@ export class ReplicationLogReader {
     return vector;
   }
 
-  async position(text: string): Promise<LogSegmentPositionRow | undefined> {
+  async position(text: string): Promise<AccountLogSegmentEndRow | undefined> {
     const bytes = await this.deps.store.get(ACCOUNT_LOG_DB_NAMESPACES.position, text);
-    return bytes && this.deps.rows.json(logSegmentPositionRowSchema, ACCOUNT_LOG_DB_NAMESPACES.position, text, bytes);
+    return bytes && this.deps.rows.json(accountLogSegmentEndRowSchema, ACCOUNT_LOG_DB_NAMESPACES.position, text, bytes);
   }
 
   async entry(key: AccountLogSegmentKey, seq: number): Promise<AccountLogEntry | undefined> {
@@ -88,7 +88,7 @@ export class ReplicationLogReader {
     if (!found)
       throw this.deps.rows.corrupt(
         ACCOUNT_LOG_DB_NAMESPACES.entry,
-        getEntryStoreKey(formatSegmentKey(key), seq),
+        getAccountLogEntryDbKey(formatSegmentKey(key), seq),
         'it is missing',
       );
     return { hash: found.hash, time: found.entry.time };
@@ -98,7 +98,7 @@ export class ReplicationLogReader {
     key: AccountLogSegmentKey,
     seq: number,
   ): Promise<{ hash: Uint8Array; entry: AccountLogEntry } | undefined> {
-    const name = getEntryStoreKey(formatSegmentKey(key), seq);
+    const name = getAccountLogEntryDbKey(formatSegmentKey(key), seq);
     const row = await this.deps.store.get(ACCOUNT_LOG_DB_NAMESPACES.entry, name);
     if (row === undefined) return undefined;
     const { hash, bytes } = this.deps.rows.entry(name, row);
@@ -148,12 +148,16 @@ export class ReplicationLogReader {
     const limit = Math.min(maxBytes, ACCOUNT_LOG_BATCH_BYTES_MAX);
     // This node's own segment can be cut at any entry, so do not read past `through`.
     const until = heads ? last : Math.min(last, Math.max(first, through));
-    const range = { gte: getEntryStoreKey(text, first), lte: getEntryStoreKey(text, until), limit: until - first + 1 };
+    const range = {
+      gte: getAccountLogEntryDbKey(text, first),
+      lte: getAccountLogEntryDbKey(text, until),
+      limit: until - first + 1,
+    };
     for await (const [name, row] of first > last ? [] : store.iterate(ACCOUNT_LOG_DB_NAMESPACES.entry, range)) {
       const stored = rows.entry(name, row);
       const seq = first + entries.length;
-      if (name !== getEntryStoreKey(text, seq))
-        throw rows.corrupt(ACCOUNT_LOG_DB_NAMESPACES.entry, getEntryStoreKey(text, seq), 'it is missing');
+      if (name !== getAccountLogEntryDbKey(text, seq))
+        throw rows.corrupt(ACCOUNT_LOG_DB_NAMESPACES.entry, getAccountLogEntryDbKey(text, seq), 'it is missing');
       bytesRead += stored.bytes.byteLength;
       // Always read up to the first valid end, so that a reader with a small limit still makes progress.
       if ((bytesRead > limit || seq > through) && end.length > 0) break;
@@ -166,7 +170,7 @@ export class ReplicationLogReader {
     if (end.length === 0 && first <= last) {
       throw rows.corrupt(
         ACCOUNT_LOG_DB_NAMESPACES.entry,
-        getEntryStoreKey(text, first + entries.length),
+        getAccountLogEntryDbKey(text, first + entries.length),
         'it is missing',
       );
     }
@@ -181,7 +185,7 @@ export class ReplicationLogReader {
     };
   }
 
-  async journal(writer: LogWriterId, position: number, limit: number): Promise<AccountLogJournalItem[]> {
+  async journal(writer: AccountLogWriterProcessId, position: number, limit: number): Promise<AccountLogJournalItem[]> {
     const { store, rows } = this.deps;
     const first = Math.max(1, Math.floor(position));
     const items: AccountLogJournalItem[] = [];
@@ -205,8 +209,8 @@ export class ReplicationLogReader {
     return items;
   }
 
-  async writers(): Promise<{ writer: LogWriterId; last: number }[]> {
-    const writers: { writer: LogWriterId; last: number }[] = [];
+  async writers(): Promise<{ writer: AccountLogWriterProcessId; last: number }[]> {
+    const writers: { writer: AccountLogWriterProcessId; last: number }[] = [];
     for await (const [writer, bytes] of this.deps.store.iterate(ACCOUNT_LOG_DB_NAMESPACES.writer)) {
       const { last } = this.deps.rows.json(
         logJournalLastPositionSchema,
@@ -227,7 +231,7 @@ export class ReplicationLogReader {
         heads.set(Number(name.slice(text.length + 1)), Buffer.from(token).toString('utf8'));
       }
     };
-    await collect({ gte: getEntryStoreKey(text, from), lt: keyRangeUnder(text).lt, limit: HEADS_MAX });
+    await collect({ gte: getAccountLogEntryDbKey(text, from), lt: keyRangeUnder(text).lt, limit: HEADS_MAX });
     if (heads.size === 0) await collect({ ...keyRangeUnder(text), reverse: true, limit: 1 });
     return heads;
   }

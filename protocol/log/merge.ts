@@ -4,9 +4,9 @@
  * all nodes still agree.
  */
 
-import { getStampTime, type JsonObject, type JsonValue, type WriteStamp } from '../account/entry.js';
+import { getStampTime, type HybridTimeWriterStamp, type JsonObject, type JsonValue } from '../account/entry.js';
 import { UNSAFE_PROTO_KEY } from '../account/json.js';
-import { getAccountRecordDefaults, getRecordKind } from '../account/kinds.js';
+import { getAccountRecordDefaults, getAccountRecordKindDefinition } from '../account/kinds.js';
 import type { AccountRecordPatch, AttemptRankedFieldValue, StampedAccountRecord } from '../account/patch.js';
 import { canonicalJson } from './canonical.js';
 import { parseHybridTime } from './hybrid-clock.js';
@@ -18,7 +18,7 @@ import { parseHybridTime } from './hybrid-clock.js';
 export function mergePatch(
   record: StampedAccountRecord | undefined,
   patch: AccountRecordPatch,
-  stamp: WriteStamp,
+  stamp: HybridTimeWriterStamp,
 ): StampedAccountRecord {
   const next: StampedAccountRecord = record
     ? { ...record }
@@ -64,9 +64,9 @@ function getOwn<T>(fields: { [field: string]: T }, field: string): T | undefined
   return Object.hasOwn(fields, field) ? fields[field] : undefined;
 }
 
-type Stamped = { [field: string]: [WriteStamp, JsonValue] };
+type Stamped = { [field: string]: [HybridTimeWriterStamp, JsonValue] };
 
-function mergeLast(current: Stamped, offered: JsonObject, stamp: WriteStamp): Stamped {
+function mergeLast(current: Stamped, offered: JsonObject, stamp: HybridTimeWriterStamp): Stamped {
   let merged: Stamped | undefined;
   for (const field of Object.keys(offered)) {
     const value = offered[field];
@@ -79,7 +79,11 @@ function mergeLast(current: Stamped, offered: JsonObject, stamp: WriteStamp): St
   return merged ?? current;
 }
 
-function isLater(stamp: WriteStamp, value: JsonValue, [heldStamp, heldValue]: [WriteStamp, JsonValue]): boolean {
+function isLater(
+  stamp: HybridTimeWriterStamp,
+  value: JsonValue,
+  [heldStamp, heldValue]: [HybridTimeWriterStamp, JsonValue],
+): boolean {
   if (stamp !== heldStamp) return stamp > heldStamp;
   return canonicalJson(value) > canonicalJson(heldValue);
 }
@@ -116,7 +120,7 @@ const PART = /^(.+)\.(\d+)$/;
  * Reassembles the lists that were written in parts. Parts below the highest rank are from a superseded run and are
  * ignored.
  */
-export function assembleListParts(record: Pick<StampedAccountRecord, 'best'>): {
+export function reassembleSplitListFields(record: Pick<StampedAccountRecord, 'best'>): {
   [field: string]: { rank: [number, number]; items: JsonValue[] };
 } {
   const found: { field: string; number: number; best: Best }[] = [];
@@ -124,7 +128,7 @@ export function assembleListParts(record: Pick<StampedAccountRecord, 'best'>): {
     const [, field, number] = PART.exec(name) ?? [];
     if (field !== undefined) found.push({ field, number: Number(number), best });
   }
-  const lists: ReturnType<typeof assembleListParts> = {};
+  const lists: ReturnType<typeof reassembleSplitListFields> = {};
   for (const { field, best } of found.sort((a, b) => a.number - b.number)) {
     const isSuperseded = found.some((other) => other.field === field && compareRanks(other.best.rank, best.rank) > 0);
     if (isSuperseded || !Array.isArray(best.value)) continue;
@@ -159,12 +163,12 @@ export function toPartialPlainRecord(record: StampedAccountRecord): JsonObject {
     else plain[field] = best.value;
     if (best.rivals) plain[`${field}Rivals`] = best.rivals.map(({ value }) => value);
   }
-  for (const [field, { rank, items }] of hasParts ? Object.entries(assembleListParts(record)) : []) {
+  for (const [field, { rank, items }] of hasParts ? Object.entries(reassembleSplitListFields(record)) : []) {
     const before = plain[field];
     plain[field] = [...(Array.isArray(before) ? before : []), ...items];
     plain[`${field}Rank`] = rank;
   }
-  if (hasParts) Object.assign(plain, getRecordKind(record.kind)?.fromParts?.(plain));
+  if (hasParts) Object.assign(plain, getAccountRecordKindDefinition(record.kind)?.fromParts?.(plain));
   plain.id = record.id;
   plain.applied = record.applied;
   plain.writtenAt = writtenAt(record);
@@ -179,7 +183,7 @@ function writtenAt({ created, last, keys, best }: StampedAccountRecord): number 
   return parseHybridTime(getStampTime(newest))?.ms ?? 0;
 }
 
-function newestIn(fields: Stamped, known: WriteStamp): WriteStamp {
+function newestIn(fields: Stamped, known: HybridTimeWriterStamp): HybridTimeWriterStamp {
   let newest = known;
   // Find the newest write stamp. Most fields share one stamp string, so the identity check avoids most comparisons.
   for (const field of Object.values(fields)) if (field[0] !== newest && field[0] > newest) newest = field[0];

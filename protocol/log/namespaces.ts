@@ -44,11 +44,11 @@ export function toSortableKey(value: number): string {
   return String(value).padStart(16, '0');
 }
 
-export function getEntryStoreKey(segment: string, seq: number): string {
+export function getAccountLogEntryDbKey(segment: string, seq: number): string {
   return `${segment}/${toSortableKey(seq)}`;
 }
 
-export function getRecordStoreKey(account: string, kind: string, id: string): string {
+export function getAccountRecordDbKey(account: string, kind: string, id: string): string {
   return `${account}/${kind}/${id}`;
 }
 

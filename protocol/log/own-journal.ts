@@ -3,34 +3,34 @@
  * one process and is retired after a failed write.
  */
 
-import type { AccountLogSegmentKey, LogWriterId } from '../account/entry.js';
+import type { AccountLogSegmentKey, AccountLogWriterProcessId } from '../account/entry.js';
 import { type Random, randomHex } from '../runtime/random.js';
 import type { KeyValueStore, KeyValueWriteOp } from '../runtime/store/store.js';
-import { JournalPositionsByApplyTime } from './journal-marks.js';
+import { AccountLogJournalTimeIndex } from './journal-marks.js';
 import { ACCOUNT_LOG_DB_NAMESPACES, toSortableKey } from './namespaces.js';
 import { createJsonPutOp } from './rows.js';
 
 const WRITER_BYTES = 8;
 const ATTEMPTS_MAX = 20;
 
-export interface OwnAccountLogWriteJournalDeps {
+export interface CrossAccountWriteOrderJournalDeps {
   store: Pick<KeyValueStore, 'get'>;
   random: Random;
 }
 
-export class OwnAccountLogWriteJournal {
-  private marks = new JournalPositionsByApplyTime();
+export class CrossAccountWriteOrderJournal {
+  private marks = new AccountLogJournalTimeIndex();
 
   private constructor(
-    private readonly deps: OwnAccountLogWriteJournalDeps,
-    private current: LogWriterId,
+    private readonly deps: CrossAccountWriteOrderJournalDeps,
+    private current: AccountLogWriterProcessId,
   ) {}
 
-  static async open(deps: OwnAccountLogWriteJournalDeps): Promise<OwnAccountLogWriteJournal> {
-    return new OwnAccountLogWriteJournal(deps, await drawWriter(deps));
+  static async open(deps: CrossAccountWriteOrderJournalDeps): Promise<CrossAccountWriteOrderJournal> {
+    return new CrossAccountWriteOrderJournal(deps, await drawWriter(deps));
   }
 
-  get writer(): LogWriterId {
+  get writer(): AccountLogWriterProcessId {
     return this.current;
   }
 
@@ -50,7 +50,7 @@ export class OwnAccountLogWriteJournal {
   }
 
   /** Returns the journal position that covers all writes applied up to the given time. */
-  writtenBy(applied: number): { writer: LogWriterId; position: number } {
+  writtenBy(applied: number): { writer: AccountLogWriterProcessId; position: number } {
     return { writer: this.current, position: this.marks.through(applied) };
   }
 
@@ -60,22 +60,22 @@ export class OwnAccountLogWriteJournal {
   }
 
   /** Generates a random writer id that is not yet in the store. */
-  drawWriter(): Promise<LogWriterId> {
+  drawWriter(): Promise<AccountLogWriterProcessId> {
     return drawWriter(this.deps);
   }
 
   /** Switches to a new writer id with an empty journal. */
-  goOnAs(writer: LogWriterId): void {
+  goOnAs(writer: AccountLogWriterProcessId): void {
     this.current = writer;
-    this.marks = new JournalPositionsByApplyTime();
+    this.marks = new AccountLogJournalTimeIndex();
   }
 }
 
-export function createWriterJournalPositionOp(writer: LogWriterId, last: number): KeyValueWriteOp {
+export function createWriterJournalPositionOp(writer: AccountLogWriterProcessId, last: number): KeyValueWriteOp {
   return createJsonPutOp(ACCOUNT_LOG_DB_NAMESPACES.writer, writer, { last });
 }
 
-async function drawWriter({ store, random }: OwnAccountLogWriteJournalDeps): Promise<LogWriterId> {
+async function drawWriter({ store, random }: CrossAccountWriteOrderJournalDeps): Promise<AccountLogWriterProcessId> {
   for (let attempts = 0; attempts < ATTEMPTS_MAX; attempts++) {
     const writer = randomHex(random, WRITER_BYTES);
     if ((await store.get(ACCOUNT_LOG_DB_NAMESPACES.writer, writer)) === undefined) return writer;

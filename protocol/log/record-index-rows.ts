@@ -8,7 +8,7 @@ import type { KeyValueStore, KeyValueWriteOp } from '../runtime/store/store.js';
 import { ACCOUNT_LOG_DB_NAMESPACES, keyRangeUnder, toSortableKey } from './namespaces.js';
 import { AccountRecordIndex, type AccountRecordSummary, addRecordSummaries } from './record-index.js';
 import { type AccountLogRowParser, createJsonPutOp } from './rows.js';
-import type { PendingAccountIndexUpdates } from './view.js';
+import type { PendingAccountRecordIndexWrites } from './view.js';
 
 /** Number of small rows above which loading compacts them. */
 const SMALL_ROWS_MAX = 64;
@@ -17,7 +17,7 @@ const OUTLINES_PER_ROW = 10_000;
 /** Number of merged summaries that count as one step towards yielding to the event loop. */
 const OUTLINES_PER_STEP = 50;
 
-type OutlinesByKind = PendingAccountIndexUpdates['outlines'];
+type OutlinesByKind = PendingAccountRecordIndexWrites['outlines'];
 
 interface SmallRow {
   key: string;
@@ -36,7 +36,7 @@ export interface StoredAccountRecordIndex {
 /** Converts a view's index changes to store operations. `last` is the number of the latest existing row. */
 export function createIndexUpdateOps(
   account: string,
-  { outlines, times }: PendingAccountIndexUpdates,
+  { outlines, times }: PendingAccountRecordIndexWrites,
   last: number,
 ): { ops: KeyValueWriteOp[]; last: number } {
   const ops: KeyValueWriteOp[] = [];

@@ -9,7 +9,7 @@ import type { DatasetRecord } from '../account/kinds/dataset.js';
 import { ACCOUNT_RECORD_KIND_DEFINITIONS } from '../account/kinds.js';
 import type { StampedAccountRecord } from '../account/patch.js';
 import { type IndexedHistoryItemKind, LazyHistoryItemIndex } from './item-index.js';
-import { assembleListParts, toPartialPlainRecord } from './merge.js';
+import { reassembleSplitListFields, toPartialPlainRecord } from './merge.js';
 
 export interface AccountRecordSummary {
   id: string;
@@ -374,7 +374,7 @@ function getSources(record: StampedAccountRecord): string[] {
   const elements = record.last.elements?.[1];
   for (const element of [
     ...(Array.isArray(elements) ? elements : []),
-    ...(assembleListParts(record).elements?.items ?? []),
+    ...(reassembleSplitListFields(record).elements?.items ?? []),
   ]) {
     if (typeof element !== 'object' || element === null || Array.isArray(element)) continue;
     if (typeof element.id === 'string') sources.push(`${element.kind}/${element.id}`);

@@ -9,7 +9,7 @@ import { type DomainError, sanitiseForDisplay } from '../runtime/errors.js';
 import type { KeyValueWriteOp } from '../runtime/store/store.js';
 import { accountTotalsSchema } from './account-totals.js';
 import { accountLogErrors } from './errors.js';
-import { ACCOUNT_LOG_DB_NAMESPACES, getRecordStoreKey } from './namespaces.js';
+import { ACCOUNT_LOG_DB_NAMESPACES, getAccountRecordDbKey } from './namespaces.js';
 import type { AccountRecordSummary } from './record-index.js';
 import { versionVectorSchema } from './segment.js';
 
@@ -26,7 +26,7 @@ export type AccountLogSegmentRow = z.output<typeof accountLogSegmentRowSchema>;
 
 const headMark = z.object({ seq: count, bytes: count });
 
-export const logSegmentPositionRowSchema = z.object({
+export const accountLogSegmentEndRowSchema = z.object({
   seq: z.number().int().positive(),
   hash: z.string().regex(/^[0-9a-f]{64}$/),
   /** The time of the last entry. */
@@ -39,20 +39,20 @@ export const logSegmentPositionRowSchema = z.object({
   head: headMark.optional(),
   checkpoint: headMark.optional(),
 });
-export type LogSegmentPositionRow = z.output<typeof logSegmentPositionRowSchema>;
+export type AccountLogSegmentEndRow = z.output<typeof accountLogSegmentEndRowSchema>;
 
-export const accountRowSchema = z.object({
+export const accountLogSummaryRowSchema = z.object({
   reducer: z.number().int(),
   clock: hex16,
   applied: count,
-  /** The time displayed instead of future timestamps. See `FutureTimestampMask`. */
+  /** The time displayed instead of future timestamps. See `FutureUpdateTimeMask`. */
   substitute: count.optional(),
   /** Set if the record index is up to date. Versions without that index omit the field when they write this row. */
   outlines: z.literal(1).optional(),
   /** The account's totals. Older versions omit them. Invalid totals are ignored, since they can be recomputed. */
   tally: accountTotalsSchema.optional().catch(undefined),
 });
-export type AccountRow = z.output<typeof accountRowSchema>;
+export type AccountLogSummaryRow = z.output<typeof accountLogSummaryRowSchema>;
 
 export const accountLogJournalRowSchema = z.object({ account: hex16, epoch: count, seq: z.number().int().positive() });
 export type AccountLogJournalRow = z.output<typeof accountLogJournalRowSchema>;
@@ -64,7 +64,11 @@ export function createJsonPutOp(ns: string, key: string, value: object): KeyValu
 }
 
 export function createRecordPutOp(account: string, record: StampedAccountRecord): KeyValueWriteOp {
-  return createJsonPutOp(ACCOUNT_LOG_DB_NAMESPACES.record, getRecordStoreKey(account, record.kind, record.id), record);
+  return createJsonPutOp(
+    ACCOUNT_LOG_DB_NAMESPACES.record,
+    getAccountRecordDbKey(account, record.kind, record.id),
+    record,
+  );
 }
 
 /** Parses and validates the account log's store rows. */

@@ -22,7 +22,7 @@ import {
 import type { AccountLogSegmentAuthenticator } from './trust.js';
 
 /** A batch of entries whose lease and signed head have been verified. */
-export interface AuthenticatedEntryBatch extends Omit<LogSegmentEntryBatch, 'head'> {
+export interface AuthenticatedAccountLogBatch extends Omit<LogSegmentEntryBatch, 'head'> {
   text: string;
   node: string;
   isGuest?: boolean | undefined;
@@ -37,7 +37,7 @@ export interface AuthenticatedEntryBatch extends Omit<LogSegmentEntryBatch, 'hea
 export function authenticateLogEntryBatch(
   trust: Pick<AccountLogSegmentAuthenticator, 'checkLease' | 'openHead'>,
   input: LogSegmentEntryBatch,
-): AuthenticatedEntryBatch {
+): AuthenticatedAccountLogBatch {
   const parsed = logSegmentEntryBatchSchema.safeParse(input);
   if (!parsed.success) {
     const issue = parsed.error.issues[0];
@@ -70,7 +70,7 @@ export interface HashChainCheckContext {
 
 /** Checks a batch against the local, fully committed `segment`. Returns a rejection, or the new entries in `fresh`. */
 export async function verifyChainContinuity(
-  run: AuthenticatedEntryBatch,
+  run: AuthenticatedAccountLogBatch,
   segment: AccountLogSegmentState | undefined,
   context: HashChainCheckContext,
 ): Promise<HashChainCheckResult> {

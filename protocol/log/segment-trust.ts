@@ -2,7 +2,7 @@
 
 import type { AccountLogSegmentKey } from '../account/entry.js';
 import type { Signer } from '../trust/identity.js';
-import { checkInstitutionLease, isInstitutionLog } from '../trust/institution.js';
+import { assertLeaseNodeInInstitution, isRoleGroupQuotaLogId } from '../trust/institution.js';
 import { signToken, verifySignedToken } from '../trust/signed.js';
 import { verifyLogSegmentLease } from '../trust/temporary-home-lease.js';
 import { accountLogErrors } from './errors.js';
@@ -33,8 +33,8 @@ export function createLogSegmentAuthenticator({
       if (lease.account !== key.account || lease.epoch !== key.epoch) {
         throw accountLogErrors('wrong-lease', { account: key.account, epoch: key.epoch });
       }
-      if (isInstitutionLog(key.account)) {
-        checkInstitutionLease(lease, { coordinator: coordinator() });
+      if (isRoleGroupQuotaLogId(key.account)) {
+        assertLeaseNodeInInstitution(lease, { coordinator: coordinator() });
         return { node: lease.node };
       }
       const creator = lease.epoch === 0 ? origin?.(lease.account) : undefined;

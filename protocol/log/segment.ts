@@ -14,7 +14,7 @@ import {
 import { blake3 } from '../runtime/blake3.js';
 import { sanitiseForDisplay } from '../runtime/errors.js';
 import { isWithinJsonLimits } from '../runtime/json-bounds.js';
-import { ACCOUNT_LOG_ENTRY_PAYLOAD_BYTES_MAX, PROTOCOL_LIMITS } from '../wire/limits.js';
+import { ACCOUNT_LOG_ENTRY_PAYLOAD_BYTES_MAX, LIBP2P_PROTOCOL_LIMITS } from '../wire/limits.js';
 import { LogEntry, SegmentHeader as SegmentHeaderMessage } from '../wire/messages/log.pb.js';
 import { parseHybridTime } from './hybrid-clock.js';
 import { parseSegmentKey } from './namespaces.js';
@@ -27,7 +27,7 @@ export const LOG_ENTRY_PAYLOAD_DEPTH_MAX = 100;
  * Maximum entry bytes per batch, so that it fits in one message as base64, together with the segment's header and
  * signature.
  */
-export const ACCOUNT_LOG_BATCH_BYTES_MAX = (PROTOCOL_LIMITS.log.messageBytesMax / 8) * 5;
+export const ACCOUNT_LOG_BATCH_BYTES_MAX = (LIBP2P_PROTOCOL_LIMITS.log.messageBytesMax / 8) * 5;
 /** Maximum number of entries per batch, which limits batches of tiny entries. */
 export const ACCOUNT_LOG_BATCH_ENTRIES_MAX = 100_000;
 export const LOG_SEGMENT_PARENTS_MAX = 1000;

@@ -4,10 +4,10 @@
  */
 
 import type { AccountLogRecordBase, AccountRecordKindDefinition } from '../account/kind.js';
-import { type AccountRecordKind, getRecordKind } from '../account/kinds.js';
+import { type AccountRecordKind, getAccountRecordKindDefinition } from '../account/kinds.js';
 import type { StampedAccountRecord } from '../account/patch.js';
 import type { KeyValueStore, KeyValueWriteOp } from '../runtime/store/store.js';
-import type { OutdatedAccountRebuilder } from './account-rebuilder.js';
+import type { OutdatedAccountViewRebuilder } from './account-rebuilder.js';
 import { toPlainRecord } from './merge.js';
 import { ACCOUNT_LOG_DB_NAMESPACES, keyRangeUnder } from './namespaces.js';
 
@@ -24,7 +24,7 @@ export function createSharingIndexOps(
   after: StampedAccountRecord | undefined,
 ): KeyValueWriteOp[] {
   const record = after ?? before;
-  const definition = record && getRecordKind(record.kind);
+  const definition = record && getAccountRecordKindDefinition(record.kind);
   if (!record || !definition?.isShareable) return [];
   const ops: KeyValueWriteOp[] = [];
   if (after?.created !== undefined && before?.created === undefined) {
@@ -42,7 +42,7 @@ export function createSharingIndexOps(
 /** Queries the owner and sharing indexes. */
 export class OwnerAndSharingIndex {
   constructor(
-    private readonly deps: { store: Pick<KeyValueStore, 'get' | 'iterate'>; refolding: OutdatedAccountRebuilder },
+    private readonly deps: { store: Pick<KeyValueStore, 'get' | 'iterate'>; refolding: OutdatedAccountViewRebuilder },
   ) {}
 
   async ownerOf(id: string): Promise<string | undefined> {

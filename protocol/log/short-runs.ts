@@ -2,7 +2,7 @@
  * A batch of entries must be verified and applied without yielding, because only its end is signed and a holder could
  * not forward part of it. Senders therefore split entries into short batches, each with its own signed head.
  */
-import { PROTOCOL_LIMITS } from '../wire/limits.js';
+import { LIBP2P_PROTOCOL_LIMITS } from '../wire/limits.js';
 import type { AccountLog } from './account-log.js';
 import type { LogSegmentEntryBatch } from './segment.js';
 
@@ -11,7 +11,7 @@ const SHORT_ENTRIES = 128;
 const SHORT_BYTES = 64 * 1024;
 export const ACCOUNT_LOG_BATCHES_PER_MESSAGE_MAX = 512;
 /** The space in a message for the segment headers (lease and parent segments), which each batch of entries repeats. */
-const REPEATED_BYTES_MAX = PROTOCOL_LIMITS.log.messageBytesMax / 8;
+const REPEATED_BYTES_MAX = LIBP2P_PROTOCOL_LIMITS.log.messageBytesMax / 8;
 
 /** Estimates a batch's encoded size excluding its entries. */
 export function getBatchOverheadBytes({ lease, base, head }: LogSegmentEntryBatch): number {

@@ -9,10 +9,10 @@ import { LOG_ENTRY_SCHEMA_VERSION } from '../account/entries.js';
 import {
   type AccountLogEntry,
   type AccountLogSegmentKey,
+  type AccountLogWriterProcessId,
   type DraftLogEntry,
   formatSegmentKey,
   type JsonObject,
-  type LogWriterId,
 } from '../account/entry.js';
 import { requiresHomeNode } from '../account/home-only.js';
 import type { AccountRecordKind, AccountView } from '../account/records.js';
@@ -26,15 +26,15 @@ import type {
   AccountLog,
   AccountLogEntriesAppliedEvent,
   AccountLogJournalItem,
+  AccountLogWriteLease,
   AccountLogWriteLeaseSource,
-  WriteLease,
 } from './account-log.js';
-import { OutdatedAccountRebuilder } from './account-rebuilder.js';
+import { OutdatedAccountViewRebuilder } from './account-rebuilder.js';
 import {
   type AccountLogSegmentState,
   applyAccountLogEntriesInMemory,
+  buildAccountLogStatePutOp,
   createAccountLogSegmentState,
-  createAccountStateOp,
   type InMemoryAccountLogState,
   takeIndexUpdateOps,
 } from './account-state.js';
@@ -44,12 +44,12 @@ import { UPDATE_TIME_CLOCK_LEAD_MS_MAX } from './change-times.js';
 import { type ValidatedDraftLogEntry, validateDraftEntry } from './draft-check.js';
 import { accountLogErrors } from './errors.js';
 import { FutureTimestampWarner } from './future-dates.js';
-import { ReplicationLogReader } from './log-reader.js';
+import { AccountLogReplicationReader } from './log-reader.js';
 import { ACCOUNT_CACHE_BYTES_DEFAULT, bytesToCachedRecordCount } from './memory-bound.js';
 import { ACCOUNT_LOG_DB_NAMESPACE_SET } from './namespaces.js';
-import { OwnAccountLogWriteJournal } from './own-journal.js';
+import { CrossAccountWriteOrderJournal } from './own-journal.js';
 import { AccountLogRowParser } from './rows.js';
-import { type AuthenticatedEntryBatch, authenticateLogEntryBatch, verifyChainContinuity } from './run-check.js';
+import { type AuthenticatedAccountLogBatch, authenticateLogEntryBatch, verifyChainContinuity } from './run-check.js';
 import {
   type AccountLogSegmentPosition,
   assembleLogEntry,
@@ -94,14 +94,14 @@ function runBuild(build: Build, view: AccountView): { drafts: DraftLogEntry[]; a
 }
 
 export async function openAccountLog(deps: AccountLogDeps, options: AccountLogOptions): Promise<AccountLog> {
-  return new StoreAccountLog(deps, options, await OwnAccountLogWriteJournal.open(deps));
+  return new StoreAccountLog(deps, options, await CrossAccountWriteOrderJournal.open(deps));
 }
 
 class StoreAccountLog implements AccountLog {
   readonly needs: BlobReferenceIndex;
   readonly census: AccountSummaryReader;
   private readonly rows: AccountLogRowParser;
-  private readonly reader: ReplicationLogReader;
+  private readonly reader: AccountLogReplicationReader;
   private readonly memory: InMemoryAccountLogManager;
   private readonly shareable: OwnerAndSharingIndex;
   private readonly futureDates: FutureTimestampWarner;
@@ -115,25 +115,25 @@ class StoreAccountLog implements AccountLog {
   constructor(
     private readonly deps: AccountLogDeps,
     options: AccountLogOptions,
-    private readonly ownJournal: OwnAccountLogWriteJournal,
+    private readonly ownJournal: CrossAccountWriteOrderJournal,
   ) {
     const { isErased } = deps;
     this.futureDates = new FutureTimestampWarner(deps);
     this.rows = new AccountLogRowParser({ folder: options.folder });
-    this.reader = new ReplicationLogReader({ store: deps.store, rows: this.rows, trust: deps.trust, isErased });
+    this.reader = new AccountLogReplicationReader({ store: deps.store, rows: this.rows, trust: deps.trust, isErased });
     this.memory = new InMemoryAccountLogManager(
       { store: deps.store, clock: deps.clock, log: deps.log, rows: this.rows, journal: ownJournal, isErased },
       { viewRecordsMax: options.viewRecordsMax ?? bytesToCachedRecordCount(ACCOUNT_CACHE_BYTES_DEFAULT) },
     );
     const { store } = deps;
     const view = (account: string) => this.view(account, { inPassing: true });
-    const refolding = new OutdatedAccountRebuilder({ store, rows: this.rows, load: view, isErased });
+    const refolding = new OutdatedAccountViewRebuilder({ store, rows: this.rows, load: view, isErased });
     this.census = new AccountSummaryReader({ store, rows: this.rows, refolding, view });
     this.shareable = new OwnerAndSharingIndex({ store, refolding });
     this.needs = new BlobReferenceIndex({ store, refolding });
   }
 
-  get writer(): LogWriterId {
+  get writer(): AccountLogWriterProcessId {
     return this.ownJournal.writer;
   }
 
@@ -228,15 +228,15 @@ class StoreAccountLog implements AccountLog {
     return this.reader.entry(key, seq);
   }
 
-  journal(writer: LogWriterId, position: number, limit: number): Promise<AccountLogJournalItem[]> {
+  journal(writer: AccountLogWriterProcessId, position: number, limit: number): Promise<AccountLogJournalItem[]> {
     return this.reader.journal(writer, position, limit);
   }
 
-  writtenBy(applied: number): { writer: LogWriterId; position: number } {
+  writtenBy(applied: number): { writer: AccountLogWriterProcessId; position: number } {
     return this.ownJournal.writtenBy(applied);
   }
 
-  writers(): Promise<{ writer: LogWriterId; last: number }[]> {
+  writers(): Promise<{ writer: AccountLogWriterProcessId; last: number }[]> {
     return this.reader.writers();
   }
 
@@ -287,7 +287,7 @@ class StoreAccountLog implements AccountLog {
       this.times.next(state.clock.lastMs + UPDATE_TIME_CLOCK_LEAD_MS_MAX + 1);
       const applied = this.memory.nextApplied(state);
       state.view.bumpHistories(applied);
-      const ops = [...takeIndexUpdateOps(state), createAccountStateOp(state, applied)];
+      const ops = [...takeIndexUpdateOps(state), buildAccountLogStatePutOp(state, applied)];
       await this.memory.commit(state, undefined, ops);
     });
   }
@@ -296,7 +296,7 @@ class StoreAccountLog implements AccountLog {
     return this.listeners.add(listener);
   }
 
-  private leaseFor(account: string): WriteLease {
+  private leaseFor(account: string): AccountLogWriteLease {
     const lease = this.deps.leases.current(account);
     if (lease === undefined) throw accountLogErrors('not-home', { account });
     const sealed = this.sealed.get(account);
@@ -304,7 +304,7 @@ class StoreAccountLog implements AccountLog {
     return lease;
   }
 
-  private stageOwn(state: InMemoryAccountLogState, lease: WriteLease, payloads: ValidatedDraftLogEntry[]) {
+  private stageOwn(state: InMemoryAccountLogState, lease: AccountLogWriteLease, payloads: ValidatedDraftLogEntry[]) {
     const key: AccountLogSegmentKey = { account: state.account, epoch: lease.epoch, writer: this.writer };
     const segment = state.segments.get(formatSegmentKey(key)) ?? this.openSegment(state, key, lease);
     const chained: HashChainedLogEntry[] = [];
@@ -330,7 +330,7 @@ class StoreAccountLog implements AccountLog {
   private openSegment(
     state: InMemoryAccountLogState,
     key: AccountLogSegmentKey,
-    lease: WriteLease,
+    lease: AccountLogWriteLease,
   ): AccountLogSegmentState {
     const known = [...state.segments.values()].map(({ key, base, chain }) => ({
       key,
@@ -347,7 +347,7 @@ class StoreAccountLog implements AccountLog {
   /** Stores a batch whose lease and head have been verified. The caller holds the segment's lock. */
   private async storeBatch(
     state: InMemoryAccountLogState,
-    run: AuthenticatedEntryBatch,
+    run: AuthenticatedAccountLogBatch,
   ): Promise<AccountLogSegmentPosition> {
     let segment = state.segments.get(run.text);
     // Wait for pending commits, since the comparison reads entries from disk.

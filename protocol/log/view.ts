@@ -6,7 +6,7 @@
  * would otherwise be rewritten 1,000 times.
  */
 import type { AccountViewChangeFeed } from '../account/changes.js';
-import type { JsonObject, WriteStamp } from '../account/entry.js';
+import type { HybridTimeWriterStamp, JsonObject } from '../account/entry.js';
 import type { JobOutputFiles } from '../account/kind.js';
 import { ACCOUNT_RECORD_KIND_DEFINITIONS } from '../account/kinds.js';
 import type { AccountRecordPatch, StampedAccountRecord } from '../account/patch.js';
@@ -19,8 +19,8 @@ import type {
   JobRecord,
 } from '../account/records.js';
 import { canonicalJson, deepFreeze } from './canonical.js';
-import type { ChangeTimestampSource } from './change-times.js';
-import { FutureTimestampMask } from './future-timestamp-mask.js';
+import type { MonotonicUpdateTimeClock } from './change-times.js';
+import { FutureUpdateTimeMask } from './future-timestamp-mask.js';
 import { mergePatch, toPlainRecord } from './merge.js';
 import { AccountRecordIndex, type AccountRecordSummary, isHistoryItemKind, summariseRecord } from './record-index.js';
 import { ViewChangeTracker } from './view-change-tracker.js';
@@ -46,7 +46,7 @@ interface Slot {
 }
 
 /** Index changes that must be written together with the changed records. */
-export interface PendingAccountIndexUpdates {
+export interface PendingAccountRecordIndexWrites {
   outlines: Map<string, Map<string, AccountRecordSummary>>;
   /** The last change time of each affected history and collection, keyed by `kind/id`. */
   times: Map<string, number>;
@@ -61,14 +61,14 @@ export interface PersistedAccountViewData {
 }
 
 export class MaterialisedAccountView implements AccountView {
-  readonly shownTimes = new FutureTimestampMask();
+  readonly shownTimes = new FutureUpdateTimeMask();
   private readonly slots = new Map<string, Map<string, Slot>>();
   private loaded = 0;
   private recordsMax = RECORDS_MAX;
   private outlines = new AccountRecordIndex();
   private changeTracker: ViewChangeTracker | undefined;
   private times = new Map<string, number>();
-  private news: PendingAccountIndexUpdates = { outlines: new Map(), times: new Map() };
+  private news: PendingAccountRecordIndexWrites = { outlines: new Map(), times: new Map() };
   private read: PersistedAccountViewData['read'] | undefined;
   /** The number of the batch that receives new changes. The store saves batches in order. */
   private batch = 1;
@@ -116,7 +116,7 @@ export class MaterialisedAccountView implements AccountView {
   }
 
   /** Clears the cached data that depends on displayed timestamps, if a wrong system clock has been corrected. */
-  followClock(times: Pick<ChangeTimestampSource, 'ceiling' | 'next'>): void {
+  followClock(times: Pick<MonotonicUpdateTimeClock, 'ceiling' | 'next'>): void {
     if (!this.shownTimes.isOutdated(times.ceiling)) return;
     this.shownTimes.reset(times.next());
     this.changeTracker = undefined;
@@ -228,7 +228,7 @@ export class MaterialisedAccountView implements AccountView {
   }
 
   /** Merges a patch. Returns the record when the patch changed it. */
-  apply(patch: AccountRecordPatch, stamp: WriteStamp, applied: number): StampedAccountRecord | undefined {
+  apply(patch: AccountRecordPatch, stamp: HybridTimeWriterStamp, applied: number): StampedAccountRecord | undefined {
     const before = this.storedOf(patch.kind, patch.id);
     const merged = mergePatch(before, patch, stamp);
     if (merged === before) return undefined;
@@ -246,7 +246,7 @@ export class MaterialisedAccountView implements AccountView {
   }
 
   /** Returns and clears the pending index changes. Call `saved` once they are on disk. */
-  takeNews(): PendingAccountIndexUpdates {
+  takeNews(): PendingAccountRecordIndexWrites {
     const { news } = this;
     this.news = { outlines: new Map(), times: new Map() };
     this.batch += 1;

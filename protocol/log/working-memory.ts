@@ -8,11 +8,11 @@
 import type { Clock } from '../runtime/clock.js';
 import type { Logger } from '../runtime/logging/logger.js';
 import type { KeyValueStore, KeyValueWriteOp } from '../runtime/store/store.js';
-import { AccountCache, type AccountCacheLoadReason } from './account-cache.js';
+import { type AccountCacheLoadReason, AccountViewCache } from './account-cache.js';
 import type { AccountLogSegmentState, InMemoryAccountLogState } from './account-state.js';
-import type { ChangeTimestampSource } from './change-times.js';
+import type { MonotonicUpdateTimeClock } from './change-times.js';
 import { accountLogErrors } from './errors.js';
-import { createWriterJournalPositionOp, type OwnAccountLogWriteJournal } from './own-journal.js';
+import { type CrossAccountWriteOrderJournal, createWriterJournalPositionOp } from './own-journal.js';
 import type { AccountLogRowParser } from './rows.js';
 
 /** Maximum attempts per operation. A retry happens only after another failed write. */
@@ -28,12 +28,12 @@ export interface InMemoryAccountLogManagerDeps {
   clock: Clock;
   log: Logger;
   rows: AccountLogRowParser;
-  journal: OwnAccountLogWriteJournal;
+  journal: CrossAccountWriteOrderJournal;
   isErased?: ((account: string) => boolean) | undefined;
 }
 
 export class InMemoryAccountLogManager {
-  private readonly cache: AccountCache;
+  private readonly cache: AccountViewCache;
   private readonly running = new Set<Promise<unknown>>();
   private readonly unsubscribe: () => void;
   private recovering: Promise<void> | undefined;
@@ -49,7 +49,7 @@ export class InMemoryAccountLogManager {
       deps.journal.rewind(now);
       log.warn({}, 'the clock was set back; changes with future timestamps are shown with the current time');
     };
-    this.cache = new AccountCache(
+    this.cache = new AccountViewCache(
       { store, clock, log, rows, isErased, ready: () => this.ready(), isInDoubt: () => this.needsRecovery, onRewind },
       options,
     );
@@ -73,7 +73,7 @@ export class InMemoryAccountLogManager {
     this.cache.drop(account);
   }
 
-  get times(): ChangeTimestampSource {
+  get times(): MonotonicUpdateTimeClock {
     return this.cache.times;
   }
 

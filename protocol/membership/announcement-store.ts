@@ -6,7 +6,7 @@
 import { createHash } from 'node:crypto';
 import { z } from 'zod';
 import { defineCall } from '../wire/rpc.js';
-import { type MemberAnnouncement, peerFailureAccusationSchema } from './announcement.js';
+import { type MemberNodeAnnouncement, peerFailureAccusationSchema } from './announcement.js';
 
 /** Number of hash buckets that are compared separately, so that one change does not transfer the whole list. */
 export const NODE_ANNOUNCEMENT_SYNC_BUCKETS = 64;
@@ -35,7 +35,7 @@ export const syncNodeAnnouncementsCall = defineCall({
 });
 
 interface SignedAnnouncement {
-  announcement: MemberAnnouncement;
+  announcement: MemberNodeAnnouncement;
   token: string;
 }
 
@@ -61,7 +61,7 @@ export class SignedNodeAnnouncementStore {
   private readonly tokens = new Set<string>();
   private readonly grouped = Array.from({ length: NODE_ANNOUNCEMENT_SYNC_BUCKETS }, () => new Group());
 
-  get(peer: string): MemberAnnouncement | undefined {
+  get(peer: string): MemberNodeAnnouncement | undefined {
     return this.heard.get(peer)?.announcement;
   }
 
@@ -71,7 +71,7 @@ export class SignedNodeAnnouncementStore {
   }
 
   /** Stores an announcement. The caller must have checked that it is newer than the stored one. */
-  keep(announcement: MemberAnnouncement, token: string): void {
+  keep(announcement: MemberNodeAnnouncement, token: string): void {
     const { peer } = announcement;
     const heard = { announcement, token };
     this.forget(peer);
@@ -115,7 +115,7 @@ function groupOf(peer: string): number {
 /**
  * Returns the first 16 hex digits of the SHA-256 of the sorted `peer boot sequence` lines, or '' for an empty bucket.
  */
-function digestOf(group: readonly MemberAnnouncement[]): string {
+function digestOf(group: readonly MemberNodeAnnouncement[]): string {
   if (group.length === 0) return '';
   const lines = group.map(({ peer, boot, sequence }) => `${peer} ${boot} ${sequence}\n`).sort();
   return createHash('sha256').update(lines.join('')).digest('hex').slice(0, 16);

@@ -13,7 +13,7 @@ import { NODE_STATES } from './heartbeat.js';
 
 const KIND = 'announcement';
 
-export const ANNOUNCED_LOG_PARTNERS_MAX = 16;
+export const ANNOUNCED_ACCOUNT_LOG_PARTNERS_MAX = 16;
 
 const count = z.number().int().nonnegative();
 
@@ -38,11 +38,11 @@ const announcementSchema = z.object({
   freeBytes: count,
   version: z.string().min(1).max(64),
   /** The member's up-to-date log partners, whose copies readers trust while it is down. Absent before 0.3.0. */
-  followers: z.array(peerIdSchema).max(ANNOUNCED_LOG_PARTNERS_MAX).optional(),
+  followers: z.array(peerIdSchema).max(ANNOUNCED_ACCOUNT_LOG_PARTNERS_MAX).optional(),
 });
 type AnnouncementPayload = z.output<typeof announcementSchema>;
 
-export interface MemberAnnouncement extends Omit<AnnouncementPayload, 'network'> {
+export interface MemberNodeAnnouncement extends Omit<AnnouncementPayload, 'network'> {
   peer: string;
 }
 
@@ -55,7 +55,7 @@ export function issueMembershipAnnouncement(signer: Signer, fields: Announcement
  * @throws `trust/malformed`, `trust/wrong-kind`, `trust/bad-signature`, or `membership/malformed-change` if it is for
  * another network
  */
-export function verifyMemberAnnouncement(token: string, network: string): MemberAnnouncement {
+export function verifyMemberAnnouncement(token: string, network: string): MemberNodeAnnouncement {
   const { payload, signer } = verifySignedToken(token, KIND, announcementSchema);
   const { network: found, ...fields } = payload;
   if (found !== network) throw membershipGossipErrors('malformed-change', { reason: 'it belongs to another network' });

@@ -15,12 +15,7 @@
  * cannot follow its decisions.
  */
 import type { PeerFailureAccusation } from './announcement.js';
-import {
-  createProcessTimerPunctuality,
-  type Liveness,
-  type ProcessTimerPunctuality,
-  updateProcessTimerPunctuality,
-} from './liveness.js';
+import { createEventLoopLagScore, type EventLoopLagScore, type Liveness, updateEventLoopLagScore } from './liveness.js';
 
 /** How often `tick` is called, ms. */
 export const FAILURE_DETECTOR_TICK_MS = 250;
@@ -55,7 +50,7 @@ const COMPARE_EVERY_MS = 60_000;
 const COMPARED_FIRST = 3;
 
 /** The fields of a member's own announcement that the detector uses. */
-export interface MemberLivenessClaim {
+export interface NodeLivenessAnnouncement {
   peer: string;
   boot: number;
   refutation: number;
@@ -89,7 +84,7 @@ interface Suspicion {
 }
 
 interface Member {
-  word: MemberLivenessClaim;
+  word: NodeLivenessAnnouncement;
   liveness: Liveness;
   reason: string;
   suspicion: Suspicion | undefined;
@@ -121,7 +116,7 @@ export class FailureDetector {
   private contacts: ReadonlySet<string> = new Set();
   /** Contacts already probed in this round. */
   private readonly visited = new Set<string>();
-  private observer: ProcessTimerPunctuality;
+  private observer: EventLoopLagScore;
   private localMs = 0;
   private probedAt = 0;
   private answeredAt = 0;
@@ -134,16 +129,16 @@ export class FailureDetector {
     private readonly options: FailureDetectorOptions,
     nowMs: number,
   ) {
-    this.observer = createProcessTimerPunctuality(nowMs);
+    this.observer = createEventLoopLagScore(nowMs);
   }
 
   /** Whether an announcement is newer than the known one. The gossip validator relays only those that are. */
-  isNews({ peer, boot, sequence }: MemberLivenessClaim): boolean {
+  isNews({ peer, boot, sequence }: NodeLivenessAnnouncement): boolean {
     const known = this.members.get(peer)?.word;
     return known === undefined || boot > known.boot || (boot === known.boot && sequence > known.sequence);
   }
 
-  announced(word: MemberLivenessClaim): FailureDetectorAction[] {
+  announced(word: NodeLivenessAnnouncement): FailureDetectorAction[] {
     if (word.peer === this.options.self || !this.isNews(word)) return [];
     const before = this.members.get(word.peer);
     const isRefuted =
@@ -241,7 +236,7 @@ export class FailureDetector {
    */
   tick(nowMs: number): FailureDetectorAction[] {
     const elapsedMs = nowMs - this.observer.tickAt;
-    this.observer = updateProcessTimerPunctuality(this.observer, nowMs, FAILURE_DETECTOR_TICK_MS);
+    this.observer = updateEventLoopLagScore(this.observer, nowMs, FAILURE_DETECTOR_TICK_MS);
     this.localMs += Math.min(elapsedMs, 1.5 * FAILURE_DETECTOR_TICK_MS);
     const effects = this.warn(nowMs);
     if (this.localMs - this.probedAt >= PROBE_EVERY_MS) {
@@ -265,7 +260,7 @@ export class FailureDetector {
     return effects;
   }
 
-  get(peer: string): { liveness: Liveness; reason: string; word: MemberLivenessClaim } | undefined {
+  get(peer: string): { liveness: Liveness; reason: string; word: NodeLivenessAnnouncement } | undefined {
     return this.members.get(peer);
   }
 
@@ -278,7 +273,7 @@ export class FailureDetector {
   }
 
   /** This process's local health: how punctually its timers fire. */
-  get health(): ProcessTimerPunctuality {
+  get health(): EventLoopLagScore {
     return this.observer;
   }
 
@@ -294,7 +289,7 @@ export class FailureDetector {
     );
   }
 
-  private updateClaim(member: Member, word: MemberLivenessClaim): void {
+  private updateClaim(member: Member, word: NodeLivenessAnnouncement): void {
     if (word.boot !== member.word.boot) member.slowUntil = 0;
     else if (word.refutation > member.word.refutation) member.slowUntil = addRefutation(member.slowUntil, this.localMs);
     member.word = word;

@@ -10,14 +10,14 @@ import { gossipIntervalMs } from './heartbeat.js';
 /** A peer's liveness. `left` means that it departed deliberately and is not expected back. */
 export type Liveness = 'alive' | 'suspect' | 'dead' | 'left';
 
-export interface LivenessAssessment {
+export interface PeerLivenessAssessment {
   liveness: Liveness;
   /** A readable explanation, for the peer list and the log. */
   reason: string;
   silentMs: number;
 }
 
-export interface LivenessParameters {
+export interface PeerLivenessTimeouts {
   /** Silence after which a peer is suspect. */
   timeoutMs: number;
   /** Additional silence after which a suspect peer is dead. */
@@ -25,7 +25,7 @@ export interface LivenessParameters {
 }
 
 /** How punctually this process's timers fire. A `score` of 0 is healthy. */
-export interface ProcessTimerPunctuality {
+export interface EventLoopLagScore {
   score: number;
   /** Monotonic time of the last tick. */
   tickAt: number;
@@ -35,21 +35,21 @@ export interface ProcessTimerPunctuality {
 
 const SCORE_MAX = 8;
 
-export function getLivenessTimeouts(members: number): LivenessParameters {
+export function getLivenessTimeouts(members: number): PeerLivenessTimeouts {
   const timeoutMs = Math.max(5000, 4 * gossipIntervalMs(members));
   return { timeoutMs, suspicionMs: timeoutMs };
 }
 
-export function createProcessTimerPunctuality(nowMs: number): ProcessTimerPunctuality {
+export function createEventLoopLagScore(nowMs: number): EventLoopLagScore {
   return { score: 0, tickAt: nowMs, lateAt: nowMs };
 }
 
 /** Updates the local health score on each tick of a timer with period `intervalMs`. */
-export function updateProcessTimerPunctuality(
-  health: ProcessTimerPunctuality,
+export function updateEventLoopLagScore(
+  health: EventLoopLagScore,
   nowMs: number,
   intervalMs: number,
-): ProcessTimerPunctuality {
+): EventLoopLagScore {
   const lateMs = nowMs - health.tickAt - intervalMs;
   if (lateMs <= intervalMs / 2) return { ...health, score: Math.max(0, health.score - 1), tickAt: nowMs };
   const missed = 1 + Math.floor(lateMs / intervalMs);
@@ -60,9 +60,9 @@ export function updateProcessTimerPunctuality(
 export function assessLiveness(
   heardAt: number,
   nowMs: number,
-  parameters: LivenessParameters,
-  observer: ProcessTimerPunctuality,
-): LivenessAssessment {
+  parameters: PeerLivenessTimeouts,
+  observer: EventLoopLagScore,
+): PeerLivenessAssessment {
   const silentMs = Math.max(0, nowMs - heardAt);
   // Count only the silence since this process last lagged.
   const provenMs = Math.max(0, nowMs - Math.max(heardAt, observer.lateAt));

@@ -8,13 +8,13 @@ import { TRACKED_PEERS_MAX } from '../wire/limits.js';
 import { type GossipHeartbeat, isNewerHeartbeat } from './heartbeat.js';
 import {
   assessLiveness,
-  createProcessTimerPunctuality,
+  createEventLoopLagScore,
+  type EventLoopLagScore,
   getLivenessTimeouts,
   type Liveness,
-  type LivenessAssessment,
-  type LivenessParameters,
-  type ProcessTimerPunctuality,
-  updateProcessTimerPunctuality,
+  type PeerLivenessAssessment,
+  type PeerLivenessTimeouts,
+  updateEventLoopLagScore,
 } from './liveness.js';
 
 export interface PeerHeartbeatRecord {
@@ -45,7 +45,7 @@ export interface PeerLivenessTableOptions {
   tickMs: number;
   peersMax?: number;
   /** Returns the timeouts for a given network size. Defaults to `getLivenessTimeouts`. */
-  parameters?: (members: number) => LivenessParameters;
+  parameters?: (members: number) => PeerLivenessTimeouts;
 }
 
 export type HeartbeatUpdateResult = 'new' | 'newer' | 'restarted' | 'stale';
@@ -53,7 +53,7 @@ export type HeartbeatUpdateResult = 'new' | 'newer' | 'restarted' | 'stale';
 export class PeerLivenessTable {
   private readonly peers = new Map<string, PeerHeartbeatRecord>();
   private readonly listeners = new Listeners<PeerLivenessChange>();
-  private observer: ProcessTimerPunctuality;
+  private observer: EventLoopLagScore;
   private readonly max: number;
 
   constructor(
@@ -61,7 +61,7 @@ export class PeerLivenessTable {
     private readonly options: PeerLivenessTableOptions,
     nowMs: number,
   ) {
-    this.observer = createProcessTimerPunctuality(nowMs);
+    this.observer = createEventLoopLagScore(nowMs);
     this.max = options.peersMax ?? TRACKED_PEERS_MAX;
   }
 
@@ -82,7 +82,7 @@ export class PeerLivenessTable {
 
   /** Re-evaluates the liveness of all peers. Call it every `tickMs`. */
   tick(nowMs: number): void {
-    this.observer = updateProcessTimerPunctuality(this.observer, nowMs, this.options.tickMs);
+    this.observer = updateEventLoopLagScore(this.observer, nowMs, this.options.tickMs);
     for (const [peer, record] of this.peers) {
       const assessment = this.judge(record, nowMs);
       const from = record.liveness;
@@ -126,7 +126,7 @@ export class PeerLivenessTable {
     return this.peers.size;
   }
 
-  get health(): ProcessTimerPunctuality {
+  get health(): EventLoopLagScore {
     return this.observer;
   }
 
@@ -149,7 +149,7 @@ export class PeerLivenessTable {
     return this.listeners.add(listener);
   }
 
-  private judge(record: PeerHeartbeatRecord, nowMs: number): LivenessAssessment {
+  private judge(record: PeerHeartbeatRecord, nowMs: number): PeerLivenessAssessment {
     const parameters = (this.options.parameters ?? getLivenessTimeouts)(this.peers.size + 1);
     const assessment = assessLiveness(record.heardAt, nowMs, parameters, this.observer);
     if (record.digest.state !== 'drained' || assessment.liveness === 'alive') return assessment;

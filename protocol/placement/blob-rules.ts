@@ -3,7 +3,7 @@
  * content is one blob, so otherwise the strictest owner would block replication of everyone's empty files. A node that
  * holds a blob without its owner's log asks the repository for the owners.
  */
-import { type BlobOwner, DATA_PLACEMENT_BLOBS_PAGE_MAX, OWNERS_PER_BLOB_MAX } from '../calls/placement.js';
+import { type BlobOwnerAccount, DATA_PLACEMENT_BLOBS_PAGE_MAX, OWNERS_PER_BLOB_MAX } from '../calls/placement.js';
 import { ACCOUNT_LOG_DB_NAMESPACES, keyRangeUnder } from '../log/namespaces.js';
 import type { KeyValueStore } from '../runtime/store/store.js';
 import type { DataPlacementPolicy } from './policy.js';
@@ -22,7 +22,7 @@ export interface BlobPlacementRulesDeps {
   policy: DataPlacementPolicy;
   store: Pick<KeyValueStore, 'iterate'>;
   /** Asks the repository for the owners of a page of blobs. Absent on the repository itself. */
-  askOwners?(blobs: string[]): Promise<BlobOwner[][]>;
+  askOwners?(blobs: string[]): Promise<BlobOwnerAccount[][]>;
   /**
    * Lists the accounts whose jobs produced the blob on this node. Their homes fetch it before any log references it.
    */
@@ -38,7 +38,7 @@ const UNKNOWN_OWNER: BlobPlacementRule = {
 export class BlobPlacementRules {
   readonly policy: DataPlacementPolicy;
   /** The next owner query, which collects blobs while the previous one is in progress. */
-  private nextQuery: { blobs: string[]; owners: Promise<BlobOwner[][]> } | undefined;
+  private nextQuery: { blobs: string[]; owners: Promise<BlobOwnerAccount[][]> } | undefined;
   private lastQuery: Promise<unknown> = Promise.resolve();
 
   constructor(private readonly deps: BlobPlacementRulesDeps) {
@@ -49,9 +49,9 @@ export class BlobPlacementRules {
    * Returns the locally known accounts that reference the blob, or else those that once did. Of accounts with the same
    * placement rules, only one is returned.
    */
-  async localOwners(blob: string): Promise<BlobOwner[]> {
+  async localOwners(blob: string): Promise<BlobOwnerAccount[]> {
     const { policy, store } = this.deps;
-    const [needing, former] = [new Map<string, BlobOwner>(), new Map<string, BlobOwner>()];
+    const [needing, former] = [new Map<string, BlobOwnerAccount>(), new Map<string, BlobOwnerAccount>()];
     for await (const [key, endedAt] of store.iterate(ACCOUNT_LOG_DB_NAMESPACES.blob, keyRangeUnder(blob))) {
       const [, account = ''] = key.split('/');
       await policy.learn(account);
@@ -65,12 +65,12 @@ export class BlobPlacementRules {
   }
 
   /** Serves `askOwners` on the repository. The least restricted owners come first, since the list is truncated. */
-  async answerOwners(blobs: readonly string[]): Promise<BlobOwner[][]> {
-    const strictness = (owner: BlobOwner) => {
+  async answerOwners(blobs: readonly string[]): Promise<BlobOwnerAccount[][]> {
+    const strictness = (owner: BlobOwnerAccount) => {
       const { isLocalOnly, maySendTo } = this.policy.factsOf(owner);
       return isLocalOnly ? 2 : Number(maySendTo !== null);
     };
-    const all: BlobOwner[][] = [];
+    const all: BlobOwnerAccount[][] = [];
     for (const blob of blobs) {
       all.push(
         (await this.localOwners(blob)).sort((a, b) => strictness(a) - strictness(b)).slice(0, OWNERS_PER_BLOB_MAX),
@@ -80,16 +80,16 @@ export class BlobPlacementRules {
   }
 
   /** Returns each blob's owners according to this node and the repository. Rejects if the repository is unreachable. */
-  async allOwners(blobs: string[]): Promise<BlobOwner[][]> {
+  async allOwners(blobs: string[]): Promise<BlobOwnerAccount[][]> {
     const remote = (await this.deps.askOwners?.(blobs)) ?? [];
-    const all: BlobOwner[][] = [];
+    const all: BlobOwnerAccount[][] = [];
     for (const [index, blob] of blobs.entries())
       all.push([...(await this.localOwners(blob)), ...(remote[index] ?? [])]);
     return all;
   }
 
   /** Returns all owners of one blob. Concurrent calls are batched into one repository query. */
-  async ownersOf(blob: string): Promise<BlobOwner[]> {
+  async ownersOf(blob: string): Promise<BlobOwnerAccount[]> {
     if (this.nextQuery === undefined || this.nextQuery.blobs.length >= DATA_PLACEMENT_BLOBS_PAGE_MAX) {
       const blobs: string[] = [];
       const owners = this.lastQuery.then(() => {
@@ -142,7 +142,7 @@ export class BlobPlacementRules {
     return this.ruleFor(all).whyNot(peer);
   }
 
-  ruleFor(owners: readonly BlobOwner[]): BlobPlacementRule {
+  ruleFor(owners: readonly BlobOwnerAccount[]): BlobPlacementRule {
     const { policy } = this;
     const first = owners.find(({ account }) => policy.isLocalHere(account)) ?? owners[0];
     const isLocal = first !== undefined && owners.every((owner) => policy.isLocalOnly(owner));

@@ -5,7 +5,7 @@
 import { z } from 'zod';
 import type { BlobStore } from '../blobs/blob.js';
 import { dataPlacementCalls, dataPlacementErrors } from '../calls/placement.js';
-import { deleteAccountLog, listBlobsInLog } from '../erasure/log-rows.js';
+import { deleteAccountLog, listBlobIdsInAccountLog } from '../erasure/log-rows.js';
 import type { AccountLog } from '../log/account-log.js';
 import { USAGE_CHECKPOINT_NAMESPACE } from '../ops/usage/checkpoints.js';
 import { deleteRows, keyRangeForId } from '../runtime/store/delete-rows.js';
@@ -113,7 +113,7 @@ export class LocalOnlyDataEvictor {
     const rule = blobRules.policy.ruleOf(account);
     if (!rule?.isLocalOnly)
       throw dataPlacementErrors('not-yet', { reason: 'the local-only rule has not been received yet' });
-    for await (const blob of listBlobsInLog(store, account)) await this.evictFiles(account, [blob]);
+    for await (const blob of listBlobIdsInAccountLog(store, account)) await this.evictFiles(account, [blob]);
     const vector = Object.entries(await log().vector(account)).map(([name, { seq }]) => [name, seq] as const);
     await this.evictLog(account, Object.fromEntries(vector), rule.serial);
   }

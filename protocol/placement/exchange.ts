@@ -11,7 +11,7 @@ import type { P2pHost } from '../runtime/p2p/host.js';
 import { getExponentialDelayMs } from '../runtime/waiting/backoff.js';
 import { raceWithAbortSignal } from '../runtime/waiting/deadline.js';
 import { KeyedMutex } from '../runtime/waiting/keyed-mutex.js';
-import { PROTOCOL_LIMITS } from '../wire/limits.js';
+import { LIBP2P_PROTOCOL_LIMITS } from '../wire/limits.js';
 import { callPeer, defineRpcHandler, serveCalls } from '../wire/rpc.js';
 import type { SignedDataPlacementRules } from './rules.js';
 
@@ -124,7 +124,7 @@ function pagesOf(tokens: readonly string[]): string[][] {
   let chars = Number.POSITIVE_INFINITY;
   for (const token of tokens) {
     if (
-      chars > PROTOCOL_LIMITS.placement.messageBytesMax / 8 ||
+      chars > LIBP2P_PROTOCOL_LIMITS.placement.messageBytesMax / 8 ||
       pages.at(-1)?.length === DATA_PLACEMENT_RULES_PAGE_MAX
     ) {
       pages.push([]);

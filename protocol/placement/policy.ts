@@ -3,12 +3,12 @@
  * This file is the policy that nodes and the coordinator query. It gathers the inputs for each decision from the signed
  * rules, the member list and the account's leases.
  */
-import { type BlobOwner, dataPlacementErrors } from '../calls/placement.js';
+import { type BlobOwnerAccount, dataPlacementErrors } from '../calls/placement.js';
 import { ACCOUNT_LOG_DB_NAMESPACES, keyRangeUnder } from '../log/namespaces.js';
 import { accountLogSegmentRowSchema } from '../log/rows.js';
 import { type KeyValueStore, readJson } from '../runtime/store/store.js';
 import type { CoordinatorListEntry } from '../trust/coordinator-list.js';
-import { isInstitutionLog } from '../trust/institution.js';
+import { isRoleGroupQuotaLogId } from '../trust/institution.js';
 import type { NodeMembershipList } from '../trust/members.js';
 import { verifyLogSegmentLease } from '../trust/temporary-home-lease.js';
 import { getNodeNumberFromId } from '../wire/ids.js';
@@ -50,7 +50,7 @@ interface MemberIndex {
 }
 
 /** An account, with the node that created it if the caller knows that. */
-export type AccountOrBlobOwner = string | BlobOwner;
+export type AccountWithOptionalOriginNode = string | BlobOwnerAccount;
 
 export class DataPlacementPolicy {
   readonly self: string;
@@ -75,11 +75,11 @@ export class DataPlacementPolicy {
   }
 
   /** Whether the peer may hold the account's data. Call `learn` first unless this node is the account's home. */
-  mayPlace(owner: AccountOrBlobOwner, peer: string): boolean {
+  mayPlace(owner: AccountWithOptionalOriginNode, peer: string): boolean {
     return this.whyNot(owner, peer) === undefined;
   }
 
-  whyNot(owner: AccountOrBlobOwner, peer: string): string | undefined {
+  whyNot(owner: AccountWithOptionalOriginNode, peer: string): string | undefined {
     if (this.isUnused) return undefined;
     const standby = this.network?.standby?.();
     if (peer === standby?.peerId) return findStandbyRuleViolation(this.factsOf(owner), standby.institution);
@@ -87,7 +87,7 @@ export class DataPlacementPolicy {
     return findStorageRuleViolation(this.factsOf(owner), isRepository ? 'repository' : this.getNodeInfo(owner, peer));
   }
 
-  whyNotHome(owner: AccountOrBlobOwner, peer: string): string | undefined {
+  whyNotHome(owner: AccountWithOptionalOriginNode, peer: string): string | undefined {
     return this.isUnused ? undefined : findHostingRuleViolation(this.factsOf(owner), this.getNodeInfo(owner, peer));
   }
 
@@ -120,10 +120,10 @@ export class DataPlacementPolicy {
     }
   }
 
-  originOf(owner: AccountOrBlobOwner): string | undefined {
+  originOf(owner: AccountWithOptionalOriginNode): string | undefined {
     if (typeof owner !== 'string') return owner.origin ?? this.originOf(owner.account);
     // An institution's log follows the placement rules of the nodes that write it; its id contains no node number.
-    if (isInstitutionLog(owner)) return this.origins.get(owner);
+    if (isRoleGroupQuotaLogId(owner)) return this.origins.get(owner);
     return (
       this.origins.get(owner) ??
       this.deps.originOf?.(owner) ??
@@ -132,7 +132,7 @@ export class DataPlacementPolicy {
   }
 
   /** A placeholder owner that represents this node's ordinary users. */
-  get ownUsers(): BlobOwner {
+  get ownUsers(): BlobOwnerAccount {
     return { account: '', origin: this.self };
   }
 
@@ -149,7 +149,7 @@ export class DataPlacementPolicy {
    * Returns the account's placement rule, if the account is or ever was local-only. Rules that another institution
    * signed are ignored.
    */
-  ruleOf(owner: AccountOrBlobOwner): ReturnType<typeof getLatestAccountPlacementRule> {
+  ruleOf(owner: AccountWithOptionalOriginNode): ReturnType<typeof getLatestAccountPlacementRule> {
     const signed = this.rules.accounts.get(typeof owner === 'string' ? owner : owner.account);
     if (signed === undefined) return undefined;
     const institution = this.institutionOfPeer(this.originOf(owner));
@@ -157,7 +157,7 @@ export class DataPlacementPolicy {
     return getLatestAccountPlacementRule([...signed].filter(([signer]) => counts(signer)));
   }
 
-  isLocalOnly(owner: AccountOrBlobOwner): boolean {
+  isLocalOnly(owner: AccountWithOptionalOriginNode): boolean {
     return this.ruleOf(owner)?.isLocalOnly ?? false;
   }
 
@@ -171,7 +171,7 @@ export class DataPlacementPolicy {
     return false;
   }
 
-  factsOf(owner: AccountOrBlobOwner): DataOwnerPlacementRules {
+  factsOf(owner: AccountWithOptionalOriginNode): DataOwnerPlacementRules {
     const rule = this.ruleOf(owner);
     const institution = this.institutionOfPeer(this.originOf(owner) ?? rule?.signer);
     return { institution, maySendTo: this.maySendTo(institution), isLocalOnly: rule?.isLocalOnly ?? false };
@@ -190,7 +190,7 @@ export class DataPlacementPolicy {
     return intersectAllowLists(remaining.map(listOf)) ?? intersectAllowLists(signers.map(listOf));
   }
 
-  private getNodeInfo(owner: AccountOrBlobOwner, peer: string): DataPlacementNodeTraits {
+  private getNodeInfo(owner: AccountWithOptionalOriginNode, peer: string): DataPlacementNodeTraits {
     const { mayHoldFrom = null, hosts = null } = this.rules.nodes.get(peer) ?? {};
     const isOrigin = peer === (this.originOf(owner) ?? this.ruleOf(owner)?.signer);
     return {

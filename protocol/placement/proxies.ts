@@ -3,9 +3,9 @@
  */
 import { defineErrors } from '../runtime/errors.js';
 import type { NodeMembershipList } from '../trust/members.js';
-import type { AccountOrBlobOwner, DataPlacementPolicy } from './policy.js';
+import type { AccountWithOptionalOriginNode, DataPlacementPolicy } from './policy.js';
 
-export const entranceErrors = defineErrors('entrance', {
+export const entranceNodeProxyErrors = defineErrors('entrance', {
   'not-approved': {
     kind: 'unavailable',
     say: '{node} is not an entrance of this network.',
@@ -58,13 +58,13 @@ export class AccountProxyNodePolicy {
    * Whether the peer may proxy this account's HTTP requests. An entrance node may do so for all users, and other nodes
    * only for users of their own institution.
    */
-  isProxyFor(owner: AccountOrBlobOwner | undefined, peer: string): boolean {
+  isProxyFor(owner: AccountWithOptionalOriginNode | undefined, peer: string): boolean {
     if (this.isEntrance(peer)) return true;
     const institution = owner === undefined ? undefined : this.deps.placement.factsOf(owner).institution;
     return institution !== undefined && institution === this.deps.members.institutionOf(peer);
   }
 
-  allowsEveryEntrance(owner: AccountOrBlobOwner): boolean {
+  allowsEveryEntrance(owner: AccountWithOptionalOriginNode): boolean {
     const { members, placement } = this.deps;
     return members.list().every(({ entrance, peerId }) => !entrance || placement.whyNot(owner, peerId) === undefined);
   }
@@ -73,7 +73,7 @@ export class AccountProxyNodePolicy {
    * Returns an error if placement rules forbid this proxy. A proxy can read the traffic, so the rules for holding a
    * copy apply.
    */
-  refusal(owner: AccountOrBlobOwner, peer: string, homeUrl: string | null | undefined): Error | undefined {
+  refusal(owner: AccountWithOptionalOriginNode, peer: string, homeUrl: string | null | undefined): Error | undefined {
     const reason = this.deps.placement.whyNot(owner, peer);
     return reason === undefined
       ? undefined
@@ -87,5 +87,5 @@ export function createForbiddenProxyError(
   homeUrl: string | null | undefined,
 ): Error {
   const address = homeUrl ?? 'a node of your own institution';
-  return entranceErrors('forbidden', { node: node ?? 'this server', reason, address });
+  return entranceNodeProxyErrors('forbidden', { node: node ?? 'this server', reason, address });
 }

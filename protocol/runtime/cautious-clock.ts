@@ -5,7 +5,7 @@
 import type { Cancel, Clock } from './clock.js';
 
 /** Maximum clock difference between members. A timestamp further in the future comes from a wrong clock. */
-export const CLOCK_ERROR_THRESHOLD_MS = 120_000;
+export const WRONG_CLOCK_SKEW_THRESHOLD_MS = 120_000;
 const PROBATION_MS = 3_600_000;
 const FUTURE_TIMES_MAX = 100_000;
 
@@ -35,7 +35,7 @@ export class JumpResistantClock implements Clock {
   /** Corrects the timestamp of a past event. If it is in the future, returns the time at which it was first seen. */
   past(time: number): number {
     const [now, elapsed] = [this.now(), this.clock.monotonic()];
-    if (time <= now + CLOCK_ERROR_THRESHOLD_MS) return time;
+    if (time <= now + WRONG_CLOCK_SKEW_THRESHOLD_MS) return time;
     if (!this.futureTimes.has(time) && this.futureTimes.size < FUTURE_TIMES_MAX) this.futureTimes.set(time, elapsed);
     return Math.ceil(now - elapsed + (this.futureTimes.get(time) ?? elapsed));
   }
@@ -54,5 +54,5 @@ export class JumpResistantClock implements Clock {
 }
 
 function isNear(a: number, b: number): boolean {
-  return Math.abs(a - b) <= CLOCK_ERROR_THRESHOLD_MS;
+  return Math.abs(a - b) <= WRONG_CLOCK_SKEW_THRESHOLD_MS;
 }

@@ -14,7 +14,7 @@ import {
   CONTROL_SOCKET,
   DataFolder,
   dataFolderErrors,
-  getFallbackSocketName,
+  getFallbackControlSocketName,
   isPermissionError,
 } from './data-folder.js';
 import { createPreformattedError, DomainError, defineErrors, describeError, type ErrorData } from './errors.js';
@@ -63,10 +63,10 @@ export const controlSocketErrors = defineErrors('control', {
   },
 });
 
-export type ControlProgressCallback = (progress: Record<string, unknown>) => void;
+export type ControlCommandProgressCallback = (progress: Record<string, unknown>) => void;
 export type ControlCommandHandler = (
   args: Record<string, unknown>,
-  progress: ControlProgressCallback,
+  progress: ControlCommandProgressCallback,
   signal: AbortSignal,
 ) => Promise<unknown>;
 
@@ -213,7 +213,7 @@ export async function sendControlCommand(
   folder: string,
   command: string,
   args: Record<string, unknown>,
-  onProgress: ControlProgressCallback = () => {},
+  onProgress: ControlCommandProgressCallback = () => {},
   signal?: AbortSignal,
 ): Promise<unknown> {
   const lock = DataFolder.running(folder);
@@ -348,7 +348,7 @@ function socketPath(folder: string): string {
   const inside = join(folder, CONTROL_SOCKET);
   if (Buffer.byteLength(inside) <= SOCKET_PATH_MAX) return inside;
   const { uid, outside } = privateFolder();
-  const path = join(outside, getFallbackSocketName(folder));
+  const path = join(outside, getFallbackControlSocketName(folder));
   if (Buffer.byteLength(path) > SOCKET_PATH_MAX) {
     throw controlSocketErrors('cannot-listen', {
       path,

@@ -113,8 +113,8 @@ const folderFile = z.object({
   onTerminate: z.enum(['away', 'drain']).optional(),
 });
 
-export type DataFolderInfo = z.output<typeof folderFile>;
-export type DataFolderKind = DataFolderInfo['kind'];
+export type DataFolderIdentity = z.output<typeof folderFile>;
+export type DataFolderKind = DataFolderIdentity['kind'];
 
 const lockFile = z.object({
   pid: z.number().int().positive(),
@@ -133,7 +133,7 @@ export class DataFolder {
 
   constructor(
     readonly path: string,
-    readonly info: DataFolderInfo,
+    readonly info: DataFolderIdentity,
   ) {}
 
   file(...parts: string[]): string {
@@ -144,10 +144,10 @@ export class DataFolder {
    * Creates the folder if necessary and writes `folder.json`.
    * @throws `folder/already-initialised`, `folder/unwritable`
    */
-  static create(path: string, info: Omit<DataFolderInfo, 'format' | 'boot'>): DataFolder {
+  static create(path: string, info: Omit<DataFolderIdentity, 'format' | 'boot'>): DataFolder {
     const folder = resolve(path);
     if (readInfo(folder) !== undefined) throw dataFolderErrors('already-initialised', { folder, kind: info.kind });
-    const complete: DataFolderInfo = { ...info, format: DATA_FOLDER_FORMAT_VERSION, boot: 0 };
+    const complete: DataFolderIdentity = { ...info, format: DATA_FOLDER_FORMAT_VERSION, boot: 0 };
     makeFolder(folder);
     writeDurably(folder, 'folder.json', `${JSON.stringify(complete, null, 2)}\n`);
     return new DataFolder(folder, complete);
@@ -214,10 +214,10 @@ export class DataFolder {
    * Increments the boot number. Call after the store has opened, so that a non-zero number implies a store and a failed
    * start changes nothing.
    */
-  countStart(): DataFolderInfo {
+  countStart(): DataFolderIdentity {
     // Re-read the file: another command may have changed it, and a boot number must never be reused.
     const { boot } = readInfo(this.path) ?? this.info;
-    const next: DataFolderInfo = { ...this.info, boot: boot + 1 };
+    const next: DataFolderIdentity = { ...this.info, boot: boot + 1 };
     writeDurably(this.path, 'folder.json', `${JSON.stringify(next, null, 2)}\n`);
     return next;
   }
@@ -226,17 +226,17 @@ export class DataFolder {
    * Gives a restored folder a new store id and a boot number above any that the lost folder can have used. The number
    * is the seconds since 2024, which exceeds any count of starts.
    */
-  beginAnew(storeId: string, nowMs: number): DataFolderInfo {
+  beginAnew(storeId: string, nowMs: number): DataFolderIdentity {
     const { boot } = readInfo(this.path) ?? this.info;
     const seconds = Math.floor((nowMs - BOOTS_BEGAN_MS) / 1000);
-    const next: DataFolderInfo = { ...this.info, storeId, boot: Math.max(boot + 1, seconds) };
+    const next: DataFolderIdentity = { ...this.info, storeId, boot: Math.max(boot + 1, seconds) };
     writeDurably(this.path, 'folder.json', `${JSON.stringify(next, null, 2)}\n`);
     return next;
   }
 
   /** Writes the folder's format version. Only store/migrations/upgrade.ts should call this. */
   setFormat(format: number): void {
-    const next: DataFolderInfo = { ...(readInfo(this.path) ?? this.info), format };
+    const next: DataFolderIdentity = { ...(readInfo(this.path) ?? this.info), format };
     writeDurably(this.path, 'folder.json', `${JSON.stringify(next, null, 2)}\n`);
     this.info.format = format;
   }
@@ -352,7 +352,7 @@ function toFolderError(folder: string, error: unknown) {
   return dataFolderErrors('unwritable', { folder, reason: (error as Error).message }, { cause: error });
 }
 
-function readInfo(folder: string): DataFolderInfo | undefined {
+function readInfo(folder: string): DataFolderIdentity | undefined {
   const file = join(folder, 'folder.json');
   let text: string;
   try {
@@ -411,7 +411,7 @@ function isLockOf({ folder: number, control }: ProcessLockInfo, folder: string):
   if (number !== undefined) return number === getFolderInode(folder);
   if (control === undefined) return true;
   if (basename(control) !== CONTROL_SOCKET) {
-    return [folder, realpathSync(folder)].some((path) => basename(control) === getFallbackSocketName(path));
+    return [folder, realpathSync(folder)].some((path) => basename(control) === getFallbackControlSocketName(path));
   }
   return !existsSync(dirname(control)) || getFolderInode(dirname(control)) === getFolderInode(folder);
 }
@@ -426,7 +426,7 @@ function getFolderInode(folder: string): string {
 export const CONTROL_SOCKET = 'control.sock';
 
 /** Returns the control socket's file name for a data folder whose path is too long to hold the socket. */
-export function getFallbackSocketName(folder: string): string {
+export function getFallbackControlSocketName(folder: string): string {
   return `${createHash('sha256').update(folder).digest('hex').slice(0, 24)}.sock`;
 }
 

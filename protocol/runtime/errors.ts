@@ -45,7 +45,7 @@ export type ErrorData = Record<string, string | number | boolean | undefined>;
 const registry = new Map<string, ErrorSpec>();
 
 /** Returns all registered error definitions, for docs/reference/errors.md and its test. */
-export function allErrors(): ReadonlyMap<string, ErrorSpec> {
+export function getAllErrorSpecs(): ReadonlyMap<string, ErrorSpec> {
   return registry;
 }
 

@@ -5,7 +5,7 @@
  */
 import { z } from 'zod';
 import { hasControlCharacters } from '../runtime/text/text.js';
-import { BUNDLE_MANIFEST_BYTES_MAX } from '../wire/limits.js';
+import { TOOL_OR_DATA_MANIFEST_BYTES_MAX } from '../wire/limits.js';
 import { verifyMemberCredential } from './credential.js';
 import { trustErrors } from './errors.js';
 import type { Signer } from './identity.js';
@@ -23,7 +23,7 @@ export const toolOrDataBundleSummarySchema = z.object({
     .max(700)
     .regex(/^(?:tool|repository|data):/)
     .refine((name) => !hasControlCharacters(name), 'must have no control characters'),
-  manifestBytes: z.number().int().positive().max(BUNDLE_MANIFEST_BYTES_MAX),
+  manifestBytes: z.number().int().positive().max(TOOL_OR_DATA_MANIFEST_BYTES_MAX),
   /** Disk space that the bundle's files use when installed. */
   bytes: z.number().int().nonnegative(),
   isCode: z.boolean(),

@@ -5,7 +5,7 @@
  */
 
 import { z } from 'zod';
-import { nameSchema, networkNameSchema } from './credential.js';
+import { networkNameSchema, nodeOrInstitutionNameSchema } from './credential.js';
 import { COORDINATOR_TERM_MAX } from './epoch.js';
 import { trustErrors } from './errors.js';
 import type { Signer } from './identity.js';
@@ -28,7 +28,7 @@ const seatSchema = z.object({
   /**
    * The institution that hosts the machine. Absent for the original coordinator, which placement rules do not restrict.
    */
-  institution: nameSchema.optional(),
+  institution: nodeOrInstitutionNameSchema.optional(),
   /**
    * A random id of the data folder that enrolled as this coordinator machine, which prevents a second folder from doing
    * so.

@@ -24,16 +24,16 @@ export const networkNameSchema = z
 export const timestampMsSchema = z.number().int().nonnegative().max(Number.MAX_SAFE_INTEGER);
 export const geoCoordinatesSchema = z.object({ lat: z.number().min(-90).max(90), lon: z.number().min(-180).max(180) });
 export type GeoCoordinates = z.output<typeof geoCoordinatesSchema>;
-export const nameSchema = z.string().min(1).max(200);
+export const nodeOrInstitutionNameSchema = z.string().min(1).max(200);
 /**
  * The failure domain of the coordinator's repository. The name is reserved, because copies in one domain count once.
  */
-export const REPOSITORY_FAILURE_DOMAIN = 'the main repository';
+export const COORDINATOR_STORAGE_FAILURE_DOMAIN = 'the main repository';
 
 export const memberCredentialSchema = z.object({
   network: networkNameSchema,
   peerId: peerIdSchema,
-  name: nameSchema,
+  name: nodeOrInstitutionNameSchema,
   nodeNumber: z.number().int().min(0).max(NODE_NUMBER_MAX),
   location: geoCoordinatesSchema.nullable(),
   /**

@@ -12,7 +12,7 @@ export function getCoordinatorTermFromEpoch(number: number): number {
   return Math.floor(number / COUNT);
 }
 
-export function composeEpoch(term: number, count: number): number {
+export function composeEpochFromCoordinatorTerm(term: number, count: number): number {
   if (!Number.isSafeInteger(term) || term < 0 || term > COORDINATOR_TERM_MAX)
     throw new Error(`term ${term} is out of range`);
   if (!Number.isSafeInteger(count) || count < 0 || count >= COUNT) throw new Error(`count ${count} is out of range`);

@@ -4,7 +4,7 @@
  */
 import type { Clock } from '../runtime/clock.js';
 import type { Logger } from '../runtime/logging/logger.js';
-import type { ConnectionGate, P2pHost } from '../runtime/p2p/host.js';
+import type { P2pHost, PeerConnectionGate } from '../runtime/p2p/host.js';
 import type { NodeMembershipList } from './members.js';
 
 /** The part of the member list that a connection gate uses. */
@@ -16,15 +16,15 @@ export interface ConnectionGateMembershipCheck {
 export function createMembersOnlyGate(deps: {
   members: ConnectionGateMembershipCheck;
   clock: Pick<Clock, 'now'>;
-}): ConnectionGate {
+}): PeerConnectionGate {
   return { admits: (peer) => deps.members.admits(peer, deps.clock.now()) };
 }
 
 /** A connection gate that admits every peer, as on the coordinator's endpoint for joining nodes. */
-export const allowAllPeersGate: ConnectionGate = { admits: () => true };
+export const allowAllPeersGate: PeerConnectionGate = { admits: () => true };
 
 /** Creates a gate that admits a single peer, such as the coordinator named in a joining node's invitation. */
-export function createSinglePeerGate(only: string): ConnectionGate {
+export function createSinglePeerGate(only: string): PeerConnectionGate {
   return { admits: (peer) => peer === only };
 }
 
@@ -36,7 +36,7 @@ const CHECK_INTERVAL_MS = 60_000;
  */
 export function disconnectUnadmittedPeers(deps: {
   host: Pick<P2pHost, 'connectedPeers' | 'disconnect' | 'onPeer'>;
-  gate: ConnectionGate;
+  gate: PeerConnectionGate;
   members: Pick<NodeMembershipList, 'onChange'>;
   clock: Pick<Clock, 'every'>;
   log: Logger;

@@ -22,7 +22,7 @@ const STANDALONE_PREFIX = 'ffe2';
 
 const credentials = new VerifiedTokenCache('credential', memberCredentialSchema);
 
-export function institutionLogId(name: string): string {
+export function getInstitutionRoleGroupQuotaLogId(name: string): string {
   return MEMBER_PREFIX + hash('sha256', name).slice(0, 12);
 }
 
@@ -30,16 +30,16 @@ export function institutionLogId(name: string): string {
  * Returns the id of the log that holds a standalone node's roles, groups and quotas until it joins a network and learns
  * its institution's name.
  */
-export function getStandaloneInstitutionLogId(peerId: string): string {
+export function getStandaloneRoleGroupQuotaLogId(peerId: string): string {
   return STANDALONE_PREFIX + hash('sha256', peerId).slice(0, 12);
 }
 
-export function isStandaloneInstitutionLog(id: string): boolean {
+export function isStandaloneRoleGroupQuotaLogId(id: string): boolean {
   return id.startsWith(STANDALONE_PREFIX);
 }
 
-export function isInstitutionLog(id: string): boolean {
-  return id.startsWith(MEMBER_PREFIX) || isStandaloneInstitutionLog(id);
+export function isRoleGroupQuotaLogId(id: string): boolean {
+  return id.startsWith(MEMBER_PREFIX) || isStandaloneRoleGroupQuotaLogId(id);
 }
 
 /**
@@ -47,14 +47,15 @@ export function isInstitutionLog(id: string): boolean {
  * because segments are kept for ever.
  * @throws `trust/wrong-signer`, and the errors of `verifySignedToken`
  */
-export function checkInstitutionLease(lease: HomeNodeLease, trust: { coordinator: string | undefined }): void {
+export function assertLeaseNodeInInstitution(lease: HomeNodeLease, trust: { coordinator: string | undefined }): void {
   const { account, epoch, node } = lease;
-  if (epoch === 0 && account === getStandaloneInstitutionLogId(node)) return;
+  if (epoch === 0 && account === getStandaloneRoleGroupQuotaLogId(node)) return;
   const credential =
     lease.credential === undefined
       ? undefined
       : credentials.open(lease.credential, ({ signer }) => signer === trust.coordinator);
-  if (epoch === 0 && credential?.peerId === node && institutionLogId(credential.name) === account) return;
+  if (epoch === 0 && credential?.peerId === node && getInstitutionRoleGroupQuotaLogId(credential.name) === account)
+    return;
   throw trustErrors('wrong-signer', { kind: "lease for an institution's log", signer: node });
 }
 

@@ -5,7 +5,12 @@
 import { createHash } from 'node:crypto';
 import { z } from 'zod';
 import { isDomainError } from '../runtime/errors.js';
-import { geoCoordinatesSchema, nameSchema, networkNameSchema, timestampMsSchema } from './credential.js';
+import {
+  geoCoordinatesSchema,
+  networkNameSchema,
+  nodeOrInstitutionNameSchema,
+  timestampMsSchema,
+} from './credential.js';
 import { trustErrors } from './errors.js';
 import { peerIdSchema, type Signer } from './identity.js';
 import { signToken, verifySignedToken } from './signed.js';
@@ -23,7 +28,7 @@ export const invitationSchema = z.object({
   lobby: z.array(z.string().startsWith('/').max(300)).min(1).max(16),
   /** The single-use secret: 16 to 64 random bytes in hex. */
   secret: z.string().regex(/^[0-9a-f]{32,128}$/),
-  name: nameSchema,
+  name: nodeOrInstitutionNameSchema,
   location: geoCoordinatesSchema.nullable(),
   expiresAt: timestampMsSchema,
 });

@@ -16,7 +16,7 @@ import {
   verifyMemberCredential,
 } from './credential.js';
 import { trustErrors } from './errors.js';
-import { checkRevocation, type MemberRevocation } from './revocation.js';
+import { type MemberRevocation, verifyMemberRevocation } from './revocation.js';
 
 export interface NodeMembershipListDeps {
   store: KeyValueStore;
@@ -228,7 +228,7 @@ export class NodeMembershipList {
       }
     }
     for (const item of [...accepted.values()]) {
-      if (item.kind === 'revoked') accepted.delete(memberStoreKey(item.item.revocation.peerId));
+      if (item.kind === 'revoked') accepted.delete(getNodeCredentialDbKey(item.item.revocation.peerId));
     }
     if (refused.length > 0) {
       this.deps.log.warn({ refused: refused.length, first: refused[0]?.code }, 'rejected some member list items');
@@ -253,7 +253,7 @@ export class NodeMembershipList {
       return { kind: 'member', item: { credential: verifyMemberCredential(token, this.options), token } };
     } catch (error) {
       if (!isDomainError(error, 'trust/wrong-kind')) throw error;
-      return { kind: 'revoked', item: { revocation: checkRevocation(token, this.options), token } };
+      return { kind: 'revoked', item: { revocation: verifyMemberRevocation(token, this.options), token } };
     }
   }
 
@@ -289,7 +289,8 @@ export class NodeMembershipList {
   private opsFor(item: Item): KeyValueWriteOp[] {
     const ns = this.options.namespace;
     const ops: KeyValueWriteOp[] = [{ ns, key: keyOf(item), value: item.item.token }];
-    if (item.kind === 'revoked') ops.push({ ns, key: memberStoreKey(item.item.revocation.peerId), delete: true });
+    if (item.kind === 'revoked')
+      ops.push({ ns, key: getNodeCredentialDbKey(item.item.revocation.peerId), delete: true });
     return ops;
   }
 
@@ -300,18 +301,18 @@ export class NodeMembershipList {
   }
 }
 
-export function memberStoreKey(peer: string): string {
+export function getNodeCredentialDbKey(peer: string): string {
   return `member/${peer}`;
 }
 
-export function revocationStoreKey(peer: string): string {
+export function getNodeRevocationDbKey(peer: string): string {
   return `revoked/${peer}`;
 }
 
 function keyOf(item: Item): string {
   return item.kind === 'member'
-    ? memberStoreKey(item.item.credential.peerId)
-    : revocationStoreKey(item.item.revocation.peerId);
+    ? getNodeCredentialDbKey(item.item.credential.peerId)
+    : getNodeRevocationDbKey(item.item.revocation.peerId);
 }
 
 function peerOf(item: Item): string {

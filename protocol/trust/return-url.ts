@@ -19,7 +19,7 @@ const returnUrlSchema = z.object({
 });
 
 /** The page of the node that the browser is sent back to. */
-export const SIGN_IN_HAND_OFF_PATH = '/galaxy-node/hand-off';
+export const SIGN_IN_RETURN_TO_NODE_PATH = '/galaxy-node/hand-off';
 
 export function issueReturnUrlToken(signer: Signer, url: string, now: number): string {
   return signToken(signer, KIND, { url, expiresAt: now + LIFETIME_MS });

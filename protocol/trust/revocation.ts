@@ -3,7 +3,7 @@
  * and node number. Revocations are numbered (see epoch.ts), so that a node can report the latest that it knows.
  */
 import { z } from 'zod';
-import { nameSchema, networkNameSchema, timestampMsSchema } from './credential.js';
+import { networkNameSchema, nodeOrInstitutionNameSchema, timestampMsSchema } from './credential.js';
 import { trustErrors } from './errors.js';
 import { peerIdSchema, type Signer } from './identity.js';
 import { signToken, verifySignedToken } from './signed.js';
@@ -16,7 +16,7 @@ export const memberRevocationSchema = z.object({
   number: z.number().int().min(1).max(Number.MAX_SAFE_INTEGER),
   peerId: peerIdSchema,
   /** The revoked member's name, for display. */
-  name: nameSchema,
+  name: nodeOrInstitutionNameSchema,
   reason: z.string().max(500),
   issuedAt: timestampMsSchema,
 });
@@ -30,7 +30,10 @@ export function issueRevocation(signer: Signer, revocation: Omit<MemberRevocatio
  * Verifies and parses a signed revocation.
  * @throws `trust/malformed`, `trust/wrong-kind`, `trust/bad-signature`, `trust/wrong-signer`, `trust/wrong-network`
  */
-export function checkRevocation(token: string, expected: { network: string; coordinator: string }): MemberRevocation {
+export function verifyMemberRevocation(
+  token: string,
+  expected: { network: string; coordinator: string },
+): MemberRevocation {
   const { payload, signer } = verifySignedToken(token, KIND, memberRevocationSchema);
   if (signer !== expected.coordinator) throw trustErrors('wrong-signer', { kind: KIND, signer });
   if (payload.network !== expected.network) {

@@ -30,9 +30,9 @@ const witnessSchema = z.object({
    */
   networkKey: z.string().max(200).optional(),
 });
-export type CoordinatorProgressToken = z.output<typeof witnessSchema>;
+export type CoordinatorStateWatermark = z.output<typeof witnessSchema>;
 
-export function issueCoordinatorProgressToken(signer: Signer, witness: CoordinatorProgressToken): string {
+export function issueCoordinatorStateWatermark(signer: Signer, witness: CoordinatorStateWatermark): string {
   return signToken(signer, KIND, witnessSchema.parse(witness));
 }
 
@@ -40,10 +40,10 @@ export function issueCoordinatorProgressToken(signer: Signer, witness: Coordinat
  * Verifies and parses a coordinator progress token.
  * @throws `trust/malformed`, `trust/wrong-kind`, `trust/bad-signature`, `trust/wrong-signer`, `trust/wrong-network`
  */
-export function verifyCoordinatorProgressToken(
+export function verifyCoordinatorStateWatermark(
   token: string,
   expected: { network: string; coordinator: string },
-): CoordinatorProgressToken {
+): CoordinatorStateWatermark {
   const { payload, signer } = verifySignedToken(token, KIND, witnessSchema);
   if (signer !== expected.coordinator) throw trustErrors('wrong-signer', { kind: KIND, signer });
   if (payload.network !== expected.network) {

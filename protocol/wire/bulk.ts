@@ -3,7 +3,7 @@
  * raw bytes.
  */
 import { asError } from '../runtime/errors.js';
-import type { ByteStream } from '../runtime/p2p/host.js';
+import type { P2pByteStream } from '../runtime/p2p/host.js';
 import { wireErrors } from './errors.js';
 
 /** Number of buffered chunks above which further input is coalesced. */
@@ -13,7 +13,7 @@ const GATHERED_BYTES = 64 * 1024;
 const EMPTY = new Uint8Array();
 
 /** Returns a stream's incoming data as an it-pipe source. */
-export function toStreamSource(stream: ByteStream): AsyncGenerator<Uint8Array> {
+export function toStreamSource(stream: P2pByteStream): AsyncGenerator<Uint8Array> {
   return stream.source();
 }
 
@@ -22,7 +22,7 @@ export function toStreamSource(stream: ByteStream): AsyncGenerator<Uint8Array> {
  * stream.
  */
 export function toStreamSink(
-  stream: ByteStream,
+  stream: P2pByteStream,
   options: { end?: boolean } = {},
 ): (source: AsyncIterable<Uint8Array> | Iterable<Uint8Array>) => Promise<void> {
   return async (source) => {
@@ -37,7 +37,7 @@ export function toStreamSink(
 }
 
 /** Aborts the stream when the signal aborts. Returns a function that removes the listener. */
-export function abortStreamOnSignal(stream: ByteStream, signal: AbortSignal | undefined): () => void {
+export function abortStreamOnSignal(stream: P2pByteStream, signal: AbortSignal | undefined): () => void {
   if (signal === undefined) return () => {};
   const onAbort = () => stream.abort(asError(signal.reason));
   if (signal.aborted) onAbort();
@@ -60,7 +60,7 @@ export function encodeFrame(body: Uint8Array): Uint8Array {
   return frame;
 }
 
-export function writeFrame(stream: ByteStream, body: Uint8Array): Promise<void> {
+export function writeFrame(stream: P2pByteStream, body: Uint8Array): Promise<void> {
   return stream.write(encodeFrame(body));
 }
 
@@ -68,7 +68,7 @@ export function writeFrame(stream: ByteStream, body: Uint8Array): Promise<void> 
 export class FrameReader {
   private readonly source: AsyncGenerator<Uint8Array>;
   private readonly protocol: string;
-  private readonly from: Pick<ByteStream, 'giveBack'>;
+  private readonly from: Pick<P2pByteStream, 'giveBack'>;
   /** Received chunks that have not been read yet, oldest first. */
   private chunks: Uint8Array[] = [];
   /** The unused end of the current coalescing buffer, if the last chunk is in one. */
@@ -81,7 +81,7 @@ export class FrameReader {
     return this.held;
   }
 
-  constructor(stream: ByteStream) {
+  constructor(stream: P2pByteStream) {
     this.source = stream.source();
     this.protocol = stream.protocol;
     this.from = stream;
@@ -239,7 +239,10 @@ export class FrameReader {
 }
 
 /** Reads the first `bytes` bytes of a stream, and returns them with a reader for the rest. */
-export async function readExactly(stream: ByteStream, bytes: number): Promise<{ head: Uint8Array; rest: FrameReader }> {
+export async function readExactly(
+  stream: P2pByteStream,
+  bytes: number,
+): Promise<{ head: Uint8Array; rest: FrameReader }> {
   const rest = new FrameReader(stream);
   return { head: await rest.readExactly(bytes), rest };
 }

@@ -6,12 +6,12 @@
 import type { z } from 'zod';
 import { type Clock, systemClock } from '../runtime/clock.js';
 import { asError } from '../runtime/errors.js';
-import type { ByteStream, P2pHost } from '../runtime/p2p/host.js';
+import type { P2pByteStream, P2pHost } from '../runtime/p2p/host.js';
 import { startDeadline } from '../runtime/waiting/deadline.js';
 import { Semaphore } from '../runtime/waiting/semaphore.js';
 import { abortStreamOnSignal, FrameReader, writeFrame } from './bulk.js';
 import { wireErrors } from './errors.js';
-import { CHANNEL_QUEUED_MESSAGES_MAX, LIBP2P_PROTOCOLS, PROTOCOL_LIMITS, type ProtocolName } from './limits.js';
+import { LIBP2P_PROTOCOL_LIMITS, LIBP2P_PROTOCOLS, PEER_MESSAGE_SEND_QUEUE_MAX, type ProtocolName } from './limits.js';
 import { PeerRateLimiter } from './quota.js';
 import { decodeJsonMessage, encodeJsonMessage, validateWireMessage } from './rpc.js';
 
@@ -35,7 +35,7 @@ export class MessageChannel<Out extends z.ZodType, In extends z.ZodType> {
   private waiting = 0;
 
   constructor(
-    private readonly stream: ByteStream,
+    private readonly stream: P2pByteStream,
     private readonly options: { protocol: ProtocolName; sends: Out; receives: In; clock: Clock },
   ) {
     this.reader = new FrameReader(stream);
@@ -56,9 +56,9 @@ export class MessageChannel<Out extends z.ZodType, In extends z.ZodType> {
    */
   send(message: z.input<Out>): Promise<void> {
     const { protocol, sends } = this.options;
-    const limits = PROTOCOL_LIMITS[protocol];
-    if (this.waiting >= CHANNEL_QUEUED_MESSAGES_MAX) {
-      return Promise.reject(wireErrors('too-many', { protocol, limit: CHANNEL_QUEUED_MESSAGES_MAX, unit: 'waiting' }));
+    const limits = LIBP2P_PROTOCOL_LIMITS[protocol];
+    if (this.waiting >= PEER_MESSAGE_SEND_QUEUE_MAX) {
+      return Promise.reject(wireErrors('too-many', { protocol, limit: PEER_MESSAGE_SEND_QUEUE_MAX, unit: 'waiting' }));
     }
     let bytes: Uint8Array;
     try {
@@ -83,7 +83,7 @@ export class MessageChannel<Out extends z.ZodType, In extends z.ZodType> {
     const { protocol, receives } = this.options;
     const unwatch = abortStreamOnSignal(this.stream, signal);
     try {
-      const frame = await this.reader.readFrame(PROTOCOL_LIMITS[protocol].messageBytesMax);
+      const frame = await this.reader.readFrame(LIBP2P_PROTOCOL_LIMITS[protocol].messageBytesMax);
       return frame === undefined
         ? undefined
         : validateWireMessage(protocol, receives, decodeJsonMessage(protocol, frame));
@@ -116,7 +116,7 @@ export class MessageChannel<Out extends z.ZodType, In extends z.ZodType> {
   }
 
   private async limited(work: () => Promise<void>): Promise<void> {
-    const { deadlineMs } = PROTOCOL_LIMITS[this.options.protocol];
+    const { deadlineMs } = LIBP2P_PROTOCOL_LIMITS[this.options.protocol];
     const cancel = this.options.clock.after(deadlineMs, () =>
       this.abort(new Error(`the peer did not read any data for ${deadlineMs} ms`)),
     );
@@ -136,7 +136,7 @@ export async function openChannel<Up extends z.ZodType, Down extends z.ZodType>(
   signal?: AbortSignal,
   clock: Clock = host.clock ?? systemClock,
 ): Promise<MessageChannel<Up, Down>> {
-  const limit = startDeadline(clock, PROTOCOL_LIMITS[def.protocol].deadlineMs, signal);
+  const limit = startDeadline(clock, LIBP2P_PROTOCOL_LIMITS[def.protocol].deadlineMs, signal);
   try {
     const stream = await host.openStream(peer, LIBP2P_PROTOCOLS[def.protocol], limit.signal);
     return new MessageChannel(stream, { protocol: def.protocol, sends: def.up, receives: def.down, clock });
@@ -154,7 +154,7 @@ export async function serveChannel<Up extends z.ZodType, Down extends z.ZodType>
   def: ChannelDef<Up, Down>,
   handleChannel: (channel: MessageChannel<Down, Up>) => Promise<void>,
 ): Promise<void> {
-  const limits = PROTOCOL_LIMITS[def.protocol];
+  const limits = LIBP2P_PROTOCOL_LIMITS[def.protocol];
   const quota = new PeerRateLimiter({ perMinute: limits.callsPerMinuteMax });
   await deps.host.handle(LIBP2P_PROTOCOLS[def.protocol], limits, async (stream) => {
     if (!quota.take(stream.remotePeer, deps.clock.monotonic())) {

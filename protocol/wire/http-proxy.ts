@@ -14,7 +14,7 @@ import { CSP_HEADER, getProxiedResponseCsp } from '../runtime/http/content-polic
 import { REQUEST_ID_HEADER } from '../runtime/http/request-id.js';
 import { runWithTimeout } from '../runtime/waiting/deadline.js';
 import type { KeyedSemaphore, TunnelAgent } from './http-tunnel.js';
-import { PROTOCOL_LIMITS } from './limits.js';
+import { LIBP2P_PROTOCOL_LIMITS } from './limits.js';
 import { ReplayableRequestBody, RequestReplayMemoryBudget } from './replayable-body.js';
 
 export type HttpProxyOutcome =
@@ -90,7 +90,7 @@ export function proxyRequestToNode(
   // Deadlines are costly, so create one only if the request has to wait for a slot.
   const slot = places.hasRoom(target.peerId)
     ? places.take(target.peerId)
-    : runWithTimeout(clock, PROTOCOL_LIMITS.http.deadlineMs / 2, undefined, (limit) =>
+    : runWithTimeout(clock, LIBP2P_PROTOCOL_LIMITS.http.deadlineMs / 2, undefined, (limit) =>
         places.take(target.peerId, limit),
       );
   return slot.then(
@@ -123,7 +123,7 @@ function send(
       headers: headersForNode(request, forwarded, isRelay),
       setHost: false,
       // This is an idle timeout for both directions. Long jobs are polled, so they never hold a silent connection.
-      timeout: PROTOCOL_LIMITS.http.deadlineMs * 2,
+      timeout: LIBP2P_PROTOCOL_LIMITS.http.deadlineMs * 2,
     });
     const abandon = () => response.writableFinished || upstream.destroy(new Error('the client disconnected'));
     response.once('close', abandon);

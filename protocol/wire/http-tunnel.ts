@@ -8,10 +8,10 @@ import http from 'node:http';
 import { Duplex } from 'node:stream';
 import type { Cancel, Clock } from '../runtime/clock.js';
 import { asError, defineErrors } from '../runtime/errors.js';
-import type { ByteStream, P2pHost } from '../runtime/p2p/host.js';
+import type { P2pByteStream, P2pHost } from '../runtime/p2p/host.js';
 import { runWithTimeout } from '../runtime/waiting/deadline.js';
 import { Semaphore } from '../runtime/waiting/semaphore.js';
-import { LIBP2P_PROTOCOLS, PROTOCOL_LIMITS } from './limits.js';
+import { LIBP2P_PROTOCOL_LIMITS, LIBP2P_PROTOCOLS } from './limits.js';
 
 export const tunnelErrors = defineErrors('tunnel', {
   busy: {
@@ -38,7 +38,7 @@ interface SocketLike {
 
 export type TunnelSocket = Duplex & SocketLike;
 
-export function toDuplex(stream: ByteStream, deps: { clock: Clock }): TunnelSocket {
+export function toDuplex(stream: P2pByteStream, deps: { clock: Clock }): TunnelSocket {
   const source = stream.source();
   let reading = false;
   let idle: Cancel | undefined;
@@ -132,7 +132,7 @@ export function toDuplex(stream: ByteStream, deps: { clock: Clock }): TunnelSock
 }
 
 /** Serves one inbound stream with a Node HTTP server; resolves when the stream has ended. */
-export function acceptTunnel(server: http.Server, stream: ByteStream, deps: { clock: Clock }): Promise<void> {
+export function acceptTunnel(server: http.Server, stream: P2pByteStream, deps: { clock: Clock }): Promise<void> {
   const socket = toDuplex(stream, deps);
   return new Promise((resolve) => {
     socket.once('close', () => resolve());
@@ -163,7 +163,7 @@ export class TunnelAgent extends http.Agent {
   ): undefined {
     const done = callback as (error: Error | null, socket?: Duplex) => void;
     const { host, clock } = this.deps;
-    runWithTimeout(clock, PROTOCOL_LIMITS.http.deadlineMs / 4, undefined, (limit) =>
+    runWithTimeout(clock, LIBP2P_PROTOCOL_LIMITS.http.deadlineMs / 4, undefined, (limit) =>
       host.openStream(String(options.host), LIBP2P_PROTOCOLS.http, limit),
     ).then(
       (stream) => done(null, toDuplex(stream, this.deps)),

@@ -26,7 +26,7 @@ export const LIBP2P_PROTOCOLS = {
 
 export type ProtocolName = keyof typeof LIBP2P_PROTOCOLS;
 
-export interface ProtocolLimits {
+export interface Libp2pProtocolLimits {
   /** Maximum size of one framed message. */
   messageBytesMax: number;
   inboundStreamsMax: number;
@@ -40,7 +40,7 @@ export interface ProtocolLimits {
 const KiB = 1024;
 const MiB = 1024 * KiB;
 
-export const PROTOCOL_LIMITS: Record<ProtocolName, ProtocolLimits> = {
+export const LIBP2P_PROTOCOL_LIMITS: Record<ProtocolName, Libp2pProtocolLimits> = {
   join: {
     messageBytesMax: 64 * KiB,
     inboundStreamsMax: 32,
@@ -187,7 +187,7 @@ export const RPC_STREAM_IDLE_TIMEOUT_MS = 30_000;
 /** Maximum number of calls waiting for a free stream, per peer and protocol. */
 export const QUEUED_RPC_CALLS_PER_PEER_MAX = 1000;
 /** Maximum number of messages queued for sending on a channel. Further sends are rejected. */
-export const CHANNEL_QUEUED_MESSAGES_MAX = 256;
+export const PEER_MESSAGE_SEND_QUEUE_MAX = 256;
 /** Maximum size of a gossip message. */
 export const GOSSIP_BYTES_MAX = 16 * KiB;
 /** Maximum size of an encoded gossip heartbeat. */
@@ -198,7 +198,7 @@ export const TRACKED_PEERS_MAX = 10_000;
 /** Maximum number of tool and reference data bundles on one node. */
 export const TOOL_AND_DATA_BUNDLES_PER_NODE_MAX = 10_000;
 export const TOOL_AND_DATA_BUNDLES_PER_MESSAGE = 100;
-export const BUNDLE_MANIFEST_BYTES_MAX = 8 * MiB;
+export const TOOL_OR_DATA_MANIFEST_BYTES_MAX = 8 * MiB;
 
 /** Maximum number of blobs in one push offer. */
 export const BLOB_OFFER_ITEMS_MAX = 512;
@@ -214,9 +214,11 @@ export const BLOB_GET_CHUNKS_MAX = 16;
 export const BLOB_CHUNK_REQUESTS_PER_SOURCE = 2;
 /** Maximum number of blob ids in one `have` request, which asks a peer which blobs it holds. */
 export const BLOB_HAVE_IDS_MAX = 4096;
-/** Maximum bytes per stream that are received but not yet written. `BLOB_UNWRITTEN_CHUNKS_MAX` limits the chunks. */
-export const BLOB_UNWRITTEN_BYTES_MAX = 8 * MiB;
-export const BLOB_UNWRITTEN_CHUNKS_MAX = 128;
+/**
+ * Maximum bytes per stream that are received but not yet written. `BLOB_RECEIVE_BUFFER_CHUNKS_MAX` limits the chunks.
+ */
+export const BLOB_RECEIVE_BUFFER_BYTES_MAX = 8 * MiB;
+export const BLOB_RECEIVE_BUFFER_CHUNKS_MAX = 128;
 /** Maximum bytes of complete blobs per stream that await their fsync. `BLOBS_AWAITING_FSYNC_MAX` limits the blobs. */
 export const BLOB_AWAITING_FSYNC_BYTES_MAX = 64 * MiB;
 export const BLOBS_AWAITING_FSYNC_MAX = 512;
@@ -241,10 +243,10 @@ export const PIPELINED_BLOB_STREAMS_MAX = 4;
 /** Time allowed for a peer to close a blob stream after the last exchange. */
 export const BLOB_STREAM_CLOSE_TIMEOUT_MS = 2000;
 /** Minimum transfer size for a fast channel. Below it, the setup costs more time than it saves. */
-export const FAST_CHANNEL_BYTES_MIN = 8 * MiB;
+export const FAST_CHANNEL_TRANSFER_BYTES_MIN = 8 * MiB;
 /** Timeout for one side's attempt to connect a fast channel, including the handshake. */
 export const FAST_CHANNEL_DIAL_TIMEOUT_MS = 3000;
 /** Back-off period after a fast channel to a peer failed to open. */
-export const FAST_CHANNEL_BACKOFF_MS = 10 * 60_000;
+export const FAST_CHANNEL_OPEN_FAILED_BACKOFF_MS = 10 * 60_000;
 /** Back-off period after an open fast channel to a peer broke. */
 export const FAST_CHANNEL_BROKEN_BACKOFF_MS = 60_000;

@@ -6,21 +6,21 @@
 import type { IncomingMessage } from 'node:http';
 import type { Writable } from 'node:stream';
 
-export interface RequestReplayLimits {
+export interface ReplayableBodyByteLimits {
   /** Maximum number of buffered bytes per request body. */
   eachMax: number;
   /** Maximum number of buffered bytes across all requests in progress. */
   allMax: number;
 }
 
-export const DEFAULT_REQUEST_REPLAY_LIMITS: RequestReplayLimits = { eachMax: 2 ** 20, allMax: 64 * 2 ** 20 };
+export const DEFAULT_REPLAYABLE_BODY_BYTE_LIMITS: ReplayableBodyByteLimits = { eachMax: 2 ** 20, allMax: 64 * 2 ** 20 };
 const FIRST_BYTES = 4096;
 
 /** The memory budget that all buffered request bodies share. */
 export class RequestReplayMemoryBudget {
   private taken = 0;
 
-  constructor(readonly limits: RequestReplayLimits = DEFAULT_REQUEST_REPLAY_LIMITS) {}
+  constructor(readonly limits: ReplayableBodyByteLimits = DEFAULT_REPLAYABLE_BODY_BYTE_LIMITS) {}
 
   take(bytes: number): boolean {
     if (this.taken + bytes > this.limits.allMax) return false;

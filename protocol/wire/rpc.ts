@@ -12,7 +12,7 @@ import { type Cancel, type Clock, systemClock } from '../runtime/clock.js';
 import { DomainError, type ErrorData, errorFromCode } from '../runtime/errors.js';
 import { isWithinJsonLimits } from '../runtime/json-bounds.js';
 import type { Logger } from '../runtime/logging/logger.js';
-import type { ByteStream, P2pHost } from '../runtime/p2p/host.js';
+import type { P2pByteStream, P2pHost } from '../runtime/p2p/host.js';
 import { formatSchemaProblem, validateWithSchema } from '../runtime/text/schema-messages.js';
 import { raceWithAbortSignal, startDeadline } from '../runtime/waiting/deadline.js';
 import { Semaphore } from '../runtime/waiting/semaphore.js';
@@ -20,10 +20,10 @@ import { markTaskForEventLoopMonitor } from '../runtime/work-marks.js';
 import { abortStreamOnSignal, FrameReader, writeFrame } from './bulk.js';
 import { wireErrors } from './errors.js';
 import {
+  LIBP2P_PROTOCOL_LIMITS,
   LIBP2P_PROTOCOLS,
   PEER_MESSAGE_NESTING_DEPTH_MAX,
   PEER_MESSAGE_OBJECT_FIELDS_MAX,
-  PROTOCOL_LIMITS,
   type ProtocolName,
   QUEUED_RPC_CALLS_PER_PEER_MAX,
   RPC_STREAM_IDLE_TIMEOUT_MS,
@@ -93,7 +93,7 @@ export async function serveCalls(
   protocol: ProtocolName,
   calls: readonly RpcHandler[],
 ): Promise<void> {
-  const limits = PROTOCOL_LIMITS[protocol];
+  const limits = LIBP2P_PROTOCOL_LIMITS[protocol];
   const byName = new Map(calls.map((call) => [call.def.name, call]));
   if (byName.size !== calls.length) throw new Error(`duplicate RPC handler for protocol ${protocol}`);
   for (const { def } of calls)
@@ -188,7 +188,7 @@ export async function callPeer<Req extends z.ZodType, Res extends z.ZodType>(
   clock: Clock = host.clock ?? systemClock,
 ): Promise<z.output<Res>> {
   const { protocol, name: method } = def;
-  const limits = PROTOCOL_LIMITS[protocol];
+  const limits = LIBP2P_PROTOCOL_LIMITS[protocol];
   const frame = encodeJsonMessage({ call: method, body: validateWireMessage(protocol, def.request, request) });
   if (frame.byteLength > limits.messageBytesMax) {
     throw wireErrors('too-large', { protocol, bytes: frame.byteLength, limit: limits.messageBytesMax });
@@ -220,7 +220,7 @@ export async function callPeer<Req extends z.ZodType, Res extends z.ZodType>(
 }
 
 interface PooledStream {
-  stream: ByteStream;
+  stream: P2pByteStream;
   reader: FrameReader;
   cancelIdle?: Cancel;
 }
@@ -238,7 +238,7 @@ class StreamPool {
     private readonly onEmpty: () => void,
   ) {
     const full = () => wireErrors('too-many', { protocol, limit: QUEUED_RPC_CALLS_PER_PEER_MAX, unit: 'waiting' });
-    this.permits = new Semaphore(PROTOCOL_LIMITS[protocol].outboundStreamsMax, {
+    this.permits = new Semaphore(LIBP2P_PROTOCOL_LIMITS[protocol].outboundStreamsMax, {
       max: QUEUED_RPC_CALLS_PER_PEER_MAX,
       full,
     });

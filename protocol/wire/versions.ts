@@ -4,7 +4,7 @@
  */
 
 /** The oldest supported peer version. A release may raise it to the previous release at most. */
-export const OLDEST_PEER_VERSION = '0.1.0';
+export const OLDEST_SUPPORTED_PEER_VERSION = '0.1.0';
 /**
  * The first release. It reports no minimum peer version, and its coordinator does not report its own version either.
  */

@@ -1,7 +1,7 @@
 /** Measures what tool advertising costs a node and the coordinator. No two nodes have the same catalog. */
 import { createUnmetRequirementCounter } from '../../coordinator/homes/fit.js';
 import { chooseBestNodeForUser, type UserRoutingCandidateNode } from '../../coordinator/members/routing.js';
-import { fingerprintToolOrReference, ToolAndReferenceCatalog } from '../../protocol/account/catalog.js';
+import { AdvertisedToolsAndReferenceData, fingerprintToolOrReference } from '../../protocol/account/catalog.js';
 import type { ToolOrDataRequirement } from '../../protocol/account/needs.js';
 import { encodeJsonMessage } from '../../protocol/wire/rpc.js';
 import { type BenchResultRow, BenchResults } from './rows.js';
@@ -36,7 +36,7 @@ export function benchCatalog({
       return result;
     };
     const catalogs = Array.from({ length: count }, (_, node) => {
-      const catalog = timed('build', () => ToolAndReferenceCatalog.of(toolsFrom(node, tools)));
+      const catalog = timed('build', () => AdvertisedToolsAndReferenceData.of(toolsFrom(node, tools)));
       add('sent by a node', encodeJsonMessage({ catalog: catalog.bytes.toString('base64') }).length / 1e3, 'kB');
       return catalog;
     });

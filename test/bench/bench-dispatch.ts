@@ -9,8 +9,8 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { JOB_HANDLER_DEFAULTS, JobHandlerPool } from '../../node/jobs/handler/handler-pool.js';
-import { standaloneHomeNodeClient } from '../../node/jobs/handover/outbox.js';
+import { JOB_HANDLER_DEFAULTS, JobHandlerProcessPool } from '../../node/jobs/handler/handler-pool.js';
+import { alwaysFailingJobReportClient } from '../../node/jobs/handover/outbox.js';
 import type { JobSubmission } from '../../node/jobs/job.js';
 import { JOB_MANAGER_DEFAULT_OPTIONS, JobManager } from '../../node/jobs/manager.js';
 import { JOB_DB_NAMESPACES } from '../../node/jobs/namespaces.js';
@@ -238,7 +238,7 @@ async function withJobs<T>(
     { folder: join(folder, 'blobs'), minFreeBytes: 0, capacityBytes: null },
   );
   const receipts = new JobPickupRecorder(folder, options.handlerEntry ?? BUILT_HANDLER);
-  const pool = new JobHandlerPool(
+  const pool = new JobHandlerProcessPool(
     { clock, log },
     { ...JOB_HANDLER_DEFAULTS, handlers: 1, slots: 32, logLevel: 'silent', entry: receipts.entry },
   );
@@ -254,7 +254,7 @@ async function withJobs<T>(
       toolbox: new TrivialToolbox(pipe),
       tables: { table: () => undefined },
       executor: polling ?? pool,
-      home: standaloneHomeNodeClient,
+      home: alwaysFailingJobReportClient,
       bringBlob: () => Promise.reject(new Error('there is no other node')),
       clock,
       logger: log,
@@ -306,7 +306,7 @@ class PollingExecutor implements JobExecutor {
   private reading: Promise<void> | undefined;
 
   constructor(
-    private readonly inner: JobHandlerPool,
+    private readonly inner: JobHandlerProcessPool,
     private readonly store: KeyValueStore,
     private readonly pollMs: number,
   ) {}

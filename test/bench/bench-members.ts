@@ -5,7 +5,7 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { REDIAL_MS } from '../../node/peers/contacts.js';
+import { PEER_FIRST_REDIAL_DELAY_MS } from '../../node/peers/contacts.js';
 import type { Liveness } from '../../protocol/membership/liveness.js';
 import { getSimulatedPeerName, MembershipSimulator } from '../support/network-sim.js';
 import { MembershipBenchNode } from './members/one-node.js';
@@ -41,7 +41,13 @@ export async function benchMembers(options: {
 }
 
 function measurePropagation(members: number, seed: number, add: RecordMetric): void {
-  const sim = new MembershipSimulator({ members, seed, loss: 0.01, missed: 0.01, redialMs: REDIAL_MS });
+  const sim = new MembershipSimulator({
+    members,
+    seed,
+    loss: 0.01,
+    missed: 0.01,
+    redialMs: PEER_FIRST_REDIAL_DELAY_MS,
+  });
   const seen = (event: 'start' | 'leave' | 'crash' | 'cut', index: number, to: Liveness) => {
     const since = sim.now;
     sim[event](getSimulatedPeerName(index));

@@ -2,13 +2,13 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { runJsonCommand } from '../../bin/demo/network.js';
-import { createDuckDbProcessRunner, UsageQueryEngine } from '../../protocol/ops/usage/engine.js';
+import { createDuckDbProcessRunner, UsageStatisticsQueryEngine } from '../../protocol/ops/usage/engine.js';
 import {
   readUsageStatsFolderState,
-  USAGE_MERGE_BATCH_LIMITS,
+  USAGE_STATS_MERGE_LIMITS,
   UsageStatsFolderWriter,
 } from '../../protocol/ops/usage/files.js';
-import { getUsageRetentionWindow, USAGE_FOLDER } from '../../protocol/ops/usage/layout.js';
+import { getUsageRetentionWindow, USAGE_STATS_FOLDER } from '../../protocol/ops/usage/layout.js';
 import { listUsageReports } from '../../protocol/ops/usage/named-reports.js';
 import { USAGE_FILE_FORMAT_VERSION, USAGE_TABLE_NAMES } from '../../protocol/ops/usage/tables.js';
 import { systemClock as clock } from '../../protocol/runtime/clock.js';
@@ -37,7 +37,7 @@ export async function benchUsage(options: UsageBenchOptions): Promise<{ rows: Be
   const command = (...args: string[]) => runJsonCommand('galaxy-coordinator', [...args, '--data', data]);
   try {
     if (!existsSync(data)) await command('init');
-    const folder = join(data, USAGE_FOLDER);
+    const folder = join(data, USAGE_STATS_FOLDER);
     if (!(await readUsageStatsFolderState(folder))?.isFilled) await fill(folder, options);
     const total = await command(
       'query',
@@ -64,7 +64,10 @@ export async function benchUsage(options: UsageBenchOptions): Promise<{ rows: Be
 }
 
 async function fill(folder: string, { records, days, say, signal }: UsageBenchOptions): Promise<void> {
-  const files = new UsageStatsFolderWriter({ engine: new UsageQueryEngine(createDuckDbProcessRunner(clock)) }, folder);
+  const files = new UsageStatsFolderWriter(
+    { engine: new UsageStatisticsQueryEngine(createDuckDbProcessRunner(clock)) },
+    folder,
+  );
   await files.beginAnew({
     format: USAGE_FILE_FORMAT_VERSION,
     source: 'bench',
@@ -84,7 +87,7 @@ async function fill(folder: string, { records, days, say, signal }: UsageBenchOp
     signal.throwIfAborted();
     const end = Math.min(records, first + BATCH_ROWS);
     await add(first, end);
-    if (end < records && files.batches.reduce((sum, { bytes }) => sum + bytes, 0) < USAGE_MERGE_BATCH_LIMITS.bytes)
+    if (end < records && files.batches.reduce((sum, { bytes }) => sum + bytes, 0) < USAGE_STATS_MERGE_LIMITS.bytes)
       continue;
     do await files.merge(getUsageRetentionWindow(now, null), signal);
     while (end === records && files.batches.length > 0);

@@ -13,7 +13,7 @@ import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { sendControlCommand } from '../../protocol/runtime/control.js';
 import { packageRoot } from '../../protocol/runtime/package.js';
-import { killAllPrograms, runProgram, scratchFolder } from '../support/processes.js';
+import { killAllPrograms, scratchFolder, spawnProgram } from '../support/processes.js';
 import {
   type ConformanceBaseline,
   compareWithBaseline,
@@ -132,7 +132,7 @@ interface Target {
 async function startNode(scratch: string): Promise<Target> {
   const folder = join(scratch, 'node');
   const masterKey = 'conformance-master-key';
-  const node = runProgram(
+  const node = spawnProgram(
     'galaxy-node',
     ['start', '--init', '--json', '--data', folder, '--listen', '127.0.0.1:0', '--log-level', 'error'],
     {

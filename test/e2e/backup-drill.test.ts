@@ -10,7 +10,7 @@ import { SimulatedUser } from '../../bin/demo/simulated-user.js';
 import type { CoordinatorStatus } from '../../coordinator/coordinator.js';
 import type { BackupStatus } from '../../protocol/ops/backup/record.js';
 import { sendControlCommand } from '../../protocol/runtime/control.js';
-import { killAllPrograms, runProgram, runProgramToExit, scratchFolder } from '../support/processes.js';
+import { killAllPrograms, runProgramToExit, scratchFolder, spawnProgram } from '../support/processes.js';
 import {
   CHEAP_HASHING_SETTING,
   eventually,
@@ -181,7 +181,7 @@ describe('a standalone node', () => {
     const hugeFile = join(folder, 'endless');
     writeFileSync(hugeFile, '');
     truncateSync(hugeFile, 2 ** 38);
-    const killed = runProgram('galaxy-node', ['backup', target, '--data', folder]);
+    const killed = spawnProgram('galaxy-node', ['backup', target, '--data', folder]);
     await eventually('it copies', () => killed.errors.some((line) => line.startsWith('copying keys, tools')));
     killed.child.kill('SIGSTOP');
     await expect(backUp('galaxy-node', folder)).rejects.toMatchObject({ code: 'backup/locked' });

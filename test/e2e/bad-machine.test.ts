@@ -15,10 +15,10 @@ import { allowAllPeersGate } from '../../protocol/trust/gater.js';
 import { NodeKey } from '../../protocol/trust/identity.js';
 import { parseInvitation } from '../../protocol/trust/invitation.js';
 import { FrameReader, writeFrame } from '../../protocol/wire/bulk.js';
-import { LIBP2P_PROTOCOLS, PROTOCOL_LIMITS } from '../../protocol/wire/limits.js';
+import { LIBP2P_PROTOCOL_LIMITS, LIBP2P_PROTOCOLS } from '../../protocol/wire/limits.js';
 import { callPeer } from '../../protocol/wire/rpc.js';
 import { PROCESS_HANG_MS } from '../support/deadlines.js';
-import { killAllPrograms, runProgram, scratchFolder } from '../support/processes.js';
+import { killAllPrograms, scratchFolder, spawnProgram } from '../support/processes.js';
 import {
   buildNodeStartArguments,
   eventually,
@@ -156,8 +156,10 @@ describe('an oversized message', () => {
       await host.connect(coordinator, ready.lobby as string[], createTimeoutSignal(PROCESS_HANG_MS));
       const stream = await host.openStream(coordinator, LIBP2P_PROTOCOLS.join, createTimeoutSignal(PROCESS_HANG_MS));
       const reader = new FrameReader(stream);
-      await writeFrame(stream, new Uint8Array(PROTOCOL_LIMITS.join.messageBytesMax + 1)).catch(() => {});
-      const reply = Buffer.from((await reader.readFrame(PROTOCOL_LIMITS.join.messageBytesMax)) ?? []).toString('utf8');
+      await writeFrame(stream, new Uint8Array(LIBP2P_PROTOCOL_LIMITS.join.messageBytesMax + 1)).catch(() => {});
+      const reply = Buffer.from((await reader.readFrame(LIBP2P_PROTOCOL_LIMITS.join.messageBytesMax)) ?? []).toString(
+        'utf8',
+      );
       expect(reply).toContain('"wire/too-large"');
       stream.abort(new Error('seen'));
       const request = {
@@ -193,7 +195,7 @@ describe('a clock that is off by more than 60 s', () => {
     const start = async (seconds: number) => {
       const more = ['--set', 'network.listen=["/ip4/127.0.3.4/tcp/0"]', '--name', 'Late Institute'];
       const args = buildNodeStartArguments({ folder, listen: ADDRESS, more });
-      const program = runProgram('galaxy-node', args, { nodeFlags: seconds === 0 ? [] : clockOffsetFlags(seconds) });
+      const program = spawnProgram('galaxy-node', args, { nodeFlags: seconds === 0 ? [] : clockOffsetFlags(seconds) });
       await program.ready;
       return program;
     };

@@ -10,7 +10,7 @@ import { eventually } from '../../bin/demo/waits.js';
 import type { ToolAndDataBundleListing } from '../../node/network/bundles/bundles.js';
 import { addDataTableRow } from '../../node/toolbox/data-tables/data-table-row.js';
 import { createDataTables } from '../../node/toolbox/data-tables/data-tables.js';
-import { type ControlProgressCallback, sendControlCommand } from '../../protocol/runtime/control.js';
+import { type ControlCommandProgressCallback, sendControlCommand } from '../../protocol/runtime/control.js';
 import { PROCESS_HANG_MS } from '../support/deadlines.js';
 import { killAllPrograms, runProgramToExit, scratchFolder } from '../support/processes.js';
 import { buildEchoToolWrapper, FakeToolShed } from '../support/tool-shed.js';
@@ -42,7 +42,7 @@ function write(path: string, content: string | Buffer, mode = 0o644): string {
   return at(path);
 }
 
-const bundle = (id: Id, verb: string, args = {}, onProgress?: ControlProgressCallback) =>
+const bundle = (id: Id, verb: string, args = {}, onProgress?: ControlCommandProgressCallback) =>
   sendControlCommand(at(id), `bundle-${verb}`, args, onProgress) as Promise<ToolAndDataBundleListing>;
 const publish = async (id: Id, ...names: string[]) => (await bundle(id, 'publish', { names })).bundles;
 const install = async (id: Id, name: string, more = {}) =>

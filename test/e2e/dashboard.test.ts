@@ -20,7 +20,7 @@ import { SimulatedUser } from '../../bin/demo/simulated-user.js';
 import type { UsageReportRunner } from '../../protocol/ops/usage/report.js';
 import { TestBrowser } from '../support/chromium.js';
 import { findDashboardViewProblems, openDashboardView } from '../support/operator-page.js';
-import { killAllPrograms, runProgram, scratchFolder } from '../support/processes.js';
+import { killAllPrograms, scratchFolder, spawnProgram } from '../support/processes.js';
 import { itWithPrograms, programPath } from '../support/programs.js';
 import { SimulatedNetwork } from '../support/simulated-network.js';
 import { CHEAP_HASHING_SETTING, eventually } from '../support/stand-alone.js';
@@ -177,7 +177,7 @@ describe('the operator of a real network', () => {
   });
 
   it('downloads and verifies the receipt of a drained node', async () => {
-    await runProgram('galaxy-node', ['drain', '--data', network.folderOf('uppsala'), '--json']).exited;
+    await spawnProgram('galaxy-node', ['drain', '--data', network.folderOf('uppsala'), '--json']).exited;
     await openDashboardView(page, 'Receipts');
     const [download] = await Promise.all([page.waitForEvent('download'), press('Download receipt 1')]);
     const file = await download.path();

@@ -8,7 +8,7 @@ import type { Locator, Page } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect } from 'vitest';
 import { DEMO_INSTITUTIONS, DemoNetwork, type RunningDemoNode } from '../../bin/demo/network.js';
 import { type ExpectedPageProblem, TestBrowser } from '../support/chromium.js';
-import { killAllPrograms, runProgram, type SpawnedProgram, scratchFolder } from '../support/processes.js';
+import { killAllPrograms, type SpawnedProgram, scratchFolder, spawnProgram } from '../support/processes.js';
 import { itWithPrograms } from '../support/programs.js';
 import { CHEAP_HASHING_SETTING, eventually } from '../support/stand-alone.js';
 
@@ -286,7 +286,7 @@ describe.each(Object.entries(SETUPS))('an open page, with nodes %s', (_title, { 
     const uppsala = network.node('uppsala');
     await browser.page.evaluate('void (window.galaxyMark = 1)');
     const began = performance.now();
-    drain = runProgram('galaxy-node', ['drain', '--json', '--data', uppsala.folder]);
+    drain = spawnProgram('galaxy-node', ['drain', '--json', '--data', uppsala.folder]);
     const node = await waitForMove(uppsala, 'phage genes');
     print(`${name}: ${seconds(began)} s from the drain's begin to the page at ${node.place.name}`);
     await browser.screenshot('2-drained');

@@ -9,7 +9,7 @@ import { findJobProcessesUnderFolder } from '../../node/jobs/handler/process-swe
 import { findDataFoldersOfPeer } from '../../node/jobs/isolation/machine-paths.js';
 import { DataFolder } from '../../protocol/runtime/data-folder.js';
 import { packageRoot } from '../../protocol/runtime/package.js';
-import { killAllPrograms, runProgram, runProgramToExit, scratchFolder } from '../support/processes.js';
+import { killAllPrograms, runProgramToExit, scratchFolder, spawnProgram } from '../support/processes.js';
 import { itWithPrograms } from '../support/programs.js';
 import {
   buildNodeStartArguments,
@@ -256,7 +256,7 @@ describe('a node on which bubblewrap does not work', () => {
   beforeAll(async () => {
     put('broken/bwrap', '#!/bin/sh\necho no namespaces >&2; exit 1\n');
     const args = buildNodeStartArguments({ folder, listen: HOST, more: flags() }).filter((word) => word !== '--json');
-    ({ output } = runProgram('galaxy-node', args, { environment }));
+    ({ output } = spawnProgram('galaxy-node', args, { environment }));
     const url = await eventually('the node starts', () => /Galaxy is at (\S+)/.exec(output.join('\n'))?.[1]);
     ({ visitor, history } = await signUpTestUser(url, 'ada'));
   });
@@ -298,6 +298,6 @@ describe('a node on which bubblewrap does not work', () => {
 test('the folder of a running coordinator is found by its peer id', async () => {
   const args = ['start', '--init', '--json', '--network', 'test', '--data', at('hub'), '--listen', `${HOST}:0`];
   const ports = ['network.listen', 'lobby.listen'].flatMap((name) => ['--set', `${name}=["/ip4/${HOST}/tcp/0"]`]);
-  const { peerId } = await runProgram('galaxy-coordinator', [...args, ...ports]).ready;
+  const { peerId } = await spawnProgram('galaxy-coordinator', [...args, ...ports]).ready;
   expect(await findDataFoldersOfPeer(peerId)).toEqual([at('hub')]);
 });

@@ -9,10 +9,10 @@ import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import type { BrowserContextOptions, Page } from 'playwright-core';
 import { afterAll, beforeAll, expect } from 'vitest';
 import { DemoNetwork } from '../../bin/demo/network.js';
-import type { PeerListEntry } from '../../coordinator/members/peer.js';
+import type { OperatorNodeListEntry } from '../../coordinator/members/peer.js';
 import { getLatencyCookieKey } from '../../protocol/runtime/http/timing-page.js';
 import { PAGE_WAIT_MS, TestBrowser } from '../support/chromium.js';
-import { killAllPrograms, runProgram, runProgramToExit, scratchFolder } from '../support/processes.js';
+import { killAllPrograms, runProgramToExit, scratchFolder, spawnProgram } from '../support/processes.js';
 import { itWithPrograms } from '../support/programs.js';
 import { CHEAP_HASHING_SETTING, eventually } from '../support/stand-alone.js';
 import { ensureReleaseBuilt, hasRelease } from '../support/upgrade/built-release.js';
@@ -78,7 +78,7 @@ let far: Id;
 
 const startNode = (id: Id, more: string[]) =>
   network.startNode(id, { name: id, at: '', address: relays[id].address }, more);
-const listed = (id: Id, expected: Partial<PeerListEntry & { accounts: number }>) =>
+const listed = (id: Id, expected: Partial<OperatorNodeListEntry & { accounts: number }>) =>
   expect.poll(async () => (await network.peers()).find(({ name }) => name === id)).toMatchObject(expected);
 const coordinator = (...command: string[]) =>
   runProgramToExit('galaxy-coordinator', [...command, '--data', network.folderOf('coordinator')]);
@@ -213,7 +213,7 @@ it("a node without a public URL is timed through the network's address, and oper
   await listed(near, { state: 'serving', presence: 'alive', publicUrl: null });
   await expectVisitorsAt(near, 4, network.networkUrl);
 
-  const problem = `${near} cannot receive redirects: it has no public URL.`;
+  const problem = `${near} cannot receive redirects: no public URL is set.`;
   expect((await coordinator('doctor')).stdout).toContain(problem);
   expect((await node.command('doctor')).findings).toContainEqual(
     expect.objectContaining({ level: 'warning', found: expect.stringContaining('cannot receive redirects') }),
@@ -224,7 +224,7 @@ it("a node without a public URL is timed through the network's address, and oper
 });
 
 it('visitors land on the next node when the nearest drains', async () => {
-  runProgram('galaxy-node', ['drain', '--json', '--data', network.node(near).folder]);
+  spawnProgram('galaxy-node', ['drain', '--json', '--data', network.node(near).folder]);
   await eventually('it drains', async () => (await routing()).includes(`${near}: it is drain`));
   await expectVisitorsAt('middle');
 });

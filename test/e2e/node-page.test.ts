@@ -8,7 +8,7 @@ import type { SimulatedUser } from '../../bin/demo/simulated-user.js';
 import { sendControlCommand } from '../../protocol/runtime/control.js';
 import { TestBrowser } from '../support/chromium.js';
 import { PROCESS_HANG_MS } from '../support/deadlines.js';
-import { killAllPrograms, runProgram, scratchFolder } from '../support/processes.js';
+import { killAllPrograms, scratchFolder, spawnProgram } from '../support/processes.js';
 import { programPath } from '../support/programs.js';
 import { CHEAP_HASHING_SETTING, eventually, getTestPassword, signUpTestUser } from '../support/stand-alone.js';
 
@@ -143,7 +143,7 @@ describe.skipIf(programPath('chromium') === undefined && process.env.CI !== 'tru
   });
 
   it('status --watch shows the loss of the coordinator, and keeps running when the node stops', async () => {
-    const { output } = runProgram('galaxy-node', ['status', '--watch', '--data', data]);
+    const { output } = spawnProgram('galaxy-node', ['status', '--watch', '--data', data]);
     const waitForOutput = (text: string) => eventually(text, async () => output.some((line) => line.includes(text)));
     await waitForOutput('The node is healthy.');
     await sendControlCommand(network.folderOf('coordinator'), 'stop', {});

@@ -15,10 +15,10 @@ import { waitForActivationLink } from '../support/activation-link.js';
 import { OPENID_TEST_CLIENT, type OpenIdProviderServer, startOpenIdProvider } from '../support/openid-provider.js';
 import {
   killAllPrograms,
-  runProgram,
   runProgramToExit,
   type SpawnedProgram,
   scratchFolder,
+  spawnProgram,
 } from '../support/processes.js';
 import { openSmtpServer, type SmtpServer } from '../support/smtp-server.js';
 import { CHEAP_HASHING_SETTING, eventually, isAlive } from '../support/stand-alone.js';
@@ -68,7 +68,7 @@ beforeAll(async () => {
   const start = (kind: keyof typeof folders, host: string, environment: Record<string, string>, set: string[]) => {
     const where = ['--data', folders[kind], '--listen', `${host}:0`];
     const options = [`network.listen=["/ip4/${host}/tcp/0"]`, ...set].flatMap((one) => ['--set', one]);
-    return runProgram(`galaxy-${kind}`, ['start', '--init', '--json', ...where, ...options], { environment });
+    return spawnProgram(`galaxy-${kind}`, ['start', '--init', '--json', ...where, ...options], { environment });
   };
   coordinator = start('coordinator', COORDINATOR, { AWS_ACCESS_KEY_ID: 'galaxy', AWS_SECRET_ACCESS_KEY: SECRETS.s3 }, [
     `lobby.listen=["/ip4/${COORDINATOR}/tcp/0"]`,
@@ -239,7 +239,7 @@ it('a process shuts down cleanly when its terminal closes', async () => {
   const exitCodeFile = join(scratch.path, 'exit-code');
   const shell = `trap 'kill -HUP $!' HUP; "$NODE" "$PROGRAM" ${start} & wait $!; wait $!; echo $? > ${exitCodeFile}`;
   const launcher = ['sh', '-c', 'NODE=$0 PROGRAM=$1 exec script -qfc "$START" /dev/null'];
-  const terminal = runProgram('galaxy-coordinator', [], { launcher, environment: { START: shell } });
+  const terminal = spawnProgram('galaxy-coordinator', [], { launcher, environment: { START: shell } });
   const { pid } = await terminal.ready;
   try {
     process.kill(pid, 'SIGHUP');

@@ -6,10 +6,10 @@ import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { DEMO_INSTITUTIONS, runJsonCommand } from '../../bin/demo/network.js';
-import type { DataFolderInfo } from '../../protocol/runtime/data-folder.js';
+import type { DataFolderIdentity } from '../../protocol/runtime/data-folder.js';
 import { packageVersion } from '../../protocol/runtime/package.js';
 import { hashFilesInFolder } from '../support/folder-hash.js';
-import { killAllPrograms, runProgram, runProgramToExit, scratchFolder } from '../support/processes.js';
+import { killAllPrograms, runProgramToExit, scratchFolder, spawnProgram } from '../support/processes.js';
 import { itWithPrograms } from '../support/programs.js';
 import { buildNodeStartArguments, eventually } from '../support/stand-alone.js';
 import { ensureReleaseBuilt, hasRelease } from '../support/upgrade/built-release.js';
@@ -33,7 +33,7 @@ afterAll(async () => {
   scratch.remove();
 });
 
-const infoOf = (folder: string) => JSON.parse(readFileSync(join(folder, 'folder.json'), 'utf8')) as DataFolderInfo;
+const infoOf = (folder: string) => JSON.parse(readFileSync(join(folder, 'folder.json'), 'utf8')) as DataFolderIdentity;
 
 async function expectOldRefuses(program: 'galaxy-node' | 'galaxy-coordinator', folder: string): Promise<void> {
   const before = hashFilesInFolder(folder);
@@ -47,7 +47,7 @@ async function expectOldRefuses(program: 'galaxy-node' | 'galaxy-coordinator', f
 
 async function startAlone(folder: string, user: UpgradeTestUser | undefined, packageFolder?: string) {
   const listen = user === undefined ? ADDRESS : new URL(user.url).host;
-  const program = runProgram('galaxy-node', buildNodeStartArguments({ folder, listen }), { packageFolder });
+  const program = spawnProgram('galaxy-node', buildNodeStartArguments({ folder, listen }), { packageFolder });
   return { program, url: (await program.ready).url };
 }
 
@@ -207,7 +207,7 @@ describe('a stored folder of version 0.1.0', () => {
     const killer = `const write = process.stderr.write.bind(process.stderr);
       process.stderr.write = (text) => /indexing the accounts/.test(text) ? process.kill(process.pid, 'SIGKILL') : write(text);`;
     const nodeFlags = ['--import', `data:text/javascript,${encodeURIComponent(killer)}`];
-    const killed = await runProgram('galaxy-node', ['upgrade', '--data', folder], { nodeFlags }).exited;
+    const killed = await spawnProgram('galaxy-node', ['upgrade', '--data', folder], { nodeFlags }).exited;
     expect(killed.signal).toBe('SIGKILL');
     const clean = () => runJsonCommand('galaxy-node', ['upgrade', '--clean', '--data', folder]);
     await expect(clean()).rejects.toMatchObject({ code: 'upgrade/unfinished' });

@@ -10,7 +10,7 @@ import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { SimulatedUser } from '../../bin/demo/simulated-user.js';
-import { killAllPrograms, runProgram, runProgramToExit, scratchFolder } from '../support/processes.js';
+import { killAllPrograms, runProgramToExit, scratchFolder, spawnProgram } from '../support/processes.js';
 import { eventually, signUpTestUser, startStandaloneTestNode } from '../support/stand-alone.js';
 import { buildEchoToolWrapper, FakeToolShed } from '../support/tool-shed.js';
 
@@ -225,13 +225,13 @@ describe.skipIf(PACKAGES === '' && process.env.CI !== 'true')('galaxy-node workf
       at('node'),
       ...settings(),
     ];
-    const killed = runProgram('galaxy-node', words);
+    const killed = spawnProgram('galaxy-node', words);
     await eventually(
       'conda has started',
       () => existsSync(at('node/started')) && readFileSync(join(ENVS, '__sed@4.8.unfinished')).length > 0,
     );
     await killed.killAlone();
-    const both = [runProgram('galaxy-node', words), runProgram('galaxy-node', words)];
+    const both = [spawnProgram('galaxy-node', words), spawnProgram('galaxy-node', words)];
     await eventually('both wait', () => both.every(({ errors }) => errors.join().includes('Waiting for process')));
     rmSync(at('node/hold'));
     expect(await Promise.all(both.map(({ exited }) => exited))).toMatchObject([{ code: 0 }, { code: 0 }]);

@@ -13,7 +13,7 @@ import { localInputFileSystem } from '../../bin/node-commands/workflow-commands.
 import { readWorkflow } from '../../node/workflows/read.js';
 import { packageRoot } from '../../protocol/runtime/package.js';
 import { PROCESS_HANG_MS } from '../support/deadlines.js';
-import { killAllPrograms, runProgram, runProgramToExit, scratchFolder } from '../support/processes.js';
+import { killAllPrograms, runProgramToExit, scratchFolder, spawnProgram } from '../support/processes.js';
 import { itWithPrograms } from '../support/programs.js';
 import { eventually, signUpTestUser, startStandaloneTestNode } from '../support/stand-alone.js';
 
@@ -172,7 +172,7 @@ describe('galaxy-node workflow', () => {
   it('cancels the invocation when it is interrupted', async () => {
     const state = '    in: {input1: table}\n    state: {sleep_time: 600}\n';
     const sleeping = written('sleeping.yml', tool('cat_data_and_sleep', state));
-    const running = runProgram('galaxy-node', ['workflow', 'run', sleeping, '--input', table, '--data', folder]);
+    const running = spawnProgram('galaxy-node', ['workflow', 'run', sleeping, '--input', table, '--data', folder]);
     type Invocation = { id: string; state: string; create_time: string };
     const [invocation] = await eventually('its job runs', async () => {
       const found = await visitor.api<Invocation[]>('/api/invocations?include_terminal=true&limit=1');

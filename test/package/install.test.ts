@@ -26,7 +26,7 @@ import { packageRoot } from '../../protocol/runtime/package.js';
 import { PROCESS_HANG_MS } from '../support/deadlines.js';
 import { findLockFileDifferences, getPackageNameFromPath, LOCKED_RUNTIME_PACKAGES } from '../support/install/lock.js';
 import { packInstalledPackage, startRegistry } from '../support/install/registry.js';
-import { type ProgramReadyInfo, scratchFolder } from '../support/processes.js';
+import { type SpawnedProgramReadyMessage, scratchFolder } from '../support/processes.js';
 import { programPath } from '../support/programs.js';
 import {
   findRemovedInterfaceNames,
@@ -259,7 +259,7 @@ describe.skipIf(!canRun && process.env.CI !== 'true')('the packed package', () =
     const ended = once(child, 'exit');
     onTestFinished(() => void child.kill('SIGKILL'));
     const [line] = await Promise.race([once(createInterface({ input: child.stdout }), 'line'), ended]);
-    const { url, pid } = JSON.parse(String(line)) as ProgramReadyInfo;
+    const { url, pid } = JSON.parse(String(line)) as SpawnedProgramReadyMessage;
     const [uid, gid] = (account('galaxy-node') ?? '').split(':');
     const status = readFileSync(`/proc/${pid}/status`, 'utf8');
     expect(status).toMatch(new RegExp(`^Uid:(\\t${uid}){4}\\nGid:(\\t${gid}){4}\\n.*\\nGroups:\\t${gid} $`, 'm'));

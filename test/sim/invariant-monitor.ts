@@ -2,7 +2,7 @@
  * Checks the invariants that must hold after every step, even during crashes and partitions. Inspects the disks
  * directly instead of trusting the nodes, and caches where each item was last found.
  */
-import { BLOB_CONTENT_NAMESPACE } from '../../protocol/blobs/blob-index.js';
+import { SMALL_BLOB_CONTENT_DB_NAMESPACE } from '../../protocol/blobs/blob-index.js';
 import { ACCOUNT_LOG_DB_NAMESPACES } from '../../protocol/log/namespaces.js';
 import { InvariantViolation } from './checks.js';
 import type { SimMachine } from './machine.js';
@@ -106,7 +106,7 @@ export class InvariantMonitor {
     return [...this.blobs.keys()].filter((blob) => {
       if (this.damaged.has(blob) || !machine.hasFile(blob)) return false;
       // After a power failure, a small blob's file may be empty until the next start.
-      if (!machine.isRunning && machine.hasRow(BLOB_CONTENT_NAMESPACE, blob)) return false;
+      if (!machine.isRunning && machine.hasRow(SMALL_BLOB_CONTENT_DB_NAMESPACE, blob)) return false;
       return machines.filter((one) => one.hasBlob(blob)).length > COPIES;
     });
   }

@@ -18,7 +18,7 @@ import {
 import { basename, join } from 'node:path';
 import { hashSync, verifySync } from '@node-rs/argon2';
 import type { PasswordHasher } from '../../node/accounts/auth/passwords.js';
-import { BLOB_CONTENT_NAMESPACE } from '../../protocol/blobs/blob-index.js';
+import { SMALL_BLOB_CONTENT_DB_NAMESPACE } from '../../protocol/blobs/blob-index.js';
 import { openBlobStore } from '../../protocol/blobs/blob-store.js';
 import { type DiskOperations, systemDisk } from '../../protocol/blobs/disk.js';
 import { keyRangeUnder } from '../../protocol/log/namespaces.js';
@@ -141,7 +141,7 @@ export abstract class SimMachine {
 
   /** Whether the disk has the blob, as a file or as a store row from which the next start recreates the file. */
   hasBlob(blob: string): boolean {
-    return this.hasFile(blob) || this.hasRow(BLOB_CONTENT_NAMESPACE, blob);
+    return this.hasFile(blob) || this.hasRow(SMALL_BLOB_CONTENT_DB_NAMESPACE, blob);
   }
 
   hasFile(blob: string): boolean {
@@ -155,7 +155,7 @@ export abstract class SimMachine {
     const paths = existsSync(folder) ? readdirSync(folder, { recursive: true, encoding: 'utf8' }) : [];
     const names = new Set(paths.map((path) => basename(path)));
     const hasRow = (ns: string, key: string) => rows.get(ns, key) !== undefined;
-    return { hasRow, hasBlob: (blob) => names.has(blob) || hasRow(BLOB_CONTENT_NAMESPACE, blob) };
+    return { hasRow, hasBlob: (blob) => names.has(blob) || hasRow(SMALL_BLOB_CONTENT_DB_NAMESPACE, blob) };
   }
 
   readBlob(blob: string): Buffer | undefined {

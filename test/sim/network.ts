@@ -8,10 +8,10 @@ import type { Clock } from '../../protocol/runtime/clock.js';
 import type { P2pHostFactory } from '../../protocol/runtime/p2p/create-host.js';
 import type {
   ConcurrentP2pStreamLimits,
-  ConnectionGate,
   GossipValidationResult,
+  InboundP2pStreamHandler,
   P2pHost,
-  StreamHandler,
+  PeerConnectionGate,
 } from '../../protocol/runtime/p2p/host.js';
 import { p2pHostErrors } from '../../protocol/runtime/p2p/host-errors.js';
 import { raceWithAbortSignal } from '../../protocol/runtime/waiting/deadline.js';
@@ -259,7 +259,7 @@ class LinkEnd {
 
 interface ProtocolRegistration {
   limits: ConcurrentP2pStreamLimits;
-  handler: StreamHandler;
+  handler: InboundP2pStreamHandler;
   open: Map<string, number>;
 }
 
@@ -268,7 +268,7 @@ const STREAM_OVER = new Error('the stream was closed');
 /** The ping protocol, which every host serves. */
 const PING = '/ipfs/ping/1.0.0';
 
-const echo: StreamHandler = async (stream) => {
+const echo: InboundP2pStreamHandler = async (stream) => {
   for await (const bytes of stream.source()) await stream.write(bytes);
 };
 
@@ -295,7 +295,7 @@ export class SimHost implements P2pHost {
     readonly machine: string,
     readonly clock: Clock,
     readonly peerId: string,
-    private readonly gate: ConnectionGate,
+    private readonly gate: PeerConnectionGate,
     { announce, listen }: { announce: readonly string[]; listen: readonly string[] },
   ) {
     const given =
@@ -487,7 +487,7 @@ export class SimHost implements P2pHost {
     return 'open';
   }
 
-  private async serve(stream: SimStream, handler: StreamHandler, ended: AbortSignal): Promise<void> {
+  private async serve(stream: SimStream, handler: InboundP2pStreamHandler, ended: AbortSignal): Promise<void> {
     try {
       await handler(stream, ended);
       if (stream.closed) return;
@@ -498,7 +498,7 @@ export class SimHost implements P2pHost {
     }
   }
 
-  async handle(protocol: string, limits: ConcurrentP2pStreamLimits, handler: StreamHandler): Promise<void> {
+  async handle(protocol: string, limits: ConcurrentP2pStreamLimits, handler: InboundP2pStreamHandler): Promise<void> {
     this.served.set(protocol, { limits, handler, open: new Map() });
   }
 

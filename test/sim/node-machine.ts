@@ -5,7 +5,12 @@ import { join } from 'node:path';
 import { privateKeyToProtobuf } from '@libp2p/crypto/keys';
 import type { NodeHttpServerDeps } from '../../node/app/http.js';
 import { NODE_DATABASE_NAMESPACES } from '../../node/namespaces.js';
-import { createNode, type EmbeddedNodeServices, type GalaxyNode, type NodeServerFactories } from '../../node/node.js';
+import {
+  createNode,
+  type EmbeddedNodeServices,
+  type GalaxyNode,
+  type HttpAndControlServerFactories,
+} from '../../node/node.js';
 import { NODE_OPTIONS, type NodeOptions } from '../../node/options.js';
 import { BUNDLED_TOOLS_FOLDER } from '../../node/toolbox/toolbox.js';
 import { loadConfig } from '../../protocol/runtime/config/config.js';
@@ -63,7 +68,7 @@ export class NodeMachine extends SimMachine {
   /** Fixed duration for jobs that start on this node. Random if undefined. */
   runMs: number | undefined;
   /** Factory for the node's HTTP server. Without it, the node gets a stub. */
-  createDoors: NodeServerFactories['createDoors'] | undefined;
+  createDoors: HttpAndControlServerFactories['createDoors'] | undefined;
   private node: GalaxyNode | undefined;
   private built: NodeHttpServerDeps | undefined;
   private commands: Record<string, ControlCommandHandler> = {};
@@ -158,7 +163,7 @@ export class NodeMachine extends SimMachine {
       passwordHashing: CHEAP_PASSWORD_HASHING,
       ...this.options,
     };
-    const entries: NodeServerFactories = {
+    const entries: HttpAndControlServerFactories = {
       createDoors: async () => ({
         start: async () => ({ url: `http://${options.listen}`, host: this.address, port: 8080 }),
         stop: async () => {

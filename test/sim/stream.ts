@@ -1,11 +1,11 @@
 /** One end of a simulated stream, with ordered delivery, backpressure, half-close and reset. */
-import { type ByteStream, STREAM_BUFFER_BYTES_MAX } from '../../protocol/runtime/p2p/host.js';
+import { P2P_STREAM_WRITE_BUFFER_BYTES_MAX, type P2pByteStream } from '../../protocol/runtime/p2p/host.js';
 import { streamErrors } from '../../protocol/runtime/p2p/muxed-stream.js';
 
 /** A frame between the two ends of a stream: data, window update, end of stream or reset. */
 export type SimStreamFrame = { bytes: Uint8Array } | { taken: number } | 'end' | { reset: string };
 
-export class SimStream implements ByteStream {
+export class SimStream implements P2pByteStream {
   private queue: Uint8Array[] = [];
   /** Number of bytes consumed by the reader but not yet acknowledged to the sender. */
   private consumedBytes = 0;
@@ -73,7 +73,7 @@ export class SimStream implements ByteStream {
     this.assertWritable();
     this.unacknowledgedBytes += bytes.length;
     this.send({ bytes });
-    while (this.unacknowledgedBytes > STREAM_BUFFER_BYTES_MAX) {
+    while (this.unacknowledgedBytes > P2P_STREAM_WRITE_BUFFER_BYTES_MAX) {
       await this.change();
       this.assertWritable();
     }
@@ -111,7 +111,7 @@ export class SimStream implements ByteStream {
   /** Counts consumed bytes and, like yamux, sends a window update when half of the window is used. */
   private consume(bytes: Uint8Array): void {
     this.consumedBytes += bytes.length;
-    if (this.isOver || this.consumedBytes < STREAM_BUFFER_BYTES_MAX / 2) return;
+    if (this.isOver || this.consumedBytes < P2P_STREAM_WRITE_BUFFER_BYTES_MAX / 2) return;
     this.send({ taken: this.consumedBytes });
     this.consumedBytes = 0;
   }

@@ -3,11 +3,11 @@
  * Requests go to the node that the gateway would choose, or to a node where the user still has a page open.
  */
 
-import { createToolContext } from '../../node/jobs/submit/tool-context.js';
+import { createToolParameterDataLookup } from '../../node/jobs/submit/tool-context.js';
 import { planToolRun } from '../../node/jobs/submit/tool-run.js';
 import type { EmbeddedNodeServices } from '../../node/node.js';
 import { getDatasetContent } from '../../protocol/account/records.js';
-import { getEntryStoreKey, parseSegmentKey } from '../../protocol/log/namespaces.js';
+import { getAccountLogEntryDbKey, parseSegmentKey } from '../../protocol/log/namespaces.js';
 import { type Clock, sleep } from '../../protocol/runtime/clock.js';
 import { isDomainError } from '../../protocol/runtime/errors.js';
 import { canReplaceFinalState, getFinalJobState, InvariantViolation } from './checks.js';
@@ -243,7 +243,7 @@ export class SimUser {
       const tool = toolbox.tool('cat1');
       if (tool === undefined) throw new Error('the tool cat1 is not installed');
       const state = { input1: { src: 'hda', id: input } };
-      const plan = planToolRun(toolbox, tool, state, createToolContext(view, history, { blobs, tables }));
+      const plan = planToolRun(toolbox, tool, state, createToolParameterDataLookup(view, history, { blobs, tables }));
       if ('errors' in plan) throw new SimUnavailableError(`cat1 cannot run: ${JSON.stringify(plan.errors)}`);
       const [submitted] = await jobs.submit(account, plan.submissions);
       return submitted;
@@ -291,7 +291,7 @@ export class SimUser {
   /** Returns the store key of the last entry that the node's process wrote for this user. */
   async lastRowAt(node: NodeMachine): Promise<string | undefined> {
     const written = await lastWritten(node.parts.log, this.account as string);
-    return written && getEntryStoreKey(written.segment, written.seq);
+    return written && getAccountLogEntryDbKey(written.segment, written.seq);
   }
 
   /** Reports the account log's current position to the invariant monitor as acknowledged. */
@@ -301,7 +301,7 @@ export class SimUser {
       this.world.watch.acknowledged(
         this.name,
         this.written.segment,
-        getEntryStoreKey(this.written.segment, this.written.seq),
+        getAccountLogEntryDbKey(this.written.segment, this.written.seq),
       );
   }
 
@@ -410,7 +410,8 @@ async function rowsOf(log: EmbeddedNodeServices['log'], { accepted }: Acknowledg
   const { segment, seq: first } = accepted.at;
   for (let seq = first; ; seq++) {
     const entry = await log.entry(key, seq);
-    if (entry === undefined) return seq === first ? [] : [getEntryStoreKey(segment, first)];
-    if (entry.type === 'job.outcome' && entry.payload.id === accepted.job) return [getEntryStoreKey(segment, seq)];
+    if (entry === undefined) return seq === first ? [] : [getAccountLogEntryDbKey(segment, first)];
+    if (entry.type === 'job.outcome' && entry.payload.id === accepted.job)
+      return [getAccountLogEntryDbKey(segment, seq)];
   }
 }

@@ -11,7 +11,7 @@ import { BlobReplicator } from '../../node/network/replication/blob-replicator.j
 import type { ReplicaHolder, ReplicaHolderList } from '../../node/network/replication/holders.js';
 import { ReplicationLedger } from '../../node/network/replication/ledger.js';
 import { AccountLogReplicator } from '../../node/network/replication/log-replicator.js';
-import { DurabilityTracker } from '../../node/network/replication/replication.js';
+import { ReplicationDurabilityTracker } from '../../node/network/replication/replication.js';
 import { ReplicationTransport } from '../../node/peers/replication-channels.js';
 import { getHistoryItemNumber } from '../../protocol/account/records.js';
 import type { BlobStore } from '../../protocol/blobs/blob.js';
@@ -181,7 +181,7 @@ export class TestNode implements ReplicaHolderList {
     });
     this.ledger = new ReplicationLedger({ store, clock });
     const { ledger, lanes, leases } = this;
-    const replication = new DurabilityTracker(
+    const replication = new ReplicationDurabilityTracker(
       {
         log,
         ledger,

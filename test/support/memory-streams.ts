@@ -1,5 +1,10 @@
 /** In-process streams between hosts: pull-based, with limited buffers and a hook for fault injection. */
-import type { ByteStream, ConcurrentP2pStreamLimits, P2pHost, StreamHandler } from '../../protocol/runtime/p2p/host.js';
+import type {
+  ConcurrentP2pStreamLimits,
+  InboundP2pStreamHandler,
+  P2pByteStream,
+  P2pHost,
+} from '../../protocol/runtime/p2p/host.js';
 
 const BUFFER_BYTES_MAX = 1024 * 1024;
 
@@ -107,7 +112,7 @@ class Direction {
   }
 }
 
-export class MemoryStream implements ByteStream {
+export class MemoryStream implements P2pByteStream {
   constructor(
     readonly remotePeer: string,
     readonly protocol: string,
@@ -156,7 +161,7 @@ export class MemoryNetwork {
   readonly streams: MemoryStream[] = [];
   /** Errors thrown by stream handlers. */
   readonly errors: unknown[] = [];
-  private readonly handlers = new Map<string, StreamHandler>();
+  private readonly handlers = new Map<string, InboundP2pStreamHandler>();
   private readonly wires = new Map<string, StreamInterceptor>();
   private readonly unreachable = new Set<string>();
   private readonly connected = new Set<string>();
@@ -184,14 +189,14 @@ export class MemoryNetwork {
         if (this.unreachable.has(peer)) throw new Error(`${peer} cannot be reached`);
         this.connected.add(`${peerId} ${peer}`);
       },
-      handle: async (protocol: string, _limits: ConcurrentP2pStreamLimits, handler: StreamHandler) => {
+      handle: async (protocol: string, _limits: ConcurrentP2pStreamLimits, handler: InboundP2pStreamHandler) => {
         this.handlers.set(`${peerId} ${protocol}`, handler);
       },
       openStream: async (peer, protocol) => this.open(peerId, peer, protocol),
     };
   }
 
-  private open(from: string, to: string, protocol: string): ByteStream {
+  private open(from: string, to: string, protocol: string): P2pByteStream {
     const handler = this.handlers.get(`${to} ${protocol}`);
     if (handler === undefined || this.unreachable.has(to)) throw new Error(`${to} does not speak ${protocol}`);
     const aToB = this.wires.get(`${from} ${to}`);

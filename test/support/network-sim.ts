@@ -8,11 +8,11 @@ import {
   FAILURE_DETECTOR_TICK_MS,
   FailureDetector,
   type FailureDetectorAction,
-  type MemberLivenessClaim,
+  type NodeLivenessAnnouncement,
 } from '../../protocol/membership/detector.js';
 import type { Liveness } from '../../protocol/membership/liveness.js';
 
-type Gossip = { id: string; by: string } & ({ word: MemberLivenessClaim } | { accusation: PeerFailureAccusation });
+type Gossip = { id: string; by: string } & ({ word: NodeLivenessAnnouncement } | { accusation: PeerFailureAccusation });
 
 /** Mesh size. Gossipsub forwards a message to its mesh peers, and offers it to some other peers a second later. */
 const MESH = 6;
@@ -202,7 +202,7 @@ export class MembershipSimulator {
   private announce(node: Node, change: { leaves?: boolean } = {}): void {
     node.sequence += 1;
     const { peer, boot, refutation, sequence } = node;
-    const word: MemberLivenessClaim = { peer, boot, refutation, sequence, ...change };
+    const word: NodeLivenessAnnouncement = { peer, boot, refutation, sequence, ...change };
     this.publish(node, { id: `${peer}.${boot}.${sequence}`, by: peer, word });
   }
 
@@ -237,7 +237,7 @@ export class MembershipSimulator {
       for (const one of ours) this.applyActions(other, other.detector.accused(node.peer, one));
       const theirs = other.detector.accusations();
       const claims = [...this.nodes.keys()].flatMap((known) => other.detector.get(known)?.word ?? []);
-      const own: MemberLivenessClaim = {
+      const own: NodeLivenessAnnouncement = {
         peer,
         boot: other.boot,
         refutation: other.refutation,

@@ -5,10 +5,10 @@ import { join } from 'node:path';
 
 export {
   killAllPrograms,
-  type ProgramReadyInfo,
-  runProgram,
   runProgramToExit,
   SpawnedProgram,
+  type SpawnedProgramReadyMessage,
+  spawnProgram,
 } from '../../bin/demo/processes.js';
 
 export function scratchFolder(prefix = 'galaxy-'): { path: string; remove(): void } {

@@ -1,7 +1,7 @@
 /** Starts a standalone node process with test settings: cheap password hashing and little logging. */
 import { SimulatedUser } from '../../bin/demo/simulated-user.js';
 import { PROCESS_HANG_MS } from './deadlines.js';
-import { type ProgramReadyInfo, runProgram, type SpawnedProgram } from './processes.js';
+import { type SpawnedProgram, type SpawnedProgramReadyMessage, spawnProgram } from './processes.js';
 
 /** The `--set` value that makes password hashing cheap. A separate test covers the real cost. */
 export const CHEAP_HASHING_SETTING = 'passwordHashing={"memoryKiB":64,"iterations":1,"parallelism":1}';
@@ -16,12 +16,12 @@ export interface StandaloneTestNodeOptions {
 
 export interface StandaloneTestNode {
   program: SpawnedProgram;
-  ready: ProgramReadyInfo;
+  ready: SpawnedProgramReadyMessage;
   url: string;
 }
 
 export async function startStandaloneTestNode(options: StandaloneTestNodeOptions): Promise<StandaloneTestNode> {
-  const program = runProgram('galaxy-node', buildNodeStartArguments(options), {
+  const program = spawnProgram('galaxy-node', buildNodeStartArguments(options), {
     environment: options.environment ?? {},
   });
   const ready = await program.ready;

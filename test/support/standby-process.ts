@@ -1,7 +1,7 @@
 /** Adds a standby to a network of real processes, using the commands in docs/operate/standby.md. */
 import { join } from 'node:path';
 import { type DemoNetwork, runJsonCommand } from '../../bin/demo/network.js';
-import { runProgram, runProgramToExit, type SpawnedProgram } from '../../bin/demo/processes.js';
+import { runProgramToExit, type SpawnedProgram, spawnProgram } from '../../bin/demo/processes.js';
 import { eventually } from '../../bin/demo/waits.js';
 import type { CoordinatorStatus } from '../../coordinator/app/status.js';
 import { sendControlCommand } from '../../protocol/runtime/control.js';
@@ -42,7 +42,7 @@ export async function startStandby(
   const init = ['init', ...data, '--standby', '-', '--listen', `${ADDRESS}:0`, ...listen];
   const { code, stderr } = await runProgramToExit('galaxy-coordinator', init, { input: JSON.stringify(enrolment) });
   if (code !== 0) throw new Error(stderr);
-  const program = runProgram(
+  const program = spawnProgram(
     'galaxy-coordinator',
     ['start', '--json', ...data, '--set', `metrics.listen=${ADDRESS}:0`, ...more],
     {

@@ -12,7 +12,7 @@ import {
   startDemoWorkflow,
 } from '../long-workflow.js';
 import { runJsonCommand } from '../network.js';
-import { runProgram, runProgramToExit } from '../processes.js';
+import { runProgramToExit, spawnProgram } from '../processes.js';
 import { assertEqual, eventually, pause, rejectAfterTimeout } from '../waits.js';
 
 const EXIT_MS = 120_000;
@@ -50,7 +50,7 @@ export const nodeDrainDemoChapter: DemoChapter = {
       nodeDrainDemoChapter,
       'Uppsala drains while a page is open; the page and the API keep working',
       async () => {
-        const command = runProgram('galaxy-node', ['drain', '--json', '--data', uppsala.folder]);
+        const command = spawnProgram('galaxy-node', ['drain', '--json', '--data', uppsala.folder]);
         let isDraining = true;
         void command.exited.then(() => {
           isDraining = false;

@@ -5,7 +5,7 @@ import { assertDemoWorkflowResult } from '../long-workflow.js';
 import { assertEqual, eventually } from '../waits.js';
 import { DEMO_UNREPLICATED_DATASET_TEXT } from './crash.js';
 
-export const recoveryChapter: DemoChapter = {
+export const crashedNodeRestartChapter: DemoChapter = {
   step: '7 recovery',
   title: 'The crashed node recovers',
   telling: (scene) =>
@@ -14,23 +14,27 @@ export const recoveryChapter: DemoChapter = {
 
   async play(scene: DemoContext): Promise<void> {
     const { network, visitor, hashes } = scene;
-    await scene.check(recoveryChapter, 'the crashed node restarts and delivers its unreplicated data', async () => {
-      if (scene.dead === undefined) throw new Error('no node has crashed');
-      const { id, place, late } = scene.dead;
-      await network.startNode(id, place, ['--set', 'replication.paused=false']);
-      await eventually('the late dataset arrives', 60_000, async () => {
-        const items = await visitor.contents(scene.history);
-        return items.some((item) => item.id === late && item.state === 'ok');
-      });
-      const { sha256 } = await visitor.download(late);
-      assertEqual(
-        sha256,
-        createHash('sha256').update(DEMO_UNREPLICATED_DATASET_TEXT).digest('hex'),
-        'the hash of the recovered dataset',
-      );
-      hashes.set(late, sha256);
-    });
-    await scene.check(recoveryChapter, 'nothing is duplicated and no two items share a number', async () => {
+    await scene.check(
+      crashedNodeRestartChapter,
+      'the crashed node restarts and delivers its unreplicated data',
+      async () => {
+        if (scene.dead === undefined) throw new Error('no node has crashed');
+        const { id, place, late } = scene.dead;
+        await network.startNode(id, place, ['--set', 'replication.paused=false']);
+        await eventually('the late dataset arrives', 60_000, async () => {
+          const items = await visitor.contents(scene.history);
+          return items.some((item) => item.id === late && item.state === 'ok');
+        });
+        const { sha256 } = await visitor.download(late);
+        assertEqual(
+          sha256,
+          createHash('sha256').update(DEMO_UNREPLICATED_DATASET_TEXT).digest('hex'),
+          'the hash of the recovered dataset',
+        );
+        hashes.set(late, sha256);
+      },
+    );
+    await scene.check(crashedNodeRestartChapter, 'nothing is duplicated and no two items share a number', async () => {
       await eventually('every history item has a unique number', 60_000, async () => {
         const items = await visitor.contents(scene.history);
         return new Set(items.map(({ hid }) => hid)).size === items.length;

@@ -17,10 +17,10 @@ export interface WorkflowInputFileSystem {
   list(folder: string): string[];
 }
 
-export interface PlannedCollectionElement {
+export interface PlannedWorkflowInputElement {
   name: string;
   /** The element's file path, or its child elements if it is a nested collection. */
-  of: string | PlannedCollectionElement[];
+  of: string | PlannedWorkflowInputElement[];
 }
 
 /** A validated workflow input: a value, a file or a collection. `step` is the index of the input step. */
@@ -32,7 +32,7 @@ export type PlannedWorkflowInput =
       kind: 'collection';
       name: string;
       type: string;
-      elements: PlannedCollectionElement[];
+      elements: PlannedWorkflowInputElement[];
       datatype?: string;
     };
 
@@ -147,7 +147,7 @@ function elementsOf(
   type: string,
   paths: readonly string[],
   invalid: (reason: string) => Error,
-): PlannedCollectionElement[] {
+): PlannedWorkflowInputElement[] {
   if (type === 'list') {
     const names = elementNames(paths.map((path) => basename(path)));
     return unique(
@@ -163,7 +163,7 @@ function elementsOf(
     return pair(paths[0] as string, paths[1] as string);
   }
   if (paths.length % 2 !== 0) throw invalid(`expects pairs of files, but was given an odd number (${paths.length})`);
-  const pairs = Array.from({ length: paths.length / 2 }, (_, at): PlannedCollectionElement => {
+  const pairs = Array.from({ length: paths.length / 2 }, (_, at): PlannedWorkflowInputElement => {
     const [forward, reverse] = [paths[2 * at] as string, paths[2 * at + 1] as string];
     const name = pairName(stem(basename(forward)), stem(basename(reverse)));
     if (name === undefined) {
@@ -176,7 +176,7 @@ function elementsOf(
   return unique(pairs, invalid);
 }
 
-function pair(forward: string, reverse: string): PlannedCollectionElement[] {
+function pair(forward: string, reverse: string): PlannedWorkflowInputElement[] {
   return [
     { name: 'forward', of: forward },
     { name: 'reverse', of: reverse },
@@ -204,7 +204,10 @@ function stem(file: string): string {
   return file.replace(/(?<=.)\.(?:gz|bz2|xz|zip)$/i, '').replace(/(?<=.)\.[A-Za-z]\w{0,15}$/, '');
 }
 
-function unique(elements: PlannedCollectionElement[], invalid: (reason: string) => Error): PlannedCollectionElement[] {
+function unique(
+  elements: PlannedWorkflowInputElement[],
+  invalid: (reason: string) => Error,
+): PlannedWorkflowInputElement[] {
   const names = new Set<string>();
   for (const { name } of elements) {
     if (names.has(name)) throw invalid(`was given two files named ${name}`);

@@ -11,7 +11,7 @@ import {
 } from '../../../node/commands/tool-admin/shed-offline.js';
 import { openToolbox } from '../../../node/commands/tool-admin/toolbox-offline.js';
 import {
-  checkWorkflowReadiness,
+  findMissingWorkflowDependencies,
   formatWorkflowReadiness,
   getInstalledWorkflowTools,
   installWorkflowTools,
@@ -26,9 +26,9 @@ import { pluralise } from '../../../protocol/runtime/text/amounts.js';
 import { formatColumns } from '../../cli/columns.js';
 import { type CommonCliFlags, printResult } from '../../cli/options.js';
 import { promptConfirmation } from '../../cli/prompt.js';
-import { createDownloadProgress, openShedInstaller, reloadToolsIfRunning } from '../shed-commands.js';
+import { createDownloadProgressPrinter, openShedInstaller, reloadToolsIfRunning } from '../shed-commands.js';
 
-export interface WorkflowInstallFlags extends CommonCliFlags {
+export interface WorkflowToolsInstallFlags extends CommonCliFlags {
   yes?: boolean;
   shed?: string;
   programs: boolean;
@@ -38,12 +38,12 @@ export interface WorkflowInstallFlags extends CommonCliFlags {
 export async function runWorkflowToolsInstallCommand(
   definition: WorkflowDefinition,
   place: NodeOptionsAndDataFolder,
-  flags: WorkflowInstallFlags,
+  flags: WorkflowToolsInstallFlags,
   signal: AbortSignal,
 ): Promise<number> {
   const { options, folder } = place;
   const { installer } = await openShedInstaller(place);
-  const progress = createDownloadProgress(signal);
+  const progress = createDownloadProgressPrinter(signal);
   const { toolbox } = await openToolbox(options, folder, silentLogger);
   const planned = planWorkflowToolInstalls(definition, toolbox, options['tools.sheds'], flags.shed);
   if (planned.length > 0) {
@@ -69,7 +69,7 @@ export async function runWorkflowToolsInstallCommand(
       : [],
   });
   const { outcomes, environments } = await install().finally(() => reloadToolsIfRunning(folder));
-  const readiness = await checkWorkflowReadiness(definition, place);
+  const readiness = await findMissingWorkflowDependencies(definition, place);
   const isExact = environments.every(({ state }) => state !== 'failed');
   const isInstalled = isExact && readiness.missingTools.length + readiness.missingPrograms.length === 0;
   const ready = isInstalled && readiness.missingData.length === 0;

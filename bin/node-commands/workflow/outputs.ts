@@ -10,7 +10,7 @@ import type { WorkflowDefinition } from '../../../node/workflows/definition.js';
 import type { GalaxyApiClient } from '../api-client.js';
 import type { InvocationResponse } from './progress.js';
 
-export interface SavedWorkflowOutput {
+export interface DownloadedWorkflowOutput {
   output: string;
   id: string;
   state: string;
@@ -53,9 +53,9 @@ export async function saveOutputs(
   folder: string,
   onProgress: (done: number, total: number, name: string) => void,
   signal: AbortSignal,
-): Promise<SavedWorkflowOutput[]> {
+): Promise<DownloadedWorkflowOutput[]> {
   const paths = new UniquePathAllocator();
-  const saved: SavedWorkflowOutput[] = [];
+  const saved: DownloadedWorkflowOutput[] = [];
   const save = async (output: string, parent: string, name: string, id: string, state: string, extension: string) => {
     signal.throwIfAborted();
     const isSkipped = extension === NULL_TYPE && (await client.dataset(id)).misc_blurb === 'skipped';

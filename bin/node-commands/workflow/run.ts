@@ -13,8 +13,8 @@ import { sendControlCommand } from '../../../protocol/runtime/control.js';
 import type { ProgressBar } from '../../cli/progress.js';
 import { GalaxyApiClient, GalaxyApiRequestError } from '../api-client.js';
 import { workflowCommandErrors } from './errors.js';
-import type { PlannedCollectionElement, PlannedWorkflowInput } from './inputs.js';
-import { type SavedWorkflowOutput, saveOutputs, selectOutputsToSave } from './outputs.js';
+import type { PlannedWorkflowInput, PlannedWorkflowInputElement } from './inputs.js';
+import { type DownloadedWorkflowOutput, saveOutputs, selectOutputsToSave } from './outputs.js';
 import {
   computeInvocationProgress,
   findLastErrorLine,
@@ -41,7 +41,7 @@ export interface WorkflowRunResult {
   state: string;
   /** URL of the invocation's page. */
   url: string;
-  outputs: SavedWorkflowOutput[];
+  outputs: DownloadedWorkflowOutput[];
   values: Record<string, unknown>;
   /** Messages that explain why the run failed. */
   problems: string[];
@@ -169,7 +169,7 @@ class WorkflowRunner {
 
   private async elements(
     history: string,
-    planned: readonly PlannedCollectionElement[],
+    planned: readonly PlannedWorkflowInputElement[],
     datatype?: string,
   ): Promise<object[]> {
     const created: object[] = [];
@@ -243,7 +243,7 @@ class WorkflowRunner {
     }
   }
 
-  private async downloadOutputs(invocation: InvocationResponse, folder: string): Promise<SavedWorkflowOutput[]> {
+  private async downloadOutputs(invocation: InvocationResponse, folder: string): Promise<DownloadedWorkflowOutput[]> {
     const bar = this.reporter.bar('writing', 'steps');
     const wanted = selectOutputsToSave(this.request.definition, invocation);
     try {

@@ -1,11 +1,11 @@
 /** Number and time formatting for the dashboard. Times are in the browser's time zone. */
 
-import type { UsageReportInfo } from '../../../protocol/ops/usage/report.js';
+import type { UsageReportDescription } from '../../../protocol/ops/usage/report.js';
 import { formatBytes, formatDuration } from '../../../protocol/runtime/text/amounts.js';
 import type { MapCoordinates } from '../../watch/views.js';
 
 export { formatBytes, formatDuration, pluralise } from '../../../protocol/runtime/text/amounts.js';
-export type PlotUnit = UsageReportInfo['plot']['unit'];
+export type PlotUnit = UsageReportDescription['plot']['unit'];
 
 const NUMBER = new Intl.NumberFormat('en', { maximumFractionDigits: 2 });
 const TIME = new Intl.DateTimeFormat('en-GB', { timeStyle: 'medium' });

@@ -7,9 +7,9 @@ import { ref, shallowRef } from 'vue';
 import { sleep } from '../../../protocol/runtime/clock.js';
 import type {
   DashboardFeedUpdate,
+  DashboardMapUserFlow,
+  DashboardNetworkSummary,
   DashboardNodeRow,
-  MapCellToNodeUserFlow,
-  NetworkSummary,
 } from '../../watch/views.js';
 import { clock } from './clock.js';
 import { sendApiRequest } from './session.js';
@@ -19,8 +19,8 @@ const SILENCE_MS = 10_000;
 const RETRY_MS = { first: 500, most: 5000 };
 
 export const nodes = shallowRef<ReadonlyMap<string, DashboardNodeRow>>(new Map());
-export const summary = shallowRef<NetworkSummary>();
-export const ways = shallowRef<readonly MapCellToNodeUserFlow[]>([]);
+export const summary = shallowRef<DashboardNetworkSummary>();
+export const ways = shallowRef<readonly DashboardMapUserFlow[]>([]);
 /** The coordinator's time at the last update. */
 export const now = ref(0);
 /** The connection error to display, or an empty string while updates are arriving. */

@@ -10,7 +10,7 @@ import { NODE_DATABASE_NAMESPACES } from '../../namespaces.js';
 import type { Accounts, AccountsDeps } from '../accounts.js';
 import { isEmailUnverified } from '../admission/admission.js';
 import { getNextSessionCutoff } from '../auth/revocations.js';
-import { getSessionsNotBefore, isSessionRevoked, type SessionTokenClaims } from '../auth/session.js';
+import { getSessionRevocationCutoff, isSessionRevoked, type SessionTokenClaims } from '../auth/session.js';
 import { accountErrors } from '../errors.js';
 
 export interface UserAdministrationDeps extends Pick<AccountsDeps, 'accountLog' | 'clock' | 'store'> {
@@ -121,7 +121,7 @@ export class UserAdministration {
         const drafts = [createDraftEntry('account.updated', { id: account, deleted, sessionsNotBefore })];
         return { drafts, also: [{ ...row, value: JSON.stringify(sessionsNotBefore) }] };
       }
-      if (record?.purged || ownCutoff !== getSessionsNotBefore(view)) throw accountErrors('other-institution');
+      if (record?.purged || ownCutoff !== getSessionRevocationCutoff(view)) throw accountErrors('other-institution');
       return {
         drafts: [createDraftEntry('account.updated', { id: account, deleted })],
         also: [{ ...row, delete: true }],

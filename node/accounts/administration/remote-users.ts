@@ -10,7 +10,7 @@ import { hashApiKey } from '../auth/api-keys.js';
 import type { UserDirectory } from '../directory.js';
 import { accountErrors } from '../errors.js';
 
-export interface HomeNodeUserAdminClient {
+export interface RemoteUserAdministrationClient {
   isOwnUser(account: string): Promise<boolean>;
   /** Whether the user belongs to another institution that still has a node. */
   isAdministeredElsewhere(account: string): Promise<boolean>;
@@ -29,7 +29,7 @@ export interface RemoteUserAdministrationDeps {
   leases: AccountLogWriteLeaseSource;
   directory: Pick<UserDirectory, 'byKeyHash'>;
   /** Returns the client for users' home nodes. Undefined while the node is standalone or stopped. */
-  userHomes?: () => HomeNodeUserAdminClient | undefined;
+  userHomes?: () => RemoteUserAdministrationClient | undefined;
 }
 
 export class RemoteUserAdministration {
@@ -84,7 +84,7 @@ export class RemoteUserAdministration {
     if (await this.isGuest(account)) throw accountErrors('other-institution');
   }
 
-  private homes(): HomeNodeUserAdminClient {
+  private homes(): RemoteUserAdministrationClient {
     const homes = this.deps.userHomes?.();
     if (homes === undefined) throw accountErrors('elsewhere');
     return homes;

@@ -7,7 +7,7 @@ import {
 import { validateWireMessage } from '../../../protocol/wire/rpc.js';
 import type { Accounts } from '../accounts.js';
 import type { AuditLog } from '../audit-log.js';
-import type { WaitForLocalAccount } from '../auth/account-keys.js';
+import type { WaitUntilAccountServedHere } from '../auth/account-keys.js';
 import type { PasswordResetLinks } from '../auth/password-links.js';
 import { accountErrors } from '../errors.js';
 import type { Notifications } from '../notifications/notifications.js';
@@ -67,7 +67,7 @@ export async function sendAdminActionToHome<A extends AdminActionOnUser>(
 }
 
 interface HomeDeps extends AdminActionOnUserDeps {
-  homes: { whenHere: WaitForLocalAccount };
+  homes: { whenHere: WaitUntilAccountServedHere };
   audit: Pick<AuditLog, 'record'>;
   institutionOf(account: string): Promise<string | undefined>;
 }

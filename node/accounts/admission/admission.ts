@@ -13,11 +13,11 @@ import type { Clock } from '../../../protocol/runtime/clock.js';
 import type { AuditLog } from '../audit-log.js';
 import {
   type EmailAddressSource,
-  getAdmissionError,
+  getSignUpOrSignInRuleError,
   needsEmailVerification,
-  OPEN_ADMISSION_RULES,
+  OPEN_SIGN_UP_AND_SIGN_IN_RULES,
+  type SignUpAndSignInRules,
   type SignUpOrSignInPolicyRequest,
-  type UserAdmissionRules,
 } from './policy.js';
 
 export const SIGN_UP_STATUS_PREFERENCE_PREFIX = 'admission:';
@@ -26,7 +26,7 @@ const UNVERIFIED = `${SIGN_UP_STATUS_PREFERENCE_PREFIX}unverified`;
 export type PendingSignUpRequirement = 'verify-email' | 'accept-terms';
 type WithPreferences = Pick<AccountRecord, 'preferences'>;
 
-export interface UserAdmissionDeps {
+export interface SignUpAndSignInGuardDeps {
   accountLog: Pick<AccountLog, 'append'>;
   clock: Clock;
   audit?: Pick<AuditLog, 'record'> | undefined;
@@ -34,21 +34,21 @@ export interface UserAdmissionDeps {
   isOwnUser?: (account: string) => boolean;
 }
 
-export class UserAdmission {
+export class SignUpAndSignInGuard {
   /** `rules` is read at each decision, because options change while the node runs. */
   constructor(
-    private readonly deps: UserAdmissionDeps,
-    readonly rules: UserAdmissionRules = OPEN_ADMISSION_RULES,
+    private readonly deps: SignUpAndSignInGuardDeps,
+    readonly rules: SignUpAndSignInRules = OPEN_SIGN_UP_AND_SIGN_IN_RULES,
   ) {}
 
   /** Throws if the admission policy rejects the request. `account` is omitted for a sign-up. */
   require(request: SignUpOrSignInPolicyRequest, account?: string): void {
-    const rejection = getAdmissionError(this.rulesFor(account), request);
+    const rejection = getSignUpOrSignInRuleError(this.rulesFor(account), request);
     if (rejection !== undefined) throw rejection;
   }
 
   allowsPassword(account: string): boolean {
-    return getAdmissionError(this.rulesFor(account), { action: 'use-password' }) === undefined;
+    return getSignUpOrSignInRuleError(this.rulesFor(account), { action: 'use-password' }) === undefined;
   }
 
   /** The entries that must be written together with a new account. */
@@ -78,8 +78,10 @@ export class UserAdmission {
    * Returns the rules for an account. Other institutions' users are exempt, since they have no identity at this
    * institution's provider and no address in its domains.
    */
-  private rulesFor(account: string | undefined): UserAdmissionRules {
-    return account === undefined || (this.deps.isOwnUser?.(account) ?? true) ? this.rules : OPEN_ADMISSION_RULES;
+  private rulesFor(account: string | undefined): SignUpAndSignInRules {
+    return account === undefined || (this.deps.isOwnUser?.(account) ?? true)
+      ? this.rules
+      : OPEN_SIGN_UP_AND_SIGN_IN_RULES;
   }
 
   private async save(account: string, action: string, preferences: JsonObject): Promise<void> {

@@ -5,7 +5,7 @@ import type { DomainError } from '../../../protocol/runtime/errors.js';
 import { accountErrors } from '../errors.js';
 
 /** The options of a node that the policy reads. */
-export interface UserAdmissionRules {
+export interface SignUpAndSignInRules {
   allowRegistration: boolean;
   'accounts.providerOnly': boolean;
   'accounts.emailDomains': readonly string[] | null;
@@ -14,7 +14,7 @@ export interface UserAdmissionRules {
   'mail.server': string | null;
 }
 
-export const OPEN_ADMISSION_RULES: UserAdmissionRules = {
+export const OPEN_SIGN_UP_AND_SIGN_IN_RULES: SignUpAndSignInRules = {
   allowRegistration: true,
   'accounts.providerOnly': false,
   'accounts.emailDomains': null,
@@ -36,8 +36,8 @@ export const emailDomainSchema = z
   .regex(/^(\*\.)?[\p{L}\p{N}-]+(\.[\p{L}\p{N}-]+)*$/u, 'must be a domain such as uni.example or *.uni.example');
 
 /** Returns the error with which the rules reject a request, or undefined. Administrators may assign any address. */
-export function getAdmissionError(
-  rules: UserAdmissionRules,
+export function getSignUpOrSignInRuleError(
+  rules: SignUpAndSignInRules,
   request: SignUpOrSignInPolicyRequest,
 ): DomainError | undefined {
   const providerOnly = rules['accounts.providerOnly'];
@@ -52,14 +52,14 @@ export function getAdmissionError(
 }
 
 /** Whether an address must be confirmed with a mailed link. */
-export function needsEmailVerification(rules: UserAdmissionRules, source: EmailAddressSource): boolean {
+export function needsEmailVerification(rules: SignUpAndSignInRules, source: EmailAddressSource): boolean {
   if (!rules['accounts.verifyEmail'] || rules['mail.server'] === null) return false;
   // Some providers let users type any address, which matters when the address decides who is admitted.
   return source === 'user' || (source === 'provider' && rules['accounts.emailDomains'] !== null);
 }
 
 /** Whether any admission rule is set that anonymous use would bypass. */
-export function hasAdmissionRestrictions(rules: UserAdmissionRules): boolean {
+export function hasSignUpOrSignInRestrictions(rules: SignUpAndSignInRules): boolean {
   return (
     rules['accounts.providerOnly'] || rules['accounts.emailDomains'] !== null || rules['accounts.termsUrl'] !== null
   );
@@ -70,7 +70,7 @@ export function hasAdmissionRestrictions(rules: UserAdmissionRules): boolean {
  * @throws `accounts/no-provider`
  */
 export function assertOptionsAllowSignIn(
-  options: UserAdmissionRules & { 'openid.providers': readonly unknown[] },
+  options: SignUpAndSignInRules & { 'openid.providers': readonly unknown[] },
 ): void {
   if (options['accounts.providerOnly'] && options['openid.providers'].length === 0) throw accountErrors('no-provider');
 }

@@ -12,7 +12,7 @@ import type { UserDirectory } from '../directory.js';
 import { accountOfApiKey, hashApiKey, newApiKey, type SecretCipher } from './api-keys.js';
 
 /** Waits until this node serves the account. Throws if the account is served by another node. */
-export type WaitForLocalAccount = (account: string) => Promise<void>;
+export type WaitUntilAccountServedHere = (account: string) => Promise<void>;
 
 export interface AccountApiKeysDeps {
   accountLog: AccountLog;
@@ -22,7 +22,7 @@ export interface AccountApiKeysDeps {
   clock: Clock;
   random: Random;
   sealer: Pick<SecretCipher, 'seal' | 'open'>;
-  mustBeHere: WaitForLocalAccount;
+  mustBeHere: WaitUntilAccountServedHere;
   isErased?: (account: string) => boolean;
 }
 
@@ -97,7 +97,7 @@ export class AccountApiKeys {
    */
   async accountOf(
     key: string,
-    whenHere: WaitForLocalAccount = this.deps.mustBeHere,
+    whenHere: WaitUntilAccountServedHere = this.deps.mustBeHere,
   ): Promise<{ account: string; view: AccountView } | undefined> {
     const account = accountOfApiKey(key);
     if (account === undefined || this.deps.isErased?.(account)) return undefined;

@@ -13,7 +13,7 @@ import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { PasswordAttemptLimiter } from '../../../protocol/runtime/waiting/password-attempt-limiter.js';
 import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
 import type { Signer } from '../../../protocol/trust/identity.js';
-import type { DirectoryAccount, UserDirectory, VerifiedSignIn } from '../directory.js';
+import type { UserDirectory, UserDirectoryAccount, VerifiedSignIn } from '../directory.js';
 import { accountErrors } from '../errors.js';
 import { OfflineAccountLoginIndex } from '../homed-names.js';
 import { SignInThrottle } from './attempts.js';
@@ -87,7 +87,7 @@ export class LoginVerifier {
    * Re-checks the password of a signed-in user.
    * @throws `accounts/wrong-password`, `accounts/too-many-attempts`, `accounts/busy`
    */
-  confirm({ account, passwordHash }: DirectoryAccount, password: string): Promise<void> {
+  confirm({ account, passwordHash }: UserDirectoryAccount, password: string): Promise<void> {
     return this.withThrottle(account, `account ${account}`, async () => {
       if (!(await this.passwords.verify(passwordHash, password))) throw accountErrors('wrong-password');
     });

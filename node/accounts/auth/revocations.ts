@@ -4,7 +4,7 @@ import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { CLOCK_SKEW_MAX_MS } from '../../../protocol/wire/limits.js';
 import { listActiveApiKeys } from './account-keys.js';
-import { getSessionsNotBefore } from './session.js';
+import { getSessionRevocationCutoff } from './session.js';
 
 export type QueryRevocations = (hashes: string[]) => Promise<{ revoked: string[]; sessionsNotBefore: number }>;
 
@@ -17,7 +17,7 @@ export async function getNextSessionCutoff(
   account: string,
   leadMs: number,
 ): Promise<number> {
-  return Math.max(getSessionsNotBefore(await accountLog.view(account)) + 1, clock.now() + leadMs);
+  return Math.max(getSessionRevocationCutoff(await accountLog.view(account)) + 1, clock.now() + leadMs);
 }
 
 /** Appends the key and session revocations that the directory knows but the log lacks, after an account takeover. */

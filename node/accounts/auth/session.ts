@@ -7,7 +7,7 @@
  */
 import { z } from 'zod';
 import type { AccountView } from '../../../protocol/account/records.js';
-import type { AccountLogWriteLeaseSource, WriteLease } from '../../../protocol/log/account-log.js';
+import type { AccountLogWriteLease, AccountLogWriteLeaseSource } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { type Random, randomHex } from '../../../protocol/runtime/random.js';
@@ -157,7 +157,7 @@ export class SessionTokenService {
 }
 
 /** Returns the session fields that prove to other nodes that the issuer is authorised for the account. */
-function authorityOf(lease: WriteLease | undefined): Pick<SessionTokenClaims, 'lease' | 'byStandIn'> {
+function authorityOf(lease: AccountLogWriteLease | undefined): Pick<SessionTokenClaims, 'lease' | 'byStandIn'> {
   if (lease?.standIn !== undefined) return { byStandIn: true };
   // Epoch 0 is a standalone node's self-signed lease, which no other node would accept.
   return lease && lease.epoch > 0 ? { lease: lease.token } : {};
@@ -181,9 +181,9 @@ export function isSessionRevoked(
   view: AccountView,
 ): boolean {
   if (view.get('session', session.id)?.revoked) return true;
-  return (session.cutoff ?? session.issuedAt) < getSessionsNotBefore(view);
+  return (session.cutoff ?? session.issuedAt) < getSessionRevocationCutoff(view);
 }
 
-export function getSessionsNotBefore(view: AccountView): number {
+export function getSessionRevocationCutoff(view: AccountView): number {
   return view.get('account', view.account)?.sessionsNotBefore ?? 0;
 }

@@ -5,7 +5,7 @@ import type { NodeMembershipList } from '../../../protocol/trust/members.js';
 import { verifyLogSegmentLease } from '../../../protocol/trust/temporary-home-lease.js';
 import { getNodeNumberFromId } from '../../../protocol/wire/ids.js';
 
-export interface UserSignUpOriginLookupDeps {
+export interface SignUpNodeAndInstitutionLookupDeps {
   /** This node's PeerId. */
   self: string;
   membership: {
@@ -20,10 +20,10 @@ export interface UserSignUpOriginLookupDeps {
 
 const LEARNED_MAX = 100_000;
 
-export class UserSignUpOriginLookup {
+export class SignUpNodeAndInstitutionLookup {
   private readonly learned = new Map<string, string>();
 
-  constructor(private readonly deps: UserSignUpOriginLookupDeps) {}
+  constructor(private readonly deps: SignUpNodeAndInstitutionLookupDeps) {}
 
   /** PeerId of the node at which the user signed up. */
   nodeOf(account: string): string | undefined {

@@ -1,15 +1,15 @@
 /** Decides which institution's log this node writes, and issues the lease for it. */
-import type { AccountLogWriteLeaseSource, WriteLease } from '../../../protocol/log/account-log.js';
+import type { AccountLogWriteLease, AccountLogWriteLeaseSource } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import type { Signer } from '../../../protocol/trust/identity.js';
 import {
-  getStandaloneInstitutionLogId,
-  institutionLogId,
-  isStandaloneInstitutionLog,
+  getInstitutionRoleGroupQuotaLogId,
+  getStandaloneRoleGroupQuotaLogId,
+  isStandaloneRoleGroupQuotaLogId,
 } from '../../../protocol/trust/institution.js';
 import { issueLease } from '../../../protocol/trust/lease.js';
 import { accountErrors } from '../errors.js';
-import type { UserSignUpOriginLookupDeps } from './affiliations.js';
+import type { SignUpNodeAndInstitutionLookupDeps } from './affiliations.js';
 
 export class InstitutionLogLeaseSource implements AccountLogWriteLeaseSource {
   readonly standaloneId: string;
@@ -23,19 +23,23 @@ export class InstitutionLogLeaseSource implements AccountLogWriteLeaseSource {
    * over. Set by the composition root.
    */
   isFrozen: () => boolean = () => false;
-  private lease: WriteLease | undefined;
+  private lease: AccountLogWriteLease | undefined;
   private named: { name: string; id: string } | undefined;
 
   constructor(
-    private readonly deps: { signer: Signer; clock: Clock; membership: UserSignUpOriginLookupDeps['membership'] },
+    private readonly deps: {
+      signer: Signer;
+      clock: Clock;
+      membership: SignUpNodeAndInstitutionLookupDeps['membership'];
+    },
   ) {
-    this.standaloneId = getStandaloneInstitutionLogId(deps.signer.peerId);
+    this.standaloneId = getStandaloneRoleGroupQuotaLogId(deps.signer.peerId);
   }
 
   get id(): string {
     const name = this.deps.membership.record?.name;
     if (name === undefined) return this.standaloneId;
-    if (this.named?.name !== name) this.named = { name, id: institutionLogId(name) };
+    if (this.named?.name !== name) this.named = { name, id: getInstitutionRoleGroupQuotaLogId(name) };
     return this.named.id;
   }
 
@@ -43,7 +47,7 @@ export class InstitutionLogLeaseSource implements AccountLogWriteLeaseSource {
    * Returns the write lease for this institution's log, or undefined for any other log.
    * @throws `accounts/institution-frozen`
    */
-  current(account: string): WriteLease | undefined {
+  current(account: string): AccountLogWriteLease | undefined {
     if (account !== this.id) return undefined;
     if (this.isFrozen()) throw accountErrors('institution-frozen');
     if (this.lease?.account !== account) {
@@ -58,6 +62,6 @@ export class InstitutionLogLeaseSource implements AccountLogWriteLeaseSource {
    * Whether the id names a standalone log that is no longer in use. Such a log reads as empty and is not replicated.
    */
   isRetired(account: string): boolean {
-    return isStandaloneInstitutionLog(account) && (account !== this.standaloneId || this.isStandaloneRetired);
+    return isStandaloneRoleGroupQuotaLogId(account) && (account !== this.standaloneId || this.isStandaloneRetired);
   }
 }

@@ -9,13 +9,13 @@ import type { AccountLog } from '../../../protocol/log/account-log.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
-import { institutionLogId, isInstitutionLog } from '../../../protocol/trust/institution.js';
-import { UserSignUpOriginLookup, type UserSignUpOriginLookupDeps } from './affiliations.js';
+import { getInstitutionRoleGroupQuotaLogId, isRoleGroupQuotaLogId } from '../../../protocol/trust/institution.js';
+import { SignUpNodeAndInstitutionLookup, type SignUpNodeAndInstitutionLookupDeps } from './affiliations.js';
 import type { InstitutionLogLeaseSource } from './institution-lease.js';
-import { migrateStandaloneInstitutionLog, type StandaloneLogMigrationDeps } from './standalone-log.js';
+import { type InstitutionLogMigrationDeps, migrateStandaloneInstitutionLog } from './standalone-log.js';
 
 /** Fetches entries of an institution's log from other members. */
-export interface InstitutionLogFetcher {
+export interface RoleGroupQuotaLogFetcher {
   /** Refreshes the local copy of the log unless it is recent. Waits only briefly and never rejects. */
   refresh(id: string, maxAgeMs?: number): Promise<void>;
   /** Whether holders have been unreachable for so long that the local copy of the log must not grant access to data. */
@@ -25,16 +25,16 @@ export interface InstitutionLogFetcher {
 }
 
 export interface InstitutionRoleGroupQuotaLogsDeps
-  extends StandaloneLogMigrationDeps,
-    Omit<UserSignUpOriginLookupDeps, 'log'> {
+  extends InstitutionLogMigrationDeps,
+    Omit<SignUpNodeAndInstitutionLookupDeps, 'log'> {
   logger: Logger;
 }
 
 export class InstitutionRoleGroupQuotaLogs implements LifecycleService {
-  readonly affiliations: UserSignUpOriginLookup;
+  readonly affiliations: SignUpNodeAndInstitutionLookup;
   readonly lease: InstitutionLogLeaseSource;
   /** Fetches institution logs from other members. Undefined until the network client has started. */
-  fetcher: InstitutionLogFetcher | undefined;
+  fetcher: RoleGroupQuotaLogFetcher | undefined;
   private ownId: string;
   private joining: Promise<void> = Promise.resolve();
   private readonly views = new Map<string, AccountView>();
@@ -43,7 +43,7 @@ export class InstitutionRoleGroupQuotaLogs implements LifecycleService {
   private unsubscribe: (() => void) | undefined;
 
   constructor(private readonly deps: InstitutionRoleGroupQuotaLogsDeps) {
-    this.affiliations = new UserSignUpOriginLookup(deps);
+    this.affiliations = new SignUpNodeAndInstitutionLookup(deps);
     this.lease = deps.lease;
     this.ownId = deps.lease.id;
     this.background = new BackgroundTasks({ log: deps.logger });
@@ -86,13 +86,13 @@ export class InstitutionRoleGroupQuotaLogs implements LifecycleService {
 
   /** Returns the id of the log of a user's institution. The id of an institution log is returned unchanged. */
   idOf(account: string): string | undefined {
-    return isInstitutionLog(account) ? account : this.idOfNode(this.affiliations.nodeOf(account));
+    return isRoleGroupQuotaLogId(account) ? account : this.idOfNode(this.affiliations.nodeOf(account));
   }
 
   idOfNode(peer: string | undefined): string | undefined {
     if (peer === this.deps.self) return this.id;
     const name = this.affiliations.institutionOfNode(peer);
-    return name === undefined ? undefined : institutionLogId(name);
+    return name === undefined ? undefined : getInstitutionRoleGroupQuotaLogId(name);
   }
 
   /**
@@ -120,7 +120,7 @@ export class InstitutionRoleGroupQuotaLogs implements LifecycleService {
 
   /** Updates and loads the log of a user's institution, or the institution's log with this id. */
   async refresh(account = this.id, maxAgeMs?: number): Promise<void> {
-    if (!isInstitutionLog(account)) await this.affiliations.learn(account);
+    if (!isRoleGroupQuotaLogId(account)) await this.affiliations.learn(account);
     const id = this.idOf(account);
     if (id === undefined) return;
     await this.fetcher?.refresh(id, maxAgeMs);

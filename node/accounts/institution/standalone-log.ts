@@ -3,7 +3,7 @@
  * to be written again, because the id of a log and the credential of its writer are part of each segment's hash chain.
  */
 import type { DraftLogEntry } from '../../../protocol/account/entry.js';
-import { deleteDerivedLogRows } from '../../../protocol/erasure/log-rows.js';
+import { deleteAccountRecordsAndIndexes } from '../../../protocol/erasure/log-rows.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import { parseSegmentKey } from '../../../protocol/log/namespaces.js';
 import { type KeyValueStore, readJson } from '../../../protocol/runtime/store/store.js';
@@ -20,7 +20,7 @@ const ENTRIES_PER_BATCH = 200;
  */
 type Progress = number | 'copied' | 'retired';
 
-export interface StandaloneLogMigrationDeps {
+export interface InstitutionLogMigrationDeps {
   self: string;
   store: KeyValueStore;
   log: AccountLog;
@@ -28,7 +28,7 @@ export interface StandaloneLogMigrationDeps {
 }
 
 /** Copies the standalone log into the institution's log after joining, then retires it. Resumes after a crash. */
-export async function migrateStandaloneInstitutionLog(deps: StandaloneLogMigrationDeps): Promise<void> {
+export async function migrateStandaloneInstitutionLog(deps: InstitutionLogMigrationDeps): Promise<void> {
   const { store, log, lease } = deps;
   if (lease.id === lease.standaloneId) return;
   const progress = readJson<Progress>(await store.get(NODE_DATABASE_NAMESPACES.institution, KEY)) ?? 0;
@@ -37,11 +37,11 @@ export async function migrateStandaloneInstitutionLog(deps: StandaloneLogMigrati
   await log.unload?.(lease.standaloneId);
   if (!isUsed) return;
   // Delete only derived rows. After `upgrade --undo` the older version needs an entry for each journal position.
-  await deleteDerivedLogRows(store, lease.standaloneId);
+  await deleteAccountRecordsAndIndexes(store, lease.standaloneId);
   await store.commit([progressOp('retired')]);
 }
 
-async function copy({ self, log, lease }: StandaloneLogMigrationDeps, copied: number): Promise<number> {
+async function copy({ self, log, lease }: InstitutionLogMigrationDeps, copied: number): Promise<number> {
   // Appends that began before the node joined must be on disk before they can be read.
   await log.seal(lease.standaloneId);
   const drafts: DraftLogEntry[] = [];

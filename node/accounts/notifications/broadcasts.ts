@@ -5,7 +5,7 @@ import { defineErrors } from '../../../protocol/runtime/errors.js';
 import type { LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { KeyValueStore } from '../../../protocol/runtime/store/store.js';
 import { NODE_DATABASE_NAMESPACES } from '../../namespaces.js';
-import { broadcastContentSchema, isCurrentlyPublished, notificationVariantSchema } from './schemas.js';
+import { broadcastNotificationContentSchema, isNotificationActive, notificationVariantSchema } from './schemas.js';
 
 export const broadcastNotificationErrors = defineErrors('broadcasts', {
   'not-found': { kind: 'not-found', say: 'There is no broadcast with id {id}.', mend: '' },
@@ -20,7 +20,7 @@ const row = z.object({
   id: z.string(),
   source: z.string().max(255),
   variant: notificationVariantSchema,
-  content: broadcastContentSchema,
+  content: broadcastNotificationContentSchema,
   createdAt: z.number(),
   updatedAt: z.number(),
   publishedAt: z.number(),
@@ -48,7 +48,7 @@ export class BroadcastNotifications implements LifecycleService {
   list({ waiting }: { waiting: boolean }): BroadcastNotification[] {
     const now = this.deps.clock.now();
     return [...this.all.values()]
-      .filter((one) => waiting || isCurrentlyPublished(one, now))
+      .filter((one) => waiting || isNotificationActive(one, now))
       .sort((a, b) => b.createdAt - a.createdAt);
   }
 

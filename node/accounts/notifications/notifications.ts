@@ -13,7 +13,7 @@ import { isDomainError } from '../../../protocol/runtime/errors.js';
 import type { Accounts } from '../accounts.js';
 import type { OutgoingMailQueue } from '../mail/mail.js';
 import {
-  isCurrentlyPublished,
+  isNotificationActive,
   NOTIFICATION_CATEGORIES,
   type NotificationPreferences,
   notificationPreferencesSchema,
@@ -82,7 +82,7 @@ export class Notifications {
   shown(view: AccountView): NotificationRecord[] {
     const now = this.deps.clock.now();
     return [...view.list('notification')]
-      .filter((one) => !one.deleted && isCurrentlyPublished(one, now))
+      .filter((one) => !one.deleted && isNotificationActive(one, now))
       .sort((a, b) => b.createdAt - a.createdAt || (a.id < b.id ? 1 : -1));
   }
 

@@ -9,7 +9,7 @@ export const messageNotificationSchema = z.object({
   subject,
   message: text,
 });
-export const broadcastContentSchema = z.object({
+export const broadcastNotificationContentSchema = z.object({
   category: z.literal('broadcast').default('broadcast'),
   subject,
   message: text,
@@ -28,7 +28,7 @@ export type NotificationPreferences = z.output<typeof notificationPreferencesSch
 export const NOTIFICATION_CATEGORIES = ['message'] as const;
 
 /** Whether a notification or broadcast is published and has not expired. */
-export function isCurrentlyPublished(
+export function isNotificationActive(
   { publishedAt, expiresAt }: { publishedAt: number; expiresAt: number | null },
   now: number,
 ): boolean {

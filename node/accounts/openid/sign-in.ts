@@ -15,7 +15,7 @@ import type { Accounts, SignInResult } from '../accounts.js';
 import type { EmailAddressSource } from '../admission/policy.js';
 import type { SecretCipher } from '../auth/api-keys.js';
 import type { LinkedIdentities } from '../auth/identities.js';
-import type { DirectoryAccount } from '../directory.js';
+import type { UserDirectoryAccount } from '../directory.js';
 import { accountErrors } from '../errors.js';
 import { type OpenIdClaims, type OpenIdClient, openIdErrors, openIdFlowSchema } from './openid.js';
 
@@ -161,7 +161,7 @@ export class OpenIdSignIn {
    * if passwords are still allowed.
    */
   private async migrate(
-    { account, email }: DirectoryAccount,
+    { account, email }: UserDirectoryAccount,
     claims: OpenIdClaims,
   ): Promise<OpenIdSignInOutcome | undefined> {
     const { accounts, identities, clock } = this.deps;

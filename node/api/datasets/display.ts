@@ -7,7 +7,7 @@ import { Readable } from 'node:stream';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
-import type { OpenDataset } from '../../data/datasets/datasets.js';
+import type { OpenedDatasetContent } from '../../data/datasets/datasets.js';
 import { decodeText } from '../../formats/datatypes/text-encoding.js';
 import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { toGalaxyErrorBody, toGalaxyErrorResponse } from '../http/errors.js';
@@ -161,7 +161,7 @@ function setSandboxHeaders(reply: FastifyReply): void {
 function send(
   request: FastifyRequest,
   reply: FastifyReply,
-  open: OpenDataset,
+  open: OpenedDatasetContent,
   type: string,
   range: HttpByteRange,
   status: number,
@@ -175,7 +175,7 @@ function send(
 }
 
 /** Reads a chunk for the client's table viewer: as many whole lines as fit, and at least one. */
-async function readChunk(open: OpenDataset, offset: number, sizeMax: number): Promise<object> {
+async function readChunk(open: OpenedDatasetContent, offset: number, sizeMax: number): Promise<object> {
   const start = Math.min(offset, open.size);
   const end = Math.min(start + Math.min(sizeMax, CHUNK_BYTES_MAX), open.size);
   let bytes = end > start ? await untilLineEnd(open, start, end, false) : Buffer.alloc(0);
@@ -191,7 +191,7 @@ async function readChunk(open: OpenDataset, offset: number, sizeMax: number): Pr
 }
 
 /** Reads the bytes from `start` to `end`. With `stops`, reading ends after the first newline. */
-async function untilLineEnd(open: OpenDataset, start: number, end: number, stops: boolean): Promise<Buffer> {
+async function untilLineEnd(open: OpenedDatasetContent, start: number, end: number, stops: boolean): Promise<Buffer> {
   const parts: Uint8Array[] = [];
   for await (const part of open.stream({ start, end })) {
     const found = stops ? part.indexOf(LINE_END) : -1;
@@ -201,7 +201,7 @@ async function untilLineEnd(open: OpenDataset, start: number, end: number, stops
   return Buffer.concat(parts);
 }
 
-function binaryNotice(open: OpenDataset, reply: FastifyReply): string {
+function binaryNotice(open: OpenedDatasetContent, reply: FastifyReply): string {
   reply.type('text/plain; charset=utf-8');
   return (
     `This dataset contains ${formatGalaxySize(open.size)} of ${open.facts.extension} data, which cannot be shown as text.\n` +
@@ -231,7 +231,7 @@ function contentType(mimetype: string, raw: boolean): string {
 
 /** Builds a Content-Disposition header with Galaxy's download name, such as `Galaxy3-[name].ext`. */
 export function getDatasetContentDisposition(
-  open: OpenDataset,
+  open: OpenedDatasetContent,
   kind: 'inline' | 'attachment',
   toExt: string | undefined,
 ): string {

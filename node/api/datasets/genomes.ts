@@ -15,7 +15,7 @@ import {
 } from '../../toolbox/data-tables/genome-sequence.js';
 import { listKnownGenomeBuilds } from '../../toolbox/data-tables/known-builds.js';
 import type { ToolParameterDataLookup } from '../../toolbox/tool.js';
-import { requireAccount } from '../http/auth.js';
+import { requireSignedInUser } from '../http/auth.js';
 import type { ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { integerParam, parseRequestInput } from '../http/validation.js';
@@ -50,7 +50,7 @@ const sequenceQuery = z.object({
 
 export const genomeRoutes: ApiRouteRegistrar<'genomeBuilds' | 'tables'> = (app, { genomeBuilds: own, tables }) => {
   const installed = (request: FastifyRequest) => {
-    requireAccount(request);
+    requireSignedInUser(request);
     const { id } = request.params as { id: string };
     const fasta = findGenomeFasta(tables, id);
     if (fasta === undefined) throw apiErrors('no-such', { what: 'sequence data for the genome', id });

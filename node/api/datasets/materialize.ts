@@ -2,7 +2,7 @@
 import { z } from 'zod';
 import { datasetErrors } from '../../data/datasets/errors.js';
 import { toDeferredDownloadItem } from '../../jobs/submit/deferred.js';
-import { requireAccount } from '../http/auth.js';
+import { requireSignedInUser } from '../http/auth.js';
 import type { ApiCaller, ApiRouteRegistrar } from '../http/context.js';
 import { entityId, entityIdParam, parseRequestInput } from '../http/validation.js';
 
@@ -40,14 +40,14 @@ export const materializeRoutes: ApiRouteRegistrar<'datasets' | 'histories' | 'li
   };
 
   app.post('/api/histories/:id/materialize', async (request) => {
-    const caller = requireAccount(request);
+    const caller = requireSignedInUser(request);
     const { source, content } = parseRequestInput(body, request.body);
     const history = await histories.target(caller.view, entityIdParam(request.params));
     return materialize(caller, history.id, source, content);
   });
 
   app.post('/api/histories/:history/contents/datasets/:id/materialize', async (request) => {
-    const caller = requireAccount(request);
+    const caller = requireSignedInUser(request);
     const history = await histories.target(caller.view, entityIdParam(request.params, 'history'));
     datasets.get(caller.view, entityIdParam(request.params), history.id);
     return materialize(caller, history.id, 'hda', entityIdParam(request.params));

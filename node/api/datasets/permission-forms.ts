@@ -1,7 +1,7 @@
 /** Forms for default dataset permissions: for new datasets in a history, and for a user's new histories. */
 import { z } from 'zod';
 import type { AccountView } from '../../../protocol/account/records.js';
-import { requireAccount } from '../http/auth.js';
+import { requireSignedInUser } from '../http/auth.js';
 import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { entityId, parseRequestInput } from '../http/validation.js';
@@ -17,7 +17,7 @@ const named = z.object({ id: entityId });
 
 export const permissionFormRoutes: ApiRouteRegistrar<'histories' | 'accounts'> = (app, { histories, accounts }) => {
   app.get('/history/permissions', async (request) => {
-    const caller = requireAccount(request);
+    const caller = requireSignedInUser(request);
     const record = await histories.changeable(caller, parseRequestInput(named, request.query).id);
     return {
       title: `Change default dataset permissions for history '${record.name}'`,
@@ -26,7 +26,7 @@ export const permissionFormRoutes: ApiRouteRegistrar<'histories' | 'accounts'> =
     };
   });
   app.put('/history/permissions', async (request) => {
-    const caller = requireAccount(request);
+    const caller = requireSignedInUser(request);
     const { id, name } = await histories.changeable(caller, parseRequestInput(named, request.query).id);
     await histories.update(caller.account, id, {
       newAccess: parseSelectedRoles(accounts, caller.view, request.body).access,

@@ -7,11 +7,11 @@ import { Readable } from 'node:stream';
 import type { FastifyInstance, FastifyRequest } from 'fastify';
 import { isLoopbackHost, isPublicAddress, parseAddress } from '../../../protocol/runtime/addresses.js';
 import { TUS_UPLOAD_URL_PATH } from '../../data/uploads/uploads.js';
-import { isUnproxiedRequest } from '../http/administration.js';
+import { isDirectClientRequest } from '../http/administration.js';
 import { isHttpsRequest, SHARING_LINKS_COOKIE } from '../http/auth.js';
 import type { ApiRouteDepsAndOptions } from '../http/route-file.js';
 import type { ProxyRequestContext } from './forwarding.js';
-import { hasKeyInUrl, isAddressedToNetwork } from './requests.js';
+import { hasApiKeyInUrl, isAddressedToNetworkWideHost } from './requests.js';
 
 /** Request header that enables (`1`) or disables (`0`) transfers that bypass the proxy. */
 const DIRECT_HEADER = 'x-galaxy-direct';
@@ -29,11 +29,11 @@ export function getDirectTransferUrl(request: FastifyRequest, { options, server 
   if (server === undefined || url === undefined || bytesMin === null) return undefined;
   // An upload created at the network's host name counts as proxied, because later chunks may reach other machines.
   const isProxied =
-    !isUnproxiedRequest(request) || (request.method === 'POST' && isAddressedToNetwork(request, { server }));
+    !isDirectClientRequest(request) || (request.method === 'POST' && isAddressedToNetworkWideHost(request, { server }));
   if (!isProxied || (bytes ?? bytesMin) < bytesMin || !canFollow(request)) return undefined;
   const { protocol, hostname } = new URL(url);
   if (protocol !== 'https:' && isHttpsRequest(request, options.publicUrl)) return undefined;
-  const client = isUnproxiedRequest(request) ? request.clientAddress : String(request.headers['x-forwarded-for']);
+  const client = isDirectClientRequest(request) ? request.clientAddress : String(request.headers['x-forwarded-for']);
   return mayReach(client, hostname) ? url : undefined;
 }
 
@@ -47,7 +47,8 @@ export function redirectUploadChunk(
 ): boolean {
   const url = context.server.networkUrl?.();
   const isChunk = request.routeOptions.url === `${TUS_UPLOAD_URL_PATH}/:upload` && request.url.startsWith('/');
-  if (url === undefined || !isChunk || !canFollow(request) || isAddressedToNetwork(request, context)) return false;
+  if (url === undefined || !isChunk || !canFollow(request) || isAddressedToNetworkWideHost(request, context))
+    return false;
   if (!url.startsWith('https:') && isHttpsRequest(request, context.options.publicUrl)) return false;
   if (!routes?.mayUseNetworkName(account)) return false;
   routes.lastProxiedAt = context.clock.monotonic();
@@ -82,7 +83,12 @@ function mayReach(client: string, hostname: string): boolean {
 function canFollow(request: FastifyRequest): boolean {
   const { caller, cookies, headers } = request;
   // A client does not send its cookies to another host.
-  if (caller?.via === 'session' || caller?.via === 'visitor' || cookies[SHARING_LINKS_COOKIE] || hasKeyInUrl(request))
+  if (
+    caller?.via === 'session' ||
+    caller?.via === 'visitor' ||
+    cookies[SHARING_LINKS_COOKIE] ||
+    hasApiKeyInUrl(request)
+  )
     return false;
   const stated = headers[DIRECT_HEADER];
   if (stated !== undefined) return stated === '1';

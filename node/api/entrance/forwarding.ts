@@ -6,21 +6,24 @@
 import type { Writable } from 'node:stream';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import type { AccountIdOrLogin } from '../../../protocol/calls/fallback-routing.js';
-import { entranceErrors } from '../../../protocol/placement/proxies.js';
+import { entranceNodeProxyErrors } from '../../../protocol/placement/proxies.js';
 import { sleep } from '../../../protocol/runtime/clock.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { type HttpProxyOutcome, isSafeToRetryRequest, proxyRequestToNode } from '../../../protocol/wire/http-proxy.js';
-import { DEFAULT_REQUEST_REPLAY_LIMITS, type ReplayableRequestBody } from '../../../protocol/wire/replayable-body.js';
+import {
+  DEFAULT_REPLAYABLE_BODY_BYTE_LIMITS,
+  type ReplayableRequestBody,
+} from '../../../protocol/wire/replayable-body.js';
 import { fallbackUserRoutingErrors } from '../../network/failover/errors.js';
 import type { RequestProxyServices } from '../../network/failover/fallback-router.js';
 import type { AccountProxyDecision, AccountProxyTargetQuery } from '../../network/failover/proxy-routes.js';
 import { accountHomeErrors } from '../../network/homes/home-errors.js';
 import { ACCOUNT_ARRIVAL_WAIT_MS } from '../../network/homes/homes.js';
-import { isUnproxiedRequest } from '../http/administration.js';
+import { isDirectClientRequest } from '../http/administration.js';
 import { isHttpsRequest, isStateChangingRequest } from '../http/auth.js';
 import { isPageLoad, recordHomeNodeUrl, toSafeRedirectPath } from '../http/moved.js';
 import type { ApiRouteDepsAndOptions } from '../http/route-file.js';
-import { getRequestHost, hasKeyInUrl } from './requests.js';
+import { getRequestHost, hasApiKeyInUrl } from './requests.js';
 import { isInteractiveToolRequest } from './tool-origin.js';
 
 export type ForwardableBody = Pick<ReplayableRequestBody, 'isWhole' | 'sendTo' | 'stop' | 'release'>;
@@ -63,18 +66,18 @@ export async function forwardToHomeNode(
       if (route.homeUrl !== undefined) recordHomeNodeUrl(request, route.homeUrl);
       return false;
     }
-    if (!isUnproxiedRequest(request)) {
+    if (!isDirectClientRequest(request)) {
       // Never forward a request that came through the tunnel, to prevent loops. Both nodes look the home up again.
       guide.forget(user);
       throw accountHomeErrors('moved');
     }
     if (route.to === 'forbidden') return redirectOrThrow(exchange, route.homeUrl, route.error);
     if (isInteractiveToolRequest(request))
-      return redirectOrThrow(exchange, route.homeUrl, entranceErrors('interactive-tool'));
-    if (!body.isWhole) throw entranceErrors('moving');
+      return redirectOrThrow(exchange, route.homeUrl, entranceNodeProxyErrors('interactive-tool'));
+    if (!body.isWhole) throw entranceNodeProxyErrors('moving');
     if ((await proxyToPeer(exchange, route.peer)) === 'answered') return true;
     guide.forget(user);
-    if (!body.isWhole || clock.monotonic() >= end) throw entranceErrors('moving');
+    if (!body.isWhole || clock.monotonic() >= end) throw entranceNodeProxyErrors('moving');
     prefersRelay = route.peer !== detour.routes?.coordinator && (detour.routes?.mayRelay(user) ?? false);
     if (!prefersRelay || attempt > 0) await sleep(clock, RETRY_DELAY_MS);
   }
@@ -87,7 +90,7 @@ export async function forwardToHomeNode(
 async function relayBack(exchange: ProxyRequestContext, user: AccountIdOrLogin): Promise<true> {
   const { routes } = exchange.detour;
   if (routes?.mayRelay(user) && (await proxyToPeer(exchange, routes.coordinator)) === 'answered') return true;
-  throw entranceErrors('moving');
+  throw entranceNodeProxyErrors('moving');
 }
 
 /**
@@ -135,13 +138,13 @@ async function chooseRoute(
 function mayBeLarge({ headers }: FastifyRequest): boolean {
   return (
     headers['transfer-encoding'] !== undefined ||
-    Number(headers['content-length']) > DEFAULT_REQUEST_REPLAY_LIMITS.eachMax
+    Number(headers['content-length']) > DEFAULT_REPLAYABLE_BODY_BYTE_LIMITS.eachMax
   );
 }
 
 /** Redirects a browser to the home node. A script gets the error, or it would keep sending its key to this node. */
 function redirectOrThrow({ request, reply }: ProxyRequestContext, homeUrl: string | undefined, error: Error): true {
-  if (homeUrl === undefined || !isPageLoad(request) || hasKeyInUrl(request)) throw error;
+  if (homeUrl === undefined || !isPageLoad(request) || hasApiKeyInUrl(request)) throw error;
   reply.header('cache-control', 'no-store').redirect(homeUrl + toSafeRedirectPath(request.url), 307);
   return true;
 }

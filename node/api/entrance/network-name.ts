@@ -5,7 +5,7 @@
  */
 import type { FastifyRequest } from 'fastify';
 import { MONITOR_PATHS } from '../../../protocol/ops/monitor/monitor.js';
-import { entranceErrors } from '../../../protocol/placement/proxies.js';
+import { entranceNodeProxyErrors } from '../../../protocol/placement/proxies.js';
 import { isSafeToRetryRequest } from '../../../protocol/wire/http-proxy.js';
 import { isPageLoad, toSafeRedirectPath } from '../http/moved.js';
 import { type ProxyRequestContext, proxyToPeer } from './forwarding.js';
@@ -30,16 +30,16 @@ export async function handleNetworkHostnameRequest(exchange: ProxyRequestContext
     // The first attempt may have met a stream that was just being closed.
     if (outcome === 'broken' && exchange.body.isWhole) outcome = await proxyToPeer(exchange, routes.coordinator);
     if (outcome === 'answered') return true;
-    if (request.raw.readableDidRead) throw entranceErrors('no-coordinator');
+    if (request.raw.readableDidRead) throw entranceNodeProxyErrors('no-coordinator');
   }
   if (!COORDINATOR_PATHS.test(request.url)) return false;
   if (!routes.isEntrance && !detour.guide.isNeeded) {
-    throw entranceErrors('not-approved', { node: context.identity.name });
+    throw entranceNodeProxyErrors('not-approved', { node: context.identity.name });
   }
   // While the coordinator is down, the browser stays on this host name and is routed by its session.
   const path = request.url.split('?')[0];
   if (path === '/network/signed-out') reply.clearCookie(NETWORK_COOKIE, { path: '/' });
-  else if (!['/network/go', '/network/signed-in'].includes(path ?? '')) throw entranceErrors('no-coordinator');
+  else if (!['/network/go', '/network/signed-in'].includes(path ?? '')) throw entranceNodeProxyErrors('no-coordinator');
   const { to } = request.query as Record<string, unknown>;
   reply.header('cache-control', 'no-store').redirect(toSafeRedirectPath(typeof to === 'string' ? to : undefined), 303);
   return true;

@@ -35,7 +35,7 @@ export function hasApiCredentials(request: FastifyRequest): boolean {
 }
 
 /** Whether the URL contains an API key. Such URLs are never redirected, to keep the key out of more logs. */
-export function hasKeyInUrl(request: FastifyRequest): boolean {
+export function hasApiKeyInUrl(request: FastifyRequest): boolean {
   return Boolean((request.query as Record<string, unknown>).key);
 }
 
@@ -50,7 +50,7 @@ export function isAddressedTo(request: FastifyRequest, url: string | null | unde
 }
 
 /** Whether the request is addressed to the network's shared host name rather than to this node's own. */
-export function isAddressedToNetwork(
+export function isAddressedToNetworkWideHost(
   request: FastifyRequest,
   { server }: Pick<ApiRouteDepsAndOptions, 'server'>,
 ): boolean {
@@ -62,5 +62,5 @@ export async function isNetworkWideUrlUnreachable(
   request: FastifyRequest,
   context: Pick<ApiRouteDepsAndOptions, 'server'>,
 ): Promise<boolean> {
-  return !isAddressedToNetwork(request, context) && ((await context.server.isNetworkUrlDown?.()) ?? false);
+  return !isAddressedToNetworkWideHost(request, context) && ((await context.server.isNetworkUrlDown?.()) ?? false);
 }

@@ -1,25 +1,25 @@
 /** Keeps the pages of interactive tools out of every origin under which other nodes' users are served. */
 import type { FastifyInstance, FastifyRequest } from 'fastify';
-import { entranceErrors } from '../../../protocol/placement/proxies.js';
+import { entranceNodeProxyErrors } from '../../../protocol/placement/proxies.js';
 import { getTunnelPeer } from '../../../protocol/wire/http-proxy.js';
 import { INTERACTIVE_TOOL_PATH_ROOT } from '../../jobs/interactive/addresses.js';
 import { isAnonymousCaller } from '../http/auth.js';
 import { isPageLoad, toSafeRedirectPath } from '../http/moved.js';
 import type { ApiRouteDepsAndOptions } from '../http/route-file.js';
-import { hasKeyInUrl, isAddressedTo, isAddressedToNetwork } from './requests.js';
+import { hasApiKeyInUrl, isAddressedTo, isAddressedToNetworkWideHost } from './requests.js';
 
 export function isInteractiveToolRequest(request: FastifyRequest): boolean {
   return request.routeOptions.url === `${INTERACTIVE_TOOL_PATH_ROOT}*`;
 }
 
 /** Redirects or rejects interactive tool requests that arrive on a shared origin. Install after authentication. */
-export function installToolOriginGuard(app: FastifyInstance, context: ApiRouteDepsAndOptions): void {
+export function installInteractiveToolOriginGuard(app: FastifyInstance, context: ApiRouteDepsAndOptions): void {
   const { options, server } = context;
   app.addHook('onRequest', (request, reply, done) => {
     if (!isInteractiveToolRequest(request)) return done();
     const toolsUrl = options['interactive.publicUrl'];
     const target = toSafeRedirectPath(request.url);
-    const mayRedirect = isPageLoad(request) && !hasKeyInUrl(request);
+    const mayRedirect = isPageLoad(request) && !hasApiKeyInUrl(request);
     const redirect = (url: string) => void reply.header('cache-control', 'no-store').redirect(url, 307);
     if (isInteractiveToolHost(request, context)) {
       // The tools' host name has separate cookies, so the user may need to sign in again.
@@ -28,7 +28,8 @@ export function installToolOriginGuard(app: FastifyInstance, context: ApiRouteDe
     }
     if (!isSharedOrigin(request, context)) return done();
     const ownUrl = toolsUrl ?? (server.detour?.()?.routes?.isEntrance ? null : options.publicUrl);
-    if (!ownUrl || !mayRedirect || isAddressedTo(request, ownUrl)) return done(entranceErrors('interactive-tool'));
+    if (!ownUrl || !mayRedirect || isAddressedTo(request, ownUrl))
+      return done(entranceNodeProxyErrors('interactive-tool'));
     redirect(ownUrl.replace(/\/$/, '') + target);
   });
 }
@@ -38,7 +39,7 @@ export function isInteractiveToolHost(request: FastifyRequest, context: ApiRoute
   const { options } = context;
   if (getTunnelPeer(request.raw) !== undefined || !isAddressedTo(request, options['interactive.publicUrl']))
     return false;
-  return !isAddressedTo(request, options.publicUrl) && !isAddressedToNetwork(request, context);
+  return !isAddressedTo(request, options.publicUrl) && !isAddressedToNetworkWideHost(request, context);
 }
 
 /**
@@ -49,6 +50,6 @@ function isSharedOrigin(request: FastifyRequest, context: ApiRouteDepsAndOptions
   const routes = context.server.detour?.()?.routes;
   if (routes === undefined) return false;
   const peer = getTunnelPeer(request.raw);
-  if (peer === undefined) return routes.isEntrance || isAddressedToNetwork(request, context);
+  if (peer === undefined) return routes.isEntrance || isAddressedToNetworkWideHost(request, context);
   return peer !== routes.coordinator || routes.hasEntrances;
 }

@@ -7,7 +7,7 @@ import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.j
 import { buildHistoryArchiveMembers } from '../../data/model-store/export.js';
 import { type ArchiveExportRequest, encodeExportId } from '../../data/model-store/exports.js';
 import { createDisconnectSignal } from '../datasets/display.js';
-import { requireAccount, requireUserOrAnonymousAccount } from '../http/auth.js';
+import { requireSignedInUser, requireUserOrAnonymousAccount } from '../http/auth.js';
 import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { fieldSelectionParams } from '../http/queries.js';
 import { getCallerFairShare } from '../http/request-share.js';
@@ -15,7 +15,7 @@ import { entityIdParam, integerParam, parseRequestInput } from '../http/validati
 import { serializeHistoryItem } from './contents.js';
 import { type HistoryImportDepKeys, loadModelStoreFromBody, modelStoreImportRequestSchema } from './history-import.js';
 import {
-  parseArchiveRequest,
+  parseArchiveExportRequest,
   rejectFileSourceExport,
   reserveExportSlot,
   sendExportArchive,
@@ -60,7 +60,7 @@ export const historyItemArchiveRoutes: ApiRouteRegistrar<Uses> = (app, deps) => 
 
   // Galaxy lists exports to file sources here. File sources are read-only on this node, so the list is empty.
   app.get('/api/exports', async (request) => {
-    requireAccount(request);
+    requireSignedInUser(request);
     parseRequestInput(exportsQuery, request.query);
     return [];
   });
@@ -76,7 +76,7 @@ export const historyItemArchiveRoutes: ApiRouteRegistrar<Uses> = (app, deps) => 
 
     app.post(`${one}/prepare_store_download`, async (request) => {
       const { id } = own(request);
-      return toPreparedDownload(encodeExportId({ of: 'item', kind, id, ...parseArchiveRequest(request.body) }));
+      return toPreparedDownload(encodeExportId({ of: 'item', kind, id, ...parseArchiveExportRequest(request.body) }));
     });
 
     app.post(`${one}/write_store`, async (request) => {

@@ -4,7 +4,7 @@ import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { HistoryItemBulkOperation, HistoryItemRef } from '../../data/datasets/bulk.js';
 import { type HistoryContentsQuery, UPDATE_TIME_FILTER_MARGIN_MS } from '../../data/datasets/contents.js';
-import { BULK_ITEMS_MAX } from '../../data/datasets/datasets.js';
+import { BULK_CHANGE_HISTORY_ITEMS_MAX } from '../../data/datasets/datasets.js';
 import { datasetErrors } from '../../data/datasets/errors.js';
 import type { ComputedHistoryItemState } from '../../data/datasets/item-info.js';
 import type { HistoryWithOwner } from '../../data/sharing/owners.js';
@@ -76,7 +76,7 @@ const bulkBody = z.object({
     'add_tags',
     'remove_tags',
   ]),
-  items: z.array(z.unknown()).max(BULK_ITEMS_MAX).nullish(),
+  items: z.array(z.unknown()).max(BULK_CHANGE_HISTORY_ITEMS_MAX).nullish(),
   params: z
     .object({
       datatype: z.string().max(255).optional(),

@@ -4,7 +4,7 @@ import { z } from 'zod';
 import type { HistoryRecord } from '../../../protocol/account/records.js';
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
 import type { HistoryItemRef } from '../../data/datasets/bulk.js';
-import { requireAccount } from '../http/auth.js';
+import { requireSignedInUser } from '../http/auth.js';
 import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { repeatedFieldSchema, sendFormPage } from '../http/form-page.js';
@@ -12,7 +12,7 @@ import { entityId, entityIdParam, parseRequestInput } from '../http/validation.j
 import { type CopyDatasetsPageData, renderCopyDatasetsPage } from './copy-datasets-page.js';
 
 type Uses = 'histories' | 'datasets' | 'collections';
-type Caller = ReturnType<typeof requireAccount>;
+type Caller = ReturnType<typeof requireSignedInUser>;
 
 /** Maximum number of items that the copy page lists, newest first, and that one request may copy. */
 const SHOWN_MAX = 1000;
@@ -39,18 +39,18 @@ const copyBody = z.object({
 
 export const copyDatasetsRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   app.get('/dataset/copy_datasets', async (request, reply) => {
-    const caller = requireAccount(request);
+    const caller = requireSignedInUser(request);
     return show(deps, caller, reply, parseRequestInput(shownQuery, request.query).source_history);
   });
 
   app.post('/dataset/copy_datasets', async (request, reply) => {
-    const caller = requireAccount(request);
+    const caller = requireSignedInUser(request);
     const body = parseRequestInput(form, request.body);
     return show(deps, caller, reply, body.source_history, await copyAll(deps, caller, body));
   });
 
   app.post('/api/histories/:id/copy_contents', async (request) => {
-    const caller = requireAccount(request);
+    const caller = requireSignedInUser(request);
     const { id: source } = await deps.histories.changeable(caller, entityIdParam(request.params));
     const body = parseRequestInput(copyBody, request.body);
     const items = body.source_content.map(({ id, type }): HistoryItemRef => {

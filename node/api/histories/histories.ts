@@ -12,7 +12,7 @@ import { isQueryBySize } from '../../data/histories/selection.js';
 import type { HistoryWithOwner } from '../../data/sharing/owners.js';
 import { unescapeActiveMarkup } from '../../formats/markup/inert-text.js';
 import { createDisconnectSignal } from '../datasets/display.js';
-import { requireAccount, requireAdmin, requireUserOrAnonymousAccount } from '../http/auth.js';
+import { requireAdmin, requireSignedInUser, requireUserOrAnonymousAccount } from '../http/auth.js';
 import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { readForm } from '../http/form-body.js';
 import { fieldSelectionParams, listFilterQuerySchemas, pagingQuerySchemas, purgeFlagSchema } from '../http/queries.js';
@@ -28,7 +28,7 @@ import {
   modelStoreImportRequestSchema,
   requireModelStoreSource,
 } from './history-import.js';
-import { createHistoryResponder, getHistoryOwnerFlag } from './history-reply.js';
+import { createHistoryHttpResponder, getCallerOwnsHistoryFlag } from './history-reply.js';
 
 const listQuery = z.object({
   ...listFilterQuerySchemas,
@@ -70,7 +70,7 @@ const batch = z.object({ ids: z.array(entityId).min(1).max(1000), purge: boolean
 
 export const historyRoutes: ApiRouteRegistrar<HistoryImportDepKeys> = (app, deps) => {
   const { histories } = deps;
-  const respond = createHistoryResponder(histories);
+  const respond = createHistoryHttpResponder(histories);
   const serializeAll = async (
     request: FastifyRequest,
     found: readonly HistoryWithOwner[],
@@ -82,7 +82,7 @@ export const historyRoutes: ApiRouteRegistrar<HistoryImportDepKeys> = (app, deps
       const record = histories.own(view, id);
       const stats = histories.stats(view, record);
       const summary = { ...historySummary(record, stats), username: ownerName(view) };
-      const owner = getHistoryOwnerFlag(request, view);
+      const owner = getCallerOwnsHistoryFlag(request, view);
       return selectResponseFields(
         summary,
         () => Object.assign(detailed(view, record, stats), { owner }),
@@ -131,7 +131,7 @@ export const historyRoutes: ApiRouteRegistrar<HistoryImportDepKeys> = (app, deps
   });
 
   app.get('/api/histories/shared_with_me', async (request, reply) => {
-    const { account } = requireAccount(request);
+    const { account } = requireSignedInUser(request);
     const query = parseRequestInput(listQuery, request.query);
     const found = await histories.sharedWith(account, coreQuery(query));
     reply.header('total_matches', found.total);
@@ -139,14 +139,14 @@ export const historyRoutes: ApiRouteRegistrar<HistoryImportDepKeys> = (app, deps
   });
 
   app.get('/api/histories/deleted', async (request) => {
-    const { view } = requireAccount(request);
+    const { view } = requireSignedInUser(request);
     const query = parseRequestInput(listQuery, request.query);
     const found = await listOwnHistories(histories, view, { ...coreQuery(query), deleted: true });
     return serializeAll(request, found.histories, query);
   });
 
   app.get('/api/histories/archived', async (request) => {
-    const { view } = requireAccount(request);
+    const { view } = requireSignedInUser(request);
     const query = parseRequestInput(listQuery, request.query);
     const wanted = coreQuery(query);
     const archivedOnly = { ...wanted, q: [...(wanted.q ?? []), 'archived'], qv: [...(wanted.qv ?? []), 'true'] };
@@ -167,7 +167,7 @@ export const historyRoutes: ApiRouteRegistrar<HistoryImportDepKeys> = (app, deps
     const form = request.isMultipart() ? await readForm(request, deps.uploads) : undefined;
     const fields = form?.fields ?? ((request.body ?? {}) as Record<string, unknown>);
     if (form?.files.size || fields.archive_source || fields.archive_file) {
-      requireAccount(request);
+      requireSignedInUser(request);
       return importHistoryArchive(
         deps,
         caller,
@@ -177,7 +177,7 @@ export const historyRoutes: ApiRouteRegistrar<HistoryImportDepKeys> = (app, deps
       );
     }
     const body = parseRequestInput(creation, fields);
-    if (!body.history_id) requireAccount(request);
+    if (!body.history_id) requireSignedInUser(request);
     const record = body.history_id
       ? await histories.copy(caller.account, await histories.readable(caller, body.history_id), {
           reader: caller,
@@ -190,7 +190,7 @@ export const historyRoutes: ApiRouteRegistrar<HistoryImportDepKeys> = (app, deps
   });
 
   const fromStore = async (request: FastifyRequest, reply: FastifyReply) => {
-    const caller = requireAccount(request);
+    const caller = requireSignedInUser(request);
     const fields = parseRequestInput(modelStoreImportRequestSchema, request.body);
     requireModelStoreSource(fields);
     return importHistoryArchive(
@@ -203,7 +203,7 @@ export const historyRoutes: ApiRouteRegistrar<HistoryImportDepKeys> = (app, deps
   };
   app.post('/api/histories/from_store', async (request, reply) => {
     const { history_id: id } = await fromStore(request, reply);
-    const { view } = requireAccount(request);
+    const { view } = requireSignedInUser(request);
     return respond(reply, view, histories.own(view, id));
   });
   // The caller expects a task to poll. The import has already finished when its task id is returned.
@@ -213,20 +213,20 @@ export const historyRoutes: ApiRouteRegistrar<HistoryImportDepKeys> = (app, deps
   });
 
   app.put('/api/histories/batch/delete', async (request) => {
-    const { account, view } = requireAccount(request);
+    const { account, view } = requireSignedInUser(request);
     const { ids, purge } = parseRequestInput(batch, request.body);
     const records = await histories.deleteAll(account, ids, { purge: purge ?? false });
     return allDetailed(request, view, records);
   });
 
   app.put('/api/histories/batch/undelete', async (request) => {
-    const { account, view } = requireAccount(request);
+    const { account, view } = requireSignedInUser(request);
     const records = await histories.undeleteAll(account, parseRequestInput(batch, request.body).ids);
     return allDetailed(request, view, records);
   });
 
   app.post('/api/histories/deleted/:id/undelete', async (request, reply) => {
-    const caller = requireAccount(request);
+    const caller = requireSignedInUser(request);
     const { id } = await histories.changeable(caller, entityIdParam(request.params));
     return respond(reply, caller.view, await histories.undelete(caller.account, id));
   });
@@ -242,7 +242,7 @@ export const historyRoutes: ApiRouteRegistrar<HistoryImportDepKeys> = (app, deps
     const { id } = await histories.changeable(caller, entityIdParam(request.params));
     const body = parseRequestInput(change, request.body);
     // Sharing requires a registered account, because sharing links contain the owner's public name.
-    if (body.published || body.importable) requireAccount(request);
+    if (body.published || body.importable) requireSignedInUser(request);
     const record = body.purged
       ? await histories.delete(caller.account, id, { purge: true })
       : await histories.update(caller.account, id, coreChange(body));
@@ -260,13 +260,13 @@ export const historyRoutes: ApiRouteRegistrar<HistoryImportDepKeys> = (app, deps
   });
 
   app.post('/api/histories/:id/archive', async (request, reply) => {
-    const caller = requireAccount(request);
+    const caller = requireSignedInUser(request);
     const { id } = await histories.changeable(caller, entityIdParam(request.params));
     return respond(reply, caller.view, await histories.archive(caller.account, id));
   });
 
   app.put('/api/histories/:id/archive/restore', async (request, reply) => {
-    const caller = requireAccount(request);
+    const caller = requireSignedInUser(request);
     const { id } = await histories.changeable(caller, entityIdParam(request.params));
     return respond(reply, caller.view, await histories.restoreArchived(caller.account, id));
   });

@@ -9,7 +9,7 @@ import { historyErrors } from '../../data/histories/errors.js';
 import { buildHistoryArchiveMembers } from '../../data/model-store/export.js';
 import { type ArchiveExportRequest, decodeExportId, encodeExportId } from '../../data/model-store/exports.js';
 import type { ReadPermissionCheck } from '../../data/provenance/lineage.js';
-import { type AccessRequester, getSharingLinkKey } from '../../data/sharing/access.js';
+import { getSharingLinkKey, type UserRequestingDataAccess } from '../../data/sharing/access.js';
 import { requireUserOrAnonymousAccount } from '../http/auth.js';
 import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { getRequestBaseUrl } from '../http/request-address.js';
@@ -18,7 +18,7 @@ import { type InvocationArchiveDepKeys, sendInvocationExport } from '../workflow
 import { sendCollectionZip } from './archives.js';
 import { sendHistoryItemArchive } from './content-stores.js';
 import {
-  parseArchiveRequest,
+  parseArchiveExportRequest,
   rejectFileSourceExport,
   reserveExportSlot,
   sendExportArchive,
@@ -36,7 +36,7 @@ const requestId = z.object({ id: z.string().min(1).max(64) });
 const linkQuery = z.object({ slug: z.string().max(1024).optional() });
 const exportParams = z.object({ export: z.string().min(1).max(64) });
 
-export const historyArchiveRoutes: ApiRouteRegistrar<InvocationArchiveDepKeys | 'options' | 'identity'> = (
+export const historyExportRoutes: ApiRouteRegistrar<InvocationArchiveDepKeys | 'options' | 'identity'> = (
   app,
   deps,
 ) => {
@@ -45,7 +45,9 @@ export const historyArchiveRoutes: ApiRouteRegistrar<InvocationArchiveDepKeys | 
   app.post('/api/histories/:id/prepare_store_download', async (request) => {
     const { view } = requireUserOrAnonymousAccount(request);
     const { id } = histories.own(view, entityIdParam(request.params));
-    return toPreparedDownload(encodeExportId({ of: 'history', history: id, ...parseArchiveRequest(request.body) }));
+    return toPreparedDownload(
+      encodeExportId({ of: 'history', history: id, ...parseArchiveExportRequest(request.body) }),
+    );
   });
 
   app.post('/api/histories/:id/write_store', async (request) => {
@@ -120,7 +122,7 @@ export const historyArchiveRoutes: ApiRouteRegistrar<InvocationArchiveDepKeys | 
     const id = entityIdParam(request.params);
     const { slug } = parseRequestInput(linkQuery, request.query);
     const links = new Set([...(request.caller.links ?? []), ...(slug ? [getSharingLinkKey({ id, slug })] : [])]);
-    const reader: AccessRequester = { view: request.caller.view, admin: false, links, request: request.id };
+    const reader: UserRequestingDataAccess = { view: request.caller.view, admin: false, links, request: request.id };
     const { view } = await histories.readable(reader, id).catch((error) => {
       // Respond identically for a private and a missing history, to avoid revealing that it exists.
       throw reader.view && isDomainError(error, 'histories/not-accessible')

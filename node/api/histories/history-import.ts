@@ -16,14 +16,14 @@ import type { UploadedFile } from '../../data/uploads/uploads.js';
 import { rejectPrivateUploadUrl } from '../../jobs/upload/plan.js';
 import type { PlannedUploadSource } from '../../jobs/upload/planned-item.js';
 import { download } from '../../remote/download.js';
-import type { requireAccount } from '../http/auth.js';
+import type { requireSignedInUser } from '../http/auth.js';
 import type { ApiDeps } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { type FormBody, parseJsonField, releaseUploadedFiles } from '../http/form-body.js';
 import { parseRequestInput } from '../http/validation.js';
 import { serializeJobSummary } from '../serializers/job.js';
 import { getCallerFileSources } from '../uploads/allowed-sources.js';
-import { uploadReferenceSchema } from '../uploads/fetch-request.js';
+import { resumableUploadRefSchema } from '../uploads/fetch-request.js';
 import { parseUrlUploadSource } from '../uploads/upload-source.js';
 
 export type HistoryImportDepKeys =
@@ -76,7 +76,7 @@ export function requireModelStoreSource({
 /** Imports an archive as a new history, and resolves when the import is complete. */
 export async function importHistoryArchive(
   deps: Pick<ApiDeps, HistoryImportDepKeys>,
-  caller: ReturnType<typeof requireAccount>,
+  caller: ReturnType<typeof requireSignedInUser>,
   form: FormBody,
   signal: AbortSignal,
   share = UNLIMITED_CPU_AND_MEMORY_SHARE,
@@ -146,7 +146,7 @@ async function obtainArchiveFile(
   const sent = fields['archive_file|file_data'] ?? fields.archive_file;
   if (sent) {
     const { session_id: session, name } = parseRequestInput(
-      uploadReferenceSchema,
+      resumableUploadRefSchema,
       parseJsonField(sent, 'archive_file'),
     );
     return uploads.claim(account, session, name ?? undefined);

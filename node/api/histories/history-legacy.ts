@@ -6,13 +6,13 @@ import { z } from 'zod';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import { refreshJobIndex, selectJobs } from '../../data/datasets/job-queries.js';
 import { getJobState } from '../../data/datasets/job-state.js';
-import { parseTime } from '../../data/histories/query.js';
+import { parseTimestampToMs } from '../../data/histories/query.js';
 import { requireUserOrAnonymousAccount } from '../http/auth.js';
 import type { ApiRouteRegistrar } from '../http/context.js';
 import { booleanParam, entityId, parseRequestInput } from '../http/validation.js';
 import { historyWithoutStateIds } from '../serializers/history.js';
 import { formatGalaxyTime } from '../serializers/time.js';
-import { createHistoryResponder, getHistoryOwnerFlag } from './history-reply.js';
+import { createHistoryHttpResponder, getCallerOwnsHistoryFlag } from './history-reply.js';
 
 const pollQuery = z.object({ since: z.string().max(100).optional() });
 const chosen = z.object({ id: entityId });
@@ -25,7 +25,7 @@ const renamed = z.object({ name: z.string().trim().min(1).max(255) });
 const POLLED_IDS_MAX = 1000;
 
 export const historyLegacyRoutes: ApiRouteRegistrar<'histories' | 'jobs'> = (app, { histories, jobs }) => {
-  const respond = createHistoryResponder(histories);
+  const respond = createHistoryHttpResponder(histories);
 
   app.get('/history/current_history_json', async (request, reply) => {
     const { since } = parseRequestInput(pollQuery, request.query);
@@ -34,7 +34,7 @@ export const historyLegacyRoutes: ApiRouteRegistrar<'histories' | 'jobs'> = (app
     // Without an account or anonymous access there is no history; the client shows its sign-in prompt.
     if (account === undefined || view === undefined) return 'null';
     const record = await histories.current(account);
-    const known = since === undefined ? undefined : parseTime(since);
+    const known = since === undefined ? undefined : parseTimestampToMs(since);
     const isAhead = known !== undefined && histories.isFutureTime(known);
     if (known !== undefined && !isAhead && histories.changedAt(view, record) <= known) return 'null';
     await histories.catchUp(view, [record]);
@@ -44,7 +44,7 @@ export const historyLegacyRoutes: ApiRouteRegistrar<'histories' | 'jobs'> = (app
     const now = histories.own(view, record.id);
     const shown = {
       ...historyWithoutStateIds(view, now, histories.stats(view, now)),
-      owner: getHistoryOwnerFlag(request, view),
+      owner: getCallerOwnsHistoryFlag(request, view),
     };
     // Adjust `update_time` if the client's is ahead: until reloaded, Galaxy's client ignores a history that is not
     // newer than its copy.

@@ -6,7 +6,7 @@ import { isWebClient } from '../http/web-client.js';
 import { serializeHistoryJson } from '../serializers/history-response.js';
 import type { ResponseFieldSelection } from '../serializers/keys.js';
 
-export type HistoryResponder = (
+export type HistoryHttpResponder = (
   reply: FastifyReply,
   view: AccountView,
   record: HistoryRecord,
@@ -14,11 +14,13 @@ export type HistoryResponder = (
 ) => Promise<Buffer>;
 
 /** Whether the caller owns the history. Undefined for the web client, which would show it as the author's name. */
-export function getHistoryOwnerFlag(request: FastifyRequest, view: AccountView): boolean | undefined {
+export function getCallerOwnsHistoryFlag(request: FastifyRequest, view: AccountView): boolean | undefined {
   return isWebClient(request) ? undefined : view.account === request.caller.account;
 }
 
-export function createHistoryResponder(histories: Pick<Histories, 'catchUp' | 'own' | 'stats'>): HistoryResponder {
+export function createHistoryHttpResponder(
+  histories: Pick<Histories, 'catchUp' | 'own' | 'stats'>,
+): HistoryHttpResponder {
   return async (reply, view, record, wanted = {}) => {
     await histories.catchUp(view, [record]);
     // Re-read the history after the await, so that the client never gets stale fields with a new update time.
@@ -28,7 +30,7 @@ export function createHistoryResponder(histories: Pick<Histories, 'catchUp' | 'o
       now,
       histories.stats(view, now),
       wanted,
-      getHistoryOwnerFlag(reply.request, view),
+      getCallerOwnsHistoryFlag(reply.request, view),
     );
     reply.type('application/json; charset=utf-8');
     return json;

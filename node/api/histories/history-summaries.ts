@@ -4,7 +4,7 @@ import { z } from 'zod';
 import type { JobRecord } from '../../../protocol/account/records.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import type { HistoryItemBulkOperation, HistoryItemRef } from '../../data/datasets/bulk.js';
-import { BULK_ITEMS_MAX } from '../../data/datasets/datasets.js';
+import { BULK_CHANGE_HISTORY_ITEMS_MAX } from '../../data/datasets/datasets.js';
 import type { ComputedCollectionState } from '../../data/datasets/item-info.js';
 import { iterateHistoryRecords } from '../../data/histories/item-walk.js';
 import { requireUserOrAnonymousAccount } from '../http/auth.js';
@@ -22,7 +22,7 @@ const summaryQuery = z.object({ ids: commaListSchema.optional(), types: commaLis
 const batchBody = z.object({
   items: z
     .array(z.object({ id: entityId, history_content_type: z.enum(['dataset', 'dataset_collection']) }))
-    .max(BULK_ITEMS_MAX),
+    .max(BULK_CHANGE_HISTORY_ITEMS_MAX),
   deleted: booleanParam.optional(),
   visible: booleanParam.optional(),
 });

@@ -7,7 +7,7 @@ import { z } from 'zod';
 import type { AccountView, ShareableItemKind } from '../../../protocol/account/records.js';
 import type { ShareableItems, ShareRecipient, SharingSettingsChange } from '../../data/sharing/shareables.js';
 import type { DatasetPermissions, HistoryShareResult, SharedDatasetAccessOption } from '../../data/sharing/sharing.js';
-import { requireAccount, requireAuthenticated } from '../http/auth.js';
+import { requireAuthenticated, requireSignedInUser } from '../http/auth.js';
 import type { ApiCaller, ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { booleanParam, entityId, entityIdParam, parseRequestInput, stringListParam } from '../http/validation.js';
@@ -91,7 +91,7 @@ export const sharingRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     ofOthers('/api/workflows', 'workflow', () => deps.workflows.shown),
   ]) {
     const owned = async (request: FastifyRequest) => {
-      const caller = requireAccount(request);
+      const caller = requireSignedInUser(request);
       const id = entityIdParam(request.params);
       await own(caller, id);
       return { ...caller, id };
@@ -131,7 +131,7 @@ export const sharingRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
 
   // Backs the client's "Make private" action, for one history or for all.
   app.post('/history/make_private', async (request) => {
-    const { account, view } = requireAccount(request);
+    const { account, view } = requireSignedInUser(request);
     const form = { ...(request.query as object), ...(request.body as object | undefined) };
     const { history_id: id, all_histories: all } = parseRequestInput(privateForm, form);
     if (id === undefined && !all) throw apiErrors('bad-parameter', { parameter: 'history_id', reason: 'is missing' });

@@ -5,7 +5,7 @@ import { z } from 'zod';
 import { type AccountView, getLastChangeTime } from '../../../protocol/account/records.js';
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
-import { requireAccount } from '../http/auth.js';
+import { requireSignedInUser } from '../http/auth.js';
 import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { entityId, integerParam, parseRequestInput } from '../http/validation.js';
 import { formatGalaxyTime } from '../serializers/time.js';
@@ -33,11 +33,14 @@ export const storageDashboardRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
       const { offset = 0, limit = 100, order = 'update_time-dsc' } = parseRequestInput(listQuery, request.query);
       const [field, direction] = order.split('-') as ['name' | 'size' | 'update_time', string];
       const compare = (a: Item, b: Item) => (a[field] < b[field] ? -1 : Number(a[field] > b[field]));
-      const found = await new EventLoopYielder(LISTING_TASK).sorted(await items(requireAccount(request).view), compare);
+      const found = await new EventLoopYielder(LISTING_TASK).sorted(
+        await items(requireSignedInUser(request).view),
+        compare,
+      );
       return (direction === 'dsc' ? found.reverse() : found).slice(offset, offset + limit);
     });
     app.get(`/api/storage/${path}/summary`, async (request) => {
-      const found = await items(requireAccount(request).view);
+      const found = await items(requireSignedInUser(request).view);
       return { total_items: found.length, total_size: found.reduce((sum, { size }) => sum + size, 0) };
     });
   }
@@ -56,7 +59,7 @@ export const storageDashboardRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   ];
   for (const [path, items, purge] of cleanups) {
     app.delete(path, async (request) => {
-      const { account, view } = requireAccount(request);
+      const { account, view } = requireSignedInUser(request);
       const wanted = new Set(parseRequestInput(cleanupBody, request.body).item_ids);
       const known = new Map((await items(view)).map((item) => [item.id, item]));
       const result = {

@@ -44,7 +44,7 @@ const archiveBody = archiveExportOptionsSchema.extend({
 });
 
 /** Parses the format and options from a request to prepare an export archive. */
-export function parseArchiveRequest(body: unknown): ArchiveExportOptions & { format: ArchiveFormat } {
+export function parseArchiveExportRequest(body: unknown): ArchiveExportOptions & { format: ArchiveFormat } {
   const input = parseRequestInput(archiveBody, body ?? {});
   return { format: ARCHIVE_FORMATS[input.model_store_format ?? 'tar.gz'], ...toExportOptions(input) };
 }

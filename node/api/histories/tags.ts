@@ -4,10 +4,10 @@ import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import { deriveEntityId } from '../../../protocol/wire/ids.js';
 import { normalizeTag } from '../../data/datasets/tag-text.js';
-import { requireAccount } from '../http/auth.js';
+import { requireSignedInUser } from '../http/auth.js';
 import type { ApiCaller, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
-import { normalizedTagListSchema, TAGS_MAX } from '../http/tag-texts.js';
+import { normalizedTagListSchema, TAGS_PER_ITEM_MAX } from '../http/tag-texts.js';
 import { entityId, entityIdParam, parseRequestInput } from '../http/validation.js';
 
 type Tag = components['schemas']['ItemTagsResponse'];
@@ -62,12 +62,12 @@ export const tagRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   };
 
   const paths: [path: string, find: (request: FastifyRequest) => Promise<Tagged>][] = [
-    ['/api/histories/:id/tags', (request) => history(requireAccount(request), entityIdParam(request.params))],
-    ['/api/workflows/:id/tags', (request) => workflow(requireAccount(request), entityIdParam(request.params))],
+    ['/api/histories/:id/tags', (request) => history(requireSignedInUser(request), entityIdParam(request.params))],
+    ['/api/workflows/:id/tags', (request) => workflow(requireSignedInUser(request), entityIdParam(request.params))],
     [
       '/api/histories/:id/contents/:content/tags',
       async (request) =>
-        content(requireAccount(request), entityIdParam(request.params, 'content'), entityIdParam(request.params)),
+        content(requireSignedInUser(request), entityIdParam(request.params, 'content'), entityIdParam(request.params)),
     ],
   ];
   for (const [path, find] of paths) {
@@ -90,10 +90,10 @@ export const tagRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
           const tag = normalizeTag(value ? `${name}:${value}` : name);
           await item.change((tags) => {
             const others = tags.filter((one) => nameOf(one) !== nameOf(tag));
-            if (others.length < TAGS_MAX) return [...others, tag];
+            if (others.length < TAGS_PER_ITEM_MAX) return [...others, tag];
             throw apiErrors('bad-parameter', {
               parameter: 'tag',
-              reason: `cannot be added: an item can have at most ${TAGS_MAX} tags`,
+              reason: `cannot be added: an item can have at most ${TAGS_PER_ITEM_MAX} tags`,
             });
           });
           return serializeTag(item, tag);
@@ -109,7 +109,7 @@ export const tagRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   }
 
   app.put('/api/tags', async (request, reply) => {
-    const caller = requireAccount(request);
+    const caller = requireSignedInUser(request);
     const { item_class: kind, item_id: id, item_tags } = parseRequestInput(allBody, request.body);
     const tags = item_tags ?? [];
     if (kind === 'Page') await deps.pages.update(caller.account, id, { tags });

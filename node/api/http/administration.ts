@@ -40,7 +40,7 @@ export function isAdminPage(path: string | undefined): boolean {
 }
 
 /** Whether the request came straight from the client, rather than being forwarded by a peer. */
-export function isUnproxiedRequest(request: FastifyRequest): boolean {
+export function isDirectClientRequest(request: FastifyRequest): boolean {
   return !('remotePeer' in request.raw.socket);
 }
 
@@ -56,7 +56,7 @@ export function markForHomeRouting(request: FastifyRequest): void {
 
 /** Whether the request administers this node. Used only for routing, so trusting `Referer` grants no rights. */
 export function isAdministrationRequest(request: FastifyRequest): boolean {
-  if (!isUnproxiedRequest(request) || meantForHome.has(request)) return false;
+  if (!isDirectClientRequest(request) || meantForHome.has(request)) return false;
   const [path = ''] = request.url.split('?');
   const [, root, resource = ''] = path.split('/');
   if (root === 'api' && RESOURCES.has(resource)) return true;

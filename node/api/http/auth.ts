@@ -18,9 +18,9 @@ import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { type Random, randomHex } from '../../../protocol/runtime/random.js';
 import { getTunnelPeer } from '../../../protocol/wire/http-proxy.js';
 import type { SignInResult } from '../../accounts/accounts.js';
-import type { WaitForLocalAccount } from '../../accounts/auth/account-keys.js';
+import type { WaitUntilAccountServedHere } from '../../accounts/auth/account-keys.js';
 import { ANONYMOUS_SESSION_LIFETIME_MS, type SessionTokenClaims } from '../../accounts/auth/session.js';
-import { isAdministrationRequest, isUnproxiedRequest } from './administration.js';
+import { isAdministrationRequest, isDirectClientRequest } from './administration.js';
 import type { ApiCaller, ApiDeps } from './context.js';
 import { apiErrors } from './errors.js';
 import { clearRedirectCounter, isPageLoad, isRedirectLoop } from './moved.js';
@@ -69,7 +69,7 @@ export interface AuthOptions {
   /** Returns additional origins that pass the CSRF check, such as the network's address. Called for each request. */
   origins?: () => readonly string[];
   /** Waits for an account that is moving to this node, and throws if its home is another node. */
-  whenHere?: WaitForLocalAccount;
+  whenHere?: WaitUntilAccountServedHere;
   /** The coordinator's PeerId, once this node belongs to a network. */
   coordinator?: () => string | undefined;
 }
@@ -111,8 +111,8 @@ export function installAuth(app: FastifyInstance, deps: AuthDeps, options: AuthO
 function allowRemoteAdmin(
   { accounts }: AuthDeps,
   request: FastifyRequest,
-  whenHere?: WaitForLocalAccount,
-): WaitForLocalAccount | undefined {
+  whenHere?: WaitUntilAccountServedHere,
+): WaitUntilAccountServedHere | undefined {
   if (whenHere === undefined) return undefined;
   return async (account) => {
     try {
@@ -150,7 +150,7 @@ type Owner = ApiCaller & { account: string; view: AccountView };
  * Returns the caller, who must be a signed-in user.
  * @throws `api/sign-in-needed`
  */
-export function requireAccount(request: FastifyRequest): Owner {
+export function requireSignedInUser(request: FastifyRequest): Owner {
   if (request.caller.via === 'visitor') throw apiErrors('sign-in-needed');
   return requireUserOrAnonymousAccount(request);
 }
@@ -307,7 +307,7 @@ export async function completeSignIn(
   // Read the cookie directly, because public routes skip authentication.
   const before = sessions.open(request.cookies[SESSION_COOKIE] ?? '');
   if (before !== undefined) await visitors.signedIn(before, account);
-  const administers = deps.accounts.isAdmin(account) && isUnproxiedRequest(request);
+  const administers = deps.accounts.isAdmin(account) && isDirectClientRequest(request);
   // Refresh the log copy, so that the new session carries the account's latest revocation cutoff.
   if (administers && !here) await deps.accounts.remote.view(account);
   if (here || administers) setSessionCookie(request, reply, (await deps.accounts.openSession(account)).token, deps);

@@ -8,9 +8,9 @@ import multipart from '@fastify/multipart';
 import type { FastifyInstance, FastifyRequest } from 'fastify';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { assertJsonTextWithinBudget, assertJsonWithinBudget } from '../../../protocol/runtime/input/json.js';
-import type { InputLimitTracker } from '../../../protocol/runtime/input/limits.js';
-import { DEFAULT_REQUEST_REPLAY_LIMITS } from '../../../protocol/wire/replayable-body.js';
-import { apiErrors, FORM_FIELDS_MAX, FORM_PARTS_MAX, formatTooManyFields } from './errors.js';
+import type { UntrustedInputLimitTracker } from '../../../protocol/runtime/input/limits.js';
+import { DEFAULT_REPLAYABLE_BODY_BYTE_LIMITS } from '../../../protocol/wire/replayable-body.js';
+import { apiErrors, FORM_PARTS_MAX, formatTooManyFormFieldsReason, URL_ENCODED_FORM_FIELDS_MAX } from './errors.js';
 import { createBodyParseBudget, getCallerFairShare } from './request-share.js';
 import { JSON_DEPTH_MAX } from './validation.js';
 
@@ -33,7 +33,7 @@ export async function installBodyParsers(app: FastifyInstance, fileBytesMax: num
       const reader = new LimitedRequestBodyReader(request);
       reader.budget.check('bytes', Number(request.headers['content-length'] ?? 0));
       const text = await reader.text(payload);
-      if (text.length <= DEFAULT_REQUEST_REPLAY_LIMITS.eachMax) bufferedBodies.set(request, text);
+      if (text.length <= DEFAULT_REPLAYABLE_BODY_BYTE_LIMITS.eachMax) bufferedBodies.set(request, text);
       return decode(text, reader);
     });
   // Galaxy's clients often send the JSON type without a body.
@@ -52,7 +52,7 @@ export async function installBodyParsers(app: FastifyInstance, fileBytesMax: num
 
 /** Reads a request's body, or the text fields of its multipart form, within the caller's size limits. */
 export class LimitedRequestBodyReader {
-  readonly budget: InputLimitTracker;
+  readonly budget: UntrustedInputLimitTracker;
   private bytes = 0;
 
   constructor(private readonly request: FastifyRequest) {
@@ -90,11 +90,11 @@ export class LimitedRequestBodyReader {
   }
 }
 
-function formFields(text: string, budget: InputLimitTracker): Record<string, unknown> {
-  if (text.split('&', FORM_FIELDS_MAX + 1).length > FORM_FIELDS_MAX) {
-    throw apiErrors('too-large', { limit: formatTooManyFields(FORM_FIELDS_MAX) });
+function formFields(text: string, budget: UntrustedInputLimitTracker): Record<string, unknown> {
+  if (text.split('&', URL_ENCODED_FORM_FIELDS_MAX + 1).length > URL_ENCODED_FORM_FIELDS_MAX) {
+    throw apiErrors('too-large', { limit: formatTooManyFormFieldsReason(URL_ENCODED_FORM_FIELDS_MAX) });
   }
-  const fields = parse(withSpaces(text), '&', '=', { maxKeys: FORM_FIELDS_MAX });
+  const fields = parse(withSpaces(text), '&', '=', { maxKeys: URL_ENCODED_FORM_FIELDS_MAX });
   assertJsonWithinBudget(fields, budget);
   return fields;
 }

@@ -47,7 +47,7 @@ import type { Toolbox } from '../../toolbox/tool.js';
 import type { DynamicTools } from '../../toolbox/user-tool/dynamic-tools.js';
 import type { UserTools } from '../../toolbox/user-tool/user-tools.js';
 import type { Invocations } from '../../workflows/invocations/invocations.js';
-import type { WorkflowRequirementPinner } from '../../workflows/invocations/requirements.js';
+import type { WorkflowToolAndDataPinner } from '../../workflows/invocations/requirements.js';
 import type { InvocationScheduler } from '../../workflows/invocations/scheduler.js';
 import type { Workflows } from '../../workflows/workflows.js';
 
@@ -95,7 +95,7 @@ export interface ApiDeps {
   toolRequests: ToolRunRequestService;
   landings: LandingRequests;
   invocations: Invocations;
-  workflowNeeds?: Pick<WorkflowRequirementPinner, 'pin'>;
+  workflowNeeds?: Pick<WorkflowToolAndDataPinner, 'pin'>;
   scheduler?: Pick<InvocationScheduler, 'whyWaiting'>;
   notices: Pick<JobEmailNotifier, 'ask'>;
   pages: GalaxyPageService;

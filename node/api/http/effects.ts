@@ -16,7 +16,7 @@ interface EffectState {
 /** State for an untracked request, which is assumed to have had effects. */
 const UNKNOWN: EffectState = { any: true };
 
-export class RequestEffectTracker {
+export class HttpRequestSideEffectTracker {
   private readonly current = new AsyncLocalStorage<EffectState>();
   private readonly requests = new WeakMap<FastifyRequest, EffectState>();
   private trackedCount = 0;

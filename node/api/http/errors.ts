@@ -12,12 +12,12 @@ import {
 import { API_BODY_BYTES_MAX } from '../../../protocol/wire/limits.js';
 
 export const FILE_TOO_LARGE_REASON = 'a file exceeds the size limit set by the option uploads.sizeMaxBytes';
-export const FORM_FIELDS_MAX = 5000;
+export const URL_ENCODED_FORM_FIELDS_MAX = 5000;
 /** Maximum number of fields, and separately of files, in a multipart form. */
 export const FORM_PARTS_MAX = 1000;
 export const TOO_MANY_FILES_REASON = `a form has too many files (at most ${FORM_PARTS_MAX}); send them in several requests`;
 
-export function formatTooManyFields(max: number): string {
+export function formatTooManyFormFieldsReason(max: number): string {
   return `a form has too many fields (at most ${max}); send fewer, or send JSON`;
 }
 

@@ -7,7 +7,7 @@ import type { FastifyRequest } from 'fastify';
 import { assertJsonWithinBudget, parseUserJson } from '../../../protocol/runtime/input/json.js';
 import type { UploadedFile, Uploads } from '../../data/uploads/uploads.js';
 import { LimitedRequestBodyReader } from './bodies.js';
-import { apiErrors, FORM_PARTS_MAX, formatTooManyFields, TOO_MANY_FILES_REASON } from './errors.js';
+import { apiErrors, FORM_PARTS_MAX, formatTooManyFormFieldsReason, TOO_MANY_FILES_REASON } from './errors.js';
 import { getCallerFairShare } from './request-share.js';
 import { JSON_DEPTH_MAX } from './validation.js';
 
@@ -53,7 +53,8 @@ export async function readForm(
         files.set(key, file);
         continue;
       }
-      if (++count.fields > FORM_PARTS_MAX) throw apiErrors('too-large', { limit: formatTooManyFields(FORM_PARTS_MAX) });
+      if (++count.fields > FORM_PARTS_MAX)
+        throw apiErrors('too-large', { limit: formatTooManyFormFieldsReason(FORM_PARTS_MAX) });
       const text = await reader.text(part.file);
       const isJson = mimetype.startsWith('application/json');
       if (!isJson) assertJsonWithinBudget({ [name]: text }, reader.budget);

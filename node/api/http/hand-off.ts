@@ -10,7 +10,7 @@
  */
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
-import { issueReturnUrlToken, SIGN_IN_HAND_OFF_PATH } from '../../../protocol/trust/return-url.js';
+import { issueReturnUrlToken, SIGN_IN_RETURN_TO_NODE_PATH } from '../../../protocol/trust/return-url.js';
 import { SIGNED_TOKEN_CHARS_MAX } from '../../../protocol/trust/signed.js';
 import { cookieOptions } from './auth.js';
 import { isPageLoad, toSafeRedirectPath } from './moved.js';
@@ -53,7 +53,7 @@ export function beginSignInHandOff(
   if (url === undefined) return undefined;
   reply.setCookie(HAND_OFF_COOKIE, handOff, {
     ...cookieOptions(request, deps.options.publicUrl),
-    path: SIGN_IN_HAND_OFF_PATH,
+    path: SIGN_IN_RETURN_TO_NODE_PATH,
     maxAge: HAND_OFF_SECONDS,
   });
   return { url, plain: encodeURI(url) === url };
@@ -67,7 +67,7 @@ export function deferSignInHandOff(request: FastifyRequest, reply: FastifyReply,
 export function clearHandOffCookies(request: FastifyRequest, reply: FastifyReply, publicUrl: string | null): void {
   const cookie = cookieOptions(request, publicUrl);
   // Clear the token cookie unconditionally, because browsers send it only on its own path.
-  reply.clearCookie(HAND_OFF_COOKIE, { ...cookie, path: SIGN_IN_HAND_OFF_PATH });
+  reply.clearCookie(HAND_OFF_COOKIE, { ...cookie, path: SIGN_IN_RETURN_TO_NODE_PATH });
   if (request.cookies[DUE_COOKIE] !== undefined) reply.clearCookie(DUE_COOKIE, cookie);
 }
 
@@ -87,7 +87,7 @@ export function installSignInHandOff(app: FastifyInstance, deps: HandOffDeps): v
 
 /** The route to which the network's address returns the browser during a sign-in hand-off. */
 export const signInHandOffRoutes: ApiRouteModuleInstaller = (app, { options, identity, server }) => {
-  app.get(SIGN_IN_HAND_OFF_PATH, { exposeHeadRoute: false, config: { public: true } }, async (request, reply) => {
+  app.get(SIGN_IN_RETURN_TO_NODE_PATH, { exposeHeadRoute: false, config: { public: true } }, async (request, reply) => {
     const params = parseRequestInput(query, request.query);
     const to = toSafeRedirectPath(params.to);
     const network = server.networkUrl?.();

@@ -3,7 +3,7 @@ import type { Socket } from 'node:net';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import { getClientIpOrSubnet } from '../../../protocol/runtime/addresses.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
-import { InputLimitTracker } from '../../../protocol/runtime/input/limits.js';
+import { UntrustedInputLimitTracker } from '../../../protocol/runtime/input/limits.js';
 import {
   type ApiCallerCpuAndMemoryShare,
   ApiCallerFairShareScheduler,
@@ -68,8 +68,8 @@ export function getCallerFairShare(request: FastifyRequest): ApiCallerCpuAndMemo
   return requestShares.get(request) ?? UNLIMITED_CPU_AND_MEMORY_SHARE;
 }
 
-export function createBodyParseBudget({ caller }: FastifyRequest): InputLimitTracker {
-  return new InputLimitTracker(
+export function createBodyParseBudget({ caller }: FastifyRequest): UntrustedInputLimitTracker {
+  return new UntrustedInputLimitTracker(
     caller && isAnonymousCaller(caller) ? 'anonymous' : 'request',
     'The body of the request',
   );

@@ -34,7 +34,7 @@ export async function failBackIfToolsMissing(
 }
 
 /** A sentence, without its full stop, that tells a user which other nodes have a tool. */
-export async function describeToolLocations(
+export async function describeNodesThatHaveTool(
   deps: Pick<ApiDeps, 'namesOfNodesWith'>,
   need: ToolOrDataRequirement,
   signal: AbortSignal,

@@ -3,15 +3,16 @@ import { z } from 'zod';
 import { normalizeTag } from '../../data/datasets/tag-text.js';
 
 const TAG_CHARS_MAX = 255;
-export const TAGS_MAX = 200;
+export const TAGS_PER_ITEM_MAX = 200;
 
 export const normalizedTagListSchema = z
   .array(z.string().max(TAG_CHARS_MAX))
-  .max(TAGS_MAX)
+  .max(TAGS_PER_ITEM_MAX)
   .transform((tags, context) => {
     const unique = [...new Set(tags.flatMap((text) => text.split(/[,;]/)).map(normalizeTag))].filter(
       (tag) => tag !== '',
     );
-    if (unique.length > TAGS_MAX) context.addIssue({ code: 'custom', message: `must have at most ${TAGS_MAX} items` });
+    if (unique.length > TAGS_PER_ITEM_MAX)
+      context.addIssue({ code: 'custom', message: `must have at most ${TAGS_PER_ITEM_MAX} items` });
     return unique;
   });

@@ -1,7 +1,7 @@
 /** Validates request input with zod. As in Galaxy, error messages name the invalid parameter. */
 import { z } from 'zod';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
-import { parseNestedJson } from '../../../protocol/runtime/input/json.js';
+import { parseEmbeddedJsonString } from '../../../protocol/runtime/input/json.js';
 import { type SchemaProblem, validateWithSchema } from '../../../protocol/runtime/text/schema-messages.js';
 import { apiErrors } from './errors.js';
 
@@ -74,7 +74,7 @@ export const JSON_DEPTH_MAX = 64;
 export function acceptJsonString<S extends z.ZodType>(schema: S) {
   return z.preprocess((value) => {
     if (typeof value !== 'string') return value;
-    const parsed = parseNestedJson(value, 'A JSON string in the request', JSON_DEPTH_MAX);
+    const parsed = parseEmbeddedJsonString(value, 'A JSON string in the request', JSON_DEPTH_MAX);
     return parsed === undefined ? value : parsed;
   }, schema);
 }

@@ -17,7 +17,7 @@ import {
   type InteractiveToolProxyRoute,
   rewriteInteractiveToolUrlPath,
 } from '../../jobs/interactive/proxy-headers.js';
-import { type AuthDeps, type AuthOptions, rejectCrossSiteRequest, requireAccount } from '../http/auth.js';
+import { type AuthDeps, type AuthOptions, rejectCrossSiteRequest, requireSignedInUser } from '../http/auth.js';
 import type { ApiDeps } from '../http/context.js';
 import { getRequestBaseUrl } from '../http/request-address.js';
 import { routeWebSockets } from '../http/upgrades.js';
@@ -65,7 +65,7 @@ export function interactiveProxyRoutes(app: FastifyInstance, deps: ProxyDeps): v
  * session can be switched back to the administrator's account.
  */
 function requireOwner(request: FastifyRequest) {
-  const owner = requireAccount(request);
+  const owner = requireSignedInUser(request);
   const named = request.headers['run-as'] ?? (request.query as Record<string, unknown>).run_as;
   if (owner.isActing || (owner.via !== 'session' && named)) throw interactiveToolErrors('owner-only');
   return owner;

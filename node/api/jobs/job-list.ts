@@ -6,7 +6,7 @@ import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.j
 import type { AccountScanFilter } from '../../accounts/homed-accounts.js';
 import { getProducingJobIds } from '../../data/collections/traversal.js';
 import { compareJobsNewestFirst, refreshJobIndex, selectJobs } from '../../data/datasets/job-queries.js';
-import { applyOffsetAndLimit, parseTime } from '../../data/histories/query.js';
+import { applyOffsetAndLimit, parseTimestampToMs } from '../../data/histories/query.js';
 import { shortToolId } from '../../toolbox/tool-address.js';
 import type { Invocations } from '../../workflows/invocations/invocations.js';
 import { getAllInvocationJobs } from '../../workflows/invocations/progress.js';
@@ -16,7 +16,12 @@ import { apiErrors } from '../http/errors.js';
 import { LazyJsonList } from '../http/long-json.js';
 import { pagingQuerySchemas } from '../http/queries.js';
 import { booleanParam, entityId, parseRequestInput, stringListParam } from '../http/validation.js';
-import { getApiJobState, type JobWithContext, serializeAdminJobRow, serializeJobSummary } from '../serializers/job.js';
+import {
+  getApiJobState,
+  type JobWithAccountAndLiveState,
+  serializeAdminJobRow,
+  serializeJobSummary,
+} from '../serializers/job.js';
 import { iterateVisibleAccountViews } from '../users/users.js';
 
 const listQuery = z.object({
@@ -60,8 +65,8 @@ export const jobListRoutes: ApiRouteRegistrar<'jobs' | 'accounts' | 'invocations
     // An end date without a time includes that whole day.
     const to = timeBound('date_range_max', query.date_range_max, DAY_MS - 1);
     const ofRecords = compareJobsNewestFirst(orderBy);
-    const order = (a: JobWithContext, b: JobWithContext) => ofRecords(a.record, b.record);
-    let found: JobWithContext[] = [];
+    const order = (a: JobWithAccountAndLiveState, b: JobWithAccountAndLiveState) => ofRecords(a.record, b.record);
+    let found: JobWithAccountAndLiveState[] = [];
     const slices = new EventLoopYielder('listing jobs');
     // Once the page is full, an account that has not changed since the oldest job on it has nothing to add.
     const changedSince = () => {
@@ -141,7 +146,7 @@ function getInvocationJobIds(invocations: Invocations, view: AccountView, query:
 
 function timeBound(parameter: string, text: string | undefined, wholeDayMs: number): number | undefined {
   if (text === undefined) return undefined;
-  const at = parseTime(text);
+  const at = parseTimestampToMs(text);
   if (at === undefined) throw apiErrors('bad-parameter', { parameter, reason: 'must be a date, YYYY-MM-DD' });
   return text.includes('T') || text.includes(':') ? at : at + wholeDayMs;
 }

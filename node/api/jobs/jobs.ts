@@ -19,14 +19,14 @@ import { buildRerunParams, chooseRerunHistory } from '../../data/provenance/job-
 import { buildJobErrorReport } from '../../jobs/error-report.js';
 import { decodeTextRange } from '../../jobs/handler/run-log.js';
 import { getJobRemapOption } from '../../jobs/submit/replacement.js';
-import { createToolContext, preloadFormOptions } from '../../jobs/submit/tool-context.js';
+import { createToolParameterDataLookup, preloadToolFormDataOptions } from '../../jobs/submit/tool-context.js';
 import { shortToolId } from '../../toolbox/tool-address.js';
 import { createDisconnectSignal } from '../datasets/display.js';
 import { requireAccountOrMasterKey, requireUserOrAnonymousAccount } from '../http/auth.js';
 import type { ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { parseJsonField } from '../http/form-body.js';
-import { describeToolLocations, failBackIfToolsMissing } from '../http/seek-tools.js';
+import { describeNodesThatHaveTool, failBackIfToolsMissing } from '../http/seek-tools.js';
 import { booleanParam, entityId, entityIdParam, parseRequestInput } from '../http/validation.js';
 import { isWebClient } from '../http/web-client.js';
 import {
@@ -34,7 +34,7 @@ import {
   findToolForJob,
   getApiJobState,
   getDisplayedStderr,
-  type JobWithContext,
+  type JobWithAccountAndLiveState,
   listJobInputs,
   serializeFullJob,
   serializeJobDetails,
@@ -83,13 +83,13 @@ type Uses =
 
 export const jobRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   const { histories, jobs, toolbox, datasets, mail, options, siteUrl, clock } = deps;
-  const factsOf = (view: AccountView, id: string): JobWithContext => {
+  const factsOf = (view: AccountView, id: string): JobWithAccountAndLiveState => {
     const record = view.get('job', id);
     if (record === undefined) throw apiErrors('not-found', { what: 'job', id });
     return { view, record, local: jobs.local(id) };
   };
   /** Loads the job in the request path if the caller may read it, including another user's job. */
-  const facts = async (request: FastifyRequest): Promise<JobWithContext> => {
+  const facts = async (request: FastifyRequest): Promise<JobWithAccountAndLiveState> => {
     const id = entityIdParam(request.params);
     const view = await histories.items.jobHolder(requireAccountOrMasterKey(request), id);
     if (view === undefined) throw apiErrors('not-found', { what: 'job', id });
@@ -97,7 +97,7 @@ export const jobRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     return { ...found, record: await histories.items.shownJob(request.caller, view, found.record) };
   };
   /** Loads the job in the request path if the caller owns it or is an administrator. */
-  const changeable = async (request: FastifyRequest): Promise<JobWithContext> => {
+  const changeable = async (request: FastifyRequest): Promise<JobWithAccountAndLiveState> => {
     const found = await facts(request);
     const { account, admin } = request.caller;
     if (found.view.account !== account && !admin) throw apiErrors('not-owner', { what: 'job' });
@@ -107,7 +107,7 @@ export const jobRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   /** Reads a running job's output. Empty unless the caller may read all inputs, because the output can quote them. */
   const liveLog = async (
     { caller }: FastifyRequest,
-    { view, record }: Pick<JobWithContext, 'view' | 'record'>,
+    { view, record }: Pick<JobWithAccountAndLiveState, 'view' | 'record'>,
     log: 'stdout' | 'stderr',
     range: { position: number; length: number },
   ): Promise<string> => {
@@ -249,7 +249,7 @@ export const jobRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     await failBackIfToolsMissing(deps, request, [used]);
     const tool = findToolForJob(toolbox, record);
     if (tool === undefined) {
-      const where = await describeToolLocations(deps, used, createDisconnectSignal(reply));
+      const where = await describeNodesThatHaveTool(deps, used, createDisconnectSignal(reply));
       throw apiErrors('tool-elsewhere', { tool: describeToolOrDataRequirement(used), node: deps.identity.name, where });
     }
     if (tool.action === 'internal') {
@@ -269,12 +269,16 @@ export const jobRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
           ? chooseRerunHistory(view, record, histories.pickCurrent(view)?.id)
           : (await histories.current(view.account)).id;
     const history = view.get('history', id);
-    if (history) await preloadFormOptions(view, history, deps);
+    if (history) await preloadToolFormDataOptions(view, history, deps);
     await toolbox.loadChoices?.(tool);
-    const form = toolbox.form(tool, createToolContext(view, id, deps), await buildRerunParams(owner, record, view, id));
+    const form = toolbox.form(
+      tool,
+      createToolParameterDataLookup(view, id, deps),
+      await buildRerunParams(owner, record, view, id),
+    );
     const remap = id === record.history && getJobRemapOption(view, record);
     if (toolbox.tool(record.tool, record.toolVersion) === undefined) {
-      const where = await describeToolLocations(deps, used, createDisconnectSignal(reply));
+      const where = await describeNodesThatHaveTool(deps, used, createDisconnectSignal(reply));
       form.message = `This job used version ${record.toolVersion}, which this node does not have. ${where}. The form is for version ${tool.version}.`;
     }
     return { ...form, job_id: record.id, job_remap: remap, history_id: id };

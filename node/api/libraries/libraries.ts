@@ -18,7 +18,7 @@ import {
   loadModelStoreFromBody,
   modelStoreImportRequestSchema,
 } from '../histories/history-import.js';
-import { requireAccount, requireAdmin, requireAuthenticated } from '../http/auth.js';
+import { requireAdmin, requireAuthenticated, requireSignedInUser } from '../http/auth.js';
 import type { ApiCaller, ApiRouteRegistrar } from '../http/context.js';
 import { getCallerFairShare } from '../http/request-share.js';
 import { booleanParam, entityIdParam, parseRequestInput } from '../http/validation.js';
@@ -47,7 +47,7 @@ export const libraryRoutes: ApiRouteRegistrar<'libraries' | HistoryImportDepKeys
     const isAway =
       caller.account === undefined ? accounts.admins.list().some((one) => !accounts.isHome(one)) : caller.isAway;
     const institution = isAway ? libraries.institutionLog() : undefined;
-    if (institution === undefined) return requireAccount(request);
+    if (institution === undefined) return requireSignedInUser(request);
     return { ...caller, account: institution, view: await accounts.homed.view(institution) };
   };
 

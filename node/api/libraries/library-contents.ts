@@ -8,7 +8,7 @@ import type { UploadedFile } from '../../data/uploads/uploads.js';
 import { getUploadLinkUri, getUploadSourceNode } from '../../jobs/submit/submission.js';
 import type { PlannedUploadItem } from '../../jobs/upload/planned-item.js';
 import { createLibraryCollection, newCollectionSchema } from '../datasets/collections.js';
-import { requireAccount, requireAuthenticated } from '../http/auth.js';
+import { requireAuthenticated, requireSignedInUser } from '../http/auth.js';
 import type { ApiCaller, ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { parseJsonField, readForm, releaseUploadedFiles } from '../http/form-body.js';
 import { normalizedTagListSchema } from '../http/tag-texts.js';
@@ -113,7 +113,7 @@ export const libraryContentsRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
       const copied = await copyIntoLibrary(deps, caller, folder, body);
       if (copied !== undefined) return copied;
       const place = await libraries.target(caller, folder);
-      const { outputs } = await uploadInto(deps, requireAccount(request), place, { body, fields, files });
+      const { outputs } = await uploadInto(deps, requireSignedInUser(request), place, { body, fields, files });
       return outputs.map(({ id, name }) => ({ id, name, url: url(library.id, id) }));
     } finally {
       await releaseUploadedFiles(files.values());

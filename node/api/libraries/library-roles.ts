@@ -19,7 +19,7 @@ const lists = z.object({
   LIBRARY_MANAGE_in: roleIdListSchema.optional(),
 });
 
-export interface LibraryPermissionRequest {
+export interface SetLibraryPermissionsRequest {
   action: 'set_permissions' | 'remove_restrictions' | 'make_private' | undefined;
   access: string[];
   add: string[];
@@ -37,7 +37,7 @@ export function parseLibraryPermissions(
   caller: ApiCaller,
   query: unknown,
   body: unknown,
-): LibraryPermissionRequest {
+): SetLibraryPermissionsRequest {
   const given = parseRequestInput(lists, { ...(query as object), ...(body as object | null | undefined) });
   const roles = {
     access: given['access_ids[]'] ?? given.LIBRARY_ACCESS_in ?? [],

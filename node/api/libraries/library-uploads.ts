@@ -10,13 +10,13 @@ import type { UploadJobItem, UploadJobSubmission } from '../../jobs/job.js';
 import { UPLOAD_ITEMS_MAX } from '../../jobs/submit/submission.js';
 import type { ApiCaller, ApiDeps } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
-import type { LibraryDestination } from '../uploads/fetch-request.js';
+import type { DataLibraryUploadDestination } from '../uploads/fetch-request.js';
 import {
+  createTooManyUploadFilesError,
   type FileSourceFileToUpload,
   findFileSourceForPath,
   listFileSourceFolder,
   toFileSourceFileToUpload,
-  tooManyFilesError,
 } from '../uploads/server-files.js';
 import { parseLibraryFolderId } from './library-folders.js';
 
@@ -24,7 +24,7 @@ import { parseLibraryFolderId } from './library-folders.js';
 export async function prepareLibraryFetch(
   { libraries, accounts }: Pick<ApiDeps, 'libraries' | 'accounts'>,
   caller: ApiCaller & { account: string },
-  destination: LibraryDestination,
+  destination: DataLibraryUploadDestination,
   items: readonly UploadJobItem[],
   folders: readonly (readonly string[])[],
 ): Promise<{ owner: AccountView; submission: UploadJobSubmission }> {
@@ -67,7 +67,7 @@ export async function listServerImportFiles(
     .map((line) => line.trim())
     .filter((line) => line !== '');
   if (lines.length === 0) throw uploadErrors('bad-request', { reason: 'no server path was given' });
-  if (lines.length > UPLOAD_ITEMS_MAX) throw tooManyFilesError();
+  if (lines.length > UPLOAD_ITEMS_MAX) throw createTooManyUploadFilesError();
   // Use only local folder sources, because remote sources have no path on this machine.
   const sources: readonly FileSource[] = options['uploads.fileSources'];
   const folders = sources.filter((source): source is FolderFileSource => 'folder' in source);
@@ -82,7 +82,7 @@ export async function listServerImportFiles(
         ? await listFileSourceFolder({ clock }, place, request.preserve_dirs ?? false)
         : [toFileSourceFileToUpload(place)]),
     );
-    if (found.length > UPLOAD_ITEMS_MAX) throw tooManyFilesError();
+    if (found.length > UPLOAD_ITEMS_MAX) throw createTooManyUploadFilesError();
   }
   if (found.length === 0) throw uploadErrors('bad-request', { reason: 'the folder has no files' });
   return found;

@@ -12,7 +12,7 @@ import {
   flattenInvocations,
   getExistingStepJobs,
   getToolStepOutputs,
-  type Invocation,
+  type ResolvedWorkflowInvocation,
   resolveStepOutput,
 } from '../../workflows/invocations/progress.js';
 import { listWorkflowVersions } from '../../workflows/versions.js';
@@ -35,7 +35,7 @@ interface ExecutedStep {
 }
 
 export function buildBioComputeObject(
-  invocation: Invocation,
+  invocation: ResolvedWorkflowInvocation,
   { site, toolbox, datatypes }: BiocomputeDeps,
 ): JsonObject {
   const { view, record, definition } = invocation;
@@ -109,7 +109,7 @@ export function buildBioComputeObject(
   };
 }
 
-function listExecutedSteps(invocation: Invocation): ExecutedStep[] {
+function listExecutedSteps(invocation: ResolvedWorkflowInvocation): ExecutedStep[] {
   return invocation.definition.steps.flatMap(({ tool }, index) => {
     const [first = ''] = getExistingStepJobs(invocation, index);
     const job = invocation.view.get('job', first);
@@ -137,7 +137,7 @@ function toUriObject(view: AccountView, item: InvocationInput, site: string): Js
 }
 
 /** Returns the invoked workflow's version number, counted from 0 as in Galaxy. */
-function versionNumber(view: AccountView, { record }: Invocation): string {
+function versionNumber(view: AccountView, { record }: ResolvedWorkflowInvocation): string {
   const number = listWorkflowVersions(view, record.workflow).findIndex(({ id }) => id === record.version);
   return `${Math.max(0, number)}.0`;
 }

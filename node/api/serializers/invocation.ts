@@ -22,7 +22,7 @@ import {
   getStepProgress,
   getSubworkflowInvocation,
   getToolStepOutputs,
-  type Invocation,
+  type ResolvedWorkflowInvocation,
   resolveInvocation,
   resolveStepOutput,
 } from '../../workflows/invocations/progress.js';
@@ -73,7 +73,7 @@ export function invocationSummary(
 }
 
 export function invocationDetails(
-  invocation: Invocation,
+  invocation: ResolvedWorkflowInvocation,
   jobs: Jobs,
   options: { isNew?: boolean; withJobs?: boolean; newest?: ReadonlyMap<string, string> } = {},
 ): InvocationDetails {
@@ -119,7 +119,7 @@ function getInvokedWorkflowId(
 }
 
 /** Serialises the workflow's marked outputs that are available so far. */
-function markedOutputs(invocation: Invocation) {
+function markedOutputs(invocation: ResolvedWorkflowInvocation) {
   const { record, definition } = invocation;
   const outputs: InvocationDetails['outputs'] = {};
   const collections: InvocationDetails['output_collections'] = {};
@@ -139,12 +139,20 @@ function markedOutputs(invocation: Invocation) {
 }
 
 /** Serialises the steps that have been scheduled, including pause steps that await review. */
-export function serializeInvocationSteps(invocation: Invocation, jobs: Jobs, withJobs: boolean): InvocationStep[] {
+export function serializeInvocationSteps(
+  invocation: ResolvedWorkflowInvocation,
+  jobs: Jobs,
+  withJobs: boolean,
+): InvocationStep[] {
   return invocation.definition.steps.flatMap((_, index) => invocationStep(invocation, index, jobs, withJobs) ?? []);
 }
 
 /** For `legacy_job_state`: a step is listed once for each of its jobs, with the state of that job. */
-export function serializeStepsPerJob(invocation: Invocation, jobs: Jobs, withJobs: boolean): InvocationStep[] {
+export function serializeStepsPerJob(
+  invocation: ResolvedWorkflowInvocation,
+  jobs: Jobs,
+  withJobs: boolean,
+): InvocationStep[] {
   return serializeInvocationSteps(invocation, jobs, true).flatMap((step): InvocationStep[] =>
     step.jobs.length === 0
       ? [{ ...step, state: null }]
@@ -153,7 +161,7 @@ export function serializeStepsPerJob(invocation: Invocation, jobs: Jobs, withJob
 }
 
 export function invocationStep(
-  invocation: Invocation,
+  invocation: ResolvedWorkflowInvocation,
   index: number,
   jobs: Jobs,
   withJobs = true,
@@ -206,19 +214,19 @@ export function invocationStep(
   };
 }
 
-function inputOutputs(invocation: Invocation, index: number): Map<string, InvocationInput> {
+function inputOutputs(invocation: ResolvedWorkflowInvocation, index: number): Map<string, InvocationInput> {
   const step = invocation.definition.steps[index];
   const given = step && isInputStepType(step.type) ? resolveStepOutput(invocation, index, 'output') : undefined;
   return new Map(given?.is === 'known' ? [['output', given.value]] : []);
 }
 
 /** Whether all inputs of the step have been resolved. */
-function isReached(invocation: Invocation, index: number): boolean {
+function isReached(invocation: ResolvedWorkflowInvocation, index: number): boolean {
   const connections = invocation.definition.steps[index]?.connections ?? [];
   return connections.every(({ from }) => resolveStepOutput(invocation, from.step, from.output).is !== 'open');
 }
 
-function implicitJobs(invocation: Invocation, index: number): string | undefined {
+function implicitJobs(invocation: ResolvedWorkflowInvocation, index: number): string | undefined {
   const [name] = getStepProgress(invocation.record, index)?.implicit ?? [];
   const implicitOutput = name === undefined ? undefined : getToolStepOutputs(invocation, index)?.get(name);
   return implicitOutput && implicitOutput.kind !== 'value' ? implicitOutput.id : undefined;
@@ -233,13 +241,16 @@ function srcOf({ kind }: { kind: 'dataset' | 'collection' }): 'hda' | 'hdca' {
 }
 
 /** How many jobs are in each state, those of subworkflows included. */
-export function summarizeInvocationJobs(invocation: Invocation, jobs: Jobs): Schemas['InvocationJobsResponse'] {
+export function summarizeInvocationJobs(
+  invocation: ResolvedWorkflowInvocation,
+  jobs: Jobs,
+): Schemas['InvocationJobsResponse'] {
   const states = statesOf(invocation, getAllInvocationJobs(invocation), jobs);
   return { id: invocation.record.id, model: 'WorkflowInvocation', populated_state: 'ok', states };
 }
 
 /** Returns the job state counts of each step that has jobs, including steps of subworkflows. */
-export function summarizeStepJobs(invocation: Invocation, jobs: Jobs): StepJobsSummary[] {
+export function summarizeStepJobs(invocation: ResolvedWorkflowInvocation, jobs: Jobs): StepJobsSummary[] {
   return flattenInvocations(invocation).flatMap((one) =>
     one.definition.steps.flatMap((_, index): StepJobsSummary[] => {
       const ids = getExistingStepJobs(one, index);
@@ -255,7 +266,7 @@ export function summarizeStepJobs(invocation: Invocation, jobs: Jobs): StepJobsS
   );
 }
 
-function statesOf({ view }: Invocation, ids: readonly string[], jobs: Jobs): JobStates {
+function statesOf({ view }: ResolvedWorkflowInvocation, ids: readonly string[], jobs: Jobs): JobStates {
   const states: JobStates = {};
   for (const id of ids) {
     const record = view.get('job', id);
@@ -269,7 +280,7 @@ function statesOf({ view }: Invocation, ids: readonly string[], jobs: Jobs): Job
 /** Returns the invocation's parameters without fetched default data, which a rerun must fetch again itself. */
 function withoutDefaultData(
   { parameters = {}, fetched = [], inputs }: InvocationRecord,
-  definition: Invocation['definition'],
+  definition: ResolvedWorkflowInvocation['definition'],
 ) {
   const given = Object.entries(inputs).flatMap(([index, one]) =>
     one.kind === 'value' ? [] : [[index, { src: srcOf(one), id: one.id }]],
@@ -299,7 +310,7 @@ export function buildInvocationRerunRequest({
   view,
   record,
   definition,
-}: Invocation): Schemas['WorkflowInvocationRequestModel'] {
+}: ResolvedWorkflowInvocation): Schemas['WorkflowInvocationRequestModel'] {
   const inputs: { [name: string]: unknown } = {};
   for (const [index, step] of definition.steps.entries()) {
     const given = record.inputs[index];

@@ -10,7 +10,7 @@ import {
   type JobRecord,
 } from '../../../protocol/account/records.js';
 import { redactNodePaths } from '../../data/datasets/command-line.js';
-import { getJobState, isUploadJob, type JobState, type LocalJobState } from '../../data/datasets/job-state.js';
+import { getJobState, type InMemoryActiveJobState, isUploadJob, type JobState } from '../../data/datasets/job-state.js';
 import type { JobQueueEstimate } from '../../jobs/job.js';
 import type { Tool, Toolbox, ToolParameter } from '../../toolbox/tool.js';
 import { GALAXY_VERSION } from '../../version.js';
@@ -21,14 +21,14 @@ export type EncodedJobDetails = components['schemas']['EncodedJobDetails'];
 export type FullJobResponse = components['schemas']['ShowFullJobResponse'];
 type DatasetRef = components['schemas']['EncodedDatasetJobInfo'];
 
-export interface JobWithContext {
+export interface JobWithAccountAndLiveState {
   view: AccountView;
   record: JobRecord;
-  local: LocalJobState | undefined;
+  local: InMemoryActiveJobState | undefined;
 }
 
 /** Returns a job's API state. `waiting` is reported as `new`, as in Galaxy, whose client would draw it as finished. */
-export function getApiJobState({ record, local }: Pick<JobWithContext, 'record' | 'local'>): JobState {
+export function getApiJobState({ record, local }: Pick<JobWithAccountAndLiveState, 'record' | 'local'>): JobState {
   const state = getJobState(record, local);
   return state === 'waiting' ? 'new' : state;
 }
@@ -41,7 +41,7 @@ export function findToolForJob(
   return toolbox.tool(tool, toolVersion) ?? toolbox.tool(tool);
 }
 
-export function serializeJobSummary(facts: JobWithContext): JobSummary & { tool_version: string } {
+export function serializeJobSummary(facts: JobWithAccountAndLiveState): JobSummary & { tool_version: string } {
   const { record } = facts;
   return {
     model_class: 'Job',
@@ -58,7 +58,7 @@ export function serializeJobSummary(facts: JobWithContext): JobSummary & { tool_
 }
 
 /** Serialises a job as a row of the administrator's job list. */
-export function serializeAdminJobRow(facts: JobWithContext) {
+export function serializeAdminJobRow(facts: JobWithAccountAndLiveState) {
   const { outcome, attempts } = facts.record;
   return {
     ...serializeJobSummary(facts),
@@ -72,7 +72,7 @@ export function serializeAdminJobRow(facts: JobWithContext) {
 }
 
 export function serializeJobDetails(
-  facts: JobWithContext,
+  facts: JobWithAccountAndLiveState,
 ): EncodedJobDetails & { user_id: string; user_email: string | null } {
   const { record, view } = facts;
   return {
@@ -91,7 +91,7 @@ export function serializeJobDetails(
   };
 }
 
-export function serializeFullJob(facts: JobWithContext): FullJobResponse {
+export function serializeFullJob(facts: JobWithAccountAndLiveState): FullJobResponse {
   const { outcome } = facts.record;
   const waiting = outcome === undefined ? facts.local?.reason : undefined;
   return {
@@ -117,7 +117,10 @@ export function serializeFullJob(facts: JobWithContext): FullJobResponse {
 }
 
 /** Returns the non-Galaxy `waiting` field (reason, queue position, expected start) for a job that has not started. */
-export function serializeJobWaitInfo({ record, local }: JobWithContext, prospect: JobQueueEstimate | undefined) {
+export function serializeJobWaitInfo(
+  { record, local }: JobWithAccountAndLiveState,
+  prospect: JobQueueEstimate | undefined,
+) {
   if (record.outcome !== undefined || local === undefined || local.state === 'running') return {};
   const waitMs = prospect?.waitMs;
   const seconds = waitMs === undefined ? null : Math.ceil(waitMs / 1000);

@@ -10,7 +10,7 @@ import {
 } from '../../../protocol/account/records.js';
 import { USER_JSON_DEPTH_MAX } from '../../../protocol/runtime/json-bounds.js';
 import { escapeHtml } from '../../../protocol/runtime/text/text.js';
-import type { PageWithRevisions } from '../../data/pages/pages.js';
+import type { GalaxyPageWithRevisions } from '../../data/pages/pages.js';
 import { escapeActiveMarkup } from '../../formats/markup/inert-text.js';
 import { emailHash } from './history.js';
 import { formatGalaxyTime } from './time.js';
@@ -20,7 +20,7 @@ export type PageDetails = components['schemas']['PageDetails'];
 type RevisionSummary = components['schemas']['PageRevisionSummary'];
 type RevisionDetails = components['schemas']['PageRevisionDetails'];
 
-export function pageSummary(view: AccountView, { record, revisions }: PageWithRevisions): PageSummary {
+export function pageSummary(view: AccountView, { record, revisions }: GalaxyPageWithRevisions): PageSummary {
   const owner = view.get('account', view.account);
   const latest = revisions.at(-1) as PageRevisionRecord;
   return {
@@ -44,7 +44,7 @@ export function pageSummary(view: AccountView, { record, revisions }: PageWithRe
   };
 }
 
-export function pageDetails(view: AccountView, page: PageWithRevisions): PageDetails {
+export function pageDetails(view: AccountView, page: GalaxyPageWithRevisions): PageDetails {
   const latest = page.revisions.at(-1) as PageRevisionRecord;
   const text = shownText(latest);
   return {

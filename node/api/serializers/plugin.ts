@@ -9,7 +9,7 @@ export type VisualizationPluginResponse = components['schemas']['VisualizationPl
 };
 
 /** Returns the path of a plugin's static files, relative to the client's root. */
-export function getPluginStaticPath(name: string): string {
+export function getVisualizationPluginStaticPath(name: string): string {
   return `static/plugins/visualizations/${name}/static`;
 }
 
@@ -28,7 +28,7 @@ export function serializeVisualizationPlugin(
       tests: tests.map((test) => ({ ...test, allow_uri_if_protocol: [] })),
     })),
     help: plugin.help,
-    logo: logo === null ? null : `${getPluginStaticPath(name)}/${logo}`,
+    logo: logo === null ? null : `${getVisualizationPluginStaticPath(name)}/${logo}`,
     tags: plugin.tags,
     title: null,
     target: 'galaxy_main',

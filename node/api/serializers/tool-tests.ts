@@ -2,7 +2,7 @@
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import type { Tool, ToolParameter } from '../../toolbox/tool.js';
 import type {
-  ExpectedCollectionElement,
+  ExpectedToolTestCollectionElement,
   ToolTest,
   ToolTestAssertion,
   ToolTestDatasetChecks,
@@ -91,7 +91,7 @@ function fileOf(input: ToolTestInput): JsonValue[] {
   return [[input.value, { value: input.value, ftype: input.ftype ?? null, dbkey: input.dbkey ?? null }]];
 }
 
-function elementTests(elements: readonly ExpectedCollectionElement[]): JsonObject {
+function elementTests(elements: readonly ExpectedToolTestCollectionElement[]): JsonObject {
   return Object.fromEntries(
     elements.map((element) => [
       element.identifier,

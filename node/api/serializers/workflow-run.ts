@@ -14,7 +14,7 @@ import {
   getConnectedSelectOptions,
   getSubworkflowRuntimeFields,
 } from '../../workflows/run-form.js';
-import { isDataDefault } from '../../workflows/step-defaults.js';
+import { isFileOrCollectionDefault } from '../../workflows/step-defaults.js';
 import {
   buildEditorStepModel,
   findMissingWorkflowTools,
@@ -44,7 +44,7 @@ export function buildWorkflowRunForm(
   const fieldsOf = createWorkflowStepFormFieldLookup(deps);
   const shown = steps.map((step, index): JsonObject => {
     const model = models[index] as WorkflowEditorStepModel;
-    const annotation = isDataDefault(step.state.default)
+    const annotation = isFileOrCollectionDefault(step.state.default)
       ? `${step.annotation} Leave this empty to use the workflow's default data.`.trim()
       : step.annotation;
     const choices = step.state.restrictOnConnections

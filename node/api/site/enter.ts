@@ -11,7 +11,7 @@ import { randomHex } from '../../../protocol/runtime/random.js';
 import { nonceHash, type SignInTicket } from '../../../protocol/trust/ticket.js';
 import type { SignInTicketRedeemer } from '../../accounts/auth/tickets.js';
 import { accountErrors } from '../../accounts/errors.js';
-import { type AccountHomeGate, waitForAccountArrival } from '../../network/homes/home-gate.js';
+import { type AccountServedHereGate, waitForAccountArrival } from '../../network/homes/home-gate.js';
 import { ACCOUNT_ARRIVAL_WAIT_MS } from '../../network/homes/homes.js';
 import { completeSignIn, cookieOptions, SESSION_COOKIE } from '../http/auth.js';
 import { renderInterstitialPage } from '../http/entry-page.js';
@@ -33,7 +33,7 @@ const query = z.object({
 
 export interface TicketSignInDeps {
   tickets: Pick<SignInTicketRedeemer, 'accept'>;
-  homes: AccountHomeGate;
+  homes: AccountServedHereGate;
   /** How long to wait for an account that is moving to this node. */
   arrivalWaitMs?: number;
 }

@@ -18,9 +18,14 @@ import {
   type ProxyRequestContext,
 } from '../entrance/forwarding.js';
 import { handleNetworkHostnameRequest } from '../entrance/network-name.js';
-import { getRequestUserRef, hasApiCredentials, isAddressedToNetwork, parseLoginField } from '../entrance/requests.js';
+import {
+  getRequestUserRef,
+  hasApiCredentials,
+  isAddressedToNetworkWideHost,
+  parseLoginField,
+} from '../entrance/requests.js';
 import { isInteractiveToolHost } from '../entrance/tool-origin.js';
-import { isAdministrationRequest, isUnproxiedRequest, markForHomeRouting } from '../http/administration.js';
+import { isAdministrationRequest, isDirectClientRequest, markForHomeRouting } from '../http/administration.js';
 import { getBufferedBody } from '../http/bodies.js';
 import { renderInterstitialPage } from '../http/entry-page.js';
 import { isPageLoad, toSafeRedirectPath } from '../http/moved.js';
@@ -87,7 +92,7 @@ function getProxyServices(request: FastifyRequest, context: ApiRouteDepsAndOptio
 async function route(exchange: ProxyRequestContext): Promise<boolean> {
   const { context, detour, request } = exchange;
   const peer = getTunnelPeer(request.raw);
-  if (peer === undefined && isAddressedToNetwork(request, context)) {
+  if (peer === undefined && isAddressedToNetworkWideHost(request, context)) {
     markForHomeRouting(request);
     if (await handleNetworkHostnameRequest(exchange)) return true;
   }
@@ -116,7 +121,9 @@ function administersHere(
  * Whether to proxy the request even while the coordinator is up. Browsers at a node's own URL are redirected instead.
  */
 function isAlwaysProxied(request: FastifyRequest, context: ApiRouteDepsAndOptions): boolean {
-  return isUnproxiedRequest(request) && (hasApiCredentials(request) || isAddressedToNetwork(request, context));
+  return (
+    isDirectClientRequest(request) && (hasApiCredentials(request) || isAddressedToNetworkWideHost(request, context))
+  );
 }
 
 function sendRetryPage(request: FastifyRequest, reply: FastifyReply, why: string): FastifyReply {

@@ -1,7 +1,7 @@
 /** Routes that report the node's status and the replication state of a user's datasets, for the /node page. */
 import { z } from 'zod';
 import type { NodeStatusReporter } from '../../status/node-status.js';
-import { requireAccount, requireAuthenticated } from '../http/auth.js';
+import { requireAuthenticated, requireSignedInUser } from '../http/auth.js';
 import { apiErrors } from '../http/errors.js';
 import type { ApiRouteModuleInstaller } from '../http/route-file.js';
 import { entityId, entityIdParam, parseRequestInput } from '../http/validation.js';
@@ -17,14 +17,14 @@ export function nodeStatusRoutes({ status }: { status: NodeStatusReporter }): Ap
     });
 
     app.get('/api/node/datasets', async (request, reply) => {
-      const { view } = requireAccount(request);
+      const { view } = requireSignedInUser(request);
       const { history } = parseRequestInput(listQuery, request.query);
       reply.header('cache-control', 'no-store');
       return status.datasets(view, history);
     });
 
     app.get('/api/node/datasets/:id', async (request, reply) => {
-      const { view } = requireAccount(request);
+      const { view } = requireSignedInUser(request);
       const id = entityIdParam(request.params);
       const copies = await status.dataset(view, id);
       if (copies === undefined) throw apiErrors('not-found', { what: 'dataset', id });

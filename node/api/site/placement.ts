@@ -9,8 +9,8 @@ import { getProxyingPeers } from '../../../protocol/wire/http-proxy.js';
 import { entityIdSchema } from '../../../protocol/wire/ids.js';
 import { accountErrors } from '../../accounts/errors.js';
 import type { UserDataPlacementService } from '../../commands/user-placement.js';
-import { hasKeyInUrl } from '../entrance/requests.js';
-import { requireAccount, requireAdmin } from '../http/auth.js';
+import { hasApiKeyInUrl } from '../entrance/requests.js';
+import { requireAdmin, requireSignedInUser } from '../http/auth.js';
 import type { ApiRouteModuleInstaller } from '../http/route-file.js';
 import { parseRequestInput } from '../http/validation.js';
 
@@ -27,7 +27,7 @@ export function dataPlacementRoutes(users: UserDataPlacementService): ApiRouteMo
     };
     app.get('/api/node/placement', async (request, reply) => {
       reply.header('cache-control', 'no-store');
-      return users.report(requireAccount(request).account);
+      return users.report(requireSignedInUser(request).account);
     });
     app.get('/api/users/:user_id/placement', async (request) => users.report(await administered(request)));
     app.put('/api/users/:user_id/placement', async (request) =>
@@ -57,7 +57,7 @@ export function enforceDataPlacementOnProxies(policy: DataPlacementPolicy): ApiR
       const url = options.publicUrl?.replace(/\/$/, '');
       if (policy.isLocalOnly(account)) {
         if (url === undefined) return done(dataPlacementErrors('not-proxied'));
-        if (!hasKeyInUrl(request))
+        if (!hasApiKeyInUrl(request))
           return void reply.header('cache-control', 'no-store').redirect(url + request.url, 307);
       }
       done(createForbiddenProxyError(policy.institutionOfPeer(proxy), policy.whyNot(account, proxy) ?? '', url));

@@ -4,7 +4,7 @@
 import { z } from 'zod';
 import { peerId } from '../../../protocol/calls/shapes.js';
 import type { NetworkAccountsClient } from '../../network/network-client.js';
-import { requireAccount } from '../http/auth.js';
+import { requireSignedInUser } from '../http/auth.js';
 import type { ApiRouteModuleInstaller } from '../http/route-file.js';
 import { parseRequestInput } from '../http/validation.js';
 
@@ -14,11 +14,11 @@ export function preferredNodeRoutes({ prefer }: Pick<NetworkAccountsClient, 'pre
   return (app) => {
     app.get('/api/node/preferred', async (request, reply) => {
       reply.header('cache-control', 'no-store');
-      return prefer(requireAccount(request).account);
+      return prefer(requireSignedInUser(request).account);
     });
 
     app.put('/api/node/preferred', async (request) =>
-      prefer(requireAccount(request).account, parseRequestInput(choice, request.body).node),
+      prefer(requireSignedInUser(request).account, parseRequestInput(choice, request.body).node),
     );
   };
 }

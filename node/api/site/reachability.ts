@@ -3,7 +3,7 @@
  * coordinator fetches it as a browser would. The signature is valid for no other purpose.
  */
 import { z } from 'zod';
-import { REACHABILITY_PATH, REACHABILITY_TOKEN_KIND } from '../../../protocol/calls/join.js';
+import { PUBLIC_URL_PROOF_TOKEN_KIND, REACHABILITY_PATH } from '../../../protocol/calls/join.js';
 import { defineErrors } from '../../../protocol/runtime/errors.js';
 import type { Signer } from '../../../protocol/trust/identity.js';
 import { signToken } from '../../../protocol/trust/signed.js';
@@ -40,7 +40,7 @@ export function reachabilityRoutes({ signer }: { signer: Signer }): ApiRouteModu
       if (signed >= SIGNED_PER_MINUTE_MAX) throw reachabilityErrors('too-many');
       signed += 1;
       reply.header('cache-control', 'no-store');
-      return { token: signToken(signer, REACHABILITY_TOKEN_KIND, { nonce }) };
+      return { token: signToken(signer, PUBLIC_URL_PROOF_TOKEN_KIND, { nonce }) };
     });
   };
 }

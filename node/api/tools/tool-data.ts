@@ -15,7 +15,7 @@ import {
   getTableRowDetails,
   removeDataTableRow,
 } from '../../toolbox/data-tables/table-fields.js';
-import { requireAccount, requireAdmin } from '../http/auth.js';
+import { requireAdmin, requireSignedInUser } from '../http/auth.js';
 import type { ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { parseRange } from '../http/ranges.js';
@@ -85,7 +85,7 @@ export const toolDataRoutes: ApiRouteRegistrar<'tables'> = (app, { tables }) => 
 
 function requireReader(request: FastifyRequest): void {
   const { table } = request.params as { table: string };
-  if ((GENOME_DATA_TABLES as readonly string[]).includes(table)) requireAccount(request);
+  if ((GENOME_DATA_TABLES as readonly string[]).includes(table)) requireSignedInUser(request);
   else requireAdmin(request);
 }
 

@@ -8,7 +8,7 @@ import { createHash } from 'node:crypto';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import { buildContentSecurityPolicy, CSP_HEADER } from '../../../protocol/runtime/http/content-policy.js';
-import { createToolContext } from '../../jobs/submit/tool-context.js';
+import { createToolParameterDataLookup } from '../../jobs/submit/tool-context.js';
 import { getBareHostname, parseDownloadUrl } from '../../remote/allowed-hosts.js';
 import {
   buildDataSourceUrl,
@@ -16,7 +16,7 @@ import {
   translateDataSourceResponse,
 } from '../../toolbox/data-source.js';
 import type { Tool } from '../../toolbox/tool.js';
-import { isAnonymousCaller, requireAccount } from '../http/auth.js';
+import { isAnonymousCaller, requireSignedInUser } from '../http/auth.js';
 import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { renderInterstitialPage } from '../http/entry-page.js';
 import { apiErrors } from '../http/errors.js';
@@ -104,9 +104,9 @@ async function importFromSite(
   siteParams: DataSourceToolCallbackParams,
   translated: DataSourceToolCallbackParams,
 ): Promise<void> {
-  const caller = requireAccount(request);
+  const caller = requireSignedInUser(request);
   const history = await deps.histories.target(caller.view, undefined);
-  const context = createToolContext(caller.view, history.id, deps);
+  const context = createToolParameterDataLookup(caller.view, history.id, deps);
   const [output] = deps.toolbox.outputPlan(tool, { state: { ...translated }, inputs: {} }, context).outputs;
   const type = translated.data_type || output?.extension || 'auto';
   const source = parseUrlUploadSource(translated.URL ?? '');

@@ -9,7 +9,7 @@ import { z } from 'zod';
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import type { AccountView } from '../../../protocol/account/records.js';
 import type { ToolRunResult } from '../../jobs/submit/run-tool.js';
-import { createToolContext, preloadFormOptions } from '../../jobs/submit/tool-context.js';
+import { createToolParameterDataLookup, preloadToolFormDataOptions } from '../../jobs/submit/tool-context.js';
 import { DATATYPE_CONVERTER_INPUT_NAME } from '../../toolbox/conversions.js';
 import { buildParameterSchema } from '../../toolbox/parameters/parameter-schema.js';
 import { getVersionlessToolId } from '../../toolbox/shed-tools.js';
@@ -162,7 +162,7 @@ export const toolRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
 
   // Use one wildcard route, because tool ids may contain slashes. The last path segment selects the sub-resource.
   app.get('/api/tools/*', async (request, reply) => {
-    const { id, part } = splitToolPath(toolPath(request));
+    const { id, part } = splitToolIdAndSubresource(toolPath(request));
     const query = parseRequestInput(showQuery, request.query);
     const version = query.tool_version ?? query.version;
     if (part === undefined) {
@@ -200,7 +200,7 @@ export const toolRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   });
 
   app.put('/api/tools/*', async (request) => {
-    const { id, part } = splitToolPath(toolPath(request));
+    const { id, part } = splitToolIdAndSubresource(toolPath(request));
     if (part !== 'reload') throw apiErrors('no-endpoint', { method: 'PUT', path: '/api/tools/…' });
     requireAdmin(request);
     findTool(deps, request, id, undefined);
@@ -211,7 +211,7 @@ export const toolRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   });
 
   app.post('/api/tools/*', async (request, reply) => {
-    const { id, part } = splitToolPath(toolPath(request));
+    const { id, part } = splitToolIdAndSubresource(toolPath(request));
     if (part === 'convert') {
       const caller = requireUserOrAnonymousAccount(request);
       const { src, id: source, history_id: wanted } = parseRequestInput(conversionBody, request.body);
@@ -262,7 +262,7 @@ const PARTS = new Set([
 ]);
 
 /** Splits a path such as `a/b/build` into the tool id `a/b` and the sub-resource `build`. */
-export function splitToolPath(path: string): { id: string; part: string | undefined } {
+export function splitToolIdAndSubresource(path: string): { id: string; part: string | undefined } {
   const cut = path.lastIndexOf('/');
   const last = path.slice(cut + 1);
   return cut > 0 && PARTS.has(last) ? { id: path.slice(0, cut), part: last } : { id: path, part: undefined };
@@ -305,9 +305,13 @@ async function buildForm(
   const history = body.history_id ? histories.own(view, body.history_id) : histories.pickCurrent(view);
   const landing = body.landing_uuid && (await deps.landings.get(request.caller, 'tool', body.landing_uuid)).content;
   const inputs = landing ? landing.state : parseJsonField(body.inputs ?? {}, 'inputs');
-  if (history) await preloadFormOptions(view, history, deps);
+  if (history) await preloadToolFormDataOptions(view, history, deps);
   await toolbox.loadChoices?.(tool);
-  return toolbox.form(tool, createToolContext(view, history?.id ?? '', deps), parseRequestInput(inputsSchema, inputs));
+  return toolbox.form(
+    tool,
+    createToolParameterDataLookup(view, history?.id ?? '', deps),
+    parseRequestInput(inputsSchema, inputs),
+  );
 }
 
 const inputsSchema = z.record(z.string(), z.json());

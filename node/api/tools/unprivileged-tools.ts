@@ -3,10 +3,10 @@ import type { components } from '@galaxyproject/galaxy-api-client';
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { JsonObject } from '../../../protocol/account/entry.js';
-import { createToolContext } from '../../jobs/submit/tool-context.js';
+import { createToolParameterDataLookup } from '../../jobs/submit/tool-context.js';
 import { buildRuntimeInputsSchema } from '../../toolbox/parameters/parameter-schema.js';
 import type { UserTool } from '../../toolbox/user-tool/user-tools.js';
-import { requireAccount } from '../http/auth.js';
+import { requireSignedInUser } from '../http/auth.js';
 import type { ApiRouteRegistrar } from '../http/context.js';
 import { booleanParam, entityId, parseRequestInput } from '../http/validation.js';
 import { formatGalaxyTime } from '../serializers/time.js';
@@ -35,12 +35,12 @@ export const unprivilegedToolRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   });
 
   app.get('/api/unprivileged_tools/:uuid', async (request): Promise<ToolResponse> => {
-    const { view } = requireAccount(request);
+    const { view } = requireSignedInUser(request);
     return serializeTool(userTools.get(view, uuidIn(request)));
   });
 
   app.post('/api/unprivileged_tools', async (request): Promise<ToolResponse> => {
-    const { account } = requireAccount(request);
+    const { account } = requireSignedInUser(request);
     const body = parseRequestInput(createBody, request.body);
     const given = {
       representation: body.representation as JsonObject,
@@ -51,24 +51,24 @@ export const unprivilegedToolRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   });
 
   app.delete('/api/unprivileged_tools/:uuid', async (request) => {
-    const { account } = requireAccount(request);
+    const { account } = requireSignedInUser(request);
     await userTools.deactivate(account, uuidIn(request));
     return null;
   });
 
   // Builds a form preview for a user-defined tool that has not been saved yet.
   app.post('/api/unprivileged_tools/build', async (request) => {
-    const { view } = requireAccount(request);
+    const { view } = requireSignedInUser(request);
     const { history_id } = parseRequestInput(buildQuery, request.query);
     const body = parseRequestInput(createBody, request.body);
     const tool = await userTools.read(request.caller, body.representation as JsonObject);
     const history = history_id === undefined ? histories.pickCurrent(view) : histories.own(view, history_id);
     if (history) await histories.catchUp(view, [history]);
-    return toolbox.form(tool, createToolContext(view, history?.id ?? '', deps), {});
+    return toolbox.form(tool, createToolParameterDataLookup(view, history?.id ?? '', deps), {});
   });
 
   app.post('/api/unprivileged_tools/runtime_model', async (request) => {
-    requireAccount(request);
+    requireSignedInUser(request);
     const body = parseRequestInput(createBody, request.body);
     const tool = await userTools.read(request.caller, body.representation as JsonObject);
     return buildRuntimeInputsSchema(toolbox.definitions?.(tool) ?? []);

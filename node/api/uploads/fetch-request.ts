@@ -10,7 +10,7 @@ import { splitCollectionType } from '../../data/collections/new-collection.js';
 import { validateSampleSheet } from '../../data/collections/sample-sheet.js';
 import { sampleSheetColumnsSchema } from '../../data/collections/sample-sheet-columns.js';
 import { uploadErrors } from '../../data/datasets/errors.js';
-import { BASE64_URL_SCHEME, getStorableUri } from '../../data/datasets/origin-uri.js';
+import { getUrlIfSafeToStore, INLINE_BASE64_URL_SCHEME } from '../../data/datasets/origin-uri.js';
 import { compositeFiles, matchCompositeFiles, renderCompositeIndexPage } from '../../formats/datatypes/composite.js';
 import type {
   FileHash,
@@ -28,13 +28,13 @@ export interface PlannedFetchUpload {
   items: PlannedUploadItem[];
   collections: UploadCollectionSpec[];
   /** The destination library or library folder. Undefined for uploads into a history. */
-  library: LibraryDestination | undefined;
+  library: DataLibraryUploadDestination | undefined;
 }
 
-export type LibraryDestination = z.output<typeof libraryDestination>;
+export type DataLibraryUploadDestination = z.output<typeof libraryDestination>;
 
 /** Schema of a reference to an earlier resumable upload, as sent in `files_N|file_data`. */
-export const uploadReferenceSchema = z.object({
+export const resumableUploadRefSchema = z.object({
   session_id: z.string().max(200),
   name: z.string().max(1024).nullish(),
 });
@@ -173,7 +173,7 @@ export function planFetchUploadItems(body: unknown): PlannedUploadItem[] {
 class Planner {
   readonly items: PlannedUploadItem[] = [];
   readonly collections: UploadCollectionSpec[] = [];
-  library: LibraryDestination | undefined;
+  library: DataLibraryUploadDestination | undefined;
   private files = 0;
 
   constructor(private readonly request: z.output<typeof fetchBody>) {}
@@ -254,8 +254,9 @@ class Planner {
     const inHistory = place?.inLibrary ? undefined : place;
     const at = inHistory ?? (archive && { around: [], isNamed: false });
     // Inline data can stay deferred only if its URL is short enough to be stored.
-    const isInline = one.src === 'url' && one.url?.startsWith(BASE64_URL_SCHEME) && !archive && extra.length === 0;
-    const deferredUri = isInline && option('deferred') ? getStorableUri(one.url ?? '') : undefined;
+    const isInline =
+      one.src === 'url' && one.url?.startsWith(INLINE_BASE64_URL_SCHEME) && !archive && extra.length === 0;
+    const deferredUri = isInline && option('deferred') ? getUrlIfSafeToStore(one.url ?? '') : undefined;
     // A URL that ends in `/download` or in a number does not tell the file's name.
     const takesServerName =
       one.name == null &&

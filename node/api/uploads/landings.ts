@@ -9,7 +9,7 @@ import type { LandingRequestContent } from '../../../protocol/account/kinds/land
 import type { LandingRequestKind } from '../../data/landings/landings.js';
 import { findToolStateProblem } from '../../data/landings/tool-state.js';
 import { createDisconnectSignal } from '../datasets/display.js';
-import { requireAccount } from '../http/auth.js';
+import { requireSignedInUser } from '../http/auth.js';
 import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { booleanParam, entityId, parseRequestInput } from '../http/validation.js';
@@ -134,7 +134,7 @@ export const landingRequestRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
       );
     });
     app.post(`/api/${name}/:uuid/claim`, async (request, reply) => {
-      const caller = requireAccount(request);
+      const caller = requireSignedInUser(request);
       const uuid = uuidIn(request);
       const { client_secret: secret } = parseRequestInput(claimBody, request.body);
       const signal = createDisconnectSignal(reply);

@@ -12,7 +12,7 @@ import { downloadTooLargeError } from '../../remote/download.js';
 import { describeHttpStatus, followRedirects } from '../../remote/http.js';
 import { describeDownloadFailure } from '../../remote/transfer.js';
 import { createDisconnectSignal } from '../datasets/display.js';
-import { requireAccount } from '../http/auth.js';
+import { requireSignedInUser } from '../http/auth.js';
 import type { ApiRouteRegistrar } from '../http/context.js';
 import { parseRequestInput } from '../http/validation.js';
 
@@ -45,7 +45,7 @@ export const remoteUrlProxyRoutes: ApiRouteRegistrar<'options' | 'clock'> = (app
     method: ['GET', 'HEAD'],
     url: '/api/proxy',
     async handler(request, reply) {
-      const { account } = requireAccount(request);
+      const { account } = requireSignedInUser(request);
       const { url } = parseRequestInput(query, request.query);
       const { range } = parseRequestInput(requestHeaders, request.headers);
       const urlError = (reason: string) => uploadErrors('by-url', { url: formatRedactedUrl(new URL(url)), reason });

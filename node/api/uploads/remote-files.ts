@@ -10,7 +10,7 @@ import {
   parseFileSourceUri,
 } from '../../data/file-sources/file-sources.js';
 import { listFileSource } from '../../data/file-sources/sources.js';
-import { requireAccount } from '../http/auth.js';
+import { requireSignedInUser } from '../http/auth.js';
 import type { ApiRouteRegistrar } from '../http/context.js';
 import { booleanParam, integerParam, parseRequestInput, stringListParam } from '../http/validation.js';
 import { getCallerFileSources } from './allowed-sources.js';
@@ -40,13 +40,13 @@ export const remoteFileRoutes: ApiRouteRegistrar<'options' | 'clock'> = (app, de
   const { clock } = deps;
 
   app.get('/api/remote_files/plugins', async (request) => {
-    const sources = getCallerFileSources(deps, requireAccount(request));
+    const sources = getCallerFileSources(deps, requireSignedInUser(request));
     const { include_kind: wanted, exclude_kind: unwanted = [] } = parseRequestInput(pluginsQuery, request.query);
     return (wanted?.includes(KIND) ?? true) && !unwanted.includes(KIND) ? sources.map(pluginOf) : [];
   });
 
   app.get('/api/remote_files', async (request, reply) => {
-    const sources = getCallerFileSources(deps, requireAccount(request));
+    const sources = getCallerFileSources(deps, requireSignedInUser(request));
     const query = parseRequestInput(listQuery, request.query);
     if (!query.target.includes('://')) {
       throw uploadErrors('not-offered', {

@@ -42,7 +42,7 @@ export async function listFileSourceFolder(
 ): Promise<FileSourceFileToUpload[]> {
   const { entries, total } = await listFileSource(deps, place, { recursive, offset: 0, limit: 2 * UPLOAD_ITEMS_MAX });
   const files = entries.filter(({ isFolder }) => !isFolder);
-  if (total > entries.length || files.length > UPLOAD_ITEMS_MAX) throw tooManyFilesError();
+  if (total > entries.length || files.length > UPLOAD_ITEMS_MAX) throw createTooManyUploadFilesError();
   const depth = place.path === '' ? 0 : place.path.split('/').length;
   return files.map(({ path }) => {
     const names = path.split('/').slice(depth);
@@ -69,7 +69,7 @@ export function findFileSourceForPath(
   });
 }
 
-export function tooManyFilesError() {
+export function createTooManyUploadFilesError() {
   return uploadErrors('bad-request', { reason: `it names more than ${UPLOAD_ITEMS_MAX} files` });
 }
 
@@ -132,7 +132,7 @@ class Expansion {
     const { url: ____, ...others } = rest;
     const found = await listFileSourceFolder(this.deps, parseFileSourceUri(this.sources, uri), true);
     this.files += found.length;
-    if (this.files > UPLOAD_ITEMS_MAX) throw tooManyFilesError();
+    if (this.files > UPLOAD_ITEMS_MAX) throw createTooManyUploadFilesError();
     if (found.length === 0) throw uploadErrors('bad-request', { reason: 'the folder has no files' });
     const { link_data_only: link } = others;
     return { ...others, elements: nested(found, link === undefined ? {} : { link_data_only: link }) };

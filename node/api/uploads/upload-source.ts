@@ -1,7 +1,7 @@
 /** Parses the source of an upload's content. Uploaded files are referenced by index, which the route resolves. */
 import { z } from 'zod';
 import { uploadErrors } from '../../data/datasets/errors.js';
-import { BASE64_URL_SCHEME } from '../../data/datasets/origin-uri.js';
+import { INLINE_BASE64_URL_SCHEME } from '../../data/datasets/origin-uri.js';
 import { isFileSourceUri } from '../../data/file-sources/file-sources.js';
 import { truncateUrlForMessage } from '../../jobs/upload/plan.js';
 import type { PlannedUploadSource } from '../../jobs/upload/planned-item.js';
@@ -72,8 +72,8 @@ export function parseUploadSource(one: z.output<typeof sourceSchema>, nextFile: 
  */
 export function parseUrlUploadSource(text: string, headers: Record<string, string> = {}): PlannedUploadSource {
   const trimmed = text.trim();
-  if (trimmed.toLowerCase().startsWith(BASE64_URL_SCHEME)) {
-    return { kind: 'text', text: Buffer.from(trimmed.slice(BASE64_URL_SCHEME.length), 'base64') };
+  if (trimmed.toLowerCase().startsWith(INLINE_BASE64_URL_SCHEME)) {
+    return { kind: 'text', text: Buffer.from(trimmed.slice(INLINE_BASE64_URL_SCHEME.length), 'base64') };
   }
   if (isFileSourceUri(trimmed)) return { kind: 'url', url: trimmed };
   if (trimmed.length > 10_000 || resolveDownloadUrl(trimmed) === undefined) {

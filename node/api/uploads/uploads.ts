@@ -23,7 +23,7 @@ import { collectionDetailed } from '../serializers/collection.js';
 import { serializeDatasetDetails, withOutputName } from '../serializers/dataset.js';
 import { serializeJobSummary } from '../serializers/job.js';
 import { type FileSourceAccessDeps, getCallerFileSources } from './allowed-sources.js';
-import { planFetchTargets, uploadReferenceSchema } from './fetch-request.js';
+import { planFetchTargets, resumableUploadRefSchema } from './fetch-request.js';
 import { expandServerFileTargets } from './server-files.js';
 import { rewriteTusResponse } from './tus-responses.js';
 
@@ -148,7 +148,7 @@ export async function resolveUploadItems(
           });
         }
         const { session_id: session, name } = parseRequestInput(
-          uploadReferenceSchema,
+          resumableUploadRefSchema,
           parseJsonField(fields[field], field),
         );
         file = await deps.uploads.claim(caller.account, session, name ?? undefined);

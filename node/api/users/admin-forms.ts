@@ -2,7 +2,7 @@
 import { z } from 'zod';
 import { pluralise } from '../../../protocol/runtime/text/amounts.js';
 import { runAdminActionOnUser } from '../../accounts/administration/user-actions.js';
-import type { Group, Role } from '../../accounts/roles.js';
+import type { Role, UserGroup } from '../../accounts/roles.js';
 import { requireAdmin } from '../http/auth.js';
 import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors, requireFound } from '../http/errors.js';
@@ -124,7 +124,7 @@ function userForms(accounts: Accounts, passwords: ApiDeps['passwords'], log: Api
 function groupForms(accounts: Accounts): AdminForm[] {
   const { roles } = accounts;
   const role = (id: string): Role => requireFound(roles.get(id), 'role', id);
-  const group = (id: string): Group => requireFound(roles.group(id), 'group', id);
+  const group = (id: string): UserGroup => requireFound(roles.group(id), 'group', id);
   const withRole = (id: string) =>
     roles
       .listGroups({ deleted: false })

@@ -8,7 +8,7 @@ import { describeError, isDomainError } from '../../../protocol/runtime/errors.j
 import type { PendingSignUpRequirement } from '../../accounts/admission/admission.js';
 import { EMAIL_VERIFICATION_PATH } from '../../accounts/admission/email-verification.js';
 import { accountErrors } from '../../accounts/errors.js';
-import { isAnonymousCaller, rejectCrossSiteForm, requireAccount, requireAdmin } from '../http/auth.js';
+import { isAnonymousCaller, rejectCrossSiteForm, requireAdmin, requireSignedInUser } from '../http/auth.js';
 import type { ApiCaller, ApiDeps } from '../http/context.js';
 import { sendFormPage } from '../http/form-page.js';
 import { isPageLoad, toSafeRedirectPath } from '../http/moved.js';
@@ -73,7 +73,7 @@ export const emailAndTermsRoutes: ApiRouteModuleInstaller = (app, context) => {
   });
 
   app.post(TERMS_PATH, SKIP_EMAIL_AND_TERMS_CHECK, async (request, reply) => {
-    const caller = requireAccount(request);
+    const caller = requireSignedInUser(request);
     const form = parseRequestInput(termsForm, request.body);
     rejectCrossSiteForm(request, context, server, form.session_csrf_token);
     // If the terms changed while the page was open, the next page shows the new ones.
@@ -89,7 +89,7 @@ export const emailAndTermsRoutes: ApiRouteModuleInstaller = (app, context) => {
     try {
       if (verification === undefined) throw accountErrors('bad-verification');
       await verification.confirm(
-        requireAccount(request).account,
+        requireSignedInUser(request).account,
         parseRequestInput(activateQuery, request.query).token,
       );
     } catch (error) {
@@ -115,7 +115,7 @@ export const emailAndTermsRoutes: ApiRouteModuleInstaller = (app, context) => {
   };
 
   app.post(RESEND_VERIFICATION_PATH, SKIP_EMAIL_AND_TERMS_CHECK, async (request, reply) => {
-    const sending = resend(request, () => requireAccount(request).account);
+    const sending = resend(request, () => requireSignedInUser(request).account);
     if (!request.headers.accept?.includes('text/html')) return sending;
     try {
       return sendFormPage(reply, renderMessagePage('Check your e-mail', (await sending).message));

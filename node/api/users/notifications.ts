@@ -8,13 +8,13 @@ import { runAdminActionOnUser } from '../../accounts/administration/user-actions
 import type { BroadcastNotification } from '../../accounts/notifications/broadcasts.js';
 import { getNotificationPreferences } from '../../accounts/notifications/notifications.js';
 import {
-  broadcastContentSchema,
+  broadcastNotificationContentSchema,
   messageNotificationSchema,
   NOTIFICATION_CATEGORIES,
   notificationPreferencesSchema,
   notificationVariantSchema,
 } from '../../accounts/notifications/schemas.js';
-import { requireAccount, requireAdmin } from '../http/auth.js';
+import { requireAdmin, requireSignedInUser } from '../http/auth.js';
 import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { entityId, entityIdParam, integerParam, parseRequestInput } from '../http/validation.js';
@@ -49,13 +49,13 @@ const messageBody = z.object({
 const broadcastBody = z.object({
   source,
   variant: notificationVariantSchema,
-  content: broadcastContentSchema,
+  content: broadcastNotificationContentSchema,
   ...times,
 });
 const broadcastChange = broadcastBody.partial().extend({
   source: source.nullish(),
   variant: notificationVariantSchema.nullish(),
-  content: broadcastContentSchema.nullish(),
+  content: broadcastNotificationContentSchema.nullish(),
 });
 const changes = z.object({ seen: z.boolean().nullish(), deleted: z.boolean().nullish() });
 const listQuery = z.object({
@@ -124,23 +124,23 @@ export const notificationRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   });
 
   app.put('/api/notifications', async (request): Promise<Schemas['NotificationsBatchUpdateResponse']> => {
-    const { account } = requireAccount(request);
+    const { account } = requireSignedInUser(request);
     const body = parseRequestInput(z.object({ notification_ids: ids, changes }), request.body);
     return { updated_count: await notifications.change(account, body.notification_ids, body.changes) };
   });
   app.delete('/api/notifications', async (request): Promise<Schemas['NotificationsBatchUpdateResponse']> => {
-    const { account } = requireAccount(request);
+    const { account } = requireSignedInUser(request);
     const { notification_ids } = parseRequestInput(z.object({ notification_ids: ids }), request.body);
     return { updated_count: await notifications.change(account, notification_ids, { deleted: true }) };
   });
 
   app.get('/api/notifications/preferences', async (request, reply) => {
-    const { view } = requireAccount(request);
+    const { view } = requireSignedInUser(request);
     reply.header('supported-channels', mail.isOn ? 'push,email' : 'push');
     return { preferences: getNotificationPreferences(view) } satisfies Schemas['UserNotificationPreferences'];
   });
   app.put('/api/notifications/preferences', async (request): Promise<Schemas['UserNotificationPreferences']> => {
-    const { account } = requireAccount(request);
+    const { account } = requireSignedInUser(request);
     const requested = parseRequestInput(
       z.object({ preferences: notificationPreferencesSchema }),
       request.body,
@@ -188,16 +188,16 @@ export const notificationRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     return found;
   };
   app.get('/api/notifications/:id', async (request) =>
-    serializeNotification(requireNotification(requireAccount(request).view, entityIdParam(request.params))),
+    serializeNotification(requireNotification(requireSignedInUser(request).view, entityIdParam(request.params))),
   );
   app.put('/api/notifications/:id', async (request, reply) => {
-    const { account, view } = requireAccount(request);
+    const { account, view } = requireSignedInUser(request);
     const { id } = requireNotification(view, entityIdParam(request.params));
     await notifications.change(account, [id], parseRequestInput(changes, request.body));
     return reply.code(204).send();
   });
   app.delete('/api/notifications/:id', async (request, reply) => {
-    const { account, view } = requireAccount(request);
+    const { account, view } = requireSignedInUser(request);
     const { id } = requireNotification(view, entityIdParam(request.params));
     await notifications.change(account, [id], { deleted: true });
     return reply.code(204).send();

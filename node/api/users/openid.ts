@@ -7,7 +7,7 @@ import type { SignInResult } from '../../accounts/accounts.js';
 import { listLinkedIdentities } from '../../accounts/auth/identities.js';
 import { accountErrors } from '../../accounts/errors.js';
 import { isNetworkWideUrlUnreachable } from '../entrance/requests.js';
-import { completeSignIn, cookieOptions, isAnonymousCaller, requireAccount } from '../http/auth.js';
+import { completeSignIn, cookieOptions, isAnonymousCaller, requireSignedInUser } from '../http/auth.js';
 import { renderInterstitialPage } from '../http/entry-page.js';
 import { readForm, releaseUploadedFiles } from '../http/form-body.js';
 import { beginSignInHandOff, deferSignInHandOff, getVerifiedOwnUrl } from '../http/hand-off.js';
@@ -41,7 +41,7 @@ export const openIdRoutes: ApiRouteModuleInstaller = (app, context) => {
   };
 
   app.get('/authnz', async (request) =>
-    listLinkedIdentities(requireAccount(request).view).map(({ id, provider, email }) => ({
+    listLinkedIdentities(requireSignedInUser(request).view).map(({ id, provider, email }) => ({
       id,
       provider,
       email,
@@ -122,7 +122,7 @@ export const openIdRoutes: ApiRouteModuleInstaller = (app, context) => {
 
   for (const url of ['/authnz/:provider/disconnect', '/authnz/:provider/disconnect/:email']) {
     app.delete(url, async (request) => {
-      const { account } = requireAccount(request);
+      const { account } = requireSignedInUser(request);
       const provider = providerOf(request);
       context.accounts.admission.require({ action: 'unlink-identity' }, account);
       if ((await identities.unlink(account, provider)) === 0) throw accountErrors('no-identity', { provider });

@@ -3,7 +3,7 @@ import type { components } from '@galaxyproject/galaxy-api-client';
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { AccountView } from '../../../protocol/account/records.js';
-import type { Group, Role } from '../../accounts/roles.js';
+import type { Role, UserGroup } from '../../accounts/roles.js';
 import { requireAdmin, requireAuthenticated } from '../http/auth.js';
 import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors, requireDeleted, requireFound } from '../http/errors.js';
@@ -99,7 +99,7 @@ export const roleRoutes: ApiRouteRegistrar<'accounts'> = (app, { accounts }) => 
     return [serializeGroup(await roles.createGroup(fields, { ownRole: body.auto_create_role ?? false }))];
   });
 
-  const group = (request: FastifyRequest): Group => {
+  const group = (request: FastifyRequest): UserGroup => {
     requireAdmin(request);
     const id = entityIdParam(request.params);
     return requireFound(roles.group(id), 'group', id);
@@ -217,7 +217,7 @@ export function serializeRole({ id, name, description, type }: NamedRole): RoleR
   return { model_class: 'Role', id, name, description, type, url: `/api/roles/${id}` };
 }
 
-function serializeGroup({ id, name, deleted }: Group): GroupResponse & { deleted: boolean } {
+function serializeGroup({ id, name, deleted }: UserGroup): GroupResponse & { deleted: boolean } {
   const url = `/api/groups/${id}`;
   return { model_class: 'Group', id, name, deleted, url, users_url: `${url}/users`, roles_url: `${url}/roles` };
 }

@@ -5,7 +5,7 @@ import type { FastifyInstance, FastifyRequest } from 'fastify';
 import { runAdminActionOnUser, sendAdminActionToHome } from '../../accounts/administration/user-actions.js';
 import { accountErrors } from '../../accounts/errors.js';
 import { accountHomeErrors } from '../../network/homes/home-errors.js';
-import { isUnproxiedRequest } from '../http/administration.js';
+import { isDirectClientRequest } from '../http/administration.js';
 import { recheckCredentials } from '../http/auth.js';
 import type { ApiDeps } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
@@ -58,7 +58,7 @@ export function userApiKeyRoutes(app: FastifyInstance, deps: Pick<ApiDeps, 'acco
   app.get('/api/authenticate/baseauth', async (request) => {
     const { login, password } = parseBasicAuth(request);
     const { account, here } = await accounts.signIn({ login, password, from: request.clientAddress });
-    if (!here && !(accounts.isAdmin(account) && isUnproxiedRequest(request))) throw accountErrors('elsewhere');
+    if (!here && !(accounts.isAdmin(account) && isDirectClientRequest(request))) throw accountErrors('elsewhere');
     const { record } = await accounts.administration.user(account);
     if (record.deleted) throw accountErrors('deleted');
     const newest = await accounts.keys.newest(account);

@@ -9,14 +9,14 @@ import { runAdminActionOnUser } from '../../accounts/administration/user-actions
 import { SignInThrottle } from '../../accounts/auth/attempts.js';
 import { accountErrors } from '../../accounts/errors.js';
 import { isNetworkWideUrlUnreachable } from '../entrance/requests.js';
-import { isAdminPage, isUnproxiedRequest } from '../http/administration.js';
+import { isAdminPage, isDirectClientRequest } from '../http/administration.js';
 import {
   clearSessionCookie,
   completeSignIn,
   hasCsrfToken,
   rejectCrossSiteForm,
   rejectCrossSiteRequest,
-  requireAccount,
+  requireSignedInUser,
   SHARING_LINKS_COOKIE,
   setSessionCookie,
 } from '../http/auth.js';
@@ -71,7 +71,7 @@ export const userLegacyRoutes: ApiRouteModuleInstaller = (app, context) => {
     target: string | null | undefined,
   ): Promise<string | null> => {
     const to = parseLocalRedirectPath(target);
-    if (!here && isAdminPage(to) && accounts.isAdmin(account) && isUnproxiedRequest(request)) return to ?? null;
+    if (!here && isAdminPage(to) && accounts.isAdmin(account) && isDirectClientRequest(request)) return to ?? null;
     const network = server.networkUrl?.();
     if (network === undefined || handOff === undefined) {
       if (!here) throw accountErrors('elsewhere');
@@ -177,7 +177,7 @@ export const userLegacyRoutes: ApiRouteModuleInstaller = (app, context) => {
       await getRedirect(request, reply, signedIn, undefined);
       await completeSignIn(request, reply, signedIn, context);
     } else {
-      const { account } = requireAccount(request);
+      const { account } = requireSignedInUser(request);
       await accounts.changePassword(account, { current: current ?? '', password, confirm: confirm ?? null });
       setSessionCookie(request, reply, (await accounts.openSession(account)).token, context);
     }

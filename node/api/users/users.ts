@@ -16,7 +16,7 @@ import type { Accounts } from '../../accounts/accounts.js';
 import { runAdminActionOnUser } from '../../accounts/administration/user-actions.js';
 import { accountErrors } from '../../accounts/errors.js';
 import type { AccountScanFilter } from '../../accounts/homed-accounts.js';
-import { requireAccount, requireAdmin, requireAuthenticated } from '../http/auth.js';
+import { requireAdmin, requireAuthenticated, requireSignedInUser } from '../http/auth.js';
 import type { ApiCaller, ApiDeps } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { sendJsonString } from '../http/text.js';
@@ -156,7 +156,7 @@ export function userRoutes(app: FastifyInstance, deps: Pick<ApiDeps, 'accounts' 
   // The same no-op recalculation for the caller's own account.
   for (const path of ['/api/users/current/recalculate_disk_usage', '/api/users/recalculate_disk_usage']) {
     app.put(path, async (request, reply) => {
-      requireAccount(request);
+      requireSignedInUser(request);
       return reply.code(204).send();
     });
   }
@@ -185,7 +185,7 @@ export function userRoutes(app: FastifyInstance, deps: Pick<ApiDeps, 'accounts' 
  */
 export function requireSelfOrAdmin(request: FastifyRequest): string {
   const caller = requireAuthenticated(request);
-  if (isCurrent(request)) return requireAccount(request).account;
+  if (isCurrent(request)) return requireSignedInUser(request).account;
   const account = entityIdParam(request.params);
   if (account !== caller.account && !caller.admin) throw apiErrors('no-access', { what: 'user' });
   if (account !== caller.account) request.usesAdminRights = true;

@@ -5,7 +5,7 @@ import { applyOffsetAndLimit } from '../../data/histories/query.js';
 import { type GalaxyPageContent, getPageRevision } from '../../data/pages/pages.js';
 import { unescapeActiveMarkup } from '../../formats/markup/inert-text.js';
 import { buildReportPageText } from '../../workflows/invocations/report.js';
-import { requireAccount } from '../http/auth.js';
+import { requireSignedInUser } from '../http/auth.js';
 import type { ApiRouteRegistrar } from '../http/context.js';
 import { filterAndSortShareables, listVisibleShareables } from '../http/shareable-lists.js';
 import { normalizedTagListSchema } from '../http/tag-texts.js';
@@ -44,7 +44,7 @@ export const pageRoutes: ApiRouteRegistrar<'pages' | 'histories' | 'invocations'
 ) => {
   const readable = (request: FastifyRequest) => pages.shown.readable(request.caller, entityIdParam(request.params));
   const own = async (request: FastifyRequest) => {
-    const caller = requireAccount(request);
+    const caller = requireSignedInUser(request);
     await pages.shown.changeable(caller, entityIdParam(request.params));
     return caller;
   };
@@ -60,7 +60,7 @@ export const pageRoutes: ApiRouteRegistrar<'pages' | 'histories' | 'invocations'
   });
 
   app.post('/api/pages', async (request) => {
-    const { account, view } = requireAccount(request);
+    const { account, view } = requireSignedInUser(request);
     const {
       title,
       slug,

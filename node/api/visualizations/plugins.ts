@@ -4,7 +4,7 @@ import { z } from 'zod';
 import type { ComputedDatasetState } from '../../data/datasets/item-info.js';
 import {
   buildInitialVisualizationConfig,
-  createReferenceGenomeLookup,
+  createReferenceGenomeDatasetLookup,
 } from '../../data/visualizations/initial-config.js';
 import { canPluginShowDatatype } from '../../data/visualizations/plugin-xml.js';
 import { requireUserOrAnonymousAccount } from '../http/auth.js';
@@ -66,7 +66,7 @@ export const visualizationPluginRoutes: ApiRouteRegistrar<Uses> = (app, deps) =>
       const config = buildInitialVisualizationConfig(
         plugin.name,
         facts,
-        createReferenceGenomeLookup(datasets, view, mayRead),
+        createReferenceGenomeDatasetLookup(datasets, view, mayRead),
         deps.tables,
       );
       return sendVisualization(reply, plugin, { id: null, title: facts.record.name, config });

@@ -11,7 +11,7 @@ import { buildContentSecurityPolicy, CSP_HEADER } from '../../../protocol/runtim
 import { escapeHtml } from '../../../protocol/runtime/text/text.js';
 import { removeRemoteGenomeOption, usesHistoryGenome } from '../../data/visualizations/initial-config.js';
 import { toGalaxyErrorResponse } from '../http/errors.js';
-import { getPluginStaticPath, type VisualizationPluginResponse } from '../serializers/plugin.js';
+import { getVisualizationPluginStaticPath, type VisualizationPluginResponse } from '../serializers/plugin.js';
 
 export interface VisualizationPageData {
   title: string;
@@ -94,7 +94,7 @@ function sendProblem(reply: FastifyReply, status: number, message: string): Fast
  * Returns the URL of a plugin's file. The path is normalised, because some plugins refer to another plugin's script.
  */
 function fileOf(name: string, path: string): string {
-  return escapeHtml(posix.normalize(`/${getPluginStaticPath(name)}/${path}`));
+  return escapeHtml(posix.normalize(`/${getVisualizationPluginStaticPath(name)}/${path}`));
 }
 
 function send(

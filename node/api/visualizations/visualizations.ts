@@ -8,14 +8,14 @@ import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import type { AccountView } from '../../../protocol/account/records.js';
-import { parseNestedJson } from '../../../protocol/runtime/input/json.js';
+import { parseEmbeddedJsonString } from '../../../protocol/runtime/input/json.js';
 import { applyOffsetAndLimit } from '../../data/histories/query.js';
-import { extractEmbeddedIds } from '../../data/sharing/references.js';
+import { extractEmbeddedGalaxyItemIds } from '../../data/sharing/references.js';
 import type { SavedVisualization } from '../../data/visualizations/saved.js';
 import { savedVisualizationErrors } from '../../data/visualizations/saved.js';
 import { unescapeActiveMarkup } from '../../formats/markup/inert-text.js';
 import { listGenomeBuildOptions } from '../datasets/genomes.js';
-import { requireAccount } from '../http/auth.js';
+import { requireSignedInUser } from '../http/auth.js';
 import type { ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { filterAndSortShareables, listVisibleShareables } from '../http/shareable-lists.js';
@@ -98,9 +98,9 @@ export const visualizationRoutes: ApiRouteRegistrar<Uses> = (
     };
     const config = saved.get(view, record.id).revisions.at(-1)?.config ?? {};
     // Reject references to the importer's private data: sharing the copy would expose any ids that the author planted.
-    const own = requireAccount(request).view;
+    const own = requireSignedInUser(request).view;
     const known = histories.items.visibleTo({ view, admin: false, request: request.id }, own);
-    for (const id of extractEmbeddedIds(JSON.stringify(config))) {
+    for (const id of extractEmbeddedGalaxyItemIds(JSON.stringify(config))) {
       const kinds = ['dataset', 'collection', 'job', 'history', 'workflow', 'page', 'visualization'] as const;
       if (kinds.some((kind) => own.get(kind, id) && !known.get(kind, id)))
         throw savedVisualizationErrors('names-private-data');
@@ -120,7 +120,7 @@ export const visualizationRoutes: ApiRouteRegistrar<Uses> = (
   });
 
   app.post('/api/visualizations', async (request) => {
-    const { account } = requireAccount(request);
+    const { account } = requireSignedInUser(request);
     const { import_id: original } = parseRequestInput(importQuery, request.query);
     if (original) return { id: await copy(request, account, original) };
     const body = parseRequestInput(createBody, request.body);
@@ -145,7 +145,7 @@ export const visualizationRoutes: ApiRouteRegistrar<Uses> = (
   });
 
   app.put('/api/visualizations/:id', async (request, reply) => {
-    const caller = requireAccount(request);
+    const caller = requireSignedInUser(request);
     const { account } = caller;
     const id = entityIdParam(request.params);
     await saved.shown.changeable(caller, id);
@@ -176,12 +176,12 @@ export const visualizationRoutes: ApiRouteRegistrar<Uses> = (
 
   // Legacy routes behind the client's "Edit Attributes" page for visualisations.
   app.get('/visualization/edit', async (request) => {
-    const caller = requireAccount(request);
+    const caller = requireSignedInUser(request);
     const { id } = await saved.shown.changeable(caller, parseRequestInput(idQuery, request.query).id);
     return editForm(saved.get(caller.view, id), caller.view);
   });
   app.put('/visualization/edit', async (request) => {
-    const caller = requireAccount(request);
+    const caller = requireSignedInUser(request);
     const { id } = await saved.shown.changeable(caller, parseRequestInput(idQuery, request.query).id);
     const { dbkey, slug, annotation, ...rest } = parseRequestInput(editBody, request.body);
     const change = { ...rest, annotation: annotation ?? null, genomeBuild: dbkey ?? null, ...(slug ? { slug } : {}) };
@@ -218,7 +218,7 @@ function editForm({ record }: SavedVisualization, view: AccountView): object {
 }
 
 function readObject(text: string, context: z.RefinementCtx): Record<string, JsonValue> {
-  const value = parseNestedJson(text, 'The JSON of the request', JSON_DEPTH_MAX) as JsonValue | undefined;
+  const value = parseEmbeddedJsonString(text, 'The JSON of the request', JSON_DEPTH_MAX) as JsonValue | undefined;
   if (typeof value === 'object' && value !== null && !Array.isArray(value)) return value;
   context.addIssue({ code: 'custom', message: 'must be a JSON object' });
   return z.NEVER;

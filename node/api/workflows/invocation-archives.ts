@@ -37,7 +37,7 @@ import {
   toExportOptions,
   toPreparedDownload,
 } from '../histories/store-download.js';
-import { requireAccount } from '../http/auth.js';
+import { requireSignedInUser } from '../http/auth.js';
 import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { getCallerFairShare } from '../http/request-share.js';
 import { booleanParam, entityId, entityIdParam, parseRequestInput } from '../http/validation.js';
@@ -69,7 +69,7 @@ export const invocationArchiveRoutes: ApiRouteRegistrar<
   const { invocations, histories, workflows } = deps;
 
   app.post('/api/invocations/from_store', async (request, reply) => {
-    const caller = requireAccount(request);
+    const caller = requireSignedInUser(request);
     const input = parseRequestInput(fromStoreBody, request.body);
     const history = await histories.target(caller.view, input.history_id);
     const store = await loadModelStoreFromBody(
@@ -93,7 +93,7 @@ export const invocationArchiveRoutes: ApiRouteRegistrar<
   });
 
   app.post('/api/invocations/:invocation/prepare_store_download', async (request) => {
-    const { view } = requireAccount(request);
+    const { view } = requireSignedInUser(request);
     const { record } = invocations.get(view, entityIdParam(request.params, 'invocation'));
     const input = parseRequestInput(body, request.body ?? {});
     const format = FORMATS[input.model_store_format ?? 'tar.gz'];
@@ -103,7 +103,7 @@ export const invocationArchiveRoutes: ApiRouteRegistrar<
   });
 
   app.post('/api/invocations/:invocation/write_store', async (request) => {
-    invocations.get(requireAccount(request).view, entityIdParam(request.params, 'invocation'));
+    invocations.get(requireSignedInUser(request).view, entityIdParam(request.params, 'invocation'));
     return rejectFileSourceExport(request.body);
   });
 };

@@ -2,21 +2,20 @@
 import { z } from 'zod';
 import { buildInvocationErrorReport } from '../../workflows/invocations/error-report.js';
 import { invocationErrors } from '../../workflows/invocations/errors.js';
-import { requireAccount } from '../http/auth.js';
+import { requireSignedInUser } from '../http/auth.js';
 import type { ApiRouteRegistrar } from '../http/context.js';
 import { entityIdParam, parseRequestInput } from '../http/validation.js';
 
 const body = z.object({ message: z.string().max(16_384).nullish() });
 const REPORT_LIFETIME_MS = 7 * 24 * 3_600_000;
 
-export const invocationReportRoutes: ApiRouteRegistrar<'invocations' | 'options' | 'mail' | 'clock' | 'siteUrl'> = (
-  app,
-  deps,
-) => {
+export const invocationErrorReportRoutes: ApiRouteRegistrar<
+  'invocations' | 'options' | 'mail' | 'clock' | 'siteUrl'
+> = (app, deps) => {
   const { invocations, options, mail, clock, siteUrl } = deps;
 
   app.post('/api/invocations/:invocation/error', async (request, reply) => {
-    const { view } = requireAccount(request);
+    const { view } = requireSignedInUser(request);
     const invocation = invocations.get(view, entityIdParam(request.params, 'invocation'));
     const { message } = parseRequestInput(body, request.body ?? {});
     const to = options['mail.reportsTo'];

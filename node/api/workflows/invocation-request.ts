@@ -5,9 +5,9 @@ import { z } from 'zod';
 import type { DraftLogEntry, JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import type { AccountView, InvocationInput } from '../../../protocol/account/records.js';
 import { assertJsonWithinBudget } from '../../../protocol/runtime/input/json.js';
-import { InputLimitTracker } from '../../../protocol/runtime/input/limits.js';
+import { UntrustedInputLimitTracker } from '../../../protocol/runtime/input/limits.js';
 import { deriveEntityId } from '../../../protocol/wire/ids.js';
-import { createToolContext } from '../../jobs/submit/tool-context.js';
+import { createToolParameterDataLookup } from '../../jobs/submit/tool-context.js';
 import { checkUploadCollectionShape } from '../../jobs/upload/plan.js';
 import { parseDataReferences } from '../../toolbox/parameters/data-reference.js';
 import { buildToolInstallHint } from '../../toolbox/shed/names.js';
@@ -20,9 +20,9 @@ import type { NewInvocation } from '../../workflows/invocations/invocations.js';
 import { expandInvocationRequest, type NormalizedInvocationRequest } from '../../workflows/invocations/request.js';
 import { findStepTool } from '../../workflows/invocations/step-run.js';
 import { validateWorkflowParameters } from '../../workflows/invocations/validate-steps.js';
-import { isDataDefault } from '../../workflows/step-defaults.js';
+import { isFileOrCollectionDefault } from '../../workflows/step-defaults.js';
 import { buildWorkflowVersionDrafts, loadWorkflowDefinition } from '../../workflows/versions.js';
-import { requireAccount } from '../http/auth.js';
+import { requireSignedInUser } from '../http/auth.js';
 import type { ApiDeps } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { failBackIfToolsMissing, listWorkflowToolRefs } from '../http/seek-tools.js';
@@ -75,7 +75,7 @@ export async function prepareInvocations(
   request: FastifyRequest,
   id: string,
 ): Promise<PreparedInvocations> {
-  const caller = requireAccount(request);
+  const caller = requireSignedInUser(request);
   const payload = parseRequestInput(body, request.body);
   const { view, record } = await deps.workflows.readable(request.caller, id);
   const { versions } = deps.workflows.get(view, record.id);
@@ -92,7 +92,7 @@ export async function prepareInvocations(
   const replacements = replacementsIn(payload);
   const isTold = wantsNotice(payload);
   // Validate all runs before creating anything for any of them.
-  const context = createToolContext(caller.view, '', deps);
+  const context = createToolParameterDataLookup(caller.view, '', deps);
   for (const run of runs) {
     await checkDataInputs(deps, caller, definition, run);
     validateWorkflowParameters(deps.toolbox, caller.view, context, definition, run.parameters, {
@@ -238,7 +238,7 @@ async function historyFor(
 /** Checks that each data input refers to an existing dataset or collection of the right kind. */
 async function checkDataInputs(
   deps: Pick<ApiDeps, 'histories'>,
-  caller: ReturnType<typeof requireAccount>,
+  caller: ReturnType<typeof requireSignedInUser>,
   { steps }: WorkflowDefinition,
   { inputs }: NormalizedInvocationRequest,
 ): Promise<void> {
@@ -286,11 +286,11 @@ function wrongKind(
 /** Validates the URLs and datatypes of remote inputs before anything is fetched. */
 async function checkRemoteData(
   deps: Pick<ApiDeps, InvocationRequestDepKeys>,
-  caller: ReturnType<typeof requireAccount>,
+  caller: ReturnType<typeof requireSignedInUser>,
   runs: readonly NormalizedInvocationRequest[],
 ): Promise<void> {
   // Share one size budget across all runs, because a batch repeats the workflow's default data for each.
-  const budget = new InputLimitTracker('request', 'The data to fetch');
+  const budget = new UntrustedInputLimitTracker('request', 'The data to fetch');
   for (const { inputs, parameters } of runs) {
     for (const value of [inputs, ...Object.values(parameters)].flatMap(Object.values)) {
       const remote = remoteInput(value);
@@ -336,7 +336,7 @@ async function resolveDataInput(
   { history, isCopied }: { history: string; isCopied: boolean },
 ): Promise<InvocationInput> {
   const { histories, datasets, collections, libraries } = deps;
-  const caller = requireAccount(request);
+  const caller = requireSignedInUser(request);
   const remote = remoteInput(value);
   if (remote) return startFetch(deps, caller, history, remote);
   const place = libraryDataset(value);
@@ -369,12 +369,14 @@ function remoteInput(value: JsonValue): UrlDataInput | undefined {
   if (typeof value !== 'object' || value === null || Array.isArray(value)) return undefined;
   if (value.src === 'url')
     return parseRequestInput(urlDataInputSchema, { to_posix_lines: true, ...value, class: 'File' });
-  return value.src === undefined && isDataDefault(value) ? parseRequestInput(urlDataInputSchema, value) : undefined;
+  return value.src === undefined && isFileOrCollectionDefault(value)
+    ? parseRequestInput(urlDataInputSchema, value)
+    : undefined;
 }
 
 async function plannedFetch(
   deps: Pick<ApiDeps, InvocationRequestDepKeys>,
-  caller: ReturnType<typeof requireAccount>,
+  caller: ReturnType<typeof requireSignedInUser>,
   remote: UrlDataInput,
 ) {
   const { items: planned, collections } = planFetchTargets({ targets: toFetchTargets([remote]) });
@@ -386,7 +388,7 @@ async function plannedFetch(
 /** Starts an upload job for an input given by URL. Steps that use the input wait for that job. */
 async function startFetch(
   deps: Pick<ApiDeps, InvocationRequestDepKeys>,
-  caller: ReturnType<typeof requireAccount>,
+  caller: ReturnType<typeof requireSignedInUser>,
   history: string,
   remote: UrlDataInput,
 ): Promise<InvocationInput> {

@@ -12,11 +12,11 @@ import {
   getAllInvocationJobs,
   getExistingStepJobs,
   getUnfinishedInvocationJobs,
-  type Invocation,
+  type ResolvedWorkflowInvocation,
 } from '../../workflows/invocations/progress.js';
 import { buildInvocationReport } from '../../workflows/invocations/report.js';
 import { getLatestWorkflowVersionIds } from '../../workflows/versions.js';
-import { requireAccount, requireAccountOrMasterKey, requireAuthenticated } from '../http/auth.js';
+import { requireAccountOrMasterKey, requireAuthenticated, requireSignedInUser } from '../http/auth.js';
 import type { ApiCaller, ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { booleanParam, entityId, entityIdParam, integerParam, parseRequestInput } from '../http/validation.js';
@@ -62,7 +62,7 @@ type Uses = InvocationRequestDepKeys | 'jobs' | 'invocations' | 'accounts' | 'da
 export const invocationRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   const { invocations, jobs, histories, accounts } = deps;
   /** Loads the invocation in the request path, if the caller may access it. */
-  const found = async (request: FastifyRequest): Promise<Invocation> => {
+  const found = async (request: FastifyRequest): Promise<ResolvedWorkflowInvocation> => {
     const id = entityIdParam(request.params, 'invocation');
     const view = await histories.items.invocationHolder(requireAuthenticated(request), id);
     if (view === undefined) throw invocationErrors('not-found', { what: 'invocation', id });
@@ -94,7 +94,7 @@ export const invocationRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
 
   for (const segment of ['invocations', 'usage']) {
     app.post(`/api/workflows/:workflow/${segment}`, async (request) => {
-      const caller = requireAccount(request);
+      const caller = requireSignedInUser(request);
       const { workflow } = request.params as { workflow: string };
       const { drafts, invocations: wanted, isBatch } = await prepareInvocations(deps, request, workflow);
       const records = await invocations.create(caller.account, wanted, drafts);
@@ -201,7 +201,10 @@ export const invocationRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
  * Returns the steps, including those of subworkflows, that are blocked by something other than unfinished inputs or a
  * lack of free job slots.
  */
-function waitingSteps({ scheduler, jobs }: Pick<ApiDeps, 'scheduler' | 'jobs'>, invocation: Invocation) {
+function waitingSteps(
+  { scheduler, jobs }: Pick<ApiDeps, 'scheduler' | 'jobs'>,
+  invocation: ResolvedWorkflowInvocation,
+) {
   return flattenInvocations(invocation).flatMap((one) =>
     one.definition.steps.flatMap((_, index) => {
       const held = getExistingStepJobs(one, index)
@@ -284,7 +287,7 @@ function createFilter(
   };
 }
 
-function report(invocation: Invocation) {
+function report(invocation: ResolvedWorkflowInvocation) {
   const { view, record, definition } = invocation;
   const name = view.get('workflow', record.workflow)?.name ?? definition.name;
   const markdown = buildInvocationReport(invocation);

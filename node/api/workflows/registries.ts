@@ -9,7 +9,7 @@ import {
   trsToolVersionsSchema,
 } from '../../workflows/registries.js';
 import { createDisconnectSignal } from '../datasets/display.js';
-import { requireAccount } from '../http/auth.js';
+import { requireSignedInUser } from '../http/auth.js';
 import type { ApiRouteRegistrar } from '../http/context.js';
 import { parseJsonField } from '../http/form-body.js';
 import { getCallerFairShare } from '../http/request-share.js';
@@ -33,7 +33,7 @@ export const workflowRegistryRoutes: ApiRouteRegistrar<'options' | 'clock'> = (a
     return parseJsonField(text, 'The registry’s response');
   };
   const namedTool = (request: FastifyRequest) => {
-    requireAccount(request);
+    requireSignedInUser(request);
     const { server, tool } = parseRequestInput(place, request.params);
     const { tool_id_b64_encoded: isCoded } = parseRequestInput(
       z.object({ tool_id_b64_encoded: booleanParam.nullish() }),
@@ -62,7 +62,7 @@ export const workflowRegistryRoutes: ApiRouteRegistrar<'options' | 'clock'> = (a
   });
 
   app.get('/api/trs_search', async (request, reply) => {
-    requireAccount(request);
+    requireSignedInUser(request);
     const { trs_server: server, query } = parseRequestInput(search, request.query);
     return parseRequestInput(
       z.array(trsToolVersionsSchema),

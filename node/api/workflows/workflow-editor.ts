@@ -4,7 +4,7 @@ import type { JsonObject } from '../../../protocol/account/entry.js';
 import { resolveWorkflowDefinition } from '../../workflows/from-editor.js';
 import { normalizeInputStepState, unflattenFormFields } from '../../workflows/input-state.js';
 import { buildEditorStepModel } from '../../workflows/step-model.js';
-import { requireAccount } from '../http/auth.js';
+import { requireSignedInUser } from '../http/auth.js';
 import type { ApiRouteRegistrar } from '../http/context.js';
 import { parseJsonField } from '../http/form-body.js';
 import { parseRequestInput } from '../http/validation.js';
@@ -23,7 +23,7 @@ const moduleBody = z.looseObject({
 
 export const workflowEditorRoutes: ApiRouteRegistrar<WorkflowDepKeys> = (app, deps) => {
   app.post('/api/workflows/build_module', async (request) => {
-    const { view } = requireAccount(request);
+    const { view } = requireSignedInUser(request);
     const body = parseRequestInput(moduleBody, request.body);
     const type = body.type ?? 'tool';
     const sent = (body.tool_state ? parseJsonField(body.tool_state, 'tool_state') : body.inputs) ?? {};

@@ -12,7 +12,7 @@ import {
 import { findExtractionCandidates } from '../../workflows/extractable.js';
 import { readWorkflow } from '../../workflows/read.js';
 import type { Workflow } from '../../workflows/workflows.js';
-import { requireAccount } from '../http/auth.js';
+import { requireSignedInUser } from '../http/auth.js';
 import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { repeatedFieldSchema, sendFormPage } from '../http/form-page.js';
@@ -33,7 +33,7 @@ const names = acceptJsonString(z.array(z.string().max(1024)).max(STEPS_MAX).null
 const numbers = acceptJsonString(z.array(z.coerce.number().int().positive()).max(STEPS_MAX).nullable()).optional();
 const ids = acceptJsonString(z.array(entityId).max(STEPS_MAX).nullable()).optional();
 
-export const extractByHidsSchema = z.object({
+export const extractWorkflowByHidsSchema = z.object({
   workflow_name: name,
   job_ids: ids,
   dataset_hids: numbers,
@@ -63,7 +63,7 @@ export const workflowExtractionRoutes: ApiRouteRegistrar<Uses> = (app, deps) => 
   const { histories } = deps;
 
   app.get('/api/histories/:id/extraction_summary', async (request) => {
-    const { view } = requireAccount(request);
+    const { view } = requireSignedInUser(request);
     const { id } = histories.own(view, entityIdParam(request.params));
     const jobs = new LazyJsonList(await originsOf(deps, view, id), (origin) =>
       serializeExtractionJob(origin, deps.toolbox),
@@ -72,13 +72,13 @@ export const workflowExtractionRoutes: ApiRouteRegistrar<Uses> = (app, deps) => 
   });
 
   app.post('/api/histories/:id/extract_workflow', async (request) => {
-    const { view } = requireAccount(request);
+    const { view } = requireSignedInUser(request);
     const history = histories.own(view, entityIdParam(request.params)).id;
     const { record } = await extractWorkflowByHids(
       deps,
       request,
       history,
-      parseRequestInput(extractByHidsSchema, request.body),
+      parseRequestInput(extractWorkflowByHidsSchema, request.body),
     );
     return { id: record.id };
   });
@@ -98,14 +98,14 @@ export const workflowExtractionRoutes: ApiRouteRegistrar<Uses> = (app, deps) => 
   });
 
   app.get('/workflow/build_from_current_history', async (request, reply) => {
-    const { view } = requireAccount(request);
+    const { view } = requireSignedInUser(request);
     const { history_id: id } = parseRequestInput(z.object({ history_id: entityId.optional() }), request.query);
     const history = id === undefined ? await histories.current(view.account) : histories.own(view, id);
     return sendFormPage(reply, await renderPage(deps, view, history));
   });
 
   app.post('/workflow/build_from_current_history', async (request, reply) => {
-    const { view } = requireAccount(request);
+    const { view } = requireSignedInUser(request);
     const selection = parseRequestInput(form, request.body);
     const history = histories.own(view, selection.history_id);
     const { job_ids: jobs, implicit_collection_jobs_ids: mapped } = selection;
@@ -132,9 +132,9 @@ export async function extractWorkflowByHids(
   deps: Pick<ApiDeps, 'workflows'>,
   request: FastifyRequest,
   history: string,
-  selection: z.output<typeof extractByHidsSchema>,
+  selection: z.output<typeof extractWorkflowByHidsSchema>,
 ): Promise<Workflow> {
-  const { datasets, collections } = requireAccount(request).view.items(history);
+  const { datasets, collections } = requireSignedInUser(request).view.items(history);
   const numbered = (hids: readonly number[], among: readonly { id: string; hid: number; settledHid?: number }[]) => {
     const known = new Map(among.map((one) => [getHistoryItemNumber(one), one.id]));
     return hids.map((hid) => {
@@ -160,7 +160,7 @@ async function extract(
   request: FastifyRequest,
   { jobs, mapped, ...selection }: WorkflowExtractionRequest & { mapped: readonly string[] },
 ): Promise<Workflow> {
-  const { account, view } = requireAccount(request);
+  const { account, view } = requireSignedInUser(request);
   const absent = (what: string, id: string) => apiErrors('not-found', { what, id });
   for (const id of jobs) if (view.get('job', id) === undefined) throw absent('job', id);
   for (const { id } of selection.inputs) {

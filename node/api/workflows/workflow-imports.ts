@@ -4,7 +4,7 @@ import { readFile } from 'node:fs/promises';
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import { runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
-import { BASE64_URL_SCHEME } from '../../data/datasets/origin-uri.js';
+import { INLINE_BASE64_URL_SCHEME } from '../../data/datasets/origin-uri.js';
 import { rejectPrivateUploadUrl } from '../../jobs/upload/plan.js';
 import { fetchText } from '../../remote/text.js';
 import { resolveDownloadUrl } from '../../remote/zip-member.js';
@@ -24,14 +24,14 @@ import { findMissingWorkflowTools } from '../../workflows/step-model.js';
 import { WORKFLOW_BYTES_MAX } from '../../workflows/versions.js';
 import type { Workflow } from '../../workflows/workflows.js';
 import { createDisconnectSignal } from '../datasets/display.js';
-import { requireAccount, requireAdmin } from '../http/auth.js';
+import { requireAdmin, requireSignedInUser } from '../http/auth.js';
 import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { type FormBody, parseJsonField, readForm, releaseUploadedFiles } from '../http/form-body.js';
 import { getCallerFairShare } from '../http/request-share.js';
 import { booleanParam, entityId, parseRequestInput } from '../http/validation.js';
 import { workflowSummary } from '../serializers/workflow.js';
-import { extractByHidsSchema, extractWorkflowByHids } from './workflow-extraction.js';
+import { extractWorkflowByHids, extractWorkflowByHidsSchema } from './workflow-extraction.js';
 import { createEditorStepModelDeps, type WorkflowDepKeys, withDefaultToolVersion } from './workflows.js';
 
 type Uses = WorkflowDepKeys | 'uploads';
@@ -67,7 +67,7 @@ export const workflowImportRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   const { workflows } = deps;
 
   app.post('/api/workflows', async (request, reply) => {
-    requireAccount(request);
+    requireSignedInUser(request);
     const form =
       request.body || request.isMultipart() ? await readForm(request, deps.uploads) : { fields: {}, files: new Map() };
     try {
@@ -95,7 +95,7 @@ export const workflowImportRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   });
 
   app.put('/workflow/create', async (request) => {
-    const { account } = requireAccount(request);
+    const { account } = requireSignedInUser(request);
     const { workflow_name: name, workflow_annotation: annotation } = parseRequestInput(created, request.body);
     if (!name?.trim()) throw apiErrors('bad-parameter', { parameter: 'workflow_name', reason: 'is missing' });
     const definition = readWorkflow({ name, annotation: annotation ?? '', steps: {} });
@@ -132,7 +132,7 @@ async function createFromRequest(
   }
   if (sourceField === 'from_history_id') {
     const { from_history_id: id, dataset_ids, dataset_collection_ids, ...params } = fields;
-    const history = deps.histories.own(requireAccount(request).view, parseRequestInput(entityId, id)).id;
+    const history = deps.histories.own(requireSignedInUser(request).view, parseRequestInput(entityId, id)).id;
     // Despite their names, `dataset_ids` and `dataset_collection_ids` hold history item numbers (hids).
     const numbers = { dataset_hids: dataset_ids, dataset_collection_hids: dataset_collection_ids };
     return summary(
@@ -141,7 +141,7 @@ async function createFromRequest(
         deps,
         request,
         history,
-        parseRequestInput(extractByHidsSchema, { ...params, ...numbers }),
+        parseRequestInput(extractWorkflowByHidsSchema, { ...params, ...numbers }),
       ),
     );
   }
@@ -155,8 +155,8 @@ async function createFromRequest(
   await getCallerFairShare(request).reserve('document');
   if (file)
     return buildImportResponse(deps, request, await add(deps, request, await readFile(file.path, 'utf8'), fields));
-  if (typeof fields.archive_source === 'string' && fields.archive_source.startsWith(BASE64_URL_SCHEME)) {
-    const text = Buffer.from(fields.archive_source.slice(BASE64_URL_SCHEME.length), 'base64').toString('utf8');
+  if (typeof fields.archive_source === 'string' && fields.archive_source.startsWith(INLINE_BASE64_URL_SCHEME)) {
+    const text = Buffer.from(fields.archive_source.slice(INLINE_BASE64_URL_SCHEME.length), 'base64').toString('utf8');
     return buildImportResponse(deps, request, await add(deps, request, text, fields));
   }
   const url = parseRequestInput(z.string().max(4096), fields.archive_source);
@@ -219,7 +219,7 @@ export async function findOrImportWorkflow(
   address: string,
   signal: AbortSignal,
 ): Promise<string> {
-  const { view } = requireAccount(request);
+  const { view } = requireSignedInUser(request);
   const known = [...view.list('workflow')].find(({ source, deleted }) => source === address && !deleted);
   if (known) return newestId(deps.workflows.get(view, known.id));
   await getCallerFairShare(request).reserve('document');
@@ -261,7 +261,7 @@ async function add(
   given: unknown,
   fields: Record<string, unknown>,
 ): Promise<Workflow> {
-  const { account, view } = requireAccount(request);
+  const { account, view } = requireSignedInUser(request);
   const { publish, importable, hidden, import_tools: installsTools } = parseRequestInput(importFlags, fields);
   if (installsTools) requireAdmin(request);
   if (publish && importable === false) {
@@ -284,7 +284,7 @@ async function add(
 
 /** Copies a workflow that the caller may read into the caller's account. */
 async function copy(deps: Pick<ApiDeps, Uses>, request: FastifyRequest, id: string): Promise<Workflow> {
-  const { account } = requireAccount(request);
+  const { account } = requireSignedInUser(request);
   const { view, record } = await deps.workflows.readable(request.caller, id);
   const { definition } = deps.workflows.definition(view, record.id);
   // The subworkflows of the copy are its own: they must not refer to versions in the account of the original.
@@ -306,12 +306,12 @@ async function copy(deps: Pick<ApiDeps, Uses>, request: FastifyRequest, id: stri
 }
 
 function summary(request: FastifyRequest, workflow: Workflow) {
-  return workflowSummary(requireAccount(request).view, workflow);
+  return workflowSummary(requireSignedInUser(request).view, workflow);
 }
 
 /** Builds the import response. It reports missing tools as an error, although the workflow has been saved. */
 function buildImportResponse(deps: Pick<ApiDeps, Uses>, request: FastifyRequest, { record }: Workflow) {
-  const { view } = requireAccount(request);
+  const { view } = requireSignedInUser(request);
   const { definition } = deps.workflows.definition(view, record.id);
   const tools = createEditorStepModelDeps(deps, request.caller);
   const missing = findMissingWorkflowTools(definition, tools);

@@ -10,7 +10,7 @@ import type { AccountView } from '../../../protocol/account/records.js';
 import { assertJsonWithinBudget } from '../../../protocol/runtime/input/json.js';
 import { applyOffsetAndLimit } from '../../data/histories/query.js';
 import { unescapeActiveMarkup } from '../../formats/markup/inert-text.js';
-import { createToolContext } from '../../jobs/submit/tool-context.js';
+import { createToolParameterDataLookup } from '../../jobs/submit/tool-context.js';
 import { stripToolIdVersion } from '../../toolbox/tool-address.js';
 import type { WorkflowDefinition } from '../../workflows/definition.js';
 import { prepareWorkflowForExport } from '../../workflows/editing/exported.js';
@@ -33,7 +33,7 @@ import {
   type WorkflowEditorStepModelDeps,
 } from '../../workflows/step-model.js';
 import type { Workflow, WorkflowUpdateFields } from '../../workflows/workflows.js';
-import { requireAccount } from '../http/auth.js';
+import { requireSignedInUser } from '../http/auth.js';
 import type { ApiCaller, ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { failBackIfToolsMissing, listWorkflowToolRefs } from '../http/seek-tools.js';
@@ -145,7 +145,7 @@ export const workflowRoutes: ApiRouteRegistrar<WorkflowDepKeys> = (app, deps) =>
   });
 
   app.get('/api/workflows/menu', async (request) => {
-    const { view } = requireAccount(request);
+    const { view } = requireSignedInUser(request);
     const own = workflows.list(view).filter(({ record }) => !record.deleted && !record.hidden);
     return {
       ids_in_menu: own.filter(({ record }) => record.showInToolPanel).map(({ record }) => record.id),
@@ -154,7 +154,7 @@ export const workflowRoutes: ApiRouteRegistrar<WorkflowDepKeys> = (app, deps) =>
   });
 
   app.put('/api/workflows/menu', async (request) => {
-    const { account, view } = requireAccount(request);
+    const { account, view } = requireSignedInUser(request);
     const { workflow_ids: ids } = parseRequestInput(
       z.object({ workflow_ids: z.array(entityId).max(1000).nullish() }),
       request.body,
@@ -328,7 +328,7 @@ export const workflowRoutes: ApiRouteRegistrar<WorkflowDepKeys> = (app, deps) =>
 };
 
 export async function requireOwnWorkflow({ workflows }: Pick<ApiDeps, 'workflows'>, request: FastifyRequest) {
-  const caller = requireAccount(request);
+  const caller = requireSignedInUser(request);
   const { id } = await workflows.shown.changeable(caller, workflows.idOf(caller.view, parseWorkflowIdParam(request)));
   return { ...caller, id };
 }
@@ -343,7 +343,7 @@ export function createEditorStepModelDeps(
   return {
     toolbox,
     datatypes,
-    context: view ? createToolContext(view, history, deps) : NO_CONTEXT,
+    context: view ? createToolParameterDataLookup(view, history, deps) : NO_CONTEXT,
     ownTool: (uuid) => view && userTools.tool(view, caller, uuid),
   };
 }

@@ -4,7 +4,7 @@
 import { readFileSync, statSync } from 'node:fs';
 import { relative, resolve } from 'node:path';
 import { pluralise } from '../../../protocol/runtime/text/amounts.js';
-import { type LintFinding, lintFile } from '../../toolbox/lint/lint.js';
+import { type LintFinding, lintToolFile } from '../../toolbox/lint/lint.js';
 import { listWrapperFiles } from '../../toolbox/wrapper/tool-folder.js';
 
 export interface ToolLintReport {
@@ -22,7 +22,7 @@ export async function lintToolWrappers(paths: readonly string[]): Promise<ToolLi
   for (const path of paths) {
     const single = statSync(path).isFile();
     for (const file of single ? [resolve(path)] : await listWrapperFiles(resolve(path))) {
-      const found = await lintFile(file);
+      const found = await lintToolFile(file);
       if (!single && found.some(({ code }) => code === 'no-tool')) continue;
       files += 1;
       for (const finding of found) {

@@ -3,7 +3,7 @@ import { asLoadedTool } from '../../toolbox/loaded.js';
 import type { ToolLoadProblem } from '../../toolbox/problem.js';
 import type { ToolDependencyResolution } from '../../toolbox/requirements/requirements.js';
 import { listMissingRequirements } from './tool-show.js';
-import type { OfflineToolbox } from './toolbox-offline.js';
+import type { ReadOnlyCliToolbox } from './toolbox-offline.js';
 
 export interface ToolListRow {
   id: string;
@@ -20,12 +20,12 @@ export interface ToolListRow {
   programsFrom?: string[];
 }
 
-export interface ToolList {
+export interface ToolListCommandResult {
   tools: ToolListRow[];
   problems: ToolLoadProblem[];
 }
 
-export function listTools({ toolbox, resolver, origin }: OfflineToolbox): ToolList {
+export function listTools({ toolbox, resolver, origin }: ReadOnlyCliToolbox): ToolListCommandResult {
   const order = new Map(toolbox.sections().map(({ name }, index) => [name, index]));
   const place = (section: string) => order.get(section) ?? order.size;
   const tools = toolbox.tools().map((tool) => ({
@@ -53,7 +53,7 @@ function programsOf(resolution: ToolDependencyResolution): Pick<ToolListRow, 'mi
   return { missing: listMissingRequirements(resolution), programsFrom };
 }
 
-export function formatToolList({ tools, problems }: ToolList): string[] {
+export function formatToolList({ tools, problems }: ToolListCommandResult): string[] {
   const lines: string[] = [];
   const width = Math.min(36, Math.max(0, ...tools.map(({ id }) => id.length)));
   let section: string | undefined;

@@ -4,7 +4,7 @@ import { asLoadedTool, type LoadedToolParameter } from '../../toolbox/loaded.js'
 import type { ContainerImageSource } from '../../toolbox/requirements/image-choice.js';
 import type { ToolDependencyResolution } from '../../toolbox/requirements/requirements.js';
 import type { ResolvedToolRequirement } from '../../toolbox/tool.js';
-import type { OfflineToolbox } from './toolbox-offline.js';
+import type { ReadOnlyCliToolbox } from './toolbox-offline.js';
 
 export interface ToolShowReport {
   id: string;
@@ -39,7 +39,7 @@ interface ShownParameter {
 }
 
 export function buildToolShowReport(
-  { toolbox, resolver, origin }: OfflineToolbox,
+  { toolbox, resolver, origin }: ReadOnlyCliToolbox,
   id: string,
   version: string | undefined,
 ): ToolShowReport | undefined {

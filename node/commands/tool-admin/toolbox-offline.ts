@@ -24,7 +24,7 @@ import { isOutsideFolder } from '../../toolbox/wrapper/sources.js';
 import { DEFAULT_PANEL_SECTION, mergePanelSections, readSections } from '../../toolbox/wrapper/tool-folder.js';
 import { findUnmetRequirements, type UnmetToolRequirement } from './unmet-requirements.js';
 
-export interface OfflineToolbox {
+export interface ReadOnlyCliToolbox {
   toolbox: Toolbox;
   resolver: ToolDependencyResolver;
   /** Classifies a wrapper by its location. A file outside the configured and installed folders is bundled. */
@@ -36,7 +36,7 @@ export async function openToolbox(
   options: Pick<NodeOptions, 'tools.folders'> & ToolDependencyOptions,
   folder: string,
   log: Logger,
-): Promise<OfflineToolbox> {
+): Promise<ReadOnlyCliToolbox> {
   const installed = resolve(folder, TOOL_FOLDERS.installed);
   const configured = [...options['tools.folders']];
   const toolbox = await createToolbox(

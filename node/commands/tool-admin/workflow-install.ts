@@ -31,7 +31,7 @@ import {
 } from './shed-offline.js';
 import { openToolbox } from './toolbox-offline.js';
 
-export interface WorkflowReadiness {
+export interface MissingWorkflowDependencies {
   /** The ids of the tools that the node lacks, or has only in another version. */
   missingTools: string[];
   missingPrograms: { tool: string; reason: string }[];
@@ -111,10 +111,10 @@ export function installWorkflowTools(
   );
 }
 
-export async function checkWorkflowReadiness(
+export async function findMissingWorkflowDependencies(
   definition: WorkflowDefinition,
   place: NodeOptionsAndDataFolder,
-): Promise<WorkflowReadiness> {
+): Promise<MissingWorkflowDependencies> {
   const { toolbox, resolver } = await openToolbox(place.options, place.folder, silentLogger);
   const tables = createDataTables(getDataTableLocations(place));
   const [steps, tools] = [flattenWorkflowSteps(definition), getInstalledWorkflowTools(definition, toolbox)];
@@ -137,7 +137,11 @@ export async function checkWorkflowReadiness(
  * Finds the reference data that a step lacks. Only selected conditional cases count: a genome from the history needs no
  * table.
  */
-function missingData(step: WorkflowStep, toolbox: Toolbox, tables: DataTables): WorkflowReadiness['missingData'] {
+function missingData(
+  step: WorkflowStep,
+  toolbox: Toolbox,
+  tables: DataTables,
+): MissingWorkflowDependencies['missingData'] {
   const tool = installedFor(step, toolbox);
   if (tool === undefined) return [];
   const state = buildStepStateWithoutDatasets(
@@ -176,7 +180,7 @@ function missingData(step: WorkflowStep, toolbox: Toolbox, tables: DataTables): 
   });
 }
 
-export function formatMissingDependencies(missing: Partial<WorkflowReadiness>): string[] {
+export function formatMissingDependencies(missing: Partial<MissingWorkflowDependencies>): string[] {
   const { missingTools = [], missingPrograms = [], missingData: data = [] } = missing;
   return [
     ...missingTools.map((id) => `Still missing: the tool ${id}`),
@@ -196,7 +200,7 @@ export function formatMissingDependencies(missing: Partial<WorkflowReadiness>): 
 /**
  * Formats a workflow's readiness. `isExact` is false if an environment failed, so other program versions would be used.
  */
-export function formatWorkflowReadiness(readiness: WorkflowReadiness, isExact: boolean): string[] {
+export function formatWorkflowReadiness(readiness: MissingWorkflowDependencies, isExact: boolean): string[] {
   const { fromPath } = readiness;
   const problems = formatMissingDependencies(readiness);
   const summary = isExact

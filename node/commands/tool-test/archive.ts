@@ -5,7 +5,7 @@
  */
 import { inflateRawSync } from 'node:zlib';
 import { TAR_BLOCK_BYTES, TarCursor } from '../../formats/archives/tar.js';
-import { decompress, UnreadableTestFileError } from './test-file.js';
+import { decompress, UnreadableToolTestFileError } from './test-file.js';
 
 export interface ArchiveMember {
   name: string;
@@ -19,7 +19,7 @@ const ENTRY_OF_ZIP = 0x02014b50;
 
 /**
  * Lists the members of a zip or tar archive, or returns undefined for any other format.
- * @throws `UnreadableTestFileError` if the archive is damaged
+ * @throws `UnreadableToolTestFileError` if the archive is damaged
  */
 export function listArchiveMembersSync(bytes: Buffer, name: string): ArchiveMember[] | undefined {
   if (bytes.subarray(0, 2).toString('latin1') === 'PK') return zipMembers(bytes, name);
@@ -32,13 +32,13 @@ export function listArchiveMembersSync(bytes: Buffer, name: string): ArchiveMemb
 function zipMembers(bytes: Buffer, archive: string): ArchiveMember[] {
   let end = bytes.length - 22;
   while (end >= 0 && bytes.readUInt32LE(end) !== END_OF_ZIP) end -= 1;
-  if (end < 0) throw new UnreadableTestFileError(`${archive} is a damaged zip archive`);
+  if (end < 0) throw new UnreadableToolTestFileError(`${archive} is a damaged zip archive`);
   const count = bytes.readUInt16LE(end + 10);
   let at = bytes.readUInt32LE(end + 16);
   const members: ArchiveMember[] = [];
   for (let i = 0; i < count && i < MEMBERS_MAX; i++) {
     if (at + 46 > bytes.length || bytes.readUInt32LE(at) !== ENTRY_OF_ZIP) {
-      throw new UnreadableTestFileError(`${archive} is a damaged zip archive`);
+      throw new UnreadableToolTestFileError(`${archive} is a damaged zip archive`);
     }
     const method = bytes.readUInt16LE(at + 10);
     const packed = bytes.readUInt32LE(at + 20);
@@ -57,16 +57,18 @@ function unzip(
   { local, packed, method }: { local: number; packed: number; method: number },
   name: string,
 ): Buffer {
-  if (local + 30 > bytes.length) throw new UnreadableTestFileError(`${name} is damaged`);
+  if (local + 30 > bytes.length) throw new UnreadableToolTestFileError(`${name} is damaged`);
   const start = local + 30 + bytes.readUInt16LE(local + 26) + bytes.readUInt16LE(local + 28);
   const held = bytes.subarray(start, start + packed);
   if (method === 0) return held;
   if (method !== 8)
-    throw new UnreadableTestFileError(`${name} uses a compression method (${method}) that tool tests do not support`);
+    throw new UnreadableToolTestFileError(
+      `${name} uses a compression method (${method}) that tool tests do not support`,
+    );
   try {
     return inflateRawSync(held, { maxOutputLength: MEMBER_BYTES_MAX });
   } catch (error) {
-    throw new UnreadableTestFileError(`${name} cannot be unpacked: ${(error as Error).message}`);
+    throw new UnreadableToolTestFileError(`${name} cannot be unpacked: ${(error as Error).message}`);
   }
 }
 
@@ -81,7 +83,7 @@ function tarMembers(bytes: Buffer, archive: string): ArchiveMember[] {
       members.push({ name: path.replace(/\/+$/, '') || path, bytes: () => bytes.subarray(start, start + size) });
     }
   } catch {
-    throw new UnreadableTestFileError(`${archive} is a damaged tar archive`);
+    throw new UnreadableToolTestFileError(`${archive} is a damaged tar archive`);
   }
   return members;
 }

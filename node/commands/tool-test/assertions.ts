@@ -11,7 +11,7 @@ import { parseXmlBoolean } from '../../toolbox/wrapper/wrapper-xml.js';
 import { listArchiveMembersSync } from './archive.js';
 import { checkAssertionBounds, InvalidAssertionBoundError, isAssertionNegated } from './bounds.js';
 import { escapeTestRegex, ToolTestRegex, ToolTestRegexError } from './pattern.js';
-import { splitTestLines, ToolTestFile, UnreadableTestFileError } from './test-file.js';
+import { splitTestLines, ToolTestFile, UnreadableToolTestFileError } from './test-file.js';
 import { findXmlElements, parseOutputXml, serializeXmlNode, XmlAssertionError, type XmlNode } from './xml-path.js';
 
 export interface ToolTestAssertionResults {
@@ -59,7 +59,7 @@ function run(name: string, file: ToolTestFile, attributes: Attributes, children:
 
 function isFault(error: unknown): error is Error {
   return (
-    error instanceof UnreadableTestFileError ||
+    error instanceof UnreadableToolTestFileError ||
     error instanceof ToolTestRegexError ||
     error instanceof InvalidAssertionBoundError ||
     error instanceof XmlAssertionError
@@ -230,7 +230,7 @@ function properties(text: string, property: string): JsonValue[] {
   try {
     root = JSON.parse(text) as JsonValue;
   } catch (error) {
-    throw new UnreadableTestFileError(`the output is not valid JSON: ${(error as Error).message}`);
+    throw new UnreadableToolTestFileError(`the output is not valid JSON: ${(error as Error).message}`);
   }
   const found: JsonValue[] = [];
   const open = [root];

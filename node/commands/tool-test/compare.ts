@@ -8,7 +8,7 @@ import { pluralise } from '../../../protocol/runtime/text/amounts.js';
 import type { ToolTestDatasetChecks } from '../../toolbox/wrapper/test-case.js';
 import { diffLines } from './line-diff.js';
 import { ToolTestRegex, ToolTestRegexError } from './pattern.js';
-import { type ToolTestFile, UnreadableTestFileError } from './test-file.js';
+import { type ToolTestFile, UnreadableToolTestFileError } from './test-file.js';
 
 export type FileComparisonOptions = Pick<
   ToolTestDatasetChecks,
@@ -31,7 +31,7 @@ export function compareFiles(
     if (options.compare === 'image_diff') return { needs: 'compare="image_diff" needs an image library' };
     return problem === undefined ? {} : { problem };
   } catch (error) {
-    if (error instanceof UnreadableTestFileError || error instanceof ToolTestRegexError)
+    if (error instanceof UnreadableToolTestFileError || error instanceof ToolTestRegexError)
       return { problem: error.message };
     throw error;
   }

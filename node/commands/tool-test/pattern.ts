@@ -3,7 +3,7 @@
  * JavaScript's, can abort a runaway match after a step limit.
  */
 import { describeError } from '../../../protocol/runtime/errors.js';
-import { RegexInput, runRegex } from '../../toolbox/cheetah/regex-machine.js';
+import { RegexEngineInputText, runRegex } from '../../toolbox/cheetah/regex-machine.js';
 import { compileRegexCached, type RegexProgram } from '../../toolbox/cheetah/regex-program.js';
 import { REGEX_FLAGS } from '../../toolbox/cheetah/regex-syntax.js';
 import type { TemplateEvaluationMeter } from '../../toolbox/cheetah/values.js';
@@ -29,12 +29,12 @@ export class ToolTestRegex {
 
   /** Whether the pattern matches at the start of the text, like Python's `re.match`. */
   matches(text: string): boolean {
-    return this.run(new RegexInput(text), 0, false) !== undefined;
+    return this.run(new RegexEngineInputText(text), 0, false) !== undefined;
   }
 
   /** Counts the non-overlapping matches in the text. */
   count(text: string): number {
-    const input = new RegexInput(text);
+    const input = new RegexEngineInputText(text);
     const meter = new Steps();
     let found = 0;
     let at = 0;
@@ -48,7 +48,7 @@ export class ToolTestRegex {
     return found;
   }
 
-  private run(input: RegexInput, at: number, search: boolean, meter = new Steps()): number[] | undefined {
+  private run(input: RegexEngineInputText, at: number, search: boolean, meter = new Steps()): number[] | undefined {
     try {
       return runRegex(this.program, input, at, search, {}, meter);
     } catch (error) {

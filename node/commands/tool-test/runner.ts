@@ -12,19 +12,23 @@ import { describeError } from '../../../protocol/runtime/errors.js';
 import { startDeadline } from '../../../protocol/runtime/waiting/deadline.js';
 import type { JobService } from '../../jobs/job.js';
 import { readDiscoveredOutputList } from '../../jobs/outputs/discovered-list.js';
-import { createToolContext } from '../../jobs/submit/tool-context.js';
+import { createToolParameterDataLookup } from '../../jobs/submit/tool-context.js';
 import { planToolRunAsync } from '../../jobs/submit/tool-run.js';
 import type { DataTables } from '../../toolbox/data-tables/data-tables.js';
 import type { LoadedTool } from '../../toolbox/loaded.js';
 import type { Toolbox } from '../../toolbox/tool.js';
-import type { ExpectedCollectionElement, ExpectedOutputCollection, ToolTest } from '../../toolbox/wrapper/test-case.js';
+import type {
+  ExpectedToolTestCollection,
+  ExpectedToolTestCollectionElement,
+  ToolTest,
+} from '../../toolbox/wrapper/test-case.js';
 import { checkAssertions } from './assertions.js';
 import { ToolTestJobOutputs } from './job-outputs.js';
 import type { ToolTestJobInfo, ToolTestResult, ToolTestStatus } from './result.js';
 import { TestInputStager, type TestInputStagerDeps, TestInputStagingError } from './staging.js';
-import { TestDataLocator } from './test-data.js';
+import { ToolTestDataLocator } from './test-data.js';
 import { ToolTestFile } from './test-file.js';
-import { fillInputPlaceholders, planTestInputs } from './test-inputs.js';
+import { fillToolTestInputPlaceholders, planTestInputs } from './test-inputs.js';
 import { createEmptyTestOutputCheckResult, type ToolTestOutputCheckResult, verifyTestOutputDataset } from './verify.js';
 
 export interface ToolTestDeps extends TestInputStagerDeps {
@@ -77,7 +81,7 @@ export class ToolTestRunner {
     const worker = async () => {
       while (next < candidates.length) {
         const { tool, root, tests } = candidates[next++] as ToolTestSelection;
-        const data = new TestDataLocator(tool.file, root);
+        const data = new ToolTestDataLocator(tool.file, root);
         for (const test of tests) {
           signal.throwIfAborted();
           const result = await this.runTest(tool, test, data);
@@ -93,7 +97,7 @@ export class ToolTestRunner {
     }
   }
 
-  private async runTest(tool: LoadedTool, test: ToolTest, data: TestDataLocator): Promise<ToolTestResult> {
+  private async runTest(tool: LoadedTool, test: ToolTest, data: ToolTestDataLocator): Promise<ToolTestResult> {
     const { clock } = this.deps;
     const { signal } = this.options;
     const startedAt = clock.monotonic();
@@ -132,7 +136,7 @@ export class ToolTestRunner {
   private async attempt(
     tool: LoadedTool,
     test: ToolTest,
-    data: TestDataLocator,
+    data: ToolTestDataLocator,
     signal: AbortSignal,
   ): Promise<AttemptResult> {
     if (test.problems.length > 0) {
@@ -152,7 +156,7 @@ export class ToolTestRunner {
     const collections = await Promise.all(
       planned.collections.map((collection) => this.staging.collection(collection, data, signal)),
     );
-    const inputs = fillInputPlaceholders(planned.state, {
+    const inputs = fillToolTestInputPlaceholders(planned.state, {
       file: (index) => ({ src: 'hda', id: files[index] ?? '' }),
       collection: (index) => ({ src: 'hdca', id: collections[index] ?? '' }),
     }) as JsonObject;
@@ -168,7 +172,7 @@ export class ToolTestRunner {
         toolbox,
         tool,
         inputs,
-        createToolContext(view, this.options.history, { blobs, tables }),
+        createToolParameterDataLookup(view, this.options.history, { blobs, tables }),
       );
       if ('errors' in plan) {
         return refused(
@@ -200,7 +204,7 @@ export class ToolTestRunner {
     tool: LoadedTool,
     test: ToolTest,
     jobs: Awaited<ReturnType<JobService['submit']>>,
-    data: TestDataLocator,
+    data: ToolTestDataLocator,
     signal: AbortSignal,
   ): Promise<AttemptResult> {
     const view = await this.staging.view();
@@ -299,7 +303,7 @@ export class ToolTestRunner {
   }
 
   private async verifyCollection(
-    expected: ExpectedOutputCollection,
+    expected: ExpectedToolTestCollection,
     outputs: ToolTestJobOutputs,
     context: Context,
     result: AttemptResult,
@@ -324,7 +328,7 @@ export class ToolTestRunner {
 
   private async verifyElements(
     what: string,
-    expected: readonly ExpectedCollectionElement[],
+    expected: readonly ExpectedToolTestCollectionElement[],
     collection: CollectionRecord,
     outputs: ToolTestJobOutputs,
     context: Context,
@@ -380,7 +384,7 @@ export class ToolTestRunner {
 }
 
 interface Context {
-  data: TestDataLocator;
+  data: ToolTestDataLocator;
   signal: AbortSignal;
   /** Whether collection elements must be in the order that the test lists them. */
   inOrder: boolean;

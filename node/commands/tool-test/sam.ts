@@ -1,6 +1,6 @@
 /** Converts BAM to SAM text with samtools for comparison, because equivalent BAM files can differ in every byte. */
 import { execFile } from 'node:child_process';
-import { UnreadableTestFileError } from './test-file.js';
+import { UnreadableToolTestFileError } from './test-file.js';
 
 const BYTES_MAX = 512 * 2 ** 20;
 const TIME_MAX_MS = 120_000;
@@ -11,7 +11,7 @@ export function isBam(extension: string | undefined): boolean {
 
 /**
  * Converts a BAM or CRAM file to SAM. Returns undefined if samtools is not installed.
- * @throws `UnreadableTestFileError` if samtools cannot read the file
+ * @throws `UnreadableToolTestFileError` if samtools cannot read the file
  */
 export function convertBamToSam(file: string, signal: AbortSignal): Promise<Buffer | undefined> {
   return new Promise((resolve, reject) => {
@@ -21,7 +21,7 @@ export function convertBamToSam(file: string, signal: AbortSignal): Promise<Buff
       else if (error.code === 'ENOENT') resolve(undefined);
       else
         reject(
-          new UnreadableTestFileError(
+          new UnreadableToolTestFileError(
             `samtools cannot read the file: ${stderr.toString('utf8').trim().split('\n').at(-1) ?? ''}`,
           ),
         );

@@ -14,9 +14,9 @@ import type { DatasetCollectionService } from '../../data/collections/collection
 import type { NewCollectionElement } from '../../data/collections/new-collection.js';
 import type { Datasets } from '../../data/datasets/datasets.js';
 import { TERMINAL_JOB_STATES } from '../../data/datasets/job-state.js';
-import { COMPRESSION_HEAD_BYTES, detectCompression, readPrefix } from '../../formats/datatypes/prefix.js';
+import { COMPRESSION_HEAD_BYTES, detectCompression, readLeadingFileBytes } from '../../formats/datatypes/prefix.js';
 import type { JobService } from '../../jobs/job.js';
-import type { TestDataLocator } from './test-data.js';
+import type { ToolTestDataLocator } from './test-data.js';
 import type { PlannedToolTestCollection, ToolTestInputFile } from './test-inputs.js';
 
 /** Thrown when a test's input is missing, remote or cannot be uploaded. */
@@ -68,7 +68,7 @@ export class TestInputStager {
   }
 
   /** Uploads a test file if necessary and returns its dataset id. `signal` aborts only this caller's wait. */
-  async file(wanted: ToolTestInputFile, data: TestDataLocator, signal: AbortSignal): Promise<string> {
+  async file(wanted: ToolTestInputFile, data: ToolTestDataLocator, signal: AbortSignal): Promise<string> {
     const path = data.find(wanted.file);
     if (path === undefined) {
       if (wanted.location !== undefined) {
@@ -91,7 +91,7 @@ export class TestInputStager {
   }
 
   /** Uploads the elements, creates the collection and returns its id. */
-  async collection(wanted: PlannedToolTestCollection, data: TestDataLocator, signal: AbortSignal): Promise<string> {
+  async collection(wanted: PlannedToolTestCollection, data: ToolTestDataLocator, signal: AbortSignal): Promise<string> {
     const elements = await this.elements(wanted, data, signal);
     const { account, history } = this.options;
     const collection = await this.deps.collections.create(account, {
@@ -107,7 +107,7 @@ export class TestInputStager {
 
   private elements(
     wanted: PlannedToolTestCollection,
-    data: TestDataLocator,
+    data: ToolTestDataLocator,
     signal: AbortSignal,
   ): Promise<NewCollectionElement[]> {
     return Promise.all(
@@ -196,5 +196,5 @@ class JobWaiter {
 }
 
 async function isGzip(path: string): Promise<boolean> {
-  return detectCompression((await readPrefix(path, COMPRESSION_HEAD_BYTES)).bytes) === 'gzip';
+  return detectCompression((await readLeadingFileBytes(path, COMPRESSION_HEAD_BYTES)).bytes) === 'gzip';
 }

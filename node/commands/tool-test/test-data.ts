@@ -9,7 +9,7 @@ import { getMacroImportRootFolder, isOutsideFolder } from '../../toolbox/wrapper
 const NAMES = ['test-data', 'test_data'];
 const FILES_MAX = 10_000;
 
-export class TestDataLocator {
+export class ToolTestDataLocator {
   private readonly folders: string[];
 
   /** `root` is the path given on the command line. A test-data folder next to it applies to every wrapper under it. */

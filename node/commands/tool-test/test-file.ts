@@ -11,7 +11,7 @@ const BYTES_MAX = 512 * 2 ** 20;
 const PROBE_BYTES = 64 * 1024;
 
 /** Thrown when a test cannot read or decode a file. The message becomes the test's result. */
-export class UnreadableTestFileError extends Error {}
+export class UnreadableToolTestFileError extends Error {}
 
 export class ToolTestFile {
   private held: Buffer | undefined;
@@ -35,7 +35,7 @@ export class ToolTestFile {
   get bytes(): Buffer {
     if (this.held === undefined) {
       if (this.size > BYTES_MAX)
-        throw new UnreadableTestFileError(`${this.name} is larger than the 512 MiB limit of tool tests`);
+        throw new UnreadableToolTestFileError(`${this.name} is larger than the 512 MiB limit of tool tests`);
       this.held = typeof this.source === 'string' ? readFileSync(this.source) : this.source;
     }
     return this.held;
@@ -65,11 +65,11 @@ export function decompress(bytes: Buffer, name: string): Buffer {
   const kind = detectCompression(bytes);
   if (kind === undefined) return bytes;
   if (kind !== 'gzip')
-    throw new UnreadableTestFileError(`${name} is compressed with ${kind}, which tool tests do not support`);
+    throw new UnreadableToolTestFileError(`${name} is compressed with ${kind}, which tool tests do not support`);
   try {
     return gunzipSync(bytes, { maxOutputLength: BYTES_MAX });
   } catch (error) {
-    throw new UnreadableTestFileError(`${name} cannot be decompressed: ${(error as Error).message}`);
+    throw new UnreadableToolTestFileError(`${name} cannot be decompressed: ${(error as Error).message}`);
   }
 }
 

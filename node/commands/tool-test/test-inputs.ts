@@ -66,16 +66,18 @@ function unknownOf(inputs: readonly ToolTestInput[], used: ReadonlySet<ToolTestI
 }
 
 /** Replaces the file and collection placeholders in a tool state with references to the uploaded data. */
-export function fillInputPlaceholders(
+export function fillToolTestInputPlaceholders(
   value: JsonValue,
   placed: { file(index: number): JsonValue; collection(index: number): JsonValue },
 ): JsonValue {
-  if (Array.isArray(value)) return value.map((item) => fillInputPlaceholders(item, placed));
+  if (Array.isArray(value)) return value.map((item) => fillToolTestInputPlaceholders(item, placed));
   if (typeof value !== 'object' || value === null) return value;
   const { [FILE]: file, [COLLECTION]: collection } = value;
   if (typeof file === 'number') return placed.file(file);
   if (typeof collection === 'number') return placed.collection(collection);
-  return Object.fromEntries(Object.entries(value).map(([name, inner]) => [name, fillInputPlaceholders(inner, placed)]));
+  return Object.fromEntries(
+    Object.entries(value).map(([name, inner]) => [name, fillToolTestInputPlaceholders(inner, placed)]),
+  );
 }
 
 class Planner {

@@ -6,8 +6,8 @@ import type { ToolTestDatasetChecks } from '../../toolbox/wrapper/test-case.js';
 import { checkAssertions } from './assertions.js';
 import { compareFiles, verifyOutputChecksums } from './compare.js';
 import { convertBamToSam, isBam } from './sam.js';
-import type { TestDataLocator } from './test-data.js';
-import { ToolTestFile, UnreadableTestFileError } from './test-file.js';
+import type { ToolTestDataLocator } from './test-data.js';
+import { ToolTestFile, UnreadableToolTestFileError } from './test-file.js';
 
 /** An output dataset of a test job. */
 export interface TestOutputDataset {
@@ -37,7 +37,7 @@ export async function verifyTestOutputDataset(
   what: string,
   expected: ToolTestDatasetChecks,
   produced: TestOutputDataset,
-  context: { data: TestDataLocator; signal: AbortSignal },
+  context: { data: ToolTestDataLocator; signal: AbortSignal },
 ): Promise<ToolTestOutputCheckResult> {
   const result = createEmptyTestOutputCheckResult();
   const { ftype, metadata } = expected;
@@ -71,7 +71,7 @@ async function verifyFolder(
   what: string,
   expected: ToolTestDatasetChecks,
   { extraFiles }: TestOutputDataset,
-  context: { data: TestDataLocator; signal: AbortSignal },
+  context: { data: ToolTestDataLocator; signal: AbortSignal },
   result: ToolTestOutputCheckResult,
 ): Promise<void> {
   const folder = expected.file === undefined ? undefined : context.data.find(expected.file);
@@ -97,7 +97,7 @@ export async function verifyTestOutputFile(
   what: string,
   expected: ToolTestDatasetChecks,
   path: string,
-  context: { data: TestDataLocator; signal: AbortSignal; extension: string | undefined },
+  context: { data: ToolTestDataLocator; signal: AbortSignal; extension: string | undefined },
   result: ToolTestOutputCheckResult,
 ): Promise<void> {
   const produced = new ToolTestFile(path, what);
@@ -117,7 +117,7 @@ export async function verifyTestOutputFile(
       result.notRun.push(...notRun.map((one) => `${what}: ${one}`));
     }
   } catch (error) {
-    if (!(error instanceof UnreadableTestFileError)) throw error;
+    if (!(error instanceof UnreadableToolTestFileError)) throw error;
     problem(error.message);
   }
 }
@@ -126,7 +126,7 @@ async function compareWith(
   name: string,
   expected: ToolTestDatasetChecks,
   produced: ToolTestFile,
-  context: { data: TestDataLocator; signal: AbortSignal; extension: string | undefined },
+  context: { data: ToolTestDataLocator; signal: AbortSignal; extension: string | undefined },
   result: ToolTestOutputCheckResult,
 ): Promise<void> {
   const local = context.data.find(name);
@@ -172,7 +172,7 @@ async function bothAsSam(
     if (wanted !== undefined && found !== undefined) return [wanted, found];
     return isSize ? undefined : 'no samtools';
   } catch (error) {
-    if (isSize && error instanceof UnreadableTestFileError) return undefined;
+    if (isSize && error instanceof UnreadableToolTestFileError) return undefined;
     throw error;
   }
 }

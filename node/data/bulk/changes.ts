@@ -43,7 +43,7 @@ const changeErrors = defineErrors('changes', {
   },
 });
 
-export interface BulkAccountChangeWriter {
+export interface BulkAccountLogWriter {
   /**
    * Writes the planned change to the account log, and resolves once all entries are fsynced.
    * @throws `changes/cut-short`, and any error from the plan or from `AccountLog.append`
@@ -52,10 +52,10 @@ export interface BulkAccountChangeWriter {
 }
 
 /** Returns `deps.changes`, or, for services used outside a node, a writer that uses one append for any size. */
-export function getBulkAccountChangeWriter(deps: {
+export function getBulkAccountLogWriter(deps: {
   log: Pick<AccountLog, 'append'>;
-  changes?: BulkAccountChangeWriter | undefined;
-}): BulkAccountChangeWriter {
+  changes?: BulkAccountLogWriter | undefined;
+}): BulkAccountLogWriter {
   const whole = (plan: AccountLogBulkChangePlan) => (now: AccountView) =>
     convertBulkChangeToLogDrafts(
       now,
@@ -64,7 +64,7 @@ export function getBulkAccountChangeWriter(deps: {
   return deps.changes ?? { write: async (account, plan) => (await deps.log.append(account, whole(plan))).view };
 }
 
-export interface BulkAccountChangeServiceDeps {
+export interface BulkAccountLogWriteServiceDeps {
   log: Pick<AccountLog, 'append'>;
   store: Pick<KeyValueStore, 'iterate' | 'get' | 'commit'>;
   leases: AccountLogWriteLeaseSource;
@@ -89,14 +89,14 @@ const RETRY_DELAY_MS = 5000;
 /** Approximate limit on the slice text saved in one commit, because other users' commits wait for that commit. */
 const CHARS_PER_COMMIT = 512 * 1024;
 
-export class BulkAccountChangeService implements BulkAccountChangeWriter, LifecycleService {
+export class BulkAccountLogWriteService implements BulkAccountLogWriter, LifecycleService {
   private readonly background: BackgroundTasks;
   /** Unfinished changes left by an earlier process, as `account/change` keys. */
   private readonly unfinished = new Set<string>();
   /** Completion promises of the large changes being planned or written, mapped to their account ids. */
   private readonly inProgress = new Map<Promise<void>, string>();
 
-  constructor(private readonly deps: BulkAccountChangeServiceDeps) {
+  constructor(private readonly deps: BulkAccountLogWriteServiceDeps) {
     this.background = new BackgroundTasks({ log: deps.logger });
   }
 

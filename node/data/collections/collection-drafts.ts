@@ -5,7 +5,7 @@ import type { DraftLogEntry, JsonObject, JsonValue } from '../../../protocol/acc
 import type { AccountView, CollectionRecord } from '../../../protocol/account/records.js';
 import { deriveEntityId } from '../../../protocol/wire/ids.js';
 import { getJsonByteLength } from '../datasets/outcome-size.js';
-import { ACCOUNT_LOG_ENTRY_LIST_BYTES_MAX, splitToFitLogEntries } from '../datasets/portions.js';
+import { LIST_IN_ACCOUNT_LOG_ENTRY_BYTES_MAX, splitToFitLogEntries } from '../datasets/portions.js';
 import { COLLECTION_NESTING_MAX, listPositionedCollectionElements } from './traversal.js';
 
 /** Maximum number of elements in one log entry, as allowed by the schemas in entries.ts. */
@@ -54,7 +54,7 @@ export interface InheritedCollectionFields {
 /** Builds the `collection.created` entry, followed by separate row entries if the sample sheet is too large for it. */
 export function buildNewCollectionDrafts(created: LogEntryPayload<'collection.created'>): DraftLogEntry[] {
   const { id, sheet } = created;
-  if (sheet === undefined || getJsonByteLength(sheet) <= ACCOUNT_LOG_ENTRY_LIST_BYTES_MAX)
+  if (sheet === undefined || getJsonByteLength(sheet) <= LIST_IN_ACCOUNT_LOG_ENTRY_BYTES_MAX)
     return [createDraftEntry('collection.created', created)];
   const rowCount = Object.keys(sheet.rows).length;
   return [

@@ -9,11 +9,11 @@ import type { AccountView, CollectionRecord } from '../../../protocol/account/re
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
-import { type BulkAccountChangeWriter, getBulkAccountChangeWriter } from '../bulk/changes.js';
+import { type BulkAccountLogWriter, getBulkAccountLogWriter } from '../bulk/changes.js';
 import type { BulkChangeDraftLogEntry } from '../bulk/plan.js';
 import { splitLongFileLists } from '../datasets/content-files.js';
 import { buildDatasetCopyDraft } from '../datasets/copies.js';
-import type { ItemDeletionListener } from '../datasets/deletion-listener.js';
+import type { HistoryItemDeletionListener } from '../datasets/deletion-listener.js';
 import { datasetErrors } from '../datasets/errors.js';
 import {
   type ComputedCollectionState,
@@ -25,7 +25,7 @@ import {
 import { preloadCollectionElements } from '../datasets/long-lists.js';
 import type { IdSource } from '../histories/histories.js';
 import { requireMutableHistory } from '../histories/mutable.js';
-import { CopyProvenanceLinker } from '../provenance/job-links.js';
+import { CopiedItemToJobLinker } from '../provenance/job-links.js';
 import type { ReadPermissionCheck } from '../provenance/lineage.js';
 import { applyDefaultAccess } from '../sharing/restrictions.js';
 import {
@@ -52,14 +52,14 @@ import {
 
 export interface DatasetCollectionServiceDeps {
   log: Pick<AccountLog, 'append'>;
-  changes?: BulkAccountChangeWriter;
+  changes?: BulkAccountLogWriter;
   ids: IdSource;
   clock: Clock;
   activity: LiveJobStates;
-  unwanted: ItemDeletionListener;
+  unwanted: HistoryItemDeletionListener;
 }
 
-export interface NewCollection {
+export interface DatasetCollectionCreateRequest {
   history: string;
   name: string;
   type: string;
@@ -72,7 +72,7 @@ export interface NewCollection {
 }
 
 /** The account from which a collection is copied, and the copying user's read permissions in it. */
-export interface CollectionCopySource {
+export interface CollectionCopySourceAccount {
   view: AccountView;
   mayRead?: ReadPermissionCheck;
 }
@@ -195,7 +195,7 @@ export class DatasetCollectionService {
    * Creates a collection in a history.
    * @throws `datasets/not-found`, `datasets/purged`, `datasets/not-ready`, and the errors of `resolveNewElements`
    */
-  create(account: string, request: NewCollection): Promise<ComputedCollectionState> {
+  create(account: string, request: DatasetCollectionCreateRequest): Promise<ComputedCollectionState> {
     return this.writeCollection(account, request.history, (now, id) => this.steps(now, id, request));
   }
 
@@ -206,7 +206,7 @@ export class DatasetCollectionService {
   copy(
     account: string,
     source: string,
-    options: { history: string; copyElements: boolean; from?: CollectionCopySource },
+    options: { history: string; copyElements: boolean; from?: CollectionCopySourceAccount },
   ): Promise<ComputedCollectionState> {
     return this.writeCollection(account, options.history, (now, id) => {
       const from = options.from ?? { view: now };
@@ -240,7 +240,7 @@ export class DatasetCollectionService {
     steps: (now: AccountView, id: string) => Iterable<BulkChangeDraftLogEntry | undefined>,
   ): Promise<ComputedCollectionState> {
     const id = this.deps.ids.next();
-    const view = await getBulkAccountChangeWriter(this.deps).write(account, {
+    const view = await getBulkAccountLogWriter(this.deps).write(account, {
       name: 'creating a collection',
       makes: { kind: 'collection', id },
       numbersIn: history,
@@ -252,8 +252,8 @@ export class DatasetCollectionService {
   private *steps(
     now: AccountView,
     id: string,
-    request: NewCollection,
-    { view: source, mayRead, original }: CollectionCopySource & { original?: CollectionRecord } = { view: now },
+    request: DatasetCollectionCreateRequest,
+    { view: source, mayRead, original }: CollectionCopySourceAccount & { original?: CollectionRecord } = { view: now },
   ): Iterable<BulkChangeDraftLogEntry | undefined> {
     const { history, name, type } = request;
     const { ids, clock } = this.deps;
@@ -261,7 +261,7 @@ export class DatasetCollectionService {
     let hid = now.nextHid(history);
     const sharesJob = source.account === now.account;
     const roles = sharesJob ? undefined : now.get('history', history)?.newAccess;
-    const links = new CopyProvenanceLinker(source, { account: now.account, history, mayRead });
+    const links = new CopiedItemToJobLinker(source, { account: now.account, history, mayRead });
     function* member({
       identifier,
       dataset,
@@ -342,7 +342,7 @@ export class DatasetCollectionService {
     id: string,
     options: { recursive: boolean; purge: boolean },
   ): Promise<ComputedCollectionState> {
-    const view = await getBulkAccountChangeWriter(this.deps).write(account, {
+    const view = await getBulkAccountLogWriter(this.deps).write(account, {
       name: 'deleting a collection',
       *steps(now): Iterable<BulkChangeDraftLogEntry> {
         const record = requireCollection(now, id);

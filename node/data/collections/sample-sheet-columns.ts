@@ -6,7 +6,7 @@
 
 import { z } from 'zod';
 import { type SampleSheet, sampleSheetSchema } from '../../../protocol/account/entries.js';
-import { InterpreterStepBudget, InvalidPatternError, StepLimitedRegex } from '../../toolbox/cheetah/pattern.js';
+import { InterpreterStepBudget, InvalidPythonRegexError, StepLimitedRegex } from '../../toolbox/cheetah/pattern.js';
 import { enforceRegexBudget } from '../../toolbox/parameters/pattern-limit.js';
 import { parseValidator } from '../../toolbox/parameters/validator.js';
 import type { XmlElement } from '../../toolbox/wrapper/wrapper-xml.js';
@@ -119,7 +119,7 @@ function isPattern(source: string, context: z.RefinementCtx): void {
   try {
     new StepLimitedRegex(source);
   } catch (error) {
-    if (!(error instanceof InvalidPatternError)) throw error;
+    if (!(error instanceof InvalidPythonRegexError)) throw error;
     context.addIssue({ code: 'custom', message: `is not a supported regular expression: ${error.message}` });
   }
 }

@@ -3,7 +3,7 @@ import type { SampleSheet } from '../../../protocol/account/entries.js';
 import { isSampleSheetType } from '../../toolbox/parameters/collection-type.js';
 import { datasetErrors } from '../datasets/errors.js';
 import { getJsonByteLength } from '../datasets/outcome-size.js';
-import { ACCOUNT_LOG_ENTRY_LIST_BYTES_MAX } from '../datasets/portions.js';
+import { LIST_IN_ACCOUNT_LOG_ENTRY_BYTES_MAX } from '../datasets/portions.js';
 import { createColumnValidator, createSheetRegexBudget } from './sample-sheet-columns.js';
 
 /** Maximum JSON size of a sample sheet's columns and rows, which are loaded and stored as one record. */
@@ -61,9 +61,9 @@ export function validateSampleSheet(
 export function checkSheetSize(sheet: SampleSheet): void {
   checkSize('its rows', sheet, SHEET_BYTES_MAX);
   // Neither the columns nor a single row can be split over entries.
-  checkSize('its column definitions', { ...sheet, rows: {} }, ACCOUNT_LOG_ENTRY_LIST_BYTES_MAX);
+  checkSize('its column definitions', { ...sheet, rows: {} }, LIST_IN_ACCOUNT_LOG_ENTRY_BYTES_MAX);
   for (const [name, row] of Object.entries(sheet.rows))
-    checkSize(`the values of "${name}"`, row, ACCOUNT_LOG_ENTRY_LIST_BYTES_MAX);
+    checkSize(`the values of "${name}"`, row, LIST_IN_ACCOUNT_LOG_ENTRY_BYTES_MAX);
 }
 
 function checkSize(what: string, value: object, max: number): void {

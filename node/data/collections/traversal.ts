@@ -138,15 +138,15 @@ export function* iterateJobProducedParts(
   }
 }
 
-export type PopulatedState = { is: 'ok' } | { is: 'new' } | { is: 'failed'; reason: string };
+export type CollectionPopulatedState = { is: 'ok' } | { is: 'new' } | { is: 'failed'; reason: string };
 
 /**
  * Returns Galaxy's populated state: whether the collection's elements are known. Discovered elements are known once
  * their job has finished. Missing element records may still arrive while any of the collection's jobs is unfinished;
  * afterwards they count as a failure.
  */
-export function getPopulatedState(view: AccountView, record: CollectionRecord): PopulatedState {
-  let failed: PopulatedState | undefined;
+export function getPopulatedState(view: AccountView, record: CollectionRecord): CollectionPopulatedState {
+  let failed: CollectionPopulatedState | undefined;
   if (countMissingSheetRows(record) > 0) {
     failed = {
       is: 'failed',

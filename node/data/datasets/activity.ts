@@ -4,7 +4,7 @@
  */
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import type { LiveJobStateListener, LiveJobStates } from './item-info.js';
-import { type JobStateSource, type LocalJobState, TERMINAL_JOB_STATES } from './job-state.js';
+import { type InMemoryActiveJobState, type JobStateSource, TERMINAL_JOB_STATES } from './job-state.js';
 
 export class LiveJobStateTracker implements LiveJobStates {
   /**
@@ -32,7 +32,7 @@ export class LiveJobStateTracker implements LiveJobStates {
     deps.jobs.onForgotten?.(({ account, job }) => this.notify(account, job));
   }
 
-  local(job: string): LocalJobState | undefined {
+  local(job: string): InMemoryActiveJobState | undefined {
     return this.deps.jobs.local(job);
   }
 

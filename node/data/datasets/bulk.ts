@@ -5,7 +5,7 @@ import type { DraftLogEntry, JsonObject } from '../../../protocol/account/entry.
 import type { AccountView, CollectionRecord, DatasetRecord } from '../../../protocol/account/records.js';
 import type { BulkChangeDraftLogEntry } from '../bulk/plan.js';
 import { iterateCollectionDatasets } from '../collections/traversal.js';
-import { buildInspectionFields } from './inspection.js';
+import { buildRecomputedMetadataFields } from './inspection.js';
 
 export type HistoryItemBulkOperation =
   | { operation: 'hide' | 'unhide' | 'delete' | 'undelete' | 'purge' }
@@ -13,7 +13,7 @@ export type HistoryItemBulkOperation =
   | { operation: 'change_dbkey'; dbkey: string }
   | { operation: 'add_tags' | 'remove_tags'; tags: readonly string[] };
 
-export interface HistoryBulkOperationResult {
+export interface HistoryItemBulkOperationResult {
   successes: number;
   errors: { item: { kind: 'dataset' | 'collection'; id: string }; message: string }[];
 }
@@ -35,7 +35,7 @@ export function* generateHistoryBulkEditSteps(
   view: AccountView,
   { history, items, action }: { history: string; items: readonly HistoryItemRef[]; action: HistoryItemBulkOperation },
   inspected: ReadonlyMap<string, RecomputedMetadata | string>,
-  errors: HistoryBulkOperationResult['errors'],
+  errors: HistoryItemBulkOperationResult['errors'],
 ): Iterable<BulkChangeDraftLogEntry | undefined> {
   const tags = 'tags' in action ? [...action.tags] : undefined;
   const retag = tags && (action.operation === 'add_tags' ? { add: tags, remove: [] } : { add: [], remove: tags });
@@ -112,7 +112,10 @@ function changeDatatype(
   }
   const extension = inspected?.extension ?? datatype;
   return [
-    { type: 'dataset.updated', payload: { ...buildInspectionFields(record, inspected), extension, id: record.id } },
+    {
+      type: 'dataset.updated',
+      payload: { ...buildRecomputedMetadataFields(record, inspected), extension, id: record.id },
+    },
   ];
 }
 

@@ -1,8 +1,8 @@
 /** Filtering and ordering of history contents and of the list of all datasets. */
 import type { AccountView } from '../../../protocol/account/records.js';
-import { applyOffsetAndLimit, compileFilters, compileOrder, type QueryFields } from '../histories/query.js';
+import { applyOffsetAndLimit, compileFilters, compileOrder, type ListFilterAndSortFields } from '../histories/query.js';
 import { type ComputedHistoryItemState, DATASET_STATES } from './item-info.js';
-import { type DatasetIndexRow, type HistoryIndexRow, toHistoryIndexRow } from './item-row.js';
+import { type HistoryIndexDatasetRow, type HistoryIndexRow, toHistoryIndexRow } from './item-row.js';
 
 /**
  * Margin subtracted from `update_time-ge` and `-gt` filters. The client polls for changes since its last response, by
@@ -55,16 +55,16 @@ export function getHistoryContentType(item: Pick<ComputedHistoryItemState, 'kind
   return item.kind === 'dataset' ? 'dataset' : 'dataset_collection';
 }
 
-export function formatItemTypeId(item: Pick<ComputedHistoryItemState, 'kind' | 'id'>): string {
+export function formatHistoryItemTypeAndId(item: Pick<ComputedHistoryItemState, 'kind' | 'id'>): string {
   return `${getHistoryContentType(item)}-${item.id}`;
 }
 
 const ofDataset =
-  (of: (row: DatasetIndexRow) => string | null | undefined, otherwise = '') =>
+  (of: (row: HistoryIndexDatasetRow) => string | null | undefined, otherwise = '') =>
   (row: HistoryIndexRow) =>
     row.kind === 'dataset' ? of(row) : otherwise;
 
-const FIELDS: QueryFields<HistoryIndexRow> = {
+const FIELDS: ListFilterAndSortFields<HistoryIndexRow> = {
   id: { kind: 'text', of: (row) => row.id },
   dataset_id: { kind: 'text', of: (row) => row.id },
   history_id: { kind: 'text', of: (row) => row.history, order: 'asc' },
@@ -77,7 +77,7 @@ const FIELDS: QueryFields<HistoryIndexRow> = {
     order: 'asc',
   },
   type: { kind: 'text', of: getHistoryContentType },
-  type_id: { kind: 'text', of: formatItemTypeId },
+  type_id: { kind: 'text', of: formatHistoryItemTypeAndId },
   collection_type: { kind: 'text', of: (row) => (row.kind === 'collection' ? row.collectionType : '') },
   state: {
     kind: 'text',
@@ -173,7 +173,10 @@ export function getRelatedHidFilter({ q = [], qv = [] }: HistoryContentsQuery): 
   return wanted < 0 ? undefined : (qv[wanted] ?? '');
 }
 
-export function createRelatedItemQueryFields(hid: string, related: ReadonlySet<string>): QueryFields<HistoryIndexRow> {
+export function createRelatedItemQueryFields(
+  hid: string,
+  related: ReadonlySet<string>,
+): ListFilterAndSortFields<HistoryIndexRow> {
   return { ...FIELDS, related: { kind: 'text', of: (row) => (related.has(row.id) ? hid : '') } };
 }
 

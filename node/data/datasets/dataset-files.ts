@@ -3,16 +3,16 @@
  * only exist on their own node.
  */
 import type { DatasetPrimaryFile } from '../../../protocol/account/entries.js';
-import type { BlobStore, IncomingBlobCallback } from '../../../protocol/blobs/blob.js';
+import type { BlobStore, FetchingBlobReaderCallback } from '../../../protocol/blobs/blob.js';
 import { type BlobReadRequest, ReadThroughBlobReader } from '../../../protocol/blobs/read-through.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
 import { fileSourceErrors } from '../../remote/errors.js';
-import type { LinkedFiles } from '../file-sources/linked-files.js';
+import type { LinkedDatasetFileReader } from '../file-sources/linked-files.js';
 import { datasetErrors } from './errors.js';
 import type { DatasetFileOnDisk } from './inspection.js';
 
-export interface DatasetFilesDeps {
+export interface DatasetContentReaderDeps {
   clock: Clock;
   blobs: Pick<BlobStore, 'has' | 'path' | 'read' | 'verify'>;
   /**
@@ -23,15 +23,15 @@ export interface DatasetFilesDeps {
         account: string,
         blob: string,
         signal: AbortSignal,
-        onComing?: IncomingBlobCallback,
+        onComing?: FetchingBlobReaderCallback,
         size?: number,
       ) => Promise<void>)
     | undefined;
   /** Reader for linked files. Absent if linked files are not in use. */
-  links?: LinkedFiles | undefined;
+  links?: LinkedDatasetFileReader | undefined;
 }
 
-export interface ContentFetchOptions {
+export interface DatasetContentFetchOptions {
   account: string;
   /** Name of the dataset, for error messages. */
   name: string;
@@ -41,10 +41,10 @@ export interface ContentFetchOptions {
 
 type Range = { start: number; end: number };
 
-export class DatasetFiles {
+export class DatasetContentReader {
   private readonly through: ReadThroughBlobReader;
 
-  constructor(private readonly deps: DatasetFilesDeps) {
+  constructor(private readonly deps: DatasetContentReaderDeps) {
     this.through = new ReadThroughBlobReader(deps);
   }
 
@@ -65,7 +65,7 @@ export class DatasetFiles {
    */
   async bring(
     { id, linked }: DatasetPrimaryFile,
-    { account, name, ms, signal }: ContentFetchOptions,
+    { account, name, ms, signal }: DatasetContentFetchOptions,
   ): Promise<DatasetFileOnDisk> {
     const { blobs, bringBlob, clock } = this.deps;
     if (linked !== undefined) return { id, path: await this.linksFor(linked, name).path(linked, name) };
@@ -87,7 +87,7 @@ export class DatasetFiles {
    */
   async open(
     file: DatasetPrimaryFile,
-    options: ContentFetchOptions,
+    options: DatasetContentFetchOptions,
   ): Promise<(range?: Range) => AsyncIterable<Uint8Array>> {
     const { bringBlob } = this.deps;
     const { id, size, linked } = file;
@@ -125,7 +125,7 @@ export class DatasetFiles {
     return (await this.deps.blobs.verify?.(blob, 'reader')) ?? this.deps.blobs.has(blob);
   }
 
-  private linksFor({ nodeName }: { nodeName: string }, name: string): LinkedFiles {
+  private linksFor({ nodeName }: { nodeName: string }, name: string): LinkedDatasetFileReader {
     const { links } = this.deps;
     if (links === undefined) throw fileSourceErrors('linked-elsewhere', { name, node: nodeName });
     return links;

@@ -18,30 +18,30 @@ import { describeError } from '../../../protocol/runtime/errors.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import type { Datatypes } from '../../formats/datatypes/datatypes.js';
 import { decodeText } from '../../formats/datatypes/text-encoding.js';
-import { type BulkAccountChangeWriter, getBulkAccountChangeWriter } from '../bulk/changes.js';
+import { type BulkAccountLogWriter, getBulkAccountLogWriter } from '../bulk/changes.js';
 import { iterateCollectionDatasets } from '../collections/traversal.js';
 import type { IdSource } from '../histories/histories.js';
 import { requireMutableHistory } from '../histories/mutable.js';
 import { getViewAsDatasetOwner } from '../libraries/library-view.js';
-import { CopyProvenanceLinker } from '../provenance/job-links.js';
+import { CopiedItemToJobLinker } from '../provenance/job-links.js';
 import type { ReadPermissionCheck } from '../provenance/lineage.js';
 import { applyDefaultAccess } from '../sharing/restrictions.js';
 import {
   buildDatasetDeletionDrafts,
   generateHistoryBulkEditSteps,
-  type HistoryBulkOperationResult,
   type HistoryItemBulkOperation,
+  type HistoryItemBulkOperationResult,
   type HistoryItemRef,
 } from './bulk.js';
 import { splitLongFileLists } from './content-files.js';
 import type { HistoryContentsPage, HistoryContentsQuery } from './contents.js';
 import { buildDatasetCopyDraft } from './copies.js';
-import { DatasetFiles, type DatasetFilesDeps } from './dataset-files.js';
-import type { ItemDeletionListener } from './deletion-listener.js';
+import { DatasetContentReader, type DatasetContentReaderDeps } from './dataset-files.js';
+import type { HistoryItemDeletionListener } from './deletion-listener.js';
 import { datasetErrors } from './errors.js';
 import { createArchivePrefetcher } from './fetch-ahead.js';
 import {
-  buildInspectionFields,
+  buildRecomputedMetadataFields,
   type DatasetFileOnDisk,
   findCompressionMismatch,
   inspectDatasetFile,
@@ -56,20 +56,20 @@ import {
 import { listHistoryItems } from './listing.js';
 import { type LazyHistoryContentsPage, listHistoryItemsLazily, loadAllHistoryItems } from './long-lists.js';
 
-export interface DatasetsDeps extends DatasetFilesDeps {
+export interface DatasetsDeps extends DatasetContentReaderDeps {
   log: Pick<AccountLog, 'append' | 'view'>;
-  changes?: BulkAccountChangeWriter;
+  changes?: BulkAccountLogWriter;
   ids: IdSource;
   clock: Clock;
   activity: LiveJobStates;
-  unwanted: ItemDeletionListener;
+  unwanted: HistoryItemDeletionListener;
   datatypes: Pick<Datatypes, 'get' | 'inspect' | 'sniff'>;
 }
 
 export type DatasetChange = Omit<LogEntryPayload<'dataset.updated'>, 'id' | 'inspected'>;
 
 /** A dataset whose content has been opened for streaming. */
-export interface OpenDataset {
+export interface OpenedDatasetContent {
   facts: ComputedDatasetState;
   /** The opened file. For a linked file, `blob` identifies the content but is not in the blob store. */
   file: DatasetContentFile;
@@ -87,7 +87,7 @@ export interface DatasetFileToArchive {
 }
 
 /** Maximum number of items that one request may change. */
-export const BULK_ITEMS_MAX = 10_000;
+export const BULK_CHANGE_HISTORY_ITEMS_MAX = 10_000;
 /** How long a download waits for content that must be fetched from another holder. */
 const FETCH_DEADLINE_MS = 60_000;
 /** How long a datatype change waits for remote content of limited size. The change also works without the content. */
@@ -97,10 +97,10 @@ const INSPECT_FETCH_BYTES_MAX = 64 * 1024 ** 2;
 const BULK_INSPECT_MS = 20_000;
 
 export class Datasets {
-  private readonly files: DatasetFiles;
+  private readonly files: DatasetContentReader;
 
   constructor(private readonly deps: DatasetsDeps) {
-    this.files = new DatasetFiles(deps);
+    this.files = new DatasetContentReader(deps);
   }
 
   /** Returns a copy of this service that writes to a substitute log, such as a data library's. */
@@ -216,7 +216,7 @@ export class Datasets {
         throw datasetErrors('is-purged', { name: record.name });
       }
       const fields: JsonObject = {};
-      for (const [field, value] of Object.entries({ ...buildInspectionFields(record, inspected), ...change })) {
+      for (const [field, value] of Object.entries({ ...buildRecomputedMetadataFields(record, inspected), ...change })) {
         if (value !== undefined) fields[field] = value as JsonObject;
       }
       return Object.keys(fields).length === 0 ? [] : [{ type: 'dataset.updated', payload: { ...fields, id } }];
@@ -266,10 +266,11 @@ export class Datasets {
     account: string,
     ids: readonly string[],
     options: { purge: boolean },
-  ): Promise<HistoryBulkOperationResult> {
-    if (ids.length > BULK_ITEMS_MAX) throw datasetErrors('bulk-too-large', { max: BULK_ITEMS_MAX });
-    const errors: HistoryBulkOperationResult['errors'] = [];
-    await getBulkAccountChangeWriter(this.deps).write(account, {
+  ): Promise<HistoryItemBulkOperationResult> {
+    if (ids.length > BULK_CHANGE_HISTORY_ITEMS_MAX)
+      throw datasetErrors('bulk-too-large', { max: BULK_CHANGE_HISTORY_ITEMS_MAX });
+    const errors: HistoryItemBulkOperationResult['errors'] = [];
+    await getBulkAccountLogWriter(this.deps).write(account, {
       name: 'deleting datasets',
       *steps(now) {
         for (const id of ids) {
@@ -326,7 +327,7 @@ export class Datasets {
       if (draft === undefined) {
         throw datasetErrors('not-ready', { name: original.name, state: this.facts(source, original).state });
       }
-      const links = new CopyProvenanceLinker(holder, { account, history, mayRead });
+      const links = new CopiedItemToJobLinker(holder, { account, history, mayRead });
       const linked = applyDefaultAccess(links.dataset(original, draft), now.get('history', history)?.newAccess);
       return [...splitLongFileLists([linked]), ...links.jobDrafts(now)];
     });
@@ -342,15 +343,16 @@ export class Datasets {
     history: string,
     items: readonly HistoryItemRef[],
     action: HistoryItemBulkOperation,
-  ): Promise<HistoryBulkOperationResult> {
-    if (items.length > BULK_ITEMS_MAX) throw datasetErrors('bulk-too-large', { max: BULK_ITEMS_MAX });
+  ): Promise<HistoryItemBulkOperationResult> {
+    if (items.length > BULK_CHANGE_HISTORY_ITEMS_MAX)
+      throw datasetErrors('bulk-too-large', { max: BULK_CHANGE_HISTORY_ITEMS_MAX });
     const inspected = new Map<string, RecomputedMetadata | string>();
     if (action.operation === 'change_datatype') {
       this.requireKnownDatatype(action.datatype);
       await this.inspectAll(account, items, action.datatype, inspected);
     }
-    const errors: HistoryBulkOperationResult['errors'] = [];
-    await getBulkAccountChangeWriter(this.deps).write(account, {
+    const errors: HistoryItemBulkOperationResult['errors'] = [];
+    await getBulkAccountLogWriter(this.deps).write(account, {
       name: 'changing many items',
       steps(now) {
         requireMutableHistory(now, history);
@@ -370,7 +372,7 @@ export class Datasets {
     view: AccountView,
     id: string,
     options: { file?: string; signal?: AbortSignal } = {},
-  ): Promise<OpenDataset> {
+  ): Promise<OpenedDatasetContent> {
     const facts = this.get(view, id);
     const name = facts.record.name;
     if (facts.purged) throw datasetErrors('purged', { name });

@@ -1,10 +1,10 @@
 /** Reports deleted items to the job layer, which cancels jobs whose outputs are no longer wanted. */
 
-export interface DeletedItemRef {
+export interface DeletedHistoryItemRef {
   kind: 'dataset' | 'collection' | 'history' | 'account';
   id: string;
 }
 
-export interface ItemDeletionListener {
-  deleted(account: string, items: readonly DeletedItemRef[]): void;
+export interface HistoryItemDeletionListener {
+  deleted(account: string, items: readonly DeletedHistoryItemRef[]): void;
 }

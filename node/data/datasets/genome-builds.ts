@@ -20,7 +20,7 @@ export interface CustomGenomeBuildsDeps {
   datasets: Pick<Datasets, 'open' | 'bring'>;
 }
 
-export interface Chromosome {
+export interface ChromosomeNameAndLength {
   chrom: string;
   len: number;
 }
@@ -84,7 +84,11 @@ export class CustomGenomeBuilds {
    * Reads a custom build's chromosome lengths, fetching the file if necessary.
    * @throws `datasets/elsewhere`
    */
-  async chromosomes(account: string, { name, lengths }: GenomeBuildRecord, signal: AbortSignal): Promise<Chromosome[]> {
+  async chromosomes(
+    account: string,
+    { name, lengths }: GenomeBuildRecord,
+    signal: AbortSignal,
+  ): Promise<ChromosomeNameAndLength[]> {
     const { blobs, datasets } = this.deps;
     await datasets.bring(account, lengths.blob, name, signal);
     const chunks: Uint8Array[] = [];
@@ -126,8 +130,8 @@ export function getChromosomeLengthsPath(
 }
 
 /** Parses lines of the form `name length`. Other lines are ignored. */
-export function parseChromosomeLengths(text: string): Chromosome[] {
-  const found: Chromosome[] = [];
+export function parseChromosomeLengths(text: string): ChromosomeNameAndLength[] {
+  const found: ChromosomeNameAndLength[] = [];
   for (const line of text.split('\n')) {
     const [, chrom = '', length = ''] =
       /^\s*(\S.*?)(?<=\S)\s+(\d{1,15})\s*$/.exec(line.slice(0, 2 * NAME_CHARS_MAX)) ?? [];
@@ -140,8 +144,8 @@ export function parseChromosomeLengths(text: string): Chromosome[] {
 }
 
 /** Returns the name and length of each sequence in a FASTA file, or an empty list for other formats. */
-export async function readFastaSequenceLengths(stream: AsyncIterable<Uint8Array>): Promise<Chromosome[]> {
-  const found: Chromosome[] = [];
+export async function readFastaSequenceLengths(stream: AsyncIterable<Uint8Array>): Promise<ChromosomeNameAndLength[]> {
+  const found: ChromosomeNameAndLength[] = [];
   let header: string | undefined;
   const end = (line: string) => {
     if (found.length >= CHROMOSOMES_MAX) throw datasetErrors('too-many-chromosomes', { max: CHROMOSOMES_MAX });
@@ -172,7 +176,7 @@ export async function readFastaSequenceLengths(stream: AsyncIterable<Uint8Array>
   return found.filter(({ chrom }) => chrom !== '');
 }
 
-async function* linesOf(found: readonly Chromosome[]): AsyncIterable<Uint8Array> {
+async function* linesOf(found: readonly ChromosomeNameAndLength[]): AsyncIterable<Uint8Array> {
   for (let first = 0; first < found.length; first += 10_000) {
     const lines = found.slice(first, first + 10_000).map(({ chrom, len }) => `${chrom}\t${len}\n`);
     yield Buffer.from(lines.join(''));

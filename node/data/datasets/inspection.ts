@@ -10,7 +10,7 @@ import type { DatasetRecord } from '../../../protocol/account/records.js';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
 import type { Datatypes, FileInspectionLimits } from '../../formats/datatypes/datatypes.js';
 import { stripCompressionSuffix } from '../../formats/datatypes/inspect.js';
-import { COMPRESSION_HEAD_BYTES, detectCompression, readPrefix } from '../../formats/datatypes/prefix.js';
+import { COMPRESSION_HEAD_BYTES, detectCompression, readLeadingFileBytes } from '../../formats/datatypes/prefix.js';
 import { datasetErrors } from './errors.js';
 
 export interface DatasetInspectionDeps {
@@ -63,7 +63,7 @@ export async function findCompressionMismatch(
   const wanted = getDatatypeCompression(datatypes, extension);
   if (wanted === undefined || getPrimaryFile(content) === undefined || content?.size === 0) return undefined;
   const found = file
-    ? (detectCompression((await readPrefix(file.path, COMPRESSION_HEAD_BYTES)).bytes) ?? 'none')
+    ? (detectCompression((await readLeadingFileBytes(file.path, COMPRESSION_HEAD_BYTES)).bytes) ?? 'none')
     : getDatatypeCompression(datatypes, content?.extension ?? '');
   if (found === undefined || found === wanted) return undefined;
   const fitting = stripCompressionSuffix(extension) + SUFFIXES[found];
@@ -85,7 +85,7 @@ function getDatatypeCompression(datatypes: Pick<Datatypes, 'get'>, extension: st
 }
 
 /** Returns the entry fields that record an inspection and clear all metadata that the user set manually. */
-export function buildInspectionFields(
+export function buildRecomputedMetadataFields(
   record: Pick<DatasetRecord, 'metadata'>,
   inspected: RecomputedMetadata | undefined,
 ): JsonObject {

@@ -15,13 +15,13 @@ import {
   type JobRecord,
 } from '../../../protocol/account/records.js';
 import {
+  type CollectionPopulatedState,
   getPopulatedState,
   getProducingJobIds,
   iterateCollectionDatasets,
-  type PopulatedState,
 } from '../collections/traversal.js';
 import { findProducingJob } from '../provenance/lineage.js';
-import { getJobState, isUploadJob, type JobState, type LocalJobState } from './job-state.js';
+import { getJobState, type InMemoryActiveJobState, isUploadJob, type JobState } from './job-state.js';
 
 export const DATASET_STATES = [
   'new',
@@ -54,7 +54,7 @@ export const TERMINAL_DATASET_STATES: ReadonlySet<DatasetState> = new Set([
 export interface LiveJobStates {
   /** PeerId of this node. If undefined, all linked files are assumed to be on this node. */
   readonly node?: string | undefined;
-  local(job: string): LocalJobState | undefined;
+  local(job: string): InMemoryActiveJobState | undefined;
   /** Returns the time of the job's last local state change in milliseconds, or 0 if there was none. */
   touchedAt(job: string): number;
   /** Subscribes to state changes of the account's jobs. The listener is held weakly, so the caller must retain it. */
@@ -100,7 +100,7 @@ export interface ComputedCollectionState {
   states: Partial<Record<DatasetState, number>>;
   /** Number of jobs in each state, among the jobs that produce the collection. */
   jobs: Partial<Record<JobState, number>>;
-  population: PopulatedState;
+  population: CollectionPopulatedState;
   state: DatasetState;
   extensions: string[];
   genomeBuilds: string[];

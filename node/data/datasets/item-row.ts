@@ -25,7 +25,7 @@ interface Row {
   updatedAt: number;
 }
 
-export interface DatasetIndexRow extends Row {
+export interface HistoryIndexDatasetRow extends Row {
   kind: 'dataset';
   state: DatasetState;
   extension: string;
@@ -37,7 +37,7 @@ export interface DatasetIndexRow extends Row {
   files: readonly DatasetContentFile[];
 }
 
-export interface CollectionIndexRow extends Row {
+export interface HistoryIndexCollectionRow extends Row {
   kind: 'collection';
   collectionType: string;
   /**
@@ -46,17 +46,17 @@ export interface CollectionIndexRow extends Row {
   facts(): ComputedCollectionState;
 }
 
-export type HistoryIndexRow = DatasetIndexRow | CollectionIndexRow;
+export type HistoryIndexRow = HistoryIndexDatasetRow | HistoryIndexCollectionRow;
 
 const NONE: readonly never[] = [];
 
 export function toHistoryIndexRow(item: ComputedHistoryItemState): HistoryIndexRow {
   return item.kind === 'dataset'
-    ? toDatasetIndexRow(item)
-    : toCollectionIndexRow(item.record, item.updatedAt, () => item);
+    ? toHistoryIndexDatasetRow(item)
+    : toHistoryIndexCollectionRow(item.record, item.updatedAt, () => item);
 }
 
-export function toDatasetIndexRow(facts: ComputedDatasetState): DatasetIndexRow {
+export function toHistoryIndexDatasetRow(facts: ComputedDatasetState): HistoryIndexDatasetRow {
   const { record } = facts;
   return {
     kind: 'dataset',
@@ -82,11 +82,11 @@ export function toDatasetIndexRow(facts: ComputedDatasetState): DatasetIndexRow 
 }
 
 /** Builds a collection's index row. The callback that computes its state is called lazily, at most once. */
-export function toCollectionIndexRow(
+export function toHistoryIndexCollectionRow(
   record: CollectionRecord,
   updatedAt: number,
   computeInfo: () => ComputedCollectionState,
-): CollectionIndexRow {
+): HistoryIndexCollectionRow {
   let facts: ComputedCollectionState | undefined;
   return {
     kind: 'collection',

@@ -2,7 +2,7 @@
 
 import type { AccountViewChangeFeed } from '../../../protocol/account/changes.js';
 import { type AccountView, getLastChangeTime, type JobRecord } from '../../../protocol/account/records.js';
-import { UnindexedRecordBacklog } from '../histories/backlog.js';
+import { AccountRecordReindexQueue } from '../histories/backlog.js';
 
 /** The fields by which jobs are filtered and sorted without loading their records. */
 export interface JobIndexRow {
@@ -28,13 +28,13 @@ export function compareJobRowsOldestFirst(order: JobOrder): (a: JobIndexRow, b: 
 }
 
 export class SortedJobIndex {
-  readonly backlog: UnindexedRecordBacklog;
+  readonly backlog: AccountRecordReindexQueue;
   private readonly rows = new Map<string, JobIndexRow>();
   /** Rows in each order, oldest first, so that most insertions are near the end and move few rows. */
   private readonly sorted: Record<JobOrder, JobIndexRow[]> = { create_time: [], update_time: [] };
 
   constructor(view: AccountView, changed: Set<string>) {
-    this.backlog = new UnindexedRecordBacklog([{ ids: changed, look: (id) => this.replace(view.get('job', id)) }]);
+    this.backlog = new AccountRecordReindexQueue([{ ids: changed, look: (id) => this.replace(view.get('job', id)) }]);
   }
 
   /** Returns the rows in the given order, oldest first. The array is valid until the account view changes. */

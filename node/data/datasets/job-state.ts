@@ -24,7 +24,7 @@ export const TERMINAL_JOB_STATES: ReadonlySet<JobState> = new Set([
 ]);
 
 /** In-memory state of a job that this node is processing. Discarded when the job finishes or the node restarts. */
-export interface LocalJobState {
+export interface InMemoryActiveJobState {
   state: 'new' | 'waiting' | 'queued' | 'running' | 'paused';
   /** Human-readable reason for the state, such as "waiting for dataset 3". */
   reason: string;
@@ -32,7 +32,7 @@ export interface LocalJobState {
   notice?: string;
 }
 
-export function getJobState(job: JobRecord, local: LocalJobState | undefined): JobState {
+export function getJobState(job: JobRecord, local: InMemoryActiveJobState | undefined): JobState {
   if (job.outcome) return job.outcome.state;
   if (job.cancelled) return 'deleted';
   return local?.state ?? (Object.keys(job.attempts).length > 0 ? 'queued' : 'new');
@@ -45,7 +45,7 @@ export function isUploadJob({ tool }: { tool: string }): boolean {
 
 /** Reports the states of the jobs that this node works on. */
 export interface JobStateSource {
-  local(job: string): LocalJobState | undefined;
+  local(job: string): InMemoryActiveJobState | undefined;
   onChange(listener: (change: { account: string; job: string; state: JobState }) => void): () => void;
   /** Calls the listener when this node stops tracking a job, with or without an outcome. */
   onForgotten?(listener: (gone: { account: string; job: string }) => void): () => void;

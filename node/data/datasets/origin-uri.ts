@@ -7,10 +7,10 @@ import { isFileSourceUri } from '../file-sources/file-sources.js';
 export const DATASET_SOURCE_URI_CHARS_MAX = 1024;
 
 /** Scheme of a URL that embeds its content as base64. */
-export const BASE64_URL_SCHEME = 'base64://';
+export const INLINE_BASE64_URL_SCHEME = 'base64://';
 
 /** Returns the URL if it may be stored and shown with a dataset; undefined if it has credentials or is too long. */
-export function getStorableUri(url: string): string | undefined {
+export function getUrlIfSafeToStore(url: string): string | undefined {
   const web = isFileSourceUri(url) ? undefined : resolveDownloadUrl(url);
   const isSecret = web !== undefined && (web.username !== '' || web.password !== '');
   return isSecret || url.length > DATASET_SOURCE_URI_CHARS_MAX ? undefined : url;

@@ -1,12 +1,12 @@
 /** Splits long lists into parts that each fit in one log entry. */
 
-export const ACCOUNT_LOG_ENTRY_LIST_BYTES_MAX = 48 * 1024;
+export const LIST_IN_ACCOUNT_LOG_ENTRY_BYTES_MAX = 48 * 1024;
 
 /** Splits items, in order, into parts of at most `itemsMax` items and `bytesMax` bytes of JSON. */
 export function splitToFitLogEntries<T>(
   items: readonly T[],
   itemsMax: number,
-  bytesMax = ACCOUNT_LOG_ENTRY_LIST_BYTES_MAX,
+  bytesMax = LIST_IN_ACCOUNT_LOG_ENTRY_BYTES_MAX,
 ): T[][] {
   const parts: T[][] = [];
   let bytes = 0;

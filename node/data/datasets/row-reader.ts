@@ -4,7 +4,7 @@
  */
 import { defineErrors } from '../../../protocol/runtime/errors.js';
 import { decodeText } from '../../formats/datatypes/text-encoding.js';
-import type { OpenDataset } from './datasets.js';
+import type { OpenedDatasetContent } from './datasets.js';
 
 export const datasetRowErrors = defineErrors('rows', {
   'too-many': {
@@ -24,7 +24,7 @@ export const datasetRowErrors = defineErrors('rows', {
   },
 });
 
-export interface RowRangeRequest {
+export interface DatasetRowRangeRequest {
   /** Number of rows to skip. */
   offset: number;
   /** Maximum number of rows to return; undefined for no limit. */
@@ -55,7 +55,7 @@ export class DatasetRowReader {
    * Reads the requested range of rows from an open dataset.
    * @throws `rows/too-many`, `rows/too-far`
    */
-  async read(open: OpenDataset, request: RowRangeRequest): Promise<string[]> {
+  async read(open: OpenedDatasetContent, request: DatasetRowRangeRequest): Promise<string[]> {
     const { name } = open.facts.record;
     const key = `${open.file.blob} ${request.blankLines} ${request.comment}`;
     const from = this.nearest(key, request.offset);
@@ -97,7 +97,7 @@ export class DatasetRowReader {
   }
 }
 
-async function* linesFrom(open: OpenDataset, start: number): AsyncGenerator<{ line: Buffer; next: number }> {
+async function* linesFrom(open: OpenedDatasetContent, start: number): AsyncGenerator<{ line: Buffer; next: number }> {
   const parts: Buffer[] = [];
   let held = 0;
   let at = start;
@@ -125,7 +125,7 @@ async function* linesFrom(open: OpenDataset, start: number): AsyncGenerator<{ li
   if (held > 0) yield { line: Buffer.concat(parts), next: open.size };
 }
 
-function isRow(line: Buffer, { comment, blankLines }: RowRangeRequest): boolean {
+function isRow(line: Buffer, { comment, blankLines }: DatasetRowRangeRequest): boolean {
   if (
     comment !== '' &&
     line

@@ -8,12 +8,12 @@ import type { LinkedFile } from '../../../protocol/account/entries.js';
 import { type DomainError, isDomainError } from '../../../protocol/runtime/errors.js';
 import { fileSourceErrors } from '../../remote/errors.js';
 import { type FileSource, type FileSourceLocation, type FolderFileSource, parseFileSourceUri } from './file-sources.js';
-import { openInFolder, readFileChunks } from './source-folder.js';
+import { openFileInFolderSource, readFileChunks } from './source-folder.js';
 
 /** A file's size and modification time, used to detect changes. */
 export type FileSizeAndMtime = Pick<LinkedFile, 'size' | 'changedAt'>;
 
-export interface LinkedFilesOptions {
+export interface LinkedDatasetFileReaderOptions {
   /** PeerId of this node. */
   node: string;
   sources: readonly FileSource[];
@@ -50,8 +50,8 @@ export function getLinkedFilePath(sources: readonly FileSource[], uri: string): 
   }
 }
 
-export class LinkedFiles {
-  constructor(private readonly options: LinkedFilesOptions) {}
+export class LinkedDatasetFileReader {
+  constructor(private readonly options: LinkedDatasetFileReaderOptions) {}
 
   isHere({ node }: Pick<LinkedFile, 'node'>): boolean {
     return node === this.options.node;
@@ -89,7 +89,7 @@ export class LinkedFiles {
     if (!this.isHere(linked)) throw fileSourceErrors('linked-elsewhere', { name, node: nodeName });
     const changed = (reason: string, cause?: unknown) =>
       fileSourceErrors('linked-changed', { name, uri, reason }, { cause });
-    const find = async () => openInFolder(parseLinkableUri(this.options.sources, uri));
+    const find = async () => openFileInFolderSource(parseLinkableUri(this.options.sources, uri));
     const opened = await find().catch((error: unknown) => {
       throw isDomainError(error) ? changed(reasonOf(error, uri), error) : error;
     });

@@ -83,7 +83,7 @@ export async function* readFromFolder(
   location: FileSourceLocation<FolderFileSource>,
   { bytesMax, signal, onSize, onProgress }: Omit<DownloadOptions, 'privateHosts'>,
 ): AsyncGenerator<Buffer> {
-  const { file, stat: opened } = await openInFolder(location);
+  const { file, stat: opened } = await openFileInFolderSource(location);
   try {
     if (opened.size > bytesMax) throw downloadTooLargeError(bytesMax);
     await onSize?.(opened.size);
@@ -105,7 +105,7 @@ export async function* readFromFolder(
  * Opens a regular file whose real path is inside the source's folder. The caller must close it.
  * @throws `file-sources/not-there`, `file-sources/unreadable`
  */
-export async function openInFolder(
+export async function openFileInFolderSource(
   location: FileSourceLocation<FolderFileSource>,
 ): Promise<{ file: FileHandle; stat: Stats; real: string }> {
   const uri = formatFileSourceUri(location.source, location.path);

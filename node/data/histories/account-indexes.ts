@@ -6,7 +6,7 @@ import type { AccountViewChangeFeed } from '../../../protocol/account/changes.js
 import type { AccountView } from '../../../protocol/account/records.js';
 import { yieldToEventLoop } from '../../../protocol/runtime/clock.js';
 import type { LiveJobStateListener, LiveJobStates } from '../datasets/item-info.js';
-import { processIndexBacklogs, type UnindexedRecordBacklog } from './backlog.js';
+import { type AccountRecordReindexQueue, processReindexQueues } from './backlog.js';
 import { HistoryIndex } from './history-index.js';
 
 export class AccountHistoryIndexes implements LiveJobStateListener {
@@ -75,11 +75,11 @@ export async function refreshHistoryIndexes(
   activity: LiveJobStates,
 ): Promise<void> {
   for (const { view } of histories) while (view.changes?.prepareSome()) await yieldToEventLoop();
-  function* backlogs(): Iterable<UnindexedRecordBacklog> {
+  function* backlogs(): Iterable<AccountRecordReindexQueue> {
     for (const { view, record } of histories) {
       const index = getHistoryIndexes(view, activity)?.of(record.id);
       if (index !== undefined) yield index.backlog;
     }
   }
-  await processIndexBacklogs(backlogs());
+  await processReindexQueues(backlogs());
 }

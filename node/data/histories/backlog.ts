@@ -5,21 +5,21 @@
 import { yieldToEventLoop } from '../../../protocol/runtime/clock.js';
 
 /** Number of records processed per event-loop turn. Loading this many items with their jobs takes about 5 ms. */
-export const INDEX_RECORDS_PER_BATCH = 64;
+export const ACCOUNT_RECORDS_PER_REINDEX_BATCH = 64;
 
-export interface RecordsAwaitingReindex {
+export interface AccountRecordsAwaitingReindex {
   ids: Set<string>;
   /** Updates the index for one changed record. */
   look(id: string): void;
 }
 
-export class UnindexedRecordBacklog {
+export class AccountRecordReindexQueue {
   /** The catch-up in progress. All callers share it, so each event-loop turn processes only one batch. */
   private working: Promise<void> | undefined;
 
   /** `finish` runs after each round of batched processing; each value that it yields gives up the event loop. */
   constructor(
-    private readonly changed: readonly RecordsAwaitingReindex[],
+    private readonly changed: readonly AccountRecordsAwaitingReindex[],
     private readonly finish: () => Iterable<void> = () => [],
   ) {}
 
@@ -35,7 +35,7 @@ export class UnindexedRecordBacklog {
    * Processes the backlog in batches until at most one batch remains, or records change faster than they are processed.
    */
   shorten(): Promise<void> {
-    if (this.size <= INDEX_RECORDS_PER_BATCH) return this.working ?? Promise.resolve();
+    if (this.size <= ACCOUNT_RECORDS_PER_REINDEX_BATCH) return this.working ?? Promise.resolve();
     this.working ??= this.processInBatches().finally(() => {
       this.working = undefined;
     });
@@ -45,11 +45,11 @@ export class UnindexedRecordBacklog {
   /** Processes the backlog in rounds. Stops when a round does not shrink it, so that writers cannot starve a reader. */
   private async processInBatches(): Promise<void> {
     let before = Number.POSITIVE_INFINITY;
-    while (this.size > INDEX_RECORDS_PER_BATCH && this.size < before) {
+    while (this.size > ACCOUNT_RECORDS_PER_REINDEX_BATCH && this.size < before) {
       before = this.size;
-      for (let left = before; left > 0 && this.size > 0; left -= INDEX_RECORDS_PER_BATCH) {
+      for (let left = before; left > 0 && this.size > 0; left -= ACCOUNT_RECORDS_PER_REINDEX_BATCH) {
         await yieldToEventLoop();
-        this.work(INDEX_RECORDS_PER_BATCH);
+        this.work(ACCOUNT_RECORDS_PER_REINDEX_BATCH);
       }
       for (const _ of this.finish()) await yieldToEventLoop();
     }
@@ -69,10 +69,10 @@ export class UnindexedRecordBacklog {
 }
 
 /** Processes several backlogs, yielding between them, because many short ones would block as much as a long one. */
-export async function processIndexBacklogs(backlogs: Iterable<UnindexedRecordBacklog>): Promise<void> {
+export async function processReindexQueues(backlogs: Iterable<AccountRecordReindexQueue>): Promise<void> {
   let done = 0;
   for (const backlog of backlogs) {
-    if (done >= INDEX_RECORDS_PER_BATCH) {
+    if (done >= ACCOUNT_RECORDS_PER_REINDEX_BATCH) {
       await yieldToEventLoop();
       done = 0;
     }

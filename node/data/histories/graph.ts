@@ -22,7 +22,7 @@ export interface HistoryGraphEdge {
   type: 'dataset_input' | 'dataset_output' | 'collection_input' | 'collection_output';
 }
 
-export interface HistoryGraphOptions {
+export interface HistoryProvenanceGraphOptions {
   limit: number;
   includeDeleted: boolean;
   maySee(item: ComputedHistoryItemState): boolean;
@@ -32,7 +32,7 @@ export interface HistoryGraphOptions {
   seed?: (HistoryGraphNodeRef & { direction: 'backward' | 'forward' | 'both'; depth: number }) | undefined;
 }
 
-export interface HistoryGraph {
+export interface HistoryProvenanceGraph {
   nodes: HistoryGraphNode[];
   edges: HistoryGraphEdge[];
   isCapped: boolean;
@@ -44,8 +44,8 @@ export interface HistoryGraph {
 export async function buildHistoryGraph(
   view: AccountView,
   items: readonly ComputedHistoryItemState[],
-  options: HistoryGraphOptions,
-): Promise<HistoryGraph> {
+  options: HistoryProvenanceGraphOptions,
+): Promise<HistoryProvenanceGraph> {
   const slices = new EventLoopYielder('building a history graph');
   const shown = new Map<string, ComputedHistoryItemState>();
   await slices.each(items, (item) => {
@@ -105,7 +105,7 @@ export async function buildHistoryGraph(
 /** Selects the newest items, or those whose hids are closest to that of the item `around`. */
 async function selectGraphItems(
   items: readonly ComputedHistoryItemState[],
-  { limit, around }: HistoryGraphOptions,
+  { limit, around }: HistoryProvenanceGraphOptions,
   slices: EventLoopYielder,
 ) {
   const centre = around && items.find((item) => item.id === around.id && refOf(item).src === around.src);
@@ -146,7 +146,10 @@ function inputsOf(
   );
 }
 
-function reachedFrom(seed: NonNullable<HistoryGraphOptions['seed']>, edges: readonly HistoryGraphEdge[]): Set<string> {
+function reachedFrom(
+  seed: NonNullable<HistoryProvenanceGraphOptions['seed']>,
+  edges: readonly HistoryGraphEdge[],
+): Set<string> {
   const next = new Map<string, string[]>();
   const join = (from: HistoryGraphNodeRef, to: HistoryGraphNodeRef) =>
     next.set(keyOf(from), [...(next.get(keyOf(from)) ?? []), keyOf(to)]);

@@ -9,14 +9,14 @@ import type { DraftLogEntry, JsonObject } from '../../../protocol/account/entry.
 import type { AccountView, HistoryRecord } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
-import { type BulkAccountChangeWriter, getBulkAccountChangeWriter } from '../bulk/changes.js';
+import { type BulkAccountLogWriter, getBulkAccountLogWriter } from '../bulk/changes.js';
 import type { LiveJobStates } from '../datasets/item-info.js';
 import { HistoryExports } from '../model-store/history-exports.js';
 import { HistoryImports } from '../model-store/history-imports.js';
-import type { AccessRequester, UserDataAccessSettings } from '../sharing/access.js';
-import type { RemoteLibraryCopyRestrictor } from '../sharing/copy-restrictions.js';
+import type { UserDataAccessSettings, UserRequestingDataAccess } from '../sharing/access.js';
+import type { LibraryDatasetCopyRestrictor } from '../sharing/copy-restrictions.js';
 import { AccessCheckedItemLookup } from '../sharing/item-access.js';
-import { type HistoryWithOwner, type RemoteAccountItemAccess, SharedItemOwnerLookup } from '../sharing/owners.js';
+import { type HistoryWithOwner, type OtherNodeSharedItemAccess, SharedItemOwnerLookup } from '../sharing/owners.js';
 import { applyDefaultAccess } from '../sharing/restrictions.js';
 import { ShareableItems } from '../sharing/shareables.js';
 import { HistorySharingService } from '../sharing/sharing.js';
@@ -35,7 +35,7 @@ export interface IdSource {
 
 export interface HistoriesDeps {
   log: Pick<AccountLog, 'append' | 'view' | 'accounts' | 'ownerOf' | 'listedFor' | 'times'>;
-  changes?: BulkAccountChangeWriter;
+  changes?: BulkAccountLogWriter;
   ids: IdSource;
   clock: Clock;
   activity: LiveJobStates;
@@ -44,8 +44,8 @@ export interface HistoriesDeps {
   /** Looks up an account id by public name. By default, the account logs are searched. */
   named?: (username: string) => Promise<string | undefined>;
   /** Gives access to items of users on other home nodes. Undefined on a standalone node. */
-  otherHomes?: () => RemoteAccountItemAccess;
-  elsewhere?: () => RemoteLibraryCopyRestrictor;
+  otherHomes?: () => OtherNodeSharedItemAccess;
+  elsewhere?: () => LibraryDatasetCopyRestrictor;
 }
 
 export type { HistoryListQuery };
@@ -138,7 +138,7 @@ export class Histories {
   /** Deletes or purges several histories. If any id is unknown, nothing is changed. */
   async deleteAll(account: string, ids: readonly string[], { purge }: { purge: boolean }): Promise<HistoryRecord[]> {
     const write = () =>
-      getBulkAccountChangeWriter(this.deps).write(account, {
+      getBulkAccountLogWriter(this.deps).write(account, {
         name: 'deleting histories',
         *steps(now) {
           for (const id of new Set(ids)) yield* generateHistoryDeletion(now, requireOwnHistory(now, id), purge);
@@ -179,7 +179,7 @@ export class Histories {
   async copy(
     account: string,
     source: HistoryWithOwner,
-    options: { name?: string | undefined; includeDeleted: boolean; reader?: AccessRequester },
+    options: { name?: string | undefined; includeDeleted: boolean; reader?: UserRequestingDataAccess },
   ): Promise<HistoryRecord> {
     const id = this.deps.ids.next();
     const { name: old, annotation, tags, genomeBuild } = source.record;
@@ -200,7 +200,7 @@ export class Histories {
       at: this.deps.clock.now(),
       nextId: () => this.deps.ids.next(),
     });
-    const view = await getBulkAccountChangeWriter(this.deps).write(account, {
+    const view = await getBulkAccountLogWriter(this.deps).write(account, {
       name: 'copying a history',
       makes: { kind: 'history', id },
       *steps(now) {
@@ -278,22 +278,22 @@ export class Histories {
    * Returns a history if the caller may read it: owned, shared or public, or any history for an administrator.
    * @throws `histories/not-found`, `histories/not-accessible`
    */
-  readable(reader: AccessRequester, id: string): Promise<HistoryWithOwner> {
+  readable(reader: UserRequestingDataAccess, id: string): Promise<HistoryWithOwner> {
     return this.shareables.readable(reader, id);
   }
 
   /** Finds a history by its owner's public name and its slug. Undefined if there is none that the reader may see. */
-  byLink(reader: AccessRequester, username: string, slug: string): Promise<HistoryWithOwner | undefined> {
+  byLink(reader: UserRequestingDataAccess, username: string, slug: string): Promise<HistoryWithOwner | undefined> {
     return this.shareables.byLink(reader, username, slug);
   }
 
   /** Returns the view of the account that contains a dataset; see `AccessCheckedItemLookup.holderOf`. */
-  holderOf(reader: AccessRequester, dataset: string): Promise<AccountView | undefined> {
+  holderOf(reader: UserRequestingDataAccess, dataset: string): Promise<AccountView | undefined> {
     return this.items.holderOf(reader, dataset);
   }
 
   /** Returns a history for modification. Throws unless the reader owns it. */
-  changeable(reader: AccessRequester, id: string): Promise<HistoryRecord> {
+  changeable(reader: UserRequestingDataAccess, id: string): Promise<HistoryRecord> {
     return this.shareables.changeable(reader, id);
   }
 
@@ -305,7 +305,7 @@ export class Histories {
 
   async published(
     query: HistoryListQuery,
-    reader?: AccessRequester,
+    reader?: UserRequestingDataAccess,
   ): Promise<{ histories: HistoryWithOwner[]; total: number }> {
     return this.refreshAndSelect(await this.shareables.published(reader), query);
   }

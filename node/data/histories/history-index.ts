@@ -12,8 +12,8 @@ import {
   getComputedDatasetState,
   type LiveJobStates,
 } from '../datasets/item-info.js';
-import { type HistoryIndexRow, toCollectionIndexRow, toDatasetIndexRow } from '../datasets/item-row.js';
-import { UnindexedRecordBacklog } from './backlog.js';
+import { type HistoryIndexRow, toHistoryIndexCollectionRow, toHistoryIndexDatasetRow } from '../datasets/item-row.js';
+import { AccountRecordReindexQueue } from './backlog.js';
 import { HistoryIndexRowsByHidBlock } from './row-blocks.js';
 
 export interface HistoryTotals {
@@ -39,7 +39,7 @@ export interface HistoryIndexDeps {
 }
 
 export class HistoryIndex {
-  readonly backlog: UnindexedRecordBacklog;
+  readonly backlog: AccountRecordReindexQueue;
   private readonly totals = createEmptyHistoryTotals();
   private readonly blocks = new HistoryIndexRowsByHidBlock();
   private readonly rows = {
@@ -53,7 +53,7 @@ export class HistoryIndex {
     private readonly history: string,
     readonly changed: ChangedHistoryItemIds,
   ) {
-    this.backlog = new UnindexedRecordBacklog(
+    this.backlog = new AccountRecordReindexQueue(
       [
         { ids: changed.dataset, look: (id) => this.replace('dataset', id, this.datasetRow(id)) },
         { ids: changed.collection, look: (id) => this.replace('collection', id, this.collectionRow(id)) },
@@ -75,7 +75,7 @@ export class HistoryIndex {
     const { view, activity } = this.deps;
     const record = view.get('dataset', id);
     return record?.history === this.history
-      ? toDatasetIndexRow(getComputedDatasetState(view, record, activity))
+      ? toHistoryIndexDatasetRow(getComputedDatasetState(view, record, activity))
       : undefined;
   }
 
@@ -83,7 +83,7 @@ export class HistoryIndex {
     const { view, activity, touchedAt } = this.deps;
     const record = view.get('collection', id);
     if (record?.history !== this.history || record.parent !== undefined) return undefined;
-    return toCollectionIndexRow(record, Math.max(record.applied, touchedAt(id)), () =>
+    return toHistoryIndexCollectionRow(record, Math.max(record.applied, touchedAt(id)), () =>
       getComputedCollectionState(view, record, activity),
     );
   }

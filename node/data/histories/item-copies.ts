@@ -13,7 +13,7 @@ import {
 import { countMissingSheetRows, iterateCollectionDatasets } from '../collections/traversal.js';
 import { splitLongFileLists } from '../datasets/content-files.js';
 import { buildDatasetCopyDraft } from '../datasets/copies.js';
-import { CopyProvenanceLinker } from '../provenance/job-links.js';
+import { CopiedItemToJobLinker } from '../provenance/job-links.js';
 import type { ReadPermissionCheck } from '../provenance/lineage.js';
 import { hasAllRequiredRoles, type UserDataAccessSettings } from '../sharing/access.js';
 import type { HistoryWithOwner } from '../sharing/owners.js';
@@ -43,7 +43,7 @@ export function* generateHistoryItemCopySteps(
   { account, history, includeDeleted, community, mayRead, at, nextId }: HistoryCopyTarget,
 ): Iterable<BulkChangeDraftLogEntry | undefined> {
   const sharesJob = source.account === account;
-  const links = new CopyProvenanceLinker(source.view, { account, history, mayRead });
+  const links = new CopiedItemToJobLinker(source.view, { account, history, mayRead });
   const isInOtherHistory = (dataset: DatasetRecord) => dataset.history !== source.record.id;
   const wanted: DatasetRecord[] = [];
   for (const dataset of datasetsToCopy(source, includeDeleted)) {

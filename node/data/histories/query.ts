@@ -14,14 +14,14 @@ type FieldAccessor<T> =
   /** A timestamp field. `slackMs` is subtracted from lower limits; see `update_time-ge` in docs/reference/api.md. */
   | { kind: 'time'; of: (item: T) => number; slackMs?: number };
 
-export type QueryField<T> = FieldAccessor<T> & {
+export type ListFilterAndSortField<T> = FieldAccessor<T> & {
   /** Allowed filter values, for fields where Galaxy rejects any others. */
   values?: readonly string[];
   /** Default sort direction. If absent, the field is not sortable. */
   order?: 'asc' | 'dsc';
 };
 
-export type QueryFields<T> = Record<string, QueryField<T>>;
+export type ListFilterAndSortFields<T> = Record<string, ListFilterAndSortField<T>>;
 
 const OPERATIONS: Record<FieldAccessor<never>['kind'], readonly FilterOperator[]> = {
   text: ['eq', 'ne', 'contains', 'like', 'in'],
@@ -39,7 +39,7 @@ const FALSE = new Set(['false', 'f', 'no', 'n', '0', 'off']);
  * @throws `histories/bad-filter`
  */
 export function compileFilters<T>(
-  fields: QueryFields<T>,
+  fields: ListFilterAndSortFields<T>,
   names: readonly string[],
   values: readonly string[],
 ): (item: T) => boolean {
@@ -53,7 +53,7 @@ export function compileFilters<T>(
   return (item) => tests.every((test) => test(item));
 }
 
-function compileOne<T>(fields: QueryFields<T>, filter: string, value: string): (item: T) => boolean {
+function compileOne<T>(fields: ListFilterAndSortFields<T>, filter: string, value: string): (item: T) => boolean {
   const badFilter = (reason: string) => historyErrors('bad-filter', { filter, reason });
   const cut = filter.lastIndexOf('-');
   const name = cut > 0 ? filter.slice(0, cut) : filter;
@@ -82,7 +82,7 @@ function compileOne<T>(fields: QueryFields<T>, filter: string, value: string): (
       return (item) => compare(operation, field.of(item), numbers);
     }
     case 'time': {
-      const at = parseTime(value);
+      const at = parseTimestampToMs(value);
       if (at === undefined) throw badFilter(`"${value}" is not a valid date or time`);
       const bound = operation === 'ge' || operation === 'gt' ? at - (field.slackMs ?? 0) : at;
       return (item) => compare(operation, field.of(item), [bound]);
@@ -149,7 +149,7 @@ export function matchesLikePattern(text: string, pattern: string): boolean {
 /**
  * Parses a timestamp to milliseconds. Galaxy's timestamps have no zone and are UTC; `Z` and offsets are accepted too.
  */
-export function parseTime(text: string): number | undefined {
+export function parseTimestampToMs(text: string): number | undefined {
   const clean = text.trim().replace(' ', 'T');
   if (!/^\d{4}-\d{2}-\d{2}(T|$)/.test(clean)) return undefined;
   const zoned = /(Z|[+-]\d{2}:?\d{2})$/i.test(clean) || !clean.includes('T') ? clean : `${clean}Z`;
@@ -161,7 +161,7 @@ export function parseTime(text: string): number | undefined {
  * Compiles a sort order such as `hid-dsc,name` into a comparator. Later keys break ties.
  * @throws `histories/bad-order`
  */
-export function compileOrder<T>(fields: QueryFields<T>, order: string): (a: T, b: T) => number {
+export function compileOrder<T>(fields: ListFilterAndSortFields<T>, order: string): (a: T, b: T) => number {
   const keys = order
     .split(',')
     .map((part) => part.trim())
@@ -186,7 +186,7 @@ export function compileOrder<T>(fields: QueryFields<T>, order: string): (a: T, b
   };
 }
 
-function compareField<T>(field: QueryField<T>, a: T, b: T): number {
+function compareField<T>(field: ListFilterAndSortField<T>, a: T, b: T): number {
   switch (field.kind) {
     case 'text': {
       const left = field.of(a) ?? '';

@@ -1,7 +1,7 @@
 /** Filters, searches and sorts lists of histories as Galaxy does. No I/O. */
 import type { LiveJobStates } from '../datasets/item-info.js';
 import type { HistoryWithOwner } from '../sharing/owners.js';
-import { applyOffsetAndLimit, compileFilters, compileOrder, type QueryFields } from './query.js';
+import { applyOffsetAndLimit, compileFilters, compileOrder, type ListFilterAndSortFields } from './query.js';
 import { computeHistoryStats, getHistoryUpdateTime } from './stats.js';
 
 export interface HistoryListQuery {
@@ -45,7 +45,7 @@ export function isQueryBySize({ q = [], order = '' }: HistoryListQuery): boolean
   return [...q, ...order.split(',')].some((name) => name.trim().startsWith('size'));
 }
 
-function fieldsWith(activity: LiveJobStates): QueryFields<HistoryWithOwner> {
+function fieldsWith(activity: LiveJobStates): ListFilterAndSortFields<HistoryWithOwner> {
   return {
     id: { kind: 'text', of: ({ record }) => record.id },
     name: { kind: 'text', of: ({ record }) => record.name, order: 'asc' },

@@ -1,7 +1,7 @@
 /** Error definitions for landing requests. */
 import { defineErrors } from '../../../protocol/runtime/errors.js';
 
-export const landingErrors = defineErrors('landings', {
+export const landingRequestErrors = defineErrors('landings', {
   'not-found': {
     kind: 'not-found',
     say: 'The landing request {uuid} was not found.',

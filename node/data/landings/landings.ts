@@ -19,7 +19,7 @@ import { type Random, randomHex } from '../../../protocol/runtime/random.js';
 import { type KeyValueStore, type KeyValueWriteOp, readJson } from '../../../protocol/runtime/store/store.js';
 import { deriveEntityId, type EntityIdGenerator } from '../../../protocol/wire/ids.js';
 import { NODE_DATABASE_NAMESPACES } from '../../namespaces.js';
-import { landingErrors } from './errors.js';
+import { landingRequestErrors } from './errors.js';
 
 export type LandingRequestKind = LandingRequestContent['runs'];
 
@@ -109,7 +109,7 @@ export class LandingRequests implements LifecycleService {
     const { store, clock, random, ids } = this.deps;
     const bytes = Buffer.byteLength(JSON.stringify(content));
     if (bytes > LANDING_REQUEST_BYTES_MAX)
-      throw landingErrors('too-large', { bytes, bytesMax: LANDING_REQUEST_BYTES_MAX });
+      throw landingRequestErrors('too-large', { bytes, bytesMax: LANDING_REQUEST_BYTES_MAX });
     const old = this.removeExpired();
     const endsAt = clock.now() + LANDING_REQUEST_LIFETIME_MS;
     const value = JSON.stringify({
@@ -169,7 +169,7 @@ export class LandingRequests implements LifecycleService {
     uuid: string,
     secret: string | undefined,
   ): Promise<LandingRequestContent> {
-    if (this.own(view, runs, uuid)) throw landingErrors('claimed', { uuid });
+    if (this.own(view, runs, uuid)) throw landingRequestErrors('claimed', { uuid });
     return this.lookUp({ uuid, runs, account, claim: { secret } });
   }
 
@@ -196,11 +196,11 @@ export class LandingRequests implements LifecycleService {
     if (!found || found.content.runs !== runs) return undefined;
     const isOthers = kept.claimedBy !== null && kept.claimedBy !== account;
     if (claim === undefined) {
-      if (isOthers) throw landingErrors('not-yours', { uuid });
-      if (!found.isPublic) throw landingErrors('must-claim', { uuid });
+      if (isOthers) throw landingRequestErrors('not-yours', { uuid });
+      if (!found.isPublic) throw landingRequestErrors('must-claim', { uuid });
     } else {
       requireSecret(uuid, found, claim.secret);
-      if (isOthers) throw landingErrors('claimed', { uuid });
+      if (isOthers) throw landingRequestErrors('claimed', { uuid });
     }
     if (found.isPublic) await this.renew(uuid, kept, found);
     else if (account !== undefined && kept.claimedBy === null) await this.markClaimed(uuid, kept, found, account);
@@ -213,7 +213,7 @@ export class LandingRequests implements LifecycleService {
     if (local) return local;
     const node = nodeOf(uuid);
     const remote = node === this.deps.ids.nodeNumber ? undefined : await this.deps.elsewhere().landing(node, query);
-    if (remote === undefined) throw landingErrors('not-found', { uuid });
+    if (remote === undefined) throw landingRequestErrors('not-found', { uuid });
     return remote;
   }
 
@@ -245,7 +245,7 @@ export class LandingRequests implements LifecycleService {
     if (this.bytes + bytes > roomBytes * ADDRESS_SHARE) {
       for (const one of this.tracked.values()) if (one.from === from) same += one.bytes;
     }
-    if (this.bytes + bytes > roomBytes || same > roomBytes * ADDRESS_SHARE) throw landingErrors('too-many');
+    if (this.bytes + bytes > roomBytes || same > roomBytes * ADDRESS_SHARE) throw landingRequestErrors('too-many');
   }
 
   private removeExpired(): KeyValueWriteOp[] {
@@ -292,8 +292,8 @@ function recordId(uuid: string): string {
 
 function requireSecret(uuid: string, { secret }: Row, given: string | undefined): void {
   if (secret === null) return;
-  if (!given) throw landingErrors('no-secret', { uuid });
-  if (!timingSafeEqual(Buffer.from(secret, 'hex'), digest(given))) throw landingErrors('wrong-secret', { uuid });
+  if (!given) throw landingRequestErrors('no-secret', { uuid });
+  if (!timingSafeEqual(Buffer.from(secret, 'hex'), digest(given))) throw landingRequestErrors('wrong-secret', { uuid });
 }
 
 function readRow(value: Uint8Array): Row | undefined {

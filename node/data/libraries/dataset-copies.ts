@@ -5,12 +5,12 @@ import type { JsonObject } from '../../../protocol/account/entry.js';
 import type { AccountView, DatasetRecord } from '../../../protocol/account/records.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { buildDatasetCopyDraft } from '../datasets/copies.js';
-import { CopyProvenanceLinker } from '../provenance/job-links.js';
+import { CopiedItemToJobLinker } from '../provenance/job-links.js';
 import type { ReadPermissionCheck } from '../provenance/lineage.js';
 import { applyDefaultAccess } from '../sharing/restrictions.js';
-import { libraryErrors } from './errors.js';
+import { dataLibraryErrors } from './errors.js';
 import { getViewAsDatasetOwner } from './library-view.js';
-import type { LibraryLog } from './library-writer.js';
+import type { DataLibraryAccountLog } from './library-writer.js';
 
 /** A dataset to copy, with its owner's view. */
 export interface DatasetCopySource {
@@ -28,26 +28,27 @@ export const LIBRARY_DATASETS_PER_COPY_MAX = 10_000;
  */
 export async function appendDatasetCopies(
   deps: { ids: { next(): string }; clock: Pick<Clock, 'now'> },
-  { log, account, sharesJobs }: { log: LibraryLog; account: string; sharesJobs: boolean },
+  { log, account, sharesJobs }: { log: DataLibraryAccountLog; account: string; sharesJobs: boolean },
   history: string,
   sources: readonly DatasetCopySource[],
   fields: JsonObject,
 ): Promise<DatasetRecord[]> {
   if (sources.length > LIBRARY_DATASETS_PER_COPY_MAX)
-    throw libraryErrors('too-many', { what: 'datasets per request', max: LIBRARY_DATASETS_PER_COPY_MAX });
+    throw dataLibraryErrors('too-many', { what: 'datasets per request', max: LIBRARY_DATASETS_PER_COPY_MAX });
   const ids = sources.map(() => deps.ids.next());
   const { view } = await log.append(account, (now) => {
     const first = now.nextHid(history);
-    const linksByOwner = new Map<string, CopyProvenanceLinker>();
+    const linksByOwner = new Map<string, CopiedItemToJobLinker>();
     const drafts = sources.map(({ view: shown, record, mayRead }, index) => {
       const source = getViewAsDatasetOwner(shown, record.id);
-      const links = linksByOwner.get(source.account) ?? new CopyProvenanceLinker(source, { account, history, mayRead });
+      const links =
+        linksByOwner.get(source.account) ?? new CopiedItemToJobLinker(source, { account, history, mayRead });
       linksByOwner.set(source.account, links);
       const to = { id: ids[index] as string, history, hid: first + index, at: deps.clock.now() };
       const draft = record.purged
         ? undefined
         : buildDatasetCopyDraft(source, record, { ...to, sharesJob: sharesJobs && source.account === account });
-      if (draft === undefined) throw libraryErrors('not-ready', { name: record.name });
+      if (draft === undefined) throw dataLibraryErrors('not-ready', { name: record.name });
       // The copy of a hidden or deleted dataset is visible.
       const { deleted: _deleted, visible: _visible, ...payload } = draft.payload;
       const copy = { type: draft.type, payload: { ...payload, ...fields } };

@@ -1,7 +1,7 @@
 /** Error definitions for data libraries. */
 import { defineErrors } from '../../../protocol/runtime/errors.js';
 
-export const libraryErrors = defineErrors('libraries', {
+export const dataLibraryErrors = defineErrors('libraries', {
   'not-found': {
     kind: 'not-found',
     say: 'No {what} with id {id} was found.',

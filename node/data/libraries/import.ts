@@ -11,7 +11,7 @@ import {
   isLibraryDatasetModel,
   type ModelStoreImportTarget,
 } from '../model-store/import.js';
-import { createBadArchiveError, type ParsedModelStore } from '../model-store/read.js';
+import { createInvalidModelStoreError, type ParsedModelStore } from '../model-store/read.js';
 
 const NAME_CHARS_MAX = 1024;
 const TEXT_CHARS_MAX = 16_384;
@@ -20,7 +20,7 @@ export function buildLibraryImportDrafts(
   { libraries, datasets, files }: ParsedModelStore,
   { now, nextId, discarded }: Pick<ModelStoreImportTarget, 'now' | 'nextId' | 'discarded'>,
 ): { drafts: DraftLogEntry[]; libraries: string[] } {
-  if (libraries.length === 0) throw createBadArchiveError('it contains no library');
+  if (libraries.length === 0) throw createInvalidModelStoreError('it contains no library');
   const known = new Map(datasets.filter(isLibraryDatasetModel).map((one) => [String(one.encoded_id), one]));
   const held = { files, folders: groupExtraFilesByFolder(files) };
   const drafts: DraftLogEntry[] = [];

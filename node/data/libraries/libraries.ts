@@ -17,16 +17,16 @@ import type { Clock } from '../../../protocol/runtime/clock.js';
 import type { DiscardedDataPolicy } from '../model-store/import.js';
 import type { ParsedModelStore } from '../model-store/read.js';
 import {
-  type AccessRequester,
   createReadPermissionCheck,
   hasRole,
   mayAccessLibrary,
   mayReadDataset,
   type UserDataAccessSettings,
+  type UserRequestingDataAccess,
 } from '../sharing/access.js';
-import { auditRead, type RemoteAccountItemAccess, SharedItemOwnerLookup } from '../sharing/owners.js';
+import { auditRead, type OtherNodeSharedItemAccess, SharedItemOwnerLookup } from '../sharing/owners.js';
 import { appendDatasetCopies, type DatasetCopySource, LIBRARY_DATASETS_PER_COPY_MAX } from './dataset-copies.js';
-import { libraryErrors } from './errors.js';
+import { dataLibraryErrors } from './errors.js';
 import { buildLibraryImportDrafts } from './import.js';
 import type { MultiAccountLibraryServices } from './library-finder.js';
 import { buildLibraryContributorLinkDrafts, DataLibraryLogWriter } from './library-writer.js';
@@ -37,7 +37,7 @@ export interface DataLibraryServiceDeps {
   clock: Pick<Clock, 'now'>;
   community: UserDataAccessSettings;
   /** Gives access to items of users on other home nodes. Undefined on a standalone node. */
-  otherHomes?: () => RemoteAccountItemAccess;
+  otherHomes?: () => OtherNodeSharedItemAccess;
   libraryHost?: MultiAccountLibraryServices | undefined;
 }
 
@@ -78,7 +78,7 @@ export class DataLibraryService {
   }
 
   /** Lists the libraries that the reader may access. Deleted ones are only included for users who may undelete them. */
-  async list(reader: AccessRequester, deleted: boolean | undefined): Promise<LibraryWithAccountView[]> {
+  async list(reader: UserRequestingDataAccess, deleted: boolean | undefined): Promise<LibraryWithAccountView[]> {
     const found: LibraryWithAccountView[] = [];
     for (const view of await this.owners.libraries()) {
       const library = view.get('library', view.library);
@@ -92,11 +92,11 @@ export class DataLibraryService {
    * Returns a library that the reader may access.
    * @throws `libraries/not-found`
    */
-  async get(reader: AccessRequester, id: string): Promise<LibraryWithAccountView> {
+  async get(reader: UserRequestingDataAccess, id: string): Promise<LibraryWithAccountView> {
     const view = await this.owners.viewWith(id);
     const library = view?.get('library', id);
     if (view === undefined || library === undefined || !mayAccessLibrary(reader, view, library, this.deps.community)) {
-      throw libraryErrors('not-found', { what: 'library', id });
+      throw dataLibraryErrors('not-found', { what: 'library', id });
     }
     return { view, library };
   }
@@ -105,11 +105,11 @@ export class DataLibraryService {
    * Returns a library folder that the reader may access.
    * @throws `libraries/not-found`
    */
-  async folder(reader: AccessRequester, id: string): Promise<LibraryFolderWithAccountView> {
+  async folder(reader: UserRequestingDataAccess, id: string): Promise<LibraryFolderWithAccountView> {
     const view = await this.owners.viewWith(id);
     const found = view && findLibraryFolder(view, id);
     if (found === undefined || !mayAccessLibrary(reader, found.view, found.library, this.deps.community)) {
-      throw libraryErrors('not-found', { what: 'folder', id });
+      throw dataLibraryErrors('not-found', { what: 'folder', id });
     }
     return found;
   }
@@ -118,7 +118,7 @@ export class DataLibraryService {
    * Returns a library folder, checking that the reader may add items to it.
    * @throws `libraries/not-found`, `libraries/not-allowed`, `libraries/deleted`
    */
-  async target(reader: AccessRequester, id: string): Promise<LibraryFolderWithAccountView> {
+  async target(reader: UserRequestingDataAccess, id: string): Promise<LibraryFolderWithAccountView> {
     const found = await this.folder(reader, id);
     this.require(reader, found.view, found.folder, 'add', 'add items to this folder');
     rejectDeleted(found);
@@ -130,22 +130,27 @@ export class DataLibraryService {
    * Returns a library dataset that the reader may read.
    * @throws `libraries/not-found`
    */
-  async dataset(reader: AccessRequester, id: string): Promise<LibraryDataset> {
+  async dataset(reader: UserRequestingDataAccess, id: string): Promise<LibraryDataset> {
     const view = await this.owners.viewWith(id);
     const dataset = view?.get('dataset', id);
     const location = view && dataset && findLibraryFolder(view, dataset.history);
     if (location === undefined || dataset === undefined || !this.mayRead(reader, location.view, dataset)) {
-      throw libraryErrors('not-found', { what: 'library dataset', id });
+      throw dataLibraryErrors('not-found', { what: 'library dataset', id });
     }
     auditRead(this.deps.community, reader, location.view, 'dataset', id);
     return { ...location, dataset };
   }
 
-  mayRead(reader: AccessRequester, view: AccountView, dataset: DatasetRecord): boolean {
+  mayRead(reader: UserRequestingDataAccess, view: AccountView, dataset: DatasetRecord): boolean {
     return mayReadDataset(reader, view, dataset, this.deps.community);
   }
 
-  may(reader: AccessRequester, view: AccountView, item: ItemWithPermissions, right: LibraryPermission): boolean {
+  may(
+    reader: UserRequestingDataAccess,
+    view: AccountView,
+    item: ItemWithPermissions,
+    right: LibraryPermission,
+  ): boolean {
     const account = reader.view?.account;
     if ((reader.admin && !this.writer.isForeign(view)) || account === view.account) return true;
     return (
@@ -158,13 +163,13 @@ export class DataLibraryService {
    * @throws `libraries/not-allowed`
    */
   require(
-    reader: AccessRequester,
+    reader: UserRequestingDataAccess,
     view: AccountView,
     item: ItemWithPermissions,
     right: LibraryPermission,
     what: string,
   ): void {
-    if (!this.may(reader, view, item, right)) throw libraryErrors('not-allowed', { what });
+    if (!this.may(reader, view, item, right)) throw dataLibraryErrors('not-allowed', { what });
   }
 
   /**
@@ -211,7 +216,7 @@ export class DataLibraryService {
     const folders = drafts.filter(({ type }) => type === 'library_folder.created').length;
     const { view } = await log.append(account, (now) => {
       if ([...now.list('libraryFolder')].length + folders > FOLDERS_MAX) {
-        throw libraryErrors('too-many', { what: 'folders', max: FOLDERS_MAX });
+        throw dataLibraryErrors('too-many', { what: 'folders', max: FOLDERS_MAX });
       }
       return [
         ...libraries.flatMap((library) => buildLibraryContributorLinkDrafts({ library, account }, now)),
@@ -229,7 +234,7 @@ export class DataLibraryService {
    * @throws `libraries/not-allowed`, `libraries/no-name`, `libraries/deleted`, `libraries/older-members`
    */
   async update(
-    reader: AccessRequester,
+    reader: UserRequestingDataAccess,
     { view: owner, library }: LibraryWithAccountView,
     change: LibraryChange,
   ): Promise<LibraryWithAccountView> {
@@ -242,7 +247,7 @@ export class DataLibraryService {
    * @throws The same errors as `update`
    */
   async setPermissions(
-    reader: AccessRequester,
+    reader: UserRequestingDataAccess,
     { view: owner, library }: LibraryWithAccountView,
     change: LibraryPermissionRoles & { access?: string[] },
   ): Promise<LibraryWithAccountView> {
@@ -255,7 +260,7 @@ export class DataLibraryService {
    * @throws `libraries/no-name`, `libraries/too-deep`, `libraries/too-many`, and the errors of `target`
    */
   async createFolder(
-    reader: AccessRequester,
+    reader: UserRequestingDataAccess,
     parent: string,
     given: { name: string; description?: string | undefined },
   ): Promise<LibraryFolderWithAccountView> {
@@ -263,7 +268,7 @@ export class DataLibraryService {
     const id = this.deps.ids.next();
     const { view } = await this.writer.adding(owner, adder).append(owner.account, (now) => {
       const location = findLibraryFolder(now, parent);
-      if (location === undefined) throw libraryErrors('not-found', { what: 'folder', id: parent });
+      if (location === undefined) throw dataLibraryErrors('not-found', { what: 'folder', id: parent });
       return [this.folderDraft(now, id, location, given)];
     });
     return findLibraryFolder(view, id) as LibraryFolderWithAccountView;
@@ -281,7 +286,7 @@ export class DataLibraryService {
     let ids: string[] = [];
     await this.writer.adding(owner, adder).append(owner.account, (now) => {
       const root = findLibraryFolder(now, folder.id);
-      if (root === undefined) throw libraryErrors('not-found', { what: 'folder', id: folder.id });
+      if (root === undefined) throw dataLibraryErrors('not-found', { what: 'folder', id: folder.id });
       const depth = getLibraryFolderPath(now, root.folder).length;
       const known = new Map<string, string>();
       for (const [parent, inner] of groupFoldersByParent(now)) {
@@ -289,7 +294,7 @@ export class DataLibraryService {
       }
       const drafts: DraftLogEntry[] = [];
       ids = paths.map((path) => {
-        if (depth + path.length > DEPTH_MAX) throw libraryErrors('too-deep', { max: DEPTH_MAX });
+        if (depth + path.length > DEPTH_MAX) throw dataLibraryErrors('too-deep', { max: DEPTH_MAX });
         return path.reduce((parent, given) => {
           const name = requireName('folder', given);
           const found = known.get(`${parent}/${name}`);
@@ -310,18 +315,18 @@ export class DataLibraryService {
    * @throws `libraries/not-allowed`, `libraries/no-name`, `libraries/deleted`, `libraries/is-root`
    */
   async updateFolder(
-    reader: AccessRequester,
+    reader: UserRequestingDataAccess,
     { view: owner, folder }: LibraryFolderWithAccountView,
     change: LibraryFolderChange,
   ): Promise<LibraryFolderWithAccountView> {
     const isOfRights = change.add ?? change.modify ?? change.manage ?? change.deleted;
     this.require(reader, owner, folder, isOfRights === undefined ? 'modify' : 'manage', 'change this folder');
-    if (change.deleted !== undefined && folder.parent === undefined) throw libraryErrors('is-root');
+    if (change.deleted !== undefined && folder.parent === undefined) throw dataLibraryErrors('is-root');
     const name = change.name === undefined ? {} : { name: requireName('folder', change.name) };
     const { view } = await this.writer.editing(owner, reader.view?.account).append(owner.account, (now) => {
       const record = now.get('libraryFolder', folder.id) ?? folder;
       const isText = change.name !== undefined || change.description !== undefined;
-      if (record.deleted && isText) throw libraryErrors('deleted', { what: 'folder', name: record.name });
+      if (record.deleted && isText) throw dataLibraryErrors('deleted', { what: 'folder', name: record.name });
       const fields = definedFields({ ...change, ...name });
       if (Object.keys(fields).length === 0) return [];
       return [{ type: 'library_folder.updated', payload: { ...fields, id: folder.id } }];
@@ -355,7 +360,7 @@ export class DataLibraryService {
 
   /** Returns the readable datasets in a folder and its subfolders, each with its path of folder names. */
   readableIn(
-    reader: AccessRequester,
+    reader: UserRequestingDataAccess,
     { view, folder }: LibraryFolderWithAccountView,
   ): { dataset: DatasetRecord; folders: string[] }[] {
     const children = groupFoldersByParent(view);
@@ -375,7 +380,7 @@ export class DataLibraryService {
 
   /** Copies all readable datasets in a folder and its subfolders into one of the reader's histories. */
   async copyOut(
-    reader: AccessRequester & { account: string },
+    reader: UserRequestingDataAccess & { account: string },
     owned: LibraryFolderWithAccountView,
     history: string,
   ): Promise<DatasetRecord[]> {
@@ -388,7 +393,7 @@ export class DataLibraryService {
    * @throws The same errors as `addCopies`
    */
   copyDatasets(
-    reader: { account: string } & Partial<AccessRequester>,
+    reader: { account: string } & Partial<UserRequestingDataAccess>,
     { view, library }: LibraryWithAccountView,
     datasets: readonly DatasetRecord[],
     history: string,
@@ -409,11 +414,11 @@ export class DataLibraryService {
 
   private rejectLocalOnly(source: AccountView | undefined, library: AccountView): void {
     const { isLocalOnly } = this.deps.community;
-    if (source && isLocalOnly?.(source.account) && !isLocalOnly(library.account)) throw libraryErrors('local-only');
+    if (source && isLocalOnly?.(source.account) && !isLocalOnly(library.account)) throw dataLibraryErrors('local-only');
   }
 
   private async write(
-    reader: AccessRequester,
+    reader: UserRequestingDataAccess,
     owner: AccountView,
     id: string,
     change: LibraryChange,
@@ -424,9 +429,9 @@ export class DataLibraryService {
     const ofRoot = definedFields({ ...name, add, modify, manage });
     const { view } = await this.writer.editing(owner, reader.view?.account).append(owner.account, (now) => {
       const record = now.get('library', id);
-      if (record === undefined) throw libraryErrors('not-found', { what: 'library', id });
+      if (record === undefined) throw dataLibraryErrors('not-found', { what: 'library', id });
       if (record.deleted && change.deleted === undefined) {
-        throw libraryErrors('deleted', { what: 'library', name: record.name });
+        throw dataLibraryErrors('deleted', { what: 'library', name: record.name });
       }
       const drafts: DraftLogEntry[] = [];
       if (Object.keys(fields).length > 0) drafts.push({ type: 'library.updated', payload: { ...fields, id } });
@@ -445,9 +450,9 @@ export class DataLibraryService {
     given: { name: string; description?: string | undefined },
     parent = folder.id,
   ): DraftLogEntry {
-    if (getLibraryFolderPath(view, folder).length >= DEPTH_MAX) throw libraryErrors('too-deep', { max: DEPTH_MAX });
+    if (getLibraryFolderPath(view, folder).length >= DEPTH_MAX) throw dataLibraryErrors('too-deep', { max: DEPTH_MAX });
     if ([...now.list('libraryFolder')].length >= FOLDERS_MAX) {
-      throw libraryErrors('too-many', { what: 'folders', max: FOLDERS_MAX });
+      throw dataLibraryErrors('too-many', { what: 'folders', max: FOLDERS_MAX });
     }
     const { add, modify, manage } = folder;
     const fields = definedFields({ add, modify, manage, description: given.description });
@@ -491,14 +496,14 @@ export function groupFoldersByParent(view: AccountView): Map<string, LibraryFold
 }
 
 function rejectDeleted({ view, library, folder }: LibraryFolderWithAccountView): void {
-  if (library.deleted) throw libraryErrors('deleted', { what: 'library', name: library.name });
+  if (library.deleted) throw dataLibraryErrors('deleted', { what: 'library', name: library.name });
   const deleted = getLibraryFolderPath(view, folder).find((one) => one.deleted);
-  if (deleted) throw libraryErrors('deleted', { what: 'folder', name: deleted.name });
+  if (deleted) throw dataLibraryErrors('deleted', { what: 'folder', name: deleted.name });
 }
 
 function requireName(what: string, name: string): string {
   const trimmed = name.trim();
-  if (trimmed === '') throw libraryErrors('no-name', { what });
+  if (trimmed === '') throw dataLibraryErrors('no-name', { what });
   return trimmed;
 }
 

@@ -1,6 +1,6 @@
 /** Finds the logs that hold a library, updates their copies at this node, and joins them into one view. */
 import { PUBLISHED_RECORDS_INDEX_KEY } from '../../../protocol/account/kind.js';
-import { deriveLibraryLinkId } from '../../../protocol/account/kinds/library-parts.js';
+import { deriveLibraryPartMarkerId } from '../../../protocol/account/kinds/library-parts.js';
 import type { AccountView } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import { createLibraryView, type LibraryView } from './library-view.js';
@@ -97,7 +97,7 @@ export class DataLibraryFinder {
     for (const account of accounts) {
       const part = await log.view(account);
       parts.push(part);
-      const link = part.get('libraryLink', deriveLibraryLinkId(library, account));
+      const link = part.get('libraryLink', deriveLibraryPartMarkerId(library, account));
       if (link?.curator !== undefined) accounts.add(link.curator);
     }
     return parts;
@@ -105,7 +105,7 @@ export class DataLibraryFinder {
 }
 
 /** Returns the ids of the libraries that may contain a record. Empty for a record in one of the account's histories. */
-export function getCandidateLibraryIds(view: AccountView, id: string): string[] {
+export function getCandidateLibraryIdsForItem(view: AccountView, id: string): string[] {
   if (view.get('library', id)) return [id];
   const item = view.get('dataset', id) ?? view.get('collection', id) ?? view.get('job', id);
   const folder = view.get('libraryFolder', item?.history ?? id);

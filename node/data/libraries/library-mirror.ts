@@ -5,7 +5,7 @@
  */
 import { createDraftEntry } from '../../../protocol/account/entries.js';
 import type { AccountLogEntry, DraftLogEntry } from '../../../protocol/account/entry.js';
-import { deriveLibraryLinkId } from '../../../protocol/account/kinds/library-parts.js';
+import { deriveLibraryPartMarkerId } from '../../../protocol/account/kinds/library-parts.js';
 import { type AccountView, getDatasetContent } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
@@ -17,7 +17,7 @@ import { DataLibraryFinder, type MultiAccountLibraryServices } from './library-f
 import type { LibraryView } from './library-view.js';
 import {
   appendInBatches,
-  generateLibraryTransfer,
+  generateLibraryCopyLogEntries,
   generateMissingLibraryEdits,
   iterateLibraryRecordIds,
   type LibraryTransferFilter,
@@ -115,7 +115,7 @@ export class InstitutionLibraryMirror implements LifecycleService {
 
   private *copies(view: LibraryView, copy: AccountView): Iterable<DraftLogEntry[]> {
     const { library, account: curator } = view;
-    const link = deriveLibraryLinkId(library, copy.account);
+    const link = deriveLibraryPartMarkerId(library, copy.account);
     if (curator !== copy.account && copy.get('libraryLink', link)?.curator !== curator) {
       yield [createDraftEntry('library.linked', { id: link, library, curator })];
     }
@@ -126,7 +126,7 @@ export class InstitutionLibraryMirror implements LifecycleService {
       if (dataset !== undefined && getDatasetContent(view, dataset) === undefined) return false;
       return (holder.get(kind, id)?.writtenAt ?? 0) > (copy.get(kind, id)?.writtenAt ?? -1);
     };
-    for (const drafts of generateLibraryTransfer(view, curator, { into: copy.account, library, includes }))
+    for (const drafts of generateLibraryCopyLogEntries(view, curator, { into: copy.account, library, includes }))
       yield drafts.map(wrapAsLibraryCopy);
     yield* generateMissingLibraryEdits(view, copy);
   }

@@ -4,13 +4,13 @@
  * visible from the other accounts.
  */
 import {
-  deriveLibraryLinkId,
+  deriveLibraryPartMarkerId,
   EDITABLE_LIBRARY_FIELDS,
   type EditableLibraryField,
   type LibraryFieldEdit,
 } from '../../../protocol/account/kinds/library-parts.js';
 import type { AccountRecordKind, AccountRecordsByKind, AccountView } from '../../../protocol/account/records.js';
-import { isInstitutionLog } from '../../../protocol/trust/institution.js';
+import { isRoleGroupQuotaLogId } from '../../../protocol/trust/institution.js';
 
 export class LibraryView implements AccountView {
   readonly account: string;
@@ -33,7 +33,7 @@ export class LibraryView implements AccountView {
   /** Whether logs other than the library owner's contain additions or edits. */
   get hasContributions(): boolean {
     return this.parts.some(
-      (part) => part.get('libraryLink', deriveLibraryLinkId(this.library, part.account))?.contributes,
+      (part) => part.get('libraryLink', deriveLibraryPartMarkerId(this.library, part.account))?.contributes,
     );
   }
 
@@ -156,7 +156,7 @@ export function createLibraryView(
   institutionOf: (account: string) => string | undefined,
 ): LibraryView | undefined {
   const holders = parts.filter((part) => part.get('library', library)).sort((a, b) => (a.account < b.account ? -1 : 1));
-  const curator = holders.find(({ account }) => !isInstitutionLog(account)) ?? holders[0];
+  const curator = holders.find(({ account }) => !isRoleGroupQuotaLogId(account)) ?? holders[0];
   if (curator === undefined) return undefined;
   const view = new LibraryView(library, curator, institutionOf(curator.account));
   for (const part of parts) view.include(part);

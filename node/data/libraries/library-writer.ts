@@ -5,19 +5,19 @@
  */
 import { createDraftEntry } from '../../../protocol/account/entries.js';
 import type { DraftLogEntry, JsonObject } from '../../../protocol/account/entry.js';
-import { deriveLibraryLinkId } from '../../../protocol/account/kinds/library-parts.js';
+import { deriveLibraryPartMarkerId } from '../../../protocol/account/kinds/library-parts.js';
 import type { AccountRecordKind, AccountView } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
-import { isInstitutionLog } from '../../../protocol/trust/institution.js';
-import { libraryErrors } from './errors.js';
+import { isRoleGroupQuotaLogId } from '../../../protocol/trust/institution.js';
+import { dataLibraryErrors } from './errors.js';
 import { DataLibraryFinder, type DataLibraryFinderDeps } from './library-finder.js';
 import { LibraryView } from './library-view.js';
 
-export type LibraryLog = Pick<AccountLog, 'append' | 'view'>;
+export type DataLibraryAccountLog = Pick<AccountLog, 'append' | 'view'>;
 
 export interface DataLibraryLogWriterDeps extends DataLibraryFinderDeps {
-  log: LibraryLog & DataLibraryFinderDeps['log'];
+  log: DataLibraryAccountLog & DataLibraryFinderDeps['log'];
   clock?: Pick<Clock, 'now'>;
 }
 
@@ -45,7 +45,7 @@ export class DataLibraryLogWriter {
     if (isOwn && host.isUpgraded() && !host.isLocalOnly?.(view.account)) return host.ownInstitution();
     if (user !== undefined && host.isHome(user)) return user;
     if (host.isHome(view.account)) return view.account;
-    throw libraryErrors(isOwn ? 'older-members' : 'other-institution');
+    throw dataLibraryErrors(isOwn ? 'older-members' : 'other-institution');
   }
 
   /**
@@ -55,12 +55,12 @@ export class DataLibraryLogWriter {
   async accountForUpload(view: AccountView, user: string): Promise<AccountView> {
     if (!(view instanceof LibraryView)) return view;
     const chosen = this.logFor(view, user);
-    const account = isInstitutionLog(chosen) ? user : chosen;
+    const account = isRoleGroupQuotaLogId(chosen) ? user : chosen;
     return (await this.deps.log.append(account, (now) => buildLibraryContributorLinkDrafts(view, now))).view;
   }
 
   /** Returns a substitute account log through which any service can add to the library as if it were one account. */
-  adding(view: AccountView, user: string | undefined): LibraryLog {
+  adding(view: AccountView, user: string | undefined): DataLibraryAccountLog {
     if (this.deps.libraryHost === undefined || !(view instanceof LibraryView)) return this.deps.log;
     return { view: async () => view, append: (_account, build) => this.append(view, user, build) };
   }
@@ -69,7 +69,7 @@ export class DataLibraryLogWriter {
    * Like `adding`, but for edits. It fetches the library's logs first, so that a recent edit does not override the new
    * one.
    */
-  editing(view: AccountView, user: string | undefined): LibraryLog {
+  editing(view: AccountView, user: string | undefined): DataLibraryAccountLog {
     const log = this.adding(view, user);
     if (!(view instanceof LibraryView)) return log;
     return {
@@ -90,8 +90,8 @@ export class DataLibraryLogWriter {
   private async append(
     view: LibraryView,
     user: string | undefined,
-    build: Parameters<LibraryLog['append']>[1],
-  ): ReturnType<LibraryLog['append']> {
+    build: Parameters<DataLibraryAccountLog['append']>[1],
+  ): ReturnType<DataLibraryAccountLog['append']> {
     for (;;) {
       const account = this.logFor(view, user);
       let isStillChosen = true;
@@ -119,10 +119,10 @@ export class DataLibraryLogWriter {
     const isCurators = holder.account === view.account;
     if (isCurators && account === view.account && revisions.length === 0) return draft;
     // A member on an older version reads only the library owner's log, and would ignore a new restriction.
-    if (isCurators && !this.deps.libraryHost?.isUpgraded()) throw libraryErrors('older-members');
+    if (isCurators && !this.deps.libraryHost?.isUpgraded()) throw dataLibraryErrors('older-members');
     const payload: JsonObject = { ...draft.payload, revision: Math.max(this.deps.clock?.now() ?? 0, ...revisions) };
     if (draft.type === 'dataset.purged') {
-      if (account !== view.account && account !== view.institution) throw libraryErrors('other-institution');
+      if (account !== view.account && account !== view.institution) throw dataLibraryErrors('other-institution');
       payload.purged = true;
     }
     if (payload.metadata !== undefined) {
@@ -145,8 +145,8 @@ export function buildLibraryContributorLinkDrafts(
   view: Pick<LibraryView, 'library' | 'account'>,
   log: AccountView,
 ): DraftLogEntry[] {
-  const id = deriveLibraryLinkId(view.library, log.account);
-  const curator = isInstitutionLog(view.account) ? undefined : view.account;
+  const id = deriveLibraryPartMarkerId(view.library, log.account);
+  const curator = isRoleGroupQuotaLogId(view.account) ? undefined : view.account;
   if (log.account === curator || log.get('libraryLink', id)?.contributes) return [];
   return [createDraftEntry('library.linked', { id, library: view.library, curator, contributes: true })];
 }

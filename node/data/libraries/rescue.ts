@@ -2,13 +2,13 @@
  * Moves library records out of an account log that is about to be erased. A repeated run copies only what is missing.
  */
 import { createDraftEntry } from '../../../protocol/account/entries.js';
-import { deriveLibraryLinkId } from '../../../protocol/account/kinds/library-parts.js';
-import { libraryErrors } from './errors.js';
+import { deriveLibraryPartMarkerId } from '../../../protocol/account/kinds/library-parts.js';
+import { dataLibraryErrors } from './errors.js';
 import { DataLibraryFinder, getLibraryIdsInLog } from './library-finder.js';
 import { buildLibraryContributorLinkDrafts, type DataLibraryLogWriterDeps } from './library-writer.js';
 import {
   appendInBatches,
-  generateLibraryTransfer,
+  generateLibraryCopyLogEntries,
   generateMissingLibraryEdits,
   type LibraryTransferFilter,
 } from './transfer.js';
@@ -28,7 +28,8 @@ export async function moveLibrariesBeforeErasure(
     const isCurated = from.get('library', library) !== undefined;
     const target = isCurated ? heir : libraryHost?.ownInstitution();
     const view = await new DataLibraryFinder(deps).open(library, account, 0);
-    if (view === undefined || target === undefined) throw libraryErrors('not-found', { what: 'library', id: library });
+    if (view === undefined || target === undefined)
+      throw dataLibraryErrors('not-found', { what: 'library', id: library });
     const to = await log.view(target);
     const includes: LibraryTransferFilter = (kind, id) => {
       const copied = to.get(kind, id)?.writtenAt ?? -1;
@@ -36,11 +37,11 @@ export async function moveLibrariesBeforeErasure(
       return view.holderOf(kind, id)?.account === account;
     };
     const link = isCurated
-      ? [createDraftEntry('library.linked', { id: deriveLibraryLinkId(library, target), library })]
+      ? [createDraftEntry('library.linked', { id: deriveLibraryPartMarkerId(library, target), library })]
       : buildLibraryContributorLinkDrafts(view, to);
     // All entries are built first, so that an unfinished upload stops the transfer before it has begun.
     const records = [
-      ...generateLibraryTransfer(view, isCurated ? target : view.account, {
+      ...generateLibraryCopyLogEntries(view, isCurated ? target : view.account, {
         into: target,
         library,
         includes,

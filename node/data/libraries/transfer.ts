@@ -7,8 +7,8 @@ import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.j
 import { decodeJsonMessage, encodeJsonMessage } from '../../../protocol/wire/rpc.js';
 import { splitLongFileLists } from '../datasets/content-files.js';
 import { buildDatasetCopyDraft } from '../datasets/copies.js';
-import { CopyProvenanceLinker } from '../provenance/job-links.js';
-import { libraryErrors } from './errors.js';
+import { CopiedItemToJobLinker } from '../provenance/job-links.js';
+import { dataLibraryErrors } from './errors.js';
 import type { LibraryView } from './library-view.js';
 
 const PERMISSIONS = ['access', 'add', 'modify', 'manage'] as const;
@@ -29,7 +29,7 @@ interface TransferOptions {
  * Generates the entries that copy libraries to another log, one record at a time. The entries are idempotent.
  * @throws `libraries/not-ready`
  */
-export function* generateLibraryTransfer(
+export function* generateLibraryCopyLogEntries(
   from: AccountView,
   to: string,
   options: TransferOptions = {},
@@ -60,7 +60,7 @@ export function* generateLibraryTransfer(
     if (includes('libraryFolder', id))
       yield [createDraftEntry('library_folder.created', { ...fields, ...permissionsOf(folder) })];
     // Jobs that contributors copied into the folder move with it. The former owner's own jobs are not transferred.
-    const links = new CopyProvenanceLinker(from, {
+    const links = new CopiedItemToJobLinker(from, {
       account: into,
       history: id,
       mayRead: (kind, job) => kind === 'job' && from.get(kind, job)?.history === id,
@@ -79,7 +79,7 @@ export function* generateLibraryTransfer(
       };
       const copy = dataset.purged ? undefined : buildDatasetCopyDraft(from, dataset, place);
       if (copy === undefined && (dataset.purged || dataset.deleted)) continue;
-      if (copy === undefined) throw libraryErrors('not-ready', { name: dataset.name });
+      if (copy === undefined) throw dataLibraryErrors('not-ready', { name: dataset.name });
       const { copiedFrom: _itself, ...copied } = copy.payload;
       // The copy's `access` includes restrictions that the dataset inherits from its original.
       const permissions = permissionsOf({ ...dataset, access: copied.access as string[] | undefined });

@@ -14,7 +14,7 @@ export interface ImportedCollectionElement {
 /**
  * New ids by the archive's keys. Galaxy numbers each table separately, so the same key can occur in all of these maps.
  */
-export interface NewIdsByArchiveKey {
+export interface ImportedIdsByModelStoreKey {
   datasets: ReadonlyMap<string, string>;
   collections: ReadonlyMap<string, string>;
   /** New ids of nested collections, by archive key. */
@@ -39,7 +39,7 @@ export function getCollectionArchiveKeys(one: ModelStoreCollection): Key[] {
 export function* mapArchiveKeysToIds(
   datasets: ReadonlyMap<string, ModelStoreDataset>,
   collections: ReadonlyMap<string, ModelStoreCollection>,
-): Generator<undefined, Required<NewIdsByArchiveKey>> {
+): Generator<undefined, Required<ImportedIdsByModelStoreKey>> {
   const ids = {
     datasets: yield* byKey(datasets, getDatasetArchiveKeys),
     collections: yield* byKey(collections, getCollectionArchiveKeys),

@@ -255,15 +255,17 @@ export interface ModelStoreInvocationStep {
     | null
     | undefined;
   /** The step's subworkflow invocation. Galaxy does not export this field, and ignores it on import. */
-  subworkflow_invocation?: ModelStoreWorkflowRun | null | undefined;
+  subworkflow_invocation?: ModelStoreInvocationWithSteps | null | undefined;
 }
 const run = z.looseObject(invocationFields);
-export type ModelStoreWorkflowRun = z.output<typeof run> & { steps?: ModelStoreInvocationStep[] | null | undefined };
+export type ModelStoreInvocationWithSteps = z.output<typeof run> & {
+  steps?: ModelStoreInvocationStep[] | null | undefined;
+};
 
 /** Maximum nesting depth of imported subworkflow invocations. */
 const RUNS_DEPTH_MAX = 10;
 
-function runAttributes(depth: number): z.ZodType<ModelStoreWorkflowRun> {
+function runAttributes(depth: number): z.ZodType<ModelStoreInvocationWithSteps> {
   return run.extend({
     steps: ofSteps({
       action: z.unknown(),

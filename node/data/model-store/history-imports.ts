@@ -3,7 +3,7 @@
 import type { HistoryRecord } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
-import { type BulkAccountChangeWriter, getBulkAccountChangeWriter } from '../bulk/changes.js';
+import { type BulkAccountLogWriter, getBulkAccountLogWriter } from '../bulk/changes.js';
 import { requireMutable, requireOwnHistory } from '../histories/mutable.js';
 import { applyDefaultAccess } from '../sharing/restrictions.js';
 import {
@@ -12,12 +12,12 @@ import {
   generateHistoryImport,
   type ImportedHistoryItemLogEntries,
 } from './import.js';
-import { buildImportJobDrafts } from './import-job.js';
+import { buildHistoryImportJobDrafts } from './import-job.js';
 import type { ParsedModelStore } from './read.js';
 
 export interface HistoryImportsDeps {
   log: Pick<AccountLog, 'append' | 'view'>;
-  changes?: BulkAccountChangeWriter;
+  changes?: BulkAccountLogWriter;
   ids: { next(): string };
   clock: Clock;
 }
@@ -34,7 +34,7 @@ export class HistoryImports {
     const { ids, clock } = this.deps;
     const id = ids.next();
     const now = clock.now();
-    const view = await getBulkAccountChangeWriter(this.deps).write(account, {
+    const view = await getBulkAccountLogWriter(this.deps).write(account, {
       name: 'importing a history',
       makes: { kind: 'history', id },
       *steps(before) {
@@ -42,7 +42,7 @@ export class HistoryImports {
         for (const draft of generateHistoryImport(store, { ...options, history: id, now, nextId: () => ids.next() })) {
           yield draft && applyDefaultAccess(draft, access);
         }
-        yield* buildImportJobDrafts(job, id, now, options.node);
+        yield* buildHistoryImportJobDrafts(job, id, now, options.node);
       },
     });
     return requireOwnHistory(view, id);

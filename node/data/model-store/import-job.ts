@@ -5,7 +5,12 @@ import type { DraftLogEntry } from '../../../protocol/account/entry.js';
 export const IMPORT_HISTORY_TOOL_ID = '__IMPORT_HISTORY__';
 export const EXPORT_HISTORY_TOOL_ID = '__EXPORT_HISTORY__';
 
-export function buildImportJobDrafts(id: string, history: string, now: number, executor: string): DraftLogEntry[] {
+export function buildHistoryImportJobDrafts(
+  id: string,
+  history: string,
+  now: number,
+  executor: string,
+): DraftLogEntry[] {
   return buildFinishedJobDrafts({ id, tool: IMPORT_HISTORY_TOOL_ID, history, params: {}, createdAt: now }, executor);
 }
 

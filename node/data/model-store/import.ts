@@ -10,18 +10,18 @@ import {
 import type { DraftLogEntry, JsonObject } from '../../../protocol/account/entry.js';
 import { deriveDatasetUuid } from '../../formats/uuid.js';
 import { splitLongFileLists } from '../datasets/content-files.js';
-import { getStorableUri } from '../datasets/origin-uri.js';
-import { parseTime } from '../histories/query.js';
+import { getUrlIfSafeToStore } from '../datasets/origin-uri.js';
+import { parseTimestampToMs } from '../histories/query.js';
 import { getCollectionArchiveKeys, getDatasetArchiveKeys, mapArchiveKeysToIds } from './archive-ids.js';
 import { MODEL_STORE_FILES, type ModelStoreDataset, type ModelStoreHistory } from './attributes.js';
 import { findImplicitCollections, generateCollectionImport } from './import-collections.js';
 import {
+  type ArchiveJobImportContext,
   buildImportedJobs,
-  type JobImportContext,
   type JobsImportedFromArchive,
   upgradeLegacyJobMappings,
 } from './imported-jobs.js';
-import { createBadArchiveError, type ParsedModelStore } from './read.js';
+import { createInvalidModelStoreError, type ParsedModelStore } from './read.js';
 
 /**
  * How to import a dataset without content: `allow` imports it as discarded, `forbid` also deletes it. `force` discards
@@ -63,7 +63,7 @@ export function* generateHistoryImport(
   target: ModelStoreImportTarget,
 ): Generator<DraftLogEntry | undefined> {
   const { history } = store;
-  if (history === undefined) throw createBadArchiveError(`it has no ${MODEL_STORE_FILES.history}`);
+  if (history === undefined) throw createInvalidModelStoreError(`it has no ${MODEL_STORE_FILES.history}`);
   const { name, annotation, genome_build: genomeBuild } = history;
   const payload: JsonObject = {
     id: target.history,
@@ -108,7 +108,7 @@ function* lazyItemDrafts(
   const ids = yield* mapArchiveKeysToIds(datasets, collections);
   const mapped = yield* findImplicitCollections(store, collections);
   // Cap times at now: job listings assume that no job was created after its account's last change.
-  const importing: JobImportContext = {
+  const importing: ArchiveJobImportContext = {
     ...target,
     ids,
     mapped,
@@ -234,7 +234,7 @@ function knownOrigin(
   { files, state }: Pick<DatasetContent, 'files' | 'state'>,
 ): Partial<DatasetContent> {
   const source = declared?.sources?.find((one) => !one.extra_files_path);
-  const uri = source?.source_uri ? getStorableUri(source.source_uri) : undefined;
+  const uri = source?.source_uri ? getUrlIfSafeToStore(source.source_uri) : undefined;
   const hashes = (declared?.hashes ?? []).flatMap(({ hash_function: name, hash_value: value, ...of }): FileHash[] => {
     if (of.extra_files_path) return [];
     const [algorithm] = Object.entries(GALAXY_HASH_ALGORITHM_NAMES).find(([, known]) => known === name) ?? [];
@@ -317,5 +317,5 @@ function tagsOf(given: ModelStoreHistory['tags']): { tags?: string[] } {
 }
 
 export function parseTimeOrDefault(written: string | null | undefined, otherwise: number): number {
-  return Math.max(0, (written && parseTime(written)) || otherwise);
+  return Math.max(0, (written && parseTimestampToMs(written)) || otherwise);
 }

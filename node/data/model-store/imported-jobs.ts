@@ -5,11 +5,11 @@
 
 import { createDraftEntry, type JobOutcome } from '../../../protocol/account/entries.js';
 import type { DraftLogEntry, JsonObject } from '../../../protocol/account/entry.js';
-import { parseNestedJson } from '../../../protocol/runtime/input/json.js';
+import { parseEmbeddedJsonString } from '../../../protocol/runtime/input/json.js';
 import { ACCOUNT_LOG_ENTRY_PAYLOAD_BYTES_MAX } from '../../../protocol/wire/limits.js';
 import { clipText, getJsonByteLength, shrinkOutcomeToFit } from '../datasets/outcome-size.js';
 import { mapDataReferences, UNAVAILABLE_INPUT_REF } from '../provenance/job-references.js';
-import type { NewIdsByArchiveKey } from './archive-ids.js';
+import type { ImportedIdsByModelStoreKey } from './archive-ids.js';
 import { DISCOVERED_OUTPUT_PREFIX, type ModelStoreJob } from './attributes.js';
 
 /** Size budget for a job's inputs, parameters and outputs, leaving space in the entry for ids and the tool id. */
@@ -24,14 +24,14 @@ export interface JobsImportedFromArchive {
   makers: Map<string, { job: string; output?: string }>;
 }
 
-export interface JobImportContext {
+export interface ArchiveJobImportContext {
   history: string;
   now: number;
   /** PeerId of this node. */
   node: string;
   nextId(): string;
   /** Maps the archive's keys to new ids. */
-  ids: NewIdsByArchiveKey;
+  ids: ImportedIdsByModelStoreKey;
   /** New ids of the implicit collections, whose elements come from several jobs. */
   mapped?: ReadonlySet<string>;
   /** Preassigned job ids, by archive key. */
@@ -42,7 +42,7 @@ export interface JobImportContext {
 /** Builds the log entries for imported jobs. Calls for the same archive must share the map of producing jobs. */
 export function buildImportedJobs(
   jobs: readonly ModelStoreJob[],
-  context: JobImportContext,
+  context: ArchiveJobImportContext,
   producers: JobsImportedFromArchive['makers'] = new Map(),
 ): JobsImportedFromArchive {
   const imported: JobsImportedFromArchive = { drafts: [], makers: producers };
@@ -146,7 +146,7 @@ function renamed(
  */
 function stateOf(
   job: ModelStoreJob,
-  ids: NewIdsByArchiveKey,
+  ids: ImportedIdsByModelStoreKey,
 ): { params: JsonObject; inputs: Map<string, JsonObject[]> } {
   const values = decodedParams(job);
   const inputs = new Map<string, JsonObject[]>();
@@ -179,11 +179,11 @@ function stateOf(
 
 type Resolved = { kind: 'dataset' | 'collection'; id: string; identifier?: string } | undefined;
 
-function resolved(reference: JsonObject, ids: NewIdsByArchiveKey): Resolved {
+function resolved(reference: JsonObject, ids: ImportedIdsByModelStoreKey): Resolved {
   const named = reference.id ?? reference.uuid ?? reference.hid;
   if (typeof named !== 'string' && typeof named !== 'number') return undefined;
   const key = String(named);
-  const among = (kind: 'dataset' | 'collection', known: NewIdsByArchiveKey['inner']): Resolved => {
+  const among = (kind: 'dataset' | 'collection', known: ImportedIdsByModelStoreKey['inner']): Resolved => {
     const id = known?.get(key);
     return id === undefined ? undefined : { kind, id };
   };
@@ -204,7 +204,12 @@ function resolved(reference: JsonObject, ids: NewIdsByArchiveKey): Resolved {
  * Resolves an element through the job's dataset mapping. In the export of a copied history, jobs refer to elements of
  * the original collection, which is absent.
  */
-function mappedDataset(job: ModelStoreJob, { src }: JsonObject, path: string, ids: NewIdsByArchiveKey): Resolved {
+function mappedDataset(
+  job: ModelStoreJob,
+  { src }: JsonObject,
+  path: string,
+  ids: ImportedIdsByModelStoreKey,
+): Resolved {
   const mapping = job.input_dataset_mapping ?? {};
   if (src !== 'dce' || !Object.hasOwn(mapping, path) || Object.hasOwn(mapping, `${path}1`)) return undefined;
   return resolved({ id: mapping[path]?.[0] ?? null }, ids);
@@ -219,7 +224,7 @@ function decodedParams({ params, galaxy_version: version }: ModelStoreJob): Json
   if (version != null) return plain;
   const decoded = Object.entries(plain).map(([name, value]) => [
     name,
-    typeof value === 'string' ? parseNestedJson(value, 'A parameter of a job in the archive') : undefined,
+    typeof value === 'string' ? parseEmbeddedJsonString(value, 'A parameter of a job in the archive') : undefined,
   ]);
   return decoded.every(([, value]) => value !== undefined) ? Object.fromEntries(decoded) : plain;
 }

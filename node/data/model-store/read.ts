@@ -11,7 +11,7 @@ import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import { parseUserJson } from '../../../protocol/runtime/input/json.js';
 import { streamJsonArrayItems } from '../../../protocol/runtime/input/json-list.js';
-import { InputLimitTracker } from '../../../protocol/runtime/input/limits.js';
+import { UntrustedInputLimitTracker } from '../../../protocol/runtime/input/limits.js';
 import {
   type ApiCallerCpuAndMemoryShare,
   UNLIMITED_CPU_AND_MEMORY_SHARE,
@@ -97,10 +97,10 @@ export async function readModelStoreArchive(
   const workflows = new Map<string, string>();
   const files = new Map<string, { blob: string; size: number }>();
   const found: Partial<ParsedModelStore> = {};
-  const budget = new InputLimitTracker('import', 'The archive, apart from its datasets,');
-  const workflowBudget = new InputLimitTracker('workflow', 'The text of the workflows in the archive', budget);
+  const budget = new UntrustedInputLimitTracker('import', 'The archive, apart from its datasets,');
+  const workflowBudget = new UntrustedInputLimitTracker('workflow', 'The text of the workflows in the archive', budget);
   // Both lists of datasets share one limit.
-  const datasetBudget = new InputLimitTracker('import', MODEL_STORE_FILES.datasets);
+  const datasetBudget = new UntrustedInputLimitTracker('import', MODEL_STORE_FILES.datasets);
   let withoutFiles: ModelStoreDataset[] = [];
   let bytesLeft = bytesMax;
   try {
@@ -111,16 +111,16 @@ export async function readModelStoreArchive(
       const dataset = DATASET_FILE.exec(path)?.[1];
       const workflow = WORKFLOW_FILE.exec(path)?.[1];
       if (list !== undefined) {
-        const listBudget = list === 'datasets' ? datasetBudget : new InputLimitTracker('import', name);
+        const listBudget = list === 'datasets' ? datasetBudget : new UntrustedInputLimitTracker('import', name);
         const items = await readList(list, counted(content, budget), { budget, listBudget }, options);
         if (name === MODEL_STORE_FILES.provenance) withoutFiles = items as ModelStoreDataset[];
         else Object.assign(found, { [list]: items });
       } else if (name === MODEL_STORE_FILES.history) {
-        const own = new InputLimitTracker('importItem', name, budget);
+        const own = new UntrustedInputLimitTracker('importItem', name, budget);
         const history = parsed(name, await textOf(counted(content, own)), own);
         found.history = history === null ? undefined : read(name, modelStoreHistorySchema, history);
       } else if (dataset !== undefined) {
-        if (files.size >= FILES_MAX) throw createBadArchiveError(`it has more than ${FILES_MAX} files`);
+        if (files.size >= FILES_MAX) throw createInvalidModelStoreError(`it has more than ${FILES_MAX} files`);
         const stored = await blobs.put(content, { sizeMax: bytesLeft });
         bytesLeft -= stored.size;
         files.set(dataset, stored);
@@ -132,12 +132,13 @@ export async function readModelStoreArchive(
       }
     }
   } catch (error) {
-    if (error instanceof UnreadableArchiveError) throw createBadArchiveError(error.message.replace(/\.$/, ''), error);
+    if (error instanceof UnreadableArchiveError)
+      throw createInvalidModelStoreError(error.message.replace(/\.$/, ''), error);
     throw isDomainError(error, 'blobs/too-large')
       ? uploadErrors('too-large', { max: bytesMax }, { cause: error })
       : error;
   }
-  if (found.datasets === undefined) throw createBadArchiveError(`it has no ${MODEL_STORE_FILES.datasets}`);
+  if (found.datasets === undefined) throw createInvalidModelStoreError(`it has no ${MODEL_STORE_FILES.datasets}`);
   return { ...parseModelStoreObject({}), ...found, datasets: found.datasets.concat(withoutFiles), files, workflows };
 }
 
@@ -145,11 +146,11 @@ export async function readModelStoreArchive(
 async function readList(
   list: ListName,
   content: AsyncIterable<Buffer>,
-  { budget, listBudget }: { budget: InputLimitTracker; listBudget: InputLimitTracker },
+  { budget, listBudget }: { budget: UntrustedInputLimitTracker; listBudget: UntrustedInputLimitTracker },
   { isNewHistory, share = UNLIMITED_CPU_AND_MEMORY_SHARE }: ReadModelStoreOptions,
 ): Promise<unknown[]> {
   const name = MODEL_STORE_FILES[list];
-  const itemBudget = () => new InputLimitTracker('importItem', `An item of ${name}`, budget);
+  const itemBudget = () => new UntrustedInputLimitTracker('importItem', `An item of ${name}`, budget);
   const slices = new EventLoopYielder('reading an archive');
   const items: unknown[] = [];
   try {
@@ -162,7 +163,7 @@ async function readList(
       items.push(read(name, LISTS[list], parsed(name, text, itemBudget()), [items.length]));
     }
   } catch (error) {
-    throw error instanceof SyntaxError ? createBadArchiveError(`${name} is not a JSON list`, error) : error;
+    throw error instanceof SyntaxError ? createInvalidModelStoreError(`${name} is not a JSON list`, error) : error;
   }
   return items;
 }
@@ -187,27 +188,27 @@ export function parseModelStoreObject(given: Record<string, unknown>): ParsedMod
   };
 }
 
-export function createBadArchiveError(reason: string, cause?: unknown) {
+export function createInvalidModelStoreError(reason: string, cause?: unknown) {
   return historyErrors('bad-archive', { reason }, { cause });
 }
 
-async function* counted(content: AsyncIterable<Buffer>, budget: InputLimitTracker): AsyncGenerator<Buffer> {
+async function* counted(content: AsyncIterable<Buffer>, budget: UntrustedInputLimitTracker): AsyncGenerator<Buffer> {
   for await (const chunk of content) {
     budget.spend('bytes', chunk.length);
     yield chunk;
   }
 }
 
-function parsed(name: string, text: string, budget: InputLimitTracker): unknown {
+function parsed(name: string, text: string, budget: UntrustedInputLimitTracker): unknown {
   const value = parseUserJson(text, budget);
-  if (value === undefined) throw createBadArchiveError(`${name} is not JSON`);
+  if (value === undefined) throw createInvalidModelStoreError(`${name} is not JSON`);
   return value;
 }
 
 function read<S extends z.ZodType>(name: string, schema: S, value: unknown, place: number[] = []): z.output<S> {
   const { data, problem } = validateWithSchema(schema, value);
   if (problem === undefined) return data;
-  throw createBadArchiveError(
+  throw createInvalidModelStoreError(
     `in ${name} ${formatSchemaProblem({ ...problem, path: [...place, ...problem.keys].join('.') })}`,
   );
 }

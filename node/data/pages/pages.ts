@@ -15,7 +15,7 @@ export interface GalaxyPageServiceDeps extends ShareableItemsDeps {
   clock: Pick<Clock, 'now'>;
 }
 
-export interface PageWithRevisions {
+export interface GalaxyPageWithRevisions {
   record: PageRecord;
   /** The page's revisions, oldest first. Never empty. */
   revisions: readonly PageRevisionRecord[];
@@ -44,7 +44,7 @@ export class GalaxyPageService {
   }
 
   /** Lists the account's pages, or only those in `ids`. */
-  list(view: AccountView, ids?: ReadonlySet<string>): PageWithRevisions[] {
+  list(view: AccountView, ids?: ReadonlySet<string>): GalaxyPageWithRevisions[] {
     const revisions = revisionsOf(view);
     return [...view.list('page')].flatMap((record) => {
       const own = revisions.get(record.id);
@@ -56,7 +56,7 @@ export class GalaxyPageService {
    * Returns a page with its revisions.
    * @throws `pages/not-found`
    */
-  get(view: AccountView, id: string): PageWithRevisions {
+  get(view: AccountView, id: string): GalaxyPageWithRevisions {
     const record = view.get('page', id);
     const revisions = record && revisionsOf(view).get(id);
     if (record === undefined || revisions === undefined) throw pageErrors('not-found', { what: 'page', id });
@@ -71,7 +71,7 @@ export class GalaxyPageService {
     account: string,
     given: GalaxyPageUpdate & { history?: string | undefined },
     text: GalaxyPageContent,
-  ): Promise<PageWithRevisions> {
+  ): Promise<GalaxyPageWithRevisions> {
     const id = this.deps.ids.next();
     const title = given.title?.trim();
     if (!title) throw pageErrors('no-title');
@@ -94,7 +94,7 @@ export class GalaxyPageService {
     id: string,
     change: GalaxyPageUpdate,
     text?: GalaxyPageContent,
-  ): Promise<PageWithRevisions> {
+  ): Promise<GalaxyPageWithRevisions> {
     if (change.title !== undefined && change.title.trim() === '') throw pageErrors('no-title');
     const { view } = await this.deps.log.append(account, (now) => {
       const { record } = this.get(now, id);
@@ -114,7 +114,7 @@ export class GalaxyPageService {
    * Restores an earlier revision by saving its text as a new revision.
    * @throws `pages/not-found`
    */
-  async revert(account: string, view: AccountView, id: string, revision: string): Promise<PageWithRevisions> {
+  async revert(account: string, view: AccountView, id: string, revision: string): Promise<GalaxyPageWithRevisions> {
     const { title, format, text } = getPageRevision(this.get(view, id), revision);
     return this.update(account, id, { title }, { text: (text ?? []).join(''), format, source: 'restore' });
   }
@@ -147,7 +147,7 @@ export class GalaxyPageService {
  * Returns the page's revision with the given id.
  * @throws `pages/not-found`
  */
-export function getPageRevision({ revisions }: PageWithRevisions, id: string): PageRevisionRecord {
+export function getPageRevision({ revisions }: GalaxyPageWithRevisions, id: string): PageRevisionRecord {
   const found = revisions.find((one) => one.id === id);
   if (found === undefined) throw pageErrors('not-found', { what: 'revision of that page', id });
   return found;

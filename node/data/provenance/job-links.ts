@@ -28,7 +28,7 @@ export interface HistoryItemCopyTarget {
  * Links the copies in one change to their producing jobs. Pass each copy through `dataset` or `collection`, then write
  * `jobDrafts`.
  */
-export class CopyProvenanceLinker {
+export class CopiedItemToJobLinker {
   private readonly originals: HistoryItemCopyIndex;
   private readonly copies = new Map<string, string>();
   private readonly jobs = new Set<string>();

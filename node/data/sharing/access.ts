@@ -24,7 +24,7 @@ import { getRequiredRoles, isExplicitAccessGrant } from './restrictions.js';
 
 export type AccessControlledItemKind = 'dataset' | 'collection' | 'job' | 'invocation';
 
-export interface AccessRequester {
+export interface UserRequestingDataAccess {
   /** The reader's own account. Undefined for an anonymous caller and for the master key. */
   view: AccountView | undefined;
   admin: boolean;
@@ -60,7 +60,7 @@ export interface UserDataAccessSettings {
 }
 
 /** Returns the account id of a signed-in reader. Undefined for an anonymous user, even one with a temporary account. */
-export function getSignedInAccount({ view }: Pick<AccessRequester, 'view'>): string | undefined {
+export function getSignedInAccount({ view }: Pick<UserRequestingDataAccess, 'view'>): string | undefined {
   const record = view?.get('account', view.account);
   return record && isAnonymousAccount(record) ? undefined : view?.account;
 }
@@ -71,7 +71,7 @@ export function getSignedInAccount({ view }: Pick<AccessRequester, 'view'>): str
  * and is exempt. Other data is denied if the request came through a proxy that the owner's rules forbid.
  */
 export function isReadBlockedByDataPlacement(
-  reader: AccessRequester,
+  reader: UserRequestingDataAccess,
   owner: string,
   policy: Pick<UserDataAccessSettings, 'isLocalOnly'>,
 ): boolean {
@@ -79,7 +79,7 @@ export function isReadBlockedByDataPlacement(
   return reader.view ? !policy.isLocalOnly(reader.view.account) : !isAdminInside(reader);
 }
 
-function isAdminInside({ admin, isProxied }: AccessRequester): boolean {
+function isAdminInside({ admin, isProxied }: UserRequestingDataAccess): boolean {
   return admin && !isProxied;
 }
 
@@ -97,7 +97,7 @@ export function getSharingLinkKey({ id = '', slug }: Pick<SharingFields, 'slug'>
 
 /** Whether the reader may read a history, page, visualization or workflow. */
 export function mayRead(
-  reader: AccessRequester,
+  reader: UserRequestingDataAccess,
   owner: string,
   record: SharingFields & { id?: string },
   policy: Pick<UserDataAccessSettings, 'admitsVisitors' | 'isReadById' | 'isLocalOnly'>,
@@ -116,7 +116,7 @@ export function mayRead(
  * counts as having the item's link.
  */
 export function mayReadShareable(
-  reader: AccessRequester,
+  reader: UserRequestingDataAccess,
   view: AccountView,
   record: SharingFields & { id: string },
   policy: UserDataAccessSettings,
@@ -127,9 +127,14 @@ export function mayReadShareable(
   return mayRead({ ...reader, links: new Set([getSharingLinkKey(record)]) }, view.account, record, policy);
 }
 
-const referencesOfRequests = new WeakMap<AccessRequester, { view: AccountView; ids: ReadonlySet<string> }>();
+const referencesOfRequests = new WeakMap<UserRequestingDataAccess, { view: AccountView; ids: ReadonlySet<string> }>();
 
-function isReferenced(reader: AccessRequester, view: AccountView, id: string, policy: UserDataAccessSettings): boolean {
+function isReferenced(
+  reader: UserRequestingDataAccess,
+  view: AccountView,
+  id: string,
+  policy: UserDataAccessSettings,
+): boolean {
   const known = referencesOfRequests.get(reader);
   if (known?.view === view) return known.ids.has(id);
   const ids = getIndirectlySharedIds(view, (shown) => mayRead(reader, view.account, shown, policy));
@@ -139,14 +144,14 @@ function isReferenced(reader: AccessRequester, view: AccountView, id: string, po
 
 /** Whether the reader may read a dataset, collection, job or invocation in its owner's `view`. */
 export function mayReadItem(
-  reader: AccessRequester,
+  reader: UserRequestingDataAccess,
   view: AccountView,
   kind: AccessControlledItemKind,
   id: string,
   policy: UserDataAccessSettings,
 ): boolean {
   const record = view.get(kind, id);
-  if (record === undefined || !isRecordServable(view, id)) return false;
+  if (record === undefined || !isItemUnaffectedByUserPurge(view, id)) return false;
   if (isReadBlockedByDataPlacement(reader, view.account, policy)) {
     // An administrator must still be able to inspect and cancel the work that runs on this node.
     return (kind === 'job' || kind === 'invocation') && isAdminInside(reader);
@@ -225,7 +230,7 @@ function areOutputsReadable(
  * Creates a memoised read check for one request. Checking a job is expensive, because it reads all the job's outputs.
  */
 export function createReadPermissionCheck(
-  reader: AccessRequester,
+  reader: UserRequestingDataAccess,
   view: AccountView,
   policy: UserDataAccessSettings,
 ): ReadPermissionCheck {
@@ -246,7 +251,7 @@ export function createReadPermissionCheck(
 }
 
 export function mayReadDataset(
-  reader: AccessRequester,
+  reader: UserRequestingDataAccess,
   view: AccountView,
   { id }: DatasetRecord,
   policy: UserDataAccessSettings,
@@ -258,7 +263,7 @@ export function mayReadDataset(
  * Whether a record may still be served. A purged user's records may not, except libraries, which belong to the
  * institution.
  */
-export function isRecordServable(view: AccountView, id: string): boolean {
+export function isItemUnaffectedByUserPurge(view: AccountView, id: string): boolean {
   if (!isAccountPurged(view)) return true;
   return Boolean(view.get('library', id) ?? findContainingLibrary(view, view.get('dataset', id)?.history ?? id));
 }
@@ -275,7 +280,7 @@ function isDeletedInLibrary(view: AccountView, { deleted, history }: DatasetReco
 
 /** Whether the restrictions of a dataset and of its library admit the reader. */
 function satisfiesRestrictions(
-  reader: AccessRequester,
+  reader: UserRequestingDataAccess,
   view: AccountView,
   record: DatasetRecord,
   policy: UserDataAccessSettings,
@@ -303,7 +308,7 @@ export function findContainingLibrary(view: AccountView, folder: string): Librar
 
 /** Whether the reader may access a library. `view` is the account of the library's owner. */
 export function mayAccessLibrary(
-  reader: AccessRequester,
+  reader: UserRequestingDataAccess,
   view: AccountView,
   { access, deleted }: Pick<LibraryRecord, 'access' | 'deleted'>,
   policy: UserDataAccessSettings,
@@ -328,7 +333,7 @@ export function hasAllRequiredRoles(
 
 /** Whether the reader may change a dataset's permissions. */
 export function mayManagePermissions(
-  reader: AccessRequester,
+  reader: UserRequestingDataAccess,
   view: AccountView,
   { manage }: Pick<DatasetRecord, 'manage'>,
   policy: Pick<UserDataAccessSettings, 'rolesOf' | 'isUnconfirmed'>,

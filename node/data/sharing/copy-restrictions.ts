@@ -5,18 +5,18 @@
  */
 
 import type { AccountView, DatasetRecord } from '../../../protocol/account/records.js';
-import { DATASET_RESTRICTIONS_PER_CALL, type DatasetRestrictionChange } from '../../../protocol/calls/account.js';
+import { DATASET_ACCESS_CHANGES_PER_CALL, type DatasetAccessRolesChange } from '../../../protocol/calls/account.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
-import { isInstitutionLog } from '../../../protocol/trust/institution.js';
-import { type BulkAccountChangeWriter, getBulkAccountChangeWriter } from '../bulk/changes.js';
+import { isRoleGroupQuotaLogId } from '../../../protocol/trust/institution.js';
+import { type BulkAccountLogWriter, getBulkAccountLogWriter } from '../bulk/changes.js';
 import type { BulkChangeDraftLogEntry } from '../bulk/plan.js';
 import { datasetErrors } from '../datasets/errors.js';
 import { DataLibraryFinder, type MultiAccountLibraryServices } from '../libraries/library-finder.js';
 import { DataLibraryLogWriter } from '../libraries/library-writer.js';
 import { findContainingLibrary } from './access.js';
-import type { RemoteAccountItemAccess } from './owners.js';
+import type { OtherNodeSharedItemAccess } from './owners.js';
 import {
   buildAccessRestrictionDraft,
   COPIED_FROM_CHAIN_LENGTH_MAX,
@@ -24,16 +24,16 @@ import {
   isSameRoles,
 } from './restrictions.js';
 
-export interface RemoteLibraryCopyRestrictor {
-  restrictCopies(account: string, changes: DatasetRestrictionChange[]): Promise<void>;
+export interface LibraryDatasetCopyRestrictor {
+  restrictCopies(account: string, changes: DatasetAccessRolesChange[]): Promise<void>;
 }
 
 export interface DatasetCopyAccessPropagatorDeps {
   log: Pick<AccountLog, 'append' | 'view'> & Partial<Pick<AccountLog, 'listedFor'>>;
   libraryHost?: MultiAccountLibraryServices | undefined;
-  changes?: BulkAccountChangeWriter;
-  otherHomes?: () => RemoteAccountItemAccess;
-  elsewhere?: () => RemoteLibraryCopyRestrictor;
+  changes?: BulkAccountLogWriter;
+  otherHomes?: () => OtherNodeSharedItemAccess;
+  elsewhere?: () => LibraryDatasetCopyRestrictor;
 }
 
 export class DatasetCopyAccessPropagator {
@@ -43,12 +43,12 @@ export class DatasetCopyAccessPropagator {
    * Applies restriction changes to the copies in other users' libraries. Idempotent.
    * @throws `datasets/library-copy-open`
    */
-  async inLibraries(owner: string, changes: readonly DatasetRestrictionChange[]): Promise<void> {
+  async inLibraries(owner: string, changes: readonly DatasetAccessRolesChange[]): Promise<void> {
     const { log, otherHomes } = this.deps;
     await otherHomes?.().refreshPublished();
     const libraries = await new DataLibraryFinder(this.deps).all(0);
     const creators = new Set(
-      libraries.map(({ account }) => account).filter((id) => id !== owner && !isInstitutionLog(id)),
+      libraries.map(({ account }) => account).filter((id) => id !== owner && !isRoleGroupQuotaLogId(id)),
     );
     const failures: Error[] = [];
     for (const account of creators) {
@@ -63,7 +63,7 @@ export class DatasetCopyAccessPropagator {
     // Copies outside a library owner's log are restricted with `library.edited` entries, which need no other node.
     for (const view of libraries.filter(({ hasContributions }) => hasContributions)) {
       await new EventLoopYielder('finding library copies').each(indexCopies(view, ['libraryFolder']), () => {});
-      const draftsFor = (change: DatasetRestrictionChange) =>
+      const draftsFor = (change: DatasetAccessRolesChange) =>
         libraryCopies(view, change.dataset)
           .filter(({ id }) => view.contains(id))
           .flatMap((copy) => buildAddRolesDraft(view, copy, change) ?? []);
@@ -79,8 +79,8 @@ export class DatasetCopyAccessPropagator {
   }
 
   /** Applies restriction changes to the copies in the libraries of an account whose home is this node. */
-  async inLibrariesOf(account: string, changes: readonly DatasetRestrictionChange[]): Promise<void> {
-    await getBulkAccountChangeWriter(this.deps).write(account, {
+  async inLibrariesOf(account: string, changes: readonly DatasetAccessRolesChange[]): Promise<void> {
+    await getBulkAccountLogWriter(this.deps).write(account, {
       name: 'restricting library copies',
       *steps(now) {
         yield* indexCopies(now, ['libraryFolder']);
@@ -92,14 +92,14 @@ export class DatasetCopyAccessPropagator {
     });
   }
 
-  private async restrictAtHomeNode(account: string, changes: DatasetRestrictionChange[]): Promise<void> {
+  private async restrictAtHomeNode(account: string, changes: DatasetAccessRolesChange[]): Promise<void> {
     const { elsewhere, otherHomes } = this.deps;
     try {
       await this.inLibrariesOf(account, changes);
     } catch (error) {
       if (elsewhere === undefined || !isDomainError(error, 'log/not-home')) throw error;
-      for (let first = 0; first < changes.length; first += DATASET_RESTRICTIONS_PER_CALL) {
-        await elsewhere().restrictCopies(account, changes.slice(first, first + DATASET_RESTRICTIONS_PER_CALL));
+      for (let first = 0; first < changes.length; first += DATASET_ACCESS_CHANGES_PER_CALL) {
+        await elsewhere().restrictCopies(account, changes.slice(first, first + DATASET_ACCESS_CHANGES_PER_CALL));
       }
       await otherHomes?.().refresh(account, 0);
     }
@@ -114,10 +114,10 @@ export function* generateStepsToRestrictCopies(
   view: AccountView,
   datasets: readonly DatasetRecord[],
   access: string[],
-): Generator<BulkChangeDraftLogEntry | undefined, DatasetRestrictionChange[]> {
+): Generator<BulkChangeDraftLogEntry | undefined, DatasetAccessRolesChange[]> {
   yield* indexCopies(view, ['history', 'libraryFolder']);
   const chosen = new Set(datasets.map(({ id }) => id));
-  const changes = new Map<string, DatasetRestrictionChange>();
+  const changes = new Map<string, DatasetAccessRolesChange>();
   for (const dataset of datasets) {
     if (changes.has(dataset.id)) continue;
     const original = originalOf(view, dataset);
@@ -134,7 +134,7 @@ export function* generateStepsToRestrictCopies(
  * Builds the entry that adds roles to a copy's restriction. Roles are never removed, as they may have been set on
  * purpose.
  */
-function buildAddRolesDraft(view: AccountView, copy: DatasetRecord, { access }: DatasetRestrictionChange) {
+function buildAddRolesDraft(view: AccountView, copy: DatasetRecord, { access }: DatasetAccessRolesChange) {
   const own = getRequiredRoles(view, copy);
   const next = [...new Set([...own, ...access])];
   return isSameRoles(own, next) ? undefined : buildAccessRestrictionDraft(copy.id, next);

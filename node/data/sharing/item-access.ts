@@ -2,18 +2,18 @@
 import type { AccountRecordsByKind, AccountView, DatasetRecord, JobRecord } from '../../../protocol/account/records.js';
 import { datasetErrors } from '../datasets/errors.js';
 import { historyErrors } from '../histories/errors.js';
-import { getCandidateLibraryIds } from '../libraries/library-finder.js';
+import { getCandidateLibraryIdsForItem } from '../libraries/library-finder.js';
 import { redactJob, remapJobItemIds } from '../provenance/job-references.js';
 import { createAccessibleItemIdMapper, redactJobForReader } from '../provenance/job-views.js';
 import { indexCopiesInHistory, type ReadPermissionCheck } from '../provenance/lineage.js';
 import {
   type AccessControlledItemKind,
-  type AccessRequester,
   createReadPermissionCheck,
   mayReadDataset,
   mayReadItem,
   mayReadShareable,
   type UserDataAccessSettings,
+  type UserRequestingDataAccess,
 } from './access.js';
 import { jobAccessErrors } from './job-access-error.js';
 import { auditRead, type SharedItemOwnerLookup } from './owners.js';
@@ -32,7 +32,7 @@ export class AccessCheckedItemLookup {
    * Returns the account view that contains a dataset, after checking read access.
    * @throws `datasets/not-accessible`
    */
-  holderOf(reader: AccessRequester, dataset: string): Promise<AccountView | undefined> {
+  holderOf(reader: UserRequestingDataAccess, dataset: string): Promise<AccountView | undefined> {
     return this.findOwnerView(reader, 'dataset', dataset, () => datasetErrors('not-accessible'));
   }
 
@@ -40,7 +40,7 @@ export class AccessCheckedItemLookup {
    * Returns the account view that contains a collection, after checking read access.
    * @throws `histories/not-accessible`
    */
-  collectionHolder(reader: AccessRequester, collection: string): Promise<AccountView | undefined> {
+  collectionHolder(reader: UserRequestingDataAccess, collection: string): Promise<AccountView | undefined> {
     return this.findOwnerView(reader, 'collection', collection, () => historyErrors('not-accessible'));
   }
 
@@ -48,12 +48,12 @@ export class AccessCheckedItemLookup {
    * Returns the account view that contains a job, after checking read access.
    * @throws `jobs/not-accessible`
    */
-  jobHolder(reader: AccessRequester, job: string): Promise<AccountView | undefined> {
+  jobHolder(reader: UserRequestingDataAccess, job: string): Promise<AccountView | undefined> {
     return this.findOwnerView(reader, 'job', job, () => jobAccessErrors('not-accessible'));
   }
 
   /** Returns the account view that contains an invocation; undefined if it is missing or the reader may not read it. */
-  invocationHolder(reader: AccessRequester, invocation: string): Promise<AccountView | undefined> {
+  invocationHolder(reader: UserRequestingDataAccess, invocation: string): Promise<AccountView | undefined> {
     return this.findOwnerView(reader, 'invocation', invocation);
   }
 
@@ -63,12 +63,12 @@ export class AccessCheckedItemLookup {
   }
 
   /** Whether the reader may read the history that contains an item. */
-  mayReadAround(reader: AccessRequester, view: AccountView, { history }: { history: string }): boolean {
+  mayReadAround(reader: UserRequestingDataAccess, view: AccountView, { history }: { history: string }): boolean {
     const record = view.get('history', history);
     return record !== undefined && mayReadShareable(reader, view, record, this.policy);
   }
 
-  mayRead(reader: AccessRequester, view: AccountView, dataset: DatasetRecord): boolean {
+  mayRead(reader: UserRequestingDataAccess, view: AccountView, dataset: DatasetRecord): boolean {
     return mayReadDataset(reader, view, dataset, this.policy);
   }
 
@@ -76,7 +76,7 @@ export class AccessCheckedItemLookup {
    * Returns the owner's view filtered to what the reader may read, for responses that follow references to inputs or
    * originals.
    */
-  visibleTo(reader: AccessRequester, view: AccountView): Pick<AccountView, 'account' | 'get'> {
+  visibleTo(reader: UserRequestingDataAccess, view: AccountView): Pick<AccountView, 'account' | 'get'> {
     if (readsAll(reader, view)) return view;
     const mayRead = this.readableBy(reader, view);
     const isVisible = (kind: string, id: string) =>
@@ -86,18 +86,18 @@ export class AccessCheckedItemLookup {
     return { account: view.account, get: (kind, id) => (isVisible(kind, id) ? view.get(kind, id) : undefined) };
   }
 
-  readableBy(reader: AccessRequester, view: AccountView): ReadPermissionCheck {
+  readableBy(reader: UserRequestingDataAccess, view: AccountView): ReadPermissionCheck {
     return createReadPermissionCheck(reader, view, this.policy);
   }
 
   /** Returns the job with the details that the reader may not see removed. */
-  async shownJob(reader: AccessRequester, view: AccountView, job: JobRecord): Promise<JobRecord> {
+  async shownJob(reader: UserRequestingDataAccess, view: AccountView, job: JobRecord): Promise<JobRecord> {
     return readsAll(reader, view) ? job : redactJobForReader(view, job, this.readableBy(reader, view));
   }
 
   /** Like `visibleTo`, but jobs refer to the copies in the dataset's history instead of to unreadable items. */
   async provenanceFor(
-    reader: AccessRequester,
+    reader: UserRequestingDataAccess,
     view: AccountView,
     dataset: DatasetRecord,
   ): Promise<Pick<AccountView, 'get'>> {
@@ -117,13 +117,13 @@ export class AccessCheckedItemLookup {
   }
 
   private async findOwnerView(
-    reader: AccessRequester,
+    reader: UserRequestingDataAccess,
     kind: AccessControlledItemKind,
     id: string,
     createError?: () => Error,
   ) {
     // The reader's own record of a library's dataset may lack the edits in other logs.
-    const isInLibrary = kind === 'dataset' && reader.view && getCandidateLibraryIds(reader.view, id).length > 0;
+    const isInLibrary = kind === 'dataset' && reader.view && getCandidateLibraryIdsForItem(reader.view, id).length > 0;
     if (reader.view?.get(kind, id) && !isInLibrary) return reader.view;
     const view = await this.owners.viewWith(id);
     if (view?.get(kind, id) === undefined) return undefined;
@@ -136,6 +136,6 @@ export class AccessCheckedItemLookup {
   }
 }
 
-function readsAll(reader: AccessRequester, view: AccountView): boolean {
+function readsAll(reader: UserRequestingDataAccess, view: AccountView): boolean {
   return reader.admin || reader.view?.account === view.account;
 }

@@ -14,14 +14,14 @@ import {
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { UserSharedItemRef } from '../../../protocol/log/shareable.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
-import { isInstitutionLog } from '../../../protocol/trust/institution.js';
+import { isRoleGroupQuotaLogId } from '../../../protocol/trust/institution.js';
 import {
   DataLibraryFinder,
-  getCandidateLibraryIds,
+  getCandidateLibraryIdsForItem,
   type MultiAccountLibraryServices,
 } from '../libraries/library-finder.js';
 import type { LibraryView } from '../libraries/library-view.js';
-import { type AccessRequester, isRecordServable, type UserDataAccessSettings } from './access.js';
+import { isItemUnaffectedByUserPurge, type UserDataAccessSettings, type UserRequestingDataAccess } from './access.js';
 import { remoteAccountReadErrors } from './errors.js';
 
 /** Maximum number of other users' items considered for one list. */
@@ -35,7 +35,7 @@ export interface ShareableItemWithOwner<K extends ShareableItemKind> {
 export type HistoryWithOwner = ShareableItemWithOwner<'history'>;
 
 /** Access to the items of accounts whose home is another node. */
-export interface RemoteAccountItemAccess {
+export interface OtherNodeSharedItemAccess {
   /**
    * Looks up in the network which account owns an entity id.
    * @throws `sharing/unconfirmed`
@@ -73,7 +73,7 @@ export interface SharedItemOwnerLookupDeps {
   /** Looks up an account id by public name. By default, the account logs are searched. */
   named?: (username: string) => Promise<string | undefined>;
   libraryHost?: MultiAccountLibraryServices | undefined;
-  otherHomes?: () => RemoteAccountItemAccess;
+  otherHomes?: () => OtherNodeSharedItemAccess;
   /** Updates the log of the owner's institution, whose roles determine who may read the owner's data. */
   refreshRights?: (owner: string) => Promise<void>;
 }
@@ -81,7 +81,7 @@ export interface SharedItemOwnerLookupDeps {
 /** Adds a read to the audit log, unless the reader is the owner. */
 export function auditRead(
   policy: UserDataAccessSettings,
-  reader: AccessRequester,
+  reader: UserRequestingDataAccess,
   owner: AccountView,
   kind: string,
   id: string,
@@ -101,30 +101,33 @@ export class SharedItemOwnerLookup {
     const account = (await this.deps.log.ownerOf(id)) ?? (await this.deps.otherHomes?.().ownerOf(id));
     if (account === undefined) return undefined;
     const view = await this.viewOf(account);
-    for (const library of getCandidateLibraryIds(view, id)) {
+    for (const library of getCandidateLibraryIdsForItem(view, id)) {
       const whole = await new DataLibraryFinder(this.deps).open(library, account);
       if (!whole?.contains(id)) continue;
       // The permissions are in the library owner's log, so this node's copy of that log must be up to date too.
       await this.viewOf(whole.account);
       if (this.deps.libraryHost?.isUnconfirmed?.(whole.institution))
         throw remoteAccountReadErrors('rights-unconfirmed');
-      return isRecordServable(whole, id) ? whole : undefined;
+      return isItemUnaffectedByUserPurge(whole, id) ? whole : undefined;
     }
-    return isRecordServable(view, id) ? view : undefined;
+    return isItemUnaffectedByUserPurge(view, id) ? view : undefined;
   }
 
   /** Returns all libraries, except those whose owner's or institution's log cannot be confirmed as up to date. */
   async libraries(): Promise<LibraryView[]> {
     const others = this.deps.otherHomes?.();
     const publishers = (await others?.ownersShowing?.(PUBLISHED_RECORDS_INDEX_KEY)) ?? [];
-    await Promise.all([this.refreshPublished(), this.deps.libraryHost?.refresh(publishers.filter(isInstitutionLog))]);
+    await Promise.all([
+      this.refreshPublished(),
+      this.deps.libraryHost?.refresh(publishers.filter(isRoleGroupQuotaLogId)),
+    ]);
     const all = await new DataLibraryFinder(this.deps).all();
     const current = await others?.currentAmong?.(
-      all.map(({ account }) => account).filter((id) => !isInstitutionLog(id)),
+      all.map(({ account }) => account).filter((id) => !isRoleGroupQuotaLogId(id)),
     );
     return all
       .filter(({ institution }) => !this.deps.libraryHost?.isUnconfirmed?.(institution))
-      .filter(({ account }) => isInstitutionLog(account) || (current?.has(account) ?? true));
+      .filter(({ account }) => isRoleGroupQuotaLogId(account) || (current?.has(account) ?? true));
   }
 
   /**
@@ -133,7 +136,7 @@ export class SharedItemOwnerLookup {
    */
   async viewOf(account: string): Promise<AccountView> {
     const others = this.deps.otherHomes?.();
-    if (!isInstitutionLog(account)) await (others?.confirm?.(account) ?? others?.refresh(account));
+    if (!isRoleGroupQuotaLogId(account)) await (others?.confirm?.(account) ?? others?.refresh(account));
     await this.deps.refreshRights?.(account);
     return this.deps.log.view(account);
   }

@@ -16,7 +16,7 @@ const REFERENCE = /(?:id["']?\s{0,9}[=:]\s{0,9}["']?|datasets\/|(?:Association|H
  */
 const idsByRecord = new WeakMap<object, readonly string[]>();
 
-export function extractEmbeddedIds(text: string): string[] {
+export function extractEmbeddedGalaxyItemIds(text: string): string[] {
   return Array.from(text.matchAll(REFERENCE), ([, id]) => id as string);
 }
 
@@ -35,14 +35,14 @@ export function getIndirectlySharedIds(
   const pages = [...view.list('page')].filter(isReadable);
   const texts = new Map(pages.length > 0 ? Array.from(view.list('pageRevision'), (one) => [one.page, one]) : []);
   for (const revision of pages.flatMap(({ id }) => texts.get(id) ?? [])) {
-    add(revision, () => extractEmbeddedIds((revision.text ?? []).join('')));
+    add(revision, () => extractEmbeddedGalaxyItemIds((revision.text ?? []).join('')));
   }
   const saved = [...view.list('visualization')].filter(isReadable);
   const configs = new Map(
     saved.length > 0 ? Array.from(view.list('visualizationRevision'), (one) => [one.visualization, one]) : [],
   );
   for (const revision of saved.flatMap(({ id }) => configs.get(id) ?? [])) {
-    add(revision, () => extractEmbeddedIds(JSON.stringify(revision.config)));
+    add(revision, () => extractEmbeddedGalaxyItemIds(JSON.stringify(revision.config)));
   }
   for (const embedded of [...found].flatMap((id) => view.get('collection', id) ?? [])) {
     add(embedded, () => elementsOf(view, embedded));

@@ -14,13 +14,13 @@ import {
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import { historyErrors } from '../histories/errors.js';
 import {
-  type AccessRequester,
   getSharingLinkKey,
   getSignedInAccount,
   isReadBlockedByDataPlacement,
   mayRead,
   mayReadShareable,
   type UserDataAccessSettings,
+  type UserRequestingDataAccess,
 } from './access.js';
 import {
   auditRead,
@@ -74,7 +74,7 @@ export class ShareableItems<K extends ShareableItemKind> {
   }
 
   /** Returns an item if the caller may read it: owned, shared or public, or any item for an administrator. */
-  async readable(reader: AccessRequester, id: string): Promise<ShareableItemWithOwner<K>> {
+  async readable(reader: UserRequestingDataAccess, id: string): Promise<ShareableItemWithOwner<K>> {
     const mine = reader.view?.get(this.kind, id);
     if (reader.view && mine) return { account: reader.view.account, view: reader.view, record: mine };
     const found = await this.owners.find(this.kind, id);
@@ -85,7 +85,7 @@ export class ShareableItems<K extends ShareableItemKind> {
   }
 
   /** Returns an item for modification. Throws unless the reader owns it. */
-  async changeable(reader: AccessRequester, id: string): Promise<AccountRecordsByKind[K]> {
+  async changeable(reader: UserRequestingDataAccess, id: string): Promise<AccountRecordsByKind[K]> {
     const mine = reader.view?.get(this.kind, id);
     if (mine) return mine;
     const found = await this.owners.find(this.kind, id);
@@ -94,7 +94,7 @@ export class ShareableItems<K extends ShareableItemKind> {
 
   /** Finds an item by its owner's public name and its slug. Undefined if there is none that the reader may see. */
   async byLink(
-    reader: AccessRequester,
+    reader: UserRequestingDataAccess,
     username: string,
     slug: string,
   ): Promise<ShareableItemWithOwner<K> | undefined> {
@@ -113,7 +113,10 @@ export class ShareableItems<K extends ShareableItemKind> {
     return undefined;
   }
 
-  async published(reader?: AccessRequester, options?: SharedItemListOptions): Promise<ShareableItemWithOwner<K>[]> {
+  async published(
+    reader?: UserRequestingDataAccess,
+    options?: SharedItemListOptions,
+  ): Promise<ShareableItemWithOwner<K>[]> {
     if (reader && !getSignedInAccount(reader) && !reader.admin && !this.deps.community.admitsVisitors) return [];
     const found = await this.owners.published(this.kind, options);
     if (reader === undefined) return this.filterLocalOnly(found, undefined);

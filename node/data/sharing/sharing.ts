@@ -6,10 +6,10 @@
 
 import type { DraftLogEntry } from '../../../protocol/account/entry.js';
 import type { AccountView, DatasetRecord, HistoryRecord } from '../../../protocol/account/records.js';
-import type { DatasetRestrictionChange } from '../../../protocol/calls/account.js';
+import type { DatasetAccessRolesChange } from '../../../protocol/calls/account.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { deriveEntityId } from '../../../protocol/wire/ids.js';
-import { getBulkAccountChangeWriter } from '../bulk/changes.js';
+import { getBulkAccountLogWriter } from '../bulk/changes.js';
 import type { BulkChangeDraftLogEntry } from '../bulk/plan.js';
 import { datasetErrors } from '../datasets/errors.js';
 import { historyErrors } from '../histories/errors.js';
@@ -17,10 +17,10 @@ import { iterateHistoryRecords } from '../histories/item-walk.js';
 import { LibraryView } from '../libraries/library-view.js';
 import { DataLibraryLogWriter } from '../libraries/library-writer.js';
 import {
-  type AccessRequester,
   hasAllRequiredRoles,
   mayManagePermissions,
   type UserDataAccessSettings,
+  type UserRequestingDataAccess,
 } from './access.js';
 import {
   DatasetCopyAccessPropagator,
@@ -96,13 +96,13 @@ export class HistorySharingService {
       yield* opened(now, restricted, readers, option);
       yield* shown.sharing(requireHistory(now, id), people);
     }
-    await getBulkAccountChangeWriter(this.deps).write(account, { name: 'sharing a history', steps });
+    await getBulkAccountLogWriter(this.deps).write(account, { name: 'sharing a history', steps });
     return report;
   }
 
   /** Removes the restrictions from a history's datasets, before the history is made public. */
   async openDatasets(account: string, id: string): Promise<void> {
-    await getBulkAccountChangeWriter(this.deps).write(account, {
+    await getBulkAccountLogWriter(this.deps).write(account, {
       name: 'making the datasets of a history public',
       *steps(now) {
         requireHistory(now, id);
@@ -119,7 +119,7 @@ export class HistorySharingService {
    */
   async closeHistories(account: string, id: string | undefined): Promise<boolean> {
     let wasShared = false;
-    let changes: DatasetRestrictionChange[] = [];
+    let changes: DatasetAccessRolesChange[] = [];
     function* steps(now: AccountView): Iterable<BulkChangeDraftLogEntry | undefined> {
       const histories = id === undefined ? [...now.list('history')] : [requireHistory(now, id)];
       // Restrict the histories first: this revokes the most access, and datasets created in the meantime are private
@@ -147,8 +147,7 @@ export class HistorySharingService {
       }
       changes = yield* generateStepsToRestrictCopies(now, datasets, [account]);
     }
-    const write = () =>
-      getBulkAccountChangeWriter(this.deps).write(account, { name: 'making histories private', steps });
+    const write = () => getBulkAccountLogWriter(this.deps).write(account, { name: 'making histories private', steps });
     await write();
     // Repeat, because a dataset may have been created while the first change was being planned.
     await write();
@@ -160,7 +159,7 @@ export class HistorySharingService {
    * Returns a dataset's permissions. This needs the manage permission; read access is not enough.
    * @throws `datasets/not-manageable`
    */
-  permissions(reader: AccessRequester, owner: AccountView, record: DatasetRecord): DatasetPermissions {
+  permissions(reader: UserRequestingDataAccess, owner: AccountView, record: DatasetRecord): DatasetPermissions {
     if (!mayManagePermissions(reader, owner, record, this.deps.community)) throw datasetErrors('not-manageable');
     return permissionsOf(owner, record);
   }
@@ -172,18 +171,18 @@ export class HistorySharingService {
    * owner's home is another node
    */
   async setPermissions(
-    reader: AccessRequester,
+    reader: UserRequestingDataAccess,
     owner: AccountView,
     id: string,
     { isPublic = false, ...change }: Partial<DatasetPermissions> & { modify?: string[]; isPublic?: boolean },
   ): Promise<DatasetPermissions> {
     const { community } = this.deps;
-    let changes: DatasetRestrictionChange[] = [];
+    let changes: DatasetAccessRolesChange[] = [];
     const libraries = new DataLibraryLogWriter(this.deps);
     const target = owner instanceof LibraryView ? { log: libraries.editing(owner, reader.view?.account) } : this.deps;
     const isForeign = owner instanceof LibraryView ? libraries.isForeign(owner) : community.isForeign?.(owner.account);
     const manager = { ...reader, admin: reader.admin && !isForeign };
-    const view = await getBulkAccountChangeWriter(target).write(owner.account, {
+    const view = await getBulkAccountLogWriter(target).write(owner.account, {
       name: 'changing the permissions of a dataset',
       *steps(now) {
         const record = now.get('dataset', id);

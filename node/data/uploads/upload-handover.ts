@@ -8,10 +8,10 @@ import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import type { BackgroundTasks } from '../../../protocol/runtime/lifecycle.js';
 import { raceWithAbortSignal, runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
 import { uploadErrors } from '../datasets/errors.js';
-import type { UploadReservations } from './upload-reservations.js';
+import type { UploadSpaceReservations } from './upload-reservations.js';
 import { MovedAccountUploadTransfer, type MovedAccountUploadTransferDeps } from './upload-transfer.js';
 
-export type UploadHandoverServices = Omit<MovedAccountUploadTransferDeps, 'clock'> & {
+export type AccountMoveUploadServices = Omit<MovedAccountUploadTransferDeps, 'clock'> & {
   /**
    * Waits during an account's handover, and rejects if it has moved. If absent, requests during a handover must be
    * retried.
@@ -19,11 +19,11 @@ export type UploadHandoverServices = Omit<MovedAccountUploadTransferDeps, 'clock
   whenHere?: (account: string) => Promise<void>;
 };
 
-export interface UploadHandoverDeps {
+export interface AccountMoveUploadHandoverDeps {
   /** Dependencies for transferring uploads. If undefined, uploads do not move with their account. */
-  carrying: UploadHandoverServices | undefined;
+  carrying: AccountMoveUploadServices | undefined;
   store: FileStore;
-  declared: UploadReservations;
+  declared: UploadSpaceReservations;
   /** Aborts the account's upload requests, and waits for requests that have claimed an upload. */
   hush: (account: string) => Promise<void>;
   freeBytes: () => Promise<number>;
@@ -40,7 +40,7 @@ const FETCH_TIMEOUT_MS = 60 * 60 * 1000;
 const MOVE_WAIT_MS = 10_000;
 const MOVE_POLL_MS = 100;
 
-export class UploadHandover {
+export class AccountMoveUploadHandover {
   private readonly carried: MovedAccountUploadTransfer | undefined;
   /** Lookups and fetches of uploads from former home nodes that are in progress, by `account/id`. */
   private readonly fetching = new Map<string, Promise<void>>();
@@ -48,7 +48,7 @@ export class UploadHandover {
   private readonly leaving = new Set<string>();
 
   constructor(
-    private readonly deps: UploadHandoverDeps,
+    private readonly deps: AccountMoveUploadHandoverDeps,
     /** `accountField` is the upload metadata key that holds the owner's account id. */
     private readonly options: { keepMs: number; accountField: string },
   ) {

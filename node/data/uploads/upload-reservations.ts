@@ -8,7 +8,7 @@
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { uploadErrors } from '../datasets/errors.js';
 
-export interface UploadReservation {
+export interface UploadSpaceReservation {
   account: string;
   /** Declared size in bytes; undefined if the client has not declared it yet. */
   size: number | undefined;
@@ -17,7 +17,7 @@ export interface UploadReservation {
   movedAtMs: number;
 }
 
-export interface UploadReservationsOptions {
+export interface UploadSpaceReservationsOptions {
   /**
    * Maximum number of unfinished or unused uploads per account. A collection's files stay unused until all are
    * uploaded.
@@ -29,12 +29,12 @@ export interface UploadReservationsOptions {
 
 const SPACE_HELD_MS = 60 * 60 * 1000;
 
-export class UploadReservations {
-  private readonly uploads = new Map<string, UploadReservation>();
+export class UploadSpaceReservations {
+  private readonly uploads = new Map<string, UploadSpaceReservation>();
 
   constructor(
     private readonly deps: { clock: Clock },
-    private readonly options: UploadReservationsOptions,
+    private readonly options: UploadSpaceReservationsOptions,
   ) {}
 
   /**
@@ -51,7 +51,7 @@ export class UploadReservations {
   }
 
   /** Registers an upload that already exists on disk, without enforcing limits. */
-  restore(id: string, upload: UploadReservation): void {
+  restore(id: string, upload: UploadSpaceReservation): void {
     this.uploads.set(id, upload);
   }
 
@@ -62,7 +62,7 @@ export class UploadReservations {
     upload.movedAtMs = this.deps.clock.now();
   }
 
-  forget(id: string): UploadReservation | undefined {
+  forget(id: string): UploadSpaceReservation | undefined {
     const upload = this.uploads.get(id);
     this.uploads.delete(id);
     return upload;
@@ -104,7 +104,7 @@ export class UploadReservations {
     return sum;
   }
 
-  private holdsSpace({ movedAtMs }: UploadReservation): boolean {
+  private holdsSpace({ movedAtMs }: UploadSpaceReservation): boolean {
     return this.deps.clock.now() - movedAtMs < SPACE_HELD_MS;
   }
 
@@ -115,16 +115,16 @@ export class UploadReservations {
     if (bytes > bytesPerAccountMax) throw uploadErrors('too-much', { bytes, max: bytesPerAccountMax });
   }
 
-  private of(account: string): UploadReservation[] {
+  private of(account: string): UploadSpaceReservation[] {
     return [...this.uploads.values()].filter((upload) => upload.account === account);
   }
 }
 
-function remainingBytes(upload: UploadReservation): number {
+function remainingBytes(upload: UploadSpaceReservation): number {
   return chargedBytes(upload) - upload.arrived;
 }
 
 /** Returns the number of bytes that an upload counts towards its account's limit. */
-function chargedBytes({ size, arrived }: UploadReservation): number {
+function chargedBytes({ size, arrived }: UploadSpaceReservation): number {
   return Math.max(size ?? 0, arrived);
 }

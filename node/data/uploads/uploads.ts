@@ -2,8 +2,8 @@
  * This folder receives uploaded files. This file is the upload service. Resumable uploads use TUS 1.0 (tus.io) through
  * `@tus/server`; multipart form files are streamed to the same folder. A file can be claimed only when complete, only
  * by its owner, and only once: it is first moved into `claimed/`, so two requests cannot both get it. Uploads move with
- * their account to a new home node (`UploadHandover`). Sniffing, conversion and hashing are done later, by a job
- * (`JobService.submitFetch`).
+ * their account to a new home node (`AccountMoveUploadHandover`). Sniffing, conversion and hashing are done later, by a
+ * job (`JobService.submitFetch`).
  */
 
 import { createWriteStream } from 'node:fs';
@@ -22,8 +22,8 @@ import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { type Random, randomHex } from '../../../protocol/runtime/random.js';
 import { uploadErrors } from '../datasets/errors.js';
 import { handleTusRequest, type TusError, toTusError, uploadNotFound } from './tus-adapter.js';
-import { UploadHandover, type UploadHandoverServices } from './upload-handover.js';
-import { UploadReservations } from './upload-reservations.js';
+import { AccountMoveUploadHandover, type AccountMoveUploadServices } from './upload-handover.js';
+import { UploadSpaceReservations } from './upload-reservations.js';
 
 export interface UploadsDeps {
   clock: Clock;
@@ -37,7 +37,7 @@ export interface UploadsDeps {
   /** Returns the free bytes on the folder's disk. Tests override this to simulate a full disk. */
   freeBytes?: (folder: string) => Promise<number>;
   /** Dependencies for moving uploads to a new home node. If absent, uploads do not move. */
-  carrying?: UploadHandoverServices;
+  carrying?: AccountMoveUploadServices;
 }
 
 export interface UploadsOptions {
@@ -93,11 +93,11 @@ export class Uploads implements LifecycleService {
   private readonly store: FileStore;
   private readonly incoming: string;
   private readonly claimed: string;
-  private readonly reservations: UploadReservations;
+  private readonly reservations: UploadSpaceReservations;
   /** Context of each request, for the TUS hooks, which receive only the request. */
   private readonly contexts = new WeakMap<IncomingMessage, RequestContext>();
   private readonly current = new Set<RequestContext>();
-  private readonly handover: UploadHandover;
+  private readonly handover: AccountMoveUploadHandover;
   /** Uploads claimed by requests that have not finished yet, by upload id. */
   private readonly claims = new Map<string, { account: string; ended: Promise<void> }>();
   private readonly background: BackgroundTasks;
@@ -113,7 +113,7 @@ export class Uploads implements LifecycleService {
     this.incoming = join(options.folder, 'incoming');
     this.claimed = join(options.folder, 'claimed');
     this.background = new BackgroundTasks(deps);
-    this.reservations = new UploadReservations(deps, {
+    this.reservations = new UploadSpaceReservations(deps, {
       perAccountMax: PER_ACCOUNT_MAX,
       get bytesPerAccountMax() {
         return LARGEST_PER_ACCOUNT * options.sizeMaxBytes;
@@ -121,7 +121,7 @@ export class Uploads implements LifecycleService {
       uploadsMax: UPLOADS_MAX,
     });
     this.store = new FileStore({ directory: this.incoming, expirationPeriodInMilliseconds: KEEP_DAYS * DAY_MS });
-    this.handover = new UploadHandover(
+    this.handover = new AccountMoveUploadHandover(
       {
         carrying: deps.carrying,
         store: this.store,

@@ -10,7 +10,7 @@ import type { DataTables } from '../../toolbox/data-tables/data-tables.js';
 import type { ComputedDatasetState } from '../datasets/item-info.js';
 
 /** Dataset lookups for finding a reference genome: by id, and the newest sequence datasets of a history. */
-export interface ReferenceGenomeLookup {
+export interface ReferenceGenomeDatasetLookup {
   find(id: string): ComputedDatasetState | undefined;
   sequences(history: string): ComputedDatasetState[];
 }
@@ -29,7 +29,7 @@ const SEQUENCE_BYTES_MAX = 256 * 2 ** 20;
 export function buildInitialVisualizationConfig(
   name: string,
   facts: ComputedDatasetState,
-  source: ReferenceGenomeLookup,
+  source: ReferenceGenomeDatasetLookup,
   tables: Pick<DataTables, 'table'>,
 ): JsonObject {
   const plain = { dataset_id: facts.id };
@@ -84,7 +84,7 @@ function isObject(value: JsonValue | undefined): value is JsonObject {
 /** Finds the dataset to use as reference genome. If undefined, the browser looks up the genome by its build. */
 export function findReferenceGenome(
   facts: ComputedDatasetState,
-  source: ReferenceGenomeLookup,
+  source: ReferenceGenomeDatasetLookup,
   tables: Pick<DataTables, 'table'>,
 ): ComputedDatasetState | undefined {
   if (SEQUENCES.has(facts.extension)) return facts;
@@ -106,7 +106,7 @@ export function findReferenceGenome(
 /** Finds the reference sequence among the inputs of the dataset's job, or of upstream jobs. */
 function findUpstreamReference(
   facts: ComputedDatasetState,
-  source: ReferenceGenomeLookup,
+  source: ReferenceGenomeDatasetLookup,
 ): ComputedDatasetState | undefined {
   let upstream = [facts];
   const seen = new Set<string>();
@@ -144,14 +144,14 @@ function mentionsSequence(facts: ComputedDatasetState, sequence: ComputedDataset
 /**
  * Creates a reference genome lookup filtered by `mayRead`, since access to one dataset does not imply access to others.
  */
-export function createReferenceGenomeLookup(
+export function createReferenceGenomeDatasetLookup(
   datasets: {
     find(view: AccountView, id: string): ComputedDatasetState | undefined;
     list(view: AccountView, history: string, query: object): { items: { kind: string }[] };
   },
   view: AccountView,
   mayRead: (dataset: ComputedDatasetState) => boolean,
-): ReferenceGenomeLookup {
+): ReferenceGenomeDatasetLookup {
   return {
     find: (id) => {
       const found = datasets.find(view, id);

@@ -14,7 +14,7 @@ import {
   type FetchVisualizationsOptions,
   fetchVisualizations,
   folderOfVisualization,
-  hasVisualization,
+  isVisualizationDownloaded,
   type PinnedVisualizationPackage,
   VISUALIZATION_ASSETS,
   visualizationsFolder,
@@ -150,7 +150,7 @@ export class VisualizationPlugins implements LifecycleService {
 
   private async read(pin: PinnedVisualizationPackage): Promise<InstalledPlugin | undefined> {
     for (const folder of this.options.folders) {
-      if (!(await hasVisualization(folder, pin))) continue;
+      if (!(await isVisualizationDownloaded(folder, pin))) continue;
       const files = join(folderOfVisualization(folder, pin), 'static');
       const file = join(files, `${pin.id}.xml`);
       try {

@@ -1,7 +1,7 @@
 /** Error definitions for workbooks. */
 import { defineErrors } from '../../../protocol/runtime/errors.js';
 
-export const workbookErrors = defineErrors('workbooks', {
+export const spreadsheetWorkbookErrors = defineErrors('workbooks', {
   unreadable: {
     kind: 'bad-request',
     say: 'The workbook could not be read: {reason}.',

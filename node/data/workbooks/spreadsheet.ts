@@ -4,10 +4,10 @@
  */
 
 import { isDomainError } from '../../../protocol/runtime/errors.js';
-import { InputLimitTracker } from '../../../protocol/runtime/input/limits.js';
+import { UntrustedInputLimitTracker } from '../../../protocol/runtime/input/limits.js';
 import { readCsvRows } from '../../formats/datatypes/sniffing/csv.js';
 import { decodeText, isText } from '../../formats/datatypes/text-encoding.js';
-import { workbookErrors } from './errors.js';
+import { spreadsheetWorkbookErrors } from './errors.js';
 import { readXlsx, type SpreadsheetCell } from './xlsx-reader.js';
 
 export interface Spreadsheet {
@@ -33,11 +33,14 @@ export const XLSX_TYPE = 'application/vnd.openxmlformats-officedocument.spreadsh
  */
 export async function readSpreadsheet(content: string): Promise<Spreadsheet> {
   const bytes = Buffer.from(content, 'base64');
-  if (bytes.length === 0) throw workbookErrors('unreadable', { reason: 'it is empty, or not sent in Base64' });
+  if (bytes.length === 0)
+    throw spreadsheetWorkbookErrors('unreadable', { reason: 'it is empty, or not sent in Base64' });
   const sheet = bytes.subarray(0, ZIP.length).equals(ZIP) ? await workbook(bytes) : delimited(bytes);
   // The readers return one row more than the limit, so that an oversized sheet can be detected.
   if (sheet.rows.length > WORKBOOK_ROWS_MAX) {
-    throw workbookErrors('unfit', { reason: `it has more than ${WORKBOOK_ROWS_MAX - 1} rows below its titles` });
+    throw spreadsheetWorkbookErrors('unfit', {
+      reason: `it has more than ${WORKBOOK_ROWS_MAX - 1} rows below its titles`,
+    });
   }
   checkSize(sheet.rows);
   return sheet;
@@ -48,7 +51,7 @@ export async function readSpreadsheet(content: string): Promise<Spreadsheet> {
  * expanded.
  */
 function checkSize(rows: Spreadsheet['rows']): void {
-  const budget = new InputLimitTracker('workbook', 'The sheet');
+  const budget = new UntrustedInputLimitTracker('workbook', 'The sheet');
   budget.check('cells', rows.length * (rows[0]?.filter((title) => title !== null && title !== '').length ?? 0));
   for (const row of rows) {
     for (const cell of row) {
@@ -65,12 +68,17 @@ async function workbook(bytes: Buffer): Promise<Spreadsheet> {
     return { contentType: XLSX_TYPE, rows };
   } catch (error) {
     if (isDomainError(error)) throw error;
-    throw workbookErrors('unreadable', { reason: 'it is damaged, or is not an Excel workbook' }, { cause: error });
+    throw spreadsheetWorkbookErrors(
+      'unreadable',
+      { reason: 'it is damaged, or is not an Excel workbook' },
+      { cause: error },
+    );
   }
 }
 
 function delimited(bytes: Buffer): Spreadsheet {
-  if (!isText(bytes)) throw workbookErrors('unreadable', { reason: 'it is neither an .xlsx workbook nor text' });
+  if (!isText(bytes))
+    throw spreadsheetWorkbookErrors('unreadable', { reason: 'it is neither an .xlsx workbook nor text' });
   const text = decodeText(bytes);
   const delimiter = delimiterOf(text);
   const rows: string[][] = [];

@@ -2,8 +2,8 @@
  * Finds the table in a hand-edited sheet, which may have a heading, a row of units, and empty rows and columns. A row
  * with values is read, rejected, or reported in a note; it is never dropped silently. No I/O.
  */
-import { InputLimitTracker } from '../../../protocol/runtime/input/limits.js';
-import { workbookErrors } from './errors.js';
+import { UntrustedInputLimitTracker } from '../../../protocol/runtime/input/limits.js';
+import { spreadsheetWorkbookErrors } from './errors.js';
 import { SPREADSHEET_HEADER_SEARCH_ROWS_MAX, type Spreadsheet } from './spreadsheet.js';
 import type { SpreadsheetCell } from './xlsx-reader.js';
 
@@ -67,7 +67,7 @@ export function readSheetDataRows(
 ): { lines: SheetDataRow[]; notes: string[] } {
   const { key, used, numeric = [] } = layout;
   const { titles } = header;
-  new InputLimitTracker('workbook', 'The sheet').check('cells', rows.length * used.length);
+  new UntrustedInputLimitTracker('workbook', 'The sheet').check('cells', rows.length * used.length);
   const width = titles.findLastIndex(Boolean) + 1;
   const lines: SheetDataRow[] = [];
   const notes =
@@ -98,5 +98,5 @@ export function readSheetDataRows(
 }
 
 export function createInvalidWorkbookError(reason: string) {
-  return workbookErrors('unfit', { reason });
+  return spreadsheetWorkbookErrors('unfit', { reason });
 }

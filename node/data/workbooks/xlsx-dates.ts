@@ -8,7 +8,7 @@ const DAY_MS = 86_400_000;
 const UNIX_DAY = { since1900: 25_569, since1904: 24_107 };
 
 /** Whether a number format displays a date or time. `code` is the format string of a custom format. */
-export function isDateFormat(id: number, code: string | undefined): boolean {
+export function isExcelDateFormat(id: number, code: string | undefined): boolean {
   if (code === undefined)
     return (id >= 14 && id <= 22) || (id >= 27 && id <= 36) || (id >= 45 && id <= 58 && id !== 48 && id !== 49);
   // Ignore quoted text, escaped characters and colours, whose letters are not date placeholders.

@@ -6,14 +6,14 @@
 import { posix } from 'node:path';
 import type { Entry, ZipFile } from 'yauzl';
 import { EventLoopYielder, ITERATIONS_PER_EVENT_LOOP_YIELD } from '../../../protocol/runtime/event-loop-yielder.js';
-import { InputLimitTracker } from '../../../protocol/runtime/input/limits.js';
-import { workbookErrors } from './errors.js';
+import { UntrustedInputLimitTracker } from '../../../protocol/runtime/input/limits.js';
+import { spreadsheetWorkbookErrors } from './errors.js';
 
 /** Bytes of XML parsed per event-loop turn, which takes a few milliseconds. */
 const BYTES_PER_TURN = 16 * 1024;
 const PARTS_MAX = 2000;
 
-export interface XmlEvents {
+export interface XmlParserCallbacks {
   /** Called for each opening tag. Element and attribute names have no namespace prefix. */
   open?(name: string, attributes: Readonly<Record<string, string>>): void;
   text?(text: string): void;
@@ -28,28 +28,30 @@ export interface XlsxRelationship {
   path: string;
 }
 
-export class XlsxParts {
-  private readonly budget = new InputLimitTracker('workbook', 'The decompressed workbook');
+export class XlsxZipPartReader {
+  private readonly budget = new UntrustedInputLimitTracker('workbook', 'The decompressed workbook');
 
   private constructor(
     private readonly zip: ZipFile,
     private readonly entries: ReadonlyMap<string, Entry>,
   ) {}
 
-  static async open(bytes: Buffer): Promise<XlsxParts> {
+  static async open(bytes: Buffer): Promise<XlsxZipPartReader> {
     const { fromBufferPromise } = await import('yauzl');
     const zip = await fromBufferPromise(bytes, { autoClose: false });
-    if (zip.entryCount > PARTS_MAX) throw workbookErrors('unreadable', { reason: `it has over ${PARTS_MAX} parts` });
+    if (zip.entryCount > PARTS_MAX)
+      throw spreadsheetWorkbookErrors('unreadable', { reason: `it has over ${PARTS_MAX} parts` });
     const entries = new Map<string, Entry>();
     for await (const entry of zip.eachEntry()) entries.set(entry.fileName, entry);
-    return new XlsxParts(zip, entries);
+    return new XlsxZipPartReader(zip, entries);
   }
 
   /** Streams an XML part to the event handlers. Does nothing if the part does not exist. */
-  async read(path: string, events: XmlEvents): Promise<void> {
+  async read(path: string, events: XmlParserCallbacks): Promise<void> {
     const entry = this.entries.get(path);
     if (entry === undefined) return;
-    if (!entry.canDecodeFileData()) throw workbookErrors('unreadable', { reason: 'it is protected by a password' });
+    if (!entry.canDecodeFileData())
+      throw spreadsheetWorkbookErrors('unreadable', { reason: 'it is protected by a password' });
     // yauzl fails a part that turns out to be larger than it declares.
     this.budget.spend('bytes', entry.uncompressedSize);
     const { parser } = (await import('sax')).default;

@@ -3,8 +3,8 @@
  * libraries allocate a table up to the outermost cell, so one stray character in a sheet's last row would crash the
  * process.
  */
-import { formatExcelDate, isDateFormat } from './xlsx-dates.js';
-import { XlsxParts } from './xlsx-parts.js';
+import { formatExcelDate, isExcelDateFormat } from './xlsx-dates.js';
+import { XlsxZipPartReader } from './xlsx-parts.js';
 
 /** Excel's length limit for a number format string. */
 const FORMAT_CHARS_MAX = 255;
@@ -27,11 +27,11 @@ interface Book {
  * @throws Errors from yauzl and sax if the file is damaged
  */
 export async function readXlsx(bytes: Buffer, limits: Limits): Promise<SpreadsheetCell[][]> {
-  const parts = await XlsxParts.open(bytes);
+  const parts = await XlsxZipPartReader.open(bytes);
   return sheetRows(parts, await bookOf(parts), limits);
 }
 
-async function bookOf(parts: XlsxParts): Promise<Book> {
+async function bookOf(parts: XlsxZipPartReader): Promise<Book> {
   const whole = [...(await parts.relations('')).values()];
   const path = whole.find(({ type }) => type === 'officeDocument')?.path ?? 'xl/workbook.xml';
   let first: string | undefined;
@@ -55,7 +55,7 @@ async function bookOf(parts: XlsxParts): Promise<Book> {
   };
 }
 
-async function sharedStrings(parts: XlsxParts, path: string): Promise<string[]> {
+async function sharedStrings(parts: XlsxZipPartReader, path: string): Promise<string[]> {
   const strings: string[] = [];
   const collector = new TextCollector();
   await parts.read(path, {
@@ -69,15 +69,16 @@ async function sharedStrings(parts: XlsxParts, path: string): Promise<string[]> 
   return strings;
 }
 
-async function dateStyles(parts: XlsxParts, path: string): Promise<boolean[]> {
+async function dateStyles(parts: XlsxZipPartReader, path: string): Promise<boolean[]> {
   const own = new Map<string, boolean>();
   const dates: boolean[] = [];
   let isInCells = false;
   await parts.read(path, {
     open(name, { numFmtId = '', formatCode = '' }) {
-      if (name === 'numFmt') own.set(numFmtId, isDateFormat(Number(numFmtId), formatCode.slice(0, FORMAT_CHARS_MAX)));
+      if (name === 'numFmt')
+        own.set(numFmtId, isExcelDateFormat(Number(numFmtId), formatCode.slice(0, FORMAT_CHARS_MAX)));
       if (name === 'cellXfs') isInCells = true;
-      if (name === 'xf' && isInCells) dates.push(own.get(numFmtId) ?? isDateFormat(Number(numFmtId), undefined));
+      if (name === 'xf' && isInCells) dates.push(own.get(numFmtId) ?? isExcelDateFormat(Number(numFmtId), undefined));
     },
     close(name) {
       if (name === 'cellXfs') isInCells = false;
@@ -86,7 +87,11 @@ async function dateStyles(parts: XlsxParts, path: string): Promise<boolean[]> {
   return dates;
 }
 
-async function sheetRows(parts: XlsxParts, book: Book, { rowsMax, columnsMax }: Limits): Promise<SpreadsheetCell[][]> {
+async function sheetRows(
+  parts: XlsxZipPartReader,
+  book: Book,
+  { rowsMax, columnsMax }: Limits,
+): Promise<SpreadsheetCell[][]> {
   const rows: SpreadsheetCell[][] = [];
   const collector = new TextCollector();
   let row = -1;

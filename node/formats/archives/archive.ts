@@ -7,7 +7,7 @@ import { createReadStream } from 'node:fs';
 import { readFile, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
-import { detectCompression, readDecompressedPrefix, readPrefix } from '../datatypes/prefix.js';
+import { detectCompression, readDecompressedPrefix, readLeadingFileBytes } from '../datatypes/prefix.js';
 import { decompressFile } from './decompress.js';
 import { readTarFiles, type TarRegularFileEntry } from './tar.js';
 import { UnreadableArchiveError } from './unreadable-archive-error.js';
@@ -59,7 +59,7 @@ export async function unpackArchive(
  * @throws `UnreadableArchiveError`
  */
 export async function readArchiveFiles(file: string): Promise<AsyncIterable<TarRegularFileEntry>> {
-  const { bytes } = await readPrefix(file, HEAD_BYTES);
+  const { bytes } = await readLeadingFileBytes(file, HEAD_BYTES);
   if (bytes.toString('latin1', 0, 2) === 'PK') return readZipFiles(file);
   if (isTar(bytes)) return readTarFiles(createReadStream(file));
   const compression = detectCompression(bytes);

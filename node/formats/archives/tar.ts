@@ -7,7 +7,7 @@
 
 import { isAscii } from 'node:buffer';
 import codec from 'tar-stream/headers.js';
-import { InputLimitTracker } from '../../../protocol/runtime/input/limits.js';
+import { UntrustedInputLimitTracker } from '../../../protocol/runtime/input/limits.js';
 import { rejectPathTraversal, sanitizeArchivePath } from './member-path.js';
 import { UnreadableArchiveError } from './unreadable-archive-error.js';
 
@@ -70,7 +70,7 @@ export async function* readTarFiles(source: AsyncIterable<Buffer>): AsyncGenerat
 export async function* readTarEntries(source: AsyncIterable<Buffer>): AsyncGenerator<TarEntry> {
   const reader = new ByteReader(source);
   const cursor = new TarCursor();
-  const budget = new InputLimitTracker('archive', 'The archive');
+  const budget = new UntrustedInputLimitTracker('archive', 'The archive');
   try {
     while (!cursor.isDone) {
       await reader.skipTo(cursor.offset);
@@ -151,7 +151,7 @@ export class TarCursor {
     if (this.extension !== undefined) Object.assign(this.overrides, decodeExtension(this.extension, bytes));
     this.extension = undefined;
     const block = bytes.subarray(-TAR_BLOCK_BYTES);
-    const header = this.sparse ?? decodeHeader(block);
+    const header = this.sparse ?? decodeTarHeader(block);
     // The map of a GNU sparse file continues in further blocks for as long as their `isextended` byte is set.
     this.sparse = header?.typeflag === 'S' && block[this.sparse ? 504 : 482] ? header : undefined;
     if (this.sparse !== undefined) return undefined;
@@ -177,7 +177,7 @@ export class TarCursor {
  * Decodes a tar header block. Returns undefined for the end-of-archive marker.
  * @throws `UnreadableArchiveError`
  */
-export function decodeHeader(block: Buffer): TarHeader | undefined {
+export function decodeTarHeader(block: Buffer): TarHeader | undefined {
   if (block.every((byte) => byte === 0)) return undefined;
   let header: ReturnType<typeof codec.decode>;
   try {

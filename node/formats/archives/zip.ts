@@ -3,7 +3,7 @@
 import type { Readable } from 'node:stream';
 import type { Entry, ZipFile } from 'yauzl';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
-import { InputLimitTracker } from '../../../protocol/runtime/input/limits.js';
+import { UntrustedInputLimitTracker } from '../../../protocol/runtime/input/limits.js';
 import { rejectPathTraversal } from './member-path.js';
 import { UnreadableArchiveError } from './unreadable-archive-error.js';
 
@@ -72,7 +72,7 @@ export async function* readFirstZipFile(file: string): AsyncGenerator<Buffer> {
 export async function* readZipFiles(file: string): AsyncGenerator<{ path: string; content: AsyncIterable<Buffer> }> {
   const zip = await openZip(file);
   try {
-    const budget = new InputLimitTracker('archive', 'The archive');
+    const budget = new UntrustedInputLimitTracker('archive', 'The archive');
     budget.check('entries', zip.entryCount);
     for await (const entry of zip.eachEntry()) {
       budget.check('nameLength', entry.fileName.length);

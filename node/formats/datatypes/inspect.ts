@@ -18,9 +18,9 @@ import { LineCounter, type LineCounts } from './line-counts.js';
 import {
   COMPRESSION_HEAD_BYTES,
   detectCompression,
-  type FilePrefix,
+  type LeadingFileBytes,
   readDecompressedPrefix,
-  readPrefix,
+  readLeadingFileBytes,
 } from './prefix.js';
 import { detectCsvDelimiter } from './sniffing/csv.js';
 import { type DetectedTextEncoding, decodeText, detectTextEncoding, transcodeToUtf8 } from './text-encoding.js';
@@ -99,7 +99,7 @@ export function stripCompressionSuffix(extension: string): string {
 
 /** Detects compression from the content, because the datatype may claim a compression that the file does not have. */
 async function detectFileCompression(file: string): Promise<StreamCompression | undefined> {
-  const packing = detectCompression((await readPrefix(file, COMPRESSION_HEAD_BYTES)).bytes);
+  const packing = detectCompression((await readLeadingFileBytes(file, COMPRESSION_HEAD_BYTES)).bytes);
   return packing === 'xz' ? undefined : packing;
 }
 
@@ -107,8 +107,8 @@ function readStart(
   file: string,
   packing: StreamCompression | undefined,
   bytesMax: number,
-): Promise<FilePrefix | undefined> {
-  return packing ? readDecompressedPrefix(file, packing, bytesMax) : readPrefix(file, bytesMax);
+): Promise<LeadingFileBytes | undefined> {
+  return packing ? readDecompressedPrefix(file, packing, bytesMax) : readLeadingFileBytes(file, bytesMax);
 }
 
 /** Returns a datatype's delimiter, comment and header conventions, or undefined if it is not tabular. */

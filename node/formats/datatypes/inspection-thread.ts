@@ -7,7 +7,7 @@ import type { Clock } from '../../../protocol/runtime/clock.js';
 import { WorkerThreadQueue } from '../../../protocol/runtime/thread.js';
 import type { Datatypes, FileInspectionLimits, FileInspectionResult } from './datatypes.js';
 import { fileInspectionErrors } from './inspection-error.js';
-import { detectCompression, readPrefix } from './prefix.js';
+import { detectCompression, readLeadingFileBytes } from './prefix.js';
 
 export interface FileInspectionRequest {
   file: string;
@@ -66,6 +66,6 @@ export function createThreadedInspector(
 }
 
 async function isSmall(file: string): Promise<boolean> {
-  const { bytes, truncated } = await readPrefix(file, INLINE_BYTES_MAX);
+  const { bytes, truncated } = await readLeadingFileBytes(file, INLINE_BYTES_MAX);
   return !truncated && detectCompression(bytes) === undefined;
 }

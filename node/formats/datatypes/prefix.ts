@@ -9,13 +9,13 @@ export { isText } from './text-encoding.js';
 
 export const FILE_PREFIX_BYTES_MAX = 1024 * 1024;
 
-export interface FilePrefix {
+export interface LeadingFileBytes {
   bytes: Buffer;
   /** Whether the file continues after these bytes. */
   truncated: boolean;
 }
 
-export async function readPrefix(file: string, bytesMax = FILE_PREFIX_BYTES_MAX): Promise<FilePrefix> {
+export async function readLeadingFileBytes(file: string, bytesMax = FILE_PREFIX_BYTES_MAX): Promise<LeadingFileBytes> {
   const handle = await open(file, 'r');
   try {
     const { size } = await handle.stat();
@@ -38,7 +38,7 @@ export async function readDecompressedPrefix(
   file: string,
   packing: StreamCompression,
   bytesMax = FILE_PREFIX_BYTES_MAX,
-): Promise<FilePrefix | undefined> {
+): Promise<LeadingFileBytes | undefined> {
   const chunks: Buffer[] = [];
   let length = 0;
   try {
@@ -53,7 +53,7 @@ export async function readDecompressedPrefix(
   return { bytes: Buffer.concat(chunks).subarray(0, bytesMax), truncated: length > bytesMax };
 }
 
-export function readGzipPrefix(file: string, bytesMax = FILE_PREFIX_BYTES_MAX): Promise<FilePrefix | undefined> {
+export function readGzipPrefix(file: string, bytesMax = FILE_PREFIX_BYTES_MAX): Promise<LeadingFileBytes | undefined> {
   return readDecompressedPrefix(file, 'gzip', bytesMax);
 }
 

@@ -7,7 +7,7 @@ const PROLOG = /^(?:\s+|<\?[^>]{0,1000}\?>|<!--[\s\S]{0,2000}?-->)/;
 const PROLOG_PARTS_MAX = 20;
 
 /** Classifies text as an HTML `page`, an XML `error` message or other `xml`. Undefined for anything else. */
-export function classifyServerResponse(text: string): 'page' | 'error' | 'xml' | undefined {
+export function classifyHtmlOrXmlResponse(text: string): 'page' | 'error' | 'xml' | undefined {
   const isXml = /^\s*<\?xml\s/.test(text);
   let rest = text.slice(0, 10_000);
   for (let parts = 0; parts < PROLOG_PARTS_MAX && PROLOG.test(rest); parts++) rest = rest.replace(PROLOG, '');

@@ -1,14 +1,14 @@
 /** Detects a file's datatype: reads a sample of the file and passes it to the rules in `sniffing/`. */
 import { open } from 'node:fs/promises';
 import { DATATYPE_TABLE } from './datatypes-table.js';
-import { detectCompression, readDecompressedPrefix, readPrefix } from './prefix.js';
+import { detectCompression, readDecompressedPrefix, readLeadingFileBytes } from './prefix.js';
 import { createLimitedBufferReader, createLimitedFileReader, type LimitedFileReader } from './sniffing/file-window.js';
-import { readHdf5Tree } from './sniffing/hdf5-tree.js';
+import { readHdf5TopLevel } from './sniffing/hdf5-tree.js';
 import { SniffedFileSample, type SniffedFileSampleParts } from './sniffing/sample.js';
 import { sniffCompressed, sniffSample } from './sniffing/sniff-sample.js';
 import { readSqliteTables } from './sniffing/sqlite-tables.js';
 import { tarMembers } from './sniffing/tar-members.js';
-import { zipMembers } from './sniffing/zip-members.js';
+import { listZipMembers } from './sniffing/zip-members.js';
 
 const TAIL_BYTES = 28;
 const COMPRESSION_EXTENSIONS = { gzip: 'gz', bzip2: 'bz2', xz: 'xz', zip: 'zip' } as const;
@@ -25,14 +25,14 @@ export async function sniffFile(file: string): Promise<string> {
 }
 
 async function readSample(file: string): Promise<SniffedFileSample> {
-  const { bytes, truncated } = await readPrefix(file);
+  const { bytes, truncated } = await readLeadingFileBytes(file);
   const handle = await open(file, 'r');
   try {
     const { size } = await handle.stat();
     const tail = Buffer.alloc(Math.min(TAIL_BYTES, size));
     await handle.read(tail, 0, tail.length, size - tail.length);
     const outside = { bytes, truncated, size, tail };
-    if (isZip(bytes)) return new SniffedFileSample({ ...outside, packing: 'zip', members: await zipMembers(file) });
+    if (isZip(bytes)) return new SniffedFileSample({ ...outside, packing: 'zip', members: await listZipMembers(file) });
     const packing = detectCompression(bytes);
     if (packing === undefined) return await addStructure(outside, createLimitedFileReader(handle));
     if (packing === 'xz') return new SniffedFileSample({ ...outside, packing });
@@ -54,7 +54,7 @@ async function addStructure(parts: SniffedFileSampleParts, window: LimitedFileRe
   const sample = new SniffedFileSample(parts);
   if (sample.has(257, 'ustar')) return new SniffedFileSample({ ...parts, members: await tarMembers(window) });
   if (sample.has(0, '\x89HDF\r\n\x1a\n')) {
-    return new SniffedFileSample({ ...parts, tree: await readHdf5Tree(window).catch(() => undefined) });
+    return new SniffedFileSample({ ...parts, tree: await readHdf5TopLevel(window).catch(() => undefined) });
   }
   if (sample.has(0, 'SQLite format 3\0')) {
     return new SniffedFileSample({ ...parts, tables: await readSqliteTables(window).catch(() => undefined) });

@@ -3,7 +3,7 @@
  * The text is never modified. No I/O.
  */
 import { iterateTableRows, splitFields, typeOfField } from './columns.js';
-import { classifyServerResponse } from './server-responses.js';
+import { classifyHtmlOrXmlResponse } from './server-responses.js';
 import { detectCsvDelimiter } from './sniffing/csv.js';
 
 export interface UploadedTextSample {
@@ -35,7 +35,7 @@ export function getUploadWarnings(given: UploadedTextSample): string[] {
       `${name} is an HTML page. The site it came from may have returned a sign-in or error page instead of the data.`,
     ];
   }
-  if (extension === 'xml' && !/\.xml$/i.test(name) && classifyServerResponse(given.text) === 'error') {
+  if (extension === 'xml' && !/\.xml$/i.test(name) && classifyHtmlOrXmlResponse(given.text) === 'error') {
     return [`${name} is an XML error message. The site it came from may have returned an error instead of the data.`];
   }
   if (extension === 'txt') return checkSeparators(given);

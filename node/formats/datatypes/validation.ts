@@ -5,7 +5,7 @@ import { formatGalaxySize } from '../../../protocol/runtime/text/amounts.js';
 import { decompressFile, hasBgzfEndMarker } from '../archives/decompress.js';
 import { UnreadableArchiveError } from '../archives/unreadable-archive-error.js';
 import type { DatatypeWithAncestors } from './inspect.js';
-import { COMPRESSION_HEAD_BYTES, detectCompression, readDecompressedPrefix, readPrefix } from './prefix.js';
+import { COMPRESSION_HEAD_BYTES, detectCompression, readDecompressedPrefix, readLeadingFileBytes } from './prefix.js';
 
 /** Maximum line length to validate, chosen to exceed the longest sequencing reads. */
 const LINE_CHARS_MAX = 16 * 1024 ** 2;
@@ -40,7 +40,7 @@ export async function validateFile(
 }
 
 async function textFault(file: string, check: LineCheck, bytesMax: number): Promise<string | undefined> {
-  const packing = detectCompression((await readPrefix(file, COMPRESSION_HEAD_BYTES)).bytes);
+  const packing = detectCompression((await readLeadingFileBytes(file, COMPRESSION_HEAD_BYTES)).bytes);
   const chunks: AsyncIterable<Buffer> =
     packing === 'gzip' || packing === 'bzip2' ? decompressFile(file, packing) : createReadStream(file);
   let [rest, bytes, count] = ['', 0, 0];

@@ -2,8 +2,8 @@
 
 import type { JsonValue } from '../../../protocol/account/entry.js';
 import type { DatasetRecord } from '../../../protocol/account/records.js';
-import { parseNestedJson } from '../../../protocol/runtime/input/json.js';
-import { InputLimitTracker } from '../../../protocol/runtime/input/limits.js';
+import { parseEmbeddedJsonString } from '../../../protocol/runtime/input/json.js';
+import { UntrustedInputLimitTracker } from '../../../protocol/runtime/input/limits.js';
 import { formatSchemaProblem, validateWithSchema } from '../../../protocol/runtime/text/schema-messages.js';
 import { isObject } from '../../toolbox/parameters/data-reference.js';
 import {
@@ -60,7 +60,7 @@ function ruleProblem(rules: readonly JsonValue[]): string | undefined {
 }
 
 function parseRulesJson(text: string): JsonValue {
-  const value = parseNestedJson(text, 'The JSON of the rules');
+  const value = parseEmbeddedJsonString(text, 'The JSON of the rules');
   if (value === undefined) throw invalidCollectionOpError('the rules are not valid JSON');
   return value as JsonValue;
 }
@@ -81,7 +81,7 @@ export function applyRulesToCollection(inputs: CollectionOpInputs): CollectionOp
   const identifierColumns = [...(columnsOf(mapping, 'list_identifiers') ?? []), ...(pairs ? [pairs.column] : [])];
   collectionTypeFromRules(rules);
   const root: Group = new Map();
-  const budget = new InputLimitTracker('rules', 'The result of the rules');
+  const budget = new UntrustedInputLimitTracker('rules', 'The result of the rules');
   for (const row of applyRuleBuilderRules(rules, sourcesOf(inputs.elements('input')))) {
     const names = identifierColumns.map((at) => cellOf(row, at));
     const last = pairs ? parsePairIndicator(names.pop() ?? '', pairs.rank) : (names.pop() ?? '');
@@ -152,7 +152,7 @@ function parsePairIndicator(written: string, rank: string): string {
 function tagsOf(
   row: RuleBuilderRow<DatasetSource>,
   mapping: RuleBuilderRuleSet['mapping'],
-  budget: InputLimitTracker,
+  budget: UntrustedInputLimitTracker,
 ): string[] {
   const cells = (type: string) => (columnsOf(mapping, type) ?? []).flatMap((at) => cellOf(row, at) || []);
   const written = [...cells('group_tags').map((cell) => `group:${cell}`), ...cells('tags')];

@@ -8,7 +8,7 @@ import {
   getDatasetContent,
   type JobRecord,
 } from '../../../protocol/account/records.js';
-import { InputLimitTracker, UNTRUSTED_INPUT_LIMITS } from '../../../protocol/runtime/input/limits.js';
+import { UNTRUSTED_INPUT_LIMITS, UntrustedInputLimitTracker } from '../../../protocol/runtime/input/limits.js';
 import type { SampleSheetCell } from '../../data/collections/sample-sheet-columns.js';
 import { COLLECTION_NESTING_MAX, listPositionedCollectionElements } from '../../data/collections/traversal.js';
 import { normalizeTag } from '../../data/datasets/tag-text.js';
@@ -115,7 +115,7 @@ export class CollectionOpInputs {
   /** Returns the trimmed lines of an input dataset that is listed in the operation's `files`. */
   lines(path: string): string[] {
     const lines = this.bytesOf(this.needed(path)).split(/\r\n?|\n/, UNTRUSTED_INPUT_LIMITS.rules.max.lines + 1);
-    new InputLimitTracker('rules', 'The file').check('lines', lines.length);
+    new UntrustedInputLimitTracker('rules', 'The file').check('lines', lines.length);
     if (lines.at(-1) === '') lines.pop();
     return lines.map((line) => line.trim());
   }

@@ -13,8 +13,8 @@ import {
   JSON_VALUE_DATATYPE,
   storeText,
 } from '../../data/datasets/value-content.js';
-import type { LinkedFiles } from '../../data/file-sources/linked-files.js';
-import { readPrefix } from '../../formats/datatypes/prefix.js';
+import type { LinkedDatasetFileReader } from '../../data/file-sources/linked-files.js';
+import { readLeadingFileBytes } from '../../formats/datatypes/prefix.js';
 import { getEffectiveExtension } from '../../toolbox/dataset-attributes.js';
 import { toolErrors } from '../../toolbox/errors.js';
 import { isObject } from '../../toolbox/parameters/data-reference.js';
@@ -27,13 +27,13 @@ import {
   findJobTool,
   getRequiredConversions,
 } from '../submit/conversions.js';
-import { createToolContext } from '../submit/tool-context.js';
+import { createToolParameterDataLookup } from '../submit/tool-context.js';
 import { type CollectionOpResult, invalidCollectionOpError } from './elements.js';
 
 export type ExpressionToolJobDeps = DatatypeConversionDeps & {
   toolbox: Pick<Toolbox, 'compute'>;
   blobs: Pick<BlobStore, 'path' | 'put'>;
-  links: Pick<LinkedFiles, 'path'>;
+  links: Pick<LinkedDatasetFileReader, 'path'>;
 };
 
 /**
@@ -64,14 +64,14 @@ async function expressionResult(
   const { job, context } = applyFinishedConversions(
     view,
     submitted,
-    createToolContext(view, record.history, deps),
+    createToolParameterDataLookup(view, record.history, deps),
     getRequiredConversions(deps, view, record),
   );
   const values = await toolbox.compute(tool, job, context, async ({ content, record: { name } }, bytes) => {
     const file = getPrimaryFile(content);
     if (file === undefined) return '';
     const path = file.linked ? await links.path(file.linked, name) : blobs.path(file.id);
-    return (await readPrefix(path, bytes)).bytes.toString('utf8').replace(/\r\n?/g, '\n');
+    return (await readLeadingFileBytes(path, bytes)).bytes.toString('utf8').replace(/\r\n?/g, '\n');
   });
   const datasets: Record<string, { dataset: DatasetRecord }> = {};
   for (const { name, valueType } of tool.outputs) {

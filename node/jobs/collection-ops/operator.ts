@@ -14,10 +14,10 @@ import { describeError } from '../../../protocol/runtime/errors.js';
 import type { KeyValueWriteOp } from '../../../protocol/runtime/store/store.js';
 import { type DatasetInspectionDeps, inspectDatasetFile } from '../../data/datasets/inspection.js';
 import { createSkippedOutputContent, storeJsonNullBlob } from '../../data/datasets/value-content.js';
-import type { LinkedFiles } from '../../data/file-sources/linked-files.js';
-import { detectCompression, readDecompressedPrefix, readPrefix } from '../../formats/datatypes/prefix.js';
+import type { LinkedDatasetFileReader } from '../../data/file-sources/linked-files.js';
+import { detectCompression, readDecompressedPrefix, readLeadingFileBytes } from '../../formats/datatypes/prefix.js';
 import { listJobInputDatasets } from '../dispatch/readiness.js';
-import { getJobOutcomeRankingEpoch } from '../handover/failover-jobs.js';
+import { getEpochForRankingJobOutcomes } from '../handover/failover-jobs.js';
 import { buildCollectionOpLogEntries, validateCollectionOpResult } from './drafts.js';
 import {
   CollectionOpInputs,
@@ -36,7 +36,7 @@ export interface CollectionOperationRunnerDeps {
   blobs: Pick<BlobStore, 'has' | 'path' | 'put' | 'verify'>;
   /** Reads the metadata of a dataset whose datatype a workflow step changes. */
   datatypes?: DatasetInspectionDeps['datatypes'];
-  links: Pick<LinkedFiles, 'path'>;
+  links: Pick<LinkedDatasetFileReader, 'path'>;
   /** Evaluates the job of an expression tool. */
   evaluate?(view: AccountView, job: JobRecord): Promise<CollectionOpResult>;
   clock: Clock;
@@ -99,7 +99,7 @@ export class CollectionOperationRunner {
       if (job === undefined || operation === undefined || job.outcome || job.cancelled) {
         return { drafts: [], also: [...also] };
       }
-      const epoch = getJobOutcomeRankingEpoch(leases.current(account)) ?? 0;
+      const epoch = getEpochForRankingJobOutcomes(leases.current(account)) ?? 0;
       const by = { epoch, attempt, executor: this.executor, endedAt: clock.now() };
       const result = (finish ?? operation.make)(new CollectionOpInputs(now, job, texts));
       isStale = selection !== undefined && selection !== serializeOperationElements(now, result);
@@ -180,7 +180,7 @@ export class CollectionOperationRunner {
   }
 
   private async read(path: string, name: string): Promise<string> {
-    const plain = await readPrefix(path, FILE_BYTES_MAX);
+    const plain = await readLeadingFileBytes(path, FILE_BYTES_MAX);
     const compression = detectCompression(plain.bytes);
     if (compression === 'xz')
       throw invalidCollectionOpError(`"${name}" is compressed with xz, which this tool cannot read`);

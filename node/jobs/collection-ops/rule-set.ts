@@ -4,16 +4,16 @@
  */
 
 import { z } from 'zod';
-import { InputLimitTracker } from '../../../protocol/runtime/input/limits.js';
+import { UntrustedInputLimitTracker } from '../../../protocol/runtime/input/limits.js';
 import type { SampleSheetCell } from '../../data/collections/sample-sheet-columns.js';
 import {
   InterpreterStepBudget,
-  InvalidPatternError,
-  PatternStepLimitError,
+  InvalidPythonRegexError,
   type RegexMatch,
+  RegexStepLimitError,
   StepLimitedRegex,
 } from '../../toolbox/cheetah/pattern.js';
-import { RegexInput } from '../../toolbox/cheetah/regex-machine.js';
+import { RegexEngineInputText } from '../../toolbox/cheetah/regex-machine.js';
 import { enforceRegexBudget } from '../../toolbox/parameters/pattern-limit.js';
 import { parsePythonFloat } from '../../toolbox/parameters/python-number.js';
 import { invalidCollectionOpError, sortedBy } from './elements.js';
@@ -127,7 +127,7 @@ export function applyRuleBuilderRules<T extends RuleBuilderRowSource>(
   enforceRegexBudget(rules, 'The rule set');
   const matches = given.length * rules.filter((one) => 'expression' in one).length;
   const effort = new InterpreterStepBudget(Math.min(STEPS.base + STEPS.perMatch * matches, STEPS.max));
-  const budget = new InputLimitTracker('rules', 'The rule set');
+  const budget = new UntrustedInputLimitTracker('rules', 'The rule set');
   let rows: RuleBuilderRow<T>[] = given.map((source) => ({ cells: [], source }));
   for (const [index, one] of rules.entries()) {
     chargeRule(one, rows, budget);
@@ -137,8 +137,8 @@ export function applyRuleBuilderRules<T extends RuleBuilderRowSource>(
       if (
         !(
           error instanceof RuleFailure ||
-          error instanceof InvalidPatternError ||
-          error instanceof PatternStepLimitError
+          error instanceof InvalidPythonRegexError ||
+          error instanceof RegexStepLimitError
         )
       )
         throw error;
@@ -153,7 +153,7 @@ export function applyRuleBuilderRules<T extends RuleBuilderRowSource>(
 function chargeRule(
   rule: Rule,
   rows: readonly RuleBuilderRow<RuleBuilderRowSource>[],
-  budget: InputLimitTracker,
+  budget: UntrustedInputLimitTracker,
 ): void {
   const readsTags =
     rule.type === 'add_column_group_tag_value' || (rule.type === 'add_column_metadata' && rule.value === 'tags');
@@ -172,7 +172,7 @@ function chargeRule(
 function withCells<T>(
   { cells, source }: RuleBuilderRow<T>,
   added: readonly string[],
-  budget: InputLimitTracker,
+  budget: UntrustedInputLimitTracker,
 ): RuleBuilderRow<T> {
   for (const { length } of added) {
     budget.check('cellLength', length);
@@ -185,7 +185,7 @@ function applyOne<T extends RuleBuilderRowSource>(
   rule: Rule,
   rows: RuleBuilderRow<T>[],
   effort: InterpreterStepBudget,
-  budget: InputLimitTracker,
+  budget: UntrustedInputLimitTracker,
 ): RuleBuilderRow<T>[] {
   const adding = (cell: (row: RuleBuilderRow<T>, index: number) => string) =>
     rows.map((row, index) => withCells(row, [cell(row, index)], budget));
@@ -219,7 +219,10 @@ function applyOne<T extends RuleBuilderRowSource>(
       return rows.map((row) => ({ ...row, cells: row.cells.filter((_, at) => !rule.target_columns.includes(at)) }));
     case 'add_filter_regex': {
       const pattern = new StepLimitedRegex(rule.expression);
-      return keeping((row) => pattern.isIn(new RegexInput(cellOf(row, rule.target_column)), effort), rule.invert);
+      return keeping(
+        (row) => pattern.isIn(new RegexEngineInputText(cellOf(row, rule.target_column)), effort),
+        rule.invert,
+      );
     }
     case 'add_filter_count': {
       const { count, which } = rule;
@@ -280,7 +283,7 @@ function addRegexColumns<T>(
   rule: Rule & { type: 'add_column_regex' },
   rows: RuleBuilderRow<T>[],
   effort: InterpreterStepBudget,
-  budget: InputLimitTracker,
+  budget: UntrustedInputLimitTracker,
 ): RuleBuilderRow<T>[] {
   const { expression, replacement, group_count: groups, target_column: target } = rule;
   const pattern = new StepLimitedRegex(expression);
@@ -296,7 +299,7 @@ function addRegexColumns<T>(
   budget.spend('operations', rows.length * (replacement?.split('\\').length ?? groups ?? 0));
   return rows.map((row) => {
     const cell = cellOf(row, target);
-    const found = pattern.search(new RegexInput(cell), effort);
+    const found = pattern.search(new RegexEngineInputText(cell), effort);
     if (found === undefined && !rule.allow_unmatched) {
       throw new RuleFailure(`the expression ${expression} does not match "${cell}"`);
     }
@@ -305,7 +308,7 @@ function addRegexColumns<T>(
   });
 }
 
-function expanded(parts: readonly (string | number)[], found: RegexMatch, budget: InputLimitTracker): string {
+function expanded(parts: readonly (string | number)[], found: RegexMatch, budget: UntrustedInputLimitTracker): string {
   let cell = '';
   for (const one of parts) {
     cell += typeof one === 'string' ? one : found.group(String(one));

@@ -20,7 +20,7 @@ import { createIdempotentBlobWriter } from '../outputs/output-blob-writer.js';
 import type { FinishedJobFinalizer, FinishedJobRun, PreparedJobRunWithEpoch } from '../outputs/run-end.js';
 import type { RecentJobDurationStats } from '../queue/estimate.js';
 import type { JobQueue } from '../queue/queue.js';
-import type { Resubmission } from '../routing/routing.js';
+import type { JobResubmission } from '../routing/routing.js';
 import type { JobRunCallbacks, JobRunResult } from '../run-spec.js';
 import type { TrackedJob } from '../tracked.js';
 import type { DispatchedJobs } from './held-jobs.js';
@@ -59,7 +59,7 @@ export interface JobStarter {
 }
 
 /** Callbacks that notify the job tracker about a job that the dispatcher holds. */
-export interface DispatchedJobEvents {
+export interface DispatchedJobCallbacks {
   /** Called when the job's phase or reason changes. With `isHindered`, the reason is shown to the user. */
   moved(item: TrackedJob, phase: TrackedJob['phase'], reason: string, isHindered?: boolean): void;
   /** Called when the job is released without an outcome. The job tracker must schedule it again. */
@@ -82,7 +82,7 @@ export class JobRunCompletionHandler {
     private readonly deps: JobRunCompletionHandlerDeps,
     private readonly options: JobRunCompletionHandlerOptions,
     private readonly starter: JobStarter,
-    private readonly events: DispatchedJobEvents,
+    private readonly events: DispatchedJobCallbacks,
   ) {
     this.reservations = new DiskSpaceReservations(
       () => (deps.freeBytes ?? getFreeDiskBytes)(options.jobsFolder),
@@ -245,12 +245,12 @@ export class JobRunCompletionHandler {
   }
 
   /** Checks whether the routing rules resubmit the failed job. Only the account's home node can resubmit. */
-  private async resubmission(item: TrackedJob, result: JobRunResult): Promise<Resubmission | undefined> {
+  private async resubmission(item: TrackedJob, result: JobRunResult): Promise<JobResubmission | undefined> {
     if (result.failure === undefined || this.deps.leases.current(item.account) === undefined) return undefined;
     return this.deps.router.resubmission(await this.deps.log.view(item.account), item, result);
   }
 
-  private async resubmit(item: TrackedJob, { resubmitted, reason, delayMs }: Resubmission): Promise<void> {
+  private async resubmit(item: TrackedJob, { resubmitted, reason, delayMs }: JobResubmission): Promise<void> {
     this.deps.logger.info({ job: item.job, attempt: item.attempt, reason }, 'resubmitting job');
     // Discard the run first, so that a crash reruns the job unchanged instead of counting the failure twice.
     await this.deps.runEnd.discard(item);

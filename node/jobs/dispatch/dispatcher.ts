@@ -20,7 +20,7 @@ import { describeError, isDomainError } from '../../../protocol/runtime/errors.j
 import type { BackgroundTasks } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import type { KeyValueStore } from '../../../protocol/runtime/store/store.js';
-import type { LinkedFiles } from '../../data/file-sources/linked-files.js';
+import type { LinkedDatasetFileReader } from '../../data/file-sources/linked-files.js';
 import type { ToolAndReferenceDataChecker } from '../../toolbox/capabilities.js';
 import type { DataTables } from '../../toolbox/data-tables/data-tables.js';
 import type { Toolbox } from '../../toolbox/tool.js';
@@ -38,10 +38,19 @@ import type { JobQueue } from '../queue/queue.js';
 import { JobSlotAllocator } from '../queue/slots.js';
 import type { JobExecutor, JobRunResourceLimits } from '../run-spec.js';
 import { JOB_ABORT_REASONS, type JobAbortReason, type TrackedJob } from '../tracked.js';
-import { type DispatchedJobEvents, JobRunCompletionHandler, type JobRunCompletionHandlerOptions } from './after-run.js';
+import {
+  type DispatchedJobCallbacks,
+  JobRunCompletionHandler,
+  type JobRunCompletionHandlerOptions,
+} from './after-run.js';
 import { DispatchedJobs } from './held-jobs.js';
-import { decideNextDispatchStep, type JobDispatchStep, type JobStartWriteResult, mustRecordJobStart } from './next.js';
-import { isMissingRequirementError, prepareJobRun } from './prepared-run.js';
+import {
+  decideNextDispatchStep,
+  type JobDispatchStep,
+  type JobStartedLogWriteResult,
+  mustRecordJobStart,
+} from './next.js';
+import { isJobRequirementMissingError, prepareJobRun } from './prepared-run.js';
 import { JobRouter, type JobRouterDeps } from './router.js';
 import type { ToolProgramResolver } from './run-sandbox.js';
 
@@ -59,7 +68,7 @@ export interface JobDispatcherDeps extends Omit<JobRouterDeps, 'executor'> {
   dataManagers?: Pick<DataManagers, 'mayStart' | 'fillTables'> | undefined;
   interactiveWalltimeMs?: number;
   blobs: Pick<BlobStore, 'adopt' | 'has' | 'path' | 'put' | 'wasDamaged'>;
-  links: Pick<LinkedFiles, 'path'>;
+  links: Pick<LinkedDatasetFileReader, 'path'>;
   /** Returns the free space on the folder's disk. Tests override it to simulate a full disk. */
   freeBytes?: (folder: string) => Promise<number>;
   outbox: JobOutcomeOutbox;
@@ -84,7 +93,7 @@ export interface JobDispatcherOptions extends JobRunCompletionHandlerOptions {
 }
 
 /** Callbacks through which the dispatcher notifies and queries the job tracker. */
-export interface JobDispatcherEvents extends DispatchedJobEvents {
+export interface JobDispatcherEvents extends DispatchedJobCallbacks {
   /** Whether the job is still ready to run. */
   mayRun(item: TrackedJob, view: AccountView): boolean;
   verifyInputs?(item: TrackedJob): Promise<boolean>;
@@ -304,7 +313,7 @@ export class JobDispatcher {
       return { ...(await prepareJobRun(this.deps, request)), epoch: this.runEnd.epochOf(item) };
     } catch (error) {
       if (isOutOfSpaceError(error)) return decideNextDispatchStep(item, { is: 'noted', start: 'failed' });
-      return { do: 'end', as: isMissingRequirementError(error) ? 'unable' : 'error', why: describeError(error) };
+      return { do: 'end', as: isJobRequirementMissingError(error) ? 'unable' : 'error', why: describeError(error) };
     }
   }
 
@@ -324,7 +333,7 @@ export class JobDispatcher {
     return { type: 'job.started', payload };
   }
 
-  private async recordStart(item: TrackedJob): Promise<JobStartWriteResult> {
+  private async recordStart(item: TrackedJob): Promise<JobStartedLogWriteResult> {
     if (!mustRecordJobStart(item, this.deps.leases.current(item.account) !== undefined)) return 'recorded';
     const start = this.startEntry(item, item.attempt);
     try {

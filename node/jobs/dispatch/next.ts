@@ -14,13 +14,13 @@ import { JOB_CRASHES_MAX, type TrackedJob, tooManyCrashesMessage } from '../trac
 /**
  * Result of writing `job.started`. `failed`: a temporary write error. `refused`: the job must not start on this node.
  */
-export type JobStartWriteResult = 'recorded' | 'refused' | 'failed';
+export type JobStartedLogWriteResult = 'recorded' | 'refused' | 'failed';
 
 export type JobDispatchEvent =
   /** The job was taken from the queue. `isKnown` tells whether it is in the account log. */
   | { is: 'taken'; isKnown: boolean; mayRun: boolean }
   /** The attempt to record the job's start has completed. */
-  | { is: 'noted'; start: JobStartWriteResult }
+  | { is: 'noted'; start: JobStartedLogWriteResult }
   /** The job's start was recorded, but no handler accepted the run. */
   | { is: 'not taken' }
   /** The job must finish without a run result, for the reason in `why`. */

@@ -7,7 +7,7 @@ import { getPrimaryFile, type JobOutcome } from '../../../protocol/account/entri
 import { type AccountView, getDatasetContent, type JobRecord } from '../../../protocol/account/records.js';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
-import type { LinkedFiles } from '../../data/file-sources/linked-files.js';
+import type { LinkedDatasetFileReader } from '../../data/file-sources/linked-files.js';
 import { hasTemplateTableLookups } from '../../toolbox/data-tables/used-lines.js';
 import { asLoadedTool } from '../../toolbox/loaded.js';
 import { createParameterFinder, formatParameterName } from '../../toolbox/parameters/finder.js';
@@ -37,8 +37,8 @@ import { computeJobCacheDigests } from '../submit/job-cache.js';
 import { findUnpinnedTableRows, trackDataTableAccess } from '../submit/references.js';
 import type { SpooledUploadItem } from '../submit/spool.js';
 import {
-  createToolContext,
-  type ToolParameterContextDeps,
+  createToolParameterDataLookup,
+  type ToolParameterDataLookupDeps,
   withDatasetsTreatedAsUnfinished,
 } from '../submit/tool-context.js';
 import { buildUploadWorkload } from '../upload/fetch-work.js';
@@ -69,7 +69,7 @@ export interface JobRunPreparationRequest {
 class ToolMissing extends Error {}
 
 /** Whether the error means that this node lacks something that the job needs, which another node might have. */
-export function isMissingRequirementError(error: unknown): boolean {
+export function isJobRequirementMissingError(error: unknown): boolean {
   return (
     error instanceof ToolMissing ||
     isDomainError(error, 'data-manager/other-node') ||
@@ -88,12 +88,12 @@ export async function prepareJobRun(
     toolbox: Pick<Toolbox, 'tool' | 'outputPlan' | 'prepare' | 'evaluate' | 'ofUser' | 'conversions'> &
       Partial<Pick<Toolbox, 'expand'>>;
     blobs: Pick<BlobStore, 'path'>;
-    tables: ToolParameterContextDeps['tables'];
+    tables: ToolParameterDataLookupDeps['tables'];
     programs?: ToolProgramResolver | undefined;
     isolation?: Pick<JobIsolation, 'of' | 'isWanted'> | undefined;
     dataManagers?: Pick<DataManagers, 'mayStart'> | undefined;
     interactiveWalltimeMs?: number;
-    links: Pick<LinkedFiles, 'path'>;
+    links: Pick<LinkedDatasetFileReader, 'path'>;
   },
   { job, view, fetch, run, sharedHome, destination, isLoan }: JobRunPreparationRequest,
 ): Promise<PreparedJobRun> {
@@ -150,7 +150,7 @@ export async function prepareJobRun(
   }
   const digests = computeJobCacheDigests(view, tool, job.params);
   const submitted = migrateJobParameters(asLoadedTool(tool), { state: job.params, inputs: job.inputs });
-  const known = createToolContext(view, job.history, { blobs, tables });
+  const known = createToolParameterDataLookup(view, job.history, { blobs, tables });
   const { job: expanded, context } = applyFinishedConversions(view, submitted, known, conversions);
   // Validate again: validators, columns and options could not inspect unfinished or deferred data at submission.
   const errors = Object.entries(
@@ -256,8 +256,8 @@ export async function prepareJobRun(
   };
 }
 
-function trackTableReads(all: ToolParameterContextDeps['tables']): {
-  tables: ToolParameterContextDeps['tables'];
+function trackTableReads(all: ToolParameterDataLookupDeps['tables']): {
+  tables: ToolParameterDataLookupDeps['tables'];
   asked: DataTableRowList[];
 } {
   const asked: DataTableRowList[] = [];

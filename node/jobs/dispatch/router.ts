@@ -3,7 +3,12 @@
 import { type AccountView, getDatasetContent, type JobRecord } from '../../../protocol/account/records.js';
 import { filterAllowedFileSources } from '../../data/file-sources/file-sources.js';
 import type { JobDestination } from '../destination.js';
-import { type JobRoutingInput, type JobRoutingResult, JobRoutingRules, type Resubmission } from '../routing/routing.js';
+import {
+  type JobResubmission,
+  type JobRoutingInput,
+  type JobRoutingResult,
+  JobRoutingRules,
+} from '../routing/routing.js';
 import type { JobRunResourceLimits, JobRunResult, JobRunSpec } from '../run-spec.js';
 import type { TrackedJob } from '../tracked.js';
 import { listJobInputDatasets } from './readiness.js';
@@ -89,7 +94,7 @@ export class JobRouter {
   }
 
   /** Returns the resubmission that the rules prescribe for a failed run, if any. */
-  resubmission(view: AccountView, item: TrackedJob, result: JobRunResult): Resubmission | undefined {
+  resubmission(view: AccountView, item: TrackedJob, result: JobRunResult): JobResubmission | undefined {
     const job = view.get('job', item.job);
     const { failure, startedAt, endedAt } = result;
     if (job === undefined || failure === undefined || this.routing.isEmpty) return undefined;

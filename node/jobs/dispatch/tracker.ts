@@ -11,7 +11,7 @@ import { sleep, yieldToEventLoop } from '../../../protocol/runtime/clock.js';
 import type { KeyValueStore } from '../../../protocol/runtime/store/store.js';
 import { getExponentialDelayMs } from '../../../protocol/runtime/waiting/backoff.js';
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
-import { getJobState, type JobState, type LocalJobState } from '../../data/datasets/job-state.js';
+import { getJobState, type InMemoryActiveJobState, type JobState } from '../../data/datasets/job-state.js';
 import { createExpressionToolEvaluator } from '../collection-ops/expression-job.js';
 import type { PersistedJobRunState } from '../handler/run-state.js';
 import type { RemoteJob } from '../handover/remote-runs.js';
@@ -24,7 +24,7 @@ import { DatatypeConversionSubmitter } from '../submit/conversion-submitter.js';
 import { getRequiredConversions } from '../submit/conversions.js';
 import { createTrackedJob, type JobPhase, phaseToJobState, type TrackedJob } from '../tracked.js';
 import { JobDispatcher, type JobDispatcherDeps, type JobDispatcherOptions } from './dispatcher.js';
-import { OnSubmitJobStarter } from './early-start.js';
+import { ImmediateJobStarter } from './early-start.js';
 import { JobRequirementWatcher } from './job-needs.js';
 import { CollectionOperationJobs } from './operation-jobs.js';
 import { decideJobScheduling, type JobSchedulingDecision } from './placement.js';
@@ -57,7 +57,7 @@ const NO_COPY = 'this node has no intact copy, and no other node provides one at
 
 export class JobTracker {
   readonly dispatcher: JobDispatcher;
-  readonly early: OnSubmitJobStarter;
+  readonly early: ImmediateJobStarter;
   readonly needs: JobRequirementWatcher;
   readonly restedLenders: LenderCooldowns;
   readonly prospects: JobWaitExplainer;
@@ -92,7 +92,7 @@ export class JobTracker {
     });
     this.needs = new JobRequirementWatcher(deps);
     this.restedLenders = new LenderCooldowns(deps);
-    this.early = new OnSubmitJobStarter({ ...deps, keeper: this, dispatcher: this.dispatcher });
+    this.early = new ImmediateJobStarter({ ...deps, keeper: this, dispatcher: this.dispatcher });
     this.conversions = new DatatypeConversionSubmitter({ ...deps, keeper: this }, options);
     this.operations = new CollectionOperationJobs(
       { ...deps, evaluate: createExpressionToolEvaluator(deps), keeper: this, dispatcher: this.dispatcher },
@@ -133,7 +133,7 @@ export class JobTracker {
     return [...this.table.values()].filter((item) => item.account === account);
   }
 
-  local(job: string): LocalJobState | undefined {
+  local(job: string): InMemoryActiveJobState | undefined {
     const item = this.table.get(job);
     return item && this.prospects.describe(item);
   }

@@ -14,7 +14,7 @@ import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.j
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { getProducingJobIds } from '../../data/collections/traversal.js';
-import type { DeletedItemRef } from '../../data/datasets/deletion-listener.js';
+import type { DeletedHistoryItemRef } from '../../data/datasets/deletion-listener.js';
 import { iterateHistoryRecords } from '../../data/histories/item-walk.js';
 import type { JobService } from '../job.js';
 
@@ -48,7 +48,7 @@ export class DeletedOutputsJobCanceller implements LifecycleService {
   }
 
   /** Cancels the jobs that produce these deleted items, unless they have other outputs that are still wanted. */
-  deleted(account: string, items: readonly DeletedItemRef[]): void {
+  deleted(account: string, items: readonly DeletedHistoryItemRef[]): void {
     // Only the account's home node may cancel its jobs.
     if (items.length === 0 || this.deps.leases.current(account) === undefined) return;
     this.background.run(TASK_NAME, async () => {
@@ -68,7 +68,7 @@ export class DeletedOutputsJobCanceller implements LifecycleService {
   }
 }
 
-function deletedItemsIn({ type, payload }: AccountLogEntriesAppliedEvent['entries'][number]): DeletedItemRef[] {
+function deletedItemsIn({ type, payload }: AccountLogEntriesAppliedEvent['entries'][number]): DeletedHistoryItemRef[] {
   const id = String(payload.id);
   if (type === 'dataset.purged') return [{ kind: 'dataset', id }];
   if (type === 'history.purged') return [{ kind: 'history', id }];
@@ -76,7 +76,7 @@ function deletedItemsIn({ type, payload }: AccountLogEntriesAppliedEvent['entrie
 }
 
 /** Returns the jobs affected by the deletion of an item. */
-function affectedJobs(view: AccountView, { kind, id }: DeletedItemRef): string[] {
+function affectedJobs(view: AccountView, { kind, id }: DeletedHistoryItemRef): string[] {
   switch (kind) {
     case 'dataset': {
       const job = view.get('dataset', id)?.job;

@@ -1,9 +1,9 @@
 /** The handler's side of the IPC channel to the node that forked it. */
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import type { MessageToJobHandlerProcess } from '../run-spec.js';
-import type { JobHandlerChannel } from './handler.js';
+import type { JobRunSupervisorChannel } from './handler.js';
 
-export function createIpcChannel(log: Logger): JobHandlerChannel {
+export function createIpcChannel(log: Logger): JobRunSupervisorChannel {
   // Ignore signals sent to the node's process group. A handler exits only when the node closes the channel.
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.on(signal, () => {});
   return {

@@ -3,7 +3,7 @@ import { systemClock } from '../../../protocol/runtime/clock.js';
 import { createLogger, type LogLevel } from '../../../protocol/runtime/logging/logger.js';
 import { createDatatypes } from '../../formats/datatypes/datatype-registry.js';
 import { getJobSearchPath } from '../../toolbox/requirements/job-path.js';
-import { JobHandler } from './handler.js';
+import { JobRunSupervisor } from './handler.js';
 import { createIpcChannel } from './handler-channel.js';
 import { closeInheritedFiles } from './inherited-files.js';
 
@@ -14,7 +14,7 @@ const heartbeatMs = Number(process.env.GALAXY_HANDLER_HEARTBEAT_MS);
 
 const channel = createIpcChannel(log);
 
-new JobHandler(
+new JobRunSupervisor(
   { channel, clock: systemClock, datatypes: createDatatypes(), log },
   { heartbeatMs, path: getJobSearchPath(), slurmConf: process.env.SLURM_CONF },
 ).start();

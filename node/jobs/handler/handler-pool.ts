@@ -29,7 +29,7 @@ import {
 import { detectResourceLimitBackend, readCgroupHostInfo } from '../runners/resource-limits.js';
 import { killJobProcessesUnderFolder } from './process-sweep.js';
 
-export interface JobHandlerPoolOptions {
+export interface JobHandlerProcessPoolOptions {
   handlers: number;
   slots: number;
   heartbeatMs: number;
@@ -81,7 +81,7 @@ interface HandlerProcess {
   ended: Promise<void>;
 }
 
-export class JobHandlerPool implements JobExecutor, LifecycleService {
+export class JobHandlerProcessPool implements JobExecutor, LifecycleService {
   private handlers: HandlerProcess[] = [];
   private readonly listeners = new Listeners();
   private readonly restarts = new Map<number, Cancel>();
@@ -99,7 +99,7 @@ export class JobHandlerPool implements JobExecutor, LifecycleService {
 
   constructor(
     private readonly deps: { clock: Clock; log: Logger },
-    private readonly options: JobHandlerPoolOptions,
+    private readonly options: JobHandlerProcessPoolOptions,
   ) {}
 
   async start(): Promise<void> {

@@ -1,20 +1,20 @@
 /**
  * This folder implements the handler processes that supervise runs, and the run state that they keep on disk.
  *
- * A `JobHandler` receives runs from the node over a channel, starts tools through a runner, waits for them, collects
- * their outputs and reports the result. It performs uploads itself. When the channel closes, its uploads stop without a
- * report, while its tools keep running for another handler to reattach to. Heartbeats renew the handler's lease: a
- * handler that misses them gets no runs and is killed.
+ * A `JobRunSupervisor` receives runs from the node over a channel, starts tools through a runner, waits for them,
+ * collects their outputs and reports the result. It performs uploads itself. When the channel closes, its uploads stop
+ * without a report, while its tools keep running for another handler to reattach to. Heartbeats renew the handler's
+ * lease: a handler that misses them gets no runs and is killed.
  */
 import { type Cancel, type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import type { Datatypes } from '../../formats/datatypes/datatypes.js';
-import { HostRateLimits } from '../../remote/host-pauses.js';
+import { RetryAfterPausesByHost } from '../../remote/host-pauses.js';
 import type { JobDestination } from '../destination.js';
 import { type DiskSpaceGuard, getFreeDiskBytes, InsufficientSpaceError, isOutOfSpaceError } from '../disk-space.js';
 import { buildIsolatedCommand } from '../isolation/isolated-start.js';
 import { stageInputs } from '../isolation/staged-inputs.js';
-import { describeOutputError, failedOutputResult } from '../outputs/collect.js';
+import { describeJobOutputError, failedOutputResult } from '../outputs/collect.js';
 import { JobRunResultCollector } from '../outputs/collector.js';
 import { JobOutputFileIndexer } from '../outputs/index-files.js';
 import {
@@ -52,14 +52,14 @@ import {
   readPersistedJobRunState,
 } from './run-state.js';
 
-export interface JobHandlerChannel {
+export interface JobRunSupervisorChannel {
   send(message: MessageFromJobHandlerProcess): void;
   onMessage(listener: (message: MessageToJobHandlerProcess) => void): void;
   onClose(listener: () => void): void;
 }
 
-export interface JobHandlerDeps {
-  channel: JobHandlerChannel;
+export interface JobRunSupervisorDeps {
+  channel: JobRunSupervisorChannel;
   clock: Clock;
   datatypes: Datatypes;
   log: Logger;
@@ -81,8 +81,8 @@ const TEXT_CHARS_MAX = 1000;
 /** Maximum number of prepared runs. The oldest is evicted, because the node does not report aborted starts. */
 const PREPARED_MAX = 256;
 
-export class JobHandler {
-  private readonly hostPauses = new HostRateLimits();
+export class JobRunSupervisor {
+  private readonly hostPauses = new RetryAfterPausesByHost();
   private readonly running = new Map<string, { spec: JobRunSpec; active: ActiveJobRun }>();
   /** Runs whose folder was created while their start was being fsynced. */
   private readonly prepared = new Map<string, JobLaunchCommand>();
@@ -92,7 +92,7 @@ export class JobHandler {
   private closed = false;
 
   constructor(
-    private readonly deps: JobHandlerDeps,
+    private readonly deps: JobRunSupervisorDeps,
     private readonly options: { heartbeatMs: number; path: string; slurmConf?: string | undefined },
   ) {
     const { clock, runners, freeBytes = getFreeDiskBytes } = deps;
@@ -147,7 +147,7 @@ export class JobHandler {
       else ending = await (isReattach ? this.followTool(spec, work, active) : this.runTool(spec, work, active));
     } catch (error) {
       if (!active.signal.aborted) log.warn({ request, job, err: error }, 'failed to execute run');
-      const message = `The job could not be run: ${describeOutputError(error)}`;
+      const message = `The job could not be run: ${describeJobOutputError(error)}`;
       const outputs = work.kind === 'command' && !isOutOfSpaceError(error) ? work.outputs : [];
       ending = {
         ...emptyResult(startedAt, clock.now(), message),

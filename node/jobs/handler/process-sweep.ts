@@ -6,7 +6,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { JOB_PROCESS_MARKER_ENV_VARIABLE } from '../run-spec.js';
 
 /** Returns the most recently assigned process id, or undefined if the system does not expose it. */
-export function lastProcessId(): number | undefined {
+export function readLastAssignedProcessId(): number | undefined {
   try {
     return Number(readFileSync('/proc/sys/kernel/ns_last_pid', 'utf8')) || undefined;
   } catch {
@@ -16,7 +16,7 @@ export function lastProcessId(): number | undefined {
 
 /**
  * Returns the processes of runs in or below `folder`, except the current process and runs in the `spared` folders. If
- * `after` is an earlier result of `lastProcessId`, only newer processes are inspected.
+ * `after` is an earlier result of `readLastAssignedProcessId`, only newer processes are inspected.
  */
 export function findJobProcessesUnderFolder(folder: string, spared: readonly string[] = [], after?: number): number[] {
   const exact = `${JOB_PROCESS_MARKER_ENV_VARIABLE}=${folder}`;
@@ -45,7 +45,7 @@ export function killJobProcessesUnderFolder(folder: string, spared: readonly str
 }
 
 function processIds(after: number | undefined): number[] {
-  const last = after === undefined ? undefined : lastProcessId();
+  const last = after === undefined ? undefined : readLastAssignedProcessId();
   if (last !== undefined && last === after) return [];
   // Process ids wrap around at the system's limit.
   const least = after === undefined || last === undefined || last < after ? 0 : after;

@@ -2,13 +2,13 @@
 import { closeSync, constants, fstatSync, lstatSync, openSync, readSync } from 'node:fs';
 import { open, readFile } from 'node:fs/promises';
 import type { JobConsoleTextRange } from '../job.js';
-import { getJobRunFolderPaths, type JobRunCapturedLog } from '../run-spec.js';
+import { type CapturedJobStdoutOrStderr, getJobRunFolderPaths } from '../run-spec.js';
 
 /** Number of leading log bytes included in the job's outcome. A longer log is also stored as a blob. */
 export const JOB_LOG_HEAD_BYTES = 8 * 1024;
 const LOG_END_BYTES = 8 * 1024;
 
-export async function readJobLogHead(file: string, bytes: number): Promise<JobRunCapturedLog> {
+export async function readJobLogHead(file: string, bytes: number): Promise<CapturedJobStdoutOrStderr> {
   if (bytes === 0) return { head: '' };
   const handle = await open(file, 'r');
   try {
@@ -22,8 +22,10 @@ export async function readJobLogHead(file: string, bytes: number): Promise<JobRu
 }
 
 /** Reads a run's stdout and stderr. An unreadable log is returned as empty. */
-export async function readRunLogs(folder: string): Promise<{ stdout: JobRunCapturedLog; stderr: JobRunCapturedLog }> {
-  const read = async (file: string): Promise<JobRunCapturedLog> => {
+export async function readRunLogs(
+  folder: string,
+): Promise<{ stdout: CapturedJobStdoutOrStderr; stderr: CapturedJobStdoutOrStderr }> {
+  const read = async (file: string): Promise<CapturedJobStdoutOrStderr> => {
     try {
       const stat = lstatSync(file);
       return stat.isFile() ? await readJobLogHead(file, stat.size) : { head: '' };
@@ -35,7 +37,7 @@ export async function readRunLogs(folder: string): Promise<{ stdout: JobRunCaptu
   return { stdout: await read(stdout), stderr: await read(stderr) };
 }
 
-export async function readFullJobLog({ head, file }: JobRunCapturedLog): Promise<string> {
+export async function readFullJobLog({ head, file }: CapturedJobStdoutOrStderr): Promise<string> {
   return file === undefined ? head : readFile(file, 'utf8');
 }
 
@@ -68,7 +70,7 @@ export async function readJobLogRange(file: string, range: JobConsoleTextRange):
 }
 
 /** Returns the tail of a log, where a failing program usually prints its error. */
-export function readJobLogTail({ head, file }: JobRunCapturedLog): string {
+export function readJobLogTail({ head, file }: CapturedJobStdoutOrStderr): string {
   if (file === undefined) return head;
   const opened = openSync(file, 'r');
   try {

@@ -41,7 +41,7 @@ export function getJobRunStateFolder(folder: string): string {
   return `${folder}${SUFFIX}`;
 }
 
-export function getJobRunStateFile(folder: string, name: string): string {
+export function getJobRunStateFilePath(folder: string, name: string): string {
   return `${folder}${SUFFIX}/${name}`;
 }
 
@@ -85,12 +85,12 @@ export function readJobRunMarkerFiles(folder: string): JobRunMarkerFileState {
 }
 
 export function writeJobRunMarkerFile(folder: string, name: string): void {
-  writeFileSync(getJobRunStateFile(folder, name), '', { mode: 0o600 });
+  writeFileSync(getJobRunStateFilePath(folder, name), '', { mode: 0o600 });
 }
 
 /** Returns when a marker file was created, in Unix milliseconds. */
 export function getJobRunMarkerFileTime(folder: string, name: string): number | undefined {
-  const at = statSync(getJobRunStateFile(folder, name), { throwIfNoEntry: false })?.mtimeMs;
+  const at = statSync(getJobRunStateFilePath(folder, name), { throwIfNoEntry: false })?.mtimeMs;
   return at === undefined ? undefined : Math.round(at);
 }
 
@@ -107,7 +107,7 @@ export function writeStopMarker(folder: string, reason: JobRunStopReason): boole
 
 /** Reads a file from the run's state folder, or returns undefined if it does not exist. */
 export function readJobRunStateFile(folder: string, name: string): string | undefined {
-  const file = getJobRunStateFile(folder, name);
+  const file = getJobRunStateFilePath(folder, name);
   try {
     // Call `stat` first: most of these files are missing, and an exception is more expensive.
     return statSync(file, { throwIfNoEntry: false }) && readFileSync(file, 'utf8');
@@ -121,7 +121,7 @@ export function readJobRunStateFile(folder: string, name: string): string | unde
  * Appends a JSON line to a state file. The newline comes first, so a line truncated by a full disk corrupts no other.
  */
 export function appendJobRunStateLine(folder: string, name: string, line: unknown): void {
-  appendFileSync(getJobRunStateFile(folder, name), `\n${JSON.stringify(line)}`, { mode: 0o600 });
+  appendFileSync(getJobRunStateFilePath(folder, name), `\n${JSON.stringify(line)}`, { mode: 0o600 });
 }
 
 export function readJobRunStateLines<T>(folder: string, name: string, schema: z.ZodType<T>): T[] {
@@ -159,7 +159,7 @@ export function persistJobRunState({ spec, ...rest }: PersistedJobRunState): voi
   // Omit the file sources: they may contain passwords, and only uploads need them.
   const { fileSources: _, ...limits } = spec.limits;
   const text = JSON.stringify({ version: VERSION, ...rest, spec: { ...spec, limits } });
-  writeFileSync(getJobRunStateFile(spec.folder, 'run.json'), text, { mode: 0o600 });
+  writeFileSync(getJobRunStateFilePath(spec.folder, 'run.json'), text, { mode: 0o600 });
 }
 
 /** Reads run.json. Returns undefined if it is missing or corrupt, or was copied from another data folder. */
@@ -200,7 +200,7 @@ export async function removeJobRunFolders(folder: string): Promise<void> {
 }
 
 export async function removeStagedInputs(folder: string): Promise<void> {
-  const link = getJobRunStateFile(folder, STAGED_INPUTS_LINK);
+  const link = getJobRunStateFilePath(folder, STAGED_INPUTS_LINK);
   if (!existsSync(link)) return;
   const staged = await readlink(link);
   // Remove only this run's staging folder. In a copied data folder, the link points to the original's inputs.

@@ -4,12 +4,12 @@
  */
 
 import { z } from 'zod';
-import { resolvedPackagesSchema } from '../../../protocol/account/kinds/job.js';
+import { toolPackageSourcesSchema } from '../../../protocol/account/kinds/job.js';
 import { CONTAINER_ENGINES } from '../../toolbox/requirements/requirement-engine.js';
 import type {
   DatasetDiscoveryRule,
+  InteractiveToolEntryPointSpec,
   RenderedJobCommand,
-  ToolEntryPointDefinition,
   ToolFailureRule,
 } from '../../toolbox/tool.js';
 import { dataManagerConfigSchema } from '../../toolbox/wrapper/data-manager-conf.js';
@@ -49,7 +49,7 @@ const failureRule: z.ZodType<ToolFailureRule> = z.discriminatedUnion('when', [
   }),
 ]);
 
-const entryPoint: z.ZodType<ToolEntryPointDefinition> = z.looseObject({
+const entryPoint: z.ZodType<InteractiveToolEntryPointSpec> = z.looseObject({
   name: z.string(),
   label: z.string().optional(),
   port: z.number(),
@@ -183,7 +183,7 @@ export const savedJobRunSpecSchema: z.ZodType<JobRunSpec> = z.looseObject({
     .looseObject({
       commandLine: z.string(),
       inputBlobs: textsByName,
-      programs: resolvedPackagesSchema.optional(),
+      programs: toolPackageSourcesSchema.optional(),
       digests: z.looseObject({ tool: z.string(), inputs: z.string() }).optional(),
       epoch: z.number(),
       environment: z.string().optional(),

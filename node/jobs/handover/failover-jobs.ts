@@ -1,10 +1,13 @@
 /** Special handling of jobs that are submitted to a temporary home (node/network/failover). */
 
 import type { DraftLogEntry } from '../../../protocol/account/entry.js';
-import type { WriteLease } from '../../../protocol/log/account-log.js';
+import type { AccountLogWriteLease } from '../../../protocol/log/account-log.js';
 
 /** Records the temporary home in each new job, so that the home node leaves the job to it even before it starts. */
-export function tagJobsWithTemporaryHome(lease: WriteLease | undefined, drafts: DraftLogEntry[]): DraftLogEntry[] {
+export function tagJobsWithTemporaryHome(
+  lease: AccountLogWriteLease | undefined,
+  drafts: DraftLogEntry[],
+): DraftLogEntry[] {
   const standIn = lease?.standIn;
   if (standIn === undefined) return drafts;
   return drafts.map(({ type, payload }) => ({
@@ -14,6 +17,6 @@ export function tagJobsWithTemporaryHome(lease: WriteLease | undefined, drafts: 
 }
 
 /** Returns the epoch by which outcomes are ranked. A temporary home ranks below the home node, like a former home. */
-export function getJobOutcomeRankingEpoch(lease: WriteLease | undefined): number | undefined {
+export function getEpochForRankingJobOutcomes(lease: AccountLogWriteLease | undefined): number | undefined {
   return lease?.standIn === undefined ? lease?.epoch : lease.epoch - 1;
 }

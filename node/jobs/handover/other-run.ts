@@ -33,7 +33,7 @@ import { remapJobItemIds } from '../../data/provenance/job-references.js';
 import { COPIED_FROM_CHAIN_LENGTH_MAX, getRequiredRoles } from '../../data/sharing/restrictions.js';
 import { deriveDatasetUuid } from '../../formats/uuid.js';
 import { type DiscoveredDataset, type DiscoveredOutputList, discoveredDatasetId } from '../outputs/discovered-list.js';
-import { addInheritedAccess } from '../submit/new-access.js';
+import { addInheritedDatasetPermissions } from '../submit/new-access.js';
 import { contentComparisonKey } from './ranked-outcome.js';
 
 type Outcome = Omit<JobOutcome, 'id'>;
@@ -45,7 +45,7 @@ const twinOf = (id: string, result: string | undefined) => deriveEntityId(id, `o
 const twinName = (name: string) => `${clipText(name, 1000)} (other run)`;
 
 /** Builds the entries that save a second run as a separate job. Empty if its outputs are identical or were purged. */
-export function buildDuplicateRunEntries(
+export function buildDuplicateJobRunLogDrafts(
   view: AccountView,
   job: JobRecord,
   run: Outcome,
@@ -105,7 +105,7 @@ export function buildDuplicateRunEntries(
     createdAt,
   };
   // The outcome precedes the job, so that a node with only a part of these entries never runs it.
-  return addInheritedAccess(view, [
+  return addInheritedDatasetPermissions(view, [
     ...splitLongFileLists(datasets),
     ...collections,
     createDraftEntry('job.outcome', { ...run, id: base.job }),

@@ -32,7 +32,7 @@ import {
   readDiscoveredOutputList,
 } from '../outputs/discovered-list.js';
 import { buildOutcomeWithoutRun } from '../outputs/outcome.js';
-import { addInheritedAccess } from '../submit/new-access.js';
+import { addInheritedDatasetPermissions } from '../submit/new-access.js';
 import { assignOutcomeRank, isOutcomeOutranked } from './ranked-outcome.js';
 import { REMOTE_JOB_RECLAIM_DELAY_MS_MAX } from './remote-runs.js';
 
@@ -54,7 +54,7 @@ export const RETAINED_SENT_JOB_OUTCOMES_MAX = 1000;
 const REPEAT_PAUSE = { firstMs: 1000, mostMs: 60_000 };
 
 /** The client used by a standalone node. Every call fails, so outcomes stay in the outbox until the account returns. */
-export const standaloneHomeNodeClient: HomeNodeJobReportClient = {
+export const alwaysFailingJobReportClient: HomeNodeJobReportClient = {
   deliver: (_account, outcome) => Promise.reject(jobErrors('no-home', { job: outcome.id })),
   gaveUp: (_account, job) => Promise.reject(jobErrors('no-home', { job })),
 };
@@ -402,7 +402,7 @@ export function buildOutcomeEntries(
   // The datasets of a second successful result are created by result-conflicts.ts.
   const made = isOutcomeOutranked(outcome, job?.outcome)
     ? []
-    : addInheritedAccess(view, buildDiscoveredOutputEntries(view, outcome, found));
+    : addInheritedDatasetPermissions(view, buildDiscoveredOutputEntries(view, outcome, found));
   // The outcome comes last, so that a node with only a part of the log never shows the job as ended without its
   // datasets.
   return [...made, createDraftEntry('job.outcome', outcome)];

@@ -5,7 +5,7 @@
  */
 import { createDraftEntry, type JobOutcome } from '../../../protocol/account/entries.js';
 import type { DraftLogEntry } from '../../../protocol/account/entry.js';
-import { getUnsavedConflictingResults } from '../../../protocol/account/kinds/job.js';
+import { getUnsavedConflictingJobOutcomes } from '../../../protocol/account/kinds/job.js';
 import { type AccountView, getHistoryItemNumber, type JobRecord } from '../../../protocol/account/records.js';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
 import type { AccountLog, AccountLogWriteLeaseSource } from '../../../protocol/log/account-log.js';
@@ -17,7 +17,7 @@ import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { getExponentialDelayMs } from '../../../protocol/runtime/waiting/backoff.js';
 import { deriveEntityId } from '../../../protocol/wire/ids.js';
 import { readDiscoveredOutputList } from '../outputs/discovered-list.js';
-import { buildDuplicateRunEntries, buildJobInputCorrectionEntries } from './other-run.js';
+import { buildDuplicateJobRunLogDrafts, buildJobInputCorrectionEntries } from './other-run.js';
 import { buildOutcomeEntries } from './outbox.js';
 import { isFailedOutcome } from './ranked-outcome.js';
 
@@ -97,7 +97,7 @@ export class JobResultConflictResolver {
     // Collect errors per job, so that a file list on an unreachable node does not block the other conflicts.
     const errors = new Map<string, unknown>();
     for (const id of unresolved) {
-      for (const run of getUnsavedConflictingResults(view.get('job', id) ?? {})) {
+      for (const run of getUnsavedConflictingJobOutcomes(view.get('job', id) ?? {})) {
         await this.saveResult(account, { ...run, id }, signal).catch((error: unknown) => errors.set(id, error));
       }
     }
@@ -121,12 +121,15 @@ export class JobResultConflictResolver {
     this.scanned.delete(account);
     await log.append(account, (view) => {
       const job = view.get('job', run.id);
-      if (job?.outcome === undefined || !getUnsavedConflictingResults(job).some(({ result }) => result === run.result))
+      if (
+        job?.outcome === undefined ||
+        !getUnsavedConflictingJobOutcomes(job).some(({ result }) => result === run.result)
+      )
         return [];
       // Earlier releases do not rank failures below successes, so the visible outcome may be a failure that hides this
       // successful run.
       if (isFailedOutcome(job.outcome)) return buildOutcomeEntries(view, run, found);
-      const drafts = buildDuplicateRunEntries(view, job, run, found);
+      const drafts = buildDuplicateJobRunLogDrafts(view, job, run, found);
       const notifications = drafts.length > 0 && !job.cancelled ? notificationDrafts(view, job, clock.now()) : [];
       return [
         ...drafts,

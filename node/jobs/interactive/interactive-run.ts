@@ -17,7 +17,7 @@ import { interactiveToolErrors } from './errors.js';
 
 const ANY_FAILURE: ToolFailureRule = { when: 'exit-code', from: 1, to: 255, level: 'fatal', description: '' };
 
-export function interactiveStopFilePath(folder: string): string {
+export function getInteractiveToolStopFilePath(folder: string): string {
   return `${folder}/finish`;
 }
 
@@ -47,7 +47,7 @@ export function adaptSpecForInteractiveTool(
       place: { ...place, confined: true, network: false },
       command: {
         ...command,
-        script: buildWrapperScript(own, interactiveStopFilePath(folder), limits.killGraceMs),
+        script: buildWrapperScript(own, getInteractiveToolStopFilePath(folder), limits.killGraceMs),
         configFiles: [...command.configFiles, { path: own, text: command.script }],
         environment: { ...command.environment, ...Object.fromEntries(paths) },
         failureRules: byExitCode.length > 0 ? byExitCode : [ANY_FAILURE],

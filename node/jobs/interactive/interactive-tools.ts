@@ -13,13 +13,13 @@ import { getErrorMessage } from '../../../protocol/runtime/errors.js';
 import type { LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import { runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
 import { deriveEntityId } from '../../../protocol/wire/ids.js';
-import type { Toolbox, ToolEntryPointDefinition } from '../../toolbox/tool.js';
+import type { InteractiveToolEntryPointSpec, Toolbox } from '../../toolbox/tool.js';
 import { isMissingPathError, readPersistedJobRunState } from '../handler/run-state.js';
 import type { ContainerSpec, JobRunSpec } from '../run-spec.js';
 import { entryPointStartPath, type InteractiveToolEntryPointRef } from './addresses.js';
 import type { ContainerPortConnector } from './connector.js';
 import { interactiveToolErrors } from './errors.js';
-import { interactiveStopFilePath } from './interactive-run.js';
+import { getInteractiveToolStopFilePath } from './interactive-run.js';
 
 export const INTERACTIVE_TOOL_CONNECTIONS_MAX = 128;
 const CONNECT_MS = 10_000;
@@ -41,7 +41,7 @@ export interface InteractiveToolsDeps {
 export interface InteractiveEntryPoint extends InteractiveToolEntryPointRef {
   id: string;
   record: JobRecord;
-  point: ToolEntryPointDefinition;
+  point: InteractiveToolEntryPointSpec;
   /** Whether the name and URL are still the wrapper's templates, because the run had not started. */
   isTemplate?: boolean;
 }
@@ -49,7 +49,7 @@ export interface InteractiveEntryPoint extends InteractiveToolEntryPointRef {
 /** An interactive tool running on this node. Their number is limited by the node's slots. */
 interface RunningTool {
   folder: string;
-  points: readonly ToolEntryPointDefinition[];
+  points: readonly InteractiveToolEntryPointSpec[];
   connector: ContainerPortConnector;
   /** Ports that have accepted a connection. */
   answered: Set<number>;
@@ -160,7 +160,7 @@ export class InteractiveTools implements LifecycleService {
       if (isElsewhere) throw interactiveToolErrors('elsewhere');
       return this.deps.jobs.cancel(account, job, 'The interactive tool was stopped before it ran.');
     }
-    await writeFile(interactiveStopFilePath(run.folder), '', { mode: 0o600 }).catch((error: unknown) => {
+    await writeFile(getInteractiveToolStopFilePath(run.folder), '', { mode: 0o600 }).catch((error: unknown) => {
       // The run's folder is missing if the tool has already exited.
       if (!isMissingPathError(error)) throw error;
     });

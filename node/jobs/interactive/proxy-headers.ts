@@ -3,12 +3,12 @@
  * credentials, and cannot set anything that applies outside its own path.
  */
 import type { IncomingHttpHeaders, OutgoingHttpHeaders } from 'node:http';
-import type { ToolEntryPointDefinition } from '../../toolbox/tool.js';
+import type { InteractiveToolEntryPointSpec } from '../../toolbox/tool.js';
 
 export interface InteractiveToolProxyRoute {
   /** The entry point's URL path, without a trailing slash. */
   prefix: string;
-  point: Pick<ToolEntryPointDefinition, 'keepsPath' | 'pathHeader'>;
+  point: Pick<InteractiveToolEntryPointSpec, 'keepsPath' | 'pathHeader'>;
   /** This Galaxy's origin as the browser sees it, such as `https://galaxy.example`. */
   origin: string;
 }

@@ -3,7 +3,7 @@
  * decides whether a job is isolated, and which paths it may read and write.
  */
 import { dirname, isAbsolute, resolve } from 'node:path';
-import { readBackupTargets } from '../../../protocol/ops/backup/record.js';
+import { readBackupTargetPaths } from '../../../protocol/ops/backup/record.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import type { LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
@@ -16,7 +16,7 @@ import {
   findDataFolderSymlinks,
   findDataFoldersOfPeer,
 } from './machine-paths.js';
-import { type DataTableRowList, findReferenceFiles, listPathAndIndexFiles } from './reference-files.js';
+import { type DataTableRowList, findReferenceFiles, listReferenceFileWithIndexes } from './reference-files.js';
 import { selectSmallInputsToCopy } from './staged-inputs.js';
 
 type PathsByAccess = Record<JobSandboxPathAccessRule['access'], readonly string[]>;
@@ -110,7 +110,7 @@ export class JobIsolation implements LifecycleService {
     }
     await this.searchIfDue();
     const references = findReferenceFiles(job.tables, job.command);
-    const indexFiles = (await Promise.all(references.map(listPathAndIndexFiles))).flat();
+    const indexFiles = (await Promise.all(references.map(listReferenceFileWithIndexes))).flat();
     const scratch = ['TMPDIR', 'TMP', 'TEMP'].flatMap((name) => job.environment[name] ?? []).filter(isAbsolute);
     const toolFolder = isAbsolute(job.tool.file) ? [dirname(job.tool.file)] : [];
     // If several rules have the same path, the last one wins.
@@ -121,7 +121,7 @@ export class JobIsolation implements LifecycleService {
       rulesFor('hidden', fileSources),
       rulesFor('read', defaults.read, toolFolder, references, job.linkedFiles),
       rulesFor('write', defaults.write, this.devices, scratch, job.tool.dataManager ? [managedFolder] : []),
-      rulesFor('hidden', defaults.hidden, [...this.foundFolders], readBackupTargets(dataFolder)),
+      rulesFor('hidden', defaults.hidden, [...this.foundFolders], readBackupTargetPaths(dataFolder)),
       rulesFor('read', added.read),
       rulesFor('write', added.write),
       rulesFor('hidden', added.hidden, [dataFolder]),

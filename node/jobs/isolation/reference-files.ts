@@ -34,7 +34,7 @@ function mentionedIn(text: string, paths: readonly string[]): string[] {
 }
 
 /** Returns a path and the index files next to it that share its prefix, such as `hg38.dict` for `hg38.fa`. */
-export async function listPathAndIndexFiles(path: string): Promise<string[]> {
+export async function listReferenceFileWithIndexes(path: string): Promise<string[]> {
   const folder = dirname(path);
   const names = await readdir(folder).catch(() => []);
   const base = basename(path);

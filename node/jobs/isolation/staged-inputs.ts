@@ -5,7 +5,7 @@
 import { constants } from 'node:fs';
 import { chmod, copyFile, link, mkdir, rm, stat, symlink } from 'node:fs/promises';
 import { basename, dirname, join, relative } from 'node:path';
-import { getJobRunStateFile, getStagedInputsFolderName, STAGED_INPUTS_LINK } from '../handler/run-state.js';
+import { getJobRunStateFilePath, getStagedInputsFolderName, STAGED_INPUTS_LINK } from '../handler/run-state.js';
 
 /** Maximum number of inputs that are mounted individually, which is cheaper than staging up to this number. */
 const MOUNTED_MAX = 32;
@@ -30,7 +30,7 @@ export async function selectSmallInputsToCopy(blobs: readonly string[]): Promise
 }
 
 export function getStagedJobInputPath(run: string, blob: string): string {
-  return getJobRunStateFile(run, `input-${basename(blob)}`);
+  return getJobRunStateFilePath(run, `input-${basename(blob)}`);
 }
 
 /**
@@ -60,7 +60,7 @@ export async function stageInputs(
   if (staging === undefined) return;
   const staged = (path: string) => join(staging.folder, relative(staging.blobFolder, path));
   // Record the staging folder in the run's state first, so that it is cleaned up even after a crash.
-  await symlink(staging.folder, getJobRunStateFile(run, STAGED_INPUTS_LINK));
+  await symlink(staging.folder, getJobRunStateFilePath(run, STAGED_INPUTS_LINK));
   await rm(staging.folder, { recursive: true, force: true });
   for (const folder of new Set(blobs.map(dirname))) await mkdir(staged(folder), { recursive: true, mode: 0o700 });
   for (let first = 0; first < blobs.length; first += LINK_CONCURRENCY) {

@@ -17,10 +17,10 @@ import {
 } from '../../../protocol/account/records.js';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
 import {
-  LENT_JOB_ITEMS_MAX,
-  LENT_JOB_RECORD_BYTES_MAX,
-  type LentJobRecords,
-  lentJobRecordsSchema,
+  DATA_ITEMS_PER_LENT_JOB_MAX,
+  LENT_JOB_ACCOUNT_DATA_BYTES_MAX,
+  type LentJobAccountData,
+  lentJobAccountDataSchema,
 } from '../../../protocol/calls/lending.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
 import {
@@ -36,7 +36,7 @@ import { restrictTablesToRows, usesDataTables } from '../../toolbox/data-tables/
 import { getEffectiveGenomeBuild } from '../../toolbox/dataset-attributes.js';
 import { asLoadedTool } from '../../toolbox/loaded.js';
 import type { Toolbox } from '../../toolbox/tool.js';
-import { toolDigest } from '../../toolbox/tool-digest.js';
+import { computeNodeSpecificToolDigest } from '../../toolbox/tool-digest.js';
 import { findCollectionOperation } from '../collection-ops/operations.js';
 import type { JobDestination } from '../destination.js';
 import { prepareJobRun } from '../dispatch/prepared-run.js';
@@ -44,13 +44,13 @@ import { listJobInputDatasets } from '../dispatch/readiness.js';
 import type { ToolProgramResolver } from '../dispatch/run-sandbox.js';
 import type { JobRunSpec } from '../run-spec.js';
 import { getRequiredConversions, isDeferredDatasetDownload } from '../submit/conversions.js';
-import { createToolContext, type ToolParameterContextDeps } from '../submit/tool-context.js';
+import { createToolParameterDataLookup, type ToolParameterDataLookupDeps } from '../submit/tool-context.js';
 import { createLentJobAccountView, listLentJobInputFiles } from './loan.js';
 
 export interface JobOffloadCheckDeps {
   toolbox: Pick<Toolbox, 'tool' | 'outputPlan' | 'prepare' | 'evaluate' | 'ofUser' | 'conversions'> &
     Partial<Pick<Toolbox, 'expand'>>;
-  tables: ToolParameterContextDeps['tables'];
+  tables: ToolParameterDataLookupDeps['tables'];
   blobs: Pick<BlobStore, 'path'>;
   programs?: ToolProgramResolver;
   capabilities?: ToolAndReferenceDataChecker | undefined;
@@ -93,7 +93,7 @@ export function getLocalToolDigest(
   job: Pick<JobRecord, 'tool' | 'toolVersion' | 'toolCode'>,
 ): string | undefined {
   const tool = toolbox.tool(job.tool, job.toolVersion);
-  return tool && capabilities?.hasCode(tool, job.toolCode) !== false ? toolDigest(tool) : undefined;
+  return tool && capabilities?.hasCode(tool, job.toolCode) !== false ? computeNodeSpecificToolDigest(tool) : undefined;
 }
 
 /** Returns why the job's destination prevents offloading, or undefined if it does not. */
@@ -114,7 +114,7 @@ export function checkOffloadedParameters(
   job: JobRecord,
 ): string | undefined {
   const tool = deps.toolbox.tool(job.tool, job.toolVersion);
-  const context = createToolContext(view, job.history, {
+  const context = createToolParameterDataLookup(view, job.history, {
     blobs: deps.blobs,
     tables: restrictTablesToRows(deps.tables, job.references ?? [], 'emptied'),
   });
@@ -150,7 +150,7 @@ export async function buildLentJobRecords(
   view: AccountView,
   job: JobRecord,
   run: Pick<JobRunSpec, 'cores' | 'memoryMb' | 'limits'>,
-): Promise<{ records: LentJobRecords } | { why: string }> {
+): Promise<{ records: LentJobAccountData } | { why: string }> {
   const why = checkToolOffloadable(deps, job.tool, job.toolVersion);
   const packed = why === undefined ? packRecords(deps, view, job) : { why };
   if ('why' in packed) return packed;
@@ -185,7 +185,7 @@ export function buildUncheckedLentJobRecords(
   deps: JobOffloadCheckDeps,
   view: AccountView,
   job: JobRecord,
-): { records: LentJobRecords } | { why: string } {
+): { records: LentJobAccountData } | { why: string } {
   const why = deps.toolbox.tool(job.tool, job.toolVersion) && checkToolOffloadable(deps, job.tool, job.toolVersion);
   if (why !== undefined) return { why };
   const lengthsOf = createCustomBuildLookup(view);
@@ -202,7 +202,7 @@ export function buildUncheckedLentJobRecords(
  */
 export function checkLentCommandReproducible(
   { toolbox }: JobOffloadCheckDeps,
-  job: LentJobRecords['job'],
+  job: LentJobAccountData['job'],
 ): string | undefined {
   const tool = toolbox.tool(job.tool, job.toolVersion);
   if (tool === undefined) return undefined;
@@ -216,20 +216,20 @@ function packRecords(
   deps: JobOffloadCheckDeps,
   view: AccountView,
   job: JobRecord,
-): { records: LentJobRecords } | { why: string } {
+): { records: LentJobAccountData } | { why: string } {
   const why = checkInputs(deps, view, job);
   if (why !== undefined) return { why };
   // Parsing strips all fields that the lender must not see.
-  const records = lentJobRecordsSchema.safeParse(recordsOf(deps, view, job)).data;
-  if (records === undefined || getJsonByteLength(records) > LENT_JOB_RECORD_BYTES_MAX) return { why: TOO_MANY };
-  if (listLentJobInputFiles(records).length > LENT_JOB_ITEMS_MAX) return { why: TOO_MANY };
+  const records = lentJobAccountDataSchema.safeParse(recordsOf(deps, view, job)).data;
+  if (records === undefined || getJsonByteLength(records) > LENT_JOB_ACCOUNT_DATA_BYTES_MAX) return { why: TOO_MANY };
+  if (listLentJobInputFiles(records).length > DATA_ITEMS_PER_LENT_JOB_MAX) return { why: TOO_MANY };
   return { records };
 }
 
 function checkInputs(deps: JobOffloadCheckDeps, view: AccountView, job: JobRecord): string | undefined {
   if (job.validates) return "the job's outputs must be validated, which an older node would not do";
   const inputs = listJobInputDatasets(view, job);
-  if (inputs.length > LENT_JOB_ITEMS_MAX) return TOO_MANY;
+  if (inputs.length > DATA_ITEMS_PER_LENT_JOB_MAX) return TOO_MANY;
   if (inputs.some(({ dataset }) => dataset && getDatasetContent(view, dataset)?.linked)) {
     return 'an input is a link to a file on this node';
   }

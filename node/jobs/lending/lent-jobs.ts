@@ -10,8 +10,8 @@ import type {
   JobSlotAvailabilityRequest,
   JobSlotAvailabilityResponse,
   LendingRejection,
+  LentJobAccountData,
   LentJobAttemptRef,
-  LentJobRecords,
 } from '../../../protocol/calls/lending.js';
 import type { AccountLogEntriesAppliedEvent } from '../../../protocol/log/account-log.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
@@ -21,7 +21,7 @@ import type { TrackedJob } from '../tracked.js';
 import { getLatestLentAttempt } from './fence.js';
 import type { JobManagerPartsForLending } from './job-side.js';
 import { getLocalToolDigest } from './lendable.js';
-import type { LenderRejectionCache } from './refusals.js';
+import type { JobLendingRejectionCache } from './refusals.js';
 
 /** Client for the requests that a borrower sends to a lender. Each call uses its protocol's deadline. */
 export interface JobSlotLenderClient {
@@ -33,7 +33,7 @@ export interface JobSlotLenderClient {
 export interface OffloadedJobsDeps {
   side: JobManagerPartsForLending;
   line: JobSlotLenderClient;
-  refusals: Pick<LenderRejectionCache, 'remember'>;
+  refusals: Pick<JobLendingRejectionCache, 'remember'>;
   background: BackgroundTasks;
   /** Called after each job offer to a lender. */
   onLent(): void;
@@ -60,7 +60,7 @@ export class OffloadedJobs {
   async send(
     item: TrackedJob,
     to: { peer: string; name: string },
-    records: LentJobRecords,
+    records: LentJobAccountData,
     signal: AbortSignal,
     isUnchecked = false,
   ): Promise<boolean> {

@@ -3,7 +3,7 @@
  * account. The lender never reads the account log, of which it has at most a stale copy.
  */
 import type { AccountRecordKind, AccountRecordsByKind, AccountView } from '../../../protocol/account/records.js';
-import type { LentJobRecords } from '../../../protocol/calls/lending.js';
+import type { LentJobAccountData } from '../../../protocol/calls/lending.js';
 import { DATATYPE_CONVERTER_OUTPUT_NAME } from '../../toolbox/conversions.js';
 
 export interface JobSlotLoan {
@@ -15,7 +15,7 @@ export interface JobSlotLoan {
   attempt: number;
   /** When the lender accepted the job, in Unix milliseconds. */
   acceptedAt: number;
-  records: LentJobRecords;
+  records: LentJobAccountData;
 }
 
 /** Stub outcome for conversion jobs. conversions.ts reads only a conversion's id, output and state. */
@@ -52,7 +52,7 @@ export function getLentJobAccountView({
 
 export function createLentJobAccountView(
   account: string,
-  { job, user, datasets, collections }: LentJobRecords,
+  { job, user, datasets, collections }: LentJobAccountData,
   attempts: AccountRecordsByKind['job']['attempts'] = {},
 ): AccountView {
   const recordFields = { applied: 0, writtenAt: job.createdAt };
@@ -91,7 +91,7 @@ export function createLentJobAccountView(
 }
 
 /** Returns the distinct blobs of the job's inputs. */
-export function listLentJobInputFiles({ datasets }: LentJobRecords): { blob: string; size: number }[] {
+export function listLentJobInputFiles({ datasets }: LentJobAccountData): { blob: string; size: number }[] {
   const files = datasets.flatMap(({ content }) => content?.files ?? []);
   return [...new Map(files.map(({ blob, size }) => [blob, { blob, size }])).values()];
 }

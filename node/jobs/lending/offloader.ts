@@ -11,7 +11,7 @@ import type { AccountView, JobRecord } from '../../../protocol/account/records.j
 import type {
   JobSlotAvailabilityRequest,
   JobSlotAvailabilityResponse,
-  LentJobRecords,
+  LentJobAccountData,
 } from '../../../protocol/calls/lending.js';
 import { sleep } from '../../../protocol/runtime/clock.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
@@ -41,7 +41,7 @@ import {
 } from './lendable.js';
 import { canOffloadJob, type JobSlotLenderClient, OffloadedJobs } from './lent-jobs.js';
 import { listLentJobInputFiles, sumFileSizes } from './loan.js';
-import { jobRequirementsKey, LenderRejectionCache } from './refusals.js';
+import { JobLendingRejectionCache, jobRequirementsKey } from './refusals.js';
 
 export interface JobOffloaderDeps {
   /** Returns why placement rules forbid running the account's jobs on the peer, if they do. */
@@ -77,9 +77,9 @@ export class JobOffloader implements LifecycleService {
   private readonly releases: (() => void)[] = [];
   /** Jobs that can never be offloaded. */
   private readonly pinned = new WeakSet<TrackedJob>();
-  private readonly packed = new WeakMap<TrackedJob, LentJobRecords>();
+  private readonly packed = new WeakMap<TrackedJob, LentJobAccountData>();
   private readonly lent: OffloadedJobs;
-  private readonly refusals: LenderRejectionCache;
+  private readonly refusals: JobLendingRejectionCache;
   /** Monotonic time after which a job that this node cannot run may be offered again. */
   private readonly pausedUntil = new WeakMap<TrackedJob, number>();
 
@@ -89,7 +89,7 @@ export class JobOffloader implements LifecycleService {
     private readonly options: { maySendTo: readonly string[] | null; isOff?: boolean },
   ) {
     this.background = new BackgroundTasks({ log: deps.side.logger });
-    this.refusals = new LenderRejectionCache(deps.side);
+    this.refusals = new JobLendingRejectionCache(deps.side);
     this.lent = new OffloadedJobs({ ...deps, refusals: this.refusals, background: this.background });
     this.wakeup = new WakeupSignal(deps.side.clock);
   }

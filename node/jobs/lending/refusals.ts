@@ -22,7 +22,7 @@ export function jobRequirementsKey({ tool, toolVersion, toolCode, references = [
   ]);
 }
 
-export class LenderRejectionCache {
+export class JobLendingRejectionCache {
   /** Rejections keyed by peer, or by peer and job kind. `until` is monotonic. */
   private readonly known = new Map<string, { reason: string; until: number; times: number }>();
 

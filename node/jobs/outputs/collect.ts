@@ -11,7 +11,7 @@ import { getErrorMessage } from '../../../protocol/runtime/errors.js';
 import type { Datatypes, FileInspectionLimits, FileInspectionResult } from '../../formats/datatypes/datatypes.js';
 import { DISK_FULL_MESSAGE, type DiskSpaceGuard, isOutOfSpaceError, noopDiskSpaceGuard } from '../disk-space.js';
 import { getJobRunFolderPaths, type JobRunOutputResult, type JobRunOutputSpec } from '../run-spec.js';
-import { EXTRA_FILES_MAX } from './discovered-list.js';
+import { JOB_OUTPUT_EXTRA_FILES_MAX } from './discovered-list.js';
 import {
   type BeforeOutputFileMoveHook,
   findFirstGlobMatch,
@@ -41,7 +41,9 @@ export async function collectOutputs(
     try {
       const missing = await secureOutputFile(folder, output, taken, inRoom);
       const inspection = await inspectOutput(deps, output, missing ?? '');
-      const extra = output.leavesFiles ? [] : await extraFiles(folder, output, EXTRA_FILES_MAX - extraCount, inRoom);
+      const extra = output.leavesFiles
+        ? []
+        : await extraFiles(folder, output, JOB_OUTPUT_EXTRA_FILES_MAX - extraCount, inRoom);
       extraCount += extra.length;
       results.push({
         ...inspection,
@@ -51,7 +53,7 @@ export async function collectOutputs(
       });
     } catch (error) {
       if (isOutOfSpaceError(error)) throw error;
-      results.push(failedOutputResult(output, describeOutputError(error)));
+      results.push(failedOutputResult(output, describeJobOutputError(error)));
     }
   }
   return results;
@@ -77,7 +79,7 @@ export async function inspectOutput(
       peek: '',
       blurb: '',
       metadata: {},
-      info: `The file could not be read as ${extension}: ${describeOutputError(error)}`,
+      info: `The file could not be read as ${extension}: ${describeJobOutputError(error)}`,
     };
   }
 }
@@ -91,7 +93,7 @@ export function isAutoDetectExtension(extension: string): boolean {
   return extension === '' || extension === 'auto' || extension === '_sniff_';
 }
 
-export function describeOutputError(error: unknown): string {
+export function describeJobOutputError(error: unknown): string {
   if ((error as NodeJS.ErrnoException).code === 'ENOSPC') return DISK_FULL_MESSAGE;
   return getErrorMessage(error);
 }
@@ -112,7 +114,8 @@ async function extraFiles(
   for (const path of paths) {
     const real = await resolveFileInsideJobFolder(folder, join(root, path), path);
     if (real === undefined) continue;
-    if (found.length >= max) throw new Error(`The job produced more than the limit of ${EXTRA_FILES_MAX} extra files.`);
+    if (found.length >= max)
+      throw new Error(`The job produced more than the limit of ${JOB_OUTPUT_EXTRA_FILES_MAX} extra files.`);
     const file = join(root, path);
     // Replace symbolic and hard links with a copy that nothing else can modify.
     if (real !== file || (await lstat(file)).nlink > 1) await replaceWithCopy(folder, real, file, inRoom);

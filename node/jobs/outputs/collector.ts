@@ -21,7 +21,7 @@ import { readFullJobLog, readJobLogTail, readRunLogs } from '../handler/run-log.
 import {
   appendJobRunStateLine,
   getJobRunMarkerFileTime,
-  getJobRunStateFile,
+  getJobRunStateFilePath,
   getJobRunStateFolder,
   type PersistedJobRunState,
   readJobRunMarkerFiles,
@@ -39,8 +39,8 @@ import {
 } from '../handler/tool-exit.js';
 import { ToolVersionCommandCache } from '../handler/tool-versions.js';
 import {
+  type CapturedJobStdoutOrStderr,
   getJobRunFolderPaths,
-  type JobRunCapturedLog,
   type JobRunOutputResult,
   type JobRunOutputSpec,
   type JobRunResult,
@@ -54,7 +54,7 @@ import {
   prepareLaunchCommand,
   type ToolCommandWorkload,
 } from '../runners/start.js';
-import { collectOutputs, describeOutputError, failedOutputResult, isAutoDetectExtension } from './collect.js';
+import { collectOutputs, describeJobOutputError, failedOutputResult, isAutoDetectExtension } from './collect.js';
 import { type DiscoveredOutputs, discoverDatasets } from './discover.js';
 import { applyToolFailureRules, OUT_OF_MEMORY_MESSAGE } from './failure-detection.js';
 import type { JobOutputFileIndexer } from './index-files.js';
@@ -137,13 +137,13 @@ export class JobRunResultCollector {
     const paths = getJobRunFolderPaths(folder);
     const logBytes = { stdout: sizeOf(paths.stdout), stderr: sizeOf(paths.stderr) };
     const outputBytes = work.outputs.reduce((most, { file }) => Math.max(most, sizeOf(file)), 0);
-    const shellLogs = [getJobRunStateFile(folder, 'said'), paths.shellLog];
+    const shellLogs = [getJobRunStateFilePath(folder, 'said'), paths.shellLog];
     const isSignalled = (marks.exitCode ?? 0) > 128 && shellLogs.some((file) => sizeOf(file) > 0);
     const end = determineToolExit(spec, { marks, gone, isSignalled, logBytes, outputBytes });
     if ('lost' in end) return end;
     for (const log of ['stdout', 'stderr'] as const) {
-      // The supervisor rounds the log limit up to a whole block. Write the marker first, as truncating hides that the log was
-      // too long.
+      // The supervisor rounds the log limit up to a whole block. Write the marker first, as truncating hides that the
+      // log was too long.
       if (logBytes[log] <= spec.limits.logBytesMax) continue;
       writeStopMarker(folder, log);
       truncateSync(paths[log], spec.limits.logBytesMax);
@@ -168,13 +168,13 @@ export class JobRunResultCollector {
       );
       result = {
         ...base,
-        ...withoutOutputs(work, `The job's outputs could not be collected: ${describeOutputError(error)}`),
+        ...withoutOutputs(work, `The job's outputs could not be collected: ${describeJobOutputError(error)}`),
       };
     }
     // Do not save the result after an abort, because indexes may have been skipped.
     context.signal.throwIfAborted();
     await context.inRoom(async () =>
-      writeFileSync(getJobRunStateFile(folder, RESULT), JSON.stringify(result), { mode: 0o600 }),
+      writeFileSync(getJobRunStateFilePath(folder, RESULT), JSON.stringify(result), { mode: 0o600 }),
     );
     return result;
   }
@@ -325,7 +325,7 @@ export class JobRunResultCollector {
     if (problem !== undefined) return { state: 'error', message: problem, failure: 'unknown_error' };
     const rules = work.command.failureRules;
     const needsText = exitCode !== 0 || rules.some((rule) => rule.when === 'output');
-    const read = (log: JobRunCapturedLog) => (needsText ? readFullJobLog(log) : '');
+    const read = (log: CapturedJobStdoutOrStderr) => (needsText ? readFullJobLog(log) : '');
     const assessment = applyToolFailureRules(
       { exitCode, signal, stdout: await read(logs.stdout), stderr: await read(logs.stderr) },
       rules,

@@ -7,21 +7,25 @@ import { join } from 'node:path';
 import type { Datatypes } from '../../formats/datatypes/datatypes.js';
 import {
   InterpreterStepBudget,
-  InvalidPatternError,
-  PatternStepLimitError,
+  InvalidPythonRegexError,
+  RegexStepLimitError,
   StepLimitedRegex,
 } from '../../toolbox/cheetah/pattern.js';
 import type { DatasetDiscoveryRule } from '../../toolbox/tool.js';
 import { type DiskSpaceGuard, isOutOfSpaceError, noopDiskSpaceGuard } from '../disk-space.js';
 import {
   type DiscoveredCollectionSpec,
-  type DiscoveredFileResult,
+  type DiscoveredJobOutputFile,
   getJobRunFolderPaths,
   type JobRunOutputResult,
   type JobRunOutputSpec,
 } from '../run-spec.js';
-import { describeOutputError, extraFilesFolder, inspectOutput } from './collect.js';
-import { DISCOVERED_COLLECTION_DEPTH_MAX, DISCOVERED_DATASETS_MAX, EXTRA_FILES_MAX } from './discovered-list.js';
+import { describeJobOutputError, extraFilesFolder, inspectOutput } from './collect.js';
+import {
+  DISCOVERED_COLLECTION_DEPTH_MAX,
+  DISCOVERED_DATASETS_MAX,
+  JOB_OUTPUT_EXTRA_FILES_MAX,
+} from './discovered-list.js';
 import {
   PROVIDED_METADATA_ANY_OUTPUT_KEY,
   type ToolProvidedFileMetadata,
@@ -37,7 +41,7 @@ import {
 } from './work-files.js';
 
 export interface DiscoveredOutputs {
-  files: DiscoveredFileResult[];
+  files: DiscoveredJobOutputFile[];
   /** Discovered elements, by output collection name. */
   elements: Record<string, { identifiers: string[]; key: string }[]>;
   /** Outputs whose primary file was replaced by the first discovered file, with that file's details. */
@@ -242,8 +246,8 @@ class DatasetFinder {
     const extra: ExtraFiles = [];
     const root = join(getJobRunFolderPaths(this.folder).working, directory);
     for (const path of await this.filesBelow(root, { recurse: true, shown: directory })) {
-      if (this.extraCount >= EXTRA_FILES_MAX) {
-        this.note(`The tool produced more than ${EXTRA_FILES_MAX} extra files; the rest were skipped.`);
+      if (this.extraCount >= JOB_OUTPUT_EXTRA_FILES_MAX) {
+        this.note(`The tool produced more than ${JOB_OUTPUT_EXTRA_FILES_MAX} extra files; the rest were skipped.`);
         break;
       }
       const target = join(extraFilesFolder(file), path);
@@ -273,7 +277,7 @@ class DatasetFinder {
       return await this.result.taken.take(match.path, file);
     } catch (error) {
       if (isOutOfSpaceError(error)) throw error;
-      this.note(describeOutputError(error));
+      this.note(describeJobOutputError(error));
       return false;
     }
   }
@@ -311,7 +315,7 @@ class DatasetFinder {
     try {
       return new StepLimitedRegex(source);
     } catch (error) {
-      if (!(error instanceof InvalidPatternError)) throw error;
+      if (!(error instanceof InvalidPythonRegexError)) throw error;
       this.note(`The pattern ${source} could not be used to discover datasets: ${error.message}.`);
       return undefined;
     }
@@ -321,7 +325,7 @@ class DatasetFinder {
     try {
       return pattern.match(name, new InterpreterStepBudget(NAME_STEPS_MAX, this.effort));
     } catch (error) {
-      if (!(error instanceof PatternStepLimitError)) throw error;
+      if (!(error instanceof RegexStepLimitError)) throw error;
       this.note(`${path} was skipped: matching it against the pattern ${pattern.source} takes too long.`);
       return undefined;
     }

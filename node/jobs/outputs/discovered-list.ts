@@ -32,9 +32,9 @@ import { inputNameTags } from '../submit/name-tags.js';
 /** Maximum number of datasets that one job may discover. The rest are skipped with a message. */
 export const DISCOVERED_DATASETS_MAX = 10_000;
 /** Maximum number of extra files across all outputs of one job. */
-export const EXTRA_FILES_MAX = 10_000;
+export const JOB_OUTPUT_EXTRA_FILES_MAX = 10_000;
 /** Maximum number of files in one dataset: its extra files, its primary file and its index. */
-const FILES_MAX = EXTRA_FILES_MAX + 2;
+const FILES_MAX = JOB_OUTPUT_EXTRA_FILES_MAX + 2;
 /** Maximum size of the list of discovered outputs, including dataset descriptions. */
 export const DISCOVERED_OUTPUT_LIST_BYTES_MAX = 64 * 2 ** 20;
 /** Maximum nesting depth of a discovered collection, which is enough for Galaxy's tools. */
@@ -55,7 +55,7 @@ export const discoveredDatasetSchema = z.object({
   content: datasetContentSchema.extend({ files: z.array(datasetContentFileSchema).max(FILES_MAX) }),
 });
 
-export const discoveredElementSchema = z.object({
+export const discoveredCollectionElementSchema = z.object({
   /** Element identifiers from the outermost list to the innermost. */
   identifiers: z.array(z.string().max(1024)).min(1).max(DISCOVERED_COLLECTION_DEPTH_MAX),
   /** The key of the dataset in the same list. */
@@ -66,15 +66,15 @@ export const discoveredOutputListSchema = z.object({
   version: z.literal(1),
   datasets: z.array(discoveredDatasetSchema).max(DISCOVERED_DATASETS_MAX),
   /** Collection elements, by output name. */
-  collections: z.record(z.string(), z.array(discoveredElementSchema).max(DISCOVERED_DATASETS_MAX)),
+  collections: z.record(z.string(), z.array(discoveredCollectionElementSchema).max(DISCOVERED_DATASETS_MAX)),
   /** Extra files of the declared outputs, by output name. */
-  files: z.record(z.string(), z.array(datasetContentFileSchema).max(EXTRA_FILES_MAX)),
+  files: z.record(z.string(), z.array(datasetContentFileSchema).max(JOB_OUTPUT_EXTRA_FILES_MAX)),
   /** Dataset names and genome builds that the tool provided, by output name. */
   said: z.record(z.string(), z.object({ name: z.string().max(255), genomeBuild: z.string().max(255) }).partial()),
 });
 
 export type DiscoveredDataset = z.output<typeof discoveredDatasetSchema>;
-export type DiscoveredElement = z.output<typeof discoveredElementSchema>;
+export type DiscoveredCollectionElement = z.output<typeof discoveredCollectionElementSchema>;
 export type DiscoveredOutputList = z.output<typeof discoveredOutputListSchema>;
 
 export function isDiscoveredOutputListEmpty(list: DiscoveredOutputList): boolean {
@@ -196,7 +196,7 @@ function collectionDrafts(
   view: AccountView,
   job: JobRecord,
   id: string,
-  elements: readonly DiscoveredElement[],
+  elements: readonly DiscoveredCollectionElement[],
   outcome: JobOutcome,
 ): DraftLogEntry[] {
   const record = view.get('collection', id);

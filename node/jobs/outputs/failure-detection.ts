@@ -6,12 +6,12 @@
  */
 import {
   InterpreterStepBudget,
-  InvalidPatternError,
-  PatternStepLimitError,
+  InvalidPythonRegexError,
   type RegexMatch,
+  RegexStepLimitError,
   StepLimitedRegex,
 } from '../../toolbox/cheetah/pattern.js';
-import { RegexInput } from '../../toolbox/cheetah/regex-machine.js';
+import { RegexEngineInputText } from '../../toolbox/cheetah/regex-machine.js';
 import type { ToolFailureRule } from '../../toolbox/tool.js';
 import { DISK_FULL_MESSAGE, hasDiskFullMessage } from '../disk-space.js';
 
@@ -91,7 +91,7 @@ class OutputMatcher {
   /** Messages about patterns that could not be evaluated. */
   readonly notes: string[] = [];
   private readonly effort: InterpreterStepBudget;
-  private readonly inputs = new Map<'stdout' | 'stderr', RegexInput>();
+  private readonly inputs = new Map<'stdout' | 'stderr', RegexEngineInputText>();
 
   constructor(
     private readonly ended: Pick<ToolProcessOutput, 'stdout' | 'stderr'>,
@@ -117,7 +117,7 @@ class OutputMatcher {
         found.group(number ?? name ?? ''),
       );
     } catch (error) {
-      if (!(error instanceof PatternStepLimitError || error instanceof InvalidPatternError)) throw error;
+      if (!(error instanceof RegexStepLimitError || error instanceof InvalidPythonRegexError)) throw error;
       this.notes.push(`The tool's output could not be checked for the pattern ${source}: ${error.message}.`);
       return undefined;
     }
@@ -125,7 +125,7 @@ class OutputMatcher {
 
   private search(name: 'stdout' | 'stderr', pattern: StepLimitedRegex): RegexMatch | undefined {
     const text = this.ended[name];
-    const input = this.inputs.get(name) ?? new RegexInput(text);
+    const input = this.inputs.get(name) ?? new RegexEngineInputText(text);
     this.inputs.set(name, input);
     return pattern.search(input, new InterpreterStepBudget(stepsFor(text.length, this.baseSteps), this.effort));
   }

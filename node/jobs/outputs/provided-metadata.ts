@@ -11,7 +11,7 @@ import { parseUserJson } from '../../../protocol/runtime/input/json.js';
 import { getJobRunFolderPaths } from '../run-spec.js';
 import { ignoreMissingPathError, isSafeRelativePath, resolveFileInsideJobFolder } from './work-files.js';
 
-export interface ToolProvidedFile {
+export interface GalaxyJsonOutputFile {
   filename: string;
   /**
    * The file's `name`, `ext`, `dbkey`, `designation`, `visible` and `identifier_N`, like a discovery pattern's groups.
@@ -26,7 +26,7 @@ export interface ToolProvidedOutputMetadata {
   info: string | undefined;
   metadata: JsonObject;
   /** Files for an output whose wrapper says `from_provided_metadata`. */
-  files: ToolProvidedFile[];
+  files: GalaxyJsonOutputFile[];
   /** Descriptions of files that a discovery pattern may match, by file name. */
   described?: Map<string, ToolProvidedFileMetadata>;
   /** The output's original file name. */
@@ -94,7 +94,7 @@ function readObject(whole: JsonObject, into: Map<string, ToolProvidedOutputMetad
 }
 
 /** Flattens nested `elements` into files, using the name at each level as that level's identifier. */
-function filesOf(elements: readonly JsonValue[], outer: Record<string, string>, level: number): ToolProvidedFile[] {
+function filesOf(elements: readonly JsonValue[], outer: Record<string, string>, level: number): GalaxyJsonOutputFile[] {
   if (level >= DEPTH_MAX) return [];
   return elements.slice(0, FILES_MAX).flatMap((element) => {
     if (!isObject(element)) return [];
@@ -112,7 +112,7 @@ function leavesOf(elements: readonly JsonValue[], level: number): JsonValue[] {
     .flatMap((one) => (isObject(one) && Array.isArray(one.elements) ? leavesOf(one.elements, level + 1) : [one]));
 }
 
-function fileOf(element: JsonObject, outer: Record<string, string>): ToolProvidedFile[] {
+function fileOf(element: JsonObject, outer: Record<string, string>): GalaxyJsonOutputFile[] {
   const filename = textOf(element.filename);
   if (filename === undefined) return [];
   const groups: Record<string, string> = { ...outer };

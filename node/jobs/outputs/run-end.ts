@@ -12,7 +12,7 @@ import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import type { DataManagers } from '../data-managers/data-managers.js';
 import type { PreparedJobRun } from '../dispatch/prepared-run.js';
 import { removeJobRunFolders } from '../handler/run-state.js';
-import { getJobOutcomeRankingEpoch } from '../handover/failover-jobs.js';
+import { getEpochForRankingJobOutcomes } from '../handover/failover-jobs.js';
 import type { JobOutcomeOutbox } from '../handover/outbox.js';
 import type { JobQueue } from '../queue/queue.js';
 import { getJobRunFolderPaths, type JobRunResult } from '../run-spec.js';
@@ -162,7 +162,7 @@ export class FinishedJobFinalizer {
 
   epochOf(item: TrackedJob): number {
     if (item.note.loan !== undefined) return item.note.epoch;
-    return getJobOutcomeRankingEpoch(this.deps.leases.current(item.account)) ?? item.note.epoch;
+    return getEpochForRankingJobOutcomes(this.deps.leases.current(item.account)) ?? item.note.epoch;
   }
 
   private baseOf(item: TrackedJob, attempt: number, epoch: number): JobOutcomeBaseFields {

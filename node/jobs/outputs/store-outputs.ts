@@ -9,7 +9,7 @@ import { formatSchemaProblem, validateWithSchema } from '../../../protocol/runti
 import { clipText, getJsonByteLength } from '../../data/datasets/outcome-size.js';
 import { getDeclaredRunOutputs } from '../dispatch/prepared-run.js';
 import {
-  type DiscoveredFileResult,
+  type DiscoveredJobOutputFile,
   getJobRunFolderPaths,
   type JobRunOutputResult,
   type JobRunResult,
@@ -113,7 +113,7 @@ class OutputImporter {
     return { ...primary, ...(more.length > 0 ? { more } : {}) };
   }
 
-  async dataset(found: DiscoveredFileResult): Promise<DiscoveredDataset> {
+  async dataset(found: DiscoveredJobOutputFile): Promise<DiscoveredDataset> {
     const stored = await this.take(found);
     return {
       key: found.key,

@@ -126,7 +126,7 @@ const ROUND_FIGURES = [
 ];
 
 /** Formats a wait as a rounded phrase, such as "in about 5 minutes". */
-export function describeWait(ms: number): string {
+export function formatEstimatedJobWait(ms: number): string {
   if (ms < MINUTE_MS) return 'in less than a minute';
   if (ms > 7 * DAY_MS) return 'in more than a week';
   const nearest = ROUND_FIGURES.reduce((best, one) => (Math.abs(one.ms - ms) <= Math.abs(best.ms - ms) ? one : best));

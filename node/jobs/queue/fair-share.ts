@@ -5,16 +5,16 @@
  * Lanes (sub-queues) that compete for the same machine form one pool with one set of shares, so an account's batch jobs
  * do not reduce its local share. See docs/design/decisions/013-queue-turns.md.
  */
-import type { JobConcurrencyLimit, JobSchedulingPolicy } from '../destination.js';
+import type { JobConcurrencyLimit, JobQueuePriorityAndLimits } from '../destination.js';
 import { QueuePositionForecast } from './forecast.js';
 import { RunnableJobIndex } from './lane.js';
 import {
-  type AccountJobQueueShare,
   type AccountJobSubqueue,
   compareJobPriority,
-  type GroupJobQueueShare,
   isConcurrencyLimitReached,
   type JobQueueEntry,
+  type JobQueueFairShareAccount,
+  type JobQueueFairShareGroup,
   mergeJobsByPriority,
   type RunningJobCounter,
 } from './lines.js';
@@ -26,7 +26,7 @@ export interface QueuedJob {
   account: string;
   job: string;
   order: number;
-  claim?: JobSchedulingPolicy | undefined;
+  claim?: JobQueuePriorityAndLimits | undefined;
   /** The sub-queue, 'local' by default. 'local' and 'upload' compete for slots; any other lane is independent. */
   lane?: string | undefined;
   /** Number of cores that the job needs. Defaults to 1. */
@@ -34,7 +34,7 @@ export interface QueuedJob {
 }
 
 interface Pool {
-  groups: FairShareQueueLevel<GroupJobQueueShare>;
+  groups: FairShareQueueLevel<JobQueueFairShareGroup>;
   lanes: Map<string, RunnableJobIndex>;
   forecast?: QueuePositionForecast | undefined;
 }
@@ -116,12 +116,12 @@ export class FairShareQueue<T extends QueuedJob> {
    */
   last(lanes: readonly string[], fits: (item: T) => boolean, lookMax: number): T | undefined {
     const members = this.membersIn(lanes).flat();
-    const costs = new Map<AccountJobQueueShare | GroupJobQueueShare, number>();
+    const costs = new Map<JobQueueFairShareAccount | JobQueueFairShareGroup, number>();
     for (const member of members) {
       const cost = freeLines(member, lanes).reduce((sum, line) => sum + line.entries.cost, 0);
       for (const share of [member, member.group]) costs.set(share, (costs.get(share) ?? 0) + cost);
     }
-    const end = (share: AccountJobQueueShare | GroupJobQueueShare) =>
+    const end = (share: JobQueueFairShareAccount | JobQueueFairShareGroup) =>
       share.tag + (costs.get(share) ?? 0) / share.weight;
     members.sort(
       (a, b) => end(b.group) - end(a.group) || b.group.stamp - a.group.stamp || end(b) - end(a) || b.stamp - a.stamp,
@@ -193,7 +193,7 @@ export class FairShareQueue<T extends QueuedJob> {
     return ahead && ahead.jobs + 1;
   }
 
-  private memberOf(contest: Pool, item: T): AccountJobQueueShare {
+  private memberOf(contest: Pool, item: T): JobQueueFairShareAccount {
     const weights = weightsOf(item);
     const name = item.claim?.group ? `group ${item.claim.group.name}` : `account ${item.account}`;
     const stamp = ++this.stamps;
@@ -213,7 +213,7 @@ export class FairShareQueue<T extends QueuedJob> {
   }
 
   private lineOf(
-    member: AccountJobQueueShare,
+    member: JobQueueFairShareAccount,
     lane: string,
     limits: readonly JobConcurrencyLimit[],
   ): AccountJobSubqueue {
@@ -242,7 +242,7 @@ export class FairShareQueue<T extends QueuedJob> {
   }
 
   /** Returns the accounts that have queued jobs, for each pool of slots that these sub-queues use. */
-  private membersIn(lanes: readonly string[]): AccountJobQueueShare[][] {
+  private membersIn(lanes: readonly string[]): JobQueueFairShareAccount[][] {
     return [...new Set(lanes.map(poolName))].map((name) => {
       const groups = [...(this.pools.get(name)?.groups.waiting.values() ?? [])];
       return groups.flatMap((group) => [...group.members.waiting.values()]);
@@ -250,7 +250,7 @@ export class FairShareQueue<T extends QueuedJob> {
   }
 
   private search(
-    members: readonly AccountJobQueueShare[],
+    members: readonly JobQueueFairShareAccount[],
     lanes: readonly string[],
     end: 'low' | 'high',
     fits: (item: T) => boolean,
@@ -285,11 +285,11 @@ function costOf(entry: JobQueueEntry): number {
   return entry.cost;
 }
 
-function byShare(a: AccountJobQueueShare, b: AccountJobQueueShare): number {
+function byShare(a: JobQueueFairShareAccount, b: JobQueueFairShareAccount): number {
   return compareVirtualTime(a.group, b.group) || compareVirtualTime(a, b);
 }
 
-function freeLines(member: AccountJobQueueShare, lanes: readonly string[]): AccountJobSubqueue[] {
+function freeLines(member: JobQueueFairShareAccount, lanes: readonly string[]): AccountJobSubqueue[] {
   return [...member.lines.values()].filter(
     (line) => lanes.includes(line.lane) && !line.gates.some(isConcurrencyLimitReached),
   );

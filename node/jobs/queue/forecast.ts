@@ -10,12 +10,12 @@
  * Jobs blocked by a limit are not counted, unless the given job has the same limit.
  */
 import {
-  type AccountJobQueueShare,
   type AccountJobSubqueue,
-  type GroupJobQueueShare,
   isConcurrencyLimitReached,
   type JobConcurrencyGate,
   type JobQueueEntry,
+  type JobQueueFairShareAccount,
+  type JobQueueFairShareGroup,
 } from './lines.js';
 import { compareVirtualTime, type FairShareParticipant, type FairShareQueueLevel } from './shares.js';
 import type { JobAndCoreCounts } from './sorted-set.js';
@@ -29,20 +29,20 @@ const ROUNDING = 1e-6;
 export class QueuePositionForecast {
   private readonly blocks = new Map<string, JobAndCoreCounts[]>();
 
-  ahead(entry: JobQueueEntry, groups: FairShareQueueLevel<GroupJobQueueShare>): JobAndCoreCounts {
+  ahead(entry: JobQueueEntry, groups: FairShareQueueLevel<JobQueueFairShareGroup>): JobAndCoreCounts {
     const { line } = entry;
     const { member } = line;
     const passes = (gate: JobConcurrencyGate) =>
       isConcurrencyLimitReached(gate) && !line.gates.some((own) => own.name === gate.name);
     const counts = (other: AccountJobSubqueue) => !other.gates.some(passes);
-    const addMember = (other: AccountJobQueueShare, sum: JobAndCoreCounts) => {
+    const addMember = (other: JobQueueFairShareAccount, sum: JobAndCoreCounts) => {
       for (const one of other.lines.values()) {
         if (!counts(one)) continue;
         sum.jobs += one.entries.size;
         sum.cost += one.entries.cost;
       }
     };
-    const addGroup = (other: GroupJobQueueShare, sum: JobAndCoreCounts) => {
+    const addGroup = (other: JobQueueFairShareGroup, sum: JobAndCoreCounts) => {
       for (const one of other.members.waiting.values()) addMember(one, sum);
     };
 

@@ -8,13 +8,13 @@
  * so that it does not bounce between them. Every inspection of a bucket removes a line, which amortises its cost.
  */
 import {
-  type AccountJobQueueShare,
   type AccountJobSubqueue,
   compareJobPriority,
-  type GroupJobQueueShare,
   isConcurrencyLimitReached,
   type JobConcurrencyGate,
   type JobQueueEntry,
+  type JobQueueFairShareAccount,
+  type JobQueueFairShareGroup,
 } from './lines.js';
 import { compareVirtualTime, type FairShareParticipant, type FairShareVirtualTime } from './shares.js';
 import { SortedSet } from './sorted-set.js';
@@ -71,7 +71,7 @@ interface Bucket {
   /** The concurrency limits that all jobs in this bucket have in common. */
   gates: readonly JobConcurrencyGate[];
   /** The first job of each `AccountJobSubqueue` in this bucket, in fair-share order by group and account. */
-  groups: ShareOrder<GroupJobQueueShare, ShareOrder<AccountJobQueueShare, SortedSet<JobQueueEntry>>>;
+  groups: ShareOrder<JobQueueFairShareGroup, ShareOrder<JobQueueFairShareAccount, SortedSet<JobQueueEntry>>>;
   wake: () => void;
 }
 

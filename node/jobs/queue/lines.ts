@@ -13,20 +13,20 @@ export interface JobQueueEntry {
   line: AccountJobSubqueue;
 }
 
-export interface GroupJobQueueShare extends FairShareParticipant {
-  members: FairShareQueueLevel<AccountJobQueueShare>;
+export interface JobQueueFairShareGroup extends FairShareParticipant {
+  members: FairShareQueueLevel<JobQueueFairShareAccount>;
 }
 
 /** An account's share within a group, covering the jobs that it queued under that group. */
-export interface AccountJobQueueShare extends FairShareParticipant {
-  group: GroupJobQueueShare;
+export interface JobQueueFairShareAccount extends FairShareParticipant {
+  group: JobQueueFairShareGroup;
   lines: Map<string, AccountJobSubqueue>;
 }
 
 /** One account's queued jobs with the same sub-queue and concurrency limits, so a limit blocks all of them or none. */
 export interface AccountJobSubqueue {
   name: string;
-  member: AccountJobQueueShare;
+  member: JobQueueFairShareAccount;
   lane: string;
   gates: readonly JobConcurrencyGate[];
   entries: SortedSet<JobQueueEntry>;

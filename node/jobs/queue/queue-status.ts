@@ -1,9 +1,9 @@
 /** Describes an unfinished job to its owner: queue position, reason for waiting and estimated start. */
 import type { Clock } from '../../../protocol/runtime/clock.js';
-import type { LocalJobState } from '../../data/datasets/job-state.js';
+import type { InMemoryActiveJobState } from '../../data/datasets/job-state.js';
 import type { JobQueueEstimate } from '../job.js';
 import { describeTrackedJob, type TrackedJob } from '../tracked.js';
-import { describeWait, expectedWaitMs, type RecentJobDurationStats } from './estimate.js';
+import { expectedWaitMs, formatEstimatedJobWait, type RecentJobDurationStats } from './estimate.js';
 import type { JobQueue } from './queue.js';
 
 export interface JobWaitExplainerDeps {
@@ -23,7 +23,7 @@ export class JobWaitExplainer {
   /**
    * Returns the job's state and reason. A queued job's reason is computed lazily, as most callers need only the state.
    */
-  describe(item: TrackedJob): LocalJobState {
+  describe(item: TrackedJob): InMemoryActiveJobState {
     const whole = () => this.describeFully(item);
     if (item.phase !== 'queued' || item.isHindered) return whole();
     return {
@@ -59,7 +59,7 @@ export class JobWaitExplainer {
     return this.deps.running().filter(({ lane, phase }) => lane !== 'batch' && phase !== 'ending');
   }
 
-  private describeFully(item: TrackedJob): LocalJobState {
+  private describeFully(item: TrackedJob): InMemoryActiveJobState {
     if (item.phase !== 'queued') return describeTrackedJob(item, this.deps.queue, { running: 0, slots: 0 });
     const { queue, slots, hindrance } = this.deps;
     if (item.lane === 'batch' && hindrance() === undefined) {
@@ -68,7 +68,8 @@ export class JobWaitExplainer {
       return { state: 'queued', reason: [why, item.reason].filter(Boolean).join('; ') };
     }
     const waitMs = this.of(item)?.waitMs;
-    const start = waitMs === undefined || waitMs === 0 ? undefined : `expected to start ${describeWait(waitMs)}`;
+    const start =
+      waitMs === undefined || waitMs === 0 ? undefined : `expected to start ${formatEstimatedJobWait(waitMs)}`;
     const more = hindrance() ?? queue.heldBy(item.job)?.say ?? start;
     return describeTrackedJob(item, queue, { running: this.localRuns().length, slots: slots(), hindrance: more });
   }

@@ -3,8 +3,8 @@
  * Python's numbers and formats, a step limit, and access to the given names only. Unsupported code blocks a job only if
  * routing that job reaches it.
  */
-import { TemplateParseContext } from '../../toolbox/cheetah/context.js';
-import { unsupportedConstructError } from '../../toolbox/cheetah/errors.js';
+import { CheetahTemplateParseContext } from '../../toolbox/cheetah/context.js';
+import { createUnsupportedCheetahError } from '../../toolbox/cheetah/errors.js';
 import { PythonExpressionParser } from '../../toolbox/cheetah/expression.js';
 import { PythonLexer } from '../../toolbox/cheetah/lexer.js';
 import { compileExpression, isPythonBuiltin, TemplateError } from '../../toolbox/cheetah/template.js';
@@ -35,7 +35,7 @@ class LazyNames extends Map<string, PyValue> {
   override get(name: string): PyValue | undefined {
     const found = this.lookup(name);
     if (found === undefined && !isPythonBuiltin(name))
-      throw unsupportedConstructError(`it uses ${name}, which is not available`);
+      throw createUnsupportedCheetahError(`it uses ${name}, which is not available`);
     return found;
   }
 }
@@ -54,7 +54,7 @@ export class GalaxyPythonObjectStub extends PyObject {
   attribute(name: string): PyValue {
     const found = this.lookup(name);
     if (found === undefined)
-      throw unsupportedConstructError(`it uses ${this.typeName}.${name}, which is not available`);
+      throw createUnsupportedCheetahError(`it uses ${this.typeName}.${name}, which is not available`);
     return found;
   }
 }
@@ -221,7 +221,7 @@ function namesIn(python: string): NameRead[] {
     else if (node.kind === 'name' || 'initial' in node) own.add(node.name);
     else Object.values(node).forEach(visit);
   };
-  visit(new PythonExpressionParser(lexer, new TemplateParseContext(3)).parse());
+  visit(new PythonExpressionParser(lexer, new CheetahTemplateParseContext(3)).parse());
   return read.filter(({ name }) => !own.has(name));
 }
 

@@ -3,7 +3,7 @@
  * full Tool Shed ids, but a local tool may have only its short id and version (tool-address.ts). The missing part is
  * taken from keys that contain the tool's literal full id; if there are none, the repository is guessed.
  */
-import { InterpreterStepBudget, InvalidPatternError, StepLimitedRegex } from '../../toolbox/cheetah/pattern.js';
+import { InterpreterStepBudget, InvalidPythonRegexError, StepLimitedRegex } from '../../toolbox/cheetah/pattern.js';
 import { parseShedToolId } from '../../toolbox/tool-address.js';
 
 const STEPS_MAX = 100_000;
@@ -13,13 +13,13 @@ export class TpvIdPattern {
   /** The pattern's literal prefix, which rules out most of thousands of patterns without running them. */
   private readonly start: string;
 
-  /** @throws `InvalidPatternError` if the pattern is invalid or unsupported */
+  /** @throws `InvalidPythonRegexError` if the pattern is invalid or unsupported */
   constructor(source: string) {
     this.pattern = new StepLimitedRegex(source);
     this.start = source.includes('|') ? '' : (/^[\w/@-]*(?![?*{])/.exec(source)?.[0] ?? '');
   }
 
-  /** @throws `PatternStepLimitError` if matching exceeds the step limit */
+  /** @throws `RegexStepLimitError` if matching exceeds the step limit */
   matches(text: string): boolean {
     return text.startsWith(this.start) && this.pattern.match(text, new InterpreterStepBudget(STEPS_MAX)) !== undefined;
   }
@@ -52,7 +52,7 @@ export class TpvToolIdPattern {
 
   /**
    * @param addresses the known Tool Shed ids, from `indexToolShedIds`
-   * @throws `InvalidPatternError` if the pattern is invalid
+   * @throws `InvalidPythonRegexError` if the pattern is invalid
    */
   constructor(
     source: string,
@@ -67,7 +67,7 @@ export class TpvToolIdPattern {
     this.isForRepository = (this.short ?? this.fromOwner)?.named !== undefined;
   }
 
-  /** @throws `PatternStepLimitError` if matching exceeds the step limit */
+  /** @throws `RegexStepLimitError` if matching exceeds the step limit */
   matches({ id, version }: { id: string; version: string }): boolean {
     if (this.whole.matches(id)) return true;
     const address = parseShedToolId(id);
@@ -106,7 +106,7 @@ function shortPatterns(repository: string, rest: string): ShortPatterns | undefi
     return matchesAll(named) ? undefined : { tool, named };
   } catch (error) {
     // The key cannot be split if a bracket spans several of its path segments.
-    if (error instanceof InvalidPatternError) return undefined;
+    if (error instanceof InvalidPythonRegexError) return undefined;
     throw error;
   }
 }

@@ -1,6 +1,6 @@
 /** Parses the runners, environments and tool mappings of Galaxy's job_conf.yml. See also limits-and-fairness.ts. */
 import { z } from 'zod';
-import { findMisspeltKey } from './keys.js';
+import { describeMisspeltConfigKey } from './keys.js';
 import { toJobConfToolKey } from './limits-and-fairness.js';
 import type { JobRoutingConfigProblem, JobRoutingFileLocation, JobRoutingProblemCollector } from './problems.js';
 import {
@@ -84,7 +84,9 @@ export function readJobConf(source: JobRoutingYamlSource, problems: JobRoutingPr
   const fallback = named ? { environment: named, place: execution.place('the default', 'default') } : undefined;
   const runners = readRunners(source, problems);
   const { tools, broken } = readTools(source, problems);
-  const typo = findMisspeltKey(unused, SECTIONS) ?? findMisspeltKey(Object.keys(execution.data), EXECUTION_KEYS);
+  const typo =
+    describeMisspeltConfigKey(unused, SECTIONS) ??
+    describeMisspeltConfigKey(Object.keys(execution.data), EXECUTION_KEYS);
   const misspelt = typo === undefined ? undefined : problems.add('error', source.place('the file'), typo);
   return { runners, environments, fallback, tools, broken: broken ?? misspelt };
 }
@@ -130,7 +132,7 @@ function readEnvironment(
   });
   const parsed = environmentShape.safeParse(source.data);
   if (!parsed.success) return blocked('error', formatJobRoutingSchemaError(parsed.error));
-  const typo = findMisspeltKey(Object.keys(source.data), ENVIRONMENT_KEYS);
+  const typo = describeMisspeltConfigKey(Object.keys(source.data), ENVIRONMENT_KEYS);
   if (typo) return blocked('error', typo);
   const { runner, env, resubmit, params } = parsed.data;
   const others = Object.entries(source.data).filter(([name]) => !Object.hasOwn(environmentShape.shape, name));
@@ -180,7 +182,7 @@ function readTools(
     const name = id ? toJobConfToolKey(id) : kind && `class ${kind}`;
     const place = source.place(id ? `tool ${id}` : name || 'an entry of tools', 'tools', key);
     const parsed = toolShape.safeParse(value);
-    const typo = isMapping(value) && findMisspeltKey(Object.keys(value), TOOL_KEYS);
+    const typo = isMapping(value) && describeMisspeltConfigKey(Object.keys(value), TOOL_KEYS);
     if (!name) broken = problems.add('error', place, 'The entry has neither an id nor a class. Add one of them.');
     else if (!parsed.success) tools.set(name, problems.add('error', place, formatJobRoutingSchemaError(parsed.error)));
     else if (typo) tools.set(name, problems.add('error', place, typo));

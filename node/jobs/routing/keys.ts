@@ -12,7 +12,7 @@ export function unknownKeyMessage(key: string, known: Iterable<string>): string 
 }
 
 /** Returns a message about the first key that looks like a typo of a `known` key. For mappings that allow any key. */
-export function findMisspeltKey(keys: readonly string[], known: ReadonlySet<string>): string | undefined {
+export function describeMisspeltConfigKey(keys: readonly string[], known: ReadonlySet<string>): string | undefined {
   const key = keys.find((one) => !known.has(one) && !isIgnorableYamlKey(one) && findClosestName(one, known));
   return key && unknownKeyMessage(key, known);
 }

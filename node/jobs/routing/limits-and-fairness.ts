@@ -2,7 +2,7 @@
 import { z } from 'zod';
 import { pluralise } from '../../../protocol/runtime/text/amounts.js';
 import { shortToolId } from '../../toolbox/tool-address.js';
-import type { JobConcurrencyLimit, JobSchedulingPolicy } from '../destination.js';
+import type { JobConcurrencyLimit, JobQueuePriorityAndLimits } from '../destination.js';
 import { parseWalltimeMs } from './native-specification.js';
 import type { JobRoutingConfigProblem, JobRoutingFileLocation, JobRoutingProblemCollector } from './problems.js';
 import {
@@ -92,7 +92,7 @@ export class JobLimitAndFairnessRules {
   }
 
   /** Returns a job's priority, weight and limits. `environment` lists the id and tags of the job's environment. */
-  claimOf({ tool, user }: JobRoutingInput, environment: readonly string[]): JobSchedulingPolicy {
+  claimOf({ tool, user }: JobRoutingInput, environment: readonly string[]): JobQueuePriorityAndLimits {
     const tools = listJobConfToolKeys(tool);
     const subjects = new Set([
       user.email === '' ? 'anonymous:' : 'registered:',

@@ -35,7 +35,7 @@ export type {
   ResubmissionState,
 } from './types.js';
 
-export interface Resubmission {
+export interface JobResubmission {
   resubmitted: ResubmissionState;
   reason: string;
   /** Delay before the job runs again, from the resubmit entry's `delay`. */
@@ -97,7 +97,7 @@ export class JobRoutingRules {
    * Decides whether to resubmit a failed run, given the input that it was routed with. Undefined if the failure is
    * final.
    */
-  resubmit(input: JobRoutingInput, ended: JobFailureReasonAndTiming): Resubmission | undefined {
+  resubmit(input: JobRoutingInput, ended: JobFailureReasonAndTiming): JobResubmission | undefined {
     const { plan } = this;
     const { count = 0 } = input.resubmitted ?? {};
     if (!plan || count >= RESUBMITS_MAX) return undefined;
@@ -183,7 +183,7 @@ function nextResubmission(
   input: JobRoutingInput,
   target: JobRoutingTarget,
   ended: JobFailureReasonAndTiming,
-): Resubmission | undefined {
+): JobResubmission | undefined {
   const count = (input.resubmitted?.count ?? 0) + 1;
   const found = evaluateResubmitRules(target, ended, count);
   if (!found) return undefined;

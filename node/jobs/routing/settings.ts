@@ -1,6 +1,6 @@
 /** Settings shared by job_conf environments and TPV entities. `T` is a plain string or a compiled f-string. */
 import { z } from 'zod';
-import { findMisspeltKey, isIgnorableYamlKey } from './keys.js';
+import { describeMisspeltConfigKey, isIgnorableYamlKey } from './keys.js';
 import { isMapping, yamlBooleanSchema, yamlScalarSchema } from './source.js';
 
 export type JobConfEnvItem<T = string> =
@@ -80,7 +80,7 @@ export const jobDestinationParamsSchema = z
     z.record(z.string(), yamlScalarSchema.nullable()),
   )
   .transform((params, context) => {
-    const message = findMisspeltKey(Object.keys(params), SUPPORTED_DESTINATION_PARAMS);
+    const message = describeMisspeltConfigKey(Object.keys(params), SUPPORTED_DESTINATION_PARAMS);
     if (message) context.addIssue({ code: 'custom', message });
     const used = new Map<string, string>();
     for (const [key, value] of Object.entries(params)) {

@@ -2,7 +2,7 @@
  * The subset of TPV's `helpers` that published rules use in single expressions and that need only the routing input.
  */
 import { equal } from '../../toolbox/cheetah/compare.js';
-import { unsupportedConstructError } from '../../toolbox/cheetah/errors.js';
+import { createUnsupportedCheetahError } from '../../toolbox/cheetah/errors.js';
 import {
   isSequence,
   PyCallable,
@@ -40,7 +40,7 @@ export function createTpvHelpers(input: JobRoutingInput): GalaxyPythonObjectStub
     const helper = TPV_HELPERS.get(name);
     if (!helper) return undefined;
     return new PyCallable(name, ({ positional, named }, meter) => {
-      if (named.size > 0) throw unsupportedConstructError(`helpers.${name} supports only positional arguments`);
+      if (named.size > 0) throw createUnsupportedCheetahError(`helpers.${name} supports only positional arguments`);
       return helper(input, positional, meter);
     });
   });
@@ -63,10 +63,12 @@ function compareVersions(one: string, other: PyValue | undefined): number {
 }
 
 function versionOf(text: PyValue | undefined): { release: number[]; local: (string | number)[] } {
-  if (typeof text !== 'string') throw unsupportedConstructError('a version must be a quoted string');
+  if (typeof text !== 'string') throw createUnsupportedCheetahError('a version must be a quoted string');
   const [, release, local] = /^v?(\d+(?:\.\d+)*)(?:\+([a-z\d]+(?:[._-][a-z\d]+)*))?$/.exec(text.toLowerCase()) ?? [];
   if (release === undefined)
-    throw unsupportedConstructError(`cannot compare the version ${text}: only versions like 1.2+galaxy3 are supported`);
+    throw createUnsupportedCheetahError(
+      `cannot compare the version ${text}: only versions like 1.2+galaxy3 are supported`,
+    );
   return {
     release: release.split('.').map(Number),
     local: local?.split(/[._-]/).map((part) => (/^\d+$/.test(part) ? Number(part) : part)) ?? [],
@@ -81,7 +83,7 @@ function argumentsMatch(params: PyValue, wanted: PyValue | undefined, meter: Tem
     if (!(value instanceof PyDict)) return found !== undefined && equal(found, value, meter);
     const [inner, ...more] = value.entries.values();
     if (!inner || more.length > 0)
-      throw unsupportedConstructError('helpers.job_args_match supports only one key in each nested section');
+      throw createUnsupportedCheetahError('helpers.job_args_match supports only one key in each nested section');
     return has(found, inner);
   };
   return [...wanted.entries.values()].every((entry) => has(params, entry));
@@ -89,7 +91,7 @@ function argumentsMatch(params: PyValue, wanted: PyValue | undefined, meter: Tem
 
 /** Shuffles destinations by weight. Seeded with the job id, so that a job always gets the same order. */
 function weightedShuffle(job: string, destinations: PyValue | undefined): PyValue[] {
-  const refuse = () => unsupportedConstructError('helpers.weighted_random_sampling takes a list of destinations');
+  const refuse = () => createUnsupportedCheetahError('helpers.weighted_random_sampling takes a list of destinations');
   if (destinations === undefined || !isSequence(destinations)) throw refuse();
   const turns = sequenceItems(destinations).map((one) => {
     if (!(one instanceof GalaxyPythonObjectStub)) throw refuse();

@@ -1,5 +1,5 @@
 /** Lazily resolves the names that TPV expressions use, for one job and one entity. */
-import { unsupportedConstructError } from '../../toolbox/cheetah/errors.js';
+import { createUnsupportedCheetahError } from '../../toolbox/cheetah/errors.js';
 import { PyCallable, PyFloat, type PyValue, toJsNumber } from '../../toolbox/cheetah/values.js';
 import {
   GalaxyPythonObjectStub,
@@ -63,7 +63,7 @@ export class TpvExpressionScope {
     if (known !== undefined) return known;
     if (this.evaluating.has(name)) {
       if (this.before) return this.before.figure(name);
-      throw unsupportedConstructError(`${name} depends on itself`);
+      throw createUnsupportedCheetahError(`${name} depends on itself`);
     }
     this.evaluating.add(name);
     let value = this.entity.code.get(name)?.figure(this.lookup) ?? (name === 'cores' ? this.job.cores : null);
@@ -111,11 +111,11 @@ export class TpvExpressionScope {
       // `job` and `app` are placeholders that can only be passed to helpers.
       case 'job':
       case 'app':
-        if (forCommand) throw unsupportedConstructError(`it uses ${name}, which is not available`);
+        if (forCommand) throw createUnsupportedCheetahError(`it uses ${name}, which is not available`);
         return new GalaxyPythonObjectStub(name, () => undefined);
       case 'tool_params':
         if (forCommand)
-          throw unsupportedConstructError('tool_params contains user input, so it cannot be used in commands');
+          throw createUnsupportedCheetahError('tool_params contains user input, so it cannot be used in commands');
         return toInterpreterValue(facts.params, true);
       default:
         return undefined;
@@ -125,7 +125,7 @@ export class TpvExpressionScope {
 
 function safeText(text: string, forCommand: boolean): string {
   if (forCommand && !/^[\p{L}\p{N}_.@+/-]*$/u.test(text)) {
-    throw unsupportedConstructError(`${JSON.stringify(text)} contains characters that are unsafe in a shell`);
+    throw createUnsupportedCheetahError(`${JSON.stringify(text)} contains characters that are unsafe in a shell`);
   }
   return text;
 }

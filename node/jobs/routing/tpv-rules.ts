@@ -1,7 +1,7 @@
 /**
  * Merges the files of one TPV dispatcher, resolves inheritance, and finds the entities that match a tool, role or user.
  */
-import { InvalidPatternError, PatternStepLimitError } from '../../toolbox/cheetah/pattern.js';
+import { InvalidPythonRegexError, RegexStepLimitError } from '../../toolbox/cheetah/pattern.js';
 import type { JobRoutingPythonExpression } from './code.js';
 import { indexToolShedIds, TpvIdPattern, TpvToolIdPattern } from './id-pattern.js';
 import { isIgnorableYamlKey, unknownKeyMessage } from './keys.js';
@@ -53,7 +53,7 @@ class Matcher<Subject> {
       try {
         this.patterns.push({ entity, pattern: compile(entity) });
       } catch (error) {
-        if (!(error instanceof InvalidPatternError)) throw error;
+        if (!(error instanceof InvalidPythonRegexError)) throw error;
         // An invalid pattern could have been meant for any job, so make it match and block all of them.
         const broken = problems.add(
           'error',
@@ -75,7 +75,7 @@ class Matcher<Subject> {
           all.push(entity);
           if (pattern.guesses?.(subject)) guessed.add(entity);
         } catch (error) {
-          if (!(error instanceof PatternStepLimitError)) throw error;
+          if (!(error instanceof RegexStepLimitError)) throw error;
           const message = 'The id takes too many steps to match. Use a simpler regular expression.';
           all.push({ ...entity, broken: { ...entity.place, level: 'error', message } });
         }

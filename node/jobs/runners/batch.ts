@@ -9,7 +9,7 @@ import { writeFileSync } from 'node:fs';
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
 import { getExponentialDelayMs } from '../../../protocol/runtime/waiting/backoff.js';
-import { getJobRunStateFile, readJobRunMarkerFiles, readJobRunStateFile } from '../handler/run-state.js';
+import { getJobRunStateFilePath, readJobRunMarkerFiles, readJobRunStateFile } from '../handler/run-state.js';
 import type { JobRunSpec } from '../run-spec.js';
 import { BATCH_SYSTEM_OOM_SHELL_HOOKS } from './resource-limits.js';
 import { buildUniqueJobRunName } from './run-name.js';
@@ -76,14 +76,14 @@ export class BatchSystemJobRunner implements JobRunner {
   async start(spec: JobRunSpec, start: JobLaunchCommand, starting: JobRunnerStartContext): Promise<string> {
     const { system } = this.deps;
     const { folder, cores, limits, batch } = spec;
-    const script = getJobRunStateFile(folder, 'run.sh');
+    const script = getJobRunStateFilePath(folder, 'run.sh');
     writeFileSync(script, buildSupervisorScript(spec, { start, fence: BATCH_SYSTEM_OOM_SHELL_HOOKS, isRemote: true }), {
       mode: 0o600,
     });
     const job: BatchSystemJobSpec = {
       name: nameOf(spec),
       script,
-      messages: getJobRunStateFile(folder, 'messages'),
+      messages: getJobRunStateFilePath(folder, 'messages'),
       cores,
       memoryMb: limits.memoryMbMax,
       walltimeMs: limits.walltimeMs,
@@ -145,7 +145,7 @@ export class BatchSystemJobRunner implements JobRunner {
   private saveId({ folder }: JobRunSpec, id: string): string {
     this.since.set(id, this.deps.clock.monotonic());
     try {
-      writeFileSync(getJobRunStateFile(folder, 'id'), id, { mode: 0o600 });
+      writeFileSync(getJobRunStateFilePath(folder, 'id'), id, { mode: 0o600 });
     } catch {
       // Without the id file, the submitted job can still be found by name.
     }

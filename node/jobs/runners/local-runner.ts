@@ -9,8 +9,8 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { waitAtMost } from '../../../protocol/runtime/waiting/deadline.js';
 import { hasImageStore } from '../../toolbox/requirements/requirement-engine.js';
-import { killJobProcessesUnderFolder, lastProcessId } from '../handler/process-sweep.js';
-import { getJobRunStateFile, readJobRunMarkerFiles, readJobRunStateFile } from '../handler/run-state.js';
+import { killJobProcessesUnderFolder, readLastAssignedProcessId } from '../handler/process-sweep.js';
+import { getJobRunStateFilePath, readJobRunMarkerFiles, readJobRunStateFile } from '../handler/run-state.js';
 import type { JobRunSpec } from '../run-spec.js';
 import { signalProcessGroup } from './local.js';
 import { programSupportsOption } from './program-option.js';
@@ -60,13 +60,13 @@ export class LocalJobRunner implements JobRunner {
       const id = this.ids.get(shell) ?? `${shell.pid}:${startOfProcess(shell.pid) ?? ''}:${getMachineBootId()}`;
       this.ids.set(shell, id);
       const fence = usesEngineCgroups(spec) ? NO_RESOURCE_LIMIT_SHELL_HOOKS : applyResourceLimits(spec);
-      const script = getJobRunStateFile(spec.folder, 'run.sh');
+      const script = getJobRunStateFilePath(spec.folder, 'run.sh');
       const text = shell.isStanding
         ? buildReusableSupervisorInput(spec, start, fence)
         : buildSupervisorScript(spec, { start, fence, isRemote: false, resetsSignals: this.resetsSignals });
       writeFileSync(script, text, { mode: 0o600 });
-      writeFileSync(getJobRunStateFile(spec.folder, 'id'), id, { mode: 0o600 });
-      const lastIdBefore = needsSweep(spec) ? lastProcessId() : undefined;
+      writeFileSync(getJobRunStateFilePath(spec.folder, 'id'), id, { mode: 0o600 });
+      const lastIdBefore = needsSweep(spec) ? readLastAssignedProcessId() : undefined;
       this.own.set(id, { shell, startedAt: this.deps.clock.monotonic(), lastIdBefore });
       shell.tell(shell.isStanding ? spec.folder : script);
       return id;

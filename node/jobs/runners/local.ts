@@ -180,7 +180,7 @@ export function formatTimeLimit(ms: number): string {
 }
 
 /** A pre-started shell, in its own session, that waits for a run to supervise. It exits when its stdin closes. */
-export interface PrestartedShell {
+export interface PrestartedJobSupervisorShell {
   /** The shell's process id, or undefined if it could not be started. */
   readonly pid: number | undefined;
   readonly isAlive: boolean;
@@ -193,10 +193,10 @@ export interface PrestartedShell {
   dismiss(): void;
 }
 
-export function spawnPrestartedShell(
+export function prestartJobSupervisorShell(
   [program = '', ...args]: readonly string[],
   env: Record<string, string>,
-): PrestartedShell {
+): PrestartedJobSupervisorShell {
   const child = spawn(program, args, { cwd: '/', env, detached: true, stdio: ['pipe', 'pipe', 'ignore'] });
   let wake = () => {};
   const nextChange = () =>

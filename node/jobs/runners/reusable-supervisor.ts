@@ -17,7 +17,7 @@ import type { ResourceLimitShellHooks } from './resource-limits.js';
 import type { JobLaunchCommand } from './start.js';
 import {
   buildCleanupShellFunction,
-  buildLimitCheckScript,
+  buildJobLimitCheckScript,
   buildShellExports,
   ENV_PROGRAM,
   getSupervisorTickMs,
@@ -157,7 +157,7 @@ begin() {
   exec ${quoteShellArguments(argv)}
 }
 limits() {
-${buildLimitCheckScript(spec, 'return')}
+${buildJobLimitCheckScript(spec, 'return')}
 }
 ${buildCleanupShellFunction(start)}
 after() { ${hooks.after || ':'}

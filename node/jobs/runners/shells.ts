@@ -5,7 +5,7 @@
 import { existsSync } from 'node:fs';
 import type { Cancel, Clock } from '../../../protocol/runtime/clock.js';
 import { waitAtMost } from '../../../protocol/runtime/waiting/deadline.js';
-import { type PrestartedShell, spawnPrestartedShell } from './local.js';
+import { type PrestartedJobSupervisorShell, prestartJobSupervisorShell } from './local.js';
 import { REUSABLE_JOB_SUPERVISOR_SCRIPT } from './reusable-supervisor.js';
 
 /** Delay before spawning a spare shell, so that the blocking spawn does not hold up reporting the job's start. */
@@ -22,7 +22,7 @@ export function findSupervisorBash(): string | undefined {
   return process.platform === 'linux' ? ['/bin/bash', '/usr/bin/bash'].find((file) => existsSync(file)) : undefined;
 }
 
-export interface JobSupervisorShell extends PrestartedShell {
+export interface JobSupervisorShell extends PrestartedJobSupervisorShell {
   /** Whether the shell is a reusable supervisor. Otherwise it supervises one run with the script from supervisor.ts. */
   readonly isStanding: boolean;
 }
@@ -87,11 +87,11 @@ export class JobSupervisorShellPool {
     // login.
     const shell =
       bash === undefined
-        ? spawnPrestartedShell(
+        ? prestartJobSupervisorShell(
             ['/bin/sh', '-c', 'exec >/dev/null; IFS= read -r script && . "$script"', 'galaxy-run'],
             environment,
           )
-        : spawnPrestartedShell([bash, '--norc', '-c', 'export -n SCRIPT; eval "$SCRIPT"', 'galaxy-run'], {
+        : prestartJobSupervisorShell([bash, '--norc', '-c', 'export -n SCRIPT; eval "$SCRIPT"', 'galaxy-run'], {
             ...environment,
             SCRIPT: REUSABLE_JOB_SUPERVISOR_SCRIPT,
           });

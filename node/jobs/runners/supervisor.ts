@@ -118,7 +118,7 @@ function watchText(spec: JobRunSpec, isRemote: boolean): string {
       [ $((over += 1)) -lt ${ticks(TOOL_STDIO_FLUSH_TIMEOUT_MS)} ] || kill -USR1 $$
       continue
     fi
-${buildLimitCheckScript(spec, 'continue')}
+${buildJobLimitCheckScript(spec, 'continue')}
   done
   [ -e ended ] || { stop signal; signal KILL; finish; }
   kill -USR1 $$
@@ -130,7 +130,7 @@ export function getSupervisorTickMs({ limits }: JobRunSpec): number {
 }
 
 /** Builds the shell code that checks the run's limits on each tick. `leave` is the keyword that ends the tick early. */
-export function buildLimitCheckScript(spec: JobRunSpec, leave: 'continue' | 'return'): string {
+export function buildJobLimitCheckScript(spec: JobRunSpec, leave: 'continue' | 'return'): string {
   const { walltimeMs, killGraceMs, outputBytesMax } = spec.limits;
   const ticks = (ms: number) => Math.ceil(ms / getSupervisorTickMs(spec));
   const tooLarge = `find ${quoteForShell(getJobRunFolderPaths(spec.folder).outputs)} -type f -size +${outputBytesMax}c`;

@@ -7,11 +7,11 @@ import { isDomainError } from '../../../protocol/runtime/errors.js';
 import type { BackgroundTasks } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import type { JobSchedulingDecision } from '../dispatch/placement.js';
-import { getJobOutcomeRankingEpoch, tagJobsWithTemporaryHome } from '../handover/failover-jobs.js';
+import { getEpochForRankingJobOutcomes, tagJobsWithTemporaryHome } from '../handover/failover-jobs.js';
 import type { JobQueue, JobQueueRecord } from '../queue/queue.js';
 import type { TrackedJob } from '../tracked.js';
 import { type DatatypeConversionDeps, planConversion } from './conversions.js';
-import { addInheritedAccess } from './new-access.js';
+import { addInheritedDatasetPermissions } from './new-access.js';
 
 export interface DatatypeConversionSubmitterDeps extends Pick<DatatypeConversionDeps, 'toolbox'> {
   keeper: {
@@ -54,7 +54,7 @@ export class DatatypeConversionSubmitter {
           const place = keeper.placeOf(item, before);
           const dependent = before.get('job', item.job);
           const wanted = dependent && place.in === 'waiting' ? (place.convert ?? []) : [];
-          const epoch = getJobOutcomeRankingEpoch(leases.current(item.account)) ?? 0;
+          const epoch = getEpochForRankingJobOutcomes(leases.current(item.account)) ?? 0;
           const now = Math.max(clock.now(), dependent?.createdAt ?? 0);
           // The remaining conversions are submitted when the job is re-evaluated.
           const jobs = new Map(wanted.slice(0, CONVERSIONS_PER_BATCH).map((one) => [one.job, one]));
@@ -70,7 +70,7 @@ export class DatatypeConversionSubmitter {
             return fetch ? { ...note, fetch } : note;
           });
           keeper.accepting?.add(notes);
-          const drafts = addInheritedAccess(
+          const drafts = addInheritedDatasetPermissions(
             before,
             planned.flatMap(({ drafts }) => tagJobsWithTemporaryHome(leases.current(item.account), drafts)),
           );

@@ -31,10 +31,10 @@ import type {
   ImplicitConversion,
   Tool,
   Toolbox,
-  ToolDataset,
+  ToolInputDataset,
   ToolParameterDataLookup,
 } from '../../toolbox/tool.js';
-import { toolDigest } from '../../toolbox/tool-digest.js';
+import { computeNodeSpecificToolDigest } from '../../toolbox/tool-digest.js';
 import { loadAccountUserTool } from '../../toolbox/user-tool/user-tools.js';
 import type { ToolProgramResolver } from '../dispatch/run-sandbox.js';
 import { jobErrors } from '../errors.js';
@@ -43,15 +43,15 @@ import { toDeferredDownloadItem } from './deferred.js';
 import type { SpooledUploadItem } from './spool.js';
 import type { JobAndOutputIds, JobSubmissionLogDrafts } from './submission.js';
 import { planSubmission, planUploadJob, uploadOutputName } from './submission.js';
-import { createToolContext, type ToolParameterContextDeps } from './tool-context.js';
+import { createToolParameterDataLookup, type ToolParameterDataLookupDeps } from './tool-context.js';
 
-export interface DatatypeConversionDeps extends ToolParameterContextDeps {
+export interface DatatypeConversionDeps extends ToolParameterDataLookupDeps {
   toolbox: Pick<Toolbox, 'tool' | 'ofUser' | 'conversions'>;
   programs?: ToolProgramResolver | undefined;
 }
 
 /** A conversion with the id of its job and the dataset that it reads: the source, or an earlier step's result. */
-export type JobInputConversion = ImplicitConversion & { job: string; reads: ToolDataset };
+export type JobInputConversion = ImplicitConversion & { job: string; reads: ToolInputDataset };
 
 export type InputConversionStatus = JobInputConversion &
   (
@@ -80,7 +80,7 @@ export function getRequiredConversions(
   view: AccountView,
   job: DependentJob,
 ): InputConversionStatus[] {
-  const given = createToolContext(view, job.history, deps);
+  const given = createToolParameterDataLookup(view, job.history, deps);
   const fetched = fetchesFor(deps, view, job, given);
   // Wait for downloads first, because a deferred dataset's datatype depends on its content.
   if (fetched.some(({ is }) => is !== 'made')) return fetched;
@@ -158,7 +158,7 @@ function keyOf(
   const build = getEffectiveGenomeBuild(reads);
   if (to === 'bigwig') keyParts.push([build, createCustomBuildLookup(view)(build) ?? null]);
   const converter = toolbox.tool(tool);
-  const version = converter ? `${converter.version} ${toolDigest(converter)}` : '';
+  const version = converter ? `${converter.version} ${computeNodeSpecificToolDigest(converter)}` : '';
   return deriveEntityId(
     view.account,
     'conversion',

@@ -4,20 +4,20 @@
  */
 import type { DatasetContent } from '../../../protocol/account/entries.js';
 import type { DatasetRecord } from '../../../protocol/account/records.js';
-import { getStorableUri } from '../../data/datasets/origin-uri.js';
+import { getUrlIfSafeToStore } from '../../data/datasets/origin-uri.js';
 import type { FileHash } from '../job.js';
-import type { JobRunOutputResult, UploadFileRunSpec } from '../run-spec.js';
+import type { JobRunOutputResult, UploadJobFileSpec } from '../run-spec.js';
 import type { SpooledUploadItem } from './spool.js';
 
 /** Returns an upload's origin: its source URI and expected checksums. */
-export function getUploadOrigin({
+export function getUploadSourceAndHashes({
   remote,
   hashes,
 }: {
-  remote?: UploadFileRunSpec['remote'];
+  remote?: UploadJobFileSpec['remote'];
   hashes?: FileHash[];
 }): Pick<JobRunOutputResult, 'origin'> {
-  const uri = remote && remote.form === undefined ? getStorableUri(remote.url) : undefined;
+  const uri = remote && remote.form === undefined ? getUrlIfSafeToStore(remote.url) : undefined;
   if (uri === undefined && hashes === undefined) return {};
   return { origin: { ...(uri === undefined ? {} : { uri }), ...(hashes === undefined ? {} : { hashes }) } };
 }
@@ -26,7 +26,7 @@ export function getUploadOrigin({
 const GENERIC_TYPES = /^(?:data|txt|fastq(?:\.\w+)?)$/;
 
 /** Builds the result of a deferred upload. `extension` is guessed from the file name unless the user chose one. */
-export function buildDeferredOutput(item: UploadFileRunSpec, extension: string): JobRunOutputResult {
+export function buildDeferredOutput(item: UploadJobFileSpec, extension: string): JobRunOutputResult {
   const { output, toPosixLines, spaceToTab, autoDecompress, info = '' } = item;
   return {
     name: output.name,
@@ -36,7 +36,7 @@ export function buildDeferredOutput(item: UploadFileRunSpec, extension: string):
     blurb: '',
     metadata: {},
     info,
-    ...getUploadOrigin(item),
+    ...getUploadSourceAndHashes(item),
     deferred: {
       extension: GENERIC_TYPES.test(extension) ? output.extension : extension,
       toPosixLines,

@@ -4,7 +4,7 @@ import type { JobOutcome } from '../../../protocol/account/entries.js';
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import {
   getToolOrDataRequirementKey,
-  OVERSIZED_TREE_DIGEST_PREFIX,
+  OVERSIZED_FOLDER_DIGEST_PREFIX,
   type RequiredDataTableRow,
 } from '../../../protocol/account/needs.js';
 import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
@@ -12,12 +12,12 @@ import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.j
 import { findJobsByTool } from '../../data/datasets/job-queries.js';
 import { areAllJobOutputsUndeleted, computeInputsDigest, hasIdenticalInputs } from '../../data/datasets/same-inputs.js';
 import type { Tool } from '../../toolbox/tool.js';
-import { toolDigest } from '../../toolbox/tool-digest.js';
+import { computeNodeSpecificToolDigest } from '../../toolbox/tool-digest.js';
 import type { JobSubmission } from '../job.js';
 
 /** The digests that a run records when its command is rendered, for the cache to compare. */
 export function computeJobCacheDigests(view: AccountView, tool: Tool, params: JsonObject): JobOutcome['digests'] {
-  return { tool: toolDigest(tool), inputs: computeInputsDigest(view, params) };
+  return { tool: computeNodeSpecificToolDigest(tool), inputs: computeInputsDigest(view, params) };
 }
 
 /**
@@ -29,7 +29,7 @@ export async function applyJobCache(
   submissions: readonly JobSubmission[],
   tool?: Tool,
 ): Promise<JobSubmission[]> {
-  const digest = tool && toolDigest(tool);
+  const digest = tool && computeNodeSpecificToolDigest(tool);
   const isReusable = (job: JobRecord) =>
     job.outcome?.state === 'ok' &&
     !job.outcome.found &&
@@ -80,5 +80,5 @@ function isSameData(earlier: readonly RequiredDataTableRow[] = [], now: readonly
       .map((one) => getToolOrDataRequirementKey({ kind: 'reference', ...one }))
       .sort()
       .join();
-  return text(earlier) === text(now) && !now.some(({ digest }) => digest?.startsWith(OVERSIZED_TREE_DIGEST_PREFIX));
+  return text(earlier) === text(now) && !now.some(({ digest }) => digest?.startsWith(OVERSIZED_FOLDER_DIGEST_PREFIX));
 }

@@ -10,7 +10,7 @@ import { getRequiredRoles } from '../../data/sharing/restrictions.js';
 type Inputs = { [name: string]: readonly { kind: 'dataset' | 'collection'; id: string }[] };
 
 /** Adds access restrictions to the drafts that create datasets. Existing datasets retain their settings. */
-export function addInheritedAccess(view: AccountView, drafts: readonly DraftLogEntry[]): DraftLogEntry[] {
+export function addInheritedDatasetPermissions(view: AccountView, drafts: readonly DraftLogEntry[]): DraftLogEntry[] {
   const submitted = new Map<unknown, Inputs>();
   for (const { type, payload } of drafts) {
     if (type === 'job.submitted') submitted.set(payload.id, (payload.inputs ?? {}) as unknown as Inputs);

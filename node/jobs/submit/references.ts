@@ -10,7 +10,7 @@ import {
   getSelectedTableRows,
   getTableRowId,
   hasTemplateTableLookups,
-  predictTemplateTableRows,
+  predictTableRowsReadByTemplates,
   usesDataTables,
 } from '../../toolbox/data-tables/used-lines.js';
 import { getEffectiveGenomeBuild } from '../../toolbox/dataset-attributes.js';
@@ -25,9 +25,9 @@ import type {
 import { jobErrors } from '../errors.js';
 import { findReferenceFiles } from '../isolation/reference-files.js';
 import type { JobSubmission } from '../job.js';
-import { createToolContext, type ToolParameterContextDeps } from './tool-context.js';
+import { createToolParameterDataLookup, type ToolParameterDataLookupDeps } from './tool-context.js';
 
-export interface ReferenceDataPinningDeps extends ToolParameterContextDeps {
+export interface ReferenceDataPinningDeps extends ToolParameterDataLookupDeps {
   toolbox: Pick<Toolbox, 'tool'> & Partial<Pick<Toolbox, 'prepare'>>;
   capabilities?: ToolAndReferenceDataChecker | undefined;
 }
@@ -71,7 +71,7 @@ export async function pinReferenceData(
     const tool = capabilities && toolbox.tool(submission.tool, submission.toolVersion);
     if (!capabilities || !tool || submission.known || submission.references || !usesDataTables(tool)) continue;
     if (slices.isDue()) await slices.pause();
-    context ??= createToolContext(view, submission.history, deps);
+    context ??= createToolParameterDataLookup(view, submission.history, deps);
     const lines = linesOfJob(deps, tool, submission, context);
     if (lines.length > REQUIRED_DATA_TABLE_ROWS_MAX)
       throw jobErrors('too-many-references', { count: lines.length, max: REQUIRED_DATA_TABLE_ROWS_MAX });
@@ -92,7 +92,7 @@ function linesOfJob(
   const chosen = getSelectedTableRows(tool, job.state, tables);
   if (!hasTemplateTableLookups(tool)) return chosen;
   const builds = resolveJobDatasets(job, context).map(getEffectiveGenomeBuild);
-  const likely = [...chosen, ...predictTemplateTableRows(tool, job.state, builds, tables)];
+  const likely = [...chosen, ...predictTableRowsReadByTemplates(tool, job.state, builds, tables)];
   // A trial rendering also finds rows whose key the template computes.
   const recorded = trackDataTableAccess(tables);
   const files = { inputPath: () => '/job/input', outputPath: () => '/job/output', workFolder: '/job', now: 0 };

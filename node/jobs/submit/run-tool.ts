@@ -9,7 +9,7 @@ import type { JobService, SubmittedJob } from '../job.js';
 import type { JobEmailNotifier } from '../notices.js';
 import { applyJobCache } from './job-cache.js';
 import { pinReferenceData, type ReferenceDataPinningDeps } from './references.js';
-import { createToolContext } from './tool-context.js';
+import { createToolParameterDataLookup } from './tool-context.js';
 import { planToolRunAsync } from './tool-run.js';
 
 export interface ToolRunResult {
@@ -48,7 +48,12 @@ export async function submitToolRun(
   request: ToolRunRequest,
 ): Promise<ToolRunResult | { errors: Record<string, string> }> {
   const { history, tool, inputs } = request;
-  const plan = await planToolRunAsync(deps.toolbox, tool, inputs, createToolContext(caller.view, history, deps));
+  const plan = await planToolRunAsync(
+    deps.toolbox,
+    tool,
+    inputs,
+    createToolParameterDataLookup(caller.view, history, deps),
+  );
   if ('errors' in plan) return plan;
   if (plan.submissions.length === 0) {
     const made: Record<string, string> = {};

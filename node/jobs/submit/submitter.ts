@@ -16,7 +16,7 @@ import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import type { DataManagers } from '../data-managers/data-managers.js';
 import type { JobTracker } from '../dispatch/tracker.js';
 import { jobErrors } from '../errors.js';
-import { getJobOutcomeRankingEpoch, tagJobsWithTemporaryHome } from '../handover/failover-jobs.js';
+import { getEpochForRankingJobOutcomes, tagJobsWithTemporaryHome } from '../handover/failover-jobs.js';
 import type {
   ImplicitCollection,
   JobSubmission,
@@ -28,7 +28,7 @@ import type {
 import type { JobQueue, JobQueueRecord } from '../queue/queue.js';
 import type { TrackedJob } from '../tracked.js';
 import type { DatatypeConversionDeps } from './conversions.js';
-import { addInheritedAccess } from './new-access.js';
+import { addInheritedDatasetPermissions } from './new-access.js';
 import { writeInPipelinedBatches } from './overlapping-batches.js';
 import { pinReferenceData, pinToolCode, type ReferenceDataPinningDeps } from './references.js';
 import { assertSubmissionsRunnable } from './refusals.js';
@@ -236,7 +236,7 @@ export class JobSubmitter {
     const notes: JobQueueRecord[] = [];
     const planned: JobSubmissionLogDrafts[] = [];
     const build = (before: AccountView) => {
-      const epoch = getJobOutcomeRankingEpoch(this.deps.leases.current(account)) ?? 0;
+      const epoch = getEpochForRankingJobOutcomes(this.deps.leases.current(account)) ?? 0;
       const hids = new Map<string, number>();
       const now = this.deps.clock.now();
       for (const { plan, history, job: given, fetch, known, isWhole } of wanted) {
@@ -262,7 +262,7 @@ export class JobSubmitter {
           ...(request ? { request } : {}),
         });
       }
-      const drafts = addInheritedAccess(
+      const drafts = addInheritedDatasetPermissions(
         before,
         planned.flatMap(({ drafts }) => tagJobsWithTemporaryHome(this.deps.leases.current(account), drafts)),
       );

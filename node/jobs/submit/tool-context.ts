@@ -27,13 +27,13 @@ import { detectCompression } from '../../formats/datatypes/prefix.js';
 import type { DataTable, DataTables } from '../../toolbox/data-tables/data-tables.js';
 import { isSampleSheetType, sampleSheetToListType } from '../../toolbox/parameters/collection-type.js';
 import type {
-  ToolDataset,
   ToolInputCollection,
   ToolInputCollectionElement,
+  ToolInputDataset,
   ToolParameterDataLookup,
 } from '../../toolbox/tool.js';
 
-export interface ToolParameterContextDeps {
+export interface ToolParameterDataLookupDeps {
   blobs: Pick<BlobStore, 'path'>;
   tables: Pick<DataTables, 'table'> & Partial<Pick<DataTables, 'file'>>;
   /** Indexed listing of history contents. Without it, building a form's options scans the whole history. */
@@ -54,7 +54,7 @@ const LINES_BYTES_MAX = 1024 * 1024;
 const LINES_MAX = 50_000;
 
 /** Preloads the records that a tool form offers, in batches that yield. Await it before building the form. */
-export async function preloadFormOptions(
+export async function preloadToolFormDataOptions(
   view: AccountView,
   history: HistoryRecord,
   deps: {
@@ -76,13 +76,13 @@ function isOffered({ deleted, visible }: CollectionRecord): boolean {
   return !deleted && visible !== false;
 }
 
-export function createToolContext(
+export function createToolParameterDataLookup(
   view: AccountView,
   historyId: string,
-  deps: ToolParameterContextDeps,
+  deps: ToolParameterDataLookupDeps,
 ): ToolParameterDataLookup {
   const { blobs, tables } = deps;
-  const describe = (record: DatasetRecord): ToolDataset => ({
+  const describe = (record: DatasetRecord): ToolInputDataset => ({
     record,
     content: getDatasetContent(view, record),
     hid: getHistoryItemNumber(record),
@@ -201,7 +201,7 @@ export function createToolContext(
  * Returns the context as if no dataset had finished. Validation errors that disappear with it are caused by content.
  */
 export function withDatasetsTreatedAsUnfinished(context: ToolParameterDataLookup): ToolParameterDataLookup {
-  const unfinished = (dataset: ToolDataset) => ({ ...dataset, content: undefined });
+  const unfinished = (dataset: ToolInputDataset) => ({ ...dataset, content: undefined });
   return {
     ...context,
     lines: () => undefined,
@@ -222,7 +222,7 @@ export function withDatasetsTreatedAsUnfinished(context: ToolParameterDataLookup
 }
 
 /** Caches table lookups, so that each table's files are checked once per request instead of once per job. */
-function cacheTables(tables: ToolParameterContextDeps['tables']): ToolParameterContextDeps['tables'] {
+function cacheTables(tables: ToolParameterDataLookupDeps['tables']): ToolParameterDataLookupDeps['tables'] {
   const cache = new Map<string, DataTable | undefined>();
   return {
     table(name) {

@@ -4,13 +4,13 @@
  */
 import type { Datatypes } from '../../formats/datatypes/datatypes.js';
 import { stripCompressionSuffix } from '../../formats/datatypes/inspect.js';
-import type { FilePrefix } from '../../formats/datatypes/prefix.js';
-import { classifyServerResponse } from '../../formats/datatypes/server-responses.js';
+import type { LeadingFileBytes } from '../../formats/datatypes/prefix.js';
+import { classifyHtmlOrXmlResponse } from '../../formats/datatypes/server-responses.js';
 import { SniffedFileSample } from '../../formats/datatypes/sniffing/sample.js';
 import { sniffSample } from '../../formats/datatypes/sniffing/sniff-sample.js';
 import { decodeText, detectTextEncoding } from '../../formats/datatypes/text-encoding.js';
 import { isAutoDetectExtension } from '../outputs/collect.js';
-import type { UploadFileRunSpec } from '../run-spec.js';
+import type { UploadJobFileSpec } from '../run-spec.js';
 
 /** Datatypes for which an HTML page or XML response may be the intended content. */
 const TAKES_ANY_TEXT = /^(?:txt|html|markdown|xml|svg)$/;
@@ -29,8 +29,8 @@ export function isTextType(deps: { datatypes: Pick<Datatypes, 'get'> }, extensio
  */
 export function checkDeclaredDatatype(
   deps: { datatypes: Pick<Datatypes, 'get'> },
-  { name, output: { extension } }: UploadFileRunSpec,
-  head: FilePrefix,
+  { name, output: { extension } }: UploadJobFileSpec,
+  head: LeadingFileBytes,
 ): string[] {
   const base = stripCompressionSuffix(extension);
   const isText = isTextType(deps, base);
@@ -52,7 +52,7 @@ export function checkDeclaredDatatype(
     );
   }
   if (!TAKES_ANY_TEXT.test(base) && detectTextEncoding(head.bytes) !== undefined) {
-    const answer = classifyServerResponse(decodeText(head.bytes));
+    const answer = classifyHtmlOrXmlResponse(decodeText(head.bytes));
     const kinds = [base, ...type.parents];
     const isPage = answer === 'page' && !kinds.includes('html');
     if (isPage || answer === 'error' || (answer === 'xml' && NEVER_XML.some((kind) => kinds.includes(kind)))) {
@@ -67,14 +67,14 @@ export function checkDeclaredDatatype(
 }
 
 /** Whether a file is certainly binary. Tolerates the control characters and stray NULs that some programs write. */
-function isBinary(head: FilePrefix): boolean {
+function isBinary(head: LeadingFileBytes): boolean {
   if (head.bytes.toString('latin1', 0, 5) === '%PDF-') return true;
   if (detectTextEncoding(head.bytes) !== undefined || warnAboutNulCharacters(head).length > 0) return false;
   return new SniffedFileSample({ ...head, size: head.bytes.length }).isBinary;
 }
 
 /** Warns about stray NUL characters in a text file, which make tools treat it as binary. */
-export function warnAboutNulCharacters({ bytes }: FilePrefix): string[] {
+export function warnAboutNulCharacters({ bytes }: LeadingFileBytes): string[] {
   const at = bytes.indexOf(0);
   if (at < 0 || detectTextEncoding(Buffer.from(bytes.filter((byte) => byte !== 0))) === undefined) return [];
   const nuls = bytes.reduce((count, byte) => (byte === 0 ? count + 1 : count), 0);

@@ -6,15 +6,15 @@ import { rm, symlink } from 'node:fs/promises';
 import { getJsonByteLength } from '../../data/datasets/outcome-size.js';
 import { type FileSource, formatFileSourceUri } from '../../data/file-sources/file-sources.js';
 import { getSizeAndMtime, parseLinkableUri } from '../../data/file-sources/linked-files.js';
-import { openInFolder } from '../../data/file-sources/source-folder.js';
+import { openFileInFolderSource } from '../../data/file-sources/source-folder.js';
 import { computeFileChecksum } from '../../formats/archives/archive.js';
 import type { Datatypes, FileInspectionLimits } from '../../formats/datatypes/datatypes.js';
-import { detectCompression, readDecompressedPrefix, readPrefix } from '../../formats/datatypes/prefix.js';
+import { detectCompression, readDecompressedPrefix, readLeadingFileBytes } from '../../formats/datatypes/prefix.js';
 import { detectTextEncoding } from '../../formats/datatypes/text-encoding.js';
 import { fileSourceErrors } from '../../remote/errors.js';
 import type { FileHash } from '../job.js';
 import { inspectOutput } from '../outputs/collect.js';
-import type { JobRunOutputResult, UploadFileRunSpec } from '../run-spec.js';
+import type { JobRunOutputResult, UploadJobFileSpec } from '../run-spec.js';
 import { checkDeclaredDatatype, isTextType } from './datatype-check.js';
 
 /** Maximum size of a link's URI, so that an outcome with many links fits in one log entry. */
@@ -22,7 +22,7 @@ const LINK_BYTES_MAX = 1024;
 const PROBE_BYTES = 64 * 1024;
 const LIMITS: FileInspectionLimits = { countedBytesMax: 1024 ** 3, decompressedBytesMax: 1024 ** 3 };
 
-export interface LinkedUploadDeps {
+export interface LinkFileAsDatasetDeps {
   datatypes: Datatypes;
   /** Creates the output's index file, if its datatype has one. */
   indexed: (result: JobRunOutputResult) => Promise<JobRunOutputResult>;
@@ -32,9 +32,9 @@ export interface LinkedUploadDeps {
  * Inspects a file and returns a result that links to it.
  * @throws A file source error, or a user-facing `Error`
  */
-export async function linkUploadItem(
-  deps: LinkedUploadDeps,
-  item: UploadFileRunSpec,
+export async function linkFileAsDataset(
+  deps: LinkFileAsDatasetDeps,
+  item: UploadJobFileSpec,
   sources: readonly FileSource[],
 ): Promise<JobRunOutputResult> {
   const { output, link, remote } = item;
@@ -43,7 +43,7 @@ export async function linkUploadItem(
   const uri = formatFileSourceUri(place.source, place.path);
   if (getJsonByteLength(uri) > LINK_BYTES_MAX)
     throw fileSourceErrors('not-linked', { uri, reason: 'its path is too long' });
-  const { file, stat, real } = await openInFolder(place);
+  const { file, stat, real } = await openFileInFolderSource(place);
   await file.close();
   try {
     await rm(output.file, { force: true });
@@ -70,9 +70,9 @@ export async function checkHashes(file: string, hashes: readonly FileHash[] = []
 }
 
 /** Returns warnings about problems that copying the file would have fixed, such as its encoding or line endings. */
-async function findWarnings(deps: LinkedUploadDeps, item: UploadFileRunSpec): Promise<string[]> {
+async function findWarnings(deps: LinkFileAsDatasetDeps, item: UploadJobFileSpec): Promise<string[]> {
   const { file, extension } = item.output;
-  const plain = await readPrefix(file, PROBE_BYTES);
+  const plain = await readLeadingFileBytes(file, PROBE_BYTES);
   const compression = detectCompression(plain.bytes);
   const head =
     compression && compression !== 'xz' ? await readDecompressedPrefix(file, compression, PROBE_BYTES) : plain;

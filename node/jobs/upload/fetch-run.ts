@@ -9,7 +9,7 @@ import { mkdir, rm, writeFile } from 'node:fs/promises';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { formatGalaxySize } from '../../../protocol/runtime/text/amounts.js';
 import { findCollectionTypeMismatch } from '../../data/collections/new-collection.js';
-import { BASE64_URL_SCHEME } from '../../data/datasets/origin-uri.js';
+import { INLINE_BASE64_URL_SCHEME } from '../../data/datasets/origin-uri.js';
 import { isFileSourceUri, parseFileSourceUri } from '../../data/file-sources/file-sources.js';
 import { readFromFileSource } from '../../data/file-sources/sources.js';
 import {
@@ -28,7 +28,7 @@ import {
 } from '../../remote/download.js';
 import { getFreeDiskBytes, InsufficientSpaceError, isOutOfSpaceError, writeWithSpaceCheck } from '../disk-space.js';
 import type { UploadArchiveExtractionOptions } from '../job.js';
-import { describeOutputError, failedOutputResult, isAutoDetectExtension } from '../outputs/collect.js';
+import { describeJobOutputError, failedOutputResult, isAutoDetectExtension } from '../outputs/collect.js';
 import { DISCOVERED_DATASETS_MAX } from '../outputs/discovered-list.js';
 import {
   getJobRunFolderPaths,
@@ -36,11 +36,11 @@ import {
   type JobRunResult,
   type JobRunSpec,
   type JobRunWorkload,
-  type UploadFileRunSpec,
+  type UploadJobFileSpec,
 } from '../run-spec.js';
-import { buildDeferredOutput, getUploadOrigin } from '../submit/deferred.js';
+import { buildDeferredOutput, getUploadSourceAndHashes } from '../submit/deferred.js';
 import { convertUploadedFile } from './fetch.js';
-import { checkHashes, linkUploadItem } from './fetch-link.js';
+import { checkHashes, linkFileAsDataset } from './fetch-link.js';
 import type { UploadSizeOptions } from './unpack-upload.js';
 
 export interface UploadJobDeps extends Pick<DownloadDeps, 'resolve' | 'pauses'> {
@@ -73,7 +73,7 @@ export function runUploadJob(
 
 class UploadRun {
   private readonly outputs: JobRunOutputResult[] = [];
-  private readonly found: { item: UploadFileRunSpec; result: JobRunOutputResult & { file: string } }[] = [];
+  private readonly found: { item: UploadJobFileSpec; result: JobRunOutputResult & { file: string } }[] = [];
   /** Error messages by collection name. */
   private readonly problems = new Map<string, string[]>();
   private readonly limits: UploadSizeOptions;
@@ -121,25 +121,25 @@ class UploadRun {
     };
   }
 
-  private async processItem(item: UploadFileRunSpec, index: number): Promise<void> {
+  private async processItem(item: UploadJobFileSpec, index: number): Promise<void> {
     this.signal.throwIfAborted();
     const fetched = [item.remote && item.source, ...(item.extra ?? []).map(({ remote, file }) => remote && file)];
     const unpacked = `${getJobRunFolderPaths(this.spec.folder).temporary}/archive-${index}`;
     try {
       if (item.isDeferred) return await this.recordResult(item, buildDeferredOutput(item, typeByName(this.deps, item)));
       if (item.link) {
-        const linked = await linkUploadItem(this.deps, item, this.spec.limits.fileSources ?? []);
-        return await this.recordResult(item, { ...linked, ...getUploadOrigin(item) });
+        const linked = await linkFileAsDataset(this.deps, item, this.spec.limits.fileSources ?? []);
+        return await this.recordResult(item, { ...linked, ...getUploadSourceAndHashes(item) });
       }
       const serverName = await this.downloadItem(item, index);
       const naming = item.takesServerName && serverName !== undefined ? { label: serverName } : {};
       const whole = await this.withExtra(item, `${unpacked}-extra`);
-      if (item.archive === undefined) await this.convertItem(whole, { ...getUploadOrigin(item), ...naming });
+      if (item.archive === undefined) await this.convertItem(whole, { ...getUploadSourceAndHashes(item), ...naming });
       else for (const one of await this.extractItems(item, unpacked)) await this.convertItem(one);
     } catch (error) {
       this.signal.throwIfAborted();
       if (isOutOfSpaceError(error)) throw error;
-      await this.recordResult(item, failedOutputResult(item.output, describeOutputError(error)));
+      await this.recordResult(item, failedOutputResult(item.output, describeJobOutputError(error)));
     } finally {
       for (const file of fetched) if (file !== undefined) await rm(file, { force: true });
       for (const one of [unpacked, `${unpacked}-extra`]) await rm(one, { recursive: true, force: true });
@@ -147,7 +147,7 @@ class UploadRun {
   }
 
   private async convertItem(
-    item: UploadFileRunSpec,
+    item: UploadJobFileSpec,
     origin: Pick<JobRunOutputResult, 'origin' | 'label'> = {},
   ): Promise<void> {
     this.signal.throwIfAborted();
@@ -155,7 +155,7 @@ class UploadRun {
     await this.recordResult(item, converted.state === 'error' ? converted : { ...converted, ...origin });
   }
 
-  private async recordResult(item: UploadFileRunSpec, result: JobRunOutputResult): Promise<void> {
+  private async recordResult(item: UploadJobFileSpec, result: JobRunOutputResult): Promise<void> {
     const { place } = item;
     if (place === undefined) {
       this.outputs.push(result);
@@ -174,7 +174,7 @@ class UploadRun {
   }
 
   /** Downloads the item's files and checks its hashes. Returns the file name that the server suggests. */
-  private async downloadItem(item: UploadFileRunSpec, index: number): Promise<string | undefined> {
+  private async downloadItem(item: UploadJobFileSpec, index: number): Promise<string | undefined> {
     const of = this.work.items.length > 1 ? `${index + 1} of ${this.work.items.length}, ` : '';
     let serverName: string | undefined;
     if (item.remote) {
@@ -197,8 +197,8 @@ class UploadRun {
     shown: string,
     more: Pick<DownloadOptions, 'keepsGzip' | 'onName'> = {},
   ): Promise<void> {
-    if (remote.url.startsWith(BASE64_URL_SCHEME))
-      return writeFile(target, Buffer.from(remote.url.slice(BASE64_URL_SCHEME.length), 'base64'));
+    if (remote.url.startsWith(INLINE_BASE64_URL_SCHEME))
+      return writeFile(target, Buffer.from(remote.url.slice(INLINE_BASE64_URL_SCHEME.length), 'base64'));
     const { privateHosts = [], fileSources = [] } = this.spec.limits;
     const { bytesMax, minFreeBytes = 0 } = this.limits;
     const onProgress = (arrived: number, size: number | undefined) => {
@@ -234,9 +234,9 @@ class UploadRun {
   }
 
   /** Returns the item with its archives of extra files replaced by their extracted contents. */
-  private async withExtra(item: UploadFileRunSpec, folder: string): Promise<UploadFileRunSpec> {
+  private async withExtra(item: UploadJobFileSpec, folder: string): Promise<UploadJobFileSpec> {
     if (!item.extra?.some(({ archive }) => archive !== undefined)) return item;
-    const extra: NonNullable<UploadFileRunSpec['extra']> = [];
+    const extra: NonNullable<UploadJobFileSpec['extra']> = [];
     for (const [index, one] of item.extra.entries()) {
       const files = one.archive && (await this.filesIn(one.file, one.archive, `${folder}/${index}`));
       const prefix = one.path === '' ? '' : `${one.path}/`;
@@ -270,7 +270,7 @@ class UploadRun {
   }
 
   /** Extracts an archive and returns one upload item per file. */
-  private async extractItems(item: UploadFileRunSpec, folder: string): Promise<UploadFileRunSpec[]> {
+  private async extractItems(item: UploadJobFileSpec, folder: string): Promise<UploadJobFileSpec[]> {
     const { archive, place, remote: _, extra: __, hashes: ___, ...rest } = item;
     const files = archive ? await this.filesIn(item.source, archive, folder) : [];
     return files.map(({ path, file }, number) => {
@@ -289,7 +289,7 @@ class UploadRun {
 }
 
 /** Returns the chosen datatype or, failing that, the longest suffix of the file name that is a known datatype. */
-function typeByName({ datatypes }: Pick<UploadJobDeps, 'datatypes'>, { name, output }: UploadFileRunSpec): string {
+function typeByName({ datatypes }: Pick<UploadJobDeps, 'datatypes'>, { name, output }: UploadJobFileSpec): string {
   if (!isAutoDetectExtension(output.extension)) return output.extension;
   const parts = name.toLowerCase().split('.').slice(1);
   const endings = parts.map((_, index) => parts.slice(index).join('.'));
@@ -311,7 +311,7 @@ async function* atMost(
 }
 
 function asFound(
-  { place, name, createdFrom, tags = [], genomeBuild }: UploadFileRunSpec,
+  { place, name, createdFrom, tags = [], genomeBuild }: UploadJobFileSpec,
   result: JobRunOutputResult & { file: string },
 ) {
   return {

@@ -1,6 +1,6 @@
 /** Builds the description of an upload that a handler receives: each file's source and its target output. */
 import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
-import type { getJobRunFolderPaths, JobRunWorkload, UploadFileRunSpec } from '../run-spec.js';
+import type { getJobRunFolderPaths, JobRunWorkload, UploadJobFileSpec } from '../run-spec.js';
 import type { SpooledUploadItem } from '../submit/spool.js';
 import { uploadOutputName } from '../submit/submission.js';
 
@@ -10,7 +10,7 @@ export function buildUploadWorkload(
   paths: ReturnType<typeof getJobRunFolderPaths>,
   outputFile: (name: string) => string,
 ): JobRunWorkload {
-  const items = files.map((file, index): UploadFileRunSpec => {
+  const items = files.map((file, index): UploadJobFileSpec => {
     const { name, toPosixLines, spaceToTab, autoDecompress, extension, genomeBuild, tags } = file;
     const output = uploadOutputName(index);
     const isDeclared = job.outputs[output] !== undefined;

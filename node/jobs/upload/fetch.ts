@@ -11,7 +11,7 @@ import { pipeline } from 'node:stream/promises';
 import { assertNotTruncated, hasBgzfEndMarker, isBgzf } from '../../formats/archives/decompress.js';
 import type { Datatypes, FileInspectionLimits } from '../../formats/datatypes/datatypes.js';
 import { stripCompressionSuffix } from '../../formats/datatypes/inspect.js';
-import { type FilePrefix, readDecompressedPrefix, readPrefix } from '../../formats/datatypes/prefix.js';
+import { type LeadingFileBytes, readDecompressedPrefix, readLeadingFileBytes } from '../../formats/datatypes/prefix.js';
 import {
   type DetectedTextEncoding,
   DOS_EOF_BYTE,
@@ -26,20 +26,20 @@ import {
 } from '../../formats/datatypes/upload-warnings.js';
 import { isOutOfSpaceError, writeWithSpaceCheck } from '../disk-space.js';
 import {
-  describeOutputError,
+  describeJobOutputError,
   extraFilesFolder,
   failedOutputResult,
   inspectOutput,
   isAutoDetectExtension,
 } from '../outputs/collect.js';
 import { isSafeRelativePath } from '../outputs/work-files.js';
-import type { JobRunOutputResult, UploadFileRunSpec } from '../run-spec.js';
+import type { JobRunOutputResult, UploadJobFileSpec } from '../run-spec.js';
 import { checkDeclaredDatatype, isTextType, warnAboutNulCharacters } from './datatype-check.js';
 import {
-  LineNormalizer,
+  type LineEndingAndEncodingScan,
+  LineEndingAndSpaceNormalizer,
   lastLines,
   scanLineEndingsAndEncoding,
-  type TextFormatScanResult,
   TextTailBuffer,
 } from './text-lines.js';
 import { removeUnpackedUploadFiles, type UploadSizeOptions, unpackUpload } from './unpack-upload.js';
@@ -54,7 +54,7 @@ const READ_RATIO = 50;
 /** Converts one uploaded file. A problem with the file becomes a failed output, but a full disk or an abort throws. */
 export async function convertUploadedFile(
   deps: { datatypes: Datatypes },
-  item: UploadFileRunSpec,
+  item: UploadJobFileSpec,
   options: UploadSizeOptions,
 ): Promise<JobRunOutputResult> {
   try {
@@ -71,7 +71,10 @@ export async function convertUploadedFile(
     const isGone = (error as NodeJS.ErrnoException).code === 'ENOENT';
     return failedOutputResult(
       item.output,
-      infoText(item, isGone ? ['The uploaded file no longer exists. Upload it again.'] : [describeOutputError(error)]),
+      infoText(
+        item,
+        isGone ? ['The uploaded file no longer exists. Upload it again.'] : [describeJobOutputError(error)],
+      ),
     );
   } finally {
     await removeUnpackedUploadFiles(item.output.file);
@@ -80,7 +83,7 @@ export async function convertUploadedFile(
 
 async function convert(
   deps: { datatypes: Datatypes },
-  item: UploadFileRunSpec,
+  item: UploadJobFileSpec,
   options: UploadSizeOptions,
 ): Promise<JobRunOutputResult> {
   const { output } = item;
@@ -93,7 +96,9 @@ async function convert(
     return inspectOutput(deps, output, infoText(item, []));
   }
   const { file, packing, notes } = await unpackUpload(deps, item, options);
-  const head = packing ? await readDecompressedPrefix(file, packing, PROBE_BYTES) : await readPrefix(file, PROBE_BYTES);
+  const head = packing
+    ? await readDecompressedPrefix(file, packing, PROBE_BYTES)
+    : await readLeadingFileBytes(file, PROBE_BYTES);
   if (head !== undefined) notes.push(...checkDeclaredDatatype(deps, item, head));
   if (packing === undefined) notes.push(...(await writeUncompressed(deps, item, file, options)));
   else await linkOrCopy(file, output.file);
@@ -114,7 +119,7 @@ async function convert(
 async function linkExtraFiles({
   output,
   extra = [],
-}: UploadFileRunSpec): Promise<NonNullable<JobRunOutputResult['extra']>> {
+}: UploadJobFileSpec): Promise<NonNullable<JobRunOutputResult['extra']>> {
   const linked: { path: string; file: string }[] = [];
   for (const { path, file: source } of extra) {
     if (!isSafeRelativePath(path))
@@ -128,20 +133,20 @@ async function linkExtraFiles({
 }
 
 /** Joins the user's own info text and the upload's warnings. */
-function infoText({ info }: Pick<UploadFileRunSpec, 'info'>, notes: readonly string[]): string {
+function infoText({ info }: Pick<UploadJobFileSpec, 'info'>, notes: readonly string[]): string {
   return [info ?? '', ...notes].filter((line) => line !== '').join('\n');
 }
 
 /** Writes an uncompressed file to its output, converting text as requested. Returns warnings for the user. */
 async function writeUncompressed(
   deps: { datatypes: Datatypes },
-  item: UploadFileRunSpec,
+  item: UploadJobFileSpec,
   file: string,
   options: UploadSizeOptions,
 ): Promise<string[]> {
   const { output, toPosixLines, spaceToTab } = item;
   const isAuto = isAutoDetectExtension(output.extension);
-  const probe = await readPrefix(file, PROBE_BYTES);
+  const probe = await readLeadingFileBytes(file, PROBE_BYTES);
   const form = detectTextEncoding(probe.bytes);
   const notes: string[] = [];
   if (form === undefined) {
@@ -159,7 +164,7 @@ async function writeUncompressed(
   }
   const { size } = await stat(file);
   const end = !isWide && (await lastByte(file)) === DOS_EOF_BYTE ? size - 1 : size;
-  const scan: TextFormatScanResult = isWide
+  const scan: LineEndingAndEncodingScan = isWide
     ? { hasOtherLineEnds: true, isOpen: false }
     : await scanLineEndingsAndEncoding(file, form.markBytes, end);
   const isOther = scan.hasOtherLineEnds || form.markBytes > 0 || end < size;
@@ -167,13 +172,13 @@ async function writeUncompressed(
     const bytes = createReadStream(file, { end: Math.max(0, end - 1), highWaterMark: 256 * 1024 });
     await pipeline(
       toPosixLines ? transcodeToUtf8(bytes, form) : bytes,
-      new LineNormalizer({ posix: toPosixLines, tabs: spaceToTab }),
+      new LineEndingAndSpaceNormalizer({ posix: toPosixLines, tabs: spaceToTab }),
       (lines) => writeWithSpaceCheck(lines, output.file, options),
       { signal: options.signal },
     );
   } else await linkOrCopy(file, output.file);
   notes.push(...encodingNotes(form, toPosixLines, scan));
-  const written = await readPrefix(output.file);
+  const written = await readLeadingFileBytes(output.file);
   const sniffed = await deps.datatypes.sniff(output.file);
   const extension = isAuto ? sniffed : output.extension;
   const lines = lastLines(await endBytes(output.file, PROBE_BYTES), PROBE_BYTES);
@@ -191,7 +196,7 @@ const FORMATS = [
 
 interface TextSample {
   /** The beginning of the text. */
-  head: FilePrefix;
+  head: LeadingFileBytes;
   extension: string;
   /** The last lines of the text, if they were read. */
   end: string | undefined;
@@ -202,7 +207,7 @@ interface TextSample {
 /** Returns warnings about unexpected content in a text file, compressed or not. */
 function textNotes(
   deps: { datatypes: Datatypes },
-  { name }: UploadFileRunSpec,
+  { name }: UploadJobFileSpec,
   { head, end, isOpen, ...seen }: TextSample,
 ) {
   const text = decodeText(head.bytes);
@@ -220,9 +225,9 @@ function textNotes(
 /** Returns warnings for a file that stays compressed, including problems that conversion would otherwise have fixed. */
 async function compressedFileWarnings(
   deps: { datatypes: Datatypes },
-  item: UploadFileRunSpec,
+  item: UploadJobFileSpec,
   { extension, metadata }: Pick<JobRunOutputResult, 'extension' | 'metadata'>,
-  head: FilePrefix | undefined,
+  head: LeadingFileBytes | undefined,
   end: TextTailBuffer,
 ): Promise<string[]> {
   const { file } = item.output;

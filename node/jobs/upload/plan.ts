@@ -1,7 +1,7 @@
 /** Checks the planned items of an upload, and decides for each whether it is copied, linked or deferred. */
 import { findCollectionTypeMismatch } from '../../data/collections/new-collection.js';
 import { datasetErrors, uploadErrors } from '../../data/datasets/errors.js';
-import { DATASET_SOURCE_URI_CHARS_MAX, getStorableUri } from '../../data/datasets/origin-uri.js';
+import { DATASET_SOURCE_URI_CHARS_MAX, getUrlIfSafeToStore } from '../../data/datasets/origin-uri.js';
 import { type FileSource, isFileSourceUri, parseFileSourceUri } from '../../data/file-sources/file-sources.js';
 import { parseLinkableUri } from '../../data/file-sources/linked-files.js';
 import type { UploadedFile } from '../../data/uploads/uploads.js';
@@ -9,7 +9,7 @@ import type { Datatypes } from '../../formats/datatypes/datatypes.js';
 import { checkDownloadHost, getBareHostname } from '../../remote/allowed-hosts.js';
 import { fileSourceErrors } from '../../remote/errors.js';
 import { resolveDownloadUrl } from '../../remote/zip-member.js';
-import type { UploadJobItem, UploadSource, UploadTargetCreatedAtJobEnd } from '../job.js';
+import type { DiscoveredUploadDatasetTarget, UploadJobItem, UploadSource } from '../job.js';
 import type { PlannedUploadItem, PlannedUploadSource, PlannedUploadTarget } from './planned-item.js';
 
 export interface UploadPlanDeps {
@@ -83,7 +83,7 @@ function shouldDefer({ isDeferred, source, archive, extra = [] }: PlannedUploadI
   if (!isDeferred || source.kind !== 'url') return false;
   const refuse = (reason: string) => uploadErrors('bad-request', { reason });
   if (archive || extra.length > 0) throw refuse('an archive or a dataset with extra files cannot be deferred');
-  if (source.headers || source.form || getStorableUri(source.url) === undefined) {
+  if (source.headers || source.form || getUrlIfSafeToStore(source.url) === undefined) {
     throw refuse(
       `a deferred URL is stored with the dataset, so it must have no password or headers and at most ${DATASET_SOURCE_URI_CHARS_MAX} characters`,
     );
@@ -116,7 +116,7 @@ function shouldLink(
 function placeOf(
   { around, isNamed, inLibrary: _inLibrary, ...place }: PlannedUploadTarget,
   name: string,
-): UploadTargetCreatedAtJobEnd {
+): DiscoveredUploadDatasetTarget {
   return { ...place, identifiers: isNamed ? [...around, name] : around };
 }
 

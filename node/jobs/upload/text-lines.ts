@@ -7,7 +7,7 @@ import { getCompleteUtf8Length } from '../../formats/datatypes/text-encoding.js'
 const LF = 0x0a;
 const CR = 0x0d;
 
-export interface TextFormatScanResult {
+export interface LineEndingAndEncodingScan {
   /** Whether any line ends with something other than a single LF, or the last line is unterminated. */
   hasOtherLineEnds: boolean;
   /** Whether the last line has no line ending. */
@@ -21,7 +21,7 @@ export async function scanLineEndingsAndEncoding(
   file: string,
   from: number,
   to: number,
-): Promise<TextFormatScanResult> {
+): Promise<LineEndingAndEncodingScan> {
   let hasReturns = false;
   let last = LF;
   let line = 1;
@@ -89,7 +89,7 @@ function firstInvalidLineStart(bytes: Buffer): number {
 }
 
 /** Stream that optionally converts line endings to LF, and runs of blanks to single tabs. */
-export class LineNormalizer extends Transform {
+export class LineEndingAndSpaceNormalizer extends Transform {
   private afterCr = false;
   private inBlank = false;
   private last = 0x0a;

@@ -9,11 +9,11 @@ import { decompressFile, type StreamCompression } from '../../formats/archives/d
 import { readFirstZipFile, summarizeZip } from '../../formats/archives/zip.js';
 import type { Datatypes } from '../../formats/datatypes/datatypes.js';
 import { stripCompressionSuffix } from '../../formats/datatypes/inspect.js';
-import { detectCompression, readPrefix } from '../../formats/datatypes/prefix.js';
+import { detectCompression, readLeadingFileBytes } from '../../formats/datatypes/prefix.js';
 import { isKeptCompressed } from '../../formats/datatypes/sniffing/sniff-sample.js';
 import { type DiskSpaceCheckOptions, writeWithSpaceCheck } from '../disk-space.js';
 import { isAutoDetectExtension } from '../outputs/collect.js';
-import type { UploadFileRunSpec } from '../run-spec.js';
+import type { UploadJobFileSpec } from '../run-spec.js';
 import { isTextType } from './datatype-check.js';
 
 export interface DecompressedUpload {
@@ -61,13 +61,13 @@ const OPEN_DOCUMENT = /^application\/vnd\.oasis\.opendocument\.(spreadsheet|text
  */
 export async function unpackUpload(
   deps: { datatypes: Datatypes },
-  item: UploadFileRunSpec,
+  item: UploadJobFileSpec,
   options: UploadSizeOptions,
 ): Promise<DecompressedUpload> {
   const notes: string[] = [];
   let file = item.source;
   for (let layer = 0; layer < LAYERS_MAX; layer++) {
-    const head = (await readPrefix(file, HEAD_BYTES)).bytes;
+    const head = (await readLeadingFileBytes(file, HEAD_BYTES)).bytes;
     const packing = detectCompression(head);
     const content = isZip(head)
       ? await fromZip(deps, item, file, notes)
@@ -94,7 +94,7 @@ export async function removeUnpackedUploadFiles(output: string): Promise<void> {
 
 async function fromCompressed(
   deps: { datatypes: Datatypes },
-  item: UploadFileRunSpec,
+  item: UploadJobFileSpec,
   file: string,
   packing: StreamCompression,
   notes: string[],
@@ -112,7 +112,7 @@ async function fromCompressed(
 
 async function fromZip(
   deps: { datatypes: Datatypes },
-  item: UploadFileRunSpec,
+  item: UploadJobFileSpec,
   file: string,
   notes: string[],
 ): Promise<AsyncIterable<Buffer> | 'kept'> {
@@ -141,7 +141,7 @@ async function fromZip(
 }
 
 /** Warns if an uncompressed file has a compressed datatype. Many programs accept that; others fail with gzip errors. */
-function misnamedNotes({ output: { extension } }: UploadFileRunSpec): string[] {
+function misnamedNotes({ output: { extension } }: UploadJobFileSpec): string[] {
   return /.\.(?:gz|bz2)$/.test(extension)
     ? [
         `The file is not compressed, although its datatype (${extension}) is a compressed format. It was stored unchanged.`,
@@ -151,7 +151,7 @@ function misnamedNotes({ output: { extension } }: UploadFileRunSpec): string[] {
 
 function archiveNotes(
   deps: { datatypes: Datatypes },
-  { name, output: { extension } }: UploadFileRunSpec,
+  { name, output: { extension } }: UploadJobFileSpec,
   head: Buffer,
 ): string[] {
   const archive = ARCHIVES.find(([, offset, mark]) => head.toString('latin1', offset, offset + mark.length) === mark);

@@ -4,9 +4,9 @@
  * 1. Notify the coordinator.
  * 2. Hand over the accounts of active users.
  * 3. Flush logs and files to peers, while briefly waiting for those users' jobs, which otherwise outlive the node. All
- * steps must fit in `AWAY_COMMAND_TIMEOUT_MS`, because a supervisor is waiting. Remaining data stays on this disk and
- * is reported. If the coordinator is unreachable or too old, no account moves, and the node only flushes its data and
- * stops.
+ * steps must fit in `TEMPORARY_SHUTDOWN_TIMEOUT_MS`, because a supervisor is waiting. Remaining data stays on this disk
+ * and is reported. If the coordinator is unreachable or too old, no account moves, and the node only flushes its data
+ * and stops.
  */
 
 import { ABSENCE_ACCOUNT_HANDOVER_TIMEOUT_MS } from '../../../protocol/calls/handover.js';
@@ -24,14 +24,14 @@ import {
   reopenAfterFailedHandover,
 } from '../homes/hand-over.js';
 
-export interface UnreplicatedCounts {
+export interface UnreplicatedChangeAndBlobCounts {
   changes: number;
   objects: number;
   bytes: number;
 }
 
 /** Counts of everything that exists only on this node: changes, files, uploads and job outcomes. */
-export interface UnreplicatedWorkCounts extends UnreplicatedCounts {
+export interface UnreplicatedWorkCounts extends UnreplicatedChangeAndBlobCounts {
   /** Number of uploads that a job has accepted but not yet turned into datasets. */
   uploads: number;
   /** Number of uploads, finished or not, that no job has used yet. */
@@ -41,7 +41,7 @@ export interface UnreplicatedWorkCounts extends UnreplicatedCounts {
 }
 
 export function countUnreplicatedWork(deps: {
-  onlyHere: () => UnreplicatedCounts;
+  onlyHere: () => UnreplicatedChangeAndBlobCounts;
   jobs: Pick<DrainJobControl, 'uploadsLeft' | 'undelivered'>;
   uploads: { readonly unused: number };
 }): UnreplicatedWorkCounts {
@@ -49,7 +49,7 @@ export function countUnreplicatedWork(deps: {
   return { ...onlyHere(), uploads: jobs.uploadsLeft, unusedUploads: uploads.unused, outcomes: jobs.undelivered };
 }
 
-export interface TemporaryShutdownDeps extends AccountHandoverDeps {
+export interface TemporaryNodeShutdownDeps extends AccountHandoverDeps {
   uploads: AccountHandoverDeps['uploads'] & { readonly unused: number };
   coordinator: {
     /**
@@ -66,11 +66,15 @@ export interface TemporaryShutdownDeps extends AccountHandoverDeps {
   jobs: Omit<DrainJobControl, 'running' | 'resumeTaking' | 'abandon'> & {
     running(): { account: string; job: string; isUpload: boolean }[];
   };
-  onlyHere: () => UnreplicatedCounts;
+  onlyHere: () => UnreplicatedChangeAndBlobCounts;
   /** Lifts `replication.paused` until the next start. */
   endPause: () => void;
   /** Flushes data to peers, and waits until they have all of it or cannot accept more. */
-  bringAway: (waitMs: number, onLeft: (left: UnreplicatedCounts) => void, signal: AbortSignal) => Promise<unknown>;
+  bringAway: (
+    waitMs: number,
+    onLeft: (left: UnreplicatedChangeAndBlobCounts) => void,
+    signal: AbortSignal,
+  ) => Promise<unknown>;
   clock: Clock;
   logger: Logger;
 }
@@ -108,7 +112,7 @@ interface Deadlines {
 }
 
 /** Time limit of `galaxy-node away`, chosen so that the process exits within two minutes, including the shutdown. */
-export const AWAY_COMMAND_TIMEOUT_MS = 90_000;
+export const TEMPORARY_SHUTDOWN_TIMEOUT_MS = 90_000;
 const NOTIFY_TIMEOUT_MS = 5000;
 const CONCURRENT_HANDOVERS_MAX = 8;
 /** How long to wait for nearly finished jobs, so that their outcomes are reported before the node stops. */
@@ -120,14 +124,14 @@ const JOB_WAIT_MS = 10_000;
 const LINGER_MS = 5000;
 const POLL_MS = 100;
 
-export class TemporaryShutdown {
+export class TemporaryNodeShutdown {
   private going: Promise<TemporaryShutdownResult> | undefined;
   private readonly controller = new AbortController();
   /** Whether the handover succeeded, for each account for which one was attempted. */
   private readonly handoverResults = new Map<string, boolean>();
   private lingerUntilMs = 0;
 
-  constructor(private readonly deps: TemporaryShutdownDeps) {}
+  constructor(private readonly deps: TemporaryNodeShutdownDeps) {}
 
   get isGoing(): boolean {
     return this.going !== undefined;
@@ -150,7 +154,7 @@ export class TemporaryShutdown {
   ): Promise<TemporaryShutdownResult> {
     const { gate, jobs, clock, logger } = this.deps;
     const { signal } = this.controller;
-    const endMs = clock.monotonic() + AWAY_COMMAND_TIMEOUT_MS;
+    const endMs = clock.monotonic() + TEMPORARY_SHUTDOWN_TIMEOUT_MS;
     report({ step: 'tell', say: 'notifying the coordinator that this node is going offline temporarily' });
     gate.close();
     this.deps.endPause();
@@ -209,7 +213,7 @@ export class TemporaryShutdown {
     const { signal } = this.controller;
     const say = 'replicating data that exists only on this node';
     report({ step: 'data', say });
-    const onLeft = ({ changes, objects, bytes }: UnreplicatedCounts) =>
+    const onLeft = ({ changes, objects, bytes }: UnreplicatedChangeAndBlobCounts) =>
       report({ step: 'data', say, objectsLeft: changes + objects, bytesLeft: bytes });
     const flush = () => bringAway(Math.max(0, times.endMs - clock.monotonic()), onLeft, signal);
     await Promise.all([this.waitForJobs(times, signal), flush()]);

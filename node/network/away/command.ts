@@ -9,19 +9,19 @@ import { describeReplicationLimits } from '../drain/estimate.js';
 import type { DrainPlan } from '../drain/plan.js';
 import type { DrainProcedure } from '../drain/procedure.js';
 import {
-  AWAY_COMMAND_TIMEOUT_MS,
   countUnreplicatedWork,
-  type TemporaryShutdown,
+  TEMPORARY_SHUTDOWN_TIMEOUT_MS,
+  type TemporaryNodeShutdown,
   type TemporaryShutdownResult,
-  type UnreplicatedCounts,
+  type UnreplicatedChangeAndBlobCounts,
   type UnreplicatedWorkCounts,
 } from './absence.js';
-import { temporaryShutdownErrors } from './errors.js';
+import { plannedNodeDowntimeErrors } from './errors.js';
 
 const argumentsSchema = z.object({ forMs: z.number().int().positive().max(NODE_ABSENCE_MS_MAX).optional() });
 
 export interface TemporaryShutdownCommandDeps {
-  absence: () => TemporaryShutdown | undefined;
+  absence: () => TemporaryNodeShutdown | undefined;
   drainState: () => DrainState;
   /** The default duration of the absence, used when the operator gives none. */
   usualMs: number;
@@ -33,8 +33,9 @@ export function createTemporaryShutdownCommand(deps: TemporaryShutdownCommandDep
   const { absence, drainState, end } = deps;
   return async (args, progress) => {
     const { data, problem } = validateWithSchema(argumentsSchema, args);
-    if (problem !== undefined) throw temporaryShutdownErrors('bad-arguments', { reason: formatSchemaProblem(problem) });
-    if (drainState() !== 'serving') throw temporaryShutdownErrors('draining');
+    if (problem !== undefined)
+      throw plannedNodeDowntimeErrors('bad-arguments', { reason: formatSchemaProblem(problem) });
+    if (drainState() !== 'serving') throw plannedNodeDowntimeErrors('draining');
     const ended = await absence()?.go(data.forMs ?? deps.usualMs, progress);
     end();
     if (ended === undefined)
@@ -71,10 +72,10 @@ export function formatTemporaryShutdownResult({
 }
 
 export interface CanStopCommandDeps {
-  absence: () => TemporaryShutdown | undefined;
+  absence: () => TemporaryNodeShutdown | undefined;
   leaving: () => DrainProcedure | undefined;
   drainState: () => DrainState;
-  onlyHere: () => UnreplicatedCounts;
+  onlyHere: () => UnreplicatedChangeAndBlobCounts;
   jobs: { counts(): { queued: number; running: number }; readonly uploadsLeft: number; readonly undelivered: number };
   uploads: { readonly unused: number };
 }
@@ -118,11 +119,14 @@ export function createCanStopCommand(deps: CanStopCommandDeps): ControlCommandHa
 /** Minimum estimate for `galaxy-node away`: the time to notify the coordinator and hand over active users. */
 const AWAY_ESTIMATE_MS_MIN = 5000;
 
-function awayMs({ bytes }: UnreplicatedCounts, { bytesPerSecond, copies }: DrainPlan): number | null {
+function awayMs({ bytes }: UnreplicatedChangeAndBlobCounts, { bytesPerSecond, copies }: DrainPlan): number | null {
   if (bytes === 0) return AWAY_ESTIMATE_MS_MIN;
   // All copies of a new file are sent in parallel and share the bandwidth.
   return bytesPerSecond
-    ? Math.min(AWAY_COMMAND_TIMEOUT_MS, AWAY_ESTIMATE_MS_MIN + Math.ceil((bytes * copies * 1000) / bytesPerSecond))
+    ? Math.min(
+        TEMPORARY_SHUTDOWN_TIMEOUT_MS,
+        AWAY_ESTIMATE_MS_MIN + Math.ceil((bytes * copies * 1000) / bytesPerSecond),
+      )
     : null;
 }
 
@@ -150,8 +154,8 @@ function canStopText(
   if (state === 'draining') lines.push('A drain is in progress. Run `galaxy-node status` to see how far it is.');
   lines.push(
     away === null
-      ? `\`galaxy-node away\` takes ${formatDuration(AWAY_COMMAND_TIMEOUT_MS)} at most. There is no estimate, because no transfer rate has been measured since startup.`
-      : `\`galaxy-node away\` takes about ${formatDuration(away)}${away < AWAY_COMMAND_TIMEOUT_MS ? '' : ', which may be too short to replicate all data'}.`,
+      ? `\`galaxy-node away\` takes ${formatDuration(TEMPORARY_SHUTDOWN_TIMEOUT_MS)} at most. There is no estimate, because no transfer rate has been measured since startup.`
+      : `\`galaxy-node away\` takes about ${formatDuration(away)}${away < TEMPORARY_SHUTDOWN_TIMEOUT_MS ? '' : ', which may be too short to replicate all data'}.`,
     plan.possible
       ? `\`galaxy-node drain\` ${describeDrainTime(plan)}.`
       : `\`galaxy-node drain\` cannot complete at the moment: ${plan.reasons.join('; ')}.`,
@@ -181,7 +185,7 @@ export function describeUnreplicatedWork(left: UnreplicatedWorkCounts): string {
   return parts.join(', ');
 }
 
-function describeUnreplicatedData({ changes, objects, bytes }: UnreplicatedCounts): string {
+function describeUnreplicatedData({ changes, objects, bytes }: UnreplicatedChangeAndBlobCounts): string {
   const parts: string[] = [];
   if (changes > 0) parts.push(pluralise(changes, 'change'));
   if (objects > 0) parts.push(`${pluralise(objects, 'file')}, ${formatBytes(bytes)}`);

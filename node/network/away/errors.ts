@@ -1,7 +1,7 @@
 /** The errors of `galaxy-node away`. */
 import { defineErrors } from '../../../protocol/runtime/errors.js';
 
-export const temporaryShutdownErrors = defineErrors('away', {
+export const plannedNodeDowntimeErrors = defineErrors('away', {
   draining: {
     kind: 'conflict',
     say: 'Cannot take this node offline temporarily, because a drain is in progress.',

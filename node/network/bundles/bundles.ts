@@ -17,15 +17,15 @@ import type {
   ToolOrDataBundleInstaller,
   ToolOrDataBundleInstallRequest,
 } from './installer.js';
-import type { LocalToolboxAccess } from './local-tools.js';
-import { matchesToolBundleSelector, shortenBundleId } from './names.js';
+import type { NodeToolboxAndDataTables } from './local-tools.js';
+import { matchesToolBundleSelector, shortenToolOrDataBundleId } from './names.js';
 import { getBundleDraftSize, publishBundle, type ToolOrDataBundlePublisherDeps } from './publisher.js';
 import type { ToolOrDataBundleSubscription } from './selection.js';
 import { listBundleSources, type PublishableToolOrDataSource } from './sources.js';
 import type { ToolAndDataBundleSubscriber, ToolAndDataSubscriptionStatus } from './subscriptions.js';
 
 export interface ToolAndDataBundleServiceDeps extends ToolOrDataBundlePublisherDeps {
-  local: LocalToolboxAccess;
+  local: NodeToolboxAndDataTables;
   installer: ToolOrDataBundleInstaller;
   discovery: ToolAndDataBundleDiscovery;
   subscriptions: ToolAndDataBundleSubscriber;
@@ -259,7 +259,7 @@ function selectOne<T extends { id: string; name: string; institution?: string }>
   if (first === undefined) throw toolOrDataBundleErrors('unknown', { name, where });
   if (found.every(({ id }) => id === first.id)) return first;
   const matches = found.map(
-    (one) => `${shortenBundleId(one.id)} (${[one.name, one.institution ?? []].flat().join(' from ')})`,
+    (one) => `${shortenToolOrDataBundleId(one.id)} (${[one.name, one.institution ?? []].flat().join(' from ')})`,
   );
   throw toolOrDataBundleErrors('ambiguous', { name, matches: matches.join(', ') });
 }

@@ -7,17 +7,17 @@ import { writeDurably } from '../../../protocol/runtime/data-folder.js';
 import type { PublishedToolOrDataBundle } from '../../../protocol/trust/bundle.js';
 import {
   getShedRevisionFilesFolder,
+  InstalledShedRepositoryStore,
   SHED_INSTALL_RECORD_FILE,
-  ToolShedRepositoryStore,
 } from '../../toolbox/shed/installed.js';
 import type { Tool, Toolbox } from '../../toolbox/tool.js';
 import { shortToolId, stripToolIdVersion } from '../../toolbox/tool-address.js';
-import { toolDigest } from '../../toolbox/tool-digest.js';
+import { computeNodeSpecificToolDigest } from '../../toolbox/tool-digest.js';
 import { compareVersions } from '../../toolbox/toolbox.js';
 import { toolOrDataBundleErrors } from './errors.js';
-import { type LocalToolboxAccess, loadTemporaryToolbox } from './local-tools.js';
+import { loadTemporaryToolbox, type NodeToolboxAndDataTables } from './local-tools.js';
 import type { ToolCodeBundleManifest } from './manifest.js';
-import { shortenBundleId } from './names.js';
+import { shortenToolOrDataBundleId } from './names.js';
 
 export interface StagedToolCodeBundle {
   /** The staging folder. Renaming it to `to` installs the bundle. */
@@ -38,7 +38,7 @@ export const formatToolVersion = ({ id, version }: Tool) => `version ${version} 
  * @throws `bundle/invalid`, `bundle/conflict`
  */
 export async function stageToolCodeBundle(
-  local: LocalToolboxAccess,
+  local: NodeToolboxAndDataTables,
   { id, name }: PublishedToolOrDataBundle,
   manifest: ToolCodeBundleManifest,
   { staged, now }: { staged: string; now: number },
@@ -60,8 +60,8 @@ export async function stageToolCodeBundle(
   if (reason !== undefined) throw toolOrDataBundleErrors('invalid', { name, reason });
 
   const to = record
-    ? new ToolShedRepositoryStore(local.toolsFolder).revisionFolder(record)
-    : join(local.toolsFolder, `bundle-${shortenBundleId(id)}`);
+    ? new InstalledShedRepositoryStore(local.toolsFolder).revisionFolder(record)
+    : join(local.toolsFolder, `bundle-${shortenToolOrDataBundleId(id)}`);
   const findExisting = (tool: Tool) =>
     local.toolbox.tools().find((one) => one.id === tool.id && one.version === tool.version);
   for (const tool of tools) {
@@ -71,7 +71,7 @@ export async function stageToolCodeBundle(
     if (
       existing &&
       existing.repository?.revision === tool.repository?.revision &&
-      toolDigest(existing) !== toolDigest(tool)
+      computeNodeSpecificToolDigest(existing) !== computeNodeSpecificToolDigest(tool)
     ) {
       throw toolOrDataBundleErrors('conflict', {
         name,
@@ -108,7 +108,7 @@ function loadProblem(
  */
 function findShadowedTools(tool: Tool, toolbox: Pick<Toolbox, 'tool'>): Tool[] {
   const exact = toolbox.tool(tool.id, tool.version);
-  if (exact) return toolDigest(exact) === toolDigest(tool) ? [] : [exact];
+  if (exact) return computeNodeSpecificToolDigest(exact) === computeNodeSpecificToolDigest(tool) ? [] : [exact];
   const usual = toolbox.tool(shortToolId(tool.id));
   if (usual === undefined) return [];
   if (tool.repository)

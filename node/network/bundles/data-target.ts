@@ -9,7 +9,7 @@ import { defineMissingDataTables } from '../../toolbox/data-tables/sample-tables
 import { columnNames, removeDataTableRow } from '../../toolbox/data-tables/table-fields.js';
 import { toolOrDataBundleErrors } from './errors.js';
 import type { DataTableLines } from './held.js';
-import type { LocalToolboxAccess } from './local-tools.js';
+import type { NodeToolboxAndDataTables } from './local-tools.js';
 import type { DataBundleManifest } from './manifest.js';
 import { toolBundleNameFormatters } from './names.js';
 
@@ -19,7 +19,7 @@ const HERE = '$__HERE__';
 const conflict = ({ table, key }: DataBundleManifest, reason: string) =>
   toolOrDataBundleErrors('conflict', { name: toolBundleNameFormatters.data(table, key), reason });
 
-function hasKey({ tables }: LocalToolboxAccess, { table, key }: DataBundleManifest): boolean {
+function hasKey({ tables }: NodeToolboxAndDataTables, { table, key }: DataBundleManifest): boolean {
   const found = tables.table(table);
   return found !== undefined && groupRowsByKey(found).has(key);
 }
@@ -29,7 +29,7 @@ function hasKey({ tables }: LocalToolboxAccess, { table, key }: DataBundleManife
  * @throws `bundle/conflict`
  */
 export async function hasBundleReferenceData(
-  local: LocalToolboxAccess,
+  local: NodeToolboxAndDataTables,
   manifest: DataBundleManifest,
   signal: AbortSignal,
 ): Promise<boolean> {
@@ -53,7 +53,7 @@ export async function hasBundleReferenceData(
 
 /** Defines the data table if it is new, and returns its lines for files that will be stored in `folder`. */
 export function prepareDataTableLines(
-  { tables, tablesPlace }: LocalToolboxAccess,
+  { tables, tablesPlace }: NodeToolboxAndDataTables,
   manifest: DataBundleManifest,
   folder: string,
 ): DataTableLines {
@@ -76,7 +76,7 @@ export function prepareDataTableLines(
  * @throws `bundle/conflict`
  */
 export function commitDataTableLines(
-  local: LocalToolboxAccess,
+  local: NodeToolboxAndDataTables,
   manifest: DataBundleManifest,
   written: DataTableLines,
 ): void {
@@ -89,7 +89,7 @@ export function commitDataTableLines(
 }
 
 export function hasDataTableLines(
-  { tables, tablesPlace }: LocalToolboxAccess,
+  { tables, tablesPlace }: NodeToolboxAndDataTables,
   { table, lines }: DataTableLines,
 ): boolean {
   const rows = tables.table(table)?.rows ?? [];
@@ -99,7 +99,7 @@ export function hasDataTableLines(
   return lines.every((line) => rows.some((row) => line.every((field, index) => isEqual(field, row[index]))));
 }
 
-export function removeDataTableLines({ tables }: LocalToolboxAccess, { table, lines }: DataTableLines): void {
+export function removeDataTableLines({ tables }: NodeToolboxAndDataTables, { table, lines }: DataTableLines): void {
   const definition = tables.definition(table);
   if (definition === undefined) return;
   for (const line of lines) {

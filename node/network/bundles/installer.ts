@@ -19,7 +19,7 @@ import {
   type ToolOrDataBundleSummary,
   toolOrDataBundleSummarySchema,
 } from '../../../protocol/trust/bundle.js';
-import { getShedRevisionFilesFolder, ToolShedRepositoryStore } from '../../toolbox/shed/installed.js';
+import { getShedRevisionFilesFolder, InstalledShedRepositoryStore } from '../../toolbox/shed/installed.js';
 import { installShedDataTables } from '../../toolbox/shed/repository-tables.js';
 import type { Tool } from '../../toolbox/tool.js';
 import { isOutsideFolder } from '../../toolbox/wrapper/sources.js';
@@ -34,9 +34,9 @@ import {
 import { ToolOrDataBundleDownload, type ToolOrDataBundleDownloadDeps } from './download.js';
 import { toolOrDataBundleErrors } from './errors.js';
 import type { DataTableLines, HashedFile, StoredToolOrDataBundle, ToolAndDataBundleStore } from './held.js';
-import type { LocalToolboxAccess } from './local-tools.js';
+import type { NodeToolboxAndDataTables } from './local-tools.js';
 import { type DataBundleManifest, parseBundleManifest, type ToolCodeBundleManifest } from './manifest.js';
-import { shortenBundleId, toolBundleNameFormatters } from './names.js';
+import { shortenToolOrDataBundleId, toolBundleNameFormatters } from './names.js';
 
 /** An unfinished download that nobody resumes is deleted after this time. */
 const STAGING_MS = 7 * 24 * 3_600_000;
@@ -71,7 +71,7 @@ export interface ToolOrDataBundleInstallResult {
 
 export interface ToolOrDataBundleInstallerDeps extends ToolOrDataBundleDownloadDeps {
   held: ToolAndDataBundleStore;
-  local: LocalToolboxAccess;
+  local: NodeToolboxAndDataTables;
   /**
    * Reports this node's current tools and reference data to the network. Resolves even if the report cannot be sent.
    */
@@ -87,7 +87,7 @@ interface FetchedBundle extends ToolOrDataBundleInstallRequest {
 const PRESENT: ToolOrDataBundleInstallResult = { state: 'present', notes: [] };
 
 /** Whether an installation error is permanent, so that a retry would fail in the same way. */
-export const isPermanentInstallError = (error: unknown) =>
+export const isPermanentBundleInstallError = (error: unknown) =>
   isDomainError(error) && PERMANENT_ERROR_CODES.includes(error.code);
 
 export class ToolOrDataBundleInstaller implements LifecycleService {
@@ -137,7 +137,7 @@ export class ToolOrDataBundleInstaller implements LifecycleService {
         this.deps.log.info({ bundle: bundle.id, name, institution, ...done }, 'bundle installation completed');
         return done;
       } catch (error) {
-        if (isPermanentInstallError(error)) await this.discard(bundle);
+        if (isPermanentBundleInstallError(error)) await this.discard(bundle);
         throw error;
       }
     });
@@ -232,7 +232,9 @@ export class ToolOrDataBundleInstaller implements LifecycleService {
         code.notes.push(`This bundle's tool may now take precedence over ${formatToolVersion(tool)}.`);
       }
       const origin =
-        manifest.kind === 'repository' ? manifest.repository : { owner: 'bundle', name: shortenBundleId(bundle.id) };
+        manifest.kind === 'repository'
+          ? manifest.repository
+          : { owner: 'bundle', name: shortenToolOrDataBundleId(bundle.id) };
       const paths = files.map(({ path }) => path);
       code.notes.push(
         ...installShedDataTables(origin, getShedRevisionFilesFolder(staged), paths, local.tablesPlace).notes,
@@ -252,7 +254,7 @@ export class ToolOrDataBundleInstaller implements LifecycleService {
       if (lack) notes.push(`${tool.id} cannot run yet: ${lack}`);
     }
     for (const need of manifest.kind === 'repository' ? manifest.repository.needs : []) {
-      const revisions = await new ToolShedRepositoryStore(local.toolsFolder).revisionsOf(need);
+      const revisions = await new InstalledShedRepositoryStore(local.toolsFolder).revisionsOf(need);
       if (revisions.length === 0)
         notes.push(`The bundle depends on ${toolBundleNameFormatters.repository(need)}, which is a separate bundle.`);
     }

@@ -6,7 +6,7 @@ import type { CondaEnvironmentResult } from '../../toolbox/requirements/conda-cr
 import type { Tool, Toolbox } from '../../toolbox/tool.js';
 import { createToolbox, type ToolboxDeps, type ToolboxOptions } from '../../toolbox/toolbox.js';
 
-export interface LocalToolboxAccess {
+export interface NodeToolboxAndDataTables {
   datatypes: ToolboxDeps['datatypes'];
   toolbox: Pick<Toolbox, 'tool' | 'tools' | 'lacks' | 'reload'>;
   tables: DataTables;
@@ -21,7 +21,7 @@ export interface LocalToolboxAccess {
 
 /** Loads wrappers without adding them to the node's toolbox. */
 export function loadTemporaryToolbox(
-  { datatypes }: Pick<LocalToolboxAccess, 'datatypes'>,
+  { datatypes }: Pick<NodeToolboxAndDataTables, 'datatypes'>,
   places: Pick<ToolboxOptions, 'folders' | 'repositories'>,
 ): Promise<Toolbox> {
   return createToolbox({ datatypes, log: silentLogger }, { ...places, bundled: false });

@@ -14,10 +14,10 @@ export const toolBundleNameFormatters = {
 /**
  * Returns the abbreviated bundle id that commands print and accept. Skips the seven characters common to all blob ids.
  */
-export const shortenBundleId = (id: string) => id.slice(7, 19);
+export const shortenToolOrDataBundleId = (id: string) => id.slice(7, 19);
 
 /** Whether a bundle matches a selector: an id, a name, or a code bundle's name without its version or revision. */
 export function matchesToolBundleSelector(selector: string, { id, name }: { id?: string; name: string }): boolean {
-  if (id !== undefined && (selector === id || selector === shortenBundleId(id))) return true;
+  if (id !== undefined && (selector === id || selector === shortenToolOrDataBundleId(id))) return true;
   return name === selector || (!name.startsWith('data:') && name.startsWith(`${selector}@`));
 }

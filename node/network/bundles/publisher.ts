@@ -3,7 +3,7 @@ import { stat } from 'node:fs/promises';
 import { computeBlobId } from '../../../protocol/blobs/manifest.js';
 import { hashBlobContent } from '../../../protocol/blobs/recover.js';
 import type { ToolOrDataBundleSummary } from '../../../protocol/trust/bundle.js';
-import { BUNDLE_MANIFEST_BYTES_MAX } from '../../../protocol/wire/limits.js';
+import { TOOL_OR_DATA_MANIFEST_BYTES_MAX } from '../../../protocol/wire/limits.js';
 import { toolOrDataBundleErrors } from './errors.js';
 import { type HashedFile, hashFileInPlace, type StoredToolOrDataBundle, type ToolAndDataBundleStore } from './held.js';
 import type { BundleInstallProgressListener } from './installer.js';
@@ -75,7 +75,7 @@ async function buildManifest(
   const manifest = validateBundleManifest({ ...head, files }, refuse);
   const json = JSON.stringify(manifest);
   const manifestBytes = Buffer.byteLength(json);
-  if (manifestBytes > BUNDLE_MANIFEST_BYTES_MAX) throw refuse('its list of files is too long');
+  if (manifestBytes > TOOL_OR_DATA_MANIFEST_BYTES_MAX) throw refuse('its list of files is too long');
   const summary = { ...summarizeBundleManifest(manifest), id: await blobIdOf(Buffer.from(json)), manifestBytes };
   return { summary, json, hashed: [...hashed.values()] };
 }

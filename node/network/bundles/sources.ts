@@ -13,16 +13,16 @@ import {
   groupRowsByKey,
   listTableRowFiles,
 } from '../../toolbox/data-tables/line-files.js';
-import { SAMPLE_TABLE_CONFIG_NAME } from '../../toolbox/data-tables/sample-tables.js';
-import { type InstalledShedRepository, ToolShedRepositoryStore } from '../../toolbox/shed/installed.js';
+import { DATA_TABLE_SAMPLE_CONFIG_FILE } from '../../toolbox/data-tables/sample-tables.js';
+import { type InstalledShedRepository, InstalledShedRepositoryStore } from '../../toolbox/shed/installed.js';
 import type { Tool } from '../../toolbox/tool.js';
 import { shortToolId } from '../../toolbox/tool-address.js';
 import { listToolDigestFiles } from '../../toolbox/tool-digest.js';
-import { findCommonParentFolder, listInstallableFiles, planWrapperInstall } from '../../toolbox/wrapper/install.js';
+import { findCommonParentFolder, listToolFilesToInstall, planWrapperInstall } from '../../toolbox/wrapper/install.js';
 import { getMacroImportRootFolder, isOutsideFolder } from '../../toolbox/wrapper/sources.js';
 import { isToolWrapperFileName } from '../../toolbox/wrapper/tool-folder.js';
 import { toolOrDataBundleErrors } from './errors.js';
-import { type LocalToolboxAccess, loadTemporaryToolbox } from './local-tools.js';
+import { loadTemporaryToolbox, type NodeToolboxAndDataTables } from './local-tools.js';
 import type { DataBundleManifest, ToolOrDataBundleManifest } from './manifest.js';
 import { toolBundleNameFormatters } from './names.js';
 
@@ -53,9 +53,9 @@ export interface PublishableToolOrDataSource {
 
 const TEST_DATA = /(?:^|\/)test[-_]data\//;
 
-export async function listBundleSources(local: LocalToolboxAccess): Promise<PublishableToolOrDataSource[]> {
+export async function listBundleSources(local: NodeToolboxAndDataTables): Promise<PublishableToolOrDataSource[]> {
   const tools = local.toolbox.tools();
-  const repositories = await new ToolShedRepositoryStore(local.toolsFolder).all();
+  const repositories = await new InstalledShedRepositoryStore(local.toolsFolder).all();
   const tables = local.tables.names().flatMap((name) => local.tables.table(name) ?? []);
   return [
     ...repositories.map((repository) => repositorySource(repository, tools)),
@@ -81,7 +81,7 @@ function repositorySource(installed: InstalledShedRepository, tools: readonly To
     draft: async () => ({
       files: await codeFiles(
         toolBundleNameFormatters.repository(installed),
-        await listInstallableFiles(folder),
+        await listToolFilesToInstall(folder),
         folder,
         folder,
       ),
@@ -94,7 +94,7 @@ function repositorySource(installed: InstalledShedRepository, tools: readonly To
  * Returns the bundle source for one tool: the files that `tool install` would copy and that its scripts name, without
  * unrelated tools.
  */
-function toolSource(local: LocalToolboxAccess, tool: Tool): PublishableToolOrDataSource {
+function toolSource(local: NodeToolboxAndDataTables, tool: Tool): PublishableToolOrDataSource {
   const name = toolBundleNameFormatters.tool(tool);
   const draft = async (): Promise<ToolOrDataBundleDraft> => {
     const folder = dirname(tool.file);
@@ -119,14 +119,14 @@ function toolSource(local: LocalToolboxAccess, tool: Tool): PublishableToolOrDat
 }
 
 /** Returns the folder within which the toolbox lets the wrapper import files. */
-function getImportRoot({ toolsFolder, toolFolders }: LocalToolboxAccess, wrapper: string): string {
+function getImportRoot({ toolsFolder, toolFolders }: NodeToolboxAndDataTables, wrapper: string): string {
   if (!isOutsideFolder(toolsFolder, wrapper)) return toolsFolder;
   const configured = toolFolders().find((one) => !isOutsideFolder(one, dirname(wrapper)));
   return getMacroImportRootFolder(configured ?? dirname(wrapper), 'folder');
 }
 
 function managerFilesIn(folder: string): string[] {
-  return ['data_manager_conf.xml', SAMPLE_TABLE_CONFIG_NAME]
+  return ['data_manager_conf.xml', DATA_TABLE_SAMPLE_CONFIG_FILE]
     .map((name) => join(folder, name))
     .filter((file) => existsSync(file));
 }
@@ -154,7 +154,7 @@ async function codeFiles(
 }
 
 function dataSource(
-  { capabilities }: LocalToolboxAccess,
+  { capabilities }: NodeToolboxAndDataTables,
   table: DataTable,
   key: string,
   given: readonly DataTableRow[],

@@ -23,7 +23,7 @@ import type {
 import type { StoredToolOrDataBundle, ToolAndDataBundleStore } from './held.js';
 import {
   type BundleInstallProgressListener,
-  isPermanentInstallError,
+  isPermanentBundleInstallError,
   type ToolOrDataBundleInstaller,
   type ToolOrDataBundleInstallResult,
 } from './installer.js';
@@ -365,7 +365,7 @@ export class ToolAndDataBundleSubscriber implements LifecycleService {
     } catch (error) {
       if (cancel.signal.aborted) return;
       candidate.error = describeError(error);
-      candidate.isRefused = isPermanentInstallError(error);
+      candidate.isRefused = isPermanentBundleInstallError(error);
       candidate.failures += 1;
       candidate.retryAt = clock.monotonic() + getExponentialDelayMs(candidate.failures, RETRY);
       log.warn({ bundle: bundle.id, reason: candidate.error }, 'failed to install a subscribed bundle');

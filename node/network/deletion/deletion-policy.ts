@@ -3,11 +3,11 @@
  * covers the accounts whose home is this node; on a member, the coordinator covers all other accounts and checks that
  * every member has reported.
  */
-import type { RetainedBlob } from '../../../protocol/blobs/blob.js';
+import type { BlobRefWithLastKeptTime } from '../../../protocol/blobs/blob.js';
 import {
   type BlobDeletionClock,
-  type BlobDeletionContext,
   type BlobDeletionDecision,
+  type BlobDeletionDecisionInputs,
   clampFutureTimestamps,
   decideBlobDeletion,
 } from '../../../protocol/deletion/decision.js';
@@ -35,8 +35,8 @@ export interface NodeBlobDeletionPolicyDeps {
 
 /** Returns the network's deletion decision for each blob, or an empty list if no other node is involved. */
 export type NetworkBlobDeletionCheck = (
-  blobs: readonly RetainedBlob[],
-  holder: Pick<BlobDeletionContext, 'graceMs' | 'busySince'>,
+  blobs: readonly BlobRefWithLastKeptTime[],
+  holder: Pick<BlobDeletionDecisionInputs, 'graceMs' | 'busySince'>,
   signal: AbortSignal,
 ) => Promise<BlobDeletionDecision[]>;
 
@@ -76,7 +76,7 @@ export class NodeBlobDeletionPolicy implements BlobDeletionPolicy {
     this.releasedAt = at;
   }
 
-  async judge(blobs: readonly RetainedBlob[], signal: AbortSignal): Promise<BlobDeletionDecision[]> {
+  async judge(blobs: readonly BlobRefWithLastKeptTime[], signal: AbortSignal): Promise<BlobDeletionDecision[]> {
     const { log, jobs, clock, others } = this.deps;
     const busySince = jobs.busySince();
     const circumstances = { now: clock.now(), graceMs: this.options.graceMs, busySince, reports: [] };
@@ -101,7 +101,7 @@ export class NodeBlobDeletionPolicy implements BlobDeletionPolicy {
     return decisions.map((decision) => (decision.may === 'go' ? (remoteDecisions.shift() ?? decision) : decision));
   }
 
-  async mayGo({ blob }: RetainedBlob): Promise<boolean> {
+  async mayGo({ blob }: BlobRefWithLastKeptTime): Promise<boolean> {
     return !(await this.isNeeded(blob));
   }
 

@@ -12,7 +12,7 @@ import type { ReplicationLedger } from '../replication/ledger.js';
 
 const POLL_MS = 30_000;
 
-export interface AccountLogWatermarkTrackerDeps {
+export interface AccountLogDeliveryTimeTrackerDeps {
   log: Pick<AccountLog, 'writers'>;
   ledger: Pick<ReplicationLedger, 'logConfirmation'>;
   /**
@@ -28,13 +28,13 @@ export interface AccountLogWatermarkTrackerDeps {
   logger: Logger;
 }
 
-export class AccountLogWatermarkTracker implements LifecycleService {
+export class AccountLogDeliveryTimeTracker implements LifecycleService {
   private readonly background: BackgroundTasks;
   private awaited: { at: number; writers: { writer: string; last: number }[] } | undefined;
   private reached: { until: number; storeId: string } | undefined;
   private cancel: (() => void) | undefined;
 
-  constructor(private readonly deps: AccountLogWatermarkTrackerDeps) {
+  constructor(private readonly deps: AccountLogDeliveryTimeTrackerDeps) {
     this.background = new BackgroundTasks({ log: deps.logger });
   }
 

@@ -6,12 +6,12 @@ import type { AccountLog, AccountLogWriteLeaseSource } from '../../../protocol/l
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import {
-  type AccountHandoverControl,
+  type AccountHandoverUploadHooks,
+  type AccountLogSealControl,
   handOverAccount,
   reopenAfterFailedHandover,
-  type UploadHandoverControl,
 } from '../homes/hand-over.js';
-import { runOrReannounceDrain } from './announce.js';
+import { runDrainStepOrReannounce } from './announce.js';
 import { drainErrors } from './errors.js';
 import type { CoordinatorDrainApi } from './handover.js';
 import type { NodeDrainStep, NodeDrainStepContext, NodeDrainStepResult } from './step.js';
@@ -19,8 +19,8 @@ import type { NodeDrainStep, NodeDrainStepContext, NodeDrainStepResult } from '.
 export interface AccountsDrainStepDeps {
   log: Pick<AccountLog, 'accounts' | 'vector'>;
   leases: AccountLogWriteLeaseSource & { accounts(): string[] };
-  homes: AccountHandoverControl;
-  uploads: UploadHandoverControl;
+  homes: AccountLogSealControl;
+  uploads: AccountHandoverUploadHooks;
   handover: Pick<CoordinatorDrainApi, 'rehome' | 'reachable'>;
   /** Lists the accounts that the directory assigns to this node, including any that this node does not know of. */
   assigned: () => AsyncIterable<string>;
@@ -41,7 +41,7 @@ export class AccountsDrainStep implements NodeDrainStep {
   constructor(private readonly deps: AccountsDrainStepDeps) {}
 
   run(context: NodeDrainStepContext): Promise<NodeDrainStepResult> {
-    return runOrReannounceDrain(async () => {
+    return runDrainStepOrReannounce(async () => {
       await this.handOver(context);
       return undefined;
     });

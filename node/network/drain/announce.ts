@@ -47,7 +47,7 @@ export class AnnounceDrainStep implements NodeDrainStep {
 }
 
 /** Runs a drain step's work. If a restarted coordinator has forgotten the drain, returns to the announce step. */
-export async function runOrReannounceDrain(work: () => Promise<NodeDrainStepResult>): Promise<NodeDrainStepResult> {
+export async function runDrainStepOrReannounce(work: () => Promise<NodeDrainStepResult>): Promise<NodeDrainStepResult> {
   try {
     return await work();
   } catch (error) {

@@ -19,11 +19,11 @@ import { runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
 import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
 import {
   type BlobTransferChannel,
-  createLocalOnlyFailureDomainLookup,
+  createInstitutionFailureDomainLookup,
   createServingFailureDomainLookup,
   findHolder,
   isHolderReachable,
-  listLocalOnlyHolders,
+  listHoldersWithinInstitution,
   listReachableHolders,
   listServingHolders,
   type ReplicaHolderList,
@@ -31,7 +31,7 @@ import {
 import { isWithinTimeWindow } from '../replication/hours.js';
 import { getConfirmedFailureDomains, type ReplicationLedger } from '../replication/ledger.js';
 import type { ReplicationBandwidthLimits } from '../replication/rate-limiter.js';
-import type { UnderReplicatedDataSummary, UnderReplicatedInventoryItem } from './handover.js';
+import type { UnderReplicatedDataSummary, UnderReplicatedDrainItem } from './handover.js';
 import { explainTooFewAllowedHolders } from './restrictions.js';
 import type { NodeDrainStep, NodeDrainStepContext, NodeDrainStepResult } from './step.js';
 
@@ -86,7 +86,7 @@ export class ReplicateAllDataDrainStep implements NodeDrainStep {
   readonly say = 'copying data to other nodes';
   readonly bar = 'copying';
   private readonly wakeup: WakeupSignal;
-  private readonly suspects = new Map<string, UnderReplicatedInventoryItem>();
+  private readonly suspects = new Map<string, UnderReplicatedDrainItem>();
   /** The reason why placement rules block replication of the blobs that last lacked copies, if they do. */
   private restriction: string | undefined;
   /** Whether the coordinator's list of under-replicated items was truncated, so that all blobs must be rechecked. */
@@ -348,7 +348,7 @@ export class ReplicateAllDataDrainStep implements NodeDrainStep {
     const holders =
       localTo === undefined
         ? listReachableHolders(this.deps.holders)
-        : listLocalOnlyHolders(localTo, this.deps.holders.list()).filter(
+        : listHoldersWithinInstitution(localTo, this.deps.holders.list()).filter(
             (node) => node.serving && isHolderReachable(node),
           );
     for (const { peer, domain } of holders) {
@@ -387,7 +387,7 @@ export class ReplicateAllDataDrainStep implements NodeDrainStep {
       const localTo = rules?.get(blob)?.localTo;
       if (one === undefined) return true;
       if (localTo !== undefined)
-        return getConfirmedFailureDomains(one, createLocalOnlyFailureDomainLookup(holders, localTo)).size === 0;
+        return getConfirmedFailureDomains(one, createInstitutionFailureDomainLookup(holders, localTo)).size === 0;
       return getConfirmedFailureDomains(one, domainOf).size < this.wanted;
     });
     if (rules?.size && lacking.length > 0)

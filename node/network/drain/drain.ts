@@ -22,7 +22,7 @@ import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
 import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
 import { drainErrors } from './errors.js';
 import type { UnderReplicatedDataSummary } from './handover.js';
-import { DrainJournal, type PersistedDrainState } from './journal.js';
+import { NodeDrainStateStore, type PersistedDrainState } from './journal.js';
 import type { DrainProcedure } from './procedure.js';
 import { DRAIN_BROWSER_IDLE_WAIT_MS_MAX } from './quiet.js';
 import type { DrainReceiptStore } from './receipt-file.js';
@@ -94,7 +94,7 @@ const TIMER_MAX_MS = 2 ** 30;
 const WAITERS_MAX = 1000;
 
 export class NodeDrainService implements LifecycleService {
-  private readonly journal: DrainJournal;
+  private readonly journal: NodeDrainStateStore;
   private readonly view: DrainProgressTracker;
   private readonly wakeup: WakeupSignal;
   private readonly outcomes = new Listeners<DrainOutcome>();
@@ -121,7 +121,7 @@ export class NodeDrainService implements LifecycleService {
     private readonly deps: NodeDrainServiceDeps,
     private readonly options: NodeDrainServiceOptions,
   ) {
-    this.journal = new DrainJournal(deps);
+    this.journal = new NodeDrainStateStore(deps);
     this.view = new DrainProgressTracker(deps);
     this.wakeup = new WakeupSignal(deps.clock);
     this.done = new Promise((resolve) => {

@@ -2,9 +2,9 @@
  * The drain step that stops all writes, so that the inventory is complete. It first hands over accounts that arrived
  * despite the announcement, and seals those that are not in the directory.
  */
-import type { AccountHandoverControl } from '../homes/hand-over.js';
+import type { AccountLogSealControl } from '../homes/hand-over.js';
 import type { AccountsDrainStep } from './accounts.js';
-import { runOrReannounceDrain } from './announce.js';
+import { runDrainStepOrReannounce } from './announce.js';
 import { drainErrors } from './errors.js';
 import type { DrainIncomingDataGate } from './gate.js';
 import { countRemainingJobWork } from './jobs.js';
@@ -14,7 +14,7 @@ import type { DrainJobControl } from './uploads.js';
 export interface StopWritesDrainStepDeps {
   gate: DrainIncomingDataGate;
   accounts: Pick<AccountsDrainStep, 'handOver' | 'local'>;
-  homes: Pick<AccountHandoverControl, 'seal'>;
+  homes: Pick<AccountLogSealControl, 'seal'>;
   /** Lists the accounts whose logs this node can still append to. */
   writable: () => AsyncIterable<string>;
   jobs: Pick<DrainJobControl, 'running' | 'uploadsLeft' | 'undelivered'>;
@@ -31,7 +31,7 @@ export class StopWritesDrainStep implements NodeDrainStep {
   }
 
   run(context: NodeDrainStepContext): Promise<NodeDrainStepResult> {
-    return runOrReannounceDrain(() => this.close(context));
+    return runDrainStepOrReannounce(() => this.close(context));
   }
 
   async undo(): Promise<void> {

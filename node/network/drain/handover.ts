@@ -5,7 +5,7 @@
 import type { DrainInventoryComparisonResponse, DrainInventoryItem } from '../../../protocol/calls/handover.js';
 import type { AssignedHomeNode } from '../homes/hand-over.js';
 
-export interface UnderReplicatedInventoryItem {
+export interface UnderReplicatedDrainItem {
   kind: DrainInventoryItem['kind'];
   id: string;
   reason: string;
@@ -15,7 +15,7 @@ export interface UnderReplicatedDataSummary {
   objects: number;
   bytes: number;
   /** The first items that have too few copies. The list may be shorter than the total in `objects`. */
-  first: UnderReplicatedInventoryItem[];
+  first: UnderReplicatedDrainItem[];
 }
 
 /**

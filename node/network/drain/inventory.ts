@@ -15,14 +15,14 @@ import {
 import { drainAndReceiptErrors } from '../../../protocol/calls/handover-errors.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { BlobPlacementRules } from '../../../protocol/placement/blob-rules.js';
-import { PROTOCOL_LIMITS } from '../../../protocol/wire/limits.js';
-import { runOrReannounceDrain } from './announce.js';
+import { LIBP2P_PROTOCOL_LIMITS } from '../../../protocol/wire/limits.js';
+import { runDrainStepOrReannounce } from './announce.js';
 import { drainErrors } from './errors.js';
 import type { CoordinatorDrainApi } from './handover.js';
 import type { NodeDrainStep, NodeDrainStepContext, NodeDrainStepResult } from './step.js';
 
 /** Maximum JSON size of an inventory page: half the message limit, to leave space for framing. */
-const PAGE_BYTES_MAX = PROTOCOL_LIMITS.handover.messageBytesMax / 2;
+const PAGE_BYTES_MAX = LIBP2P_PROTOCOL_LIMITS.handover.messageBytesMax / 2;
 
 export interface DrainInventorySource {
   log: Pick<AccountLog, 'accounts' | 'vector'>;
@@ -138,7 +138,7 @@ export class SendInventoryDrainStep implements NodeDrainStep {
     this.sent = undefined;
     report({ objects });
     let sentCount = 0;
-    return runOrReannounceDrain(async () => {
+    return runDrainStepOrReannounce(async () => {
       for await (const { page, items, last } of paginateInventory(
         withPlacement(listDrainInventory(this.deps, signal), this.deps.blobRules),
       )) {

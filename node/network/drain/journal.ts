@@ -24,7 +24,7 @@ const recordSchema = z.object({
 });
 export type PersistedDrainState = z.output<typeof recordSchema>;
 
-export class DrainJournal {
+export class NodeDrainStateStore {
   private current: PersistedDrainState | undefined;
   private readonly mutex = new Semaphore(1);
 

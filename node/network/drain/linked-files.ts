@@ -4,7 +4,7 @@ import { getDatasetContent } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import { formatBytes, pluralise } from '../../../protocol/runtime/text/amounts.js';
 
-export interface LinkedFilesSummary {
+export interface LinkedInPlaceFilesSummary {
   files: number;
   bytes: number;
   datasets: number;
@@ -19,17 +19,17 @@ const FILES_MAX = 20;
  * Lists the linked files on this node. Includes accounts that moved away earlier, which could still return to read
  * them.
  */
-export async function summarizeLinkedFiles(
+export async function summarizeLinkedInPlaceFiles(
   log: Pick<AccountLog, 'listedFor' | 'view'>,
   node: string,
   signal?: AbortSignal,
-): Promise<LinkedFilesSummary> {
+): Promise<LinkedInPlaceFilesSummary> {
   const accounts = new Set<string>();
   for (const kind of ['dataset', 'job'] as const) {
     for await (const { account } of log.listedFor(getLinkedFileIndexKey(node), kind)) accounts.add(account);
   }
   const seen = new Set<string>();
-  const summary: LinkedFilesSummary = { files: 0, bytes: 0, datasets: 0, owners: [] };
+  const summary: LinkedInPlaceFilesSummary = { files: 0, bytes: 0, datasets: 0, owners: [] };
   for (const account of accounts) {
     signal?.throwIfAborted();
     const view = await log.view(account);
@@ -50,7 +50,7 @@ export async function summarizeLinkedFiles(
   return summary;
 }
 
-export function formatLinkedFilesSummary({ files, bytes, datasets, owners }: LinkedFilesSummary): string[] {
+export function formatLinkedFilesSummary({ files, bytes, datasets, owners }: LinkedInPlaceFilesSummary): string[] {
   if (files === 0) return [];
   const lines = [
     `Not handed over: ${pluralise(files, 'linked file')}, ${formatBytes(bytes)}. Linked files are never copied.`,

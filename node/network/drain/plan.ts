@@ -20,7 +20,7 @@ import {
   estimateReplicationTime,
   type ReplicationTimeEstimate,
 } from './estimate.js';
-import { formatLinkedFilesSummary, type LinkedFilesSummary } from './linked-files.js';
+import { formatLinkedFilesSummary, type LinkedInPlaceFilesSummary } from './linked-files.js';
 import { findDrainPlacementBlockers } from './restrictions.js';
 import { type DrainToolCoverageGaps, formatDrainToolCoverageGaps } from './unserved.js';
 
@@ -47,7 +47,7 @@ export interface DrainPlan {
   unknown: BlobCountAndSize;
   jobs: { running: number; queued: number };
   /** The files that datasets link to in place on this machine, which are never copied to other nodes. */
-  staying: LinkedFilesSummary;
+  staying: LinkedInPlaceFilesSummary;
   /** The tools, genomes and users that no other node can serve. Null if the coordinator could not be queried. */
   unserved?: DrainToolCoverageGaps | null | undefined;
   copies: number;
@@ -68,7 +68,7 @@ export interface DrainPlanDeps {
   holders: ReplicaHolderList;
   blobRules?: BlobPlacementRules | undefined;
   jobs: { counts(): { queued: number; running: number } };
-  staying: (signal?: AbortSignal) => Promise<LinkedFilesSummary>;
+  staying: (signal?: AbortSignal) => Promise<LinkedInPlaceFilesSummary>;
   /** Returns the required copies and the available failure domains, or undefined if the coordinator is unreachable. */
   terms: () => Promise<{ copies: number; domains: number } | undefined>;
   /** Returns the replication rate measured since startup, if any. */

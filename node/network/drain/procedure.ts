@@ -10,7 +10,7 @@ import type { Clock } from '../../../protocol/runtime/clock.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
-import type { AccountHandoverControl } from '../homes/hand-over.js';
+import type { AccountLogSealControl } from '../homes/hand-over.js';
 import { type BlobTransferChannel, excludeOfflineHolders, type ReplicaHolderList } from '../replication/holders.js';
 import type { ReplicationLedger } from '../replication/ledger.js';
 import type { ReplicationBandwidthLimits } from '../replication/rate-limiter.js';
@@ -23,7 +23,7 @@ import type { DrainIncomingDataGate } from './gate.js';
 import type { CoordinatorDrainApi } from './handover.js';
 import { SendInventoryDrainStep } from './inventory.js';
 import { JobsDrainStep } from './jobs.js';
-import { formatLinkedFilesSummary, type LinkedFilesSummary } from './linked-files.js';
+import { formatLinkedFilesSummary, type LinkedInPlaceFilesSummary } from './linked-files.js';
 import { type DrainPlan, planDrain } from './plan.js';
 import { formatDrainReceiptSummary, ReceiptDrainStep, verifyOwnDrainReceipt } from './receipt.js';
 import type { NodeDrainStep } from './step.js';
@@ -41,7 +41,7 @@ export interface DrainProcedureDeps {
   gate: DrainIncomingDataGate;
   uploads: DrainUploadControl;
   jobs: DrainJobControl & { counts(): { queued: number; running: number } };
-  homes: AccountHandoverControl;
+  homes: AccountLogSealControl;
   log: Pick<AccountLog, 'accounts' | 'vector'>;
   leases: AccountLogWriteLeaseSource & { accounts(): string[] };
   /** Lists the accounts that the directory assigns to this node. */
@@ -54,7 +54,7 @@ export interface DrainProcedureDeps {
   holders: ReplicaHolderList;
   blobRules?: BlobPlacementRules;
   /** Lists this node's linked files, which are never copied to other nodes. */
-  staying: (signal?: AbortSignal) => Promise<LinkedFilesSummary>;
+  staying: (signal?: AbortSignal) => Promise<LinkedInPlaceFilesSummary>;
   unserved?: DrainProcedure['unserved'];
   copies: DrainReplicationControl & { bytesPerSecond(): number | undefined };
   clock: Clock;

@@ -8,13 +8,13 @@ import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import type { Random } from '../../../protocol/runtime/random.js';
 import { backoffMs } from '../../../protocol/runtime/waiting/backoff.js';
 import type { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
-import type { DrainJournal, PersistedDrainState } from './journal.js';
+import type { NodeDrainStateStore, PersistedDrainState } from './journal.js';
 import type { NodeDrainStep, NodeDrainStepContext, NodeDrainStepResult } from './step.js';
 import type { DrainProgressTracker } from './view.js';
 
 export interface DrainRunnerDeps {
   steps: readonly NodeDrainStep[];
-  journal: DrainJournal;
+  journal: NodeDrainStateStore;
   view: DrainProgressTracker;
   wakeup: WakeupSignal;
   /** Saves the receipt. The drain is complete when this resolves. */
@@ -133,7 +133,7 @@ function createContext(
   };
 }
 
-function getRecord(journal: DrainJournal): Readonly<PersistedDrainState> {
+function getRecord(journal: NodeDrainStateStore): Readonly<PersistedDrainState> {
   return requireRecord(journal.record);
 }
 

@@ -6,9 +6,9 @@ import {
 } from '../../../protocol/account/catalog.js';
 import {
   describeToolOrDataRequirement,
-  NODE_LOCAL_DIGEST_PREFIX,
   type RequiredDataTableRow,
   type ToolOrDataRequirement,
+  UNHASHED_FILES_DIGEST_PREFIX,
 } from '../../../protocol/account/needs.js';
 import { TOOL_NEEDS_ACCOUNTS_PER_RPC_MAX, TOOLS_AND_REFERENCES_PER_RPC_MAX } from '../../../protocol/calls/catalog.js';
 import { pluralise } from '../../../protocol/runtime/text/amounts.js';
@@ -70,7 +70,7 @@ export async function findDrainToolCoverageGaps(
  */
 function deduplicateNeeds(needs: readonly ToolOrDataRequirement[]): ToolOrDataRequirement[] {
   const isHashed = (need: ToolOrDataRequirement) =>
-    need.kind === 'reference' && need.digest?.startsWith(NODE_LOCAL_DIGEST_PREFIX) === false;
+    need.kind === 'reference' && need.digest?.startsWith(UNHASHED_FILES_DIGEST_PREFIX) === false;
   const distinct = new Map<string, ToolOrDataRequirement>();
   for (const need of needs)
     if (isHashed(need) || !distinct.has(describeToolOrDataRequirement(need)))

@@ -7,7 +7,7 @@
  * new home.
  */
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
-import type { UploadHandoverControl } from '../homes/hand-over.js';
+import type { AccountHandoverUploadHooks } from '../homes/hand-over.js';
 import {
   getDrainStepDeadline,
   type NodeDrainStep,
@@ -15,7 +15,7 @@ import {
   type NodeDrainStepResult,
 } from './step.js';
 
-export interface DrainUploadControl extends UploadHandoverControl {
+export interface DrainUploadControl extends AccountHandoverUploadHooks {
   close(reason: string): void;
   reopen(): void;
   /** Snapshots the upload requests in progress. `left` counts how many of those are still sending. */

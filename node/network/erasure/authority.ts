@@ -2,7 +2,7 @@
  * This folder is the node's side of erasing an account. This file defines the authority that orders erasures: the
  * coordinator for a member (peers/erasure-client.ts), and otherwise the node itself.
  */
-import type { HolderErasureStatus } from '../../../protocol/calls/erasure.js';
+import type { HolderAccountErasureStatus } from '../../../protocol/calls/erasure.js';
 import type { ErasedAccountBlobList } from '../../../protocol/erasure/erased-files.js';
 import type { AccountErasureHooks } from '../../../protocol/erasure/eraser.js';
 import type { AccountTombstoneStore } from '../../../protocol/erasure/tombstones.js';
@@ -16,13 +16,13 @@ export interface AccountErasureAuthority extends Pick<AccountErasureHooks, 'unsh
   check(account: string): Promise<{ libraries: number; entries: number }>;
   /** Orders the account's erasure, and resolves when the tombstone is on this node's disk. */
   order(account: string): Promise<void>;
-  holders(account: string): Promise<HolderErasureStatus[]>;
+  holders(account: string): Promise<HolderAccountErasureStatus[]>;
 }
 
-export function createLocalErasureAuthority(deps: {
+export function createSingleNodeErasureAuthority(deps: {
   tombstones: AccountTombstoneStore;
   files: ErasedAccountBlobList;
-  self: () => Omit<HolderErasureStatus, 'state'>;
+  self: () => Omit<HolderAccountErasureStatus, 'state'>;
   clock: Pick<Clock, 'now'>;
 }): AccountErasureAuthority {
   const { tombstones, files, self, clock } = deps;

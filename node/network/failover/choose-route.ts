@@ -4,7 +4,7 @@
  */
 import { createHash } from 'node:crypto';
 import type { AccountLocationResponse } from '../../../protocol/calls/fallback-routing.js';
-import type { BlobOwner } from '../../../protocol/calls/placement.js';
+import type { BlobOwnerAccount } from '../../../protocol/calls/placement.js';
 import type { Liveness } from '../../../protocol/membership/liveness.js';
 
 export interface HomeNodeAtEpoch {
@@ -27,7 +27,7 @@ export interface AccountLocationSearchResult {
   isCoordinatorHeard: boolean;
 }
 
-export type CoordinatorOutageUserRoute =
+export type OutageServingNodeDecision =
   | { to: 'home' | 'stand-in'; peer: string; reason: string }
   /**
    * No node is chosen. `wait`: retry in a few seconds; `network`: use the network's address; `nobody`: the account is
@@ -38,12 +38,12 @@ export type CoordinatorOutageUserRoute =
 /** The remote node that serves an account, to which its requests are proxied. */
 export interface AccountProxyTargetNode {
   peer: string;
-  owner: BlobOwner;
+  owner: BlobOwnerAccount;
   /** Whether other members can reach the coordinator, in which case the home applies the normal rules for proxies. */
   isCoordinatorHeard: boolean;
 }
 
-export interface CoordinatorOutageUserRouteInputs {
+export interface OutageServingNodeDecisionInput {
   livenessOf(peer: string): Liveness | undefined;
   /**
    * Whether all members accept log segments written by a temporary home. An older version would reject them, and all
@@ -67,10 +67,10 @@ export function findServingHome(reports: readonly AccountLocationReport[]): stri
   return reports.find(({ peer, role }) => peer === home && role === 'home')?.peer;
 }
 
-export function chooseCoordinatorOutageUserRoute(
+export function chooseServingNodeDuringOutage(
   { words, isCoordinatorHeard }: AccountLocationSearchResult,
-  inputs: CoordinatorOutageUserRouteInputs,
-): CoordinatorOutageUserRoute {
+  inputs: OutageServingNodeDecisionInput,
+): OutageServingNodeDecision {
   if (isCoordinatorHeard) return { to: 'network', reason: 'other members can reach the coordinator' };
   const last = findNewestHome(words);
   if (last === undefined) return { to: 'nobody', reason: 'no reachable node knows the account' };

@@ -5,7 +5,7 @@
  * A failed-over account is recorded on disk from before its first entry until its home has all entries. The lease
  * itself is only in memory, so after a restart the node decides again whether it is needed.
  */
-import type { AccountLogWriteLeaseSource, WriteLease } from '../../../protocol/log/account-log.js';
+import type { AccountLogWriteLease, AccountLogWriteLeaseSource } from '../../../protocol/log/account-log.js';
 import type { LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { KeyValueStore } from '../../../protocol/runtime/store/store.js';
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
@@ -16,7 +16,7 @@ const NS = 'lease.guest';
 export class HomeAndTemporaryHomeLeases implements AccountLogWriteLeaseSource, LifecycleService {
   /** Maps each failed-over account to the PeerId of its real home node. */
   private readonly homes = new Map<string, string>();
-  private readonly leases = new Map<string, WriteLease>();
+  private readonly leases = new Map<string, AccountLogWriteLease>();
   private readonly listeners = new Listeners<string>();
   private release: (() => void) | undefined;
 
@@ -39,7 +39,7 @@ export class HomeAndTemporaryHomeLeases implements AccountLogWriteLeaseSource, L
     this.release?.();
   }
 
-  current(account: string): WriteLease | undefined {
+  current(account: string): AccountLogWriteLease | undefined {
     if (this.deps.isErased?.(account)) return undefined;
     return this.deps.held.current(account) ?? this.leases.get(account);
   }
@@ -53,7 +53,7 @@ export class HomeAndTemporaryHomeLeases implements AccountLogWriteLeaseSource, L
     return this.homes;
   }
 
-  async open(lease: WriteLease, home: string): Promise<void> {
+  async open(lease: AccountLogWriteLease, home: string): Promise<void> {
     const { account } = lease;
     await this.deps.store.commit([{ ns: NS, key: account, value: home }]);
     this.homes.set(account, home);

@@ -19,15 +19,15 @@ import type { HttpProxyDeps } from '../../../protocol/wire/http-proxy.js';
 import { PeerRateLimiter } from '../../../protocol/wire/quota.js';
 import type { HeldAccountLeases } from '../../accounts/held-leases.js';
 import { accountHomeErrors } from '../homes/home-errors.js';
-import type { AccountHomeGate } from '../homes/home-gate.js';
+import type { AccountServedHereGate } from '../homes/home-gate.js';
 import { ACCOUNT_ARRIVAL_WAIT_MS, type AccountHomeManager, type AccountHomeStatus } from '../homes/homes.js';
 import {
   type AccountLocationSearchResult,
   type AccountProxyTargetNode,
-  type CoordinatorOutageUserRoute,
-  type CoordinatorOutageUserRouteInputs,
-  chooseCoordinatorOutageUserRoute,
+  chooseServingNodeDuringOutage,
   findServingHome,
+  type OutageServingNodeDecision,
+  type OutageServingNodeDecisionInput,
 } from './choose-route.js';
 import { fallbackUserRoutingErrors } from './errors.js';
 import { findNewestLeaseToken } from './held-log.js';
@@ -66,20 +66,20 @@ export interface CoordinatorOutageHomeFinder {
 }
 
 export interface CoordinatorOutageUserRouterDeps extends AccountLocationSearchDeps, TemporaryHomeNodeServiceDeps {
-  homes: AccountHomeGate & Pick<AccountHomeManager, 'leave'>;
+  homes: AccountServedHereGate & Pick<AccountHomeManager, 'leave'>;
   leases: Pick<HeldAccountLeases, 'current' | 'movedTo' | 'onChange'>;
   /** Finds an account by login name, among the account logs stored on this node. */
   accountNamed(login: string): Promise<string | undefined>;
   registration: { readonly registered: boolean; readonly refusal: unknown };
   /** Asks the coordinator for the account's home node. The coordinator assigns a new one if necessary. */
   locate(account: string): Promise<{ home: string; serves: boolean }>;
-  livenessOf: CoordinatorOutageUserRouteInputs['livenessOf'];
+  livenessOf: OutageServingNodeDecisionInput['livenessOf'];
   allReadGuests(): boolean;
   /** Returns the reason why placement rules forbid this node to serve the account, if they do. */
   whyNotHosted?(account: string): Promise<string | undefined>;
 }
 
-type ResolvedRoute = CoordinatorOutageUserRoute & { destination?: AccountProxyTargetNode };
+type ResolvedRoute = OutageServingNodeDecision & { destination?: AccountProxyTargetNode };
 
 interface CachedRoute {
   found: Promise<ResolvedRoute>;
@@ -104,7 +104,9 @@ const SEARCHES_PER_CLIENT_MINUTE = 600;
 /** How long fallback routing stays valid after the coordinator returns, so that open pages can switch back. */
 const FALLBACK_GRACE_MS = 10 * 60_000;
 
-export class CoordinatorOutageUserRouter implements CoordinatorOutageHomeFinder, AccountHomeGate, LifecycleService {
+export class CoordinatorOutageUserRouter
+  implements CoordinatorOutageHomeFinder, AccountServedHereGate, LifecycleService
+{
   readonly standIn: TemporaryHomeNodeService;
   readonly ownLeases: StaleLeaseDetector;
   private readonly background: BackgroundTasks;
@@ -275,7 +277,7 @@ export class CoordinatorOutageUserRouter implements CoordinatorOutageHomeFinder,
   /** Chooses a route from the search result, and becomes the temporary home if this node is chosen. */
   private async follow(result: AccountLocationSearchResult): Promise<ResolvedRoute> {
     const { livenessOf, allReadGuests, self } = this.deps;
-    const route = chooseCoordinatorOutageUserRoute(result, { livenessOf, allReadGuests: allReadGuests() });
+    const route = chooseServingNodeDuringOutage(result, { livenessOf, allReadGuests: allReadGuests() });
     const account = result.words[0]?.lease.account;
     if (route.to === 'stand-in' && route.peer === self && account !== undefined) {
       await this.standIn.open(account, result.words, this.background.signal).finally(() => this.wakeup.wake());

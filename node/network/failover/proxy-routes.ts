@@ -4,9 +4,9 @@
  * and replaces dead homes. While the coordinator is down, `CoordinatorOutageUserRouter` queries the members.
  */
 import type { AccountIdOrLogin } from '../../../protocol/calls/fallback-routing.js';
-import type { BlobOwner } from '../../../protocol/calls/placement.js';
+import type { BlobOwnerAccount } from '../../../protocol/calls/placement.js';
 import type { PeerStatus } from '../../../protocol/calls/register.js';
-import { type AccountProxyNodePolicy, entranceErrors } from '../../../protocol/placement/proxies.js';
+import { type AccountProxyNodePolicy, entranceNodeProxyErrors } from '../../../protocol/placement/proxies.js';
 import { getClientIpOrSubnet } from '../../../protocol/runtime/addresses.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
@@ -15,7 +15,7 @@ import { raceWithAbortSignal, runWithTimeout } from '../../../protocol/runtime/w
 import { PeerRateLimiter } from '../../../protocol/wire/quota.js';
 import { isAtLeastVersion030 } from '../../../protocol/wire/versions.js';
 import type { UserDirectory } from '../../accounts/directory.js';
-import { type AccountHomeGate, waitForAccountArrival } from '../homes/home-gate.js';
+import { type AccountServedHereGate, waitForAccountArrival } from '../homes/home-gate.js';
 import { ACCOUNT_ARRIVAL_WAIT_MS } from '../homes/homes.js';
 import type { AccountProxyTargetNode } from './choose-route.js';
 
@@ -41,7 +41,7 @@ export interface AccountProxyTargetSelectorDeps {
   coordinator: string;
   rules: AccountProxyNodePolicy;
   /** The fallback router (`CoordinatorOutageUserRouter`), used while the coordinator is down. */
-  guide: AccountHomeGate & {
+  guide: AccountServedHereGate & {
     readonly isNeeded: boolean;
     readonly isRecent: boolean;
     destinationOf(target: AccountIdOrLogin, client: string): Promise<AccountProxyTargetNode | undefined>;
@@ -61,7 +61,7 @@ export interface AccountProxyTargetSelectorDeps {
   clock: Clock;
 }
 
-type LocatedAccount = BlobOwner & { home: string };
+type LocatedAccount = BlobOwnerAccount & { home: string };
 
 const HOME_CACHE_MS = 10_000;
 const HOMES_MAX = 10_000;
@@ -146,7 +146,7 @@ export class AccountProxyTargetSelector {
     if (home !== self) return this.routeTo(home, { ...located, home });
     if (await waitForAccountArrival({ homes: guide, clock: this.deps.clock }, located.account, ACCOUNT_ARRIVAL_WAIT_MS))
       return { to: 'here' };
-    throw entranceErrors('moving');
+    throw entranceNodeProxyErrors('moving');
   }
 
   /** Whether the account's requests may be relayed through the coordinator. Those of a local-only account must not. */
@@ -235,10 +235,10 @@ export class AccountProxyTargetSelector {
     const key = JSON.stringify(target);
     const running = this.lookups.get(key);
     if (running === undefined && !this.quota.take(getClientIpOrSubnet(client), clock.monotonic()))
-      throw entranceErrors('busy');
+      throw entranceNodeProxyErrors('busy');
     const lookup = running ?? this.lookUp(target).finally(() => this.lookups.delete(key));
     this.lookups.set(key, lookup);
-    const late = () => entranceErrors('no-coordinator');
+    const late = () => entranceNodeProxyErrors('no-coordinator');
     try {
       return await runWithTimeout(clock, LOOKUP_MS, undefined, (limit) => raceWithAbortSignal(lookup, limit, late));
     } catch (error) {

@@ -15,7 +15,7 @@ import { KeyedMutex } from '../../../protocol/runtime/waiting/keyed-mutex.js';
 import type { Signer } from '../../../protocol/trust/identity.js';
 import { checkLease } from '../../../protocol/trust/lease.js';
 import { issueTemporaryHomeLease } from '../../../protocol/trust/temporary-home-lease.js';
-import type { UploadHandoverControl } from '../homes/hand-over.js';
+import type { AccountHandoverUploadHooks } from '../homes/hand-over.js';
 import type { AccountLogTransport } from '../homes/log-collector.js';
 import { type AccountLocationReport, findNewestHome, maxByEpoch } from './choose-route.js';
 import { fallbackUserRoutingErrors } from './errors.js';
@@ -32,7 +32,7 @@ export interface TemporaryHomeNodeServiceDeps {
   courier: AccountLogTransport;
   /** Fetches the log of the account's institution if this node has none, while its holders are still reachable. */
   fetchMissingRights?: (account: string) => Promise<void>;
-  uploads: UploadHandoverControl & { hasUnused(account: string): boolean };
+  uploads: AccountHandoverUploadHooks & { hasUnused(account: string): boolean };
   /** Resumes the account's jobs and workflows that were submitted on this node, or releases them to its home. */
   work: { resume(account: string): Promise<void>; release(account: string): Promise<void> };
   /** Whether this node is draining or going offline temporarily. */

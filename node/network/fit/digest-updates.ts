@@ -23,7 +23,7 @@ import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
 import type { ToolAndReferenceDataChecker } from '../../toolbox/capabilities.js';
 import type { PendingToolAndDataNeedsTracker } from './open-needs.js';
 
-export interface JobRequirementDigestUpdaterDeps {
+export interface JobToolAndDataDigestUpdaterDeps {
   log: Pick<AccountLog, 'append'>;
   capabilities: Pick<ToolAndReferenceDataChecker, 'has' | 'newerDigest'>;
   /** The unfinished jobs and invocations of each account whose home is this node. */
@@ -46,11 +46,11 @@ type NewDigests = ReadonlyMap<string, string>;
 const ROUND_MS = 2000;
 const BATCH_ENTRIES = 200;
 
-export class JobRequirementDigestUpdater implements LifecycleService {
+export class JobToolAndDataDigestUpdater implements LifecycleService {
   private readonly background: BackgroundTasks;
   private readonly wakeup: WakeupSignal;
 
-  constructor(private readonly deps: JobRequirementDigestUpdaterDeps) {
+  constructor(private readonly deps: JobToolAndDataDigestUpdaterDeps) {
     this.background = new BackgroundTasks({ log: deps.logger });
     this.wakeup = new WakeupSignal(deps.clock);
   }

@@ -16,7 +16,7 @@ import { iterateCollectionDatasets } from '../../data/collections/traversal.js';
  */
 const INSPECTED_MAX = 1000;
 
-export interface ToolAndReferenceAvailability {
+export interface ToolAndReferenceDataLookup {
   has(need: ToolOrDataRequirement): boolean;
   runsElsewhere(job: string): boolean;
   /**
@@ -34,7 +34,7 @@ export interface ToolAndReferenceAvailability {
 export function* findNextJobRequirements(
   view: AccountView,
   open: Iterable<string>,
-  local: ToolAndReferenceAvailability,
+  local: ToolAndReferenceDataLookup,
   turn: number,
 ): Generator<void, ToolOrDataRequirement[]> {
   const blocked = new Map<string, ToolOrDataRequirement[]>();

@@ -4,12 +4,12 @@
  * so that the coordinator has them if this node crashes.
  */
 
-import { fingerprintToolOrReference, ToolAndReferenceCatalog } from '../../../protocol/account/catalog.js';
+import { AdvertisedToolsAndReferenceData, fingerprintToolOrReference } from '../../../protocol/account/catalog.js';
 import {
   ACCOUNT_TOOL_AND_DATA_NEEDS_MAX,
   type AccountToolAndDataNeedsReport,
-  NODE_TOOLS_AND_REFERENCES_MAX,
   TOOL_NEEDS_ACCOUNTS_PER_RPC_MAX,
+  TOOLS_AND_REFERENCE_DATA_PER_NODE_MAX,
 } from '../../../protocol/calls/catalog.js';
 import type {
   AccountLog,
@@ -24,21 +24,21 @@ import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
 import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
 import type { ToolAndReferenceDataChecker } from '../../toolbox/capabilities.js';
-import { findNextJobRequirements, type ToolAndReferenceAvailability } from './next-needs.js';
+import { findNextJobRequirements, type ToolAndReferenceDataLookup } from './next-needs.js';
 import { PendingToolAndDataNeedsTracker } from './open-needs.js';
 
 export interface ToolCapabilityReporterDeps {
   log: Pick<AccountLog, 'view' | 'census' | 'onApplied'>;
   leases: AccountLogWriteLeaseSource;
   capabilities: Pick<ToolAndReferenceDataChecker, 'list' | 'onChange' | 'identifyTools'>;
-  unrecorded: ToolAndReferenceAvailability['unrecorded'];
-  runsElsewhere: ToolAndReferenceAvailability['runsElsewhere'];
+  unrecorded: ToolAndReferenceDataLookup['unrecorded'];
+  runsElsewhere: ToolAndReferenceDataLookup['runsElsewhere'];
   /** Called after an account's unfinished jobs and invocations have been re-read. */
   onRead(): void;
   onStepWaits(listener: (invocation: { account: string; id: string }) => void): () => void;
   coordinator: {
     isAvailable(): boolean;
-    advertise(catalog: ToolAndReferenceCatalog, signal: AbortSignal): Promise<void>;
+    advertise(catalog: AdvertisedToolsAndReferenceData, signal: AbortSignal): Promise<void>;
     report(reports: AccountToolAndDataNeedsReport[], signal: AbortSignal): Promise<void>;
   };
   registration: { onChange(listener: () => void): () => void };
@@ -53,7 +53,7 @@ const WORK_ENTRY = /^(job\.(?!started)|invocation\.)/;
 const BATCH_MS = 250;
 const RETRY_MS = 2000;
 /** Maximum number of capabilities to advertise. Each tool uses two catalogue entries, and the node itself uses one. */
-const ADVERTISED_MAX = NODE_TOOLS_AND_REFERENCES_MAX / 2 - 1;
+const ADVERTISED_MAX = TOOLS_AND_REFERENCE_DATA_PER_NODE_MAX / 2 - 1;
 
 export class ToolCapabilityReporter implements LifecycleService {
   readonly needs = new Map<string, PendingToolAndDataNeedsTracker>();
@@ -64,9 +64,9 @@ export class ToolCapabilityReporter implements LifecycleService {
   private readonly background: BackgroundTasks;
   private readonly wakeup: WakeupSignal;
   private readonly releases: (() => void)[] = [];
-  private current = ToolAndReferenceCatalog.of([]);
+  private current = AdvertisedToolsAndReferenceData.of([]);
   private isStale = true;
-  private advertised: ToolAndReferenceCatalog | undefined;
+  private advertised: AdvertisedToolsAndReferenceData | undefined;
   private hasSurveyed = false;
 
   constructor(private readonly deps: ToolCapabilityReporterDeps) {
@@ -102,7 +102,7 @@ export class ToolCapabilityReporter implements LifecycleService {
     await this.background.stop();
   }
 
-  get catalog(): ToolAndReferenceCatalog {
+  get catalog(): AdvertisedToolsAndReferenceData {
     return this.current;
   }
 
@@ -194,7 +194,7 @@ export class ToolCapabilityReporter implements LifecycleService {
         'too many tools and reference data entries; advertising only some of them',
       );
     }
-    this.current = ToolAndReferenceCatalog.of(all.slice(0, ADVERTISED_MAX));
+    this.current = AdvertisedToolsAndReferenceData.of(all.slice(0, ADVERTISED_MAX));
   }
 
   private async advertise(signal: AbortSignal): Promise<void> {
@@ -264,7 +264,7 @@ export class ToolCapabilityReporter implements LifecycleService {
       needs.isBlocked = false;
       return { ...report, next: [] };
     }
-    const local: ToolAndReferenceAvailability = {
+    const local: ToolAndReferenceDataLookup = {
       has: (need) => this.catalog.has(fingerprintToolOrReference(need)),
       unrecorded,
       runsElsewhere,

@@ -84,7 +84,7 @@ export class MissingToolAccountMover implements LifecycleService {
 
   /**
    * Moves an account to its preferred node if that has a requested tool which this node lacks
-   * (`NetworkToolsClient.seekTools`).
+   * (`NetworkToolAvailabilityClient.seekTools`).
    */
   async seek(account: string, needs: readonly ToolOrDataRequirement[]): Promise<void> {
     const { homecoming, coordinator, mayMove } = this.deps;

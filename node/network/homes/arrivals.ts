@@ -3,7 +3,7 @@
  * listeners. A failed takeover is retried until it succeeds or another node becomes the home. One interrupted by a
  * crash resumes at the next start.
  */
-import type { ReferencedBlob } from '../../../protocol/account/kind.js';
+import type { BlobReferencedByLogEntry } from '../../../protocol/account/kind.js';
 import { type AccountView, listNeededBlobs } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import { type Clock, sleep, yieldToEventLoop } from '../../../protocol/runtime/clock.js';
@@ -14,11 +14,11 @@ import { createDeferred, type Deferred } from '../../../protocol/runtime/waiting
 import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
 import type { HeldAccountLeases } from '../../accounts/held-leases.js';
 import { accountHomeErrors } from './home-errors.js';
-import type { AccountLogCollector } from './log-collector.js';
+import type { AccountLogFromHoldersFetcher } from './log-collector.js';
 import type { RemoteLogEntryMerger } from './merges.js';
 
 /** A service that reacts when an account's home moves to or from this node. */
-export interface HomeChangeListener {
+export interface HomeNodeChangeListener {
   /**
    * Called after an account is taken over or merged. `from` is the former home, if known; it is undefined after a
    * merge.
@@ -28,7 +28,7 @@ export interface HomeChangeListener {
    * Makes this node responsible for replicating the blobs. After a takeover, it is called once the account is served,
    * and again after a crash.
    */
-  answerFor?(account: string, blobs: Iterable<ReferencedBlob>): Promise<void>;
+  answerFor?(account: string, blobs: Iterable<BlobReferencedByLogEntry>): Promise<void>;
   released(account: string): Promise<void>;
 }
 
@@ -46,9 +46,9 @@ export interface IncomingAccountMovesDeps {
   isOwnClaim: (leaseToken: string) => boolean;
   log: AccountLog;
   leases: HeldAccountLeases;
-  gathering: Pick<AccountLogCollector, 'bring'>;
+  gathering: Pick<AccountLogFromHoldersFetcher, 'bring'>;
   merges: Pick<RemoteLogEntryMerger, 'go' | 'forget' | 'settle'>;
-  followers: readonly HomeChangeListener[];
+  followers: readonly HomeNodeChangeListener[];
   /** Fetches the log of the account's institution, and rejects while that is not possible. */
   fetchRightsOf?: (account: string) => Promise<void>;
   background: BackgroundTasks;
@@ -203,7 +203,11 @@ export class IncomingAccountMoves {
 }
 
 /** Yields the blobs that the account needs, stopping early if the account moves away or the node stops. */
-function* blobsWhile(isMine: () => boolean, view: AccountView, signal: AbortSignal): Iterable<ReferencedBlob> {
+function* blobsWhile(
+  isMine: () => boolean,
+  view: AccountView,
+  signal: AbortSignal,
+): Iterable<BlobReferencedByLogEntry> {
   for (const blob of listNeededBlobs(view)) {
     if (signal.aborted || !isMine()) return;
     yield blob;

@@ -13,16 +13,16 @@ import type { KeyValueStore } from '../../../protocol/runtime/store/store.js';
 import { raceWithAbortSignal, runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
 import type { NodeKey } from '../../../protocol/trust/identity.js';
 import { checkLeaseFor } from '../../../protocol/trust/lease.js';
-import type { DirectoryAccount } from '../../accounts/directory.js';
+import type { UserDirectoryAccount } from '../../accounts/directory.js';
 import type { HeldAccountLeases } from '../../accounts/held-leases.js';
 import { type PreJoinAccountRegistrationDeps, registerPreJoinAccounts } from './claims.js';
 import {
   type AccountDirectoryResyncDeps,
   reportArrivedAccountToDirectory,
-  resyncRestoredDirectory,
+  resyncRestoredAccountDirectory,
 } from './directory-resync.js';
 import type { AccountFailback } from './failback.js';
-import type { UploadHandoverControl } from './hand-over.js';
+import type { AccountHandoverUploadHooks } from './hand-over.js';
 import type { AccountHomeManager } from './homes.js';
 import type { AccountOriginNodeCache } from './origins.js';
 
@@ -49,12 +49,12 @@ export interface HomeAssignmentSyncDeps {
   coordinator: string;
   homes: Pick<AccountHomeManager, 'beginCheck' | 'confirm' | 'reconcile' | 'leave' | 'adopt' | 'status'>;
   homecoming: Pick<AccountFailback, 'note'>;
-  uploads: Pick<UploadHandoverControl, 'leave'>;
+  uploads: Pick<AccountHandoverUploadHooks, 'leave'>;
   directory: AccountDirectoryResyncDeps['directory'] &
     PreJoinAccountRegistrationDeps['network'] & {
       /** Lists the leases that the directory has assigned to this node. */
       leases(): AsyncIterable<{ account: string; epoch: number; lease: string; preferred?: string | undefined }>;
-      byId(account: string): Promise<DirectoryAccount | undefined>;
+      byId(account: string): Promise<UserDirectoryAccount | undefined>;
     };
 }
 
@@ -119,7 +119,7 @@ export class HomeAssignmentSync {
     const { key, leases, lineage, log, runtime } = this.deps.core;
     const known = Number(lineage.noted(TERM) ?? 1);
     const deps = { self: key.peerId, leases, log, directory, logger: runtime.logger };
-    await resyncRestoredDirectory(deps, held, term > known);
+    await resyncRestoredAccountDirectory(deps, held, term > known);
     // If this node was restored too, the newest passwords and keys are in logs that it must first fetch from other
     // holders.
     for (const [account, lease] of term > known ? held : []) {

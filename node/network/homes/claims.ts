@@ -9,7 +9,7 @@ import type { AccountLog } from '../../../protocol/log/account-log.js';
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import type { KeyValueStore } from '../../../protocol/runtime/store/store.js';
-import type { DirectoryAccount, UserDirectory } from '../../accounts/directory.js';
+import type { UserDirectory, UserDirectoryAccount } from '../../accounts/directory.js';
 import type { HeldAccountLeases } from '../../accounts/held-leases.js';
 
 /** Store namespace that marks each account whose names and keys the directory has received. */
@@ -17,7 +17,7 @@ const NS = 'network.claimed';
 
 export interface PreJoinAccountRegistrationDeps {
   store: Pick<KeyValueStore, 'get' | 'commit'>;
-  own: { accounts(): AsyncIterable<string>; byId(account: string): Promise<DirectoryAccount | undefined> };
+  own: { accounts(): AsyncIterable<string>; byId(account: string): Promise<UserDirectoryAccount | undefined> };
   network: Pick<UserDirectory, 'claim' | 'putKey'>;
   leases: Pick<HeldAccountLeases, 'movedTo'>;
   log: Pick<AccountLog, 'view'>;

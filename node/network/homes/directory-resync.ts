@@ -9,7 +9,7 @@ import { getCredentialHashes } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
-import type { DirectoryAccount, UserDirectory } from '../../accounts/directory.js';
+import type { UserDirectory, UserDirectoryAccount } from '../../accounts/directory.js';
 import type { HeldAccountLeases } from '../../accounts/held-leases.js';
 
 export interface AccountDirectoryResyncDeps {
@@ -24,7 +24,7 @@ export interface AccountDirectoryResyncDeps {
       username: string;
       passwordHash: string;
       lease: string;
-    }): Promise<DirectoryAccount>;
+    }): Promise<UserDirectoryAccount>;
     wentOn(account: string, to: { epoch: number; home: string }): Promise<void>;
   };
   logger: Logger;
@@ -42,7 +42,7 @@ type ListedLeases = Map<string, { epoch: number; token: string }>;
  * Reports to the directory the leases and moves that it has lost. `listed` has the directory's leases for this node,
  * and is updated in place.
  */
-export async function resyncRestoredDirectory(
+export async function resyncRestoredAccountDirectory(
   deps: AccountDirectoryResyncDeps,
   listed: ListedLeases,
   isNewTerm: boolean,
@@ -101,7 +101,7 @@ async function reportAccount(
   { log, directory }: AccountDirectoryResyncDeps,
   account: string,
   lease: string,
-): Promise<DirectoryAccount | undefined> {
+): Promise<UserDirectoryAccount | undefined> {
   const view = await log.view(account, { inPassing: true });
   const record = view.get('account', account);
   // The account's log has not arrived yet.

@@ -14,7 +14,7 @@ export interface AssignedHomeNode {
   reasons: string[];
 }
 
-export interface AccountHandoverControl {
+export interface AccountLogSealControl {
   /** Stops writes to the account on this node. Resolves when the responding log partners have its last entries. */
   seal(account: string, signal: AbortSignal): Promise<void>;
   /** Makes the account writable again after a handover that did not happen. */
@@ -22,7 +22,7 @@ export interface AccountHandoverControl {
   leave(account: string, epoch: number, home: string): Promise<void>;
 }
 
-export interface UploadHandoverControl {
+export interface AccountHandoverUploadHooks {
   /** Saves the account's unused uploads to its log, and rejects further uploads for it. */
   leave(account: string, signal: AbortSignal): Promise<void>;
   /** Accepts uploads for the account again, after a handover that did not happen. */
@@ -31,8 +31,8 @@ export interface UploadHandoverControl {
 
 export interface AccountHandoverDeps {
   leases: AccountLogWriteLeaseSource;
-  homes: AccountHandoverControl;
-  uploads: UploadHandoverControl;
+  homes: AccountLogSealControl;
+  uploads: AccountHandoverUploadHooks;
 }
 
 /**

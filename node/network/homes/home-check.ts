@@ -6,7 +6,7 @@
 import { createDeferred, type Deferred } from '../../../protocol/runtime/waiting/deferred.js';
 import type { HeldAccountLeases } from '../../accounts/held-leases.js';
 
-export class LeaseConfirmationGate {
+export class HomeLeaseConfirmationGate {
   /** The check in progress: the accounts confirmed so far, and the requests that wait for the others. */
   private running: { confirmed: Set<string>; waiting: Map<string, Deferred> } | undefined;
   private readonly first = createDeferred();

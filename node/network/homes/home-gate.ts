@@ -8,7 +8,7 @@ import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { accountHomeErrors } from './home-errors.js';
 import { ACCOUNT_ARRIVAL_WAIT_MS, type AccountHomeStatus } from './homes.js';
 
-export interface AccountHomeGate {
+export interface AccountServedHereGate {
   status(account: string): AccountHomeStatus;
   /**
    * Resolves when this node serves the account.
@@ -17,13 +17,13 @@ export interface AccountHomeGate {
   whenHere(account: string): Promise<void>;
 }
 
-export class SwitchableAccountHomeGate implements AccountHomeGate {
-  private homes: AccountHomeGate | undefined;
+export class SwitchableAccountServedHereGate implements AccountServedHereGate {
+  private homes: AccountServedHereGate | undefined;
 
   constructor(private readonly deps: { leases: AccountLogWriteLeaseSource }) {}
 
   /** Delegates to the member's implementation after a join. Undefined restores the standalone behaviour. */
-  use(homes: AccountHomeGate | undefined): void {
+  use(homes: AccountServedHereGate | undefined): void {
     this.homes = homes;
   }
 
@@ -45,7 +45,7 @@ const POLL_MS = 200;
  * arrive before the coordinator's command. Returns false on timeout.
  */
 export async function waitForAccountArrival(
-  deps: { homes: AccountHomeGate; clock: Clock },
+  deps: { homes: AccountServedHereGate; clock: Clock },
   account: string,
   limitMs = ACCOUNT_ARRIVAL_WAIT_MS,
 ): Promise<boolean> {

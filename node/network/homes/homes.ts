@@ -15,15 +15,15 @@ import { raceWithAbortSignal, startDeadline, waitAtMost } from '../../../protoco
 import { createDeferred, type Deferred } from '../../../protocol/runtime/waiting/deferred.js';
 import type { HeldAccountLeases } from '../../accounts/held-leases.js';
 import type { ReplicaHolderList } from '../replication/holders.js';
-import { type HomeChangeListener, type HomeLeaseGrant, IncomingAccountMoves } from './arrivals.js';
-import { LeaseConfirmationGate } from './home-check.js';
+import { type HomeLeaseGrant, type HomeNodeChangeListener, IncomingAccountMoves } from './arrivals.js';
+import { HomeLeaseConfirmationGate } from './home-check.js';
 import { accountHomeErrors } from './home-errors.js';
-import { AccountLogCollector, type AccountLogTransport } from './log-collector.js';
+import { AccountLogFromHoldersFetcher, type AccountLogTransport } from './log-collector.js';
 import { RemoteLogEntryMerger } from './merges.js';
 import { MovedAccountLogForwarder } from './moved-account-forwarder.js';
-import type { UnmergedLogEntryStore } from './unmerged.js';
+import type { UnmergedAccountLogEntryTracker } from './unmerged.js';
 
-export type { HomeChangeListener };
+export type { HomeNodeChangeListener };
 
 export type AccountHomeStatus =
   | { at: 'here' }
@@ -50,12 +50,12 @@ export interface AccountHomeManagerDeps {
   isOwnClaim: (leaseToken: string) => boolean;
   log: AccountLog;
   leases: HeldAccountLeases;
-  unmerged?: UnmergedLogEntryStore;
+  unmerged?: UnmergedAccountLogEntryTracker;
   /** The bulk changes in progress. They are written in batches, which sealing the account would interrupt. */
   changes?: { whenWritten(account: string): Promise<void> | undefined };
   courier: AccountLogTransport;
   holders: ReplicaHolderList;
-  followers: readonly HomeChangeListener[];
+  followers: readonly HomeNodeChangeListener[];
   /** Fetches the log of the account's institution, and rejects while that is not possible. */
   fetchRightsOf?: (account: string) => Promise<void>;
   /** Waits until the log partners have everything that this node wrote, or until `signal` aborts. */
@@ -67,13 +67,13 @@ export interface AccountHomeManagerDeps {
 export class AccountHomeManager implements LifecycleService {
   private readonly background: BackgroundTasks;
   private readonly arrivals: IncomingAccountMoves;
-  private readonly check: LeaseConfirmationGate;
+  private readonly check: HomeLeaseConfirmationGate;
   /** The accounts whose writes are blocked for a handover. Their requests wait until the handover finishes. */
   private readonly sealing = new Map<string, Deferred>();
   /** The accounts whose lease was lost but whose cleanup is unfinished. A repeated command completes it. */
   private readonly partlyReleased = new Set<string>();
   private readonly leaving = new Map<string, { epoch: number; left: Promise<void> }>();
-  private readonly gathering: AccountLogCollector;
+  private readonly gathering: AccountLogFromHoldersFetcher;
   private readonly merges: RemoteLogEntryMerger;
   private readonly forwarder: MovedAccountLogForwarder;
   private readonly releases: (() => void)[] = [];
@@ -81,8 +81,8 @@ export class AccountHomeManager implements LifecycleService {
   constructor(private readonly deps: AccountHomeManagerDeps) {
     this.background = new BackgroundTasks({ log: deps.logger });
     const { log, leases, courier, followers } = deps;
-    this.check = new LeaseConfirmationGate(leases);
-    this.gathering = new AccountLogCollector({ ...deps, background: this.background });
+    this.check = new HomeLeaseConfirmationGate(leases);
+    this.gathering = new AccountLogFromHoldersFetcher({ ...deps, background: this.background });
     this.merges = new RemoteLogEntryMerger({
       ...deps,
       // Merge only after the coordinator confirms the lease, or two nodes could renumber each other's history items.

@@ -40,7 +40,7 @@ export interface AccountLogGatherResult {
   isWhole: boolean;
 }
 
-export class AccountLogCollector {
+export class AccountLogFromHoldersFetcher {
   constructor(
     private readonly deps: {
       log: Pick<AccountLog, 'vector'>;

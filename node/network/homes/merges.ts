@@ -5,7 +5,7 @@
  */
 import { getReferencedBlobs } from '../../../protocol/account/entries.js';
 import type { AccountLogEntry } from '../../../protocol/account/entry.js';
-import type { ReferencedBlob } from '../../../protocol/account/kind.js';
+import type { BlobReferencedByLogEntry } from '../../../protocol/account/kind.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
@@ -14,18 +14,18 @@ import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtim
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { iterateHistoryRecords } from '../../data/histories/item-walk.js';
 import { resolveHidCollisions } from './hid-collisions.js';
-import type { LogEntryRangeStart, UnmergedLogEntryStore } from './unmerged.js';
+import type { LogEntryRangeStart, UnmergedAccountLogEntryTracker } from './unmerged.js';
 
 const RETRY_MS = 2000;
 
 export interface RemoteLogEntryMergerDeps {
   log: Pick<AccountLog, 'append' | 'view'>;
   /** The durable list of pending merges. Without it, they are lost in a crash. */
-  unmerged?: Pick<UnmergedLogEntryStore, 'left' | 'merged'>;
+  unmerged?: Pick<UnmergedAccountLogEntryTracker, 'left' | 'merged'>;
   /** Whether this node is the account's home and has finished taking it over. */
   isHere: (account: string) => boolean;
   /** Called after a merge, with the blobs that the merged entries refer to. */
-  onMerged: (account: string, blobs: readonly ReferencedBlob[]) => Promise<void>;
+  onMerged: (account: string, blobs: readonly BlobReferencedByLogEntry[]) => Promise<void>;
   clock: Clock;
   logger: Logger;
 }
@@ -37,7 +37,7 @@ interface PendingMerge {
   /** The history items that another node created or numbered. */
   items: Set<string>;
   /** The blobs that the entries refer to, by id, with the size if an entry gives it. */
-  blobs: Map<string, ReferencedBlob>;
+  blobs: Map<string, BlobReferencedByLogEntry>;
 }
 
 const NUMBERING = new Set(['dataset.created', 'collection.created', 'item.hid']);

@@ -11,15 +11,15 @@ import type { DataPlacementPolicy } from '../../../protocol/placement/policy.js'
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { LruCache } from '../../../protocol/runtime/lru-cache.js';
 import { runWithTimeout, waitAtMost } from '../../../protocol/runtime/waiting/deadline.js';
-import type { DirectoryAccount } from '../../accounts/directory.js';
+import type { UserDirectoryAccount } from '../../accounts/directory.js';
 import { remoteAccountReadErrors } from '../../data/sharing/errors.js';
-import type { RemoteAccountItemAccess } from '../../data/sharing/owners.js';
+import type { OtherNodeSharedItemAccess } from '../../data/sharing/owners.js';
 import type { AccountLogTransport } from './log-collector.js';
 
 export interface RemoteAccountReaderDeps {
   self: string;
   directory: {
-    byId(account: string): Promise<DirectoryAccount | undefined>;
+    byId(account: string): Promise<UserDirectoryAccount | undefined>;
     ownerOf(id: string): Promise<string | undefined>;
     sharedWith(account: string): Promise<string[]>;
     published(): Promise<string[]>;
@@ -55,7 +55,7 @@ interface Check {
   isCurrent: Promise<boolean>;
 }
 
-export class RemoteAccountReader implements RemoteAccountItemAccess {
+export class RemoteAccountReader implements OtherNodeSharedItemAccess {
   private readonly checks = new LruCache<string, Check>(CACHED_CHECKS_MAX);
   private publishers: { at: number; owners: Promise<string[]> } | undefined;
   private lookups = { since: 0, count: 0 };

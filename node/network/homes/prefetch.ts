@@ -15,7 +15,7 @@ import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { startDeadline } from '../../../protocol/runtime/waiting/deadline.js';
 import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
 import type { ReplicationRateLimiter } from '../replication/rate-limiter.js';
-import type { HomeChangeListener } from './arrivals.js';
+import type { HomeNodeChangeListener } from './arrivals.js';
 
 /** Maximum size of a prefetched file. Larger files are streamed while they arrive, so prefetching would save little. */
 export const PREFETCH_FILE_BYTES_MAX = 16 * 2 ** 20;
@@ -42,7 +42,7 @@ export interface RecentFilePrefetcherDeps {
   logger: Logger;
 }
 
-export class RecentFilePrefetcher implements HomeChangeListener, LifecycleService {
+export class RecentFilePrefetcher implements HomeNodeChangeListener, LifecycleService {
   private readonly background: BackgroundTasks;
   private readonly accounts = new Map<string, AbortController>();
   /** Prefetches one account at a time, so that a mass failover leaves capacity for on-demand fetches. */

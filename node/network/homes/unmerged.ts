@@ -5,7 +5,7 @@
 import { z } from 'zod';
 import { type AccountLogEntry, type AccountLogSegmentKey, formatSegmentKey } from '../../../protocol/account/entry.js';
 import type { AccountLog, AccountLogWriteLeaseSource } from '../../../protocol/log/account-log.js';
-import { getEntryStoreKey } from '../../../protocol/log/namespaces.js';
+import { getAccountLogEntryDbKey } from '../../../protocol/log/namespaces.js';
 import { accountLogSegmentKeySchema } from '../../../protocol/log/segment.js';
 import { type KeyValueStore, type KeyValueWriteOp, readJson } from '../../../protocol/runtime/store/store.js';
 import { NODE_DATABASE_NAMESPACES } from '../../namespaces.js';
@@ -16,7 +16,7 @@ const runSchema = z.object({ key: accountLogSegmentKeySchema, from: z.number().i
 /** Identifies a range of consecutive log entries by its segment and first sequence number. */
 export type LogEntryRangeStart = AccountLogSegmentKey & { seq: number };
 
-export class UnmergedLogEntryStore {
+export class UnmergedAccountLogEntryTracker {
   constructor(
     private readonly deps: { store: Pick<KeyValueStore, 'iterate' | 'commit'>; leases: AccountLogWriteLeaseSource },
   ) {}
@@ -56,5 +56,5 @@ export class UnmergedLogEntryStore {
 }
 
 function toStoreKey(start: LogEntryRangeStart): string {
-  return getEntryStoreKey(formatSegmentKey(start), start.seq);
+  return getAccountLogEntryDbKey(formatSegmentKey(start), start.seq);
 }

@@ -3,9 +3,13 @@
  * replicates its own entries. When a node is lost, the other nodes of its institution take over its segments and the
  * files that the log needs. When an institution has no node left, the homes of its users do.
  */
-import type { ReferencedBlob } from '../../../protocol/account/kind.js';
+import type { BlobReferencedByLogEntry } from '../../../protocol/account/kind.js';
 import { listNeededBlobs } from '../../../protocol/account/records.js';
-import type { AccountLog, AccountLogWriteLeaseSource, WriteLease } from '../../../protocol/log/account-log.js';
+import type {
+  AccountLog,
+  AccountLogWriteLease,
+  AccountLogWriteLeaseSource,
+} from '../../../protocol/log/account-log.js';
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
@@ -22,7 +26,7 @@ import type { ReplicaHolderList } from '../replication/holders.js';
  */
 const REVIEW_DELAY_MS = 5000;
 
-export interface InstitutionLogsToReplicateDeps {
+export interface InstitutionLogReplicationTrackerDeps {
   institutions: Pick<InstitutionRoleGroupQuotaLogs, 'id' | 'idOf'>;
   /** Lists the accounts whose home is this node. */
   homed: () => Iterable<string>;
@@ -34,7 +38,7 @@ export interface InstitutionLogsToReplicateDeps {
   /** Whether all peers run 0.3.0 or later. Older ones accept a segment of an institution's log only from its writer. */
   isUpgraded: () => boolean;
   fetch: (id: string) => Promise<void>;
-  answerFor: (id: string, blobs: Iterable<ReferencedBlob>) => Promise<void>;
+  answerFor: (id: string, blobs: Iterable<BlobReferencedByLogEntry>) => Promise<void>;
   clock: Clock;
   logger: Logger;
 }
@@ -43,7 +47,7 @@ export interface InstitutionLogsToReplicateDeps {
  * Tracks the institution logs that this node must replicate. It acts as the log replicator's lease source, so that they
  * are replicated like this node's accounts.
  */
-export class InstitutionLogsToReplicate implements AccountLogWriteLeaseSource, LifecycleService {
+export class InstitutionLogReplicationTracker implements AccountLogWriteLeaseSource, LifecycleService {
   private readonly inCustody = new Set<string>();
   /** The institution logs replicated by this node that have new entries whose files the ledger does not track yet. */
   private readonly grown = new Set<string>();
@@ -56,7 +60,7 @@ export class InstitutionLogsToReplicate implements AccountLogWriteLeaseSource, L
   private readonly wakeup: WakeupSignal;
   private readonly releases: (() => void)[] = [];
 
-  constructor(private readonly deps: InstitutionLogsToReplicateDeps) {
+  constructor(private readonly deps: InstitutionLogReplicationTrackerDeps) {
     this.background = new BackgroundTasks({ log: deps.logger });
     this.wakeup = new WakeupSignal(deps.clock);
   }
@@ -88,7 +92,7 @@ export class InstitutionLogsToReplicate implements AccountLogWriteLeaseSource, L
   /**
    * Returns an account's lease, or a placeholder without a token for an institution log that this node only replicates.
    */
-  current(account: string): WriteLease | undefined {
+  current(account: string): AccountLogWriteLease | undefined {
     return this.inCustody.has(account) ? { account, epoch: 0, token: '' } : this.deps.leases.current(account);
   }
 

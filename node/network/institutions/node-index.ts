@@ -1,5 +1,5 @@
 /** Lists the nodes of each institution by the id of its log. The index is rebuilt when the member list has changed. */
-import { institutionLogId } from '../../../protocol/trust/institution.js';
+import { getInstitutionRoleGroupQuotaLogId } from '../../../protocol/trust/institution.js';
 import type { NodeMembershipList, NodeMembershipListVersion } from '../../../protocol/trust/members.js';
 
 export class InstitutionNodeIndex {
@@ -18,7 +18,7 @@ export class InstitutionNodeIndex {
     this.version = this.members.version();
     this.nodes.clear();
     for (const { name, peerId } of [...this.members.revoked(), ...this.members.list()]) {
-      const id = institutionLogId(name);
+      const id = getInstitutionRoleGroupQuotaLogId(name);
       this.nodes.set(id, [...(this.nodes.get(id) ?? []), peerId]);
     }
   }

@@ -3,9 +3,9 @@ import type { AdminActionOnUser } from '../../../protocol/calls/administration.j
 import { dataPlacementErrors } from '../../../protocol/calls/placement.js';
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
-import type { HomeNodeUserAdminClient } from '../../accounts/administration/remote-users.js';
+import type { RemoteUserAdministrationClient } from '../../accounts/administration/remote-users.js';
 import { accountErrors } from '../../accounts/errors.js';
-import type { RemoteAccountItemAccess } from '../../data/sharing/owners.js';
+import type { OtherNodeSharedItemAccess } from '../../data/sharing/owners.js';
 
 export interface RemoteUserAdminClientDeps {
   institution: string;
@@ -19,7 +19,7 @@ export interface RemoteUserAdminClientDeps {
   listedUsers(): AsyncIterable<string>;
   /** Lists the institution's users whose logs are stored on this node. */
   heldUsers(): AsyncIterable<string>;
-  otherHomes: Required<Pick<RemoteAccountItemAccess, 'refresh' | 'currentAmong'>>;
+  otherHomes: Required<Pick<OtherNodeSharedItemAccess, 'refresh' | 'currentAmong'>>;
   /** Returns the node that serves the account. The query also makes the coordinator replace a failed home. */
   locate(account: string): Promise<string | undefined>;
   call(home: string, account: string, action: AdminActionOnUser): Promise<unknown>;
@@ -33,7 +33,7 @@ export interface RemoteUserAdminClientDeps {
 const HOME_WAIT_MS = 20_000;
 const RETRY_MS = 500;
 
-export class RemoteUserAdminClient implements HomeNodeUserAdminClient {
+export class RemoteUserAdminClient implements RemoteUserAdministrationClient {
   constructor(private readonly deps: RemoteUserAdminClientDeps) {}
 
   async isOwnUser(account: string): Promise<boolean> {

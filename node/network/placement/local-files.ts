@@ -3,7 +3,7 @@
  * local-only file count only within its institution, and those of other files only outside this one. A file's status
  * changes with its account's, or when another user stores the same content.
  */
-import { listBlobsInLog } from '../../../protocol/erasure/log-rows.js';
+import { listBlobIdsInAccountLog } from '../../../protocol/erasure/log-rows.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { BlobPlacementRules } from '../../../protocol/placement/blob-rules.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
@@ -82,7 +82,7 @@ export class LocalOnlyFileCopyReconciler implements LifecycleService {
       await policy.learn(account);
       const serial = policy.ruleOf(account)?.serial;
       if (this.reviewed.get(account) === serial) continue;
-      for await (const blob of listBlobsInLog(this.deps.store, account)) this.waiting.add(blob);
+      for await (const blob of listBlobIdsInAccountLog(this.deps.store, account)) this.waiting.add(blob);
       this.reviewed.set(account, serial);
     }
     const blobs = [...this.waiting];

@@ -7,7 +7,7 @@
 import { z } from 'zod';
 import { fetchBlobsConcurrently } from '../../../protocol/blobs/fetch-many.js';
 import { DATA_PLACEMENT_BLOBS_PAGE_MAX } from '../../../protocol/calls/placement.js';
-import { listBlobsInLog } from '../../../protocol/erasure/log-rows.js';
+import { listBlobIdsInAccountLog } from '../../../protocol/erasure/log-rows.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { DataPlacementPolicy } from '../../../protocol/placement/policy.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
@@ -43,7 +43,7 @@ const row = z.object({
 });
 type Row = z.output<typeof row> & { problem?: string; wasVisited?: boolean };
 
-export interface OutsideHolderErasureStatus {
+export interface OutsideInstitutionErasureStatus {
   peerId: string;
   name: string;
   state: 'erased' | 'pending' | 'unreachable' | 'older-version' | 'left';
@@ -125,7 +125,7 @@ export class OutsideInstitutionCopyEraser implements LifecycleService {
     this.wake();
   }
 
-  list(account: string): OutsideHolderErasureStatus[] {
+  list(account: string): OutsideInstitutionErasureStatus[] {
     const departures = this.departures(account);
     return Array.from(this.accounts.get(account) ?? [], ([peerId, one]) => ({
       peerId,
@@ -150,7 +150,7 @@ export class OutsideInstitutionCopyEraser implements LifecycleService {
     return rows.filter(([peer, { isClean }]) => !isClean && this.deps.describe(peer).hasLeft).length;
   }
 
-  private stateOf(peer: string, known: Row, departures: number): OutsideHolderErasureStatus['state'] {
+  private stateOf(peer: string, known: Row, departures: number): OutsideInstitutionErasureStatus['state'] {
     const { hasLeft, storeId = known.storeId } = this.deps.describe(peer);
     // A holder that was restored from a backup has a new store id, and may have the erased copies again.
     if (known.isClean && storeId === known.storeId && (known.departures ?? 0) >= departures) return 'erased';
@@ -189,7 +189,7 @@ export class OutsideInstitutionCopyEraser implements LifecycleService {
     await lane.pull(peer, account, signal);
     const vector = Object.entries(await log.vector(account)).map(([name, { seq }]) => [name, seq] as const);
     const named = new Set<string>();
-    for await (const blob of listBlobsInLog(store, account)) named.add(blob);
+    for await (const blob of listBlobIdsInAccountLog(store, account)) named.add(blob);
     let [heldFiles, sharedFiles] = [0, 0];
     for (const files = [...named]; files.length > 0; ) {
       const page = files.splice(0, DATA_PLACEMENT_BLOBS_PAGE_MAX);

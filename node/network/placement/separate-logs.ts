@@ -17,10 +17,10 @@ import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
 import type { HeldAccountLeases } from '../../accounts/held-leases.js';
 import type { FailureDomainLookup } from '../replication/holder-sets.js';
 import {
-  type AccountLogPushChannel,
-  createLocalOnlyFailureDomainLookup,
+  createInstitutionFailureDomainLookup,
   isHolderReachable,
   type ReplicaHolderList,
+  type SingleAccountLogPushChannel,
 } from '../replication/holders.js';
 import { chooseHolders } from '../replication/placement.js';
 import type { AccountLogReplicaPeer } from '../replication/second-holder.js';
@@ -30,12 +30,12 @@ const OFFER_MS = 10 * 60_000;
 const CONCURRENT_ACCOUNTS_MAX = 8;
 const RETRY = { firstMs: 250, mostMs: 15_000 };
 
-export interface PlacementRestrictedLogReplicatorDeps {
+export interface RestrictedAccountLogReplicatorDeps {
   policy: DataPlacementPolicy;
   store: Pick<KeyValueStore, 'iterate' | 'commit'>;
   log: Pick<AccountLog, 'journal' | 'read' | 'onApplied' | 'writer' | 'writers'>;
   leases: Pick<HeldAccountLeases, 'current' | 'onChange'>;
-  lane: AccountLogPushChannel;
+  lane: SingleAccountLogPushChannel;
   holders: ReplicaHolderList;
   /** Returns the peer's current store id. Confirmations from an earlier store are invalid. */
   storeOf(peer: string): string | undefined;
@@ -58,7 +58,7 @@ interface ReplicationState {
   sending: Map<string, number>;
 }
 
-export class PlacementRestrictedLogReplicator implements LifecycleService {
+export class RestrictedAccountLogReplicator implements LifecycleService {
   /** The accounts whose entries were omitted from at least one journal push. */
   private readonly withheld = new Set<string>();
   private readonly served = new Map<string, ReplicationState>();
@@ -70,7 +70,7 @@ export class PlacementRestrictedLogReplicator implements LifecycleService {
   private readonly releases: (() => void)[] = [];
 
   constructor(
-    private readonly deps: PlacementRestrictedLogReplicatorDeps,
+    private readonly deps: RestrictedAccountLogReplicatorDeps,
     private readonly options: { partners: number; maySendTo: readonly string[] | null },
   ) {
     this.background = new BackgroundTasks({ log: deps.logger });
@@ -147,7 +147,7 @@ export class PlacementRestrictedLogReplicator implements LifecycleService {
 
   isSafe(account: string, copies: number, domainOf: FailureDomainLookup): boolean {
     const counted = this.deps.policy.isLocalOnly(account)
-      ? createLocalOnlyFailureDomainLookup(this.deps.holders)
+      ? createInstitutionFailureDomainLookup(this.deps.holders)
       : domainOf;
     const peers = [...(this.served.get(account)?.confirmed.keys() ?? [])].filter((peer) =>
       this.isUpToDateAt(account, peer),

@@ -11,7 +11,7 @@ import { pluralise } from '../../../protocol/runtime/text/amounts.js';
 import { verifyLogSegmentLease } from '../../../protocol/trust/temporary-home-lease.js';
 import { readJoinedNetworkRecord } from '../network-record.js';
 
-export async function findNodePlacementDowngradeBlockers(store: KeyValueStore): Promise<string[]> {
+export async function findDataPlacementDowngradeBlockers(store: KeyValueStore): Promise<string[]> {
   const rules = await SignedDataPlacementRules.open(store);
   if (rules.revision === 0) return [];
   const coordinator = (await readJoinedNetworkRecord(store))?.coordinator;

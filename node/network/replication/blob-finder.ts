@@ -37,7 +37,7 @@ const CONCURRENT_FETCHES_MAX = 4;
 const SMALL_SHARE = 1 / 32;
 const WAITING_MAX = 20_000;
 
-export interface BlobFinderDeps {
+export interface MissingBlobHolderFinderDeps {
   blobs: { has(blob: BlobId): boolean };
   ledger: Pick<ReplicationLedger, 'confirmBlobs'>;
   lane: Pick<BlobTransferChannel, 'have' | 'fetch'>;
@@ -53,7 +53,7 @@ export interface BlobFinderDeps {
   onFound: (blobs: readonly BlobId[]) => void;
 }
 
-export class BlobFinder {
+export class MissingBlobHolderFinder {
   private readonly toQuery = new Set<BlobId>();
   private isQuerying = false;
   /** The missing blobs that have been queried since the holders last changed. */
@@ -68,7 +68,7 @@ export class BlobFinder {
   private nextRetryAt = Number.POSITIVE_INFINITY;
 
   constructor(
-    private readonly deps: BlobFinderDeps,
+    private readonly deps: MissingBlobHolderFinderDeps,
     private readonly options: { fetchDeadlineMs: number },
   ) {}
 
@@ -265,7 +265,7 @@ export function listNonServingPeers(holders: ReplicaHolderList): Set<string> {
 
 /** Queries the holders and returns whether any has the blob. A holder that does not respond counts as not having it. */
 export async function isBlobHeldByAnyPeer(
-  { lane, holders, clock }: Pick<BlobFinderDeps, 'lane' | 'holders' | 'clock'>,
+  { lane, holders, clock }: Pick<MissingBlobHolderFinderDeps, 'lane' | 'holders' | 'clock'>,
   blob: BlobId,
   signal: AbortSignal,
 ): Promise<boolean> {

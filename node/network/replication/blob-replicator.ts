@@ -15,14 +15,14 @@ import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import type { Random } from '../../../protocol/runtime/random.js';
 import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
 import { BlobReplicationBacklog, type UnderReplicatedBlob, type UnderReplicatedBlobGroupToScan } from './backlog.js';
-import { BlobFinder } from './blob-finder.js';
+import { MissingBlobHolderFinder } from './blob-finder.js';
 import type { FailureDomainLookup } from './holder-sets.js';
 import {
   type BlobTransferChannel,
   excludeOfflineHolders,
   getHolderExclusionReason,
   isHolderReachable,
-  listLocalOnlyHolders,
+  listHoldersWithinInstitution,
   type ReplicaHolder,
   type ReplicaHolderList,
 } from './holders.js';
@@ -47,7 +47,7 @@ export interface BlobReplicatorOptions extends ReplicationBandwidthLimits {
 /**
  * Totals of blobs with missing copies: `awaited` if their holders may return, and `due` if the copies must be replaced.
  */
-export type BlobRepairTotals = Record<'awaited' | 'due', { objects: number; bytes: number }>;
+export type BlobRepairBacklogTotals = Record<'awaited' | 'due', { objects: number; bytes: number }>;
 
 export interface ReplicationSendStats {
   bytes: { copy: number; repair: number };
@@ -88,7 +88,7 @@ interface Track {
 export class BlobReplicator implements LifecycleService {
   private readonly background: BackgroundTasks;
   private readonly wakeup: WakeupSignal;
-  private readonly finder: BlobFinder;
+  private readonly finder: MissingBlobHolderFinder;
   readonly allowance: ReplicationRateLimiter;
   private readonly usual: Track;
   private readonly repairs: Track;
@@ -131,7 +131,7 @@ export class BlobReplicator implements LifecycleService {
       options,
       () => !this.isLeaving && (deps.isAsked?.() ?? false),
     );
-    this.finder = new BlobFinder(
+    this.finder = new MissingBlobHolderFinder(
       {
         ...deps,
         background: this.background,
@@ -219,7 +219,7 @@ export class BlobReplicator implements LifecycleService {
    * Counts the blobs that wait for an absent holder or need repair. Linear in the number of under-replicated holder
    * sets.
    */
-  repairCount(): BlobRepairTotals {
+  repairCount(): BlobRepairBacklogTotals {
     const round = { ...this.round(), copies: this.copies };
     const count = { awaited: { objects: 0, bytes: 0 }, due: { objects: 0, bytes: 0 } };
     for (const set of this.deps.ledger.lacking(round.copies, round.domainOf)) {
@@ -478,7 +478,7 @@ export class BlobReplicator implements LifecycleService {
 function applyRule(round: Round, rule: BlobPlacementRule | undefined): Round {
   if (rule === undefined) return round;
   if (rule.localTo === undefined) return { ...round, rule };
-  const nodes = listLocalOnlyHolders(rule.localTo, [...round.holders.values()]);
+  const nodes = listHoldersWithinInstitution(rule.localTo, [...round.holders.values()]);
   const serving = nodes.filter((node) => getHolderExclusionReason(node, undefined) === undefined);
   const domainOf = (peer: string) => serving.find((node) => node.peer === peer)?.domain;
   return { ...round, rule, serving, domainOf, holders: new Map(nodes.map((node) => [node.peer, node])) };

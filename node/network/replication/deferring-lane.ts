@@ -8,9 +8,9 @@ import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import type { BackgroundTasks } from '../../../protocol/runtime/lifecycle.js';
 import { runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
-import { isInstitutionLog } from '../../../protocol/trust/institution.js';
-import { PROTOCOL_LIMITS } from '../../../protocol/wire/limits.js';
-import type { LogEntryPushBatch, WriterLogEntryPushChannel } from './holders.js';
+import { isRoleGroupQuotaLogId } from '../../../protocol/trust/institution.js';
+import { LIBP2P_PROTOCOL_LIMITS } from '../../../protocol/wire/limits.js';
+import type { AccountLogBatchPushChannel, AccountLogPushBatch } from './holders.js';
 
 const RETRY_MS = 5000;
 
@@ -19,7 +19,7 @@ export class LegacyPeerLogReplicationChannel {
 
   constructor(
     private readonly deps: {
-      lane: WriterLogEntryPushChannel;
+      lane: AccountLogBatchPushChannel;
       background: BackgroundTasks;
       clock: Clock;
       onResumed: (peer: string) => void;
@@ -36,7 +36,7 @@ export class LegacyPeerLogReplicationChannel {
 
   async push(
     peer: string,
-    push: LogEntryPushBatch,
+    push: AccountLogPushBatch,
     signal: AbortSignal,
   ): Promise<{ position: number; storeId: string; sentAhead?: number }> {
     const { lane } = this.deps;
@@ -54,7 +54,7 @@ export class LegacyPeerLogReplicationChannel {
     return { ...response, sentAhead: push.through };
   }
 
-  private defer(peer: string, push: LogEntryPushBatch): { position: number } {
+  private defer(peer: string, push: AccountLogPushBatch): { position: number } {
     const { lane, background, clock, onResumed } = this.deps;
     const name = `${peer}/${push.writer}`;
     const ahead = { position: push.after };
@@ -64,7 +64,7 @@ export class LegacyPeerLogReplicationChannel {
       for (let isRefused = true; isRefused; ) {
         await sleep(clock, RETRY_MS, signal);
         // Any other failure is left to the journal's own loop, which reports it.
-        isRefused = await runWithTimeout(clock, PROTOCOL_LIMITS.log.deadlineMs, signal, (limit) =>
+        isRefused = await runWithTimeout(clock, LIBP2P_PROTOCOL_LIMITS.log.deadlineMs, signal, (limit) =>
           lane.push(peer, deferred, limit),
         ).then(
           () => false,
@@ -82,7 +82,7 @@ export class LegacyPeerLogReplicationChannel {
  * Extracts the institution's or the users' entries from a push. The result covers no journal positions, so the
  * receiver's position does not advance.
  */
-function extractPart({ writer, runs }: LogEntryPushBatch, part: 'institution' | 'users'): LogEntryPushBatch {
-  const wanted = runs.filter(({ key }) => isInstitutionLog(key.account) === (part === 'institution'));
+function extractPart({ writer, runs }: AccountLogPushBatch, part: 'institution' | 'users'): AccountLogPushBatch {
+  const wanted = runs.filter(({ key }) => isRoleGroupQuotaLogId(key.account) === (part === 'institution'));
   return { writer, after: 0, through: 0, runs: wanted };
 }

@@ -9,10 +9,10 @@ import { startDeadline } from '../../../protocol/runtime/waiting/deadline.js';
 import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
 import { isHolderReachable, type ReplicaHolderList } from './holders.js';
 import type { ReplicationLedger } from './ledger.js';
-import type { DurabilityTracker } from './replication.js';
+import type { ReplicationDurabilityTracker } from './replication.js';
 
 export interface FlushToPeersDeps {
-  replication: Pick<DurabilityTracker, 'onlyHere'>;
+  replication: Pick<ReplicationDurabilityTracker, 'onlyHere'>;
   ledger: Pick<ReplicationLedger, 'onChange'>;
   holders: ReplicaHolderList;
   isPaused: () => boolean;
@@ -33,7 +33,11 @@ export async function flushToPeers(
     waitMs,
     onLeft,
     signal,
-  }: { waitMs: number; signal?: AbortSignal; onLeft?: (left: ReturnType<DurabilityTracker['onlyHere']>) => void },
+  }: {
+    waitMs: number;
+    signal?: AbortSignal;
+    onLeft?: (left: ReturnType<ReplicationDurabilityTracker['onlyHere']>) => void;
+  },
 ): Promise<boolean> {
   const { replication, ledger, holders, clock, logger } = deps;
   const limit = startDeadline(clock, waitMs, signal);

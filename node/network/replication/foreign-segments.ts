@@ -10,7 +10,7 @@ import type { AccountLog, AccountLogWriteLeaseSource } from '../../../protocol/l
 import { parseSegmentKey } from '../../../protocol/log/namespaces.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
-import type { AccountLogPushChannel } from './holders.js';
+import type { SingleAccountLogPushChannel } from './holders.js';
 import type { ReplicationLedger } from './ledger.js';
 
 /** Timeout for sending one account's log, which can be very long. */
@@ -19,18 +19,18 @@ const OFFER_MS = 10 * 60_000;
 /** Maximum number of accounts sent concurrently. A dead node leaves hundreds, and each transfer may buffer 1 MiB. */
 const CONCURRENT_ACCOUNTS_MAX = 16;
 
-export interface ForeignLogSegmentReplicatorDeps {
+export interface InheritedAccountLogReplicatorDeps {
   log: Pick<AccountLog, 'census' | 'vector' | 'writers'>;
   leases: AccountLogWriteLeaseSource;
   ledger: Pick<ReplicationLedger, 'foreignConfirmation' | 'confirmForeign' | 'safeForeignEntries'> &
     Partial<Pick<ReplicationLedger, 'isRestored'>>;
-  lane: AccountLogPushChannel;
+  lane: SingleAccountLogPushChannel;
   /** Whether placement rules forbid sending the account to the peer. */
   withholds?: (account: string, peer: string) => Promise<boolean> | undefined;
   clock: Clock;
 }
 
-export class ForeignLogSegmentReplicator {
+export class InheritedAccountLogReplicator {
   /**
    * The accounts still to check for each log partner. Retained while a partner is down; limited by the number of local
    * accounts.
@@ -46,7 +46,7 @@ export class ForeignLogSegmentReplicator {
   /** Whether the initial count of all accounts has finished. */
   private isCounted = false;
 
-  constructor(private readonly deps: ForeignLogSegmentReplicatorDeps) {}
+  constructor(private readonly deps: InheritedAccountLogReplicatorDeps) {}
 
   /** Schedules an account for recounting and sending, after it was adopted or received entries from another node. */
   changed(account: string): void {

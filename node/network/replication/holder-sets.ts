@@ -106,13 +106,13 @@ interface Amount {
   bytes: number;
 }
 
-export function parseHolderSetName(name: string): number[] {
+export function parseHolderNumbersFromSetKey(name: string): number[] {
   return name === '' ? [] : name.split('.').map(Number);
 }
 
 function classify({ copies, domains, sets }: UnderReplicatedSets, name: string): void {
   const distinct = new Set<string>();
-  for (const holder of parseHolderSetName(name)) {
+  for (const holder of parseHolderNumbersFromSetKey(name)) {
     const domain = domains.get(holder);
     if (domain !== undefined) distinct.add(domain);
   }

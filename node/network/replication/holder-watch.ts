@@ -23,7 +23,7 @@ export interface HolderAbsenceMonitorDeps {
   log: Logger;
 }
 
-export interface MissingHolder {
+export interface UnreachableReplicaHolder {
   name: string;
   silentMs: number;
   /** Time until the missing holder's copies are replaced; 0 if the repair has started. */
@@ -105,7 +105,7 @@ export class HolderAbsenceMonitor implements ReplicaHolderList, LifecycleService
     return isSilent(this.absent.get(peer)) || this.deps.peers.status(peer)?.state === 'revoked';
   }
 
-  missing(): MissingHolder[] {
+  missing(): UnreachableReplicaHolder[] {
     const now = this.deps.clock.monotonic();
     return [...this.absent.values()].filter(isSilent).map(({ name, sinceMs }) => ({
       name,

@@ -2,7 +2,7 @@
  * The interfaces through which replication uses the network: the list of holders, and the channels that transfer data
  * to them. The adapters in node/peers implement them. A standalone node has no holders.
  */
-import type { BlobId, IncomingBlobCallback } from '../../../protocol/blobs/blob.js';
+import type { BlobId, FetchingBlobReaderCallback } from '../../../protocol/blobs/blob.js';
 import type { LogSegmentEntryBatch } from '../../../protocol/log/segment.js';
 import type { FailureDomainLookup } from './holder-sets.js';
 
@@ -125,7 +125,7 @@ export function createServingFailureDomainLookup(
 }
 
 /** Returns an institution's nodes as holders of its local-only data, each as a separate failure domain. */
-export function listLocalOnlyHolders(
+export function listHoldersWithinInstitution(
   institution: string | undefined,
   holders: readonly ReplicaHolder[],
 ): ReplicaHolder[] {
@@ -136,7 +136,7 @@ export function listLocalOnlyHolders(
  * Returns a failure domain lookup for local-only data, in which only the institution's nodes count, each as its own
  * domain.
  */
-export function createLocalOnlyFailureDomainLookup(
+export function createInstitutionFailureDomainLookup(
   holders: Pick<ReplicaHolderList, 'domain' | 'list' | 'get'>,
   institution = holders.domain,
 ): FailureDomainLookup {
@@ -148,7 +148,7 @@ export function createLocalOnlyFailureDomainLookup(
   };
 }
 
-export interface LogEntryPushBatch {
+export interface AccountLogPushBatch {
   writer: string;
   /** The journal position before the push's first one. The push covers `after` < position ≤ `through`. */
   after: number;
@@ -158,15 +158,15 @@ export interface LogEntryPushBatch {
   erased?: number;
 }
 
-export interface WriterLogEntryPushChannel {
+export interface AccountLogBatchPushChannel {
   /**
    * Sends journal entries to a holder. Resolves after its fsync, with its highest contiguous position for that writer.
    */
-  push(peer: string, push: LogEntryPushBatch, signal: AbortSignal): Promise<{ position: number; storeId: string }>;
+  push(peer: string, push: AccountLogPushBatch, signal: AbortSignal): Promise<{ position: number; storeId: string }>;
   position(peer: string, writer: string, signal: AbortSignal): Promise<{ position: number; storeId: string }>;
 }
 
-export interface AccountLogPushChannel {
+export interface SingleAccountLogPushChannel {
   /** Sends a holder the entries of the account that it lacks, and resolves after its fsync. */
   offerAccount(peer: string, account: string, signal: AbortSignal): Promise<{ storeId: string; entries: number }>;
 }
@@ -199,7 +199,7 @@ export interface BlobTransferChannel {
   fetch(
     blob: BlobId,
     signal: AbortSignal,
-    onComing?: IncomingBlobCallback,
+    onComing?: FetchingBlobReaderCallback,
     spared?: ReadonlySet<string>,
   ): Promise<void>;
 }

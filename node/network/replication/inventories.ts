@@ -43,7 +43,7 @@ const progressShape = z.object({
 });
 type Progress = z.output<typeof progressShape>;
 
-export interface HolderCopyAuditorDeps {
+export interface BlobReplicaAuditorDeps {
   store: KeyValueStore;
   ledger: Pick<ReplicationLedger, 'blobHolders' | 'confirmedBy' | 'compare'>;
   lane: Pick<BlobTransferChannel, 'have'>;
@@ -56,19 +56,19 @@ export interface HolderCopyAuditorDeps {
  * Returns the key's first periodic time slot after `since`. The slots of different keys are spread evenly over the
  * interval.
  */
-export function getNextScheduledSlot(key: string, since: number, intervalMs: number): number {
+export function getNextStaggeredTimeSlot(key: string, since: number, intervalMs: number): number {
   const offsetMs = Math.floor((createHash('sha256').update(key).digest().readUInt32BE() / 2 ** 32) * intervalMs);
   return offsetMs + (Math.floor((since - offsetMs) / intervalMs) + 1) * intervalMs;
 }
 
-export class HolderCopyAuditor implements LifecycleService {
+export class BlobReplicaAuditor implements LifecycleService {
   private readonly background: BackgroundTasks;
   /** The audit progress of each holder in the ledger. */
   private readonly progress = new Map<string, Progress>();
   private readonly retryAt = new Map<string, number>();
 
   constructor(
-    private readonly deps: HolderCopyAuditorDeps,
+    private readonly deps: BlobReplicaAuditorDeps,
     private readonly options: { self: string; intervalMs: number },
   ) {
     this.background = new BackgroundTasks({ log: deps.logger });
@@ -114,7 +114,7 @@ export class HolderCopyAuditor implements LifecycleService {
     await this.syncHolders();
     let nextAt = Number.POSITIVE_INFINITY;
     for (const [peer, progress] of [...this.progress]) {
-      const dueAt = getNextScheduledSlot(`${this.options.self} ${peer}`, progress.since, this.options.intervalMs);
+      const dueAt = getNextStaggeredTimeSlot(`${this.options.self} ${peer}`, progress.since, this.options.intervalMs);
       if (dueAt > clock.now()) nextAt = Math.min(nextAt, dueAt);
       else if (this.canQuery(peer)) {
         await this.compare(peer, progress, signal).catch((error: unknown) => {

@@ -8,12 +8,12 @@ import { type AccountLogSegmentKey, formatSegmentKey } from '../../../protocol/a
 import type { AccountLog, AccountLogJournalItem } from '../../../protocol/log/account-log.js';
 import type { LogSegmentEntryBatch } from '../../../protocol/log/segment.js';
 import { ACCOUNT_LOG_BATCHES_PER_MESSAGE_MAX, getBatchOverheadBytes } from '../../../protocol/log/short-runs.js';
-import { PROTOCOL_LIMITS } from '../../../protocol/wire/limits.js';
-import type { LogEntryPushBatch } from './holders.js';
+import { LIBP2P_PROTOCOL_LIMITS } from '../../../protocol/wire/limits.js';
+import type { AccountLogPushBatch } from './holders.js';
 
 const ITEMS_PER_PUSH = 2048;
 /** Maximum size of a push's entries and headers. Half the message limit, because base64 adds a third. */
-const BYTES_PER_PUSH = PROTOCOL_LIMITS.log.messageBytesMax / 2;
+const BYTES_PER_PUSH = LIBP2P_PROTOCOL_LIMITS.log.messageBytesMax / 2;
 /**
  * How many times its proportional share of a push's bytes is first read from each segment. Above 1, because entries
  * vary in size.
@@ -36,7 +36,7 @@ export async function buildNextAccountLogPush(
   writer: string,
   after: number,
   width = 1,
-): Promise<LogEntryPushBatch | undefined> {
+): Promise<AccountLogPushBatch | undefined> {
   const bytesMax = Math.ceil(width * BYTES_PER_PUSH);
   const items = await log.journal(writer, after + 1, Math.ceil(width * ITEMS_PER_PUSH));
   const read = async (some: readonly AccountLogJournalItem[], bytesFor: (entries: number) => number) => {
@@ -68,7 +68,7 @@ export async function buildLegacyAccountLogPush(
   log: Pick<AccountLog, 'journal' | 'read'>,
   writer: string,
   after: number,
-): Promise<LogEntryPushBatch | undefined> {
+): Promise<AccountLogPushBatch | undefined> {
   let first: AccountLogJournalItem | undefined;
   for (let position = 1; first === undefined; position += ITEMS_PER_PUSH) {
     const items = await log.journal(writer, position, ITEMS_PER_PUSH);
@@ -133,12 +133,12 @@ const SHARED_PUSHES_MAX = 4;
  * much as accepting its changes did.
  */
 export class AccountLogPushCache {
-  private readonly cache = new Map<string, { push: Promise<LogEntryPushBatch | undefined>; takers: number }>();
+  private readonly cache = new Map<string, { push: Promise<AccountLogPushBatch | undefined>; takers: number }>();
 
   constructor(private readonly deps: { log: Pick<AccountLog, 'journal' | 'read'>; partners: () => number }) {}
 
   /** Returns the next push after journal position `after`. A cached push may not include the newest entries. */
-  next(writer: string, after: number, width: number): Promise<LogEntryPushBatch | undefined> {
+  next(writer: string, after: number, width: number): Promise<AccountLogPushBatch | undefined> {
     if (width < 1) return buildNextAccountLogPush(this.deps.log, writer, after, width);
     const name = `${writer}/${after}`;
     const shared = this.cache.get(name) ?? this.build(name, writer, after);

@@ -24,7 +24,7 @@ import {
   LOST_BLOB_COPY_MARKER,
   removeLostHolders,
 } from './blob-table.js';
-import { type FailureDomainLookup, parseHolderSetName } from './holder-sets.js';
+import { type FailureDomainLookup, parseHolderNumbersFromSetKey } from './holder-sets.js';
 import type { ConfirmedBlobHolders } from './repair.js';
 
 export interface BlobCopyConfirmation {
@@ -43,7 +43,7 @@ export interface BlobTrackedForReplication {
   hasLostCopy?: true;
 }
 
-export interface ReplicationSafetyCounts {
+export interface SafeAndAtRiskBlobTotals {
   safe: { blobs: number; bytes: number };
   atRisk: { blobs: number; bytes: number; oldestAgeMs: number };
 }
@@ -275,7 +275,14 @@ export class ReplicationLedger implements LifecycleService {
       .map(([name, domains]) => {
         const { blobs = 0, bytes = 0 } = this.table.sets.get(name) ?? {};
         const peers = this.peersOf(name);
-        return { name, domains, blobs, bytes, peers, hasLostCopy: peers.length < parseHolderSetName(name).length };
+        return {
+          name,
+          domains,
+          blobs,
+          bytes,
+          peers,
+          hasLostCopy: peers.length < parseHolderNumbersFromSetKey(name).length,
+        };
       })
       .sort((a, b) => a.domains - b.domains);
   }
@@ -376,7 +383,7 @@ export class ReplicationLedger implements LifecycleService {
   }
 
   /** Counts the safe and the at-risk blobs. The cost depends on the holders, not on the number of blobs. */
-  count(copies: number, domainOf: FailureDomainLookup): ReplicationSafetyCounts {
+  count(copies: number, domainOf: FailureDomainLookup): SafeAndAtRiskBlobTotals {
     const { safe, atRisk, oldest } = this.table.sets.count(copies, domainOf);
     const oldestAgeMs = oldest === undefined ? 0 : Math.max(0, this.deps.clock.now() - oldest);
     return { safe, atRisk: { ...atRisk, oldestAgeMs } };
@@ -444,7 +451,7 @@ export class ReplicationLedger implements LifecycleService {
   }
 
   private peersOf(set: string): string[] {
-    return parseHolderSetName(set).flatMap((number) => this.table.holder(number)?.peer ?? []);
+    return parseHolderNumbersFromSetKey(set).flatMap((number) => this.table.holder(number)?.peer ?? []);
   }
 
   private recordStoreId(peer: string, storeId: string): void {

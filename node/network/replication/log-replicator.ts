@@ -15,18 +15,18 @@ import { backoffMs } from '../../../protocol/runtime/waiting/backoff.js';
 import { runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
 import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
-import { PROTOCOL_LIMITS } from '../../../protocol/wire/limits.js';
+import { LIBP2P_PROTOCOL_LIMITS } from '../../../protocol/wire/limits.js';
 import type { HeldAccountLeases } from '../../accounts/held-leases.js';
-import type { PlacementRestrictedLogReplicator } from '../placement/separate-logs.js';
+import type { RestrictedAccountLogReplicator } from '../placement/separate-logs.js';
 import { LegacyPeerLogReplicationChannel } from './deferring-lane.js';
-import { ForeignLogSegmentReplicator } from './foreign-segments.js';
+import { InheritedAccountLogReplicator } from './foreign-segments.js';
 import {
-  type AccountLogPushChannel,
+  type AccountLogBatchPushChannel,
+  type AccountLogPushBatch,
   findHolder,
   isHolderReachable,
-  type LogEntryPushBatch,
   type ReplicaHolderList,
-  type WriterLogEntryPushChannel,
+  type SingleAccountLogPushChannel,
 } from './holders.js';
 import { AccountLogPushCache, buildLegacyAccountLogPush, buildNextAccountLogPush } from './journal-push.js';
 import type { ReplicationLedger } from './ledger.js';
@@ -51,7 +51,7 @@ const COUNT_RETRY_MS = 5000;
 
 const WIDTH_MIN = 1 / 16;
 /** A push that finishes within this time doubles the size of the next, which then still fits the call's deadline. */
-const QUICK_MS = PROTOCOL_LIMITS.log.deadlineMs / 3;
+const QUICK_MS = LIBP2P_PROTOCOL_LIMITS.log.deadlineMs / 3;
 
 /** Sends one batch, scaled to the fraction `width` of the maximum size. Returns whether more may be pending. */
 type Send = (width: number, signal: AbortSignal) => Promise<boolean>;
@@ -70,7 +70,7 @@ export class AccountLogReplicator implements AccountLogReplicaProgress, Lifecycl
   private readonly background: BackgroundTasks;
   private readonly workers = new Map<string, Worker>();
   private readonly releases: (() => void)[] = [];
-  private readonly foreign: ForeignLogSegmentReplicator;
+  private readonly foreign: InheritedAccountLogReplicator;
   private readonly pushes: AccountLogPushCache;
   private readonly deferring: LegacyPeerLogReplicationChannel;
   private readonly toCount: WakeupSignal;
@@ -87,8 +87,8 @@ export class AccountLogReplicator implements AccountLogReplicaProgress, Lifecycl
       log: AccountLog;
       ledger: ReplicationLedger;
       leases: Pick<HeldAccountLeases, 'current' | 'onChange'>;
-      lane: WriterLogEntryPushChannel & AccountLogPushChannel;
-      separate?: PlacementRestrictedLogReplicator;
+      lane: AccountLogBatchPushChannel & SingleAccountLogPushChannel;
+      separate?: RestrictedAccountLogReplicator;
       holders: ReplicaHolderList;
       clock: Clock;
       random: Random;
@@ -99,7 +99,7 @@ export class AccountLogReplicator implements AccountLogReplicaProgress, Lifecycl
     this.background = new BackgroundTasks({ log: deps.logger });
     this.paused = options.paused;
     const { separate, leases } = deps;
-    this.foreign = new ForeignLogSegmentReplicator({
+    this.foreign = new InheritedAccountLogReplicator({
       ...deps,
       leases: { current: (account) => (separate?.has(account) ? undefined : leases.current(account)) },
       withholds: (account, peer) => separate?.withholds(account, peer),
@@ -405,7 +405,7 @@ export class AccountLogReplicator implements AccountLogReplicaProgress, Lifecycl
   }
 
   /** Sends a push without the entries that placement rules forbid the peer to hold. */
-  private async pushAllowed(peer: string, push: LogEntryPushBatch, last: number, width: number, signal: AbortSignal) {
+  private async pushAllowed(peer: string, push: AccountLogPushBatch, last: number, width: number, signal: AbortSignal) {
     const { separate, log } = this.deps;
     if (separate === undefined) return this.push(peer, push, log, last, signal);
     const rebuild = async (source: JournalSource) => {
@@ -427,11 +427,11 @@ export class AccountLogReplicator implements AccountLogReplicaProgress, Lifecycl
 
   private async push(
     peer: string,
-    push: LogEntryPushBatch,
+    push: AccountLogPushBatch,
     log: JournalSource,
     last: number,
     signal: AbortSignal,
-  ): ReturnType<WriterLogEntryPushChannel['push']> {
+  ): ReturnType<AccountLogBatchPushChannel['push']> {
     const { lane } = this.deps;
     try {
       return await this.deferring.push(peer, push, signal);
@@ -450,6 +450,6 @@ export class AccountLogReplicator implements AccountLogReplicaProgress, Lifecycl
   }
 
   private withDeadline<T>(signal: AbortSignal, work: (limit: AbortSignal) => Promise<T>): Promise<T> {
-    return runWithTimeout(this.deps.clock, PROTOCOL_LIMITS.log.deadlineMs, signal, work);
+    return runWithTimeout(this.deps.clock, LIBP2P_PROTOCOL_LIMITS.log.deadlineMs, signal, work);
   }
 }

@@ -22,7 +22,7 @@ export interface ReplicaPlacementRequest {
   owners?: readonly (string | undefined)[] | undefined;
 }
 
-export interface HolderSelection {
+export interface ReplicaHolderSelection {
   /** The chosen holders, in order of preference. */
   chosen: ReplicaHolder[];
   /** The candidates that were not chosen, each with the reason. */
@@ -31,8 +31,11 @@ export interface HolderSelection {
   missing: number;
 }
 
-export function chooseHolders(request: ReplicaPlacementRequest, candidates: readonly ReplicaHolder[]): HolderSelection {
-  const passedOver: HolderSelection['passedOver'] = [];
+export function chooseHolders(
+  request: ReplicaPlacementRequest,
+  candidates: readonly ReplicaHolder[],
+): ReplicaHolderSelection {
+  const passedOver: ReplicaHolderSelection['passedOver'] = [];
   const fit = candidates.filter((candidate) => {
     const reason = getRejectionReason(request, candidate);
     if (reason) passedOver.push({ peer: candidate.peer, reason });

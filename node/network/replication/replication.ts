@@ -4,7 +4,7 @@
  */
 
 import { getReferencedBlobs } from '../../../protocol/account/entries.js';
-import type { ReferencedBlob } from '../../../protocol/account/kind.js';
+import type { BlobReferencedByLogEntry } from '../../../protocol/account/kind.js';
 import type { AccountView, DatasetRecord } from '../../../protocol/account/records.js';
 import { getDatasetContent } from '../../../protocol/account/records.js';
 import type { BlobId } from '../../../protocol/blobs/blob.js';
@@ -16,12 +16,12 @@ import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
 import type { FailureDomainLookup } from './holder-sets.js';
 import {
-  createLocalOnlyFailureDomainLookup,
+  createInstitutionFailureDomainLookup,
   createServingFailureDomainLookup,
   findHolder,
   type ReplicaHolderList,
 } from './holders.js';
-import { getConfirmedFailureDomains, type ReplicationLedger, type ReplicationSafetyCounts } from './ledger.js';
+import { getConfirmedFailureDomains, type ReplicationLedger, type SafeAndAtRiskBlobTotals } from './ledger.js';
 
 export { getReferencedBlobs };
 
@@ -33,7 +33,7 @@ export interface DatasetDurability {
   copies: number;
 }
 
-export interface ReplicationStatus extends ReplicationSafetyCounts {
+export interface ReplicationStatus extends SafeAndAtRiskBlobTotals {
   copies: number;
   /**
    * Number of log entries of this node or its accounts that have fewer than `copies` confirmations, or whose blobs are
@@ -49,7 +49,7 @@ const BLOBS_PER_TRACK = 5000;
 /** Delay before retrying to track blobs after a failure, which is usually a full disk. */
 const RETRY_MS = 2000;
 
-export class DurabilityTracker implements LifecycleService {
+export class ReplicationDurabilityTracker implements LifecycleService {
   private readonly background: BackgroundTasks;
   private readonly wakeup: WakeupSignal;
   /** The last position of each of this node's journals, by writer. Updated before the write's response is sent. */
@@ -119,7 +119,10 @@ export class DurabilityTracker implements LifecycleService {
    * Adds the blobs of an adopted or merged account to the ledger, and yields the newly tracked ones, whose holders are
    * not known yet. Works in batches, because an account in use may have half a million records.
    */
-  async *adopt(needed: Iterable<ReferencedBlob>, isHomeLost = false): AsyncGenerator<BlobId[], void, undefined> {
+  async *adopt(
+    needed: Iterable<BlobReferencedByLogEntry>,
+    isHomeLost = false,
+  ): AsyncGenerator<BlobId[], void, undefined> {
     let batch = new Map<BlobId, number>();
     let scanned = 0;
     const track = () => {
@@ -175,11 +178,14 @@ export class DurabilityTracker implements LifecycleService {
    */
   private blobDomains(): FailureDomainLookup {
     const { holders, placement } = this.deps;
-    const [outside, inside] = [createServingFailureDomainLookup(holders), createLocalOnlyFailureDomainLookup(holders)];
+    const [outside, inside] = [
+      createServingFailureDomainLookup(holders),
+      createInstitutionFailureDomainLookup(holders),
+    ];
     return placement?.hasLocalOnly ? (peer) => outside(peer) ?? inside(peer) : outside;
   }
 
-  private countFor(copies: number): ReplicationSafetyCounts & { logAtRisk: number } {
+  private countFor(copies: number): SafeAndAtRiskBlobTotals & { logAtRisk: number } {
     const { ledger, holders } = this.deps;
     const domainOf = createServingFailureDomainLookup(holders);
     return { ...ledger.count(copies, this.blobDomains()), logAtRisk: this.logAtRisk(copies, domainOf) };

@@ -6,7 +6,7 @@ import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtim
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import type { ReplicationLedger } from './ledger.js';
 
-export interface RestoredHolderDetectorDeps {
+export interface HolderBackupRestoreDetectorDeps {
   holders: {
     statuses(): readonly { peerId: string; storeId?: string | undefined }[];
     onChange(listener: () => void): () => void;
@@ -15,13 +15,13 @@ export interface RestoredHolderDetectorDeps {
   log: Logger;
 }
 
-export class RestoredHolderDetector implements LifecycleService {
+export class HolderBackupRestoreDetector implements LifecycleService {
   private readonly background: BackgroundTasks;
   private release: (() => void) | undefined;
   private isChecking = false;
   private isDue = false;
 
-  constructor(private readonly deps: RestoredHolderDetectorDeps) {
+  constructor(private readonly deps: HolderBackupRestoreDetectorDeps) {
     this.background = new BackgroundTasks({ log: deps.log });
   }
 

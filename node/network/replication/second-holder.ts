@@ -53,7 +53,7 @@ interface PendingUpload {
   isLate: boolean;
 }
 
-export interface WriteReplicationWaitScope {
+export interface RequestReplicationWaitScope {
   account?: string | undefined;
   /**
    * Whether the request is a read. A read can write too, such as a user's first history, but only to the caller's
@@ -144,7 +144,7 @@ export class WriteReplicationWaiter implements LifecycleService {
    * Waits for the writes since `mark`, and returns whether a second holder has them all. Never rejects. Returns
    * synchronously if nothing is pending, so that most reads are not delayed.
    */
-  wait(mark: number, { account, isRead = false }: WriteReplicationWaitScope = {}): boolean | Promise<boolean> {
+  wait(mark: number, { account, isRead = false }: RequestReplicationWaitScope = {}): boolean | Promise<boolean> {
     const end = this.serial;
     const isAwaited = (write: Write) => {
       if (write.serial > end) return false;

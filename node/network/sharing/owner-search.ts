@@ -15,7 +15,7 @@ import { NEXT_ACCOUNT_LOG_SOURCE_DELAY_MS } from './copy-check.js';
 
 type OwnerDirectory = RemoteAccountReaderDeps['directory'];
 
-export interface ItemOwnerSearchDeps {
+export interface NetworkSharedItemOwnerSearchDeps {
   self: string;
   registration: { readonly registered: boolean };
   directory: OwnerDirectory;
@@ -32,8 +32,8 @@ const EXTRA_PEERS_MAX = 16;
 /**
  * Looks up the owners of shared items. Each method throws `directory/away` if no peer that could know has responded.
  */
-export class ItemOwnerSearch implements OwnerDirectory {
-  constructor(private readonly deps: ItemOwnerSearchDeps) {}
+export class NetworkSharedItemOwnerSearch implements OwnerDirectory {
+  constructor(private readonly deps: NetworkSharedItemOwnerSearchDeps) {}
 
   byId(account: string): ReturnType<OwnerDirectory['byId']> {
     return this.deps.directory.byId(account);

@@ -5,7 +5,7 @@
 import { defineErrors } from '../../../protocol/runtime/errors.js';
 import {
   ByteReader,
-  decodeHeader,
+  decodeTarHeader,
   roundUpToTarBlock,
   TAR_BLOCK_BYTES,
   type TarHeader,
@@ -68,7 +68,7 @@ function checkHeader(block: Buffer): TarHeader | undefined {
   // npm writes only octal sizes, and the shared decoder is more lenient.
   if (!/^ *[0-7]{0,11} *(\0|$)/.test(block.toString('latin1', 124, 136))) throw refuse('a header has an invalid size');
   try {
-    return decodeHeader(block);
+    return decodeTarHeader(block);
   } catch {
     throw refuse('a header has a wrong checksum');
   }

@@ -16,7 +16,7 @@ import {
   withWorkFolder,
 } from './pinned-package.js';
 
-export const visualizationErrors = defineErrors('visualizations', {
+export const visualizationDownloadErrors = defineErrors('visualizations', {
   'no-npm': {
     kind: 'unavailable',
     say: 'The visualisations cannot be fetched: npm could not be run ({reason}).',
@@ -120,7 +120,7 @@ export function folderOfVisualization(folder: string, { id, version }: PinnedVis
   return join(folder, `${id}-${version}`);
 }
 
-export async function hasVisualization(folder: string, pin: PinnedVisualizationPackage): Promise<boolean> {
+export async function isVisualizationDownloaded(folder: string, pin: PinnedVisualizationPackage): Promise<boolean> {
   return (await findPackageProblem(folderOfVisualization(folder, pin), shapeOf(pin), pin)) === undefined;
 }
 
@@ -132,7 +132,7 @@ export async function hasVisualization(folder: string, pin: PinnedVisualizationP
 export async function fetchVisualizations(options: FetchVisualizationsOptions): Promise<{ fetched: number }> {
   const wanted: PinnedVisualizationPackage[] = [];
   for (const pin of options.pins ?? VISUALIZATION_ASSETS) {
-    if (!(await hasVisualization(options.folder, pin))) wanted.push(pin);
+    if (!(await isVisualizationDownloaded(options.folder, pin))) wanted.push(pin);
   }
   if (wanted.length === 0) return { fetched: 0 };
   try {
@@ -169,13 +169,13 @@ async function fetchTogether(
   options: FetchVisualizationsOptions,
 ): Promise<void> {
   const { folder, signal, deadlineMs = DEADLINE_MS, pack = packWithNpm } = options;
-  await withWorkFolder(join(folder, 'new'), visualizationErrors, async (work) => {
-    const archives = await withDownloadDeadline(deadlineMs, signal, visualizationErrors, (deadline) =>
+  await withWorkFolder(join(folder, 'new'), visualizationDownloadErrors, async (work) => {
+    const archives = await withDownloadDeadline(deadlineMs, signal, visualizationDownloadErrors, (deadline) =>
       pack(pins, work, deadline),
     );
     for (const [index, pin] of pins.entries()) {
       const archive = archives[index] ?? '';
-      await checkIntegrity(archive, pin, visualizationErrors);
+      await checkIntegrity(archive, pin, visualizationDownloadErrors);
       await installPackageArchive(archive, folderOfVisualization(folder, pin), work, pin, shapeOf(pin), { signal });
     }
   });
@@ -186,9 +186,9 @@ function packWithNpm(
   folder: string,
   signal: AbortSignal,
 ): Promise<string[]> {
-  return npmPack(pins, folder, signal, visualizationErrors);
+  return npmPack(pins, folder, signal, visualizationDownloadErrors);
 }
 
 function shapeOf({ id }: PinnedVisualizationPackage) {
-  return { kept: 'static', needed: [`${id}.xml`], errors: visualizationErrors };
+  return { kept: 'static', needed: [`${id}.xml`], errors: visualizationDownloadErrors };
 }

@@ -2,18 +2,18 @@
  * Parses the atoms of expressions (names, literals, brackets) and their postfix operators. `$name.a.b(…)[…]` follows
  * Cheetah: dots also look up dictionary keys, functions are auto-called, and only a dot may follow a call.
  */
-import type { TemplateParseContext } from './context.js';
-import { interpreterLimitError, templateSyntaxError, unsupportedConstructError } from './errors.js';
+import type { CheetahTemplateParseContext } from './context.js';
+import { createUnsupportedCheetahError, interpreterLimitError, templateSyntaxError } from './errors.js';
 import { PythonLexer, type PythonToken } from './lexer.js';
 import type { FStringFieldRange } from './literals.js';
 import { PYTHON_DUNDER_METHODS } from './operator-methods.js';
-import type { CallArgumentNode, ComprehensionClause, FStringFieldNode, PythonExpressionNode } from './syntax.js';
+import type { ComprehensionClause, FStringFieldNode, PythonCallArgumentNode, PythonExpressionNode } from './syntax.js';
 import type { PyValue } from './values.js';
 
 /** The methods of the expression parser that the atom parser calls back into. */
-export interface ExpressionAtomParserHost {
+export interface PythonAtomParserCallbacks {
   readonly lexer: PythonLexer;
-  readonly context: TemplateParseContext;
+  readonly context: CheetahTemplateParseContext;
   expression(): PythonExpressionNode;
   starred(): PythonExpressionNode;
   tupleFrom(first: PythonExpressionNode): PythonExpressionNode;
@@ -37,12 +37,12 @@ const CONSTANTS: ReadonlyMap<string, PyValue> = new Map<string, PyValue>([
   ['False', false],
 ]);
 
-export class ExpressionAtomParser {
+export class PythonExpressionAtomParser {
   /** Offset of a name that has an implicit `$`: the first name in `${…}`. */
   dollarAt = -1;
   private plain = false;
 
-  constructor(private readonly host: ExpressionAtomParserHost) {}
+  constructor(private readonly host: PythonAtomParserCallbacks) {}
 
   private get lexer(): PythonLexer {
     return this.host.lexer;
@@ -69,7 +69,7 @@ export class ExpressionAtomParser {
       if (!token.dollar && KEYWORDS.has(token.name)) {
         const known = ['yield', 'await', 'async'].includes(token.name);
         throw known
-          ? unsupportedConstructError(`'${token.name}'`, token.start)
+          ? createUnsupportedCheetahError(`'${token.name}'`, token.start)
           : templateSyntaxError(`unexpected '${token.name}'`, token.start);
       }
       this.lexer.take();
@@ -177,8 +177,8 @@ export class ExpressionAtomParser {
     return { kind: 'call', callee, args: this.bracketed('(', () => this.argumentList(')')), at };
   }
 
-  argumentList(close: string): CallArgumentNode[] {
-    const args: CallArgumentNode[] = [];
+  argumentList(close: string): PythonCallArgumentNode[] {
+    const args: PythonCallArgumentNode[] = [];
     while (!this.lexer.isOperator(close) && this.lexer.peek().kind !== 'end') {
       args.push(this.argument(args));
       if (!this.lexer.accept(',')) break;
@@ -186,7 +186,7 @@ export class ExpressionAtomParser {
     return args;
   }
 
-  private argument(before: readonly CallArgumentNode[]): CallArgumentNode {
+  private argument(before: readonly PythonCallArgumentNode[]): PythonCallArgumentNode {
     if (this.lexer.accept('**')) return { value: this.host.expression(), spread: 2 };
     if (this.lexer.accept('*')) return { value: this.host.expression(), spread: 1 };
     const token = this.lexer.peek();
@@ -347,6 +347,6 @@ const SAFE_DUNDERS = new Set(['__name__', '__index__', '__current_case__']);
 /** Rejects dunder attributes, which expose interpreter internals in Python, except for a few safe ones. */
 function checkAttributeName(name: string, at: number): string {
   if (/^__.*__$/.test(name) && !SAFE_DUNDERS.has(name) && !PYTHON_DUNDER_METHODS.has(name))
-    throw unsupportedConstructError(`the attribute '${name}'`, at);
+    throw createUnsupportedCheetahError(`the attribute '${name}'`, at);
   return name;
 }

@@ -3,7 +3,12 @@
  * nested by the rules that Cheetah uses to indent its generated Python.
  */
 import { interpreterLimitError, templateSyntaxError } from './errors.js';
-import type { CheetahSyntaxNode, ExceptClause, FunctionDefinitionNode, PythonExpressionNode } from './syntax.js';
+import type {
+  CheetahSyntaxNode,
+  ExceptClause,
+  PythonExpressionNode,
+  TemplateFunctionDefinitionNode,
+} from './syntax.js';
 
 const DEPTH_MAX = 100;
 
@@ -23,7 +28,7 @@ interface Block {
 }
 
 export class TemplateTreeBuilder {
-  readonly definitions: FunctionDefinitionNode[] = [];
+  readonly definitions: TemplateFunctionDefinitionNode[] = [];
   private readonly root: CheetahSyntaxNode[] = [];
   private readonly stack: Block[] = [];
   private pending: string[] = [];
@@ -71,7 +76,7 @@ export class TemplateTreeBuilder {
   }
 
   /** Opens a `#def`. A top-level one is hoisted; a nested one becomes a statement of the enclosing function. */
-  openDefinition(definition: FunctionDefinitionNode): void {
+  openDefinition(definition: TemplateFunctionDefinitionNode): void {
     const { at, body } = definition;
     if (this.definitionDepth > 0) {
       this.open('def', { kind: 'def', definition, at }, body);

@@ -13,7 +13,7 @@ import { charFromCodePoint, repr } from './text.js';
 import { isInstance, PYTHON_BASESTRING_TYPE, PYTHON_INT_TYPE, PYTHON_STR_TYPE, PYTHON_TYPES, typeOf } from './types.js';
 import {
   firstDefined,
-  getObjectId,
+  getPythonObjectId,
   isTruthy,
   PY_VALUE_MEMORY_WEIGHTS,
   PyCallable,
@@ -256,7 +256,7 @@ add(
   'object name',
   ([object = null, name], meter) => attribute(object, name, 'hasattr', meter) !== undefined,
 );
-add('id', 'object', ([value = null]) => (typeof value === 'object' && value !== null ? getObjectId(value) : 0));
+add('id', 'object', ([value = null]) => (typeof value === 'object' && value !== null ? getPythonObjectId(value) : 0));
 add('isinstance', 'object classinfo', ([value = null, types = null]) => isInstance(value, types));
 add('issubclass', 'class classinfo', ([one = null, other = null]) => {
   if (!(one instanceof PyCallable) || !one.isType) throw typeError('issubclass() arg 1 must be a class');

@@ -4,7 +4,7 @@ import { applyFormatConversion, applyPyFormatSpec } from './brace-format.js';
 import { evaluateComparison } from './compare.js';
 import { compileComprehension } from './compile-comprehension.js';
 import { compileTarget } from './compile-target.js';
-import { templateSyntaxError, typeError, unsupportedConstructError } from './errors.js';
+import { createUnsupportedCheetahError, templateSyntaxError, typeError } from './errors.js';
 import { bindArguments } from './functions.js';
 import { collectIterable } from './iterate.js';
 import type { CheetahVariableFrame } from './machine.js';
@@ -13,11 +13,11 @@ import { autocall, getKeyOrAttribute, getPythonAttribute, resolvePlaceholderName
 import { applyBinaryOperator, applyUnaryOperator } from './operators.js';
 import { getPySlice, getSubscript } from './subscript.js';
 import type {
-  CallArgumentNode,
   FStringFieldNode,
-  FunctionParameterNode,
   PythonAssignmentTarget,
+  PythonCallArgumentNode,
   PythonExpressionNode,
+  PythonFunctionParameterNode,
 } from './syntax.js';
 import { type CallArguments, isTruthy, PyCallable, PyDict, PySet, PyTuple, type PyValue, typeName } from './values.js';
 
@@ -113,7 +113,7 @@ export class PythonExpressionCompiler {
     const { name: attribute, mapped, auto, at } = e;
     const module = e.object.kind === 'name' ? this.modules.get(e.object.name) : undefined;
     if (module instanceof PyModule && module.attribute(attribute) === undefined) {
-      throw unsupportedConstructError(`${module.name}.${attribute}`, at);
+      throw createUnsupportedCheetahError(`${module.name}.${attribute}`, at);
     }
     const object = this.compile(e.object);
     return (frame) => {
@@ -142,7 +142,7 @@ export class PythonExpressionCompiler {
     };
   }
 
-  args(args: readonly CallArgumentNode[]): (frame: CheetahVariableFrame) => CallArguments {
+  args(args: readonly PythonCallArgumentNode[]): (frame: CheetahVariableFrame) => CallArguments {
     if (args.every(({ name: key, spread }) => key === undefined && spread === undefined)) {
       const values = args.map(({ value }) => this.compile(value));
       return (frame) => ({ positional: values.map((value) => value(frame)), named: NO_NAMES as Map<string, PyValue> });
@@ -213,7 +213,7 @@ export class PythonExpressionCompiler {
   }
 
   private lambda(
-    parameters: readonly FunctionParameterNode[],
+    parameters: readonly PythonFunctionParameterNode[],
     body: CompiledPythonExpression,
   ): CompiledPythonExpression {
     const bound = this.parameters(parameters);
@@ -240,7 +240,7 @@ export class PythonExpressionCompiler {
   }
 
   /** Compiles function parameters. Their defaults are evaluated when the function is defined. */
-  parameters(parameters: readonly FunctionParameterNode[]) {
+  parameters(parameters: readonly PythonFunctionParameterNode[]) {
     const runs = parameters.map(({ initial, ...rest }) => ({ ...rest, run: initial && this.compile(initial) }));
     return (frame: CheetahVariableFrame) => runs.map(({ run, ...rest }) => ({ ...rest, initial: run?.(frame) }));
   }

@@ -4,7 +4,7 @@ import type {
   CompiledPythonExpression,
   PythonExpressionCompiler,
 } from './compile-expression.js';
-import { PythonError, templateSyntaxError, UnlocatedTemplateError, unsupportedConstructError } from './errors.js';
+import { createUnsupportedCheetahError, PythonError, templateSyntaxError, UnlocatedTemplateError } from './errors.js';
 import { getExceptionValue, keyError, matchesExceptClause, toRaisedError } from './exceptions.js';
 import { bindArguments, expectPyInt } from './functions.js';
 import { collectIterable, createPythonIterator } from './iterate.js';
@@ -12,7 +12,7 @@ import type { CheetahInterpreterState, CheetahVariableFrame } from './machine.js
 import { resolvePythonName } from './names.js';
 import { applyAugmentedAssignment } from './operators.js';
 import { deletePyItem, getSubscript } from './subscript.js';
-import type { CheetahSyntaxNode, FunctionDefinitionNode, PythonAssignmentTarget } from './syntax.js';
+import type { CheetahSyntaxNode, PythonAssignmentTarget, TemplateFunctionDefinitionNode } from './syntax.js';
 import { str, toCheetahPlaceholderText } from './text.js';
 import { isTruthy, PyCallable, type PyValue } from './values.js';
 
@@ -68,7 +68,7 @@ export class TemplateStatementCompiler {
       }
       case 'include': {
         const { include } = this;
-        if (!include) throw unsupportedConstructError('the directive #include', at);
+        if (!include) throw createUnsupportedCheetahError('the directive #include', at);
         const value = expressions.compile(node.value);
         return (frame) => {
           const source = str(value(frame));
@@ -326,7 +326,7 @@ export class TemplateStatementCompiler {
   }
 
   /** Compiles a top-level `#def`, which has its own variables and by default returns the text that it writes. */
-  method(definition: FunctionDefinitionNode): (frame: CheetahVariableFrame) => PyCallable {
+  method(definition: TemplateFunctionDefinitionNode): (frame: CheetahVariableFrame) => PyCallable {
     const { name } = definition;
     const body = this.body(definition.body);
     const parameters = this.expressions.parameters(definition.parameters);
@@ -352,7 +352,7 @@ export class TemplateStatementCompiler {
   }
 
   /** Compiles a nested `#def`, which shares the variables and output of the enclosing function. */
-  private closure(definition: FunctionDefinitionNode): StatementClosure {
+  private closure(definition: TemplateFunctionDefinitionNode): StatementClosure {
     const { name } = definition;
     const body = this.body(definition.body);
     const parameters = this.expressions.parameters(definition.parameters);
@@ -369,7 +369,7 @@ export class TemplateStatementCompiler {
           returned: null,
         };
         try {
-          if (body(frame) === 'stop') throw unsupportedConstructError('#stop in a nested function');
+          if (body(frame) === 'stop') throw createUnsupportedCheetahError('#stop in a nested function');
           return frame.returned;
         } finally {
           machine.leave();

@@ -1,7 +1,7 @@
 /** Compiles assignment targets: names, items, attributes and unpacking. */
 
 import type { CompiledPythonAssignment, PythonExpressionCompiler } from './compile-expression.js';
-import { unsupportedConstructError, valueError } from './errors.js';
+import { createUnsupportedCheetahError, valueError } from './errors.js';
 import { collectIterable } from './iterate.js';
 import { setPyItem } from './subscript.js';
 import type { PythonAssignmentTarget } from './syntax.js';
@@ -34,7 +34,7 @@ export function compileTarget(
         const container = object(frame);
         frame.machine.at = at;
         if (container instanceof TemplateHostObject && container.assign(target.name, value)) return;
-        throw unsupportedConstructError(`setting the attribute '${target.name}' of a ${typeName(container)}`);
+        throw createUnsupportedCheetahError(`setting the attribute '${target.name}' of a ${typeName(container)}`);
       };
     }
     case 'star':

@@ -1,5 +1,5 @@
 /** State shared by the parsers of one template: the Python version, and the names that it defines and uses. */
-import { unsupportedConstructError } from './errors.js';
+import { createUnsupportedCheetahError } from './errors.js';
 
 /**
  * Forbidden built-ins, which expose files, code execution or internals. A template may still define these names itself.
@@ -41,7 +41,7 @@ const FORBIDDEN_FUNCTIONS: ReadonlySet<string> = new Set([
   'vars',
 ]);
 
-export class TemplateParseContext {
+export class CheetahTemplateParseContext {
   private readonly defined = new Set<string>();
   private readonly used = new Set<string>();
   private readonly called: { name: string; at: number }[] = [];
@@ -72,6 +72,6 @@ export class TemplateParseContext {
   /** Throws for the first call of a forbidden built-in. `mayOpen` can permit individual calls of `open`. */
   finish(mayOpen?: (at: number) => boolean): void {
     const found = this.called.find(({ name, at }) => !this.defined.has(name) && !(name === 'open' && mayOpen?.(at)));
-    if (found) throw unsupportedConstructError(`${found.name}()`, found.at);
+    if (found) throw createUnsupportedCheetahError(`${found.name}()`, found.at);
   }
 }

@@ -1,6 +1,6 @@
 /** Parses Cheetah's `#directives` and adds their nodes to the syntax tree. */
 import type { CheetahBlockKeyword } from './blocks.js';
-import { templateSyntaxError, unsupportedConstructError } from './errors.js';
+import { createUnsupportedCheetahError, templateSyntaxError } from './errors.js';
 import { PythonExpressionParser } from './expression.js';
 import { readImports } from './imports.js';
 import { PythonLexer } from './lexer.js';
@@ -9,9 +9,9 @@ import { readAssignment, readStatement } from './simple-statement.js';
 import type {
   CheetahSyntaxNode,
   ExceptClause,
-  FunctionDefinitionNode,
   PythonExpressionNode,
   PythonImport,
+  TemplateFunctionDefinitionNode,
 } from './syntax.js';
 
 const UNSUPPORTED: ReadonlySet<string> = new Set([
@@ -79,7 +79,7 @@ export class CheetahDirectiveParser {
   }
 
   read(word: string, at: number): void {
-    if (UNSUPPORTED.has(word)) throw unsupportedConstructError(`the directive #${word}`, at);
+    if (UNSUPPORTED.has(word)) throw createUnsupportedCheetahError(`the directive #${word}`, at);
     const { template } = this;
     this.at = at;
     this.clear = template.clearBefore(at);
@@ -256,7 +256,7 @@ export class CheetahDirectiveParser {
   private definition(): void {
     const { template, at } = this;
     const { blocks, context } = template;
-    const head = this.expression((parser, lexer): FunctionDefinitionNode => {
+    const head = this.expression((parser, lexer): TemplateFunctionDefinitionNode => {
       const name = lexer.takeName('the name of the function');
       context.make(name);
       if (!lexer.isOperator('(')) return { name, parameters: [], body: [], at };
@@ -296,7 +296,7 @@ export class CheetahDirectiveParser {
     const scope = /(local|global|module)[ \t\f]+(?=[$A-Za-z_(])/y;
     scope.lastIndex = template.position;
     const found = scope.exec(template.source);
-    if (found?.[1] === 'module') throw unsupportedConstructError('#set module', at);
+    if (found?.[1] === 'module') throw createUnsupportedCheetahError('#set module', at);
     if (found) template.position += found[0].length;
     const global = found?.[1] === 'global';
     const node = this.expression((parser, lexer) => readAssignment(parser, lexer, { at, global }));
@@ -368,7 +368,7 @@ export class CheetahDirectiveParser {
     const { template, at } = this;
     const end = template.lineEnd(template.position);
     const name = template.source.slice(template.position, end).trim();
-    if (!/^(?:utf-?8|ascii|us-ascii)$/i.test(name)) throw unsupportedConstructError(`#encoding ${name}`, at);
+    if (!/^(?:utf-?8|ascii|us-ascii)$/i.test(name)) throw createUnsupportedCheetahError(`#encoding ${name}`, at);
     template.position = Math.min(template.nextLine(template.position), template.limit);
   }
 
@@ -391,7 +391,7 @@ export class CheetahDirectiveParser {
       case 'include':
         return this.expression((parser, lexer): CheetahSyntaxNode => {
           const raw = lexer.acceptWord('raw');
-          if (!lexer.acceptWord('source')) throw unsupportedConstructError('the directive #include', at);
+          if (!lexer.acceptWord('source')) throw createUnsupportedCheetahError('the directive #include', at);
           lexer.expect('=', "after 'source'");
           return { kind: raw ? 'print' : 'include', value: parser.parse(), at };
         });

@@ -75,7 +75,7 @@ export const attributeError = (reason: string) => new PythonError('AttributeErro
 export const indexError = (reason: string) => new PythonError('IndexError', reason);
 export const overflowError = (reason: string) => new PythonError('OverflowError', reason);
 export const interpreterLimitError = (reason: string) => new UnlocatedTemplateError('limit', reason);
-export const unsupportedConstructError = (what: string, offset?: number) =>
+export const createUnsupportedCheetahError = (what: string, offset?: number) =>
   new UnlocatedTemplateError('unsupported', what, offset);
 export const templateSyntaxError = (reason: string, offset?: number) =>
   new UnlocatedTemplateError('syntax', reason, offset);

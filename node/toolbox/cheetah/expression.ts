@@ -2,18 +2,18 @@
  * Parses Python expressions, allowing `$name` wherever a name is valid. Unsupported syntax is rejected at compile time.
  * Atoms are parsed in atoms.ts.
  */
-import { ExpressionAtomParser, type ExpressionAtomParserHost } from './atoms.js';
-import type { TemplateParseContext } from './context.js';
-import { interpreterLimitError, templateSyntaxError, unsupportedConstructError } from './errors.js';
+import { type PythonAtomParserCallbacks, PythonExpressionAtomParser } from './atoms.js';
+import type { CheetahTemplateParseContext } from './context.js';
+import { createUnsupportedCheetahError, interpreterLimitError, templateSyntaxError } from './errors.js';
 import type { PythonLexer } from './lexer.js';
 import type {
   BinaryOperator,
-  CallArgumentNode,
   ComparisonOperator,
   ComprehensionClause,
-  FunctionParameterNode,
   PythonAssignmentTarget,
+  PythonCallArgumentNode,
   PythonExpressionNode,
+  PythonFunctionParameterNode,
 } from './syntax.js';
 
 const DEPTH_MAX = 100;
@@ -34,15 +34,15 @@ const PRECEDENCE: ReadonlyMap<string, number> = new Map([
 const COMPARISONS: ReadonlySet<string> = new Set(['==', '!=', '<', '<=', '>', '>=']);
 const CLOSERS: ReadonlySet<string> = new Set([')', ']', '}', ':', '=', ';']);
 
-export class PythonExpressionParser implements ExpressionAtomParserHost {
+export class PythonExpressionParser implements PythonAtomParserCallbacks {
   private depth = 0;
-  private readonly atoms: ExpressionAtomParser;
+  private readonly atoms: PythonExpressionAtomParser;
 
   constructor(
     readonly lexer: PythonLexer,
-    readonly context: TemplateParseContext,
+    readonly context: CheetahTemplateParseContext,
   ) {
-    this.atoms = new ExpressionAtomParser(this);
+    this.atoms = new PythonExpressionAtomParser(this);
   }
 
   over(lexer: PythonLexer): PythonExpressionParser {
@@ -73,13 +73,13 @@ export class PythonExpressionParser implements ExpressionAtomParserHost {
   }
 
   /** Parses `${…}`, `$(…)` or `$[…]` after the opening bracket. A leading name has an implicit `$`. */
-  parseEnclosed(close: string): { value: PythonExpressionNode; extra: CallArgumentNode[] } {
+  parseEnclosed(close: string): { value: PythonExpressionNode; extra: PythonCallArgumentNode[] } {
     this.lexer.enter();
     const token = this.lexer.peek();
     if (token.kind === 'name' && !token.dollar) this.atoms.dollarAt = token.start;
     const first = this.expression();
     let value = first;
-    const extra: CallArgumentNode[] = [];
+    const extra: PythonCallArgumentNode[] = [];
     if (token.kind === 'name' && !token.dollar && first.at === token.start && this.lexer.isOperator(',')) {
       this.lexer.take();
       if (!this.lexer.isOperator(close)) extra.push(...this.atoms.argumentList(close));
@@ -134,7 +134,7 @@ export class PythonExpressionParser implements ExpressionAtomParserHost {
     if (expression.kind === 'attribute') {
       return { kind: 'attribute', object: expression.object, name: expression.name, at };
     }
-    throw unsupportedConstructError('assignment to anything but a name, an item or an attribute', token.start);
+    throw createUnsupportedCheetahError('assignment to anything but a name, an item or an attribute', token.start);
   }
 
   private endsHere(): boolean {
@@ -173,9 +173,9 @@ export class PythonExpressionParser implements ExpressionAtomParserHost {
   }
 
   /** Parses a parameter list up to, but not including, `close`. If `plain` is set, `$` in defaults is ignored. */
-  parameters(close: string, plain = false): FunctionParameterNode[] {
+  parameters(close: string, plain = false): PythonFunctionParameterNode[] {
     const initialValue = () => (plain ? this.atoms.plainly(() => this.expression()) : this.expression());
-    const parameters: FunctionParameterNode[] = [];
+    const parameters: PythonFunctionParameterNode[] = [];
     while (!this.lexer.isOperator(close)) {
       const at = this.lexer.peek().start;
       const spread = this.lexer.accept('**') ? 2 : this.lexer.accept('*') ? 1 : 0;
@@ -231,7 +231,7 @@ export class PythonExpressionParser implements ExpressionAtomParserHost {
     const token = this.lexer.peek();
     if (token.kind === 'operator') {
       if (token.text === '<>') {
-        if (this.context.python === 3) throw unsupportedConstructError("the operator '<>' (write !=)", token.start);
+        if (this.context.python === 3) throw createUnsupportedCheetahError("the operator '<>' (write !=)", token.start);
         this.lexer.take();
         return '!=';
       }
@@ -252,7 +252,7 @@ export class PythonExpressionParser implements ExpressionAtomParserHost {
       const token = this.lexer.peek();
       if (token.kind !== 'operator') return left;
       if (token.text === '@' || token.text === ':=')
-        throw unsupportedConstructError(`the operator '${token.text}'`, token.start);
+        throw createUnsupportedCheetahError(`the operator '${token.text}'`, token.start);
       const level = PRECEDENCE.get(token.text);
       if (level === undefined || level < least) return left;
       this.lexer.take();

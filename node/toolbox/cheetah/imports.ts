@@ -1,5 +1,5 @@
 /** Parses `import a.b as c, d` and `from a.b import c as d, e`, starting after the first keyword. */
-import { unsupportedConstructError } from './errors.js';
+import { createUnsupportedCheetahError } from './errors.js';
 import type { PythonLexer } from './lexer.js';
 import type { PythonImport } from './syntax.js';
 
@@ -31,10 +31,10 @@ function modules(lexer: PythonLexer, at: number): PythonImport[] {
 }
 
 function members(lexer: PythonLexer, at: number): PythonImport[] {
-  if (lexer.isOperator('.')) throw unsupportedConstructError('a relative import', at);
+  if (lexer.isOperator('.')) throw createUnsupportedCheetahError('a relative import', at);
   const module = dotted(lexer);
   lexer.expectWord('import');
-  if (lexer.isOperator('*')) throw unsupportedConstructError(`from ${module} import *`, at);
+  if (lexer.isOperator('*')) throw createUnsupportedCheetahError(`from ${module} import *`, at);
   const found: PythonImport[] = [];
   const bracket = lexer.accept('(');
   if (bracket) lexer.enter();

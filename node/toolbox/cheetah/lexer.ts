@@ -2,8 +2,8 @@
  * Tokenises an expression in place in the template source, so that the template parser can resume exactly where it
  * ends. Outside brackets, an expression ends at a newline or `#`.
  */
-import { templateSyntaxError, unsupportedConstructError } from './errors.js';
-import { readStringBody, type StringLiteralContent } from './literals.js';
+import { createUnsupportedCheetahError, templateSyntaxError } from './errors.js';
+import { parsePythonStringLiteralBody, type StringLiteralContent } from './literals.js';
 import { parseInteger } from './numbers.js';
 import { PyFloat, type PyValue } from './values.js';
 
@@ -188,13 +188,13 @@ export class PythonLexer {
     const old = this.python === 2;
     if (old && !isFloat && /[lL]/.test(this.source[end] ?? '')) end++;
     if (/[A-Za-z_0-9]/.test(this.source[end] ?? '')) {
-      if (/[jJ]/.test(this.source[end] ?? '')) throw unsupportedConstructError('complex numbers', start);
+      if (/[jJ]/.test(this.source[end] ?? '')) throw createUnsupportedCheetahError('complex numbers', start);
       throw templateSyntaxError(`'${digits}${this.source[end]}…' is not a valid number`, start);
     }
     if (isFloat) return { kind: 'number', value: new PyFloat(Number(digits.replace(/_/g, ''))), start, end };
     const isOctal = /^0[0-7]+$/.test(digits) && /[1-7]/.test(digits);
     if (isOctal && !old)
-      throw unsupportedConstructError(`the octal number ${digits} (write 0o${digits.slice(1)})`, start);
+      throw createUnsupportedCheetahError(`the octal number ${digits} (write 0o${digits.slice(1)})`, start);
     const value = isOctal ? Number.parseInt(digits, 8) : parseInteger(digits, /^0+$/.test(digits) ? 10 : 0);
     if (value === undefined) throw templateSyntaxError(`'${digits}' is not a valid number`, start);
     return { kind: 'number', value, start, end };
@@ -203,9 +203,9 @@ export class PythonLexer {
   private readString(start: number, opening: RegExpExecArray): PythonToken {
     const prefix = (opening[1] ?? '').toLowerCase();
     if (!['', 'r', 'u', 'ur', 'f', 'rf', 'fr', 'b', 'br', 'rb'].includes(prefix))
-      throw unsupportedConstructError(`${prefix}-strings`, start);
+      throw createUnsupportedCheetahError(`${prefix}-strings`, start);
     const from = start + opening[0].length;
-    const { body, end } = readStringBody(this.source, from, this.limit, prefix, opening[2] ?? '"', start);
+    const { body, end } = parsePythonStringLiteralBody(this.source, from, this.limit, prefix, opening[2] ?? '"', start);
     return { kind: 'string', body, start, end };
   }
 }

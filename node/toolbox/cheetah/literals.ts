@@ -1,5 +1,5 @@
 /** Parses the contents of string literals: escape sequences, and the source ranges of f-string fields. */
-import { templateSyntaxError, unsupportedConstructError } from './errors.js';
+import { createUnsupportedCheetahError, templateSyntaxError } from './errors.js';
 
 /** A plain string, or an f-string's pieces; a field is kept as the range of its source. */
 export type StringLiteralContent = string | (string | FStringFieldRange)[];
@@ -25,7 +25,7 @@ const ESCAPES: ReadonlyMap<string, string> = new Map([
   ['\n', ''],
 ]);
 
-export function readStringBody(
+export function parsePythonStringLiteralBody(
   source: string,
   from: number,
   limit: number,
@@ -69,7 +69,7 @@ function unescaped(text: string, from: number): string {
         return String.fromCodePoint(code);
       }
       if (char === '\r\n') return '';
-      if (char === 'N') throw unsupportedConstructError('characters by their Unicode name', from + at);
+      if (char === 'N') throw createUnsupportedCheetahError('characters by their Unicode name', from + at);
       if (char === 'x' || char === 'u' || char === 'U')
         throw templateSyntaxError(`truncated \\${char} escape`, from + at);
       return ESCAPES.get(char) ?? all;

@@ -59,10 +59,10 @@ export interface CheetahInterpreterOptions {
   bareNames: boolean;
   includes?: readonly string[] | undefined;
   /** A step budget shared by several renderings. */
-  effort?: SharedCheetahStepBudget | undefined;
+  effort?: CheetahEvaluationStepBudget | undefined;
 }
 
-export interface SharedCheetahStepBudget {
+export interface CheetahEvaluationStepBudget {
   readonly left: number;
   step(count: number): void;
 }
@@ -87,7 +87,7 @@ export class CheetahInterpreterState implements TemplateEvaluationMeter {
   private steps = 0;
   private built = 0;
   private calls = 0;
-  private readonly effort: SharedCheetahStepBudget | undefined;
+  private readonly effort: CheetahEvaluationStepBudget | undefined;
 
   constructor(
     readonly names: TemplateVariables,

@@ -1,7 +1,7 @@
 /** Python's `json` module, with the same spacing, escapes and number formats. */
 
 import { formatPythonFloat } from './decimal.js';
-import { interpreterLimitError, PythonError, typeError, unsupportedConstructError } from './errors.js';
+import { createUnsupportedCheetahError, interpreterLimitError, PythonError, typeError } from './errors.js';
 import { call, defineBuiltin, expectPyInt, expectPyString } from './functions.js';
 import { parseInteger } from './numbers.js';
 import {
@@ -111,7 +111,7 @@ const dumps = defineBuiltin(
   'obj skipkeys? ensure_ascii? check_circular? allow_nan? cls? indent? separators? default? sort_keys? encoding?',
   ([value = null, , ascii, , , cls, indent, separators, otherwise, sort], meter) => {
     if ((cls ?? null) !== null || (otherwise ?? null) !== null)
-      throw unsupportedConstructError('json.dumps() with cls or default');
+      throw createUnsupportedCheetahError('json.dumps() with cls or default');
     const level = toPlainValue(indent ?? null);
     const text =
       level === null

@@ -2,7 +2,7 @@
 import { indexError, PythonError, typeError } from './errors.js';
 import { call, defineBuiltin, expectPyInt, expectPyString } from './functions.js';
 import { toIteratorOrPy2List } from './iterate.js';
-import { RegexInput, type RegexMatchMode, runRegex } from './regex-machine.js';
+import { RegexEngineInputText, type RegexMatchMode, runRegex } from './regex-machine.js';
 import { compileRegexCached, type RegexProgram } from './regex-program.js';
 import { REGEX_FLAGS, regexError } from './regex-syntax.js';
 import { codePointLength, quotePythonString } from './text.js';
@@ -21,7 +21,7 @@ class MatchValue extends PyObject {
   readonly typeName = 're.Match';
   constructor(
     readonly pattern: PyRegexPattern,
-    readonly input: RegexInput,
+    readonly input: RegexEngineInputText,
     readonly slots: readonly number[],
   ) {
     super();
@@ -113,11 +113,11 @@ export class PyRegexPattern extends PyObject {
     mode: RegexMatchMode,
     meter: TemplateEvaluationMeter,
   ): MatchValue | undefined {
-    return this.from(new RegexInput(text), start, search, mode, meter);
+    return this.from(new RegexEngineInputText(text), start, search, mode, meter);
   }
 
   from(
-    input: RegexInput,
+    input: RegexEngineInputText,
     start: number,
     search: boolean,
     mode: RegexMatchMode,
@@ -128,7 +128,7 @@ export class PyRegexPattern extends PyObject {
   }
 
   /** Yields up to `most` non-overlapping matches; 0 means no limit. */
-  *all(input: RegexInput, most: number, meter: TemplateEvaluationMeter): Generator<MatchValue> {
+  *all(input: RegexEngineInputText, most: number, meter: TemplateEvaluationMeter): Generator<MatchValue> {
     meter.size(input.codes.length, PY_VALUE_MEMORY_WEIGHTS.character);
     let at = 0;
     let advance = false;
@@ -180,7 +180,7 @@ const METHODS: ReadonlyMap<string, PatternMethod> = new Map([
       body: (pattern, [text], meter) => {
         const { groups } = pattern.program;
         const found: PyValue[] = [];
-        for (const match of pattern.all(new RegexInput(expectPyString(text, 'the text')), 0, meter)) {
+        for (const match of pattern.all(new RegexEngineInputText(expectPyString(text, 'the text')), 0, meter)) {
           meter.fits(found.length + 1);
           found.push(groups === 0 ? (match.part(0) ?? '') : groups === 1 ? (match.part(1) ?? '') : match.groups(''));
         }
@@ -193,7 +193,7 @@ const METHODS: ReadonlyMap<string, PatternMethod> = new Map([
     {
       signature: 'string',
       body: (pattern, [text], meter) => {
-        const all = pattern.all(new RegexInput(expectPyString(text, 'the text')), 0, meter);
+        const all = pattern.all(new RegexEngineInputText(expectPyString(text, 'the text')), 0, meter);
         return toIteratorOrPy2List('callable_iterator', meter, () => {
           const { done, value } = all.next();
           return done ? undefined : value;
@@ -219,7 +219,7 @@ const METHODS: ReadonlyMap<string, PatternMethod> = new Map([
       body: (pattern, [given, most], meter) => {
         const parts: PyValue[] = [];
         let from = 0;
-        const input = new RegexInput(expectPyString(given, 'the text'));
+        const input = new RegexEngineInputText(expectPyString(given, 'the text'));
         for (const match of pattern.all(input, countOf(most), meter)) {
           parts.push(input.slice(from, match.slots[0] ?? 0), ...match.groups(null).items);
           meter.fits(parts.length);
@@ -237,7 +237,7 @@ function substituted(
   [by, given, count]: (PyValue | undefined)[],
   meter: TemplateEvaluationMeter,
 ): { text: string; count: number } {
-  const input = new RegexInput(expectPyString(given, 'expected string or bytes-like object: the input'));
+  const input = new RegexEngineInputText(expectPyString(given, 'expected string or bytes-like object: the input'));
   const replacement = toPlainValue(by ?? null);
   const expand = typeof replacement === 'string' ? expander(replacement, pattern.program) : undefined;
   const parts: string[] = [];

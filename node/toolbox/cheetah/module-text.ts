@@ -2,7 +2,7 @@
 import { valueError } from './errors.js';
 import { call, defineBuiltin, expectPyString } from './functions.js';
 import { collectIterable } from './iterate.js';
-import { createTranslationTable } from './string-methods.js';
+import { pyStrMaketrans } from './string-methods.js';
 import {
   PY_VALUE_MEMORY_WEIGHTS,
   PyCallable,
@@ -51,7 +51,7 @@ export const PY_STRING_MODULE: readonly [string, PyValue][] = [
       return words.map((word) => word.slice(0, 1).toUpperCase() + word.slice(1).toLowerCase()).join(separator ?? ' ');
     }),
   ],
-  ['maketrans', new PyCallable('maketrans', ({ positional }) => createTranslationTable(positional))],
+  ['maketrans', new PyCallable('maketrans', ({ positional }) => pyStrMaketrans(positional))],
   [
     'join',
     defineBuiltin('join', 'words sep?', ([words = null, by = ' '], meter) =>

@@ -2,7 +2,7 @@
  * `datetime` and `time`, which wrappers use to put a date into names. The time is that of the job's submission, in UTC,
  * so that every node renders the same command.
  */
-import { overflowError, typeError, unsupportedConstructError, valueError } from './errors.js';
+import { createUnsupportedCheetahError, overflowError, typeError, valueError } from './errors.js';
 import { defineBuiltin, expectPyInt, expectPyString } from './functions.js';
 import {
   PyCallable,
@@ -129,7 +129,7 @@ export class PyDateTime extends PyObject {
     const expanded = pattern.replace(/%(.)/g, (whole, code: string) => COMPOSED[code] ?? whole);
     return expanded.replace(/%(-?)(.)/g, (whole, unpadded: string, code: string) => {
       const value = values[code];
-      if (value === undefined) throw unsupportedConstructError(`the date format ${whole}`);
+      if (value === undefined) throw createUnsupportedCheetahError(`the date format ${whole}`);
       return unpadded ? value.replace(/^[0 ]+(?=\d)/, '') : value;
     });
   }
@@ -148,7 +148,7 @@ class Duration extends PyObject {
   constructor(readonly ms: number) {
     super();
     if (!Number.isSafeInteger(ms))
-      throw unsupportedConstructError('a timedelta that is not a whole number of milliseconds');
+      throw createUnsupportedCheetahError('a timedelta that is not a whole number of milliseconds');
     this.days = Math.floor(ms / DAY_MS);
   }
 
@@ -201,7 +201,7 @@ const timedelta = defineBuiltin(
 
 function now({ scratch }: TemplateEvaluationMeter): number {
   if (scratch.now === undefined)
-    throw unsupportedConstructError('the current time outside a command or a configuration file');
+    throw createUnsupportedCheetahError('the current time outside a command or a configuration file');
   return Math.floor(scratch.now);
 }
 
@@ -223,7 +223,7 @@ const current = defineBuiltin('now', 'tz?', ([zone], meter) => new PyDateTime('d
 const timezone = new PyCallable(
   'timezone',
   () => {
-    throw unsupportedConstructError('a time zone other than UTC');
+    throw createUnsupportedCheetahError('a time zone other than UTC');
   },
   true,
   (name) => (name === 'utc' ? UTC : undefined),

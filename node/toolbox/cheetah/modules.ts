@@ -1,6 +1,6 @@
 /** The allowlist of modules that templates may import, with their members. */
 
-import { unsupportedConstructError } from './errors.js';
+import { createUnsupportedCheetahError } from './errors.js';
 import { PYTHON_EXCEPTION_CLASSES } from './exceptions.js';
 import {
   PYTHON_COLLECTIONS_MODULE,
@@ -114,9 +114,9 @@ export const CHEETAH_IMPLICIT_IMPORTS: ReadonlyMap<string, PyValue> = new Map<st
 /** Resolves an import. Throws if the module or member is not supported. */
 export function resolveTemplateImport({ module, member, at }: PythonImport): PyValue {
   const found = MODULES.get(module);
-  if (!found) throw unsupportedConstructError(`the module ${module}`, at);
+  if (!found) throw createUnsupportedCheetahError(`the module ${module}`, at);
   if (member === undefined) return found;
   const value = found.attribute(member) ?? MODULES.get(`${module}.${member}`);
-  if (value === undefined) throw unsupportedConstructError(`${module}.${member}`, at);
+  if (value === undefined) throw createUnsupportedCheetahError(`${module}.${member}`, at);
   return value;
 }

@@ -4,7 +4,7 @@
  */
 
 import { PYTHON_BUILTINS } from './builtins.js';
-import { attributeError, PythonError, typeError, unsupportedConstructError } from './errors.js';
+import { attributeError, createUnsupportedCheetahError, PythonError, typeError } from './errors.js';
 import { defineBuiltin, expectPyString } from './functions.js';
 import type { CheetahInterpreterState, CheetahVariableFrame } from './machine.js';
 import { getBoundMethod } from './methods.js';
@@ -183,7 +183,7 @@ export function findAttribute(object: PyValue, name: string, machine: TemplateEv
   }
   const operator = PYTHON_DUNDER_METHODS.get(name);
   if (operator) return operator(object);
-  if (/^__.*__$/.test(name) && name !== '__name__') throw unsupportedConstructError(`the attribute '${name}'`);
+  if (/^__.*__$/.test(name) && name !== '__name__') throw createUnsupportedCheetahError(`the attribute '${name}'`);
   if (object instanceof PyReadableFile) return object.attribute(name);
   if (object instanceof PyCallable) {
     if (name === '__name__') return object.name;

@@ -1,5 +1,5 @@
 /** Python's arithmetic: arbitrary-precision integers (up to a digit limit), floats, and flooring `//` and `%`. */
-import { interpreterLimitError, PythonError, typeError, unsupportedConstructError, valueError } from './errors.js';
+import { createUnsupportedCheetahError, interpreterLimitError, PythonError, typeError, valueError } from './errors.js';
 import { pow } from './rounded-math.js';
 import type { BinaryOperator } from './syntax.js';
 import { PyFloat, type PyValue, toJsNumber } from './values.js';
@@ -175,7 +175,7 @@ function floatPower(a: number, b: number): number {
   if (a === 0 && b < 0) throw zeroDivision('0.0 cannot be raised to a negative power');
   if (a === 1) return 1;
   if (a < 0 && Number.isFinite(a) && Number.isFinite(b) && !Number.isInteger(b))
-    throw unsupportedConstructError('complex numbers');
+    throw createUnsupportedCheetahError('complex numbers');
   const power = pow(a, b);
   if (!Number.isFinite(power) && Number.isFinite(a) && Number.isFinite(b)) {
     throw new PythonError('OverflowError', "(34, 'Numerical result out of range')");

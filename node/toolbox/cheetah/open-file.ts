@@ -3,7 +3,7 @@
  * configuration files.
  */
 
-import { PythonError, unsupportedConstructError } from './errors.js';
+import { createUnsupportedCheetahError, PythonError } from './errors.js';
 import { defineBuiltin, expectPyInt, expectPyString } from './functions.js';
 import { openScratchFile } from './module-system.js';
 import { PY_VALUE_MEMORY_WEIGHTS, PyIterator, type PyValue, type TemplateEvaluationMeter } from './values.js';
@@ -19,11 +19,12 @@ export const PYTHON_OPEN_BUILTIN = defineBuiltin(
       if (mode === 'w') meter.scratch.files.set(path, '');
       return openScratchFile(path, meter);
     }
-    if (!/^[rtU]+b?$/.test(expectPyString(mode, 'the mode'))) throw unsupportedConstructError('open() for writing');
+    if (!/^[rtU]+b?$/.test(expectPyString(mode, 'the mode'))) throw createUnsupportedCheetahError('open() for writing');
     if (meter.files.read?.(path, 0, 0) === undefined)
-      throw unsupportedConstructError("open() of a file that is not one of the job's inputs");
+      throw createUnsupportedCheetahError("open() of a file that is not one of the job's inputs");
     const charset = expectPyString(encoding ?? 'utf-8', 'the encoding');
-    if (!/^(?:utf[-_]?8(?:-sig)?|ascii)$/i.test(charset)) throw unsupportedConstructError(`the encoding ${charset}`);
+    if (!/^(?:utf[-_]?8(?:-sig)?|ascii)$/i.test(charset))
+      throw createUnsupportedCheetahError(`the encoding ${charset}`);
     return new PyReadableFile(path, meter, !/sig$/i.test(charset));
   },
 );

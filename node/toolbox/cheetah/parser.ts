@@ -4,9 +4,9 @@
  * test: text` needs no `#end`. An unknown `#word`, or a `$` that starts no name, is literal text.
  */
 import { TemplateTreeBuilder } from './blocks.js';
-import type { TemplateParseContext } from './context.js';
+import type { CheetahTemplateParseContext } from './context.js';
 import { CHEETAH_DIRECTIVES, CheetahDirectiveParser } from './directives.js';
-import { interpreterLimitError, templateSyntaxError, unsupportedConstructError } from './errors.js';
+import { createUnsupportedCheetahError, interpreterLimitError, templateSyntaxError } from './errors.js';
 import { PythonExpressionParser } from './expression.js';
 import { PythonLexer } from './lexer.js';
 import { parsePythonBlock } from './statement.js';
@@ -35,7 +35,7 @@ export class CheetahTemplateParser {
 
   constructor(
     readonly source: string,
-    readonly context: TemplateParseContext,
+    readonly context: CheetahTemplateParseContext,
   ) {
     this.limit = source.length;
     this.directives = new CheetahDirectiveParser(this);
@@ -43,7 +43,7 @@ export class CheetahTemplateParser {
 
   parse(): ParsedCheetahTemplate {
     const indent = this.source.indexOf('#indent');
-    if (indent >= 0) throw unsupportedConstructError('the directive #indent', indent);
+    if (indent >= 0) throw createUnsupportedCheetahError('the directive #indent', indent);
     this.run();
     const body = this.blocks.finish();
     this.context.finish((at) => !OPENS_FIXED_PATH.test(this.source.slice(at)));
@@ -149,9 +149,9 @@ export class CheetahTemplateParser {
     const marked = MARKED.exec(source);
     const found = marked ?? BRACKETED.exec(source);
     if (!found) return false;
-    if (marked?.[1] === '!') throw unsupportedConstructError('a silent placeholder ($!name)', position);
+    if (marked?.[1] === '!') throw createUnsupportedCheetahError('a silent placeholder ($!name)', position);
     if ((marked ? marked[2] : found[1]) !== '')
-      throw unsupportedConstructError('a cached placeholder ($*name)', position);
+      throw createUnsupportedCheetahError('a cached placeholder ($*name)', position);
     const lexer = new PythonLexer(source, position, this.limit, this.context.python);
     const parser = new PythonExpressionParser(lexer, this.context);
     const open = source[position + 1] ?? '';

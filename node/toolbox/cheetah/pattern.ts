@@ -5,7 +5,7 @@
 
 import { UnlocatedTemplateError } from './errors.js';
 import { parseRegexReplacement } from './module-re.js';
-import { RegexInput, runRegex } from './regex-machine.js';
+import { RegexEngineInputText, runRegex } from './regex-machine.js';
 import { compileRegexCached, type RegexProgram } from './regex-program.js';
 import { REGEX_FLAGS } from './regex-syntax.js';
 
@@ -13,10 +13,10 @@ import { REGEX_FLAGS } from './regex-syntax.js';
 const CHARS_PER_STEP = 256;
 
 /** Thrown when compiling a regular expression that is invalid or unsupported. */
-export class InvalidPatternError extends Error {}
+export class InvalidPythonRegexError extends Error {}
 
 /** Thrown when matching exceeds the step budget. */
-export class PatternStepLimitError extends Error {}
+export class RegexStepLimitError extends Error {}
 
 /** A budget of interpreter steps, shared by the evaluations of one request or job. */
 export class InterpreterStepBudget {
@@ -37,7 +37,7 @@ export class InterpreterStepBudget {
     this.spent += count;
     this.parent?.step(count);
     if (this.spent > this.stepsMax)
-      throw new PatternStepLimitError(`a regular expression takes too many steps (the limit is ${this.stepsMax})`);
+      throw new RegexStepLimitError(`a regular expression takes too many steps (the limit is ${this.stepsMax})`);
   }
 
   /** @deprecated Kept for programs written against 0.1.0. It had no effect there either. */
@@ -61,7 +61,7 @@ export class StepLimitedRegex {
 
   /**
    * Compiles a pattern. `ignoreCase` adds `re.IGNORECASE` to its inline flags.
-   * @throws `InvalidPatternError`
+   * @throws `InvalidPythonRegexError`
    */
   constructor(
     readonly source: string,
@@ -70,7 +70,7 @@ export class StepLimitedRegex {
     try {
       this.program = compileRegexCached(source, ignoreCase ? REGEX_FLAGS.I : 0);
     } catch (error) {
-      if (error instanceof UnlocatedTemplateError) throw new InvalidPatternError(error.reason);
+      if (error instanceof UnlocatedTemplateError) throw new InvalidPythonRegexError(error.reason);
       throw error;
     }
   }
@@ -81,23 +81,23 @@ export class StepLimitedRegex {
 
   /**
    * Parses a `Match.expand` template into literal strings and group numbers.
-   * @throws `InvalidPatternError`
+   * @throws `InvalidPythonRegexError`
    */
   replacement(template: string): (string | number)[] {
     try {
       return parseRegexReplacement(template, this.program);
     } catch (error) {
-      if (error instanceof UnlocatedTemplateError) throw new InvalidPatternError(error.reason);
+      if (error instanceof UnlocatedTemplateError) throw new InvalidPythonRegexError(error.reason);
       throw error;
     }
   }
 
   /**
    * Matches at the start of the text like `re.match`, and returns the named groups or undefined.
-   * @throws `PatternStepLimitError`
+   * @throws `RegexStepLimitError`
    */
   match(text: string, effort: InterpreterStepBudget): Record<string, string | undefined> | undefined {
-    const input = new RegexInput(text);
+    const input = new RegexEngineInputText(text);
     const slots = this.run(input, false, effort);
     if (slots === undefined) return undefined;
     const groups: Record<string, string | undefined> = Object.create(null) as Record<string, string | undefined>;
@@ -110,17 +110,17 @@ export class StepLimitedRegex {
 
   /**
    * Whether the pattern matches anywhere in the input.
-   * @throws `PatternStepLimitError`
+   * @throws `RegexStepLimitError`
    */
-  isIn(input: RegexInput, effort: InterpreterStepBudget): boolean {
+  isIn(input: RegexEngineInputText, effort: InterpreterStepBudget): boolean {
     return this.run(input, true, effort) !== undefined;
   }
 
   /**
    * Returns the first match in the input, like `re.search`.
-   * @throws `PatternStepLimitError`
+   * @throws `RegexStepLimitError`
    */
-  search(input: RegexInput, effort: InterpreterStepBudget): RegexMatch | undefined {
+  search(input: RegexEngineInputText, effort: InterpreterStepBudget): RegexMatch | undefined {
     const slots = this.run(input, true, effort);
     if (slots === undefined) return undefined;
     const group = (index: number) => {
@@ -130,13 +130,13 @@ export class StepLimitedRegex {
     return { text: group(0), group: (name) => group(this.program.names.get(name) ?? Number(name)) };
   }
 
-  private run(input: RegexInput, search: boolean, effort: InterpreterStepBudget): number[] | undefined {
+  private run(input: RegexEngineInputText, search: boolean, effort: InterpreterStepBudget): number[] | undefined {
     // Charge at least one step per call, or matching many short strings would be free.
     effort.step(1 + Math.floor(input.text.length / CHARS_PER_STEP));
     try {
       return runRegex(this.program, input, 0, search, {}, effort);
     } catch (error) {
-      if (error instanceof UnlocatedTemplateError) throw new PatternStepLimitError(error.reason);
+      if (error instanceof UnlocatedTemplateError) throw new RegexStepLimitError(error.reason);
       throw error;
     }
   }

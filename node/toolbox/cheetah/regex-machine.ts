@@ -23,7 +23,7 @@ const RESTORE = 1;
 const SHORTER = 2;
 const LONGER = 3;
 
-export class RegexInput {
+export class RegexEngineInputText {
   readonly codes: Uint32Array;
   private readonly wide: boolean;
 
@@ -45,7 +45,7 @@ export class RegexInput {
 /** Matches at `start` and, if `search` is set, at later positions. Returns the start and end offsets of the groups. */
 export function runRegex(
   program: RegexProgram,
-  input: RegexInput,
+  input: RegexEngineInputText,
   start: number,
   search: boolean,
   mode: RegexMatchMode,
@@ -80,7 +80,7 @@ class Runner {
   private instructions = 0;
 
   constructor(
-    private readonly input: RegexInput,
+    private readonly input: RegexEngineInputText,
     private readonly meter: Pick<TemplateEvaluationMeter, 'step'>,
     private readonly full: boolean,
   ) {}

@@ -2,7 +2,7 @@
  * Parses Python regular expressions into a syntax tree for regex-machine.ts. They are not translated to JavaScript,
  * whose engine cannot be interrupted and has different groups, classes and anchors.
  */
-import { interpreterLimitError, PythonError, unsupportedConstructError } from './errors.js';
+import { createUnsupportedCheetahError, interpreterLimitError, PythonError } from './errors.js';
 import { type CodePointTest, createCharRangeTest, negateCharClass } from './regex-sets.js';
 
 export const REGEX_FLAGS = { A: 256, I: 2, L: 4, M: 8, S: 16, U: 32, X: 64 } as const;
@@ -341,7 +341,7 @@ class Parser {
     const char = this.chars[this.at++] ?? '';
     const known = { a: 7, f: 12, n: 10, r: 13, t: 9, v: 11 }[char];
     if (known !== undefined) return known;
-    if (char === 'N') throw unsupportedConstructError('characters by their Unicode name in a regular expression');
+    if (char === 'N') throw createUnsupportedCheetahError('characters by their Unicode name in a regular expression');
     if (/[A-Za-z0-9]/.test(char)) throw regexError(`bad escape \\${char} at position ${start}`);
     return char.codePointAt(0) ?? 0;
   }

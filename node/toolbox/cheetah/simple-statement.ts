@@ -1,5 +1,5 @@
 /** Parses Python's simple statements, for `#silent` and for the blocks in statement.ts. */
-import { templateSyntaxError, unsupportedConstructError } from './errors.js';
+import { createUnsupportedCheetahError, templateSyntaxError } from './errors.js';
 import type { PythonExpressionParser } from './expression.js';
 import { readImports } from './imports.js';
 import type { PythonLexer } from './lexer.js';
@@ -26,9 +26,10 @@ export function readAssignment(
   lexer.take();
   const operator = assignment[1] as BinaryOperator | undefined;
   if (operator && target.kind === 'unpack') throw templateSyntaxError('an augmented assignment to several names', at);
-  if (global && !startsWithName(target)) throw unsupportedConstructError('#set global with anything but one name', at);
+  if (global && !startsWithName(target))
+    throw createUnsupportedCheetahError('#set global with anything but one name', at);
   const value = parser.parse();
-  if (lexer.isOperator('=')) throw unsupportedConstructError('several assignments in one #set', lexer.peek().start);
+  if (lexer.isOperator('=')) throw createUnsupportedCheetahError('several assignments in one #set', lexer.peek().start);
   return { kind: 'set', target, operator, value, global, at };
 }
 

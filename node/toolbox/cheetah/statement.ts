@@ -1,8 +1,8 @@
 /**
  * Parses indented Python blocks, between `<%` and `%>` or in a `<code>` file, into the same syntax tree as directives.
  */
-import type { TemplateParseContext } from './context.js';
-import { templateSyntaxError, unsupportedConstructError } from './errors.js';
+import type { CheetahTemplateParseContext } from './context.js';
+import { createUnsupportedCheetahError, templateSyntaxError } from './errors.js';
 import { PythonExpressionParser } from './expression.js';
 import { PythonLexer } from './lexer.js';
 import { readStatement } from './simple-statement.js';
@@ -15,7 +15,7 @@ const UNSUPPORTED = ['class', 'global', 'nonlocal', 'async', 'yield'];
 export function parsePythonBlock(
   source: string,
   { from, to }: { from: number; to: number },
-  context: TemplateParseContext,
+  context: CheetahTemplateParseContext,
 ): { imports: PythonImport[]; nodes: CheetahSyntaxNode[] } {
   const lexer = new PythonLexer(source, from, to, context.python);
   lexer.hasComments = true;
@@ -37,7 +37,7 @@ class BlockReader {
   constructor(
     private readonly lexer: PythonLexer,
     private readonly parser: PythonExpressionParser,
-    private readonly context: TemplateParseContext,
+    private readonly context: CheetahTemplateParseContext,
   ) {}
 
   read(): { imports: PythonImport[]; nodes: CheetahSyntaxNode[] } {
@@ -125,7 +125,7 @@ class BlockReader {
     if (lexer.peek().kind !== 'end') return this.line();
     this.skipEmptyLines();
     const inner = this.indent;
-    if (inner < 0) throw unsupportedConstructError('a Python block that continues after %>', start);
+    if (inner < 0) throw createUnsupportedCheetahError('a Python block that continues after %>', start);
     if (inner <= outer) throw templateSyntaxError('expected an indented block', start);
     if (++this.depth > DEPTH_MAX) throw templateSyntaxError(`more than ${DEPTH_MAX} nested blocks`, start);
     const nodes: CheetahSyntaxNode[] = [];
@@ -151,7 +151,7 @@ class BlockReader {
     const optional = (): PythonExpressionNode | undefined =>
       lexer.peek().kind === 'end' || lexer.isOperator(';') ? undefined : parser.parse();
     const refused = UNSUPPORTED.find((word) => lexer.isWord(word));
-    if (refused) throw unsupportedConstructError(`the Python statement '${refused}'`, at);
+    if (refused) throw createUnsupportedCheetahError(`the Python statement '${refused}'`, at);
     for (const kind of ['break', 'continue'] as const) if (lexer.acceptWord(kind)) return { kind, at };
     if (lexer.acceptWord('return')) return { kind: 'return', value: optional(), at };
     if (lexer.acceptWord('raise')) {

@@ -365,7 +365,7 @@ function lookupOf(meter: TemplateEvaluationMeter) {
 export const PYTHON_STRING_METHODS = table as unknown as PyMethodTable<never>;
 
 /** Implements `str.maketrans`. */
-export function createTranslationTable(args: readonly PyValue[]): PyValue {
+export function pyStrMaketrans(args: readonly PyValue[]): PyValue {
   const [first = null, second, third] = args;
   const table = new PyDict();
   const code = (char: string) => char.codePointAt(0) ?? 0;

@@ -4,7 +4,7 @@ import type { PyValue } from './values.js';
 export type BinaryOperator = '+' | '-' | '*' | '/' | '//' | '%' | '**' | '<<' | '>>' | '&' | '|' | '^';
 export type ComparisonOperator = '==' | '!=' | '<' | '<=' | '>' | '>=' | 'in' | 'not in' | 'is' | 'is not';
 
-export interface CallArgumentNode {
+export interface PythonCallArgumentNode {
   value: PythonExpressionNode;
   /** The keyword, for an argument of the form `name=value`. */
   name?: string;
@@ -18,7 +18,7 @@ export type PythonExpressionNode = { at: number } & (
   | { kind: 'name'; name: string; search: boolean; auto: boolean }
   /** An attribute access. If `mapped`, dictionary keys take precedence over attributes. */
   | { kind: 'attribute'; object: PythonExpressionNode; name: string; mapped: boolean; auto: boolean }
-  | { kind: 'call'; callee: PythonExpressionNode; args: CallArgumentNode[] }
+  | { kind: 'call'; callee: PythonExpressionNode; args: PythonCallArgumentNode[] }
   | { kind: 'index'; object: PythonExpressionNode; index: PythonExpressionNode }
   | { kind: 'slice'; object: PythonExpressionNode; bounds: (PythonExpressionNode | undefined)[] }
   | { kind: 'list' | 'tuple' | 'set'; items: PythonExpressionNode[] }
@@ -32,7 +32,7 @@ export type PythonExpressionNode = { at: number } & (
       value?: PythonExpressionNode;
       clauses: ComprehensionClause[];
     }
-  | { kind: 'lambda'; parameters: FunctionParameterNode[]; body: PythonExpressionNode }
+  | { kind: 'lambda'; parameters: PythonFunctionParameterNode[]; body: PythonExpressionNode }
   | { kind: 'sign'; operator: '-' | '+' | '~'; operand: PythonExpressionNode }
   | { kind: 'not'; operand: PythonExpressionNode }
   /** A left-associative chain of operators with equal precedence. */
@@ -59,7 +59,7 @@ export interface FStringFieldNode {
   spec: (string | FStringFieldNode)[];
 }
 
-export interface FunctionParameterNode {
+export interface PythonFunctionParameterNode {
   name: string;
   initial: PythonExpressionNode | undefined;
   /** Number of leading stars: 1 for `*name`, 2 for `**name`. */
@@ -93,7 +93,7 @@ export type CheetahSyntaxNode = { at: number } & (
   /**
    * Writes a value. `extra` holds filter arguments, which are evaluated and ignored, as by Cheetah's default filter.
    */
-  | { kind: 'print'; value: PythonExpressionNode; extra?: CallArgumentNode[] }
+  | { kind: 'print'; value: PythonExpressionNode; extra?: PythonCallArgumentNode[] }
   | { kind: 'include'; value: PythonExpressionNode }
   | { kind: 'silent'; value: PythonExpressionNode }
   | {
@@ -129,13 +129,13 @@ export type CheetahSyntaxNode = { at: number } & (
   | { kind: 'assert'; test: PythonExpressionNode; message: PythonExpressionNode | undefined }
   | { kind: 'return'; value: PythonExpressionNode | undefined }
   /** A nested `#def`: a closure that writes to the enclosing function's output. */
-  | { kind: 'def'; definition: FunctionDefinitionNode }
+  | { kind: 'def'; definition: TemplateFunctionDefinitionNode }
   | { kind: 'break' | 'continue' | 'stop' | 'pass' }
 );
 
-export interface FunctionDefinitionNode {
+export interface TemplateFunctionDefinitionNode {
   name: string;
-  parameters: FunctionParameterNode[];
+  parameters: PythonFunctionParameterNode[];
   body: CheetahSyntaxNode[];
   at: number;
 }
@@ -151,6 +151,6 @@ export interface PythonImport {
 /** A parsed template, with its imports and top-level `#def` functions hoisted out of the body. */
 export interface ParsedCheetahTemplate {
   body: CheetahSyntaxNode[];
-  definitions: FunctionDefinitionNode[];
+  definitions: TemplateFunctionDefinitionNode[];
   imports: PythonImport[];
 }

@@ -8,21 +8,21 @@
 import { isPythonBuiltin } from './builtins.js';
 import { PythonExpressionCompiler } from './compile-expression.js';
 import { TemplateStatementCompiler } from './compile-statement.js';
-import { TemplateParseContext } from './context.js';
+import { CheetahTemplateParseContext } from './context.js';
 import {
+  createUnsupportedCheetahError,
   type TemplateLocation,
   templateSyntaxError,
   typeError,
   UnlocatedTemplateError,
-  unsupportedConstructError,
   withTemplateLocation,
 } from './errors.js';
 import { PythonExpressionParser } from './expression.js';
 import { PythonLexer } from './lexer.js';
 import {
+  type CheetahEvaluationStepBudget,
   type CheetahInterpreterLimits,
   CheetahInterpreterState,
-  type SharedCheetahStepBudget,
   type TemplateVariables,
 } from './machine.js';
 import { resolveTemplateImport } from './modules.js';
@@ -62,7 +62,7 @@ export interface TemplateRenderOptions extends Partial<CheetahInterpreterLimits>
   /** Allowlist of the template sources that `#include source=` may render. */
   includes?: readonly string[];
   /** A step budget shared by several renderings. It applies in addition to `stepsMax`. */
-  effort?: SharedCheetahStepBudget | undefined;
+  effort?: CheetahEvaluationStepBudget | undefined;
 }
 
 export interface CompiledCheetahTemplate {
@@ -116,7 +116,7 @@ export function compileTemplate(
 }
 
 function compileProgram(source: string, python: 2 | 3): (machine: CheetahInterpreterState) => string {
-  const context = new TemplateParseContext(python);
+  const context = new CheetahTemplateParseContext(python);
   const program = new CheetahTemplateParser(source, context).parse();
   // Skip unused imports, so that importing an unsupported module without using it is not an error.
   const read = program.imports.filter(({ name }) => context.uses(name));
@@ -144,7 +144,7 @@ function compileProgram(source: string, python: 2 | 3): (machine: CheetahInterpr
 function include(source: string, machine: CheetahInterpreterState): string {
   // A user's text must never run as a template, which could ask for unsanitized values.
   if (!machine.includes.includes(source))
-    throw unsupportedConstructError('#include of a text that is not a <template> macro');
+    throw createUnsupportedCheetahError('#include of a text that is not a <template> macro');
   const { at, functions, modules } = machine;
   machine.step(1 + source.length);
   machine.enter();
@@ -221,7 +221,7 @@ export function compileModule(
     place,
     () => 0,
     () => {
-      const context = new TemplateParseContext(3);
+      const context = new CheetahTemplateParseContext(3);
       const { imports, nodes } = parsePythonBlock(source, { from: 0, to: source.length }, context);
       context.finish();
       const used = imports.filter(({ name }) => context.uses(name));
@@ -265,7 +265,7 @@ export function compileModule(
  */
 export function parseExpression(source: string, python: 2 | 3): PythonExpressionNode {
   const lexer = new PythonLexer(source, 0, source.length, python);
-  const context = new TemplateParseContext(python);
+  const context = new CheetahTemplateParseContext(python);
   lexer.enter();
   const parsed = new PythonExpressionParser(lexer, context).parse();
   const rest = lexer.peek();

@@ -2,7 +2,7 @@
 import { formatPythonFloat } from './decimal.js';
 import { interpreterLimitError, valueError } from './errors.js';
 import {
-  getObjectId,
+  getPythonObjectId,
   PyCallable,
   PyDict,
   PyDictView,
@@ -95,7 +95,7 @@ class Writer {
 
 /** Returns a unique fake address for an object's `repr`, without revealing real memory addresses. */
 function address(value: object): string {
-  return getObjectId(value).toString(16).padStart(12, '0');
+  return getPythonObjectId(value).toString(16).padStart(12, '0');
 }
 
 export function quotePythonString(text: string): string {

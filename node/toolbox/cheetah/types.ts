@@ -1,7 +1,7 @@
 /** Python's built-in types as callable constructors, and `isinstance()`. */
 
 import { DICT_METHODS, updateDict } from './dict-methods.js';
-import { typeError, unsupportedConstructError, valueError } from './errors.js';
+import { createUnsupportedCheetahError, typeError, valueError } from './errors.js';
 import { isExceptionSubclass, PYTHON_EXCEPTION_CLASSES } from './exceptions.js';
 import { expectPyInt, type PyMethodTable, unpackArguments } from './functions.js';
 import { collectIterable } from './iterate.js';
@@ -10,7 +10,7 @@ import { unboundMethod } from './methods.js';
 import { PYTHON_NUMBER_METHODS } from './number-methods.js';
 import { normalizePyInt, parseFloatText, parseInteger } from './numbers.js';
 import { PYTHON_SET_METHODS } from './set-methods.js';
-import { createTranslationTable, PYTHON_STRING_METHODS } from './string-methods.js';
+import { PYTHON_STRING_METHODS, pyStrMaketrans } from './string-methods.js';
 import { quotePythonString, str } from './text.js';
 import {
   type CallArguments,
@@ -144,9 +144,7 @@ export const PYTHON_STR_TYPE = type(
   },
   PYTHON_STRING_METHODS,
   (name) =>
-    name === 'maketrans'
-      ? new PyCallable('maketrans', ({ positional }) => createTranslationTable(positional))
-      : undefined,
+    name === 'maketrans' ? new PyCallable('maketrans', ({ positional }) => pyStrMaketrans(positional)) : undefined,
 );
 export const PYTHON_INT_TYPE = type('int', toInteger, PYTHON_NUMBER_METHODS);
 export const PYTHON_DICT_TYPE = type('dict', dictOf('dict'), DICT_METHODS, (name) =>
@@ -221,7 +219,7 @@ export function typeOf(value: PyValue): PyCallable {
   const known = PYTHON_TYPES.get(name) ?? PYTHON_EXCEPTION_CLASSES.get(name) ?? others.get(name);
   if (known) return known;
   const created = type(name, () => {
-    throw unsupportedConstructError(`constructing a value of type ${name}`);
+    throw createUnsupportedCheetahError(`constructing a value of type ${name}`);
   });
   if (others.size < 100) others.set(name, created);
   return created;

@@ -311,7 +311,7 @@ const identities = new WeakMap<object, number>();
 let identityLast = 0;
 
 /** Returns a unique number for an object, used by `id()` and in tuple keys. */
-export function getObjectId(value: object): number {
+export function getPythonObjectId(value: object): number {
   const existing = identities.get(value) ?? ++identityLast;
   identities.set(value, existing);
   return existing;
@@ -339,7 +339,9 @@ export function toHashKey(given: PyValue, depth = 0): PyHashKey {
     const items = value instanceof PyTuple ? value.items : [...value.items.values()];
     const parts = items.map((item) => {
       const key = toHashKey(item, depth + 1);
-      return typeof key === 'object' && key !== null ? `o${getObjectId(key)}` : `${(typeof key)[0]}${String(key)}`;
+      return typeof key === 'object' && key !== null
+        ? `o${getPythonObjectId(key)}`
+        : `${(typeof key)[0]}${String(key)}`;
     });
     if (value instanceof PySet) parts.sort();
     if (parts.reduce((sum, part) => sum + part.length, 0) > KEY_CHARS_MAX)

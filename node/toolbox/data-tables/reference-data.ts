@@ -9,9 +9,9 @@
 import {
   getShortNodeHash,
   hasProvisionalDigest,
-  NODE_LOCAL_DIGEST_PREFIX,
-  OVERSIZED_TREE_DIGEST_PREFIX,
+  OVERSIZED_FOLDER_DIGEST_PREFIX,
   type RequiredDataTableRow,
+  UNHASHED_FILES_DIGEST_PREFIX,
 } from '../../../protocol/account/needs.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { BackgroundTasks } from '../../../protocol/runtime/lifecycle.js';
@@ -116,7 +116,7 @@ export class ReferenceDataDigests {
     if (this.hasFailed(reference)) return 'unreadable';
     if (known === undefined || this.deps.clock.monotonic() > known.staleAt) void this.list(reference);
     if (known === undefined) return 'checking';
-    if (known.unhashed.length === 0 || digest.startsWith(NODE_LOCAL_DIGEST_PREFIX)) return 'different';
+    if (known.unhashed.length === 0 || digest.startsWith(UNHASHED_FILES_DIGEST_PREFIX)) return 'different';
     void this.hash(reference);
     return 'checking';
   }
@@ -264,7 +264,9 @@ export class ReferenceDataDigests {
     return {
       reference: { table: reference.table, key: reference.key },
       text: digestOfJson(lines),
-      local: isComplete ? `${NODE_LOCAL_DIGEST_PREFIX}${local}@${this.node}` : OVERSIZED_TREE_DIGEST_PREFIX + local,
+      local: isComplete
+        ? `${UNHASHED_FILES_DIGEST_PREFIX}${local}@${this.node}`
+        : OVERSIZED_FOLDER_DIGEST_PREFIX + local,
       content:
         isComplete && unhashed.length === 0
           ? computeReferenceDataDigest(table, listed, (file) => hashes.get(file))

@@ -7,7 +7,7 @@ import { writeDurably } from '../../../protocol/runtime/data-folder.js';
 import { type DataTableDefinition, readDataTableConfig } from './data-table-conf.js';
 import { createDataTables } from './data-tables.js';
 
-export const SAMPLE_TABLE_CONFIG_NAME = 'tool_data_table_conf.xml.sample';
+export const DATA_TABLE_SAMPLE_CONFIG_FILE = 'tool_data_table_conf.xml.sample';
 
 /**
  * Defines the samples' missing tables in a configuration file named after `repository`, and returns their names.

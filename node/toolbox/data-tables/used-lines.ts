@@ -97,7 +97,7 @@ export function getRowsForSelectValue(
  * Returns the rows that templates may look up: those whose key or dbkey equals a parameter value, an input's genome
  * build or a template literal. This overestimates, because a command cannot be rendered before its inputs exist.
  */
-export function predictTemplateTableRows(
+export function predictTableRowsReadByTemplates(
   tool: Tool,
   state: JsonObject,
   builds: readonly string[],

@@ -8,7 +8,7 @@ import { systemClock } from '../../../protocol/runtime/clock.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { parseOutputs } from '../outputs/output-xml.js';
 import { parseInputs } from '../parameters/parameter-xml.js';
-import type { WrapperWarning } from '../problem.js';
+import type { ToolWrapperWarning } from '../problem.js';
 import { getToolContainers } from '../requirements/requirements.js';
 import { checkUserToolExpressionSyntax } from '../user-tool/command.js';
 import type { JavaScriptIsolate } from '../user-tool/evaluation.js';
@@ -34,7 +34,7 @@ import { lintToolXmlStructure } from './structure.js';
 export type { LintFinding, LintLevel } from './finding.js';
 
 /** Lints an XML wrapper or a YAML user tool. Rejects if the file cannot be read. */
-export async function lintFile(
+export async function lintToolFile(
   file: string,
   isolate: JavaScriptIsolate = new WorkerJsIsolate({ clock: systemClock }),
 ): Promise<LintFinding[]> {
@@ -162,7 +162,7 @@ function attempt(findings: LintFindingCollector, file: string, work: () => unkno
 }
 
 /** Adds a loader warning about an ignored feature, unless its line already has a finding. */
-function addNote(findings: LintFindingCollector, { file, line, message, mend }: WrapperWarning): void {
+function addNote(findings: LintFindingCollector, { file, line, message, mend }: ToolWrapperWarning): void {
   if (findings.has({ file, line })) return;
   if (mend !== undefined) {
     findings.add('warning', 'no-effect', { file, line }, message, mend);

@@ -4,7 +4,7 @@ import {
   compareToolProfileVersions,
   NEWEST_TOOL_PROFILE,
   OLDEST_TOOL_PROFILE,
-  TOOL_PROFILE_CHANGES,
+  TOOL_PROFILE_BEHAVIOUR_CHANGES,
 } from '../wrapper/profile.js';
 import { childElement, childElements, elementText, isElement, type XmlElement } from '../wrapper/wrapper-xml.js';
 import type { LintFindingCollector } from './finding.js';
@@ -125,7 +125,7 @@ function lintProfile(root: XmlElement, profile: string | undefined, findings: Li
   const written = profile ?? OLDEST_TOOL_PROFILE;
   if (!/^\d+(?:\.\d+)+$/.test(written)) return;
   if (compareToolProfileVersions(written, RECENT_PROFILE) >= 0) return;
-  const since = TOOL_PROFILE_CHANGES.filter(
+  const since = TOOL_PROFILE_BEHAVIOUR_CHANGES.filter(
     (change) =>
       compareToolProfileVersions(written, change.since) < 0 &&
       compareToolProfileVersions(change.since, RECENT_PROFILE) <= 0,

@@ -2,11 +2,11 @@
 import { parseInteger } from '../cheetah/numbers.js';
 import {
   InterpreterStepBudget,
-  InvalidPatternError,
-  PatternStepLimitError,
+  InvalidPythonRegexError,
+  RegexStepLimitError,
   StepLimitedRegex,
 } from '../cheetah/pattern.js';
-import { RegexInput } from '../cheetah/regex-machine.js';
+import { RegexEngineInputText } from '../cheetah/regex-machine.js';
 import { TemplateError } from '../cheetah/template.js';
 import { invalidWrapperError, unsupportedFeatureError } from '../errors.js';
 import { compilePythonPattern } from '../parameters/python-pattern.js';
@@ -120,8 +120,8 @@ function createComparisonFilter(
         return cell !== undefined && test(cell) === keep;
       });
     } catch (error) {
-      if (error instanceof InvalidPatternError) return [];
-      throw error instanceof PatternStepLimitError ? limitError(`${SEARCH_STEPS_MAX} steps`, given) : error;
+      if (error instanceof InvalidPythonRegexError) return [];
+      throw error instanceof RegexStepLimitError ? limitError(`${SEARCH_STEPS_MAX} steps`, given) : error;
     }
   };
 }
@@ -150,7 +150,7 @@ const COMPARISONS = new Map<string, (wanted: Cell) => (cell: Cell) => boolean>([
     (wanted) => {
       const pattern = new StepLimitedRegex(String(wanted));
       const effort = new InterpreterStepBudget(SEARCH_STEPS_MAX);
-      return (cell) => pattern.isIn(new RegexInput(String(cell)), effort);
+      return (cell) => pattern.isIn(new RegexEngineInputText(String(cell)), effort);
     },
   ],
 ]);

@@ -12,7 +12,7 @@ import { invalidWrapperError, unsupportedFeatureError } from '../errors.js';
 import { isObject, parseDataReferences } from '../parameters/data-reference.js';
 import { followToolStatePath, resolveCollectionReference, resolveParameterDatasets } from '../parameters/scope.js';
 import { type DatatypeMatcher, TemplateInputDataset } from '../rendering/template-values.js';
-import type { ExpandedJobParameters, ToolDataset, ToolParameterDataLookup } from '../tool.js';
+import type { ExpandedJobParameters, ToolInputDataset, ToolParameterDataLookup } from '../tool.js';
 import { compileAttributeTemplate, type WrapperTemplateOptions } from '../wrapper/source-template.js';
 import { childElements, type XmlElement } from '../wrapper/wrapper-xml.js';
 import { type OutputActionFilter, type OutputActionOptionRows, parseOutputActionFilter } from './action-filters.js';
@@ -249,7 +249,7 @@ function descend(
 }
 
 function attributeOf(
-  dataset: ToolDataset,
+  dataset: ToolInputDataset,
   attribute: string,
   actionContext: ToolOutputActionContext,
 ): string | undefined {
@@ -267,11 +267,11 @@ export function getToolStateValueAtPath(path: string, state: JsonObject): JsonVa
 }
 
 /** Returns a parameter's first dataset, looking inside collections too. */
-function datasetNamed(name: string, actionContext: ToolOutputActionContext): ToolDataset | undefined {
+function datasetNamed(name: string, actionContext: ToolOutputActionContext): ToolInputDataset | undefined {
   return datasetOf(getToolStateValueAtPath(name, actionContext.job.state), actionContext);
 }
 
-function datasetOf(current: JsonValue | undefined, { context }: ToolOutputActionContext): ToolDataset | undefined {
+function datasetOf(current: JsonValue | undefined, { context }: ToolOutputActionContext): ToolInputDataset | undefined {
   return isObject(current) || Array.isArray(current) ? resolveParameterDatasets(current, context)[0] : undefined;
 }
 
@@ -279,7 +279,7 @@ function elementNamed(
   current: JsonValue | undefined,
   identifier: string,
   { context }: ToolOutputActionContext,
-): ToolDataset | undefined {
+): ToolInputDataset | undefined {
   const read = isObject(current) ? parseDataReferences(current) : undefined;
   const [reference] = read && 'references' in read ? read.references : [];
   const elements = (reference && resolveCollectionReference(reference, context)?.elements) ?? [];

@@ -4,22 +4,22 @@
  */
 import type {
   ExpandedJobParameters,
-  ToolDataset,
   ToolInputCollectionElement,
+  ToolInputDataset,
   ToolParameterDataLookup,
 } from '../tool.js';
 
 export interface InputCollectionStructure {
   collectionType: string;
-  leaves: { identifiers: string[]; dataset: ToolDataset }[];
+  leaves: { identifiers: string[]; dataset: ToolInputDataset }[];
 }
 
 /** Returns the input dataset or collection element that `source` names. Defaults to a collection's first element. */
-export function findSourceDataset(
+export function findInputDatasetForOutput(
   source: string,
   job: ExpandedJobParameters,
   context: ToolParameterDataLookup,
-): ToolDataset | undefined {
+): ToolInputDataset | undefined {
   const { name, keys } = split(source);
   const [first, ...more] = references(name, job);
   if (!first) return undefined;
@@ -32,7 +32,7 @@ export function findSourceDataset(
   return (leaves.find(({ identifiers }) => matchesKeys(identifiers, keys)) ?? leaves[0])?.dataset;
 }
 
-export function findSourceCollection(
+export function findInputCollectionForOutput(
   source: string,
   job: ExpandedJobParameters,
   context: ToolParameterDataLookup,

@@ -6,7 +6,7 @@ import { hasControlCharacters } from '../../../protocol/runtime/text/text.js';
 import type { EvaluablePythonExpression } from '../cheetah/template.js';
 import { invalidWrapperError, unsupportedFeatureError } from '../errors.js';
 import type { LoadedToolOutput } from '../loaded.js';
-import type { WrapperWarning } from '../problem.js';
+import type { ToolWrapperWarning } from '../problem.js';
 import {
   compileAttributeTemplate,
   compileElementExpression,
@@ -21,7 +21,7 @@ export interface ToolOutputXmlParseOptions extends WrapperTemplateOptions {
   /** Whether outputs may be plain values, which only expression tools allow. */
   takesValues?: boolean;
   /** Collects warnings about invalid constructs that are ignored. */
-  notes?: WrapperWarning[];
+  notes?: ToolWrapperWarning[];
 }
 
 /** Attributes that elements inherit from their output collection. */
@@ -194,7 +194,7 @@ function parseCommonSettings(
 function compileFilter(
   filter: XmlElement,
   check: boolean,
-  notes: WrapperWarning[] = [],
+  notes: ToolWrapperWarning[] = [],
 ): EvaluablePythonExpression | undefined {
   try {
     return compileElementExpression(filter, check);

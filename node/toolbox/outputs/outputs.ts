@@ -20,11 +20,11 @@ import type {
   ExpandedJobParameters,
   JobOutputPlan,
   PlannedJobOutputDataset,
-  ToolDataset,
+  ToolInputDataset,
   ToolParameterDataLookup,
 } from '../tool.js';
 import { runOutputActions, type ToolOutputActionsResult } from './output-actions.js';
-import { findSourceCollection, findSourceDataset } from './output-source.js';
+import { findInputCollectionForOutput, findInputDatasetForOutput } from './output-source.js';
 
 export interface ToolOutputPlanDeps {
   context: ToolParameterDataLookup;
@@ -119,7 +119,7 @@ class Planner {
    */
   private resolveAttributes(output: LoadedToolOutput): {
     own: Unlabelled;
-    inheriting(dataset: ToolDataset): Unlabelled;
+    inheriting(dataset: ToolInputDataset): Unlabelled;
   } {
     const changed = this.changedFormat(output);
     const extension = changed ?? this.baseFormat(output);
@@ -148,9 +148,11 @@ class Planner {
   collection(output: LoadedToolOutput, plan: JobOutputPlan): void {
     const { context } = this.deps;
     const like =
-      output.structuredLike === undefined ? undefined : findSourceCollection(output.structuredLike, this.job, context);
+      output.structuredLike === undefined
+        ? undefined
+        : findInputCollectionForOutput(output.structuredLike, this.job, context);
     const typeFrom =
-      output.typeSource === undefined ? like : findSourceCollection(output.typeSource, this.job, context);
+      output.typeSource === undefined ? like : findInputCollectionForOutput(output.typeSource, this.job, context);
     const label = this.label(output);
     const extension = this.changedFormat(output) ?? this.baseFormat(output);
     plan.collections.push({
@@ -200,7 +202,9 @@ class Planner {
     if (format !== output.format) return format;
     const { structuredLike } = output;
     const isLike = output.inheritFormat && structuredLike !== undefined && output.formatSource === undefined;
-    const like = isLike ? findSourceCollection(structuredLike, this.job, this.deps.context)?.leaves[0] : undefined;
+    const like = isLike
+      ? findInputCollectionForOutput(structuredLike, this.job, this.deps.context)?.leaves[0]
+      : undefined;
     return like ? getEffectiveExtension(like.dataset) : this.baseFormat(output);
   }
 
@@ -231,7 +235,7 @@ class Planner {
     const { context, accepts } = this.deps;
     let format: string | undefined;
     for (const { input, attribute, value, format: other } of output.changeByDataset) {
-      const dataset = findSourceDataset(input, this.job, context);
+      const dataset = findInputDatasetForOutput(input, this.job, context);
       if (!dataset) continue;
       const actual = new TemplateInputDataset(dataset, '', undefined, accepts).attribute(attribute);
       if (String(actual ?? '') === value) format = other;
@@ -259,7 +263,7 @@ class Planner {
   private baseFormat(output: LoadedToolOutput): string {
     const { context } = this.deps;
     const source =
-      output.formatSource === undefined ? undefined : findSourceDataset(output.formatSource, this.job, context);
+      output.formatSource === undefined ? undefined : findInputDatasetForOutput(output.formatSource, this.job, context);
     if (source) return getEffectiveExtension(source);
     return output.format === 'input' ? this.firstFormat() : output.format;
   }
@@ -274,15 +278,18 @@ class Planner {
    */
   private intervalColumns({ metadataSource }: LoadedToolOutput, extension: string): JsonObject {
     const source =
-      extension === 'interval' && metadataSource && findSourceDataset(metadataSource, this.job, this.deps.context);
+      extension === 'interval' &&
+      metadataSource &&
+      findInputDatasetForOutput(metadataSource, this.job, this.deps.context);
     if (!source || !this.deps.accepts(['interval'], getEffectiveExtension(source))) return {};
     const known = Object.entries(getMergedMetadata(source.content, source.record));
     return Object.fromEntries(known.filter(([name, column]) => name.endsWith('Col') && column));
   }
 
-  private build(output: LoadedToolOutput, inherited: ToolDataset | undefined): string | undefined {
+  private build(output: LoadedToolOutput, inherited: ToolInputDataset | undefined): string | undefined {
     const { metadataSource } = output;
-    const source = inherited ?? (metadataSource && findSourceDataset(metadataSource, this.job, this.deps.context));
+    const source =
+      inherited ?? (metadataSource && findInputDatasetForOutput(metadataSource, this.job, this.deps.context));
     const build = source ? getEffectiveGenomeBuild(source) : '?';
     return build === '?' ? this.genomeBuild : build;
   }

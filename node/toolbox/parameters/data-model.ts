@@ -5,7 +5,7 @@ import type { Datatypes } from '../../formats/datatypes/datatypes.js';
 import type { FindConverter } from '../conversions.js';
 import { getEffectiveExtension } from '../dataset-attributes.js';
 import type { LoadedToolParameter } from '../loaded.js';
-import type { ToolDataset, ToolInputCollection } from '../tool.js';
+import type { ToolInputCollection, ToolInputDataset } from '../tool.js';
 import { getAcceptedCollectionTypes } from './collection-type.js';
 import { type DynamicOptionsContext, getDatasetAttributeValues, getSelectChoices } from './dynamic-options.js';
 import { FORM_DATASET_CHOICES_MAX } from './option-model.js';
@@ -17,7 +17,7 @@ export interface DatatypeMatchDeps {
 }
 
 /** Builds the form option for a dataset. `as` is the datatype that it would be converted to. */
-export function toDatasetFormOption({ record, hid }: ToolDataset, as?: string): JsonObject {
+export function toDatasetFormOption({ record, hid }: ToolInputDataset, as?: string): JsonObject {
   const name = as === undefined ? record.name : `${record.name} (as ${as})`;
   return { id: record.id, hid, name, tags: [...(record.tags ?? [])], src: 'hda', keep: false };
 }
@@ -33,7 +33,7 @@ export function toCollectionFormOption(
 
 export function listCompatibleDatasets(
   parameter: LoadedToolParameter,
-  all: readonly ToolDataset[],
+  all: readonly ToolInputDataset[],
   { datatypes, converterFor }: DatatypeMatchDeps,
   source: DynamicOptionsContext,
 ): JsonObject[] {

@@ -1,7 +1,7 @@
 /** Normalises the many forms in which Galaxy clients refer to datasets and collections. */
 
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
-import { parseNestedJson } from '../../../protocol/runtime/input/json.js';
+import { parseEmbeddedJsonString } from '../../../protocol/runtime/input/json.js';
 
 export interface DataInputReference {
   /**
@@ -81,7 +81,7 @@ function fromList(list: JsonValue[], depth: number): ParsedDataReferences {
  * @throws `json/too-deep`
  */
 export function parseJson(text: string): JsonValue | undefined {
-  return parseNestedJson(text, 'The JSON in the value of a parameter') as JsonValue | undefined;
+  return parseEmbeddedJsonString(text, 'The JSON in the value of a parameter') as JsonValue | undefined;
 }
 
 export function isObject(value: unknown): value is JsonObject {

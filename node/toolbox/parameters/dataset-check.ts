@@ -3,7 +3,7 @@
 import { type FindConverter, NO_CONVERTERS } from '../conversions.js';
 import { getEffectiveExtension } from '../dataset-attributes.js';
 import type { LoadedToolParameter } from '../loaded.js';
-import type { ToolDataset, ToolParameterDataLookup } from '../tool.js';
+import type { ToolInputDataset, ToolParameterDataLookup } from '../tool.js';
 import type { DataInputReference } from './data-reference.js';
 
 export type ToolInputDatasetLookupResult = { reference: DataInputReference } | { wrong: string };
@@ -11,7 +11,7 @@ export type { ToolInputDatasetLookupResult as Dataset };
 
 /** Returns an error message if the dataset is not a valid input for the parameter, otherwise undefined. */
 export function validateInputDataset(
-  dataset: ToolDataset,
+  dataset: ToolInputDataset,
   parameter: LoadedToolParameter,
   context: ToolParameterDataLookup,
   converterFor: FindConverter = NO_CONVERTERS,

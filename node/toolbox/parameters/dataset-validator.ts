@@ -4,17 +4,17 @@ import type { JsonValue } from '../../../protocol/account/entry.js';
 import { getMergedMetadata } from '../../../protocol/account/records.js';
 import { getEffectiveGenomeBuild } from '../dataset-attributes.js';
 import { invalidWrapperError } from '../errors.js';
-import type { ToolDataset, ToolParameterDataLookup } from '../tool.js';
+import type { ToolInputDataset, ToolParameterDataLookup } from '../tool.js';
 import { parseXmlBoolean, type XmlElement } from '../wrapper/wrapper-xml.js';
 import { createRangeCheck, isValueInDataTable, parseRangeLimit } from './value-rules.js';
 
 /** Returns an error message if the dataset is invalid, otherwise undefined. */
 export type ToolInputDatasetValidator = (
-  dataset: ToolDataset,
+  dataset: ToolInputDataset,
   context: Pick<ToolParameterDataLookup, 'tables'>,
 ) => string | undefined;
 
-type DatasetPredicate = (dataset: ToolDataset, context: Pick<ToolParameterDataLookup, 'tables'>) => boolean;
+type DatasetPredicate = (dataset: ToolInputDataset, context: Pick<ToolParameterDataLookup, 'tables'>) => boolean;
 
 /** Parses a dataset `<validator>`. Returns undefined for validator types that apply to plain values. */
 export function parseDatasetValidator(given: XmlElement): ToolInputDatasetValidator | undefined {
@@ -77,7 +77,7 @@ function required(given: XmlElement, name: string): string {
   return value;
 }
 
-function metadatum(dataset: ToolDataset, name: string): JsonValue | undefined {
+function metadatum(dataset: ToolInputDataset, name: string): JsonValue | undefined {
   if (name === 'dbkey') return getEffectiveGenomeBuild(dataset);
   // Some metadata, such as an index, is stored as a file.
   const file = dataset.content?.files.find(({ role, path }) => role === 'metadata' && path === name);
@@ -100,7 +100,7 @@ function names(written: string | undefined): string[] {
 function metadataRule(given: XmlElement): { passes: DatasetPredicate; otherwise: string } {
   const skip = new Set(names(given.attributes.skip));
   const check = names(given.attributes.check).filter((name) => !skip.has(name));
-  const hasMetadata = (dataset: ToolDataset, name: string) => {
+  const hasMetadata = (dataset: ToolInputDataset, name: string) => {
     const value = metadatum(dataset, name);
     return value !== undefined && !(name === 'dbkey' && value === '?');
   };

@@ -1,7 +1,7 @@
 /** The types of parameter definitions in Galaxy's API. parameter-definitions.ts builds the values. */
 import type { components, GalaxyApiPaths } from '@galaxyproject/galaxy-api-client';
 
-export type ToolApiSchemas = components['schemas'];
+export type GalaxyOpenApiSchemas = components['schemas'];
 
 export type ToolInputsResponse =
   GalaxyApiPaths['/api/tools/{tool_id}/inputs']['get']['responses'][200]['content']['application/json'];

@@ -5,7 +5,7 @@ import { getMergedMetadata } from '../../../protocol/account/records.js';
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
 import { getEffectiveExtension, getEffectiveGenomeBuild } from '../dataset-attributes.js';
 import type { LoadedToolParameter } from '../loaded.js';
-import type { ToolDataset, ToolParameterDataLookup, ToolSelectOption } from '../tool.js';
+import type { ToolInputDataset, ToolParameterDataLookup, ToolSelectOption } from '../tool.js';
 import { resolveColumnIndex } from '../wrapper/columns.js';
 import { isObject } from './data-reference.js';
 import type { DynamicOptionColumns, DynamicOptionFilterContext, DynamicOptionRow } from './option-filters.js';
@@ -16,7 +16,7 @@ export interface DynamicOptionsContext {
   context: ToolParameterDataLookup | undefined;
   scope: ToolParameterLookup;
   /** Cache of computed rows and choices. Absent if the parameter state can change during this object's lifetime. */
-  readonly found?: Map<DynamicSelectOptionsSpec, { rows?: DynamicOptionRows; choices?: SelectChoices }>;
+  readonly found?: Map<DynamicSelectOptionsSpec, { rows?: DynamicOptionRows; choices?: SelectParameterChoices }>;
 }
 
 /**
@@ -30,7 +30,7 @@ export function createDynamicOptionsContext(
   return { context, scope, found: new Map() };
 }
 
-export interface SelectChoices {
+export interface SelectParameterChoices {
   options: ToolSelectOption[];
   /** Whether the choices could be determined. False while a source dataset is unfinished or not on this node. */
   known: boolean;
@@ -48,7 +48,10 @@ export interface DynamicOptionRows {
 const OPTIONS_MAX = 20_000;
 
 /** Returns a select parameter's choices: its static options plus the current result of `<options>`. */
-export function getSelectChoices(parameter: LoadedToolParameter, source: DynamicOptionsContext): SelectChoices {
+export function getSelectChoices(
+  parameter: LoadedToolParameter,
+  source: DynamicOptionsContext,
+): SelectParameterChoices {
   const { dynamic, options = [] } = parameter;
   if (!dynamic) return { options, known: true };
   const stored = source.found?.get(dynamic)?.choices;
@@ -62,7 +65,7 @@ function computeChoices(
   dynamic: DynamicSelectOptionsSpec,
   options: readonly ToolSelectOption[],
   source: DynamicOptionsContext,
-): SelectChoices {
+): SelectParameterChoices {
   let found: DynamicOptionRows;
   try {
     found = getDynamicOptionRows(dynamic, source);
@@ -201,7 +204,7 @@ function textOf(value: JsonValue): string {
 }
 
 /** Returns the values of a dataset attribute, given as a path from `ref_attribute` or `options_filter_attribute`. */
-export function getDatasetAttributeValues(dataset: ToolDataset, attributes: readonly string[]): string[] {
+export function getDatasetAttributeValues(dataset: ToolInputDataset, attributes: readonly string[]): string[] {
   const [first, second] = attributes[0] === 'dataset' ? attributes.slice(1) : attributes;
   switch (first) {
     case undefined:

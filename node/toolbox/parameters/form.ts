@@ -5,18 +5,18 @@ import { renderToolHelp } from '../help/help.js';
 import type { LoadedTool } from '../loaded.js';
 import type { ToolParameterDataLookup } from '../tool.js';
 import { getInputsWithLegacyOptions, migrateToolState } from './former.js';
-import { flattenFormState, ParameterModelBuilder, type ParameterModelDeps } from './parameter-model.js';
+import { flattenFormState, ToolFormParameterModelBuilder, type ToolFormParameterModelDeps } from './parameter-model.js';
 import { indexSubmittedInputs } from './parameters.js';
 
 export function buildToolForm(
   tool: LoadedTool,
-  deps: Pick<ParameterModelDeps, 'datatypes' | 'converterFor'> & {
+  deps: Pick<ToolFormParameterModelDeps, 'datatypes' | 'converterFor'> & {
     context: ToolParameterDataLookup;
     versions: string[];
   },
   inputs: JsonObject,
 ): JsonObject {
-  const models = new ParameterModelBuilder(deps);
+  const models = new ToolFormParameterModelBuilder(deps);
   const parameters = models.group(
     getInputsWithLegacyOptions(tool, inputs),
     indexSubmittedInputs(migrateToolState(tool, inputs)),

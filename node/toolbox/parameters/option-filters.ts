@@ -1,5 +1,5 @@
 /** The `<filter>` elements of `<options>`. Each transforms the rows of a data table or file. No I/O. */
-import { InterpreterStepBudget, PatternStepLimitError } from '../cheetah/pattern.js';
+import { InterpreterStepBudget, RegexStepLimitError } from '../cheetah/pattern.js';
 import { invalidWrapperError, unsupportedFeatureError, type WrapperSourcePosition } from '../errors.js';
 import { resolveColumnIndex } from '../wrapper/columns.js';
 import { parseXmlBoolean, type XmlElement } from '../wrapper/wrapper-xml.js';
@@ -100,7 +100,7 @@ function regexp(given: XmlElement): Apply {
     try {
       return rows.filter((row) => (pattern.match(field(row, columns), effort) !== undefined) === keep);
     } catch (error) {
-      if (!(error instanceof PatternStepLimitError)) throw error;
+      if (!(error instanceof RegexStepLimitError)) throw error;
       throw invalidWrapperError(`the regular expression "${pattern.source}" of a <filter> takes too many steps`, {
         file,
         line,

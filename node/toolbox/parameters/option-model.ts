@@ -3,7 +3,7 @@
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import { listKnownGenomeBuilds } from '../data-tables/known-builds.js';
 import type { LoadedToolParameter } from '../loaded.js';
-import type { DrillDownOptionNode, ToolDataset, ToolSelectOption } from '../tool.js';
+import type { DrillDownOptionNode, ToolInputDataset, ToolSelectOption } from '../tool.js';
 import { parseXmlBoolean } from '../wrapper/wrapper-xml.js';
 import { type DynamicOptionsContext, getSelectChoices } from './dynamic-options.js';
 import { listGroupTagOptions, listSelectableColumns } from './parameter-value.js';
@@ -93,7 +93,7 @@ export function buildColumnSelectModel(
   };
 }
 
-function columnNames({ record, content }: ToolDataset, { context }: DynamicOptionsContext): string[] {
+function columnNames({ record, content }: ToolInputDataset, { context }: DynamicOptionsContext): string[] {
   const known = content?.metadata.column_names;
   if (Array.isArray(known) && known.length > 0) return known.map((name) => String(name ?? ''));
   const [first] = context?.lines?.(record.id) ?? [];

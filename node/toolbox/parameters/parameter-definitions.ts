@@ -5,11 +5,11 @@
 import type { LoadedToolParameter } from '../loaded.js';
 import type { DrillDownOptionNode } from '../tool.js';
 import { parseXmlBoolean } from '../wrapper/wrapper-xml.js';
-import type { ParameterDefinition, ToolApiSchemas, ToolInputsResponse } from './definition-types.js';
+import type { GalaxyOpenApiSchemas, ParameterDefinition, ToolInputsResponse } from './definition-types.js';
 import type { ToolParameterValidatorModel } from './validator-model.js';
 
-type TestDefinition = ToolApiSchemas['ConditionalParameterModel']['test_parameter'];
-type When = ToolApiSchemas['ConditionalWhen'];
+type TestDefinition = GalaxyOpenApiSchemas['ConditionalParameterModel']['test_parameter'];
+type When = GalaxyOpenApiSchemas['ConditionalWhen'];
 
 /** Narrows a group's parameters to Galaxy's own types; the API type also allows CWL parameters. */
 export function excludeCwlParameters(parameters: ToolInputsResponse): ParameterDefinition[] {
@@ -133,7 +133,7 @@ function commonOf({ name, type, label, help, optional, attributes, dynamic }: Lo
   };
 }
 
-function boolean(parameter: LoadedToolParameter): ToolApiSchemas['BooleanParameterModel'] {
+function boolean(parameter: LoadedToolParameter): GalaxyOpenApiSchemas['BooleanParameterModel'] {
   const { attributes, value, optional } = parameter;
   const hasDefault = attributes.checked !== undefined || attributes.value !== undefined;
   return {
@@ -148,8 +148,8 @@ function boolean(parameter: LoadedToolParameter): ToolApiSchemas['BooleanParamet
 
 function select(
   parameter: LoadedToolParameter,
-  choices: ToolApiSchemas['LabelValue'][] | null,
-): ToolApiSchemas['SelectParameterModel'] {
+  choices: GalaxyOpenApiSchemas['LabelValue'][] | null,
+): GalaxyOpenApiSchemas['SelectParameterModel'] {
   return {
     ...commonOf(parameter),
     is_dynamic: choices === null,
@@ -197,15 +197,15 @@ function whens({ cases = [] }: LoadedToolParameter, test: TestDefinition): When[
 export function getDefaultSelectOption({
   options,
   optional,
-}: ToolApiSchemas['SelectParameterModel']): string | undefined {
+}: GalaxyOpenApiSchemas['SelectParameterModel']): string | undefined {
   return options?.find(({ selected }) => selected)?.value ?? (optional ? undefined : options?.[0]?.value);
 }
 
-function options({ options = [] }: LoadedToolParameter): ToolApiSchemas['LabelValue'][] {
+function options({ options = [] }: LoadedToolParameter): GalaxyOpenApiSchemas['LabelValue'][] {
   return options.map(({ label, value, selected }) => ({ label, value, selected }));
 }
 
-function branches(tree: readonly DrillDownOptionNode[]): ToolApiSchemas['DrillDownOptionsDict'][] {
+function branches(tree: readonly DrillDownOptionNode[]): GalaxyOpenApiSchemas['DrillDownOptionsDict'][] {
   return tree.map(({ label, value, selected, children }) => ({
     name: label,
     value,

@@ -6,7 +6,7 @@ import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import type { Datatypes } from '../../formats/datatypes/datatypes.js';
 import { type FindConverter, NO_CONVERTERS } from '../conversions.js';
 import type { LoadedToolParameter } from '../loaded.js';
-import type { ToolDataset, ToolInputCollection, ToolParameterDataLookup } from '../tool.js';
+import type { ToolInputCollection, ToolInputDataset, ToolParameterDataLookup } from '../tool.js';
 import { parseXmlBoolean } from '../wrapper/wrapper-xml.js';
 import {
   listCompatibleCollections,
@@ -52,7 +52,7 @@ const MODEL_CLASSES: Record<LoadedToolParameter['type'], string> = {
   rules: 'RulesListToolParameter',
 };
 
-export interface ParameterModelDeps {
+export interface ToolFormParameterModelDeps {
   datatypes: Pick<Datatypes, 'accepts' | 'get'>;
   /** Finds implicit conversions. If absent, only directly compatible datasets are offered. */
   converterFor?: FindConverter;
@@ -63,15 +63,15 @@ export interface ParameterModelDeps {
 /** Form values by flat parameter path (`queries_0|input2`), as the client posts them. */
 export type FlatFormState = Record<string, JsonValue>;
 
-export class ParameterModelBuilder {
+export class ToolFormParameterModelBuilder {
   /** Error messages for invalid user input, by parameter path. */
   readonly errors: Record<string, string> = {};
-  private choices: ToolDataset[] | undefined;
+  private choices: ToolInputDataset[] | undefined;
   private collections: readonly ToolInputCollection[] | undefined;
   private readonly scope = new ToolParameterScope();
   private referencedNames: ReadonlySet<string> | undefined;
 
-  constructor(private readonly deps: ParameterModelDeps) {}
+  constructor(private readonly deps: ToolFormParameterModelDeps) {}
 
   group(parameters: readonly LoadedToolParameter[], given: SubmittedToolParameterValues, prefix = ''): JsonObject[] {
     this.referencedNames ??= findReferencedNames(parameters);

@@ -3,7 +3,7 @@
 import type { JsonValue } from '../../../protocol/account/entry.js';
 import { withoutControlCharacters } from '../../../protocol/runtime/text/text.js';
 import type { LoadedToolParameter } from '../loaded.js';
-import type { DrillDownOptionNode, ToolDataset, ToolSelectOption } from '../tool.js';
+import type { DrillDownOptionNode, ToolInputDataset, ToolSelectOption } from '../tool.js';
 import { parseXmlBoolean } from '../wrapper/wrapper-xml.js';
 import { isObject, parseJson } from './data-reference.js';
 import { type DynamicOptionsContext, getSelectChoices } from './dynamic-options.js';
@@ -67,7 +67,7 @@ function firstColumn({ attributes }: LoadedToolParameter, { scope, context }: Dy
   return String((dataset ? listSelectableColumns(dataset, isNumerical)[0] : undefined) ?? 1);
 }
 
-export function listSelectableColumns({ content }: ToolDataset, numerical: boolean): number[] {
+export function listSelectableColumns({ content }: ToolInputDataset, numerical: boolean): number[] {
   const { columns, column_types: given } = content?.metadata ?? {};
   const count = typeof columns === 'number' ? columns : 0;
   const types = Array.isArray(given) ? given : [];

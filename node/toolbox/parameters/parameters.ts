@@ -10,9 +10,9 @@ import { type FindConverter, NO_CONVERTERS } from '../conversions.js';
 import type { LoadedToolParameter } from '../loaded.js';
 import type {
   ExpandedJobParameters,
-  JobExpansionOptions,
   ToolParameterDataLookup,
   ToolRequestExpansion,
+  ToolRequestExpansionOptions,
 } from '../tool.js';
 import { getAcceptedCollectionTypes } from './collection-type.js';
 import {
@@ -135,7 +135,7 @@ export function expandToolRequest(
   inputs: JsonObject,
   context: ToolParameterDataLookup,
   converterFor: FindConverter = NO_CONVERTERS,
-  { effort = createToolRequestInterpreterBudget(), keepsInvalid = false }: JobExpansionOptions = {},
+  { effort = createToolRequestInterpreterBudget(), keepsInvalid = false }: ToolRequestExpansionOptions = {},
 ): ToolRequestExpansion {
   const given = indexSubmittedInputs(inputs);
   const request: RequestContext = { context, effort, converterFor };

@@ -1,4 +1,4 @@
-import { InputLimitTracker } from '../../../protocol/runtime/input/limits.js';
+import { UntrustedInputLimitTracker } from '../../../protocol/runtime/input/limits.js';
 import { UnlocatedTemplateError } from '../cheetah/errors.js';
 import { compileRegexCached } from '../cheetah/regex-program.js';
 
@@ -11,7 +11,7 @@ const INVALID_PATTERN_WEIGHT = 1000;
  * @throws `input/over-limit`
  */
 export function enforceRegexBudget(document: unknown, what: string): void {
-  const budget = new InputLimitTracker('patterns', what);
+  const budget = new UntrustedInputLimitTracker('patterns', what);
   const visit = (value: unknown, key: string) => {
     if (typeof value === 'object' && value !== null) {
       for (const [name, inner] of Object.entries(value)) visit(inner, name);

@@ -4,7 +4,7 @@
  */
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import { InterpreterStepBudget } from '../cheetah/pattern.js';
-import type { ToolDataset, ToolInputCollection, ToolParameterDataLookup } from '../tool.js';
+import type { ToolInputCollection, ToolInputDataset, ToolParameterDataLookup } from '../tool.js';
 import { type DataInputReference, isObject, parseDataReferences } from './data-reference.js';
 
 /** Looks up a group's submitted value for a parameter that has not been resolved yet. */
@@ -86,7 +86,7 @@ export function followToolStatePath(value: JsonValue, path: readonly string[]): 
 export function resolveParameterDatasets(
   value: JsonValue | undefined,
   context: ToolParameterDataLookup | undefined,
-): ToolDataset[] {
+): ToolInputDataset[] {
   const read = parseDataReferences(value);
   if (!context || !('references' in read)) return [];
   return read.references.flatMap((reference) => resolveDataInputDatasets(reference, context));
@@ -95,7 +95,7 @@ export function resolveParameterDatasets(
 export function resolveDataInputDatasets(
   reference: DataInputReference,
   context: ToolParameterDataLookup,
-): ToolDataset[] {
+): ToolInputDataset[] {
   const { src, id } = reference;
   const element = src === 'dce' ? context.element?.(id) : undefined;
   const dataset = src === 'hda' ? context.dataset(id) : element && 'dataset' in element ? element.dataset : undefined;

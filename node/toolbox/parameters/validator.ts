@@ -2,7 +2,7 @@
  * Parses and runs `<validator>` elements for parameter values. Python expressions run in the template interpreter,
  * without `eval` or file access. Dataset validators are in dataset-validator.ts.
  */
-import { InterpreterStepBudget, PatternStepLimitError } from '../cheetah/pattern.js';
+import { InterpreterStepBudget, RegexStepLimitError } from '../cheetah/pattern.js';
 import { TemplateError } from '../cheetah/template.js';
 import { isTruthy, PyFloat, type PyValue } from '../cheetah/values.js';
 import { invalidWrapperError, unsupportedFeatureError } from '../errors.js';
@@ -54,7 +54,7 @@ export function parseValidator(given: XmlElement, checked = true, float = false)
       const isValid = passes(value, context, new InterpreterStepBudget(STEPS_MAX, effort));
       return isValid === negate ? formatMessage(message, otherwise, value) : undefined;
     } catch (error) {
-      if (!(error instanceof PatternStepLimitError)) throw error;
+      if (!(error instanceof RegexStepLimitError)) throw error;
       return 'Checking this value took too long. Try a shorter value.';
     }
   };
@@ -132,7 +132,7 @@ function expressionRule(given: XmlElement, checked: boolean, float: boolean): Ru
       try {
         return isTruthy(expression.evaluate(new Map([['value', seen]]), { effort }));
       } catch (error) {
-        if (error instanceof TemplateError && error.fault === 'limit') throw new PatternStepLimitError(error.reason);
+        if (error instanceof TemplateError && error.fault === 'limit') throw new RegexStepLimitError(error.reason);
         if (error instanceof TemplateError) return false;
         throw error;
       }

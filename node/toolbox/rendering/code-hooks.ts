@@ -3,7 +3,7 @@
  * anything else raises an uncatchable error.
  */
 import { getMergedMetadata } from '../../../protocol/account/records.js';
-import { unsupportedConstructError } from '../cheetah/errors.js';
+import { createUnsupportedCheetahError } from '../cheetah/errors.js';
 import { call, defineBuiltin } from '../cheetah/functions.js';
 import { str, TemplateError, type TemplateRenderOptions } from '../cheetah/template.js';
 import { PyDict, PyObject, type PyValue } from '../cheetah/values.js';
@@ -29,12 +29,12 @@ class HookObject extends PyObject {
 
   attribute(name: string): PyValue {
     const found = Object.hasOwn(this.members, name) ? this.members[name] : this.fallback?.(name);
-    if (found === undefined) throw unsupportedConstructError(`${this.typeName}.${name} in <code>`);
+    if (found === undefined) throw createUnsupportedCheetahError(`${this.typeName}.${name} in <code>`);
     return found;
   }
 
   override text(): string {
-    throw unsupportedConstructError(`${this.typeName} as text in <code>`);
+    throw createUnsupportedCheetahError(`${this.typeName} as text in <code>`);
   }
 }
 

@@ -59,7 +59,7 @@ export interface TemplateCollectionElement {
   value: TemplateInputDataset | TemplateInputCollection;
 }
 
-export interface TemplateCollectionInfo {
+export interface CheetahDatasetCollectionMetadata {
   name: string;
   hid: number;
   type: string;
@@ -73,7 +73,7 @@ const LISTED_MAX = 100_000;
 export class TemplateInputCollection extends TemplateHostObject {
   readonly typeName = 'DatasetCollectionWrapper';
   constructor(
-    private readonly info: TemplateCollectionInfo,
+    private readonly info: CheetahDatasetCollectionMetadata,
     private readonly elements: readonly TemplateCollectionElement[],
     private readonly clean: TextSanitizer = sanitizeDatasetName,
   ) {
@@ -171,7 +171,7 @@ export class TemplateInputCollection extends TemplateHostObject {
 }
 
 /** An optional collection that was not given. */
-export class TemplateUnsetCollection extends TemplateHostObject {
+export class CheetahOmittedCollectionInput extends TemplateHostObject {
   readonly typeName = 'DatasetCollectionWrapper';
   text(): string {
     return 'None';

@@ -6,16 +6,16 @@ import type { JsonValue } from '../../../protocol/account/entry.js';
 import { str } from '../cheetah/template.js';
 import { PyFloat } from '../cheetah/values.js';
 import { getEffectiveExtension } from '../dataset-attributes.js';
-import type { LoadedTool, LoadedToolParameter, ToolConfigFile } from '../loaded.js';
+import type { LoadedTool, LoadedToolParameter, ToolJobConfigFileDefinition } from '../loaded.js';
 import { getInputCollectionLeaves } from '../outputs/output-source.js';
 import { parseDataReferences } from '../parameters/data-reference.js';
 import { decodeFloatFromJson } from '../parameters/python-number.js';
 import { resolveCollectionReference } from '../parameters/scope.js';
 import { type MappedToolState, mapToolState } from '../parameters/state-map.js';
-import type { ExpandedJobParameters, ToolDataset, ToolParameterDataLookup } from '../tool.js';
+import type { ExpandedJobParameters, ToolInputDataset, ToolParameterDataLookup } from '../tool.js';
 import { formatColorParameter } from './parameter-text.js';
 
-type InputsFile = Extract<ToolConfigFile, { kind: 'inputs' }>;
+type InputsFile = Extract<ToolJobConfigFileDefinition, { kind: 'inputs' }>;
 interface Paths {
   inputPath(dataset: string): string;
   metadataPath?(dataset: string, name: string): string | undefined;
@@ -131,7 +131,7 @@ class ValueSerializer {
   }
 
   /** Serialises a dataset. `identifiers`, from the outermost collection inwards, form its staging path. */
-  private file(dataset: ToolDataset, identifiers: readonly string[]): JsonValue {
+  private file(dataset: ToolInputDataset, identifiers: readonly string[]): JsonValue {
     const path = this.paths.inputPath(dataset.record.id);
     if (this.dataStyle === 'paths') return path;
     const extension = getEffectiveExtension(dataset);

@@ -13,20 +13,20 @@ import { resolveCollectionReference, ToolParameterScope } from '../parameters/sc
 import { getActiveCaseInputs } from '../parameters/state-map.js';
 import type {
   ExpandedJobParameters,
-  ToolDataset,
   ToolInputCollectionElement,
+  ToolInputDataset,
   ToolParameterDataLookup,
 } from '../tool.js';
 import {
+  CheetahOmittedCollectionInput,
   type TemplateCollectionElement,
   TemplateDatasetList,
   TemplateInputCollection,
-  TemplateUnsetCollection,
 } from './collection-value.js';
 import { TemplateParameterValue } from './parameter-text.js';
 import {
-  type DatasetDetailLookups,
   type DatatypeMatcher,
+  type TemplateDatasetDetailLookups,
   TemplateInputDataset,
   TemplateToolObject,
   TemplateUnsetDataset,
@@ -34,7 +34,7 @@ import {
   UnavailableConversionStub,
 } from './template-values.js';
 
-export interface ToolTemplateVariableOptions extends DatasetDetailLookups {
+export interface ToolTemplateVariableOptions extends TemplateDatasetDetailLookups {
   /**
    * What is rendered. `command`: sanitised text, datasets as paths. `label`: unsanitised names. `filter`: raw Python
    * values.
@@ -124,8 +124,8 @@ function chromosomeLengths(build: string, { tables, ownLengths }: ToolParameterD
 }
 
 /** Lists a job's input datasets in order, without duplicates. */
-export function resolveJobDatasets(job: ExpandedJobParameters, context: ToolParameterDataLookup): ToolDataset[] {
-  const seen = new Map<string, ToolDataset>();
+export function resolveJobDatasets(job: ExpandedJobParameters, context: ToolParameterDataLookup): ToolInputDataset[] {
+  const seen = new Map<string, ToolInputDataset>();
   for (const { kind, id } of Object.values(job.inputs).flat()) {
     const found =
       kind === 'dataset' ? [context.dataset(id)] : context.collection(id)?.elements.map(({ dataset }) => dataset);
@@ -223,7 +223,7 @@ class Builder {
     return new TemplateParameterValue(parameter, stored, createDynamicOptionsContext(context, this.scope.copy()));
   }
 
-  private dataset(dataset: ToolDataset, identifier: string | undefined): TemplateInputDataset {
+  private dataset(dataset: ToolInputDataset, identifier: string | undefined): TemplateInputDataset {
     const { inputPath } = this.options;
     const { accepts } = this.deps;
     return new TemplateInputDataset(
@@ -244,7 +244,7 @@ class Builder {
     const read = parseDataReferences(stored);
     const [reference] = 'references' in read ? read.references : [];
     const collection = reference && resolveCollectionReference(reference, this.deps.context);
-    if (!collection) return this.options.purpose === 'filter' ? null : new TemplateUnsetCollection();
+    if (!collection) return this.options.purpose === 'filter' ? null : new CheetahOmittedCollectionInput();
     const { name, hid, collectionType: type, sheet } = collection;
     const info = { name, hid, type, sheet, identifier: reference?.elementIdentifier };
     return new TemplateInputCollection(info, this.elements(collection.tree ?? collection.elements, hid), this.clean);

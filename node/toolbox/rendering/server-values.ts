@@ -5,7 +5,7 @@ import { str } from '../cheetah/template.js';
 import { PyObject, type PyValue } from '../cheetah/values.js';
 import { sanitizeDatasetName } from '../parameters/sanitizer.js';
 import type { ToolParameterDataLookup } from '../tool.js';
-import { type DatasetDetailLookups, TemplateUserObject } from './template-values.js';
+import { type TemplateDatasetDetailLookups, TemplateUserObject } from './template-values.js';
 
 class FixedObject extends PyObject {
   constructor(
@@ -57,7 +57,7 @@ export function createGalaxyAppStub({ tables }: ToolParameterDataLookup): PyValu
  */
 export function createDatasetOriginLookup(
   context: ToolParameterDataLookup,
-): NonNullable<DatasetDetailLookups['origin']> {
+): NonNullable<TemplateDatasetDetailLookups['origin']> {
   return ({ record }, name) => {
     const { historyName = '', tool = '', toolVersion = '' } = context.origin?.(record) ?? {};
     if (name === 'creating_job') {

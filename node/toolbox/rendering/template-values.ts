@@ -13,17 +13,17 @@ import { str } from '../cheetah/template.js';
 import { isTruthy, PyCallable, PyDict, PyFloat, PyTuple, type PyValue, TemplateHostObject } from '../cheetah/values.js';
 import { getEffectiveExtension, getEffectiveGenomeBuild } from '../dataset-attributes.js';
 import { noSanitize, sanitizeDatasetName, type TextSanitizer } from '../parameters/sanitizer.js';
-import type { ToolDataset } from '../tool.js';
+import type { ToolInputDataset } from '../tool.js';
 
 /** Whether a dataset of `extension` is one of `formats`. */
 export type DatatypeMatcher = (formats: readonly string[], extension: string) => boolean;
 
 /** Lookups for dataset details that are not in its record, such as the path of a BAM index. */
-export interface DatasetDetailLookups {
+export interface TemplateDatasetDetailLookups {
   /** Returns the path of a metadata file, or undefined if that metadata is missing or is not a file. */
   metadataPath?(dataset: string, name: string): string | undefined;
   /** Returns a dataset's `history` or `creating_job` attribute. */
-  origin?(dataset: ToolDataset, name: 'history' | 'creating_job'): PyValue;
+  origin?(dataset: ToolInputDataset, name: 'history' | 'creating_job'): PyValue;
   edamFormat?: ((extension: string) => string | undefined) | undefined;
 }
 
@@ -86,12 +86,12 @@ export class TemplateInputDataset extends TemplateHostObject {
   private readonly extension: string;
 
   constructor(
-    private readonly dataset: ToolDataset,
+    private readonly dataset: ToolInputDataset,
     private readonly path: string,
     private readonly identifier: string | undefined,
     private readonly accepts: DatatypeMatcher,
     private readonly clean: TextSanitizer = sanitizeDatasetName,
-    private readonly files: DatasetDetailLookups = {},
+    private readonly files: TemplateDatasetDetailLookups = {},
   ) {
     super();
     this.extension = getEffectiveExtension(dataset);
@@ -253,7 +253,7 @@ export function toSanitizedValue(text: string, clean: TextSanitizer): PyValue {
   return harmless === text ? text : new SafeText(harmless, text);
 }
 
-function groupsOf({ record }: ToolDataset): string[] {
+function groupsOf({ record }: ToolInputDataset): string[] {
   return (record.tags ?? []).flatMap((tag) => (tag.startsWith('group:') ? [tag.slice(6).toLowerCase()] : []));
 }
 

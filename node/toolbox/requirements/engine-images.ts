@@ -1,6 +1,6 @@
 /** Lists the local images of podman or docker through their common command line, without contacting a registry. */
 import { execFile } from 'node:child_process';
-import { TOOL_DEPENDENCY_LISTING_TIMEOUT_MS } from './listing.js';
+import { IMAGE_OR_CONDA_LISTING_TIMEOUT_MS } from './listing.js';
 
 const OUTPUT_BYTES_MAX = 32 * 2 ** 20;
 
@@ -12,7 +12,7 @@ export function listEngineImages(
 ): Promise<string[]> {
   const limits = {
     maxBuffer: OUTPUT_BYTES_MAX,
-    timeout: TOOL_DEPENDENCY_LISTING_TIMEOUT_MS,
+    timeout: IMAGE_OR_CONDA_LISTING_TIMEOUT_MS,
     killSignal: 'SIGKILL' as const,
     signal,
   };

@@ -67,7 +67,7 @@ export function chooseContainerImage(
   const passed: string[] = [];
   const named = [
     { from: 'wrapper' as const, image: getImageForEngine(engine, needs.containers) },
-    { from: 'images' as const, image: findCommonImage(needs.lacking, rules.images) },
+    { from: 'images' as const, image: findImageConfiguredForAllPackages(needs.lacking, rules.images) },
   ];
   for (const { from, image } of named) {
     if (image === undefined) continue;
@@ -129,7 +129,7 @@ export function getImageForEngine(
 }
 
 /** Returns the configured image if all the packages map to the same one, since a job runs in a single image. */
-export function findCommonImage(
+export function findImageConfiguredForAllPackages(
   packages: readonly RequiredToolPackage[],
   images: ContainerImagePolicy['images'],
 ): string | undefined {

@@ -8,7 +8,7 @@ import { getErrorMessage } from '../../../protocol/runtime/errors.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { raceWithAbortSignal, runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
 
-export interface ToolDependencyListingSource<T> {
+export interface ImageOrCondaEnvListingSource<T> {
   /** Description of the source for messages: a folder path, or an engine's images. */
   what: string;
   everyMs: number;
@@ -20,9 +20,9 @@ export interface ToolDependencyListingSource<T> {
 }
 
 /** Timeout for one listing. It is long, because a cold CVMFS must first download the folder's catalogue. */
-export const TOOL_DEPENDENCY_LISTING_TIMEOUT_MS = 60_000;
+export const IMAGE_OR_CONDA_LISTING_TIMEOUT_MS = 60_000;
 
-export class CachedToolDependencyListing<T> {
+export class CachedImageOrCondaEnvListing<T> {
   value: T | undefined;
   /** The error message of the last refresh, if it failed. */
   problem: string | undefined;
@@ -31,7 +31,7 @@ export class CachedToolDependencyListing<T> {
 
   constructor(
     private readonly deps: { clock: Clock; log: Logger },
-    readonly source: ToolDependencyListingSource<T>,
+    readonly source: ImageOrCondaEnvListingSource<T>,
   ) {}
 
   /**
@@ -44,7 +44,7 @@ export class CachedToolDependencyListing<T> {
     });
     const { inProgress } = this;
     try {
-      await runWithTimeout(this.deps.clock, TOOL_DEPENDENCY_LISTING_TIMEOUT_MS, signal, (limit) =>
+      await runWithTimeout(this.deps.clock, IMAGE_OR_CONDA_LISTING_TIMEOUT_MS, signal, (limit) =>
         raceWithAbortSignal(inProgress, limit),
       );
     } catch (error) {

@@ -6,7 +6,7 @@ import { resolve } from 'node:path';
 import { TOOL_FOLDERS } from '../tool-folders.js';
 import { filterContainerEngineEnv } from './requirement-engine.js';
 import { type ToolContainerConfig, ToolDependencyResolver } from './requirements.js';
-import { SoftwareInventory, type SoftwareInventoryDeps } from './software-inventory.js';
+import { ImageAndCondaEnvInventory, type ImageAndCondaEnvInventoryDeps } from './software-inventory.js';
 
 export interface ToolDependencyOptions {
   'tools.environment': string | null;
@@ -25,14 +25,14 @@ export function condaFolder(options: Pick<ToolDependencyOptions, 'tools.conda'>,
  * PATH.
  */
 export function createRequirementResolver(
-  deps: SoftwareInventoryDeps,
+  deps: ImageAndCondaEnvInventoryDeps,
   options: ToolDependencyOptions,
   {
     path,
     environment,
     dataFolder,
   }: { path: string; dataFolder?: string | undefined; environment: Readonly<Record<string, string | undefined>> },
-): { programs: ToolDependencyResolver; stock: SoftwareInventory } {
+): { programs: ToolDependencyResolver; stock: ImageAndCondaEnvInventory } {
   const settings = {
     path,
     environment: options['tools.environment'],
@@ -46,6 +46,6 @@ export function createRequirementResolver(
     interactive: options['interactive.enabled'] ?? false,
     engineEnvironment: filterContainerEngineEnv(environment),
   };
-  const stock = new SoftwareInventory(deps, settings);
+  const stock = new ImageAndCondaEnvInventory(deps, settings);
   return { programs: new ToolDependencyResolver({ clock: deps.clock, stock }, settings), stock };
 }

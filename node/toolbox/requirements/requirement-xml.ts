@@ -2,7 +2,7 @@
  * Parses a wrapper's `<requirements>`: packages and containers. `<resource>` is ignored; operators configure resources.
  */
 import { unsupportedFeatureError } from '../errors.js';
-import type { WrapperWarning } from '../problem.js';
+import type { ToolWrapperWarning } from '../problem.js';
 import { childElements, elementText, parseXmlBoolean, type XmlElement } from '../wrapper/wrapper-xml.js';
 
 export interface ToolSoftwareRequirement {
@@ -36,7 +36,10 @@ const RESOURCES = new Set([
 /** The recognised requirement types, including legacy ones that name a program or module. */
 const KNOWN_TYPES = new Set(['package', 'binary', 'python-module', 'set_environment', 'fabfile']);
 
-export function parseRequirements(parent: XmlElement | undefined, notes: WrapperWarning[]): ToolSoftwareRequirement[] {
+export function parseRequirements(
+  parent: XmlElement | undefined,
+  notes: ToolWrapperWarning[],
+): ToolSoftwareRequirement[] {
   const requirements: ToolSoftwareRequirement[] = [];
   for (const child of childElements(parent)) {
     const text = elementText(child).trim();
@@ -78,6 +81,6 @@ export function parseRequirements(parent: XmlElement | undefined, notes: Wrapper
   return requirements;
 }
 
-function note({ file, line }: XmlElement, message: string): WrapperWarning {
+function note({ file, line }: XmlElement, message: string): ToolWrapperWarning {
   return { file, line, message };
 }

@@ -30,7 +30,7 @@ import {
   type ContainerImageSelection,
   type ContainerImageSource,
   chooseContainerImage,
-  findCommonImage,
+  findImageConfiguredForAllPackages,
   findImageForPackages,
   getImageForEngine,
   type LocalContainerImages,
@@ -253,7 +253,7 @@ export class ToolDependencyResolver {
   }
 
   private onPath({ name, version, type }: ToolSoftwareRequirement): ResolvedToolRequirement {
-    const programs = type === 'python-module' ? ['python3|python'] : getPackagePrograms(name);
+    const programs = type === 'python-module' ? ['python3|python'] : getCondaPackageExecutables(name);
     const absent = programs.filter((program) => !program.split('|').some((one) => this.has(one)));
     const known = { name, version };
     return absent.length === 0
@@ -399,7 +399,7 @@ export function getToolContainers({ requirements }: Pick<Tool, 'requirements'>):
 }
 
 /** Returns the programs that a package provides. Alternative names are separated by `|`, as in `python3|python`. */
-export function getPackagePrograms(name: string): readonly string[] {
+export function getCondaPackageExecutables(name: string): readonly string[] {
   const plain = name.toLowerCase();
   const listed = EXECUTABLES_BY_CONDA_PACKAGE.get(name) ?? EXECUTABLES_BY_CONDA_PACKAGE.get(plain);
   if (listed) return listed;
@@ -414,7 +414,7 @@ export function findConfiguredContainerImage(
   packages: readonly ResolvedToolRequirement[],
   images: Readonly<Record<string, string>>,
 ): string | undefined {
-  return findCommonImage(
+  return findImageConfiguredForAllPackages(
     packages.filter(({ by }) => by !== 'path'),
     images,
   );

@@ -10,11 +10,11 @@ import { BackgroundTasks } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { listEngineImages } from './engine-images.js';
 import { BIOCONTAINERS_PREFIX, ContainerImageTagIndex } from './image-names.js';
-import { CachedToolDependencyListing, type ToolDependencyListingSource } from './listing.js';
+import { CachedImageOrCondaEnvListing, type ImageOrCondaEnvListingSource } from './listing.js';
 import { hasImageStore } from './requirement-engine.js';
 import type { InstalledImagesAndCondaEnvs, ToolDependencyResolverOptions } from './requirements.js';
 
-export interface SoftwareInventoryDeps {
+export interface ImageAndCondaEnvInventoryDeps {
   clock: Clock;
   log: Logger;
   /** File system access. Defaults to the real file system. */
@@ -33,32 +33,32 @@ const SETTLED_MS = 2000;
 const NAMES_MAX = 1_000_000;
 const NAMES_PER_BATCH = 2000;
 
-export class SoftwareInventory implements InstalledImagesAndCondaEnvs {
-  private readonly folder: CachedToolDependencyListing<ContainerImageTagIndex> | undefined;
-  private readonly engine: CachedToolDependencyListing<ContainerImageTagIndex> | undefined;
-  private readonly conda: CachedToolDependencyListing<Set<string>> | undefined;
+export class ImageAndCondaEnvInventory implements InstalledImagesAndCondaEnvs {
+  private readonly folder: CachedImageOrCondaEnvListing<ContainerImageTagIndex> | undefined;
+  private readonly engine: CachedImageOrCondaEnvListing<ContainerImageTagIndex> | undefined;
+  private readonly conda: CachedImageOrCondaEnvListing<Set<string>> | undefined;
   private readonly background: BackgroundTasks;
   private started: Promise<void> | undefined;
 
   constructor(
-    private readonly deps: SoftwareInventoryDeps,
+    private readonly deps: ImageAndCondaEnvInventoryDeps,
     { path, container, conda, isCondaOptional = false, engineEnvironment }: ToolDependencyResolverOptions,
   ) {
     this.background = new BackgroundTasks(deps);
     if (container?.folder !== undefined) {
-      this.folder = new CachedToolDependencyListing(
+      this.folder = new CachedImageOrCondaEnvListing(
         deps,
         folderSource(deps, container.folder, () => new ContainerImageTagIndex()),
       );
     }
     if (conda)
-      this.conda = new CachedToolDependencyListing(deps, {
+      this.conda = new CachedImageOrCondaEnvListing(deps, {
         ...folderSource(deps, join(conda, 'envs'), () => new Set<string>()),
         isOptional: isCondaOptional,
       });
     const engine = container?.engine;
     if (engine !== undefined && hasImageStore(engine)) {
-      this.engine = new CachedToolDependencyListing(deps, engineSource(engine, { ...engineEnvironment, PATH: path }));
+      this.engine = new CachedImageOrCondaEnvListing(deps, engineSource(engine, { ...engineEnvironment, PATH: path }));
     }
   }
 
@@ -94,14 +94,14 @@ export class SoftwareInventory implements InstalledImagesAndCondaEnvs {
     return this.background.stop();
   }
 
-  private async poll(listing: CachedToolDependencyListing<unknown>, signal: AbortSignal): Promise<void> {
+  private async poll(listing: CachedImageOrCondaEnvListing<unknown>, signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       await sleep(this.deps.clock, listing.source.everyMs, signal);
       await listing.look(signal);
     }
   }
 
-  private listings(): CachedToolDependencyListing<unknown>[] {
+  private listings(): CachedImageOrCondaEnvListing<unknown>[] {
     return [this.folder, this.engine, this.conda].filter((one) => one !== undefined);
   }
 }
@@ -112,10 +112,10 @@ interface Names {
 
 /** Creates a listing source for a folder. Reads only names, because entry types would cost a file system call each. */
 function folderSource<T extends Names>(
-  deps: SoftwareInventoryDeps,
+  deps: ImageAndCondaEnvInventoryDeps,
   folder: string,
   empty: () => T,
-): ToolDependencyListingSource<T> {
+): ImageOrCondaEnvListingSource<T> {
   const { clock, disk = { stat, readdir } } = deps;
   return {
     what: folder,
@@ -131,7 +131,7 @@ function folderSource<T extends Names>(
 function engineSource(
   engine: 'podman' | 'docker',
   environment: Record<string, string>,
-): ToolDependencyListingSource<ContainerImageTagIndex> {
+): ImageOrCondaEnvListingSource<ContainerImageTagIndex> {
   return {
     what: `The images of ${engine}`,
     everyMs: ENGINE_EVERY_MS,

@@ -62,7 +62,7 @@ export function getShedRevisionFilesFolder(folder: string): string {
   return join(folder, FILES_NAME);
 }
 
-export class ToolShedRepositoryStore {
+export class InstalledShedRepositoryStore {
   private readonly root: string;
 
   /** `tools` is the folder of installed tools. The leading dot hides `.shed` from the scan for standalone wrappers. */

@@ -16,10 +16,10 @@ import { shedErrors } from './errors.js';
 import {
   getShedRevisionFilesFolder,
   type InstalledShedRepository,
+  InstalledShedRepositoryStore,
   type RequestedPanelSection,
   SHED_INSTALL_RECORD_FILE,
   type ShedInstallRecord,
-  ToolShedRepositoryStore,
 } from './installed.js';
 import type { MercurialDeps } from './mercurial.js';
 import {
@@ -76,14 +76,14 @@ const REPOSITORIES_MAX = 500;
 const INSTALL_TIMEOUT_MS = 60 * 60 * 1000;
 
 export class ToolShedInstaller {
-  readonly folder: ToolShedRepositoryStore;
+  readonly folder: InstalledShedRepositoryStore;
   readonly client: ToolShedClient;
 
   constructor(
     private readonly deps: ToolShedInstallerDeps,
     private readonly options: ToolShedInstallerOptions,
   ) {
-    this.folder = new ToolShedRepositoryStore(options.tools);
+    this.folder = new InstalledShedRepositoryStore(options.tools);
     this.client = new ToolShedClient(deps);
   }
 

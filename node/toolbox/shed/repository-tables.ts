@@ -8,7 +8,7 @@ import { makeFolder, writeDurably } from '../../../protocol/runtime/data-folder.
 import { describeError } from '../../../protocol/runtime/errors.js';
 import { isDataTableConfigName, readDataTableConfig } from '../data-tables/data-table-conf.js';
 import { createDataTables, type DataTablesOptions, LOC_FILE_BYTES_MAX } from '../data-tables/data-tables.js';
-import { defineDataTablesFromSampleConfigs, SAMPLE_TABLE_CONFIG_NAME } from '../data-tables/sample-tables.js';
+import { DATA_TABLE_SAMPLE_CONFIG_FILE, defineDataTablesFromSampleConfigs } from '../data-tables/sample-tables.js';
 import { columnNames } from '../data-tables/table-fields.js';
 import type { ToolShedRepository } from './names.js';
 
@@ -29,7 +29,7 @@ export function installShedDataTables(
   const notes: string[] = [];
   const own = paths.filter((path) => !/(?:^|\/)test[-_]data\//.test(path));
   const read = own
-    .filter((path) => basename(path) === SAMPLE_TABLE_CONFIG_NAME)
+    .filter((path) => basename(path) === DATA_TABLE_SAMPLE_CONFIG_FILE)
     .flatMap((path) => {
       try {
         return [{ file: join(files, path), tables: readDataTableConfig(join(files, path)) }];

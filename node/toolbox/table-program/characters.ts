@@ -2,7 +2,7 @@
  * Trim (`trimmer`) and Convert delimiters (`Convert characters1`), which work on Unicode characters rather than bytes.
  */
 import { indexByCodePoint } from '../cheetah/text.js';
-import { eachLine, type LineWriter, PYTHON_WHITESPACE, strip, transformByteString } from './lines.js';
+import { eachLine, type LineWriter, PYTHON_WHITESPACE, stripWhitespace, transformByteString } from './lines.js';
 
 interface TrimParameters {
   col: number;
@@ -55,7 +55,7 @@ export function convertDelimiters(
   parameters: { convert_from: keyof typeof DELIMITERS; strip: boolean; condense: boolean },
 ): string {
   const delimiter = new RegExp(DELIMITERS[parameters.convert_from] + (parameters.condense ? '+' : ''), 'g');
-  const convert = (text: string) => (parameters.strip ? strip(text) : text).replace(delimiter, '\t');
+  const convert = (text: string) => (parameters.strip ? stripWhitespace(text) : text).replace(delimiter, '\t');
   eachLine(input, (line) => out.write(transformByteString(line, convert)));
   return '';
 }

@@ -7,11 +7,11 @@ import { PyFloat, type PyValue, toJsNumber } from '../cheetah/values.js';
 import {
   decodeByteString,
   eachLine,
-  encodeByteString,
-  FailedExpressionLineCounter,
+  encodeTextAsByteString,
   isBlankOrComment,
   type LineWriter,
   quoteExcerptForMessage,
+  TableToolFailedLineCounter,
 } from './lines.js';
 import { cellValue, TabularRowExpression } from './row-expression.js';
 
@@ -43,7 +43,7 @@ const FORMAT_POSITIONAL = defineBuiltin('format_float_positional', 'x', ([given 
   return positional(Number(number));
 });
 
-export function runComputeTool(
+export function runComputeColumnsTool(
   input: string,
   out: LineWriter,
   parameters: ComputeParameters,
@@ -53,7 +53,7 @@ export function runComputeTool(
   const { action, default_value: replacement } = handling.non_computable;
   const types = declaredTypes.map((type) => (handling.auto_col_types ? type : 'str'));
   const steps = stepsOf(ops.expressions, types.length);
-  const invalid = new FailedExpressionLineCounter();
+  const invalid = new TableToolFailedLineCounter();
   let computed = 0;
 
   const computeLine = (line: string, number: number) => {
@@ -76,7 +76,7 @@ export function runComputeTool(
         value = replacement ?? '';
       }
       place(step, values, value);
-      place(step, cells, encodeByteString(cellText(value, isPositional)));
+      place(step, cells, encodeTextAsByteString(cellText(value, isPositional)));
     }
     out.write(cells.join('\t'));
     computed += 1;
@@ -109,7 +109,7 @@ function header(line: string, steps: readonly Step[]): string {
   for (const step of steps) {
     const name = step.new_column_name?.trimEnd();
     if (!name) throw new Error(`The table has a header, so the column for "${step.cond}" needs a name.`);
-    place(step, names, encodeByteString(name));
+    place(step, names, encodeTextAsByteString(name));
   }
   return names.join('\t');
 }

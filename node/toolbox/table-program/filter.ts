@@ -1,7 +1,7 @@
 /** Filter (`Filter1`): keeps the lines for which a condition is true. */
 import { PythonError } from '../cheetah/errors.js';
 import { isTruthy } from '../cheetah/values.js';
-import { eachLine, FailedExpressionLineCounter, getTabularCell, isBlankOrComment, type LineWriter } from './lines.js';
+import { eachLine, getTabularCell, isBlankOrComment, type LineWriter, TableToolFailedLineCounter } from './lines.js';
 import { TabularRowExpression } from './row-expression.js';
 
 /** Old workflows store a condition with Galaxy's escapes, such as `__gt__`. */
@@ -18,7 +18,7 @@ export function runFilterTool(
   const source = parameters.cond.replace(/__([a-z]{2})__/g, (all, name) => ESCAPES.get(name) ?? all);
   const condition = new TabularRowExpression(source);
   const lastColumn = Math.max(0, ...condition.uses.map(({ column }) => column));
-  const invalid = new FailedExpressionLineCounter();
+  const invalid = new TableToolFailedLineCounter();
   let hasColumns = lastColumn <= types.length;
   let kept = 0;
   let comments = 0;

@@ -6,7 +6,7 @@ import {
   LineReader,
   type LineWriter,
   quoteExcerptForMessage,
-  strip,
+  stripWhitespace,
   transformByteString,
 } from './lines.js';
 import {
@@ -48,7 +48,7 @@ const MISSING_VALUE = /^\W*(?:n\W?[ad]|none|null|missing|unknown|fail(?:ed)?|err
  * Groups and aggregates a sorted table. `args`: the unsorted file, the key column, 1 to ignore case, the codes of
  * ignored first characters, then the operations.
  */
-export function runGroupTool(sorted: string, out: LineWriter, args: readonly string[]): string {
+export function runTableGroupByTool(sorted: string, out: LineWriter, args: readonly string[]): string {
   const [unsorted = '', keyColumn, ignoreCase, ignoredCodes = '', ...specifications] = args;
   const groupColumn = Number(keyColumn);
   const ignored = new Set(ignoredCodes.split(',').map(Number));
@@ -144,14 +144,14 @@ function aggregateOf(operation: Operation): Aggregate {
     case 'cat':
       return folding(
         () => '',
-        (all, cell) => `${all},${transformByteString(cell, strip)}`,
+        (all, cell) => `${all},${transformByteString(cell, stripWhitespace)}`,
         (all) => all.slice(1),
       );
     case 'random':
       return folding(
         () => ({ seen: 0, chosen: '' }),
         ({ seen, chosen }, cell) => ({ seen: seen + 1, chosen: randomInt(seen + 1) === 0 ? cell : chosen }),
-        ({ chosen }) => transformByteString(chosen, strip),
+        ({ chosen }) => transformByteString(chosen, stripWhitespace),
       );
     case 'unique':
       return counting((counts) => String(counts.size));
@@ -174,7 +174,7 @@ function calculating(
   const values = new GrowableFloat64List();
   return {
     add(cell) {
-      const value = parseFloatCell(cell) ?? parseFloatCell(transformByteString(cell, strip)) ?? fallback;
+      const value = parseFloatCell(cell) ?? parseFloatCell(transformByteString(cell, stripWhitespace)) ?? fallback;
       if (value === undefined) throw notNumeric(cell, column);
       values.add(value);
     },
@@ -189,7 +189,7 @@ function calculating(
 
 function counting(print: (counts: Map<string, number>) => string): Aggregate {
   const add = (counts: Map<string, number>, cell: string) => {
-    const value = transformByteString(cell, strip);
+    const value = transformByteString(cell, stripWhitespace);
     return counts.set(value, (counts.get(value) ?? 0) + 1);
   };
   return folding(() => new Map(), add, print);

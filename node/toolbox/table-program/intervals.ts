@@ -1,6 +1,6 @@
 /** Converts between the text formats of genomic intervals: interval, BED and GFF. */
 import { detectIntervalColumns } from '../../formats/datatypes/interval-columns.js';
-import { eachLine, FailedExpressionLineCounter, isBlankOrComment, type LineWriter, readLineChunks } from './lines.js';
+import { eachLine, isBlankOrComment, type LineWriter, readLineChunks, TableToolFailedLineCounter } from './lines.js';
 import { parseFloatCell, parseIntegerCell } from './numbers.js';
 
 type Row = (string | number)[];
@@ -35,7 +35,7 @@ function convertLines(
   out: LineWriter,
   convert: (cells: string[], lineNumber: number, converted: number) => Row[] | undefined,
 ): string {
-  const invalid = new FailedExpressionLineCounter();
+  const invalid = new TableToolFailedLineCounter();
   let converted = 0;
   eachLine(input, (line, number) => {
     if (!isDataLine(line)) return;

@@ -4,7 +4,7 @@
  */
 import { join as joinPath } from 'node:path';
 import { HashJoinBlock } from './join-block.js';
-import { eachLine, encodeByteString, getTabularCell, LineReader, LineWriter } from './lines.js';
+import { eachLine, encodeTextAsByteString, getTabularCell, LineReader, LineWriter } from './lines.js';
 
 export interface JoinToolParameters {
   field1: [number];
@@ -91,7 +91,7 @@ function fillValues(parameters: JoinToolParameters, [width1, width2]: readonly n
   const second = new Array<string | null | undefined>(width2 || 0).fill(fill.fill_value);
   for (const one of fill.column_fill1 ?? []) first[one.column_number1[0] - 1] = one.fill_value1;
   for (const one of fill.column_fill2 ?? []) second[one.column_number2[0] - 1] = one.fill_value2;
-  const encoded = (values: typeof first) => Array.from(values, (value) => encodeByteString(value ?? ''));
+  const encoded = (values: typeof first) => Array.from(values, (value) => encodeTextAsByteString(value ?? ''));
   return [encoded(first), encoded(second)];
 }
 

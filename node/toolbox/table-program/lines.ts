@@ -115,17 +115,17 @@ export function decodeByteString(bytes: string): string {
   return isUtf8(buffer) ? buffer.toString() : bytes;
 }
 
-export function encodeByteString(text: string): string {
+export function encodeTextAsByteString(text: string): string {
   return NON_ASCII.test(text) ? Buffer.from(text).toString('latin1') : text;
 }
 
 /** Applies a text transformation to a byte string, preserving its encoding. */
 export function transformByteString(bytes: string, change: (text: string) => string): string {
   const text = decodeByteString(bytes);
-  return text === bytes ? change(text) : encodeByteString(change(text));
+  return text === bytes ? change(text) : encodeTextAsByteString(change(text));
 }
 
-export function strip(text: string): string {
+export function stripWhitespace(text: string): string {
   let start = 0;
   let end = text.length;
   while (start < end && IS_SPACE.test(text.charAt(start))) start += 1;
@@ -140,7 +140,7 @@ export function quoteExcerptForMessage(bytes: string): string {
 }
 
 /** Counts the lines on which an expression failed, so that the job's report can name them. */
-export class FailedExpressionLineCounter {
+export class TableToolFailedLineCounter {
   count = 0;
   private first = '';
 

@@ -1,7 +1,7 @@
 /** Summary Statistics (`Summary_Statistics1`). Galaxy evaluates the expression in R, so R's spellings are accepted. */
 import { PythonError, typeError } from '../cheetah/errors.js';
 import { PyCallable, PyFloat, type PyValue, toJsNumber } from '../cheetah/values.js';
-import { eachLine, FailedExpressionLineCounter, isBlankOrComment, type LineWriter } from './lines.js';
+import { eachLine, isBlankOrComment, type LineWriter, TableToolFailedLineCounter } from './lines.js';
 import {
   formatFullPrecision,
   formatSignificantDigits,
@@ -55,7 +55,7 @@ export function runSummaryStatisticsTool(input: string, out: LineWriter, { cond 
   const source = cond.replace(/'[^']*'|"[^"]*"|\^/g, (token) => (token === '^' ? '**' : token));
   const expression = new TabularRowExpression(source, R_FUNCTIONS);
   const list = new GrowableFloat64List();
-  const invalid = new FailedExpressionLineCounter();
+  const invalid = new TableToolFailedLineCounter();
   eachLine(input, (line, number) => {
     if (isBlankOrComment(line)) return;
     const result = expression.evaluateLine(line, []);

@@ -7,9 +7,9 @@ import { readFileSync } from 'node:fs';
 import { bgzip } from './bgzf.js';
 import { writeBigWig } from './bigwig.js';
 import { convertDelimiters, runTrimTool } from './characters.js';
-import { runComputeTool } from './compute.js';
+import { runComputeColumnsTool } from './compute.js';
 import { runFilterTool } from './filter.js';
-import { runGroupTool } from './group.js';
+import { runTableGroupByTool } from './group.js';
 import { bedToGff, gffToBed, intervalToBed } from './intervals.js';
 import { runJoinTool } from './join.js';
 import { LineWriter } from './lines.js';
@@ -36,7 +36,7 @@ function run(command: string, input: string, out: LineWriter, args: string[]): s
         compresses: !rest.includes('-unc'),
       });
     case 'compute':
-      return runComputeTool(input, out, parameters(), columnTypes());
+      return runComputeColumnsTool(input, out, parameters(), columnTypes());
     case 'convert':
       return convertDelimiters(input, out, parameters());
     case 'filter':
@@ -44,7 +44,7 @@ function run(command: string, input: string, out: LineWriter, args: string[]): s
     case 'gff-to-bed':
       return gffToBed(input, out);
     case 'group':
-      return runGroupTool(input, out, args);
+      return runTableGroupByTool(input, out, args);
     case 'interval-to-bed':
       return intervalToBed(input, out, first, second, rest.map(Number));
     case 'join':

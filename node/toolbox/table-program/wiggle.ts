@@ -2,10 +2,10 @@
 import { existsSync } from 'node:fs';
 import {
   eachLine,
-  FailedExpressionLineCounter,
   isBlankOrComment,
   type LineWriter,
   quoteExcerptForMessage,
+  TableToolFailedLineCounter,
 } from './lines.js';
 import { parseFloatCell } from './numbers.js';
 
@@ -45,7 +45,7 @@ export function wiggleToBedGraph(
   lengths: ReadonlyMap<string, number>,
   clips: boolean,
 ): string {
-  const clipped = new FailedExpressionLineCounter();
+  const clipped = new TableToolFailedLineCounter();
   let section: Section | undefined;
   const convert = (line: string, number: number) => {
     const words = line.match(/[^\t ]+/g) ?? [];

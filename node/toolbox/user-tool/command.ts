@@ -4,12 +4,12 @@
  */
 import { join } from 'node:path';
 import { toolErrors } from '../errors.js';
-import type { LoadedTool, UserToolCommand } from '../loaded.js';
+import type { LoadedTool, UserDefinedToolCommandTemplate } from '../loaded.js';
 import type { ExpandedJobParameters, RenderedJobCommand, ToolParameterDataLookup } from '../tool.js';
 import { type EvaluatedJsExpression, type JavaScriptIsolate, JS_ISOLATE_LIMITS } from './evaluation.js';
 import type { EmbeddedJsExpression, TextOrJsExpression } from './expression.js';
 import { addTaintMarks, splitByTaint, TAINTED_CHARACTER_SETS } from './marks.js';
-import { buildExpressionInputs, type TaintMarkTransforms } from './runtime-inputs.js';
+import { buildExpressionInputs, type UserTextAndPathTaintMarkers } from './runtime-inputs.js';
 import { buildSafeShellScript, type ShellScriptFragment } from './shell-text.js';
 
 export interface UserToolCommandPaths {
@@ -28,13 +28,13 @@ const CONFIG_FOLDER = '.configs';
 export async function prepareUserToolCommand(
   isolate: JavaScriptIsolate,
   tool: LoadedTool,
-  command: UserToolCommand,
+  command: UserDefinedToolCommandTemplate,
   job: ExpandedJobParameters,
   context: ToolParameterDataLookup,
   files: UserToolCommandPaths,
 ): Promise<RenderedJobCommand> {
   const { inputPath, workFolder } = files;
-  const inputs = (clean: TaintMarkTransforms) =>
+  const inputs = (clean: UserTextAndPathTaintMarkers) =>
     JSON.stringify(buildExpressionInputs(tool.inputs, job, { context, inputPath, clean }));
   const plain = inputs({ text: (text) => text, path: (path) => path });
   if (plain.length > JS_ISOLATE_LIMITS.inputBytes) {
@@ -86,7 +86,7 @@ export async function prepareUserToolCommand(
  */
 export async function checkUserToolExpressionSyntax(
   isolate: JavaScriptIsolate,
-  command: UserToolCommand,
+  command: UserDefinedToolCommandTemplate,
 ): Promise<void> {
   const expressions = expressionsOf(command);
   const emptyInputs = { plain: '{}', marked: [], runtime: '{}' };
@@ -94,14 +94,14 @@ export async function checkUserToolExpressionSyntax(
 }
 
 /** Lists the expressions in the command and then in the config files. */
-function expressionsOf({ parts, configFiles }: UserToolCommand): EmbeddedJsExpression[] {
+function expressionsOf({ parts, configFiles }: UserDefinedToolCommandTemplate): EmbeddedJsExpression[] {
   const all = [parts, ...configFiles.map((file) => file.parts)].flat();
   return all.flatMap((part) => ('expression' in part ? [part.expression] : []));
 }
 
 async function evaluateAll(
   isolate: JavaScriptIsolate,
-  { libraries }: UserToolCommand,
+  { libraries }: UserDefinedToolCommandTemplate,
   expressions: readonly EmbeddedJsExpression[],
   inputs: { plain: string; marked: string[]; runtime: string; checkOnly?: boolean },
 ): Promise<Map<EmbeddedJsExpression, EvaluatedJsExpression>> {

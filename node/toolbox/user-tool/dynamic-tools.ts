@@ -76,7 +76,7 @@ export class DynamicTools implements LifecycleService {
     if (bytes > BYTES_MAX) throw toolErrors('user-tool-large', { bytes, max: BYTES_MAX });
     const id = ids.next();
     const uuid = request.uuid?.toLowerCase() ?? deriveDatasetUuid(id);
-    const tool = toolbox.ofUser?.(uuid, normalizeToolClass(representation));
+    const tool = toolbox.ofUser?.(uuid, rewriteClassToGalaxyUserTool(representation));
     if (tool === undefined) throw toolErrors('user-tools-off');
     await toolbox.checkExpressions?.(tool);
     const same = this.list().find((one) => isDeepStrictEqual(one.representation, representation));
@@ -109,7 +109,7 @@ export class DynamicTools implements LifecycleService {
 }
 
 /** Rewrites `class: GalaxyTool` (administrators' tools) to `GalaxyUserTool`, which has the same format. */
-export function normalizeToolClass(representation: JsonObject): JsonObject {
+export function rewriteClassToGalaxyUserTool(representation: JsonObject): JsonObject {
   return representation.class === 'GalaxyTool' ? { ...representation, class: 'GalaxyUserTool' } : representation;
 }
 

@@ -6,13 +6,13 @@
 import { escapeActiveMarkup } from '../../formats/markup/inert-text.js';
 import { invalidWrapperError } from '../errors.js';
 import type { XmlElement } from '../wrapper/wrapper-xml.js';
-import type { UserDefinedToolParameter, UserToolFile, UserToolOutput } from './schema.js';
-import type { YamlPath, YamlSource } from './yaml-source.js';
+import type { UserDefinedToolDocument, UserDefinedToolOutput, UserDefinedToolParameter } from './schema.js';
+import type { ParsedYamlWithPositions, YamlPath } from './yaml-source.js';
 
 type Attributes = Record<string, string | number | boolean | null | undefined>;
 
 export class UserToolXmlBuilder {
-  constructor(private readonly source: Pick<YamlSource, 'spot'>) {}
+  constructor(private readonly source: Pick<ParsedYamlWithPositions, 'spot'>) {}
 
   make(name: string, path: YamlPath, attributes: Attributes, children: XmlElement['children'] = []): XmlElement {
     const written = Object.entries(attributes).flatMap(([key, value]) =>
@@ -25,11 +25,11 @@ export class UserToolXmlBuilder {
     return this.make(name, path, attributes, [{ ...this.source.spot(path), text }]);
   }
 
-  inputs(file: UserToolFile): XmlElement {
+  inputs(file: UserDefinedToolDocument): XmlElement {
     return this.make('inputs', ['inputs'], {}, this.group(file.inputs ?? [], ['inputs']));
   }
 
-  outputs(file: UserToolFile): XmlElement {
+  outputs(file: UserDefinedToolDocument): XmlElement {
     const children = (file.outputs ?? []).map((output, index) => this.output(output, ['outputs', index]));
     return this.make('outputs', ['outputs'], {}, children);
   }
@@ -114,7 +114,7 @@ export class UserToolXmlBuilder {
     );
   }
 
-  private output(output: UserToolOutput, path: YamlPath): XmlElement {
+  private output(output: UserDefinedToolOutput, path: YamlPath): XmlElement {
     const { name, label, hidden, format, format_source, metadata_source } = output;
     const discover = (output.discover_datasets ?? []).map((rule, index) => {
       const { pattern, format: found, visible, assign_primary_output, directory, recurse, match_relative_path } = rule;

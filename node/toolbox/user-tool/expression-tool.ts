@@ -9,7 +9,7 @@ import { isObject, parseJson } from '../parameters/data-reference.js';
 import { resolveParameterDatasets } from '../parameters/scope.js';
 import { mapToolState } from '../parameters/state-map.js';
 import { toTypedParameterValue } from '../rendering/inputs-json.js';
-import type { DatasetHeadReader, ExpandedJobParameters, ToolDataset, ToolParameterDataLookup } from '../tool.js';
+import type { DatasetHeadReader, ExpandedJobParameters, ToolInputDataset, ToolParameterDataLookup } from '../tool.js';
 import { type JavaScriptIsolate, JS_ISOLATE_LIMITS } from './evaluation.js';
 
 const GLOBALS = 'var $job = inputs, $self = null, $outdir = null, $tmpdir = null, $runtime;';
@@ -71,7 +71,7 @@ export async function evaluateExpressionTool(
 
 /** Builds the JavaScript object for a dataset. The output of a skipped step becomes null, like an unset input. */
 async function datasetObject(
-  dataset: ToolDataset,
+  dataset: ToolInputDataset,
   { attributes }: LoadedToolParameter,
   readStart: DatasetHeadReader,
 ): Promise<JsonValue> {

@@ -133,6 +133,6 @@ function endOfSlash(text: string, at: number, open: number, spot: WrapperSourceP
 }
 
 /** Lists the names that the code reads as `inputs.NAME`, for static checks. Computed access is not detected. */
-export function findReferencedInputs(code: string): string[] {
+export function findToolInputNamesInJs(code: string): string[] {
   return [...code.matchAll(/(?<![\w$.])inputs\.([A-Za-z_]\w*)/g)].map(([, found]) => found as string);
 }

@@ -10,19 +10,19 @@ import { resolveCollectionReference } from '../parameters/scope.js';
 import { mapToolState } from '../parameters/state-map.js';
 import type {
   ExpandedJobParameters,
-  ToolDataset,
   ToolInputCollectionElement,
+  ToolInputDataset,
   ToolParameterDataLookup,
 } from '../tool.js';
 
 export interface JsExpressionInputsOptions {
   context: ToolParameterDataLookup;
   inputPath(dataset: string): string;
-  clean: TaintMarkTransforms;
+  clean: UserTextAndPathTaintMarkers;
 }
 
 /** Transformations applied to user-supplied text and to paths, used for taint marking. */
-export interface TaintMarkTransforms {
+export interface UserTextAndPathTaintMarkers {
   text(text: string): string;
   path(path: string): string;
 }
@@ -109,7 +109,7 @@ class ValueConverter {
     };
   }
 
-  private file(dataset: ToolDataset, identifier: string | undefined): JsonObject {
+  private file(dataset: ToolInputDataset, identifier: string | undefined): JsonObject {
     const { inputPath } = this.options;
     const clean = this.options.clean.text;
     const path = this.options.clean.path(inputPath(dataset.record.id));

@@ -159,7 +159,7 @@ const output = z.discriminatedUnion('type', [
     discover_datasets: z.array(discover).max(20).nullish(),
   }),
 ]);
-export type UserToolOutput = z.output<typeof output>;
+export type UserDefinedToolOutput = z.output<typeof output>;
 
 const amount = z.number().nonnegative().nullish();
 const requirement = z.discriminatedUnion('type', [
@@ -203,7 +203,7 @@ const helpText = z.union([
 /** Tests are validated separately (tests.ts), so that an invalid test does not prevent the tool from loading. */
 const tests = z.array(z.record(z.string(), z.unknown())).max(500).nullish();
 
-export const userToolSchema = z.strictObject({
+export const userDefinedToolSchema = z.strictObject({
   class: z.literal('GalaxyUserTool'),
   id: z
     .string()
@@ -238,4 +238,4 @@ export const userToolSchema = z.strictObject({
   help: helpText.nullish(),
   tests,
 });
-export type UserToolFile = z.output<typeof userToolSchema>;
+export type UserDefinedToolDocument = z.output<typeof userDefinedToolSchema>;

@@ -8,7 +8,7 @@ import type { ToolTest } from '../wrapper/test-case.js';
 import { parseTests } from '../wrapper/test-xml.js';
 import type { XmlElement } from '../wrapper/wrapper-xml.js';
 import { UserToolXmlBuilder } from './elements.js';
-import type { YamlPath, YamlSource } from './yaml-source.js';
+import type { ParsedYamlWithPositions, YamlPath } from './yaml-source.js';
 
 type Fields = Record<string, unknown>;
 
@@ -26,10 +26,10 @@ const KNOWN = new Set([
 ]);
 const DEPTH_MAX = 20;
 
-export function readTests(
+export function parseUserDefinedToolTests(
   given: readonly Fields[],
   parameters: readonly LoadedToolParameter[],
-  source: YamlSource,
+  source: ParsedYamlWithPositions,
 ): ToolTest[] {
   const problems: string[][] = [];
   const written = given.map((test, index) => {
@@ -49,7 +49,7 @@ class TestWriter {
   readonly problems: string[] = [];
   private readonly writer: UserToolXmlBuilder;
 
-  constructor(source: YamlSource) {
+  constructor(source: ParsedYamlWithPositions) {
     this.writer = new UserToolXmlBuilder(source);
   }
 

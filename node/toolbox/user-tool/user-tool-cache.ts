@@ -15,7 +15,7 @@ const CACHED_MAX = 256;
 const SECTION = { id: 'user_tools', name: 'My tools' };
 const FILE = 'tool.yml';
 
-export class UserToolCache {
+export class UserDefinedToolCache {
   private readonly cache = new LruCache<string, LoadedTool>(CACHED_MAX);
 
   /** Returns the loaded tool. Throws loader errors, with line numbers in the YAML that Galaxy's editor shows. */

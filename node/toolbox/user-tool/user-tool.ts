@@ -5,19 +5,19 @@
  */
 import { validateWithSchema } from '../../../protocol/runtime/text/schema-messages.js';
 import { invalidWrapperError, unsupportedFeatureError } from '../errors.js';
-import type { ToolFormAndCommandDefinition, ToolMetadata, UserToolCommand } from '../loaded.js';
+import type { ToolFormAndCommandDefinition, ToolMetadata, UserDefinedToolCommandTemplate } from '../loaded.js';
 import { parseOutputs } from '../outputs/output-xml.js';
 import { parseInputs } from '../parameters/parameter-xml.js';
-import type { WrapperWarning } from '../problem.js';
+import type { ToolWrapperWarning } from '../problem.js';
 import { parseCitations, parseXrefs } from '../wrapper/about-xml.js';
 import { parseFailureRules } from '../wrapper/failure-rules.js';
 import { resolveToolProfileBehaviour } from '../wrapper/profile.js';
 import type { ToolTest } from '../wrapper/test-case.js';
 import { UserToolXmlBuilder } from './elements.js';
-import { findReferencedInputs, parseExpressions } from './expression.js';
-import { type UserToolFile, userToolSchema } from './schema.js';
-import { readTests } from './tests.js';
-import { type YamlPath, YamlSource } from './yaml-source.js';
+import { findToolInputNamesInJs, parseExpressions } from './expression.js';
+import { type UserDefinedToolDocument, userDefinedToolSchema } from './schema.js';
+import { parseUserDefinedToolTests } from './tests.js';
+import { ParsedYamlWithPositions, type YamlPath } from './yaml-source.js';
 
 export interface UserToolParseOptions {
   file: string;
@@ -43,9 +43,9 @@ export function readUserTool(
   text: string,
   options: UserToolParseOptions,
 ): { head: ToolMetadata; body: ToolFormAndCommandDefinition } {
-  const source = new YamlSource(text, options.file);
+  const source = new ParsedYamlWithPositions(text, options.file);
   const file = validateDefinition(source);
-  const notes: WrapperWarning[] = [];
+  const notes: ToolWrapperWarning[] = [];
   const writer = new UserToolXmlBuilder(source);
   const root = source.spot([]);
   const id = file.id ?? options.id;
@@ -105,7 +105,7 @@ export function readUserTool(
       versionCommand: undefined,
       templates: {},
       get tests() {
-        tests ??= readTests(file.tests ?? [], inputs, source);
+        tests ??= parseUserDefinedToolTests(file.tests ?? [], inputs, source);
         return tests;
       },
     },
@@ -113,13 +113,13 @@ export function readUserTool(
 }
 
 /** Validates the YAML against the schema, after converting `inputs` and `outputs` from mappings to lists. */
-function validateDefinition(source: YamlSource): UserToolFile {
+function validateDefinition(source: ParsedYamlWithPositions): UserDefinedToolDocument {
   const { value } = source;
   const isMap = typeof value === 'object' && value !== null && !Array.isArray(value);
   if (!isMap) throw invalidWrapperError('the top level is not a YAML mapping', source.spot([]));
   const fields: Record<string, unknown> = { ...value };
   for (const name of ['inputs', 'outputs']) fields[name] = asList(fields[name]);
-  const { data, problem } = validateWithSchema(userToolSchema, fields);
+  const { data, problem } = validateWithSchema(userDefinedToolSchema, fields);
   if (problem === undefined) return data;
   const path: YamlPath = problem.keys;
   const unknown = /unknown fields? [“"']?([\w$-]+)/.exec(problem.reason)?.[1];
@@ -133,7 +133,7 @@ function asList(value: unknown): unknown {
 }
 
 /** Returns the tool's container images as requirements. */
-function requirementsOf({ container, requirements }: UserToolFile): ToolMetadata['requirements'] {
+function requirementsOf({ container, requirements }: UserDefinedToolDocument): ToolMetadata['requirements'] {
   const images: { type: string; name: string }[] = container ? [{ type: 'docker', name: container }] : [];
   for (const one of requirements ?? []) {
     if (one.type === 'container') images.push({ type: one.container.type, name: one.container.container_id });
@@ -141,7 +141,7 @@ function requirementsOf({ container, requirements }: UserToolFile): ToolMetadata
   return images.map(({ type, name }) => ({ name, version: undefined, type }));
 }
 
-function commandOf(file: UserToolFile, source: YamlSource): UserToolCommand {
+function commandOf(file: UserDefinedToolDocument, source: ParsedYamlWithPositions): UserDefinedToolCommandTemplate {
   const parts = (path: YamlPath, text: string) => {
     const { spot, isBlock } = source.textSpot(path);
     return parseExpressions(text, spot, isBlock);
@@ -167,7 +167,7 @@ function commandOf(file: UserToolFile, source: YamlSource): UserToolCommand {
 }
 
 /** Checks each output's sources, and that it collects some file; otherwise results would be lost silently. */
-function checkOutputs(file: UserToolFile, source: YamlSource): void {
+function checkOutputs(file: UserDefinedToolDocument, source: ParsedYamlWithPositions): void {
   const inputs = new Map((file.inputs ?? []).map((input) => [input.name, input]));
   for (const [index, output] of (file.outputs ?? []).entries()) {
     const spot = source.spot(['outputs', index]);
@@ -190,12 +190,12 @@ function checkOutputs(file: UserToolFile, source: YamlSource): void {
   }
 }
 
-function checkNames(file: UserToolFile, command: UserToolCommand): void {
+function checkNames(file: UserDefinedToolDocument, command: UserDefinedToolCommandTemplate): void {
   const known = new Set((file.inputs ?? []).map(({ name }) => name));
   for (const part of [command.parts, ...command.configFiles.map(({ parts }) => parts)].flat()) {
     if (!('expression' in part)) continue;
     const { code, spot } = part.expression;
-    const missing = findReferencedInputs(code).find((name) => !known.has(name));
+    const missing = findToolInputNamesInJs(code).find((name) => !known.has(name));
     if (missing !== undefined)
       throw invalidWrapperError(`an expression uses inputs.${missing}, but there is no such input`, spot);
     if (/(?<![\w$.])outputs\./.test(code)) throw unsupportedFeatureError('outputs in an expression', spot);

@@ -11,7 +11,7 @@ export type YamlPath = readonly PropertyKey[];
 const BYTES_MAX = 1024 * 1024;
 const DEPTH_MAX = 50;
 
-export class YamlSource {
+export class ParsedYamlWithPositions {
   private readonly lines = new LineCounter();
   private readonly root: Node | null;
   readonly value: unknown;

@@ -1,7 +1,7 @@
 /** Parses a tool's `<citations>`, `<creator>` and `<xrefs>`. */
 import { replaceControlCharacters } from '../../../protocol/runtime/text/text.js';
 import type { ToolAuthorInfo } from '../loaded.js';
-import type { WrapperWarning } from '../problem.js';
+import type { ToolWrapperWarning } from '../problem.js';
 import { childElements, elementText, type XmlElement } from './wrapper-xml.js';
 
 const CITATION_CHARS_MAX = 20_000;
@@ -27,7 +27,7 @@ const CREATOR_ATTRIBUTES = new Set([
 /** Parses citations and normalises DOIs. Entries that are neither a DOI nor BibTeX are skipped with a warning. */
 export function parseCitations(
   parent: XmlElement | undefined,
-  notes: WrapperWarning[],
+  notes: ToolWrapperWarning[],
 ): { type: string; content: string }[] {
   return childElements(parent, 'citation').flatMap((child) => {
     const { type = 'doi' } = child.attributes;

@@ -5,7 +5,7 @@
 import { defineBuiltin } from '../cheetah/functions.js';
 import { type CompiledPythonModule, compileModule, TemplateError } from '../cheetah/template.js';
 import { unsupportedFeatureError } from '../errors.js';
-import type { WrapperWarning } from '../problem.js';
+import type { ToolWrapperWarning } from '../problem.js';
 import type { MacroExpandedToolXml } from './macros.js';
 import { childElements, type XmlElement } from './wrapper-xml.js';
 
@@ -24,7 +24,7 @@ const GALAXY_CLASSES = new Map([['DataToolParameter', defineBuiltin('DataToolPar
 /** Matches hook code that sets an output's datatype or metadata, the only supported kind of `exec_` hook. */
 const SETS_OUTPUTS = /\bchange_datatype\(|\.metadata\.\w+\s*=[^=]/;
 
-export function parseHooks({ root, codeText }: MacroExpandedToolXml, notes: WrapperWarning[]): ToolPythonHook[] {
+export function parseHooks({ root, codeText }: MacroExpandedToolXml, notes: ToolWrapperWarning[]): ToolPythonHook[] {
   return childElements(root, 'code').flatMap((code) => {
     const text = codeText?.(code);
     if (text === undefined) throw unsupportedFeatureError('<code>', code);
@@ -32,7 +32,7 @@ export function parseHooks({ root, codeText }: MacroExpandedToolXml, notes: Wrap
   });
 }
 
-function hooksIn(code: XmlElement, text: string, notes: WrapperWarning[]): ToolPythonHook[] {
+function hooksIn(code: XmlElement, text: string, notes: ToolWrapperWarning[]): ToolPythonHook[] {
   const note = (message: string) => {
     notes.push({ file: code.file, line: code.line, message });
     return [];

@@ -3,8 +3,8 @@
  * paths.
  */
 import { invalidWrapperError } from '../errors.js';
-import type { WrapperWarning } from '../problem.js';
-import type { ToolEntryPointDefinition } from '../tool.js';
+import type { ToolWrapperWarning } from '../problem.js';
+import type { InteractiveToolEntryPointSpec } from '../tool.js';
 import { compileAttributeTemplate, type WrapperTemplateOptions } from './source-template.js';
 import { childElement, childElements, elementText, parseXmlBoolean, type XmlElement } from './wrapper-xml.js';
 
@@ -19,8 +19,8 @@ const RESERVED_HEADER = /^(host|connection|upgrade|content-length|transfer-encod
 export function parseEntryPoints(
   root: XmlElement,
   rendering: WrapperTemplateOptions,
-  notes: WrapperWarning[],
-): ToolEntryPointDefinition[] {
+  notes: ToolWrapperWarning[],
+): InteractiveToolEntryPointSpec[] {
   const given = childElements(childElement(root, 'entry_points'), 'entry_point');
   if (given.length === 0 || given.length > ENTRY_POINTS_MAX) {
     const reason = `tool_type="${INTERACTIVE_TOOL_TYPE}" needs 1 to ${ENTRY_POINTS_MAX} <entry_point> in <entry_points>`;
@@ -41,8 +41,8 @@ function entryPointOf(
   given: XmlElement,
   toolName: string,
   rendering: WrapperTemplateOptions,
-  notes: WrapperWarning[],
-): ToolEntryPointDefinition {
+  notes: ToolWrapperWarning[],
+): InteractiveToolEntryPointSpec {
   const { attributes, file, line } = given;
   const port = elementText(childElement(given, 'port')).trim();
   if (!/^[1-9]\d{0,4}$/.test(port) || Number(port) > 65_535) {

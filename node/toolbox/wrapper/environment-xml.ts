@@ -1,6 +1,6 @@
 /** Parses a wrapper's `<environment_variables>` and `<configfiles>`. */
 import { invalidWrapperError, unsupportedFeatureError } from '../errors.js';
-import type { ToolConfigFile, ToolEnvironmentVariable } from '../loaded.js';
+import type { ToolEnvironmentVariable, ToolJobConfigFileDefinition } from '../loaded.js';
 import { ENTRY_POINT_PATH_INJECT_VALUE, INTERACTIVE_TOOL_TYPE } from './entry-point-xml.js';
 import { compileElementTemplate, type WrapperTemplateOptions } from './source-template.js';
 import { childElements, elementText, parseXmlBoolean, type XmlElement } from './wrapper-xml.js';
@@ -31,8 +31,11 @@ export function parseEnvironment(
 
 const DATA_STYLES = new Set(['', 'paths', 'staging_path_and_source_path']);
 
-export function parseConfigFiles(parent: XmlElement | undefined, rendering: WrapperTemplateOptions): ToolConfigFile[] {
-  return childElements(parent).map((child, index): ToolConfigFile => {
+export function parseConfigFiles(
+  parent: XmlElement | undefined,
+  rendering: WrapperTemplateOptions,
+): ToolJobConfigFileDefinition[] {
+  return childElements(parent).map((child, index): ToolJobConfigFileDefinition => {
     const { filename, name = filename ?? `config_${index}` } = child.attributes;
     if (filename !== undefined && !/^\w[\w.-]*$/.test(filename)) {
       throw invalidWrapperError(`"${filename}" is not a valid config file name`, child);

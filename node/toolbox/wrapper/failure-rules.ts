@@ -1,7 +1,7 @@
 /** Builds the rules that detect job failure, from `<stdio>`, `detect_errors` and the profile's default. */
 import { invalidWrapperError, unsupportedFeatureError } from '../errors.js';
 import { compilePythonPattern } from '../parameters/python-pattern.js';
-import type { WrapperWarning } from '../problem.js';
+import type { ToolWrapperWarning } from '../problem.js';
 import type { ToolFailureRule } from '../tool.js';
 import type { ToolProfileBehaviour } from './profile.js';
 import { childElements, type XmlElement } from './wrapper-xml.js';
@@ -49,7 +49,7 @@ export function parseFailureRules(
   command: XmlElement | undefined,
   stdio: readonly XmlElement[],
   profile: Pick<ToolProfileBehaviour, 'stderrIsFailure'>,
-  notes: WrapperWarning[],
+  notes: ToolWrapperWarning[],
 ): ToolFailureRule[] {
   const own = stdio.flatMap((one) => childElements(one)).flatMap((child) => parseRule(child, notes));
   const rules = [...own, ...getDetectErrorsRules(command, stdio.length > 0, profile)];
@@ -84,7 +84,7 @@ function outOfMemory(command: XmlElement | undefined): ToolFailureRule[] {
   return [{ when: 'exit-code', from: code, to: code, level: 'fatal_oom', description: 'Out of memory error occurred' }];
 }
 
-function parseRule(given: XmlElement, notes: WrapperWarning[]): ToolFailureRule[] {
+function parseRule(given: XmlElement, notes: ToolWrapperWarning[]): ToolFailureRule[] {
   const { file, line } = given;
   const level = levelOf(given);
   const description = given.attributes.desc ?? given.attributes.description ?? '';

@@ -10,7 +10,7 @@ import { stringify } from 'yaml';
 import { writeDurably } from '../../../protocol/runtime/data-folder.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import type { Datatypes } from '../../formats/datatypes/datatypes.js';
-import { SAMPLE_TABLE_CONFIG_NAME } from '../data-tables/sample-tables.js';
+import { DATA_TABLE_SAMPLE_CONFIG_FILE } from '../data-tables/sample-tables.js';
 import { toolErrors } from '../errors.js';
 import type { ToolLoadProblem } from '../problem.js';
 import type { Tool } from '../tool.js';
@@ -86,7 +86,7 @@ export async function installTools(
       throw error;
     }
     const sampleTables = plan.files
-      .filter((file) => basename(file) === SAMPLE_TABLE_CONFIG_NAME)
+      .filter((file) => basename(file) === DATA_TABLE_SAMPLE_CONFIG_FILE)
       .map((file) => join(folder, relative(plan.base, file)));
     return { folder, tools: copied, replaced, refused: problems, sampleTables };
   } finally {
@@ -137,7 +137,7 @@ async function loadWrappers(
 }
 
 async function planFolder(path: string): Promise<Plan> {
-  return { name: safeName(basename(path)), base: path, files: await listInstallableFiles(path) };
+  return { name: safeName(basename(path)), base: path, files: await listToolFilesToInstall(path) };
 }
 
 /**
@@ -158,30 +158,30 @@ export async function planWrapperInstall(path: string): Promise<Plan> {
     const full = join(folder, entry.name);
     if (entry.name.startsWith('.') || EXCLUDED_NAMES.has(entry.name)) continue;
     if (entry.isDirectory() && !(await hasWrapper(full)))
-      for (const file of await listInstallableFiles(full)) files.add(file);
+      for (const file of await listToolFilesToInstall(full)) files.add(file);
     else if (entry.isFile() && !entry.name.endsWith('.xml')) files.add(full);
   }
   if (!existsSync(join(folder, 'test-data')) && existsSync(join(above, 'test-data'))) {
-    for (const file of await listInstallableFiles(join(above, 'test-data'))) files.add(file);
+    for (const file of await listToolFilesToInstall(join(above, 'test-data'))) files.add(file);
   }
   return { name: safeName(basename(path, extname(path))), base: findCommonParentFolder([...files]), files: [...files] };
 }
 
 async function hasWrapper(folder: string): Promise<boolean> {
-  for (const file of await listInstallableFiles(folder)) {
+  for (const file of await listToolFilesToInstall(folder)) {
     if (file.endsWith('.xml') && /<tool[\s>]/.test((await readFile(file, 'utf8')).slice(0, 4096))) return true;
   }
   return false;
 }
 
-export async function listInstallableFiles(folder: string, level = 0): Promise<string[]> {
+export async function listToolFilesToInstall(folder: string, level = 0): Promise<string[]> {
   if (level > LEVELS_MAX) throw installError(folder, `it is more than ${LEVELS_MAX} folders deep`);
   const files: string[] = [];
   for (const entry of await readdir(folder, { withFileTypes: true })) {
     if (entry.name.startsWith('.') || EXCLUDED_NAMES.has(entry.name)) continue;
     const full = join(folder, entry.name);
     const stats = entry.isSymbolicLink() ? await stat(full).catch(() => undefined) : entry;
-    if (stats?.isDirectory()) files.push(...(await listInstallableFiles(full, level + 1)));
+    if (stats?.isDirectory()) files.push(...(await listToolFilesToInstall(full, level + 1)));
     else if (stats?.isFile()) files.push(full);
     if (files.length > FILES_MAX) throw installError(folder, `it contains more than ${FILES_MAX} files`);
   }

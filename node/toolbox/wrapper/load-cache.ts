@@ -62,7 +62,7 @@ type CacheRecord = z.infer<typeof record>;
 
 const header = z.strictObject({ format: z.literal(FORMAT), fingerprint: text, sha256: text });
 
-export class WrapperLoadCache {
+export class ToolWrapperLoadCache {
   private changed = false;
   private seen = new Set<string>();
 
@@ -82,12 +82,12 @@ export class WrapperLoadCache {
     log: Pick<Logger, 'info' | 'warn'>,
     file: string | undefined,
     { writes, seed }: { writes: boolean; seed?: string } = { writes: true },
-  ): Promise<WrapperLoadCache> {
-    if (file === undefined) return new WrapperLoadCache(undefined, false, '', log, new Map());
+  ): Promise<ToolWrapperLoadCache> {
+    if (file === undefined) return new ToolWrapperLoadCache(undefined, false, '', log, new Map());
     const fingerprint = await programFingerprint();
     const own = await read(file, fingerprint, log);
     const records = own.size > 0 || seed === undefined ? own : await read(seed, fingerprint, silentLogger);
-    return new WrapperLoadCache(file, writes, fingerprint, log, records);
+    return new ToolWrapperLoadCache(file, writes, fingerprint, log, records);
   }
 
   /**

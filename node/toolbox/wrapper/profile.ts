@@ -7,7 +7,7 @@
  */
 import { invalidWrapperError, toolErrors, type WrapperSourcePosition } from '../errors.js';
 
-export interface ToolProfileChange {
+export interface ToolProfileBehaviourChange {
   since: string;
   name: keyof ToolProfileBehaviour | 'data-sources' | 'credentials' | 'template-files' | 'extra-files';
   what: string;
@@ -46,11 +46,11 @@ export interface ToolProfileBehaviour {
 }
 
 export const OLDEST_TOOL_PROFILE = '16.01';
-/** The newest supported profile. Releases after the last entry of `TOOL_PROFILE_CHANGES` changed nothing. */
+/** The newest supported profile. Releases after the last entry of `TOOL_PROFILE_BEHAVIOUR_CHANGES` changed nothing. */
 export const NEWEST_TOOL_PROFILE = '26.1';
 
 /** The behaviour changes of each profile, oldest first. The linter shows `what` to tool authors. */
-export const TOOL_PROFILE_CHANGES: readonly ToolProfileChange[] = [
+export const TOOL_PROFILE_BEHAVIOUR_CHANGES: readonly ToolProfileBehaviourChange[] = [
   { since: '16.04', name: 'extra-files', what: 'extra outputs are found by <discover_datasets> only' },
   { since: '16.04', name: 'interpreter', what: 'interpreter= is replaced by $__tool_directory__' },
   { since: '16.04', name: 'template-files', what: '$param_file is replaced by <configfile>' },
@@ -93,8 +93,8 @@ export function resolveToolProfileBehaviour(
   if (compareToolProfileVersions(profile, NEWEST_TOOL_PROFILE) > 0) {
     throw toolErrors('profile', { file: spot.file, line: spot.line, profile, newest: NEWEST_TOOL_PROFILE });
   }
-  const has = (name: ToolProfileChange['name']) =>
-    TOOL_PROFILE_CHANGES.some(
+  const has = (name: ToolProfileBehaviourChange['name']) =>
+    TOOL_PROFILE_BEHAVIOUR_CHANGES.some(
       (change) => change.name === name && compareToolProfileVersions(profile, change.since) >= 0,
     );
   return {

@@ -16,7 +16,7 @@ import {
   childElements,
   elementText,
   parseXml,
-  WRAPPER_BYTES_MAX,
+  TOOL_WRAPPER_FILE_BYTES_MAX,
   type XmlElement,
 } from './wrapper-xml.js';
 
@@ -98,8 +98,8 @@ async function readSource(path: string): Promise<WrapperSourceFile> {
   const file = await open(path);
   try {
     const { size } = await file.stat();
-    if (size > WRAPPER_BYTES_MAX) {
-      throw invalidWrapperError(`it is larger than ${WRAPPER_BYTES_MAX} bytes`, { file: path, line: 1 });
+    if (size > TOOL_WRAPPER_FILE_BYTES_MAX) {
+      throw invalidWrapperError(`it is larger than ${TOOL_WRAPPER_FILE_BYTES_MAX} bytes`, { file: path, line: 1 });
     }
     const bytes = Buffer.alloc(size);
     let length = 0;

@@ -10,7 +10,7 @@ export interface ToolTest {
   problems: ToolTestParseError[];
   inputs: ToolTestInput[];
   outputs: ExpectedToolTestOutput[];
-  collections: ExpectedOutputCollection[];
+  collections: ExpectedToolTestCollection[];
   expectFailure: boolean;
   /** Whether the test itself is expected to fail. Used to test the test runner. */
   expectTestFailure: boolean;
@@ -64,7 +64,7 @@ export interface ToolTestDatasetChecks {
   location: string | undefined;
   json: JsonValue | undefined;
   ftype: string | undefined;
-  compare: TestComparisonMode;
+  compare: ToolTestComparisonMode;
   linesDiff: number;
   delta: number;
   deltaFrac: number | undefined;
@@ -84,7 +84,7 @@ export interface ToolTestDatasetChecks {
   extraFiles: ExpectedToolTestExtraFile[];
 }
 
-export const TEST_COMPARISON_MODES = [
+export const TOOL_TEST_COMPARISON_MODES = [
   'diff',
   're_match',
   're_match_multiline',
@@ -92,7 +92,7 @@ export const TEST_COMPARISON_MODES = [
   'sim_size',
   'image_diff',
 ] as const;
-export type TestComparisonMode = (typeof TEST_COMPARISON_MODES)[number];
+export type ToolTestComparisonMode = (typeof TOOL_TEST_COMPARISON_MODES)[number];
 
 export interface ExpectedToolTestOutput extends ToolTestDatasetChecks {
   name: string;
@@ -104,18 +104,18 @@ export interface ExpectedToolTestExtraFile extends ToolTestDatasetChecks {
   name: string | undefined;
 }
 
-export interface ExpectedCollectionElement extends ToolTestDatasetChecks {
+export interface ExpectedToolTestCollectionElement extends ToolTestDatasetChecks {
   identifier: string;
-  elements: ExpectedCollectionElement[];
+  elements: ExpectedToolTestCollectionElement[];
 }
 
-export interface ExpectedOutputCollection {
+export interface ExpectedToolTestCollection {
   spot: WrapperSourcePosition;
   name: string;
   type: string | undefined;
   count: number | undefined;
   attributes: Record<string, string>;
-  elements: ExpectedCollectionElement[];
+  elements: ExpectedToolTestCollectionElement[];
 }
 
 /** A test assertion such as `<has_text text="x"/>`. Some, like `<has_archive_member>`, contain nested assertions. */

@@ -5,11 +5,11 @@
 import type { JsonValue } from '../../../protocol/account/entry.js';
 import type { WrapperSourcePosition } from '../errors.js';
 import {
-  type ExpectedCollectionElement,
-  type ExpectedOutputCollection,
+  type ExpectedToolTestCollection,
+  type ExpectedToolTestCollectionElement,
   type ExpectedToolTestExtraFile,
   type ExpectedToolTestOutput,
-  TEST_COMPARISON_MODES,
+  TOOL_TEST_COMPARISON_MODES,
   type ToolTest,
   type ToolTestAssertion,
   type ToolTestDatasetChecks,
@@ -152,7 +152,7 @@ class TestReader {
     });
   }
 
-  private outputCollection(given: XmlElement): ExpectedOutputCollection[] {
+  private outputCollection(given: XmlElement): ExpectedToolTestCollection[] {
     const { name, type, ...attributes } = given.attributes;
     return this.named(given, name, (known) => [
       {
@@ -166,7 +166,7 @@ class TestReader {
     ]);
   }
 
-  private elements(given: XmlElement, depth: number): ExpectedCollectionElement[] {
+  private elements(given: XmlElement, depth: number): ExpectedToolTestCollectionElement[] {
     if (depth > DEPTH_MAX) {
       this.addProblem(given, `elements are nested more than ${DEPTH_MAX} deep`);
       return [];
@@ -183,7 +183,7 @@ class TestReader {
   private expectation(given: XmlElement): ToolTestDatasetChecks {
     const { attributes } = given;
     const compare = (attributes.compare ?? 'diff').toLowerCase();
-    const known = TEST_COMPARISON_MODES.find((one) => one === compare);
+    const known = TOOL_TEST_COMPARISON_MODES.find((one) => one === compare);
     if (!known) this.addProblem(given, `compare="${compare}" is not known`);
     const location = attributes.location;
     const file = attributes.file ?? attributes.value ?? location?.split('/').at(-1);

@@ -3,10 +3,10 @@
  * expansion.
  */
 import { invalidWrapperError, type WrapperSourcePosition } from '../errors.js';
-import { decodeWrapperXmlBytes, WRAPPER_BYTES_MAX } from './xml-bytes.js';
+import { decodeWrapperXmlBytes, TOOL_WRAPPER_FILE_BYTES_MAX } from './xml-bytes.js';
 import { readXml, XmlParseError } from './xml-reader.js';
 
-export { WRAPPER_BYTES_MAX } from './xml-bytes.js';
+export { TOOL_WRAPPER_FILE_BYTES_MAX } from './xml-bytes.js';
 
 export interface XmlText extends WrapperSourcePosition {
   text: string;
@@ -31,8 +31,8 @@ export function isElement(node: XmlElement | XmlText): node is XmlElement {
  */
 export function parseXml(source: string | Uint8Array, file: string): XmlElement {
   const text = typeof source === 'string' ? source : decodeWrapperXmlBytes(source, file);
-  if (text.length > WRAPPER_BYTES_MAX) {
-    throw invalidWrapperError(`it is larger than ${WRAPPER_BYTES_MAX} bytes`, { file, line: 1 });
+  if (text.length > TOOL_WRAPPER_FILE_BYTES_MAX) {
+    throw invalidWrapperError(`it is larger than ${TOOL_WRAPPER_FILE_BYTES_MAX} bytes`, { file, line: 1 });
   }
   try {
     return readXml(text, file);

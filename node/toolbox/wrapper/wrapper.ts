@@ -9,7 +9,7 @@ import type { ToolFormAndCommandDefinition, ToolMetadata } from '../loaded.js';
 import { isCollectionOperationId } from '../operation-ids.js';
 import { parseOutputs, providedMetadataFile } from '../outputs/output-xml.js';
 import { parseInputs } from '../parameters/parameter-xml.js';
-import type { WrapperWarning } from '../problem.js';
+import type { ToolWrapperWarning } from '../problem.js';
 import { parseRequirements } from '../requirements/requirement-xml.js';
 import { parseCitations, parseCreators, parseXrefs } from './about-xml.js';
 import { parseHooks } from './code-xml.js';
@@ -84,7 +84,7 @@ export function readTool(
   options: WrapperParseOptions,
 ): { head: ToolMetadata; body: ToolFormAndCommandDefinition } {
   const { root } = expanded;
-  const notes: WrapperWarning[] = [];
+  const notes: ToolWrapperWarning[] = [];
   const rules = resolveToolProfileBehaviour(root.attributes.profile, root.attributes.python_template_version, root);
   const internal = root.attributes.tool_type === 'node';
   const isSource = root.attributes.tool_type === DATA_SOURCE;
@@ -113,7 +113,7 @@ function parseMetadata(
   root: XmlElement,
   action: ToolMetadata['action'],
   rules: ToolProfileBehaviour,
-  notes: WrapperWarning[],
+  notes: ToolWrapperWarning[],
   file: string,
 ): ToolMetadata {
   const { id = '', name, version } = root.attributes;
@@ -147,7 +147,7 @@ function parseBody(
   { root, templates }: MacroExpandedToolXml,
   command: XmlElement | undefined,
   rules: ToolProfileBehaviour,
-  notes: WrapperWarning[],
+  notes: ToolWrapperWarning[],
   check: boolean,
 ): ToolFormAndCommandDefinition {
   const rendering = { check, python: rules.python };
@@ -195,7 +195,7 @@ function parseBody(
   };
 }
 
-function checkElements({ root }: MacroExpandedToolXml, notes: WrapperWarning[]): void {
+function checkElements({ root }: MacroExpandedToolXml, notes: ToolWrapperWarning[]): void {
   for (const child of childElements(root)) {
     if (child.name === 'request_param_translation' && root.attributes.tool_type === DATA_SOURCE) continue;
     if (child.name === 'entry_points' && root.attributes.tool_type === INTERACTIVE_TOOL_TYPE) continue;
@@ -243,7 +243,11 @@ function expressionOf(
   return { code: text, spot: place };
 }
 
-function interpreterOf(command: XmlElement, rules: ToolProfileBehaviour, notes: WrapperWarning[]): string | undefined {
+function interpreterOf(
+  command: XmlElement,
+  rules: ToolProfileBehaviour,
+  notes: ToolWrapperWarning[],
+): string | undefined {
   const { interpreter } = command.attributes;
   if (!interpreter || rules.interpreter) return interpreter || undefined;
   const { file, line } = command;

@@ -4,7 +4,7 @@
  */
 import { invalidWrapperError } from '../errors.js';
 
-export const WRAPPER_BYTES_MAX = 4 * 1024 * 1024;
+export const TOOL_WRAPPER_FILE_BYTES_MAX = 4 * 1024 * 1024;
 
 const ENCODINGS: ReadonlyMap<string, string> = new Map([
   ['utf-8', 'utf-8'],
@@ -24,8 +24,8 @@ export { decodeWrapperXmlBytes as decodeXml };
  * @throws `toolbox/wrapper`
  */
 export function decodeWrapperXmlBytes(bytes: Uint8Array, file: string): string {
-  if (bytes.length > WRAPPER_BYTES_MAX) {
-    throw invalidWrapperError(`it is larger than ${WRAPPER_BYTES_MAX} bytes`, { file, line: 1 });
+  if (bytes.length > TOOL_WRAPPER_FILE_BYTES_MAX) {
+    throw invalidWrapperError(`it is larger than ${TOOL_WRAPPER_FILE_BYTES_MAX} bytes`, { file, line: 1 });
   }
   const encoding = encodingOf(bytes, file);
   try {

@@ -8,7 +8,7 @@ import {
   getStepProgress,
   getSubworkflowInvocation,
   getToolStepOutputs,
-  type Invocation,
+  type ResolvedWorkflowInvocation,
 } from './progress.js';
 
 /**
@@ -16,7 +16,7 @@ import {
  * whether an item is in the archive.
  */
 export function toModelStoreInvocation(
-  invocation: Invocation,
+  invocation: ResolvedWorkflowInvocation,
   workflow: string,
   has: (id: string) => boolean,
 ): JsonObject {
@@ -58,7 +58,7 @@ export function toModelStoreInvocation(
 }
 
 function serializeStep(
-  invocation: Invocation,
+  invocation: ResolvedWorkflowInvocation,
   index: number,
   workflow: string,
   has: (id: string) => boolean,
@@ -94,7 +94,7 @@ function serializeStep(
 }
 
 /** Serialises the job list of each mapped step as an `ImplicitCollectionJobs` record, including in subworkflows. */
-export function toModelStoreImplicitJobs(invocation: Invocation): JsonObject[] {
+export function toModelStoreImplicitJobs(invocation: ResolvedWorkflowInvocation): JsonObject[] {
   return flattenInvocations(invocation).flatMap((one) =>
     Object.entries({ ...one.record.steps, ...one.record.forks }).flatMap(([index, { implicit }]) =>
       implicit === undefined

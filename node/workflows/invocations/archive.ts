@@ -10,19 +10,19 @@ import {
   flattenInvocations,
   getAllInvocationJobs,
   getToolStepOutputs,
-  type Invocation,
+  type ResolvedWorkflowInvocation,
   resolveStepOutput,
 } from './progress.js';
 
-export interface InvocationItemRef {
+export interface InvocationHistoryItemRef {
   kind: 'dataset' | 'collection';
   id: string;
   /** Whether the item is a workflow input or a marked workflow output, which is exported even if hidden. */
   isMarked: boolean;
 }
 
-export function listInvocationItems(invocation: Invocation): InvocationItemRef[] {
-  const found = new Map<string, InvocationItemRef>();
+export function listInvocationItems(invocation: ResolvedWorkflowInvocation): InvocationHistoryItemRef[] {
+  const found = new Map<string, InvocationHistoryItemRef>();
   const add = (given: InvocationInput, isMarked: boolean) => {
     if (given.kind === 'value') return;
     const known = found.get(given.id);
@@ -45,7 +45,7 @@ export function listInvocationItems(invocation: Invocation): InvocationItemRef[]
 
 export function isIncludedInExport(
   item: { deleted: boolean; visible: boolean },
-  { isMarked }: InvocationItemRef,
+  { isMarked }: InvocationHistoryItemRef,
   { includeDeleted, includeHidden }: ArchiveExportOptions,
 ): boolean {
   return (includeDeleted || !item.deleted) && (includeHidden || item.visible || isMarked);
@@ -57,7 +57,7 @@ export function isIncludedInExport(
  */
 export function buildWorkflowArchiveMembers({
   definition,
-}: Invocation): [ga: ExportArchiveFile, format2: ExportArchiveFile] {
+}: ResolvedWorkflowInvocation): [ga: ExportArchiveFile, format2: ExportArchiveFile] {
   const member = (ending: string, written: string): ExportArchiveFile => {
     const text = Buffer.from(written);
     return { path: `workflows/${workflowKey(definition)}.${ending}`, size: text.length, text };
@@ -68,11 +68,11 @@ export function buildWorkflowArchiveMembers({
   ];
 }
 
-function workflowKey({ name }: Invocation['definition']): string {
+function workflowKey({ name }: ResolvedWorkflowInvocation['definition']): string {
   return sanitizePathSegment(name).slice(0, 100);
 }
 
-export function buildInvocationExportData(invocation: Invocation): InvocationExportData {
+export function buildInvocationExportData(invocation: ResolvedWorkflowInvocation): InvocationExportData {
   return {
     jobs: getAllInvocationJobs(invocation).flatMap((id) => invocation.view.get('job', id) ?? []),
     implicit: toModelStoreImplicitJobs(invocation),

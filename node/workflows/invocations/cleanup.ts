@@ -7,7 +7,12 @@ import type { DraftLogEntry } from '../../../protocol/account/entry.js';
 import type { AccountView } from '../../../protocol/account/records.js';
 import { iterateCollectionDatasets, iterateNestedCollections } from '../../data/collections/traversal.js';
 import { flattenWorkflowSteps, type WorkflowDefinition } from '../definition.js';
-import { flattenInvocations, getAllInvocationJobs, getToolStepOutputs, type Invocation } from './progress.js';
+import {
+  flattenInvocations,
+  getAllInvocationJobs,
+  getToolStepOutputs,
+  type ResolvedWorkflowInvocation,
+} from './progress.js';
 
 /**
  * Whether a step has a `DeleteIntermediatesAction`. False if no workflow output is marked, as the results are then
@@ -23,7 +28,9 @@ export function shouldDeleteIntermediates({ steps }: WorkflowDefinition): boolea
  * Returns the entries that delete an invocation's intermediate datasets, or the last unfinished job that may still need
  * them (waiting for one job avoids repeated checks). If a job failed, nothing is deleted, to allow debugging.
  */
-export function planIntermediateCleanup(invocation: Invocation): { job: string } | { drafts: DraftLogEntry[] } {
+export function planIntermediateCleanup(
+  invocation: ResolvedWorkflowInvocation,
+): { job: string } | { drafts: DraftLogEntry[] } {
   const { view } = invocation;
   const candidates = new Set(flattenInvocations(invocation).flatMap(intermediates));
   const own = new Set(getAllInvocationJobs(invocation));
@@ -38,7 +45,7 @@ export function planIntermediateCleanup(invocation: Invocation): { job: string }
 }
 
 /** Returns the ids of the step outputs that feed other steps and are not workflow outputs. */
-function intermediates(invocation: Invocation): string[] {
+function intermediates(invocation: ResolvedWorkflowInvocation): string[] {
   const { steps } = invocation.definition;
   const consumed = new Set(
     steps.flatMap(({ connections }) => connections.map(({ from }) => `${from.step}/${from.output}`)),

@@ -20,7 +20,7 @@ import {
   getAllInvocationJobs,
   getExistingStepJobs,
   getSubworkflowInvocation,
-  type Invocation,
+  type ResolvedWorkflowInvocation,
   resolveStepOutput,
 } from './progress.js';
 
@@ -52,7 +52,7 @@ export interface WorkflowRunRoCrateOptions {
 
 export function addInvocationToRoCrate(
   crate: RoCrateBuilder,
-  invocation: Invocation,
+  invocation: ResolvedWorkflowInvocation,
   run: WorkflowRunRoCrateOptions,
 ): void {
   for (const [id, name] of PROFILES) crate.conformsTo(id, name, '0.5');
@@ -132,7 +132,7 @@ class RunWriter {
     return reference;
   }
 
-  run(invocation: Invocation, workflow: string): RoCrateEntityRef {
+  run(invocation: ResolvedWorkflowInvocation, workflow: string): RoCrateEntityRef {
     const { crate } = this;
     const { record, definition } = invocation;
     const jobs = getAllInvocationJobs(invocation).flatMap((id) => this.view.get('job', id) ?? []);
@@ -174,7 +174,7 @@ class RunWriter {
     return action;
   }
 
-  private jobs(invocation: Invocation, index: number, step: WorkflowStep): RoCrateEntityRef[] {
+  private jobs(invocation: ResolvedWorkflowInvocation, index: number, step: WorkflowStep): RoCrateEntityRef[] {
     const ids = getExistingStepJobs(invocation, index).slice(0, this.jobsLeft);
     this.jobsLeft -= ids.length;
     return ids.flatMap((id) => {

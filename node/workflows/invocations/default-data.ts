@@ -2,7 +2,7 @@
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import { parseDataReferences } from '../../toolbox/parameters/data-reference.js';
 import type { WorkflowDefinition, WorkflowStep } from '../definition.js';
-import { getStepDefaults, isDataDefault } from '../step-defaults.js';
+import { getStepDefaults, isFileOrCollectionDefault } from '../step-defaults.js';
 import { isEmptyValue } from '../step-parameters.js';
 import type { NormalizedInvocationRequest } from './request.js';
 
@@ -15,7 +15,7 @@ export function applyDefaultInputData(
   const omitted = new Set<number>();
   for (const [index, step] of steps.entries()) {
     if (isDataInput(step) && hasNoData(inputs[index])) {
-      if (isDataDefault(step.state.default)) inputs[index] = step.state.default;
+      if (isFileOrCollectionDefault(step.state.default)) inputs[index] = step.state.default;
       else omitted.add(index);
     }
     const needed = defaultsOf(step, omitted).filter(([path]) => hasNoData(parameters[index]?.[path]));
@@ -32,13 +32,13 @@ function defaultsOf(step: WorkflowStep, omitted: ReadonlySet<number>): [string, 
   const fed = step.connections.filter(({ from }) => !omitted.has(from.step));
   if (step.subworkflow === undefined) {
     return getStepDefaults(step).flatMap(([path, value]): [string, JsonObject][] =>
-      isDataDefault(value) && !fed.some(({ input }) => input === path) ? [[path, value]] : [],
+      isFileOrCollectionDefault(value) && !fed.some(({ input }) => input === path) ? [[path, value]] : [],
     );
   }
   const omittedWithin = new Set<number>();
   return step.subworkflow.steps.flatMap((inner, index): [string, JsonObject][] => {
     if (isDataInput(inner) && !fed.some((one) => one.inner === index)) {
-      if (isDataDefault(inner.state.default)) return [[`${index}|input`, inner.state.default]];
+      if (isFileOrCollectionDefault(inner.state.default)) return [[`${index}|input`, inner.state.default]];
       omittedWithin.add(index);
     }
     return defaultsOf(inner, omittedWithin).map(([path, value]) => [`${index}|${path}`, value]);

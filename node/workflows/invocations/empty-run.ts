@@ -9,7 +9,7 @@ import type { ImplicitCollection } from '../../jobs/job.js';
 import { buildStepProgressDraft } from './forks.js';
 import { deriveImplicitCollectionId } from './progress.js';
 
-export function buildEmptyOutputDrafts(
+export function buildEmptyOutputCollectionDrafts(
   implicit: readonly ImplicitCollection[],
   target: { invocation: string; step: number; history: string; hid: number; now: number; runLevels?: number },
   idBase = target.invocation,

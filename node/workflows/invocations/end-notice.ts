@@ -3,13 +3,13 @@ import { createDraftEntry } from '../../../protocol/account/entries.js';
 import type { DraftLogEntry } from '../../../protocol/account/entry.js';
 import { deriveEntityId } from '../../../protocol/wire/ids.js';
 import { getNotificationPreferences, NOTIFICATION_LIFETIME_MS } from '../../accounts/notifications/notifications.js';
-import { getAllInvocationJobs, type Invocation } from './progress.js';
+import { getAllInvocationJobs, type ResolvedWorkflowInvocation } from './progress.js';
 
 /**
  * Builds the completion notification, unless the user disabled messages. Its id is derived from the invocation, so two
  * home nodes cannot notify twice.
  */
-export function buildCompletionNotification(invocation: Invocation, now: number): DraftLogEntry[] {
+export function buildCompletionNotification(invocation: ResolvedWorkflowInvocation, now: number): DraftLogEntry[] {
   const { view, record, definition } = invocation;
   if (getNotificationPreferences(view).message?.enabled === false) return [];
   const states = getAllInvocationJobs(invocation).map((id) => view.get('job', id)?.outcome?.state ?? 'deleted');

@@ -1,12 +1,12 @@
 /** Builds the e-mail with which a user reports a failed invocation. No I/O. */
 import { type ErrorReportField, type ErrorReportSection, formatErrorReport } from '../../jobs/error-report.js';
-import { getAllInvocationJobs, type Invocation } from './progress.js';
+import { getAllInvocationJobs, type ResolvedWorkflowInvocation } from './progress.js';
 
 /** Maximum number of failed jobs described in the report. Any others are only counted. */
 const JOBS_SHOWN = 10;
 
 export function buildInvocationErrorReport(
-  invocation: Invocation,
+  invocation: ResolvedWorkflowInvocation,
   { message, url }: { message: string; url: string },
 ): { subject: string; text: string } {
   const { view, record, definition } = invocation;

@@ -20,7 +20,7 @@ import {
   flattenInvocations,
   getAllInvocationJobs,
   getStepJobsIfAllSubmitted,
-  type Invocation,
+  type ResolvedWorkflowInvocation,
 } from './progress.js';
 import type { WorkflowStepInputsByPath } from './step-readiness.js';
 import { WorkflowStepFailedError } from './when.js';
@@ -39,7 +39,7 @@ export interface WorkflowStepWithJobPlan {
  * an earlier home node may have planned different jobs.
  */
 export function chooseJobIdBase(
-  invocation: Invocation,
+  invocation: ResolvedWorkflowInvocation,
   { step, connected, outputs, plan }: WorkflowStepWithJobPlan,
   { hasMoved, takesValue }: { hasMoved: boolean; takesValue: (path: string) => boolean },
 ): string {
@@ -65,7 +65,7 @@ export function chooseJobIdBase(
 }
 
 /** Returns the records of the invocation, its subworkflow invocations and its parent invocations. */
-function relatedRecords(invocation: Invocation): InvocationRecord[] {
+function relatedRecords(invocation: ResolvedWorkflowInvocation): InvocationRecord[] {
   const records = flattenInvocations(invocation).map(({ record }) => record);
   for (let { parent } = invocation.record; parent !== undefined; ) {
     const outer = invocation.view.get('invocation', parent.invocation);
@@ -110,14 +110,17 @@ function isDecidedByJob(view: AccountView, input: InvocationInput, isRead: boole
  * Returns the forked steps (replanned under new job ids after a change of home node) that were only partly submitted
  * when another home node, unaware of them, finished scheduling.
  */
-export function findUnfinishedReplannedSteps({ view, record }: Pick<Invocation, 'view' | 'record'>): number[] {
+export function findUnfinishedReplannedSteps({
+  view,
+  record,
+}: Pick<ResolvedWorkflowInvocation, 'view' | 'record'>): number[] {
   if (record.ended?.state !== 'scheduled') return [];
   return Object.entries(record.forks ?? {}).flatMap(([step, { jobs }]) =>
     jobs !== undefined && getStepJobsIfAllSubmitted({ view, record }, Number(step)) === undefined ? [Number(step)] : [],
   );
 }
 
-function contestedJobs(invocation: Invocation): string[] {
+function contestedJobs(invocation: ResolvedWorkflowInvocation): string[] {
   const contested = invocation.view.jobsWithRivals?.();
   return contested?.size ? getAllInvocationJobs(invocation).filter((job) => contested.has(job)) : [];
 }
@@ -126,7 +129,11 @@ function contestedJobs(invocation: Invocation): string[] {
  * Fails a step whose input lists have different elements after two home nodes ran an earlier step. Lists are paired by
  * position, so samples could be mismatched.
  */
-export function rejectMismatchedLists(invocation: Invocation, step: number, connected: WorkflowStepInputsByPath): void {
+export function rejectMismatchedLists(
+  invocation: ResolvedWorkflowInvocation,
+  step: number,
+  connected: WorkflowStepInputsByPath,
+): void {
   const { view } = invocation;
   if (!contestedJobs(invocation).some((job) => view.get('job', job)?.outputCollections)) return;
   const seen = new Map<string, string>();

@@ -6,13 +6,13 @@
 import { createDraftEntry, type LogEntryPayload } from '../../../protocol/account/entries.js';
 import type { DraftLogEntry } from '../../../protocol/account/entry.js';
 import type { InvocationInput } from '../../../protocol/account/records.js';
-import type { ModelStoreWorkflowRun } from '../../data/model-store/attributes.js';
+import type { ModelStoreInvocationWithSteps } from '../../data/model-store/attributes.js';
 import {
   buildItemImportDrafts,
   type ModelStoreImportTarget,
   parseTimeOrDefault,
 } from '../../data/model-store/import.js';
-import { createBadArchiveError, type ParsedModelStore } from '../../data/model-store/read.js';
+import { createInvalidModelStoreError, type ParsedModelStore } from '../../data/model-store/read.js';
 import type { WorkflowDefinition } from '../definition.js';
 import { createWorkflowSizeBudget, readWorkflow } from '../read.js';
 import { deriveImplicitCollectionId, deriveStepJobId, deriveSubInvocationId } from './progress.js';
@@ -26,7 +26,7 @@ export interface StoredWorkflowVersionRef {
 
 interface Run {
   id: string;
-  attributes: ModelStoreWorkflowRun;
+  attributes: ModelStoreInvocationWithSteps;
   stored: Pick<StoredWorkflowVersionRef, 'workflow' | 'version'>;
   steps: LogEntryPayload<'invocation.advanced'>['steps'];
   parent?: { invocation: string; step: number };
@@ -41,7 +41,7 @@ export function buildInvocationImportDrafts(
   target: Omit<ModelStoreImportTarget, 'decided'>,
   keep: (definition: WorkflowDefinition) => StoredWorkflowVersionRef,
 ): { drafts: DraftLogEntry[]; invocations: string[] } {
-  if (store.invocations.length === 0) throw createBadArchiveError('it contains no workflow invocation');
+  if (store.invocations.length === 0) throw createInvalidModelStoreError('it contains no workflow invocation');
   const decided = { jobs: new Map<string, string>(), collections: new Map<string, string>() };
   const jobs = new Set(store.jobs.map((one) => String(one.encoded_id)));
   const collections = new Set(store.collections.map((one) => String(one.encoded_id)));
@@ -83,7 +83,8 @@ export function buildInvocationImportDrafts(
     const known = workflows.get(name);
     if (known) return known;
     const text = store.workflows.get(`${name}.ga`) ?? store.workflows.get(`${name}.gxwf.yml`);
-    if (text === undefined) throw createBadArchiveError(`it does not contain the workflow "${name.slice(0, 100)}"`);
+    if (text === undefined)
+      throw createInvalidModelStoreError(`it does not contain the workflow "${name.slice(0, 100)}"`);
     const definition = readWorkflow(text, undefined, budget);
     const found = { definition, stored: keep(definition) };
     workflows.set(name, found);

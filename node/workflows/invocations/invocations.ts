@@ -14,7 +14,7 @@ import { applyDefaultAccess } from '../../data/sharing/restrictions.js';
 import type { WorkflowDefinition } from '../definition.js';
 import { invocationErrors } from './errors.js';
 import { buildInvocationImportDrafts, type StoredWorkflowVersionRef } from './import.js';
-import { flattenInvocations, type Invocation, resolveInvocation } from './progress.js';
+import { flattenInvocations, type ResolvedWorkflowInvocation, resolveInvocation } from './progress.js';
 
 export interface InvocationsDeps {
   log: Pick<AccountLog, 'append' | 'view'>;
@@ -115,7 +115,7 @@ export class Invocations {
    * Returns an invocation with its workflow definition.
    * @throws `invocations/not-found`
    */
-  get(view: AccountView, id: string): Invocation {
+  get(view: AccountView, id: string): ResolvedWorkflowInvocation {
     const record = view.get('invocation', id);
     const found = record && resolveInvocation(view, record, this.deps.definition);
     if (found === undefined) throw invocationErrors('not-found', { what: 'invocation', id });

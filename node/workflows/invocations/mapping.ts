@@ -16,7 +16,7 @@ import type {
   ToolParameterDataLookup,
 } from '../../toolbox/tool.js';
 import { invocationErrors } from './errors.js';
-import { getStepConnections, type Invocation } from './progress.js';
+import { getStepConnections, type ResolvedWorkflowInvocation } from './progress.js';
 import type { WorkflowStepInputsByPath } from './step-readiness.js';
 import { getSubworkflowMapOverDepths } from './subcollections.js';
 
@@ -59,7 +59,7 @@ interface Axis extends CollectionElementsAtDepth {
  * @throws `invocations/cannot-run` if the collections do not match
  */
 export function mapStepOverCollections(
-  invocation: Invocation,
+  invocation: ResolvedWorkflowInvocation,
   step: number,
   connected: WorkflowStepInputsByPath,
   context: ToolParameterDataLookup,

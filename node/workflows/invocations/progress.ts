@@ -13,13 +13,13 @@ import { migrateLegacyStepOutputName } from '../former-steps.js';
 import { getInputConstraints } from './input-rules.js';
 
 /** An invocation's record, with its workflow definition and its owner's account view. */
-export interface Invocation {
+export interface ResolvedWorkflowInvocation {
   view: AccountView;
   record: InvocationRecord;
   definition: WorkflowDefinition;
 }
 
-export type StepOutputStatus =
+export type WorkflowStepOutputStatus =
   /** The output is a value, or a dataset or collection that exists even if its job has not finished. */
   | { is: 'known'; value: InvocationInput }
   /** The output's step has no jobs yet. */
@@ -67,7 +67,7 @@ export function deriveSubInvocationId(invocation: string, step: number): string 
 
 /** Returns the job ids of a tool step in order, or undefined until all its jobs are in the log. */
 export function getStepJobsIfAllSubmitted(
-  { view, record }: Pick<Invocation, 'view' | 'record'>,
+  { view, record }: Pick<ResolvedWorkflowInvocation, 'view' | 'record'>,
   step: number,
 ): string[] | undefined {
   const jobs = jobIds(record, step);
@@ -82,9 +82,9 @@ function jobIds(record: InvocationRecord, step: number): string[] {
 }
 
 export function getSubworkflowInvocation(
-  { view, record, definition }: Invocation,
+  { view, record, definition }: ResolvedWorkflowInvocation,
   step: number,
-): Invocation | undefined {
+): ResolvedWorkflowInvocation | undefined {
   const inner = view.get('invocation', deriveSubInvocationId(baseOf(record, step), step));
   const workflow = definition.steps[step]?.subworkflow;
   return inner && workflow && { view, record: inner, definition: workflow };
@@ -98,7 +98,7 @@ export function resolveInvocation(
   view: AccountView,
   record: InvocationRecord,
   definition: (view: AccountView, version: string) => WorkflowDefinition,
-): Invocation | undefined {
+): ResolvedWorkflowInvocation | undefined {
   const { parent } = record;
   if (parent === undefined) return { view, record, definition: definition(view, record.version) };
   const outer = view.get('invocation', parent.invocation);
@@ -107,7 +107,11 @@ export function resolveInvocation(
   return inner && { view, record, definition: inner };
 }
 
-export function resolveStepOutput(invocation: Invocation, step: number, output: string): StepOutputStatus {
+export function resolveStepOutput(
+  invocation: ResolvedWorkflowInvocation,
+  step: number,
+  output: string,
+): WorkflowStepOutputStatus {
   const { record, definition } = invocation;
   const found = definition.steps[step];
   switch (found?.type) {
@@ -151,7 +155,7 @@ export function resolveStepOutput(invocation: Invocation, step: number, output: 
  * submitted.
  */
 export function getToolStepOutputs(
-  { view, record }: Pick<Invocation, 'view' | 'record'>,
+  { view, record }: Pick<ResolvedWorkflowInvocation, 'view' | 'record'>,
   step: number,
 ): Map<string, InvocationInput> | undefined {
   const job = view.get('job', deriveStepJobId(baseOf(record, step), step, 0));
@@ -195,7 +199,7 @@ export function getStepConnections(
 export function getPlaceholderReplacements({
   record,
   definition,
-}: Pick<Invocation, 'record' | 'definition'>): Record<string, string> {
+}: Pick<ResolvedWorkflowInvocation, 'record' | 'definition'>): Record<string, string> {
   const values: Record<string, string> = {};
   for (const [index, step] of definition.steps.entries()) {
     if (step.type !== 'parameter_input' || !step.label) continue;
@@ -210,7 +214,7 @@ export function getPlaceholderReplacements({
 export type InvocationMessage = JsonObject & { reason: string };
 
 /** Returns an invocation followed by all its subworkflow invocations. */
-export function flattenInvocations(invocation: Invocation): Invocation[] {
+export function flattenInvocations(invocation: ResolvedWorkflowInvocation): ResolvedWorkflowInvocation[] {
   const inner = invocation.definition.steps.flatMap(({ type }, step) => {
     const found = type === 'subworkflow' ? getSubworkflowInvocation(invocation, step) : undefined;
     return found ? flattenInvocations(found) : [];
@@ -219,13 +223,13 @@ export function flattenInvocations(invocation: Invocation): Invocation[] {
 }
 
 /** Returns the ids of a step's existing jobs, even if the step is only partly submitted. */
-export function getExistingStepJobs({ view, record, definition }: Invocation, step: number): string[] {
+export function getExistingStepJobs({ view, record, definition }: ResolvedWorkflowInvocation, step: number): string[] {
   if (definition.steps[step]?.type !== 'tool') return [];
   return jobIds(record, step).filter((job) => view.get('job', job) !== undefined);
 }
 
 /** Returns the ids of all jobs of an invocation, including those of its subworkflows. */
-export function getAllInvocationJobs(invocation: Invocation): string[] {
+export function getAllInvocationJobs(invocation: ResolvedWorkflowInvocation): string[] {
   return flattenInvocations(invocation).flatMap((one) =>
     one.definition.steps.flatMap((_, step) => getExistingStepJobs(one, step)),
   );
@@ -235,7 +239,7 @@ export function getAllInvocationJobs(invocation: Invocation): string[] {
  * Returns the ids of an invocation's unfinished, uncancelled jobs. If two home nodes planned different jobs for a step,
  * both sets are included.
  */
-export function getUnfinishedInvocationJobs(invocation: Invocation): string[] {
+export function getUnfinishedInvocationJobs(invocation: ResolvedWorkflowInvocation): string[] {
   const { forks, ...unforked } = invocation.record;
   const jobs = invocation.definition.steps.flatMap((_, step) => [
     ...getExistingStepJobs(invocation, step),

@@ -7,7 +7,7 @@ import { isObject } from '../../toolbox/parameters/data-reference.js';
 import { isInputStepType } from '../check.js';
 import type { WorkflowStep } from '../definition.js';
 import { listWorkflowVersions } from '../versions.js';
-import { getExistingStepJobs, type Invocation, resolveStepOutput } from './progress.js';
+import { getExistingStepJobs, type ResolvedWorkflowInvocation, resolveStepOutput } from './progress.js';
 
 type Kind = 'input' | 'output' | 'step';
 
@@ -27,7 +27,7 @@ workflow_display()
 \`\`\`
 `;
 
-export function buildInvocationReport(invocation: Invocation): string {
+export function buildInvocationReport(invocation: ResolvedWorkflowInvocation): string {
   const { view, record, definition } = invocation;
   const { report, rest } = definition;
   const stored = view.get('workflow', record.workflow);
@@ -61,7 +61,7 @@ export function buildInvocationReport(invocation: Invocation): string {
  * Converts an invocation report to the text of a page. A page's readers cannot access the invocation, so the first
  * lists of inputs and outputs are expanded to the individual items.
  */
-export function buildReportPageText(invocation: Invocation): string {
+export function buildReportPageText(invocation: ResolvedWorkflowInvocation): string {
   const section = (kind: 'input' | 'output') =>
     invocation.definition.steps
       .flatMap((step, index) => {
@@ -87,7 +87,7 @@ const NAMED = /\b(input|output|step)\s*=\s*(?:"([^"]*)"|'([^']*)'|([^\s,]+))/;
  * Rewrites a directive's arguments to ids: an input or output label to its data, a step label to its job, and no label
  * to the invocation.
  */
-function argumentsFor(invocation: Invocation, name: string, given: string): string {
+function argumentsFor(invocation: ResolvedWorkflowInvocation, name: string, given: string): string {
   if (/\b\w+_id\s*=/.test(given)) return given;
   const found = NAMED.exec(given);
   const id = found ? idOf(invocation, found[1] as Kind, found[2] ?? found[3] ?? found[4] ?? '') : undefined;
@@ -100,12 +100,12 @@ function withFirst(first: string, others: string): string {
   return rest === '' ? first : `${first}, ${rest}`;
 }
 
-function ownId({ record }: Invocation, name: string): string {
+function ownId({ record }: ResolvedWorkflowInvocation, name: string): string {
   if (name.startsWith('workflow_')) return `workflow_id=${record.workflow}`;
   return name === 'history_link' ? `history_id=${record.history}` : `invocation_id=${record.id}`;
 }
 
-function idOf(invocation: Invocation, kind: Kind, label: string): string | undefined {
+function idOf(invocation: ResolvedWorkflowInvocation, kind: Kind, label: string): string | undefined {
   if (kind === 'step') {
     // The client shows only one job, so use the first job of a mapped step.
     const step = invocation.definition.steps.findIndex((one) => one.label === label);
@@ -117,7 +117,11 @@ function idOf(invocation: Invocation, kind: Kind, label: string): string | undef
   return item.kind === 'dataset' ? `history_dataset_id=${item.id}` : `history_dataset_collection_id=${item.id}`;
 }
 
-function labelled(invocation: Invocation, kind: 'input' | 'output', label: string): InvocationInput | undefined {
+function labelled(
+  invocation: ResolvedWorkflowInvocation,
+  kind: 'input' | 'output',
+  label: string,
+): InvocationInput | undefined {
   for (const [index, step] of invocation.definition.steps.entries()) {
     const output = kind === 'input' ? inputLabelled(step, label) : outputLabelled(step, label);
     if (output === undefined) continue;

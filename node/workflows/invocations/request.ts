@@ -8,7 +8,7 @@ import { enforceRegexBudget } from '../../toolbox/parameters/pattern-limit.js';
 import { createToolRequestInterpreterBudget } from '../../toolbox/parameters/scope.js';
 import { isInputStepType } from '../check.js';
 import type { WorkflowDefinition, WorkflowStep } from '../definition.js';
-import { isDataDefault } from '../step-defaults.js';
+import { isFileOrCollectionDefault } from '../step-defaults.js';
 import { invocationErrors } from './errors.js';
 import { getInputConstraints } from './input-rules.js';
 import { createWorkflowInputValidator } from './input-value.js';
@@ -167,7 +167,7 @@ function flat(params: JsonObject, prefix = '', depth = 0): JsonObject {
       !isObject(value) ||
       'src' in value ||
       'values' in value ||
-      isDataDefault(value) ||
+      isFileOrCollectionDefault(value) ||
       Array.isArray(value.rules) ||
       '__class__' in value ||
       depth > 20;

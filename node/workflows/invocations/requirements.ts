@@ -16,7 +16,7 @@ import {
 import type { AccountView, InvocationRecord } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
-import { createToolContext, type ToolParameterContextDeps } from '../../jobs/submit/tool-context.js';
+import { createToolParameterDataLookup, type ToolParameterDataLookupDeps } from '../../jobs/submit/tool-context.js';
 import type { ToolAndReferenceDataChecker } from '../../toolbox/capabilities.js';
 import {
   dedupeTableRows,
@@ -24,7 +24,7 @@ import {
   getRowGenomeBuilds,
   getSelectedTableRows,
   getSelectTableName,
-  predictTemplateTableRows,
+  predictTableRowsReadByTemplates,
   usesDataTables,
 } from '../../toolbox/data-tables/used-lines.js';
 import { getEffectiveGenomeBuild } from '../../toolbox/dataset-attributes.js';
@@ -36,15 +36,15 @@ import { parseShedToolId } from '../../toolbox/tool-address.js';
 import { loadAccountUserTool } from '../../toolbox/user-tool/user-tools.js';
 import { flattenWorkflowSteps, type WorkflowDefinition, type WorkflowStepToolRef } from '../definition.js';
 import { resolveStepTool } from '../step-model.js';
-import { type Invocation, resolveInvocation } from './progress.js';
+import { type ResolvedWorkflowInvocation, resolveInvocation } from './progress.js';
 import {
-  getRejectedTableEntries,
+  getDataTableRowsOfInvalidInputs,
   type PinnedStepRequirements,
   type PinnedWorkflowRequirements,
 } from './step-requirements.js';
 import { getStepStatesBeforeRun } from './validate-steps.js';
 
-export interface WorkflowRequirementPinnerDeps extends ToolParameterContextDeps {
+export interface WorkflowToolAndDataPinnerDeps extends ToolParameterDataLookupDeps {
   toolbox: Pick<Toolbox, 'tool' | 'ofUser' | 'expand'>;
   capabilities: ToolAndReferenceDataChecker;
   log: Pick<AccountLog, 'append'>;
@@ -54,17 +54,17 @@ export interface WorkflowRequirementPinnerDeps extends ToolParameterContextDeps 
 
 type Run = Pick<InvocationRecord, 'inputs' | 'parameters' | 'history'>;
 
-export class WorkflowRequirementPinner implements PinnedWorkflowRequirements {
+export class WorkflowToolAndDataPinner implements PinnedWorkflowRequirements {
   private readonly positions = new WeakMap<WorkflowDefinition, number[]>();
 
-  constructor(private readonly deps: WorkflowRequirementPinnerDeps) {}
+  constructor(private readonly deps: WorkflowToolAndDataPinnerDeps) {}
 
   /**
    * Returns the tools and reference data that the run would currently use on this node.
    * @throws `toolbox/reference-unreadable`
    */
   async pin(view: AccountView, definition: WorkflowDefinition, run: Run): Promise<WorkflowStepRequirements> {
-    const context = createToolContext(view, run.history, this.deps);
+    const context = createToolParameterDataLookup(view, run.history, this.deps);
     const steps = getStepStatesBeforeRun(definition, run).map(({ step, stateFor }) => ({
       stateFor,
       tool: step.tool && this.installed(view, step.tool).tool,
@@ -109,7 +109,7 @@ export class WorkflowRequirementPinner implements PinnedWorkflowRequirements {
    * Completes an invocation's pinned tool versions and reference data: adds the digests of large files that were
    * unknown at request time, or all pins if this node accepted the invocation under an earlier release.
    */
-  async complete({ view, record, definition }: Invocation, signal: AbortSignal): Promise<void> {
+  async complete({ view, record, definition }: ResolvedWorkflowInvocation, signal: AbortSignal): Promise<void> {
     const { log, ids, capabilities } = this.deps;
     if (record.parent || record.ended || !ids.isOwn(record.id)) return;
     const write = (needs: WorkflowStepRequirements) =>
@@ -128,7 +128,7 @@ export class WorkflowRequirementPinner implements PinnedWorkflowRequirements {
     if (after.some(({ need }, index) => need !== before[index]?.need)) await write(after);
   }
 
-  ofStep(invocation: Invocation, step: number): PinnedStepRequirements {
+  ofStep(invocation: ResolvedWorkflowInvocation, step: number): PinnedStepRequirements {
     const { root, position } = this.locate(invocation, step);
     const needs = (root.needs ?? []).flatMap(({ need, steps }) => (steps.includes(position) ? [need] : []));
     const references = needs.filter((need) => need.kind === 'reference');
@@ -152,11 +152,11 @@ export class WorkflowRequirementPinner implements PinnedWorkflowRequirements {
     return { tool: isUncertain ? undefined : tool, need, references, hasMoved };
   }
 
-  referencesOf(invocation: Invocation): RequiredDataTableRow[] {
+  referencesOf(invocation: ResolvedWorkflowInvocation): RequiredDataTableRow[] {
     return getInvocationRequirements(this.locate(invocation, 0).root).filter((need) => need.kind === 'reference');
   }
 
-  hasSameTools(invocation: Invocation): boolean {
+  hasSameTools(invocation: ResolvedWorkflowInvocation): boolean {
     const { root, position } = this.locate(invocation, 0);
     if (root.needs === undefined) return this.deps.ids.isOwn(root.id);
     const all = flattenWorkflowSteps(invocation.definition);
@@ -176,7 +176,10 @@ export class WorkflowRequirementPinner implements PinnedWorkflowRequirements {
   }
 
   /** Returns the outermost invocation, and the step's position in its flattened step list. */
-  private locate({ view, record, definition }: Invocation, step: number): { root: InvocationRecord; position: number } {
+  private locate(
+    { view, record, definition }: ResolvedWorkflowInvocation,
+    step: number,
+  ): { root: InvocationRecord; position: number } {
     let positions = this.positions.get(definition);
     if (positions === undefined) {
       positions = [0];
@@ -205,13 +208,13 @@ export class WorkflowRequirementPinner implements PinnedWorkflowRequirements {
     // too.
     const lines = [
       ...getSelectedTableRows(tool, state, tables),
-      ...getRejectedTableEntries(tool, given, errors, tables),
+      ...getDataTableRowsOfInvalidInputs(tool, given, errors, tables),
     ];
     mapToolState(asLoadedTool(tool).inputs, state, (parameter) => {
       const table = parameter.dynamic?.depends.length ? getSelectTableName(parameter) : undefined;
       if (table !== undefined && !lines.some((line) => line.table === table))
         lines.push(...findMatchingTableRows(tables, table, builds));
     });
-    return dedupeTableRows([...lines, ...predictTemplateTableRows(tool, state, builds, tables)]);
+    return dedupeTableRows([...lines, ...predictTableRowsReadByTemplates(tool, state, builds, tables)]);
   }
 }

@@ -26,13 +26,18 @@ import type { WorkflowDefinition } from '../definition.js';
 import { planIntermediateCleanup } from './cleanup.js';
 import { buildCompletionNotification } from './end-notice.js';
 import { findUnfinishedReplannedSteps } from './forks.js';
-import { getUnfinishedInvocationJobs, type Invocation, type InvocationMessage, resolveInvocation } from './progress.js';
+import {
+  getUnfinishedInvocationJobs,
+  type InvocationMessage,
+  type ResolvedWorkflowInvocation,
+  resolveInvocation,
+} from './progress.js';
 import { findMissingWorkflowOutputs, getStepReadiness } from './step-readiness.js';
 import {
-  buildWaitingNotification,
-  getPlanningRequirements,
-  MissingRequirementError,
+  buildMissingRequirementNotification,
+  getStepPlanningRequirements,
   type PinnedWorkflowRequirements,
+  StepToolOrDataMissingError,
 } from './step-requirements.js';
 import type { WorkflowStepRunner } from './step-run.js';
 import { WorkflowStepFailedError } from './when.js';
@@ -233,7 +238,7 @@ export class InvocationScheduler implements LifecycleService {
     for (const one of [...this.table.values()]) if (one.account === account) this.look(account, one.id);
   }
 
-  private async read({ account, id }: ActiveInvocation): Promise<Invocation | undefined> {
+  private async read({ account, id }: ActiveInvocation): Promise<ResolvedWorkflowInvocation | undefined> {
     const view = await this.deps.log.view(account);
     const record = view.get('invocation', id);
     return record && resolveInvocation(view, record, this.deps.definition);
@@ -299,7 +304,7 @@ export class InvocationScheduler implements LifecycleService {
   /** Starts a ready step. Returns false if the invocation cannot advance any further for now. */
   private async run(
     one: ActiveInvocation,
-    invocation: Invocation,
+    invocation: ResolvedWorkflowInvocation,
     step: number,
     connected: Parameters<WorkflowStepRunner['tool']>[2],
     signal: AbortSignal,
@@ -311,7 +316,7 @@ export class InvocationScheduler implements LifecycleService {
       return true;
     } catch (error) {
       signal.throwIfAborted();
-      if (error instanceof MissingRequirementError) {
+      if (error instanceof StepToolOrDataMissingError) {
         await this.waitFor(one, invocation, step, error.need);
         return true;
       }
@@ -332,7 +337,7 @@ export class InvocationScheduler implements LifecycleService {
     }
   }
 
-  private completeNeeds(one: ActiveInvocation, invocation: Invocation): void {
+  private completeNeeds(one: ActiveInvocation, invocation: ResolvedWorkflowInvocation): void {
     if (one.isPinned) return;
     one.isPinned = true;
     this.background.run('recording the requirements of a workflow', async (signal) => {
@@ -349,7 +354,7 @@ export class InvocationScheduler implements LifecycleService {
    */
   private async waitFor(
     one: ActiveInvocation,
-    invocation: Invocation,
+    invocation: ResolvedWorkflowInvocation,
     step: number,
     need: ToolOrDataRequirement,
   ): Promise<void> {
@@ -358,17 +363,23 @@ export class InvocationScheduler implements LifecycleService {
     const look = () => this.look(one.account, one.id);
     // If nothing is missing, the requirement was met while the step was being planned, so retry after a delay.
     const unwatch = (lack && capabilities?.watch(lack, look)) ?? clock.after(RETRY_MS, look);
-    const needs = getPlanningRequirements(need, this.deps.needs?.ofStep(invocation, step));
+    const needs = getStepPlanningRequirements(need, this.deps.needs?.ofStep(invocation, step));
     one.lacks.set(step, { needs, reason: `waiting for ${lack?.text ?? describeToolOrDataRequirement(need)}`, unwatch });
     this.waits.tell(one);
-    await log.append(one.account, (view) => buildWaitingNotification({ ...invocation, view }, need, clock.now()));
+    await log.append(one.account, (view) =>
+      buildMissingRequirementNotification({ ...invocation, view }, need, clock.now()),
+    );
   }
 
   /**
    * Does the follow-up work after scheduling has finished: cancels jobs, completes forked steps and cleans up. Returns
    * false while waiting for jobs.
    */
-  private async finalize(one: ActiveInvocation, invocation: Invocation, signal: AbortSignal): Promise<boolean> {
+  private async finalize(
+    one: ActiveInvocation,
+    invocation: ResolvedWorkflowInvocation,
+    signal: AbortSignal,
+  ): Promise<boolean> {
     if (invocation.record.ended?.state === 'cancelled') await this.cancelJobs(invocation);
     const isDeleted = invocation.view.get('history', invocation.record.history)?.deleted;
     for (const step of isDeleted ? [] : findUnfinishedReplannedSteps(invocation)) {
@@ -389,7 +400,7 @@ export class InvocationScheduler implements LifecycleService {
    * Once all jobs have finished, deletes intermediate datasets and notifies the owner, if requested. Returns false
    * until then.
    */
-  private async cleanUp(one: ActiveInvocation, invocation: Invocation): Promise<boolean> {
+  private async cleanUp(one: ActiveInvocation, invocation: ResolvedWorkflowInvocation): Promise<boolean> {
     const next = planIntermediateCleanup(invocation);
     if ('job' in next) {
       one.jobs = new Set([next.job]);
@@ -406,7 +417,7 @@ export class InvocationScheduler implements LifecycleService {
     return true;
   }
 
-  private async cancelJobs(invocation: Invocation): Promise<void> {
+  private async cancelJobs(invocation: ResolvedWorkflowInvocation): Promise<void> {
     // Cancel downstream jobs first, or they would be stopped as a consequence of their cancelled inputs.
     for (const job of getUnfinishedInvocationJobs(invocation).reverse()) {
       await this.deps.jobs.cancel(invocation.view.account, job, 'The workflow was cancelled.');

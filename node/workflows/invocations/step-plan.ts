@@ -27,7 +27,7 @@ import { migrateRequestedParams } from '../former-steps.js';
 import { isConditionOrOrderingInput } from '../step-parameters.js';
 import { invocationErrors } from './errors.js';
 import { type MappedJobInput, mapStepOverCollections, type StepInputsForCollectionElement } from './mapping.js';
-import { type Invocation, resolveInputStepValue } from './progress.js';
+import { type ResolvedWorkflowInvocation, resolveInputStepValue } from './progress.js';
 import type { WorkflowStepInputsByPath } from './step-readiness.js';
 import {
   buildStepStateWithoutDatasets,
@@ -51,7 +51,7 @@ export interface WorkflowStepJobPlanDeps {
   onInvalid?(state: JsonObject, errors: Record<string, string>): void;
 }
 
-export interface PlannedStepJob {
+export interface PlannedWorkflowStepJob {
   job: ExpandedJobParameters;
   isSkipped: boolean;
   /**
@@ -65,7 +65,7 @@ export interface WorkflowStepJobPlan {
   submissions: JobSubmission[];
   implicit: ImplicitCollection[];
   /** The planned jobs, in the same order as `submissions`. */
-  jobs: PlannedStepJob[];
+  jobs: PlannedWorkflowStepJob[];
   runLevels: number;
 }
 
@@ -80,7 +80,7 @@ export class WorkflowStepJobPlanner {
 
   constructor(
     private readonly deps: WorkflowStepJobPlanDeps,
-    private readonly invocation: Invocation,
+    private readonly invocation: ResolvedWorkflowInvocation,
     private readonly index: number,
     private readonly tool: Tool,
   ) {
@@ -113,7 +113,7 @@ export class WorkflowStepJobPlanner {
       },
     );
     this.deps.values.expect(slices);
-    const jobs: PlannedStepJob[] = [];
+    const jobs: PlannedWorkflowStepJob[] = [];
     let [bytes, yieldedAt] = [0, 0];
     for (const slice of slices) {
       const planned = await this.jobOf(slice);
@@ -142,7 +142,7 @@ export class WorkflowStepJobPlanner {
     return { ...plan, jobs, runLevels };
   }
 
-  private async jobOf(slice: StepInputsForCollectionElement): Promise<PlannedStepJob> {
+  private async jobOf(slice: StepInputsForCollectionElement): Promise<PlannedWorkflowStepJob> {
     const { toolbox, context, isolate, values } = this.deps;
     const { tool, step, requested } = this;
     const inputs = await this.withValues(slice.inputs);
@@ -250,7 +250,7 @@ export class WorkflowStepJobPlanner {
   }
 
   /** Gives a skipped job every output of the jobs that run, so that the step's collections have no gaps. */
-  private outputPlanner(jobs: readonly PlannedStepJob[]): Toolbox['outputPlan'] {
+  private outputPlanner(jobs: readonly PlannedWorkflowStepJob[]): Toolbox['outputPlan'] {
     const { toolbox } = this.deps;
     const skipped = new Set(jobs.flatMap(({ job, isSkipped }) => (isSkipped ? [job.state] : [])));
     const running = jobs.find(({ isSkipped }) => !isSkipped);

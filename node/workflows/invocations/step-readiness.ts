@@ -13,8 +13,8 @@ import {
   getStepConnections,
   getStepJobsIfAllSubmitted,
   getSubworkflowInvocation,
-  type Invocation,
   type InvocationMessage,
+  type ResolvedWorkflowInvocation,
   resolveStepOutput,
 } from './progress.js';
 
@@ -36,7 +36,7 @@ export type WorkflowStepReadiness =
  * value.
  */
 export function getStepReadiness(
-  invocation: Invocation,
+  invocation: ResolvedWorkflowInvocation,
   step: number,
   takesValue: (path: string) => boolean,
 ): WorkflowStepReadiness {
@@ -49,7 +49,9 @@ export function getStepReadiness(
     case 'subworkflow': {
       const ended = getSubworkflowInvocation(invocation, step)?.record.ended;
       if (ended?.state === 'scheduled') {
-        const [missing] = findMissingWorkflowOutputs(getSubworkflowInvocation(invocation, step) as Invocation);
+        const [missing] = findMissingWorkflowOutputs(
+          getSubworkflowInvocation(invocation, step) as ResolvedWorkflowInvocation,
+        );
         if (missing === undefined) return { is: 'done' };
         return { is: 'failed', message: { ...missing, reason: 'output_not_found', dependent_workflow_step_id: step } };
       }
@@ -126,7 +128,7 @@ export function createOutputNotFoundMessage(step: number, from: StepConnection['
 }
 
 /** Returns Galaxy's warning for each workflow output that its step did not produce. */
-export function findMissingWorkflowOutputs(invocation: Invocation): InvocationMessage[] {
+export function findMissingWorkflowOutputs(invocation: ResolvedWorkflowInvocation): InvocationMessage[] {
   return invocation.definition.steps.flatMap(({ outputs }, step) =>
     outputs
       .filter(({ output }) => resolveStepOutput(invocation, step, output).is === 'missing')
@@ -140,7 +142,11 @@ export function findMissingWorkflowOutputs(invocation: Invocation): InvocationMe
 type DependencyStatus = { is: 'failed'; message: InvocationMessage } | { is: 'known'; jobs: string[] };
 
 /** Checks whether all jobs of the step `source` have succeeded. Returns undefined until that step is scheduled. */
-function checkStepFinished(invocation: Invocation, step: number, source: number): DependencyStatus | undefined {
+function checkStepFinished(
+  invocation: ResolvedWorkflowInvocation,
+  step: number,
+  source: number,
+): DependencyStatus | undefined {
   const { view, record, definition } = invocation;
   const inner = getSubworkflowInvocation(invocation, source);
   const type = definition.steps[source]?.type;
@@ -157,7 +163,7 @@ function checkStepFinished(invocation: Invocation, step: number, source: number)
 
 /** Checks whether enough is known about an input to plan jobs: a collection's elements, a value, or a datatype. */
 function checkInputKnown(
-  { view }: Invocation,
+  { view }: ResolvedWorkflowInvocation,
   value: InvocationInput,
   { step, source, isRead }: { step: number; source: number; isRead: boolean },
 ): DependencyStatus {

@@ -17,7 +17,7 @@ import { getRowsForSelectValue } from '../../toolbox/data-tables/used-lines.js';
 import type { LoadedToolParameter } from '../../toolbox/loaded.js';
 import { createParameterFinder } from '../../toolbox/parameters/finder.js';
 import type { Tool } from '../../toolbox/tool.js';
-import type { Invocation } from './progress.js';
+import type { ResolvedWorkflowInvocation } from './progress.js';
 import { readToolStateValue } from './step-state.js';
 
 export interface PinnedStepRequirements {
@@ -32,35 +32,35 @@ export interface PinnedStepRequirements {
 }
 
 export interface PinnedWorkflowRequirements {
-  ofStep(invocation: Invocation, step: number): PinnedStepRequirements;
+  ofStep(invocation: ResolvedWorkflowInvocation, step: number): PinnedStepRequirements;
   /**
    * Returns the pinned data table entries of all steps. A key has the same content throughout the workflow, even if a
    * step computes the key.
    */
-  referencesOf(invocation: Invocation): RequiredDataTableRow[];
+  referencesOf(invocation: ResolvedWorkflowInvocation): RequiredDataTableRow[];
   /** Whether this node's tools are known to be those that the workflow was invoked with. */
-  hasSameTools(invocation: Invocation): boolean;
-  complete(invocation: Invocation, signal: AbortSignal): Promise<void>;
+  hasSameTools(invocation: ResolvedWorkflowInvocation): boolean;
+  complete(invocation: ResolvedWorkflowInvocation, signal: AbortSignal): Promise<void>;
 }
 
 /**
  * Thrown when this node lacks a tool or reference data for planning a step. The scheduler retries once it is available.
  */
-export class MissingRequirementError extends Error {
+export class StepToolOrDataMissingError extends Error {
   constructor(readonly need: ToolOrDataRequirement) {
     super(`the step needs ${describeToolOrDataRequirement(need)}`);
   }
 }
 
 /**
- * Throws `MissingRequirementError` for the first reference whose key is not in its data table. Contents are compared
+ * Throws `StepToolOrDataMissingError` for the first reference whose key is not in its data table. Contents are compared
  * when the jobs run.
  */
 export function requireDataTableEntries(tables: DataTableLookup, lines: readonly RequiredDataTableRow[]): void {
   for (const { table: name, key } of lines) {
     const table = findDataTable(tables, name);
     if (!table || !groupRowsByKey(table).has(key))
-      throw new MissingRequirementError({ kind: 'reference', table: name, key });
+      throw new StepToolOrDataMissingError({ kind: 'reference', table: name, key });
   }
 }
 
@@ -68,7 +68,7 @@ export function requireDataTableEntries(tables: DataTableLookup, lines: readonly
  * Returns everything that a node needs to plan a blocked step. For planning, a data table key is enough, whatever its
  * content.
  */
-export function getPlanningRequirements(
+export function getStepPlanningRequirements(
   need: ToolOrDataRequirement,
   pinned: PinnedStepRequirements | undefined,
 ): ToolOrDataRequirement[] {
@@ -81,7 +81,7 @@ export function getPlanningRequirements(
 }
 
 /** Returns the data table entries that `state` selects for the parameters that failed validation. */
-export function getRejectedTableEntries(
+export function getDataTableRowsOfInvalidInputs(
   tool: Tool,
   state: JsonObject,
   errors: Record<string, string>,
@@ -100,8 +100,8 @@ export function getRejectedTableEntries(
 /**
  * Builds one notification per missing requirement, because Galaxy's invocation page cannot show why a step is waiting.
  */
-export function buildWaitingNotification(
-  { view, record, definition }: Invocation,
+export function buildMissingRequirementNotification(
+  { view, record, definition }: ResolvedWorkflowInvocation,
   need: ToolOrDataRequirement,
   now: number,
 ): DraftLogEntry[] {

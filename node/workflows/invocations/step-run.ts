@@ -14,7 +14,7 @@ import type { JobEmailNotifier } from '../../jobs/notices.js';
 import { applyJobCache } from '../../jobs/submit/job-cache.js';
 import { pinReferenceData } from '../../jobs/submit/references.js';
 import { dropExistingItemDrafts } from '../../jobs/submit/submission.js';
-import { createToolContext } from '../../jobs/submit/tool-context.js';
+import { createToolParameterDataLookup } from '../../jobs/submit/tool-context.js';
 import type { ToolAndReferenceDataChecker } from '../../toolbox/capabilities.js';
 import type { DataTables } from '../../toolbox/data-tables/data-tables.js';
 import { getSelectedTableRows, getTableRowId, restrictTablesToRows } from '../../toolbox/data-tables/used-lines.js';
@@ -33,7 +33,7 @@ import {
 } from '../definition.js';
 import { resolveStepTool } from '../step-model.js';
 import { applyPostJobActions, getPostJobActions } from './actions.js';
-import { buildEmptyOutputDrafts } from './empty-run.js';
+import { buildEmptyOutputCollectionDrafts } from './empty-run.js';
 import { invocationErrors } from './errors.js';
 import {
   buildStepProgressDraft,
@@ -48,19 +48,19 @@ import {
   deriveStepJobId,
   deriveSubInvocationId,
   getPlaceholderReplacements,
-  type Invocation,
   type InvocationMessage,
   OMITTED_WORKFLOW_INPUT,
+  type ResolvedWorkflowInvocation,
 } from './progress.js';
 import { markSubmissionSkipped } from './skipped-jobs.js';
 import { type WorkflowStepJobPlan, WorkflowStepJobPlanner } from './step-plan.js';
 import { createOutputNotFoundMessage, nestMessageUnderStep, type WorkflowStepInputsByPath } from './step-readiness.js';
 import {
-  getRejectedTableEntries,
-  MissingRequirementError,
+  getDataTableRowsOfInvalidInputs,
   type PinnedStepRequirements,
   type PinnedWorkflowRequirements,
   requireDataTableEntries,
+  StepToolOrDataMissingError,
 } from './step-requirements.js';
 import { buildStepStateWithoutDatasets, isDataParameter } from './step-state.js';
 import { WorkflowStepDatasetValueReader } from './step-values.js';
@@ -108,7 +108,7 @@ export class WorkflowStepRunner {
    * @throws `invocations/cannot-run` for invalid parameters, and the errors of job submission
    */
   async tool(
-    invocation: Invocation,
+    invocation: ResolvedWorkflowInvocation,
     step: number,
     connected: WorkflowStepInputsByPath,
     signal: AbortSignal,
@@ -117,7 +117,7 @@ export class WorkflowStepRunner {
     const found = definition.steps[step];
     const pinned = this.deps.needs?.ofStep(invocation, step);
     const tool = this.toolAt(invocation, step);
-    if (pinned && tool === undefined) throw new MissingRequirementError(pinned.need);
+    if (pinned && tool === undefined) throw new StepToolOrDataMissingError(pinned.need);
     if (found === undefined || tool === undefined) {
       const tools = found?.tool?.id ?? String(step);
       throw invocationErrors('tools-missing', { tools, install: buildToolInstallHint([tools]) });
@@ -152,7 +152,7 @@ export class WorkflowStepRunner {
       await this.deps.log.append(view.account, (now) =>
         dropExistingItemDrafts(
           now,
-          buildEmptyOutputDrafts(implicit, { ...target, hid: now.nextHid(record.history) }, base),
+          buildEmptyOutputCollectionDrafts(implicit, { ...target, hid: now.nextHid(record.history) }, base),
         ),
       );
       return;
@@ -192,7 +192,7 @@ export class WorkflowStepRunner {
     });
   }
 
-  private baseFor(invocation: Invocation, planned: WorkflowStepWithJobPlan): string {
+  private baseFor(invocation: ResolvedWorkflowInvocation, planned: WorkflowStepWithJobPlan): string {
     const { needs, isUpgraded } = this.deps;
     if (!isUpgraded?.() && !invocation.record.forks) return invocation.record.id;
     return chooseJobIdBase(invocation, planned, {
@@ -201,14 +201,14 @@ export class WorkflowStepRunner {
     });
   }
 
-  private toolAt(invocation: Invocation, step: number): Tool | undefined {
+  private toolAt(invocation: ResolvedWorkflowInvocation, step: number): Tool | undefined {
     const { needs, toolbox } = this.deps;
     const named = invocation.definition.steps[step]?.tool;
     return named && (needs ? needs.ofStep(invocation, step).tool : findStepTool(toolbox, invocation.view, named));
   }
 
   private async plan(
-    invocation: Invocation,
+    invocation: ResolvedWorkflowInvocation,
     step: number,
     { tool, references, hasMoved }: Omit<PinnedStepRequirements, 'need'> & { tool: Tool },
     connected: WorkflowStepInputsByPath,
@@ -218,7 +218,7 @@ export class WorkflowStepRunner {
     const tables = context.tables ?? this.deps.tables;
     requireDataTableEntries(tables, references);
     const onInvalid = (state: JsonObject, errors: Record<string, string>) => {
-      if (hasMoved) requireDataTableEntries(tables, getRejectedTableEntries(tool, state, errors, tables));
+      if (hasMoved) requireDataTableEntries(tables, getDataTableRowsOfInvalidInputs(tool, state, errors, tables));
     };
     const planIn = (context: ToolParameterDataLookup) =>
       new WorkflowStepJobPlanner({ ...this.deps, context, values, onInvalid }, invocation, step, tool).plan(connected);
@@ -241,11 +241,11 @@ export class WorkflowStepRunner {
   }
 
   private reader(
-    { view, record }: Invocation,
+    { view, record }: ResolvedWorkflowInvocation,
     signal: AbortSignal,
   ): { context: ToolParameterDataLookup; values: WorkflowStepDatasetValueReader } {
     const { blobs, bringBlob } = this.deps;
-    const context = { ...createToolContext(view, record.history, this.deps), pausesOnFailedInputs: true };
+    const context = { ...createToolParameterDataLookup(view, record.history, this.deps), pausesOnFailedInputs: true };
     return {
       context,
       values: new WorkflowStepDatasetValueReader(context, blobs, (blob, size) =>
@@ -256,7 +256,7 @@ export class WorkflowStepRunner {
 
   /** Creates the nested invocation of a subworkflow step from its connected inputs, and returns its id. */
   async subworkflow(
-    invocation: Invocation,
+    invocation: ResolvedWorkflowInvocation,
     step: number,
     connected: WorkflowStepInputsByPath,
     signal: AbortSignal,
@@ -335,7 +335,7 @@ export class WorkflowStepRunner {
   }
 
   /** Whether the connection at a path feeds a plain value, so that its dataset must be finished and is read. */
-  takesValue(invocation: Invocation, step: number): (path: string) => boolean {
+  takesValue(invocation: ResolvedWorkflowInvocation, step: number): (path: string) => boolean {
     const { record, definition } = invocation;
     const { subworkflow, connections, state } = definition.steps[step] as WorkflowStep;
     let finder: ParameterFinder | undefined;

@@ -7,7 +7,7 @@ import { getAcceptedCollectionTypes, sampleSheetToListType } from '../../toolbox
 import { MAP_OVER_SINGLE_DATASETS } from '../../toolbox/parameters/map-over.js';
 import type { ToolParameter } from '../../toolbox/tool.js';
 import type { WorkflowStep } from '../definition.js';
-import { getStepProgress, type Invocation } from './progress.js';
+import { getStepProgress, type ResolvedWorkflowInvocation } from './progress.js';
 
 /**
  * Returns the type of subcollection that one job receives for a parameter, or undefined for the parameter's default.
@@ -41,7 +41,7 @@ export function getSubcollectionTypePerJob(
 /**
  * Returns, for each step, how many outer collection levels of its outputs separate the runs of a mapped subworkflow.
  */
-export function getSubworkflowMapOverDepths({ view, record, definition }: Invocation): number[] {
+export function getSubworkflowMapOverDepths({ view, record, definition }: ResolvedWorkflowInvocation): number[] {
   if (record.parent === undefined) return [];
   const levels: number[] = [];
   for (const [index, step] of definition.steps.entries()) {

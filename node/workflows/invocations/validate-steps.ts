@@ -14,7 +14,7 @@ import { parseShedToolId } from '../../toolbox/tool-address.js';
 import { formatStepName, getSubworkflowInputs, isInputStepType } from '../check.js';
 import { flattenWorkflowSteps, type WorkflowDefinition, type WorkflowStep } from '../definition.js';
 import { migrateRequestedParams } from '../former-steps.js';
-import { getStepDefaults, isDataDefault } from '../step-defaults.js';
+import { getStepDefaults, isFileOrCollectionDefault } from '../step-defaults.js';
 import {
   findUnmatchedConnections,
   findUnmatchedValues,
@@ -230,7 +230,9 @@ function toolProblems(level: Level, index: number, tool: Tool, check: Check): st
     ...listed(
       'has default data for the unknown data parameter',
       getStepDefaults(step).flatMap(([path, value]) =>
-        isDataDefault(value) && !finder(path).some(isDataParameter) && !isConditionOrOrderingInput(step, path)
+        isFileOrCollectionDefault(value) &&
+        !finder(path).some(isDataParameter) &&
+        !isConditionOrOrderingInput(step, path)
           ? [path]
           : [],
       ),

@@ -2,14 +2,14 @@
 import { z } from 'zod';
 import {
   type AccountLogRecordBase,
+  accountRecordNameSchema,
   createUpsertPatch,
   defineLogEntryType,
   defineRecordKind,
   entityId,
   type JobAttemptRank,
   jsonObject,
-  recordNameSchema,
-  splitListPartFields,
+  multiEntryJobListPartFields,
   tagListSchema,
   timestampSchema,
 } from '../kind.js';
@@ -56,7 +56,7 @@ const created = z.object({
   id: entityId,
   history: entityId,
   hid: z.number().int().positive(),
-  name: recordNameSchema,
+  name: accountRecordNameSchema,
   collectionType: z.string().max(255),
   elements: z.array(collectionElementSchema).max(10_000),
   job: entityId.optional(),
@@ -106,7 +106,11 @@ export const collectionKind = defineRecordKind<CollectionRecord, Created>()({
     /** Appends elements that were discovered after a run or did not fit in the creation entry. */
     'collection.elements': defineLogEntryType({
       said: 'adds a batch of collection elements that were discovered after a run or did not fit in one entry',
-      schema: z.object({ id: entityId, ...splitListPartFields, elements: z.array(collectionElementSchema).max(1000) }),
+      schema: z.object({
+        id: entityId,
+        ...multiEntryJobListPartFields,
+        elements: z.array(collectionElementSchema).max(1000),
+      }),
       patches: ({ id, part, epoch, attempt, elements }) => [
         { kind: 'collection', id, best: { [`elements.${part}`]: { rank: [epoch, attempt], value: elements } } },
       ],
@@ -115,7 +119,7 @@ export const collectionKind = defineRecordKind<CollectionRecord, Created>()({
     }),
     'collection.rows': defineLogEntryType({
       said: 'adds a batch of rows to a sample sheet that is too large for `collection.created`',
-      schema: z.object({ id: entityId, part: splitListPartFields.part, rows: z.array(sheetRow).max(1000) }),
+      schema: z.object({ id: entityId, part: multiEntryJobListPartFields.part, rows: z.array(sheetRow).max(1000) }),
       patches: ({ id, part, rows }) => [
         { kind: 'collection', id, best: { [`rows.${part}`]: { rank: [0, 0], value: rows } } },
       ],
@@ -126,7 +130,7 @@ export const collectionKind = defineRecordKind<CollectionRecord, Created>()({
       said: 'updates the name, tags or flags of a collection',
       schema: z.object({
         id: entityId,
-        name: recordNameSchema.optional(),
+        name: accountRecordNameSchema.optional(),
         tags: tagListSchema.optional(),
         deleted: z.boolean().optional(),
         visible: z.boolean().optional(),

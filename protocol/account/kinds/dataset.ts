@@ -12,6 +12,7 @@ import {
 import type { JsonObject } from '../entry.js';
 import {
   type AccountLogRecordBase,
+  accountRecordNameSchema,
   annotationSchema,
   createUpsertPatch,
   defineLogEntryType,
@@ -20,15 +21,14 @@ import {
   type JobAttemptRank,
   jobAttemptSchema,
   jsonObject,
-  recordNameSchema,
+  multiEntryJobListPartFields,
   roleIdsSchema,
-  splitListPartFields,
   tagListSchema,
   timestampSchema,
 } from '../kind.js';
 
 const fields = {
-  name: recordNameSchema.optional(),
+  name: accountRecordNameSchema.optional(),
   extension: z.string().max(255).optional(),
   genomeBuild: z.string().max(255).optional(),
   info: z.string().max(4096).optional(),
@@ -62,7 +62,7 @@ const created = z.object({
   content: datasetContentSchema.optional(),
   made: jobAttemptSchema.optional(),
   ...fields,
-  name: recordNameSchema,
+  name: accountRecordNameSchema,
   extension: z.string().max(255),
 });
 type Created = Omit<z.output<typeof created>, 'id'>;
@@ -150,7 +150,11 @@ export const datasetRecordKind = defineRecordKind<DatasetRecord, Created>()({
     /** Adds content files that did not fit in the entry that set the dataset's content. */
     'dataset.files': defineLogEntryType({
       said: 'adds a batch of files to the content of a dataset',
-      schema: z.object({ id: entityId, ...splitListPartFields, files: z.array(datasetContentFileSchema).max(1000) }),
+      schema: z.object({
+        id: entityId,
+        ...multiEntryJobListPartFields,
+        files: z.array(datasetContentFileSchema).max(1000),
+      }),
       patches: ({ id, part, epoch, attempt, files }) => [
         { kind: 'dataset', id, best: { [`moreFiles.${part}`]: { rank: [epoch, attempt], value: files } } },
       ],

@@ -2,11 +2,11 @@
 import { z } from 'zod';
 import {
   type AccountLogRecordBase,
+  accountRecordNameSchema,
   createUpsertPatch,
   defineLogEntryType,
   defineRecordKind,
   entityId,
-  recordNameSchema,
   timestampSchema,
 } from '../kind.js';
 
@@ -15,7 +15,7 @@ const created = z.object({
   createdAt: timestampSchema,
   /** The build key (dbkey) that datasets refer to. */
   key: z.string().min(1).max(255),
-  name: recordNameSchema,
+  name: accountRecordNameSchema,
   lengths: z.object({ blob: z.string().max(128), size: z.number().int().nonnegative() }),
   chromosomes: z.number().int().nonnegative(),
   /** The FASTA dataset from which the build was created. */

@@ -2,20 +2,20 @@
 import { z } from 'zod';
 import {
   type AccountLogRecordBase,
+  accountRecordNameSchema,
   annotationSchema,
   createUpsertPatch,
   defineLogEntryType,
   defineRecordKind,
   entityId,
-  recordNameSchema,
   roleIdsSchema,
   tagListSchema,
   timestampSchema,
 } from '../kind.js';
-import { defineSharingLogEntryType, getSharingAudience, type SharingFields } from './shareable.js';
+import { defineSharingLogEntryType, getSharingAudienceIndexKeys, type SharingFields } from './shareable.js';
 
 const fields = {
-  name: recordNameSchema.optional(),
+  name: accountRecordNameSchema.optional(),
   annotation: annotationSchema.optional(),
   tags: tagListSchema.optional(),
   deleted: z.boolean().optional(),
@@ -28,7 +28,7 @@ const fields = {
   newAccess: roleIdsSchema.optional(),
 };
 
-const created = z.object({ id: entityId, createdAt: timestampSchema, ...fields, name: recordNameSchema });
+const created = z.object({ id: entityId, createdAt: timestampSchema, ...fields, name: accountRecordNameSchema });
 type Created = Omit<z.output<typeof created>, 'id'>;
 
 export interface HistoryRecord extends AccountLogRecordBase, Created, Pick<SharingFields, 'sharedWith' | 'wasShared'> {
@@ -38,7 +38,7 @@ export interface HistoryRecord extends AccountLogRecordBase, Created, Pick<Shari
 export const historyKind = defineRecordKind<HistoryRecord, Created>()({
   defaults: { purged: false, sharedWith: {} },
   isShareable: true,
-  listedFor: getSharingAudience,
+  listedFor: getSharingAudienceIndexKeys,
   entries: {
     'history.created': defineLogEntryType({
       said: 'creates a history',

@@ -10,11 +10,11 @@ import {
 } from '../kind.js';
 
 /** Maximum number of jobs in one e-mail notification request. */
-export const JOBS_PER_NOTIFICATION_MAX = 1000;
+export const JOBS_PER_EMAIL_REQUEST_MAX = 1000;
 
 const requested = z.object({
   id: entityId,
-  jobs: z.array(entityId).min(1).max(JOBS_PER_NOTIFICATION_MAX),
+  jobs: z.array(entityId).min(1).max(JOBS_PER_EMAIL_REQUEST_MAX),
   createdAt: timestampSchema,
 });
 type Requested = Omit<z.output<typeof requested>, 'id'>;

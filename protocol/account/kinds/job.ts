@@ -6,13 +6,13 @@ import { datasetContentSchema, getFileBlobs, getLinkedFileIndexKeys } from '../c
 import type { JsonObject } from '../entry.js';
 import {
   type AccountLogRecordBase,
+  type BlobReferencedByLogEntry,
   type ChangedAccountObjectRef,
   createUpsertPatch,
   defineLogEntryType,
   defineRecordKind,
   entityId,
   jsonObject,
-  type ReferencedBlob,
   timestampSchema,
 } from '../kind.js';
 import { requiredDataTableRowsSchema, toolCodeDigestSchema } from '../needs.js';
@@ -70,7 +70,7 @@ const submitted = z.object({
 type Submitted = Omit<z.output<typeof submitted>, 'id'>;
 
 /** The source of each package of a tool. `source` is the name of the conda environment or of the image. */
-export const resolvedPackagesSchema = z
+export const toolPackageSourcesSchema = z
   .array(
     z.object({
       name: z.string(),
@@ -112,7 +112,7 @@ const outcome = z.object({
   inputBlobs: z.record(z.string(), z.string().max(128)).optional(),
   /** Digests of the tool and of the inputs' properties when the command was rendered, for the job cache. */
   digests: z.object({ tool: z.string().max(64), inputs: z.string().max(64) }).optional(),
-  programs: resolvedPackagesSchema.optional(),
+  programs: toolPackageSourcesSchema.optional(),
   metrics: jsonObject.optional(),
 });
 export type JobOutcome = z.output<typeof outcome>;
@@ -134,7 +134,7 @@ export interface JobRecord extends AccountLogRecordBase, Submitted {
   submittedInputs?: Record<string, string>;
 }
 
-export function getUnsavedConflictingResults({
+export function getUnsavedConflictingJobOutcomes({
   outcomeRivals = [],
   keptResults,
 }: Partial<JobRecord>): Omit<JobOutcome, 'id'>[] {
@@ -144,12 +144,12 @@ export function getUnsavedConflictingResults({
 /** A run's blobs other than its outputs: the list of discovered datasets and the logs. */
 type AuxiliaryBlobs = Pick<JobOutcome, 'found' | 'stdoutBlob' | 'stderrBlob'>;
 
-function getAuxiliaryBlobs({ found, stdoutBlob, stderrBlob }: AuxiliaryBlobs): ReferencedBlob[] {
+function getAuxiliaryBlobs({ found, stdoutBlob, stderrBlob }: AuxiliaryBlobs): BlobReferencedByLogEntry[] {
   const logs = [stdoutBlob, stderrBlob].flatMap((blob) => (blob === undefined ? [] : [{ blob, size: undefined }]));
   return [...(found ? [found] : []), ...logs];
 }
 
-function getRunBlobs({ outputs, ...auxiliary }: Omit<JobOutcome, 'id'>): ReferencedBlob[] {
+function getRunBlobs({ outputs, ...auxiliary }: Omit<JobOutcome, 'id'>): BlobReferencedByLogEntry[] {
   return [...Object.values(outputs).flatMap(({ files }) => getFileBlobs(files)), ...getAuxiliaryBlobs(auxiliary)];
 }
 
@@ -160,7 +160,9 @@ export const jobRecordKind = defineRecordKind<JobRecord, Submitted>()({
   // Output blobs are retained through their datasets. A conflicting result has no datasets until it is saved, so the
   // job retains its blobs.
   needs: (job) =>
-    job.outcome ? [...getAuxiliaryBlobs(job.outcome), ...getUnsavedConflictingResults(job).flatMap(getRunBlobs)] : [],
+    job.outcome
+      ? [...getAuxiliaryBlobs(job.outcome), ...getUnsavedConflictingJobOutcomes(job).flatMap(getRunBlobs)]
+      : [],
   entries: {
     'job.submitted': defineLogEntryType({
       said: 'submits a job with its tool, parameters, inputs and outputs',

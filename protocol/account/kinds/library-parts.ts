@@ -24,7 +24,7 @@ import { sharingRoleKind } from './role.js';
 /** The `listedFor` index key for logs with library additions or edits, which 0.2.0 would not find. */
 export const LIBRARY_CONTRIBUTIONS_INDEX_KEY = 'contributions';
 
-export function deriveLibraryLinkId(libraryId: string, account: string): string {
+export function deriveLibraryPartMarkerId(libraryId: string, account: string): string {
   return deriveEntityId(libraryId, 'held in', account);
 }
 
@@ -37,7 +37,7 @@ const link = z.object({
   contributes: z.literal(true).optional(),
 });
 type Link = Omit<z.output<typeof link>, 'id'>;
-export interface LibraryLinkRecord extends AccountLogRecordBase, Link {}
+export interface LibraryPartMarkerRecord extends AccountLogRecordBase, Link {}
 
 const COPIED = new Map<string, AccountLogEntryDefinition>(
   [libraryKind, libraryFolderKind, datasetRecordKind, jobRecordKind, sharingRoleKind].flatMap(({ entries }) =>
@@ -51,7 +51,7 @@ function unwrap(copy: { type: string; payload: JsonObject }) {
   return definition && payload && { definition, payload };
 }
 
-export const libraryLinkRecordKind = defineRecordKind<LibraryLinkRecord, Link>()({
+export const libraryPartMarkerRecordKind = defineRecordKind<LibraryPartMarkerRecord, Link>()({
   defaults: {},
   isShareable: true,
   // This record references no blobs: entries copied from another log produce dataset or job records, which reference

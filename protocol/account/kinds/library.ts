@@ -5,12 +5,12 @@
 import { z } from 'zod';
 import {
   type AccountLogRecordBase,
+  accountRecordNameSchema,
   createUpsertPatch,
   defineLogEntryType,
   defineRecordKind,
   entityId,
   PUBLISHED_RECORDS_INDEX_KEY,
-  recordNameSchema,
   roleIdsSchema,
   timestampSchema,
 } from '../kind.js';
@@ -20,7 +20,7 @@ const text = z.string().max(16_384);
 const rights = { add: roleIdsSchema.optional(), modify: roleIdsSchema.optional(), manage: roleIdsSchema.optional() };
 
 const fields = {
-  name: recordNameSchema.optional(),
+  name: accountRecordNameSchema.optional(),
   description: text.optional(),
   synopsis: text.optional(),
   deleted: z.boolean().optional(),
@@ -34,7 +34,7 @@ const created = z.object({
   createdAt: timestampSchema,
   root: entityId,
   ...fields,
-  name: recordNameSchema,
+  name: accountRecordNameSchema,
 });
 type Created = Omit<z.output<typeof created>, 'id'>;
 
@@ -64,7 +64,7 @@ export const libraryKind = defineRecordKind<LibraryRecord, Created>()({
 });
 
 const folderFields = {
-  name: recordNameSchema.optional(),
+  name: accountRecordNameSchema.optional(),
   description: text.optional(),
   deleted: z.boolean().optional(),
   ...rights,
@@ -76,7 +76,7 @@ const folderCreated = z.object({
   /** The parent folder. Absent for the library's root folder. */
   parent: entityId.optional(),
   ...folderFields,
-  name: recordNameSchema,
+  name: accountRecordNameSchema,
 });
 type FolderCreated = Omit<z.output<typeof folderCreated>, 'id'>;
 

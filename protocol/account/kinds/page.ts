@@ -2,20 +2,20 @@
 import { z } from 'zod';
 import {
   type AccountLogRecordBase,
+  accountRecordNameSchema,
   annotationSchema,
   createUpsertPatch,
   defineLogEntryType,
   defineRecordKind,
   entityId,
-  recordNameSchema,
-  splitListPartFields,
+  multiEntryJobListPartFields,
   tagListSchema,
   timestampSchema,
 } from '../kind.js';
-import { defineSharingLogEntryType, getSharingAudience, type SharingFields } from './shareable.js';
+import { defineSharingLogEntryType, getSharingAudienceIndexKeys, type SharingFields } from './shareable.js';
 
 const fields = {
-  title: recordNameSchema.optional(),
+  title: accountRecordNameSchema.optional(),
   annotation: annotationSchema.optional(),
   tags: tagListSchema.optional(),
   deleted: z.boolean().optional(),
@@ -29,7 +29,7 @@ const created = z.object({
   createdAt: timestampSchema,
   history: entityId.optional(),
   ...fields,
-  title: recordNameSchema,
+  title: accountRecordNameSchema,
 });
 type Created = Omit<z.output<typeof created>, 'id'>;
 
@@ -38,7 +38,7 @@ export interface PageRecord extends AccountLogRecordBase, Created, Pick<SharingF
 export const galaxyPageRecordKind = defineRecordKind<PageRecord, Created>()({
   defaults: { sharedWith: {} },
   isShareable: true,
-  listedFor: getSharingAudience,
+  listedFor: getSharingAudienceIndexKeys,
   entries: {
     'page.created': defineLogEntryType({
       said: 'creates a page',
@@ -62,7 +62,7 @@ const revised = z.object({
   id: entityId,
   page: entityId,
   createdAt: timestampSchema,
-  title: recordNameSchema,
+  title: accountRecordNameSchema,
   format: z.enum(['markdown', 'html']),
   /** The source of the edit, in Galaxy's terms: user, restore, … */
   source: z.string().max(255).optional(),
@@ -88,7 +88,7 @@ export const pageRevisionRecordKind = defineRecordKind<PageRevisionRecord, Revis
     }),
     'page.text': defineLogEntryType({
       said: 'stores one part of the text of a page revision',
-      schema: z.object({ id: entityId, ...splitListPartFields, text: z.string().max(16_384) }),
+      schema: z.object({ id: entityId, ...multiEntryJobListPartFields, text: z.string().max(16_384) }),
       patches: ({ id, part, epoch, attempt, text }) => [
         { kind: 'pageRevision', id, best: { [`text.${part}`]: { rank: [epoch, attempt], value: [text] } } },
       ],

@@ -73,11 +73,11 @@ export const institutionRoleRecordKind = defineRecordKind<InstitutionRoleRecord,
   },
 });
 
-export interface GroupRecord extends RightsRecord {
+export interface UserGroupRecord extends RightsRecord {
   roles: UserRoleOrGroupPositions;
 }
 
-export const userGroupRecordKind = defineRecordKind<GroupRecord, object>()({
+export const userGroupRecordKind = defineRecordKind<UserGroupRecord, object>()({
   defaults: { ...defaults, roles: {} },
   entries: {
     'group.saved': defineSavedEntry(

@@ -2,18 +2,18 @@
 import { z } from 'zod';
 import {
   type AccountLogRecordBase,
+  accountRecordNameSchema,
   createUpsertPatch,
   defineLogEntryType,
   defineRecordKind,
   entityId,
-  recordNameSchema,
   timestampSchema,
 } from '../kind.js';
 
 const created = z.object({
   id: entityId,
   createdAt: timestampSchema,
-  name: recordNameSchema,
+  name: accountRecordNameSchema,
   users: z.array(entityId).max(1000),
 });
 type Created = Omit<z.output<typeof created>, 'id'>;

@@ -1,6 +1,6 @@
 /** Sharing fields common to histories, pages, visualisations and workflows. */
 import { z } from 'zod';
-import { type ChangedObjectKind, defineLogEntryType, entityId, PUBLISHED_RECORDS_INDEX_KEY } from '../kind.js';
+import { type ChangedAccountObjectKind, defineLogEntryType, entityId, PUBLISHED_RECORDS_INDEX_KEY } from '../kind.js';
 import type { AccountRecordPatch } from '../patch.js';
 
 export const SHAREABLE_ITEM_KINDS = ['history', 'page', 'visualization', 'workflow'] as const;
@@ -21,12 +21,12 @@ export interface SharingFields {
   wasShared?: boolean;
 }
 
-export function getSharingAudience({ deleted, purged, published, sharedWith }: SharingFields): string[] {
+export function getSharingAudienceIndexKeys({ deleted, purged, published, sharedWith }: SharingFields): string[] {
   return deleted || purged ? [] : [...(published ? [PUBLISHED_RECORDS_INDEX_KEY] : []), ...Object.keys(sharedWith)];
 }
 
 /** Defines the `KIND.shared` entry type for a shareable record kind. */
-export function defineSharingLogEntryType(kind: string, thing: ChangedObjectKind) {
+export function defineSharingLogEntryType(kind: string, thing: ChangedAccountObjectKind) {
   return defineLogEntryType({
     said: 'shares an item with the listed accounts; null revokes access',
     schema: z.object({ id: entityId, with: z.record(entityId, z.string().max(255).nullable()) }),

@@ -7,7 +7,7 @@ import {
   defineRecordKind,
   entityId,
   jsonObject,
-  splitListPartFields,
+  multiEntryJobListPartFields,
   timestampSchema,
 } from '../kind.js';
 
@@ -38,7 +38,7 @@ export const toolRequestKind = defineRecordKind<ToolRequestRecord, Created>()({
     }),
     'tool_request.jobs': defineLogEntryType({
       said: 'adds a batch of jobs to a tool request',
-      schema: z.object({ id: entityId, ...splitListPartFields, jobs: z.array(entityId).max(1000) }),
+      schema: z.object({ id: entityId, ...multiEntryJobListPartFields, jobs: z.array(entityId).max(1000) }),
       patches: ({ id, part, epoch, attempt, jobs }) => [
         { kind: 'toolRequest', id, best: { [`jobs.${part}`]: { rank: [epoch, attempt], value: jobs } } },
       ],

@@ -2,10 +2,10 @@
 import { z } from 'zod';
 import {
   type AccountLogRecordBase,
+  type BlobReferencedByLogEntry,
   createUpsertPatch,
   defineLogEntryType,
   defineRecordKind,
-  type ReferencedBlob,
   timestampSchema,
 } from '../kind.js';
 
@@ -26,7 +26,7 @@ type Carried = Omit<z.output<typeof carried>, 'id'>;
 
 export interface HandedOverUploadRecord extends AccountLogRecordBase, Carried {}
 
-function getUploadBlobs(file: Carried['file'] | undefined): ReferencedBlob[] {
+function getUploadBlobs(file: Carried['file'] | undefined): BlobReferencedByLogEntry[] {
   return file?.blob === undefined ? [] : [{ blob: file.blob, size: file.offset }];
 }
 

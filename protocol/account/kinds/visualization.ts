@@ -2,20 +2,20 @@
 import { z } from 'zod';
 import {
   type AccountLogRecordBase,
+  accountRecordNameSchema,
   annotationSchema,
   createUpsertPatch,
   defineLogEntryType,
   defineRecordKind,
   entityId,
   jsonObject,
-  recordNameSchema,
   tagListSchema,
   timestampSchema,
 } from '../kind.js';
-import { defineSharingLogEntryType, getSharingAudience, type SharingFields } from './shareable.js';
+import { defineSharingLogEntryType, getSharingAudienceIndexKeys, type SharingFields } from './shareable.js';
 
 const fields = {
-  title: recordNameSchema.optional(),
+  title: accountRecordNameSchema.optional(),
   annotation: annotationSchema.optional(),
   genomeBuild: z.string().max(255).nullable().optional(),
   tags: tagListSchema.optional(),
@@ -31,7 +31,7 @@ const created = z.object({
   /** The name of the visualisation plugin. */
   type: z.string().max(255),
   ...fields,
-  title: recordNameSchema,
+  title: accountRecordNameSchema,
 });
 type Created = Omit<z.output<typeof created>, 'id'>;
 
@@ -40,7 +40,7 @@ export interface VisualizationRecord extends AccountLogRecordBase, Created, Pick
 export const visualizationRecordKind = defineRecordKind<VisualizationRecord, Created>()({
   defaults: { sharedWith: {} },
   isShareable: true,
-  listedFor: getSharingAudience,
+  listedFor: getSharingAudienceIndexKeys,
   entries: {
     'visualization.created': defineLogEntryType({
       said: 'creates a saved visualisation',
@@ -64,7 +64,7 @@ const revised = z.object({
   id: entityId,
   visualization: entityId,
   createdAt: timestampSchema,
-  title: recordNameSchema,
+  title: accountRecordNameSchema,
   genomeBuild: z.string().max(255).nullable().optional(),
   /** Datasets, settings and tracks, in the visualisation plugin's own format. */
   config: jsonObject,

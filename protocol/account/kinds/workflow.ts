@@ -2,20 +2,20 @@
 import { z } from 'zod';
 import {
   type AccountLogRecordBase,
+  accountRecordNameSchema,
   annotationSchema,
   createUpsertPatch,
   defineLogEntryType,
   defineRecordKind,
   entityId,
-  recordNameSchema,
-  splitListPartFields,
+  multiEntryJobListPartFields,
   tagListSchema,
   timestampSchema,
 } from '../kind.js';
-import { defineSharingLogEntryType, getSharingAudience, type SharingFields } from './shareable.js';
+import { defineSharingLogEntryType, getSharingAudienceIndexKeys, type SharingFields } from './shareable.js';
 
 const fields = {
-  name: recordNameSchema.optional(),
+  name: accountRecordNameSchema.optional(),
   annotation: annotationSchema.optional(),
   tags: tagListSchema.optional(),
   deleted: z.boolean().optional(),
@@ -30,7 +30,7 @@ const created = z.object({
   id: entityId,
   createdAt: timestampSchema,
   ...fields,
-  name: recordNameSchema,
+  name: accountRecordNameSchema,
   /** The URL or workflow registry address from which the workflow was imported. */
   source: z.string().max(4096).optional(),
 });
@@ -41,7 +41,7 @@ export interface WorkflowRecord extends AccountLogRecordBase, Created, Pick<Shar
 export const workflowKind = defineRecordKind<WorkflowRecord, Created>()({
   defaults: { sharedWith: {} },
   isShareable: true,
-  listedFor: getSharingAudience,
+  listedFor: getSharingAudienceIndexKeys,
   entries: {
     'workflow.created': defineLogEntryType({
       said: 'creates a workflow',
@@ -98,7 +98,7 @@ export const workflowVersionKind = defineRecordKind<WorkflowVersionRecord, Revis
     }),
     'workflow.definition': defineLogEntryType({
       said: 'stores one part of the definition of a workflow version: Galaxy’s `.ga` format, gzipped and base64-encoded',
-      schema: z.object({ id: entityId, ...splitListPartFields, definition: z.base64().max(32_768) }),
+      schema: z.object({ id: entityId, ...multiEntryJobListPartFields, definition: z.base64().max(32_768) }),
       patches: ({ id, part, epoch, attempt, definition }) => [
         {
           kind: 'workflowVersion',

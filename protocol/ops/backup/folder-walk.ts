@@ -9,10 +9,10 @@ import { type BackupDeps, BackupReadError, readFileInPieces } from './copying.js
 import { backupErrors } from './errors.js';
 import { isSkippedByBackupWalk } from './layout.js';
 import { type SubmitPoolTask, withTaskPool } from './pool.js';
-import { BACKUP_FILE_PIECE_BYTES, type BackupEntry, type BackupFileEntry, blake3Hex } from './snapshot.js';
+import { BACKUP_FILE_PIECE_BYTES, type BackupFileEntry, type BackupFileSystemEntry, blake3Hex } from './snapshot.js';
 import type { BackupTarget } from './target.js';
 
-export type BackupEntriesByPath = Map<string, BackupEntry>;
+export type BackupEntriesByPath = Map<string, BackupFileSystemEntry>;
 
 const ENTRIES_MAX = 2_000_000;
 /** Files changed this recently get no change stamp, because coarse timestamps could hide a second change. */
@@ -23,7 +23,7 @@ export interface BackupWalkOptions {
   /** The folders to walk, relative to `root`. An empty string means `root` itself. */
   from: readonly string[];
   /** Entries from an earlier walk or backup, used to skip unchanged files. */
-  known: ReadonlyMap<string, BackupEntry>;
+  known: ReadonlyMap<string, BackupFileSystemEntry>;
   onBytes: (bytes: number) => void;
 }
 
@@ -77,7 +77,7 @@ export async function backUpFolderFiles(
 export async function backUpFile(
   { clock, signal }: Pick<BackupDeps, 'clock' | 'signal'>,
   target: BackupTarget,
-  { file, found, known }: { file: string; found: BigIntStats; known?: BackupEntry | undefined },
+  { file, found, known }: { file: string; found: BigIntStats; known?: BackupFileSystemEntry | undefined },
   onBytes: (bytes: number) => void,
 ): Promise<BackupFileEntry | undefined> {
   const stamp = [found.ino, found.size, found.mtimeNs, found.ctimeNs].join(':');
@@ -103,10 +103,11 @@ export async function backUpFile(
 
 /** Returns the paths whose content differs between two folder walks. */
 export function listChangedPaths(
-  before: ReadonlyMap<string, BackupEntry>,
-  after: ReadonlyMap<string, BackupEntry>,
+  before: ReadonlyMap<string, BackupFileSystemEntry>,
+  after: ReadonlyMap<string, BackupFileSystemEntry>,
 ): string[] {
-  const contentOf = (entry: BackupEntry | undefined) => JSON.stringify(entry?.is === 'file' ? entry.pieces : entry);
+  const contentOf = (entry: BackupFileSystemEntry | undefined) =>
+    JSON.stringify(entry?.is === 'file' ? entry.pieces : entry);
   const changed = [...after].filter(([path, entry]) => contentOf(entry) !== contentOf(before.get(path)));
   return [...changed.map(([path]) => path), ...[...before.keys()].filter((path) => !after.has(path))];
 }

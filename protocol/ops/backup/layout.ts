@@ -10,7 +10,7 @@ export const BACKUP_UPLOAD_HARD_LINKS_FOLDER = 'backup-hold';
 /** Staging folder of a restore in progress. */
 export const RESTORE_STAGING_FOLDER = 'restore-unfinished';
 export const LAST_BACKUP_FILE = 'last-backup.json';
-export const RESTORE_RECORD_FILE = 'restored.json';
+export const RESTORED_FROM_BACKUP_FILE = 'restored.json';
 
 /**
  * Folders of uploads that are not datasets yet. The store refers to these files, which are deleted when their job
@@ -43,7 +43,7 @@ const LEFT_OUT: ReadonlySet<string> = new Set([
   'upgrade',
   // These paths are specific to this process, machine or folder.
   ...['process.lock', CONTROL_SOCKET, SHARE_NOTE, 'lost+found'],
-  ...[BACKUP_UPLOAD_HARD_LINKS_FOLDER, RESTORE_STAGING_FOLDER, LAST_BACKUP_FILE, RESTORE_RECORD_FILE],
+  ...[BACKUP_UPLOAD_HARD_LINKS_FOLDER, RESTORE_STAGING_FOLDER, LAST_BACKUP_FILE, RESTORED_FROM_BACKUP_FILE],
 ]);
 
 /**

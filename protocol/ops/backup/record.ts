@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { z } from 'zod';
 import { writeDurably } from '../../runtime/data-folder.js';
 import { formatUtcDateTime } from '../../runtime/text/amounts.js';
-import { LAST_BACKUP_FILE, RESTORE_RECORD_FILE } from './layout.js';
+import { LAST_BACKUP_FILE, RESTORED_FROM_BACKUP_FILE } from './layout.js';
 
 /** A timestamp in ms since 1970, up to the largest value that `Date` accepts. */
 export const backupTimestampSchema = z.number().int().nonnegative().max(8.64e15);
@@ -19,19 +19,19 @@ const restored = z.object({
   restoredAt: backupTimestampSchema,
 });
 
-export type BackupRestoreRecord = z.output<typeof restored>;
+export type RestoredFromBackupRecord = z.output<typeof restored>;
 
 export interface BackupStatus {
   /** Snapshot time of the last successful backup in ms since 1970, or null if there is none. */
   lastBackupAt: number | null;
   /** The snapshot that this folder was restored from, or null if `restore` did not create it. */
-  restoredFrom: BackupRestoreRecord | null;
+  restoredFrom: RestoredFromBackupRecord | null;
 }
 
 export function readBackupStatus(folder: string): BackupStatus {
   return {
     lastBackupAt: readRecord(folder, LAST_BACKUP_FILE, lastBackup)?.takenAt ?? null,
-    restoredFrom: readRecord(folder, RESTORE_RECORD_FILE, restored) ?? null,
+    restoredFrom: readRecord(folder, RESTORED_FROM_BACKUP_FILE, restored) ?? null,
   };
 }
 
@@ -50,14 +50,14 @@ export function saveLastBackupTime(folder: string, takenAt: number): void {
 }
 
 /** Returns the folders that hold backups of this data folder. A node hides them from its jobs. */
-export function readBackupTargets(folder: string): string[] {
+export function readBackupTargetPaths(folder: string): string[] {
   // This function runs for every job, and an existence check is cheaper than a failed read.
   if (!existsSync(join(folder, LAST_BACKUP_FILE))) return [];
   return readRecord(folder, LAST_BACKUP_FILE, lastBackup)?.targets ?? [];
 }
 
 export function recordBackupTarget(folder: string, target: string): void {
-  const known = readBackupTargets(folder);
+  const known = readBackupTargetPaths(folder);
   if (!known.includes(target)) updateLastBackup(folder, { targets: [...known, target].slice(-TARGETS_MAX) });
 }
 
@@ -70,8 +70,8 @@ function updateLastBackup(folder: string, change: z.output<typeof lastBackup>): 
   lchownSync(join(folder, LAST_BACKUP_FILE), uid, gid);
 }
 
-export function recordRestore(folder: string, from: BackupRestoreRecord): void {
-  writeDurably(folder, RESTORE_RECORD_FILE, `${JSON.stringify(from)}\n`);
+export function recordRestore(folder: string, from: RestoredFromBackupRecord): void {
+  writeDurably(folder, RESTORED_FROM_BACKUP_FILE, `${JSON.stringify(from)}\n`);
   saveLastBackupTime(folder, from.takenAt);
 }
 

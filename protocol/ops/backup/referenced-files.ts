@@ -4,10 +4,15 @@
  */
 import { isDomainError } from '../../runtime/errors.js';
 import { BACKUP_FILE_PIECE_BYTES, type BackupSnapshot } from './snapshot.js';
-import { BACKUP_TABLE_LABELS, readSnapshotBlobRefs, readSnapshotFileEntries, readUncopiedBlobs } from './tables.js';
+import {
+  BACKUP_TABLE_LABELS,
+  readBlobsMissingFromBackup,
+  readSnapshotBlobRefs,
+  readSnapshotFileEntries,
+} from './tables.js';
 import type { BackupContentFolder, BackupTarget } from './target.js';
 
-export interface ReferencedBackupFile {
+export interface BackupFileInUse {
   area: BackupContentFolder;
   /** Approximate size of the file in bytes. */
   size: number;
@@ -15,9 +20,9 @@ export interface ReferencedBackupFile {
   what: string;
 }
 
-export class ReferencedBackupFiles {
+export class BackupFilesInUse {
   /** The referenced files by name. The map grows with the size of the backup target. */
-  readonly all = new Map<string, ReferencedBackupFile>();
+  readonly all = new Map<string, BackupFileInUse>();
   /** Hashes of the table pieces already scanned. Snapshots share most pieces, so each is read only once. */
   private readonly listed = new Set<string>();
 
@@ -31,7 +36,7 @@ export class ReferencedBackupFiles {
     const { target, all } = this;
     for (const name of ['store', 'blobs', 'lacking', 'files'] as const) {
       const { pieces, bytes } = tables[name];
-      const need: ReferencedBackupFile = {
+      const need: BackupFileInUse = {
         area: 'pieces',
         size: Math.round(bytes / pieces.length),
         what: BACKUP_TABLE_LABELS[name],
@@ -48,7 +53,7 @@ export class ReferencedBackupFiles {
     };
     let lacking = new Map<string, string>();
     await read(async () => {
-      lacking = await readUncopiedBlobs(target, tables.lacking);
+      lacking = await readBlobsMissingFromBackup(target, tables.lacking);
     });
     for (const hash of tables.blobs.pieces.filter((one) => !this.listed.has(one))) {
       await read(async () => {

@@ -35,10 +35,10 @@ import { getEncodedBackupRowSize } from './rows.js';
 import { type BackupFileEntry, type BackupSnapshot, getSnapshotSize } from './snapshot.js';
 import {
   BACKUP_TABLE_LABELS,
+  readBlobsMissingFromBackup,
   readSnapshotBlobRefs,
   readSnapshotFileEntries,
   readSnapshotTableRows,
-  readUncopiedBlobs,
 } from './tables.js';
 import { assertPathsNotNested } from './take.js';
 import type { BackupTarget } from './target.js';
@@ -215,7 +215,7 @@ class Restore {
 
   private async writeBlobs(blobs: string): Promise<void> {
     const { deps, target, snapshot } = this;
-    const lacking = await readUncopiedBlobs(target, snapshot.tables.lacking);
+    const lacking = await readBlobsMissingFromBackup(target, snapshot.tables.lacking);
     const onBytes = createProgressCounter(deps, 'restoring user files', snapshot.blobs.bytes);
     await mkdir(join(blobs, 'tmp'), { recursive: true });
     await withTaskPool(deps.signal, async (begin) => {

@@ -10,7 +10,7 @@ import { backupErrors } from './errors.js';
 import { BACKUP_UPLOAD_HARD_LINKS_FOLDER } from './layout.js';
 import { backupTimestampSchema } from './record.js';
 import { decodeBackupRows } from './rows.js';
-import { BACKUP_IDLE_MS_MAX } from './service.js';
+import { BACKUP_SESSION_IDLE_MS_MAX } from './service.js';
 import { type BackupSource, readInRanges } from './source.js';
 
 const RESPONSE_TIMEOUT_MS = 5 * 60_000;
@@ -65,7 +65,7 @@ export async function openOnlineBackupSource(
       parseResponse(schema, await awaitResponse(RESPONSE_TIMEOUT_MS, deps.signal, send(command, args))),
     );
   // Ignore keep-alive errors: the session's own connection reports it if the server exits.
-  const cancel = clock.every(BACKUP_IDLE_MS_MAX / 10, () => void send('backup-alive').catch(() => {}));
+  const cancel = clock.every(BACKUP_SESSION_IDLE_MS_MAX / 10, () => void send('backup-alive').catch(() => {}));
 
   return {
     isRunning: true,

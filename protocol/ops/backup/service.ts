@@ -25,7 +25,7 @@ export const BACKUP_RANGE_BYTES_MAX = 4 * 2 ** 20;
 /** Maximum bytes of rows per response, so that user requests are served between pages. */
 const PAGE_BYTES_MAX = 2 ** 20;
 /** Idle timeout of a backup session, so that a suspended command cannot block blob deletion indefinitely. */
-export const BACKUP_IDLE_MS_MAX = 10 * 60_000;
+export const BACKUP_SESSION_IDLE_MS_MAX = 10 * 60_000;
 
 const inSession = z.object({ session: z.string().max(64) });
 const blobArgs = inSession
@@ -132,7 +132,7 @@ class Session {
   /** Restarts the session's idle timeout. */
   heard(): void {
     this.cancelIdleTimer();
-    this.cancelIdleTimer = this.deps.clock.after(BACKUP_IDLE_MS_MAX, () => {
+    this.cancelIdleTimer = this.deps.clock.after(BACKUP_SESSION_IDLE_MS_MAX, () => {
       this.deps.log.warn({}, 'aborted a backup because the backup command stopped responding');
       this.ended.abort();
     });

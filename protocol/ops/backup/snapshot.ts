@@ -5,7 +5,7 @@
  * - `store`: the database's keys and values
  * - `blobs`: blob id → size
  * - `lacking`: blob id → why the blob could not be copied
- * - `files`: path in the data folder → `BackupEntry`
+ * - `files`: path in the data folder → `BackupFileSystemEntry`
  */
 import { z } from 'zod';
 import { BLOB_BYTES_MAX, isBlobId } from '../../blobs/manifest.js';
@@ -59,7 +59,7 @@ export type BackupSnapshot = z.output<typeof backupSnapshotSchema>;
 
 const mode = count.max(0o777);
 
-export const backupEntrySchema = z.discriminatedUnion('is', [
+export const backupFileSystemEntrySchema = z.discriminatedUnion('is', [
   z.object({ is: z.literal('folder'), mode }),
   z.object({ is: z.literal('link'), to: z.string().min(1) }),
   z.object({
@@ -72,8 +72,8 @@ export const backupEntrySchema = z.discriminatedUnion('is', [
     pieces: z.array(hash),
   }),
 ]);
-export type BackupEntry = z.output<typeof backupEntrySchema>;
-export type BackupFileEntry = Extract<BackupEntry, { is: 'file' }>;
+export type BackupFileSystemEntry = z.output<typeof backupFileSystemEntrySchema>;
+export type BackupFileEntry = Extract<BackupFileSystemEntry, { is: 'file' }>;
 
 /** A relative path that cannot escape the restore folder, even in a tampered backup. */
 export const safeRelativePathSchema = z

@@ -10,10 +10,10 @@ import {
   type Row,
 } from './rows.js';
 import {
-  type BackupEntry,
+  type BackupFileSystemEntry,
   type BackupSnapshotTable,
   backupBlobSizeSchema,
-  backupEntrySchema,
+  backupFileSystemEntrySchema,
   blake3Hex,
   blobIdSchema,
   safeRelativePathSchema,
@@ -101,20 +101,23 @@ async function* pairsOf<T>(
 
 const blobRow = z.tuple([blobIdSchema, backupBlobSizeSchema]);
 const lackingRow = z.tuple([blobIdSchema, z.string()]);
-const fileRow = z.tuple([safeRelativePathSchema, backupEntrySchema]);
+const fileRow = z.tuple([safeRelativePathSchema, backupFileSystemEntrySchema]);
 
 export async function* readSnapshotBlobRefs(target: BackupTarget, table: Pieces): AsyncGenerator<BlobRef> {
   for await (const [blob, size] of pairsOf(target, table, BACKUP_TABLE_LABELS.blobs, blobRow)) yield { blob, size };
 }
 
 /** Reads the blobs that a backup could not copy, as a map from blob id to reason. */
-export async function readUncopiedBlobs(target: BackupTarget, table: Pieces): Promise<Map<string, string>> {
+export async function readBlobsMissingFromBackup(target: BackupTarget, table: Pieces): Promise<Map<string, string>> {
   const lacking = new Map<string, string>();
   for await (const pair of pairsOf(target, table, BACKUP_TABLE_LABELS.lacking, lackingRow)) lacking.set(...pair);
   return lacking;
 }
 
 /** Yields a snapshot's file entries, with each folder before its contents. */
-export function readSnapshotFileEntries(target: BackupTarget, table: Pieces): AsyncGenerator<[string, BackupEntry]> {
+export function readSnapshotFileEntries(
+  target: BackupTarget,
+  table: Pieces,
+): AsyncGenerator<[string, BackupFileSystemEntry]> {
   return pairsOf(target, table, BACKUP_TABLE_LABELS.files, fileRow);
 }

@@ -6,13 +6,13 @@
 import { lstat, readFile, realpath, stat } from 'node:fs/promises';
 import { basename, dirname, join, resolve, sep } from 'node:path';
 import type { BlobRef } from '../../blobs/blob.js';
-import { getContentRowBlobId, parseBlobRecordRow } from '../../blobs/blob-index.js';
+import { getSmallBlobIdFromDbKey, parseBlobRecordRow } from '../../blobs/blob-index.js';
 import type { ObjectStorageClient } from '../../blobs/bucket-storage.js';
 import { listBlobFolders } from '../../blobs/shared-folder.js';
 import { DataFolder } from '../../runtime/data-folder.js';
 import { describeError, isDomainError } from '../../runtime/errors.js';
 import { packageVersion } from '../../runtime/package.js';
-import { isRollbackInProgress } from '../../runtime/store/migrations/rollback-copy.js';
+import { isMigrationRollbackInProgress } from '../../runtime/store/migrations/rollback-copy.js';
 import {
   LEVELDB_FOLDER_NAME,
   readDatabaseFormatVersion,
@@ -46,7 +46,12 @@ import {
 } from './snapshot.js';
 import { type BackupSource, readInRanges } from './source.js';
 import { createOfflineBackupSource } from './stopped-source.js';
-import { BackupTableWriter, readSnapshotBlobRefs, readSnapshotFileEntries, readUncopiedBlobs } from './tables.js';
+import {
+  BackupTableWriter,
+  readBlobsMissingFromBackup,
+  readSnapshotBlobRefs,
+  readSnapshotFileEntries,
+} from './tables.js';
 import { BackupTarget, formatTruncatedNameList, toBackupTargetError, tryParseJsonBytes } from './target.js';
 
 /** Maximum number of folder walks after the snapshot point. A file that keeps changing is saved as last read. */
@@ -137,7 +142,7 @@ async function withSource(deps: BackupDeps, target: BackupTarget, options: Backu
   if (running !== undefined && running.control === undefined) {
     throw backupErrors('starting', { folder: folder.path, pid: running.pid });
   }
-  if (isRollbackInProgress(folder)) throw backupErrors('half-a-store', { folder: folder.path });
+  if (isMigrationRollbackInProgress(folder)) throw backupErrors('half-a-store', { folder: folder.path });
   // Throws for a store of a newer format, in which this version might miss references to files.
   readFormatVersions(folder);
   const source = running
@@ -225,7 +230,11 @@ class Backup {
     try {
       const { tables } = await target.snapshot(id);
       for await (const pair of readSnapshotFileEntries(target, tables.files)) entries.set(...pair);
-      return { entries, lacking: await readUncopiedBlobs(target, tables.lacking), storeBytes: tables.store.bytes };
+      return {
+        entries,
+        lacking: await readBlobsMissingFromBackup(target, tables.lacking),
+        storeBytes: tables.store.bytes,
+      };
     } catch (error) {
       if (!isDomainError(error, 'backup/damaged')) throw error;
       return { entries, lacking: new Map<string, string>(), storeBytes: 0 };
@@ -312,7 +321,7 @@ class Backup {
         for (const row of rows) {
           const place = splitStoreRowKey(row);
           // Leave out rows that hold a small blob's content: the blob is backed up as a file, like any other.
-          const small = this.options.skipBucket ? undefined : getContentRowBlobId(place);
+          const small = this.options.skipBucket ? undefined : getSmallBlobIdFromDbKey(place);
           if (small === undefined) await store.add(row);
           else if (!source.isRunning) this.unsynced.set(small, new Uint8Array(row[1]));
           // List damaged blobs too: the backup target may have the last good copy, which pruning must keep.

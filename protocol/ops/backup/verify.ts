@@ -12,7 +12,7 @@ import {
   StreamingBlobHasher,
 } from './copying.js';
 import { withTaskPool } from './pool.js';
-import { type ReferencedBackupFile, ReferencedBackupFiles } from './referenced-files.js';
+import { type BackupFileInUse, BackupFilesInUse } from './referenced-files.js';
 import type { BackupSnapshot, FileCountAndSize } from './snapshot.js';
 import type { BackupTarget } from './target.js';
 
@@ -53,7 +53,7 @@ export async function verifyBackups(
 ): Promise<BackupVerifyResult> {
   const damage: BackupVerifyResult['damage'] = [];
   const snapshots: BackupSnapshot[] = [];
-  const referenced = new ReferencedBackupFiles(target, deps.signal);
+  const referenced = new BackupFilesInUse(target, deps.signal);
   const unlisted = new Map<number, string>();
   for (const listed of await listSnapshots(target, ids)) {
     if (listed.damage !== undefined) {
@@ -68,7 +68,7 @@ export async function verifyBackups(
   const checked: FileCountAndSize = { files: referenced.all.size, bytes: 0 };
   for (const { size } of referenced.all.values()) checked.bytes += size;
   const onBytes = createProgressCounter(deps, 'verifying', checked.bytes);
-  const bad = new Map<string, ReferencedBackupFile>();
+  const bad = new Map<string, BackupFileInUse>();
   await withTaskPool(deps.signal, async (begin) => {
     for (const [name, need] of referenced.all) {
       await begin(() =>
@@ -97,10 +97,10 @@ async function needsOneOf(
   deps: BackupDeps,
   target: BackupTarget,
   snapshot: BackupSnapshot,
-  bad: ReadonlyMap<string, ReferencedBackupFile>,
+  bad: ReadonlyMap<string, BackupFileInUse>,
 ) {
   if (bad.size === 0) return false;
-  const own = new ReferencedBackupFiles(target, deps.signal);
+  const own = new BackupFilesInUse(target, deps.signal);
   await own.add(snapshot);
   return [...bad.keys()].some((name) => own.all.has(name));
 }
@@ -109,7 +109,7 @@ async function checkFile(
   { signal }: BackupDeps,
   target: BackupTarget,
   name: string,
-  { area, size, what }: ReferencedBackupFile,
+  { area, size, what }: BackupFileInUse,
   onBytes: (bytes: number) => void,
 ): Promise<void> {
   if (area === 'pieces') {

@@ -6,13 +6,13 @@ import type { Clock } from '../../runtime/clock.js';
 import type { Metrics } from './metrics.js';
 
 /** Records one HTTP request in the metrics. `route` is a registered route pattern or one of a few fixed names. */
-export type HttpRequestRecorder = (route: string, method: string, response: ServerResponse) => void;
+export type HttpRequestMetricsRecorder = (route: string, method: string, response: ServerResponse) => void;
 
 const METHODS = new Set(['GET', 'HEAD', 'POST', 'PUT', 'PATCH', 'DELETE', 'OPTIONS']);
 /** Latency buckets in seconds. There are few, because every route has a series per bucket. */
 const BUCKETS = [0.005, 0.025, 0.1, 0.25, 1, 2.5, 10, 60];
 
-export function registerHttpMetrics(metrics: Metrics, clock: Pick<Clock, 'monotonic'>): HttpRequestRecorder {
+export function registerHttpMetrics(metrics: Metrics, clock: Pick<Clock, 'monotonic'>): HttpRequestMetricsRecorder {
   const requests = metrics.counter(
     'galaxy_http_requests_total',
     'Completed HTTP requests. The status is 2xx to 5xx, or "aborted" if the client disconnected before the response began.',

@@ -16,7 +16,7 @@ import type { Logger } from '../../runtime/logging/logger.js';
 import { splitHostPort } from '../../runtime/p2p/listen.js';
 import { getMetricsDenialReason, type MetricsOrMainHttpPort } from './access.js';
 import { healthAndMetricsEndpointErrors } from './errors.js';
-import { type HttpRequestRecorder, registerHttpMetrics } from './http-metrics.js';
+import { type HttpRequestMetricsRecorder, registerHttpMetrics } from './http-metrics.js';
 import { EventLoopMonitor } from './loop-watch.js';
 import type { Metrics } from './metrics.js';
 import { MetricsHttpServer, type MetricsServerHttpResponse } from './monitor-port.js';
@@ -24,12 +24,12 @@ import type { EventLoopMonitorOptions, MetricsOptions } from './options.js';
 import { registerProcessMetrics } from './process-metrics.js';
 import {
   decideReadiness,
-  NOT_READY_MESSAGES,
   type NodeReadinessInputs,
+  SERVER_NOT_READY_MESSAGES,
   type ServerLifecyclePhase,
   type ServerReadiness,
 } from './readiness.js';
-import { StoreWriteMonitor, type WatchedStore } from './store-watch.js';
+import { DatabaseWriteHealthMonitor, type WriteMonitoredDatabase } from './store-watch.js';
 
 export const MONITOR_PATHS: readonly string[] = ['/healthz', '/readyz', '/metrics'];
 
@@ -54,7 +54,7 @@ export class HealthAndMetricsService implements LifecycleService {
    */
   readonly metrics: Metrics | undefined;
   /** Records an HTTP request in the metrics. Undefined if metrics are disabled. */
-  readonly countRequest: HttpRequestRecorder | undefined;
+  readonly countRequest: HttpRequestMetricsRecorder | undefined;
   /** The event loop monitor. It is inactive during startup and shutdown, when blocking delays no users. */
   readonly loop: EventLoopMonitor;
   /** A service that marks the program as running. The composition root adds it after the services that serve users. */
@@ -71,7 +71,7 @@ export class HealthAndMetricsService implements LifecycleService {
   private phase: ServerLifecyclePhase = 'starting';
   private getNodeState: (() => NodeReadinessInputs) | undefined;
   private readonly background: BackgroundTasks;
-  private readonly store: StoreWriteMonitor;
+  private readonly store: DatabaseWriteHealthMonitor;
   private readonly port: MetricsHttpServer | undefined;
   private readonly timeLoop: (() => Cancel) | undefined;
   private stopTiming: Cancel | undefined;
@@ -102,7 +102,7 @@ export class HealthAndMetricsService implements LifecycleService {
     this.timeLoop = metrics && registerProcessMetrics(metrics, program, clock);
     this.loop = new EventLoopMonitor({ clock, log, open: deps.eventLoop, metrics }, options);
     this.countRequest = metrics && registerHttpMetrics(metrics, clock);
-    this.store = new StoreWriteMonitor({ clock, background: this.background, metrics });
+    this.store = new DatabaseWriteHealthMonitor({ clock, background: this.background, metrics });
     // Read metrics only once running: a service that has not loaded its state would report false zeros.
     this.metrics = metrics?.when(() => this.phase === 'running');
   }
@@ -132,7 +132,7 @@ export class HealthAndMetricsService implements LifecycleService {
     await this.background.stop();
   }
 
-  watchStore(store: WatchedStore, folder: string): void {
+  watchStore(store: WriteMonitoredDatabase, folder: string): void {
     this.store.watch(store, folder);
   }
 
@@ -181,7 +181,7 @@ export class HealthAndMetricsService implements LifecycleService {
     const now = metrics.once(() => this.readiness());
     metrics.gauge('galaxy_ready', '1 while /readyz returns 200.', () => Number(now().ready));
     metrics.gauges('galaxy_not_ready', '1 for each reason that /readyz gives, and 0 for the others.', ['reason'], () =>
-      Object.keys(NOT_READY_MESSAGES).map((reason) => [
+      Object.keys(SERVER_NOT_READY_MESSAGES).map((reason) => [
         [reason],
         Number(now().reasons.some(({ code }) => code === reason)),
       ]),

@@ -6,7 +6,7 @@
  * not make every node unready.
  */
 
-export const NOT_READY_MESSAGES = {
+export const SERVER_NOT_READY_MESSAGES = {
   starting: 'The server is starting. Requests wait until it is ready.',
   stopping: 'The server is stopping.',
   standby: 'This coordinator is the standby. The active coordinator serves the network.',
@@ -19,12 +19,12 @@ export const NOT_READY_MESSAGES = {
   'store-stalled': 'A write to the store has been stalled for 30 s. Check the disk.',
 } as const;
 
-export type ServerNotReadyReason = keyof typeof NOT_READY_MESSAGES;
+export type ServerNotReadyReason = keyof typeof SERVER_NOT_READY_MESSAGES;
 export type ServerLifecyclePhase = 'starting' | 'running' | 'stopping';
 
-export const STORE_STALL_THRESHOLD_MS = 30_000;
+export const DATABASE_WRITE_STALL_THRESHOLD_MS = 30_000;
 
-export interface StoreWriteHealth {
+export interface DatabaseWriteHealth {
   /** The result of the last write to the store. */
   lastWrite: 'saved' | 'no-space' | 'failed';
   /** How long the current write has been in progress, or 0 if there is none. */
@@ -46,7 +46,7 @@ export interface ServerReadiness {
 
 export function decideReadiness(
   phase: ServerLifecyclePhase,
-  store: StoreWriteHealth,
+  store: DatabaseWriteHealth,
   node?: NodeReadinessInputs,
   isStandby = false,
 ): ServerReadiness {
@@ -60,8 +60,11 @@ export function decideReadiness(
     'disk-full': node?.roomBytes === 0 || store.lastWrite === 'no-space',
     'disk-unreadable': node !== undefined && node.roomBytes === undefined,
     'store-not-writable': store.lastWrite !== 'saved',
-    'store-stalled': store.writingMs >= STORE_STALL_THRESHOLD_MS,
+    'store-stalled': store.writingMs >= DATABASE_WRITE_STALL_THRESHOLD_MS,
   };
-  const codes = (Object.keys(NOT_READY_MESSAGES) as ServerNotReadyReason[]).filter((code) => holds[code]);
-  return { ready: codes.length === 0, reasons: codes.map((code) => ({ code, message: NOT_READY_MESSAGES[code] })) };
+  const codes = (Object.keys(SERVER_NOT_READY_MESSAGES) as ServerNotReadyReason[]).filter((code) => holds[code]);
+  return {
+    ready: codes.length === 0,
+    reasons: codes.map((code) => ({ code, message: SERVER_NOT_READY_MESSAGES[code] })),
+  };
 }

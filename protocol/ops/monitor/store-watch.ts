@@ -9,17 +9,17 @@ import { isDomainError } from '../../runtime/errors.js';
 import type { BackgroundTasks } from '../../runtime/lifecycle.js';
 import type { KeyValueStore } from '../../runtime/store/store.js';
 import type { Metrics } from './metrics.js';
-import type { StoreWriteHealth } from './readiness.js';
+import type { DatabaseWriteHealth } from './readiness.js';
 
-export type WatchedStore = Pick<KeyValueStore, 'commit' | 'onBatch'>;
+export type WriteMonitoredDatabase = Pick<KeyValueStore, 'commit' | 'onBatch'>;
 
 const PROBE_INTERVAL_MS = 5000;
 const SIZE_EVERY_MS = 60_000;
 const BUCKETS = [0.0005, 0.002, 0.01, 0.025, 0.1, 0.25, 1, 5];
 
-export class StoreWriteMonitor {
-  private store: WatchedStore | undefined;
-  private lastWrite: StoreWriteHealth['lastWrite'] = 'saved';
+export class DatabaseWriteHealthMonitor {
+  private store: WriteMonitoredDatabase | undefined;
+  private lastWrite: DatabaseWriteHealth['lastWrite'] = 'saved';
   private begunAt: number | undefined;
   private endedAt = 0;
   private commits = 0;
@@ -40,7 +40,7 @@ export class StoreWriteMonitor {
     );
   }
 
-  watch(store: WatchedStore, folder: string): void {
+  watch(store: WriteMonitoredDatabase, folder: string): void {
     const { clock, background, metrics } = this.deps;
     this.store = store;
     store.onBatch?.((batch) => {
@@ -71,7 +71,7 @@ export class StoreWriteMonitor {
   }
 
   /** Returns the result of the last write and the duration of the current one. */
-  facts(): StoreWriteHealth {
+  facts(): DatabaseWriteHealth {
     const { begunAt, lastWrite } = this;
     return { lastWrite, writingMs: begunAt === undefined ? 0 : this.deps.clock.monotonic() - begunAt };
   }

@@ -11,9 +11,9 @@ import { type Random, randomHex } from '../../runtime/random.js';
 import type { KeyValueStore } from '../../runtime/store/store.js';
 import { UsageCollectorCheckpoints } from './checkpoints.js';
 import { readUsageStatsFolderState, type UsageStatsFolderState, type UsageStatsFolderWriter } from './files.js';
-import { type AccountLogToUsageRowsDeps, findAccountsWithUnreadEntries, readNextUsageRows } from './log-reader.js';
+import { type AccountLogToUsageRowsDeps, findAccountsWithUncollectedUsage, readNextUsageRows } from './log-reader.js';
 import type { StoredAccountLogReader } from './stored-log.js';
-import { firstDayOfRecentPeriod, USAGE_FILE_FORMAT_VERSION, type UsageRowChange } from './tables.js';
+import { firstDayOfRecentPeriod, USAGE_FILE_FORMAT_VERSION, type UsageStatisticsRowUpsert } from './tables.js';
 
 const BATCH_ROWS_MAX = 10_000;
 const ACCOUNTS_PAGE = 500;
@@ -26,7 +26,7 @@ const WORK_MS = 250;
 /** Checkpoint key for the number of the last batch. All other keys start with an account id. */
 const LAST_BATCH = 'batch';
 
-export interface AccountLogUsageCollectorDeps extends Pick<AccountLogToUsageRowsDeps, 'nameOf' | 'self'> {
+export interface UsageStatisticsCollectorDeps extends Pick<AccountLogToUsageRowsDeps, 'nameOf' | 'self'> {
   files: UsageStatsFolderWriter;
   log: StoredAccountLogReader;
   store: Pick<KeyValueStore, 'get' | 'commit'>;
@@ -40,7 +40,7 @@ export interface AccountLogUsageCollectorDeps extends Pick<AccountLogToUsageRows
   logger: Logger;
 }
 
-export class AccountLogUsageCollector {
+export class UsageStatisticsCollector {
   private readonly changed = new Set<string>();
   /** Cursor of the full scan: the last account id scanned. Undefined if no scan is in progress. */
   private scanned: string | undefined = '';
@@ -49,7 +49,7 @@ export class AccountLogUsageCollector {
   hasGaps = false;
 
   constructor(
-    private readonly deps: AccountLogUsageCollectorDeps,
+    private readonly deps: UsageStatisticsCollectorDeps,
     private readonly options: { keepDays: number | null },
   ) {}
 
@@ -81,7 +81,7 @@ export class AccountLogUsageCollector {
     const { generation, isFilled } = await this.prepareFolder(key);
     const from = firstDayOfRecentPeriod(clock.now(), this.options.keepDays);
     const notes = new UsageCollectorCheckpoints(store);
-    const rows = new Map<string, UsageRowChange>();
+    const rows = new Map<string, UsageStatisticsRowUpsert>();
     const hasCapacity = () => !signal.aborted && Math.max(rows.size, notes.size) < BATCH_ROWS_MAX;
     let restedAt = clock.monotonic();
     const queue = [...this.changed];
@@ -118,7 +118,7 @@ export class AccountLogUsageCollector {
     const after = this.scanned ?? '';
     const page = await log.accounts(after, ACCOUNTS_PAGE);
     // On error, process the whole page; the faulty account is reported when it is read individually.
-    const unread = await findAccountsWithUnreadEntries({ log, notes, generation }, page).catch(() => page);
+    const unread = await findAccountsWithUncollectedUsage({ log, notes, generation }, page).catch(() => page);
     // If `changed` is full, a concurrent change may have been dropped, so process the whole page.
     const due = this.changed.size < CHANGED_MAX ? unread : page;
     // Advance the cursor unless an overflow of `changed` has reset it meanwhile.

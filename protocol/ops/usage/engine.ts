@@ -17,13 +17,17 @@ import type {
 import { usageStatisticsErrors } from './errors.js';
 import type { UsageQueryResultTable } from './report.js';
 
-export interface UsageQueryLimits {
+export interface UsageStatisticsQueryLimits {
   timeMs: number;
   memoryMb: number;
   rowsMax: number;
 }
 
-export const USAGE_QUERY_LIMITS: UsageQueryLimits = { timeMs: 30_000, memoryMb: 1024, rowsMax: 10_000 };
+export const USAGE_STATISTICS_QUERY_LIMITS: UsageStatisticsQueryLimits = {
+  timeMs: 30_000,
+  memoryMb: 1024,
+  rowsMax: 10_000,
+};
 const MERGE_LIMITS = { timeMs: 3_600_000, memoryMb: 1024 };
 const THREADS_MAX = 4;
 const STDERR_CHARS_MAX = 4096;
@@ -34,7 +38,7 @@ const STDERR_CHARS_MAX = 4096;
  */
 export type DuckDbRunner = (request: DuckDbRequest, timeMs: number, signal?: AbortSignal) => Promise<DuckDbResponse>;
 
-export class UsageQueryEngine {
+export class UsageStatisticsQueryEngine {
   constructor(private readonly run: DuckDbRunner) {}
 
   /**
@@ -43,7 +47,7 @@ export class UsageQueryEngine {
    */
   query(
     work: Omit<UsageStatsQueryTask, 'rowsMax'>,
-    limits: UsageQueryLimits,
+    limits: UsageStatisticsQueryLimits,
     signal?: AbortSignal,
   ): Promise<UsageQueryResultTable> {
     const { timeMs, memoryMb, rowsMax } = limits;

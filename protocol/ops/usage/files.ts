@@ -6,7 +6,7 @@ import { gzip } from 'node:zlib';
 import { z } from 'zod';
 import { createFoldersDurably, fsyncPath } from '../../runtime/folders.js';
 import { Semaphore } from '../../runtime/waiting/semaphore.js';
-import type { UsageQueryEngine } from './engine.js';
+import type { UsageStatisticsQueryEngine } from './engine.js';
 import type { MergedUsageStatsFile } from './engine-messages.js';
 import {
   fallbackIfFileMissing,
@@ -14,18 +14,18 @@ import {
   listUsageBatches,
   periodEndsBefore,
   takeBatchesWithinLimit,
-  USAGE_BATCH_FOLDER,
-  USAGE_STAGING_FOLDER,
-  USAGE_STATE_FILE,
+  USAGE_STATS_BATCH_FOLDER,
+  USAGE_STATS_STAGING_FOLDER,
+  USAGE_STATS_STATE_FILE,
   type UsageBatchFile,
   type UsageRetentionWindow,
   usageBatchFileName,
   usagePeriodFilePath,
 } from './layout.js';
-import { USAGE_TABLE_NAMES, type UsageRowChange } from './tables.js';
+import { USAGE_TABLE_NAMES, type UsageStatisticsRowUpsert } from './tables.js';
 
 /** Maximum amount of batches in one merge, about 700,000 rows. */
-export const USAGE_MERGE_BATCH_LIMITS = { count: 1000, bytes: 48 * 2 ** 20 };
+export const USAGE_STATS_MERGE_LIMITS = { count: 1000, bytes: 48 * 2 ** 20 };
 
 const stateFile = z.object({
   format: z.number(),
@@ -46,7 +46,7 @@ export type UsageStatsFolderState = z.output<typeof stateFile>;
  * ignored.
  */
 export async function readUsageStatsFolderState(folder: string): Promise<UsageStatsFolderState | undefined> {
-  const text = await readFile(join(folder, USAGE_STATE_FILE), 'utf8').catch(fallbackIfFileMissing(''));
+  const text = await readFile(join(folder, USAGE_STATS_STATE_FILE), 'utf8').catch(fallbackIfFileMissing(''));
   try {
     return stateFile.parse(JSON.parse(text));
   } catch {
@@ -63,7 +63,7 @@ export class UsageStatsFolderWriter {
   private readonly saving = new Semaphore(1);
 
   constructor(
-    private readonly deps: { engine: Pick<UsageQueryEngine, 'merge'> },
+    private readonly deps: { engine: Pick<UsageStatisticsQueryEngine, 'merge'> },
     readonly folder: string,
   ) {}
 
@@ -82,7 +82,7 @@ export class UsageStatsFolderWriter {
       const merged = state?.merged ?? 0;
       const all = await listUsageBatches(this.folder);
       for (const { number, path } of all) if (number <= merged) await rm(path, { force: true });
-      await rm(join(this.folder, USAGE_STAGING_FOLDER), { recursive: true, force: true });
+      await rm(join(this.folder, USAGE_STATS_STAGING_FOLDER), { recursive: true, force: true });
       this.batches = all.filter(({ number }) => number > merged);
       this.current = this.batches.every(({ number }, index) => number === merged + index + 1) ? state : undefined;
     });
@@ -94,11 +94,16 @@ export class UsageStatsFolderWriter {
       this.current = undefined;
       this.batches = [];
       await createFoldersDurably(this.folder, 0o700);
-      for (const name of [USAGE_STATE_FILE, USAGE_BATCH_FOLDER, USAGE_STAGING_FOLDER, ...USAGE_TABLE_NAMES]) {
+      for (const name of [
+        USAGE_STATS_STATE_FILE,
+        USAGE_STATS_BATCH_FOLDER,
+        USAGE_STATS_STAGING_FOLDER,
+        ...USAGE_TABLE_NAMES,
+      ]) {
         await rm(join(this.folder, name), { recursive: true, force: true });
-        if (name === USAGE_STATE_FILE) await fsyncPath(this.folder);
+        if (name === USAGE_STATS_STATE_FILE) await fsyncPath(this.folder);
       }
-      await this.write(USAGE_STATE_FILE, JSON.stringify(state));
+      await this.write(USAGE_STATS_STATE_FILE, JSON.stringify(state));
       this.current = state;
     });
   }
@@ -107,17 +112,17 @@ export class UsageStatsFolderWriter {
     return this.saving.run(async () => {
       if (this.current === undefined) return;
       const state = { ...this.current, ...change };
-      await this.write(USAGE_STATE_FILE, JSON.stringify(state));
+      await this.write(USAGE_STATS_STATE_FILE, JSON.stringify(state));
       this.current = state;
     });
   }
 
   /** Durably writes a batch of changes, which must have distinct ids. */
-  async add(changes: Iterable<UsageRowChange>, nowMs: number): Promise<void> {
+  async add(changes: Iterable<UsageStatisticsRowUpsert>, nowMs: number): Promise<void> {
     const number = this.lastBatch + 1;
     const lines = Array.from(changes, (change) => `${JSON.stringify({ ...change, batch: number })}\n`);
     const bytes = await promisify(gzip)(lines.join(''), { level: 3 });
-    const name = join(USAGE_BATCH_FOLDER, usageBatchFileName(number));
+    const name = join(USAGE_STATS_BATCH_FOLDER, usageBatchFileName(number));
     await this.write(name, bytes);
     this.batches.push({ number, path: join(this.folder, name), bytes: bytes.length, writtenAt: nowMs });
   }
@@ -126,12 +131,12 @@ export class UsageStatsFolderWriter {
   merge(horizon: UsageRetentionWindow, signal: AbortSignal): Promise<void> {
     return this.filesLock.run(async () => {
       const { folder } = this;
-      const batches = takeBatchesWithinLimit(this.batches, USAGE_MERGE_BATCH_LIMITS);
+      const batches = takeBatchesWithinLimit(this.batches, USAGE_STATS_MERGE_LIMITS);
       const last = batches.at(-1);
       if (last === undefined) return;
-      await createFoldersDurably(join(folder, USAGE_STAGING_FOLDER), 0o700);
+      await createFoldersDurably(join(folder, USAGE_STATS_STAGING_FOLDER), 0o700);
       // Give DuckDB its own staging folder, so that an orphaned process cannot interfere with a later merge.
-      const work = await mkdtemp(join(folder, USAGE_STAGING_FOLDER, 'merge-'));
+      const work = await mkdtemp(join(folder, USAGE_STATS_STAGING_FOLDER, 'merge-'));
       try {
         const paths = batches.map(({ path }) => path);
         const merged = await this.deps.engine.merge({ folder, work, batches: paths, ...horizon }, signal);
@@ -179,7 +184,11 @@ export class UsageStatsFolderWriter {
 
   private async write(name: string, content: string | Uint8Array): Promise<void> {
     const target = join(this.folder, name);
-    const temporary = join(this.folder, USAGE_STAGING_FOLDER, name === USAGE_STATE_FILE ? 'state' : 'batch');
+    const temporary = join(
+      this.folder,
+      USAGE_STATS_STAGING_FOLDER,
+      name === USAGE_STATS_STATE_FILE ? 'state' : 'batch',
+    );
     for (const path of [temporary, target]) await createFoldersDurably(dirname(path), 0o700);
     await writeFile(temporary, content, { mode: 0o600 });
     await fsyncPath(temporary);

@@ -12,10 +12,10 @@ import { readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { firstDayOfRecentPeriod, type UsageTableName } from './tables.js';
 
-export const USAGE_FOLDER = 'usage';
-export const USAGE_BATCH_FOLDER = 'new';
-export const USAGE_STAGING_FOLDER = 'work';
-export const USAGE_STATE_FILE = 'state.json';
+export const USAGE_STATS_FOLDER = 'usage';
+export const USAGE_STATS_BATCH_FOLDER = 'new';
+export const USAGE_STATS_STAGING_FOLDER = 'work';
+export const USAGE_STATS_STATE_FILE = 'state.json';
 
 const FEW_DAYS = 100;
 /** Days to wait before combining a month's files, by which time most of its jobs have finished. */
@@ -81,9 +81,9 @@ export function getUsageRetentionWindow(nowMs: number, keepDays: number | null):
 /** Lists the batch files, oldest first. */
 export async function listUsageBatches(folder: string): Promise<UsageBatchFile[]> {
   const batches: UsageBatchFile[] = [];
-  for (const name of await namesIn(join(folder, USAGE_BATCH_FOLDER))) {
+  for (const name of await namesIn(join(folder, USAGE_STATS_BATCH_FOLDER))) {
     if (!/^\d{12}\.ndjson\.gz$/.test(name)) continue;
-    const path = join(folder, USAGE_BATCH_FOLDER, name);
+    const path = join(folder, USAGE_STATS_BATCH_FOLDER, name);
     const found = await stat(path).catch(fallbackIfFileMissing(undefined));
     if (found) batches.push({ number: Number(name.slice(0, 12)), path, bytes: found.size, writtenAt: found.mtimeMs });
   }

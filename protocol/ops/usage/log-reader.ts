@@ -16,11 +16,11 @@ import {
   toInvocationUsageRow,
   toJobUsageRow,
   toStorageUsageRow,
-  type UsageLifecycleEvent,
+  type UsageStatsCreateOrPurgeEvent,
 } from './rows.js';
 import { type AccountRecordWithLastWrite, hybridTimeToMs, type StoredAccountLogReader } from './stored-log.js';
-import type { UsageRowChange, UsageTableName } from './tables.js';
-import { computeWorkflowStepJobId, countSubworkflowSteps, TRACKED_WORKFLOW_JOBS_MAX } from './workflow-steps.js';
+import type { UsageStatisticsRowUpsert, UsageTableName } from './tables.js';
+import { computeWorkflowStepJobId, countSubworkflowSteps, WORKFLOW_STEPS_OR_STEP_JOBS_MAX } from './workflow-steps.js';
 
 const ENTRIES_MAX = 200;
 const WAITING_MAX = 2000;
@@ -62,7 +62,7 @@ interface Purge {
 export async function readNextUsageRows(
   deps: AccountLogToUsageRowsDeps,
   account: string,
-): Promise<{ changes: UsageRowChange[]; isDone: boolean }> {
+): Promise<{ changes: UsageStatisticsRowUpsert[]; isDone: boolean }> {
   const { log, notes, generation, self } = deps;
   const ends = await log.ends(account);
   let cursor = (await notes.find<Cursor>(generation, account)) ?? { read: {}, waiting: [], isPurged: false };
@@ -93,7 +93,7 @@ export async function readNextUsageRows(
 }
 
 /** Returns the accounts in `page` that have unread log entries. */
-export async function findAccountsWithUnreadEntries(
+export async function findAccountsWithUncollectedUsage(
   { log, notes, generation }: Pick<AccountLogToUsageRowsDeps, 'log' | 'notes' | 'generation'>,
   page: readonly string[],
 ): Promise<string[]> {
@@ -110,7 +110,7 @@ export async function findAccountsWithUnreadEntries(
 class RowBuilder {
   private readonly tasks = new Map<Task, Set<string>>(TASKS.map((task) => [task, new Set()]));
   private readonly records = new Map<string, Promise<unknown>>();
-  private readonly changes: UsageRowChange[] = [];
+  private readonly changes: UsageStatisticsRowUpsert[] = [];
   private readonly pass: string;
   private readonly user: string | null;
   private marks = 0;
@@ -127,7 +127,7 @@ class RowBuilder {
 
   /** Whether this step has reached its job limit. A few workflow entries can represent very many jobs. */
   get isFull(): boolean {
-    return this.marks >= TRACKED_WORKFLOW_JOBS_MAX;
+    return this.marks >= WORKFLOW_STEPS_OR_STEP_JOBS_MAX;
   }
 
   async see(entry: AccountLogEntry): Promise<void> {
@@ -149,14 +149,14 @@ class RowBuilder {
     } else if (type === 'invocation.advanced' || type === 'invocation.forked') {
       const { data } = logEntrySchemas[type].safeParse(payload);
       for (const [step, { jobs = 1 }] of Object.entries(data?.steps ?? {})) {
-        if ((jobs < 2 && type === 'invocation.advanced') || this.marks >= 2 * TRACKED_WORKFLOW_JOBS_MAX) continue;
+        if ((jobs < 2 && type === 'invocation.advanced') || this.marks >= 2 * WORKFLOW_STEPS_OR_STEP_JOBS_MAX) continue;
         this.add('step', `${id}/${step}`);
-        this.marks += Math.min(jobs, TRACKED_WORKFLOW_JOBS_MAX);
+        this.marks += Math.min(jobs, WORKFLOW_STEPS_OR_STEP_JOBS_MAX);
       }
     }
   }
 
-  async work(): Promise<UsageRowChange[]> {
+  async work(): Promise<UsageStatisticsRowUpsert[]> {
     for (const [task, subjects] of this.tasks) for (const subject of subjects) await this[task](subject);
     return this.changes;
   }
@@ -197,11 +197,11 @@ class RowBuilder {
     const [id = '', step = ''] = subject.split('/');
     const position = await this.findRoot(id, 'step', subject);
     if (position === undefined) return;
-    const jobs = Math.min(position.run.steps[step]?.jobs ?? 1, TRACKED_WORKFLOW_JOBS_MAX);
+    const jobs = Math.min(position.run.steps[step]?.jobs ?? 1, WORKFLOW_STEPS_OR_STEP_JOBS_MAX);
     for (let number = 1; number < jobs; number++)
       this.mark(computeWorkflowStepJobId(id, step, number), position.root.id);
     const fork = position.run.forks?.[step];
-    for (let number = 0; fork && number < Math.min(fork.jobs ?? 1, TRACKED_WORKFLOW_JOBS_MAX); number++)
+    for (let number = 0; fork && number < Math.min(fork.jobs ?? 1, WORKFLOW_STEPS_OR_STEP_JOBS_MAX); number++)
       this.mark(computeWorkflowStepJobId(fork.base, step, number), position.root.id);
   }
 
@@ -312,15 +312,15 @@ class RowBuilder {
   private async lifecycleEvents(
     kind: 'dataset' | 'account',
     found: AccountRecordWithLastWrite<typeof kind>,
-  ): Promise<[UsageLifecycleEvent, boolean][]> {
+  ): Promise<[UsageStatsCreateOrPurgeEvent, boolean][]> {
     const { id, purged } = found.record;
-    const of = (event: UsageLifecycleEvent['event'], at: number): UsageLifecycleEvent => ({
+    const of = (event: UsageStatsCreateOrPurgeEvent['event'], at: number): UsageStatsCreateOrPurgeEvent => ({
       id: this.pseudonymOf(`${kind} ${event}`, id),
       user: this.user,
       event,
       at,
     });
-    const life: [UsageLifecycleEvent, boolean][] = [[of('made', found.writtenAt), false]];
+    const life: [UsageStatsCreateOrPurgeEvent, boolean][] = [[of('made', found.writtenAt), false]];
     const purge = purged ? await this.noted<Purge>(`purged/${id}`) : undefined;
     if (purge) life.push([of('purged', purge.at), purge.isRepeated]);
     return life;
@@ -328,7 +328,7 @@ class RowBuilder {
 
   private put(
     table: UsageTableName,
-    row: Pick<UsageRowChange, 'id' | 'day'>,
+    row: Pick<UsageStatisticsRowUpsert, 'id' | 'day'>,
     { writer, isRepeated }: AccountRecordWithLastWrite<AccountRecordKind>,
     { gone = false, moved = false, isOwn = false },
   ): void {

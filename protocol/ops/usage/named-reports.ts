@@ -1,15 +1,15 @@
 /** The built-in usage reports, each with its description, SQL and chart. */
 import { usageStatisticsErrors } from './errors.js';
-import type { UsageReportInfo } from './report.js';
+import type { UsageReportDescription } from './report.js';
 import { firstDayOfRecentPeriod } from './tables.js';
 
-interface Report extends UsageReportInfo {
+interface Report extends UsageReportDescription {
   sql: string;
   /** Set if the report is a running total, which reads all days but shows only the requested ones. */
   isCumulative?: true;
 }
 
-type Unit = UsageReportInfo['plot']['unit'];
+type Unit = UsageReportDescription['plot']['unit'];
 const bars = (x: string, unit: Unit, ...y: string[]) => ({ kind: 'bars' as const, x, y, unit });
 const lines = (unit: Unit, ...y: string[]) => ({ kind: 'lines' as const, x: 'day', y, unit });
 
@@ -147,7 +147,7 @@ const REPORTS: Report[] = [
   },
 ];
 
-export function listUsageReports(): UsageReportInfo[] {
+export function listUsageReports(): UsageReportDescription[] {
   return REPORTS.map(({ name, title, about, plot }) => ({ name, title, about, plot }));
 }
 
@@ -158,7 +158,7 @@ export function listUsageReports(): UsageReportInfo[] {
 export function buildUsageReportQuery(
   name: string,
   { days, keepDays, nowMs }: { days: number | null; keepDays: number | null; nowMs: number },
-): { info: UsageReportInfo; sql: string; from: string } {
+): { info: UsageReportDescription; sql: string; from: string } {
   const report = REPORTS.find((one) => one.name === name);
   if (report === undefined) {
     throw usageStatisticsErrors('no-such-report', { name, names: REPORTS.map((one) => one.name).join(', ') });

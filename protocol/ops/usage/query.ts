@@ -1,6 +1,6 @@
 /** Queries the usage tables of a data folder. It only reads, so it works whether or not the program is running. */
 import { isDomainError } from '../../runtime/errors.js';
-import type { UsageQueryEngine, UsageQueryLimits } from './engine.js';
+import type { UsageStatisticsQueryEngine, UsageStatisticsQueryLimits } from './engine.js';
 import { usageStatisticsErrors } from './errors.js';
 import { readUsageStatsFolderState, type UsageStatsFolderState } from './files.js';
 import { listUsageBatches, takeBatchesWithinLimit } from './layout.js';
@@ -15,15 +15,15 @@ const ATTEMPTS_MAX = 3;
 /** A start date later than any record, which makes the tables appear empty. */
 const NEVER = '9999-01-01';
 
-export interface UsageQueryRequest {
+export interface UsageStatsQueryRequest {
   folder: string;
   sql: string;
   /** The first day to include, as YYYY-MM-DD. */
   from: string;
-  limits: UsageQueryLimits;
+  limits: UsageStatisticsQueryLimits;
 }
 
-export interface UsageQueryResult {
+export interface UsageStatsQueryResult {
   table: UsageQueryResultTable;
   /** The state of the usage folder. Undefined if it has no readable records, in which case the tables were empty. */
   state: UsageStatsFolderState | undefined;
@@ -33,13 +33,13 @@ export interface UsageQueryResult {
 
 /**
  * Runs an SQL query on the usage tables.
- * @throws The errors of `UsageQueryEngine.query`.
+ * @throws The errors of `UsageStatisticsQueryEngine.query`.
  */
-export async function queryUsageTables(
-  engine: Pick<UsageQueryEngine, 'query'>,
-  request: UsageQueryRequest,
+export async function queryUsageStatsTables(
+  engine: Pick<UsageStatisticsQueryEngine, 'query'>,
+  request: UsageStatsQueryRequest,
   signal?: AbortSignal,
-): Promise<UsageQueryResult> {
+): Promise<UsageStatsQueryResult> {
   const { folder, sql, from, limits } = request;
   for (let attempt = 1; ; attempt++) {
     const { state, batches } = await readPendingBatches(folder);

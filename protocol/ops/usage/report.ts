@@ -9,7 +9,7 @@ export interface UsageQueryResultTable {
   isCut: boolean;
 }
 
-export interface UsageReportInfo {
+export interface UsageReportDescription {
   name: string;
   title: string;
   /** One sentence that states the question that the report answers. */
@@ -22,7 +22,7 @@ export interface UsageReportInfo {
 }
 
 export interface UsageReportRunner {
-  list(): UsageReportInfo[];
+  list(): UsageReportDescription[];
   /** Runs a report over the last `days` days, or over all data if null. */
   run(name: string, days: number | null): Promise<UsageQueryResultTable>;
 }

@@ -32,12 +32,12 @@ export function derivePseudonym(key: Uint8Array, kind: string, id: string): stri
     .slice(0, kind === 'user' ? 12 : 20);
 }
 
-export interface UsageRowIdentity {
+export interface UsageStatsRowAndUserIds {
   id: string;
   user: string | null;
 }
 
-export interface JobUsageContext extends UsageRowIdentity {
+export interface JobUsageContext extends UsageStatsRowAndUserIds {
   nameOf(peer: string): string | undefined;
   bytesIn: number | null;
   /** Total size of the job's discovered outputs. */
@@ -112,19 +112,19 @@ export function classifyJobFailure(
   return outcome.startedAt === null && attempts === 0 ? 'not_started' : 'other';
 }
 
-export interface UsageLifecycleEvent extends UsageRowIdentity {
+export interface UsageStatsCreateOrPurgeEvent extends UsageStatsRowAndUserIds {
   event: 'made' | 'purged';
   at: number;
 }
 
-function eventColumns({ id, user, event, at }: UsageLifecycleEvent) {
+function eventColumns({ id, user, event, at }: UsageStatsCreateOrPurgeEvent) {
   return { id, day: toUtcDateString(clampTime(at)), user_id: user, event, happened_at: clampTime(at) };
 }
 
 export function toStorageUsageRow(
   content: DatasetContent,
   isCopy: boolean,
-  event: UsageLifecycleEvent,
+  event: UsageStatsCreateOrPurgeEvent,
 ): UsageRow<'storage'> {
   return {
     ...eventColumns(event),
@@ -136,14 +136,14 @@ export function toStorageUsageRow(
 
 export function toAccountUsageRow(
   { email }: Pick<AccountRecord, 'email'>,
-  event: UsageLifecycleEvent,
+  event: UsageStatsCreateOrPurgeEvent,
 ): UsageRow<'accounts'> {
   return { ...eventColumns(event), is_visitor: email === '' };
 }
 
 export function toInvocationUsageRow(
   { createdAt, ended }: InvocationRecord,
-  context: UsageRowIdentity & { workflow: string; steps: number | undefined },
+  context: UsageStatsRowAndUserIds & { workflow: string; steps: number | undefined },
 ): UsageRow<'workflow_runs'> {
   return {
     id: context.id,

@@ -11,20 +11,20 @@ import { parseHybridTime } from '../../log/hybrid-clock.js';
 import { toPlainRecord } from '../../log/merge.js';
 import {
   ACCOUNT_LOG_DB_NAMESPACES,
-  getEntryStoreKey,
-  getRecordStoreKey,
+  getAccountLogEntryDbKey,
+  getAccountRecordDbKey,
   keyRangeUnder,
   parseSegmentKey,
 } from '../../log/namespaces.js';
 import { ACCOUNT_LOG_REDUCER_VERSION } from '../../log/reduce.js';
 import {
   AccountLogRowParser,
+  accountLogSegmentEndRowSchema,
   accountLogSegmentRowSchema,
-  accountRowSchema,
-  logSegmentPositionRowSchema,
+  accountLogSummaryRowSchema,
 } from '../../log/rows.js';
 import { decodeAccountLogEntry } from '../../log/segment.js';
-import { CLOCK_ERROR_THRESHOLD_MS } from '../../runtime/cautious-clock.js';
+import { WRONG_CLOCK_SKEW_THRESHOLD_MS } from '../../runtime/cautious-clock.js';
 import type { KeyValueStore } from '../../runtime/store/store.js';
 
 export interface AccountRecordWithLastWrite<K extends AccountRecordKind> {
@@ -79,7 +79,7 @@ export class StoredAccountLogReader {
     if (first === undefined || last === undefined) return [];
     const ends: [string, number][] = [];
     for await (const [segment, bytes] of this.deps.store.iterate(ns, { gte: first, lt: keyRangeUnder(last).lt })) {
-      ends.push([segment, this.rows.json(logSegmentPositionRowSchema, ns, segment, bytes).seq]);
+      ends.push([segment, this.rows.json(accountLogSegmentEndRowSchema, ns, segment, bytes).seq]);
     }
     return ends;
   }
@@ -100,7 +100,7 @@ export class StoredAccountLogReader {
   /** Rebuilds the account's records from its entries if a different reducer version produced them. */
   async refold(account: string): Promise<void> {
     const bytes = await this.deps.store.get(ACCOUNT_LOG_DB_NAMESPACES.account, account);
-    const row = bytes && this.rows.json(accountRowSchema, ACCOUNT_LOG_DB_NAMESPACES.account, account, bytes);
+    const row = bytes && this.rows.json(accountLogSummaryRowSchema, ACCOUNT_LOG_DB_NAMESPACES.account, account, bytes);
     if (row && row.reducer !== ACCOUNT_LOG_REDUCER_VERSION) await this.deps.log().view(account);
   }
 
@@ -113,7 +113,7 @@ export class StoredAccountLogReader {
     const key = parseSegmentKey(segment);
     if (key === undefined) throw this.rows.corrupt(ns, segment, 'its key is not a valid segment key');
     const entries: AccountLogEntry[] = [];
-    const range = { gte: getEntryStoreKey(segment, from), lte: getEntryStoreKey(segment, through) };
+    const range = { gte: getAccountLogEntryDbKey(segment, from), lte: getAccountLogEntryDbKey(segment, through) };
     for await (const [name, row] of this.deps.store.iterate(ns, range)) {
       entries.push(decodeAccountLogEntry(key, this.rows.entry(name, row).bytes));
     }
@@ -127,7 +127,7 @@ export class StoredAccountLogReader {
     kind: K,
     id: string,
   ): Promise<AccountRecordWithLastWrite<K> | undefined> {
-    const key = getRecordStoreKey(account, kind, id);
+    const key = getAccountRecordDbKey(account, kind, id);
     const bytes = await this.deps.store.get(ACCOUNT_LOG_DB_NAMESPACES.record, key);
     const stored = bytes && this.rows.record(key, bytes);
     if (stored?.created === undefined) return undefined;
@@ -151,5 +151,5 @@ export class StoredAccountLogReader {
  */
 function firstWritten({ applied, last }: StampedAccountRecord, stampMs: number): number {
   const createdAt = last.createdAt?.[1];
-  return stampMs > applied + CLOCK_ERROR_THRESHOLD_MS && typeof createdAt === 'number' ? createdAt : stampMs;
+  return stampMs > applied + WRONG_CLOCK_SKEW_THRESHOLD_MS && typeof createdAt === 'number' ? createdAt : stampMs;
 }

@@ -29,7 +29,7 @@ interface TableSpec {
 const USER = ['VARCHAR', 'The pseudonym of the user. It is NULL once the account is purged.'] as const;
 const ID = ['VARCHAR', 'The pseudonym of this row.'] as const;
 
-export const USAGE_TABLES = {
+export const USAGE_STATISTICS_TABLES = {
   jobs: {
     about: 'One row for each submitted job.',
     columns: {
@@ -98,10 +98,10 @@ export const USAGE_TABLES = {
   },
 } as const satisfies Record<string, TableSpec>;
 
-export type UsageTableName = keyof typeof USAGE_TABLES;
-export const USAGE_TABLE_NAMES = Object.keys(USAGE_TABLES) as UsageTableName[];
+export type UsageTableName = keyof typeof USAGE_STATISTICS_TABLES;
+export const USAGE_TABLE_NAMES = Object.keys(USAGE_STATISTICS_TABLES) as UsageTableName[];
 
-type Columns<T extends UsageTableName> = (typeof USAGE_TABLES)[T]['columns'];
+type Columns<T extends UsageTableName> = (typeof USAGE_STATISTICS_TABLES)[T]['columns'];
 export type UsageRow<T extends UsageTableName> = { id: string; day: string } & {
   [C in keyof Columns<T>]: Columns<T>[C] extends readonly [infer Type extends UsageColumnType, string]
     ? Values[Type] | null
@@ -109,7 +109,7 @@ export type UsageRow<T extends UsageTableName> = { id: string; day: string } & {
 };
 
 /** The new version of a usage row. It replaces the row with the same id, so writing it is idempotent. */
-export type UsageRowChange = {
+export type UsageStatisticsRowUpsert = {
   id: string;
   day: string;
   table: UsageTableName;
@@ -120,7 +120,7 @@ export type UsageRowChange = {
 };
 
 export function getUsageColumns(table: UsageTableName): { name: string; type: UsageColumnType; about: string }[] {
-  const { columns }: TableSpec = USAGE_TABLES[table];
+  const { columns }: TableSpec = USAGE_STATISTICS_TABLES[table];
   return Object.entries(columns).map(([name, [type, about]]) => ({ name, type, about }));
 }
 

@@ -15,18 +15,28 @@ import { getExponentialDelayMs } from '../../runtime/waiting/backoff.js';
 import { runWithTimeout } from '../../runtime/waiting/deadline.js';
 import { Semaphore } from '../../runtime/waiting/semaphore.js';
 import { WakeupSignal } from '../../runtime/waiting/wakeup.js';
-import { AccountLogUsageCollector, type AccountLogUsageCollectorDeps } from './collector.js';
-import { createDuckDbProcessRunner, type DuckDbRunner, USAGE_QUERY_LIMITS, UsageQueryEngine } from './engine.js';
+import { UsageStatisticsCollector, type UsageStatisticsCollectorDeps } from './collector.js';
+import {
+  createDuckDbProcessRunner,
+  type DuckDbRunner,
+  USAGE_STATISTICS_QUERY_LIMITS,
+  UsageStatisticsQueryEngine,
+} from './engine.js';
 import { usageStatisticsErrors } from './errors.js';
-import { USAGE_MERGE_BATCH_LIMITS, UsageStatsFolderWriter } from './files.js';
-import { getUsageRetentionWindow, USAGE_FOLDER, type UsageBatchFile, type UsageRetentionWindow } from './layout.js';
+import { USAGE_STATS_MERGE_LIMITS, UsageStatsFolderWriter } from './files.js';
+import {
+  getUsageRetentionWindow,
+  USAGE_STATS_FOLDER,
+  type UsageBatchFile,
+  type UsageRetentionWindow,
+} from './layout.js';
 import { buildUsageReportQuery, listUsageReports } from './named-reports.js';
-import { queryUsageTables, USAGE_UNMERGED_BATCH_LIMITS } from './query.js';
-import type { UsageQueryResultTable, UsageReportInfo, UsageReportRunner } from './report.js';
+import { queryUsageStatsTables, USAGE_UNMERGED_BATCH_LIMITS } from './query.js';
+import type { UsageQueryResultTable, UsageReportDescription, UsageReportRunner } from './report.js';
 import { StoredAccountLogReader } from './stored-log.js';
 
-export const USAGE_COLLECT_DELAY_MS = 5000;
-export const USAGE_FILE_MERGE_DELAY_MS = 600_000;
+export const USAGE_STATS_COLLECT_DELAY_MS = 5000;
+export const USAGE_STATS_FILE_MERGE_DELAY_MS = 600_000;
 /** How long a query waits for new log entries to be read. */
 const FRESH_WITHIN_MS = 5000;
 const STOP_WITHIN_MS = 2000;
@@ -38,7 +48,7 @@ const RETRY = { firstMs: 10_000, mostMs: 3_600_000 };
 const BATCHES_MAX = 2000;
 const REPORTS_WAITING_MAX = 32;
 
-export interface UsageStatisticsDeps extends Omit<AccountLogUsageCollectorDeps, 'files' | 'log' | 'store'> {
+export interface UsageStatisticsDeps extends Omit<UsageStatisticsCollectorDeps, 'files' | 'log' | 'store'> {
   folder: DataFolder;
   /** Executes DuckDB requests. Defaults to child processes. */
   runner?: DuckDbRunner;
@@ -63,20 +73,20 @@ export function getUsageMergeDelayMs(
   const bytes = batches.reduce((sum, batch) => sum + batch.bytes, 0);
   // A backfill touches all days, and each merge rewrites them, so wait for a full set of batches.
   if (now.isFilling)
-    return bytes >= USAGE_MERGE_BATCH_LIMITS.bytes || batches.length >= USAGE_MERGE_BATCH_LIMITS.count
+    return bytes >= USAGE_STATS_MERGE_LIMITS.bytes || batches.length >= USAGE_STATS_MERGE_LIMITS.count
       ? 0
-      : USAGE_FILE_MERGE_DELAY_MS;
+      : USAGE_STATS_FILE_MERGE_DELAY_MS;
   if (bytes >= USAGE_UNMERGED_BATCH_LIMITS.bytes / 8 || batches.length >= USAGE_UNMERGED_BATCH_LIMITS.count / 4)
     return 0;
   const ageMs = now.ms - oldest.writtenAt;
   // Use the absolute age, because batches appear to be in the future after the clock is set back.
-  return Math.abs(ageMs) >= USAGE_FILE_MERGE_DELAY_MS ? 0 : USAGE_FILE_MERGE_DELAY_MS - ageMs;
+  return Math.abs(ageMs) >= USAGE_STATS_FILE_MERGE_DELAY_MS ? 0 : USAGE_STATS_FILE_MERGE_DELAY_MS - ageMs;
 }
 
 export class UsageStatisticsService implements LifecycleService, UsageReportRunner {
-  private readonly engine: UsageQueryEngine;
+  private readonly engine: UsageStatisticsQueryEngine;
   private readonly files: UsageStatsFolderWriter;
-  private readonly collector: AccountLogUsageCollector;
+  private readonly collector: UsageStatisticsCollector;
   private readonly background: BackgroundTasks;
   private readonly changes: WakeupSignal;
   private readonly merges: WakeupSignal;
@@ -91,10 +101,10 @@ export class UsageStatisticsService implements LifecycleService, UsageReportRunn
     private readonly options: UsageStatisticsOptions,
   ) {
     const { folder, clock, logger } = deps;
-    this.engine = new UsageQueryEngine(deps.runner ?? createDuckDbProcessRunner(clock));
-    this.files = new UsageStatsFolderWriter({ engine: this.engine }, join(folder.path, USAGE_FOLDER));
+    this.engine = new UsageStatisticsQueryEngine(deps.runner ?? createDuckDbProcessRunner(clock));
+    this.files = new UsageStatsFolderWriter({ engine: this.engine }, join(folder.path, USAGE_STATS_FOLDER));
     const log = new StoredAccountLogReader(deps, { folder: folder.file('store') });
-    this.collector = new AccountLogUsageCollector({ ...deps, log, files: this.files }, options);
+    this.collector = new UsageStatisticsCollector({ ...deps, log, files: this.files }, options);
     this.background = new BackgroundTasks({ log: logger });
     this.changes = new WakeupSignal(clock);
     this.merges = new WakeupSignal(clock);
@@ -109,13 +119,14 @@ export class UsageStatisticsService implements LifecycleService, UsageReportRunn
     return this.stopping;
   }
 
-  list(): UsageReportInfo[] {
+  list(): UsageReportDescription[] {
     return listUsageReports();
   }
 
   /**
    * Runs a named report over the last `days` days.
-   * @throws `usage/no-such-report`, `usage/bad-days`, `usage/busy`, and the errors of `UsageQueryEngine.query`
+   * @throws `usage/no-such-report`, `usage/bad-days`, `usage/busy`, and the errors of
+   * `UsageStatisticsQueryEngine.query`
    */
   async run(name: string, days: number | null): Promise<UsageQueryResultTable> {
     const { sql, from } = buildUsageReportQuery(name, {
@@ -125,8 +136,8 @@ export class UsageStatisticsService implements LifecycleService, UsageReportRunn
     });
     return this.reports.run(async () => {
       await this.refresh();
-      const request = { folder: this.files.folder, sql, from, limits: USAGE_QUERY_LIMITS };
-      return (await this.tracked((signal) => queryUsageTables(this.engine, request, signal))).table;
+      const request = { folder: this.files.folder, sql, from, limits: USAGE_STATISTICS_QUERY_LIMITS };
+      return (await this.tracked((signal) => queryUsageStatsTables(this.engine, request, signal))).table;
     });
   }
 
@@ -172,7 +183,7 @@ export class UsageStatisticsService implements LifecycleService, UsageReportRunn
 
   private async collectWhenChanged(signal: AbortSignal): Promise<void> {
     if (this.collector.isIdle) await this.changes.wait(signal);
-    await sleep(this.deps.clock, USAGE_COLLECT_DELAY_MS, signal);
+    await sleep(this.deps.clock, USAGE_STATS_COLLECT_DELAY_MS, signal);
     if (!this.collector.isIdle) await this.collect(signal);
   }
 

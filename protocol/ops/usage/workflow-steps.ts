@@ -8,7 +8,7 @@ import type { WorkflowVersionRecord } from '../../account/records.js';
 import { deriveEntityId } from '../../wire/ids.js';
 
 /** Upper limit on the steps of a workflow and on the jobs of a step, well above real values. */
-export const TRACKED_WORKFLOW_JOBS_MAX = 100_000;
+export const WORKFLOW_STEPS_OR_STEP_JOBS_MAX = 100_000;
 const DEFINITION_BYTES_MAX = 16 * 1024 * 1024;
 
 interface Definition {
@@ -27,7 +27,7 @@ export async function countSubworkflowSteps(
   version: WorkflowVersionRecord,
   path: readonly number[],
 ): Promise<number | undefined> {
-  if (path.length === 0) return Math.min(version.steps, TRACKED_WORKFLOW_JOBS_MAX);
+  if (path.length === 0) return Math.min(version.steps, WORKFLOW_STEPS_OR_STEP_JOBS_MAX);
   const parts = version.definition ?? [];
   if (parts.length < version.parts) return undefined;
   try {
@@ -35,7 +35,7 @@ export async function countSubworkflowSteps(
     const bytes = await promisify(gunzip)(compressed, { maxOutputLength: DEFINITION_BYTES_MAX });
     let inner = JSON.parse(bytes.toString()) as Definition | undefined;
     for (const step of path) inner = inner?.steps?.[step]?.subworkflow;
-    return Math.min(Object.keys(inner?.steps ?? {}).length, TRACKED_WORKFLOW_JOBS_MAX);
+    return Math.min(Object.keys(inner?.steps ?? {}).length, WORKFLOW_STEPS_OR_STEP_JOBS_MAX);
   } catch {
     return 0;
   }

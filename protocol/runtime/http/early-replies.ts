@@ -6,7 +6,7 @@ import { maxHeaderSize, STATUS_CODES } from 'node:http';
 import type { Duplex } from 'node:stream';
 import type { Clock } from '../clock.js';
 import { type DomainError, defineErrors, describeError } from '../errors.js';
-import { BODY_DISCARD_BYTES_MAX, BODY_DISCARD_MS_MAX } from './rest-of-body.js';
+import { REQUEST_BODY_DISCARD_BYTES_MAX, REQUEST_BODY_DISCARD_MS_MAX } from './rest-of-body.js';
 
 export const httpServerErrors = defineErrors('door', {
   'address-too-long': {
@@ -83,12 +83,12 @@ function refuse(socket: Duplex, clock: Clock, status: number, code: number, erro
   ];
   // Replace the server's data listener, so that its parser receives no more input.
   socket.removeAllListeners('data');
-  let left = BODY_DISCARD_BYTES_MAX;
+  let left = REQUEST_BODY_DISCARD_BYTES_MAX;
   socket.on('data', (chunk: Buffer) => {
     left -= chunk.length;
     if (left < 0) socket.destroy();
   });
-  const cancel = clock.after(BODY_DISCARD_MS_MAX, () => socket.destroy());
+  const cancel = clock.after(REQUEST_BODY_DISCARD_MS_MAX, () => socket.destroy());
   socket.once('close', cancel);
   socket.resume();
   socket.end(`${head.join('\r\n')}\r\n\r\n${body}`);

@@ -4,7 +4,7 @@
  */
 import type { IncomingMessage } from 'node:http';
 import { httpServerErrors } from './early-replies.js';
-import { exceedsPerClientLimit } from './web-connections.js';
+import { exceedsPerClientConnectionLimit } from './web-connections.js';
 
 /**
  * Returns Fastify hooks that reject requests during overload or shutdown. Set `return503OnClosing: false`, or Fastify
@@ -18,7 +18,7 @@ export function createLoadSheddingHooks() {
     },
     onRequest({ raw }: { raw: IncomingMessage }, _reply: unknown, done: (error?: Error) => void): void {
       if (isStopping) done(httpServerErrors('stopping'));
-      else done(exceedsPerClientLimit(raw) ? httpServerErrors('no-room') : undefined);
+      else done(exceedsPerClientConnectionLimit(raw) ? httpServerErrors('no-room') : undefined);
     },
   };
 }

@@ -7,8 +7,8 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Cancel, Clock } from '../clock.js';
 
-export const BODY_DISCARD_BYTES_MAX = 64 * 1024 ** 2;
-export const BODY_DISCARD_MS_MAX = 10_000;
+export const REQUEST_BODY_DISCARD_BYTES_MAX = 64 * 1024 ** 2;
+export const REQUEST_BODY_DISCARD_MS_MAX = 10_000;
 const POLL_MS = 250;
 
 /** Call for each new request. Drains the body if the response finishes before the request is complete. */
@@ -23,7 +23,7 @@ export function discardBodyAfterResponse(request: IncomingMessage, response: Ser
 function discardRest(request: IncomingMessage, clock: Clock): void {
   const { socket } = request;
   const before = socket.bytesRead ?? 0;
-  const until = clock.monotonic() + BODY_DISCARD_MS_MAX;
+  const until = clock.monotonic() + REQUEST_BODY_DISCARD_MS_MAX;
   // Detach the original consumer: a web stream wrapper would pause the request at each unread chunk.
   request.unpipe();
   request.removeAllListeners('data');
@@ -34,7 +34,7 @@ function discardRest(request: IncomingMessage, clock: Clock): void {
   let stop: Cancel = () => {};
   const ended = () => stop();
   stop = clock.every(POLL_MS, () => {
-    const isTooMuch = (socket.bytesRead ?? 0) - before > BODY_DISCARD_BYTES_MAX;
+    const isTooMuch = (socket.bytesRead ?? 0) - before > REQUEST_BODY_DISCARD_BYTES_MAX;
     if (!isTooMuch && clock.monotonic() < until) return;
     stop();
     request.destroy();

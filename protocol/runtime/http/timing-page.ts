@@ -7,7 +7,7 @@ import { escapeHtml } from '../text/text.js';
 import { buildContentSecurityPolicy, CSP_HEADER, getCspScriptHash } from './content-policy.js';
 
 export const NODE_LATENCY_COOKIE = 'galaxy_network_rtt';
-export const LATENCY_CANDIDATES_MAX = 8;
+export const LATENCY_PROBE_NODES_MAX = 8;
 /** Time limit for the measurements. It leaves 100 ms of the one-second target for loading and leaving the page. */
 const BUDGET_MS = 900;
 const PARAMETER = 'galaxy_rtt';
@@ -109,7 +109,7 @@ function reportUrl(url: string): string {
  */
 export function parseNodeLatencies(text: string | undefined): NodeLatencies {
   const timings = new Map<string, number>();
-  for (const entry of text?.split('_', LATENCY_CANDIDATES_MAX) ?? []) {
+  for (const entry of text?.split('_', LATENCY_PROBE_NODES_MAX) ?? []) {
     const [, key, ms] = /^([A-Za-z0-9]{1,10})\.(\d{1,3}|x)$/.exec(entry) ?? [];
     if (key !== undefined) timings.set(key, ms === 'x' ? Infinity : Number(ms));
   }

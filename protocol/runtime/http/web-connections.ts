@@ -31,7 +31,7 @@ export interface HttpConnectionLimitingDeps {
 const overShare = new WeakSet<IncomingMessage>();
 
 /** Whether a proxied request exceeded its client's limit while the server was near capacity. */
-export function exceedsPerClientLimit(request: IncomingMessage): boolean {
+export function exceedsPerClientConnectionLimit(request: IncomingMessage): boolean {
   return overShare.has(request);
 }
 

@@ -3,7 +3,7 @@
  * piece.
  */
 import { StringDecoder } from 'node:string_decoder';
-import type { InputLimitTracker } from './limits.js';
+import type { UntrustedInputLimitTracker } from './limits.js';
 
 /**
  * Yields the unparsed text of each item of a streamed JSON array. `null` counts as an empty array.
@@ -12,7 +12,7 @@ import type { InputLimitTracker } from './limits.js';
  */
 export async function* streamJsonArrayItems(
   source: AsyncIterable<Buffer>,
-  itemBudget: InputLimitTracker,
+  itemBudget: UntrustedInputLimitTracker,
 ): AsyncGenerator<string> {
   const decoder = new StringDecoder();
   const splitter = new ListSplitter();

@@ -4,7 +4,7 @@
  * no budget of its own.
  */
 import { assertJsonTextDepth, createTooDeepError, findJsonStringEnd, USER_JSON_DEPTH_MAX } from '../json-bounds.js';
-import { InputLimitTracker } from './limits.js';
+import { UntrustedInputLimitTracker } from './limits.js';
 
 /** Matches the start of a JSON array, object or string. */
 const JSON_START = /^\s*[[{"]/;
@@ -24,10 +24,10 @@ const ENCODINGS_MAX = 8;
  */
 export function parseUserJson(
   text: string,
-  source: InputLimitTracker | string,
+  source: UntrustedInputLimitTracker | string,
   depthMax = USER_JSON_DEPTH_MAX,
 ): unknown {
-  const budget = typeof source === 'string' ? new InputLimitTracker('request', source) : source;
+  const budget = typeof source === 'string' ? new UntrustedInputLimitTracker('request', source) : source;
   assertJsonTextWithinBudget(text, budget, depthMax);
   return tryParse(text);
 }
@@ -38,7 +38,7 @@ export function parseUserJson(
  */
 export function assertJsonTextWithinBudget(
   text: string,
-  budget: InputLimitTracker,
+  budget: UntrustedInputLimitTracker,
   depthMax = USER_JSON_DEPTH_MAX,
 ): void {
   new JsonCounter(budget).text(text, 0, depthMax);
@@ -48,7 +48,7 @@ export function assertJsonTextWithinBudget(
  * Checks a value against the budget as if it were serialised, so a shared reference counts each time.
  * @throws `input/over-limit`, `json/too-deep`
  */
-export function assertJsonWithinBudget(value: unknown, budget: InputLimitTracker): void {
+export function assertJsonWithinBudget(value: unknown, budget: UntrustedInputLimitTracker): void {
   new JsonCounter(budget).value(value, '', 0);
 }
 
@@ -56,7 +56,7 @@ export function assertJsonWithinBudget(value: unknown, budget: InputLimitTracker
  * Parses JSON nested in a string of an already checked or stored document. Returns undefined if it is not JSON.
  * @throws `json/too-deep`
  */
-export function parseNestedJson(text: string, what: string, depthMax = USER_JSON_DEPTH_MAX): unknown {
+export function parseEmbeddedJsonString(text: string, what: string, depthMax = USER_JSON_DEPTH_MAX): unknown {
   assertJsonTextDepth(text, what, depthMax);
   return tryParse(text);
 }
@@ -72,7 +72,7 @@ function tryParse(text: string): unknown {
 class JsonCounter {
   private readonly names = new Set<string>();
 
-  constructor(private readonly budget: InputLimitTracker) {}
+  constructor(private readonly budget: UntrustedInputLimitTracker) {}
 
   value(value: unknown, name: string, depth: number): void {
     const { budget } = this;

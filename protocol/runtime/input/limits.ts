@@ -1,7 +1,7 @@
 /**
  * This folder limits what users can send (docs/reference/limits.md, decision 060). This file defines the limits, and
- * the `InputLimitTracker` against which readers count their input before processing it. Limits are counts and not
- * times, so all machines accept the same inputs.
+ * the `UntrustedInputLimitTracker` against which readers count their input before processing it. Limits are counts and
+ * not times, so all machines accept the same inputs.
  */
 import { defineErrors } from '../errors.js';
 
@@ -48,7 +48,7 @@ const UNITS = {
   depth: 'levels of XML elements',
   attributes: 'attributes of one XML element',
 } as const;
-export type InputLimitUnit = keyof typeof UNITS;
+export type UntrustedInputLimitUnit = keyof typeof UNITS;
 
 const MiB = 2 ** 20;
 /**
@@ -107,14 +107,14 @@ export const UNTRUSTED_INPUT_LIMITS = {
     remedy: 'Use fewer regular expressions, or smaller counts in their repetitions.',
   },
 } as const satisfies Record<string, Limits>;
-export type LimitedInputKind = keyof typeof UNTRUSTED_INPUT_LIMITS;
+export type UntrustedInputKind = keyof typeof UNTRUSTED_INPUT_LIMITS;
 
 interface Limits {
-  max: Partial<Record<InputLimitUnit, number>>;
+  max: Partial<Record<UntrustedInputLimitUnit, number>>;
   remedy: string;
 }
 
-export function describeLimit(unit: InputLimitUnit, max: number): string {
+export function describeLimit(unit: UntrustedInputLimitUnit, max: number): string {
   const name = UNITS[unit];
   return name.startsWith('bytes')
     ? name.replace('bytes', `${max / MiB} MiB`)
@@ -122,21 +122,21 @@ export function describeLimit(unit: InputLimitUnit, max: number): string {
 }
 
 /** Tracks one input's usage against its limits. Its methods throw `input/over-limit`. */
-export class InputLimitTracker {
+export class UntrustedInputLimitTracker {
   private readonly limits: Limits;
-  private readonly spent: Partial<Record<InputLimitUnit, number>> = {};
+  private readonly spent: Partial<Record<UntrustedInputLimitUnit, number>> = {};
 
   /** `what` names the input at the start of an error message. `parent` is also charged for what this budget spends. */
   constructor(
-    private readonly kind: LimitedInputKind,
+    private readonly kind: UntrustedInputKind,
     readonly what: string,
-    private readonly parent?: InputLimitTracker,
+    private readonly parent?: UntrustedInputLimitTracker,
   ) {
     this.limits = UNTRUSTED_INPUT_LIMITS[kind];
   }
 
   /** Adds to a running total. */
-  spend(unit: InputLimitUnit, count = 1): void {
+  spend(unit: UntrustedInputLimitUnit, count = 1): void {
     const total = (this.spent[unit] ?? 0) + count;
     this.spent[unit] = total;
     this.check(unit, total);
@@ -144,7 +144,7 @@ export class InputLimitTracker {
   }
 
   /** Checks a single measurement, such as the length of one name. */
-  check(unit: InputLimitUnit, count: number): void {
+  check(unit: UntrustedInputLimitUnit, count: number): void {
     const max = this.limits.max[unit];
     if (max === undefined || count <= max) return;
     throw inputLimitErrors('over-limit', {

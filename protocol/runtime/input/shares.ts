@@ -24,7 +24,7 @@ const PAUSE_MAX_MS = 1000;
 const ACTIVE_MS = 1000;
 export const QUEUED_REQUESTS_PER_CALLER_MAX = 1000;
 /** Maximum wait for a slot. Long, because an earlier import by the same user may have gigabytes to read. */
-export const REQUEST_SLOT_WAIT_MS_MAX = 600_000;
+export const MEMORY_HEAVY_REQUEST_WAIT_MS_MAX = 600_000;
 const HEAP_PERCENT_MAX = 80;
 
 /**
@@ -99,13 +99,13 @@ export class ApiCallerFairShareScheduler {
   }
 
   private async waitFor(queue: Semaphore): Promise<void> {
-    const { signal, cancel } = startDeadline(this.deps.clock, REQUEST_SLOT_WAIT_MS_MAX);
+    const { signal, cancel } = startDeadline(this.deps.clock, MEMORY_HEAVY_REQUEST_WAIT_MS_MAX);
     try {
       await queue.enter(signal);
     } catch (error) {
       if (!signal.aborted) throw error;
       throw inputLimitErrors('over-share', {
-        reason: `a request waited for ${REQUEST_SLOT_WAIT_MS_MAX / 60_000} minutes`,
+        reason: `a request waited for ${MEMORY_HEAVY_REQUEST_WAIT_MS_MAX / 60_000} minutes`,
       });
     } finally {
       cancel();

@@ -28,7 +28,7 @@ interface LineGroup {
   cancel?: Cancel;
 }
 
-export class LogDeduplicator {
+export class LoggerMessageDeduplicator {
   private readonly groups = new Map<string, LineGroup>();
 
   constructor(private readonly deps: { clock: Pick<Clock, 'monotonic' | 'after'>; write: LogLineWriter }) {}

@@ -5,7 +5,7 @@
  */
 import { pino } from 'pino';
 import { describeError, isDomainError } from '../errors.js';
-import { LogDeduplicator, type LogLineLevel, type LogLineWriter } from './log-deduplicator.js';
+import { LoggerMessageDeduplicator, type LogLineLevel, type LogLineWriter } from './log-deduplicator.js';
 import { sanitiseLogFields } from './log-fields.js';
 
 export interface Logger {
@@ -61,7 +61,7 @@ export function createLogger({ level: first, name, output }: LoggerOptions): Log
     output ?? standardError(),
   );
   const write: LogLineWriter = (at, fields, message) => sink[at](fields, message);
-  const deduplicator = new LogDeduplicator({ clock: IDLE_CLOCK, write });
+  const deduplicator = new LoggerMessageDeduplicator({ clock: IDLE_CLOCK, write });
   const flush = () => deduplicator.flush();
   if (output === undefined) process.once('exit', flush);
 

@@ -13,7 +13,7 @@ import { type PeerConnectionAddressAndRtt, selectFastChannelAddress } from './ch
 import { TlsChannelStream } from './channel-stream.js';
 import {
   type AwaitedInboundFastChannel,
-  FAST_CHANNEL_CONNECTIONS_MAX,
+  CONNECTIONS_PER_FAST_CHANNEL_MAX,
   type FastChannelCounters,
   type FastChannelCredentials,
   type FastChannelStream,
@@ -102,7 +102,7 @@ export class TlsFastChannelTransport implements FastChannelTransport {
 
   stripesFor(peer: string): number {
     const times = this.deps.connectionsTo(peer).flatMap(({ roundTripMs }) => roundTripMs ?? []);
-    return times.length > 0 && Math.min(...times) >= HIGH_LATENCY_MS ? FAST_CHANNEL_CONNECTIONS_MAX : 1;
+    return times.length > 0 && Math.min(...times) >= HIGH_LATENCY_MS ? CONNECTIONS_PER_FAST_CHANNEL_MAX : 1;
   }
 
   expect(peer: string, protocol: string, credentials: FastChannelCredentials): AwaitedInboundFastChannel {

@@ -1,18 +1,18 @@
 /**
  * This folder provides peer-to-peer connections. This file declares the host and stream interfaces that all higher
  * layers use. libp2p-host.ts implements them, and tests may use an in-memory host.
- * A `ByteStream` has backpressure in both directions, which libp2p's own helpers lack for receiving.
+ * A `P2pByteStream` has backpressure in both directions, which libp2p's own helpers lack for receiving.
  */
 import type { Clock } from '../clock.js';
 
 /** A custom DHT protocol id, so that nodes never join other libp2p networks. */
 export const DHT_PROTOCOL = '/galaxy/kad/1.0.0';
 /** A write waits while this many bytes are buffered on its stream. */
-export const STREAM_BUFFER_BYTES_MAX = 1024 * 1024;
+export const P2P_STREAM_WRITE_BUFFER_BYTES_MAX = 1024 * 1024;
 /** Maximum number of parallel TCP connections in one fast transfer channel. */
-export const FAST_CHANNEL_CONNECTIONS_MAX = 4;
+export const CONNECTIONS_PER_FAST_CHANNEL_MAX = 4;
 
-export interface ByteStream {
+export interface P2pByteStream {
   readonly remotePeer: string;
   readonly protocol: string;
   /**
@@ -41,7 +41,7 @@ export interface ByteStream {
  * A fast transfer channel: a dedicated TLS connection outside libp2p, for large blobs. See
  * protocol/blobs/fast-channel.ts.
  */
-export interface FastChannelStream extends ByteStream {
+export interface FastChannelStream extends P2pByteStream {
   /** Resolves when the channel closes, with its error or undefined after a clean close. */
   readonly ended: Promise<Error | undefined>;
 }
@@ -93,7 +93,7 @@ export interface FastChannelTransport {
  * Handles an inbound stream. When it resolves, the stream is half-closed and remaining input is discarded; if it
  * throws, the stream is aborted. `ended` aborts when the stream has fully closed.
  */
-export type StreamHandler = (stream: ByteStream, ended: AbortSignal) => Promise<void>;
+export type InboundP2pStreamHandler = (stream: P2pByteStream, ended: AbortSignal) => Promise<void>;
 
 export interface ConcurrentP2pStreamLimits {
   /** Maximum number of inbound streams of this protocol per connection. */
@@ -143,8 +143,8 @@ export interface P2pHost {
    * Opens a stream to a connected peer. The signal cancels only the opening.
    * @throws `host/not-connected`, `host/not-supported`, `host/stream-failed`
    */
-  openStream(peer: string, protocol: string, signal: AbortSignal): Promise<ByteStream>;
-  handle(protocol: string, limits: ConcurrentP2pStreamLimits, handler: StreamHandler): Promise<void>;
+  openStream(peer: string, protocol: string, signal: AbortSignal): Promise<P2pByteStream>;
+  handle(protocol: string, limits: ConcurrentP2pStreamLimits, handler: InboundP2pStreamHandler): Promise<void>;
   /** Subscribes to connect and disconnect events, including brief connections that the peer then rejects. */
   onPeer(listener: (event: { peer: string; connected: boolean }) => void): () => void;
   /** Subscribes to a gossip topic. Messages are signed, at most 16 KiB, and validated before they are forwarded. */
@@ -169,6 +169,6 @@ export interface P2pHost {
 }
 
 /** Decides whether a peer may connect, before any stream can be opened. See docs/design/trust.md. */
-export interface ConnectionGate {
+export interface PeerConnectionGate {
   admits(peer: string): boolean;
 }

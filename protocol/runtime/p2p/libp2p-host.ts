@@ -15,14 +15,14 @@ import { Listeners } from '../waiting/listeners.js';
 import { TlsFastChannelTransport } from './channel-sockets.js';
 import { findFirstResponsiveAddress, type TcpAddress } from './first-to-answer.js';
 import type {
-  ByteStream,
   ConcurrentP2pStreamLimits,
   DhtOperationCounts,
   GossipTopicCounters,
   GossipValidationResult,
+  InboundP2pStreamHandler,
+  P2pByteStream,
   P2pHost,
   P2pHostStats,
-  StreamHandler,
 } from './host.js';
 import { p2pHostErrors } from './host-errors.js';
 import {
@@ -231,7 +231,7 @@ class Libp2pHost implements P2pHost {
     return this.connectionTo(peer)?.remoteAddr.toString();
   }
 
-  async openStream(peer: string, protocol: string, signal: AbortSignal): Promise<ByteStream> {
+  async openStream(peer: string, protocol: string, signal: AbortSignal): Promise<P2pByteStream> {
     const connection = this.connectionTo(peer);
     if (connection === undefined) throw p2pHostErrors('not-connected', { peer });
     try {
@@ -249,7 +249,7 @@ class Libp2pHost implements P2pHost {
     }
   }
 
-  async handle(protocol: string, limits: ConcurrentP2pStreamLimits, handler: StreamHandler): Promise<void> {
+  async handle(protocol: string, limits: ConcurrentP2pStreamLimits, handler: InboundP2pStreamHandler): Promise<void> {
     await this.node.handle(
       protocol,
       (stream, connection) => {
@@ -263,7 +263,7 @@ class Libp2pHost implements P2pHost {
     );
   }
 
-  private async handleOne(stream: MuxedStream, handler: (stream: ByteStream) => Promise<void>): Promise<void> {
+  private async handleOne(stream: MuxedStream, handler: (stream: P2pByteStream) => Promise<void>): Promise<void> {
     const { protocol, remotePeer: peer } = stream;
     try {
       await handler(stream);

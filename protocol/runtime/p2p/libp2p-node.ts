@@ -20,14 +20,14 @@ import { yamux } from '@libp2p/yamux';
 import { createLibp2p, type ServiceFactoryMap } from 'libp2p';
 import { type Clock, systemClock } from '../clock.js';
 import type { Logger } from '../logging/logger.js';
-import { type ConnectionGate, DHT_PROTOCOL, type GossipValidationResult } from './host.js';
+import { DHT_PROTOCOL, type GossipValidationResult, type PeerConnectionGate } from './host.js';
 import { coalesceSocketWrites, type TcpConnection } from './joined-writes.js';
 import { RECEIVE_WINDOW_BYTES_GUARANTEED, RECEIVE_WINDOW_BYTES_MIN } from './receive-windows.js';
 
 export interface Libp2pHostDeps {
   /** The host's identity key. Typed structurally, because this layer cannot import protocol/trust. */
   key: { readonly peerId: string; readonly privateKey: PrivateKey };
-  gate: ConnectionGate;
+  gate: PeerConnectionGate;
   log: Logger;
   clock: Clock;
 }

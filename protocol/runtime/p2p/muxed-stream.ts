@@ -1,11 +1,11 @@
 /**
- * Adapts a libp2p stream to `ByteStream`, with backpressure in both directions and reliable end detection. libp2p's
+ * Adapts a libp2p stream to `P2pByteStream`, with backpressure in both directions and reliable end detection. libp2p's
  * helpers are unsuitable: `onDrain` waits only once (a sender ran 250 MiB ahead of a slow reader), iteration never
  * pauses the sender, and a broken connection looks like a clean end.
  */
 import { defineErrors } from '../errors.js';
 import { Listeners } from '../waiting/listeners.js';
-import { type ByteStream, STREAM_BUFFER_BYTES_MAX } from './host.js';
+import { P2P_STREAM_WRITE_BUFFER_BYTES_MAX, type P2pByteStream } from './host.js';
 
 export const streamErrors = defineErrors('stream', {
   closed: {
@@ -38,7 +38,7 @@ export interface RawLibp2pStream {
 /** The sender is paused while more than this many bytes are waiting for the reader. */
 const QUEUE_BYTES_HIGH = 256 * 1024;
 
-export class MuxedStream implements ByteStream {
+export class MuxedStream implements P2pByteStream {
   readonly remotePeer: string;
   readonly protocol: string;
   private queue: Uint8Array[] = [];
@@ -138,7 +138,7 @@ export class MuxedStream implements ByteStream {
       throw this.error((cause as Error).message, cause);
     }
     // Recheck the buffer after every event, since an event does not mean that it has drained.
-    while (this.stream.writeBufferLength > STREAM_BUFFER_BYTES_MAX) {
+    while (this.stream.writeBufferLength > P2P_STREAM_WRITE_BUFFER_BYTES_MAX) {
       this.assertWritable();
       await this.changes.next();
     }

@@ -10,7 +10,7 @@ import { readLevelDbLogRecords } from './leveldb-log.js';
 export const LAST_WRITE_BATCH_MARKER_KEY = { ns: 'store.batch', key: 'last' } as const;
 const LOG = /^\d+\.log$/;
 
-export class WriteBatchMarkerGenerator {
+export class DatabaseBatchMarkerGenerator {
   private readonly opened: string;
   private count = 0;
 

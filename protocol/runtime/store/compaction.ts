@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import type { LevelDatabase } from './level-db.js';
 
 /** These namespaces sort before and after all others, so a table with a row of each overlaps every other table. */
-export const COMPACTION_BOUNDARY_NAMESPACES = ['!compaction', '~compaction'];
+export const LEVELDB_COMPACTION_BOUND_NAMESPACES = ['!compaction', '~compaction'];
 
 /** The compaction method of classic-level, which `level` uses on Node.js but omits from its types. */
 interface Compactable {

@@ -12,12 +12,12 @@ import { type KeyValueStore, type KeyValueWriteOp, readJson } from './store.js';
 
 const NS = 'lineage';
 const NOTE = 'note/';
-export const DATA_FOLDER_WRITE_MARK_INTERVAL_MS = 5000;
+export const STORE_WRITE_COUNTER_SAVE_INTERVAL_MS = 5000;
 const STARTS_MAX = 1000;
 /** Key of the stored nonce that identifies the process start that peers have on record. */
 const KEPT = 'kept';
 
-export interface ProcessStartMarker {
+export interface DataFolderStartHistoryEntry {
   nonce: string;
   /** The last persisted value of the write counter for this process start. */
   mark: number;
@@ -29,7 +29,10 @@ const start = z.object({ nonce: z.string(), mark: z.number().int().nonnegative()
  * Whether a data folder's history of process starts includes the start and write counter that a peer last saw. If not,
  * the folder was restored or copied.
  */
-export function startHistoryIncludes(last: ProcessStartMarker, starts: readonly ProcessStartMarker[]): boolean {
+export function startHistoryIncludes(
+  last: DataFolderStartHistoryEntry,
+  starts: readonly DataFolderStartHistoryEntry[],
+): boolean {
   return starts.some(({ nonce, mark }) => nonce === last.nonce && mark >= last.mark);
 }
 
@@ -38,12 +41,12 @@ export function startHistoryIncludes(last: ProcessStartMarker, starts: readonly 
  * of `kept`.
  */
 function newest(
-  starts: readonly ProcessStartMarker[],
+  starts: readonly DataFolderStartHistoryEntry[],
   max: number,
   kept: readonly (string | undefined)[],
-): ProcessStartMarker[] {
+): DataFolderStartHistoryEntry[] {
   if (starts.length <= max) return [...starts];
-  const isKept = ({ nonce }: ProcessStartMarker) => kept.includes(nonce);
+  const isKept = ({ nonce }: DataFolderStartHistoryEntry) => kept.includes(nonce);
   const remaining = max - starts.filter(isKept).length;
   const others = new Set(starts.filter((one) => !isKept(one)).slice(-remaining));
   return starts.filter((one) => isKept(one) || others.has(one));
@@ -61,7 +64,7 @@ export class DataFolderStartHistory {
    */
   readonly uncounted: Pick<KeyValueStore, 'get' | 'commit'>;
   private readonly notes = new Map<string, string>();
-  private earlier: ProcessStartMarker[] = [];
+  private earlier: DataFolderStartHistoryEntry[] = [];
   private announced: Promise<void> | undefined;
   private counted = 0;
   private onDisk = 0;
@@ -116,7 +119,7 @@ export class DataFolderStartHistory {
   }
 
   /** All earlier process starts that were announced to peers, oldest first, followed by the current one. */
-  get starts(): readonly ProcessStartMarker[] {
+  get starts(): readonly DataFolderStartHistoryEntry[] {
     return [...this.earlier, this.now];
   }
 
@@ -124,11 +127,11 @@ export class DataFolderStartHistory {
    * Returns up to `max` earlier process starts, for a size-limited message. The start with the requested nonce is
    * always included.
    */
-  earlierStarts(max: number, requestedNonce?: string): readonly ProcessStartMarker[] {
+  earlierStarts(max: number, requestedNonce?: string): readonly DataFolderStartHistoryEntry[] {
     return newest(this.earlier, max, [this.noted(KEPT), requestedNonce]);
   }
 
-  get now(): ProcessStartMarker {
+  get now(): DataFolderStartHistoryEntry {
     return { nonce: this.nonce, mark: this.onDisk };
   }
 
@@ -176,8 +179,8 @@ export class DataFolderStartHistory {
       return;
     }
     const sinceMs = this.clock.monotonic() - this.markedAt;
-    if (sinceMs < DATA_FOLDER_WRITE_MARK_INTERVAL_MS) {
-      this.due ??= this.clock.after(DATA_FOLDER_WRITE_MARK_INTERVAL_MS - sinceMs, () => {
+    if (sinceMs < STORE_WRITE_COUNTER_SAVE_INTERVAL_MS) {
+      this.due ??= this.clock.after(STORE_WRITE_COUNTER_SAVE_INTERVAL_MS - sinceMs, () => {
         this.due = undefined;
         // Ignore the error: writers of real data will see the disk failure themselves.
         this.mark([]).catch(() => {});
@@ -191,13 +194,13 @@ export class DataFolderStartHistory {
     this.markedAt = this.clock.monotonic();
     this.counted += 1;
     const mark = this.counted;
-    const value = JSON.stringify({ nonce: this.nonce, mark } satisfies ProcessStartMarker);
+    const value = JSON.stringify({ nonce: this.nonce, mark } satisfies DataFolderStartHistoryEntry);
     await this.inner.commit([...ops, { ns: NS, key: 'mark', value }]);
     this.onDisk = Math.max(this.onDisk, mark);
     return mark;
   }
 }
 
-function starts(all: readonly ProcessStartMarker[]): KeyValueWriteOp {
+function starts(all: readonly DataFolderStartHistoryEntry[]): KeyValueWriteOp {
   return { ns: NS, key: 'starts', value: JSON.stringify(all) };
 }

@@ -35,7 +35,7 @@ export const keyValueStoreErrors = defineErrors('store', {
 });
 
 /** Returns the LevelDB error code of an error or of its cause. */
-export function getLevelErrorCode(error: unknown): unknown {
+export function getLevelDbErrorCode(error: unknown): unknown {
   const { code, cause } = error as { code?: unknown; cause?: { code?: unknown } };
   return cause?.code ?? code;
 }

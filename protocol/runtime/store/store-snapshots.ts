@@ -5,7 +5,7 @@ import { describeError } from '../errors.js';
 import { fsyncPath } from '../folders.js';
 import { DATABASE_KEY_NAMESPACE_SEPARATOR, type LevelDatabase, openLevel } from './level-db.js';
 import { writeLevelDbChecksumFile } from './store-check.js';
-import { getLevelErrorCode, getRootCause, keyValueStoreErrors, toStoreWriteError } from './store-errors.js';
+import { getLevelDbErrorCode, getRootCause, keyValueStoreErrors, toStoreWriteError } from './store-errors.js';
 
 /** A raw database row, whose key includes the namespace. */
 export type RawKeyValueRow = readonly [key: Uint8Array, value: Uint8Array];
@@ -27,7 +27,7 @@ export function createStoreSnapshot(db: LevelDatabase, folder: string): KeyValue
     next: () =>
       iterator.nextv(rows).catch((cause: unknown) => {
         // Any other error means that the database was closed, at shutdown or after a failed write.
-        const code = getLevelErrorCode(cause) === 'LEVEL_CORRUPTION' ? 'damaged' : 'failed';
+        const code = getLevelDbErrorCode(cause) === 'LEVEL_CORRUPTION' ? 'damaged' : 'failed';
         throw keyValueStoreErrors(code, { folder, reason: describeError(getRootCause(cause)) }, { cause });
       }),
     close: () => iterator.close(),

@@ -15,11 +15,11 @@ import { yieldToEventLoop } from '../clock.js';
 import { describeError } from '../errors.js';
 import { systemRandom } from '../random.js';
 import { Listeners } from '../waiting/listeners.js';
-import { isBatchInWriteAheadLog, LAST_WRITE_BATCH_MARKER_KEY, WriteBatchMarkerGenerator } from './batch-mark.js';
+import { DatabaseBatchMarkerGenerator, isBatchInWriteAheadLog, LAST_WRITE_BATCH_MARKER_KEY } from './batch-mark.js';
 import {
-  COMPACTION_BOUNDARY_NAMESPACES,
   compactTables,
   hasKeysInLevelDbMetadataFiles,
+  LEVELDB_COMPACTION_BOUND_NAMESPACES,
   removeOldLevelDbInfoLog,
   unlinkReplacedTables,
 } from './compaction.js';
@@ -36,7 +36,7 @@ import {
   scanLevelDbTablesForDamage,
   writeLevelDbChecksumFile,
 } from './store-check.js';
-import { getLevelErrorCode, getRootCause, keyValueStoreErrors, toStoreWriteError } from './store-errors.js';
+import { getLevelDbErrorCode, getRootCause, keyValueStoreErrors, toStoreWriteError } from './store-errors.js';
 import { createStoreSnapshot, type KeyValueStoreSnapshot } from './store-snapshots.js';
 
 export { assertStoreIntact, keyValueStoreErrors, type LevelDatabase, openLevel };
@@ -135,7 +135,7 @@ class LevelStore implements KeyValueStore {
   private flushing: Promise<void> | undefined;
   private readonly listeners = new Listeners();
   private readonly batches = new Listeners<StoreGroupCommitEvent>();
-  private readonly marks = new WriteBatchMarkerGenerator(systemRandom);
+  private readonly marks = new DatabaseBatchMarkerGenerator(systemRandom);
   private readonly iterators = new Set<{ close(): Promise<void> }>();
   private readonly snapshots = new Set<KeyValueStoreSnapshot>();
   private isReopenDue = false;
@@ -170,7 +170,7 @@ class LevelStore implements KeyValueStore {
     } catch (cause) {
       const reason = describeError(getRootCause(cause));
       throw keyValueStoreErrors(
-        getLevelErrorCode(cause) === 'LEVEL_CORRUPTION' ? 'damaged' : 'failed',
+        getLevelDbErrorCode(cause) === 'LEVEL_CORRUPTION' ? 'damaged' : 'failed',
         { folder, reason },
         { cause },
       );
@@ -246,7 +246,7 @@ class LevelStore implements KeyValueStore {
 
   async compact(personalKeys: readonly string[]): Promise<void> {
     const db = await this.readable();
-    const outerRows = COMPACTION_BOUNDARY_NAMESPACES.map((ns) => ({ ns, key: '' }));
+    const outerRows = LEVELDB_COMPACTION_BOUND_NAMESPACES.map((ns) => ({ ns, key: '' }));
     // The first pass moves all rows to the deepest level, and the second rewrites that level.
     for (const pass of [compactTables, compactTables, unlinkReplacedTables]) {
       // This write also detects a failure of the previous pass, which LevelDB reports in no other way.
@@ -376,7 +376,7 @@ class LevelStore implements KeyValueStore {
   private async readError(db: LevelDatabase, error: unknown): Promise<unknown> {
     const { folder } = this;
     if (this.closed || db.status === 'open') {
-      if (getLevelErrorCode(error) !== 'LEVEL_CORRUPTION') return error;
+      if (getLevelDbErrorCode(error) !== 'LEVEL_CORRUPTION') return error;
       this.damage ??= describeDamage(folder);
       const reason = (await this.damage) ?? describeError(getRootCause(error as Error));
       return keyValueStoreErrors('damaged', { folder, reason }, { cause: error });

@@ -5,7 +5,7 @@
 import { Readable } from 'node:stream';
 import { PasswordHashingService } from '../../../node/accounts/auth/passwords.js';
 import { type NodeCore, openNodeCore } from '../../../node/app/core.js';
-import { NODE_ENVIRONMENT_PREFIX, NODE_OPTIONS } from '../../../node/options.js';
+import { NODE_OPTION_ENV_VAR_PREFIX, NODE_OPTIONS } from '../../../node/options.js';
 import type { DraftLogEntry, JsonObject } from '../../../protocol/account/entry.js';
 import type { BlobRef } from '../../../protocol/blobs/blob.js';
 import { type Clock, systemClock } from '../../../protocol/runtime/clock.js';
@@ -48,7 +48,7 @@ export async function generateDataFolder<T>(
 ): Promise<T> {
   await initFolder('node', path, { name: 'galaxy-node.yml', text: '' }, new Date(earlier.now()));
   const flags = { dataFolder: path };
-  const options = loadConfig(NODE_OPTIONS, { environment: {}, environmentPrefix: NODE_ENVIRONMENT_PREFIX, flags });
+  const options = loadConfig(NODE_OPTIONS, { environment: {}, environmentPrefix: NODE_OPTION_ENV_VAR_PREFIX, flags });
   const runtime = { clock: earlier, random: systemRandom, logger: silentLogger };
   const core = await openNodeCore(options, DataFolder.open(path, 'node'), runtime);
   try {

@@ -3,7 +3,7 @@
  * items.
  */
 import { z } from 'zod';
-import { BULK_ITEMS_MAX } from '../../../node/data/datasets/datasets.js';
+import { BULK_CHANGE_HISTORY_ITEMS_MAX } from '../../../node/data/datasets/datasets.js';
 import { sleep, systemClock } from '../../../protocol/runtime/clock.js';
 import { SimulatedBrowser } from './browser.js';
 import type { GeneratedUser } from './folder.js';
@@ -102,7 +102,9 @@ async function largeRequests(
   note: MetricRecorder,
 ): Promise<void> {
   const path = `/api/histories/${browser.owner.history}`;
-  const items = browser.owner.datasets.slice(-BULK_ITEMS_MAX).map((id) => ({ id, history_content_type: 'dataset' }));
+  const items = browser.owner.datasets
+    .slice(-BULK_CHANGE_HISTORY_ITEMS_MAX)
+    .map((id) => ({ id, history_content_type: 'dataset' }));
   const requests = {
     detailed: () => browser.ask(`${path}/contents?v=dev&view=detailed`),
     tags: async () => {

@@ -1,8 +1,8 @@
 /** Starts a node process on a data folder, and reads its CPU and memory use from /proc. */
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
-import { USAGE_COLLECT_DELAY_MS } from '../../../protocol/ops/usage/usage.js';
+import { USAGE_STATS_COLLECT_DELAY_MS } from '../../../protocol/ops/usage/usage.js';
 import { sleep, systemClock } from '../../../protocol/runtime/clock.js';
-import { runProgram } from '../../support/processes.js';
+import { spawnProgram } from '../../support/processes.js';
 import { buildNodeStartArguments } from '../../support/stand-alone.js';
 import { findExecutableInPath } from '../transfer/programs.js';
 
@@ -40,7 +40,7 @@ export async function withNode<T>(
 ): Promise<T> {
   signal.throwIfAborted();
   const from = systemClock.monotonic();
-  const program = runProgram('galaxy-node', buildNodeStartArguments({ folder, listen: ADDRESS }), { launcher });
+  const program = spawnProgram('galaxy-node', buildNodeStartArguments({ folder, listen: ADDRESS }), { launcher });
   const interrupt = () => void program.killGroup();
   signal.addEventListener('abort', interrupt);
   try {
@@ -86,7 +86,7 @@ export function getProcessMemoryMb({ pid }: MeasuredNodeProcess, field: 'VmRSS' 
  * Waits until a freshly started node is idle, including the usage collection that begins a few seconds after startup.
  */
 export async function waitForIdleAfterStart(node: MeasuredNodeProcess): Promise<void> {
-  await sleep(systemClock, USAGE_COLLECT_DELAY_MS, node.signal);
+  await sleep(systemClock, USAGE_STATS_COLLECT_DELAY_MS, node.signal);
   await waitForIdleCpu(node);
 }
 

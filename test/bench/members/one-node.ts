@@ -6,7 +6,7 @@
 import { createServingFailureDomainLookup } from '../../../node/network/replication/holders.js';
 import { rankLikelyHolders } from '../../../node/network/replication/placement.js';
 import { FailureDetectionService } from '../../../node/peers/detection.js';
-import { PeerBook } from '../../../node/peers/peer-book.js';
+import { KnownMemberNodes } from '../../../node/peers/peer-book.js';
 import { encodeMembershipGossip, issueMembershipAnnouncement } from '../../../protocol/membership/announcement.js';
 import { yieldToEventLoop } from '../../../protocol/runtime/clock.js';
 import { silentLogger as log } from '../../../protocol/runtime/logging/logger.js';
@@ -31,7 +31,7 @@ export interface ReceivedGossipMessage {
 }
 
 export class MembershipBenchNode {
-  readonly book: PeerBook;
+  readonly book: KnownMemberNodes;
   private readonly detection: FailureDetectionService;
   private sequence = 0;
   hear: (message: ReceivedGossipMessage) => void = () => {};
@@ -85,7 +85,7 @@ export class MembershipBenchNode {
         };
       },
     } satisfies Partial<P2pHost>;
-    this.book = new PeerBook({
+    this.book = new KnownMemberNodes({
       ...{ host, members, file, clock, random, log },
       word: () => ({
         get: (peer) => this.detection.get(peer),

@@ -10,8 +10,8 @@ import type {
   ExpandedJobParameters,
   Tool,
   Toolbox,
-  ToolDataset,
   ToolInputCollection,
+  ToolInputDataset,
   ToolParameter,
   ToolParameterDataLookup,
 } from '../../../node/toolbox/tool.js';
@@ -98,7 +98,7 @@ function renderSampleJob(toolbox: Toolbox, tool: LoadedTool): RenderedSampleJob 
 
 /** A fake history that creates datasets on demand. */
 class History {
-  private readonly datasets = new Map<string, ToolDataset>();
+  private readonly datasets = new Map<string, ToolInputDataset>();
   private readonly collections = new Map<string, ToolInputCollection>();
 
   get context(): ToolParameterDataLookup {
@@ -203,7 +203,7 @@ class History {
           tree.push({ identifier, id: inner.id, collectionType: inner.collectionType, elements: inner.tree });
           elements.push(...inner.elements);
         } else {
-          const dataset = this.datasets.get(this.dataset(extension)) as ToolDataset;
+          const dataset = this.datasets.get(this.dataset(extension)) as ToolInputDataset;
           tree.push({ identifier, dataset });
           elements.push({ identifier, dataset });
         }

@@ -2,7 +2,7 @@
 import {
   toUtcDateString,
   type UsageRow,
-  type UsageRowChange,
+  type UsageStatisticsRowUpsert,
   type UsageTableName,
 } from '../../../protocol/ops/usage/tables.js';
 
@@ -11,7 +11,7 @@ const TOOLS = 2000;
 const NODES = 50;
 const FAILURES = ['tool', 'memory', 'time', 'signal', 'disk', 'other'];
 
-function change<T extends UsageTableName>(table: T, row: UsageRow<T>): UsageRowChange {
+function change<T extends UsageTableName>(table: T, row: UsageRow<T>): UsageStatisticsRowUpsert {
   return Object.assign(row, { table });
 }
 
@@ -31,7 +31,7 @@ function hex(number: number, digits: number): string {
 }
 
 /** Generates a usage record deterministically from its number. */
-export function generateUsageRecord(number: number, at: number): UsageRowChange {
+export function generateUsageRecord(number: number, at: number): UsageStatisticsRowUpsert {
   let seed = hashInteger(number);
   const random = () => {
     seed = hashInteger(seed + 1);

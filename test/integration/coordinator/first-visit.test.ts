@@ -4,7 +4,7 @@
  */
 import http from 'node:http';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
-import { createGeoDatabaseSource } from '../../../bin/coordinator-commands/geo-asset.js';
+import { createGeoIpDatabaseSource } from '../../../bin/coordinator-commands/geo-asset.js';
 import { DefaultGeoDatabase } from '../../../coordinator/members/default-geo.js';
 import { locateNode, openIpLocator } from '../../../coordinator/members/location.js';
 import { greatCircleKm } from '../../../coordinator/members/routing.js';
@@ -12,7 +12,7 @@ import { systemClock } from '../../../protocol/runtime/clock.js';
 import { getLatencyCookieKey } from '../../../protocol/runtime/http/timing-page.js';
 import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { acceptTunnel } from '../../../protocol/wire/http-tunnel.js';
-import { LIBP2P_PROTOCOLS, PROTOCOL_LIMITS } from '../../../protocol/wire/limits.js';
+import { LIBP2P_PROTOCOL_LIMITS, LIBP2P_PROTOCOLS } from '../../../protocol/wire/limits.js';
 import {
   eventually,
   joinPeer,
@@ -35,7 +35,7 @@ const ADDRESSES = {
 };
 
 const folder = await temporaryFolder();
-const files = await createGeoDatabaseSource(folder.path).find();
+const files = await createGeoIpDatabaseSource(folder.path).find();
 const installed = { find: async () => files, fetch: () => Promise.reject(new Error('run npm ci')) };
 const withDatabase = it.skipIf(files === undefined && process.env.CI !== 'true');
 const stops: (() => Promise<void>)[] = [];
@@ -65,7 +65,7 @@ beforeAll(async () => {
   ]) {
     const peer = await joinPeer(coordinator, invitation);
     const server = http.createServer(({ url = '' }, response) => response.setHeader('x-url', url).end());
-    await peer.host.handle(LIBP2P_PROTOCOLS.http, PROTOCOL_LIMITS.http, (stream) =>
+    await peer.host.handle(LIBP2P_PROTOCOLS.http, LIBP2P_PROTOCOL_LIMITS.http, (stream) =>
       acceptTunnel(server, stream, { clock: systemClock }),
     );
     stops.push((await serveAsNode(peer)).stop, () => peer.host.stop());

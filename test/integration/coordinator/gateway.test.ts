@@ -9,7 +9,7 @@ import { issueReturnUrlToken } from '../../../protocol/trust/return-url.js';
 import { signToken } from '../../../protocol/trust/signed.js';
 import { nonceHash, verifySignInTicket } from '../../../protocol/trust/ticket.js';
 import { acceptTunnel } from '../../../protocol/wire/http-tunnel.js';
-import { LIBP2P_PROTOCOLS, PROTOCOL_LIMITS } from '../../../protocol/wire/limits.js';
+import { LIBP2P_PROTOCOL_LIMITS, LIBP2P_PROTOCOLS } from '../../../protocol/wire/limits.js';
 import { callPeer } from '../../../protocol/wire/rpc.js';
 import {
   eventually,
@@ -69,7 +69,7 @@ class FakeNode {
   ) {}
 
   async serve(): Promise<void> {
-    await this.peer.host.handle(LIBP2P_PROTOCOLS.http, PROTOCOL_LIMITS.http, (stream) => {
+    await this.peer.host.handle(LIBP2P_PROTOCOLS.http, LIBP2P_PROTOCOL_LIMITS.http, (stream) => {
       this.streams++;
       return acceptTunnel(this.server, stream, { clock: systemClock });
     });

@@ -3,16 +3,16 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import { CoordinatorSerialNumberCounters } from '../../../coordinator/directory/counters.js';
 import { CoordinatorAccountDirectory } from '../../../coordinator/directory/directory.js';
 import { NodeInvitationService } from '../../../coordinator/directory/invitations.js';
-import { GatewaySessions } from '../../../coordinator/directory/sessions.js';
+import { GatewayBrowserSessions } from '../../../coordinator/directory/sessions.js';
 import { isAcceptablePasswordHash, SignInPasswordVerifier } from '../../../coordinator/directory/sign-in.js';
-import { SpentTokens } from '../../../coordinator/directory/spent.js';
+import { SpentSingleUseTokenStore } from '../../../coordinator/directory/spent.js';
 import { HomeNodeAssigner } from '../../../coordinator/homes/homes.js';
 import { Locks } from '../../../coordinator/legacy.js';
-import { hasLeftLongAgo, type PeerListEntry } from '../../../coordinator/members/peer.js';
+import { hasLeftLongAgo, type OperatorNodeListEntry } from '../../../coordinator/members/peer.js';
 import { MemberNodeRegistry } from '../../../coordinator/members/registry.js';
 import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { systemRandom } from '../../../protocol/runtime/random.js';
-import { composeEpoch } from '../../../protocol/trust/epoch.js';
+import { composeEpochFromCoordinatorTerm } from '../../../protocol/trust/epoch.js';
 import { NodeKey } from '../../../protocol/trust/identity.js';
 import { parseInvitation } from '../../../protocol/trust/invitation.js';
 import { checkLease } from '../../../protocol/trust/lease.js';
@@ -97,7 +97,7 @@ describe('the directory', () => {
     expect([after.homes('a'), after.homes('b'), after.homeOf(id(1))]).toEqual([0, 1, 'b']);
     const two = await after.claim(claim(2), 'a');
     expect(two.epoch).toBeGreaterThan(moved.epoch);
-    expect(one.epoch).toBe(composeEpoch(1, 1));
+    expect(one.epoch).toBe(composeEpochFromCoordinatorTerm(1, 1));
   });
 
   it('applies no change whose write failed', async () => {
@@ -109,7 +109,7 @@ describe('the directory', () => {
     store.failNext = true;
     await expect(directory.rehome(id(1), 'a', 'b')).rejects.toThrow('disk is full');
     expect((await directory.byId(id(1)))?.home).toBe('a');
-    expect((await directory.claim(claim(2), 'a')).epoch).toBe(composeEpoch(1, 4));
+    expect((await directory.claim(claim(2), 'a')).epoch).toBe(composeEpochFromCoordinatorTerm(1, 4));
   });
 
   it('matches the store after a write that reported failure but was persisted', async () => {
@@ -276,11 +276,11 @@ describe('sessions at the network address', () => {
     const directory = await openDirectory(store);
     await directory.claim(claim(1), 'a');
     const deps = { clock, random: systemRandom, signer: key, directory };
-    const sessions = new GatewaySessions({ ...deps, store }, { sessionDays: 30 });
+    const sessions = new GatewayBrowserSessions({ ...deps, store }, { sessionDays: 30 });
     const handOff = sessions.issueHandOff(id(1));
     const results = await Promise.allSettled(Array.from({ length: 5 }, () => sessions.acceptHandOff(handOff)));
     expect(results.filter(({ status }) => status === 'fulfilled')).toHaveLength(1);
-    const again = new GatewaySessions({ ...deps, store: store.restart() }, { sessionDays: 30 });
+    const again = new GatewayBrowserSessions({ ...deps, store: store.restart() }, { sessionDays: 30 });
     await again.start();
     await expect(again.acceptHandOff(handOff)).rejects.toMatchObject({ code: 'gateway/bad-token' });
     const late = sessions.issueHandOff(id(1));
@@ -291,7 +291,7 @@ describe('sessions at the network address', () => {
   it('expire with time or a password change, and accept only a genuine session cookie', async () => {
     const directory = await openDirectory(store);
     await directory.claim(claim(1), 'a');
-    const sessions = new GatewaySessions(
+    const sessions = new GatewayBrowserSessions(
       { store, clock, random: systemRandom, signer: key, directory },
       { sessionDays: 1 },
     );
@@ -314,7 +314,7 @@ describe('sessions at the network address', () => {
   it('expire on a password change even if they were created while the clock was ahead', async () => {
     const directory = await openDirectory(store);
     await directory.claim(claim(1), 'a');
-    const sessions = new GatewaySessions(
+    const sessions = new GatewayBrowserSessions(
       { store, clock, random: systemRandom, signer: key, directory },
       { sessionDays: 1 },
     );
@@ -329,7 +329,7 @@ describe('sessions at the network address', () => {
     const directory = await openDirectory(store);
     await directory.claim(claim(1), 'a');
     const deps = { clock, random: systemRandom, signer: key, directory };
-    const sessions = new GatewaySessions({ ...deps, store }, { sessionDays: 1 });
+    const sessions = new GatewayBrowserSessions({ ...deps, store }, { sessionDays: 1 });
     await sessions.start();
     const remembered = async (on: MemoryStore) => {
       let count = 0;
@@ -342,14 +342,14 @@ describe('sessions at the network address', () => {
       clock.jump(60_000);
     }
     const later = store.restart();
-    await new GatewaySessions({ ...deps, store: later }, { sessionDays: 1 }).start();
+    await new GatewayBrowserSessions({ ...deps, store: later }, { sessionDays: 1 }).start();
     expect(await remembered(later)).toBe(0);
   });
 });
 
 describe('spent tokens', () => {
   const openSpentTokens = async (on: MemoryStore) => {
-    const spent = new SpentTokens({ store: on, clock });
+    const spent = new SpentSingleUseTokenStore({ store: on, clock });
     await spent.start();
     return spent;
   };
@@ -633,7 +633,7 @@ describe('the registry', () => {
       leftAtMs: clock.now() - 60_000,
     });
     const again = await build(store.restart());
-    const [later] = again.registry.rows() as [PeerListEntry];
+    const [later] = again.registry.rows() as [OperatorNodeListEntry];
     expect(later.presence).toBe('left');
     const month = 30 * 24 * 3600 * 1000;
     const at = later.leftAtMs as number;

@@ -8,7 +8,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { parse, stringify } from 'yaml';
 import { createNode } from '../../../node/node.js';
 import type { MetricDefinition } from '../../../protocol/ops/monitor/metrics.js';
-import { NOT_READY_MESSAGES } from '../../../protocol/ops/monitor/readiness.js';
+import { SERVER_NOT_READY_MESSAGES } from '../../../protocol/ops/monitor/readiness.js';
 import { DataFolder } from '../../../protocol/runtime/data-folder.js';
 import { startCoordinator } from '../../fixtures/coordinator/support.js';
 import {
@@ -126,7 +126,7 @@ describe('the monitoring documentation', () => {
   });
 
   it('lists every reason for not being ready', () => {
-    const rows = Object.entries(NOT_READY_MESSAGES).map(([code, message]) => [`\`${code}\``, message]);
+    const rows = Object.entries(SERVER_NOT_READY_MESSAGES).map(([code, message]) => [`\`${code}\``, message]);
     expectSection(FILE, 'reasons', formatMarkdownTable(['reason', 'description'], rows));
   });
 
@@ -168,7 +168,9 @@ describe('the alerts and the dashboard', () => {
   it('cover every reason for not being ready except a drain', () => {
     const watched = rules.flatMap(({ expr }) => /reason=~"([^"]+)"/.exec(expr)?.[1]?.split('|') ?? []);
     // `disk-full` is covered by a separate alert on free space.
-    expect([...watched, 'disk-full', 'draining', 'drained'].sort()).toEqual(Object.keys(NOT_READY_MESSAGES).sort());
+    expect([...watched, 'disk-full', 'draining', 'drained'].sort()).toEqual(
+      Object.keys(SERVER_NOT_READY_MESSAGES).sort(),
+    );
   });
 
   itWithPrograms('promtool')('pass promtool, with the example configuration', () => {

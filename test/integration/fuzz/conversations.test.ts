@@ -14,7 +14,7 @@ import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { encodeFrame, FrameReader } from '../../../protocol/wire/bulk.js';
 import { MessageChannel } from '../../../protocol/wire/channel.js';
 import { acceptTunnel, TunnelAgent } from '../../../protocol/wire/http-tunnel.js';
-import { LIBP2P_PROTOCOLS, PROTOCOL_LIMITS, type ProtocolName } from '../../../protocol/wire/limits.js';
+import { LIBP2P_PROTOCOL_LIMITS, LIBP2P_PROTOCOLS, type ProtocolName } from '../../../protocol/wire/limits.js';
 import { BlobPiece } from '../../../protocol/wire/messages/blob.pb.js';
 import { callPeer, defineRpcHandler, type RpcMethodDefinition, serveCalls } from '../../../protocol/wire/rpc.js';
 import { loadProtocolDefinitions } from '../../fixtures/fuzz/calls.js';
@@ -58,7 +58,7 @@ async function fuzzServer(def: RpcMethodDefinition, rng: SeededRng): Promise<voi
     const stream = await network.host(PEER).openStream(SERVER, LIBP2P_PROTOCOLS[protocol], NEVER);
     await stream.write(encodeFrame(message));
     await stream.closeWrite();
-    const reply = await new FrameReader(stream).readFrame(PROTOCOL_LIMITS[protocol].messageBytesMax);
+    const reply = await new FrameReader(stream).readFrame(LIBP2P_PROTOCOL_LIMITS[protocol].messageBytesMax);
     return JSON.parse(Buffer.from(reply ?? []).toString()) as { ok?: unknown; error?: { code: string } };
   };
   const request: Json = { call: name, body: generateSchemaSample(def.request, rng, sampleHints) };
@@ -75,10 +75,12 @@ async function fuzzServer(def: RpcMethodDefinition, rng: SeededRng): Promise<voi
 async function fuzzClient(def: RpcMethodDefinition, rng: SeededRng): Promise<void> {
   const network = new MemoryNetwork();
   let reply: Uint8Array = new Uint8Array();
-  await network.host(SERVER).handle(LIBP2P_PROTOCOLS[def.protocol], PROTOCOL_LIMITS[def.protocol], async (stream) => {
-    await new FrameReader(stream).readFrame(PROTOCOL_LIMITS[def.protocol].messageBytesMax);
-    await stream.write(reply);
-  });
+  await network
+    .host(SERVER)
+    .handle(LIBP2P_PROTOCOLS[def.protocol], LIBP2P_PROTOCOL_LIMITS[def.protocol], async (stream) => {
+      await new FrameReader(stream).readFrame(LIBP2P_PROTOCOL_LIMITS[def.protocol].messageBytesMax);
+      await stream.write(reply);
+    });
   const call = () =>
     callPeer(
       network.host(PEER),
@@ -114,7 +116,7 @@ const tunnel = {
     const network = new MemoryNetwork();
     await network
       .host(SERVER)
-      .handle(LIBP2P_PROTOCOLS.http, PROTOCOL_LIMITS.http, (stream) =>
+      .handle(LIBP2P_PROTOCOLS.http, LIBP2P_PROTOCOL_LIMITS.http, (stream) =>
         acceptTunnel(server, stream, { clock: new SteppedTestClock() }),
       );
     const stream = await network.host(PEER).openStream(SERVER, LIBP2P_PROTOCOLS.http, NEVER);
@@ -125,7 +127,7 @@ const tunnel = {
   },
   async call(rng: SeededRng): Promise<void> {
     const network = new MemoryNetwork();
-    await network.host(SERVER).handle(LIBP2P_PROTOCOLS.http, PROTOCOL_LIMITS.http, async (stream) => {
+    await network.host(SERVER).handle(LIBP2P_PROTOCOLS.http, LIBP2P_PROTOCOL_LIMITS.http, async (stream) => {
       await stream.write(mutateBytes(Buffer.from(RESPONSE), rng));
     });
     const agent = new TunnelAgent(

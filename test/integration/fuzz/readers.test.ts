@@ -22,7 +22,7 @@ import { readWorkflow } from '../../../node/workflows/read.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { parseUserJson } from '../../../protocol/runtime/input/json.js';
 import { streamJsonArrayItems } from '../../../protocol/runtime/input/json-list.js';
-import { InputLimitTracker, UNTRUSTED_INPUT_LIMITS } from '../../../protocol/runtime/input/limits.js';
+import { UNTRUSTED_INPUT_LIMITS, UntrustedInputLimitTracker } from '../../../protocol/runtime/input/limits.js';
 import { validateWithSchema } from '../../../protocol/runtime/text/schema-messages.js';
 import {
   buildColumnDoublingRules,
@@ -67,7 +67,7 @@ function damaged(bytes: Buffer, changes: [number, number][]): Buffer {
 }
 
 describe('JSON', () => {
-  const read = (text: string) => parseUserJson(text, new InputLimitTracker('anonymous', 'It'));
+  const read = (text: string) => parseUserJson(text, new UntrustedInputLimitTracker('anonymous', 'It'));
   const large = buildEmptyObjectsJson(UNTRUSTED_INPUT_LIMITS.anonymous.max.values);
 
   it('counts a large list wherever it is and however it is encoded', () => {
@@ -95,7 +95,7 @@ describe('JSON', () => {
       const bytes = Buffer.from(text);
       const chunks = generateArray(Math.ceil(bytes.length / size), (n) => bytes.subarray(n * size, (n + 1) * size));
       const items = Readable.from(
-        streamJsonArrayItems(Readable.from(chunks), new InputLimitTracker('importItem', 'It')),
+        streamJsonArrayItems(Readable.from(chunks), new UntrustedInputLimitTracker('importItem', 'It')),
       ).toArray();
       const found = await items.then((all) => all.map((item) => JSON.parse(item))).catch(() => undefined);
       expect(found).toEqual(read(text));

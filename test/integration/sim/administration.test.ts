@@ -2,7 +2,7 @@ import { hash } from 'node:crypto';
 import { describe, expect, it } from 'vitest';
 import { hashApiKey } from '../../../node/accounts/auth/api-keys.js';
 import { findLibraryDowngradeBlockers } from '../../../protocol/log/library-obstacles.js';
-import { institutionLogId } from '../../../protocol/trust/institution.js';
+import { getInstitutionRoleGroupQuotaLogId } from '../../../protocol/trust/institution.js';
 import { getFirstHistoryId, runSimScenario, type SimScenarioDriver } from '../../sim/mutations/scenario.js';
 import type { NodeMachine } from '../../sim/node-machine.js';
 import type { SimHttpServers } from '../../sim/web.js';
@@ -302,7 +302,7 @@ describe('a library', () => {
     play(async ({ scene, uppsala, freiburg, lyon, admin, ada, ben, host, library, first, add, textsFor }) => {
       const recordIn = async (log: string, id: string) =>
         (await scene.world.until(uppsala.ask((parts) => parts.log.view(log)))).get('dataset', id);
-      expect(await recordIn(institutionLogId('Uppsala'), first)).toMatchObject({ purged: false });
+      expect(await recordIn(getInstitutionRoleGroupQuotaLogId('Uppsala'), first)).toMatchObject({ purged: false });
       const downgradeBlockers = () => scene.world.until(findLibraryDowngradeBlockers(uppsala.services.core.store));
       expect(await downgradeBlockers()).toEqual([]);
       await scene.rehome(admin.user, freiburg);
@@ -322,7 +322,7 @@ describe('a library', () => {
       expect(await textsFor(ada)).toBe('b\n');
       await scene.world.pass(6 * 60_000);
       await admin.at(uppsala).ok('POST', `${library}/permissions`, { 'access_ids[]': [ada.id] });
-      for (const log of [admin.id, institutionLogId('Uppsala')])
+      for (const log of [admin.id, getInstitutionRoleGroupQuotaLogId('Uppsala')])
         expect(await recordIn(log, first)).toMatchObject({ purged: true });
       const { id } = await admin.at(uppsala).ok('POST', '/api/libraries', { name: 'Open' });
       await scene.world.pass(PROPAGATION_MS);

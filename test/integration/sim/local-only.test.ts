@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { findDataRulesBlockingDowngrade as coordinatorObstacles } from '../../../coordinator/homes/placement-undo.js';
-import { findNodePlacementDowngradeBlockers } from '../../../node/network/placement/undo.js';
+import { findDataPlacementDowngradeBlockers } from '../../../node/network/placement/undo.js';
 import {
   getFirstHistoryId,
   runSimScenario,
@@ -82,7 +82,7 @@ describe('a local-only account', () => {
       await world.pass(30_000);
       expect([await listAccountLogHolders(scene, anna), listFileHolders(scene, file)]).toEqual([INSIDE, INSIDE]);
       expect(listFileHolders(scene, common)).toContain(REPOSITORY_HOLDER_NAME);
-      expect(await world.until(findNodePlacementDowngradeBlockers(host.services.core.store))).toEqual([
+      expect(await world.until(findDataPlacementDowngradeBlockers(host.services.core.store))).toEqual([
         expect.stringContaining('its journal'),
       ]);
 
@@ -296,7 +296,7 @@ describe('a local-only account', () => {
         const blockers = () =>
           world.until(
             Promise.all([
-              findNodePlacementDowngradeBlockers(home.services.core.store),
+              findDataPlacementDowngradeBlockers(home.services.core.store),
               coordinatorObstacles(world.coordinator.parts.store),
             ]),
           );

@@ -5,13 +5,13 @@ import type { NodeCore } from '../../../node/app/core.js';
 import type { MemberNetworkClient } from '../../../node/app/member.js';
 import { ReplicationTransport } from '../../../node/peers/replication-channels.js';
 import { accountDirectoryErrors } from '../../../protocol/calls/directory-errors.js';
-import { institutionLogId } from '../../../protocol/trust/institution.js';
+import { getInstitutionRoleGroupQuotaLogId } from '../../../protocol/trust/institution.js';
 import { runSimScenario, type SimScenario, type SimScenarioDriver } from '../../sim/mutations/scenario.js';
 import type { NodeMachine } from '../../sim/node-machine.js';
 
 const MB = 2 ** 20;
 const GB = 2 ** 30;
-const UPPSALA = institutionLogId('Uppsala');
+const UPPSALA = getInstitutionRoleGroupQuotaLogId('Uppsala');
 const SIBLINGS = { Lyon: { institution: 'Uppsala' } };
 
 const play = (script: SimScenario['play'], setups: SimScenario['setups'] = {}) =>

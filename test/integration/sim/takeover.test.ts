@@ -2,7 +2,7 @@
 import { describe, expect, it, vi } from 'vitest';
 import { COORDINATOR_STORE_NAMESPACES } from '../../../coordinator/namespaces.js';
 import { hashApiKey } from '../../../node/accounts/auth/api-keys.js';
-import { StandbyDirectoryChangeEscrow } from '../../../node/peers/deposits.js';
+import { OfflineStandbyChangeBuffer } from '../../../node/peers/deposits.js';
 import { standbyErrors } from '../../../protocol/calls/standby.js';
 import { AcknowledgedDirectoryChanges } from '../../sim/standby/acknowledgements.js';
 import { type StandbyFixture, withStandbyFixture } from '../../support/standby-fixture.js';
@@ -70,7 +70,7 @@ describe('a standby that was down before its promotion', () => {
       const revoke = () => world.until(uppsala.ask(({ accounts }) => accounts.keys.revokeAll(account)));
       second.kill();
       const refusal = vi
-        .spyOn(StandbyDirectoryChangeEscrow.prototype, 'put')
+        .spyOn(OfflineStandbyChangeBuffer.prototype, 'put')
         .mockRejectedValue(standbyErrors('deposits-full'));
       await expect(revoke()).rejects.toMatchObject({ code: 'directory/away' });
       refusal.mockRestore();

@@ -20,7 +20,7 @@ import { type KeyValueStore, levelStoreFactory, openStore, readJson } from '../.
 import { issueMemberCredential } from '../../../protocol/trust/credential.js';
 import { NodeKey } from '../../../protocol/trust/identity.js';
 import { initFolder } from '../../../protocol/trust/init-folder.js';
-import { institutionLogId } from '../../../protocol/trust/institution.js';
+import { getInstitutionRoleGroupQuotaLogId } from '../../../protocol/trust/institution.js';
 import { issueLease } from '../../../protocol/trust/lease.js';
 import { toHexEntityId } from '../../fixtures/protocol/log/fixture.js';
 import { scratchFolder } from '../../support/processes.js';
@@ -30,7 +30,7 @@ afterAll(() => scratch.remove());
 
 const keyOf = (seed: number) => NodeKey.fromSeed(new Uint8Array(32).fill(seed));
 const [coordinator, member, outsider] = [await keyOf(1), await keyOf(2), await keyOf(3)];
-const UPPSALA = institutionLogId('Uppsala');
+const UPPSALA = getInstitutionRoleGroupQuotaLogId('Uppsala');
 const [ADA, BEN] = [toHexEntityId(1), toHexEntityId(2)];
 const trust = createLogSegmentAuthenticator({ signer: outsider, coordinator: () => coordinator.peerId });
 

@@ -1,5 +1,5 @@
 /** Simulates etcd with one leased key. The machine `etcd` can be partitioned like any other. */
-import type { LeaderElectionKey, LeaderElectionRecord } from '../../../coordinator/standby/election.js';
+import type { EtcdLeaderKeyClient, EtcdLeaderKeyValue } from '../../../coordinator/standby/election.js';
 import { standbyErrors } from '../../../protocol/calls/standby.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { sleep } from '../../../protocol/runtime/clock.js';
@@ -8,12 +8,12 @@ import type { SimEnvironment } from '../machine.js';
 export class SimulatedEtcd {
   readonly name = 'etcd';
   isUp = true;
-  private record: (LeaderElectionRecord & { expiresAt: number }) | undefined;
+  private record: (EtcdLeaderKeyValue & { expiresAt: number }) | undefined;
   private revision = 0;
 
   constructor(private readonly world: Pick<SimEnvironment, 'time' | 'network'>) {}
 
-  clientOf(machine: string, clock: Clock, leaseMs: number): LeaderElectionKey {
+  clientOf(machine: string, clock: Clock, leaseMs: number): EtcdLeaderKeyClient {
     const { network, time } = this.world;
     const travel = async (from: string, to: string, signal: AbortSignal) => {
       const arrives = this.isUp && network.passes(from, to);

@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { packageRoot } from '../../../protocol/runtime/package.js';
 import { PROCESS_HANG_MS } from '../deadlines.js';
-import { runProgram, scratchFolder } from '../processes.js';
+import { scratchFolder, spawnProgram } from '../processes.js';
 
 /** The public names (exports, flags or methods) of each subject, such as `node/node.js` or `galaxy-node start`. */
 export type PublicInterfaceListing = Record<string, string[]>;
@@ -70,7 +70,10 @@ export async function describeRoutes(packageFolder: string): Promise<PublicInter
   ] as const) {
     const scratch = scratchFolder();
     const args = ['start', '--init', '--json', '--data', scratch.path, '--listen', '127.0.0.1:0'];
-    const program = runProgram(name, [...args, ...onLoopback('network.listen'), ...more], { packageFolder, nodeFlags });
+    const program = spawnProgram(name, [...args, ...onLoopback('network.listen'), ...more], {
+      packageFolder,
+      nodeFlags,
+    });
     try {
       await program.ready;
     } finally {

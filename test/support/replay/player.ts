@@ -8,7 +8,7 @@ import { DEMO_INSTITUTIONS, DemoNetwork } from '../../../bin/demo/network.js';
 import { SimulatedUser } from '../../../bin/demo/simulated-user.js';
 import { GalaxyApiClient, type GalaxyApiResponse } from '../../../bin/node-commands/api-client.js';
 import { sendControlCommand } from '../../../protocol/runtime/control.js';
-import { runProgram, runProgramToExit } from '../processes.js';
+import { runProgramToExit, spawnProgram } from '../processes.js';
 import { readReleaseRecord } from '../releases/interface.js';
 import { buildNodeStartArguments, eventually, getTestPassword } from '../stand-alone.js';
 import { type ResponseSummary, summarizeResponse } from './outcomes.js';
@@ -89,7 +89,7 @@ export class RequestReplayer {
     const { packageFolder } = this.options;
     const folder = join(this.options.folder, 'node');
     const args = buildNodeStartArguments({ folder, listen: '127.0.3.71', more: this.nodeSettings() });
-    const { url } = await runProgram('galaxy-node', args, { packageFolder }).ready;
+    const { url } = await spawnProgram('galaxy-node', args, { packageFolder }).ready;
     // Use a new client for each request, so that no anonymous session cookie persists.
     this.clients.set('anonymous', () => new GalaxyApiClient(url));
     for (const name of ['owner', 'other', 'admin']) {

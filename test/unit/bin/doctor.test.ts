@@ -10,7 +10,7 @@ import {
   assessPeerConnections,
   assessToolRequirements,
 } from '../../../bin/doctor/findings.js';
-import { DoctorServerProbe, runChecks } from '../../../bin/doctor/machine.js';
+import { DoctorServerProbe, runDoctorChecks } from '../../../bin/doctor/machine.js';
 import { DataFolder, dataFolderErrors } from '../../../protocol/runtime/data-folder.js';
 import { ManualClock } from '../../fixtures/coordinator/support.js';
 import { scratchFolder } from '../../support/processes.js';
@@ -105,7 +105,7 @@ describe('doctor', () => {
   });
 
   it("continues after a check that throws, and reports the error's hint", async () => {
-    const findings = await runChecks({
+    const findings = await runDoctorChecks({
       disk: () => Promise.reject(dataFolderErrors('no-space', { folder: '/data' })),
       unused: () => undefined,
       key: () => ({ level: 'ok', found: 'Fine.', mend: null }),

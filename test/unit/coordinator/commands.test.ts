@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { describeFailedCommands, NodeCommandTracker } from '../../../coordinator/peers/commands.js';
+import { CoordinatorToNodeCommandSender, describeFailedCommands } from '../../../coordinator/peers/commands.js';
 import type { CoordinatorAccountCommand } from '../../../protocol/calls/register.js';
 import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { ManualClock } from '../../fixtures/coordinator/support.js';
@@ -16,14 +16,14 @@ describe('a command to a node', () => {
   let sent: number[];
   let isOpen: boolean;
   let isCurrent: boolean;
-  let commands: NodeCommandTracker;
+  let commands: CoordinatorToNodeCommandSender;
 
   beforeEach(() => {
     clock = new ManualClock();
     sent = [];
     isOpen = true;
     isCurrent = true;
-    commands = new NodeCommandTracker({
+    commands = new CoordinatorToNodeCommandSender({
       send: (_peer, id) => {
         if (isOpen) sent.push(id);
         return isOpen;

@@ -7,8 +7,8 @@ import {
 } from '../../../coordinator/drains/receipts.js';
 import { decideFailback } from '../../../coordinator/homes/failback.js';
 import { decideRehome, type RehomeDecisionInput } from '../../../coordinator/homes/rehome.js';
-import { decideNodeRegistration, type NodeRegistrationStanding } from '../../../coordinator/members/admission.js';
-import type { Peer } from '../../../coordinator/members/peer.js';
+import { decideNodeRegistration, type RegisteringNodeKnownStatus } from '../../../coordinator/members/admission.js';
+import type { CoordinatorPeerView } from '../../../coordinator/members/peer.js';
 import { computePeerPresence } from '../../../coordinator/members/presence.js';
 import type { UserRoutingCandidateNode } from '../../../coordinator/members/routing.js';
 import { type DrainInventoryItem, toInventoryMerkleLeaf } from '../../../protocol/calls/handover.js';
@@ -18,7 +18,7 @@ const NOW = 1_700_000_000_000;
 
 describe('the admission of a registering node', () => {
   const request = { peerId: 'p', boot: 5, bootNonce: 'n5', storeId: 's', nowMs: NOW, version: '1.2.0' };
-  const record: NodeRegistrationStanding = {
+  const record: RegisteringNodeKnownStatus = {
     revoked: false,
     credentialExpiresAtMs: NOW + 1,
     last: { boot: 4, bootNonce: 'n4', storeId: 's' },
@@ -29,7 +29,7 @@ describe('the admission of a registering node', () => {
   const rules = { nowMs: NOW, graceMs: 1000, versionMin: '1.0.0', requireReachableUrl: false };
 
   it.each<
-    [string, Partial<typeof request>, Partial<NodeRegistrationStanding> | undefined, Partial<typeof rules>, string]
+    [string, Partial<typeof request>, Partial<RegisteringNodeKnownStatus> | undefined, Partial<typeof rules>, string]
   >([
     ['a non-member', {}, undefined, {}, 'not-a-member'],
     ['a revoked node', {}, { revoked: true }, {}, 'revoked'],
@@ -62,7 +62,7 @@ describe('the admission of a registering node', () => {
     expect(decision.reasons.length).toBeGreaterThan(0);
   });
 
-  it.each<[string, Partial<typeof request>, Partial<NodeRegistrationStanding>, boolean]>([
+  it.each<[string, Partial<typeof request>, Partial<RegisteringNodeKnownStatus>, boolean]>([
     ['the first start', {}, { last: undefined }, false],
     ['a newer start', {}, {}, false],
     [
@@ -294,16 +294,16 @@ describe('a home node that announces a temporary absence', () => {
 });
 
 describe('failback to the preferred node', () => {
-  const uppsala = (change: Partial<Peer> = {}, state = 'serving'): Peer =>
+  const uppsala = (change: Partial<CoordinatorPeerView> = {}, state = 'serving'): CoordinatorPeerView =>
     ({
       record: { peerId: 'u', name: 'Uppsala', state },
       routable: true,
       wellSinceMs: NOW - 60_000,
       assigned: 0,
       ...change,
-    }) as unknown as Peer;
+    }) as unknown as CoordinatorPeerView;
 
-  it.each<[string, Peer | undefined, RegExp]>([
+  it.each<[string, CoordinatorPeerView | undefined, RegExp]>([
     ['is no longer a member', undefined, /no longer a member/],
     ['drains', uppsala({}, 'draining'), /is not serving/],
     ['does not respond', uppsala({ wellSinceMs: undefined }), /is not serving/],

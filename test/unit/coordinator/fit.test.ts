@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { AccountToolAndReferenceNeedsStore } from '../../../coordinator/homes/demands.js';
 import { decideFailbackTiming } from '../../../coordinator/homes/fit.js';
 import { chooseBestNodeForUser, type UserRoutingCandidateNode } from '../../../coordinator/members/routing.js';
-import { fingerprintToolOrReference, ToolAndReferenceCatalog } from '../../../protocol/account/catalog.js';
+import { AdvertisedToolsAndReferenceData, fingerprintToolOrReference } from '../../../protocol/account/catalog.js';
 import type { ToolOrDataRequirement } from '../../../protocol/account/needs.js';
 import { ManualClock } from '../../support/manual-clock.js';
 import { MemoryStore } from '../../support/memory-store.js';
@@ -12,7 +12,7 @@ const needs = (ids: Iterable<string>) => [...ids].map((id) => fingerprintToolOrR
 
 it('a catalog uses 8 bytes per tool, and distinguishes tool versions', () => {
   const ids = Array.from({ length: 3000 }, (_, index) => `tool ${index}`);
-  const catalog = ToolAndReferenceCatalog.of(ids.map((id) => tool(id)));
+  const catalog = AdvertisedToolsAndReferenceData.of(ids.map((id) => tool(id)));
   expect(catalog.bytes).toHaveLength(24_000);
   const found = (version: string) =>
     ids.filter((id) => catalog.has(fingerprintToolOrReference(tool(id, version)))).length;
@@ -58,7 +58,7 @@ it.each([
   'decides when an account fails back: %j',
   ({ open, recent = '', next = '', isOld = false, isPinned = false, time }) => {
     const of = (peer: string) =>
-      isOld && peer === 'p' ? undefined : ToolAndReferenceCatalog.of([tool(peer), tool('b')]);
+      isOld && peer === 'p' ? undefined : AdvertisedToolsAndReferenceData.of([tool(peer), tool('b')]);
     const demand = { open: needs(open), recent: needs(recent), next: needs(next), isPinned };
     expect(decideFailbackTiming(demand, { home: 'h', preferred: 'p' }, { of, isOld: () => isOld })).toBe(time);
   },

@@ -7,7 +7,7 @@ import { formatSegmentKey } from '../../../protocol/account/entry.js';
 import {
   type AccountLogHead,
   accountLogHeadSchema,
-  HEARTBEAT_CHANGED_ITEMS_MAX,
+  HEARTBEAT_CHANGED_USER_ITEMS_MAX,
   HEARTBEAT_CHANGES_PER_ACCOUNT_MAX,
 } from '../../../protocol/calls/register.js';
 import type { AccountLog, AccountLogEntriesAppliedEvent } from '../../../protocol/log/account-log.js';
@@ -112,7 +112,7 @@ describe('changes stranded on a dead node', () => {
     const [head] = peer.take();
     expect(head?.things).toHaveLength(HEARTBEAT_CHANGES_PER_ACCOUNT_MAX);
     expect(head?.things?.at(-1)).toEqual({ kind: 'dataset', id: id(many - 1), seq: many });
-    const accounts = HEARTBEAT_CHANGED_ITEMS_MAX / HEARTBEAT_CHANGES_PER_ACCOUNT_MAX + 1;
+    const accounts = HEARTBEAT_CHANGED_USER_ITEMS_MAX / HEARTBEAT_CHANGES_PER_ACCOUNT_MAX + 1;
     for (let account = 0; account < accounts; account++) {
       const entries = Array.from({ length: HEARTBEAT_CHANGES_PER_ACCOUNT_MAX }, (_, index) => dataset(index));
       peer.write(entries, { account: id(account) });

@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
-import type { ByteStream } from '../../../protocol/runtime/p2p/host.js';
+import type { P2pByteStream } from '../../../protocol/runtime/p2p/host.js';
 import { KeyedSemaphore, toDuplex } from '../../../protocol/wire/http-tunnel.js';
 import { ManualClock } from '../../fixtures/coordinator/support.js';
 
 /** A stream whose remote end is the test. */
-class FakeStream implements ByteStream {
+class FakeStream implements P2pByteStream {
   readonly remotePeer = 'peer';
   readonly protocol = '/galaxy/http/1';
   closed = false;

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { AnonymousUsersPerNodeCounter } from '../../../coordinator/homes/recent-visitors.js';
+import { RecentAnonymousUsersPerNode } from '../../../coordinator/homes/recent-visitors.js';
 import { chooseBestNodeForUser, type UserRoutingCandidateNode } from '../../../coordinator/members/routing.js';
 
 const HERE = { lat: 59.86, lon: 17.64 };
@@ -67,7 +67,7 @@ describe('new users', () => {
 
   it('count as recent anonymous users for at most two minutes', () => {
     let nowMs = 59_000;
-    const visitors = new AnonymousUsersPerNodeCounter({ monotonic: () => nowMs });
+    const visitors = new RecentAnonymousUsersPerNode({ monotonic: () => nowMs });
     visitors.add('u1');
     nowMs = 61_000;
     visitors.add('u1');

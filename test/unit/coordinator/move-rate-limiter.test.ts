@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import { beforeEach, describe, expect, it } from 'vitest';
-import type { Account } from '../../../coordinator/directory/directory.js';
+import type { AccountDirectoryEntry } from '../../../coordinator/directory/directory.js';
 import { gatewayErrors } from '../../../coordinator/errors.js';
 import { CoordinatorHttpGateway, type CoordinatorHttpGatewayDeps } from '../../../coordinator/http/gateway.js';
 import { buildCoordinatorHttpApp } from '../../../coordinator/http/server.js';
@@ -9,7 +9,7 @@ import { systemRandom } from '../../../protocol/runtime/random.js';
 import { ManualClock } from '../../fixtures/coordinator/support.js';
 
 const id = (n: number) => n.toString(16).padStart(16, '0');
-const account = (of: string) => ({ account: of, home: 'gone' }) as Account;
+const account = (of: string) => ({ account: of, home: 'gone' }) as AccountDirectoryEntry;
 const KNOWN_KEY = id(0xa1) + 'f'.repeat(32);
 const madeUpKey = (of: string) => of + '0'.repeat(32);
 
@@ -36,7 +36,7 @@ describe('an unauthenticated client that names accounts', () => {
       },
       registry: { list: () => [], get: () => undefined },
       homes: {
-        resolve: async ({ account: of }: Account, _from: unknown, mayMove = () => true) => {
+        resolve: async ({ account: of }: AccountDirectoryEntry, _from: unknown, mayMove = () => true) => {
           resolutions.push([of, mayMove()]);
           throw gatewayErrors('no-node');
         },

@@ -15,7 +15,7 @@ import {
   proxyRequestToNode,
 } from '../../../protocol/wire/http-proxy.js';
 import { acceptTunnel, KeyedSemaphore, TunnelAgent } from '../../../protocol/wire/http-tunnel.js';
-import { LIBP2P_PROTOCOLS, PROTOCOL_LIMITS } from '../../../protocol/wire/limits.js';
+import { LIBP2P_PROTOCOL_LIMITS, LIBP2P_PROTOCOLS } from '../../../protocol/wire/limits.js';
 import { HANG_MS } from '../../support/deadlines.js';
 import { MemoryNetwork } from '../../support/memory-streams.js';
 
@@ -33,7 +33,9 @@ async function open(node: Handler, options: { proxy?: HttpProxyRequestOptions; p
   const nodeServer = http.createServer(node);
   await network
     .host('node')
-    .handle(LIBP2P_PROTOCOLS.http, PROTOCOL_LIMITS.http, (stream) => acceptTunnel(nodeServer, stream, { clock }));
+    .handle(LIBP2P_PROTOCOLS.http, LIBP2P_PROTOCOL_LIMITS.http, (stream) =>
+      acceptTunnel(nodeServer, stream, { clock }),
+    );
   const agent = new TunnelAgent({ host: network.host('coordinator'), clock }, { streamsPerPeerMax: 64 });
   const places = new KeyedSemaphore({ placesMax: options.placesMax ?? 8, waitingMax: 1 });
   const outcomes: HttpProxyOutcome[] = [];

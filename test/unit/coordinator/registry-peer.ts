@@ -1,12 +1,16 @@
 /** Creates a registry entry for a member, which is serving and alive by default. */
 import {
+  type CoordinatorPeerView,
   createInitialPublicUrlCheck,
   createPeerRecord,
-  type Peer,
   type PeerRecord,
 } from '../../../coordinator/members/peer.js';
 
-export function createRegistryPeer(name: string, record: Partial<PeerRecord> = {}, lostAtMs?: number): Peer {
+export function createRegistryPeer(
+  name: string,
+  record: Partial<PeerRecord> = {},
+  lostAtMs?: number,
+): CoordinatorPeerView {
   return {
     record: { ...createPeerRecord(name, 0), name, state: 'serving', ...record },
     location: undefined,

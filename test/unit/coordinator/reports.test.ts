@@ -1,6 +1,6 @@
 /** Tests which reports a coordinator that has lost data waits for before it allows deletions. */
 import { expect, it } from 'vitest';
-import { toPeerListEntry } from '../../../coordinator/members/peer.js';
+import { toOperatorNodeListEntry } from '../../../coordinator/members/peer.js';
 import { AccountLogDeliveryWatermarks } from '../../../coordinator/repository/reports.js';
 import { createRegistryPeer } from './registry-peer.js';
 
@@ -10,7 +10,7 @@ function listMissingReports(
   doubts: Partial<NonNullable<ConstructorParameters<typeof AccountLogDeliveryWatermarks>[0]['doubts']>>,
 ): string[] {
   const rows = () =>
-    [createRegistryPeer('holder'), createRegistryPeer('unseen', { state: 'joined' })].map(toPeerListEntry);
+    [createRegistryPeer('holder'), createRegistryPeer('unseen', { state: 'joined' })].map(toOperatorNodeListEntry);
   const reports = new AccountLogDeliveryWatermarks({
     registry: { rows },
     storeId: () => 'store',

@@ -4,7 +4,7 @@
  */
 import { expect, it } from 'vitest';
 import { bumpAccountRevisions, mergeAccountVersions } from '../../../coordinator/directory/account-merge.js';
-import { mergeSerialNumberCounters, nextCounterValueForMachine } from '../../../coordinator/directory/counters.js';
+import { getNextCoordinatorSerialNumber, mergeSerialNumberCounters } from '../../../coordinator/directory/counters.js';
 import { UnconfirmedStandbyChangeQueue } from '../../../coordinator/standby/feed.js';
 import { systemClock } from '../../../protocol/runtime/clock.js';
 import { systemRandom } from '../../../protocol/runtime/random.js';
@@ -12,7 +12,7 @@ import { systemRandom } from '../../../protocol/runtime/random.js';
 it('gives consecutive coordinator machines disjoint numbers from any starting point', () => {
   for (let seat = 0; seat < 20; seat++) {
     const numbersOf = (owner: number) =>
-      Array.from({ length: 50 }, (_, last) => nextCounterValueForMachine(last, owner));
+      Array.from({ length: 50 }, (_, last) => getNextCoordinatorSerialNumber(last, owner));
     expect(numbersOf(seat).filter((number, last) => number <= last || numbersOf(seat + 1).includes(number))).toEqual(
       [],
     );

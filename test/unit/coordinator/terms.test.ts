@@ -12,7 +12,7 @@ import { randomHex, systemRandom } from '../../../protocol/runtime/random.js';
 import { DataFolderStartHistory } from '../../../protocol/runtime/store/lineage.js';
 import { NodeKey } from '../../../protocol/trust/identity.js';
 import { NodeMembershipList } from '../../../protocol/trust/members.js';
-import { verifyCoordinatorProgressToken } from '../../../protocol/trust/witness.js';
+import { verifyCoordinatorStateWatermark } from '../../../protocol/trust/witness.js';
 import { ManualClock, MemoryStore } from '../../fixtures/coordinator/support.js';
 
 let key: NodeKey;
@@ -172,7 +172,7 @@ it('the coordinator broadcasts its progress once a minute, and sooner after issu
       await new Promise((resolve) => setImmediate(resolve));
       const news = terms.news();
       if (news !== undefined)
-        marks.push(verifyCoordinatorProgressToken(news, { network: 'testnet', coordinator: key.peerId }).mark);
+        marks.push(verifyCoordinatorStateWatermark(news, { network: 'testnet', coordinator: key.peerId }).mark);
     }
     return marks.splice(0).length;
   };

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import type { Peer } from '../../../coordinator/members/peer.js';
+import type { CoordinatorPeerView } from '../../../coordinator/members/peer.js';
 import { IndirectNodeProber } from '../../../coordinator/members/witnesses.js';
 import { yieldToEventLoop } from '../../../protocol/runtime/clock.js';
 import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
@@ -8,15 +8,21 @@ import { ManualClock } from '../../support/manual-clock.js';
 
 describe('indirect probing of a lost node', () => {
   const clock = new ManualClock();
-  const peers = new Map<string, Peer>();
-  const listeners = new Set<(peer: Peer) => void>();
+  const peers = new Map<string, CoordinatorPeerView>();
+  const listeners = new Set<(peer: CoordinatorPeerView) => void>();
   let queried: string[];
   let responses: Record<string, boolean | 'nothing' | undefined>;
   let witnesses: IndirectNodeProber;
 
-  const put = (peerId: string, change: Partial<Peer> = {}) => {
-    const record = { peerId, name: peerId.toUpperCase(), state: 'serving' } as Peer['record'];
-    const peer = { record, presence: 'alive', routable: true, logPartners: [], ...change } as unknown as Peer;
+  const put = (peerId: string, change: Partial<CoordinatorPeerView> = {}) => {
+    const record = { peerId, name: peerId.toUpperCase(), state: 'serving' } as CoordinatorPeerView['record'];
+    const peer = {
+      record,
+      presence: 'alive',
+      routable: true,
+      logPartners: [],
+      ...change,
+    } as unknown as CoordinatorPeerView;
     peers.set(peerId, peer);
     for (const listener of listeners) listener(peer);
   };
@@ -90,7 +96,7 @@ describe('indirect probing of a lost node', () => {
   });
 
   it('counts two nodes of one institution as two witnesses', async () => {
-    put('b', { record: { peerId: 'b', name: 'E', state: 'serving' } as Peer['record'] });
+    put('b', { record: { peerId: 'b', name: 'E', state: 'serving' } as CoordinatorPeerView['record'] });
     responses = { e: true, b: false };
     lose('a');
     await settled();

@@ -18,9 +18,9 @@ import type { ToolParameter } from '../../../node/toolbox/tool.js';
 import {
   NEWEST_TOOL_PROFILE,
   OLDEST_TOOL_PROFILE,
-  TOOL_PROFILE_CHANGES,
+  TOOL_PROFILE_BEHAVIOUR_CHANGES,
 } from '../../../node/toolbox/wrapper/profile.js';
-import { TEST_COMPARISON_MODES } from '../../../node/toolbox/wrapper/test-case.js';
+import { TOOL_TEST_COMPARISON_MODES } from '../../../node/toolbox/wrapper/test-case.js';
 import { readTool } from '../../../node/toolbox/wrapper/wrapper.js';
 import { parseXml, type XmlElement } from '../../../node/toolbox/wrapper/wrapper-xml.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
@@ -285,7 +285,7 @@ describe('unsupported elements and attributes', () => {
 
 describe('lists generated from the code', () => {
   it('the profiles', () => {
-    const rows = TOOL_PROFILE_CHANGES.map(({ since, what }) => [since, escapeTableCell(what)]);
+    const rows = TOOL_PROFILE_BEHAVIOUR_CHANGES.map(({ since, what }) => [since, escapeTableCell(what)]);
     const text = `${formatMarkdownTable(['since', 'change'], rows)}\n\nWithout a profile: ${OLDEST_TOOL_PROFILE}. Newer than ${NEWEST_TOOL_PROFILE}: not supported.`;
     expectSection(FILE, 'profiles', text);
   });
@@ -297,7 +297,7 @@ describe('lists generated from the code', () => {
   });
 
   it('the comparisons of tests', () => {
-    expectSection(FILE, 'comparisons', TEST_COMPARISON_MODES.map((name) => `\`${name}\``).join(' · '));
+    expectSection(FILE, 'comparisons', TOOL_TEST_COMPARISON_MODES.map((name) => `\`${name}\``).join(' · '));
   });
 
   it('the data tables that exist without configuration', () => {

@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { formatPeerVersionSkew } from '../../../bin/shared-commands/peers-behind.js';
 import { findVersionIncompatibility } from '../../../coordinator/members/versions.js';
-import { formatVersionMismatch } from '../../../node/status/version-text.js';
+import { formatCoordinatorVersionWarning } from '../../../node/status/version-text.js';
 import { packageVersion } from '../../../protocol/runtime/package.js';
 import { NodeKey } from '../../../protocol/trust/identity.js';
 import {
@@ -40,11 +40,16 @@ describe('versions in one network', () => {
   });
 
   it('a node reports whether it or its coordinator is older', () => {
-    expect(formatVersionMismatch('0.9.0', '0.10.0')).toEqual([
+    expect(formatCoordinatorVersionWarning('0.9.0', '0.10.0')).toEqual([
       expect.stringMatching(/^This node is behind: it runs 0\.9\.0/),
     ]);
-    expect(formatVersionMismatch('0.10.0', '0.9.0')).toEqual([expect.stringMatching(/^The coordinator is behind/)]);
-    expect([formatVersionMismatch('0.2.0', '0.2.0'), formatVersionMismatch('0.2.0', undefined)]).toEqual([[], []]);
+    expect(formatCoordinatorVersionWarning('0.10.0', '0.9.0')).toEqual([
+      expect.stringMatching(/^The coordinator is behind/),
+    ]);
+    expect([
+      formatCoordinatorVersionWarning('0.2.0', '0.2.0'),
+      formatCoordinatorVersionWarning('0.2.0', undefined),
+    ]).toEqual([[], []]);
   });
 
   it('the list of older nodes excludes drained, revoked and never registered ones, and names at most ten', () => {

@@ -4,7 +4,7 @@
  * node table and the list of flows give the same information to keyboard and screen reader users.
  */
 import { computed, shallowRef, useTemplateRef } from 'vue';
-import type { DashboardNodeRow, MapCellToNodeUserFlow } from '../../../watch/views.js';
+import type { DashboardMapUserFlow, DashboardNodeRow } from '../../../watch/views.js';
 import { pluralise } from '../format.js';
 import { listMarkerLabelCandidates, placeLabels } from '../labels.js';
 import { getNodeStatus, NODE_STATUS_STYLES, type NodeDisplayStatus, STATUSES_BY_SEVERITY } from '../node-status.js';
@@ -23,7 +23,7 @@ import {
 } from '../world.js';
 import StateMark from './state-mark.vue';
 
-const props = defineProps<{ nodes: ReadonlyMap<string, DashboardNodeRow>; ways: readonly MapCellToNodeUserFlow[] }>();
+const props = defineProps<{ nodes: ReadonlyMap<string, DashboardNodeRow>; ways: readonly DashboardMapUserFlow[] }>();
 /** Maximum initial zoom, so that a network in one town is shown with the surrounding countries. */
 const FIRST_SCALE_MAX = 5;
 const FULL_NAMES_MAX = 8;

@@ -1,6 +1,6 @@
 <script setup lang="ts">
 import { computed, ref, useTemplateRef } from 'vue';
-import type { GameDayDrillCheckResult, GameDayDrillView } from '../../../watch/views.js';
+import type { DashboardGameDayDrill, GameDayDrillCheckResult } from '../../../watch/views.js';
 import { formatDateTime, formatDuration } from '../format.js';
 import { nodes, now, summary } from '../live.js';
 import { STATUS_ICON_PATHS, type StatusBadge } from '../node-status.js';
@@ -21,7 +21,7 @@ const {
   response,
   problem: loadProblem,
   refresh,
-} = useApiQuery<{ game: GameDayDrillView | null }>(() => (summary.value?.isGameDay ? 'game-day' : undefined), {
+} = useApiQuery<{ game: DashboardGameDayDrill | null }>(() => (summary.value?.isGameDay ? 'game-day' : undefined), {
   everyMs: 1000,
 });
 const { problem, act } = useAction();

@@ -1,6 +1,6 @@
 <script setup lang="ts">
 import { computed, ref, shallowRef } from 'vue';
-import type { InvitationView } from '../../../watch/views.js';
+import type { DashboardNodeInvitation } from '../../../watch/views.js';
 import { formatDateTime } from '../format.js';
 import { now, summary } from '../live.js';
 import ProblemNote from '../parts/problem-note.vue';
@@ -11,7 +11,7 @@ const {
   response,
   problem: listProblem,
   refresh,
-} = useApiQuery<InvitationView[]>(() => 'invitations', { again: () => summary.value?.lastEvent });
+} = useApiQuery<DashboardNodeInvitation[]>(() => 'invitations', { again: () => summary.value?.lastEvent });
 const { problem, act } = useAction();
 const newestFirst = computed(() => response.value?.toReversed() ?? []);
 const form = ref({ name: '', at: '', days: '' });
@@ -35,7 +35,7 @@ async function copy(): Promise<void> {
   isCopied.value = true;
 }
 
-async function withdraw({ id, expiresAt }: InvitationView): Promise<void> {
+async function withdraw({ id, expiresAt }: DashboardNodeInvitation): Promise<void> {
   await requestJson('DELETE', `invitations/${id}`);
   if (created.value?.expiresAt === expiresAt) created.value = undefined;
   await refresh();

@@ -1,7 +1,11 @@
 <script setup lang="ts">
 /** Shows a usage report as a chart and a table. The report's `plot` field selects the chart type. */
 import { computed, ref } from 'vue';
-import type { QueryResultCell, UsageQueryResultTable, UsageReportInfo } from '../../../../protocol/ops/usage/report.js';
+import type {
+  QueryResultCell,
+  UsageQueryResultTable,
+  UsageReportDescription,
+} from '../../../../protocol/ops/usage/report.js';
 import { columnTitle, formatCount, formatWithUnit } from '../format.js';
 import BarPlot from '../parts/bar-plot.vue';
 import LinePlot from '../parts/line-plot.vue';
@@ -11,7 +15,7 @@ import { useApiQuery } from '../requests.js';
 const PERIODS = { 1: 'Last day', 7: 'Last 7 days', 30: 'Last 30 days', 90: 'Last 90 days', 365: 'Last year' };
 const ROWS_MAX = 500;
 
-const { response: reports, problem: listProblem } = useApiQuery<UsageReportInfo[]>(() => 'reports');
+const { response: reports, problem: listProblem } = useApiQuery<UsageReportDescription[]>(() => 'reports');
 const chosen = ref('');
 const days = ref('30');
 const report = computed(() => reports.value?.find(({ name }) => name === chosen.value) ?? reports.value?.[0]);

@@ -1,7 +1,7 @@
 /** Sniffers that identify archive formats by their members. */
-import type { SampledArchiveMember, SniffedFileCompression, SniffedFileSample } from './sample.js';
+import type { SniffedArchiveEntry, SniffedFileCompression, SniffedFileSample } from './sample.js';
 
-const baseName = ({ name }: SampledArchiveMember) => name.slice(name.lastIndexOf('/') + 1).toLowerCase();
+const baseName = ({ name }: SniffedArchiveEntry) => name.slice(name.lastIndexOf('/') + 1).toLowerCase();
 
 export const isTar = (sample: SniffedFileSample): boolean => sample.has(257, 'ustar');
 
@@ -78,7 +78,7 @@ export const createQiime2ArchiveSniffer =
   };
 
 export function isMultiFileZip(sample: SniffedFileSample): boolean {
-  const isOwn = ({ name, size }: SampledArchiveMember) =>
+  const isOwn = ({ name, size }: SniffedArchiveEntry) =>
     size > 0 && !name.startsWith('__MACOSX/') && !name.endsWith('.DS_Store');
   return isZip(sample) && sample.members.filter(isOwn).length > 1;
 }

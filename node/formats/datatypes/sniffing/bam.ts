@@ -7,7 +7,7 @@ import type { SniffedFileSample } from './sample.js';
 
 type Order = 'position' | 'name' | 'other';
 
-export const matchBamSortOrder =
+export const createBamSortOrderSniffer =
   (order: Order) =>
   (sample: SniffedFileSample): boolean =>
     sample.has(0, 'BAM\x01') && orderOf(sample) === order;

@@ -85,7 +85,7 @@ export function isGrib(sample: SniffedFileSample): boolean {
 }
 
 /** Creates a sniffer for khmer (Oxli) files, whose magic is followed by a version byte and a file type byte. */
-export const matchOxliFileType =
+export const createOxliFileSniffer =
   (kind: number) =>
   (sample: SniffedFileSample): boolean =>
     sample.has(0, 'OXLI') && sample.bytes[5] === kind;
@@ -158,7 +158,7 @@ export function isMpeg({ bytes }: SniffedFileSample): boolean {
 }
 
 /** Creates a sniffer for WebM (if `forWeb`) or for other Matroska files. */
-export const matchMatroskaVariant =
+export const createMatroskaOrWebmSniffer =
   (forWeb: boolean) =>
   (sample: SniffedFileSample): boolean =>
     matchHex('1a45dfa3')(sample) && sample.bytes.subarray(0, 4096).includes('webm') === forWeb;

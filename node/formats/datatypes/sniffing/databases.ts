@@ -1,7 +1,7 @@
 /** Sniffers for HDF5 and SQLite formats, based on their top-level groups, attributes and tables. */
 import type { Hdf5TopLevel, SniffedFileSample } from './sample.js';
 
-export const matchHdf5Children =
+export const createHdf5ChildrenSniffer =
   (...children: string[]) =>
   ({ tree }: SniffedFileSample): boolean =>
     tree !== undefined && children.every((child) => tree.children.includes(child));
@@ -9,7 +9,7 @@ export const matchHdf5Children =
 export function isLoom(sample: SniffedFileSample): boolean {
   return (
     (sample.tree?.attributes.has('LOOM_SPEC_VERSION') ?? false) ||
-    matchHdf5Children('matrix', 'row_attrs', 'col_attrs')(sample)
+    createHdf5ChildrenSniffer('matrix', 'row_attrs', 'col_attrs')(sample)
   );
 }
 
@@ -34,7 +34,7 @@ export const isMultiCoolerFile = ({ tree }: SniffedFileSample): boolean =>
 
 export function isGalaxyMlModel(sample: SniffedFileSample): boolean {
   const url = sample.tree?.attributes.get('-URL-');
-  return matchHdf5Children('-model_config-')(sample) && url === 'https://github.com/goeckslab/Galaxy-ML';
+  return createHdf5ChildrenSniffer('-model_config-')(sample) && url === 'https://github.com/goeckslab/Galaxy-ML';
 }
 
 export function isHexrdMaterials({ tree }: SniffedFileSample): boolean {
@@ -56,7 +56,7 @@ export function isNexusXps({ tree }: SniffedFileSample): boolean {
   });
 }
 
-export const matchSqliteTables =
+export const createSqliteTablesSniffer =
   (...names: string[]) =>
   ({ tables }: SniffedFileSample): boolean =>
     tables !== undefined && names.every((name) => tables.has(name));
@@ -75,9 +75,9 @@ const PEPTIDES = [
 ];
 const FEATURES = ['FEATURE', 'FEATURE_MS1', 'FEATURE_MS2', 'FEATURE_TRANSITION', 'RUN'];
 
-export const isOpenSwathResultFile = matchSqliteTables(...PEPTIDES, ...FEATURES);
+export const isOpenSwathResultFile = createSqliteTablesSniffer(...PEPTIDES, ...FEATURES);
 export const isPeptideQueryDatabase = (sample: SniffedFileSample): boolean =>
-  matchSqliteTables(...PEPTIDES)(sample) && !matchSqliteTables(...FEATURES)(sample);
+  createSqliteTablesSniffer(...PEPTIDES)(sample) && !createSqliteTablesSniffer(...FEATURES)(sample);
 
 /** Whether the database is a chromatogram library (elib): a spectral library that also contains peptide scores. */
 export function isChromatogramLibrary(sample: SniffedFileSample): boolean {
@@ -90,7 +90,7 @@ export function isChromatogramLibrary(sample: SniffedFileSample): boolean {
     'retentiontimes',
   ];
   return (
-    matchSqliteTables('entries', 'metadata', 'peptidetoprotein', ...scores)(sample) &&
+    createSqliteTablesSniffer('entries', 'metadata', 'peptidetoprotein', ...scores)(sample) &&
     sample.tables?.get('peptidescores') === true
   );
 }

@@ -147,7 +147,7 @@ const containsAll =
 
 export const isStormModelCheckerSample = containsAll('Storm-pars', 'Result (initial states)');
 export const isStormModelCheckerResult = containsAll('Storm ', 'Result (for initial states)');
-export const isCtlCheckResult = containsAll('Result:', 'Number of satisfying states:');
+export const isCtlModelCheckerResult = containsAll('Result:', 'Number of satisfying states:');
 export const isPithyaModel = containsAll('VARS', 'EQ', 'THRES');
 
 export function isPithyaProperty({ text }: SniffedFileSample): boolean {
@@ -209,7 +209,7 @@ export function isRelionStar(sample: SniffedFileSample): boolean {
   return start >= 0 && /^\s*(?:loop_|_)/.test(next);
 }
 
-export const matchTextPrefix =
+export const createTextPrefixSniffer =
   (text: string) =>
   (sample: SniffedFileSample): boolean =>
     sample.startsWith(text);

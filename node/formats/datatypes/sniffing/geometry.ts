@@ -13,7 +13,7 @@ function headOf(sample: SniffedFileSample): string[] {
     .map((line) => line.slice(0, 2000).trim());
 }
 
-export const isPly =
+export const createPlyMeshSniffer =
   (encoding: 'ascii' | 'binary') =>
   (sample: SniffedFileSample): boolean => {
     const [first, format = '', ...more] = sample.has(0, 'ply') ? headOf(sample) : [];
@@ -24,7 +24,7 @@ export const isPly =
 
 const KINDS = /STRUCTURED_GRID|POLYDATA|STRUCTURED_POINTS|RECTILINEAR_GRID/;
 
-export const isVtk =
+export const createVtkFileSniffer =
   (encoding: 'ASCII' | 'BINARY') =>
   (sample: SniffedFileSample): boolean => {
     if (!sample.bytes.subarray(0, 256).includes('vtk')) return false;

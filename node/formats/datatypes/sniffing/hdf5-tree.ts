@@ -18,7 +18,7 @@ const GROUPS_MAX = 40;
 const NODES_MAX = 200;
 const UNDEFINED_ADDRESS = 0xffffffffffffffffn;
 
-export async function readHdf5Tree(file: LimitedFileReader): Promise<Hdf5TopLevel> {
+export async function readHdf5TopLevel(file: LimitedFileReader): Promise<Hdf5TopLevel> {
   const start = await file.read(0, 96);
   const version = start[8] ?? 0;
   if (start[version < 2 ? 13 : 9] !== 8) throw new Error('only 8-byte HDF5 addresses are supported');

@@ -6,13 +6,13 @@ export function isXml(sample: SniffedFileSample): boolean {
 }
 
 /** Creates a sniffer for XML with one of these root elements, in any namespace. */
-export const matchXmlRoot = (names: string) => {
+export const createXmlRootSniffer = (names: string) => {
   const pattern = new RegExp(`^<(?:\\w*:)?(?:${names})`);
   return (sample: SniffedFileSample): boolean => pattern.test(firstElement(sample));
 };
 
 /** Creates a sniffer for XML that has one of these elements anywhere on the first line after the declaration. */
-export const matchXmlRootInLine = (names: string) => {
+export const createXmlFirstLineSniffer = (names: string) => {
   const pattern = new RegExp(`<(?:\\w*:)?(?:${names})`);
   return (sample: SniffedFileSample): boolean => pattern.test(firstElement(sample).slice(0, 10_000));
 };
@@ -30,7 +30,7 @@ export const isOwl = matchPattern(/<owl:/);
 export const isSbml = matchPattern(/<sbml/);
 export const isSbol = matchPattern(/https?:\/\/[w.]{0,20}sbols?.org\/v\d#/);
 export const isDeepZoom = matchPattern(/<(?:collection|image)/i);
-export const isPhyloxml = matchXmlRoot('phyloxml');
+export const isPhyloxml = createXmlRootSniffer('phyloxml');
 
 export function isRdf({ text }: SniffedFileSample): boolean {
   const [, prefix] = /xmlns:([^=\s]{1,100})="http:\/\/www\.w3\.org\/1999\/02\/22-rdf-syntax-ns#"/.exec(text) ?? [];
@@ -70,4 +70,4 @@ export const isTurtle = matchPattern(
 export const isNTriples = matchPattern(/<[^<>]{0,1000}>\s<[^<>]{0,1000}>\s<[^<>]{0,1000}>\s\./);
 
 export const isAbbyy = (sample: SniffedFileSample): boolean =>
-  matchXmlRoot('document')(sample) && sample.text.includes('abbyy.com/FineReader_xml');
+  createXmlRootSniffer('document')(sample) && sample.text.includes('abbyy.com/FineReader_xml');

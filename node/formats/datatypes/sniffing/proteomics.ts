@@ -23,7 +23,7 @@ const begins =
 export const isMspSpectraFormat = begins('Name:', 'MW:');
 export const isSplib = begins('Name:', 'LibID:');
 
-export function isSpectrumLibrary(sample: SniffedFileSample): boolean {
+export function isMzSpecLibFormat(sample: SniffedFileSample): boolean {
   return sample.startsWith('<mzSpecLib');
 }
 

@@ -18,13 +18,13 @@ export interface SniffedFileSampleParts {
   /** The file's last bytes, not decompressed. */
   tail?: Buffer;
   /** Names of the members of a tar or zip archive, as far as they were read. */
-  members?: readonly SampledArchiveMember[];
+  members?: readonly SniffedArchiveEntry[];
   /** The top-level structure of an HDF5 file. `tables` is the equivalent for SQLite. */
   tree?: Hdf5TopLevel | undefined;
   tables?: ReadonlyMap<string, boolean> | undefined;
 }
 
-export interface SampledArchiveMember {
+export interface SniffedArchiveEntry {
   name: string;
   size: number;
   isFile: boolean;
@@ -49,7 +49,7 @@ export class SniffedFileSample {
   readonly packing: SniffedFileCompression | undefined;
   readonly size: number;
   readonly tail: Buffer;
-  readonly members: readonly SampledArchiveMember[];
+  readonly members: readonly SniffedArchiveEntry[];
   readonly tree: Hdf5TopLevel | undefined;
   readonly tables: ReadonlyMap<string, boolean> | undefined;
   private readonly parts = new Map<string, unknown>();

@@ -2,7 +2,7 @@
  * This folder contains the rules that detect datatypes from content. This file applies them in order and returns the
  * first match. No I/O.
  */
-import { GALAXY_SNIFF_ORDER, type SniffContentKind, type SniffRule } from './order.js';
+import { GALAXY_SNIFF_ORDER, type SniffRule, type SniffRuleFileKind } from './order.js';
 import { SNIFF_OVERRIDES } from './overrides.js';
 import { SniffedFileSample } from './sample.js';
 import { isTabular } from './tables.js';
@@ -43,7 +43,7 @@ function firstMatch(sample: SniffedFileSample): string {
   return found ?? 'txt';
 }
 
-function appliesTo(content: SniffContentKind, { isBinary }: SniffedFileSample): boolean {
+function appliesTo(content: SniffRuleFileKind, { isBinary }: SniffedFileSample): boolean {
   return content === 'any' || content === 'archive' || content === (isBinary ? 'binary' : 'text');
 }
 

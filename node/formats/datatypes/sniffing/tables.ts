@@ -172,7 +172,7 @@ export function isAllegroScores(sample: SniffedFileSample): boolean {
 }
 
 /** Creates a sniffer for GenePix microarray layouts or results. */
-export const isGenePix =
+export const createGenePixFileSniffer =
   (type: 'GenePix ArrayList' | 'GenePix Results') =>
   ({ lines }: SniffedFileSample): boolean =>
     (lines[0]?.split('\t')[0]?.includes('ATF') ?? false) && (lines[2]?.split('\t')[0]?.includes(type) ?? false);

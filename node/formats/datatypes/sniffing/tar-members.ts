@@ -4,13 +4,13 @@
  */
 import { TarCursor } from '../../archives/tar.js';
 import type { LimitedFileReader } from './file-window.js';
-import type { SampledArchiveMember } from './sample.js';
+import type { SniffedArchiveEntry } from './sample.js';
 
 const MEMBERS_MAX = 1000;
 
 /** Lists members until the bytes end, because only the beginning of a compressed archive is available. */
-export async function tarMembers(file: LimitedFileReader): Promise<SampledArchiveMember[]> {
-  const members: SampledArchiveMember[] = [];
+export async function tarMembers(file: LimitedFileReader): Promise<SniffedArchiveEntry[]> {
+  const members: SniffedArchiveEntry[] = [];
   const cursor = new TarCursor();
   try {
     while (!cursor.isDone && members.length < MEMBERS_MAX) {

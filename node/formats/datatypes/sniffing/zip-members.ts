@@ -1,7 +1,7 @@
 /** Lists the members of a zip archive, and reads the small metadata files that identify its format. */
 import type { Readable } from 'node:stream';
 import type { Entry, ZipFile } from 'yauzl';
-import type { SampledArchiveMember } from './sample.js';
+import type { SniffedArchiveEntry } from './sample.js';
 
 const MEMBERS_MAX = 1000;
 const TEXT_BYTES_MAX = 64 * 1024;
@@ -9,10 +9,10 @@ const TEXT_BYTES_MAX = 64 * 1024;
 const METADATA_MEMBER = /^[^/]+\/(?:VERSION|metadata\.yaml)$/;
 
 /** Lists a zip archive's members. Returns an empty list if it cannot be opened. */
-export async function zipMembers(file: string): Promise<SampledArchiveMember[]> {
+export async function listZipMembers(file: string): Promise<SniffedArchiveEntry[]> {
   // Import the zip library lazily, because few files are archives.
   const { openPromise } = await import('yauzl');
-  const members: SampledArchiveMember[] = [];
+  const members: SniffedArchiveEntry[] = [];
   const zip = await openPromise(file, { autoClose: false }).catch(() => undefined);
   if (zip === undefined) return members;
   try {

@@ -4,7 +4,7 @@
  * becomes a paragraph or is shown verbatim. It never causes an error, because the reader cannot fix the help.
  */
 import { normalizeRstReferenceName } from './inline.js';
-import { countWhile, joinWithIndentedBlock, parseDirectiveParts, readIndentedBlock } from './lines.js';
+import { countWhile, joinWithIndentedBlock, parseRstDirective, readIndentedBlock } from './lines.js';
 import {
   parseGridTable,
   parseSimpleTable,
@@ -309,7 +309,7 @@ class Parser {
     const directive = DIRECTIVE.exec(line);
     if (!directive) return { used, found: [] };
     const [whole, substituted, name = ''] = directive;
-    const { args, options, content } = parseDirectiveParts(line.slice(whole.length), rest);
+    const { args, options, content } = parseRstDirective(line.slice(whole.length), rest);
     if (substituted !== undefined) {
       const text = name === 'replace' ? [args, ...content].join(' ').trim() : imageText(args, options);
       this.substitutions.set(normalizeRstReferenceName(substituted), text);

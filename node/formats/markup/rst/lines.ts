@@ -1,6 +1,6 @@
 /** Helpers for parsing the indented blocks of reStructuredText. */
 
-export interface IndentedBlock {
+export interface RstIndentedBlock {
   /** The block's lines, without their common indentation and without surrounding blank lines. */
   lines: string[];
   used: number;
@@ -9,7 +9,7 @@ export interface IndentedBlock {
 }
 
 /** Reads the block of indented lines that starts at index `at`, including blank lines within it. */
-export function readIndentedBlock(lines: readonly string[], at: number): IndentedBlock {
+export function readIndentedBlock(lines: readonly string[], at: number): RstIndentedBlock {
   let used = countWhile(lines, at, (one) => one.trim() === '' || one.startsWith(' '));
   while (used > 0 && (lines[at + used - 1] as string).trim() === '') used--;
   const cut = dedent(lines.slice(at, at + used));
@@ -25,7 +25,7 @@ export function dedent(lines: readonly string[]): string[] {
 }
 
 /** Joins an item's first line with the indented block below it. */
-export function joinWithIndentedBlock(own: string, { lines, gap }: IndentedBlock): string[] {
+export function joinWithIndentedBlock(own: string, { lines, gap }: RstIndentedBlock): string[] {
   if (own.trim() === '') return lines;
   return gap ? [own, '', ...lines] : [own, ...lines];
 }
@@ -41,9 +41,9 @@ export function countWhile(
 }
 
 /** Splits a directive into its arguments, its `:options:` and its content. */
-export function parseDirectiveParts(
+export function parseRstDirective(
   first: string,
-  { lines, gap }: IndentedBlock,
+  { lines, gap }: RstIndentedBlock,
 ): { args: string; options: Map<string, string>; content: string[] } {
   const args = [first.trim()];
   const options = new Map<string, string>();

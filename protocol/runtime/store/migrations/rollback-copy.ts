@@ -38,7 +38,7 @@ const metadataSchema = z.object({
   isOvertaken: z.boolean(),
 });
 
-export interface RollbackCopy extends z.output<typeof metadataSchema> {
+export interface PreMigrationDatabaseCopy extends z.output<typeof metadataSchema> {
   format: number;
   path: string;
   bytes: number;
@@ -82,7 +82,7 @@ export async function createRollbackCopy(
 }
 
 /** Lists the rollback copies, oldest format first. Ignores those without readable metadata. */
-export function listRollbackCopies(folder: Folder): RollbackCopy[] {
+export function listRollbackCopies(folder: Folder): PreMigrationDatabaseCopy[] {
   const names = existsSync(folder.file(COPIES)) ? readdirSync(folder.file(COPIES)) : [];
   return names
     .flatMap((name) => {
@@ -92,11 +92,11 @@ export function listRollbackCopies(folder: Folder): RollbackCopy[] {
     .sort((a, b) => a.format - b.format);
 }
 
-export function findRollbackCopy(folder: Folder, format: number): RollbackCopy | undefined {
+export function findRollbackCopy(folder: Folder, format: number): PreMigrationDatabaseCopy | undefined {
   const path = getCopyPath(folder, format);
   try {
     const metadata = metadataSchema.parse(JSON.parse(readFileSync(join(path, METADATA_FILE), 'utf8')));
-    return { format, path, bytes: getStoreSizeBytes(join(path, LEVELDB_FOLDER_NAME)), ...metadata };
+    return { format, path, bytes: getKeyValueStoreSizeBytes(join(path, LEVELDB_FOLDER_NAME)), ...metadata };
   } catch {
     return undefined;
   }
@@ -119,23 +119,23 @@ export function removeRollbackCopies(folder: Folder): void {
  */
 export async function restoreRollbackCopy(
   folder: DataFolder,
-  copy: RollbackCopy,
+  copy: PreMigrationDatabaseCopy,
   progress: ByteProgressCallback,
 ): Promise<void> {
   writeDurably(folder.file(COPIES), RESTORE_MARKER, String(copy.format));
-  await finishPendingRollback(folder, progress);
+  await finishPendingMigrationRollback(folder, progress);
 }
 
-export function isRollbackInProgress(folder: Folder): boolean {
+export function isMigrationRollbackInProgress(folder: Folder): boolean {
   return existsSync(folder.file(COPIES, RESTORE_MARKER));
 }
 
 /** Completes a pending restore of a rollback copy, and returns whether there was one. Call before opening the store. */
-export async function finishPendingRollback(
+export async function finishPendingMigrationRollback(
   folder: DataFolder,
   progress: ByteProgressCallback = () => {},
 ): Promise<boolean> {
-  if (!isRollbackInProgress(folder)) return false;
+  if (!isMigrationRollbackInProgress(folder)) return false;
   const file = folder.file(COPIES, RESTORE_MARKER);
   const copy = findRollbackCopy(folder, Number(readFileSync(file, 'latin1')));
   if (copy === undefined)
@@ -150,7 +150,7 @@ export async function finishPendingRollback(
   return true;
 }
 
-export function getStoreSizeBytes(store: string): number {
+export function getKeyValueStoreSizeBytes(store: string): number {
   // A running process may delete a file at any moment.
   const sizeOf = (name: string) => statSync(join(store, name), { throwIfNoEntry: false })?.size ?? 0;
   return listFiles(store).reduce((sum, name) => sum + sizeOf(name), 0);
@@ -163,7 +163,7 @@ function listFiles(folder: string): string[] {
 
 async function clone(from: string, to: string, progress: ByteProgressCallback): Promise<void> {
   makeFolder(to);
-  const total = getStoreSizeBytes(from);
+  const total = getKeyValueStoreSizeBytes(from);
   let done = 0;
   progress(done, total);
   for (const name of listFiles(from)) {

@@ -22,7 +22,7 @@ import {
 import {
   createRollbackCopy,
   findRollbackCopy,
-  finishPendingRollback,
+  finishPendingMigrationRollback,
   markRollbackCopyOutdated,
   restoreRollbackCopy,
 } from './rollback-copy.js';
@@ -64,7 +64,7 @@ const LOG_EVERY_MS = 5000;
 export async function upgradeFolder(baseDeps: DataFolderUpgradeDeps): Promise<DataFolderFormatChange> {
   const deps = withProgress(baseDeps);
   const { folder, log } = deps;
-  await finishPendingRollback(folder, bytes(deps, 'restoring the rollback copy'));
+  await finishPendingMigrationRollback(folder, bytes(deps, 'restoring the rollback copy'));
   const formats = readFormatVersions(folder);
   const from = Math.min(formats.folder, formats.store);
   const pending = getPendingMigrations(deps);
@@ -126,7 +126,7 @@ export async function undoUpgrade(baseDeps: DataFolderUpgradeDeps): Promise<Data
   const { folder } = deps;
   const migration = getLastMigration(deps);
   const change = { from: migration.to, to: migration.to - 1 };
-  if (await finishPendingRollback(folder, bytes(deps, 'restoring the rollback copy'))) return change;
+  if (await finishPendingMigrationRollback(folder, bytes(deps, 'restoring the rollback copy'))) return change;
   const obstacles = await withStore(deps, (store) => migration.obstacles(store));
   assertNoBlockers(folder, change, [...(await migration.filesAway(folder)), ...obstacles]);
   if (!isMigrationInProgress(migration, readFormatVersions(folder))) await copyStore(deps, change.from);
@@ -157,7 +157,7 @@ export async function undoUpgradeFromCopy(
   if (copy === undefined) throw dataFolderUpgradeErrors('no-copy', { folder: folder.path, format: change.to });
   const done = { ...change, isRestored: copy.isOvertaken };
   const progress = bytes(deps, 'restoring the rollback copy');
-  if (await finishPendingRollback(folder, progress)) return done;
+  if (await finishPendingMigrationRollback(folder, progress)) return done;
   stores.refuseDamaged(`${copy.path}/${LEVELDB_FOLDER_NAME}`, { mustExist: true });
   if (copy.isOvertaken) {
     // A rolled-back coordinator would reissue node numbers and epochs.

@@ -5,8 +5,8 @@ import { gzipSync } from 'node:zlib';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { DatasetCollectionService } from '../../../../node/data/collections/collections.js';
 import { createDatatypes } from '../../../../node/formats/datatypes/datatype-registry.js';
-import type { JobHandlerPool } from '../../../../node/jobs/handler/handler-pool.js';
-import { createToolContext } from '../../../../node/jobs/submit/tool-context.js';
+import type { JobHandlerProcessPool } from '../../../../node/jobs/handler/handler-pool.js';
+import { createToolParameterDataLookup } from '../../../../node/jobs/submit/tool-context.js';
 import { planToolRun } from '../../../../node/jobs/submit/tool-run.js';
 import { resolveHidCollisions } from '../../../../node/network/homes/hid-collisions.js';
 import { ToolDependencyResolver } from '../../../../node/toolbox/requirements/requirements.js';
@@ -62,7 +62,7 @@ const WRAPPERS = {
 let folder: string;
 let toolbox: Toolbox;
 let fixture: JobManagerFixture;
-let pool: JobHandlerPool;
+let pool: JobHandlerProcessPool;
 
 beforeAll(async () => {
   folder = mkdtempSync(join(tmpdir(), 'galaxy-conversions-'));
@@ -118,7 +118,7 @@ async function run(id: string, inputs: JsonObject): Promise<{ job: string; outpu
   const tool = toolbox.tool(id);
   if (tool === undefined) throw new Error(`no tool ${id}`);
   const tables = { table: () => undefined };
-  const context = createToolContext(await fixture.view(), JOB_HISTORY_ID, { blobs: fixture.blobs, tables });
+  const context = createToolParameterDataLookup(await fixture.view(), JOB_HISTORY_ID, { blobs: fixture.blobs, tables });
   const plan = planToolRun(toolbox, tool, inputs, context);
   if ('errors' in plan) throw new Error(JSON.stringify(plan.errors));
   const submitted = await fixture.jobs.submit(ANNA_ACCOUNT_ID, plan.submissions, plan.implicit);

@@ -6,7 +6,7 @@ import { createServer, type Server } from 'node:net';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { createDatatypes } from '../../../../node/formats/datatypes/datatype-registry.js';
-import type { JobHandlerPool } from '../../../../node/jobs/handler/handler-pool.js';
+import type { JobHandlerProcessPool } from '../../../../node/jobs/handler/handler-pool.js';
 import { findJobProcessesUnderFolder } from '../../../../node/jobs/handler/process-sweep.js';
 import { getJobRunFolderPaths } from '../../../../node/jobs/run-spec.js';
 import { canDisableUserNamespaces } from '../../../../node/jobs/runners/sandbox-program.js';
@@ -15,7 +15,7 @@ import {
   ToolDependencyResolver,
   type ToolDependencyResolverOptions,
 } from '../../../../node/toolbox/requirements/requirements.js';
-import { SoftwareInventory } from '../../../../node/toolbox/requirements/software-inventory.js';
+import { ImageAndCondaEnvInventory } from '../../../../node/toolbox/requirements/software-inventory.js';
 import { createToolbox } from '../../../../node/toolbox/toolbox.js';
 import { sleep, systemClock } from '../../../../protocol/runtime/clock.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
@@ -30,7 +30,7 @@ import { itWithPrograms } from '../../../support/programs.js';
 import { createHandlerPool } from './real-handlers.js';
 
 let fixture: JobManagerFixture;
-let pool: JobHandlerPool;
+let pool: JobHandlerProcessPool;
 let now: number;
 
 beforeEach(async () => {
@@ -67,7 +67,7 @@ async function open(wrapper: Wrapper, options: Partial<ToolDependencyResolverOpt
     <outputs><data name="out" format="txt"/></outputs></tool>`,
   );
   const settings = { path: process.env.PATH ?? '', environment: null, container: null, ...options };
-  const stock = new SoftwareInventory({ clock: systemClock, log: silentLogger }, settings);
+  const stock = new ImageAndCondaEnvInventory({ clock: systemClock, log: silentLogger }, settings);
   await stock.look();
   const programs = new ToolDependencyResolver({ clock: { monotonic: () => now }, stock }, settings);
   const toolbox = await createToolbox(

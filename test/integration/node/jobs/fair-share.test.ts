@@ -1,13 +1,13 @@
 import fc from 'fast-check';
 import { afterEach, describe, expect, it, vi } from 'vitest';
-import type { JobConcurrencyLimit, JobSchedulingPolicy } from '../../../../node/jobs/destination.js';
+import type { JobConcurrencyLimit, JobQueuePriorityAndLimits } from '../../../../node/jobs/destination.js';
 import { FairShareQueue, type QueuedJob } from '../../../../node/jobs/queue/fair-share.js';
 import { SortedSet } from '../../../../node/jobs/queue/sorted-set.js';
 
 const LANES = ['local', 'upload'];
 const SEEDED = { seed: 13, numRuns: 150 };
 const limit = (key: string, max: number): JobConcurrencyLimit => ({ key, max, say: `${max} of ${key}` });
-type JobOverrides = Partial<JobSchedulingPolicy> & Pick<QueuedJob, 'lane' | 'cost'>;
+type JobOverrides = Partial<JobQueuePriorityAndLimits> & Pick<QueuedJob, 'lane' | 'cost'>;
 
 class Queue extends FairShareQueue<QueuedJob> {
   private orders = 0;

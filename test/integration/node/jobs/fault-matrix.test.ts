@@ -6,7 +6,7 @@ import { existsSync, readdirSync, readFileSync, renameSync, writeFileSync } from
 import { cp } from 'node:fs/promises';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { findJobProcessesUnderFolder } from '../../../../node/jobs/handler/process-sweep.js';
-import { getJobRunStateFile, readJobRunMarkerFiles } from '../../../../node/jobs/handler/run-state.js';
+import { getJobRunStateFilePath, readJobRunMarkerFiles } from '../../../../node/jobs/handler/run-state.js';
 import type { DatasetDiscoveryRule } from '../../../../node/toolbox/tool.js';
 import { compileEntry } from '../../../fixtures/compile.js';
 import { FakeExecutor } from '../../../fixtures/node/jobs/fakes.js';
@@ -45,7 +45,7 @@ async function expectFinishesOnce({ job, output }: { job: string; output: string
 }
 
 const readSupervisorPid = (job: string) =>
-  Number(readFileSync(getJobRunStateFile(node.folderOf(job), 'id'), 'utf8').split(':')[0]);
+  Number(readFileSync(getJobRunStateFilePath(node.folderOf(job), 'id'), 'utf8').split(':')[0]);
 const waitForDoneMarker = (job: string) => pollForValue(() => readJobRunMarkerFiles(node.folderOf(job)).isDone);
 
 describe('killing a job handler', () => {
@@ -183,7 +183,7 @@ describe('a node', () => {
     node.release();
     await waitForDoneMarker(job.job);
     await pollForValue(() => findJobProcessesUnderFolder(node.folderOf(job.job)).length === 0);
-    const file = getJobRunStateFile(node.folderOf(job.job), 'run.json');
+    const file = getJobRunStateFilePath(node.folderOf(job.job), 'run.json');
     writeFileSync(file, JSON.stringify({ ...JSON.parse(readFileSync(file, 'utf8')), machineBoot: 'an earlier one' }));
     // Kill the supervisor first: if it outlived its handler, it would sync the outputs.
     const pid = readSupervisorPid(job.job);

@@ -8,9 +8,9 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { createDatatypes } from '../../../../node/formats/datatypes/datatype-registry.js';
 import type { Datatypes } from '../../../../node/formats/datatypes/datatypes.js';
 import { InsufficientSpaceError } from '../../../../node/jobs/disk-space.js';
-import type { UploadFileRunSpec } from '../../../../node/jobs/run-spec.js';
+import type { UploadJobFileSpec } from '../../../../node/jobs/run-spec.js';
 import { convertUploadedFile } from '../../../../node/jobs/upload/fetch.js';
-import { LineNormalizer } from '../../../../node/jobs/upload/text-lines.js';
+import { LineEndingAndSpaceNormalizer } from '../../../../node/jobs/upload/text-lines.js';
 import type { UploadSizeOptions } from '../../../../node/jobs/upload/unpack-upload.js';
 import { buildSimpleZip } from '../../../fixtures/node/commands/tool-test/archives.js';
 import { FakeDatatypes } from '../../../fixtures/node/jobs/fakes.js';
@@ -26,7 +26,7 @@ afterEach(() => rmSync(folder, { recursive: true, force: true }));
 
 async function processUpload(
   bytes: Uint8Array | string,
-  options: Partial<UploadFileRunSpec> & { extension?: string; bytesMax?: number; datatypes?: Datatypes } & Partial<
+  options: Partial<UploadJobFileSpec> & { extension?: string; bytesMax?: number; datatypes?: Datatypes } & Partial<
       Pick<UploadSizeOptions, 'spaceAt'>
     > = {},
 ) {
@@ -63,7 +63,7 @@ function processWithRealTypes(bytes: Uint8Array | string, options: Parameters<ty
 async function convert(chunks: string[], how: { posix: boolean; tabs: boolean }): Promise<string> {
   const out: Buffer[] = [];
   const source = Readable.from(chunks.filter((chunk) => chunk !== '').map((chunk) => Buffer.from(chunk)));
-  for await (const chunk of source.pipe(new LineNormalizer(how))) out.push(chunk as Buffer);
+  for await (const chunk of source.pipe(new LineEndingAndSpaceNormalizer(how))) out.push(chunk as Buffer);
   return Buffer.concat(out).toString('utf8');
 }
 

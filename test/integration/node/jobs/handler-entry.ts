@@ -1,7 +1,7 @@
 /** A handler process with simple datatypes, for tests. */
 import { existsSync, renameSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { JobHandler } from '../../../../node/jobs/handler/handler.js';
+import { JobRunSupervisor } from '../../../../node/jobs/handler/handler.js';
 import { createIpcChannel } from '../../../../node/jobs/handler/handler-channel.js';
 import { getJobSearchPath } from '../../../../node/toolbox/requirements/job-path.js';
 import { systemClock } from '../../../../protocol/runtime/clock.js';
@@ -21,7 +21,7 @@ class StallingDatatypes extends FakeDatatypes {
   }
 }
 
-new JobHandler(
+new JobRunSupervisor(
   {
     channel: createIpcChannel(silentLogger),
     clock: systemClock,

@@ -3,8 +3,8 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import {
   JOB_HANDLER_DEFAULTS,
-  JobHandlerPool,
-  type JobHandlerPoolOptions,
+  JobHandlerProcessPool,
+  type JobHandlerProcessPoolOptions,
 } from '../../../../node/jobs/handler/handler-pool.js';
 import { sleep, systemClock } from '../../../../protocol/runtime/clock.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
@@ -23,7 +23,7 @@ export async function pollForValue<T>(probe: () => T | undefined | false): Promi
 }
 
 export class HandlerPoolFixture {
-  pool!: JobHandlerPool;
+  pool!: JobHandlerProcessPool;
 
   private constructor(
     readonly fixture: JobManagerFixture,
@@ -34,7 +34,7 @@ export class HandlerPoolFixture {
     return new HandlerPoolFixture(await JobManagerFixture.create(), entry);
   }
 
-  async start(options: Partial<JobHandlerPoolOptions> = {}): Promise<void> {
+  async start(options: Partial<JobHandlerProcessPoolOptions> = {}): Promise<void> {
     const defaults = {
       ...JOB_HANDLER_DEFAULTS,
       handlers: 1,
@@ -43,7 +43,7 @@ export class HandlerPoolFixture {
       restartMaxMs: 50,
       entry: this.entry,
     };
-    this.pool = new JobHandlerPool(
+    this.pool = new JobHandlerProcessPool(
       { clock: systemClock, log: silentLogger },
       { ...defaults, logLevel: 'silent', ...options },
     );

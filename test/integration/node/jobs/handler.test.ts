@@ -15,7 +15,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { createDatatypes } from '../../../../node/formats/datatypes/datatype-registry.js';
-import { JobHandler } from '../../../../node/jobs/handler/handler.js';
+import { JobRunSupervisor } from '../../../../node/jobs/handler/handler.js';
 import {
   getJobRunFolderPaths,
   type JobRunResult,
@@ -58,7 +58,7 @@ beforeEach(() => {
         close = listener;
       },
     };
-    new JobHandler(
+    new JobRunSupervisor(
       {
         channel,
         clock: systemClock,

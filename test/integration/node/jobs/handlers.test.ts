@@ -2,7 +2,10 @@ import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { JobHandlerPool, type JobHandlerPoolOptions } from '../../../../node/jobs/handler/handler-pool.js';
+import {
+  JobHandlerProcessPool,
+  type JobHandlerProcessPoolOptions,
+} from '../../../../node/jobs/handler/handler-pool.js';
 import { findJobProcessesUnderFolder } from '../../../../node/jobs/handler/process-sweep.js';
 import type { UploadJobItem } from '../../../../node/jobs/job.js';
 import { getDatasetContent } from '../../../../protocol/account/records.js';
@@ -19,7 +22,7 @@ import {
 import { hasPidExited, waitForPidExit } from '../../../fixtures/node/jobs/processes.js';
 
 let fixture: JobManagerFixture;
-let pool: JobHandlerPool;
+let pool: JobHandlerProcessPool;
 
 beforeEach(async () => {
   fixture = await JobManagerFixture.create();
@@ -32,8 +35,8 @@ afterEach(async () => {
   await removeJobFixtures();
 });
 
-async function openWithHandlers(options: Partial<JobHandlerPoolOptions> = {}): Promise<void> {
-  pool = new JobHandlerPool(
+async function openWithHandlers(options: Partial<JobHandlerProcessPoolOptions> = {}): Promise<void> {
+  pool = new JobHandlerProcessPool(
     { clock: systemClock, log: silentLogger },
     {
       handlers: 1,

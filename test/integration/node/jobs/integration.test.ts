@@ -4,8 +4,8 @@ import { gzipSync } from 'node:zlib';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { DatasetCollectionService } from '../../../../node/data/collections/collections.js';
 import { getComputedDatasetState } from '../../../../node/data/datasets/item-info.js';
-import type { JobHandlerPool } from '../../../../node/jobs/handler/handler-pool.js';
-import { createToolContext } from '../../../../node/jobs/submit/tool-context.js';
+import type { JobHandlerProcessPool } from '../../../../node/jobs/handler/handler-pool.js';
+import { createToolParameterDataLookup } from '../../../../node/jobs/submit/tool-context.js';
 import { planToolRun } from '../../../../node/jobs/submit/tool-run.js';
 import { addDataTableRow } from '../../../../node/toolbox/data-tables/data-table-row.js';
 import { createDataTables, type DataTables } from '../../../../node/toolbox/data-tables/data-tables.js';
@@ -30,7 +30,7 @@ import { createHandlerPool } from './real-handlers.js';
 const FASTA = '>one\nACGT\n>two\nTTTT\n';
 
 let fixture: JobManagerFixture;
-let pool: JobHandlerPool;
+let pool: JobHandlerProcessPool;
 let toolbox: Toolbox;
 let tables: DataTables;
 
@@ -148,7 +148,7 @@ async function run(id: string, inputs: JsonObject): Promise<{ job: string; datas
     toolbox,
     tool,
     inputs,
-    createToolContext(await fixture.view(), JOB_HISTORY_ID, { blobs: fixture.blobs, tables }),
+    createToolParameterDataLookup(await fixture.view(), JOB_HISTORY_ID, { blobs: fixture.blobs, tables }),
   );
   if ('errors' in plan) throw new Error(JSON.stringify(plan.errors));
   const [submitted] = await fixture.jobs.submit(ANNA_ACCOUNT_ID, plan.submissions);
@@ -158,7 +158,7 @@ async function run(id: string, inputs: JsonObject): Promise<{ job: string; datas
 async function runAll(id: string, inputs: JsonObject) {
   const tool = toolbox.tool(id);
   if (tool === undefined) throw new Error(`no tool ${id}`);
-  const context = createToolContext(await fixture.view(), JOB_HISTORY_ID, { blobs: fixture.blobs, tables });
+  const context = createToolParameterDataLookup(await fixture.view(), JOB_HISTORY_ID, { blobs: fixture.blobs, tables });
   const plan = planToolRun(toolbox, tool, inputs, context);
   if ('errors' in plan) throw new Error(JSON.stringify(plan.errors));
   return fixture.jobs.submit(ANNA_ACCOUNT_ID, plan.submissions, plan.implicit);

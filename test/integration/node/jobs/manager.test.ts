@@ -4,7 +4,7 @@ import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { cp, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { standaloneHomeNodeClient } from '../../../../node/jobs/handover/outbox.js';
+import { alwaysFailingJobReportClient } from '../../../../node/jobs/handover/outbox.js';
 import type { UploadJobSubmission } from '../../../../node/jobs/job.js';
 import { JOB_DB_NAMESPACES } from '../../../../node/jobs/namespaces.js';
 import {
@@ -716,7 +716,7 @@ describe('a change of home node', () => {
     });
     fixture.deps = {
       home: {
-        ...standaloneHomeNodeClient,
+        ...alwaysFailingJobReportClient,
         deliver: async (account, outcome) => {
           delivered.push([account, outcome]);
           if (delivered.length < 2) throw new Error('the home is away');

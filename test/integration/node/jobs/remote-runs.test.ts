@@ -1,5 +1,5 @@
 import { afterEach, describe, expect, it, vi } from 'vitest';
-import { type HomeNodeJobReportClient, standaloneHomeNodeClient } from '../../../../node/jobs/handover/outbox.js';
+import { alwaysFailingJobReportClient, type HomeNodeJobReportClient } from '../../../../node/jobs/handover/outbox.js';
 import {
   classifyPeerLiveness,
   getReclaimGraceMs,
@@ -491,7 +491,7 @@ describe('an upload whose files are on another node', () => {
     let home = second;
     const deliver: HomeNodeJobReportClient['deliver'] = (account, outcome, signal) =>
       home.jobs.across.acceptOutcome(account, outcome, 'node-b', signal);
-    former.deps = { home: { ...standaloneHomeNodeClient, deliver } };
+    former.deps = { home: { ...alwaysFailingJobReportClient, deliver } };
     await former.close();
     await former.open();
     former.fake.grow(1);
@@ -517,7 +517,7 @@ describe('an upload whose files are on another node', () => {
     await former.jobs.across.release(ANNA_ACCOUNT_ID);
     const deliver: HomeNodeJobReportClient['deliver'] = (account, outcome, signal) =>
       second.jobs.across.acceptOutcome(account, outcome, 'node-b', signal);
-    former.deps = { home: { ...standaloneHomeNodeClient, deliver } };
+    former.deps = { home: { ...alwaysFailingJobReportClient, deliver } };
     await former.close();
     await former.open();
     former.fake.grow(1);

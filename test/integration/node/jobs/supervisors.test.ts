@@ -7,7 +7,7 @@ import { ActiveJobRun } from '../../../../node/jobs/handler/active-run.js';
 import { waitForRunExit } from '../../../../node/jobs/handler/follow-run.js';
 import { buildRunEnvironment, createToolRunFolder } from '../../../../node/jobs/handler/run-environment.js';
 import {
-  getJobRunStateFile,
+  getJobRunStateFilePath,
   persistJobRunState,
   readJobRunMarkerFiles,
 } from '../../../../node/jobs/handler/run-state.js';
@@ -64,7 +64,7 @@ async function run(script: string, overrides?: RunOverrides) {
   );
   const [stdout, stderr] = ['stdout', 'stderr'].map((log) => readFileSync(join(folder, log), 'latin1'));
   const isSignalled =
-    (readJobRunMarkerFiles(folder).exitCode ?? 0) > 128 && statSync(getJobRunStateFile(folder, 'said')).size > 0;
+    (readJobRunMarkerFiles(folder).exitCode ?? 0) > 128 && statSync(getJobRunStateFilePath(folder, 'said')).size > 0;
   return { ...readJobRunMarkerFiles(folder), supervisor, stdout, stderr, isSignalled, folder };
 }
 

@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { beforeAll, describe, expect, it } from 'vitest';
 import { lintToolWrappers } from '../../../../node/commands/tool-admin/lint-report.js';
-import { TestDataLocator } from '../../../../node/commands/tool-test/test-data.js';
+import { ToolTestDataLocator } from '../../../../node/commands/tool-test/test-data.js';
 import { planTestInputs } from '../../../../node/commands/tool-test/test-inputs.js';
 import { asLoadedTool } from '../../../../node/toolbox/loaded.js';
 import { COLLECTION_OPERATION_IDS } from '../../../../node/toolbox/operation-ids.js';
@@ -57,7 +57,7 @@ describe('bundled tools', () => {
 
   it('have valid tests whose test data exists', () => {
     for (const tool of toolbox.tools().map(asLoadedTool)) {
-      const data = new TestDataLocator(tool.file, TOOLS);
+      const data = new ToolTestDataLocator(tool.file, TOOLS);
       for (const test of tool.tests) {
         const planned = planTestInputs(tool.inputs, test.inputs);
         const files = [...planned.files.map(({ file }) => file), ...test.outputs.flatMap(({ file }) => file ?? [])];

@@ -1,6 +1,6 @@
 /** Real hosts on loopback, each with a blob store and behind a test firewall that can block or corrupt TLS. */
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
-import type { CorruptDataReport } from '../../../../protocol/blobs/access.js';
+import type { CorruptBlobFromPeerReport } from '../../../../protocol/blobs/access.js';
 import { FastTransferChannel } from '../../../../protocol/blobs/fast-channel.js';
 import { BlobFetcher } from '../../../../protocol/blobs/fetch.js';
 import { type BlobPushDeps, type BlobPushOutcome, pushBlobs } from '../../../../protocol/blobs/push.js';
@@ -88,14 +88,14 @@ export class FastChannelFixture {
     const fixture = await BlobFixture.create();
     const blobs = await fixture.open();
     const fastLane = new FastTransferChannel({ host, clock, random, log });
-    const wrong: CorruptDataReport[] = [];
+    const wrong: CorruptBlobFromPeerReport[] = [];
     const deps = {
       host,
       fastLane,
       blobs,
       clock,
       log,
-      onWrongBytes: (report: CorruptDataReport) => void wrong.push(report),
+      onWrongBytes: (report: CorruptBlobFromPeerReport) => void wrong.push(report),
     };
     const allowed = () => ({ allowed: true }) as const;
     await serveBlobs({ ...deps, access: { mayServe: allowed, mayHold: allowed } }, { storeId: 'store' });

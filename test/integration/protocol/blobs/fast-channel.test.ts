@@ -2,13 +2,13 @@ import { randomBytes } from 'node:crypto';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { fastChannelNegotiation } from '../../../../protocol/blobs/fast-channel-messages.js';
 import { encodeBlobRequest, readOfferReply, readPushConfirmations } from '../../../../protocol/blobs/frames.js';
-import { type ByteStream, FAST_CHANNEL_CONNECTIONS_MAX } from '../../../../protocol/runtime/p2p/host.js';
+import { CONNECTIONS_PER_FAST_CHANNEL_MAX, type P2pByteStream } from '../../../../protocol/runtime/p2p/host.js';
 import { FrameReader, writeFrame } from '../../../../protocol/wire/bulk.js';
 import { openChannel } from '../../../../protocol/wire/channel.js';
 import {
-  FAST_CHANNEL_BACKOFF_MS,
-  FAST_CHANNEL_BYTES_MIN,
   FAST_CHANNEL_DIAL_TIMEOUT_MS,
+  FAST_CHANNEL_OPEN_FAILED_BACKOFF_MS,
+  FAST_CHANNEL_TRANSFER_BYTES_MIN,
   LIBP2P_PROTOCOLS,
 } from '../../../../protocol/wire/limits.js';
 import { BlobPiece } from '../../../../protocol/wire/messages/blob.pb.js';
@@ -23,7 +23,7 @@ import { connect, hangTimeoutSignal } from '../../../fixtures/protocol/runtime/p
 import { HANG_MS } from '../../../support/deadlines.js';
 import { FastChannelFixture, type FastChannelTestNode } from './channel-fixture.js';
 
-const BYTES = generateTestBytes(FAST_CHANNEL_BYTES_MIN + 6 * MiB + 5);
+const BYTES = generateTestBytes(FAST_CHANNEL_TRANSFER_BYTES_MIN + 6 * MiB + 5);
 
 let net: FastChannelFixture;
 
@@ -120,7 +120,7 @@ describe('a large blob stays on libp2p', () => {
     await home.push(holder.peer, id);
     expect([home.firewall.tries, holder.firewall.tries, home.lanes()?.missed]).toEqual([1, 1, 1]);
     home.firewall.tls = 'passes';
-    net.clock.advance(FAST_CHANNEL_BACKOFF_MS);
+    net.clock.advance(FAST_CHANNEL_OPEN_FAILED_BACKOFF_MS);
     await home.push(holder.peer, id);
     expect(holder.lanes()?.opened.dialled).toBe(1);
   });
@@ -165,7 +165,7 @@ describe('an open fast transfer channel', () => {
   it('never writes a corrupt chunk to disk', async () => {
     const { home, holder } = await pair();
     const { blob: id, size } = await putTestBlob(home.blobs, generateTestBytes(2 * MiB));
-    const channel = (await home.fastLane.open(holder.peer, 'sender')) as ByteStream;
+    const channel = (await home.fastLane.open(holder.peer, 'sender')) as P2pByteStream;
     const reader = new FrameReader(channel);
     const items = [{ id, size, manifest: await readManifestBytes(home.blobs, id) }];
     await writeFrame(channel, encodeBlobRequest({ kind: 'offer', items }));
@@ -179,7 +179,7 @@ describe('an open fast transfer channel', () => {
   it.each(['home', 'holder'] as const)('closes when the %s disconnects from libp2p', async (who) => {
     const nodes = await pair();
     const { home, holder } = nodes;
-    const channel = (await home.fastLane.open(holder.peer, 'sender')) as ByteStream;
+    const channel = (await home.fastLane.open(holder.peer, 'sender')) as P2pByteStream;
     await nodes[who].host.disconnect((who === 'home' ? holder : home).peer);
     await until(() => expect([channel.closed, home.lanes()?.open, holder.lanes()?.open]).toEqual([true, 0, 0]));
   });
@@ -204,7 +204,7 @@ describe('on a high-latency link', () => {
   async function highLatencyPair() {
     const nodes = await pairWithBlob();
     for (const { host } of [nodes.home, nodes.holder])
-      Object.assign(host.lanes ?? {}, { stripesFor: () => FAST_CHANNEL_CONNECTIONS_MAX });
+      Object.assign(host.lanes ?? {}, { stripesFor: () => CONNECTIONS_PER_FAST_CHANNEL_MAX });
     return nodes;
   }
 
@@ -215,7 +215,7 @@ describe('on a high-latency link', () => {
       home.firewall.tls = tls;
       expect(await home.push(holder.peer, id)).toMatchObject({ held: true, sent: true });
       await expectIntact(holder, id);
-      expect((tls === 'passes' ? home : holder).firewall.tries).toBe(FAST_CHANNEL_CONNECTIONS_MAX);
+      expect((tls === 'passes' ? home : holder).firewall.tries).toBe(CONNECTIONS_PER_FAST_CHANNEL_MAX);
       expect(holder.lanes()?.bytes.received).toBeGreaterThan(BYTES.length);
       for (const node of [home, holder]) await until(() => expect(node.lanes()).toMatchObject({ open: 0, missed: 0 }));
     },

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { PROTOCOL_LIMITS } from '../../../../protocol/wire/limits.js';
+import { LIBP2P_PROTOCOL_LIMITS } from '../../../../protocol/wire/limits.js';
 import { generateTestBytes, MiB, putTestBlob, readStreamToBuffer } from '../../../fixtures/protocol/blobs/fixture.js';
 import {
   denyBlobAccess,
@@ -235,7 +235,7 @@ describe('a fetch from a source that stops responding', () => {
       /mute: The transfer with the other node made no progress/,
     );
     await isSilent;
-    clock.advance(PROTOCOL_LIMITS.blob.deadlineMs);
+    clock.advance(LIBP2P_PROTOCOL_LIMITS.blob.deadlineMs);
     await fetch;
   });
 });

@@ -7,7 +7,11 @@ import { blake3 } from '../../../../protocol/runtime/blake3.js';
 import { systemClock } from '../../../../protocol/runtime/clock.js';
 import { ITERATIONS_PER_EVENT_LOOP_YIELD } from '../../../../protocol/runtime/event-loop-yielder.js';
 import { encodeFrame, FrameReader, writeFrame } from '../../../../protocol/wire/bulk.js';
-import { BLOB_UNWRITTEN_BYTES_MAX, LIBP2P_PROTOCOLS, PROTOCOL_LIMITS } from '../../../../protocol/wire/limits.js';
+import {
+  BLOB_RECEIVE_BUFFER_BYTES_MAX,
+  LIBP2P_PROTOCOL_LIMITS,
+  LIBP2P_PROTOCOLS,
+} from '../../../../protocol/wire/limits.js';
 import { BlobOfferReply, BlobPiece, BlobRequest } from '../../../../protocol/wire/messages/blob.pb.js';
 import { generateTestBytes, MiB, putTestBlob, readStreamToBuffer } from '../../../fixtures/protocol/blobs/fixture.js';
 import {
@@ -188,11 +192,11 @@ describe('a push', () => {
       stream,
       BlobRequest.encode({ offer: { items: [{ id, size: 10, manifest: Uint8Array.from(manifest) }] } }),
     );
-    const frame = await reader.readFrame(PROTOCOL_LIMITS.blob.messageBytesMax);
+    const frame = await reader.readFrame(LIBP2P_PROTOCOL_LIMITS.blob.messageBytesMax);
     expect(BlobOfferReply.decode(frame as Uint8Array).verdicts).toHaveLength(1);
     await stream.write(encodeFrame(BlobPiece.encode({ item: 0, chunk: 0 })));
     await stream.write(bytes);
-    await reader.readFrame(PROTOCOL_LIMITS.blob.messageBytesMax);
+    await reader.readFrame(LIBP2P_PROTOCOL_LIMITS.blob.messageBytesMax);
     await stream.closeWrite();
     await net.network.quiet();
     expect(holder.wrong).toEqual([{ peer: 'home', id, chunk: 0 }]);
@@ -262,7 +266,7 @@ describe('a push', () => {
     };
     expect(await home.push('holder', [id])).toMatchObject([{ held: true }]);
     expect(leadMax).toBeGreaterThan(4 * MiB);
-    expect(leadMax).toBeLessThanOrEqual(BLOB_UNWRITTEN_BYTES_MAX + 4 * MiB);
+    expect(leadMax).toBeLessThanOrEqual(BLOB_RECEIVE_BUFFER_BYTES_MAX + 4 * MiB);
   });
 
   it('keeps sending small blobs while the holder syncs its disk', async () => {
@@ -347,7 +351,7 @@ describe('a push to a holder that stops responding', () => {
       const { blob } = await putTestBlob(sender.blobs, generateTestBytes(10));
       const push = expect(sender.push('mute', [blob])).rejects.toMatchObject({ code: 'blobs/stalled' });
       await isSilent;
-      clock.advance(PROTOCOL_LIMITS.blob.deadlineMs);
+      clock.advance(LIBP2P_PROTOCOL_LIMITS.blob.deadlineMs);
       await push;
     } finally {
       await silent.remove();

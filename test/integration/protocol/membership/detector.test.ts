@@ -6,12 +6,12 @@ import {
   FailureDetector,
   type FailureDetectorAction,
   LIVENESS_PROBE_TIMEOUT_MS,
-  type MemberLivenessClaim,
+  type NodeLivenessAnnouncement,
 } from '../../../../protocol/membership/detector.js';
 import type { Liveness } from '../../../../protocol/membership/liveness.js';
 import { getSimulatedPeerName, MembershipSimulator } from '../../../support/network-sim.js';
 
-const claim = (change: Partial<MemberLivenessClaim> = {}): MemberLivenessClaim => ({
+const claim = (change: Partial<NodeLivenessAnnouncement> = {}): NodeLivenessAnnouncement => ({
   peer: 'b',
   boot: 1,
   refutation: 0,
@@ -262,14 +262,19 @@ describe('the failure detector', () => {
       { maxLength: 12 },
     );
     // Derive the content from the sequence number: a member sends all peers the same claim under one number.
-    const toClaim = (one: { boot: number; sequence: number; peer: string; leaves: boolean }): MemberLivenessClaim => ({
+    const toClaim = (one: {
+      boot: number;
+      sequence: number;
+      peer: string;
+      leaves: boolean;
+    }): NodeLivenessAnnouncement => ({
       ...one,
       refutation: one.sequence >> 1,
       leaves: one.sequence === 4,
     });
     fc.assert(
       fc.property(claims, fc.infiniteStream(fc.nat()), (some, picks) => {
-        const see = (order: readonly MemberLivenessClaim[]) => {
+        const see = (order: readonly NodeLivenessAnnouncement[]) => {
           const detector = new FailureDetector({ self: 'a', random: () => 0 }, 0);
           for (const one of order) detector.announced(one);
           return ['b', 'c'].map((peer) => [detector.get(peer)?.liveness, detector.get(peer)?.word]);

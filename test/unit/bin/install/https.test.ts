@@ -8,7 +8,7 @@ import {
   type HttpsInstallCliFlags,
   planHttpsInstall,
 } from '../../../../bin/install/https-plan.js';
-import { parseDomain } from '../../../../bin/install/https-settings.js';
+import { normaliseDomainName } from '../../../../bin/install/https-settings.js';
 import { DataFolder } from '../../../../protocol/runtime/data-folder.js';
 import { scratchFolder } from '../../../support/processes.js';
 
@@ -18,7 +18,7 @@ describe('a domain', () => {
     ['a.test:443', 'a.test'],
     ['a.test:8443', 'a.test:8443'],
     ['bücher.test', 'xn--bcher-kva.test'],
-  ])('%s is read as %s', (text, domain) => expect(parseDomain(text)).toBe(domain));
+  ])('%s is read as %s', (text, domain) => expect(normaliseDomainName(text)).toBe(domain));
 
   it.each([
     '',
@@ -32,7 +32,7 @@ describe('a domain', () => {
     'a.test\n',
     'a.test:80',
     'a.test:70000',
-  ])('%j is rejected', (text) => expect(() => parseDomain(text)).toThrow('is not a host name'));
+  ])('%j is rejected', (text) => expect(() => normaliseDomainName(text)).toThrow('is not a host name'));
 });
 
 describe('a Caddyfile', () => {

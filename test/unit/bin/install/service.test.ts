@@ -3,7 +3,7 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { DEB_MAINTAINER_SCRIPTS, STOP_NODE_SHELL_FUNCTION } from '../../../../bin/build/deb-scripts.js';
-import { shouldUseServiceFolder } from '../../../../bin/install/before-command.js';
+import { shouldUseSystemServiceDataFolder } from '../../../../bin/install/before-command.js';
 import { findInstalledService } from '../../../../bin/install/find-service.js';
 import {
   getServiceDefaults,
@@ -75,7 +75,7 @@ it.each([
 ])(
   "%s (caller has a data folder: %s, service awaits init: %s) uses the service's folder: %s",
   (command, hasOwn, awaitsInit, expected) => {
-    expect(shouldUseServiceFolder({ command, hasOwn, awaitsInit })).toBe(expected);
+    expect(shouldUseSystemServiceDataFolder({ command, hasOwn, awaitsInit })).toBe(expected);
   },
 );
 

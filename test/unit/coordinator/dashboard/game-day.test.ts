@@ -3,7 +3,7 @@
  * end-to-end test runs a game day on real processes.
  */
 import { describe, expect, it } from 'vitest';
-import type { Peer } from '../../../../coordinator/members/peer.js';
+import type { CoordinatorPeerView } from '../../../../coordinator/members/peer.js';
 import { GameDayDataAudit } from '../../../../coordinator/watch/audit.js';
 import { type GameDayDrillObservations, gradeGameDayDrill } from '../../../../coordinator/watch/grades.js';
 import { GameDayFaultInjector } from '../../../../node/peers/faults.js';
@@ -44,7 +44,8 @@ it('the audit finds a lost file, a missing copy, a short log and entries that we
   const files: Record<string, string[]> = { a: ['safe', 'unsafe'], b: ['safe'], c: [], repository: ['safe'] };
   const logs: Record<string, number> = { a: 9, b: 4, repository: 5 };
   let home = 'a';
-  const peer = (name: string) => ({ routable: name !== 'a' || home === 'a', record: { peerId: name, name } }) as Peer;
+  const peer = (name: string) =>
+    ({ routable: name !== 'a' || home === 'a', record: { peerId: name, name } }) as CoordinatorPeerView;
   async function* each<T>(...items: T[]) {
     yield* items;
   }

@@ -2,25 +2,25 @@
 import { PassThrough } from 'node:stream';
 import { describe, expect, it } from 'vitest';
 import {
+  DASHBOARD_CLIENT_BACKLOG_UPDATES_MAX,
   DASHBOARD_CLIENTS_MAX,
-  DASHBOARD_UNREAD_UPDATES_MAX,
   DASHBOARD_UPDATE_INTERVAL_MS,
   DashboardFeed,
 } from '../../../../coordinator/dashboard/feed.js';
 import {
+  type CoordinatorPeerView,
   createInitialPublicUrlCheck,
   createPeerRecord,
-  type Peer,
-  toPeerListEntry,
+  toOperatorNodeListEntry,
 } from '../../../../coordinator/members/peer.js';
 import { estimateDrainProgress } from '../../../../coordinator/watch/drain-watch.js';
 import { NetworkEventLog } from '../../../../coordinator/watch/event-log.js';
 import { NodeLoadHistory } from '../../../../coordinator/watch/load-history.js';
 import {
-  OPERATOR_LINK_LIFETIME_MS,
   OPERATOR_SESSION_LIFETIME_MS,
   OPERATOR_SESSIONS_MAX,
-  OperatorSessions,
+  OPERATOR_SIGN_IN_LINK_LIFETIME_MS,
+  OperatorDashboardSessions,
 } from '../../../../coordinator/watch/operator-sessions.js';
 import { GeoTrafficFlowCounter } from '../../../../coordinator/watch/traffic-flows.js';
 import type { DashboardFeedUpdate, DashboardNodeRow } from '../../../../coordinator/watch/views.js';
@@ -38,7 +38,7 @@ describe('the feed', () => {
         presenceReason: 'heard',
         url: createInitialPublicUrlCheck(null),
       };
-      return { ...toPeerListEntry(peer as Peer), accounts: 0, problem: null };
+      return { ...toOperatorNodeListEntry(peer as CoordinatorPeerView), accounts: 0, problem: null };
     };
     const state = { nodes: [row('a'), row('b')], looks: 0 };
     const summary = {
@@ -89,7 +89,7 @@ describe('the feed', () => {
     await drained;
     clock.advance(DASHBOARD_UPDATE_INTERVAL_MS);
     expect(last(slow).isWhole).toBe(true);
-    clock.advance((DASHBOARD_UNREAD_UPDATES_MAX + 3) * DASHBOARD_UPDATE_INTERVAL_MS);
+    clock.advance((DASHBOARD_CLIENT_BACKLOG_UPDATES_MAX + 3) * DASHBOARD_UPDATE_INTERVAL_MS);
     expect(stuck.destroyed).toBe(true);
     slow.destroy();
     clock.advance(DASHBOARD_UPDATE_INTERVAL_MS);
@@ -107,14 +107,14 @@ describe('the feed', () => {
 
 it('links and sessions expire, the oldest session is evicted, and the store holds no secret', async () => {
   const [clock, store] = [new ManualClock(), new MemoryStore()];
-  const sessions = new OperatorSessions({ store, clock, random });
+  const sessions = new OperatorDashboardSessions({ store, clock, random });
   const late = sessions.newLink();
-  clock.advance(OPERATOR_LINK_LIFETIME_MS);
+  clock.advance(OPERATOR_SIGN_IN_LINK_LIFETIME_MS);
   await expect(sessions.signIn(late.secret)).rejects.toMatchObject({ code: 'dashboard/bad-link' });
   const created: { cookie: string; key: string }[] = [];
   for (let count = 0; count <= OPERATOR_SESSIONS_MAX; count++)
     created.push(await sessions.signIn(sessions.newLink().secret));
-  const again = new OperatorSessions({ store: store.restart(), clock, random });
+  const again = new OperatorDashboardSessions({ store: store.restart(), clock, random });
   await again.start();
   const valid = () => created.map(({ cookie, key }) => again.find(cookie, key) !== undefined);
   expect(valid()).toEqual([false, ...Array(OPERATOR_SESSIONS_MAX).fill(true)]);

@@ -1,12 +1,15 @@
 /** Tests the admission rules for sign-ups and e-mail addresses. */
 import { expect, it } from 'vitest';
 import {
-  getAdmissionError,
+  getSignUpOrSignInRuleError,
   needsEmailVerification,
-  OPEN_ADMISSION_RULES,
+  OPEN_SIGN_UP_AND_SIGN_IN_RULES,
 } from '../../../../node/accounts/admission/policy.js';
 
-const rules = { ...OPEN_ADMISSION_RULES, 'accounts.emailDomains': ['Uni.example', '*.lab.example', 'bücher.example'] };
+const rules = {
+  ...OPEN_SIGN_UP_AND_SIGN_IN_RULES,
+  'accounts.emailDomains': ['Uni.example', '*.lab.example', 'bücher.example'],
+};
 
 it.each([
   ['ada@UNI.example', true],
@@ -22,18 +25,18 @@ it.each([
   ['ada@un\u0456.example', false],
 ])('the domain list allows %s: %s', (email, isAllowed) => {
   for (const action of ['sign-up', 'change-email'] as const) {
-    expect(getAdmissionError(rules, { action, email, source: 'user' }) === undefined).toBe(isAllowed);
-    expect(getAdmissionError(rules, { action, email, source: 'admin' })).toBeUndefined();
+    expect(getSignUpOrSignInRuleError(rules, { action, email, source: 'user' }) === undefined).toBe(isAllowed);
+    expect(getSignUpOrSignInRuleError(rules, { action, email, source: 'admin' })).toBeUndefined();
   }
 });
 
 it('requires a confirmation link for unverified addresses if mail is configured', () => {
   const sources = ['user', 'provider', 'verifying-provider', 'admin'] as const;
-  const verified = (given: typeof OPEN_ADMISSION_RULES) =>
+  const verified = (given: typeof OPEN_SIGN_UP_AND_SIGN_IN_RULES) =>
     sources.filter((source) => needsEmailVerification(given, source));
   const mail = { 'mail.server': '127.0.0.1:25' };
   expect(verified(rules)).toEqual([]);
-  expect(verified({ ...OPEN_ADMISSION_RULES, ...mail })).toEqual(['user']);
+  expect(verified({ ...OPEN_SIGN_UP_AND_SIGN_IN_RULES, ...mail })).toEqual(['user']);
   expect(verified({ ...rules, ...mail })).toEqual(['user', 'provider']);
   expect(verified({ ...rules, ...mail, 'accounts.verifyEmail': false })).toEqual([]);
 });

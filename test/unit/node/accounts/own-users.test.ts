@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { isOwnInstitutionUser, type UserSignUpInstitutionFacts } from '../../../../node/accounts/own-users.js';
+import { isOwnInstitutionUser, type OwnInstitutionUserCheckInput } from '../../../../node/accounts/own-users.js';
 import type { MemberCredential } from '../../../../protocol/trust/credential.js';
 
 const nodes = [
@@ -13,7 +13,7 @@ const members = {
 };
 const RANDOM_NODE_NUMBER = 2 ** 17;
 
-it.each<[string, boolean, number, Partial<UserSignUpInstitutionFacts>]>([
+it.each<[string, boolean, number, Partial<OwnInstitutionUserCheckInput>]>([
   ['at a standalone node', true, RANDOM_NODE_NUMBER, { self: undefined }],
   ['at this node', true, 1, { members: undefined }],
   ['at this node before it joined', true, RANDOM_NODE_NUMBER, { isFromBeforeJoining: true }],

@@ -2,10 +2,10 @@ import { AsyncLocalStorage } from 'node:async_hooks';
 import { EventEmitter } from 'node:events';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { afterEach, describe, expect, it, vi } from 'vitest';
-import { RequestEffectTracker } from '../../../../node/api/http/effects.js';
+import { HttpRequestSideEffectTracker } from '../../../../node/api/http/effects.js';
 
 /** Starts tracking a fake request that has one effect, which happens when the returned `change` is called. */
-function begin(effects: RequestEffectTracker, method: string) {
+function begin(effects: HttpRequestSideEffectTracker, method: string) {
   const request = { method, headers: {} } as FastifyRequest;
   const raw = new EventEmitter();
   let resume = () => {};
@@ -28,7 +28,7 @@ describe('the effects of a request', () => {
 
   it('are tracked separately for concurrent requests, and tracking stops when the last one finishes', async () => {
     const disable = vi.spyOn(AsyncLocalStorage.prototype, 'disable');
-    const effects = new RequestEffectTracker();
+    const effects = new HttpRequestSideEffectTracker();
     for (let round = 0; round < 2; round++) {
       const requests = [begin(effects, 'POST'), begin(effects, 'PUT'), begin(effects, 'DELETE')] as const;
       requests[0].end();
@@ -43,7 +43,10 @@ describe('the effects of a request', () => {
 
   it('are not tracked when unneeded, and an untracked request is never reported as having none', () => {
     const run = vi.spyOn(AsyncLocalStorage.prototype, 'run');
-    const requests = [begin(new RequestEffectTracker(), 'GET'), begin(new RequestEffectTracker(() => false), 'POST')];
+    const requests = [
+      begin(new HttpRequestSideEffectTracker(), 'GET'),
+      begin(new HttpRequestSideEffectTracker(() => false), 'POST'),
+    ];
     expect(requests.map(({ hasNone }) => hasNone())).toEqual([false, false]);
     expect(run).not.toHaveBeenCalled();
   });

@@ -1,6 +1,6 @@
 /** Tests that requests for a large history read only the records that they return. */
 import { afterEach, expect, it, vi } from 'vitest';
-import { INDEX_RECORDS_PER_BATCH } from '../../../../node/data/histories/backlog.js';
+import { ACCOUNT_RECORDS_PER_REINDEX_BATCH } from '../../../../node/data/histories/backlog.js';
 import type { DraftLogEntry } from '../../../../protocol/account/entry.js';
 import { yieldToEventLoop } from '../../../../protocol/runtime/clock.js';
 import { closeTestApis, openTestApi, type TestUser } from '../../../fixtures/node/api/data-api.js';
@@ -54,7 +54,7 @@ it('indexes the history in batches, after which pages, polls and changes read on
   await pending;
   expect(first).toEqual({ count: ITEMS });
   // Each dataset also reads its job, and the remaining work runs together with the last batch.
-  expect(most).toBeLessThanOrEqual(4 * INDEX_RECORDS_PER_BATCH);
+  expect(most).toBeLessThanOrEqual(4 * ACCOUNT_RECORDS_PER_REINDEX_BATCH);
 
   const filters = 'q=deleted&qv=false&q=visible&qv=true&q=hid-lt&qv=1000';
   const shown = await page.get(`${url}/contents?v=dev&order=hid&offset=200&limit=100&${filters}`, WITH_STATS);

@@ -1,10 +1,10 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { createUserCommandHandlers, type UserCommands } from '../../../../node/commands/users.js';
+import { createUserCommandHandlers, type UserCreateAndPasswordCommands } from '../../../../node/commands/users.js';
 
 const ada = { email: 'ada@example.org', username: null, password: 'some password' };
 let users: Map<string, { account: string; email: string; username: string; password: string }>;
 let admins: Set<string>;
-let commands: UserCommands;
+let commands: UserCreateAndPasswordCommands;
 
 beforeEach(() => {
   users = new Map();

@@ -3,8 +3,8 @@ import { Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { NODE_MIGRATIONS } from '../../../../node/app/migrations.js';
-import { DatasetFiles } from '../../../../node/data/datasets/dataset-files.js';
-import { createToolContext } from '../../../../node/jobs/submit/tool-context.js';
+import { DatasetContentReader } from '../../../../node/data/datasets/dataset-files.js';
+import { createToolParameterDataLookup } from '../../../../node/jobs/submit/tool-context.js';
 import { WorkflowStepDatasetValueReader } from '../../../../node/workflows/invocations/step-values.js';
 import { createDraftEntry } from '../../../../protocol/account/entries.js';
 import { systemClock } from '../../../../protocol/runtime/clock.js';
@@ -115,7 +115,7 @@ describe.each([
 
   it('is fetched again for a download', async () => {
     const { fixture, blob, bytes, bringBlob } = await createDamagedInput(size, damage);
-    const files = new DatasetFiles({ clock: systemClock, blobs: fixture.blobs, bringBlob });
+    const files = new DatasetContentReader({ clock: systemClock, blobs: fixture.blobs, bringBlob });
     const read = await files.open({ id: blob, size }, { account: ANNA_ACCOUNT_ID, name: 'reads', ms: 60_000 });
     expect((await buffer(read())).equals(bytes)).toBe(true);
   });
@@ -141,7 +141,10 @@ it('a job whose damaged input has no other holder waits with a notice, and runs 
 });
 
 const createContext = async (fixture: JobManagerFixture) =>
-  createToolContext(await fixture.view(), JOB_HISTORY_ID, { blobs: fixture.blobs, tables: { table: () => undefined } });
+  createToolParameterDataLookup(await fixture.view(), JOB_HISTORY_ID, {
+    blobs: fixture.blobs,
+    tables: { table: () => undefined },
+  });
 
 it.each([flipByte, rmSync])(
   'a damaged file is fetched again for a parameter of a workflow step (%#)',

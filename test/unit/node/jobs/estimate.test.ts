@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import {
-  describeWait,
   expectedWaitMs,
+  formatEstimatedJobWait,
   type JobWaitEstimateInput,
   RecentJobDurationStats,
 } from '../../../../node/jobs/queue/estimate.js';
@@ -69,7 +69,9 @@ describe('the expected wait', () => {
   });
 
   it('is formatted in round numbers', () => {
-    expect([0, 0.99, 1.2, 6, 27, 58, 170, 1500, 20_000].map((minutes) => describeWait(minutes * MINUTE))).toEqual([
+    expect(
+      [0, 0.99, 1.2, 6, 27, 58, 170, 1500, 20_000].map((minutes) => formatEstimatedJobWait(minutes * MINUTE)),
+    ).toEqual([
       'in less than a minute',
       'in less than a minute',
       'in about 1 minute',

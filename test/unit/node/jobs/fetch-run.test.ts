@@ -11,7 +11,7 @@ import {
   getJobRunFolderPaths,
   type JobRunSpec,
   type UploadCollectionNameAndType,
-  type UploadFileRunSpec,
+  type UploadJobFileSpec,
 } from '../../../../node/jobs/run-spec.js';
 import { runUploadJob } from '../../../../node/jobs/upload/fetch-run.js';
 import { systemClock } from '../../../../protocol/runtime/clock.js';
@@ -48,7 +48,7 @@ afterEach(async () => {
   rmSync(folder, { recursive: true, force: true });
 });
 
-interface TestUploadItem extends Partial<Omit<UploadFileRunSpec, 'remote'>> {
+interface TestUploadItem extends Partial<Omit<UploadJobFileSpec, 'remote'>> {
   url?: string;
   headers?: Record<string, string>;
   form?: string;
@@ -68,7 +68,7 @@ async function run(
   const paths = getJobRunFolderPaths(join(folder, 'run'));
   rmSync(join(folder, 'run'), { recursive: true, force: true });
   for (const one of [paths.outputs, paths.temporary]) mkdirSync(one, { recursive: true });
-  const items = uploads.map(({ url, headers, form, bytes, extension = 'auto', ...item }, index): UploadFileRunSpec => {
+  const items = uploads.map(({ url, headers, form, bytes, extension = 'auto', ...item }, index): UploadJobFileSpec => {
     const source = url === undefined ? join(folder, `source${index}`) : join(paths.temporary, String(index));
     if (url === undefined) writeFileSync(source, bytes ?? 'text\n');
     return {

@@ -10,7 +10,7 @@ import {
 import { trimDiscoveredOutputList } from '../../../../node/jobs/outputs/fitted-list.js';
 import { storeJobOutputsAsBlobs } from '../../../../node/jobs/outputs/store-outputs.js';
 import type {
-  DiscoveredFileResult,
+  DiscoveredJobOutputFile,
   JobRunOutputResult,
   JobRunResult,
   JobRunSpec,
@@ -279,7 +279,7 @@ describe('storeJobOutputsAsBlobs', () => {
   it('writes discovered datasets, tool-provided names and more than 40 extra files to a list blob', async () => {
     put.length = 0;
     const extra = Array.from({ length: 41 }, (_, index) => ({ path: `f${index}`, file: `/run/outputs/x/${index}` }));
-    const file: DiscoveredFileResult = {
+    const file: DiscoveredJobOutputFile = {
       name: 'part',
       key: 'out/part',
       file: '/run/outputs/found/0',
@@ -310,7 +310,7 @@ describe('storeJobOutputsAsBlobs', () => {
     expect(storedList.collections).toEqual({ c: [{ identifiers: ['part'], key: 'out/part' }] });
   });
 
-  const part: DiscoveredFileResult = {
+  const part: DiscoveredJobOutputFile = {
     name: 'part',
     key: 'out/part',
     file: '/run/outputs/found/0',

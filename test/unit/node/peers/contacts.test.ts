@@ -1,12 +1,12 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import {
-  type DialableMember,
+  type DialableMemberNode,
   dialOnDemand,
   type LostPeerConnection,
   PeerConnectionManager,
 } from '../../../../node/peers/contacts.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
-import type { ByteStream, P2pHost } from '../../../../protocol/runtime/p2p/host.js';
+import type { P2pByteStream, P2pHost } from '../../../../protocol/runtime/p2p/host.js';
 import { raceWithAbortSignal } from '../../../../protocol/runtime/waiting/deadline.js';
 import { advanceClockUntil, constantRandom } from '../../../fixtures/node/network/drain/fixture.js';
 import { ManualClock } from '../../../support/manual-clock.js';
@@ -33,9 +33,9 @@ class FakeHost implements Pick<P2pHost, 'connect' | 'disconnect' | 'isConnected'
     this.turn(peer, false);
   }
 
-  async openStream(peer: string): Promise<ByteStream> {
+  async openStream(peer: string): Promise<P2pByteStream> {
     if (!this.connected.has(peer)) throw new Error('not connected');
-    return { closed: false } as ByteStream;
+    return { closed: false } as P2pByteStream;
   }
 
   isConnected(peer: string): boolean {
@@ -60,7 +60,7 @@ describe('a node among three hundred', () => {
   let contacts: PeerConnectionManager;
   let changes = 0;
   const signal = new AbortController().signal;
-  const members = (): DialableMember[] =>
+  const members = (): DialableMemberNode[] =>
     peers.map((peer) => ({ peer, domain: peer, isWell: true, addresses: ['/ip4/127.0.0.1/tcp/1'] }));
   const nonContact = () => peers.find((peer) => !contacts.contacts.has(peer)) as string;
   const anyContact = () => [...contacts.contacts][0] as string;

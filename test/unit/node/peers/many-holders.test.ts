@@ -1,6 +1,6 @@
-/** Tests fetching a large blob from several holders, from `BlobFinder` down to the streams. */
+/** Tests fetching a large blob from several holders, from `MissingBlobHolderFinder` down to the streams. */
 import { afterEach, expect, it } from 'vitest';
-import { BlobFinder } from '../../../../node/network/replication/blob-finder.js';
+import { MissingBlobHolderFinder } from '../../../../node/network/replication/blob-finder.js';
 import type { ReplicaHolderList } from '../../../../node/network/replication/holders.js';
 import { ReplicationTransport } from '../../../../node/peers/replication-channels.js';
 import type { AccountLog } from '../../../../protocol/log/account-log.js';
@@ -44,7 +44,7 @@ it('a large blob is fetched from all its holders in parallel, and a stalled hold
   });
   const background = new BackgroundTasks({ log });
   await new Promise<void>((resolve) => {
-    const finder: BlobFinder = new BlobFinder(
+    const finder: MissingBlobHolderFinder = new MissingBlobHolderFinder(
       {
         ...{ blobs, lane, clock, random, logger: log, background, isWanted: () => true },
         ledger: { confirmBlobs: async () => {} },

@@ -1,10 +1,10 @@
 import { existsSync, mkdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
-import { PeerBook } from '../../../../node/peers/peer-book.js';
+import { KnownMemberNodes } from '../../../../node/peers/peer-book.js';
 import type { PeerStatus } from '../../../../protocol/calls/register.js';
 import { type Logger, silentLogger } from '../../../../protocol/runtime/logging/logger.js';
-import { REPOSITORY_FAILURE_DOMAIN } from '../../../../protocol/trust/credential.js';
+import { COORDINATOR_STORAGE_FAILURE_DOMAIN } from '../../../../protocol/trust/credential.js';
 import { NodeKey } from '../../../../protocol/trust/identity.js';
 import { advanceClockUntil, constantRandom } from '../../../fixtures/node/network/drain/fixture.js';
 import { createPeerStatus, TestCredentialIssuer } from '../../../fixtures/node/peers/fixture.js';
@@ -12,7 +12,7 @@ import { ManualClock } from '../../../support/manual-clock.js';
 import { scratchFolder } from '../../../support/processes.js';
 
 const scratch = scratchFolder();
-const started: PeerBook[] = [];
+const started: KnownMemberNodes[] = [];
 let count = 0;
 let issuer: TestCredentialIssuer;
 let me: NodeKey;
@@ -74,7 +74,7 @@ async function open(options: { folder?: string; clock?: ManualClock } = {}) {
   const log: Logger = { ...silentLogger, warn: (_data, message) => warnings.push(message) };
   const host = new FakeHost();
   const file = join(folder, 'peers.json');
-  const book = new PeerBook({ host, members, file, clock, random: constantRandom, log });
+  const book = new KnownMemberNodes({ host, members, file, clock, random: constantRandom, log });
   started.push(book);
   await book.start();
   return { book, host, file, folder, clock, members, warnings };
@@ -95,7 +95,7 @@ describe('the peer book', () => {
     expect(byPeer.get(peer(1))).toMatchObject({ serving: false });
     expect(byPeer.get(peer(2))).toMatchObject({ serving: false, connected: false });
     expect(byPeer.get(issuer.coordinator.peerId)).toMatchObject({
-      domain: REPOSITORY_FAILURE_DOMAIN,
+      domain: COORDINATOR_STORAGE_FAILURE_DOMAIN,
       kind: 'repository',
     });
     expect(byPeer.has(me.peerId)).toBe(false);

@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
 import {
   DHT_ACCOUNT_PUBLISH_PAUSE_MS,
+  DHT_UNTHROTTLED_ACCOUNT_PUBLISHES_MAX,
   DhtProviderPublisher,
   getAccountDhtKey,
-  UNTHROTTLED_DHT_ACCOUNTS_MAX,
 } from '../../../../node/peers/providing.js';
 import type { BlobRef } from '../../../../protocol/blobs/blob.js';
 import { yieldToEventLoop } from '../../../../protocol/runtime/clock.js';
@@ -118,7 +118,7 @@ describe('provider records', () => {
 
 describe('the records of many accounts', () => {
   const PACED = 20;
-  const homed = Array.from({ length: UNTHROTTLED_DHT_ACCOUNTS_MAX + PACED }, (_, index) =>
+  const homed = Array.from({ length: DHT_UNTHROTTLED_ACCOUNT_PUBLISHES_MAX + PACED }, (_, index) =>
     index.toString(16).padStart(16, '0'),
   );
   const keys = homed.map(getAccountDhtKey);
@@ -138,14 +138,14 @@ describe('the records of many accounts', () => {
 
   it('are published immediately up to a limit and throttled after that, without delaying a stop', async () => {
     const { clock, provided, providing } = await startPublishing();
-    expect(provided).toEqual(keys.slice(0, UNTHROTTLED_DHT_ACCOUNTS_MAX));
+    expect(provided).toEqual(keys.slice(0, DHT_UNTHROTTLED_ACCOUNT_PUBLISHES_MAX));
     for (let more = 1; more <= 3; more++) {
       clock.advance(DHT_ACCOUNT_PUBLISH_PAUSE_MS);
       await runPendingWork();
-      expect(provided).toHaveLength(UNTHROTTLED_DHT_ACCOUNTS_MAX + more);
+      expect(provided).toHaveLength(DHT_UNTHROTTLED_ACCOUNT_PUBLISHES_MAX + more);
     }
     await providing.stop();
-    expect([provided.length, clock.timersLeft]).toEqual([UNTHROTTLED_DHT_ACCOUNTS_MAX + 3, 0]);
+    expect([provided.length, clock.timersLeft]).toEqual([DHT_UNTHROTTLED_ACCOUNT_PUBLISHES_MAX + 3, 0]);
   });
 
   it('delay neither an existing large blob nor a new one', async () => {
@@ -153,7 +153,7 @@ describe('the records of many accounts', () => {
     add('new', 1000);
     await runPendingWork();
     expect(provided.filter((key) => !keys.includes(key))).toEqual(['old', 'new']);
-    expect(provided).toHaveLength(UNTHROTTLED_DHT_ACCOUNTS_MAX + 2);
+    expect(provided).toHaveLength(DHT_UNTHROTTLED_ACCOUNT_PUBLISHES_MAX + 2);
     await providing.stop();
   });
 

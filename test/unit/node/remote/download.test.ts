@@ -2,9 +2,9 @@ import { Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import { brotliCompressSync, deflateSync, gzipSync } from 'node:zlib';
 import { describe, expect, it, vi } from 'vitest';
-import { getStorableUri } from '../../../../node/data/datasets/origin-uri.js';
+import { getUrlIfSafeToStore } from '../../../../node/data/datasets/origin-uri.js';
 import { streamZipArchive as streamedZip } from '../../../../node/formats/archives/zip-writer.js';
-import { HostRateLimits, retryAfterMs } from '../../../../node/remote/host-pauses.js';
+import { RetryAfterPausesByHost, retryAfterMs } from '../../../../node/remote/host-pauses.js';
 import { buildSimpleZip } from '../../../fixtures/node/commands/tool-test/archives.js';
 import {
   createDelaySkippingClock,
@@ -51,7 +51,7 @@ describe('Retry-After', () => {
 
   it('delays other downloads from that host only, with a shared limit on the wait', async () => {
     const { url, requests } = await refusing(3, 429, '30');
-    const deps = { clock: createDelaySkippingClock(), pauses: new HostRateLimits() };
+    const deps = { clock: createDelaySkippingClock(), pauses: new RetryAfterPausesByHost() };
     await expect(downloadToBuffer(url, { waitMaxMs: 70_000 }, deps)).rejects.toThrow(
       '429 Too Many Requests; try again',
     );
@@ -64,7 +64,7 @@ describe('Retry-After', () => {
 
   it('fails the download immediately if it is too long, without blocking the host', async () => {
     const { url } = await refusing(1, 429, '7200');
-    const deps = { clock: createDelaySkippingClock(), pauses: new HostRateLimits() };
+    const deps = { clock: createDelaySkippingClock(), pauses: new RetryAfterPausesByHost() };
     await expect(downloadToBuffer(url, {}, deps)).rejects.toThrow('try again in 120 minutes');
     await downloadToBuffer(url, {}, deps);
     expect(deps.clock.monotonic()).toBe(0);
@@ -151,6 +151,9 @@ describe('a file in a remote ZIP archive', () => {
   });
 
   it('is not recorded as a source if its link has a password, and neither is an FTP link', () => {
-    expect([link('http://a:b@host', 0, 1), 'ftp://a:b@host/x'].map(getStorableUri)).toEqual([undefined, undefined]);
+    expect([link('http://a:b@host', 0, 1), 'ftp://a:b@host/x'].map(getUrlIfSafeToStore)).toEqual([
+      undefined,
+      undefined,
+    ]);
   });
 });

@@ -9,7 +9,7 @@ import { VisualizationPlugins } from '../../../../node/data/visualizations/visua
 import {
   fetchVisualizations,
   type PinnedVisualizationPackage,
-  visualizationErrors,
+  visualizationDownloadErrors,
 } from '../../../../node/remote/assets/visualization-assets.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
 import { ManualClock } from '../../../support/manual-clock.js';
@@ -49,7 +49,7 @@ function registry(available: readonly string[]) {
   const pack = async (wanted: readonly PinnedVisualizationPackage[], work: string) => {
     requests.push(wanted.map(({ id }) => id));
     if (wanted.some(({ id }) => !available.includes(id))) {
-      throw visualizationErrors('not-fetched', { reason: 'Not Found', code: 'E404' });
+      throw visualizationDownloadErrors('not-fetched', { reason: 'Not Found', code: 'E404' });
     }
     return Promise.all(
       wanted.map(async ({ id }) => {
@@ -63,7 +63,7 @@ function registry(available: readonly string[]) {
 }
 
 async function offered(): Promise<string[]> {
-  const fetch = () => Promise.reject(visualizationErrors('not-fetched', { reason: 'no network' }));
+  const fetch = () => Promise.reject(visualizationDownloadErrors('not-fetched', { reason: 'no network' }));
   const parts = new VisualizationPlugins(
     { clock: new ManualClock(), log: silentLogger, fetch },
     { folders: [folder], pins },

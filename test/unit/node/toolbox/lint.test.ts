@@ -3,7 +3,7 @@ import { writeFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { lintFile, lintWrapper } from '../../../../node/toolbox/lint/lint.js';
+import { lintToolFile, lintWrapper } from '../../../../node/toolbox/lint/lint.js';
 import { temporaryFolder } from '../../../fixtures/node/toolbox/run-tool.js';
 
 let folder: Awaited<ReturnType<typeof temporaryFolder>>;
@@ -219,7 +219,7 @@ describe('every wrapper', () => {
     for (const name of own) {
       const text = readFileSync(join(tools, name), 'utf8');
       if (!/<tool\b/.test(text) || text.includes('tool_type="node"')) continue;
-      found.push(...(await lintFile(join(tools, name))).filter(({ level }) => level === 'error'));
+      found.push(...(await lintToolFile(join(tools, name))).filter(({ level }) => level === 'error'));
     }
     expect(found).toEqual([]);
   });

@@ -4,7 +4,7 @@ import { join, relative } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { createDatatypes } from '../../../../node/formats/datatypes/datatype-registry.js';
 import { createToolbox } from '../../../../node/toolbox/toolbox.js';
-import { listToolLoaderSourceFiles, WrapperLoadCache } from '../../../../node/toolbox/wrapper/load-cache.js';
+import { listToolLoaderSourceFiles, ToolWrapperLoadCache } from '../../../../node/toolbox/wrapper/load-cache.js';
 import { ToolWrapperFileCache } from '../../../../node/toolbox/wrapper/sources.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
 import { runTool, temporaryFolder } from '../../../fixtures/node/toolbox/run-tool.js';
@@ -188,7 +188,7 @@ describe('an unusable cache is discarded and rebuilt', () => {
     await start();
     const library = new ToolWrapperFileCache();
     const find = async () => {
-      const seeded = await WrapperLoadCache.open(log, join(folder.path, 'own'), { writes: false, seed: cache() });
+      const seeded = await ToolWrapperLoadCache.open(log, join(folder.path, 'own'), { writes: false, seed: cache() });
       return seeded.find(await library.read(file('a.xml')), join(folder.path, 'tools'), library);
     };
     expect((await find())?.verdict).toMatchObject({ head: { id: 'a' } });

@@ -4,7 +4,7 @@ import {
   NEWEST_TOOL_PROFILE,
   OLDEST_TOOL_PROFILE,
   resolveToolProfileBehaviour,
-  TOOL_PROFILE_CHANGES,
+  TOOL_PROFILE_BEHAVIOUR_CHANGES,
   type ToolProfileBehaviour,
 } from '../../../../node/toolbox/wrapper/profile.js';
 
@@ -33,11 +33,11 @@ describe('each profile change', () => {
     expect(rules(NEWEST_TOOL_PROFILE)[name]).toBe(now);
   });
 
-  it('is listed in TOOL_PROFILE_CHANGES, in version order', () => {
+  it('is listed in TOOL_PROFILE_BEHAVIOUR_CHANGES, in version order', () => {
     for (const [since, , name] of cases) {
-      expect(TOOL_PROFILE_CHANGES).toContainEqual(expect.objectContaining({ since, name }));
+      expect(TOOL_PROFILE_BEHAVIOUR_CHANGES).toContainEqual(expect.objectContaining({ since, name }));
     }
-    const order = TOOL_PROFILE_CHANGES.map(({ since }) => since);
+    const order = TOOL_PROFILE_BEHAVIOUR_CHANGES.map(({ since }) => since);
     expect([...order].sort(compareToolProfileVersions)).toEqual(order);
   });
 });

@@ -18,7 +18,7 @@ import {
   ToolDependencyResolver,
   type ToolDependencyResolverOptions,
 } from '../../../../node/toolbox/requirements/requirements.js';
-import { SoftwareInventory } from '../../../../node/toolbox/requirements/software-inventory.js';
+import { ImageAndCondaEnvInventory } from '../../../../node/toolbox/requirements/software-inventory.js';
 import { yieldToEventLoop } from '../../../../protocol/runtime/clock.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
 import { ManualClock } from '../../../support/manual-clock.js';
@@ -216,7 +216,7 @@ describe('a folder of images', () => {
       },
     };
     const options = { path: bin, environment: null, container: APPTAINER };
-    const stock = new SoftwareInventory({ clock, log: silentLogger, disk }, options);
+    const stock = new ImageAndCondaEnvInventory({ clock, log: silentLogger, disk }, options);
     const one = new ToolDependencyResolver({ clock, stock }, options);
     return { clock, seen, stock, has: (spec: string) => one.lacks(needs(spec)) === undefined };
   }

@@ -9,7 +9,7 @@ import {
   realReferenceDataFileSystem,
 } from '../../../../node/toolbox/data-tables/line-files.js';
 import { ReferenceDataDigests } from '../../../../node/toolbox/data-tables/reference-data.js';
-import { hasProvisionalDigest, OVERSIZED_TREE_DIGEST_PREFIX } from '../../../../protocol/account/needs.js';
+import { hasProvisionalDigest, OVERSIZED_FOLDER_DIGEST_PREFIX } from '../../../../protocol/account/needs.js';
 import { systemClock } from '../../../../protocol/runtime/clock.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
 import { openStore } from '../../../../protocol/runtime/store/store.js';
@@ -112,7 +112,7 @@ it('a tree that is too large to list is identified by its location', async () =>
   const { start, line } = await nodeWith('db', { 'db/a': 'A' });
   const references = start({ list: async () => new Array(DATA_TABLE_ROW_FILES_MAX).fill('a') });
   const [pinned = line] = await references.pin([line]);
-  expect(pinned).toMatchObject({ digest: expect.stringContaining(OVERSIZED_TREE_DIGEST_PREFIX) });
+  expect(pinned).toMatchObject({ digest: expect.stringContaining(OVERSIZED_FOLDER_DIGEST_PREFIX) });
   expect(references.stateOf(pinned)).toBe('present');
 });
 

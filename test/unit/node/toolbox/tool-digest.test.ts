@@ -2,7 +2,7 @@ import { appendFileSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'n
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { toolDigest } from '../../../../node/toolbox/tool-digest.js';
+import { computeNodeSpecificToolDigest } from '../../../../node/toolbox/tool-digest.js';
 
 const FILES = {
   '../macros.xml': '<macros/>',
@@ -28,16 +28,18 @@ function install() {
 
 it('is the same for two installations of a tool, and differs for another wrapper', () => {
   const { tool } = install();
-  expect(toolDigest(install().tool)).toBe(toolDigest(tool));
-  expect(toolDigest({ ...tool, source: `${tool.source} -v` })).not.toBe(toolDigest(tool));
+  expect(computeNodeSpecificToolDigest(install().tool)).toBe(computeNodeSpecificToolDigest(tool));
+  expect(computeNodeSpecificToolDigest({ ...tool, source: `${tool.source} -v` })).not.toBe(
+    computeNodeSpecificToolDigest(tool),
+  );
 });
 
 it('changes with exactly the files that the wrapper uses', () => {
   const { path, tool } = install();
   const counted = Object.keys(FILES).filter((name) => {
-    const before = toolDigest(tool);
+    const before = computeNodeSpecificToolDigest(tool);
     appendFileSync(path(name), '\n');
-    return toolDigest(tool) !== before;
+    return computeNodeSpecificToolDigest(tool) !== before;
   });
   expect(counted).toEqual(['../macros.xml', 'run.py', 'helper.py', 'scripts/plot.R']);
 });
@@ -46,7 +48,9 @@ it('ignores the folder of another tool unless the wrapper uses it as a path', ()
   const [alone, beside] = [install(), install()];
   mkdirSync(beside.path('filter/v1'), { recursive: true });
   writeFileSync(beside.path('filter/v1/filter.xml'), '<tool id="filter"/>');
-  const isEqual = (source: string) => toolDigest({ ...alone.tool, source }) === toolDigest({ ...beside.tool, source });
+  const isEqual = (source: string) =>
+    computeNodeSpecificToolDigest({ ...alone.tool, source }) ===
+    computeNodeSpecificToolDigest({ ...beside.tool, source });
   expect(isEqual('<filter>keep</filter>')).toBe(true);
   expect(isEqual('PYTHONPATH=$__tool_directory__/filter')).toBe(false);
   expect(isEqual('python filter/run.py')).toBe(false);

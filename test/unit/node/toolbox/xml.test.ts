@@ -5,7 +5,7 @@ import {
   elementText,
   isElement,
   parseXml,
-  WRAPPER_BYTES_MAX,
+  TOOL_WRAPPER_FILE_BYTES_MAX,
   type XmlElement,
 } from '../../../../node/toolbox/wrapper/wrapper-xml.js';
 import { XML_LIMITS } from '../../../../node/toolbox/wrapper/xml-reader.js';
@@ -69,7 +69,7 @@ describe('XML decoding', () => {
     [Buffer.from('<?xml version="1.0" encoding="EBCDIC-X"?><tool/>'), 'it is encoded in EBCDIC-X'],
     [Buffer.from([0, 0, 0xfe, 0xff, 0, 0, 0, 0x3c]), 'UTF-32'],
     [Buffer.from([0xfe, 0xff, 0, 0x3c]), 'UTF-16BE'],
-    [Buffer.alloc(WRAPPER_BYTES_MAX + 1, 0x20), 'it is larger than'],
+    [Buffer.alloc(TOOL_WRAPPER_FILE_BYTES_MAX + 1, 0x20), 'it is larger than'],
   ])('rejects invalid, unsupported or oversized input (%#)', (bytes, reason) => {
     expect(getParseError(bytes)).toContain(reason);
   });

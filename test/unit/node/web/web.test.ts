@@ -2,7 +2,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { embedJson, renderClientPage } from '../../../../node/web/pages.js';
+import { renderClientPage, serializeJsonForScriptTag } from '../../../../node/web/pages.js';
 import { type AuthFixture, openAuthFixture } from '../../../fixtures/node/api/auth/auth-fixture.js';
 import { createFakeWebClient } from '../../../fixtures/node/web/client-folder.js';
 
@@ -73,7 +73,7 @@ describe('the client’s page', () => {
 
   it('embeds JSON in an escaped form that parses to the original value', () => {
     const value = { a: '</script><!--', b: 'x & y', c: '\u2028\u2029', d: '"\\' };
-    const text = embedJson(value);
+    const text = serializeJsonForScriptTag(value);
     expect(text).not.toMatch(/[<>&\u2028\u2029]/);
     expect(JSON.parse(text)).toEqual(value);
   });

@@ -6,7 +6,7 @@ import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { SMALL_BLOB_FSYNC_BACKLOG_LIMITS, SMALL_BLOB_FSYNC_DELAY_MS } from '../../../../protocol/blobs/backlog.js';
 import type { BlobStore } from '../../../../protocol/blobs/blob.js';
 import { BlobCommitter } from '../../../../protocol/blobs/blob-committer.js';
-import { BLOB_CONTENT_NAMESPACE, SMALL_BLOB_BYTES_MAX } from '../../../../protocol/blobs/blob-index.js';
+import { SMALL_BLOB_BYTES_MAX, SMALL_BLOB_CONTENT_DB_NAMESPACE } from '../../../../protocol/blobs/blob-index.js';
 import { type BlobStoreOptions, openBlobStore } from '../../../../protocol/blobs/blob-store.js';
 import { type DiskOperations, systemDisk } from '../../../../protocol/blobs/disk.js';
 import { writeSmallBlobsToFilesStep } from '../../../../protocol/blobs/format-2.js';
@@ -104,7 +104,7 @@ async function stored(size?: number) {
   return { ...one, path: blobs.path(one.blob) };
 }
 
-const blobsInDatabase = () => rows.range(BLOB_CONTENT_NAMESPACE, {}).map(([blob]) => blob);
+const blobsInDatabase = () => rows.range(SMALL_BLOB_CONTENT_DB_NAMESPACE, {}).map(([blob]) => blob);
 
 async function expectIntact({ blob, bytes }: { blob: string; bytes: Uint8Array }): Promise<void> {
   expect(Buffer.compare(await readFile(blobs.path(blob)), bytes)).toBe(0);

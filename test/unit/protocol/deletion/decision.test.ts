@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
 import {
-  DATASET_READ_TO_COPY_DELAY_MS_MAX,
+  DATASET_COPY_AFTER_PURGE_MS_MAX,
   DAY_MS,
   decideBlobDeletion,
-  sortReportsOldestFirst,
+  sortWatermarksOldestFirst,
 } from '../../../../protocol/deletion/decision.js';
 
 const NOW = 1_800_000_000_000;
@@ -40,9 +40,9 @@ describe('the decision to delete a blob', () => {
   });
 
   it('waits for, and names, members that have not reported their changes past the copy window', () => {
-    const reports = sortReportsOldestFirst([
+    const reports = sortWatermarksOldestFirst([
       { name: 'Uppsala', until: NOW },
-      { name: 'Freiburg', until: ended.endedAt + DATASET_READ_TO_COPY_DELAY_MS_MAX },
+      { name: 'Freiburg', until: ended.endedAt + DATASET_COPY_AFTER_PURGE_MS_MAX },
       { name: 'Oslo', until: undefined },
     ]);
     expect(decideBlobDeletion(ended, { ...standalone, reports })).toEqual({
@@ -50,7 +50,7 @@ describe('the decision to delete a blob', () => {
       because: 'reports',
       of: ['Oslo', 'Freiburg'],
     });
-    const later = reports.map(({ name }) => ({ name, until: ended.endedAt + DATASET_READ_TO_COPY_DELAY_MS_MAX + 1 }));
+    const later = reports.map(({ name }) => ({ name, until: ended.endedAt + DATASET_COPY_AFTER_PURGE_MS_MAX + 1 }));
     expect(decideBlobDeletion(ended, { ...standalone, reports: later })).toEqual({ may: 'go' });
   });
 });

@@ -6,7 +6,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { UnreferencedBlobChecker } from '../../../../coordinator/repository/deletion-checker.js';
 import { AccountLogDeliveryWatermarks } from '../../../../coordinator/repository/reports.js';
 import { NodeBlobDeletionPolicy } from '../../../../node/network/deletion/deletion-policy.js';
-import { AccountLogWatermarkTracker } from '../../../../node/network/deletion/log-watermark.js';
+import { AccountLogDeliveryTimeTracker } from '../../../../node/network/deletion/log-watermark.js';
 import { ReplicationLedger } from '../../../../node/network/replication/ledger.js';
 import type { DraftLogEntry } from '../../../../protocol/account/entry.js';
 import { DAY_MS } from '../../../../protocol/deletion/decision.js';
@@ -87,7 +87,7 @@ async function member(name: string, account: string) {
   );
   test.log.needs.onNeeded((named) => blobs.refer(named));
   const deletion = new BlobGarbageCollector({ blobs, judges, clock, log: silentLogger }, { graceMs });
-  const written = new AccountLogWatermarkTracker({
+  const written = new AccountLogDeliveryTimeTracker({
     log: test.log,
     ledger,
     repository: () => ({ peer: COORDINATOR, storeId: STORE }),

@@ -1,12 +1,12 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { ChangeTimestampSource, UPDATE_TIME_CLOCK_LEAD_MS_MAX } from '../../../../protocol/log/change-times.js';
+import { MonotonicUpdateTimeClock, UPDATE_TIME_CLOCK_LEAD_MS_MAX } from '../../../../protocol/log/change-times.js';
 import { ManualClock } from '../../../support/manual-clock.js';
 
 it('stays less than a second ahead of the clock over 50,000 changes, even with a poll after each', () => {
   for (const pollEvery of [1, 7, Number.POSITIVE_INFINITY]) {
     const clock = new ManualClock();
-    const times = new ChangeTimestampSource({ clock });
+    const times = new MonotonicUpdateTimeClock({ clock });
     let [reported, lead, missed] = [0, 0, 0];
     for (let n = 1; n <= 50_000; n++) {
       if (n % 50 === 0) clock.advance(1);
@@ -36,12 +36,12 @@ it('dates each change after every time reported to a poll, however the clocks ju
   });
   const holds = fc.property(fc.array(step, { maxLength: 12 }), (steps) => {
     const clock = new ManualClock();
-    let times = new ChangeTimestampSource({ clock });
+    let times = new MonotonicUpdateTimeClock({ clock });
     let [reported, last] = [0, 0];
     for (const { setBy, seenAhead, changes, pollEvery, restarts } of steps) {
       clock.setBy(setBy);
       if (restarts) {
-        times = new ChangeTimestampSource({ clock });
+        times = new MonotonicUpdateTimeClock({ clock });
         times.found(last);
       }
       for (let n = 0; n < changes; n++) {

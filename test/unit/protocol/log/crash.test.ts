@@ -2,7 +2,11 @@ import fc from 'fast-check';
 import { afterEach, describe, expect, it } from 'vitest';
 import type { AccountLogEntry } from '../../../../protocol/account/entry.js';
 import type { StampedAccountRecord } from '../../../../protocol/account/patch.js';
-import { ACCOUNT_LOG_DB_NAMESPACES, getEntryStoreKey, parseSegmentKey } from '../../../../protocol/log/namespaces.js';
+import {
+  ACCOUNT_LOG_DB_NAMESPACES,
+  getAccountLogEntryDbKey,
+  parseSegmentKey,
+} from '../../../../protocol/log/namespaces.js';
 import { reduceLogEntriesToRecords } from '../../../../protocol/log/reduce.js';
 import { decodeAccountLogEntry } from '../../../../protocol/log/segment.js';
 import { viewToCanonicalJson } from '../../../../protocol/log/view.js';
@@ -214,7 +218,7 @@ describe('a damaged store', () => {
 
   it('with a missing entry is rejected, naming the key, and is not overwritten', async () => {
     const refused = await damaged((store, segment) =>
-      store.commit([gone(ACCOUNT_LOG_DB_NAMESPACES.entry, getEntryStoreKey(segment, 2))]),
+      store.commit([gone(ACCOUNT_LOG_DB_NAMESPACES.entry, getAccountLogEntryDbKey(segment, 2))]),
     );
     expect(refused).toMatchObject({
       data: { key: expect.stringMatching(/log\.entry .*0000002$/), reason: 'it is missing' },
@@ -223,16 +227,18 @@ describe('a damaged store', () => {
 
   it('with a missing last entry is rejected', async () => {
     const refused = await damaged((store, segment) =>
-      store.commit([gone(ACCOUNT_LOG_DB_NAMESPACES.entry, getEntryStoreKey(segment, 3))]),
+      store.commit([gone(ACCOUNT_LOG_DB_NAMESPACES.entry, getAccountLogEntryDbKey(segment, 3))]),
     );
     expect(refused).toMatchObject({ data: { key: expect.stringMatching(/0000003$/), reason: 'it is missing' } });
   });
 
   it('with a modified entry is rejected', async () => {
     const refused = await damaged(async (store, segment) => {
-      const row = Buffer.from((await store.get(ACCOUNT_LOG_DB_NAMESPACES.entry, getEntryStoreKey(segment, 2))) ?? []);
+      const row = Buffer.from(
+        (await store.get(ACCOUNT_LOG_DB_NAMESPACES.entry, getAccountLogEntryDbKey(segment, 2))) ?? [],
+      );
       row.writeUInt8(row.readUInt8(row.length - 4) ^ 1, row.length - 4);
-      await store.commit([put(ACCOUNT_LOG_DB_NAMESPACES.entry, getEntryStoreKey(segment, 2), row)]);
+      await store.commit([put(ACCOUNT_LOG_DB_NAMESPACES.entry, getAccountLogEntryDbKey(segment, 2), row)]);
     });
     expect(refused).toMatchObject({ data: { reason: 'its hash does not match' } });
   });

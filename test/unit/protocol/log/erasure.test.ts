@@ -1,5 +1,5 @@
 import { afterEach, expect, it } from 'vitest';
-import { generateLibraryTransfer } from '../../../../node/data/libraries/transfer.js';
+import { generateLibraryCopyLogEntries } from '../../../../node/data/libraries/transfer.js';
 import {
   buildLegacyAccountLogPush,
   buildNextAccountLogPush,
@@ -80,7 +80,7 @@ it.each([
     { type: 'library_folder.created', payload: { id: root, library, name: 'Genomes', createdAt: 1 } },
     datasetCreated(dataset, 1, { history: root, content: singleFileContent(BLOB) }),
   ]);
-  await home.log.append(OTHER, () => [...generateLibraryTransfer(view, OTHER)].flat());
+  await home.log.append(OTHER, () => [...generateLibraryCopyLogEntries(view, OTHER)].flat());
   for (const account of accounts) await copyAccountLog(home.log, holder.log, account);
   await holder.erase();
   expect(await collect(holder.log.listedFor(PUBLISHED_RECORDS_INDEX_KEY, 'library'))).toMatchObject([

@@ -1,9 +1,9 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { JournalPositionsByApplyTime } from '../../../../protocol/log/journal-marks.js';
+import { AccountLogJournalTimeIndex } from '../../../../protocol/log/journal-marks.js';
 
 it('returns the journal position that covers all entries applied up to a given time', () => {
-  const marks = new JournalPositionsByApplyTime();
+  const marks = new AccountLogJournalTimeIndex();
   expect(marks.through(5)).toBe(0);
   marks.add(10, 2);
   marks.add(12, 3);
@@ -13,7 +13,7 @@ it('returns the journal position that covers all entries applied up to a given t
 it('never returns too early a position when marks are dropped, and returns 0 for times before the journal', () => {
   fc.assert(
     fc.property(fc.array(fc.integer({ min: 1, max: 5 }), { minLength: 1, maxLength: 200 }), (sizes) => {
-      const marks = new JournalPositionsByApplyTime({ marksMax: 8 });
+      const marks = new AccountLogJournalTimeIndex({ marksMax: 8 });
       const ends: number[] = [];
       for (const [time, size] of sizes.entries()) {
         ends.push((ends.at(-1) ?? 0) + size);

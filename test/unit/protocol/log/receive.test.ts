@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import type { AccountLogSegmentKey, DraftLogEntry, JsonObject } from '../../../../protocol/account/entry.js';
 import { formatHybridTime, HYBRID_CLOCK_MS_MAX } from '../../../../protocol/log/hybrid-clock.js';
-import { ACCOUNT_LOG_DB_NAMESPACES, getEntryStoreKey } from '../../../../protocol/log/namespaces.js';
+import { ACCOUNT_LOG_DB_NAMESPACES, getAccountLogEntryDbKey } from '../../../../protocol/log/namespaces.js';
 import {
   type AccountLogSegmentHead,
   encodeAccountLogEntry,
@@ -419,7 +419,7 @@ describe('receiving entries from a peer', () => {
     }
     const text = Object.keys(await from.log.vector(ACCOUNT))[0] as string;
     const heads = await collect(
-      relay.store.iterate(ACCOUNT_LOG_DB_NAMESPACES.head, { gte: getEntryStoreKey(text, 0) }),
+      relay.store.iterate(ACCOUNT_LOG_DB_NAMESPACES.head, { gte: getAccountLogEntryDbKey(text, 0) }),
     );
     expect(heads.length).toBeLessThan(10);
     let steps = 0;

@@ -3,10 +3,10 @@ import { beforeAll, describe, expect, it } from 'vitest';
 import type { GossipHeartbeat } from '../../../../protocol/membership/heartbeat.js';
 import {
   assessLiveness,
-  createProcessTimerPunctuality,
+  createEventLoopLagScore,
   getLivenessTimeouts,
   type Liveness,
-  updateProcessTimerPunctuality,
+  updateEventLoopLagScore,
 } from '../../../../protocol/membership/liveness.js';
 import { type PeerLivenessChange, PeerLivenessTable } from '../../../../protocol/membership/peer-table.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
@@ -14,7 +14,7 @@ import { NodeKey } from '../../../../protocol/trust/identity.js';
 import { SteppedTestClock } from '../../../fixtures/protocol/wire/fixture.js';
 
 const TICK = 500;
-const healthy = createProcessTimerPunctuality(0);
+const healthy = createEventLoopLagScore(0);
 let peers: string[];
 
 beforeAll(async () => {
@@ -69,18 +69,18 @@ describe('the failure detector', () => {
   });
 
   it('extends its timeouts when its own timers are late, and restores them when they are on time', () => {
-    let observer = createProcessTimerPunctuality(0);
-    observer = updateProcessTimerPunctuality(observer, 500, TICK);
+    let observer = createEventLoopLagScore(0);
+    observer = updateEventLoopLagScore(observer, 500, TICK);
     expect(observer.score).toBe(0);
-    observer = updateProcessTimerPunctuality(observer, 4000, TICK);
+    observer = updateEventLoopLagScore(observer, 4000, TICK);
     expect(observer).toEqual({ score: 7, tickAt: 4000, lateAt: 4000 });
-    for (let i = 1; i <= 7; i++) observer = updateProcessTimerPunctuality(observer, 4000 + i * TICK, TICK);
+    for (let i = 1; i <= 7; i++) observer = updateEventLoopLagScore(observer, 4000 + i * TICK, TICK);
     expect(observer.score).toBe(0);
-    expect(updateProcessTimerPunctuality(createProcessTimerPunctuality(0), 10 ** 7, TICK).score).toBe(8);
+    expect(updateEventLoopLagScore(createEventLoopLagScore(0), 10 ** 7, TICK).score).toBe(8);
   });
 
   it('suspects no peer after its own process was suspended for an hour', () => {
-    const observer = updateProcessTimerPunctuality(createProcessTimerPunctuality(0), 3_600_000, TICK);
+    const observer = updateEventLoopLagScore(createEventLoopLagScore(0), 3_600_000, TICK);
     expect(assessLiveness(0, 3_600_000, getLivenessTimeouts(3), observer)).toMatchObject({
       liveness: 'alive',
       reason: expect.stringContaining('itself lagging'),

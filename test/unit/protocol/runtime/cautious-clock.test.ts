@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { clampFutureTimestamps, DAY_MS, decideBlobDeletion } from '../../../../protocol/deletion/decision.js';
 import { formatHybridTime, HybridClock } from '../../../../protocol/log/hybrid-clock.js';
-import { JournalPositionsByApplyTime } from '../../../../protocol/log/journal-marks.js';
+import { AccountLogJournalTimeIndex } from '../../../../protocol/log/journal-marks.js';
 import { JumpResistantClock } from '../../../../protocol/runtime/cautious-clock.js';
 import { systemClock } from '../../../../protocol/runtime/clock.js';
 
@@ -52,7 +52,7 @@ it('the later of two concurrent changes wins in an account whose entries are dat
 });
 
 it('a change dated by a fast clock is safe only once the journal is replicated up to it', () => {
-  const marks = new JournalPositionsByApplyTime();
+  const marks = new AccountLogJournalTimeIndex();
   marks.add(START, 1);
   marks.add(START + YEAR_MS, 2);
   marks.rewind(START + 10);

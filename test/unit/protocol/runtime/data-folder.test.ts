@@ -17,7 +17,7 @@ import { join } from 'node:path';
 import { afterEach, describe, expect, it } from 'vitest';
 import {
   DataFolder,
-  getFallbackSocketName,
+  getFallbackControlSocketName,
   type ProcessLockInfo,
   writeDurably,
 } from '../../../../protocol/runtime/data-folder.js';
@@ -121,7 +121,7 @@ describe('the data folder', () => {
 
   it.each<[string, (folder: string) => string]>([
     ['in the folder', (folder) => join(folder, 'control.sock')],
-    ['elsewhere', (folder) => join('/tmp', 'galaxy-0', getFallbackSocketName(folder))],
+    ['elsewhere', (folder) => join('/tmp', 'galaxy-0', getFallbackControlSocketName(folder))],
   ])('is identified by its socket %s when an earlier version wrote the lock', (_case, socket) => {
     const path = fresh();
     DataFolder.create(path, identity).lock('t').announceControl(socket(path));

@@ -1,7 +1,10 @@
 import { describe, expect, it } from 'vitest';
 import { asError, describeError } from '../../../../protocol/runtime/errors.js';
 import { ensureRequestId } from '../../../../protocol/runtime/http/request-id.js';
-import { LOGGER_DEDUPLICATION_LIMITS, LogDeduplicator } from '../../../../protocol/runtime/logging/log-deduplicator.js';
+import {
+  LOGGER_DEDUPLICATION_LIMITS,
+  LoggerMessageDeduplicator,
+} from '../../../../protocol/runtime/logging/log-deduplicator.js';
 import { createLogger, type LogLevel, redactUrl } from '../../../../protocol/runtime/logging/logger.js';
 import { systemRandom } from '../../../../protocol/runtime/random.js';
 import { ManualClock } from '../../../support/manual-clock.js';
@@ -25,7 +28,7 @@ describe('repeated log lines', () => {
     return {
       clock,
       lines,
-      deduplicator: new LogDeduplicator({ clock, write: (_level, fields) => lines.push(fields) }),
+      deduplicator: new LoggerMessageDeduplicator({ clock, write: (_level, fields) => lines.push(fields) }),
     };
   }
 

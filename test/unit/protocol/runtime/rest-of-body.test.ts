@@ -4,9 +4,9 @@ import { type AddressInfo, connect, type Socket } from 'node:net';
 import { Readable } from 'node:stream';
 import { afterEach, expect, it } from 'vitest';
 import {
-  BODY_DISCARD_BYTES_MAX,
-  BODY_DISCARD_MS_MAX,
   discardBodyAfterResponse,
+  REQUEST_BODY_DISCARD_BYTES_MAX,
+  REQUEST_BODY_DISCARD_MS_MAX,
 } from '../../../../protocol/runtime/http/rest-of-body.js';
 import { ManualClock } from '../../../support/manual-clock.js';
 
@@ -120,7 +120,7 @@ it('disconnects after a timeout when the client never sends the body', async () 
   socket.write(head(1000));
   await received(socket, 'no');
   const closed = closing(socket);
-  clock.advance(BODY_DISCARD_MS_MAX);
+  clock.advance(REQUEST_BODY_DISCARD_MS_MAX);
   await closed;
   expect(clock.pending).toBe(0);
 });
@@ -128,11 +128,11 @@ it('disconnects after a timeout when the client never sends the body', async () 
 it('disconnects before the timeout when the body exceeds the discard limit', async () => {
   const { socket, clock } = await serve((_request, response) => response.end('no'));
   const began = clock.monotonic();
-  socket.write(head(BODY_DISCARD_BYTES_MAX * 4));
+  socket.write(head(REQUEST_BODY_DISCARD_BYTES_MAX * 4));
   await received(socket, 'no');
   const closed = closing(socket);
   const piece = Buffer.alloc(4 * 2 ** 20, 65);
-  while (!socket.destroyed && clock.monotonic() < began + BODY_DISCARD_MS_MAX - 1000) {
+  while (!socket.destroyed && clock.monotonic() < began + REQUEST_BODY_DISCARD_MS_MAX - 1000) {
     await new Promise((resolve) => socket.write(piece, resolve));
     clock.advance(250);
   }

@@ -2,8 +2,8 @@ import { beforeEach, expect, it } from 'vitest';
 import { yieldToEventLoop } from '../../../../protocol/runtime/clock.js';
 import {
   ApiCallerFairShareScheduler,
+  MEMORY_HEAVY_REQUEST_WAIT_MS_MAX,
   QUEUED_REQUESTS_PER_CALLER_MAX,
-  REQUEST_SLOT_WAIT_MS_MAX,
 } from '../../../../protocol/runtime/input/shares.js';
 import { ManualClock } from '../../../support/manual-clock.js';
 
@@ -83,7 +83,7 @@ it('limits how many requests wait, and for how long', async () => {
   await reserve();
   const waiting = Array.from({ length: QUEUED_REQUESTS_PER_CALLER_MAX }, reserve);
   expect(await reserve()).toContain('1000 of them are already waiting');
-  await clock.advance(REQUEST_SLOT_WAIT_MS_MAX);
+  await clock.advance(MEMORY_HEAVY_REQUEST_WAIT_MS_MAX);
   expect(await waiting.at(-1)).toContain('waited for 10 minutes');
 });
 

@@ -8,7 +8,7 @@ import {
   MEMBER_CREDENTIAL_RENEW_AFTER_MS,
   verifyMemberCredential,
 } from '../../../../protocol/trust/credential.js';
-import { COORDINATOR_TERM_MAX, composeEpoch } from '../../../../protocol/trust/epoch.js';
+import { COORDINATOR_TERM_MAX, composeEpochFromCoordinatorTerm } from '../../../../protocol/trust/epoch.js';
 import { NodeKey } from '../../../../protocol/trust/identity.js';
 import {
   assertInvitationNotExpired,
@@ -17,7 +17,7 @@ import {
   parseInvitation,
 } from '../../../../protocol/trust/invitation.js';
 import { checkLease, issueLease } from '../../../../protocol/trust/lease.js';
-import { checkRevocation, issueRevocation } from '../../../../protocol/trust/revocation.js';
+import { issueRevocation, verifyMemberRevocation } from '../../../../protocol/trust/revocation.js';
 import { signToken } from '../../../../protocol/trust/signed.js';
 import {
   issueSignInTicket,
@@ -114,7 +114,11 @@ describe('a lease', () => {
   });
 
   it('of any other epoch must be signed by the coordinator, and is invalid without one', () => {
-    const granted = issueLease(coordinator, { account: ACCOUNT, epoch: composeEpoch(1, 5), node: node.peerId }, NOW);
+    const granted = issueLease(
+      coordinator,
+      { account: ACCOUNT, epoch: composeEpochFromCoordinatorTerm(1, 5), node: node.peerId },
+      NOW,
+    );
     expect(checkLease(granted, { coordinator: coordinator.peerId }).epoch).toBe(2 ** 32 + 5);
     expect(() => checkLease(granted, { coordinator: undefined })).toThrow(code('trust/wrong-signer'));
     expect(() => checkLease(granted, { coordinator: stranger.peerId })).toThrow(code('trust/wrong-signer'));
@@ -131,15 +135,15 @@ describe('an epoch', () => {
         fc.nat({ max: 2 ** 32 - 1 }),
         fc.nat({ max: 2 ** 32 - 1 }),
         (term, n, m) => {
-          const epoch = composeEpoch(term, n);
+          const epoch = composeEpochFromCoordinatorTerm(term, n);
           expect([BigInt(epoch) >> 32n, BigInt(epoch) & 0xffffffffn]).toEqual([BigInt(term), BigInt(n)]);
           expect(Number.isSafeInteger(epoch)).toBe(true);
-          expect(composeEpoch(term + 1, m)).toBeGreaterThan(epoch);
+          expect(composeEpochFromCoordinatorTerm(term + 1, m)).toBeGreaterThan(epoch);
         },
       ),
     );
-    expect(() => composeEpoch(0, 2 ** 32)).toThrow();
-    expect(() => composeEpoch(-1, 0)).toThrow();
+    expect(() => composeEpochFromCoordinatorTerm(0, 2 ** 32)).toThrow();
+    expect(() => composeEpochFromCoordinatorTerm(-1, 0)).toThrow();
   });
 });
 
@@ -201,19 +205,19 @@ describe('a revocation', () => {
   it('is valid only when signed by this network’s coordinator', () => {
     const content = {
       network: NETWORK,
-      number: composeEpoch(0, 1),
+      number: composeEpochFromCoordinatorTerm(0, 1),
       peerId: node.peerId,
       name: 'Uppsala',
       reason: 'left',
     };
     const expected = { network: NETWORK, coordinator: coordinator.peerId };
     const token = issueRevocation(coordinator, content, NOW);
-    expect(checkRevocation(token, expected)).toEqual({ ...content, issuedAt: NOW });
-    expect(() => checkRevocation(issueRevocation(stranger, content, NOW), expected)).toThrow(
+    expect(verifyMemberRevocation(token, expected)).toEqual({ ...content, issuedAt: NOW });
+    expect(() => verifyMemberRevocation(issueRevocation(stranger, content, NOW), expected)).toThrow(
       code('trust/wrong-signer'),
     );
     const elsewhere = issueRevocation(coordinator, { ...content, network: 'other' }, NOW);
-    expect(() => checkRevocation(elsewhere, expected)).toThrow(code('trust/wrong-network'));
+    expect(() => verifyMemberRevocation(elsewhere, expected)).toThrow(code('trust/wrong-network'));
   });
 });
 

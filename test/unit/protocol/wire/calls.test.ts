@@ -6,7 +6,11 @@ import { type Logger, silentLogger } from '../../../../protocol/runtime/logging/
 import type { P2pHost } from '../../../../protocol/runtime/p2p/host.js';
 import { encodeFrame, FrameReader } from '../../../../protocol/wire/bulk.js';
 import { defineChannel, type MessageChannel, openChannel, serveChannel } from '../../../../protocol/wire/channel.js';
-import { LIBP2P_PROTOCOLS, PROTOCOL_LIMITS, RPC_STREAM_IDLE_TIMEOUT_MS } from '../../../../protocol/wire/limits.js';
+import {
+  LIBP2P_PROTOCOL_LIMITS,
+  LIBP2P_PROTOCOLS,
+  RPC_STREAM_IDLE_TIMEOUT_MS,
+} from '../../../../protocol/wire/limits.js';
 import { PeerRateLimiter } from '../../../../protocol/wire/quota.js';
 import { callPeer, defineCall, defineRpcHandler, serveCalls } from '../../../../protocol/wire/rpc.js';
 import { connect, hangTimeoutSignal, TestHostPool } from '../../../fixtures/protocol/runtime/p2p/fixture.js';
@@ -59,7 +63,7 @@ describe('RPCs', () => {
     expect(opened).toBe(1);
     const many = Array.from({ length: 500 }, (_, i) => callPeer(counting, b.peerId, greet, { name: `${i}` }));
     expect((await Promise.all(many)).map((reply) => reply.text)).toEqual(many.map((_, i) => `${i}`));
-    expect(opened).toBeLessThanOrEqual(PROTOCOL_LIMITS.directory.outboundStreamsMax);
+    expect(opened).toBeLessThanOrEqual(LIBP2P_PROTOCOL_LIMITS.directory.outboundStreamsMax);
   });
 
   it('propagate the server’s error with its code and data', async () => {
@@ -113,15 +117,15 @@ describe('RPCs', () => {
     const [a, b] = await pair();
     await serveCalls(serving(b), 'directory', [
       defineRpcHandler(greet, async ({ name }) => ({
-        text: name.repeat(name === 'x' ? PROTOCOL_LIMITS.directory.messageBytesMax : 1),
+        text: name.repeat(name === 'x' ? LIBP2P_PROTOCOL_LIMITS.directory.messageBytesMax : 1),
       })),
     ]);
-    const large = 'y'.repeat(PROTOCOL_LIMITS.directory.messageBytesMax);
+    const large = 'y'.repeat(LIBP2P_PROTOCOL_LIMITS.directory.messageBytesMax);
     await expect(callPeer(a, b.peerId, greet, { name: large })).rejects.toMatchObject({ code: 'wire/too-large' });
     await expect(callPeer(a, b.peerId, greet, { name: 'x' })).rejects.toMatchObject({ code: 'wire/too-large' });
 
     const stream = await a.openStream(b.peerId, LIBP2P_PROTOCOLS.directory, hangTimeoutSignal());
-    await stream.write(encodeFrame(Buffer.alloc(PROTOCOL_LIMITS.directory.messageBytesMax + 1)));
+    await stream.write(encodeFrame(Buffer.alloc(LIBP2P_PROTOCOL_LIMITS.directory.messageBytesMax + 1)));
     const reply = await new FrameReader(stream).readFrame(10_000);
     expect(JSON.parse(Buffer.from(reply ?? []).toString())).toMatchObject({ error: { code: 'wire/too-large' } });
   });
@@ -143,7 +147,7 @@ describe('RPCs', () => {
     const clock = new SteppedTestClock();
     const join = defineCall({ protocol: 'join', name: 'x', request: z.object({}), response: z.object({}) });
     await serveCalls({ host: b, clock, log: silentLogger }, 'join', [defineRpcHandler(join, async () => ({}))]);
-    for (let i = 0; i < PROTOCOL_LIMITS.join.callsPerMinuteMax; i++) await callPeer(a, b.peerId, join, {});
+    for (let i = 0; i < LIBP2P_PROTOCOL_LIMITS.join.callsPerMinuteMax; i++) await callPeer(a, b.peerId, join, {});
     await expect(callPeer(a, b.peerId, join, {})).rejects.toMatchObject({ code: 'wire/too-many' });
     clock.mono += 60_000;
     expect(await callPeer(a, b.peerId, join, {})).toEqual({});
@@ -161,14 +165,14 @@ describe('RPCs', () => {
     ]);
     const first = callPeer(a, b.peerId, greet, { name: 'Ada' }, undefined, near);
     const signal = await asked.promise;
-    far.pass(PROTOCOL_LIMITS.directory.deadlineMs);
+    far.pass(LIBP2P_PROTOCOL_LIMITS.directory.deadlineMs);
     await expect(first).rejects.toMatchObject({ code: 'wire/timeout' });
     expect(signal.aborted).toBe(true);
 
     const second = callPeer(a, b.peerId, greet, { name: 'Ada' }, undefined, near);
     second.catch(() => {});
     await sleep(systemClock, 20);
-    near.pass(PROTOCOL_LIMITS.directory.deadlineMs);
+    near.pass(LIBP2P_PROTOCOL_LIMITS.directory.deadlineMs);
     await expect(second).rejects.toMatchObject({ code: 'wire/timeout' });
   });
 
@@ -302,7 +306,7 @@ describe('channels', () => {
     await expect(channel.send({ n: 'one' } as unknown as { n: number })).rejects.toMatchObject({
       code: 'wire/malformed',
     });
-    const pad = 'x'.repeat(PROTOCOL_LIMITS.register.messageBytesMax);
+    const pad = 'x'.repeat(LIBP2P_PROTOCOL_LIMITS.register.messageBytesMax);
     await expect(channel.send({ n: 1, pad })).rejects.toMatchObject({ code: 'wire/too-large' });
 
     const raw = await a.openStream(b.peerId, LIBP2P_PROTOCOLS.register, hangTimeoutSignal());
@@ -316,12 +320,12 @@ describe('channels', () => {
     await serveChannel({ host: b, clock: systemClock }, def, async () => done.promise);
     const clock = new SteppedTestClock();
     const channel = await openChannel(a, b.peerId, def, undefined, clock);
-    const pad = 'x'.repeat(PROTOCOL_LIMITS.register.messageBytesMax - 100);
+    const pad = 'x'.repeat(LIBP2P_PROTOCOL_LIMITS.register.messageBytesMax - 100);
     const sends = Array.from({ length: 400 }, (_, n) => channel.send({ n, pad: n < 20 ? pad : '' }));
     const results = Promise.allSettled(sends);
     await expect(sends.at(-1)).rejects.toMatchObject({ code: 'wire/too-many' });
     await sleep(systemClock, 50);
-    clock.pass(PROTOCOL_LIMITS.register.deadlineMs);
+    clock.pass(LIBP2P_PROTOCOL_LIMITS.register.deadlineMs);
     const rejected = (await results).filter((result) => result.status === 'rejected');
     expect(rejected.length).toBeGreaterThan(144);
     expect(channel.closed).toBe(true);

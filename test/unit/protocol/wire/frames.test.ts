@@ -1,10 +1,10 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import type { ByteStream } from '../../../../protocol/runtime/p2p/host.js';
+import type { P2pByteStream } from '../../../../protocol/runtime/p2p/host.js';
 import { encodeFrame, FrameReader, readExactly } from '../../../../protocol/wire/bulk.js';
 
 /** Returns a read-only stream that yields the bytes in pieces of the given sizes. */
-function streamOf(bytes: Uint8Array, sizes: readonly number[] = [bytes.byteLength]): ByteStream {
+function streamOf(bytes: Uint8Array, sizes: readonly number[] = [bytes.byteLength]): P2pByteStream {
   async function* source() {
     let at = 0;
     for (let i = 0; at < bytes.byteLength; i++) {

@@ -2,7 +2,7 @@
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { DatasetFiles } from '../../../../../node/data/datasets/dataset-files.js';
+import { DatasetContentReader } from '../../../../../node/data/datasets/dataset-files.js';
 import { BLOB_REFETCH_DELAY_MS, IDLE_BLOB_FETCH_LINGER_MS } from '../../../../../protocol/blobs/read-through.js';
 import { yieldToEventLoop } from '../../../../../protocol/runtime/clock.js';
 import {
@@ -40,7 +40,7 @@ async function addHolder(name: string): Promise<void> {
 }
 
 function open() {
-  const files = new DatasetFiles({
+  const files = new DatasetContentReader({
     clock,
     blobs: local.blobs,
     bringBlob: async (_account, blob, signal, onComing) => {

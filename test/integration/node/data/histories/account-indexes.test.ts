@@ -6,10 +6,17 @@ import type { HistoryContentsQuery } from '../../../../../node/data/datasets/con
 import { UPDATE_TIME_FILTER_MARGIN_MS } from '../../../../../node/data/datasets/contents.js';
 import type { LiveJobStates } from '../../../../../node/data/datasets/item-info.js';
 import { compareJobsNewestFirst, type JobQuery, selectJobs } from '../../../../../node/data/datasets/job-queries.js';
-import { getJobState, type JobState, type LocalJobState } from '../../../../../node/data/datasets/job-state.js';
+import {
+  getJobState,
+  type InMemoryActiveJobState,
+  type JobState,
+} from '../../../../../node/data/datasets/job-state.js';
 import { listHistoryItems } from '../../../../../node/data/datasets/listing.js';
 import { listHistoryItemsLazily } from '../../../../../node/data/datasets/long-lists.js';
-import { INDEX_RECORDS_PER_BATCH, UnindexedRecordBacklog } from '../../../../../node/data/histories/backlog.js';
+import {
+  ACCOUNT_RECORDS_PER_REINDEX_BATCH,
+  AccountRecordReindexQueue,
+} from '../../../../../node/data/histories/backlog.js';
 import { Histories } from '../../../../../node/data/histories/histories.js';
 import { HistoryIndexRowsByHidBlock } from '../../../../../node/data/histories/row-blocks.js';
 import { computeHistoryStats, getHistoryUpdateTime } from '../../../../../node/data/histories/stats.js';
@@ -118,7 +125,7 @@ const query: fc.Arbitrary<HistoryContentsQuery> = fc
 
 type Step =
   | { draft: DraftLogEntry; written: number }
-  | { job: string; state: LocalJobState['state'] | 'forgotten' }
+  | { job: string; state: InMemoryActiveJobState['state'] | 'forgotten' }
   | { history: string; query: HistoryContentsQuery };
 
 const step: fc.Arbitrary<Step> = fc.oneof(
@@ -131,7 +138,7 @@ const step: fc.Arbitrary<Step> = fc.oneof(
 function createFixture() {
   const clock = manualClock();
   const view = new MaterialisedAccountView(ACCOUNT);
-  const locals = new Map<string, LocalJobState>();
+  const locals = new Map<string, InMemoryActiveJobState>();
   const changes = new Listeners<{ account: string; job: string; state: JobState }>();
   const forgotten = new Listeners<{ account: string; job: string }>();
   const activity = new LiveJobStateTracker({
@@ -151,7 +158,7 @@ function createFixture() {
     locals.delete(String(payload.id));
     changes.tell({ account: ACCOUNT, job: String(payload.id), state: 'ok' });
   };
-  const move = (id: string, state: LocalJobState['state'] | 'forgotten') => {
+  const move = (id: string, state: InMemoryActiveJobState['state'] | 'forgotten') => {
     const record = view.get('job', id);
     if (record === undefined || record.outcome) return;
     if (state === 'forgotten') {
@@ -270,8 +277,8 @@ it('a backlog runs one batch per tick for all waiters, and resolves even while i
   const add = (count: number) => {
     for (let left = count; left > 0; left--) ids.add(String(added++));
   };
-  add(5 * INDEX_RECORDS_PER_BATCH);
-  const backlog = new UnindexedRecordBacklog([{ ids, look: () => seen++ }]);
+  add(5 * ACCOUNT_RECORDS_PER_REINDEX_BATCH);
+  const backlog = new AccountRecordReindexQueue([{ ids, look: () => seen++ }]);
   let isOver = false;
   const waiting = Promise.all([backlog.shorten(), backlog.shorten()]).then(() => {
     isOver = true;
@@ -280,24 +287,24 @@ it('a backlog runs one batch per tick for all waiters, and resolves even while i
     const before = seen;
     await yieldToEventLoop();
     most = Math.max(most, seen - before);
-    add(2 * INDEX_RECORDS_PER_BATCH);
+    add(2 * ACCOUNT_RECORDS_PER_REINDEX_BATCH);
   }
-  expect({ isOver, most }).toEqual({ isOver: true, most: INDEX_RECORDS_PER_BATCH });
+  expect({ isOver, most }).toEqual({ isOver: true, most: ACCOUNT_RECORDS_PER_REINDEX_BATCH });
   await waiting;
 });
 
 it('a record that could not be read is retried', async () => {
-  const ids = new Set(Array.from({ length: 2 * INDEX_RECORDS_PER_BATCH }, (_, number) => String(number)));
+  const ids = new Set(Array.from({ length: 2 * ACCOUNT_RECORDS_PER_REINDEX_BATCH }, (_, number) => String(number)));
   const seen = new Set<string>();
   let isBroken = true;
   const look = (id: string) => {
     if (isBroken && id === '7') throw new Error('the disk fails');
     seen.add(id);
   };
-  const backlog = new UnindexedRecordBacklog([{ ids, look }]);
+  const backlog = new AccountRecordReindexQueue([{ ids, look }]);
   await expect(backlog.shorten()).rejects.toThrow('the disk fails');
   isBroken = false;
   await backlog.shorten();
   backlog.clear();
-  expect(seen.size).toBe(2 * INDEX_RECORDS_PER_BATCH);
+  expect(seen.size).toBe(2 * ACCOUNT_RECORDS_PER_REINDEX_BATCH);
 });

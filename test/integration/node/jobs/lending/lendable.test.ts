@@ -5,13 +5,13 @@ import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { createDatatypes } from '../../../../../node/formats/datatypes/datatype-registry.js';
 import { checkDestinationOffloadable, checkToolOffloadable } from '../../../../../node/jobs/lending/lendable.js';
 import { JobRoutingRules } from '../../../../../node/jobs/routing/routing.js';
-import { createToolContext } from '../../../../../node/jobs/submit/tool-context.js';
+import { createToolParameterDataLookup } from '../../../../../node/jobs/submit/tool-context.js';
 import { planToolRun } from '../../../../../node/jobs/submit/tool-run.js';
 import type { DataTable } from '../../../../../node/toolbox/data-tables/data-tables.js';
 import type { Tool, Toolbox } from '../../../../../node/toolbox/tool.js';
 import { createToolbox } from '../../../../../node/toolbox/toolbox.js';
 import type { JsonObject } from '../../../../../protocol/account/entry.js';
-import { lentJobRecordsSchema } from '../../../../../protocol/calls/lending.js';
+import { lentJobAccountDataSchema } from '../../../../../protocol/calls/lending.js';
 import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
 import { ANNA_ACCOUNT_ID, JOB_HISTORY_ID, nextId } from '../../../../fixtures/node/jobs/job-manager-fixture.js';
 import { LendingNodePair } from './pair.js';
@@ -74,7 +74,7 @@ async function createBusyPair(): Promise<LendingNodePair> {
 }
 
 async function run({ home }: LendingNodePair, id: string, inputs: JsonObject): Promise<string> {
-  const context = createToolContext(await home.view(), JOB_HISTORY_ID, { blobs: home.blobs, tables });
+  const context = createToolParameterDataLookup(await home.view(), JOB_HISTORY_ID, { blobs: home.blobs, tables });
   const plan = planToolRun(toolbox, toolbox.tool(id) as Tool, inputs, context);
   if ('errors' in plan) throw new Error(JSON.stringify(plan.errors));
   return (await home.jobs.submit(ANNA_ACCOUNT_ID, plan.submissions, plan.implicit))[0]?.job ?? '';
@@ -181,7 +181,7 @@ it('the lender rejects a mismatched conditional case, and a datatype that contai
   const rejection = await pair.lender.offer('node-a', { ...offer, records: { ...records, job } });
   expect(rejection?.reason).toBe("the job's parameters differ from their validated form");
   const datasets = records.datasets.map((one) => ({ ...one, extension: "txt' x" }));
-  expect([records, { ...records, datasets }].map((one) => lentJobRecordsSchema.safeParse(one).success)).toEqual([
+  expect([records, { ...records, datasets }].map((one) => lentJobAccountDataSchema.safeParse(one).success)).toEqual([
     true,
     false,
   ]);

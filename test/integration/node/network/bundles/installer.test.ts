@@ -5,7 +5,7 @@ import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { createDatatypes } from '../../../../../node/formats/datatypes/datatype-registry.js';
 import { ToolAndDataBundleStore } from '../../../../../node/network/bundles/held.js';
 import { ToolOrDataBundleInstaller } from '../../../../../node/network/bundles/installer.js';
-import type { LocalToolboxAccess } from '../../../../../node/network/bundles/local-tools.js';
+import type { NodeToolboxAndDataTables } from '../../../../../node/network/bundles/local-tools.js';
 import { publishBundle } from '../../../../../node/network/bundles/publisher.js';
 import { listBundleSources, type PublishableToolOrDataSource } from '../../../../../node/network/bundles/sources.js';
 import { addDataTableRow } from '../../../../../node/toolbox/data-tables/data-table-row.js';
@@ -37,7 +37,7 @@ async function start(name: string, store = new MemoryStore(), minFreeBytes = 0) 
   const tables = createDataTables(tablesPlace);
   const references = new ReferenceDataDigests({ tables, store: new MemoryStore(), clock, log }, { peerId: name });
   const capabilities = { references, refresh: () => {} };
-  const local: LocalToolboxAccess = {
+  const local: NodeToolboxAndDataTables = {
     datatypes,
     toolbox,
     tables,

@@ -12,7 +12,10 @@ import {
   SendInventoryDrainStep,
 } from '../../../../../node/network/drain/inventory.js';
 import { JobsDrainStep } from '../../../../../node/network/drain/jobs.js';
-import { formatLinkedFilesSummary, summarizeLinkedFiles } from '../../../../../node/network/drain/linked-files.js';
+import {
+  formatLinkedFilesSummary,
+  summarizeLinkedInPlaceFiles,
+} from '../../../../../node/network/drain/linked-files.js';
 import { formatDrainPlan } from '../../../../../node/network/drain/plan.js';
 import { waitUntilPagesStopPolling } from '../../../../../node/network/drain/quiet.js';
 import {
@@ -193,7 +196,7 @@ describe('linked files', () => {
     const listedFor = async function* () {
       yield { kind: 'dataset' as const, id: '00000000000000d1', account: '00000000000000a1' };
     };
-    const summary = await summarizeLinkedFiles({ listedFor, view: async () => view }, DRAINING_NODE_ID);
+    const summary = await summarizeLinkedInPlaceFiles({ listedFor, view: async () => view }, DRAINING_NODE_ID);
     expect(summary).toMatchObject({ files: 1, bytes: 1000, datasets: 2 });
     const text = formatLinkedFilesSummary(summary).join('\n');
     expect(text).toContain('Not handed over: 1 linked file, 1.0 kB');
@@ -248,7 +251,7 @@ describe('linked files', () => {
       read.push(account);
       return log.view(account);
     };
-    const summary = await summarizeLinkedFiles(
+    const summary = await summarizeLinkedInPlaceFiles(
       { listedFor: (whom, kind) => log.listedFor(whom, kind), view },
       DRAINING_NODE_ID,
     );

@@ -2,11 +2,11 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { ApiRouteModuleInstaller } from '../../../../../node/api/http/route-file.js';
 import { accountHomeErrors } from '../../../../../node/network/homes/home-errors.js';
 import {
-  type AccountHomeGate,
-  SwitchableAccountHomeGate,
+  type AccountServedHereGate,
+  SwitchableAccountServedHereGate,
   waitForAccountArrival,
 } from '../../../../../node/network/homes/home-gate.js';
-import { REACHABILITY_TOKEN_KIND, reachabilityProofSchema } from '../../../../../protocol/calls/join.js';
+import { PUBLIC_URL_PROOF_TOKEN_KIND, publicUrlProofSchema } from '../../../../../protocol/calls/join.js';
 import { verifySignedToken } from '../../../../../protocol/trust/signed.js';
 import {
   ACCEPT_JSON_HEADERS,
@@ -182,7 +182,7 @@ describe('waiting for an account', () => {
     const clock = new ManualClock();
     const responses = [accountHomeErrors('moved'), accountHomeErrors('arriving'), undefined];
     let asked = 0;
-    const homes: AccountHomeGate = {
+    const homes: AccountServedHereGate = {
       status: () => ({ at: 'arriving' }),
       async whenHere() {
         const error = responses[Math.min(asked++, responses.length - 1)];
@@ -197,7 +197,7 @@ describe('waiting for an account', () => {
     };
     const [arrived] = await Promise.all([waitForAccountArrival({ homes, clock }, 'a', 1000), advanceClock()]);
     expect([arrived, asked]).toEqual([true, 3]);
-    const never: AccountHomeGate = { ...homes, whenHere: () => Promise.reject(accountHomeErrors('moved')) };
+    const never: AccountServedHereGate = { ...homes, whenHere: () => Promise.reject(accountHomeErrors('moved')) };
     const waiting = waitForAccountArrival({ homes: never, clock }, 'a', 1000);
     let ended: boolean | undefined;
     void waiting.then((result) => {
@@ -205,12 +205,12 @@ describe('waiting for an account', () => {
     });
     while (ended === undefined) await advanceClock();
     expect(ended).toBe(false);
-    const broken: AccountHomeGate = { ...homes, whenHere: () => Promise.reject(new Error('a fault of ours')) };
+    const broken: AccountServedHereGate = { ...homes, whenHere: () => Promise.reject(new Error('a fault of ours')) };
     await expect(waitForAccountArrival({ homes: broken, clock }, 'a')).rejects.toThrow('a fault of ours');
   });
 
   it('a standalone node is the home of every account for which it holds a lease', async () => {
-    const homes = new SwitchableAccountHomeGate({ leases: fixture.leases });
+    const homes = new SwitchableAccountServedHereGate({ leases: fixture.leases });
     expect(homes.status(account)).toEqual({ at: 'here' });
     await homes.whenHere(account);
     await leave();
@@ -228,8 +228,8 @@ describe('reachability', () => {
     expect([response.statusCode, response.headers['cache-control']]).toEqual([200, 'no-store']);
     const { payload, signer } = verifySignedToken(
       response.json().token,
-      REACHABILITY_TOKEN_KIND,
-      reachabilityProofSchema,
+      PUBLIC_URL_PROOF_TOKEN_KIND,
+      publicUrlProofSchema,
     );
     expect([signer, payload.nonce]).toEqual([fixture.node.peerId, '0123456789abcdef0123456789abcdef']);
   });

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import type { DirectoryAccount } from '../../../../../node/accounts/directory.js';
+import type { UserDirectoryAccount } from '../../../../../node/accounts/directory.js';
 import { getVerifiedOwnUrl } from '../../../../../node/api/http/hand-off.js';
 import { verifyReturnUrlToken } from '../../../../../protocol/trust/return-url.js';
 import { nonceHash } from '../../../../../protocol/trust/ticket.js';
@@ -114,7 +114,7 @@ describe('sign-in in a network', () => {
   });
 
   it('gives only a redirect, and no session, for an account whose home is another node', async () => {
-    const record = fixture.directory.accounts.get(account) as DirectoryAccount;
+    const record = fixture.directory.accounts.get(account) as UserDirectoryAccount;
     fixture.directory.accounts.set(account, { ...record, home: fixture.coordinator.peerId, epoch: 2 });
     await fixture.leases.lose(account, 2, fixture.coordinator.peerId);
     const browser = fixture.browser();

@@ -1,5 +1,5 @@
 import { afterAll, afterEach, beforeAll, expect, it } from 'vitest';
-import type { JobHandlerPool } from '../../../../../node/jobs/handler/handler-pool.js';
+import type { JobHandlerProcessPool } from '../../../../../node/jobs/handler/handler-pool.js';
 import { lastExecutor } from '../../../../../node/jobs/handover/job-handover.js';
 import type { JobExecutor, JobRunCallbacks, JobRunSpec } from '../../../../../node/jobs/run-spec.js';
 import type { Toolbox } from '../../../../../node/toolbox/tool.js';
@@ -48,7 +48,7 @@ class HeldExecutor implements JobExecutor {
   private heldResults: (() => void)[] = [];
   isHeld = false;
 
-  constructor(private readonly pool: JobHandlerPool) {}
+  constructor(private readonly pool: JobHandlerProcessPool) {}
 
   run(spec: JobRunSpec, events: JobRunCallbacks): boolean {
     return this.pool.run(spec, {
@@ -77,7 +77,7 @@ class Home {
   private constructor(
     readonly fixture: JobManagerFixture,
     readonly runs: HeldExecutor,
-    private readonly pool: JobHandlerPool,
+    private readonly pool: JobHandlerProcessPool,
     public engine: TestWorkflowEngine,
   ) {}
 

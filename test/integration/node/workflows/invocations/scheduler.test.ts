@@ -1,5 +1,5 @@
 import { afterAll, afterEach, beforeAll, beforeEach, expect, it } from 'vitest';
-import type { JobHandlerPool } from '../../../../../node/jobs/handler/handler-pool.js';
+import type { JobHandlerProcessPool } from '../../../../../node/jobs/handler/handler-pool.js';
 import type { Toolbox } from '../../../../../node/toolbox/tool.js';
 import type { PostJobAction } from '../../../../../node/workflows/definition.js';
 import { shouldDeleteIntermediates } from '../../../../../node/workflows/invocations/cleanup.js';
@@ -33,7 +33,7 @@ import { createHandlerPool } from '../../jobs/real-handlers.js';
 
 let toolbox: Toolbox;
 let fixture: JobManagerFixture;
-let pool: JobHandlerPool;
+let pool: JobHandlerProcessPool;
 let engine: TestWorkflowEngine;
 
 beforeAll(async () => {

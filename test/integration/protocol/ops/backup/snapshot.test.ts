@@ -16,7 +16,7 @@ import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { formatBackupStatus, readBackupStatus } from '../../../../../protocol/ops/backup/record.js';
 import { decodeBackupRows, encodeBackupRows } from '../../../../../protocol/ops/backup/rows.js';
-import { BACKUP_IDLE_MS_MAX } from '../../../../../protocol/ops/backup/service.js';
+import { BACKUP_SESSION_IDLE_MS_MAX } from '../../../../../protocol/ops/backup/service.js';
 import { sendControlCommand } from '../../../../../protocol/runtime/control.js';
 import {
   BACKUP_TEST_PEER_ID,
@@ -99,7 +99,7 @@ describe('the backup of a running process', () => {
       held = sendControlCommand(fixture.data, 'backup', {}, resolve);
     });
     expect(await process.blobs.remove(blob, async () => true)).toBe(false);
-    clock.advance(BACKUP_IDLE_MS_MAX);
+    clock.advance(BACKUP_SESSION_IDLE_MS_MAX);
     await held;
     expect(await process.blobs.remove(blob, async () => true)).toBe(true);
   });

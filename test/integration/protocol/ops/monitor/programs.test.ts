@@ -3,10 +3,10 @@
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { SimulatedUser } from '../../../../../bin/demo/simulated-user.js';
-import { JobHandlerPool } from '../../../../../node/jobs/handler/handler-pool.js';
+import { JobHandlerProcessPool } from '../../../../../node/jobs/handler/handler-pool.js';
 import { createNode, type GalaxyNode, openCore } from '../../../../../node/node.js';
 import { DataFolder } from '../../../../../protocol/runtime/data-folder.js';
-import { FAST_CHANNEL_BYTES_MIN } from '../../../../../protocol/wire/limits.js';
+import { FAST_CHANNEL_TRANSFER_BYTES_MIN } from '../../../../../protocol/wire/limits.js';
 import { compileEntry } from '../../../../fixtures/compile.js';
 import { startCoordinator, type TestCoordinator } from '../../../../fixtures/coordinator/support.js';
 import {
@@ -55,7 +55,7 @@ beforeAll(async () => {
   await core.close();
   node = await createNode(options, DataFolder.open(options.dataFolder, 'node'), {
     ...JOBLESS_NODE_RUNTIME,
-    createExecutor: (deps, given) => new JobHandlerPool(deps, { ...given, bounds: 'none', entry }),
+    createExecutor: (deps, given) => new JobHandlerProcessPool(deps, { ...given, bounds: 'none', entry }),
     // A member creates its host after its HTTP port starts listening but before start-up completes.
     createHost: async (...given) => {
       const { url, metricsUrl = '' } = node.describe();
@@ -184,10 +184,10 @@ describe('metrics', () => {
   });
 
   it('show that a large file reached the repository over the fast transfer channel', async () => {
-    await paste(`${'a'.repeat(1023)}\n`.repeat(FAST_CHANNEL_BYTES_MIN / 1024));
+    await paste(`${'a'.repeat(1023)}\n`.repeat(FAST_CHANNEL_TRANSFER_BYTES_MIN / 1024));
     await eventually('the repository has received it there', async () => {
       const bytes = parseMetricSeries(await coordinatorText())['galaxy_fast_lane_bytes_total{direction="received"}'];
-      return (bytes ?? 0) > FAST_CHANNEL_BYTES_MIN;
+      return (bytes ?? 0) > FAST_CHANNEL_TRANSFER_BYTES_MIN;
     });
     expect(parseMetricSeries(await nodeText())['galaxy_fast_lanes_total{result="missed"}']).toBe(0);
   });

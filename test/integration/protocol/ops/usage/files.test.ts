@@ -2,14 +2,14 @@
 import { cpSync, existsSync, mkdirSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
-import { ACCOUNT_LOG_DB_NAMESPACES, getEntryStoreKey } from '../../../../../protocol/log/namespaces.js';
+import { ACCOUNT_LOG_DB_NAMESPACES, getAccountLogEntryDbKey } from '../../../../../protocol/log/namespaces.js';
 import type { DuckDbRunner } from '../../../../../protocol/ops/usage/engine.js';
 import { executeDuckDbRequest } from '../../../../../protocol/ops/usage/engine-work.js';
 import { listUsageBatches } from '../../../../../protocol/ops/usage/layout.js';
 import {
   getUsageMergeDelayMs,
-  USAGE_COLLECT_DELAY_MS,
-  USAGE_FILE_MERGE_DELAY_MS,
+  USAGE_STATS_COLLECT_DELAY_MS,
+  USAGE_STATS_FILE_MERGE_DELAY_MS,
 } from '../../../../../protocol/ops/usage/usage.js';
 import { openTestLog, removeTestLogs, toHexEntityId } from '../../../../fixtures/protocol/log/fixture.js';
 import {
@@ -51,13 +51,13 @@ describe('the files of the usage tables', () => {
     const { usage, clock, files } = createUsageFixture(node, { runner }, { isEager: true });
     await usage.start();
     await eventually('it waits', () => clock.timersLeft > 0);
-    clock.advance(USAGE_COLLECT_DELAY_MS);
+    clock.advance(USAGE_STATS_COLLECT_DELAY_MS);
     await eventually(
       'there is a batch',
       async () => (await listUsageBatches(files)).length > 0 && clock.timersLeft > 0,
     );
     expect(runs).toBe(0);
-    clock.advance(USAGE_FILE_MERGE_DELAY_MS);
+    clock.advance(USAGE_STATS_FILE_MERGE_DELAY_MS);
     await eventually('it is merged', async () => (await listUsageBatches(files)).length === 0);
     expect(readdirSync(join(files, 'jobs'))).toEqual(['2025-10-09.parquet']);
     await appendTestEntries(node, jobOn(0, 1));
@@ -70,9 +70,11 @@ describe('the files of the usage tables', () => {
     const due = (count: number, bytes: number, isFilling: boolean, ms = 1000) =>
       getUsageMergeDelayMs(Array(count).fill({ number: 1, path: '', bytes, writtenAt: 0 }), { ms, isFilling });
     expect(due(0, 0, false)).toBeUndefined();
-    expect(due(1, 100, false)).toBe(USAGE_FILE_MERGE_DELAY_MS - 1000);
-    expect([due(1, 100, false, USAGE_FILE_MERGE_DELAY_MS), due(200, 1, false), due(1, 2e6, false)]).toEqual([0, 0, 0]);
-    expect([due(10, 2e6, true), due(30, 2e6, true)]).toEqual([USAGE_FILE_MERGE_DELAY_MS, 0]);
+    expect(due(1, 100, false)).toBe(USAGE_STATS_FILE_MERGE_DELAY_MS - 1000);
+    expect([due(1, 100, false, USAGE_STATS_FILE_MERGE_DELAY_MS), due(200, 1, false), due(1, 2e6, false)]).toEqual([
+      0, 0, 0,
+    ]);
+    expect([due(10, 2e6, true), due(30, 2e6, true)]).toEqual([USAGE_STATS_FILE_MERGE_DELAY_MS, 0]);
   });
 
   it('contain each record once, even when the process exits between a batch and its checkpoint', async () => {
@@ -181,7 +183,9 @@ describe('the files of the usage tables', () => {
     const node = await openTestLog();
     for (const account of [toHexEntityId(1), toHexEntityId(2)]) await node.log.append(account, () => jobOn(0));
     const [segment = ''] = Object.keys(await node.log.vector(toHexEntityId(1)));
-    await node.store.commit([{ ns: ACCOUNT_LOG_DB_NAMESPACES.entry, key: getEntryStoreKey(segment, 2), delete: true }]);
+    await node.store.commit([
+      { ns: ACCOUNT_LOG_DB_NAMESPACES.entry, key: getAccountLogEntryDbKey(segment, 2), delete: true },
+    ]);
     const { usage, files } = createUsageFixture(node);
     expect((await usage.refresh()).lacking).toContain('damaged');
     expect(await queryUsageRows(files, COUNT)).toEqual([[1, 1, 1]]);

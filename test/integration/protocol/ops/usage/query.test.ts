@@ -8,18 +8,18 @@ import {
   formatUsageTable,
   toTerminalSafeJson,
 } from '../../../../../bin/shared-commands/usage-text.js';
-import { USAGE_QUERY_LIMITS } from '../../../../../protocol/ops/usage/engine.js';
+import { USAGE_STATISTICS_QUERY_LIMITS } from '../../../../../protocol/ops/usage/engine.js';
 import { UsageStatsFolderWriter } from '../../../../../protocol/ops/usage/files.js';
 import { buildUsageReportQuery, listUsageReports } from '../../../../../protocol/ops/usage/named-reports.js';
-import { queryUsageTables } from '../../../../../protocol/ops/usage/query.js';
-import type { QueryResultCell, UsageReportInfo } from '../../../../../protocol/ops/usage/report.js';
+import { queryUsageStatsTables } from '../../../../../protocol/ops/usage/query.js';
+import type { QueryResultCell, UsageReportDescription } from '../../../../../protocol/ops/usage/report.js';
 import {
   getUsageColumns,
   toUtcDateString,
   USAGE_FILE_FORMAT_VERSION,
+  USAGE_STATISTICS_TABLES,
   USAGE_TABLE_NAMES,
-  USAGE_TABLES,
-  type UsageRowChange,
+  type UsageStatisticsRowUpsert,
 } from '../../../../../protocol/ops/usage/tables.js';
 import {
   escapeTableCell,
@@ -36,13 +36,16 @@ const folder = join(scratch.path, "it's [a]*", 'day=1', 'usage');
 const outside = join(scratch.path, 'outside.csv');
 const forbiddenOutput = join(scratch.path, 'made');
 const query = (sql: string, limits = {}, from = '') =>
-  queryUsageTables(testUsageQueryEngine, { folder, sql, from, limits: { ...USAGE_QUERY_LIMITS, ...limits } }).then(
-    (result) => result.table,
-  );
+  queryUsageStatsTables(testUsageQueryEngine, {
+    folder,
+    sql,
+    from,
+    limits: { ...USAGE_STATISTICS_QUERY_LIMITS, ...limits },
+  }).then((result) => result.table);
 
 beforeAll(async () => {
   let id = 0;
-  const row = (name: UsageRowChange['table'], daysAgo: number, fields: object): UsageRowChange => {
+  const row = (name: UsageStatisticsRowUpsert['table'], daysAgo: number, fields: object): UsageStatisticsRowUpsert => {
     return {
       table: name,
       id: String(id++),
@@ -224,7 +227,7 @@ describe('a formatted result', () => {
   });
 
   it('has proportional bars and human-readable sizes', () => {
-    const info = { plot: { y: ['made_bytes'] } } as UsageReportInfo;
+    const info = { plot: { y: ['made_bytes'] } } as UsageReportDescription;
     const sizes = {
       columns: ['type', 'made_bytes'],
       rows: [
@@ -252,7 +255,7 @@ describe('docs/operate/usage.md', () => {
         column.type,
         escapeTableCell(column.about),
       ]);
-      return `### ${name}\n\n${USAGE_TABLES[name].about}\n\n${formatMarkdownTable(['column', 'type', 'meaning'], rows)}`;
+      return `### ${name}\n\n${USAGE_STATISTICS_TABLES[name].about}\n\n${formatMarkdownTable(['column', 'type', 'meaning'], rows)}`;
     });
     expectSection(FILE, 'tables', tables.join('\n\n'));
     const reports = listUsageReports().map(({ name, about }) => [`\`${name}\``, about]);

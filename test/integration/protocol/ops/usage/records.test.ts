@@ -1,7 +1,7 @@
 /** Tests which usage rows are derived from account log entries. */
 import { afterAll, describe, expect, it } from 'vitest';
 import { prepareAnonymousDataCopy } from '../../../../../node/accounts/anonymous-data-copy.js';
-import { buildImportJobDrafts } from '../../../../../node/data/model-store/import-job.js';
+import { buildHistoryImportJobDrafts } from '../../../../../node/data/model-store/import-job.js';
 import { buildImportedJobs } from '../../../../../node/data/model-store/imported-jobs.js';
 import { deriveDatasetUuid } from '../../../../../node/formats/uuid.js';
 import {
@@ -259,7 +259,7 @@ describe('the usage records', () => {
     await appendTestEntries(node, first);
     await usage.refresh();
     await usage.merge();
-    await appendTestEntries(node, second, buildImportJobDrafts(entityIdAtTime(now, 2), HISTORY, now, 'node-a'));
+    await appendTestEntries(node, second, buildHistoryImportJobDrafts(entityIdAtTime(now, 2), HISTORY, now, 'node-a'));
     expect(await rows('SELECT tool FROM jobs ORDER BY ALL')).toEqual([['__IMPORT_HISTORY__'], ['cat']]);
   });
 

@@ -3,7 +3,7 @@ import { pipe } from 'it-pipe';
 import { afterEach, describe, expect, it } from 'vitest';
 import { sleep, systemClock } from '../../../../../protocol/runtime/clock.js';
 import { isDomainError } from '../../../../../protocol/runtime/errors.js';
-import type { ByteStream, P2pHost } from '../../../../../protocol/runtime/p2p/host.js';
+import type { P2pByteStream, P2pHost } from '../../../../../protocol/runtime/p2p/host.js';
 import { toStreamSink, toStreamSource } from '../../../../../protocol/wire/bulk.js';
 import {
   connect,
@@ -147,9 +147,15 @@ describe.each(HOST_IMPLEMENTATIONS)('closing a stream of %s', (_name, createHost
   const hosts = new TestHostPool(createHost);
   afterEach(() => hosts.stop());
 
-  async function opened(): Promise<{ a: P2pHost; b: P2pHost; near: ByteStream; far: ByteStream; done: () => void }> {
+  async function opened(): Promise<{
+    a: P2pHost;
+    b: P2pHost;
+    near: P2pByteStream;
+    far: P2pByteStream;
+    done: () => void;
+  }> {
     const [a, b] = await pair(hosts);
-    const far = deferred<ByteStream>();
+    const far = deferred<P2pByteStream>();
     const done = deferred();
     await b.handle(PROTOCOL, LIMITS, async (stream) => {
       far.resolve(stream);

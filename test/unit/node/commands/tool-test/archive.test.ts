@@ -1,7 +1,7 @@
 import { deflateRawSync, gzipSync } from 'node:zlib';
 import { describe, expect, it } from 'vitest';
 import { listArchiveMembersSync } from '../../../../../node/commands/tool-test/archive.js';
-import { UnreadableTestFileError } from '../../../../../node/commands/tool-test/test-file.js';
+import { UnreadableToolTestFileError } from '../../../../../node/commands/tool-test/test-file.js';
 import { buildSimpleTar, buildSimpleZip } from '../../../../fixtures/node/commands/tool-test/archives.js';
 
 const named = (bytes: Buffer) =>
@@ -38,7 +38,7 @@ describe('listing archive members', () => {
 
   it('reports a damaged archive by name', () => {
     const zip = buildSimpleZip([['a', 'b']]);
-    expect(() => listArchiveMembersSync(zip.subarray(0, zip.length - 30), 'x')).toThrow(UnreadableTestFileError);
+    expect(() => listArchiveMembersSync(zip.subarray(0, zip.length - 30), 'x')).toThrow(UnreadableToolTestFileError);
     expect(() => listArchiveMembersSync(Buffer.concat([Buffer.from('PK'), Buffer.alloc(100)]), 'x')).toThrow(
       'x is a damaged zip archive',
     );

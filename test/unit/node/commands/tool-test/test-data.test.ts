@@ -2,7 +2,7 @@ import { mkdirSync, mkdtempSync, readFileSync, realpathSync, rmSync, symlinkSync
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { TestDataLocator } from '../../../../../node/commands/tool-test/test-data.js';
+import { ToolTestDataLocator } from '../../../../../node/commands/tool-test/test-data.js';
 import { findTestDataTableFiles, installTestDataTables } from '../../../../../node/commands/tool-test/test-tables.js';
 import { createDataTables } from '../../../../../node/toolbox/data-tables/data-tables.js';
 
@@ -26,7 +26,7 @@ describe('test data files', () => {
     const near = write('tools/one/test-data/a');
     write('test-data/a');
     const far = write('test-data/b');
-    const data = new TestDataLocator(wrapper, join(root, 'tools/one'));
+    const data = new ToolTestDataLocator(wrapper, join(root, 'tools/one'));
     expect(data.find('a')).toBe(near);
     expect(data.find('b')).toBe(far);
     expect(data.find('c')).toBeUndefined();
@@ -35,7 +35,7 @@ describe('test data files', () => {
   it('cannot be outside test-data', () => {
     const wrapper = write('t.xml');
     write('test-data/a');
-    const data = new TestDataLocator(wrapper, root);
+    const data = new ToolTestDataLocator(wrapper, root);
     expect(data.find('../t.xml')).toBeUndefined();
     expect(data.find(wrapper)).toBeUndefined();
     expect(data.find('a\0')).toBeUndefined();
@@ -46,7 +46,7 @@ describe('test data files', () => {
     write('test-data/d/one');
     write('test-data/d/e/two');
     symlinkSync(wrapper, join(root, 'test-data/d/link'));
-    const data = new TestDataLocator(wrapper, root);
+    const data = new ToolTestDataLocator(wrapper, root);
     expect(data.filesBelow(data.find('d')!)).toEqual(['e/two', 'one']);
   });
 });

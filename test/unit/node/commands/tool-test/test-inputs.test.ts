@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { fillInputPlaceholders, planTestInputs } from '../../../../../node/commands/tool-test/test-inputs.js';
+import { fillToolTestInputPlaceholders, planTestInputs } from '../../../../../node/commands/tool-test/test-inputs.js';
 import { asLoadedTool } from '../../../../../node/toolbox/loaded.js';
 import { loadTestWrappers, temporaryFolder } from '../../../../fixtures/node/toolbox/run-tool.js';
 
@@ -22,7 +22,7 @@ async function planned(inputs: string, test: string) {
   expect(toolbox.problems()).toEqual([]);
   const tool = asLoadedTool(toolbox.tool('t')!);
   const plan = planTestInputs(tool.inputs, tool.tests[0]!.inputs);
-  const state = fillInputPlaceholders(plan.state, {
+  const state = fillToolTestInputPlaceholders(plan.state, {
     file: (index) => plan.files[index]!.file,
     collection: (index) => plan.collections[index]!.type,
   });

@@ -2,7 +2,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { TestDataLocator } from '../../../../../node/commands/tool-test/test-data.js';
+import { ToolTestDataLocator } from '../../../../../node/commands/tool-test/test-data.js';
 import { type TestOutputDataset, verifyTestOutputDataset } from '../../../../../node/commands/tool-test/verify.js';
 import type { ToolTestDatasetChecks } from '../../../../../node/toolbox/wrapper/test-case.js';
 import { parseTests } from '../../../../../node/toolbox/wrapper/test-xml.js';
@@ -41,7 +41,7 @@ async function verify(output: string, text: string | undefined, more: Partial<Te
     extraFiles: new Map(),
     ...more,
   };
-  const data = new TestDataLocator(write('t.xml', ''), root);
+  const data = new ToolTestDataLocator(write('t.xml', ''), root);
   return verifyTestOutputDataset('out', expectation(output), produced, { data, signal: new AbortController().signal });
 }
 

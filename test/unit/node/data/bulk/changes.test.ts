@@ -3,7 +3,10 @@
  */
 import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { NODE_MIGRATIONS } from '../../../../../node/app/migrations.js';
-import { BulkAccountChangeService, type BulkAccountChangeServiceDeps } from '../../../../../node/data/bulk/changes.js';
+import {
+  BulkAccountLogWriteService,
+  type BulkAccountLogWriteServiceDeps,
+} from '../../../../../node/data/bulk/changes.js';
 import {
   type AccountLogBulkChangePlan,
   BULK_CHANGE_BATCH_WRITE_COST_MAX,
@@ -49,13 +52,13 @@ async function openFilledLog(): Promise<TestLog> {
 }
 
 /**
- * Creates a `BulkAccountChangeService` that awaits `before(n)` ahead of its nth append. Two appends precede the first
+ * Creates a `BulkAccountLogWriteService` that awaits `before(n)` ahead of its nth append. Two appends precede the first
  * stored slice.
  */
 function createChanges(
   test: TestLog,
   before?: (append: number) => unknown,
-  more: Partial<BulkAccountChangeServiceDeps> = {},
+  more: Partial<BulkAccountLogWriteServiceDeps> = {},
 ) {
   let [appends, id] = [0, 0x9000];
   const ids = { next: () => toHexEntityId(++id) };
@@ -63,7 +66,7 @@ function createChanges(
     await before?.(++appends);
     return test.log.append(...given);
   };
-  const changes = new BulkAccountChangeService({
+  const changes = new BulkAccountLogWriteService({
     ...{ log: { append }, store: test.store, leases: test.leases, whenHere: async () => {} },
     ...{ ids, clock: systemClock, logger: silentLogger, ...more },
   });

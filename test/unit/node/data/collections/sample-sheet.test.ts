@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { buildNewCollectionDrafts } from '../../../../../node/data/collections/collection-drafts.js';
 import { getPopulatedState } from '../../../../../node/data/collections/traversal.js';
 import { logEntryToRecordPatches } from '../../../../../protocol/account/entries.js';
-import type { DraftLogEntry, WriteStamp } from '../../../../../protocol/account/entry.js';
+import type { DraftLogEntry, HybridTimeWriterStamp } from '../../../../../protocol/account/entry.js';
 import type { StampedAccountRecord } from '../../../../../protocol/account/patch.js';
 import type { AccountView, CollectionRecord } from '../../../../../protocol/account/records.js';
 import { mergePatch, toPlainRecord } from '../../../../../protocol/log/merge.js';
@@ -17,7 +17,7 @@ function creation(samples: number) {
 function applyDrafts(drafts: DraftLogEntry[]): CollectionRecord {
   let stored: StampedAccountRecord | undefined;
   for (const patch of drafts.flatMap(({ type, payload }) => logEntryToRecordPatches(type, payload))) {
-    stored = mergePatch(stored, patch, '1' as WriteStamp);
+    stored = mergePatch(stored, patch, '1' as HybridTimeWriterStamp);
   }
   return toPlainRecord(stored as StampedAccountRecord) as unknown as CollectionRecord;
 }

@@ -6,7 +6,7 @@ import {
   getComputedDatasetState,
   type LiveJobStates,
 } from '../../../../../node/data/datasets/item-info.js';
-import type { JobState, LocalJobState } from '../../../../../node/data/datasets/job-state.js';
+import type { InMemoryActiveJobState, JobState } from '../../../../../node/data/datasets/job-state.js';
 import { deriveDatasetUuid } from '../../../../../node/formats/uuid.js';
 import { logEntrySchemas } from '../../../../../protocol/account/entries.js';
 import type { AccountView, DatasetRecord, JobRecord } from '../../../../../protocol/account/records.js';
@@ -90,7 +90,7 @@ function viewOf(...records: (DatasetRecord | JobRecord)[]): AccountView {
 }
 
 it("a dataset's state comes from its content, then from its job, and defaults to new", () => {
-  const stateWith = (job: JobRecord | undefined, local?: LocalJobState) =>
+  const stateWith = (job: JobRecord | undefined, local?: InMemoryActiveJobState) =>
     getComputedDatasetState(viewOf(dataset, ...(job ? [job] : [])), dataset, { ...noActivity, local: () => local })
       .state;
   expect(stateWith(jobWith(outcome('ok', { out: content })))).toBe('ok');

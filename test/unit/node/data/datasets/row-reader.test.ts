@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import type { OpenDataset } from '../../../../../node/data/datasets/datasets.js';
+import type { OpenedDatasetContent } from '../../../../../node/data/datasets/datasets.js';
 import { DatasetRowReader } from '../../../../../node/data/datasets/row-reader.js';
 
 it('empty rows count towards the response size limit', async () => {
@@ -11,7 +11,7 @@ it('empty rows count towards the response size limit', async () => {
     stream: async function* () {
       yield bytes;
     },
-  } as unknown as OpenDataset;
+  } as unknown as OpenedDatasetContent;
   const rows = (limit: number | undefined) =>
     new DatasetRowReader().read(open, { offset: 0, limit, comment: '', blankLines: true });
   expect(await rows(3)).toEqual(['', '', '']);

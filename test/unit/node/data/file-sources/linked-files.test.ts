@@ -3,7 +3,7 @@ import { stat } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { getSizeAndMtime, LinkedFiles } from '../../../../../node/data/file-sources/linked-files.js';
+import { getSizeAndMtime, LinkedDatasetFileReader } from '../../../../../node/data/file-sources/linked-files.js';
 
 let base: string;
 let folder: string;
@@ -18,7 +18,7 @@ afterEach(() => rmSync(base, { recursive: true, force: true }));
 
 async function createFixture() {
   const sources = [{ id: 'a', label: 'A', doc: '', folder }];
-  const links = new LinkedFiles({ node: 'here', sources });
+  const links = new LinkedDatasetFileReader({ node: 'here', sources });
   const { size, changedAt } = getSizeAndMtime(await stat(join(folder, 'run.txt')));
   const linked = { node: 'here', nodeName: 'Uppsala', uri: 'gxfiles://a/run.txt', size, changedAt };
   return { links, linked };
@@ -55,7 +55,7 @@ it('rejects a linked file that was changed, removed or replaced', async () => {
   utimesSync(join(base, 'secret'), linked.changedAt / 1000, linked.changedAt / 1000);
   symlinkSync(join(base, 'secret'), file);
   await expect(links.path(linked, 'run')).rejects.toMatchObject(changed);
-  const withoutSource = new LinkedFiles({ node: 'here', sources: [] });
+  const withoutSource = new LinkedDatasetFileReader({ node: 'here', sources: [] });
   await expect(withoutSource.path(linked, 'run')).rejects.toMatchObject({
     ...changed,
     data: { reason: expect.stringContaining('no longer has the file source "a"') },

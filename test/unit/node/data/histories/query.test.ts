@@ -4,9 +4,9 @@ import {
   applyOffsetAndLimit,
   compileFilters,
   compileOrder,
+  type ListFilterAndSortFields,
   matchesLikePattern,
-  parseTime,
-  type QueryFields,
+  parseTimestampToMs,
 } from '../../../../../node/data/histories/query.js';
 
 interface Thing {
@@ -17,7 +17,7 @@ interface Thing {
   tags: string[];
 }
 
-const FIELDS: QueryFields<Thing> = {
+const FIELDS: ListFilterAndSortFields<Thing> = {
   name: { kind: 'text', of: (thing) => thing.name, order: 'asc' },
   n: { kind: 'number', of: (thing) => thing.n, order: 'dsc' },
   at: { kind: 'time', of: (thing) => thing.at, slackMs: 1000 },
@@ -70,11 +70,11 @@ it('rejects an invalid filter and names it in the error', () => {
 it('times without a zone are UTC', () => {
   const at = Date.UTC(2026, 10, 22, 4, 9, 12, 319);
   for (const text of ['2026-11-22T04:09:12.319000', '2026-11-22 04:09:12.319', '2026-11-22T04:09:12.319Z']) {
-    expect(parseTime(text)).toBe(at);
+    expect(parseTimestampToMs(text)).toBe(at);
   }
-  expect(parseTime('2026-11-22T05:09:12.319+01:00')).toBe(at);
-  expect(parseTime('2026-11-22')).toBe(Date.UTC(2026, 10, 22));
-  expect(parseTime('22')).toBeUndefined();
+  expect(parseTimestampToMs('2026-11-22T05:09:12.319+01:00')).toBe(at);
+  expect(parseTimestampToMs('2026-11-22')).toBe(Date.UTC(2026, 10, 22));
+  expect(parseTimestampToMs('22')).toBeUndefined();
 });
 
 it('a % in a pattern matches like .* in a regular expression', () => {

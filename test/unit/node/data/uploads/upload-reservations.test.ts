@@ -1,14 +1,17 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { UploadReservations } from '../../../../../node/data/uploads/upload-reservations.js';
+import { UploadSpaceReservations } from '../../../../../node/data/uploads/upload-reservations.js';
 import { ManualClock } from '../../../../support/manual-clock.js';
 
 describe('upload reservations', () => {
   let clock: ManualClock;
-  let reservations: UploadReservations;
+  let reservations: UploadSpaceReservations;
 
   beforeEach(() => {
     clock = new ManualClock();
-    reservations = new UploadReservations({ clock }, { perAccountMax: 3, bytesPerAccountMax: 1000, uploadsMax: 5 });
+    reservations = new UploadSpaceReservations(
+      { clock },
+      { perAccountMax: 3, bytesPerAccountMax: 1000, uploadsMax: 5 },
+    );
   });
 
   it('are limited in number per account and in total, and are released when used or removed', () => {

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import type { ComputedDatasetState } from '../../../../../node/data/datasets/item-info.js';
 import {
   buildInitialVisualizationConfig,
-  type ReferenceGenomeLookup,
+  type ReferenceGenomeDatasetLookup,
   removeRemoteGenomeOption,
   usesHistoryGenome,
 } from '../../../../../node/data/visualizations/initial-config.js';
@@ -38,7 +38,7 @@ const sequence = (id: string, first: string) =>
     content: { peek: `>${first} something\nACGT\n` },
   } as unknown as Partial<ComputedDatasetState>);
 
-const source = (all: ComputedDatasetState[]): ReferenceGenomeLookup => ({
+const source = (all: ComputedDatasetState[]): ReferenceGenomeDatasetLookup => ({
   find: (id) => all.find((one) => one.id === id),
   sequences: () => all.filter(({ extension }) => extension === 'fasta'),
 });

@@ -8,7 +8,7 @@ import {
 } from '../../../../../node/data/collections/collection-drafts.js';
 import { createDatatypes } from '../../../../../node/formats/datatypes/datatype-registry.js';
 import type { SubmittedJob } from '../../../../../node/jobs/job.js';
-import { createToolContext } from '../../../../../node/jobs/submit/tool-context.js';
+import { createToolParameterDataLookup } from '../../../../../node/jobs/submit/tool-context.js';
 import { planToolRun } from '../../../../../node/jobs/submit/tool-run.js';
 import type { Toolbox } from '../../../../../node/toolbox/tool.js';
 import { createToolbox } from '../../../../../node/toolbox/toolbox.js';
@@ -109,7 +109,7 @@ export class CollectionOpFixture {
     const found = this.toolbox.tool(tool);
     if (found === undefined) throw new Error(`tool ${tool} was not found`);
     const view = await this.fixture.view();
-    const context = createToolContext(view, JOB_HISTORY_ID, {
+    const context = createToolParameterDataLookup(view, JOB_HISTORY_ID, {
       blobs: this.fixture.blobs,
       tables: { table: () => undefined },
     });

@@ -10,7 +10,7 @@ import { text } from 'node:stream/consumers';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { getJobRunStateFolder, persistJobRunState } from '../../../../../node/jobs/handler/run-state.js';
 import type { InteractiveToolEntryPointRef } from '../../../../../node/jobs/interactive/addresses.js';
-import { interactiveStopFilePath } from '../../../../../node/jobs/interactive/interactive-run.js';
+import { getInteractiveToolStopFilePath } from '../../../../../node/jobs/interactive/interactive-run.js';
 import {
   INTERACTIVE_TOOL_CONNECTIONS_MAX,
   InteractiveTools,
@@ -245,9 +245,9 @@ it('reports which accounts have a running tool, and cannot stop a tool on anothe
 it('stopping cancels a job that has not started, and lets a running job finish', async () => {
   isRunning = false;
   await tools.finish(owner, entry);
-  expect([cancelled, existsSync(interactiveStopFilePath(folder))]).toEqual([[INTERACTIVE_JOB_ID], false]);
+  expect([cancelled, existsSync(getInteractiveToolStopFilePath(folder))]).toEqual([[INTERACTIVE_JOB_ID], false]);
   isRunning = true;
   await tools.finish(owner, entry);
-  expect([cancelled, existsSync(interactiveStopFilePath(folder))]).toEqual([[INTERACTIVE_JOB_ID], true]);
+  expect([cancelled, existsSync(getInteractiveToolStopFilePath(folder))]).toEqual([[INTERACTIVE_JOB_ID], true]);
   expect(await getStatus(`${PREFIX}/`, ada)).toBe(404);
 });

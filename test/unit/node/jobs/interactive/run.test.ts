@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { adaptSpecForInteractiveTool } from '../../../../../node/jobs/interactive/interactive-run.js';
 import type { JobRunSpec } from '../../../../../node/jobs/run-spec.js';
-import { lintFile } from '../../../../../node/toolbox/lint/lint.js';
+import { lintToolFile } from '../../../../../node/toolbox/lint/lint.js';
 import { checkInteractivePrerequisites } from '../../../../../node/toolbox/requirements/interactive-needs.js';
 import { ToolDependencyResolver } from '../../../../../node/toolbox/requirements/requirements.js';
 import { packageRoot } from '../../../../../protocol/runtime/package.js';
@@ -28,7 +28,7 @@ const PORT = '<entry_point label="a"><port>80</port></entry_point>';
 
 describe("an interactive tool's wrapper", () => {
   it('in the documented example has no lint errors', async () => {
-    const findings = await lintFile(join(packageRoot(), 'docs/examples/guest_book.xml'));
+    const findings = await lintToolFile(join(packageRoot(), 'docs/examples/guest_book.xml'));
     expect(findings?.filter(({ level }) => level === 'error')).toEqual([]);
   });
 

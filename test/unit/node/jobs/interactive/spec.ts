@@ -1,9 +1,9 @@
 /** A sample run spec of an interactive tool, as produced by the toolbox and the requirement resolver. */
 import type { JobRunSpec } from '../../../../../node/jobs/run-spec.js';
-import type { ToolEntryPointDefinition } from '../../../../../node/toolbox/tool.js';
+import type { InteractiveToolEntryPointSpec } from '../../../../../node/toolbox/tool.js';
 
 export const INTERACTIVE_JOB_ID = '0123456789abcdef';
-export const TEST_ENTRY_POINT: ToolEntryPointDefinition = {
+export const TEST_ENTRY_POINT: InteractiveToolEntryPointSpec = {
   ...{ name: 'Lab', port: 8888, url: '/lab/', keepsPath: false, pathHeader: 'X-Root', variables: ['P'] },
   spot: { file: 't.xml', line: 1 },
 };

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { createToolContext } from '../../../../../node/jobs/submit/tool-context.js';
+import { createToolParameterDataLookup } from '../../../../../node/jobs/submit/tool-context.js';
 import { createDataTables } from '../../../../../node/toolbox/data-tables/data-tables.js';
 import type { AccountView, CollectionRecord, DatasetRecord } from '../../../../../protocol/account/records.js';
 import { blobErrors } from '../../../../../protocol/blobs/errors.js';
@@ -84,7 +84,10 @@ function createContext(datasets: DatasetRecord[], collections: CollectionRecord[
       return join(folder, blob);
     },
   };
-  return createToolContext(view, HISTORY, { blobs, tables: createDataTables({ folder: join(folder, 'tool-data') }) });
+  return createToolParameterDataLookup(view, HISTORY, {
+    blobs,
+    tables: createDataTables({ folder: join(folder, 'tool-data') }),
+  });
 }
 
 const nested = () => [

@@ -1,8 +1,8 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import {
-  AWAY_COMMAND_TIMEOUT_MS,
-  TemporaryShutdown,
-  type TemporaryShutdownDeps,
+  TEMPORARY_SHUTDOWN_TIMEOUT_MS,
+  TemporaryNodeShutdown,
+  type TemporaryNodeShutdownDeps,
   type TemporaryShutdownProgress,
 } from '../../../../../node/network/away/absence.js';
 import { ActiveUserTracker } from '../../../../../node/network/away/active-users.js';
@@ -33,8 +33,8 @@ describe('a temporary shutdown', () => {
   let calls: string[];
   let rejection: Error | undefined;
   let stuck: Set<string>;
-  let absence: TemporaryShutdown;
-  let deps: TemporaryShutdownDeps;
+  let absence: TemporaryNodeShutdown;
+  let deps: TemporaryNodeShutdownDeps;
 
   beforeEach(() => {
     clock = new ManualClock();
@@ -92,7 +92,7 @@ describe('a temporary shutdown', () => {
       clock,
       logger: silentLogger,
     };
-    absence = new TemporaryShutdown(deps);
+    absence = new TemporaryNodeShutdown(deps);
   });
 
   const go = (reports: TemporaryShutdownProgress[] = []) =>
@@ -153,7 +153,7 @@ describe('a temporary shutdown', () => {
     left = { changes: 0, objects: 3, bytes: 5_000_000 };
     const [began, reports] = [clock.monotonic(), [] as TemporaryShutdownProgress[]];
     const result = await go(reports);
-    expect(clock.monotonic() - began).toBeLessThanOrEqual(AWAY_COMMAND_TIMEOUT_MS + 1000);
+    expect(clock.monotonic() - began).toBeLessThanOrEqual(TEMPORARY_SHUTDOWN_TIMEOUT_MS + 1000);
     expect(reports.at(-1)).toMatchObject({ step: 'data', objectsLeft: 3, bytesLeft: 5_000_000 });
     expect(formatTemporaryShutdownResult(result).join(' ')).toMatch(
       /Stored only on this node until it is back: 3 files, 5\.0 MB/,
@@ -169,7 +169,7 @@ describe('a temporary shutdown', () => {
     };
     const began = clock.monotonic();
     expect(await go()).toMatchObject({ moved: 1, stayed: 0 });
-    expect(clock.monotonic() - began).toBeLessThanOrEqual(AWAY_COMMAND_TIMEOUT_MS + 1000);
+    expect(clock.monotonic() - began).toBeLessThanOrEqual(TEMPORARY_SHUTDOWN_TIMEOUT_MS + 1000);
   });
 
   it('is aborted immediately by a stop', async () => {
@@ -182,7 +182,7 @@ describe('a temporary shutdown', () => {
 
   it('reports uploads and job results that exist only on this node', async () => {
     const jobs = { ...deps.jobs, uploadsLeft: 1, undelivered: 3 };
-    absence = new TemporaryShutdown({ ...deps, jobs, uploads: { ...deps.uploads, unused: 2 } });
+    absence = new TemporaryNodeShutdown({ ...deps, jobs, uploads: { ...deps.uploads, unused: 2 } });
     expect(formatTemporaryShutdownResult(await go()).join(' ')).toMatch(
       /back: 1 upload being processed, 2 uploads not finished .*, 3 job results/,
     );

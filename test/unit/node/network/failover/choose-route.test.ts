@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import {
   type AccountLocationReport,
-  chooseCoordinatorOutageUserRoute,
+  chooseServingNodeDuringOutage,
 } from '../../../../../node/network/failover/choose-route.js';
 import { searchMembersForAccount } from '../../../../../node/network/failover/search.js';
 import type { ReplicaHolder } from '../../../../../node/network/replication/holders.js';
@@ -26,7 +26,7 @@ describe('the route to an account while the coordinator is unreachable', () => {
     lease: { account, epoch: 5, home: 'home', token: '', ...lease },
   });
   const route = (reports: AccountLocationReport[], liveness: Liveness = 'dead', allReadGuests = true) =>
-    chooseCoordinatorOutageUserRoute(
+    chooseServingNodeDuringOutage(
       { words: reports, isCoordinatorHeard: false },
       { livenessOf: () => liveness, allReadGuests },
     );
@@ -96,7 +96,7 @@ it('a search among a thousand members finds a log partner of the dead home node,
     { account },
     new BackgroundTasks({ log: silentLogger }).signal,
   );
-  expect(chooseCoordinatorOutageUserRoute(result, { livenessOf: () => 'dead', allReadGuests: true })).toMatchObject({
+  expect(chooseServingNodeDuringOutage(result, { livenessOf: () => 'dead', allReadGuests: true })).toMatchObject({
     peer: partner,
   });
   expect(queries).toBeLessThan(70);

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { DirectoryAccount } from '../../../../../node/accounts/directory.js';
+import type { UserDirectoryAccount } from '../../../../../node/accounts/directory.js';
 import { registerPreJoinAccounts } from '../../../../../node/network/homes/claims.js';
 import { accountDirectoryErrors } from '../../../../../protocol/calls/directory-errors.js';
 import { type Logger, silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
@@ -14,7 +14,7 @@ function createFixture(accounts: string[]) {
   const warnings: object[] = [];
   const state = { away: false, keysFail: false, taken: NONE, gone: NONE };
   const logger: Logger = { ...silentLogger, warn: (data) => warnings.push(data) };
-  const record = (account: string): DirectoryAccount => ({
+  const record = (account: string): UserDirectoryAccount => ({
     account,
     email: `${account}@b.se`,
     username: account,

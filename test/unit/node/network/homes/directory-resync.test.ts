@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import {
   type AccountDirectoryResyncDeps,
-  resyncRestoredDirectory,
+  resyncRestoredAccountDirectory,
 } from '../../../../../node/network/homes/directory-resync.js';
 import { accountDirectoryErrors } from '../../../../../protocol/calls/directory-errors.js';
 import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
@@ -52,14 +52,14 @@ const listing = (all: Record<string, number>) =>
 describe('resynchronising a restored directory', () => {
   it('sends nothing when the directory is up to date', async () => {
     const { deps, calls } = createFixture({ a: 3 });
-    await resyncRestoredDirectory(deps, listing({ a: 3 }), false);
+    await resyncRestoredAccountDirectory(deps, listing({ a: 3 }), false);
     expect(calls).toEqual([]);
   });
 
   it('reports accounts that are missing, have an older lease, or have moved', async () => {
     const { deps, calls } = createFixture({ a: 3, b: 9, c: 4, outdated: 2 }, { d: 8 });
     const listed = listing({ a: 3, b: 5, d: 7 });
-    await resyncRestoredDirectory(deps, listed, false);
+    await resyncRestoredAccountDirectory(deps, listed, false);
     expect(calls).toEqual([
       'd went to other 8',
       'b@example.org lease 9',
@@ -77,7 +77,7 @@ describe('resynchronising a restored directory', () => {
 
   it('reports all accounts in a new term, and continues past one whose e-mail address is taken', async () => {
     const { deps, calls } = createFixture({ taken: 1, a: 3 });
-    await resyncRestoredDirectory(deps, listing({ a: 3 }), true);
+    await resyncRestoredAccountDirectory(deps, listing({ a: 3 }), true);
     expect(calls).toEqual(['a@example.org lease 3', 'key of a true', 'identity of a true']);
   });
 });

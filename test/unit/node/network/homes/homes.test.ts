@@ -1,8 +1,8 @@
 import { afterEach, describe, expect, it } from 'vitest';
 import { HeldAccountLeases } from '../../../../../node/accounts/held-leases.js';
-import { BulkAccountChangeService } from '../../../../../node/data/bulk/changes.js';
+import { BulkAccountLogWriteService } from '../../../../../node/data/bulk/changes.js';
 import { BULK_CHANGE_BATCH_WRITE_COST_MAX } from '../../../../../node/data/bulk/plan.js';
-import { AccountHomeManager, type HomeChangeListener } from '../../../../../node/network/homes/homes.js';
+import { AccountHomeManager, type HomeNodeChangeListener } from '../../../../../node/network/homes/homes.js';
 import type { AccountLogTransport } from '../../../../../node/network/homes/log-collector.js';
 import type { ReplicaHolder, ReplicaHolderList } from '../../../../../node/network/replication/holders.js';
 import { getHistoryItemNumber } from '../../../../../protocol/account/records.js';
@@ -87,7 +87,7 @@ async function createFixture() {
       if (state.offerFails) throw new Error('not now');
     },
   };
-  const follower: HomeChangeListener = {
+  const follower: HomeNodeChangeListener = {
     async adopted(account, view, from) {
       if (state.followerFails-- > 0) throw new Error('a full disk');
       events.push(`adopted ${account} from ${from ?? 'a merge'}, ${view.items(HISTORY).datasets.length} datasets`);
@@ -97,7 +97,7 @@ async function createFixture() {
     },
   };
   const holders = new FakeHolders();
-  const changes = new BulkAccountChangeService({
+  const changes = new BulkAccountLogWriteService({
     ...{ log: mine.log, store: mine.store, leases, clock, logger: silentLogger },
     ...{ whenHere: async () => {}, ids: { next: () => toHexEntityId(0x9000) } },
   });

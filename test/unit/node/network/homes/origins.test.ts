@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { AccountOriginNodeCache } from '../../../../../node/network/homes/origins.js';
-import { AccountOriginValidator } from '../../../../../node/peers/origin-check.js';
+import { EpochZeroLogWriterValidator } from '../../../../../node/peers/origin-check.js';
 import { accountDirectoryErrors } from '../../../../../protocol/calls/directory-errors.js';
 import { NodeKey } from '../../../../../protocol/trust/identity.js';
 import { issueLease } from '../../../../../protocol/trust/lease.js';
@@ -43,7 +43,7 @@ describe('entries of epoch 0 that a member pushes', () => {
         return { origin: 'maker' };
       },
     };
-    const check = new AccountOriginValidator({ known: (account) => known.get(account), directory });
+    const check = new EpochZeroLogWriterValidator({ known: (account) => known.get(account), directory });
     const by = (node: string) => check.whyNot('pusher', { account: ACCOUNT, node });
     expect(await by('maker')).toBeUndefined();
     expect(await by('stranger')).toContain('a node that did not create the account');
@@ -56,7 +56,7 @@ describe('entries of epoch 0 that a member pushes', () => {
 
   it('are validated again each time while the account is unclaimed', async () => {
     let claimed: { origin: string } | undefined;
-    const check = new AccountOriginValidator({ known: () => undefined, directory: { byId: async () => claimed } });
+    const check = new EpochZeroLogWriterValidator({ known: () => undefined, directory: { byId: async () => claimed } });
     const mine = () => check.whyNot('forger', { account: ACCOUNT, node: 'forger' });
     expect(await mine()).toBeUndefined();
     claimed = { origin: 'maker' };

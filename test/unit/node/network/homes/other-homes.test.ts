@@ -1,5 +1,5 @@
 import { beforeEach, expect, it } from 'vitest';
-import type { DirectoryAccount } from '../../../../../node/accounts/directory.js';
+import type { UserDirectoryAccount } from '../../../../../node/accounts/directory.js';
 import { RemoteAccountReader } from '../../../../../node/network/homes/other-homes.js';
 import { ManualClock } from '../../../../support/manual-clock.js';
 
@@ -21,7 +21,7 @@ beforeEach(() => {
   homes = new RemoteAccountReader({
     self: 'here',
     directory: {
-      byId: async (account) => ({ account, home: 'there' }) as DirectoryAccount,
+      byId: async (account) => ({ account, home: 'there' }) as UserDirectoryAccount,
       ownerOf: async () => undefined,
       sharedWith: async () => sharing,
       published: async () => {

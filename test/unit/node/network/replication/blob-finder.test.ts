@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { BlobFinder } from '../../../../../node/network/replication/blob-finder.js';
+import { MissingBlobHolderFinder } from '../../../../../node/network/replication/blob-finder.js';
 import { ReplicationRateLimiter } from '../../../../../node/network/replication/rate-limiter.js';
 import { BackgroundTasks } from '../../../../../protocol/runtime/lifecycle.js';
 import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
@@ -16,7 +16,7 @@ describe('the blobs of an adopted account', () => {
   let confirmed: string[];
   let found: string[];
   let background: BackgroundTasks;
-  let finder: BlobFinder;
+  let finder: MissingBlobHolderFinder;
 
   const turns = async () => {
     for (let n = 0; n < 20; n++) await new Promise((resolve) => setImmediate(resolve));
@@ -45,7 +45,7 @@ describe('the blobs of an adopted account', () => {
     confirmed = [];
     found = [];
     background = new BackgroundTasks({ log: silentLogger });
-    finder = new BlobFinder(
+    finder = new MissingBlobHolderFinder(
       {
         blobs: { has: (blob) => stored.has(blob) },
         ledger: {

@@ -1,13 +1,13 @@
 /** In-memory holders, and a fake replication transport to them into which tests can inject failures. */
 import type {
-  AccountLogPushChannel,
+  AccountLogBatchPushChannel,
+  AccountLogPushBatch,
   BlobPushResult,
   BlobTransferChannel,
-  LogEntryPushBatch,
   ReplicaHolder,
   ReplicaHolderList,
+  SingleAccountLogPushChannel,
   TransferRateLimiter,
-  WriterLogEntryPushChannel,
 } from '../../../../../node/network/replication/holders.js';
 
 export class FakeHolder {
@@ -63,10 +63,12 @@ export class FakeHolders implements ReplicaHolderList {
   }
 }
 
-export class FakeReplicationTransport implements BlobTransferChannel, WriterLogEntryPushChannel, AccountLogPushChannel {
+export class FakeReplicationTransport
+  implements BlobTransferChannel, AccountLogBatchPushChannel, SingleAccountLogPushChannel
+{
   readonly sent: { peer: string; blobs: readonly string[] }[] = [];
   readonly asked: { peer: string; blobs: readonly string[] }[] = [];
-  readonly pushed: { peer: string; push: LogEntryPushBatch }[] = [];
+  readonly pushed: { peer: string; push: AccountLogPushBatch }[] = [];
   readonly positions: string[] = [];
   readonly offered: { peer: string; account: string }[] = [];
   readonly fetched: string[] = [];
@@ -113,7 +115,7 @@ export class FakeReplicationTransport implements BlobTransferChannel, WriterLogE
     return { position: holder.journals.get(writer) ?? 0, storeId: holder.storeId };
   }
 
-  async push(peer: string, push: LogEntryPushBatch, signal: AbortSignal) {
+  async push(peer: string, push: AccountLogPushBatch, signal: AbortSignal) {
     this.pushed.push({ peer, push });
     const holder = await this.reach(peer, signal);
     const stored = holder.journals.get(push.writer) ?? 0;

@@ -1,6 +1,6 @@
 import { afterEach, describe, expect, it } from 'vitest';
 import { BlobReplicator } from '../../../../../node/network/replication/blob-replicator.js';
-import { getNextScheduledSlot, HolderCopyAuditor } from '../../../../../node/network/replication/inventories.js';
+import { BlobReplicaAuditor, getNextStaggeredTimeSlot } from '../../../../../node/network/replication/inventories.js';
 import { ReplicationLedger } from '../../../../../node/network/replication/ledger.js';
 import { silentLogger as logger } from '../../../../../protocol/runtime/logging/logger.js';
 import { advanceClockUntil, constantRandom as random } from '../../../../fixtures/node/network/drain/fixture.js';
@@ -36,7 +36,7 @@ async function createFixture(held: Record<string, string[]>) {
   const lane = new FakeReplicationTransport(holders);
   const deps = { store, ledger, lane, holders, clock, logger };
   const start = async () => {
-    const auditor = new HolderCopyAuditor(deps, { self: 'self', intervalMs: DAY_MS });
+    const auditor = new BlobReplicaAuditor(deps, { self: 'self', intervalMs: DAY_MS });
     await auditor.start();
     running.push(auditor);
     return auditor;
@@ -60,7 +60,7 @@ describe('holder audits', () => {
 
   it('are spread over the day', () => {
     const hours = Array.from({ length: 1000 }, (_, n) =>
-      Math.floor(getNextScheduledSlot(`peer ${n}`, 0, DAY_MS) / HOUR_MS),
+      Math.floor(getNextStaggeredTimeSlot(`peer ${n}`, 0, DAY_MS) / HOUR_MS),
     );
     expect([new Set(hours).size, Math.max(...hours)]).toEqual([24, 23]);
   });

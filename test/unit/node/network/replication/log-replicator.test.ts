@@ -4,7 +4,7 @@ import { buildNextAccountLogPush } from '../../../../../node/network/replication
 import { ReplicationLedger } from '../../../../../node/network/replication/ledger.js';
 import { AccountLogReplicator } from '../../../../../node/network/replication/log-replicator.js';
 import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
-import { PROTOCOL_LIMITS } from '../../../../../protocol/wire/limits.js';
+import { LIBP2P_PROTOCOL_LIMITS } from '../../../../../protocol/wire/limits.js';
 import { encodeJsonMessage } from '../../../../../protocol/wire/rpc.js';
 import {
   advanceClockUntil,
@@ -184,7 +184,7 @@ describe('journal replication', () => {
         entries: run.entries.map((one) => Buffer.from(one).toString('base64')),
       }));
       expect(encodeJsonMessage({ call: 'push', body: { ...push, runs } }).byteLength).toBeLessThan(
-        PROTOCOL_LIMITS.log.messageBytesMax,
+        LIBP2P_PROTOCOL_LIMITS.log.messageBytesMax,
       );
       const entries = push.runs.reduce((sum, run) => sum + run.entries.length, 0);
       expect(entries).toBeGreaterThanOrEqual(push.through - push.after);

@@ -1,6 +1,9 @@
 import { afterEach, describe, expect, it } from 'vitest';
 import { ReplicationLedger } from '../../../../../node/network/replication/ledger.js';
-import { DurabilityTracker, getReferencedBlobs } from '../../../../../node/network/replication/replication.js';
+import {
+  getReferencedBlobs,
+  ReplicationDurabilityTracker,
+} from '../../../../../node/network/replication/replication.js';
 import { listNeededBlobs } from '../../../../../protocol/account/records.js';
 import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
 import { advanceClockUntil } from '../../../../fixtures/node/network/drain/fixture.js';
@@ -46,7 +49,7 @@ async function createFixture() {
   const holders = new FakeHolders([new FakeHolder('repo', 'repository', 'repository'), new FakeHolder('b')]);
   const foreign = { atRisk: 3, isSafe: true, uploadsLeft: 0 };
   const make = (tracked = ledger, log = mine.log) =>
-    new DurabilityTracker(
+    new ReplicationDurabilityTracker(
       {
         log,
         ledger: tracked,

@@ -1,6 +1,6 @@
 import { afterEach, expect, it } from 'vitest';
 import { ReplicationLedger } from '../../../../../node/network/replication/ledger.js';
-import { RestoredHolderDetector } from '../../../../../node/network/replication/restored-holders.js';
+import { HolderBackupRestoreDetector } from '../../../../../node/network/replication/restored-holders.js';
 import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
 import { ManualClock } from '../../../../support/manual-clock.js';
 import { MemoryStore } from '../../../../support/memory-store.js';
@@ -16,7 +16,7 @@ it("a restored holder's earlier confirmations are invalidated, and those of othe
   await ledger.confirmLog('writer', 'restored', 7, 'old');
   let notify: () => void = () => {};
   const statuses = [{ peerId: 'restored', storeId: 'old' }, { peerId: 'other', storeId: 'same' }, { peerId: 'older' }];
-  const holders = new RestoredHolderDetector({
+  const holders = new HolderBackupRestoreDetector({
     holders: {
       statuses: () => statuses,
       onChange: (listener) => {

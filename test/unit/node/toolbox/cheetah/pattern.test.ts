@@ -1,18 +1,18 @@
 import { describe, expect, it } from 'vitest';
 import {
   InterpreterStepBudget,
-  InvalidPatternError,
-  PatternStepLimitError,
+  InvalidPythonRegexError,
+  RegexStepLimitError,
   StepLimitedRegex,
 } from '../../../../../node/toolbox/cheetah/pattern.js';
-import { RegexInput } from '../../../../../node/toolbox/cheetah/regex-machine.js';
+import { RegexEngineInputText } from '../../../../../node/toolbox/cheetah/regex-machine.js';
 import { compileRegex, compileRegexCached } from '../../../../../node/toolbox/cheetah/regex-program.js';
 import { REGEX_FLAGS } from '../../../../../node/toolbox/cheetah/regex-syntax.js';
 
 const match = (pattern: string, text: string, steps = 10_000) =>
   new StepLimitedRegex(pattern).match(text, new InterpreterStepBudget(steps));
 const found = (pattern: string, text: string, steps = 10_000) =>
-  new StepLimitedRegex(pattern).isIn(new RegexInput(text), new InterpreterStepBudget(steps));
+  new StepLimitedRegex(pattern).isIn(new RegexEngineInputText(text), new InterpreterStepBudget(steps));
 
 describe('a step-limited regular expression', () => {
   it('matches at the start and returns its named groups', () => {
@@ -25,12 +25,12 @@ describe('a step-limited regular expression', () => {
 
   it('is rejected if invalid or too long', () => {
     for (const pattern of ['(', '*a', '[b-a]', '(?P<a>x)(?P<a>y)', 'a'.repeat(20_001)]) {
-      expect(() => new StepLimitedRegex(pattern)).toThrow(InvalidPatternError);
+      expect(() => new StepLimitedRegex(pattern)).toThrow(InvalidPythonRegexError);
     }
   });
 
   it.each(['^(\\w+,?)+$', '(a|aa)+$', '(.*)*x', '(?:a*)*b', '(?:a|a)*b'])('%s stops at the step limit', (pattern) => {
-    expect(() => match(pattern, `${'a'.repeat(60)}!`)).toThrow(PatternStepLimitError);
+    expect(() => match(pattern, `${'a'.repeat(60)}!`)).toThrow(RegexStepLimitError);
   });
 
   it('charges the parent step budget, even for short strings', () => {
@@ -39,7 +39,7 @@ describe('a step-limited regular expression', () => {
     for (let i = 0; i < 10; i++) pattern.match('a', new InterpreterStepBudget(5, whole));
     expect(whole.left).toBe(0);
     expect(new InterpreterStepBudget(5, whole).left).toBe(0);
-    expect(() => pattern.match('a', new InterpreterStepBudget(5, whole))).toThrow(PatternStepLimitError);
+    expect(() => pattern.match('a', new InterpreterStepBudget(5, whole))).toThrow(RegexStepLimitError);
   });
 });
 

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { findReferencedInputs, parseExpressions } from '../../../../../node/toolbox/user-tool/expression.js';
+import { findToolInputNamesInJs, parseExpressions } from '../../../../../node/toolbox/user-tool/expression.js';
 
 const START = { file: 'tool.yml', line: 10 };
 
@@ -73,6 +73,6 @@ describe('embedded expressions', () => {
   });
 
   it('report the inputs that they refer to', () => {
-    expect(findReferencedInputs('inputs.a.path + my.inputs.b + inputs.c_1[0]')).toEqual(['a', 'c_1']);
+    expect(findToolInputNamesInJs('inputs.a.path + my.inputs.b + inputs.c_1[0]')).toEqual(['a', 'c_1']);
   });
 });

@@ -3,7 +3,7 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { createDatatypes } from '../../../../../node/formats/datatypes/datatype-registry.js';
-import { lintFile } from '../../../../../node/toolbox/lint/lint.js';
+import { lintToolFile } from '../../../../../node/toolbox/lint/lint.js';
 import type { LoadedTool } from '../../../../../node/toolbox/loaded.js';
 import type { Toolbox, ToolParameterDataLookup } from '../../../../../node/toolbox/tool.js';
 import { createToolbox } from '../../../../../node/toolbox/toolbox.js';
@@ -424,7 +424,7 @@ outputs:
   it('is linted, including expressions and tests', async () => {
     const lint = async (text: string) => {
       writeFileSync(join(folder.path, 'tool.yml'), text);
-      const found = await lintFile(join(folder.path, 'tool.yml'), createInThreadIsolate());
+      const found = await lintToolFile(join(folder.path, 'tool.yml'), createInThreadIsolate());
       return found.map(({ level, code, line }) => [level, code, line]);
     };
     expect(await lint(TOOL)).toEqual([['warning', 'test', 73]]);

@@ -1,7 +1,10 @@
 import { join } from 'node:path';
 import { afterAll, describe, expect, it, onTestFinished } from 'vitest';
-import { declareNetworkNodeMetrics, NODES_WITH_METRICS_MAX } from '../../../../../coordinator/app/node-metrics.js';
-import { createPeerRecord, type Peer } from '../../../../../coordinator/members/peer.js';
+import {
+  declareNetworkNodeMetrics,
+  NODES_WITH_OWN_METRIC_SERIES_MAX,
+} from '../../../../../coordinator/app/node-metrics.js';
+import { type CoordinatorPeerView, createPeerRecord } from '../../../../../coordinator/members/peer.js';
 import type { JobStateChange } from '../../../../../node/jobs/dispatch/tracker.js';
 import { createTrackedJob, type JobPhase, phaseToJobState, type TrackedJob } from '../../../../../node/jobs/tracked.js';
 import { registerJobMetrics } from '../../../../../node/status/job-metrics.js';
@@ -11,10 +14,10 @@ import { Metrics } from '../../../../../protocol/ops/monitor/metrics.js';
 import { HealthAndMetricsService } from '../../../../../protocol/ops/monitor/monitor.js';
 import { METRICS_OPTIONS, type MetricsOptions } from '../../../../../protocol/ops/monitor/options.js';
 import {
+  DATABASE_WRITE_STALL_THRESHOLD_MS,
+  type DatabaseWriteHealth,
   decideReadiness,
   type NodeReadinessInputs,
-  STORE_STALL_THRESHOLD_MS,
-  type StoreWriteHealth,
 } from '../../../../../protocol/ops/monitor/readiness.js';
 import { loadConfig } from '../../../../../protocol/runtime/config/config.js';
 import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
@@ -50,7 +53,7 @@ async function started(change: Partial<MetricsOptions> = {}) {
 }
 
 describe('readiness', () => {
-  const store: StoreWriteHealth = { lastWrite: 'saved', writingMs: STORE_STALL_THRESHOLD_MS - 1 };
+  const store: DatabaseWriteHealth = { lastWrite: 'saved', writingMs: DATABASE_WRITE_STALL_THRESHOLD_MS - 1 };
   const node: NodeReadinessInputs = { drain: 'serving', isGoingAway: false, roomBytes: 1 };
 
   it.each<[string[], Parameters<typeof decideReadiness>]>([
@@ -68,7 +71,7 @@ describe('readiness', () => {
       ['disk-full', 'store-not-writable'],
       ['running', { ...store, lastWrite: 'no-space' }],
     ],
-    [['store-stalled'], ['running', { ...store, writingMs: STORE_STALL_THRESHOLD_MS }]],
+    [['store-stalled'], ['running', { ...store, writingMs: DATABASE_WRITE_STALL_THRESHOLD_MS }]],
   ])('has the reasons %j', (codes, inputs) => {
     const { ready, reasons } = decideReadiness(...inputs);
     expect([ready, reasons.map(({ code }) => code)]).toEqual([codes.length === 0, codes]);
@@ -92,7 +95,7 @@ describe('readiness', () => {
     let fail = (_error: Error) => {};
     before = () => new Promise((_resolve, reject) => (fail = reject));
     const written = store.commit([{ ns: 'a', key: 'k', value: 'v' }]);
-    clock.advance(STORE_STALL_THRESHOLD_MS);
+    clock.advance(DATABASE_WRITE_STALL_THRESHOLD_MS);
     expect(reasons()).toEqual(['store-stalled']);
     fail(new Error('No space left on device'));
     await expect(written).rejects.toMatchObject({ code: 'store/full' });
@@ -107,7 +110,7 @@ describe('readiness', () => {
       galaxy_ready: 1,
       galaxy_store_commits_total: 1,
       galaxy_store_write_failures_total: 1,
-      galaxy_store_write_duration_seconds_sum: STORE_STALL_THRESHOLD_MS / 1000,
+      galaxy_store_write_duration_seconds_sum: DATABASE_WRITE_STALL_THRESHOLD_MS / 1000,
     });
   });
 });
@@ -244,7 +247,7 @@ it('counts gossip messages and DHT operations by result', async () => {
 });
 
 it('limits the number of per-node series, giving priority to nodes that are down', async () => {
-  const peerOf = (nodeNumber: number, presence: Peer['presence']): Peer => ({
+  const peerOf = (nodeNumber: number, presence: CoordinatorPeerView['presence']): CoordinatorPeerView => ({
     record: { ...createPeerRecord(`peer-${nodeNumber}`, 0), name: 'The "same"\\name', nodeNumber, state: 'serving' },
     ...{ presence, presenceReason: '', location: undefined, routable: true, logPartners: [], assigned: 0 },
     ...{ lostAtMs: undefined, wellSinceMs: undefined, lastHeardAt: undefined },
@@ -258,7 +261,7 @@ it('limits the number of per-node series, giving priority to nodes that are down
   const series = await scraped(metrics);
   const labels = '{node="The \\"same\\"\\\\name",number="2000"}';
   expect(Object.keys(series).filter((one) => one.startsWith('galaxy_network_node_up'))).toHaveLength(
-    NODES_WITH_METRICS_MAX,
+    NODES_WITH_OWN_METRIC_SERIES_MAX,
   );
   expect(series).toMatchObject({
     [`galaxy_network_node_up${labels}`]: 0,
