@@ -14,12 +14,12 @@ import { type Clock, systemClock } from '../protocol/runtime/clock.js';
 import type { ConfigSources } from '../protocol/runtime/config/config.js';
 import type { ControlCommandHandler } from '../protocol/runtime/control.js';
 import type { DataFolder } from '../protocol/runtime/data-folder.js';
-import type { EventLoopProbeFactory } from '../protocol/runtime/event-loop.js';
+import type { EventLoopCpuTimeProbeFactory } from '../protocol/runtime/event-loop.js';
 import { ServiceLifecycleManager } from '../protocol/runtime/lifecycle.js';
 import type { Logger } from '../protocol/runtime/logging/logger.js';
 import { createDefaultLibp2pHost, type P2pHostFactory } from '../protocol/runtime/p2p/create-host.js';
 import { type Random, systemRandom } from '../protocol/runtime/random.js';
-import { upgradeFolder } from '../protocol/runtime/store/migrations/upgrade.js';
+import { upgradeDataFolder } from '../protocol/runtime/store/migrations/upgrade.js';
 import type { KeyValueStore } from '../protocol/runtime/store/store.js';
 import { type KeyValueStoreFactory, levelStoreFactory } from '../protocol/runtime/store/store.js';
 import type { NodeKey } from '../protocol/trust/identity.js';
@@ -28,9 +28,9 @@ import { type EntranceNodeListEntry, listEntrances, setEntranceApproval } from '
 import { coordinatorMigrations } from './app/migrations.js';
 import { inviteNode, rehomeUsers, revokeNode } from './app/operator.js';
 import type { DashboardSignInControl } from './app/operator-page.js';
-import type { ActiveOrStandbyServices, CoordinatorAddresses } from './app/role.js';
+import type { ActiveOrStandbyServices, CoordinatorListenAddresses } from './app/role.js';
 import { createCoordinatorRole } from './app/role.js';
-import { addStandby, removeStandby } from './app/standby-services.js';
+import { addStandbyToCoordinatorList, removeStandby } from './app/standby-services.js';
 import { buildPeerListing, type CoordinatorStatus } from './app/status.js';
 import type { PublicPeersPageData } from './dashboard/pages.js';
 import type { CoordinatorAccountDirectory } from './directory/directory.js';
@@ -47,7 +47,7 @@ import { EtcdLeaderKey } from './standby/etcd.js';
 import type { StandbyPromotionResult } from './standby/roles.js';
 import { CoordinatorRoleSwitcher } from './standby/roles.js';
 
-export type { CoordinatorAddresses, CoordinatorStatus };
+export type { CoordinatorListenAddresses, CoordinatorStatus };
 
 export interface CoordinatorDeps {
   /** The data folder, which the caller has locked for this process. */
@@ -59,7 +59,7 @@ export interface CoordinatorDeps {
   clock?: Clock;
   random?: Random;
   /** Creates the event loop monitor. If omitted, the event loop is not monitored. */
-  eventLoop?: EventLoopProbeFactory;
+  eventLoop?: EventLoopCpuTimeProbeFactory;
   fetch?: typeof fetch;
   createHost?: P2pHostFactory;
   stores?: KeyValueStoreFactory;
@@ -93,7 +93,7 @@ export interface Coordinator {
   start(): Promise<void>;
   stop(): Promise<void>;
   /** Returns the listening addresses. Call it after `start`. */
-  addresses(): CoordinatorAddresses;
+  addresses(): CoordinatorListenAddresses;
   /** Creates an invitation and returns the text that a node needs to join. `at` is the location as 'LAT,LON'. */
   invite(invitation: { name: string; at?: string; days?: number }): Promise<{ line: string; expiresAt: number }>;
   invitations(): Promise<NodeInvitationSummary[]>;
@@ -146,7 +146,7 @@ export async function createCoordinator(options: CoordinatorOptions, deps: Coord
   const { folder, key, log, clock = systemClock, random = systemRandom, fetch: fetcher = fetch } = deps;
   const { createHost = createDefaultLibp2pHost, stores = levelStoreFactory, openBlobs = openBlobStore } = deps;
 
-  await upgradeFolder({ folder, migrations: coordinatorMigrations(options), stores, clock, log });
+  await upgradeDataFolder({ folder, migrations: coordinatorMigrations(options), stores, clock, log });
   const storeFolder = folder.file('store');
   const opened = await stores.open(storeFolder);
   const lifecycle = new ServiceLifecycleManager({ log });
@@ -216,7 +216,7 @@ export async function createCoordinator(options: CoordinatorOptions, deps: Coord
       entrances: () => listEntrances(active().core),
       rehome: async (who, to) => rehomeUsers(active().core, who, to),
       status: () => roles.current.status(),
-      addStandby: async (institution) => ({ roster: await addStandby(active().core, institution) }),
+      addStandby: async (institution) => ({ roster: await addStandbyToCoordinatorList(active().core, institution) }),
       removeStandby: async () => removeStandby(active().core),
       promote: () => roles.promote(),
       settled: () => roles.settled(),

@@ -30,7 +30,7 @@ import { type StoredJobOutputContent, toContentFiles } from './jobs/outputs/outc
 import type { LocalProcessHandle } from './jobs/runners/local.js';
 import { createParameterFinder } from './toolbox/parameters/finder.js';
 import type { ToolParameter } from './toolbox/tool.js';
-import { getStepConnections, type ResolvedWorkflowInvocation } from './workflows/invocations/progress.js';
+import { getStepInputConnections, type ResolvedWorkflowInvocation } from './workflows/invocations/progress.js';
 import {
   getSubcollectionTypePerJob,
   getSubworkflowMapOverDepths,
@@ -124,7 +124,7 @@ export function historyMembers(...given: Parameters<typeof buildHistoryArchiveMe
 
 export function partsFor(invocation: ResolvedWorkflowInvocation, step: number): SubcollectionTypeLookup {
   const levels = getSubworkflowMapOverDepths(invocation);
-  const sources = getStepConnections(invocation.definition, step);
+  const sources = getStepInputConnections(invocation.definition, step);
   return (path, parameter, id) => {
     const type = invocation.view.get('collection', id)?.collectionType;
     const around = Math.max(0, ...(sources.get(path) ?? []).map((from) => levels[from.step] ?? 0));

@@ -27,10 +27,15 @@ import { createNodeAccountErasureServices } from './app/erasure.js';
 import { createNodeHttpServer, type NodeHttpServerDeps } from './app/http.js';
 import { joinNetworkAndSaveRecord } from './app/join-command.js';
 import { registerNodeMetrics } from './app/metrics.js';
-import { createReplication, type NodeServices, openDrain, startMemberNetworkClient } from './app/network-services.js';
+import {
+  createReplication,
+  type NodeServices,
+  openNodeDrainService,
+  startMemberNetworkClient,
+} from './app/network-services.js';
 import { createOfflineUserCommands } from './app/offline-commands.js';
 import { createNodeFeatureServices, type NodeFeatureServices } from './app/services.js';
-import { HttpServerState } from './app/site.js';
+import { NodeHttpUrlsAndActivity } from './app/site.js';
 import { createStatusReports, type NodeStatusDetails } from './app/status.js';
 import { type AuditCommands, withAudit } from './commands/audit.js';
 import { rejectDataFolderOverlap } from './data/file-sources/source-folder.js';
@@ -107,7 +112,7 @@ async function assemble(
 ): Promise<GalaxyNode> {
   const { options, live, lifecycle, log, blobs, accounts, membership, neighbours } = core;
   const { clock } = core.runtime;
-  const site = new HttpServerState({ neighbours, clock }, options);
+  const site = new NodeHttpUrlsAndActivity({ neighbours, clock }, options);
   const services = await createServices(core, site, (): Promise<void> => shutdown.disconnect());
   const { domain, ledger, replication, secondHolder, drain } = services;
   registerNodeMetrics(monitor, services);
@@ -174,7 +179,7 @@ async function assemble(
 
 async function createServices(
   core: NodeCore,
-  site: HttpServerState,
+  site: NodeHttpUrlsAndActivity,
   disconnect: () => Promise<void>,
 ): Promise<NodeServices> {
   const { options, folder, lifecycle, membership, neighbours } = core;
@@ -200,7 +205,7 @@ async function createServices(
   });
   const gate = new DrainIncomingDataGate();
   core.institutions.lease.isFrozen = () => gate.frozen;
-  const drain = await openDrain(core, ledger, site);
+  const drain = await openNodeDrainService(core, ledger, site);
   return {
     core,
     domain,

@@ -2,7 +2,7 @@
 
 import { isAbsolute } from 'node:path';
 import { z } from 'zod';
-import { publicUrl } from '../protocol/calls/shapes.js';
+import { httpBaseUrlSchema } from '../protocol/calls/shapes.js';
 import { BLOB_DELETION_GRACE_DAYS_MIN } from '../protocol/deletion/decision.js';
 import { ACCOUNT_CACHE_BYTES_DEFAULT, ACCOUNT_CACHE_BYTES_MIN } from '../protocol/log/memory-bound.js';
 import { EVENT_LOOP_MONITOR_OPTIONS, METRICS_OPTIONS } from '../protocol/ops/monitor/options.js';
@@ -15,7 +15,7 @@ import { openIdProvidersSchema } from './accounts/openid/options.js';
 import { fileSourcesSchema } from './data/file-sources/file-sources.js';
 import { RESOURCE_LIMIT_BACKENDS } from './jobs/runners/resource-limits.js';
 import { TIME_WINDOW_PATTERN } from './network/replication/hours.js';
-import { privateHostSchema } from './remote/allowed-hosts.js';
+import { allowedPrivateHostSchema } from './remote/allowed-hosts.js';
 import { CONTAINER_ENGINES, IMAGE_PULL_POLICIES } from './toolbox/requirements/requirement-engine.js';
 import { shedUrlSchema } from './toolbox/shed/names.js';
 import { DEFAULT_WORKFLOW_REGISTRIES, workflowRegistriesSchema } from './workflows/registries.js';
@@ -48,7 +48,7 @@ export const NODE_OPTIONS = {
     'Address and port of the web interface and API. Port 0 picks a free port.',
   ),
   publicUrl: defineOption(
-    z.union([publicUrl, z.literal('listen')]).nullable(),
+    z.union([httpBaseUrlSchema, z.literal('listen')]).nullable(),
     null,
     'The URL under which browsers reach this node. The coordinator checks it before it redirects users there.\n"listen": the address listened on. null: users reach this node through the coordinator only.',
   ),
@@ -150,7 +150,7 @@ export const NODE_OPTIONS = {
     'Maximum size of one upload, in bytes. An account may have up to 500 unfinished or unused uploads, totalling four times this size.',
   ),
   'uploads.privateHosts': defineLiveOption(
-    z.array(privateHostSchema),
+    z.array(allowedPrivateHostSchema),
     [],
     'Hosts that users may fetch data from by URL although they are not public, as names, addresses or ranges, for example\n[data.institute.example, 192.0.2.0/24]. Everything else on this machine and in its private networks is refused.',
   ),
@@ -351,7 +351,7 @@ export const NODE_OPTIONS = {
     'Whether interactive tools (Jupyter and the like) run, in podman. Their pages are served under the address of this node\nand can act as the user who opens them: install only those that you trust.',
   ),
   'interactive.publicUrl': defineOption(
-    publicUrl.nullable(),
+    httpBaseUrlSchema.nullable(),
     null,
     'A second URL of this node, with its own host name, that serves interactive tools and never proxies requests to other nodes.\nAn entrance cannot serve interactive tools without it.',
   ),

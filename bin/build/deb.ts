@@ -26,8 +26,8 @@ import { fetchWebClient, getWebClientFolder } from '../../node/remote/assets/cli
 import {
   fetchVisualizations,
   folderOfVisualization,
+  getVisualizationsCacheFolder,
   VISUALIZATION_ASSETS,
-  visualizationsFolder,
 } from '../../node/remote/assets/visualization-assets.js';
 import { writeDurably } from '../../protocol/runtime/data-folder.js';
 import { defineErrors } from '../../protocol/runtime/errors.js';
@@ -162,9 +162,9 @@ function addProgram(stage: string): void {
 /** Stages the web client and other downloaded assets, because the target machine may lack npm or internet access. */
 async function addClient(stage: string): Promise<void> {
   await fetchWebClient({ folder: getWebClientFolder() });
-  await fetchVisualizations({ folder: visualizationsFolder() });
+  await fetchVisualizations({ folder: getVisualizationsCacheFolder() });
   await downloadGeoIpDatabase(getGeoIpDatabaseFolder());
-  const visualizations = VISUALIZATION_ASSETS.map((pin) => folderOfVisualization(visualizationsFolder(), pin));
+  const visualizations = VISUALIZATION_ASSETS.map((pin) => folderOfVisualization(getVisualizationsCacheFolder(), pin));
   for (const folder of [getWebClientFolder(), getGeoIpDatabaseFolder(), ...visualizations]) {
     if (existsSync(folder)) copy(folder, join(stage, DEB_INSTALL_FOLDER, relative(source, folder)));
   }

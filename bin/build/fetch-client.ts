@@ -4,7 +4,7 @@
  */
 
 import { fetchWebClient, getWebClientFolder } from '../../node/remote/assets/client-asset.js';
-import { fetchVisualizations, visualizationsFolder } from '../../node/remote/assets/visualization-assets.js';
+import { fetchVisualizations, getVisualizationsCacheFolder } from '../../node/remote/assets/visualization-assets.js';
 import { describeError } from '../../protocol/runtime/errors.js';
 import { createProgressBar } from '../cli/progress.js';
 import { downloadGeoIpDatabase, getGeoIpDatabaseFolder } from '../coordinator-commands/geo-asset.js';
@@ -30,7 +30,7 @@ try {
   process.stderr.write(`Could not download the Galaxy web client: ${describeError(error)}\n`);
 }
 try {
-  const { fetched } = await fetchVisualizations({ folder: visualizationsFolder() });
+  const { fetched } = await fetchVisualizations({ folder: getVisualizationsCacheFolder() });
   process.stderr.write(`Galaxy visualisations: ${fetched > 0 ? `${fetched} downloaded` : 'already installed'}.\n`);
 } catch (error) {
   process.stderr.write(`${describeError(error)}\n`);

@@ -4,7 +4,10 @@
  */
 import '../../protocol/runtime/polyfill.js';
 import { createDatatypes } from '../../node/formats/datatypes/datatype-registry.js';
-import { BUNDLED_TOOLS_CACHE, createToolbox } from '../../node/toolbox/toolbox.js';
+import { BUNDLED_TOOL_LOAD_CACHE_PATH, createToolbox } from '../../node/toolbox/toolbox.js';
 import { silentLogger } from '../../protocol/runtime/logging/logger.js';
 
-void createToolbox({ datatypes: createDatatypes(), log: silentLogger }, { folders: [], cache: BUNDLED_TOOLS_CACHE });
+void createToolbox(
+  { datatypes: createDatatypes(), log: silentLogger },
+  { folders: [], cache: BUNDLED_TOOL_LOAD_CACHE_PATH },
+);

@@ -5,7 +5,7 @@ import { runCommandAndExit } from '../cli/run.js';
 import { addCommonConfigCommands } from '../shared-commands/config-commands.js';
 import { COORDINATOR_CONFIG_SPEC } from './source.js';
 
-export function addConfigCommands(program: Command): void {
+export function addCoordinatorConfigCommands(program: Command): void {
   const example = 'logLevel debug';
   const config = addCommonConfigCommands(program, { source: COORDINATOR_CONFIG_SPEC, kind: 'coordinator', example });
   addCommonFlags(config.command('validate'))

@@ -11,7 +11,7 @@ import { addDataFolderUpgradeCommand } from '../shared-commands/upgrade-command.
 import { addUsageCommands } from '../shared-commands/usage-commands.js';
 import { addVersionCommand } from '../shared-commands/version-command.js';
 import { addCoordinatorBackupCommands } from './backup.js';
-import { addConfigCommands } from './config.js';
+import { addCoordinatorConfigCommands } from './config.js';
 import { addDashboardCommands } from './dashboard.js';
 import { readStandbyEnrolmentFile } from './enrolment.js';
 import { addEntranceNodeCommands } from './entrances.js';
@@ -46,7 +46,7 @@ Example:
     program,
     'coordinator',
     readCoordinatorOptions,
-    async () => (await import('../doctor/coordinator.js')).createCoordinatorChecks,
+    async () => (await import('../doctor/coordinator.js')).createCoordinatorDoctorChecks,
   );
   addDashboardCommands(program);
   addRevokeAndRehomeCommands(program);
@@ -59,7 +59,7 @@ Example:
   addDrainReceiptCommands(program);
   addCoordinatorBackupCommands(program);
   addUsageCommands(program, 'coordinator', readCoordinatorOptions);
-  addConfigCommands(program);
+  addCoordinatorConfigCommands(program);
   addServiceInstallCommands(program, 'coordinator', COORDINATOR_CONFIG_SPEC, readStandbyEnrolmentFile);
   return program;
 }

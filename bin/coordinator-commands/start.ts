@@ -5,7 +5,7 @@ import type { CoordinatorOptions } from '../../coordinator/options.js';
 import type { ConfigSources } from '../../protocol/runtime/config/config.js';
 import { ControlSocketServer } from '../../protocol/runtime/control.js';
 import { DataFolder, dataFolderErrors } from '../../protocol/runtime/data-folder.js';
-import { openEventLoopProbe } from '../../protocol/runtime/event-loop.js';
+import { openEventLoopCpuTimeProbe } from '../../protocol/runtime/event-loop.js';
 import { createLogger } from '../../protocol/runtime/logging/logger.js';
 import { finishPendingMigrationRollback } from '../../protocol/runtime/store/migrations/rollback-copy.js';
 import { assertStoreIntact } from '../../protocol/runtime/store/store.js';
@@ -98,7 +98,7 @@ async function start(
       key,
       log,
       sources: flags.sources,
-      eventLoop: openEventLoopProbe,
+      eventLoop: openEventLoopCpuTimeProbe,
       followsUsage: true,
       geoSource: createGeoIpDatabaseSource(folder.path),
     });

@@ -22,7 +22,7 @@ export async function hashBlobFiles(dataFolder: string): Promise<Set<string>> {
 }
 
 /** Deletes a blob's file to simulate disk failure. */
-export async function removeBlob(dataFolder: string, sha256: string): Promise<void> {
+export async function simulateBlobFileLoss(dataFolder: string, sha256: string): Promise<void> {
   for (const path of await listBlobFiles(dataFolder))
     if ((await sha256OfFile(path)) === sha256) await rm(path, { force: true });
 }

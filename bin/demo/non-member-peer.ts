@@ -11,16 +11,16 @@ import { callPeer } from '../../protocol/wire/rpc.js';
 
 const WAIT_MS = 20_000;
 
-export class NonMemberPeer {
+export class DemoNonMemberPeer {
   private constructor(private readonly host: P2pHost) {}
 
-  static async at(address: string): Promise<NonMemberPeer> {
+  static async at(address: string): Promise<DemoNonMemberPeer> {
     const host = await createLibp2pHost(
       { key: await NodeKey.generate(), gate: allowAllPeersGate, log, clock },
       { listen: [`/ip4/${address}/tcp/0`], announce: [], gossip: false, dht: false },
     );
     await host.start();
-    return new NonMemberPeer(host);
+    return new DemoNonMemberPeer(host);
   }
 
   /** Connects to a peer. Rejects if the peer closes the connection instead of admitting this one. */

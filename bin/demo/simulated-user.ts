@@ -12,7 +12,7 @@ import {
 
 export { type DatasetSummary, GalaxyApiRequestError, type GalaxyApiResponse };
 
-export interface InvocationWithSteps {
+export interface DemoInvocationApiResponse {
   id: string;
   state: string;
   steps: {
@@ -149,7 +149,7 @@ export class SimulatedUser extends GalaxyApiClient {
     return this.api(`/api/workflows/${workflow}/invocations`, { method: 'POST', json, headers: this.originHeader() });
   }
 
-  invocation(id: string): Promise<InvocationWithSteps> {
+  invocation(id: string): Promise<DemoInvocationApiResponse> {
     return this.api(`/api/invocations/${id}?step_details=true`);
   }
 

@@ -6,7 +6,7 @@
 
 import { toolAndDataBundlesDemoChapter } from './chapters/bundles.js';
 import { coordinatorOutageChapter } from './chapters/coordinator-outage.js';
-import { corruptDataChapter } from './chapters/corrupt-data.js';
+import { corruptBlobFromPeerDemoChapter } from './chapters/corrupt-data.js';
 import { crashChapter } from './chapters/crash.js';
 import { nodeDrainDemoChapter } from './chapters/drain.js';
 import { joinChapter } from './chapters/join.js';
@@ -28,7 +28,7 @@ export const DEMO_CHAPTERS: readonly DemoChapter[] = [
   crashedNodeRestartChapter,
   coordinatorOutageChapter,
   rejectedPeersChapter,
-  corruptDataChapter,
+  corruptBlobFromPeerDemoChapter,
   jobSlotLendingDemoChapter,
   toolAndDataBundlesDemoChapter,
 ];

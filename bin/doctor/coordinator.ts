@@ -7,7 +7,13 @@ import type { StandbyStatus } from '../../coordinator/standby/status.js';
 import { formatStandbyStatus, getStandbyWarnings } from '../../coordinator/standby/status.js';
 import type { DataFolder } from '../../protocol/runtime/data-folder.js';
 import { pluralise } from '../../protocol/runtime/text/amounts.js';
-import { type DoctorCheckResult, failedResult, okResult, unknownResult, warningResult } from './findings.js';
+import {
+  createDoctorFailure,
+  createDoctorOkResult,
+  createDoctorUnknownResult,
+  createDoctorWarning,
+  type DoctorCheckResult,
+} from './findings.js';
 import {
   checkCertificate,
   checkClock,
@@ -21,7 +27,10 @@ import {
 
 type PeerListing = ReturnType<Coordinator['peers']>;
 
-export async function createCoordinatorChecks(options: CoordinatorOptions, folder: DataFolder): Promise<DoctorChecks> {
+export async function createCoordinatorDoctorChecks(
+  options: CoordinatorOptions,
+  folder: DataFolder,
+): Promise<DoctorChecks> {
   const probe = new DoctorServerProbe(folder.path);
   const { isRunning } = probe;
   const status = await probe.ask<CoordinatorStatus>('status');
@@ -42,19 +51,19 @@ export async function createCoordinatorChecks(options: CoordinatorOptions, folde
     disk: () => checkDisk(folder.path, options['repository.minFreeBytes']),
     ports: () =>
       isRunning
-        ? status && okResult(`The coordinator is listening, and its address is ${status.networkUrl}.`)
+        ? status && createDoctorOkResult(`The coordinator is listening, and its address is ${status.networkUrl}.`)
         : checkPorts(listens),
     certificate: () => status && checkCertificate(status.networkUrl),
     key: () => checkIdentityKey(folder),
     repository: () =>
       status &&
       (problem
-        ? failedResult(problem, 'Free up space for the repository, or fix its bucket.')
-        : okResult('The repository accepts data.')),
+        ? createDoctorFailure(problem, 'Free up space for the repository, or fix its bucket.')
+        : createDoctorOkResult('The repository accepts data.')),
     nodes: () =>
       isRunning
         ? members && assessNodes(members)
-        : unknownResult(
+        : createDoctorUnknownResult(
             'The nodes can be checked only while the coordinator is running.',
             'Start the coordinator, and run this command again.',
           ),
@@ -66,8 +75,8 @@ export async function createCoordinatorChecks(options: CoordinatorOptions, folde
 
 function assessStandby(status: StandbyStatus): DoctorCheckResult {
   const warnings = getStandbyWarnings(status);
-  if (warnings.length === 0) return okResult(formatStandbyStatus(status));
-  return warningResult(
+  if (warnings.length === 0) return createDoctorOkResult(formatStandbyStatus(status));
+  return createDoctorWarning(
     warnings.map(({ problem }) => problem).join(' '),
     warnings.map(({ remedy }) => remedy).join(' '),
   );
@@ -76,8 +85,8 @@ function assessStandby(status: StandbyStatus): DoctorCheckResult {
 function assessNodes(members: PeerListing['peers']): DoctorCheckResult {
   const gone = members.filter(({ presence, awayUntilMs }) => presence !== 'alive' && awayUntilMs === null);
   if (gone.length === 0)
-    return okResult(`No node is unexpectedly down (${pluralise(members.length, 'node')} checked).`);
-  return warningResult(
+    return createDoctorOkResult(`No node is unexpectedly down (${pluralise(members.length, 'node')} checked).`);
+  return createDoctorWarning(
     `${gone.length} of ${pluralise(members.length, 'node')} cannot be reached, among them ${gone[0]?.name}.`,
     'Ask their administrators to run `galaxy-node doctor`.',
   );
@@ -85,11 +94,11 @@ function assessNodes(members: PeerListing['peers']): DoctorCheckResult {
 
 function assessUrls(members: PeerListing['peers'], networkUrl: string): DoctorCheckResult {
   const problems = findNodesUnusableByBrowsers(members, networkUrl);
-  if (problems.length === 0) return okResult('Every reachable node can receive redirects.');
+  if (problems.length === 0) return createDoctorOkResult('Every reachable node can receive redirects.');
   const bad = members.filter(
     ({ presence, publicUrl, urlVerified }) => presence === 'alive' && publicUrl && !urlVerified,
   );
-  return warningResult(
+  return createDoctorWarning(
     (bad.length > 0 ? `${pluralise(bad.length, 'public URL')} failed verification. ` : '') +
       problems.map(({ problem }) => problem).join(' '),
     [...new Set(problems.map(({ remedy }) => remedy))].join(' '),
@@ -98,14 +107,14 @@ function assessUrls(members: PeerListing['peers'], networkUrl: string): DoctorCh
 
 function assessGeolocation({ state, problem }: GeoDatabaseStatus): DoctorCheckResult {
   const effect = 'API clients are sent to the least loaded node, unless the locations option covers their address.';
-  if (problem !== undefined) return warningResult(`The location database is not available. ${effect}`, problem);
-  if (state === 'ready') return okResult('IP Geolocation by DB-IP (https://db-ip.com).');
-  if (state === 'own') return okResult('The location database from geo.database is in use.');
+  if (problem !== undefined) return createDoctorWarning(`The location database is not available. ${effect}`, problem);
+  if (state === 'ready') return createDoctorOkResult('IP Geolocation by DB-IP (https://db-ip.com).');
+  if (state === 'own') return createDoctorOkResult('The location database from geo.database is in use.');
   if (state === 'off')
-    return warningResult(`No location database is used. ${effect}`, 'Set geo.useDefault or geo.database.');
+    return createDoctorWarning(`No location database is used. ${effect}`, 'Set geo.useDefault or geo.database.');
   if (state === 'fetching')
-    return unknownResult('The location database is being fetched.', 'Run this command again in a minute.');
-  return okResult(
+    return createDoctorUnknownResult('The location database is being fetched.', 'Run this command again in a minute.');
+  return createDoctorOkResult(
     'The location database is not installed yet. It is downloaded when the first public address has to be located.',
   );
 }

@@ -8,7 +8,7 @@ import type { FastChannelCounters } from '../../protocol/runtime/p2p/host.js';
 import { formatBytes, formatDuration, formatUtcDateTime, pluralise } from '../../protocol/runtime/text/amounts.js';
 import { withoutControlCharacters } from '../../protocol/runtime/text/text.js';
 import { MEMBER_CREDENTIAL_GRACE_MS } from '../../protocol/trust/credential.js';
-import { CLOCK_SKEW_MAX_MS } from '../../protocol/wire/limits.js';
+import { REGISTRATION_CLOCK_SKEW_MS_MAX } from '../../protocol/wire/limits.js';
 
 export interface DoctorFinding {
   check: string;
@@ -23,26 +23,26 @@ export interface DoctorFinding {
 /** The result of one check, without the check's name. */
 export type DoctorCheckResult = Omit<DoctorFinding, 'check'>;
 
-export const okResult = (found: string): DoctorCheckResult => ({ level: 'ok', found, mend: null });
-export const unknownResult = (found: string, hint: string): DoctorCheckResult => ({
+export const createDoctorOkResult = (found: string): DoctorCheckResult => ({ level: 'ok', found, mend: null });
+export const createDoctorUnknownResult = (found: string, hint: string): DoctorCheckResult => ({
   level: 'unknown',
   found,
   mend: hint,
 });
-export const warningResult = (found: string, hint: string): DoctorCheckResult => ({
+export const createDoctorWarning = (found: string, hint: string): DoctorCheckResult => ({
   level: 'warning',
   found,
   mend: hint,
 });
-export const failedResult = (found: string, hint: string): DoctorCheckResult => ({
+export const createDoctorFailure = (found: string, hint: string): DoctorCheckResult => ({
   level: 'failed',
   found,
   mend: hint,
 });
 
 export function errorToCheckResult(error: unknown): DoctorCheckResult {
-  if (isDomainError(error)) return failedResult(error.message, error.mend);
-  return failedResult(
+  if (isDomainError(error)) return createDoctorFailure(error.message, error.mend);
+  return createDoctorFailure(
     sanitiseForDisplay(error instanceof Error ? error.message : String(error)),
     'Fix this error, and run this command again.',
   );
@@ -64,18 +64,21 @@ export function assessClock(observed: {
   const { now, folderMadeAt, aheadMs, isSynchronised } = observed;
   if (aheadMs !== null && Math.abs(aheadMs) > CLOCK_OFFSET_WARNING_MS) {
     const found = `The clock is ${formatDuration(Math.abs(aheadMs))} ${aheadMs > 0 ? 'ahead of' : 'behind'} the coordinator's.`;
-    return (Math.abs(aheadMs) > CLOCK_SKEW_MAX_MS ? failedResult : warningResult)(found, SET_CLOCK);
+    return (Math.abs(aheadMs) > REGISTRATION_CLOCK_SKEW_MS_MAX ? createDoctorFailure : createDoctorWarning)(
+      found,
+      SET_CLOCK,
+    );
   }
-  if (now < folderMadeAt - CLOCK_SKEW_MAX_MS) {
-    return failedResult(
+  if (now < folderMadeAt - REGISTRATION_CLOCK_SKEW_MS_MAX) {
+    return createDoctorFailure(
       `The clock shows ${formatUtcDateTime(now)}, which is before this data folder was created.`,
       SET_CLOCK,
     );
   }
-  if (isSynchronised === false) return warningResult('The clock is not synchronised and will drift.', SET_CLOCK);
-  if (aheadMs !== null) return okResult("The clock agrees with the coordinator's.");
-  if (isSynchronised) return okResult('The clock is synchronised.');
-  return unknownResult(
+  if (isSynchronised === false) return createDoctorWarning('The clock is not synchronised and will drift.', SET_CLOCK);
+  if (aheadMs !== null) return createDoctorOkResult("The clock agrees with the coordinator's.");
+  if (isSynchronised) return createDoctorOkResult('The clock is synchronised.');
+  return createDoctorUnknownResult(
     `The clock shows ${formatUtcDateTime(now)}; the system does not report whether NTP is active.`,
     'Check that this time is correct.',
   );
@@ -93,30 +96,30 @@ export function assessDiskSpace(observed: {
   const found = `${formatBytes(freeBytes)} of ${formatBytes(totalBytes)} are free in ${folder}`;
   const hint = 'Free some space, or move the data to a larger disk.';
   if (freeBytes < minFreeBytes)
-    return failedResult(`${found}; below ${formatBytes(minFreeBytes)} new data is refused.`, hint);
+    return createDoctorFailure(`${found}; below ${formatBytes(minFreeBytes)} new data is refused.`, hint);
   if (freeFiles !== null && freeFiles < 10_000) {
-    return (freeFiles === 0 ? failedResult : warningResult)(
+    return (freeFiles === 0 ? createDoctorFailure : createDoctorWarning)(
       `${found}, but only ${pluralise(freeFiles, 'inode')}.`,
       hint,
     );
   }
   return freeBytes < Math.max(2 * minFreeBytes, totalBytes / 20)
-    ? warningResult(`${found}.`, hint)
-    : okResult(`${found}.`);
+    ? createDoctorWarning(`${found}.`, hint)
+    : createDoctorOkResult(`${found}.`);
 }
 
 export function assessCoordinatorConnection(
   network: NonNullable<NodeStatusReport['network']>,
   failure: string | null,
 ): DoctorCheckResult {
-  if (network.registered) return okResult(`This node is registered in the network "${network.name}".`);
+  if (network.registered) return createDoctorOkResult(`This node is registered in the network "${network.name}".`);
   if (network.problem !== null) {
-    return failedResult(
+    return createDoctorFailure(
       `The coordinator rejects this node: ${failure ?? network.problem}`,
       'Resolve the cause given above. The node keeps retrying.',
     );
   }
-  return failedResult(
+  return createDoctorFailure(
     `The coordinator is not responding${failure === null ? '.' : `: ${failure}`}`,
     "Check that the coordinator is running, and that the firewall allows outgoing connections to the coordinator's network.listen port.",
   );
@@ -125,8 +128,9 @@ export function assessCoordinatorConnection(
 export function assessPeerConnections(peers: NodeStatusReport['peers']): DoctorCheckResult {
   const expected = peers.filter(({ kind, liveness }) => kind === 'node' && liveness === 'alive');
   const disconnected = expected.filter(({ connected, onDemand }) => !connected && !onDemand).map(({ name }) => name);
-  if (disconnected.length === 0) return okResult(`${pluralise(expected.length, 'other node')} can be reached.`);
-  return warningResult(
+  if (disconnected.length === 0)
+    return createDoctorOkResult(`${pluralise(expected.length, 'other node')} can be reached.`);
+  return createDoctorWarning(
     `There is no connection to ${formatNames(disconnected)}.`,
     'Give network.listen a fixed port and open it in the firewall; behind a NAT set network.announce.',
   );
@@ -139,28 +143,31 @@ export function assessFastChannel({
 }: Pick<FastChannelCounters, 'opened' | 'missed'>): DoctorCheckResult | undefined {
   const used = opened.dialled + opened.accepted;
   if (used > 0)
-    return okResult(`The fast transfer channel was used ${pluralise(used, 'time')} since the node started.`);
+    return createDoctorOkResult(
+      `The fast transfer channel was used ${pluralise(used, 'time')} since the node started.`,
+    );
   if (missed === 0) return undefined;
-  return warningResult(
+  return createDoctorWarning(
     'No peer was reachable on the fast transfer channel, so large files go through libp2p, which is slower.',
     'Search the log for "fast transfer channel unavailable". Allow TLS to the network.listen port, and upgrade older peers.',
   );
 }
 
 export function assessPublicUrl(reachable: { ok: boolean; reason: string } | null, hasOne: boolean): DoctorCheckResult {
-  if (reachable?.ok) return okResult('The coordinator has verified the public URL and redirects browsers to it.');
+  if (reachable?.ok)
+    return createDoctorOkResult('The coordinator has verified the public URL and redirects browsers to it.');
   if (reachable)
-    return warningResult(
+    return createDoctorWarning(
       `This node cannot receive redirects, so the coordinator proxies its users: ${reachable.reason}.`,
       getRejectedPublicUrlHint(reachable.reason),
     );
   if (!hasOne) {
-    return warningResult(
+    return createDoctorWarning(
       'This node has no public URL, so it cannot receive redirects and the coordinator proxies its users.',
       getRejectedPublicUrlHint('no public URL'),
     );
   }
-  return unknownResult(
+  return createDoctorUnknownResult(
     'The coordinator has not checked the public URL yet.',
     'Run this command again once the node is registered.',
   );
@@ -171,15 +178,15 @@ export function assessCredentialExpiry(
   now: number,
 ): DoctorCheckResult {
   const invite = "Ask the coordinator's operator for a new invitation.";
-  if (credential === null) return failedResult('The member list has no credential for this node.', invite);
+  if (credential === null) return createDoctorFailure('The member list has no credential for this node.', invite);
   const { expiresAt } = credential;
   const renew =
     'Make sure that the node is registered, so that the coordinator renews the credential. With an older coordinator, restart the node.';
   if (now > expiresAt + MEMBER_CREDENTIAL_GRACE_MS)
-    return failedResult(`The credential expired on ${formatUtcDateTime(expiresAt)}.`, invite);
-  if (now > expiresAt) return failedResult(`The credential expired on ${formatUtcDateTime(expiresAt)}.`, renew);
+    return createDoctorFailure(`The credential expired on ${formatUtcDateTime(expiresAt)}.`, invite);
+  if (now > expiresAt) return createDoctorFailure(`The credential expired on ${formatUtcDateTime(expiresAt)}.`, renew);
   const found = `The credential is valid until ${formatUtcDateTime(expiresAt)}.`;
-  return expiresAt - now < 14 * DAY_MS ? warningResult(found, renew) : okResult(found);
+  return expiresAt - now < 14 * DAY_MS ? createDoctorWarning(found, renew) : createDoctorOkResult(found);
 }
 
 export function assessToolRequirements(tools: readonly { missing: string[] }[], unloaded: number): DoctorCheckResult {
@@ -192,8 +199,9 @@ export function assessToolRequirements(tools: readonly { missing: string[] }[], 
       : []),
     ...(unloaded > 0 ? [`${pluralise(unloaded, 'wrapper')} could not be loaded.`] : []),
   ];
-  if (lines.length === 0) return okResult(`The required programs of all ${tools.length} tools are available.`);
-  return warningResult(
+  if (lines.length === 0)
+    return createDoctorOkResult(`The required programs of all ${tools.length} tools are available.`);
+  return createDoctorWarning(
     lines.join(' '),
     '`galaxy-node tool list` shows the affected tools. Install the programs, or set tools.conda or tools.container.',
   );

@@ -4,7 +4,7 @@ import { formatIsolationWarning, ISOLATION_DISABLED_REASON } from '../../node/jo
 import type { JobIsolationProblem } from '../../node/jobs/run-spec.js';
 import type { NodeOptions } from '../../node/options.js';
 import { getJobSearchPath } from '../../node/toolbox/requirements/job-path.js';
-import { type DoctorCheckResult, okResult, warningResult } from './findings.js';
+import { createDoctorOkResult, createDoctorWarning, type DoctorCheckResult } from './findings.js';
 
 /** Part of a running node's `status` response. Versions before 0.3.0 lack `isolationProblem`. */
 type Status = { node: unknown; isolationProblem?: JobIsolationProblem | null };
@@ -16,8 +16,8 @@ export async function checkJobIsolation(
   status: Status | undefined,
 ): Promise<DoctorCheckResult> {
   const problem = await findProblem(options['jobs.isolation'], status);
-  if (problem) return warningResult(formatIsolationWarning(problem), problem.remedy);
-  return okResult('Local jobs are isolated by bubblewrap. Under Slurm, only jobs in containers are.');
+  if (problem) return createDoctorWarning(formatIsolationWarning(problem), problem.remedy);
+  return createDoctorOkResult('Local jobs are isolated by bubblewrap. Under Slurm, only jobs in containers are.');
 }
 
 /**

@@ -15,12 +15,12 @@ import { KEY_FILES } from '../../protocol/trust/init-folder.js';
 import {
   assessClock,
   assessDiskSpace,
+  createDoctorFailure,
+  createDoctorOkResult,
+  createDoctorWarning,
   type DoctorCheckResult,
   type DoctorFinding,
   errorToCheckResult,
-  failedResult,
-  okResult,
-  warningResult,
 } from './findings.js';
 
 /** Checks by name. A check returns undefined if it does not apply. */
@@ -65,7 +65,7 @@ export class DoctorServerProbe {
   }
 }
 
-export function tryProgram(
+export function tryRunProgramOnSearchPath(
   [program, ...args]: readonly [string, ...string[]],
   path = process.env.PATH,
 ): Promise<{ isThere: boolean; hasWorked: boolean; said: string }> {
@@ -77,7 +77,12 @@ export function tryProgram(
 }
 
 export async function checkClock(folder: DataFolder, aheadMs: number | null): Promise<DoctorCheckResult> {
-  const { hasWorked, said } = await tryProgram(['timedatectl', 'show', '--property=NTPSynchronized', '--value']);
+  const { hasWorked, said } = await tryRunProgramOnSearchPath([
+    'timedatectl',
+    'show',
+    '--property=NTPSynchronized',
+    '--value',
+  ]);
   return assessClock({
     now: systemClock.now(),
     folderMadeAt: Date.parse(folder.info.createdAt),
@@ -106,15 +111,15 @@ export async function checkDataFolderHealth(folder: DataFolder, isRunning: boole
     (path) => !path.endsWith('lost+found') && (lstatSync(path, { throwIfNoEntry: false })?.uid ?? uid) !== uid,
   );
   if (foreign !== undefined) {
-    return failedResult(
+    return createDoctorFailure(
       `${foreign} has a different owner than the data folder.`,
       `chown -R --reference=${folder.path} ${folder.path}`,
     );
   }
-  if (isRunning) return okResult(`The data folder ${folder.path} is in use by the running server.`);
+  if (isRunning) return createDoctorOkResult(`The data folder ${folder.path} is in use by the running server.`);
   const { assertStoreIntact } = await import('../../protocol/runtime/store/store.js');
   assertStoreIntact(store, { mustExist: folder.info.boot > 0, tables: false });
-  return okResult(`${folder.path} can be opened.`);
+  return createDoctorOkResult(`${folder.path} can be opened.`);
 }
 
 export async function checkIdentityKey(folder: DataFolder): Promise<DoctorCheckResult> {
@@ -123,8 +128,9 @@ export async function checkIdentityKey(folder: DataFolder): Promise<DoctorCheckR
   if (peerId !== folder.info.peerId) {
     throw dataFolderErrors('other-owner', { folder: folder.path, found: folder.info.peerId, peer: peerId });
   }
-  if ((statSync(file).mode & 0o077) !== 0) return warningResult(`Other users can read ${file}.`, `chmod 600 ${file}`);
-  return okResult(`The key matches this folder's PeerId, ${peerId}.`);
+  if ((statSync(file).mode & 0o077) !== 0)
+    return createDoctorWarning(`Other users can read ${file}.`, `chmod 600 ${file}`);
+  return createDoctorOkResult(`The key matches this folder's PeerId, ${peerId}.`);
 }
 
 /**
@@ -139,14 +145,14 @@ export async function checkCertificate(url: string): Promise<DoctorCheckResult |
     const { status } = await runWithTimeout(systemClock, PROGRAM_MS, undefined, (signal) =>
       fetch(health, { method: 'HEAD', redirect: 'manual', signal }),
     );
-    if (status < 500) return okResult(`${url} responds, and this machine trusts its certificate.`);
-    return warningResult(
+    if (status < 500) return createDoctorOkResult(`${url} responds, and this machine trusts its certificate.`);
+    return createDoctorWarning(
       `${url} responds with status ${status}.`,
       'Check that the proxy forwards requests to the address in the listen option.',
     );
   } catch (error) {
     const reason = describeError(error instanceof TypeError && error.cause ? error.cause : error);
-    return warningResult(`This machine cannot use ${url}: ${reason}.`, getRejectedPublicUrlHint(reason));
+    return createDoctorWarning(`This machine cannot use ${url}: ${reason}.`, getRejectedPublicUrlHint(reason));
   }
 }
 
@@ -165,18 +171,18 @@ export async function checkPorts(
       const [, host, port] = TCP_ADDRESS.exec(address) ?? [];
       const code = await tryToListen(host === undefined ? splitHostPort(address) : { host, port: Number(port) });
       if (code === 'EADDRINUSE') {
-        return failedResult(
+        return createDoctorFailure(
           `${address} is used by another program.`,
           `Stop that program, or change the option ${option}.`,
         );
       }
       if (code !== undefined) {
-        return failedResult(`This user cannot listen on ${address} (${code}).`, `Change the option ${option}.`);
+        return createDoctorFailure(`This user cannot listen on ${address} (${code}).`, `Change the option ${option}.`);
       }
       free.push(address);
     }
   }
-  return okResult(`These addresses are free: ${free.join(', ')}.`);
+  return createDoctorOkResult(`These addresses are free: ${free.join(', ')}.`);
 }
 
 /** Binds an address briefly. Returns the system's error code, or undefined on success. */

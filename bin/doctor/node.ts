@@ -22,10 +22,10 @@ import {
   assessPeerConnections,
   assessPublicUrl,
   assessToolRequirements,
+  createDoctorOkResult,
+  createDoctorUnknownResult,
+  createDoctorWarning,
   type DoctorCheckResult,
-  okResult,
-  unknownResult,
-  warningResult,
 } from './findings.js';
 import { checkJobIsolation } from './isolation.js';
 import {
@@ -37,7 +37,7 @@ import {
   checkPorts,
   type DoctorChecks,
   DoctorServerProbe,
-  tryProgram,
+  tryRunProgramOnSearchPath,
 } from './machine.js';
 import { PUBLIC_NODE_CHECKLIST, type PublicNodeChecklistInput } from './public-checklist.js';
 
@@ -60,18 +60,18 @@ export async function createNodeDoctorChecks(options: NodeOptions, folder: DataF
     'shared disk': () => (shared === null ? undefined : checkDisk(shared, options['storage.minFreeBytes'])),
     ports: () =>
       isRunning
-        ? report && okResult(`The node is listening, and its address is ${report.node.url}.`)
+        ? report && createDoctorOkResult(`The node is listening, and its address is ${report.node.url}.`)
         : checkPorts({ listen, 'network.listen': peers, 'metrics.listen': metrics }),
     coordinator: () => {
       if (isRunning && report === undefined) return undefined;
       if (report === undefined)
-        return unknownResult(
+        return createDoctorUnknownResult(
           'The network can be checked only while the node is running.',
           'Start the node, and run this command again.',
         );
       return network
         ? assessCoordinatorConnection(network, diagnosis?.failure ?? null)
-        : okResult('This node is standalone.');
+        : createDoctorOkResult('This node is standalone.');
     },
     peers: () => network && assessPeerConnections(report?.peers ?? []),
     'fast lane': () => diagnosis?.fastLane && assessFastChannel(diagnosis.fastLane),
@@ -83,7 +83,7 @@ export async function createNodeDoctorChecks(options: NodeOptions, folder: DataF
     'mail password': () => (passwordFile === null ? undefined : checkReadable(passwordFile)),
     sandbox: () =>
       options['tools.userTools'] === 'nobody'
-        ? okResult('User-defined tools are disabled, so no sandbox is needed.')
+        ? createDoctorOkResult('User-defined tools are disabled, so no sandbox is needed.')
         : checkSandbox(),
     'job isolation': () => checkJobIsolation(options, report),
     programs: async () => {
@@ -109,7 +109,7 @@ function assessRedirects(
   publicUrl: string | undefined,
 ): DoctorCheckResult {
   if (reachable?.ok && isMixedContent(publicUrl ?? '', url)) {
-    return warningResult(
+    return createDoctorWarning(
       'The public URL uses plain HTTP in an HTTPS network, so browsers cannot measure their latency to this node directly.',
       'Serve this node over HTTPS.',
     );
@@ -136,13 +136,14 @@ async function publicChecks(
 
 function checkReadable(file: string): DoctorCheckResult {
   return readFileSync(file, 'utf8').trim() === ''
-    ? warningResult(`${file} is empty.`, 'Write the mail password to that file.')
-    : okResult(`The mail password is in ${file}.`);
+    ? createDoctorWarning(`${file} is empty.`, 'Write the mail password to that file.')
+    : createDoctorOkResult(`The mail password is in ${file}.`);
 }
 
 async function checkMercurial(): Promise<DoctorCheckResult> {
-  if ((await tryProgram(['hg', '--version'], getJobSearchPath())).hasWorked) return okResult('hg works.');
-  return warningResult(
+  if ((await tryRunProgramOnSearchPath(['hg', '--version'], getJobSearchPath())).hasWorked)
+    return createDoctorOkResult('hg works.');
+  return createDoctorWarning(
     'hg is missing or does not work, so no tool can be installed from the main Tool Shed.',
     'Install it: apt install mercurial',
   );
@@ -151,11 +152,12 @@ async function checkMercurial(): Promise<DoctorCheckResult> {
 /** Runs bubblewrap as a test, because many systems have it installed but forbid the namespaces that it needs. */
 async function checkSandbox(): Promise<DoctorCheckResult> {
   const trial = ['bwrap', '--ro-bind', '/', '/', '--proc', '/proc', '--unshare-all', '/bin/sh', '-c', ':'] as const;
-  const { isThere, hasWorked, said } = await tryProgram(trial, getJobSearchPath());
-  if (hasWorked) return okResult('bubblewrap works.');
+  const { isThere, hasWorked, said } = await tryRunProgramOnSearchPath(trial, getJobSearchPath());
+  if (hasWorked) return createDoctorOkResult('bubblewrap works.');
   const effect = 'User-defined tools can run only in a container.';
-  if (!isThere) return warningResult(`bubblewrap is not installed. ${effect}`, 'Install it: apt install bubblewrap');
-  return warningResult(
+  if (!isThere)
+    return createDoctorWarning(`bubblewrap is not installed. ${effect}`, 'Install it: apt install bubblewrap');
+  return createDoctorWarning(
     `bubblewrap does not work (${said.split('\n')[0]}). ${effect}`,
     'Allow user namespaces: check the sysctl user.max_user_namespaces and your AppArmor policy.',
   );
@@ -164,9 +166,9 @@ async function checkSandbox(): Promise<DoctorCheckResult> {
 async function checkClient(configuredFolder: string | null, dataFolder: string): Promise<DoctorCheckResult> {
   if (configuredFolder !== null) await assertWebClientComplete(configuredFolder);
   for (const folder of configuredFolder === null ? getWebClientFolders(dataFolder) : [configuredFolder]) {
-    if (await hasWebClient(folder)) return okResult(`The web client is installed in ${folder}.`);
+    if (await hasWebClient(folder)) return createDoctorOkResult(`The web client is installed in ${folder}.`);
   }
-  return warningResult(
+  return createDoctorWarning(
     "Galaxy's web client is not installed yet, so only the API works.",
     'A running node downloads the client from the npm registry. Without registry access, unpack it yourself and set client.folder.',
   );

@@ -7,7 +7,12 @@ import { isLoopbackHost } from '../../protocol/runtime/addresses.js';
 import { splitHostPort } from '../../protocol/runtime/p2p/listen.js';
 import { formatBytes, formatUtcDateTime } from '../../protocol/runtime/text/amounts.js';
 import { compareVersions } from '../../protocol/wire/versions.js';
-import { type DoctorCheckResult, okResult, unknownResult, warningResult } from './findings.js';
+import {
+  createDoctorOkResult,
+  createDoctorUnknownResult,
+  createDoctorWarning,
+  type DoctorCheckResult,
+} from './findings.js';
 
 export interface PublicNodeChecklistInput {
   options: NodeOptions;
@@ -28,85 +33,90 @@ export const PUBLIC_NODE_CHECKLIST: Record<string, (input: PublicNodeChecklistIn
   HTTPS({ options: { publicUrl, listen, trustedProxies }, network }) {
     const url = publicUrl ?? network?.url;
     if (!url?.startsWith('https:')) {
-      return warningResult(
+      return createDoctorWarning(
         'Users have no HTTPS address.',
         'Before you go public, run `galaxy-node service install --domain NAME`, or add a reverse proxy and set publicUrl.',
       );
     }
     if (!isLoopbackHost(splitHostPort(listen).host)) {
-      return warningResult(
+      return createDoctorWarning(
         `${listen} also serves plain HTTP.`,
         'Listen on 127.0.0.1, or admit only the proxy in your firewall.',
       );
     }
     if (publicUrl !== null && trustedProxies.length === 0) {
-      return warningResult(
+      return createDoctorWarning(
         'All users behind the proxy share one limit on sign-ins and anonymous requests.',
         'Add the proxy to trustedProxies.',
       );
     }
-    return okResult(`Users connect to ${url}.`);
+    return createDoctorOkResult(`Users connect to ${url}.`);
   },
   'system user': ({ isRoot }) =>
     isRoot
-      ? warningResult("The node runs as root, so jobs can read root's files.", 'Give the node a user of its own.')
-      : okResult('The node does not run as root.'),
+      ? createDoctorWarning("The node runs as root, so jobs can read root's files.", 'Give the node a user of its own.')
+      : createDoctorOkResult('The node does not run as root.'),
   privacy({ options, network }) {
     if (options['sharing.readById']) {
-      return warningResult(
+      return createDoctorWarning(
         "sharing.readById restores the rule of 0.2.0: users here can read your users' unshared datasets and jobs by guessing ids.",
         'Share the histories that your scripts need, and turn the option off.',
       );
     }
     if (compareVersions(network?.coordinatorVersion ?? PRIVATE_SINCE, PRIVATE_SINCE) < 0) {
-      return warningResult(
+      return createDoctorWarning(
         `The coordinator runs a version before ${PRIVATE_SINCE}, so other nodes may too. Users of a 0.2.0 node can read unshared datasets by guessing ids.`,
         'Ask all members to upgrade. `galaxy-coordinator peers` shows their versions.',
       );
     }
-    return okResult('Data is private unless shared. sharing.readById, which restores the rule of 0.2.0, is off.');
+    return createDoctorOkResult(
+      'Data is private unless shared. sharing.readById, which restores the rule of 0.2.0, is off.',
+    );
   },
   'sign-up'({ options }) {
     if (options.requireLogin === false) {
-      return warningResult('Anonymous users can run jobs.', 'Set requireLogin to true.');
+      return createDoctorWarning('Anonymous users can run jobs.', 'Set requireLogin to true.');
     }
-    if (!options.allowRegistration) return okResult('Only administrators create accounts.');
-    if (options['accounts.providerOnly']) return okResult('Users sign up through your provider.');
+    if (!options.allowRegistration) return createDoctorOkResult('Only administrators create accounts.');
+    if (options['accounts.providerOnly']) return createDoctorOkResult('Users sign up through your provider.');
     if (options['mail.server'] === null || !options['accounts.verifyEmail']) {
-      return warningResult(
+      return createDoctorWarning(
         'Anybody can register, and addresses are not verified.',
         'Set mail.server with accounts.verifyEmail, or accounts.providerOnly, or turn allowRegistration off.',
       );
     }
     const domains = options['accounts.emailDomains']?.join(', ') ?? 'any domain';
-    return okResult(`Users can register with a verified address in ${domains}.`);
+    return createDoctorOkResult(`Users can register with a verified address in ${domains}.`);
   },
   terms: ({ options }) =>
     options['accounts.termsUrl'] === null
-      ? warningResult('There are no terms of use.', 'Before you go public, set accounts.termsUrl.')
-      : okResult('Users must accept the terms of use.'),
+      ? createDoctorWarning('There are no terms of use.', 'Before you go public, set accounts.termsUrl.')
+      : createDoctorOkResult('Users must accept the terms of use.'),
   quota({ quotaBytes }) {
     if (quotaBytes === undefined)
-      return unknownResult('Only a running node reports its quota.', 'Start the node, and run this command again.');
+      return createDoctorUnknownResult(
+        'Only a running node reports its quota.',
+        'Start the node, and run this command again.',
+      );
     return quotaBytes === null
-      ? warningResult(
+      ? createDoctorWarning(
           'There is no default quota, so one user can fill the disk.',
           'Set a default quota: galaxy-node user default-quota 50GB',
         )
-      : okResult(`The default quota is ${formatBytes(quotaBytes)}.`);
+      : createDoctorOkResult(`The default quota is ${formatBytes(quotaBytes)}.`);
   },
   'run time': ({ options }) =>
     options['jobs.walltimeMinutes'] === null
-      ? warningResult('A job without a routing rule can run for ever.', 'Set jobs.walltimeMinutes.')
-      : okResult(`Jobs are limited to ${options['jobs.walltimeMinutes']} minutes by default.`),
+      ? createDoctorWarning('A job without a routing rule can run for ever.', 'Set jobs.walltimeMinutes.')
+      : createDoctorOkResult(`Jobs are limited to ${options['jobs.walltimeMinutes']} minutes by default.`),
   'file sources'({ options }) {
     const open = options['uploads.fileSources'].filter(({ groups }) => groups === undefined).map(({ id }) => id);
     return open.length > 0
-      ? warningResult(
+      ? createDoctorWarning(
           `Every user can read ${open.join(', ')}.`,
           'Add `groups` to each source whose files are not public.',
         )
-      : okResult('No file source is open to all users.');
+      : createDoctorOkResult('No file source is open to all users.');
   },
   exposure({ options }) {
     const risks = [
@@ -116,13 +126,13 @@ export const PUBLIC_NODE_CHECKLIST: Record<string, (input: PublicNodeChecklistIn
       options['uploads.privateHosts'].length > 0 && 'uploads.privateHosts lets users fetch from internal hosts.',
     ].filter(Boolean);
     return risks.length > 0
-      ? warningResult(risks.join(' '), 'On a public node, keep only the settings that you need.')
-      : okResult('No option that assumes trusted users is enabled.');
+      ? createDoctorWarning(risks.join(' '), 'On a public node, keep only the settings that you need.')
+      : createDoctorOkResult('No option that assumes trusted users is enabled.');
   },
   backup({ lastBackupAt, now }) {
     const remedy = 'Run `galaxy-node backup` regularly.';
-    if (lastBackupAt === null) return warningResult('This node has never been backed up.', remedy);
+    if (lastBackupAt === null) return createDoctorWarning('This node has never been backed up.', remedy);
     const found = `The last backup is from ${formatUtcDateTime(lastBackupAt)}.`;
-    return now - lastBackupAt > BACKUP_AGE_MAX_MS ? warningResult(found, remedy) : okResult(found);
+    return now - lastBackupAt > BACKUP_AGE_MAX_MS ? createDoctorWarning(found, remedy) : createDoctorOkResult(found);
   },
 };

@@ -14,7 +14,7 @@ import {
 import { listPublicPorts } from './https-settings.js';
 import type { ServiceInstallPlan } from './service.js';
 import { getProgramName } from './service-files.js';
-import { findHttpsUrlProblem } from './service-process.js';
+import { findHttpsReachabilityProblem } from './service-process.js';
 import { isSystemdRunning } from './system.js';
 
 export async function setUpHttps(
@@ -33,7 +33,7 @@ export async function setUpHttps(
 
   const { isAdminOpen } = await installHttps(service, source, plan);
   const started = isSystemdRunning(root);
-  const problem = started ? await findHttpsUrlProblem(url) : null;
+  const problem = started ? await findHttpsReachabilityProblem(url) : null;
   const warnings: string[] = [];
   if (problem !== null) {
     warnings.push(

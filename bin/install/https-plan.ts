@@ -12,12 +12,12 @@ import { type ProgramConfigSpec, parseSetFlags } from '../cli/options.js';
 import { systemServiceInstallErrors } from './errors.js';
 import { findInstalledService, tryReadTextFile } from './find-service.js';
 import {
-  deriveHttpsOptions,
-  listSiteDomains,
+  deriveOptionsBehindHttpsProxy,
+  type HttpsSiteDomains,
+  listHttpsSiteDomains,
   normaliseDomainName,
   type OptionValueMap,
   renderCaddySite,
-  type SiteDomains,
   stripDomainPort,
   type TlsCertificateFiles,
 } from './https-settings.js';
@@ -154,9 +154,9 @@ export function planHttpsInstall(
   if (shared === domain && (kind === 'node' || standby || existing?.enrolment)) {
     throw systemServiceInstallErrors('shared-domain', { domain });
   }
-  const names: SiteDomains = { domain, networkDomain: shared === domain ? undefined : shared };
+  const names: HttpsSiteDomains = { domain, networkDomain: shared === domain ? undefined : shared };
 
-  const needed = deriveHttpsOptions(kind, names, own);
+  const needed = deriveOptionsBehindHttpsProxy(kind, names, own);
   for (const option of ['listen', 'publicUrl']) {
     if (option in given && given[option] !== needed[option]) {
       throw conflict(option, given[option], `--domain needs ${needed[option]}`);
@@ -188,7 +188,7 @@ function refuseOverrides(file: string, prefix: string, options: OptionValueMap):
 }
 
 function certificateFor(
-  names: SiteDomains,
+  names: HttpsSiteDomains,
   { tlsCert, tlsKey }: HttpsInstallCliFlags,
   last: TlsCertificateFiles | undefined,
   root: string,
@@ -211,9 +211,10 @@ function certificateFor(
   if (!parsed.checkPrivateKey(read(key, 'key', createPrivateKey)))
     throw certificateError(`${key} is not the key of ${cert}`);
   if (new Date(parsed.validTo) < new Date()) throw certificateError(`${cert} expired on ${parsed.validTo}`);
-  const domains = listSiteDomains(names).filter((domain) =>
+  const domains = listHttpsSiteDomains(names).filter((domain) =>
     parsed.checkHost(stripDomainPort(domain), { subject: 'never' }),
   );
-  if (domains.length === 0) throw certificateError(`${cert} is not valid for ${listSiteDomains(names).join(' or ')}`);
+  if (domains.length === 0)
+    throw certificateError(`${cert} is not valid for ${listHttpsSiteDomains(names).join(' or ')}`);
   return { cert, key, domains };
 }

@@ -8,7 +8,7 @@ import { getProgramName } from './service-files.js';
 
 export type OptionValueMap = Record<string, unknown>;
 
-export interface SiteDomains {
+export interface HttpsSiteDomains {
   /** The DNS name that points only to this machine, optionally with a port. */
   domain: string;
   /** The network's DNS name, which may also point to other machines. It may include a port. */
@@ -48,19 +48,23 @@ export function stripDomainPort(domain: string): string {
   return domain.replace(/:\d+$/, '');
 }
 
-export function listSiteDomains({ domain, networkDomain }: SiteDomains): string[] {
+export function listHttpsSiteDomains({ domain, networkDomain }: HttpsSiteDomains): string[] {
   return networkDomain === undefined ? [domain] : [domain, networkDomain];
 }
 
-function caddyPorts(names: SiteDomains): number[] {
-  return [80, ...listSiteDomains(names).map((domain) => Number(domain.split(':')[1] ?? 443))];
+function caddyPorts(names: HttpsSiteDomains): number[] {
+  return [80, ...listHttpsSiteDomains(names).map((domain) => Number(domain.split(':')[1] ?? 443))];
 }
 
 /**
  * Returns the options needed to serve HTTPS behind Caddy. Preserves the ports, proxies and announced addresses in
  * `own`, the administrator's current options.
  */
-export function deriveHttpsOptions(kind: DataFolderKind, names: SiteDomains, own: OptionValueMap): OptionValueMap {
+export function deriveOptionsBehindHttpsProxy(
+  kind: DataFolderKind,
+  names: HttpsSiteDomains,
+  own: OptionValueMap,
+): OptionValueMap {
   const { host, port } = splitHostPort(String(own.listen));
   const loopback = host.startsWith('127.') && isLoopbackHost(host) ? host : '127.0.0.1';
   const options: OptionValueMap = {
@@ -79,7 +83,7 @@ export function deriveHttpsOptions(kind: DataFolderKind, names: SiteDomains, own
 }
 
 /** The TCP ports that the firewall must admit. */
-export function listPublicPorts(kind: DataFolderKind, names: SiteDomains, options: OptionValueMap): number[] {
+export function listPublicPorts(kind: DataFolderKind, names: HttpsSiteDomains, options: OptionValueMap): number[] {
   const addresses = Object.keys(PEER_PORTS[kind]).flatMap((group) => options[`${group}.listen`] as string[]);
   const peerPorts = addresses.flatMap((address) => /\/tcp\/(\d+)/.exec(address)?.[1] ?? []);
   return [...new Set([...caddyPorts(names), ...peerPorts.map(Number)])];
@@ -91,7 +95,7 @@ export function listPublicPorts(kind: DataFolderKind, names: SiteDomains, option
  */
 export function renderCaddySite(
   kind: DataFolderKind,
-  names: SiteDomains,
+  names: HttpsSiteDomains,
   listen: string,
   certificate?: TlsCertificateFiles,
 ): string {
@@ -104,7 +108,7 @@ export function renderCaddySite(
     err_msg: `The Galaxy ${kind} is not responding. Try again shortly.`,
     err_code: 502001,
   });
-  const sites = listSiteDomains(names).map(
+  const sites = listHttpsSiteDomains(names).map(
     (domain) => `${domain} {
 ${tls(domain)}	reverse_proxy ${listen} {
 		transport http {

@@ -28,7 +28,7 @@ import {
   loadOptionsFromFile,
   readHttpsInstallRecord,
 } from './https-plan.js';
-import { listSiteDomains, type OptionValueMap } from './https-settings.js';
+import { listHttpsSiteDomains, type OptionValueMap } from './https-settings.js';
 import { assertCanManageService, installService, type ServiceInstallPlan, wrapServiceFileErrors } from './service.js';
 import { getProgramName } from './service-files.js';
 import { ensureServiceRunning, stopService } from './service-process.js';
@@ -47,7 +47,8 @@ export async function installHttps(
 ): Promise<{ isAdminOpen: boolean }> {
   const { kind, root } = service;
   assertCanManageService(kind, root);
-  const draft = () => wrapServiceFileErrors(() => draftCaddyfile(kind, root, listSiteDomains(plan.record), plan.site));
+  const draft = () =>
+    wrapServiceFileErrors(() => draftCaddyfile(kind, root, listHttpsSiteDomains(plan.record), plan.site));
   const { isAdminOpen } = draft();
   installService(service);
   const folder = join(root, service.folder);

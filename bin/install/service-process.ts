@@ -74,7 +74,7 @@ export async function stopService({ kind, folder }: Target): Promise<void> {
 }
 
 /** Returns why the URL does not work from this machine, or null if it works. Retries while Caddy has no certificate. */
-export async function findHttpsUrlProblem(url: string): Promise<string | null> {
+export async function findHttpsReachabilityProblem(url: string): Promise<string | null> {
   let problem: string | null = null;
   await poll(CERTIFICATE_MS, async () => {
     try {

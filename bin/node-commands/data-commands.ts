@@ -6,7 +6,7 @@ import { existsSync, readdirSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import type { Command } from 'commander';
 import type { NodeOptions } from '../../node/options.js';
-import { TOOL_FOLDERS } from '../../node/toolbox/tool-folders.js';
+import { TOOL_PATHS_IN_DATA_FOLDER } from '../../node/toolbox/tool-folders.js';
 import { DataFolder } from '../../protocol/runtime/data-folder.js';
 import { defineErrors } from '../../protocol/runtime/errors.js';
 import { pluralise } from '../../protocol/runtime/text/amounts.js';
@@ -105,7 +105,7 @@ function existsAsFileOrPrefix(path: string): boolean {
  */
 function getTableLocations({ folder, options }: { folder: string; options: NodeOptions }) {
   DataFolder.open(folder, 'node');
-  return { folder: join(folder, TOOL_FOLDERS.tables), adopted: options['tools.dataTables'] };
+  return { folder: join(folder, TOOL_PATHS_IN_DATA_FOLDER.tables), adopted: options['tools.dataTables'] };
 }
 
 function parseColumns(given: readonly string[]): Record<string, string> {

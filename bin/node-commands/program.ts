@@ -21,7 +21,7 @@ import { addJobCommands } from './job-commands.js';
 import { addJoinCommands } from './join.js';
 import { addNodeShutdownCommands } from './leave.js';
 import { NODE_CONFIG_SPEC } from './node-source.js';
-import { addStartCommands } from './start.js';
+import { addNodeInitAndStartCommands } from './start.js';
 import { addStatusCommand } from './status.js';
 import { addToolCommands } from './tool-commands.js';
 import { addUserCommands } from './user.js';
@@ -49,7 +49,7 @@ Example:
 `,
     );
 
-  addStartCommands(program, readNodeOptions);
+  addNodeInitAndStartCommands(program, readNodeOptions);
   addJoinCommands(program, readNodeOptions);
   addStatusCommand(program, readNodeOptions);
   addDoctorCommand(
@@ -63,7 +63,7 @@ Example:
     program,
     'node',
     readNodeOptions,
-    async () => (await import('../../node/app/migrations.js')).NODE_MIGRATIONS,
+    async () => (await import('../../node/app/migrations.js')).NODE_DATA_FOLDER_MIGRATIONS,
   );
   addVersionCommand(program, 'node', readNodeOptions);
   addBackupCommands(program, { kind: 'node', optionsOf: readNodeOptions });

@@ -6,9 +6,12 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Command } from 'commander';
-import type { NodeOptionsAndDataFolder, ShedInstallOutcome } from '../../node/commands/tool-admin/shed-offline.js';
+import type {
+  NodeOptionsAndDataFolder,
+  ShedRepositoryInstallOutcome,
+} from '../../node/commands/tool-admin/shed-offline.js';
 import type { NodeOptions } from '../../node/options.js';
-import { shedErrors } from '../../node/toolbox/shed/errors.js';
+import { toolShedErrors } from '../../node/toolbox/shed/errors.js';
 import type { ToolShedInstaller, ToolShedInstallRequest } from '../../node/toolbox/shed/installer.js';
 import {
   formatRepositoryLabel,
@@ -91,10 +94,10 @@ export function installFromShed(
       const byId = toolIdToRevisionSelector(target);
       // The tool id may come from an untrusted workflow, so its Tool Shed must be one of the configured ones.
       const named = byId ? { ...byId, shed: requireAllowedShed(byId.shed, sheds) } : parseShedRepositoryName(target);
-      if (named === undefined) throw shedErrors('bad-name', { text: target });
+      if (named === undefined) throw toolShedErrors('bad-name', { text: target });
       const { wanted, added } = await installer.install(
         { ...defaults, ...named },
-        createDownloadProgressPrinter(signal),
+        createShedDownloadProgressPrinter(signal),
       );
       const state = added.length > 0 ? 'installed' : 'already-installed';
       return finishAndReport([{ repository: formatRepositoryLabel(wanted), state, added }], place, flags, signal);
@@ -142,7 +145,7 @@ export function addShedCommands(tool: Command, optionsOf: OptionsResolver<NodeOp
         const removed = (await loadAdmin()).findInstalledRevisions(all, name, flags.shed);
         if (removed.length > 1 && !flags.all) {
           const revisions = removed.map(({ revision, shed }) => `${revision} from ${shedHost(shed)}`).join(', ');
-          throw shedErrors('which-revision', { repository: name, revisions });
+          throw toolShedErrors('which-revision', { repository: name, revisions });
         }
         for (const one of removed) await installer.folder.remove(one);
         const reloaded = await reloadToolsIfRunning(place.folder);
@@ -172,9 +175,9 @@ export function addShedCommands(tool: Command, optionsOf: OptionsResolver<NodeOp
         const repositories = await installer.folder.all((file, error) =>
           printProgress(`${file}: ${describeError(error)}`),
         );
-        const { serializeToolList } = await import('../../node/toolbox/shed/tool-list-file.js');
+        const { serializeEphemerisToolList } = await import('../../node/toolbox/shed/tool-list-file.js');
         printResult(flags, { repositories }, () => {
-          if (flags.yaml) return [serializeToolList(repositories).trimEnd()];
+          if (flags.yaml) return [serializeEphemerisToolList(repositories).trimEnd()];
           if (repositories.length === 0) return ['No Tool Shed repositories are installed.'];
           const rows = repositories.map((one) => [
             formatRepositoryLabel(one),
@@ -203,7 +206,7 @@ async function readListFile(
   file: string,
   defaults: Pick<ToolShedInstallRequest, 'shed' | 'section' | 'withDependencies'>,
 ): Promise<EphemerisToolListEntry[]> {
-  const { readToolList } = await import('../../node/toolbox/shed/tool-list-file.js');
+  const { parseEphemerisToolList } = await import('../../node/toolbox/shed/tool-list-file.js');
   const { decodeWrapperXmlBytes } = await import('../../node/toolbox/wrapper/xml-bytes.js');
   let bytes: Buffer;
   try {
@@ -211,9 +214,9 @@ async function readListFile(
   } catch (cause) {
     const { code } = cause as NodeJS.ErrnoException;
     const reason = code === 'ENOENT' ? 'there is no such file' : `it cannot be read (${code})`;
-    throw shedErrors('bad-list', { file, reason }, { cause });
+    throw toolShedErrors('bad-list', { file, reason }, { cause });
   }
-  const { entries, notes } = readToolList(decodeWrapperXmlBytes(bytes, file), file, defaults);
+  const { entries, notes } = parseEphemerisToolList(decodeWrapperXmlBytes(bytes, file), file, defaults);
   for (const note of notes) printProgress(note);
   return entries;
 }
@@ -224,7 +227,7 @@ async function installAll(
   { place, flags, signal }: { place: NodeOptionsAndDataFolder; flags: ToolInstallFlags; signal: AbortSignal },
 ): Promise<number> {
   const { installShedRepositories } = await loadAdmin();
-  const outcomes = await installShedRepositories(installer, entries, createDownloadProgressPrinter(signal)).catch(
+  const outcomes = await installShedRepositories(installer, entries, createShedDownloadProgressPrinter(signal)).catch(
     async (error: unknown) => {
       await reloadToolsIfRunning(place.folder);
       throw error;
@@ -234,7 +237,7 @@ async function installAll(
 }
 
 async function finishAndReport(
-  outcomes: ShedInstallOutcome[],
+  outcomes: ShedRepositoryInstallOutcome[],
   place: NodeOptionsAndDataFolder,
   flags: ToolInstallFlags,
   signal: AbortSignal,
@@ -247,7 +250,7 @@ async function finishAndReport(
   const chosen = (toolbox: Toolbox) =>
     toolbox.tools().filter(({ repository }) => repository && labels.has(formatRepositoryLabel(repository)));
   const environments = flags.programs
-    ? await installToolCondaEnvironments(systemClock, place, chosen, createDownloadProgressPrinter(signal))
+    ? await installToolCondaEnvironments(systemClock, place, chosen, createShedDownloadProgressPrinter(signal))
     : [];
   // Reload even if nothing new was installed: an earlier command may have exited before notifying the node.
   const reloaded = await reloadToolsIfRunning(place.folder);
@@ -303,7 +306,7 @@ function printProgress(line: string): void {
   process.stderr.write(`${sanitiseForDisplay(line)}\n`);
 }
 
-export function createDownloadProgressPrinter(signal: AbortSignal) {
+export function createShedDownloadProgressPrinter(signal: AbortSignal) {
   let printedAt = systemClock.monotonic();
   const printNow = (line: string) => {
     printedAt = systemClock.monotonic();

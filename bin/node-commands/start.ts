@@ -17,7 +17,7 @@ import { runCommandAndExit, runUntilStopped } from '../cli/run.js';
 import { importNodeServerLazily } from './load-node.js';
 import { NODE_CONFIG_SPEC } from './node-source.js';
 
-export function addStartCommands(program: Command, optionsOf: OptionsResolver<NodeOptions>): void {
+export function addNodeInitAndStartCommands(program: Command, optionsOf: OptionsResolver<NodeOptions>): void {
   addCommonFlags(program.command('init'))
     .description('Create a node: its data folder, its key and a configuration file that explains every option.')
     .option('--name <name>', "the institution's name")

@@ -5,7 +5,7 @@ import { availableParallelism } from 'node:os';
 import { join, resolve } from 'node:path';
 import type { Command } from 'commander';
 import type { NodeOptions } from '../../node/options.js';
-import { TOOL_FOLDERS } from '../../node/toolbox/tool-folders.js';
+import { TOOL_PATHS_IN_DATA_FOLDER } from '../../node/toolbox/tool-folders.js';
 import { sendControlCommand } from '../../protocol/runtime/control.js';
 import { DataFolder } from '../../protocol/runtime/data-folder.js';
 import { defineErrors } from '../../protocol/runtime/errors.js';
@@ -93,8 +93,8 @@ Example:
         DataFolder.open(folder, 'node');
         const { installLocalWrappers } = await import('../../node/commands/tool-admin/toolbox-offline.js');
         const { InvalidWrappersError } = await import('../../node/toolbox/wrapper/install.js');
-        const tools = join(folder, TOOL_FOLDERS.installed);
-        const toolData = join(folder, TOOL_FOLDERS.tables);
+        const tools = join(folder, TOOL_PATHS_IN_DATA_FOLDER.installed);
+        const toolData = join(folder, TOOL_PATHS_IN_DATA_FOLDER.tables);
         const installed = await installLocalWrappers(path, tools, flags.section, silentLogger, {
           options,
           toolData,

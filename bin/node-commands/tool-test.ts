@@ -11,7 +11,7 @@ import { installTestDataTables } from '../../node/commands/tool-test/test-tables
 import { createNode, type GalaxyNode } from '../../node/node.js';
 import type { NodeOptions } from '../../node/options.js';
 import { asLoadedTool } from '../../node/toolbox/loaded.js';
-import { TOOL_FOLDERS } from '../../node/toolbox/tool-folders.js';
+import { TOOL_PATHS_IN_DATA_FOLDER } from '../../node/toolbox/tool-folders.js';
 import { isOutsideFolder } from '../../node/toolbox/wrapper/sources.js';
 import { DataFolder } from '../../protocol/runtime/data-folder.js';
 import { initFolder } from '../../protocol/trust/init-folder.js';
@@ -45,7 +45,7 @@ export async function runToolTests(
   try {
     const options = optionsFor(folder, paths, request);
     await initFolder('node', folder, { name: NODE_CONFIG_SPEC.configName, text: '' }, new Date());
-    installTestDataTables(paths, join(folder, TOOL_FOLDERS.tables));
+    installTestDataTables(paths, join(folder, TOOL_PATHS_IN_DATA_FOLDER.tables));
     signal.throwIfAborted();
     return await whileRunning(await createNode(options, DataFolder.open(folder, 'node')), (node) => {
       signal.throwIfAborted();

@@ -2,8 +2,8 @@
  * `galaxy-node user list`, `show`, `disable`, `enable`, `delete`, `quota` and related commands for administering users.
  */
 import type { Command } from 'commander';
-import type { UserSummary } from '../../node/accounts/user-summary.js';
-import type { UserAdminCommands, UserDetails } from '../../node/commands/user-admin.js';
+import type { UserStorageSummary } from '../../node/accounts/user-summary.js';
+import type { CliUserDetails, UserAdminCommands } from '../../node/commands/user-admin.js';
 import { sanitiseForDisplay } from '../../protocol/runtime/errors.js';
 import { formatGalaxySize, formatUtcDateTime, pluralise } from '../../protocol/runtime/text/amounts.js';
 import { formatColumns } from '../cli/columns.js';
@@ -141,7 +141,7 @@ function listText({ users, total }: CommandResult<'user-list'>): string[] {
   return [...formatColumns([header, ...rows]), '', `${pluralise(total, 'user')}${shown}`];
 }
 
-function detailsText(user: UserDetails): string[] {
+function detailsText(user: CliUserDetails): string[] {
   return formatColumns([
     ['E-mail', user.email],
     ['Name', user.username],
@@ -158,7 +158,7 @@ function detailsText(user: UserDetails): string[] {
   ]);
 }
 
-function stateText({ state, admin }: UserSummary): string {
+function stateText({ state, admin }: UserStorageSummary): string {
   return admin ? `${state}, admin` : state;
 }
 

@@ -18,7 +18,7 @@ import { TOOL_INSTALL_INTERRUPTED_MESSAGE } from './shed-commands.js';
 import { workflowCommandErrors } from './workflow/errors.js';
 import type { WorkflowInputFileSystem } from './workflow/inputs.js';
 import type { WorkflowToolsInstallFlags } from './workflow/install.js';
-import type { WorkflowRunResult } from './workflow/run.js';
+import type { CliWorkflowRunResult } from './workflow/run.js';
 
 interface RunFlags extends CommonCliFlags {
   input: string[];
@@ -196,15 +196,15 @@ async function queryToolAvailability(
   folder: string,
   definition: WorkflowDefinition,
 ): Promise<WorkflowToolAvailability> {
-  const [{ listWorkflowToolVersions }, { TOOLS_PER_AVAILABILITY_QUERY_MAX }] = await Promise.all([
+  const [{ listWorkflowToolVersions }, { TOOLS_PER_CLI_QUERY_MAX }] = await Promise.all([
     import('./workflow/needs.js'),
     import('../../node/commands/workflows.js'),
   ]);
   const tools = listWorkflowToolVersions(definition);
   const all: Required<WorkflowToolAvailability> = { missing: [], changes: [], missingPrograms: [] };
   // Send at least one request, even without tools, to fail early if the node is not running.
-  for (let at = 0; at === 0 || at < tools.length; at += TOOLS_PER_AVAILABILITY_QUERY_MAX) {
-    const request = { tools: tools.slice(at, at + TOOLS_PER_AVAILABILITY_QUERY_MAX) };
+  for (let at = 0; at === 0 || at < tools.length; at += TOOLS_PER_CLI_QUERY_MAX) {
+    const request = { tools: tools.slice(at, at + TOOLS_PER_CLI_QUERY_MAX) };
     const {
       missing,
       changes,
@@ -217,7 +217,7 @@ async function queryToolAvailability(
   return all;
 }
 
-function runText({ ok, url, outputs, values, problems, state }: WorkflowRunResult): string[] {
+function runText({ ok, url, outputs, values, problems, state }: CliWorkflowRunResult): string[] {
   const files = outputs.map(({ output, file, bytes, state: outputState }) =>
     file === undefined
       ? `${output}: not written, because its state is ${outputState}`

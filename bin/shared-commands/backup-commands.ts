@@ -22,7 +22,7 @@ import {
   summarizeBackupSnapshot,
 } from './backup-text.js';
 
-export interface BackupCommandOptions<T> {
+export interface AddBackupCommandsDeps<T> {
   kind: DataFolderKind;
   optionsOf: (flags: CommonCliFlags) => { options: T; folder: string; configFile: string | undefined };
   /** Opens the repository's S3 bucket. Only the coordinator provides this. */
@@ -40,7 +40,10 @@ interface Flags extends CommonCliFlags {
 const TARGET = 'the folder that holds the backups';
 const JSON_FLAG = ['--json', 'print one JSON object for scripts'] as const;
 
-export function addBackupCommands<T>(program: Command, { kind, optionsOf, openBucket }: BackupCommandOptions<T>): void {
+export function addBackupCommands<T>(
+  program: Command,
+  { kind, optionsOf, openBucket }: AddBackupCommandsDeps<T>,
+): void {
   const name = `galaxy-${kind}`;
   const example = (...lines: string[]) => `\nExample:\n${lines.map((line) => `  $ ${name} ${line}\n`).join('')}`;
   const backup = program

@@ -21,7 +21,7 @@ import {
 import { runCommandAndExit } from '../cli/run.js';
 import { formatConfigAsJson, formatConfigAsYaml } from './config-text.js';
 
-export interface ConfigCommandOptions {
+export interface ConfigCommandProgramInfo {
   source: ProgramConfigSpec<OptionSpecs>;
   kind: 'node' | 'coordinator';
   /** An example option and value for the help text. */
@@ -29,7 +29,7 @@ export interface ConfigCommandOptions {
 }
 
 /** Adds the `config` command group and returns it, so that each program can add its own `validate`. */
-export function addCommonConfigCommands(program: Command, configured: ConfigCommandOptions): Command {
+export function addCommonConfigCommands(program: Command, configured: ConfigCommandProgramInfo): Command {
   const { kind, example, source } = configured;
   const help = (line: string) => `\nExample:\n  $ galaxy-${kind} config ${line}\n`;
   const config = program
@@ -71,7 +71,7 @@ export function addCommonConfigCommands(program: Command, configured: ConfigComm
 }
 
 async function show(
-  { source, kind }: ConfigCommandOptions,
+  { source, kind }: ConfigCommandProgramInfo,
   flags: CommonCliFlags & { origins?: boolean },
 ): Promise<number> {
   const found = resolveOptionsWithProblems(source, flags);
@@ -100,7 +100,7 @@ async function show(
 }
 
 async function set(
-  { source, kind }: ConfigCommandOptions,
+  { source, kind }: ConfigCommandProgramInfo,
   name: string,
   text: string,
   flags: CommonCliFlags,

@@ -126,8 +126,14 @@ async function change(
   migrations: readonly DataFolderMigration[],
   flags: UpgradeFlags,
 ): Promise<CommandOutput> {
-  const { upgradeFolder, undoUpgrade, undoUpgradeFromCopy, findRollbackCopy, levelStoreFactory, createLogger } =
-    await load();
+  const {
+    upgradeDataFolder,
+    downgradeDataFolder,
+    restorePreUpgradeCopy,
+    findRollbackCopy,
+    levelStoreFactory,
+    createLogger,
+  } = await load();
   const { kind } = folder.info;
   const bars = new Bars();
   const log = createLogger({ level: 'warn', name: `galaxy-${kind}` });
@@ -142,8 +148,9 @@ async function change(
   };
   folder.lock(new Date().toISOString());
   try {
-    const undo = () => (flags.fromCopy ? undoUpgradeFromCopy(deps, randomHex(systemRandom, 16)) : undoUpgrade(deps));
-    const done = { isRestored: false, ...(await (flags.undo ? undo() : upgradeFolder(deps))) };
+    const undo = () =>
+      flags.fromCopy ? restorePreUpgradeCopy(deps, randomHex(systemRandom, 16)) : downgradeDataFolder(deps);
+    const done = { isRestored: false, ...(await (flags.undo ? undo() : upgradeDataFolder(deps))) };
     if (done.from === done.to) {
       return { result: done, lines: [`${folder.path} has format ${done.to}, which is up to date.`] };
     }

@@ -8,7 +8,7 @@ import type { UsageReportRunner } from '../../protocol/ops/usage/report.js';
 import { AccountProxyNodePolicy } from '../../protocol/placement/proxies.js';
 import type { LifecycleService, ServiceLifecycleManager } from '../../protocol/runtime/lifecycle.js';
 import { stripPeerIdsFromAddresses } from '../../protocol/trust/coordinator-list.js';
-import { acceptTunnel, KeyedSemaphore, TunnelAgent } from '../../protocol/wire/http-tunnel.js';
+import { KeyedSemaphore, serveHttpTunnelStream, TunnelAgent } from '../../protocol/wire/http-tunnel.js';
 import { LIBP2P_PROTOCOL_LIMITS, LIBP2P_PROTOCOLS } from '../../protocol/wire/limits.js';
 import { OLDEST_SUPPORTED_PEER_VERSION } from '../../protocol/wire/versions.js';
 import { createPublicPageRoutes } from '../dashboard/pages.js';
@@ -24,7 +24,7 @@ import { serveBlobDeletionRpc } from '../peers/deletion.js';
 import { serveAccountDirectoryRpc } from '../peers/directory.js';
 import { createErasureCallHandlers } from '../peers/erasure.js';
 import { relayHeartbeats, relayMembershipChanges } from '../peers/gossip.js';
-import { serveNodeDrainRpc } from '../peers/handover.js';
+import { serveCoordinatorNodeDrainRpc } from '../peers/handover.js';
 import { serveJoinRequests } from '../peers/lobby.js';
 import { UnregisteredNodeDialer } from '../peers/member-search.js';
 import { serveMemberListRpc } from '../peers/members.js';
@@ -36,7 +36,7 @@ import { listNodesWithStrandedChanges } from '../repository/log-gaps.js';
 import type { CoordinatorCore } from './core.js';
 import { createOperatorDashboard, type OperatorDashboard } from './operator-page.js';
 import { createFailoverRegistrationHooks, createStandbySyncService } from './standby-services.js';
-import { buildPeerListing, type CoordinatorServersStatusSource, getCoordinatorStatus } from './status.js';
+import { buildPeerListing, getCoordinatorStatus, type NetworkUrlAndPeerProblemSource } from './status.js';
 
 const WAITING_PER_NODE_MAX = 1024;
 
@@ -55,7 +55,7 @@ export interface CoordinatorServersDeps {
   reports?: UsageReportRunner | undefined;
 }
 
-export interface CoordinatorServers extends CoordinatorServersStatusSource {
+export interface CoordinatorServers extends NetworkUrlAndPeerProblemSource {
   http: ReturnType<CreateCoordinatorHttpServer>;
   registrations: NodeRegistrationServer;
   page: OperatorDashboard;
@@ -74,7 +74,7 @@ export function createCoordinatorServers(deps: CoordinatorServersDeps): Coordina
   });
   const networkUrl = (): string =>
     options.publicUrl?.replace(/\/$/, '') ?? httpServer.address ?? `http://${options.listen}`;
-  const statusSource: CoordinatorServersStatusSource = {
+  const statusSource: NetworkUrlAndPeerProblemSource = {
     networkUrl,
     problemOf: (peer, audience) => registrations.problemOf(peer, audience),
   };
@@ -158,7 +158,7 @@ export function createCoordinatorServers(deps: CoordinatorServersDeps): Coordina
     start: () =>
       host.handle(LIBP2P_PROTOCOLS.http, LIBP2P_PROTOCOL_LIMITS.http, async (stream) => {
         if (httpServer.server === undefined) stream.abort(new Error('this coordinator has no HTTP server'));
-        else await acceptTunnel(httpServer.server, stream, { clock });
+        else await serveHttpTunnelStream(httpServer.server, stream, { clock });
       }),
   });
   lifecycle.add('network', host);
@@ -221,7 +221,7 @@ async function serveCalls(
   await serveToolCatalogRpc(core);
   await serveCoordinatorItemSharingRpc(core);
   await serveStandbyReplicationRpc(core);
-  await serveNodeDrainRpc({
+  await serveCoordinatorNodeDrainRpc({
     host,
     authority,
     secondMachine,

@@ -22,11 +22,11 @@ import type { SharedNetworkEncryptionKey } from '../directory/network-key.js';
 import type { CoordinatorRoleAndListTracker } from '../directory/seat.js';
 import type { GatewayBrowserSessions } from '../directory/sessions.js';
 import type { SignInPasswordVerifier } from '../directory/sign-in.js';
-import type { CoordinatorTermTracker } from '../directory/terms.js';
+import type { CoordinatorRestoreDetector } from '../directory/terms.js';
 import type { CoordinatorDrainManager } from '../drains/drains.js';
 import type { AccountToolAndReferenceNeedsStore } from '../homes/demands.js';
 import type { HomeNodeAssigner } from '../homes/homes.js';
-import type { AccountMover } from '../homes/moves.js';
+import type { AccountMoveDecider } from '../homes/moves.js';
 import type { ToolAndReferenceCatalogsByNode } from '../members/catalogs.js';
 import type { GeoDatabaseStatus } from '../members/default-geo.js';
 import type { GeolocationResult } from '../members/location.js';
@@ -41,7 +41,7 @@ import type { CoordinatorAccountErasureService } from '../repository/erasures.js
 import type { AccountLogToHomeForwarder } from '../repository/forwarding.js';
 import type { NodeAccountLogPositionTracker } from '../repository/heads.js';
 import type { CoordinatorStorageRebuilder } from '../repository/rebuild.js';
-import type { AccountLogDeliveryWatermarks } from '../repository/reports.js';
+import type { NodeToCoordinatorLogWatermarks } from '../repository/reports.js';
 import type { CoordinatorDataRepository } from '../repository/repository.js';
 import type { CoordinatorWriteQuorumGuard } from '../standby/authority.js';
 import type { StandbyChangeFeeds } from '../standby/feed.js';
@@ -59,7 +59,7 @@ import {
   createBlobCleanupAndRepair,
   createCoordinatorDataStorage,
   createCoordinatorStorageRecovery,
-  createCoordinatorUsageTables,
+  createCoordinatorUsageStatistics,
   createLocalOnlyAccountEviction,
 } from './repository-services.js';
 
@@ -89,11 +89,11 @@ export interface CoordinatorCore
   catalogs: ToolAndReferenceCatalogsByNode;
   /** The tools and reference data that each account requires. */
   demands: AccountToolAndReferenceNeedsStore;
-  moves: AccountMover;
+  moves: AccountMoveDecider;
   sessions: GatewayBrowserSessions;
   signIn: SignInPasswordVerifier;
   invitations: NodeInvitationService;
-  terms: CoordinatorTermTracker;
+  terms: CoordinatorRestoreDetector;
   host: P2pHost;
   lobby: P2pHost;
   forwarding: AccountLogToHomeForwarder;
@@ -103,7 +103,7 @@ export interface CoordinatorCore
   /** Recovers the account directory's entries from members after the coordinator was restored from a backup. */
   reminders: AccountDirectoryRecovery;
   rebuild: CoordinatorStorageRebuilder;
-  reports: AccountLogDeliveryWatermarks;
+  reports: NodeToCoordinatorLogWatermarks;
   /** Decides which blobs may be deleted. */
   judges: UnreferencedBlobChecker;
   deletion: BlobGarbageCollector;
@@ -142,7 +142,7 @@ export async function createCoordinatorCore(
   const hosts = await createCoordinatorLibp2pHosts(base, registries);
   const services = { ...registries, ...homes, ...access, ...hosts };
   const storage = createCoordinatorDataStorage(base, services, later);
-  const usage = createCoordinatorUsageTables(base, services, storage);
+  const usage = createCoordinatorUsageStatistics(base, services, storage);
   const { reminders, sources, rebuild } = createCoordinatorStorageRecovery(base, services, storage);
   const maintenance = createBlobCleanupAndRepair(base, services, storage, rebuild);
   const erasures = createAccountErasureServices(base, services, { ...storage, ...maintenance, usage });

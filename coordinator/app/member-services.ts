@@ -16,14 +16,14 @@ import { CoordinatorAccountDirectory } from '../directory/directory.js';
 import { NodeInvitationService } from '../directory/invitations.js';
 import { GatewayBrowserSessions } from '../directory/sessions.js';
 import { SignInPasswordVerifier } from '../directory/sign-in.js';
-import { CoordinatorTermTracker } from '../directory/terms.js';
+import { CoordinatorRestoreDetector } from '../directory/terms.js';
 import { CoordinatorDrainManager } from '../drains/drains.js';
 import { AccountToolAndReferenceNeedsStore } from '../homes/demands.js';
 import { createUnmetRequirementCounter } from '../homes/fit.js';
 import { HomeNodeAssigner } from '../homes/homes.js';
 import { LostNodeFailover } from '../homes/lost-homes.js';
 import { MisplacedAccountMover } from '../homes/misplaced.js';
-import { AccountMover } from '../homes/moves.js';
+import { AccountMoveDecider } from '../homes/moves.js';
 import { ToolAndReferenceCatalogsByNode } from '../members/catalogs.js';
 import { locateNode } from '../members/location.js';
 import { MemberNodeRegistry } from '../members/registry.js';
@@ -159,7 +159,7 @@ export function createHomeAssignmentServices(
       },
     })),
   );
-  const moves = new AccountMover(
+  const moves = new AccountMoveDecider(
     { homes, registry, demands, catalogs, clock },
     live.follow(() => ({ wellMs: options['liveness.wellMs'], graceMs: options['liveness.graceMinutes'] * 60_000 })),
   );
@@ -196,7 +196,7 @@ export function createSignInAndInvitationServices(
 
   const terms = lifecycle.add(
     'terms',
-    new CoordinatorTermTracker(
+    new CoordinatorRestoreDetector(
       { store, lineage, counters, invitations, networkKey, seat: base.seat, signer: key, clock, log },
       { network, storeId: folder.info.storeId, isRestored: readBackupStatus(folder.path).restoredFrom !== null },
     ),

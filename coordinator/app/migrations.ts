@@ -2,7 +2,7 @@
  * The migrations of a coordinator's data folder, oldest first. What each format holds is in docs/operate/upgrading.md.
  */
 
-import { writeSmallBlobsToFilesStep } from '../../protocol/blobs/format-2.js';
+import { smallBlobsToFilesDowngradeStep } from '../../protocol/blobs/format-2.js';
 import { dropForgedAccountLogSegments } from '../../protocol/erasure/forged-segments.js';
 import {
   buildAccountIndexesStep,
@@ -16,7 +16,7 @@ import {
   type DataFolderMigration,
   type MigrationStep,
 } from '../../protocol/runtime/store/migrations/migration.js';
-import { findStandbyDowngradeBlockers } from '../directory/seat.js';
+import { findCoordinatorDowngradeBlockers } from '../directory/seat.js';
 import { dropAccountToolNeedsMigration } from '../homes/demands.js';
 import { findDataRulesBlockingDowngrade } from '../homes/placement-undo.js';
 import type { CoordinatorOptions } from '../options.js';
@@ -25,7 +25,7 @@ import type { CoordinatorOptions } from '../options.js';
 const FORMAT_3_OBSTACLES: readonly DataFolderMigration['obstacles'][] = [
   findDataRulesBlockingDowngrade,
   findLibraryDowngradeBlockers,
-  findStandbyDowngradeBlockers,
+  findCoordinatorDowngradeBlockers,
 ];
 
 const checkInstitutionLogs: MigrationStep = {
@@ -45,7 +45,7 @@ export function coordinatorMigrations(
       to: 2,
       versionBefore: '0.1.0',
       forward: [buildAccountIndexesStep],
-      back: [writeSmallBlobsToFilesStep, dropAccountIndexesStep],
+      back: [smallBlobsToFilesDowngradeStep, dropAccountIndexesStep],
       filesAway: async () => (options['repository.s3.endpoint'] === null ? [] : [inBucket]),
       obstacles: findAccountLogDowngradeBlockers,
     },

@@ -26,8 +26,8 @@ import { explainUserRouting } from '../watch/routing-view.js';
 import { GeoTrafficFlowCounter } from '../watch/traffic-flows.js';
 import type { CoordinatorCore } from './core.js';
 import { inviteNode, revokeNode } from './operator.js';
-import { getStandbyStatus } from './standby-services.js';
-import { buildPeerListing, type CoordinatorServersStatusSource } from './status.js';
+import { getStandbyStatusSeenByActive } from './standby-services.js';
+import { buildPeerListing, type NetworkUrlAndPeerProblemSource } from './status.js';
 
 /** Extra time that each game day check allows on top of the configured thresholds. */
 const SLACK_MS = { notice: 1000, rehome: 10_000, catchUp: 60_000, repair: 5 * 60_000 };
@@ -52,7 +52,7 @@ export interface OperatorDashboard extends DashboardSignInControl {
 
 export interface OperatorDashboardDeps {
   core: CoordinatorCore;
-  facts: CoordinatorServersStatusSource;
+  facts: NetworkUrlAndPeerProblemSource;
   lifecycle: ServiceLifecycleManager;
   /** The usage reports. If undefined, the dashboard shows that no reports are available. */
   reports: UsageReportRunner | undefined;
@@ -144,11 +144,11 @@ export function createOperatorDashboard({ core, facts, lifecycle, reports }: Ope
 
 function getDashboardSnapshot(
   core: CoordinatorCore,
-  facts: CoordinatorServersStatusSource,
+  facts: NetworkUrlAndPeerProblemSource,
   events: NetworkEventLog,
 ): ReturnType<DashboardFeedDeps['look']> {
   const { network, peers, repository, notice, rebuild } = buildPeerListing(core, facts, 'operator');
-  const standby = getStandbyStatus(core);
+  const standby = getStandbyStatusSeenByActive(core);
   const notices = [
     notice,
     core.geoStatus().problem,

@@ -18,7 +18,7 @@ import { AccountDirectoryRecovery } from '../repository/directory-recovery.js';
 import { CoordinatorAccountErasureService } from '../repository/erasures.js';
 import { AccountLogToHomeForwarder } from '../repository/forwarding.js';
 import { CoordinatorStorageRebuilder } from '../repository/rebuild.js';
-import { AccountLogDeliveryWatermarks } from '../repository/reports.js';
+import { NodeToCoordinatorLogWatermarks } from '../repository/reports.js';
 import type { CoordinatorDataRepositoryOptions } from '../repository/repository.js';
 import { CoordinatorDataRepository } from '../repository/repository.js';
 import { formatStandbyName } from '../standby/status.js';
@@ -109,7 +109,7 @@ export function getCoordinatorStorageOptions(
   }));
 }
 
-export function createCoordinatorUsageTables(
+export function createCoordinatorUsageStatistics(
   base: CoordinatorSharedResources,
   { members, terms }: MemberServices,
   { repository }: Storage,
@@ -195,7 +195,7 @@ export function createBlobCleanupAndRepair(
 ) {
   const { options, live, clock } = base;
   const { authority, counters, members, registry, terms } = services;
-  const reports = new AccountLogDeliveryWatermarks({
+  const reports = new NodeToCoordinatorLogWatermarks({
     registry,
     storeId: () => terms.storeId,
     doubts: {
@@ -263,7 +263,7 @@ export function createAccountErasureServices(
     repository,
     reports,
     usage,
-  }: { repository: CoordinatorDataRepository; reports: AccountLogDeliveryWatermarks; usage: UsageStatisticsService },
+  }: { repository: CoordinatorDataRepository; reports: NodeToCoordinatorLogWatermarks; usage: UsageStatisticsService },
 ): CoordinatorAccountErasureService {
   const { lifecycle, folder, key, store, tombstones, clock, log: logger } = base;
   const log = () => repository.accounts;

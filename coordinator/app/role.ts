@@ -4,7 +4,7 @@ import { registerBackupMetrics } from '../../protocol/ops/monitor/backups.js';
 import { HealthAndMetricsService } from '../../protocol/ops/monitor/monitor.js';
 import type { ConfigSources } from '../../protocol/runtime/config/config.js';
 import { ReloadableConfig } from '../../protocol/runtime/config/live-options.js';
-import type { EventLoopProbeFactory } from '../../protocol/runtime/event-loop.js';
+import type { EventLoopCpuTimeProbeFactory } from '../../protocol/runtime/event-loop.js';
 import { ServiceLifecycleManager } from '../../protocol/runtime/lifecycle.js';
 import type { CoordinatorRoleAndListTracker } from '../directory/seat.js';
 import type { CoordinatorOptions, LiveCoordinatorOptions } from '../options.js';
@@ -20,11 +20,11 @@ import type { CoordinatorCore } from './core.js';
 import { createCoordinatorCore } from './core.js';
 import { declareCoordinatorMetrics, declareStandbyMetrics } from './metrics.js';
 import { createStandbyCoordinatorServices } from './standby-role.js';
-import { getStandbyStatus } from './standby-services.js';
+import { getStandbyStatusSeenByActive } from './standby-services.js';
 import type { CoordinatorStatus } from './status.js';
 import { getCoordinatorStatus } from './status.js';
 
-export interface CoordinatorAddresses {
+export interface CoordinatorListenAddresses {
   http: string;
   /** The network's address for users. */
   networkUrl: string;
@@ -40,7 +40,7 @@ export interface ActiveOrStandbyServices extends RunningCoordinatorRole {
   repository: CoordinatorDataRepository;
   /** The active coordinator's core and adapters. Undefined on a standby. */
   active: { core: CoordinatorCore; doors: CoordinatorServers } | undefined;
-  addresses(): CoordinatorAddresses;
+  addresses(): CoordinatorListenAddresses;
   status(): CoordinatorStatus;
 }
 
@@ -48,7 +48,7 @@ export interface ActiveOrStandbyServicesDeps
   extends Omit<CoordinatorCoreDeps, 'live' | 'lifecycle' | 'feeds' | 'onRenewed'> {
   seat: CoordinatorRoleAndListTracker;
   sources?: ConfigSources | undefined;
-  eventLoop?: EventLoopProbeFactory | undefined;
+  eventLoop?: EventLoopCpuTimeProbeFactory | undefined;
   createDoor?: CreateCoordinatorHttpServer | undefined;
 }
 
@@ -100,7 +100,7 @@ async function createActiveServices(
   });
   if (monitor.metrics) {
     lifecycle.add('metrics', declareCoordinatorMetrics(monitor.metrics, core));
-    declareStandbyMetrics(monitor.metrics, () => getStandbyStatus(core));
+    declareStandbyMetrics(monitor.metrics, () => getStandbyStatusSeenByActive(core));
   }
   const doors = createCoordinatorServers({ core, lifecycle, createDoor, monitor, reports: core.usage });
   return {

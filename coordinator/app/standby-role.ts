@@ -5,7 +5,7 @@
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { FastTransferChannel } from '../../protocol/blobs/fast-channel.js';
-import { accountErasureCalls } from '../../protocol/calls/erasure.js';
+import { coordinatorAccountErasureCalls } from '../../protocol/calls/erasure.js';
 import { standbyErrors } from '../../protocol/calls/standby.js';
 import { queryDeletableBlobs } from '../../protocol/deletion/ask.js';
 import { DAY_MS } from '../../protocol/deletion/decision.js';
@@ -34,7 +34,7 @@ import type { CoordinatorDataRepositoryDeps } from '../repository/repository.js'
 import { CoordinatorDataRepository } from '../repository/repository.js';
 import { StandbyAccountDirectoryReplica } from '../standby/directory-copy.js';
 import { STANDBY_SILENCE_TIMEOUT_MS } from '../standby/feed.js';
-import { StandbyReplicator } from '../standby/follower.js';
+import { StandbyReplicationClient } from '../standby/follower.js';
 import { StandbyAccountLogAndBlobSync } from '../standby/repository-copy.js';
 import type { StandbyStatus } from '../standby/status.js';
 import type { CoordinatorCoreDeps, CoordinatorSharedResources } from './base.js';
@@ -83,7 +83,7 @@ export async function createStandbyCoordinatorServices(
   const directory = new StandbyAccountDirectoryReplica({ ...base, host });
   const follower = lifecycle.add(
     'follower',
-    new StandbyReplicator({
+    new StandbyReplicationClient({
       ...base,
       host,
       directory,
@@ -177,9 +177,10 @@ function createCleaners(
       // Report the account's files to the active coordinator first. If this standby was once active, its log may
       // reference files that the other machine does not know.
       for await (const blobs of after === undefined ? files.pages(account) : []) {
-        await callPeer(host, coordinator, accountErasureCalls.addFiles, { account, blobs }, signal);
+        await callPeer(host, coordinator, coordinatorAccountErasureCalls.addFiles, { account, blobs }, signal);
       }
-      return (await callPeer(host, coordinator, accountErasureCalls.files, { account, after }, signal)).blobs;
+      return (await callPeer(host, coordinator, coordinatorAccountErasureCalls.files, { account, after }, signal))
+        .blobs;
     },
     isNeeded,
   };
@@ -238,7 +239,7 @@ function createStandbyServer(monitor: HealthAndMetricsService, listen: string): 
 function getOwnStatus(
   { seat, election, clock }: CoordinatorSharedResources,
   { heard, caughtUpAtMs }: StandbyAccountDirectoryReplica,
-  { problem }: StandbyReplicator,
+  { problem }: StandbyReplicationClient,
 ): StandbyStatus {
   const now = clock.monotonic();
   const isConnected = heard !== undefined && now - heard.atMs < STANDBY_SILENCE_TIMEOUT_MS;

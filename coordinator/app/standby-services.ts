@@ -64,7 +64,7 @@ export function createFailoverRegistrationHooks({
 }
 
 /** Returns the standby's status as the active coordinator sees it, or null if the network has no standby. */
-export function getStandbyStatus({
+export function getStandbyStatusSeenByActive({
   seat,
   feeds,
   authority,
@@ -92,7 +92,7 @@ export function getStandbyStatus({
 }
 
 /** Adds a standby and returns the signed coordinator list that includes it. */
-export async function addStandby(
+export async function addStandbyToCoordinatorList(
   { seat, counters, store, authority }: CoordinatorCore,
   institution: string,
 ): Promise<string> {

@@ -13,7 +13,7 @@ import type { CoordinatorStorageRebuildStatus } from '../repository/rebuild.js';
 import type { CoordinatorDataRepository } from '../repository/repository.js';
 import type { StandbyStatus } from '../standby/status.js';
 import type { CoordinatorCore } from './core.js';
-import { getStandbyStatus } from './standby-services.js';
+import { getStandbyStatusSeenByActive } from './standby-services.js';
 
 /** Maximum number of node problems listed in the status. */
 const PROBLEMS_MAX = 100;
@@ -43,14 +43,14 @@ export interface CoordinatorStatus extends Partial<BackupStatus> {
 }
 
 /** Status information that the adapters provide. */
-export interface CoordinatorServersStatusSource {
+export interface NetworkUrlAndPeerProblemSource {
   networkUrl(): string;
   problemOf(peer: string, audience: StatusAudience): string | null;
 }
 
 export function getCoordinatorStatus(
   core: CoordinatorCore,
-  adapters: CoordinatorServersStatusSource,
+  adapters: NetworkUrlAndPeerProblemSource,
   audience: StatusAudience,
 ): CoordinatorStatus {
   const { options, key, clock, registry, repository, rebuild, scrub, deletion } = core;
@@ -68,7 +68,7 @@ export function getCoordinatorStatus(
     scrub: scrub.status(),
     deletion: deletion.status(),
     ...(audience === 'operator'
-      ? { ...readBackupStatus(core.folder.path), standby: getStandbyStatus(core), geo: core.geoStatus() }
+      ? { ...readBackupStatus(core.folder.path), standby: getStandbyStatusSeenByActive(core), geo: core.geoStatus() }
       : {}),
     notice: getRestoreNotice(core),
     problems: rows
@@ -81,7 +81,7 @@ export function getCoordinatorStatus(
 /** Builds the list of nodes. Nodes that left long ago are included only if `all` is set. */
 export function buildPeerListing(
   core: CoordinatorCore,
-  adapters: CoordinatorServersStatusSource,
+  adapters: NetworkUrlAndPeerProblemSource,
   audience: StatusAudience,
   all = false,
 ): PublicPeersPageData {
@@ -101,7 +101,7 @@ export function buildPeerListing(
 
 function getPeerRows(
   { registry, directory, clock }: CoordinatorCore,
-  adapters: CoordinatorServersStatusSource,
+  adapters: NetworkUrlAndPeerProblemSource,
   audience: StatusAudience,
   all: boolean,
 ): Pick<PublicPeersPageData, 'peers' | 'leftBefore'> {

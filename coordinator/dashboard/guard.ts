@@ -13,7 +13,7 @@ import type { OperatorDashboardSessions } from '../watch/operator-sessions.js';
 export const DASHBOARD_PATH = '/operator';
 /** Name of the operator's session cookie. The gateway never forwards cookies that begin with `galaxy_network`. */
 export const OPERATOR_COOKIE = 'galaxy_network_operator';
-export const OPERATOR_KEY_HEADER = 'x-operator-key';
+export const OPERATOR_SESSION_KEY_HEADER = 'x-operator-key';
 
 export const DASHBOARD_SECURITY_HEADERS = {
   'content-security-policy': [
@@ -55,7 +55,7 @@ export function formatOperatorCookie(value: string, maxAgeSeconds: number, isSec
 export function assertRequestFromDashboard({ headers }: FastifyRequest): void {
   const site = headers['sec-fetch-site'] ?? 'same-origin';
   if (site !== 'same-origin') throw dashboardErrors('other-site');
-  if (headers[OPERATOR_KEY_HEADER] === undefined) throw dashboardErrors('signed-out');
+  if (headers[OPERATOR_SESSION_KEY_HEADER] === undefined) throw dashboardErrors('signed-out');
 }
 
 /** Returns all values of the operator cookie. There can be several if another page set a cookie of the same name. */
@@ -73,7 +73,7 @@ export function requireOperatorSession(
   sessions: Pick<OperatorDashboardSessions, 'find'>,
 ): string {
   for (const cookie of getOperatorCookies(request)) {
-    const session = sessions.find(cookie, String(request.headers[OPERATOR_KEY_HEADER]));
+    const session = sessions.find(cookie, String(request.headers[OPERATOR_SESSION_KEY_HEADER]));
     if (session !== undefined) return session;
   }
   throw dashboardErrors('signed-out');

@@ -12,7 +12,7 @@ import { rejectMalformedRequest } from '../../protocol/runtime/http/early-replie
 import { enforceConnectionLimits } from '../../protocol/runtime/http/web-connections.js';
 import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
-import { HTTP_KEEP_ALIVE_TIMEOUT_MS, splitHostPort } from '../../protocol/runtime/p2p/listen.js';
+import { HTTP_SERVER_KEEP_ALIVE_TIMEOUT_MS, splitHostPort } from '../../protocol/runtime/p2p/listen.js';
 import { packageRoot } from '../../protocol/runtime/package.js';
 import { dashboardErrors } from '../watch/errors.js';
 import { addDashboardApi, type DashboardApiDeps } from './api.js';
@@ -77,7 +77,7 @@ export class DashboardServer implements LifecycleService {
     const { clock } = deps;
     this.app = fastify({
       forceCloseConnections: true,
-      keepAliveTimeout: HTTP_KEEP_ALIVE_TIMEOUT_MS,
+      keepAliveTimeout: HTTP_SERVER_KEEP_ALIVE_TIMEOUT_MS,
       requestTimeout: REQUEST_MS,
       clientErrorHandler: (error, socket) => rejectMalformedRequest(error, socket, clock),
     });

@@ -28,7 +28,7 @@ export function bumpAccountRevisions<T extends WithRevisions>(before: T, after: 
  * Merges two versions of an account: the higher epoch decides the home, and the higher revision each field. Revoked
  * sessions stay revoked.
  */
-export function mergeAccountVersions<T extends WithRevisions & { epoch: number; sessionsAfter: number }>(
+export function mergeDirectoryAccountVersions<T extends WithRevisions & { epoch: number; sessionsAfter: number }>(
   own: T,
   other: T,
 ): T {

@@ -2,7 +2,7 @@
 
 import { z } from 'zod';
 import type { KeyValueWriteOp } from '../../protocol/runtime/store/store.js';
-import { readJson } from '../../protocol/runtime/store/store.js';
+import { parseStoredJson } from '../../protocol/runtime/store/store.js';
 import { entityIdSchema } from '../../protocol/wire/ids.js';
 import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
 import { accountFieldRevisionsSchema } from './account-merge.js';
@@ -54,6 +54,6 @@ export function buildAccountsByHomeIndexPutOp(account: AccountDirectoryEntry): K
 }
 
 export function parseAccountDirectoryEntry(bytes: Uint8Array | undefined): AccountDirectoryEntry | undefined {
-  const found = readJson<unknown>(bytes);
+  const found = parseStoredJson<unknown>(bytes);
   return found === undefined ? undefined : accountDirectoryEntrySchema.parse(found);
 }

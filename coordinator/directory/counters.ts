@@ -6,9 +6,9 @@
  * a member has reported its earlier progress.
  */
 import { z } from 'zod';
-import { type KeyValueStore, type KeyValueWriteOp, readJson } from '../../protocol/runtime/store/store.js';
+import { type KeyValueStore, type KeyValueWriteOp, parseStoredJson } from '../../protocol/runtime/store/store.js';
 import { SOLE_COORDINATOR_MACHINE_NUMBER } from '../../protocol/trust/coordinator-list.js';
-import { NODE_NUMBER_MAX } from '../../protocol/trust/credential.js';
+import { ASSIGNED_NODE_NUMBER_MAX } from '../../protocol/trust/credential.js';
 import { composeEpochFromCoordinatorTerm } from '../../protocol/trust/epoch.js';
 import { coordinatorErrors } from '../errors.js';
 import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
@@ -63,7 +63,7 @@ export function getNextCoordinatorSerialNumber(last: number, seat: number): numb
  */
 export function mergeSerialNumberCounters(own: Uint8Array | undefined, other: string): string {
   const theirs = countersSchema.parse(JSON.parse(other));
-  const ours = countersSchema.parse(readJson(own) ?? theirs);
+  const ours = countersSchema.parse(parseStoredJson(own) ?? theirs);
   const highest = (kind: keyof Numbers) => Math.max(ours[kind], theirs[kind]);
   return JSON.stringify({
     ...theirs,
@@ -87,7 +87,7 @@ export class CoordinatorSerialNumberCounters {
   ) {}
 
   async start(): Promise<void> {
-    const found = readJson<unknown>(await this.deps.store.get(COORDINATOR_STORE_NAMESPACES.meta, KEY));
+    const found = parseStoredJson<unknown>(await this.deps.store.get(COORDINATOR_STORE_NAMESPACES.meta, KEY));
     if (found !== undefined) this.numbers = countersSchema.parse(found);
     else this.needsRecovery = this.options.isFromKey ?? false;
   }
@@ -143,7 +143,7 @@ export class CoordinatorSerialNumberCounters {
       term,
       epoch: 0,
       revocation: 0,
-      nodeNumber: Math.min(nodeNumber + SKIPPED, NODE_NUMBER_MAX),
+      nodeNumber: Math.min(nodeNumber + SKIPPED, ASSIGNED_NODE_NUMBER_MAX),
       receipt: this.numbers.receipt + SKIPPED,
     };
     return this.op();
@@ -170,8 +170,8 @@ export class CoordinatorSerialNumberCounters {
    * @throws `coordinator/numbers-exhausted`
    */
   nextNodeNumber(): IssuedCoordinatorSerialNumber {
-    if (this.nextValue('nodeNumber') > NODE_NUMBER_MAX) {
-      throw coordinatorErrors('numbers-exhausted', { max: NODE_NUMBER_MAX });
+    if (this.nextValue('nodeNumber') > ASSIGNED_NODE_NUMBER_MAX) {
+      throw coordinatorErrors('numbers-exhausted', { max: ASSIGNED_NODE_NUMBER_MAX });
     }
     return this.next('nodeNumber', (count) => count);
   }

@@ -15,7 +15,7 @@ import { accountDirectoryErrors } from '../../protocol/calls/directory-errors.js
 import { accountErasureErrors } from '../../protocol/calls/erasure.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { deleteRows } from '../../protocol/runtime/store/delete-rows.js';
-import { type KeyValueStore, type KeyValueWriteOp, readJson } from '../../protocol/runtime/store/store.js';
+import { type KeyValueStore, type KeyValueWriteOp, parseStoredJson } from '../../protocol/runtime/store/store.js';
 import { KeyedMutex } from '../../protocol/runtime/waiting/keyed-mutex.js';
 import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
 import type { Signer } from '../../protocol/trust/identity.js';
@@ -27,7 +27,7 @@ import {
   bumpAccountRevisions,
   getPlaceholderForAccountNameClash,
   isLaterNameClaim,
-  mergeAccountVersions,
+  mergeDirectoryAccountVersions,
 } from './account-merge.js';
 import type { AccountDirectoryEntry } from './account-rows.js';
 import {
@@ -327,7 +327,7 @@ export class CoordinatorAccountDirectory {
       ],
       async () => {
         const before = await this.byId(id);
-        const after = before === undefined ? { ...other } : mergeAccountVersions(before, other);
+        const after = before === undefined ? { ...other } : mergeDirectoryAccountVersions(before, other);
         for (const field of ACCOUNT_NAME_FIELDS) {
           const holderId = await holderOf(field, after);
           if (holderId === undefined || holderId === id) continue;
@@ -553,7 +553,7 @@ export class CoordinatorAccountDirectory {
   }
 
   private async key(hash: string): Promise<z.output<typeof accountDirectoryApiKeySchema> | undefined> {
-    const found = readJson<unknown>(await this.row(COORDINATOR_STORE_NAMESPACES.keys, hash));
+    const found = parseStoredJson<unknown>(await this.row(COORDINATOR_STORE_NAMESPACES.keys, hash));
     return found === undefined ? undefined : accountDirectoryApiKeySchema.parse(found);
   }
 

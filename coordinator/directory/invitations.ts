@@ -6,11 +6,11 @@
  * Used and expired invitations are retained for 30 days, so that a rejection can state the reason.
  */
 import { z } from 'zod';
-import { joinErrors } from '../../protocol/calls/join-errors.js';
+import { networkJoinErrors } from '../../protocol/calls/join-errors.js';
 import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
 import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import { type Random, randomHex } from '../../protocol/runtime/random.js';
-import { type KeyValueStore, type KeyValueWriteOp, readJson } from '../../protocol/runtime/store/store.js';
+import { type KeyValueStore, type KeyValueWriteOp, parseStoredJson } from '../../protocol/runtime/store/store.js';
 import { KeyedMutex } from '../../protocol/runtime/waiting/keyed-mutex.js';
 import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
 import {
@@ -58,7 +58,7 @@ export interface NodeInvitationSummary {
   usedBy?: string;
 }
 
-export interface NodeInvitationEvent {
+export interface InvitationIssuedOrWithdrawnEvent {
   name: string;
   what: 'made' | 'withdrawn';
 }
@@ -78,7 +78,7 @@ export interface NodeInvitationServiceDeps {
 
 export class NodeInvitationService implements LifecycleService {
   private readonly locks = new KeyedMutex();
-  private readonly listeners = new Listeners<NodeInvitationEvent>();
+  private readonly listeners = new Listeners<InvitationIssuedOrWithdrawnEvent>();
   private cancel: Cancel | undefined;
 
   constructor(
@@ -148,22 +148,22 @@ export class NodeInvitationService implements LifecycleService {
     // Also lock the PeerId, so that presenting two invitations concurrently cannot yield two node numbers.
     return this.locks.take([key, peerId], async () => {
       const found = await this.read(key);
-      if (found === undefined) throw joinErrors('unknown-invitation');
-      if (this.deps.members.revocationOf(peerId) !== undefined) throw joinErrors('revoked');
+      if (found === undefined) throw networkJoinErrors('unknown-invitation');
+      if (this.deps.members.revocationOf(peerId) !== undefined) throw networkJoinErrors('revoked');
       if (found.used !== undefined) {
-        if (found.used.peerId !== peerId) throw joinErrors('used-invitation');
+        if (found.used.peerId !== peerId) throw networkJoinErrors('used-invitation');
         await this.deps.members.merge([found.used.credential]);
         // Prefer the current credential, which may have been renewed since.
         const credential = this.deps.members.get(peerId)?.token ?? found.used.credential;
         return { credential, nodeNumber: found.used.nodeNumber, name: found.name, again: true };
       }
       const now = this.deps.clock.now();
-      if (now >= found.expiresAt) throw joinErrors('expired-invitation');
+      if (now >= found.expiresAt) throw networkJoinErrors('expired-invitation');
       // A member must not change its name, which placement rules and receipts refer to. It may rejoin only once its
       // credential can no longer be renewed.
       const member = this.deps.members.get(peerId)?.credential;
       if (member !== undefined && now < member.expiresAt + MEMBER_CREDENTIAL_GRACE_MS) {
-        throw joinErrors('already-member', { name: member.name });
+        throw networkJoinErrors('already-member', { name: member.name });
       }
       await this.deps.requireAuthority?.();
       const { number: nodeNumber, op } = this.deps.counters.nextNodeNumber();
@@ -217,7 +217,7 @@ export class NodeInvitationService implements LifecycleService {
     });
   }
 
-  onChange(listener: (change: NodeInvitationEvent) => void): Cancel {
+  onChange(listener: (change: InvitationIssuedOrWithdrawnEvent) => void): Cancel {
     return this.listeners.add(listener);
   }
 
@@ -229,7 +229,7 @@ export class NodeInvitationService implements LifecycleService {
   private async all(): Promise<{ key: string; open: NodeInvitationSummary }[]> {
     const all: { key: string; open: NodeInvitationSummary }[] = [];
     for await (const [key, value] of this.deps.store.iterate(COORDINATOR_STORE_NAMESPACES.invitations)) {
-      const { name, createdAt, expiresAt, used } = invitationSchema.parse(readJson(value));
+      const { name, createdAt, expiresAt, used } = invitationSchema.parse(parseStoredJson(value));
       const open = { id: key.slice(0, 8), name, createdAt, expiresAt, ...(used ? { usedBy: used.peerId } : {}) };
       all.push({ key, open });
     }
@@ -243,7 +243,7 @@ export class NodeInvitationService implements LifecycleService {
       let left = 0;
       let deletions: KeyValueWriteOp[] = [];
       for await (const [key, value] of this.deps.store.iterate(COORDINATOR_STORE_NAMESPACES.invitations)) {
-        const { used, expiresAt } = invitationSchema.parse(readJson(value));
+        const { used, expiresAt } = invitationSchema.parse(parseStoredJson(value));
         if ((used?.at ?? expiresAt) >= before) left += 1;
         else deletions.push({ ns: COORDINATOR_STORE_NAMESPACES.invitations, key, delete: true });
         if (deletions.length < PRUNE_BATCH_SIZE) continue;
@@ -256,7 +256,7 @@ export class NodeInvitationService implements LifecycleService {
   }
 
   private async read(key: string): Promise<StoredInvitation | undefined> {
-    const found = readJson<unknown>(await this.deps.store.get(COORDINATOR_STORE_NAMESPACES.invitations, key));
+    const found = parseStoredJson<unknown>(await this.deps.store.get(COORDINATOR_STORE_NAMESPACES.invitations, key));
     return found === undefined ? undefined : invitationSchema.parse(found);
   }
 

@@ -13,7 +13,7 @@ import type { DataFolderIdentity } from '../../protocol/runtime/data-folder.js';
 import type { Random } from '../../protocol/runtime/random.js';
 import { randomHex } from '../../protocol/runtime/random.js';
 import type { KeyValueStore } from '../../protocol/runtime/store/store.js';
-import { readJson } from '../../protocol/runtime/store/store.js';
+import { parseStoredJson } from '../../protocol/runtime/store/store.js';
 import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
 import { Semaphore } from '../../protocol/runtime/waiting/semaphore.js';
 import type {
@@ -74,7 +74,9 @@ export class CoordinatorRoleAndListTracker {
     deps: CoordinatorRoleAndListTrackerDeps,
     { storeId, enrolment }: Pick<DataFolderIdentity, 'storeId' | 'enrolment'>,
   ): Promise<CoordinatorRoleAndListTracker> {
-    const found = storedSeat.optional().parse(readJson(await deps.store.get(COORDINATOR_STORE_NAMESPACES.meta, KEY)));
+    const found = storedSeat
+      .optional()
+      .parse(parseStoredJson(await deps.store.get(COORDINATOR_STORE_NAMESPACES.meta, KEY)));
     const seat = new CoordinatorRoleAndListTracker(
       deps,
       found ?? { seat: SOLE_COORDINATOR_MACHINE_NUMBER, isActive: true, hasCopy: true, storeId },
@@ -297,8 +299,8 @@ export class CoordinatorRoleAndListTracker {
  * Returns the standby-related reasons that prevent a downgrade. Version 0.2.0 would always start as the active
  * coordinator.
  */
-export async function findStandbyDowngradeBlockers(store: KeyValueStore): Promise<string[]> {
-  const found = storedSeat.optional().parse(readJson(await store.get(COORDINATOR_STORE_NAMESPACES.meta, KEY)));
+export async function findCoordinatorDowngradeBlockers(store: KeyValueStore): Promise<string[]> {
+  const found = storedSeat.optional().parse(parseStoredJson(await store.get(COORDINATOR_STORE_NAMESPACES.meta, KEY)));
   if (found?.roster === undefined) return [];
   if (!found.isActive) return ['it is a standby, which the older version would run as a second coordinator'];
   const coordinator = Buffer.from((await store.get(COORDINATOR_STORE_NAMESPACES.meta, 'peerId')) ?? []).toString(

@@ -91,7 +91,7 @@ export class SignInPasswordVerifier {
     // The decoy hash for unknown names uses the nodes' default cost parameters.
     this.decoy ??= hash('an unknown name', { memoryCost: 19_456, timeCost: 2, parallelism: 1 });
     const hashed = account?.passwordHash ?? (await this.decoy);
-    const isCorrect = isAcceptablePasswordHash(hashed) && (await this.checks.run(() => verify(hashed, password)));
+    const isCorrect = isArgon2idHashWithinCostLimits(hashed) && (await this.checks.run(() => verify(hashed, password)));
     if (account === undefined || !isCorrect) {
       this.recordFailure(name);
       this.recordFailure(there);
@@ -129,7 +129,7 @@ export class SignInPasswordVerifier {
 /**
  * Whether a hash is Argon2id with acceptable cost parameters. Nodes supply the hashes, so the parameters are untrusted.
  */
-export function isAcceptablePasswordHash(hashed: string): boolean {
+export function isArgon2idHashWithinCostLimits(hashed: string): boolean {
   if (!hashed.startsWith('$argon2id$')) return false;
   try {
     const { memoryCost, timeCost, parallelism } = parseOptions(hashed);

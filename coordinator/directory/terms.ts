@@ -19,7 +19,7 @@ import type { Clock } from '../../protocol/runtime/clock.js';
 import { describeError } from '../../protocol/runtime/errors.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import { type DataFolderStartHistory, startHistoryIncludes } from '../../protocol/runtime/store/lineage.js';
-import { type KeyValueStore, type KeyValueWriteOp, readJson } from '../../protocol/runtime/store/store.js';
+import { type KeyValueStore, type KeyValueWriteOp, parseStoredJson } from '../../protocol/runtime/store/store.js';
 import { Semaphore } from '../../protocol/runtime/waiting/semaphore.js';
 import type { SignedCoordinatorList } from '../../protocol/trust/coordinator-list.js';
 import { SOLE_COORDINATOR_MACHINE_NUMBER } from '../../protocol/trust/coordinator-list.js';
@@ -71,7 +71,7 @@ export type CoordinatorRestoreRecord = z.output<typeof stored>;
 const SHOWN_MS = 30 * 24 * 3600 * 1000;
 const TAKEOVER_SHOWN_MS = 24 * HOUR_MS;
 
-export interface CoordinatorTermTrackerDeps {
+export interface CoordinatorRestoreDetectorDeps {
   store: KeyValueStore;
   lineage: Pick<DataFolderStartHistory, 'announce' | 'starts' | 'now' | 'weightyMark'>;
   counters: CoordinatorSerialNumberCounters;
@@ -83,7 +83,7 @@ export interface CoordinatorTermTrackerDeps {
   log: Logger;
 }
 
-export class CoordinatorTermTracker {
+export class CoordinatorRestoreDetector {
   private restored: CoordinatorRestoreRecord | undefined;
   private renewed = 0;
   /**
@@ -101,14 +101,14 @@ export class CoordinatorTermTracker {
   private readonly mutex = new Semaphore(1);
 
   constructor(
-    private readonly deps: CoordinatorTermTrackerDeps,
+    private readonly deps: CoordinatorRestoreDetectorDeps,
     private readonly options: { network: string; storeId: string; isRestored?: boolean },
   ) {}
 
   async start(): Promise<void> {
     const { store, seat, counters } = this.deps;
-    this.restored = stored.optional().parse(readJson(await store.get(COORDINATOR_STORE_NAMESPACES.meta, KEY)));
-    this.renewed = z.number().parse(readJson(await store.get(COORDINATOR_STORE_NAMESPACES.meta, RENEWED)) ?? 0);
+    this.restored = stored.optional().parse(parseStoredJson(await store.get(COORDINATOR_STORE_NAMESPACES.meta, KEY)));
+    this.renewed = z.number().parse(parseStoredJson(await store.get(COORDINATOR_STORE_NAMESPACES.meta, RENEWED)) ?? 0);
     const promotedTo = seat?.isActive ? seat.term : 0;
     if (promotedTo > this.term) await this.write('its promotion', () => counters.takeOver(promotedTo), true);
     if (this.options.isRestored) await this.beginAfterRestore();
@@ -119,7 +119,10 @@ export class CoordinatorTermTracker {
     const { storeId } = this.options;
     // A coordinator recreated from its key starts its term later, when the first member reports the coordinator's
     // earlier progress.
-    if (counters.isUnheard || readJson(await store.get(COORDINATOR_STORE_NAMESPACES.meta, BEGUN_FOR)) === storeId)
+    if (
+      counters.isUnheard ||
+      parseStoredJson(await store.get(COORDINATOR_STORE_NAMESPACES.meta, BEGUN_FOR)) === storeId
+    )
       return;
     await this.begin(Math.max(this.term + 1, this.termByClock), counters.nodeNumber, 'its data folder');
     // A crash before this write begins one more term, which is harmless.

@@ -7,7 +7,7 @@
  * Drains are persisted, so a restarted coordinator resumes the comparison. An incomplete inventory must be resent, and
  * a restarted node must announce and send again.
  */
-import { MerkleTree } from '../../protocol/blobs/inventory.js';
+import { SortedListMerkleHasher } from '../../protocol/blobs/inventory.js';
 import {
   DRAIN_INVENTORY_ITEMS_MAX,
   DRAIN_INVENTORY_PAGES_MAX,
@@ -40,7 +40,7 @@ interface Drain {
   readonly record: DrainInventoryStatus;
   comparison: DrainInventoryVerifier;
   /** Merkle tree over the pages received so far. Undefined once the inventory is complete. */
-  tree: MerkleTree | undefined;
+  tree: SortedListMerkleHasher | undefined;
 }
 
 export interface CoordinatorDrainManagerDeps {
@@ -360,7 +360,7 @@ export class CoordinatorDrainManager implements LifecycleService {
       peer,
       record,
     );
-    const drain: Drain = { record, comparison, tree: record.complete ? undefined : new MerkleTree() };
+    const drain: Drain = { record, comparison, tree: record.complete ? undefined : new SortedListMerkleHasher() };
     this.drains.set(peer, drain);
     return drain;
   }

@@ -12,7 +12,7 @@ import {
   type DrainInventoryItem,
   drainInventoryItemSchema,
 } from '../../protocol/calls/handover.js';
-import { type KeyValueStore, type KeyValueWriteOp, readJson } from '../../protocol/runtime/store/store.js';
+import { type KeyValueStore, type KeyValueWriteOp, parseStoredJson } from '../../protocol/runtime/store/store.js';
 import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
 import type { UnderReplicatedItem } from './receipts.js';
 
@@ -63,7 +63,7 @@ export class DrainInventoryStore {
 
   async *all(): AsyncIterable<[string, DrainInventoryStatus]> {
     for await (const [peer, bytes] of this.deps.store.iterate(COORDINATOR_STORE_NAMESPACES.drains)) {
-      yield [peer, drainInventoryStatusSchema.parse(readJson(bytes))];
+      yield [peer, drainInventoryStatusSchema.parse(parseStoredJson(bytes))];
     }
   }
 
@@ -86,7 +86,7 @@ export class DrainInventoryStore {
   }
 
   async page(peer: string, page: number): Promise<DrainInventoryItem[]> {
-    const found = readJson<unknown>(
+    const found = parseStoredJson<unknown>(
       await this.deps.store.get(COORDINATOR_STORE_NAMESPACES.inventories, pageKey(peer, page)),
     );
     return z.array(drainInventoryItemSchema).parse(found);
@@ -105,12 +105,12 @@ export class DrainInventoryStore {
   /** Iterates over the saved comparison results in page order. */
   async *results(peer: string): AsyncIterable<[number, DrainInventoryPageComparison]> {
     for await (const [key, bytes] of this.deps.store.iterate(COORDINATOR_STORE_NAMESPACES.comparisons, rangeOf(peer))) {
-      yield [Number(key.slice(peer.length + 1)), pageResult.parse(readJson(bytes))];
+      yield [Number(key.slice(peer.length + 1)), pageResult.parse(parseStoredJson(bytes))];
     }
   }
 
   async unsafe(peer: string, page: number): Promise<UnderReplicatedItem[]> {
-    const found = readJson<unknown>(
+    const found = parseStoredJson<unknown>(
       await this.deps.store.get(COORDINATOR_STORE_NAMESPACES.comparisons, pageKey(peer, page)),
     );
     return found === undefined ? [] : storedResult.parse(found).unsafe;

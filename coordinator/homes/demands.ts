@@ -9,7 +9,7 @@ import { ACCOUNT_TOOL_AND_DATA_NEEDS_MAX, type AccountToolAndDataNeedsReport } f
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { deleteRows } from '../../protocol/runtime/store/delete-rows.js';
 import type { MigrationStep } from '../../protocol/runtime/store/migrations/migration.js';
-import { type KeyValueStore, readJson } from '../../protocol/runtime/store/store.js';
+import { type KeyValueStore, parseStoredJson } from '../../protocol/runtime/store/store.js';
 import { KeyedMutex } from '../../protocol/runtime/waiting/keyed-mutex.js';
 import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
 
@@ -86,7 +86,7 @@ export class AccountToolAndReferenceNeedsStore {
   private async row(account: string): Promise<Row> {
     const bytes = await this.deps.store.get(COORDINATOR_STORE_NAMESPACES.demands, account);
     if (bytes === undefined) return { open: [], next: [], used: [], isPinned: false, readsReferences: false };
-    const row = storedDemand.parse(readJson(bytes));
+    const row = storedDemand.parse(parseStoredJson(bytes));
     return { ...row, used: row.used.filter(([, day]) => this.today() - day <= RECENT_DAYS) };
   }
 

@@ -5,12 +5,12 @@
 import type { CoordinatorPeerView } from '../members/peer.js';
 import { isOverloaded, toUserRoutingCandidateNode } from '../members/routing.js';
 
-export type FailbackDecision = { go: true; to: string; reason: string } | { go: false; reason: string };
+export type AccountFailbackDecision = { go: true; to: string; reason: string } | { go: false; reason: string };
 
-export function decideFailback(
+export function decideAccountFailback(
   { home, preferred, nowMs }: { home: string; preferred: CoordinatorPeerView | undefined; nowMs: number },
   { wellMs }: { wellMs: number },
-): FailbackDecision {
+): AccountFailbackDecision {
   if (preferred === undefined) return { go: false, reason: "the user's preferred node is no longer a member" };
   const { peerId, name, state } = preferred.record;
   if (peerId === home) return { go: false, reason: `${name} is already the home node` };

@@ -1,14 +1,14 @@
 /**
  * This folder decides which node serves each account: failover, failback and other moves.
  * This file resolves an account's current home for the gateway and for nodes. Failover is lazy: it happens during such
- * a lookup, when `decideRehome` calls for it.
+ * a lookup, when `decideAccountFailover` calls for it.
  */
 
 import { drainAndReceiptErrors } from '../../protocol/calls/handover-errors.js';
 import { dataPlacementErrors } from '../../protocol/calls/placement.js';
 import type { DataPlacementPolicy } from '../../protocol/placement/policy.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
-import type { NodeLatencies } from '../../protocol/runtime/http/timing-page.js';
+import type { BrowserToNodeLatencies } from '../../protocol/runtime/http/timing-page.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import {
   type AccountDirectoryEntry,
@@ -20,7 +20,7 @@ import type { CoordinatorPeerView } from '../members/peer.js';
 import type { MemberNodeRegistry } from '../members/registry.js';
 import {
   chooseBestNodeForUser,
-  estimateUserLoad,
+  estimateJobLoadPerUser,
   findBlockingPlacementRule,
   type MissingToolAndReferenceDataCounts,
   type UserRoutingCandidateNode,
@@ -29,10 +29,10 @@ import {
 } from '../members/routing.js';
 import type { IndirectNodeProber } from '../members/witnesses.js';
 import type { AccountToolAndReferenceNeeds } from './demands.js';
-import { decideFailback, type FailbackDecision } from './failback.js';
+import { type AccountFailbackDecision, decideAccountFailback } from './failback.js';
 import { needsNodeThatChecksReferenceData } from './fit.js';
 import { RecentAnonymousUsersPerNode } from './recent-visitors.js';
-import { decideRehome, type RehomeDecisionInput } from './rehome.js';
+import { type AccountFailoverDecisionInput, decideAccountFailover } from './rehome.js';
 
 export interface ResolvedHomeNode {
   account: AccountDirectoryEntry;
@@ -61,7 +61,7 @@ interface Fit {
 export interface HomeNodeAssignerOptions {
   /** How long a node must have been serving before accounts fail back to it. */
   wellMs: number;
-  thresholds: RehomeDecisionInput['thresholds'];
+  thresholds: AccountFailoverDecisionInput['thresholds'];
 }
 
 export class HomeNodeAssigner {
@@ -97,7 +97,7 @@ export class HomeNodeAssigner {
     account: AccountDirectoryEntry,
     client?: LatLon,
     mayMove: () => boolean = () => true,
-    timings?: NodeLatencies,
+    timings?: BrowserToNodeLatencies,
   ): Promise<ResolvedHomeNode> {
     const { registry } = this.deps;
     const home = registry.get(account.home);
@@ -112,7 +112,7 @@ export class HomeNodeAssigner {
     const missing = await this.deps.missing(account);
     const logEntries = await this.deps.logEntries(account.account);
     const nodes = this.nodesFor(account, await this.deps.fit?.(account.account));
-    const decision = decideRehome({
+    const decision = decideAccountFailover({
       nowMs: this.deps.clock.monotonic(),
       ...(client ? { client } : {}),
       home: {
@@ -189,12 +189,12 @@ export class HomeNodeAssigner {
   }
 
   /** Decides whether an idle user's account can fail back to its preferred node. */
-  homecoming(account: AccountDirectoryEntry, wellMs = this.options.wellMs): FailbackDecision {
+  homecoming(account: AccountDirectoryEntry, wellMs = this.options.wellMs): AccountFailbackDecision {
     const preferred = this.deps.registry.get(getPreferredHome(account) ?? '');
     const rule = preferred && this.deps.placement?.whyNotHome(account, preferred.record.peerId);
     if (rule !== undefined) return { go: false, reason: rule };
     const input = { home: account.home, preferred, nowMs: this.deps.clock.monotonic() };
-    return decideFailback(input, { wellMs });
+    return decideAccountFailback(input, { wellMs });
   }
 
   /**
@@ -251,7 +251,11 @@ export class HomeNodeAssigner {
   }
 
   /** Chooses the best node for an anonymous user. */
-  nearest(client: LatLon | undefined, exclude: readonly string[] = [], timings?: NodeLatencies): UserRoutingResult {
+  nearest(
+    client: LatLon | undefined,
+    exclude: readonly string[] = [],
+    timings?: BrowserToNodeLatencies,
+  ): UserRoutingResult {
     return chooseBestNodeForUser(
       { ...(client ? { client } : {}), exclude },
       withMeasuredLatencies(this.nodes(), timings, client),
@@ -273,7 +277,7 @@ export class HomeNodeAssigner {
     nodes: readonly UserRoutingCandidateNode[],
   ): Promise<AccountDirectoryEntry> {
     const { registry, directory } = this.deps;
-    registry.assigned(to, account, estimateUserLoad(nodes));
+    registry.assigned(to, account, estimateJobLoadPerUser(nodes));
     const moved = await directory.rehome(account, home, to);
     // A concurrent request has already moved the account to another node.
     if (moved.home !== to) registry.arrived(to, account);

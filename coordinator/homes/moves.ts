@@ -15,7 +15,7 @@ import type { CoordinatorPeerView } from '../members/peer.js';
 import type { MemberNodeRegistry } from '../members/registry.js';
 import { chooseBestNodeForUser } from '../members/routing.js';
 import type { AccountToolAndReferenceNeeds, AccountToolAndReferenceNeedsStore } from './demands.js';
-import type { FailbackDecision } from './failback.js';
+import type { AccountFailbackDecision } from './failback.js';
 import { createUnmetRequirementCounter, decideFailbackTiming } from './fit.js';
 import type { HomeNodeAssigner } from './homes.js';
 
@@ -23,9 +23,9 @@ import type { HomeNodeAssigner } from './homes.js';
  * A decision to move an account. `isUrgent` means that the home lacks a requirement, so the move does not wait for the
  * user to be idle.
  */
-export type AccountMoveDecision = FailbackDecision & { isUrgent: boolean };
+export type AccountMoveDecision = AccountFailbackDecision & { isUrgent: boolean };
 
-export interface AccountMoverDeps {
+export interface AccountMoveDeciderDeps {
   homes: Pick<HomeNodeAssigner, 'homecoming' | 'candidates' | 'move'>;
   registry: Pick<MemberNodeRegistry, 'get'>;
   demands: Pick<AccountToolAndReferenceNeedsStore, 'of' | 'record'>;
@@ -55,11 +55,11 @@ const NO_BETTER_NODE: AccountMoveDecision = {
   isUrgent: true,
 };
 
-export class AccountMover {
+export class AccountMoveDecider {
   private readonly movedAt = new LruCache<string, number>(REMEMBERED_MAX);
 
   constructor(
-    private readonly deps: AccountMoverDeps,
+    private readonly deps: AccountMoveDeciderDeps,
     private readonly options: { wellMs: number; graceMs: number },
   ) {}
 

@@ -1,6 +1,6 @@
 /** Returns the placement rules that prevent a downgrade to 0.2.0, which would ignore them when choosing homes. */
 import { getLatestAccountPlacementRule, SignedDataPlacementRules } from '../../protocol/placement/rules.js';
-import { type KeyValueStore, readJson } from '../../protocol/runtime/store/store.js';
+import { type KeyValueStore, parseStoredJson } from '../../protocol/runtime/store/store.js';
 import { pluralise } from '../../protocol/runtime/text/amounts.js';
 import { isAtLeastVersion030 } from '../../protocol/wire/versions.js';
 import { peerRecordSchema } from '../members/peer.js';
@@ -24,7 +24,7 @@ export async function findDataRulesBlockingDowngrade(store: KeyValueStore): Prom
   }
   for (const [peer, { maySendTo, mayHoldFrom, hosts }] of rules.nodes) {
     const { data: node } = peerRecordSchema.safeParse(
-      readJson(await store.get(COORDINATOR_STORE_NAMESPACES.peers, peer)),
+      parseStoredJson(await store.get(COORDINATOR_STORE_NAMESPACES.peers, peer)),
     );
     if (node === undefined || !isAtLeastVersion030(node.version)) continue;
     // For a node that has left, only `maySendTo` still matters, because it limits which institutions may hold its

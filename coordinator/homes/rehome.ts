@@ -13,7 +13,7 @@ import type { PeerPresence } from '../members/presence.js';
 import { chooseBestNodeForUser, type UserRoutingCandidateNode, type UserRoutingRequest } from '../members/routing.js';
 import type { IndirectNodeProbeResults } from '../members/witnesses.js';
 
-export interface RehomeDecisionInput extends Omit<UserRoutingRequest, 'home' | 'exclude' | 'institution'> {
+export interface AccountFailoverDecisionInput extends Omit<UserRoutingRequest, 'home' | 'exclude' | 'institution'> {
   /** The current monotonic time. All times in this input are monotonic. */
   nowMs: number;
   home: {
@@ -42,7 +42,7 @@ export interface RehomeDecisionInput extends Omit<UserRoutingRequest, 'home' | '
   };
 }
 
-export type RehomeDecision =
+export type AccountFailoverDecision =
   | { rehome: true; to: string; reasons: string[] }
   | {
       rehome: false;
@@ -59,7 +59,7 @@ const WITNESSES_MS = 250;
 /** Allowance for response latency: a leaving node starts its handover timer only when it receives the response. */
 const AWAY_ANSWER_MS = 5000;
 
-export function decideRehome(input: RehomeDecisionInput): RehomeDecision {
+export function decideAccountFailover(input: AccountFailoverDecisionInput): AccountFailoverDecision {
   const { home, nowMs, self, thresholds } = input;
   const planned = home.state === 'drained' || home.state === 'revoked' || home.isAway === true;
   const awayMs = nowMs - (home.awaySinceMs ?? Number.NEGATIVE_INFINITY);
@@ -109,9 +109,9 @@ export function decideRehome(input: RehomeDecisionInput): RehomeDecision {
  * most `massHoldMs`.
  */
 function holdIfReachable(
-  { home, witnesses: { reach, awaited = [], isAsking }, thresholds }: RehomeDecisionInput,
+  { home, witnesses: { reach, awaited = [], isAsking }, thresholds }: AccountFailoverDecisionInput,
   lostMs: number,
-): RehomeDecision | undefined {
+): AccountFailoverDecision | undefined {
   if (isAsking) return stay(`other nodes are checking whether they can reach ${home.name}`, WITNESSES_MS);
   const leftMs = thresholds.massHoldMs - lostMs;
   if (leftMs <= 0) return undefined;
@@ -130,7 +130,7 @@ function holdIfMassOutage({
   thresholds,
   witnesses,
   missing,
-}: RehomeDecisionInput): RehomeDecision | undefined {
+}: AccountFailoverDecisionInput): AccountFailoverDecision | undefined {
   const lost = servers.map((server) => server.lostAtMs).filter((lostAtMs) => lostAtMs !== undefined);
   const around = home.lostAtMs ?? nowMs;
   const together = lost.filter((lostAtMs) => Math.abs(lostAtMs - around) <= thresholds.massWindowMs);
@@ -148,10 +148,10 @@ function holdIfMassOutage({
   );
 }
 
-function hold(reason: string, leftMs: number): RehomeDecision {
+function hold(reason: string, leftMs: number): AccountFailoverDecision {
   return { rehome: false, homeServes: false, reasons: [reason], retryAfterMs: Math.ceil(leftMs), isHold: true };
 }
 
-function stay(reason: string, retryAfterMs: number, homeServes = false, more: string[] = []): RehomeDecision {
+function stay(reason: string, retryAfterMs: number, homeServes = false, more: string[] = []): AccountFailoverDecision {
   return { rehome: false, homeServes, reasons: [reason, ...more], retryAfterMs: Math.max(0, Math.ceil(retryAfterMs)) };
 }

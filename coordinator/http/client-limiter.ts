@@ -14,7 +14,7 @@ interface Client {
   line: Set<() => void>;
 }
 
-export class ClientRequestLimiter {
+export class PerClientConcurrencyLimiter {
   /** State per client address. Contains only addresses with a request in progress. */
   private readonly clients = new Map<string, Client>();
 

@@ -1,4 +1,4 @@
-/** Connection limits of the network's HTTP server. Requests are limited separately by `ClientRequestLimiter`. */
+/** Connection limits of the network's HTTP server. Requests are limited separately by `PerClientConcurrencyLimiter`. */
 import type { Server, ServerOptions } from 'node:http';
 import { type Cidr, isAddressInRanges, resolveClientAddress } from '../../protocol/runtime/addresses.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
@@ -7,7 +7,7 @@ import {
   DEFAULT_HTTP_CONNECTION_LIMITS,
   enforceConnectionLimits,
 } from '../../protocol/runtime/http/web-connections.js';
-import { HTTP_KEEP_ALIVE_TIMEOUT_MS } from '../../protocol/runtime/p2p/listen.js';
+import { HTTP_SERVER_KEEP_ALIVE_TIMEOUT_MS } from '../../protocol/runtime/p2p/listen.js';
 
 export interface GatewayHttpConnectionLimits extends HttpConnectionLimits {
   /** Time allowed for receiving the headers, from the start of the connection or of the next request. */
@@ -19,7 +19,7 @@ export interface GatewayHttpConnectionLimits extends HttpConnectionLimits {
 export const GATEWAY_HTTP_CONNECTION_LIMITS: GatewayHttpConnectionLimits = {
   ...DEFAULT_HTTP_CONNECTION_LIMITS,
   headersTimeoutMs: 10_000,
-  keepAliveMs: HTTP_KEEP_ALIVE_TIMEOUT_MS,
+  keepAliveMs: HTTP_SERVER_KEEP_ALIVE_TIMEOUT_MS,
 };
 
 /**

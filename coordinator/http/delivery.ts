@@ -21,8 +21,8 @@ import { gatewayErrors } from '../errors.js';
 import type { CoordinatorPeerView } from '../members/peer.js';
 
 /** How long the gateway holds a request while its account's home node is being chosen or is offline. */
-export const HOME_NODE_WAIT_MS = 10_000;
-export const HOME_NODE_POLL_MS = 250;
+export const GATEWAY_WAIT_FOR_HOME_NODE_MS = 10_000;
+export const GATEWAY_HOME_NODE_RECHECK_MS = 250;
 const ATTEMPTS_MAX = 3;
 
 type Failure = Exclude<HttpProxyOutcome, { kind: 'answered' }>;
@@ -75,7 +75,7 @@ export class GatewayRequestForwarder {
     const { homeAnew, takesWord, forwarded, signal } = plan;
     const [first, ...others] = plan.nodes;
     let node = first as CoordinatorPeerView;
-    const until = this.deps.clock.monotonic() + HOME_NODE_WAIT_MS;
+    const until = this.deps.clock.monotonic() + GATEWAY_WAIT_FOR_HOME_NODE_MS;
     const isLate = () => this.deps.clock.monotonic() >= until;
     for (let attempts = 1; ; attempts++) {
       const { peerId, name } = node.record;
@@ -110,7 +110,7 @@ export class GatewayRequestForwarder {
   ): Promise<CoordinatorPeerView | undefined> {
     if (homeAnew === undefined) return undefined;
     // Retry a broken connection immediately. After other failures, wait for the home to be decided.
-    if (outcome.kind !== 'broken') await sleep(this.deps.clock, HOME_NODE_POLL_MS, signal);
+    if (outcome.kind !== 'broken') await sleep(this.deps.clock, GATEWAY_HOME_NODE_RECHECK_MS, signal);
     return homeAnew();
   }
 }

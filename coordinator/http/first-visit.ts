@@ -12,7 +12,7 @@ import type { GatewayRequestInfo } from './request-kind.js';
  * Path that the gateway relays to a node's `HEALTH_PATH`, so that browsers can measure latency to nodes without a
  * public URL.
  */
-export const NODE_LATENCY_PING_PATH = '/network/ping';
+export const BROWSER_TO_NODE_PING_PATH = '/network/ping';
 export const HEALTH_PATH = '/healthz';
 /**
  * The file that browsers fetch to measure latency; every release serves it. `HEALTH_PATH` is unsuitable because
@@ -49,7 +49,9 @@ export class BrowserLatencyProbePlanner {
     const networkUrl = this.options.networkUrl();
     const nodes = peers.map(({ record: { peerId, name, publicUrl }, location, url: check }) => {
       const isRelayed = !check.verified || publicUrl === null || isMixedContent(publicUrl, networkUrl);
-      const url = isRelayed ? `${NODE_LATENCY_PING_PATH}?node=${peerId}` : publicUrl.replace(/\/$/, '') + SCRIPT_PATH;
+      const url = isRelayed
+        ? `${BROWSER_TO_NODE_PING_PATH}?node=${peerId}`
+        : publicUrl.replace(/\/$/, '') + SCRIPT_PATH;
       return { peerId, name, location, isRelayed, url };
     });
     const seed = hash('sha256', client, 'buffer').readUInt32BE();

@@ -11,10 +11,10 @@ import { type Cidr, resolveClientAddress } from '../../protocol/runtime/addresse
 import { type Clock, sleep } from '../../protocol/runtime/clock.js';
 import { isDomainError } from '../../protocol/runtime/errors.js';
 import {
+  type BrowserToNodeLatencies,
   formatLatencyCookie,
   NODE_LATENCY_COOKIE,
-  type NodeLatencies,
-  parseNodeLatencies,
+  parseBrowserToNodeLatencies,
   splitLatencyReportFromUrl,
 } from '../../protocol/runtime/http/timing-page.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
@@ -35,11 +35,11 @@ import {
   identifyGatewayCaller,
   NodeSessionCookieResolver,
 } from './caller-identity.js';
-import { ClientRequestLimiter } from './client-limiter.js';
-import { GatewayRequestForwarder, HOME_NODE_POLL_MS, HOME_NODE_WAIT_MS } from './delivery.js';
+import { PerClientConcurrencyLimiter } from './client-limiter.js';
+import { GATEWAY_HOME_NODE_RECHECK_MS, GATEWAY_WAIT_FOR_HOME_NODE_MS, GatewayRequestForwarder } from './delivery.js';
 import { getClientDisconnectSignal } from './disconnect-signal.js';
 import { sendGatewayError, toGatewayErrorResponse, writeGatewayError } from './error-responses.js';
-import { type BrowserLatencyProbePlanner, HEALTH_PATH, NODE_LATENCY_PING_PATH } from './first-visit.js';
+import { BROWSER_TO_NODE_PING_PATH, type BrowserLatencyProbePlanner, HEALTH_PATH } from './first-visit.js';
 import { AccountMoveRateLimiter } from './move-rate-limiter.js';
 import { enforceEntranceRestrictions, getRelayedClientAddress, requireApprovedProxy } from './relayed.js';
 import {
@@ -52,7 +52,7 @@ import {
 } from './request-kind.js';
 
 export const NETWORK_SESSION_COOKIE = 'galaxy_network';
-export const AFFINITY_COOKIE = 'galaxy_network_node';
+export const GATEWAY_NODE_AFFINITY_COOKIE = 'galaxy_network_node';
 const SESSION_COOKIE = 'galaxysession';
 export const NODE_SIGN_IN_PATH = '/galaxy-node/enter';
 
@@ -88,13 +88,13 @@ interface RequestContext extends GatewayCallerIdentity {
    * a node, so it proxies page loads instead of redirecting.
    */
   hasOnlySession?: boolean;
-  timings: NodeLatencies;
+  timings: BrowserToNodeLatencies;
   /** Aborts when the client disconnects. */
   signal: AbortSignal;
 }
 
 export class CoordinatorHttpGateway {
-  private readonly clientLimiter: ClientRequestLimiter;
+  private readonly clientLimiter: PerClientConcurrencyLimiter;
   private readonly moves: AccountMoveRateLimiter;
   private readonly delivery: GatewayRequestForwarder;
   private readonly nodeSessions: NodeSessionCookieResolver;
@@ -103,7 +103,7 @@ export class CoordinatorHttpGateway {
     private readonly deps: CoordinatorHttpGatewayDeps,
     private readonly options: CoordinatorHttpGatewayOptions,
   ) {
-    this.clientLimiter = new ClientRequestLimiter(deps, options);
+    this.clientLimiter = new PerClientConcurrencyLimiter(deps, options);
     this.moves = new AccountMoveRateLimiter(deps);
     this.delivery = new GatewayRequestForwarder(deps);
     this.nodeSessions = new NodeSessionCookieResolver(deps);
@@ -134,7 +134,7 @@ export class CoordinatorHttpGateway {
       }
       requireApprovedProxy(this.deps, request.raw, visit.account);
       if (isEntering) await this.enter(request, reply, visit);
-      else if (getUrlPath(facts.url) === NODE_LATENCY_PING_PATH) await this.ping(request, reply, visit);
+      else if (getUrlPath(facts.url) === BROWSER_TO_NODE_PING_PATH) await this.ping(request, reply, visit);
       else if (isPage && !visit.hasOnlySession)
         await this.page(request, reply, visit, splitLatencyReportFromUrl(facts.url).url);
       else await this.proxyRequest(request, reply, visit);
@@ -154,7 +154,7 @@ export class CoordinatorHttpGateway {
   private async withClientLimit<T>(request: FastifyRequest, work: (visit: RequestContext) => Promise<T>): Promise<T> {
     const release = await this.clientLimiter.take(this.clientOf(request));
     try {
-      return await runWithTimeout(this.deps.clock, HOME_NODE_WAIT_MS * 2, undefined, async (limit) =>
+      return await runWithTimeout(this.deps.clock, GATEWAY_WAIT_FOR_HOME_NODE_MS * 2, undefined, async (limit) =>
         work(await this.visit(request, limit)),
       );
     } finally {
@@ -352,7 +352,7 @@ export class CoordinatorHttpGateway {
       forwarded: this.forwarded(request, client),
       headersFrom: ({ record: { peerId } }): Record<string, string> =>
         sticky && near !== peerId
-          ? { 'set-cookie': formatGatewayCookie(AFFINITY_COOKIE, peerId, this.isSecure()) }
+          ? { 'set-cookie': formatGatewayCookie(GATEWAY_NODE_AFFINITY_COOKIE, peerId, this.isSecure()) }
           : {},
       signal,
     });
@@ -378,16 +378,16 @@ export class CoordinatorHttpGateway {
     this.refuse(reply, error, asPage, resolved.retryAfterMs);
   }
 
-  /** Resolves the account's home, waiting up to `HOME_NODE_WAIT_MS` for one to become available. */
+  /** Resolves the account's home, waiting up to `GATEWAY_WAIT_FOR_HOME_NODE_MS` for one to become available. */
   private async home(visit: RequestContext): Promise<ResolvedHomeNode> {
     const { clock } = this.deps;
-    const until = clock.monotonic() + HOME_NODE_WAIT_MS;
+    const until = clock.monotonic() + GATEWAY_WAIT_FOR_HOME_NODE_MS;
     let account = visit.account as AccountDirectoryEntry;
     for (;;) {
       const resolved = await this.resolve(visit, account);
       account = resolved.account;
       if (resolved.home !== undefined || visit.signal.aborted || clock.monotonic() >= until) return resolved;
-      const waitMs = Math.min(HOME_NODE_POLL_MS, Math.max(50, resolved.retryAfterMs));
+      const waitMs = Math.min(GATEWAY_HOME_NODE_RECHECK_MS, Math.max(50, resolved.retryAfterMs));
       await sleep(clock, waitMs, visit.signal);
       account = (await this.deps.directory.byId(account.account)) ?? account;
     }
@@ -406,7 +406,7 @@ export class CoordinatorHttpGateway {
 
   /** Returns the node that this client was last proxied to, if it is still serving. */
   private affinity(request: FastifyRequest): CoordinatorPeerView | undefined {
-    const peerId = request.cookies[AFFINITY_COOKIE];
+    const peerId = request.cookies[GATEWAY_NODE_AFFINITY_COOKIE];
     const peer = peerId === undefined ? undefined : this.deps.registry.get(peerId);
     return peer?.routable && peer.record.state === 'serving' ? peer : undefined;
   }
@@ -436,8 +436,8 @@ export class CoordinatorHttpGateway {
   }
 }
 
-function timingsOf(request: FastifyRequest): NodeLatencies {
-  return parseNodeLatencies(
+function timingsOf(request: FastifyRequest): BrowserToNodeLatencies {
+  return parseBrowserToNodeLatencies(
     splitLatencyReportFromUrl(request.raw.url ?? '/').reported ?? request.cookies[NODE_LATENCY_COOKIE],
   );
 }

@@ -3,8 +3,8 @@
  * docs/design/protocol/entrances.md.
  */
 import type { IncomingMessage } from 'node:http';
-import { type AccountProxyNodePolicy, entranceNodeProxyErrors } from '../../protocol/placement/proxies.js';
-import { parseAddress } from '../../protocol/runtime/addresses.js';
+import { type AccountProxyNodePolicy, proxyPermissionErrors } from '../../protocol/placement/proxies.js';
+import { parseIpAddress } from '../../protocol/runtime/addresses.js';
 import { getTunnelPeer } from '../../protocol/wire/http-proxy.js';
 import type { AccountDirectoryEntry } from '../directory/directory.js';
 import type { MemberNodeRegistry } from '../members/registry.js';
@@ -25,7 +25,7 @@ export function getRelayedClientAddress(
   const peer = getTunnelPeer(request);
   if (peer === undefined) return undefined;
   const stated = String(request.headers['x-forwarded-for']);
-  return proxies?.isEntrance(peer) && parseAddress(stated) !== undefined ? stated : peer;
+  return proxies?.isEntrance(peer) && parseIpAddress(stated) !== undefined ? stated : peer;
 }
 
 /**
@@ -39,7 +39,7 @@ export function requireApprovedProxy(
 ): void {
   const peer = getTunnelPeer(request);
   if (peer === undefined || proxies?.isProxyFor(account, peer)) return;
-  throw entranceNodeProxyErrors('not-approved', { node: registry.get(peer)?.record.name ?? peer });
+  throw proxyPermissionErrors('not-approved', { node: registry.get(peer)?.record.name ?? peer });
 }
 
 /**
@@ -53,7 +53,7 @@ export function enforceEntranceRestrictions(
 ) {
   if (proxies === undefined) return;
   if (request.url?.startsWith('/interactivetool/') && proxies.hasEntrances)
-    throw entranceNodeProxyErrors('interactive-tool');
+    throw proxyPermissionErrors('interactive-tool');
   const peer = getTunnelPeer(request);
   if (peer === undefined || account === undefined) return;
   const rejection = proxies.refusal(account, peer, registry.get(account.home)?.record.publicUrl);

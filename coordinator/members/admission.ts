@@ -7,7 +7,7 @@
  */
 import type { ErrorData } from '../../protocol/runtime/errors.js';
 import { type DataFolderStartHistoryEntry, startHistoryIncludes } from '../../protocol/runtime/store/lineage.js';
-import { CLOCK_SKEW_MAX_MS } from '../../protocol/wire/limits.js';
+import { REGISTRATION_CLOCK_SKEW_MS_MAX } from '../../protocol/wire/limits.js';
 import { findVersionIncompatibility, type MemberNodeVersionRange } from './versions.js';
 
 export interface NodeRegistrationAttempt {
@@ -99,8 +99,8 @@ export function decideNodeRegistration(
   const incompatibility = findVersionIncompatibility(request, own, rules.members);
   if (incompatibility !== undefined) return reject(incompatibility.code, incompatibility.data, incompatibility.reason);
   const skewMs = Math.abs(request.nowMs - rules.nowMs);
-  if (skewMs > CLOCK_SKEW_MAX_MS) {
-    const data = { seconds: Math.round(skewMs / 1000), max: CLOCK_SKEW_MAX_MS / 1000 };
+  if (skewMs > REGISTRATION_CLOCK_SKEW_MS_MAX) {
+    const data = { seconds: Math.round(skewMs / 1000), max: REGISTRATION_CLOCK_SKEW_MS_MAX / 1000 };
     return reject('clock-skew', data, `the clocks are ${data.seconds} s apart`);
   }
   const last = record.last;

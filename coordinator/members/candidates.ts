@@ -3,7 +3,7 @@ import { LATENCY_PROBE_NODES_MAX } from '../../protocol/runtime/http/timing-page
 import type { LatLon } from './location.js';
 import { greatCircleKm } from './routing.js';
 
-export interface LatencyProbeCandidate {
+export interface BrowserLatencyProbeCandidate {
   /** The name of the node's institution. */
   name: string;
   location: LatLon | undefined;
@@ -26,7 +26,7 @@ const BY_LOCATION = 5;
  * Chooses the nodes to measure from `ranked`, the eligible nodes in order of estimated cost. `seed` is an integer that
  * varies by user, so that a large network without locations does not offer everyone the same nodes.
  */
-export function chooseLatencyProbeNodes<T extends LatencyProbeCandidate>(
+export function chooseLatencyProbeNodes<T extends BrowserLatencyProbeCandidate>(
   ranked: readonly T[],
   visitor: { isLocated: boolean; seed: number },
 ): T[] {
@@ -43,7 +43,7 @@ export function chooseLatencyProbeNodes<T extends LatencyProbeCandidate>(
 }
 
 /** Picks geographically spread nodes for a user of unknown location: each is the farthest from those already picked. */
-function pickSpreadOut<T extends LatencyProbeCandidate>(nodes: readonly T[]): T[] {
+function pickSpreadOut<T extends BrowserLatencyProbeCandidate>(nodes: readonly T[]): T[] {
   let left = nodes.flatMap((node) => (node.location ? [{ node, at: node.location, km: Infinity }] : []));
   const taken: T[] = [];
   while (left.length > 0 && taken.length < LATENCY_PROBE_NODES_MAX) {

@@ -6,7 +6,7 @@
  * - ready → damaged, if a file cannot be read
  */
 import { readFileSync } from 'node:fs';
-import { isPublicAddress, parseAddress } from '../../protocol/runtime/addresses.js';
+import { isPublicAddress, parseIpAddress } from '../../protocol/runtime/addresses.js';
 import { type Clock, sleep } from '../../protocol/runtime/clock.js';
 import { describeError } from '../../protocol/runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../../protocol/runtime/lifecycle.js';
@@ -59,7 +59,7 @@ export class DefaultGeoDatabase implements GeoDatabase, LifecycleService {
       this.transition({ state: 'fetching' });
       this.background.run('fetching the location database', (signal) => this.fetch(signal));
     }
-    const file = this.files?.[parseAddress(address)?.bits === 32 ? 'ipv4' : 'ipv6'];
+    const file = this.files?.[parseIpAddress(address)?.bits === 32 ? 'ipv4' : 'ipv6'];
     if (file === undefined) return undefined;
     try {
       // Read synchronously, once per file, so that even the first user is located.

@@ -8,8 +8,8 @@ import {
   type Cidr,
   cidrContains,
   normaliseIpAddress,
-  parseAddress,
   parseCidr,
+  parseIpAddress,
 } from '../../protocol/runtime/addresses.js';
 import { describeError } from '../../protocol/runtime/errors.js';
 import { coordinatorErrors } from '../errors.js';
@@ -87,7 +87,7 @@ export function locateIpAddress(
   rules: readonly IpRangeLocation[],
   database: GeoDatabase | undefined,
 ): GeolocationResult {
-  const parsed = parseAddress(address);
+  const parsed = parseIpAddress(address);
   if (parsed === undefined) return { location: undefined, reason: 'the address is not an IP address' };
   let best: IpRangeLocation | undefined;
   for (const rule of rules) {
@@ -123,7 +123,7 @@ export function parseGeoDatabase(bytes: Buffer): GeoDatabase {
   const reader = new maxmind.Reader(bytes);
   return {
     find(address) {
-      const parsed = parseAddress(address);
+      const parsed = parseIpAddress(address);
       // An IPv4 database would take the first 32 bits of an IPv6 address for an IPv4 address.
       if (parsed === undefined || (parsed.bits === 128 && reader.metadata.ipVersion === 4)) return undefined;
       const record = reader.get(normaliseIpAddress(address)) as CityRecord | null;

@@ -6,7 +6,7 @@
 
 import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
-import { type KeyValueStore, type KeyValueWriteOp, readJson } from '../../protocol/runtime/store/store.js';
+import { type KeyValueStore, type KeyValueWriteOp, parseStoredJson } from '../../protocol/runtime/store/store.js';
 import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
 import type { NodeMembershipList } from '../../protocol/trust/members.js';
 import { isMemberReadyForVersion030 } from '../../protocol/wire/versions.js';
@@ -96,7 +96,7 @@ export class MemberNodeRegistry {
   async start(): Promise<void> {
     this.startedAtMs = this.deps.clock.monotonic();
     for await (const [peerId, value] of this.deps.store.iterate(COORDINATOR_STORE_NAMESPACES.peers)) {
-      this.put(peerId, peerRecordSchema.parse(readJson(value)));
+      this.put(peerId, peerRecordSchema.parse(parseStoredJson(value)));
     }
     for (const entry of this.peers.values()) this.updatePresence(entry);
     this.sync([...this.peers.keys(), ...this.deps.members.list().map((credential) => credential.peerId)]);

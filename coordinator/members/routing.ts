@@ -9,7 +9,7 @@
  * institution. Within an institution the number of users also counts, since idle nodes would otherwise cost the same.
  */
 
-import { getLatencyCookieKey, type NodeLatencies } from '../../protocol/runtime/http/timing-page.js';
+import { type BrowserToNodeLatencies, getLatencyCookieKey } from '../../protocol/runtime/http/timing-page.js';
 import type { LatLon } from './location.js';
 import type { CoordinatorPeerView, PeerState } from './peer.js';
 
@@ -150,7 +150,7 @@ export function estimatedRttMs(a: LatLon, b: LatLon): number {
  */
 export function withMeasuredLatencies(
   nodes: UserRoutingCandidateNode[],
-  timings: NodeLatencies | undefined,
+  timings: BrowserToNodeLatencies | undefined,
   client?: LatLon,
 ): UserRoutingCandidateNode[] {
   if (!timings?.size) return nodes;
@@ -178,7 +178,7 @@ export function computeNodeLoadPenaltyMs(
 }
 
 /** Estimates the load that a moved user adds to the new home: one plus the average number of queued jobs per user. */
-export function estimateUserLoad(nodes: readonly Pick<UserRoutingCandidateNode, 'queued' | 'users'>[]): number {
+export function estimateJobLoadPerUser(nodes: readonly Pick<UserRoutingCandidateNode, 'queued' | 'users'>[]): number {
   const users = nodes.reduce((sum, node) => sum + (node.users ?? 0), 0);
   return 1 + Math.floor(nodes.reduce((sum, node) => sum + node.queued, 0) / Math.max(1, users));
 }

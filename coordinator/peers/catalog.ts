@@ -10,7 +10,7 @@ import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
 import { defineRpcHandler, serveCalls } from '../../protocol/wire/rpc.js';
 import type { AccountDirectoryEntry, CoordinatorAccountDirectory } from '../directory/directory.js';
 import type { AccountToolAndReferenceNeedsStore } from '../homes/demands.js';
-import type { AccountMover } from '../homes/moves.js';
+import type { AccountMoveDecider } from '../homes/moves.js';
 import type { ToolAndReferenceCatalogsByNode } from '../members/catalogs.js';
 
 export interface ToolCatalogRpcHandlerDeps {
@@ -18,7 +18,7 @@ export interface ToolCatalogRpcHandlerDeps {
   directory: Pick<CoordinatorAccountDirectory, 'byId' | 'homeOf'>;
   catalogs: ToolAndReferenceCatalogsByNode;
   demands: AccountToolAndReferenceNeedsStore;
-  moves: AccountMover;
+  moves: AccountMoveDecider;
   clock: Clock;
   log: Logger;
 }

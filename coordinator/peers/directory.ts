@@ -27,7 +27,7 @@ import {
   getPreferredHome,
 } from '../directory/directory.js';
 import type { GatewayBrowserSessions } from '../directory/sessions.js';
-import { isAcceptablePasswordHash, type SignInPasswordVerifier } from '../directory/sign-in.js';
+import { isArgon2idHashWithinCostLimits, type SignInPasswordVerifier } from '../directory/sign-in.js';
 import type { HomeNodeAssigner } from '../homes/homes.js';
 import type { MemberNodeRegistry } from '../members/registry.js';
 import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
@@ -273,5 +273,5 @@ export async function listOwnersSharingWith(
 }
 
 function assertHash(passwordHash: string): void {
-  if (!isAcceptablePasswordHash(passwordHash)) throw accountDirectoryErrors('bad-hash');
+  if (!isArgon2idHashWithinCostLimits(passwordHash)) throw accountDirectoryErrors('bad-hash');
 }

@@ -2,7 +2,7 @@
 import {
   ACCOUNT_ERASURE_HOLDERS_PAGE_MAX,
   ACCOUNT_TOMBSTONES_PAGE_MAX,
-  accountErasureCalls,
+  coordinatorAccountErasureCalls,
 } from '../../protocol/calls/erasure.js';
 import { ACCOUNT_TOMBSTONES_DB_NAMESPACE, type AccountTombstoneStore } from '../../protocol/erasure/tombstones.js';
 import { verifySignedErasureOrder } from '../../protocol/trust/erasure.js';
@@ -21,8 +21,8 @@ export function createErasureCallHandlers({
 }): RpcHandler[] {
   const empty = () => ({});
   return [
-    defineRpcHandler(accountErasureCalls.check, ({ account }, { peer }) => erasures.check(peer, account)),
-    defineRpcHandler(accountErasureCalls.order, async ({ order }, { peer }) => {
+    defineRpcHandler(coordinatorAccountErasureCalls.check, ({ account }, { peer }) => erasures.check(peer, account)),
+    defineRpcHandler(coordinatorAccountErasureCalls.order, async ({ order }, { peer }) => {
       const tombstone = await erasures.countersign(peer, order);
       await secondMachine?.secure(
         [{ ns: ACCOUNT_TOMBSTONES_DB_NAMESPACE, key: verifySignedErasureOrder(order, peer) }],
@@ -30,19 +30,23 @@ export function createErasureCallHandlers({
       );
       return { tombstone };
     }),
-    defineRpcHandler(accountErasureCalls.list, async ({ after = '' }) => {
+    defineRpcHandler(coordinatorAccountErasureCalls.list, async ({ after = '' }) => {
       const rest = tombstones.countersigned().filter(({ account }) => account > after);
       return { tombstones: rest.slice(0, ACCOUNT_TOMBSTONES_PAGE_MAX).map(({ token }) => token) };
     }),
-    defineRpcHandler(accountErasureCalls.restore, (request) => erasures.accept(request.tombstones).then(empty)),
-    defineRpcHandler(accountErasureCalls.addFiles, ({ account, blobs }) =>
+    defineRpcHandler(coordinatorAccountErasureCalls.restore, (request) =>
+      erasures.accept(request.tombstones).then(empty),
+    ),
+    defineRpcHandler(coordinatorAccountErasureCalls.addFiles, ({ account, blobs }) =>
       erasures.addFiles(account, blobs).then(empty),
     ),
-    defineRpcHandler(accountErasureCalls.confirm, (report, { peer }) => erasures.confirm(peer, report).then(empty)),
-    defineRpcHandler(accountErasureCalls.files, async ({ account, after }) => ({
+    defineRpcHandler(coordinatorAccountErasureCalls.confirm, (report, { peer }) =>
+      erasures.confirm(peer, report).then(empty),
+    ),
+    defineRpcHandler(coordinatorAccountErasureCalls.files, async ({ account, after }) => ({
       blobs: await erasures.unsharedFiles(account, after),
     })),
-    defineRpcHandler(accountErasureCalls.holders, async ({ account, offset }) => ({
+    defineRpcHandler(coordinatorAccountErasureCalls.holders, async ({ account, offset }) => ({
       holders: (await erasures.holders(account)).slice(offset, offset + ACCOUNT_ERASURE_HOLDERS_PAGE_MAX),
     })),
   ];

@@ -12,7 +12,7 @@ import { defineRpcHandler, serveCalls } from '../../protocol/wire/rpc.js';
 import type { AccountDirectoryEntry, CoordinatorAccountDirectory } from '../directory/directory.js';
 import type { CoordinatorDrainManager } from '../drains/drains.js';
 import type { HomeNodeAssigner } from '../homes/homes.js';
-import type { AccountMover } from '../homes/moves.js';
+import type { AccountMoveDecider } from '../homes/moves.js';
 import type { MemberNodeRegistry } from '../members/registry.js';
 import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
 import type { CoordinatorWriteQuorumGuard } from '../standby/authority.js';
@@ -21,21 +21,21 @@ import type { AccountDirectoryChangeReplicator } from '../standby/second-machine
 /** The reason returned when a node repeats a handover request whose response was lost. */
 const ALREADY_HANDED_OVER = ['the account has already been handed over'];
 
-export interface NodeDrainRpcHandlerDeps {
+export interface CoordinatorNodeDrainRpcDeps {
   host: Pick<P2pHost, 'handle'>;
   drains: CoordinatorDrainManager;
   authority?: Pick<CoordinatorWriteQuorumGuard, 'require'>;
   secondMachine?: Pick<AccountDirectoryChangeReplicator, 'secure'>;
   homes: HomeNodeAssigner;
   /** Checks tool requirements before failback. If omitted, accounts fail back regardless of them. */
-  moves?: Pick<AccountMover, 'decide' | 'carryOut'>;
+  moves?: Pick<AccountMoveDecider, 'decide' | 'carryOut'>;
   directory: CoordinatorAccountDirectory;
   registry: MemberNodeRegistry;
   clock: Clock;
   log: Logger;
 }
 
-export async function serveNodeDrainRpc(deps: NodeDrainRpcHandlerDeps): Promise<void> {
+export async function serveCoordinatorNodeDrainRpc(deps: CoordinatorNodeDrainRpcDeps): Promise<void> {
   const { drains, directory, registry } = deps;
   const newHome = ({ home, epoch }: AccountDirectoryEntry, reasons: readonly string[]) => {
     const peer = registry.get(home);

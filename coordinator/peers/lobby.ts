@@ -3,8 +3,8 @@
  * a node joins or learns why it is being rejected. All other hosts drop non-members before stream multiplexing.
  */
 
-import { joinCall, nodeRevocationStatusCall } from '../../protocol/calls/join.js';
-import { joinErrors } from '../../protocol/calls/join-errors.js';
+import { joinCall, ownNodeRevocationStatusCall } from '../../protocol/calls/join.js';
+import { networkJoinErrors } from '../../protocol/calls/join-errors.js';
 import { nodeRegistrationErrors } from '../../protocol/calls/register-errors.js';
 import { PEER_ADDRESSES_MAX } from '../../protocol/calls/shapes.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
@@ -42,7 +42,7 @@ export async function serveJoinRequests(
   options: { network: string; networkKey: () => string; networkUrl: () => string },
 ): Promise<void> {
   const join = defineRpcHandler(joinCall, async (request, { peer, signal }) => {
-    if (request.network !== options.network) throw joinErrors('wrong-network');
+    if (request.network !== options.network) throw networkJoinErrors('wrong-network');
     // Check the version first, so that a rejection does not use up the invitation.
     const unfit = findVersionIncompatibility(request, {
       version: packageVersion(),
@@ -74,8 +74,8 @@ export async function serveJoinRequests(
       time: deps.clock.now(),
     };
   });
-  const standing = defineRpcHandler(nodeRevocationStatusCall, async ({ network, credential }, { peer }) => {
-    if (network !== options.network) throw joinErrors('wrong-network');
+  const standing = defineRpcHandler(ownNodeRevocationStatusCall, async ({ network, credential }, { peer }) => {
+    if (network !== options.network) throw networkJoinErrors('wrong-network');
     // Merging an unknown credential is safe: it is signed, and any revocation overrides it.
     if (credential !== undefined && deps.members.get(peer) === undefined) await deps.members.merge([credential]);
     return { revocation: deps.members.revocationTokenOf(peer) ?? null };

@@ -29,18 +29,18 @@ import type { NodeMembershipList } from '../../protocol/trust/members.js';
 import { type MessageChannel, serveChannel } from '../../protocol/wire/channel.js';
 import { LIBP2P_PROTOCOL_LIMITS } from '../../protocol/wire/limits.js';
 import { type CoordinatorAccountDirectory, getFailbackTarget } from '../directory/directory.js';
-import type { CoordinatorTermTracker } from '../directory/terms.js';
+import type { CoordinatorRestoreDetector } from '../directory/terms.js';
 import { decideNodeRegistration, type NodeRegistrationDecision } from '../members/admission.js';
 import type { CoordinatorPeerView } from '../members/peer.js';
 import type { MemberNodeRegistry } from '../members/registry.js';
 import { getOtherNodeVersions } from '../members/versions.js';
 import type { CoordinatorAccountErasureService } from '../repository/erasures.js';
 import type { NodeAccountLogPositionTracker } from '../repository/heads.js';
-import type { AccountLogDeliveryWatermarks } from '../repository/reports.js';
+import type { NodeToCoordinatorLogWatermarks } from '../repository/reports.js';
 import { CoordinatorToNodeCommandSender, describeFailedCommands, type StatusAudience } from './commands.js';
 import type { NodeReachabilityChecker } from './reachability.js';
 import { PeerStatusBroadcaster, toPeerStatus } from './status-broadcaster.js';
-import { PublicUrlMonitor } from './url-checks.js';
+import { MemberPublicUrlVerifier } from './url-checks.js';
 
 type Channel = MessageChannel<typeof nodeRegistrationChannel.down, typeof nodeRegistrationChannel.up>;
 
@@ -61,7 +61,7 @@ interface Session {
 
 export interface NodeRegistrationServerDeps {
   host: Pick<P2pHost, 'handle' | 'connect' | 'disconnect' | 'isConnected' | 'onPeer' | 'openStream' | 'peerId'>;
-  terms: Pick<CoordinatorTermTracker, 'announce' | 'hear' | 'news' | 'term' | 'storeId' | 'witness'>;
+  terms: Pick<CoordinatorRestoreDetector, 'announce' | 'hear' | 'news' | 'term' | 'storeId' | 'witness'>;
   rosters?: {
     current(): string | undefined;
     /**
@@ -75,7 +75,7 @@ export interface NodeRegistrationServerDeps {
   directory: CoordinatorAccountDirectory;
   reachability: NodeReachabilityChecker;
   heads: Pick<NodeAccountLogPositionTracker, 'observe'>;
-  reports?: Pick<AccountLogDeliveryWatermarks, 'observe'>;
+  reports?: Pick<NodeToCoordinatorLogWatermarks, 'observe'>;
   erasures?: Pick<CoordinatorAccountErasureService, 'news'>;
   signer: Signer;
   clock: Clock;
@@ -111,7 +111,7 @@ export class NodeRegistrationServer {
   private readonly locks = new KeyedMutex();
   private readonly undo: Cancel[] = [];
   private readonly commands: CoordinatorToNodeCommandSender;
-  private readonly urls: PublicUrlMonitor;
+  private readonly urls: MemberPublicUrlVerifier;
   private readonly broadcaster: PeerStatusBroadcaster;
 
   constructor(
@@ -126,7 +126,7 @@ export class NodeRegistrationServer {
       clock,
       log,
     });
-    this.urls = new PublicUrlMonitor({
+    this.urls = new MemberPublicUrlVerifier({
       ...deps,
       background: this.background,
       tell: (peer, url) => {

@@ -10,7 +10,7 @@ import type { NodeReachabilityChecker } from './reachability.js';
 const URL_AGAIN_MS = 5 * 60_000;
 const URL_RETRY_MS = 30_000;
 
-export interface PublicUrlMonitorDeps {
+export interface MemberPublicUrlVerifierDeps {
   registry: Pick<MemberNodeRegistry, 'get' | 'urlChecked'>;
   reachability: NodeReachabilityChecker;
   background: BackgroundTasks;
@@ -19,10 +19,10 @@ export interface PublicUrlMonitorDeps {
   tell(peer: string, url: PublicUrlReachability): void;
 }
 
-export class PublicUrlMonitor {
+export class MemberPublicUrlVerifier {
   private readonly checking = new Set<string>();
 
-  constructor(private readonly deps: PublicUrlMonitorDeps) {}
+  constructor(private readonly deps: MemberPublicUrlVerifierDeps) {}
 
   checkIfDue(peer: string, monotonicMs: number): void {
     const url = this.deps.registry.get(peer)?.url;

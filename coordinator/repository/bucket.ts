@@ -5,7 +5,7 @@
  */
 import { readFile } from 'node:fs/promises';
 import type { S3mini } from 's3mini';
-import { type ObjectStorageClient, readFileInParts } from '../../protocol/blobs/bucket-storage.js';
+import { type ObjectStorageClient, readFileAsMultipartUploadParts } from '../../protocol/blobs/bucket-storage.js';
 import { type Clock, startDeadline } from '../../protocol/runtime/clock.js';
 import { raceWithAbortSignal, runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
 import { coordinatorErrors } from '../errors.js';
@@ -109,7 +109,10 @@ class S3Bucket implements ObjectStorageClient {
     const upload = await this.abortable(signal, this.client.getMultipartUploadId(key));
     try {
       const parts: { partNumber: number; etag: string }[] = [];
-      for await (const bytes of readFileInParts(file, Math.max(PART_BYTES, Math.ceil(size / PARTS_MAX)))) {
+      for await (const bytes of readFileAsMultipartUploadParts(
+        file,
+        Math.max(PART_BYTES, Math.ceil(size / PARTS_MAX)),
+      )) {
         parts.push(await this.abortable(signal, this.client.uploadPart(key, upload, bytes, parts.length + 1)));
       }
       const result: { etag?: string } = await this.abortable(

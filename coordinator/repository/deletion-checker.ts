@@ -4,20 +4,20 @@
  */
 import type { BlobRefWithLastKeptTime } from '../../protocol/blobs/blob.js';
 import {
-  type BlobDeletionClock,
   type BlobDeletionDecision,
   type BlobDeletionDecisionInputs,
   clampFutureTimestamps,
   decideBlobDeletion,
+  type FutureTimestampClampingClock,
 } from '../../protocol/deletion/decision.js';
 import type { BlobDeletionPolicy } from '../../protocol/deletion/deletion.js';
 import type { AccountLog } from '../../protocol/log/account-log.js';
-import type { AccountLogDeliveryWatermarks } from './reports.js';
+import type { NodeToCoordinatorLogWatermarks } from './reports.js';
 
 export interface UnreferencedBlobCheckerDeps {
   accounts: () => Pick<AccountLog, 'needs'>;
-  reports: Pick<AccountLogDeliveryWatermarks, 'list'>;
-  clock: BlobDeletionClock;
+  reports: Pick<NodeToCoordinatorLogWatermarks, 'list'>;
+  clock: FutureTimestampClampingClock;
 }
 
 export class UnreferencedBlobChecker implements BlobDeletionPolicy {

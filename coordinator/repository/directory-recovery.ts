@@ -3,7 +3,7 @@
  * account moved; the higher epoch always wins. An account whose home is gone is recovered from other nodes' copies of
  * its log.
  */
-import { getCredentialHashes } from '../../protocol/account/records.js';
+import { listApiKeyAndIdentityHashes } from '../../protocol/account/records.js';
 import { accountErasureErrors } from '../../protocol/calls/erasure.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { composeEpochFromCoordinatorTerm } from '../../protocol/trust/epoch.js';
@@ -14,13 +14,14 @@ import type {
   CoordinatorAccountDirectory,
   DirectoryAccountRegistration,
 } from '../directory/directory.js';
-import type { CoordinatorTermTracker } from '../directory/terms.js';
+import type { CoordinatorRestoreDetector } from '../directory/terms.js';
 import type { MemberNodeRegistry } from '../members/registry.js';
 import type { CoordinatorDataRepository } from './repository.js';
 
 export interface AccountDirectoryRecoveryDeps {
   directory: CoordinatorAccountDirectory;
-  terms: Pick<CoordinatorTermTracker, 'term' | 'hearEpoch'> & Partial<Pick<CoordinatorTermTracker, 'isTakeover'>>;
+  terms: Pick<CoordinatorRestoreDetector, 'term' | 'hearEpoch'> &
+    Partial<Pick<CoordinatorRestoreDetector, 'isTakeover'>>;
   clock?: Pick<Clock, 'now'>;
   members: Pick<NodeMembershipList, 'get'>;
   registry: Pick<MemberNodeRegistry, 'get'>;
@@ -87,7 +88,7 @@ export class AccountDirectoryRecovery {
     const nodes = { home, ...(origin && { origin }), ...(preferred && { preferred }) };
     const reported = { account, email, username, passwordHash, epoch, ...nodes, isFromLog: true };
     if (!(await directory.restore(reported)).isFromLog) return;
-    for (const { hash, revoked } of getCredentialHashes(view)) {
+    for (const { hash, revoked } of listApiKeyAndIdentityHashes(view)) {
       if (!(await directory.isKeyRevoked(hash))) await directory.putKey({ account, hash, revoked });
     }
   }

@@ -1,11 +1,11 @@
 /** Coordinates account erasure: countersigns orders, collects confirmations and decides when files may be deleted. */
 import { z } from 'zod';
 import {
-  type accountErasureCalls,
   accountErasureErrors,
   type BackupsSurvivingErasure,
   backupsSurvivingErasureSchema,
   confirmedErasureStageSchema,
+  type coordinatorAccountErasureCalls,
   type HolderAccountErasureStatus,
 } from '../../protocol/calls/erasure.js';
 import type { AccountErasureSyncDigest } from '../../protocol/calls/register.js';
@@ -15,7 +15,7 @@ import type { AccountErasureState, AccountTombstoneStore } from '../../protocol/
 import { ACCOUNT_LOG_DB_NAMESPACES, keyRangeUnder, toSortableKey } from '../../protocol/log/namespaces.js';
 import { accountLogSegmentRowSchema } from '../../protocol/log/rows.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
-import { type KeyValueStore, type KeyValueWriteOp, readJson } from '../../protocol/runtime/store/store.js';
+import { type KeyValueStore, type KeyValueWriteOp, parseStoredJson } from '../../protocol/runtime/store/store.js';
 import { COORDINATOR_STORAGE_FAILURE_DOMAIN } from '../../protocol/trust/credential.js';
 import {
   countersignErasure,
@@ -36,7 +36,7 @@ import {
   isVersionTooOldForErasure,
 } from './erasure-rules.js';
 import { countLogEntriesAtCoordinator } from './log-gaps.js';
-import type { AccountLogDeliveryWatermarks } from './reports.js';
+import type { NodeToCoordinatorLogWatermarks } from './reports.js';
 import type { CoordinatorDataRepository } from './repository.js';
 
 const confirmationRow = z.object({
@@ -57,7 +57,7 @@ export interface CoordinatorAccountErasureDeps {
   members: Pick<NodeMembershipList, 'institutionOf'>;
   registry: Pick<MemberNodeRegistry, 'get' | 'list'>;
   repository: Pick<CoordinatorDataRepository, 'accounts' | 'newestLease'>;
-  reports: Pick<AccountLogDeliveryWatermarks, 'list'>;
+  reports: Pick<NodeToCoordinatorLogWatermarks, 'list'>;
   signer: Signer;
   untouched: () => BackupsSurvivingErasure;
   onProgress: () => void;
@@ -121,7 +121,7 @@ export class CoordinatorAccountErasureService {
 
   async confirm(
     peer: string,
-    { accounts, ...report }: z.output<typeof accountErasureCalls.confirm.request>,
+    { accounts, ...report }: z.output<typeof coordinatorAccountErasureCalls.confirm.request>,
   ): Promise<void> {
     const { store, registry, onProgress } = this.deps;
     const nodeStore = registry.get(peer)?.record.last?.storeId;
@@ -130,7 +130,7 @@ export class CoordinatorAccountErasureService {
       this.requireErasure(account);
       const key = `${account}/${peer}`;
       const value = JSON.stringify({ stage, round, nodeStore, ...report } satisfies Confirmation);
-      const before = readJson<Confirmation>(await store.get(COORDINATOR_STORE_NAMESPACES.erasures, key));
+      const before = parseStoredJson<Confirmation>(await store.get(COORDINATOR_STORE_NAMESPACES.erasures, key));
       const isRepeated = before?.stage === stage && before.nodeStore === nodeStore;
       if (hadFiles && !isRepeated) await this.reopenIfSwept(account);
       if (JSON.stringify(before) !== value) ops.push({ ns: COORDINATOR_STORE_NAMESPACES.erasures, key, value });
@@ -227,7 +227,7 @@ export class CoordinatorAccountErasureService {
       ACCOUNT_LOG_DB_NAMESPACES.segment,
       keyRangeUnder(`${account}/${toSortableKey(0)}`),
     )) {
-      writers.add(members.institutionOf(accountLogSegmentRowSchema.parse(readJson(bytes)).node));
+      writers.add(members.institutionOf(accountLogSegmentRowSchema.parse(parseStoredJson(bytes)).node));
     }
     return writers.size === 1 ? [...writers][0] : undefined;
   }
@@ -238,7 +238,7 @@ export class CoordinatorAccountErasureService {
       COORDINATOR_STORE_NAMESPACES.erasures,
       keyRangeUnder(account),
     )) {
-      found.set(key.slice(account.length + 1), confirmationRow.parse(readJson(bytes)));
+      found.set(key.slice(account.length + 1), confirmationRow.parse(parseStoredJson(bytes)));
     }
     return found;
   }

@@ -7,13 +7,13 @@
 import type { BlobStore } from '../../protocol/blobs/blob.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { KeyValueStore, KeyValueWriteOp } from '../../protocol/runtime/store/store.js';
-import type { CoordinatorTermTracker } from '../directory/terms.js';
+import type { CoordinatorRestoreDetector } from '../directory/terms.js';
 import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
 
-export interface CoordinatorLostBlobTrackerDeps {
+export interface RepositoryLostBlobTrackerDeps {
   store: Pick<KeyValueStore, 'iterate' | 'commit'>;
   repository: { blobs: Pick<BlobStore, 'has' | 'damaged' | 'comparison'> };
-  terms: Pick<CoordinatorTermTracker, 'renewStore'>;
+  terms: Pick<CoordinatorRestoreDetector, 'renewStore'>;
   /** Called after the store id changes, so that connected members can be notified. */
   onRenewed?: () => void;
   log: Logger;
@@ -21,12 +21,12 @@ export interface CoordinatorLostBlobTrackerDeps {
 
 const WRITE_BATCH_SIZE = 4096;
 
-export class CoordinatorLostBlobTracker {
+export class RepositoryLostBlobTracker {
   /** Ids of the lost files whose loss was already announced to members by changing the repository's store id. */
   private readonly known = new Set<string>();
   private seen = 0;
 
-  constructor(private readonly deps: CoordinatorLostBlobTrackerDeps) {}
+  constructor(private readonly deps: RepositoryLostBlobTrackerDeps) {}
 
   async start(): Promise<void> {
     for await (const [blob] of this.deps.store.iterate(COORDINATOR_STORE_NAMESPACES.lost)) this.known.add(blob);

@@ -14,15 +14,15 @@ import { type Clock, sleep } from '../../protocol/runtime/clock.js';
 import { describeError, isDomainError } from '../../protocol/runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
-import { type KeyValueStore, readJson } from '../../protocol/runtime/store/store.js';
+import { type KeyValueStore, parseStoredJson } from '../../protocol/runtime/store/store.js';
 import { Semaphore } from '../../protocol/runtime/waiting/semaphore.js';
 import type { CoordinatorAccountDirectory } from '../directory/directory.js';
-import type { CoordinatorTermTracker } from '../directory/terms.js';
+import type { CoordinatorRestoreDetector } from '../directory/terms.js';
 import type { CoordinatorPeerView } from '../members/peer.js';
 import type { MemberNodeRegistry } from '../members/registry.js';
 import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
 import type { AccountDirectoryRecovery } from './directory-recovery.js';
-import { CoordinatorLostBlobTracker, type CoordinatorLostBlobTrackerDeps } from './losses.js';
+import { RepositoryLostBlobTracker, type RepositoryLostBlobTrackerDeps } from './losses.js';
 
 /** Access to the members' copies of the data that the repository lacks. */
 export interface CoordinatorStorageRebuildSources {
@@ -35,10 +35,11 @@ export interface CoordinatorStorageRebuildSources {
   fetch(blob: string, peers: readonly string[], signal: AbortSignal): Promise<number>;
 }
 
-export interface CoordinatorStorageRebuilderDeps extends Pick<CoordinatorLostBlobTrackerDeps, 'onRenewed'> {
+export interface CoordinatorStorageRebuilderDeps extends Pick<RepositoryLostBlobTrackerDeps, 'onRenewed'> {
   store: Pick<KeyValueStore, 'get' | 'iterate' | 'commit'>;
   repository: { blobs: Pick<BlobStore, 'has' | 'damaged' | 'comparison'>; accounts: Pick<AccountLog, 'needs'> };
-  terms: Pick<CoordinatorTermTracker, 'storeId' | 'renewStore'> & Partial<Pick<CoordinatorTermTracker, 'notice'>>;
+  terms: Pick<CoordinatorRestoreDetector, 'storeId' | 'renewStore'> &
+    Partial<Pick<CoordinatorRestoreDetector, 'notice'>>;
   directory: Pick<CoordinatorAccountDirectory, 'homeOf'>;
   registry: Pick<MemberNodeRegistry, 'list' | 'get' | 'startedAtMs'>;
   reminders: Pick<AccountDirectoryRecovery, 'fromLog'>;
@@ -96,7 +97,7 @@ interface Search {
 }
 
 export class CoordinatorStorageRebuilder implements LifecycleService {
-  private readonly losses: CoordinatorLostBlobTracker;
+  private readonly losses: RepositoryLostBlobTracker;
   private search: Search | undefined;
   /** Member → when it is asked again after a failure. */
   private readonly failed = new Map<string, number>();
@@ -113,13 +114,13 @@ export class CoordinatorStorageRebuilder implements LifecycleService {
     private readonly options: CoordinatorStorageRebuilderOptions,
   ) {
     this.background = new BackgroundTasks({ log: deps.log });
-    this.losses = new CoordinatorLostBlobTracker(deps);
+    this.losses = new RepositoryLostBlobTracker(deps);
   }
 
   /** Detects losses and starts the rebuild. Must run before members register, since they are told the store id. */
   async start(): Promise<void> {
     const { store, repository, terms, clock } = this.deps;
-    const before = stored.optional().parse(readJson(await store.get(COORDINATOR_STORE_NAMESPACES.meta, KEY)));
+    const before = stored.optional().parse(parseStoredJson(await store.get(COORDINATOR_STORE_NAMESPACES.meta, KEY)));
     const damaged = repository.blobs.damaged().length;
     // Without saved state, the data folder is new or from an older version, so assume that nothing was lost.
     const state = before ?? { storeId: terms.storeId, since: clock.now(), asked: [], damaged, isOver: true };

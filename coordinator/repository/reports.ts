@@ -3,10 +3,10 @@
  * could reference it have reported. Held only in memory, so after a restart each member counts as late until its first
  * heartbeat.
  */
-import { type NodeWriteWatermark, sortWatermarksOldestFirst } from '../../protocol/deletion/decision.js';
+import { type MemberWritesKnownUntil, sortByWritesKnownUntil } from '../../protocol/deletion/decision.js';
 import type { MemberNodeRegistry } from '../members/registry.js';
 
-export class AccountLogDeliveryWatermarks {
+export class NodeToCoordinatorLogWatermarks {
   private readonly written = new Map<string, { until: number; storeId: string }>();
 
   constructor(
@@ -38,10 +38,12 @@ export class AccountLogDeliveryWatermarks {
    * loss, a report counts only once the logs that the member holds for others are recovered too. `instead` can override
    * a member's report.
    */
-  list(instead?: (peer: string) => { until: number; storeId: string } | undefined): NodeWriteWatermark[] {
+  list(instead?: (peer: string) => { until: number; storeId: string } | undefined): MemberWritesKnownUntil[] {
     const storeId = this.deps.storeId();
     const { doubts } = this.deps;
-    const reports: NodeWriteWatermark[] = doubts?.isUnheard() ? [{ name: 'the coordinator', until: undefined }] : [];
+    const reports: MemberWritesKnownUntil[] = doubts?.isUnheard()
+      ? [{ name: 'the coordinator', until: undefined }]
+      : [];
     for (const { peerId, name, state } of this.deps.registry.rows()) {
       if (state === 'revoked' || state === 'drained') continue;
       if (state === 'joined' && !doubts?.isFromBefore(peerId)) continue;
@@ -49,6 +51,6 @@ export class AccountLogDeliveryWatermarks {
       const counts = written?.storeId === storeId && !doubts?.awaitsLogsOf(peerId);
       reports.push({ name, until: counts ? written.until : undefined });
     }
-    return sortWatermarksOldestFirst(reports);
+    return sortByWritesKnownUntil(reports);
   }
 }

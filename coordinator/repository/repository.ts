@@ -4,7 +4,7 @@
  * nodes. It serves no users, and is a preferred but optional holder in its own failure domain.
  */
 
-import type { BlobAccessPolicy } from '../../protocol/blobs/access.js';
+import type { PeerBlobTransferPolicy } from '../../protocol/blobs/access.js';
 import type { BlobStore } from '../../protocol/blobs/blob.js';
 import type { openBlobStore } from '../../protocol/blobs/blob-store.js';
 import type { ObjectStorageClient } from '../../protocol/blobs/bucket-storage.js';
@@ -14,7 +14,7 @@ import type { AccountLog } from '../../protocol/log/account-log.js';
 import { type AccountLogExchangePermissions, serveAccountLogProtocol } from '../../protocol/log/exchange.js';
 import { ACCOUNT_CACHE_BYTES_DEFAULT, bytesToCachedRecordCount } from '../../protocol/log/memory-bound.js';
 import { parseSegmentKey } from '../../protocol/log/namespaces.js';
-import { findAccountOriginProblem } from '../../protocol/log/origin.js';
+import { findSelfSignedLeaseProblem } from '../../protocol/log/origin.js';
 import { createLogSegmentAuthenticator } from '../../protocol/log/segment-trust.js';
 import { openAccountLog } from '../../protocol/log/store-account-log.js';
 import type { BlobPlacementRules } from '../../protocol/placement/blob-rules.js';
@@ -162,7 +162,7 @@ export class CoordinatorDataRepository implements LifecycleService {
    */
   async whyNotStored({ account, node }: { account: string; node: string }): Promise<string | undefined> {
     const known = (await this.deps.directory.byId(account)) ?? (await this.newestLease(account));
-    return findAccountOriginProblem({ node, pusher: '' }, known);
+    return findSelfSignedLeaseProblem({ node, pusher: '' }, known);
   }
 
   /**
@@ -198,12 +198,12 @@ export class CoordinatorDataRepository implements LifecycleService {
       mayStore: async (peer, { account, node }) =>
         this.deps.isErased?.(account)
           ? undefined
-          : findAccountOriginProblem({ node, pusher: peer }, await directory.byId(account)),
+          : findSelfSignedLeaseProblem({ node, pusher: peer }, await directory.byId(account)),
     };
   }
 
   /** The access policy for blobs: a member may fetch any blob whose id it knows, unless placement rules forbid it. */
-  private blobAccess(): BlobAccessPolicy {
+  private blobAccess(): PeerBlobTransferPolicy {
     const decide = (peer: string) => {
       const reason = this.getRejection(peer);
       return reason === undefined ? ({ allowed: true } as const) : ({ allowed: false, reason } as const);

@@ -6,8 +6,8 @@
 import type { BackupsSurvivingErasure } from '../../protocol/calls/erasure.js';
 import {
   ACCOUNT_TOMBSTONES_PAGE_MAX,
-  accountErasureCalls,
   confirmedErasureStageSchema,
+  coordinatorAccountErasureCalls,
 } from '../../protocol/calls/erasure.js';
 import { standbyErrors, standbyReplicationCalls } from '../../protocol/calls/standby.js';
 import type { AccountErasureState, AccountTombstoneStore } from '../../protocol/erasure/tombstones.js';
@@ -35,7 +35,7 @@ const ATTACH_MS = 10_000;
 /** Number of consecutive connection failures between the standby's queries to members for the coordinator's address. */
 const SURVEY_EVERY = 4;
 
-export interface StandbyReplicatorDeps extends CoordinatorListPollDeps {
+export interface StandbyReplicationClientDeps extends CoordinatorListPollDeps {
   host: P2pHost;
   store: KeyValueStore;
   directory: StandbyAccountDirectoryReplica;
@@ -46,7 +46,7 @@ export interface StandbyReplicatorDeps extends CoordinatorListPollDeps {
   untouched(): BackupsSurvivingErasure;
 }
 
-export class StandbyReplicator implements LifecycleService {
+export class StandbyReplicationClient implements LifecycleService {
   private readonly background: BackgroundTasks;
   private readonly problems: { directory?: string; repository?: string } = {};
   private readonly caughtUp = new Listeners();
@@ -55,7 +55,7 @@ export class StandbyReplicator implements LifecycleService {
   private hasErasureUpdates = true;
   private release: Cancel | undefined;
 
-  constructor(private readonly deps: StandbyReplicatorDeps) {
+  constructor(private readonly deps: StandbyReplicationClientDeps) {
     this.background = new BackgroundTasks(deps);
   }
 
@@ -146,7 +146,7 @@ export class StandbyReplicator implements LifecycleService {
         await callPeer(
           host,
           key.peerId,
-          accountErasureCalls.confirm,
+          coordinatorAccountErasureCalls.confirm,
           { accounts, repositoryStore: '', untouched: untouched() },
           signal,
         );

@@ -15,7 +15,7 @@ import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import { BackgroundTasks } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
-import { readJson } from '../../protocol/runtime/store/store.js';
+import { parseStoredJson } from '../../protocol/runtime/store/store.js';
 import { runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
 import { WakeupSignal } from '../../protocol/runtime/waiting/wakeup.js';
 import type { Signer } from '../../protocol/trust/identity.js';
@@ -191,7 +191,7 @@ export class AccountDirectoryChangeReplicator implements LifecycleService {
         { peer, number },
         'member returned a corrupt directory change that it held for the standby',
       );
-    await mergeOtherCoordinatorRows(this.deps, coordinatorDirectoryRowsSchema.parse(readJson(plain)));
+    await mergeOtherCoordinatorRows(this.deps, coordinatorDirectoryRowsSchema.parse(parseStoredJson(plain)));
     if (this.merged.size >= MERGED_MAX) this.merged.clear();
     this.merged.add(number);
   }

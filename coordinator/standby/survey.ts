@@ -10,7 +10,7 @@ import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { P2pHostFactory } from '../../protocol/runtime/p2p/create-host.js';
 import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
 import type { KeyValueStore } from '../../protocol/runtime/store/store.js';
-import { readJson } from '../../protocol/runtime/store/store.js';
+import { parseStoredJson } from '../../protocol/runtime/store/store.js';
 import { runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
 import { Semaphore } from '../../protocol/runtime/waiting/semaphore.js';
 import { allowAllPeersGate } from '../../protocol/trust/gater.js';
@@ -37,7 +37,7 @@ export interface CoordinatorListPollDeps {
 export async function readVotingMembers(store: Pick<KeyValueStore, 'iterate'>): Promise<PeerRecord[]> {
   const records: PeerRecord[] = [];
   for await (const [, bytes] of store.iterate(COORDINATOR_STORE_NAMESPACES.peers))
-    records.push(peerRecordSchema.parse(readJson(bytes)));
+    records.push(peerRecordSchema.parse(parseStoredJson(bytes)));
   return records.filter(countsTowardCoordinatorQuorum);
 }
 

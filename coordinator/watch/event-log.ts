@@ -8,7 +8,7 @@ import { z } from 'zod';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { BackgroundTasks, type LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
-import { type KeyValueStore, type KeyValueWriteOp, readJson } from '../../protocol/runtime/store/store.js';
+import { type KeyValueStore, type KeyValueWriteOp, parseStoredJson } from '../../protocol/runtime/store/store.js';
 import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
 import { DASHBOARD_EVENT_KINDS, type DashboardNetworkEvent, type DashboardNetworkEventPage } from './views.js';
 
@@ -52,7 +52,7 @@ export class NetworkEventLog implements LifecycleService {
     for await (const [key, value] of this.deps.store.iterate(COORDINATOR_STORE_NAMESPACES.events)) {
       this.lastId = Number(key);
       // Skip events that do not parse, since a newer version may have written an unknown kind.
-      const { data } = stored.safeParse(readJson(value));
+      const { data } = stored.safeParse(parseStoredJson(value));
       if (data !== undefined) this.events.set(data.id, data);
     }
   }

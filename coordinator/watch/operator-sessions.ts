@@ -8,7 +8,7 @@ import { z } from 'zod';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import { type Random, randomHex } from '../../protocol/runtime/random.js';
-import { type KeyValueStore, readJson } from '../../protocol/runtime/store/store.js';
+import { type KeyValueStore, parseStoredJson } from '../../protocol/runtime/store/store.js';
 import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
 import { dashboardErrors } from './errors.js';
 
@@ -29,7 +29,7 @@ export class OperatorDashboardSessions implements LifecycleService {
   async start(): Promise<void> {
     const found: [string, number][] = [];
     for await (const [id, value] of this.deps.store.iterate(COORDINATOR_STORE_NAMESPACES.operators)) {
-      found.push([id, z.number().parse(readJson(value))]);
+      found.push([id, z.number().parse(parseStoredJson(value))]);
     }
     for (const [id, expiresAt] of found.sort((a, b) => a[1] - b[1])) this.sessions.set(id, expiresAt);
   }

@@ -1,5 +1,5 @@
 /** Explains where the gateway would route an anonymous user now. It has no side effects. */
-import { parseAddress } from '../../protocol/runtime/addresses.js';
+import { parseIpAddress } from '../../protocol/runtime/addresses.js';
 import type { HomeNodeAssigner } from '../homes/homes.js';
 import { type GeolocationResult, parseLocation } from '../members/location.js';
 import { dashboardErrors } from './errors.js';
@@ -17,7 +17,7 @@ export function explainUserRouting(
   text: string,
 ): UserRoutingExplanation {
   const isPlace = text.includes(',');
-  if (!isPlace && parseAddress(text) === undefined) throw dashboardErrors('bad-address', { text });
+  if (!isPlace && parseIpAddress(text) === undefined) throw dashboardErrors('bad-address', { text });
   const { location, reason } = isPlace ? { location: parseLocation(text), reason: 'as entered' } : deps.locate(text);
   const { node, ranked, reasons } = deps.homes.nearest(location);
   return {

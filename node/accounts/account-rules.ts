@@ -26,7 +26,7 @@ export function checkUsername(text: string): string {
   return username;
 }
 
-export function checkPassword(password: string, confirm?: string | null): string {
+export function validateNewPassword(password: string, confirm?: string | null): string {
   if (password.length < PASSWORD_MIN) return throwInvalid('Use a password of at least 6 characters.');
   if (password.length > PASSWORD_MAX) return throwInvalid('Use a password of at most 1024 characters.');
   if (password.includes('\u0000')) return throwInvalid('Passwords cannot contain a null character.');

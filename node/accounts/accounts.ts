@@ -23,7 +23,7 @@ import { type Logger, silentLogger } from '../../protocol/runtime/logging/logger
 import type { Random } from '../../protocol/runtime/random.js';
 import type { KeyValueStore } from '../../protocol/runtime/store/store.js';
 import type { Signer } from '../../protocol/trust/identity.js';
-import { checkEmail, checkPassword, checkUsername } from './account-rules.js';
+import { checkEmail, checkUsername, validateNewPassword } from './account-rules.js';
 import { redactIfPurged, UserAdministration, type UserFilter } from './administration/administration.js';
 import { RemoteUserAdministration, type RemoteUserAdministrationDeps } from './administration/remote-users.js';
 import { Admins } from './admins.js';
@@ -32,7 +32,7 @@ import type { EmailAddressSource, SignUpAndSignInRules } from './admission/polic
 import { AnonymousUsers, type AnonymousUsersDeps } from './anonymous-users.js';
 import {
   AccountApiKeys,
-  hasCoordinatorLease,
+  hasAccountLeaseFromCoordinator,
   listActiveApiKeys,
   type WaitUntilAccountServedHere,
 } from './auth/account-keys.js';
@@ -41,7 +41,11 @@ import { LinkedIdentities } from './auth/identities.js';
 import { LoginVerifier } from './auth/logins.js';
 import type { PasswordHasher, PasswordHashingOptions } from './auth/passwords.js';
 import { OpenedSharingLinks } from './auth/presented-links.js';
-import { applyMissedRevocations, getNextSessionCutoff, type QueryRevocations } from './auth/revocations.js';
+import {
+  applyMissedSessionAndKeyRevocations,
+  getNextSessionCutoff,
+  type QueryRevokedSessionsAndKeys,
+} from './auth/revocations.js';
 import {
   getSessionRevocationCutoff,
   isSessionRevoked,
@@ -182,7 +186,7 @@ export class Accounts implements LifecycleService {
     const email = checkEmail(request.email);
     this.admission.require({ action: 'sign-up', email, source });
     const username = checkUsername(request.username);
-    const password = checkPassword(request.password, request.confirm);
+    const password = validateNewPassword(request.password, request.confirm);
     // Check for duplicate names first, to avoid an expensive password hash.
     if (await this.byLogin(email)) throw accountErrors('email-exists', { email });
     if (await this.byLogin(username)) throw accountErrors('username-exists');
@@ -300,7 +304,7 @@ export class Accounts implements LifecycleService {
     account: string,
     change: { current?: string; password: string; confirm?: string | null },
   ): Promise<void> {
-    const password = checkPassword(change.password, change.confirm);
+    const password = validateNewPassword(change.password, change.confirm);
     const known = await retryOnCoordinatorFailover(this.deps.directory, () => this.deps.directory.byId(account));
     if (!known) throw accountErrors('not-found', { id: account });
     // The current password is omitted only for an authorised reset, which the caller has already checked.
@@ -380,8 +384,8 @@ export class Accounts implements LifecycleService {
   }
 
   /** Applies key and session revocations that this node missed for the account. */
-  takeBack(account: string, ask: QueryRevocations): Promise<void> {
-    return applyMissedRevocations(this.deps.accountLog, account, ask);
+  takeBack(account: string, ask: QueryRevokedSessionsAndKeys): Promise<void> {
+    return applyMissedSessionAndKeyRevocations(this.deps.accountLog, account, ask);
   }
 
   /**
@@ -480,7 +484,8 @@ export class Accounts implements LifecycleService {
   /** Loads a view only if the account has a lease or is in the directory, because ids are untrusted input. */
   private async knownView(account: string): Promise<AccountView | undefined> {
     const known =
-      hasCoordinatorLease(this.deps.leases, account) || (await this.deps.directory.byId(account)) !== undefined;
+      hasAccountLeaseFromCoordinator(this.deps.leases, account) ||
+      (await this.deps.directory.byId(account)) !== undefined;
     return known ? this.deps.accountLog.view(account) : undefined;
   }
 

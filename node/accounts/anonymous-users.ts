@@ -17,7 +17,7 @@ import { EventLoopYielder } from '../../protocol/runtime/event-loop-yielder.js';
 import { BackgroundTasks, type LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import { splitHostPort } from '../../protocol/runtime/p2p/listen.js';
-import { type KeyValueStore, readJson } from '../../protocol/runtime/store/store.js';
+import { type KeyValueStore, parseStoredJson } from '../../protocol/runtime/store/store.js';
 import { waitAtMost } from '../../protocol/runtime/waiting/deadline.js';
 import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
 import { hasUploadInProgress, prepareAnonymousDataCopy } from './anonymous-data-copy.js';
@@ -97,7 +97,7 @@ export class AnonymousUsers implements LifecycleService {
 
   async start(): Promise<void> {
     const { store, clock, accountLog } = this.deps;
-    for await (const [account, bytes] of store.iterate(NS)) this.rows.set(account, row.parse(readJson(bytes)));
+    for await (const [account, bytes] of store.iterate(NS)) this.rows.set(account, row.parse(parseStoredJson(bytes)));
     this.undo.push(
       clock.every(HOUR_MS, () => this.background.run('expiring anonymous accounts', () => this.forgetOld())),
       accountLog.onApplied(({ account, entries }) => {

@@ -10,7 +10,7 @@
 import { z } from 'zod';
 import type { AccountLogWriteLease, AccountLogWriteLeaseSource } from '../../protocol/log/account-log.js';
 import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
-import { type KeyValueStore, readJson } from '../../protocol/runtime/store/store.js';
+import { type KeyValueStore, parseStoredJson } from '../../protocol/runtime/store/store.js';
 import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
 
 const NS_HELD = 'lease.held';
@@ -56,10 +56,10 @@ export class HeldAccountLeases implements AccountLogWriteLeaseSource, LifecycleS
 
   async start(): Promise<void> {
     for await (const [account, bytes] of this.deps.store.iterate(NS_HELD)) {
-      this.held.set(account, { account, ...held.parse(readJson(bytes)) });
+      this.held.set(account, { account, ...held.parse(parseStoredJson(bytes)) });
     }
     for await (const [account, bytes] of this.deps.store.iterate(NS_GONE))
-      this.gone.set(account, gone.parse(readJson(bytes)));
+      this.gone.set(account, gone.parse(parseStoredJson(bytes)));
   }
 
   current(account: string): AccountLogWriteLease | undefined {

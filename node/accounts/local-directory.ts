@@ -10,7 +10,7 @@
 
 import { accountDirectoryErrors } from '../../protocol/calls/directory-errors.js';
 import { deleteRows } from '../../protocol/runtime/store/delete-rows.js';
-import { type KeyValueStore, type KeyValueWriteOp, readJson } from '../../protocol/runtime/store/store.js';
+import { type KeyValueStore, type KeyValueWriteOp, parseStoredJson } from '../../protocol/runtime/store/store.js';
 import { Semaphore } from '../../protocol/runtime/waiting/semaphore.js';
 import type { PasswordVerifier, UserDirectory, UserDirectoryAccount, VerifiedSignIn } from './directory.js';
 
@@ -66,18 +66,18 @@ export class StandaloneUserDirectory implements UserDirectory {
   }
 
   async byId(account: string): Promise<UserDirectoryAccount | undefined> {
-    return readJson<UserDirectoryAccount>(await this.deps.store.get(NS.account, account));
+    return parseStoredJson<UserDirectoryAccount>(await this.deps.store.get(NS.account, account));
   }
 
   async byKeyHash(hash: string): Promise<UserDirectoryAccount | 'revoked' | undefined> {
-    const key = readJson<StoredKey>(await this.deps.store.get(NS.key, hash));
+    const key = parseStoredJson<StoredKey>(await this.deps.store.get(NS.key, hash));
     if (key?.revoked) return 'revoked';
     return key === undefined ? undefined : this.byId(key.account);
   }
 
   putKey(key: { account: string; hash: string; revoked: boolean }): Promise<void> {
     return this.mutex.run(async () => {
-      const before = readJson<StoredKey>(await this.deps.store.get(NS.key, key.hash));
+      const before = parseStoredJson<StoredKey>(await this.deps.store.get(NS.key, key.hash));
       if (before?.revoked && !key.revoked) throw accountDirectoryErrors('key-revoked');
       const stored: StoredKey = { account: key.account, revoked: key.revoked };
       await this.deps.store.commit([{ ns: NS.key, key: key.hash, value: JSON.stringify(stored) }]);

@@ -6,7 +6,7 @@
  */
 import type { KeyValueStore } from '../../protocol/runtime/store/store.js';
 import { accountErrors } from './errors.js';
-import { applicableQuotas, type DefaultQuotaUserKind, defaultQuota } from './institution/quota-choice.js';
+import { type DefaultQuotaUserKind, pickDefaultQuota, selectApplicableQuotas } from './institution/quota-choice.js';
 import {
   buildUserRemovalChanges,
   getPersonalQuotaName,
@@ -69,7 +69,7 @@ export class Quotas {
       ({ users, groups: of }) => users.includes(account) || of.some((id) => groups.has(id)),
     );
     const nodes = { origin: this.rights.nodeOf(account), self: this.rights.self };
-    const { quotas, byDefault } = applicableQuotas({ active, given: assigned }, kind, nodes);
+    const { quotas, byDefault } = selectApplicableQuotas({ active, given: assigned }, kind, nodes);
     return computeQuotaLimit(quotas, byDefault);
   }
 
@@ -78,7 +78,7 @@ export class Quotas {
    * from its different nodes.
    */
   defaultFor(kind: DefaultQuotaUserKind): Quota | undefined {
-    return defaultQuota(this.list({ deleted: false }), kind, this.rights.self);
+    return pickDefaultQuota(this.list({ deleted: false }), kind, this.rights.self);
   }
 
   /** Whether this institution's quotas apply to the account. False for a user covered by another institution's. */

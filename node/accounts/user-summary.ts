@@ -2,7 +2,7 @@
 import { type AccountRecord, type AccountView, isAnonymousAccount } from '../../protocol/account/records.js';
 import type { Accounts } from './accounts.js';
 
-export interface UserSummary {
+export interface UserStorageSummary {
   id: string;
   email: string;
   username: string;
@@ -21,7 +21,7 @@ export interface UserSummary {
 type Source = Pick<Accounts, 'isAdmin' | 'usage'>;
 
 /** Summarises one user's storage and jobs. Returns undefined for an anonymous account. */
-export function summarizeUser(accounts: Source, view: AccountView): UserSummary | undefined {
+export function summarizeUserStorage(accounts: Source, view: AccountView): UserStorageSummary | undefined {
   const record = view.get('account', view.account);
   if (record === undefined || isAnonymousAccount(record)) return undefined;
   return summary(accounts, record, {
@@ -32,14 +32,14 @@ export function summarizeUser(accounts: Source, view: AccountView): UserSummary 
 }
 
 /** Summarises all users, largest storage use first. Reads two rows per account, so do not poll it. */
-export async function listUserSummaries(
+export async function listUserStorageSummaries(
   accounts: Source & Pick<Accounts, 'homed'> & Partial<Pick<Accounts, 'remote'>>,
-): Promise<UserSummary[]> {
-  const users: UserSummary[] = [];
+): Promise<UserStorageSummary[]> {
+  const users: UserStorageSummary[] = [];
   for await (const { record, tally } of accounts.homed.users(await accounts.remote?.fetchAll())) {
     const user =
       tally?.bytes === undefined
-        ? summarizeUser(accounts, await accounts.homed.view(record.id))
+        ? summarizeUserStorage(accounts, await accounts.homed.view(record.id))
         : summary(accounts, record, { ...tally, bytes: tally.bytes });
     if (user !== undefined) users.push(user);
   }
@@ -49,8 +49,8 @@ export async function listUserSummaries(
 function summary(
   accounts: Source,
   { id, email, username, createdAt, deleted, purged }: AccountRecord,
-  { bytes, histories, openJobs }: Pick<UserSummary, 'bytes' | 'histories' | 'openJobs'>,
-): UserSummary {
+  { bytes, histories, openJobs }: Pick<UserStorageSummary, 'bytes' | 'histories' | 'openJobs'>,
+): UserStorageSummary {
   const living = deleted ? 'disabled' : 'active';
   return {
     id,

@@ -12,14 +12,14 @@ import { materializeRoutes } from './datasets/materialize.js';
 import { permissionFormRoutes } from './datasets/permission-forms.js';
 import { asyncTaskStatusRoutes } from './datasets/tasks.js';
 import { zipDownloadRoutes } from './histories/archives.js';
-import { historyItemArchiveRoutes } from './histories/content-stores.js';
+import { historyItemImportExportRoutes } from './histories/content-stores.js';
 import { historyContentsRoutes } from './histories/contents.js';
 import { copyDatasetsRoutes } from './histories/copy-datasets.js';
 import { historyRoutes } from './histories/histories.js';
 import { historyExportRoutes } from './histories/history-archives.js';
 import { historyGraphRoutes } from './histories/history-graph.js';
 import { historyLegacyRoutes } from './histories/history-legacy.js';
-import { historySummaryRoutes } from './histories/history-summaries.js';
+import { historyJobSummaryAndCitationRoutes } from './histories/history-summaries.js';
 import { sharedLinkRoutes } from './histories/shared-links.js';
 import { sharingRoutes } from './histories/sharing.js';
 import { storageDashboardRoutes } from './histories/storage.js';
@@ -67,7 +67,7 @@ import { quotaRoutes } from './users/quotas.js';
 import { roleRoutes } from './users/roles.js';
 import { userFormRoutes } from './users/user-forms.js';
 import { userApiKeyRoutes } from './users/user-keys.js';
-import { userLegacyRoutes } from './users/user-legacy.js';
+import { signInUpAndOutFormRoutes } from './users/user-legacy.js';
 import { userRoutes } from './users/users.js';
 import { pageRoutes } from './visualizations/pages.js';
 import { visualizationPluginRoutes } from './visualizations/plugins.js';
@@ -82,7 +82,7 @@ import { workflowImportRoutes } from './workflows/workflow-imports.js';
 import { workflowRoutes } from './workflows/workflows.js';
 
 export const API_ROUTE_MODULES: readonly ApiRouteModuleInstaller[] = [
-  userLegacyRoutes,
+  signInUpAndOutFormRoutes,
   signInHandOffRoutes,
   userRoutes,
   userApiKeyRoutes,
@@ -100,10 +100,10 @@ export const API_ROUTE_MODULES: readonly ApiRouteModuleInstaller[] = [
   notificationRoutes,
   licenseRoutes,
   historyExportRoutes,
-  historyItemArchiveRoutes,
+  historyItemImportExportRoutes,
   invocationErrorReportRoutes,
   historyRoutes,
-  historySummaryRoutes,
+  historyJobSummaryAndCitationRoutes,
   historyGraphRoutes,
   historyLegacyRoutes,
   sharingRoutes,

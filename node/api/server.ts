@@ -21,13 +21,17 @@ import {
   TCP_LISTEN_BACKLOG,
 } from '../../protocol/runtime/http/web-connections.js';
 import { redactSecrets } from '../../protocol/runtime/logging/redaction.js';
-import { HTTP_KEEP_ALIVE_TIMEOUT_MS, splitHostPort, toHttpListenError } from '../../protocol/runtime/p2p/listen.js';
+import {
+  HTTP_SERVER_KEEP_ALIVE_TIMEOUT_MS,
+  splitHostPort,
+  toHttpListenError,
+} from '../../protocol/runtime/p2p/listen.js';
 import { isSafeToRetryRequest } from '../../protocol/wire/http-proxy.js';
 import { API_BODY_BYTES_MAX } from '../../protocol/wire/limits.js';
 import { accountHomeErrors } from '../network/homes/home-errors.js';
 import { installDirectDownloads } from './entrance/direct-transfers.js';
 import { installInteractiveToolOriginGuard } from './entrance/tool-origin.js';
-import { installAudit } from './http/audit.js';
+import { installAuditLogHooks } from './http/audit.js';
 import { cookieOptions, installAuth, isStateChangingRequest } from './http/auth.js';
 import { installBodyParsers } from './http/bodies.js';
 import { installWaitForReplication } from './http/confirmed-writes.js';
@@ -35,7 +39,7 @@ import type { ApiDeps } from './http/context.js';
 import type { HttpRequestSideEffectTracker } from './http/effects.js';
 import { apiErrors, toGalaxyErrorResponse } from './http/errors.js';
 import { installSignInHandOff } from './http/hand-off.js';
-import { abortOnIdleBody, BODY_IDLE_TIMEOUT_MS } from './http/idle-bodies.js';
+import { abortOnIdleBody, REQUEST_BODY_IDLE_TIMEOUT_MS } from './http/idle-bodies.js';
 import { applyMethodOverride } from './http/method-override.js';
 import { isAccountMovedError, sendAccountMoved } from './http/moved.js';
 import { installFairScheduling } from './http/request-share.js';
@@ -81,8 +85,8 @@ export async function createApiServer(deps: ApiServerDeps, options: ApiServerOpt
     logger: false,
     bodyLimit: API_BODY_BYTES_MAX,
     requestTimeout: 0,
-    connectionTimeout: BODY_IDLE_TIMEOUT_MS,
-    keepAliveTimeout: HTTP_KEEP_ALIVE_TIMEOUT_MS,
+    connectionTimeout: REQUEST_BODY_IDLE_TIMEOUT_MS,
+    keepAliveTimeout: HTTP_SERVER_KEEP_ALIVE_TIMEOUT_MS,
     forceCloseConnections: 'idle',
     // Disabled because Fastify would accept the caller's request id without validating it.
     requestIdHeader: false,
@@ -196,7 +200,7 @@ export async function createApiServer(deps: ApiServerDeps, options: ApiServerOpt
   installInteractiveToolOriginGuard(app, context);
   installDirectDownloads(app, context);
   installEmailAndTermsCheck(app, deps);
-  if (deps.audit) installAudit(app, deps.audit);
+  if (deps.audit) installAuditLogHooks(app, deps.audit);
   installFairScheduling(app, clock);
   await deps.web?.register(app, boot);
   for (const register of [...API_ROUTE_MODULES, ...(options.routes ?? [])]) register(app, context);

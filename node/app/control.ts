@@ -10,7 +10,7 @@ import { createPasswordResetLinkCommands, createUserCommandHandlers } from '../c
 import { createWorkflowCliSocketHandlers, listMissingWorkflowTools } from '../commands/workflows.js';
 import { formatIsolationWarning } from '../jobs/isolation/job-isolation.js';
 import { createTemporaryShutdownCommand } from '../network/away/command.js';
-import { drainCommand } from '../network/drain/command.js';
+import { createDrainCommandHandler } from '../network/drain/command.js';
 import type { NodeDrainService } from '../network/drain/drain.js';
 import { DRAIN_RECEIPT_FILE } from '../network/drain/receipt-file.js';
 import type { JoinedNetworkRecord } from '../network/network-record.js';
@@ -58,7 +58,11 @@ export function createNodeControlCommands(deps: NodeControlCommandDeps): Record<
     ...createJobCliCommandHandlers({ jobs, viewWith: (job) => histories.items.viewWithJob(job) }),
     ...createBundleControlCommands(() => neighbours.now.bundles),
     ...createConfigControlHandlers(core.live),
-    drain: drainCommand({ drain, leaving: () => neighbours.now.leaving, receiptPath: folder.file(DRAIN_RECEIPT_FILE) }),
+    drain: createDrainCommandHandler({
+      drain,
+      leaving: () => neighbours.now.leaving,
+      receiptPath: folder.file(DRAIN_RECEIPT_FILE),
+    }),
     away: createTemporaryShutdownCommand({
       absence: () => neighbours.now.absence,
       drainState: () => drain.state,

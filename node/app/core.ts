@@ -21,13 +21,13 @@ import { type Clock, systemClock } from '../../protocol/runtime/clock.js';
 import type { ConfigSources } from '../../protocol/runtime/config/config.js';
 import { EMPTY_CONFIG_SOURCES, ReloadableConfig } from '../../protocol/runtime/config/live-options.js';
 import { type DataFolder, type DataFolderIdentity, dataFolderErrors } from '../../protocol/runtime/data-folder.js';
-import { type EventLoopProbeFactory, openEventLoopProbe } from '../../protocol/runtime/event-loop.js';
+import { type EventLoopCpuTimeProbeFactory, openEventLoopCpuTimeProbe } from '../../protocol/runtime/event-loop.js';
 import { type LifecycleService, ServiceLifecycleManager } from '../../protocol/runtime/lifecycle.js';
 import { createLogger, type Logger } from '../../protocol/runtime/logging/logger.js';
 import { createDefaultLibp2pHost, type P2pHostFactory } from '../../protocol/runtime/p2p/create-host.js';
 import { type Random, randomHex, systemRandom } from '../../protocol/runtime/random.js';
 import { DataFolderStartHistory } from '../../protocol/runtime/store/lineage.js';
-import { upgradeFolder } from '../../protocol/runtime/store/migrations/upgrade.js';
+import { upgradeDataFolder } from '../../protocol/runtime/store/migrations/upgrade.js';
 import {
   type KeyValueStore,
   type KeyValueStoreFactory,
@@ -64,7 +64,7 @@ import { StandaloneOrJoinedNetworkClient } from '../network/network-client.js';
 import { type JoinedNetworkRecord, readJoinedNetworkRecord } from '../network/network-record.js';
 import { type LiveNodeOptions, NODE_OPTIONS, type NodeOptions } from '../options.js';
 import type { ReferenceDataFileSystem } from '../toolbox/data-tables/line-files.js';
-import { NODE_MIGRATIONS } from './migrations.js';
+import { NODE_DATA_FOLDER_MIGRATIONS } from './migrations.js';
 
 /** The clock, randomness, logger and machine interfaces of a node. Tests pass their own. */
 export interface NodeSystemInterfaces {
@@ -87,7 +87,7 @@ export interface NodeSystemInterfaces {
   /** Whether the usage tables are updated from the account log from startup, instead of from the first query. */
   followsUsage?: boolean;
   /** Opens the event loop monitor. If absent, the event loop is not monitored. */
-  eventLoop?: EventLoopProbeFactory | undefined;
+  eventLoop?: EventLoopCpuTimeProbeFactory | undefined;
   /** Hashes and verifies passwords. */
   hasher?: PasswordHasher | undefined;
   /** Creates the executor that runs jobs. Defaults to a pool of handler processes. */
@@ -180,7 +180,7 @@ export class OwnNetworkJoinState {
 export function systemRuntime(options: NodeOptions): NodeSystemInterfaces {
   return {
     clock: systemClock,
-    eventLoop: openEventLoopProbe,
+    eventLoop: openEventLoopCpuTimeProbe,
     followsUsage: true,
     random: systemRandom,
     logger: createLogger({ level: options.logLevel, name: 'galaxy-node' }),
@@ -239,7 +239,7 @@ type Ownership = Awaited<ReturnType<typeof openOwnership>>;
 /** Upgrades and checks the data folder, then opens its store. */
 async function openStorage({ options, runtime, folder, key, monitor, lifecycle }: CoreBase) {
   const { clock, random, logger, stores } = runtime;
-  await upgradeFolder({ folder, migrations: NODE_MIGRATIONS, stores, clock, log: logger });
+  await upgradeDataFolder({ folder, migrations: NODE_DATA_FOLDER_MIGRATIONS, stores, clock, log: logger });
   const storeFolder = folder.file('store');
   // Checks that can reject the start run before the folder is changed.
   stores.refuseDamaged(storeFolder, { mustExist: folder.info.boot > 0, tables: false });

@@ -1,6 +1,6 @@
 /** Builds the services that store and maintain users' data. Called by services.ts. */
 
-import type { FetchingBlobReaderCallback } from '../../protocol/blobs/blob.js';
+import type { InFlightBlobReaderCallback } from '../../protocol/blobs/blob.js';
 import { BlobScrubber } from '../../protocol/blobs/scrub.js';
 import { DAY_MS } from '../../protocol/deletion/decision.js';
 import { BlobGarbageCollector } from '../../protocol/deletion/deletion.js';
@@ -9,7 +9,7 @@ import { Semaphore } from '../../protocol/runtime/waiting/semaphore.js';
 import { isRoleGroupQuotaLogId } from '../../protocol/trust/institution.js';
 import { BulkAccountLogWriteService } from '../data/bulk/changes.js';
 import { DatasetCollectionService } from '../data/collections/collections.js';
-import type { LiveJobStateTracker } from '../data/datasets/activity.js';
+import type { UnloggedJobStateChangeTracker } from '../data/datasets/activity.js';
 import { DatasetChecksumService } from '../data/datasets/checksums.js';
 import { Datasets } from '../data/datasets/datasets.js';
 import { LinkedDatasetFileReader } from '../data/file-sources/linked-files.js';
@@ -18,7 +18,7 @@ import type { MultiAccountLibraryServices } from '../data/libraries/library-find
 import { InstitutionLibraryMirror } from '../data/libraries/library-mirror.js';
 import type { UserDataAccessSettings } from '../data/sharing/access.js';
 import { Uploads } from '../data/uploads/uploads.js';
-import { createThreadedInspector } from '../formats/datatypes/inspection-thread.js';
+import { createThreadedFileInspector } from '../formats/datatypes/inspection-thread.js';
 import type { DeletedOutputsJobCanceller } from '../jobs/dispatch/unwanted.js';
 import type { JobManager } from '../jobs/manager.js';
 import { NodeBlobDeletionPolicy } from '../network/deletion/deletion-policy.js';
@@ -30,7 +30,7 @@ export type FetchAccountBlob = (
   account: string,
   blob: string,
   signal: AbortSignal,
-  onComing?: FetchingBlobReaderCallback,
+  onComing?: InFlightBlobReaderCallback,
   size?: number,
 ) => Promise<void>;
 
@@ -150,7 +150,7 @@ export function createInstitutionLibraryMirror(
 interface HistoryServicesDeps {
   sharing: ReturnType<typeof createShareableItemDeps>;
   datatypes: ToolServices['datatypes'];
-  activity: LiveJobStateTracker;
+  activity: UnloggedJobStateChangeTracker;
   unwanted: DeletedOutputsJobCanceller;
   bringBlob: FetchAccountBlob;
 }
@@ -177,7 +177,7 @@ export function createHistoryServices(core: NodeCore, deps: HistoryServicesDeps)
     links: new LinkedDatasetFileReader(
       live.follow(() => ({ node: key.peerId, sources: options['uploads.fileSources'] })),
     ),
-    datatypes: createThreadedInspector({ datatypes, clock }),
+    datatypes: createThreadedFileInspector({ datatypes, clock }),
     bringBlob,
   });
   const collections = new DatasetCollectionService({ log, changes, ids, clock, activity, unwanted });

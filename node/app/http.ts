@@ -4,7 +4,7 @@
  */
 
 import type { ControlCommandHandler } from '../../protocol/runtime/control.js';
-import { listUserSummaries } from '../accounts/user-summary.js';
+import { listUserStorageSummaries } from '../accounts/user-summary.js';
 import { type RequestStartListener, trackActiveRequests } from '../api/http/active-requests.js';
 import { HttpRequestSideEffectTracker } from '../api/http/effects.js';
 import { type ApiServer, createApiServer } from '../api/server.js';
@@ -94,7 +94,7 @@ export async function createNodeHttpServer(deps: NodeHttpServerDeps): Promise<Ap
         nodeAdminRoutes({
           overview: deps.overview,
           canStop: (signal) => deps.canStop({}, () => {}, signal),
-          users: () => listUserSummaries(accounts),
+          users: () => listUserStorageSummaries(accounts),
           missingTools: () => listMissingWorkflowTools(accounts, core.log, domain.toolbox),
           setOption: deps.setOption,
           clock,

@@ -6,23 +6,23 @@ import { packageRoot } from '../../protocol/runtime/package.js';
 import type { JobIsolationOptions } from '../jobs/isolation/job-isolation.js';
 import { listSystemPathsHiddenFromJobs } from '../jobs/isolation/machine-paths.js';
 import { getJobSearchPath } from '../toolbox/requirements/job-path.js';
-import { TOOL_FOLDERS } from '../toolbox/tool-folders.js';
+import { TOOL_PATHS_IN_DATA_FOLDER } from '../toolbox/tool-folders.js';
 import type { NodeCore } from './core.js';
 
 export function getJobIsolationOptions({ options, folder, runtime }: NodeCore): JobIsolationOptions {
-  const managedFolder = options['tools.dataManagerFolder'] ?? folder.file(TOOL_FOLDERS.managed);
+  const managedFolder = options['tools.dataManagerFolder'] ?? folder.file(TOOL_PATHS_IN_DATA_FOLDER.managed);
   const programFolders = getJobSearchPath().split(':').filter(isAbsolute);
   // Jobs can read most paths anyway. These paths are listed because they may be inside a hidden or writable folder.
   const read = [
     packageRoot(),
     process.execPath,
     programFolders,
-    folder.file(TOOL_FOLDERS.installed),
-    folder.file(TOOL_FOLDERS.tables),
+    folder.file(TOOL_PATHS_IN_DATA_FOLDER.installed),
+    folder.file(TOOL_PATHS_IN_DATA_FOLDER.tables),
     managedFolder,
     options['tools.folders'],
     options['tools.dataTables'],
-    options['tools.conda'] ?? folder.file(TOOL_FOLDERS.conda),
+    options['tools.conda'] ?? folder.file(TOOL_PATHS_IN_DATA_FOLDER.conda),
     options['tools.container']?.folder,
     options['tools.container']?.readable,
     options['client.folder'],

@@ -43,7 +43,7 @@ export async function loadJobRules(options: NodeOptions): Promise<ReloadableJobS
   };
 }
 
-export function logRoutingProblems(log: Logger, { routing }: ReloadableJobSettings): void {
+export function logJobRoutingProblems(log: Logger, { routing }: ReloadableJobSettings): void {
   for (const problem of routing.problems.filter(({ level }) => level !== 'note').slice(0, PROBLEMS_LOGGED_MAX)) {
     log.warn(
       { problem: formatJobRoutingConfigProblem(problem) },

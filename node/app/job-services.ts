@@ -1,8 +1,8 @@
 /** Builds the services that run jobs and workflows. Called by services.ts. */
 
 import { deriveEntityId } from '../../protocol/wire/ids.js';
-import { LiveJobStateTracker } from '../data/datasets/activity.js';
-import { createThreadedInspector } from '../formats/datatypes/inspection-thread.js';
+import { UnloggedJobStateChangeTracker } from '../data/datasets/activity.js';
+import { createThreadedFileInspector } from '../formats/datatypes/inspection-thread.js';
 import { DeletedOutputsJobCanceller } from '../jobs/dispatch/unwanted.js';
 import { JOB_HANDLER_DEFAULTS } from '../jobs/handler/handler-pool.js';
 import { ContainerNamespacePortConnector } from '../jobs/interactive/connector.js';
@@ -11,14 +11,14 @@ import { JobIsolation } from '../jobs/isolation/job-isolation.js';
 import { JOB_MANAGER_DEFAULT_OPTIONS, JobManager } from '../jobs/manager.js';
 import type { JobEmailNotifier } from '../jobs/notices.js';
 import { WorkerJsIsolate } from '../toolbox/user-tool/isolate.js';
-import { WorkflowToolAndDataPinner } from '../workflows/invocations/requirements.js';
+import { WorkflowToolAndDataVersionPinner } from '../workflows/invocations/requirements.js';
 import { InvocationScheduler } from '../workflows/invocations/scheduler.js';
 import { WorkflowStepRunner } from '../workflows/invocations/step-run.js';
 import { loadWorkflowDefinition } from '../workflows/versions.js';
 import type { NodeCore } from './core.js';
 import type { FetchAccountBlob } from './data-services.js';
 import { getJobIsolationOptions } from './isolation-options.js';
-import { getJobLimits, loadJobRules, logRoutingProblems } from './job-options.js';
+import { getJobLimits, loadJobRules, logJobRoutingProblems } from './job-options.js';
 import type { ToolServices } from './tool-services.js';
 
 export async function createJobManager(core: NodeCore, tools: ToolServices): Promise<JobManager> {
@@ -47,7 +47,7 @@ export async function createJobManager(core: NodeCore, tools: ToolServices): Pro
     ),
   );
   const rules = await loadJobRules(options);
-  logRoutingProblems(logger, rules);
+  logJobRoutingProblems(logger, rules);
   return lifecycle.add(
     'jobs',
     new JobManager(
@@ -61,7 +61,7 @@ export async function createJobManager(core: NodeCore, tools: ToolServices): Pro
         programs,
         capabilities: tools.capabilities,
         isolation,
-        datatypes: createThreadedInspector({ datatypes: tools.datatypes, clock }),
+        datatypes: createThreadedFileInspector({ datatypes: tools.datatypes, clock }),
         dataManagers,
         executor: pool,
         ...rules,
@@ -116,7 +116,7 @@ export function createJobServices(core: NodeCore, tools: ToolServices, { jobs, b
         }),
       )
     : undefined;
-  const needs = new WorkflowToolAndDataPinner({
+  const needs = new WorkflowToolAndDataVersionPinner({
     toolbox,
     tables,
     blobs,
@@ -156,7 +156,7 @@ export function createJobServices(core: NodeCore, tools: ToolServices, { jobs, b
   accounts.visitors.onMoved((account) => jobs.takeUp(account));
   const unwanted = lifecycle.add('unwanted jobs', new DeletedOutputsJobCanceller({ log, leases, jobs, logger }));
   // History polls compare activity times with log entry times, which may be ahead of the wall clock.
-  const activity = new LiveJobStateTracker(
+  const activity = new UnloggedJobStateChangeTracker(
     { jobs, clock: { now: () => log.times.next() }, times: log.times },
     key.peerId,
   );

@@ -13,7 +13,7 @@ import type { JobManager } from '../jobs/manager.js';
 import { NODE_OPTIONS, type NodeOptions } from '../options.js';
 import type { Toolbox } from '../toolbox/tool.js';
 import type { NodeCore } from './core.js';
-import { JOB_LIMIT_AND_ROUTING_OPTION_NAMES, loadJobRules, logRoutingProblems } from './job-options.js';
+import { JOB_LIMIT_AND_ROUTING_OPTION_NAMES, loadJobRules, logJobRoutingProblems } from './job-options.js';
 
 const MAIL_OPTIONS = (Object.keys(NODE_OPTIONS) as (keyof NodeOptions)[]).filter((name) => name.startsWith('mail.'));
 
@@ -32,7 +32,7 @@ export function registerOptionChangeHandlers(
   live.prepare(JOB_LIMIT_AND_ROUTING_OPTION_NAMES, async (next) => {
     const rules = await loadJobRules(next);
     return () => {
-      logRoutingProblems(runtime.logger, rules);
+      logJobRoutingProblems(runtime.logger, rules);
       parts.jobs.reconfigure(rules);
     };
   });

@@ -3,7 +3,7 @@
 import type { AccountView } from '../../protocol/account/records.js';
 import type { CoordinatorAccountCommand } from '../../protocol/calls/register.js';
 import { isDomainError } from '../../protocol/runtime/errors.js';
-import { lastExecutor } from '../jobs/handover/job-handover.js';
+import { getLastJobExecutorNode } from '../jobs/handover/job-handover.js';
 import type { RemoteJobMonitor, RemoteNodesByJobId } from '../jobs/handover/remote-runs.js';
 import type { ToolCapabilityReporter } from '../network/fit/reporter.js';
 import type { HomeNodeChangeListener } from '../network/homes/homes.js';
@@ -92,7 +92,7 @@ export class AccountHomeChangeHandler implements HomeNodeChangeListener {
     const { peers } = this.deps.network;
     const running = new Map<string, { peer: string; boot: number | undefined; isSilent: boolean }>();
     for (const { id, attempts, standIn } of view.openJobs()) {
-      const peer = lastExecutor(attempts) ?? standIn;
+      const peer = getLastJobExecutorNode(attempts) ?? standIn;
       if (peer === undefined || peer === this.deps.core.key.peerId) continue;
       const isSilent = !peers.contacts.canReach(peer);
       if (isSilent && Object.keys(attempts).length === 0) continue;

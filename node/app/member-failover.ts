@@ -1,7 +1,7 @@
 /** Builds the services for proxying and fallback routing (network/failover/). Part of the composition root. */
 
 import { AccountProxyNodePolicy } from '../../protocol/placement/proxies.js';
-import { CoordinatorOutageUserRouter, type RequestProxyServices } from '../network/failover/fallback-router.js';
+import { CoordinatorOutageUserRouter, type NodeToNodeHttpProxyServices } from '../network/failover/fallback-router.js';
 import { AccountProxyTargetSelector } from '../network/failover/proxy-routes.js';
 import type { AccountHomeManager } from '../network/homes/homes.js';
 import type { JoinedNetworkRecord } from '../network/network-record.js';
@@ -23,7 +23,7 @@ export interface ProxyAndFallbackRoutingDeps {
   digest?: () => { state: string };
 }
 
-export interface ProxyAndFallbackRoutingServices extends RequestProxyServices {
+export interface ProxyAndFallbackRoutingServices extends NodeToNodeHttpProxyServices {
   guide: CoordinatorOutageUserRouter;
   calls: FallbackUserRoutingRpcEndpoint;
 }

@@ -4,7 +4,7 @@ import type { BandwidthThrottle } from '../../protocol/blobs/pace.js';
 import type { AccountErasureSyncDigest, CoordinatorAccountCommand } from '../../protocol/calls/register.js';
 import type { DomainError } from '../../protocol/runtime/errors.js';
 import type { P2pByteStream } from '../../protocol/runtime/p2p/host.js';
-import type { AccountLogDeliveryTimeTracker } from '../network/deletion/log-watermark.js';
+import type { AccountLogSyncWatermarkTracker } from '../network/deletion/log-watermark.js';
 import type { DrainIncomingDataGate } from '../network/drain/gate.js';
 import type { JoinedNetworkRecord } from '../network/network-record.js';
 import { writeJoinedNetworkRecord } from '../network/network-record.js';
@@ -37,7 +37,7 @@ export const DHT_ANNOUNCED_BLOB_BYTES_MIN = 64 * 2 ** 20;
 
 /** The state that the libp2p adapter reads from the member services, and the events that it reports to them. */
 export interface PeerNetworkCallbacks {
-  readonly written: AccountLogDeliveryTimeTracker['written'];
+  readonly written: AccountLogSyncWatermarkTracker['written'];
   readonly takesDetours: boolean;
   readonly placement?: TransferDataPlacementRules;
   readonly blobReplicator?: { pace: BandwidthThrottle };

@@ -9,7 +9,7 @@ import { deleteRows, keyRangeForId } from '../../protocol/runtime/store/delete-r
 import { runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
 import { callPeer } from '../../protocol/wire/rpc.js';
 import { NODE_DATABASE_NAMESPACES } from '../namespaces.js';
-import { LocalOnlyFileCopyReconciler } from '../network/placement/local-files.js';
+import { LocalOnlyFileConfirmationPruner } from '../network/placement/local-files.js';
 import { OutsideInstitutionCopyEraser } from '../network/placement/outside-copies.js';
 import { OwnDataPlacementRulePublisher } from '../network/placement/own-rule.js';
 import {
@@ -72,7 +72,7 @@ export function createDataPlacementServices(
     live.follow(() => ({ partners: later.logPartners(), maySendTo: options['replication.maySendTo'] })),
   );
   const onReviewed = (blobs: string[]) => later.blobReplicator().changed(blobs);
-  const localFiles = new LocalOnlyFileCopyReconciler({ blobRules, store, log, ledger, onReviewed, clock, logger });
+  const localFiles = new LocalOnlyFileConfirmationPruner({ blobRules, store, log, ledger, onReviewed, clock, logger });
   const outsideCopies = createOutsideCopies(deps, network, exchange, storeOf);
   const beforeNetwork: [string, LifecycleService][] = [
     ['own placement rule', ownRule],

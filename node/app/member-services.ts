@@ -9,7 +9,7 @@ import { checkLease } from '../../protocol/trust/lease.js';
 import { RemoteJobMonitor } from '../jobs/handover/remote-runs.js';
 import { TemporaryNodeShutdown } from '../network/away/absence.js';
 import { ActiveUserTracker } from '../network/away/active-users.js';
-import { AccountLogDeliveryTimeTracker } from '../network/deletion/log-watermark.js';
+import { AccountLogSyncWatermarkTracker } from '../network/deletion/log-watermark.js';
 import type { DrainProcedure } from '../network/drain/procedure.js';
 import { HomeAssignmentSync } from '../network/homes/assignments.js';
 import { AccountFailback } from '../network/homes/failback.js';
@@ -19,14 +19,14 @@ import type { RecentFilePrefetcher } from '../network/homes/prefetch.js';
 import { StrandedAccountChangesTracker } from '../network/homes/stranded-changes.js';
 import { UnreachableNodeItemDetector } from '../network/homes/waiting-ids.js';
 import { BlobReplicator } from '../network/replication/blob-replicator.js';
-import { flushToPeers } from '../network/replication/flush-to-peers.js';
+import { waitUntilPeersHoldAllData } from '../network/replication/flush-to-peers.js';
 import { HolderAbsenceMonitor } from '../network/replication/holder-watch.js';
 import { createServingFailureDomainLookup } from '../network/replication/holders.js';
-import { BlobReplicaAuditor } from '../network/replication/inventories.js';
+import { HolderBlobInventoryAuditor } from '../network/replication/inventories.js';
 import { AccountLogReplicator } from '../network/replication/log-replicator.js';
 import { HolderBackupRestoreDetector } from '../network/replication/restored-holders.js';
 import { AccountRpcEndpoint } from '../peers/account-calls.js';
-import { ErasureClient } from '../peers/erasure-client.js';
+import { AccountErasureSyncClient } from '../peers/erasure-client.js';
 import { DrainAndAccountMoveClient } from '../peers/handover-client.js';
 import { JobHandoverRpcEndpoint } from '../peers/job-calls.js';
 import type { NodePeerNetwork } from '../peers/network.js';
@@ -83,10 +83,10 @@ export class MemberNodeServices implements PeerNetworkCallbacks, LifecycleServic
   readonly accountCalls: AccountRpcEndpoint;
   readonly administration: ReturnType<typeof createRemoteUserAdmin>;
   readonly otherHomes: RemoteAccountReader;
-  readonly inventories: BlobReplicaAuditor;
+  readonly inventories: HolderBlobInventoryAuditor;
   readonly placement: NodeDataPlacementServices;
-  readonly erasures: ErasureClient | undefined;
-  private readonly writtenUntil: AccountLogDeliveryTimeTracker;
+  readonly erasures: AccountErasureSyncClient | undefined;
+  private readonly writtenUntil: AccountLogSyncWatermarkTracker;
   /** The repository's PeerId and store id, from the last registration with the coordinator. */
   private repository: { peer: string; storeId: string } | undefined;
   private readonly institutions: ReturnType<typeof createRoleGroupQuotaSyncServices>;
@@ -160,14 +160,14 @@ export class MemberNodeServices implements PeerNetworkCallbacks, LifecycleServic
       this.logReplicator.assign();
       separate.reviewAll();
     });
-    this.inventories = new BlobReplicaAuditor(
+    this.inventories = new HolderBlobInventoryAuditor(
       { store: core.store, ledger, lane: network.lanes, holders: this.holders, clock, logger },
       live.follow(() => ({
         self: core.key.peerId,
         intervalMs: Math.ceil(options['replication.compareHours'] * 3_600_000),
       })),
     );
-    this.writtenUntil = new AccountLogDeliveryTimeTracker({
+    this.writtenUntil = new AccountLogSyncWatermarkTracker({
       log,
       ledger,
       repository: () => this.repository,
@@ -179,7 +179,7 @@ export class MemberNodeServices implements PeerNetworkCallbacks, LifecycleServic
     const { erasure } = deps;
     this.erasures =
       erasure &&
-      new ErasureClient({
+      new AccountErasureSyncClient({
         ...erasure,
         host: network.host,
         coordinator: record.coordinator,
@@ -405,7 +405,7 @@ export class MemberNodeServices implements PeerNetworkCallbacks, LifecycleServic
   bring({
     onlyChanges = false,
     ...options
-  }: Parameters<typeof flushToPeers>[1] & { onlyChanges?: boolean }): Promise<boolean> {
+  }: Parameters<typeof waitUntilPeersHoldAllData>[1] & { onlyChanges?: boolean }): Promise<boolean> {
     const { replication, ledger, core } = this.deps;
     const { clock, logger } = core.runtime;
     const isPaused = () => this.isPaused();
@@ -413,7 +413,7 @@ export class MemberNodeServices implements PeerNetworkCallbacks, LifecycleServic
     const holders = this.network.peers;
     const onlyHere = () => ({ ...replication.onlyHere(), ...(onlyChanges ? { objects: 0 } : {}) });
     const unplaceable = () => this.placement.separate.unplaceable(createServingFailureDomainLookup(holders));
-    return flushToPeers(
+    return waitUntilPeersHoldAllData(
       { replication: { onlyHere }, ledger, holders, isPaused, isStuck, unplaceable, clock, logger },
       options,
     );
@@ -430,7 +430,7 @@ export class MemberNodeServices implements PeerNetworkCallbacks, LifecycleServic
     this.placement.separate.reviewAll();
   }
 
-  get written(): AccountLogDeliveryTimeTracker['written'] {
+  get written(): AccountLogSyncWatermarkTracker['written'] {
     return this.writtenUntil.written;
   }
 

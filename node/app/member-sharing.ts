@@ -6,7 +6,7 @@ import type { AccountIdOrLogin } from '../../protocol/calls/fallback-routing.js'
 import { isRoleGroupQuotaLogId } from '../../protocol/trust/institution.js';
 import { searchMembersForAccount } from '../network/failover/search.js';
 import { RemoteAccountReader } from '../network/homes/other-homes.js';
-import { AccountLogCopyRefresher } from '../network/sharing/copy-check.js';
+import { SharedItemOwnerLogRefresher } from '../network/sharing/copy-check.js';
 import { NetworkSharedItemOwnerSearch } from '../network/sharing/owner-search.js';
 import type { FallbackUserRoutingRpcEndpoint } from '../peers/fallback-calls.js';
 import type { NodePeerNetwork } from '../peers/network.js';
@@ -32,7 +32,7 @@ export function createRemoteSharingServices(
   const queryLocation = detours.ask.bind(detours);
   const searchMembers = (query: AccountIdOrLogin, signal = new AbortController().signal) =>
     searchMembersForAccount({ ...base, ask: queryLocation, hints: detours.hints.bind(detours) }, query, signal);
-  const copies = new AccountLogCopyRefresher({
+  const copies = new SharedItemOwnerLogRefresher({
     ...base,
     log: core.log,
     search: searchMembers,

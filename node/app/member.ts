@@ -4,7 +4,7 @@
  */
 
 import type { ToolOrDataRequirement } from '../../protocol/account/needs.js';
-import type { FetchingBlobReaderCallback } from '../../protocol/blobs/blob.js';
+import type { InFlightBlobReaderCallback } from '../../protocol/blobs/blob.js';
 import type { PublicUrlReachability } from '../../protocol/calls/join.js';
 import { queryDeletableBlobs } from '../../protocol/deletion/ask.js';
 import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
@@ -261,7 +261,7 @@ export class MemberNetworkClient implements JoinedNetworkClient, LifecycleServic
   bringBlob(
     blob: string,
     signal: AbortSignal,
-    onComing?: FetchingBlobReaderCallback,
+    onComing?: InFlightBlobReaderCallback,
     from?: string,
     size?: number,
   ): Promise<void> {

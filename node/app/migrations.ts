@@ -2,7 +2,7 @@
 
 import { REPLANNED_INVOCATIONS_INDEX_KEY } from '../../protocol/account/kinds/invocation.js';
 import type { StampedAccountRecord } from '../../protocol/account/patch.js';
-import { writeSmallBlobsToFilesStep } from '../../protocol/blobs/format-2.js';
+import { smallBlobsToFilesDowngradeStep } from '../../protocol/blobs/format-2.js';
 import { readExternalBlobFolders } from '../../protocol/blobs/shared-folder.js';
 import { dropForgedAccountLogSegments } from '../../protocol/erasure/forged-segments.js';
 import {
@@ -19,7 +19,7 @@ import {
   type DataFolderMigration,
   type MigrationStep,
 } from '../../protocol/runtime/store/migrations/migration.js';
-import { type KeyValueStore, readJson } from '../../protocol/runtime/store/store.js';
+import { type KeyValueStore, parseStoredJson } from '../../protocol/runtime/store/store.js';
 import { pluralise } from '../../protocol/runtime/text/amounts.js';
 import {
   getInstitutionRoleGroupQuotaLogId,
@@ -73,8 +73,8 @@ async function unfinishedChanges(store: KeyValueStore): Promise<string[]> {
 async function jobsWithReferences(store: KeyValueStore): Promise<string[]> {
   let jobs = 0;
   for await (const [, bytes] of store.iterate(JOB_DB_NAMESPACES.queue)) {
-    const note = readJson<JobQueueRecord>(bytes);
-    const record = readJson<StampedAccountRecord>(
+    const note = parseStoredJson<JobQueueRecord>(bytes);
+    const record = parseStoredJson<StampedAccountRecord>(
       await store.get(ACCOUNT_LOG_DB_NAMESPACES.record, `${note?.account}/job/${note?.job}`),
     );
     const references = record && toPartialPlainRecord(record).references;
@@ -133,13 +133,13 @@ const exportRights: MigrationStep = {
   },
 };
 
-export const NODE_MIGRATIONS: readonly DataFolderMigration[] = [
+export const NODE_DATA_FOLDER_MIGRATIONS: readonly DataFolderMigration[] = [
   {
     to: 2,
     versionBefore: '0.1.0',
     forward: [buildAccountIndexesStep, ledgerStep('indexing the replication ledger', (table) => table.start())],
     back: [
-      writeSmallBlobsToFilesStep,
+      smallBlobsToFilesDowngradeStep,
       dropAccountIndexesStep,
       ledgerStep('converting the replication ledger to the older format', (table) => table.giveBack()),
     ],

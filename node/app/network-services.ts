@@ -3,7 +3,7 @@
  * a network while it runs. Called by node.ts.
  */
 
-import { acceptTunnel } from '../../protocol/wire/http-tunnel.js';
+import { serveHttpTunnelStream } from '../../protocol/wire/http-tunnel.js';
 import type { ApiServer } from '../api/server.js';
 import type { JobManager } from '../jobs/manager.js';
 import { NodeDrainService } from '../network/drain/drain.js';
@@ -18,7 +18,7 @@ import type { NodeCore } from './core.js';
 import type { AccountErasureServices } from './erasure.js';
 import type { JoinedNodeServicesDeps } from './member-peers.js';
 import type { NodeFeatureServices } from './services.js';
-import type { HttpServerState } from './site.js';
+import type { NodeHttpUrlsAndActivity } from './site.js';
 
 export function createReplication(core: NodeCore, uploadsLeft: () => JobManager['uploadsLeft']) {
   const { options, live, lifecycle, store, log, blobs, neighbours } = core;
@@ -53,10 +53,10 @@ export function createReplication(core: NodeCore, uploadsLeft: () => JobManager[
   return { ledger, replication, secondHolder };
 }
 
-export function openDrain(
+export function openNodeDrainService(
   core: NodeCore,
   ledger: ReplicationLedger,
-  site: Pick<HttpServerState, 'lastPolledAt'>,
+  site: Pick<NodeHttpUrlsAndActivity, 'lastPolledAt'>,
 ): Promise<NodeDrainService> {
   const { options, live, folder, store, neighbours } = core;
   const { clock, random, logger } = core.runtime;
@@ -129,7 +129,7 @@ export async function startMemberNetworkClient(
     acceptTunnel: async (stream) => {
       // A stopping node aborts the tunnel, so that the caller tries another node immediately.
       if (!api.httpServer.listening) stream.abort(new Error('this node is stopping'));
-      else await acceptTunnel(api.httpServer, stream, { clock });
+      else await serveHttpTunnelStream(api.httpServer, stream, { clock });
     },
   });
   neighbours.use(member);

@@ -31,7 +31,7 @@ import {
 import { createJobManager, createJobServices } from './job-services.js';
 import { registerOptionChangeHandlers } from './live-options.js';
 import { createToolServices } from './tool-services.js';
-import { createUsageStatsTables } from './usage.js';
+import { createNodeUsageStatisticsService } from './usage.js';
 
 export interface NodeFeatureServicesDeps {
   core: NodeCore;
@@ -52,7 +52,7 @@ export async function createNodeFeatureServices({ core, ledger, siteUrl, isDelet
     neighbours.now.bringBlob(blob, signal, onComing, undefined, size);
 
   // The usage tables stop after the jobs, so that they read the jobs' last entries.
-  const usage = lifecycle.add('usage tables', createUsageStatsTables(core));
+  const usage = lifecycle.add('usage tables', createNodeUsageStatisticsService(core));
   const tools = await createToolServices(core);
   const { datatypes, toolbox, userTools, dynamicTools, tables, sheds } = tools;
   const jobs = await createJobManager(core, tools);

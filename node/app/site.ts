@@ -6,12 +6,12 @@ import type { RequestStartListener } from '../api/http/active-requests.js';
 import type { NetworkAccountsClient, NetworkClientRef, UserRequestIngressSettings } from '../network/network-client.js';
 import type { NodeOptions } from '../options.js';
 
-interface HttpServerStateDeps {
+interface NodeHttpUrlsAndActivityDeps {
   neighbours: NetworkClientRef<NetworkAccountsClient & UserRequestIngressSettings>;
   clock: Clock;
 }
 
-export class HttpServerState {
+export class NodeHttpUrlsAndActivity {
   /** `opening.ended` resolves when the node starts to serve requests. */
   readonly opening = createDeferred();
   /** The URL that the HTTP server listens on. Empty until the server has started. */
@@ -20,7 +20,7 @@ export class HttpServerState {
   lastPolledAt: number | undefined;
 
   constructor(
-    private readonly deps: HttpServerStateDeps,
+    private readonly deps: NodeHttpUrlsAndActivityDeps,
     private readonly options: Pick<NodeOptions, 'publicUrl' | 'listen'>,
   ) {}
 

@@ -4,7 +4,7 @@ import { createDatatypes } from '../formats/datatypes/datatype-registry.js';
 import { DataManagers } from '../jobs/data-managers/data-managers.js';
 import { ToolAndDataBundleStore } from '../network/bundles/held.js';
 import type { NodeToolboxAndDataTables } from '../network/bundles/local-tools.js';
-import { ToolAndReferenceDataChecker } from '../toolbox/capabilities.js';
+import { ToolAndDataRequirementChecker } from '../toolbox/capabilities.js';
 import { createDataTables } from '../toolbox/data-tables/data-tables.js';
 import { ReferenceDataDigests } from '../toolbox/data-tables/reference-data.js';
 import { CondaEnvironmentCreator, needsCondaEnvironment } from '../toolbox/requirements/conda-create.js';
@@ -12,9 +12,9 @@ import { getJobSearchPath } from '../toolbox/requirements/job-path.js';
 import { condaFolder, createRequirementResolver } from '../toolbox/requirements/programs.js';
 import { ToolShedInstallService } from '../toolbox/shed/shed-service.js';
 import type { Tool } from '../toolbox/tool.js';
-import { TOOL_FOLDERS } from '../toolbox/tool-folders.js';
+import { TOOL_PATHS_IN_DATA_FOLDER } from '../toolbox/tool-folders.js';
 import { createToolbox } from '../toolbox/toolbox.js';
-import { DynamicTools } from '../toolbox/user-tool/dynamic-tools.js';
+import { AdminDynamicToolService } from '../toolbox/user-tool/dynamic-tools.js';
 import { UserTools } from '../toolbox/user-tool/user-tools.js';
 import type { NodeCore } from './core.js';
 
@@ -39,8 +39,8 @@ export async function createToolServices(core: NodeCore) {
       folders: [...options['tools.folders']],
       privateHosts: options['uploads.privateHosts'],
       bundled: core.runtime.bundledTools,
-      installed: folder.file(TOOL_FOLDERS.installed),
-      cache: folder.file(TOOL_FOLDERS.cache),
+      installed: folder.file(TOOL_PATHS_IN_DATA_FOLDER.installed),
+      cache: folder.file(TOOL_PATHS_IN_DATA_FOLDER.cache),
       userTools: options['tools.userTools'] !== 'nobody',
     })),
   );
@@ -48,9 +48,9 @@ export async function createToolServices(core: NodeCore) {
     { log, ids, clock, toolbox },
     live.follow(() => ({ who: options['tools.userTools'] })),
   );
-  const dynamicTools = lifecycle.add('added tools', new DynamicTools({ store, ids, clock, toolbox }));
+  const dynamicTools = lifecycle.add('added tools', new AdminDynamicToolService({ store, ids, clock, toolbox }));
   const tablesPlace = live.follow(() => ({
-    folder: folder.file(TOOL_FOLDERS.tables),
+    folder: folder.file(TOOL_PATHS_IN_DATA_FOLDER.tables),
     adopted: options['tools.dataTables'],
   }));
   const tables = createDataTables(tablesPlace);
@@ -60,7 +60,7 @@ export async function createToolServices(core: NodeCore) {
   );
   const capabilities = lifecycle.add(
     'capabilities',
-    new ToolAndReferenceDataChecker({ toolbox, tables, references, clock, log: logger }),
+    new ToolAndDataRequirementChecker({ toolbox, tables, references, clock, log: logger }),
   );
   const conda = new CondaEnvironmentCreator(
     { clock, random: core.runtime.random },
@@ -85,7 +85,7 @@ export async function createToolServices(core: NodeCore) {
     new ToolShedInstallService(
       { clock, path: machine.path, datatypes, toolbox, log: logger, createPrograms: createEnvironments },
       live.follow(() => ({
-        tools: folder.file(TOOL_FOLDERS.installed),
+        tools: folder.file(TOOL_PATHS_IN_DATA_FOLDER.installed),
         tables: tablesPlace,
         sheds: options['tools.sheds'],
       })),
@@ -97,7 +97,7 @@ export async function createToolServices(core: NodeCore) {
       peerId: key.peerId,
       dataFolder: folder.path,
       toolData: tablesPlace.folder,
-      folder: options['tools.dataManagerFolder'] ?? folder.file(TOOL_FOLDERS.managed),
+      folder: options['tools.dataManagerFolder'] ?? folder.file(TOOL_PATHS_IN_DATA_FOLDER.managed),
     },
   );
   const heldBundles = lifecycle.add(
@@ -110,7 +110,7 @@ export async function createToolServices(core: NodeCore) {
     tables,
     capabilities,
     tablesPlace,
-    toolsFolder: folder.file(TOOL_FOLDERS.installed),
+    toolsFolder: folder.file(TOOL_PATHS_IN_DATA_FOLDER.installed),
     toolFolders: () => options['tools.folders'],
     createPrograms: createProgramsOf,
   };

@@ -5,7 +5,7 @@ import { PSEUDONYM_KEY_LABEL } from '../../protocol/ops/usage/rows.js';
 import { UsageStatisticsService } from '../../protocol/ops/usage/usage.js';
 import type { NodeCore } from './core.js';
 
-export function createUsageStatsTables({
+export function createNodeUsageStatisticsService({
   options,
   runtime,
   folder,

@@ -9,7 +9,7 @@ import type { Accounts } from '../accounts/accounts.js';
 import { runAdminActionOnUser } from '../accounts/administration/user-actions.js';
 import type { PurgeUserDeps } from '../accounts/purge-user.js';
 import { getPersonalQuotaName, PERSONAL_QUOTA_DESCRIPTION, parseQuotaAmount, type Quotas } from '../accounts/quotas.js';
-import { listUserSummaries, summarizeUser, type UserSummary } from '../accounts/user-summary.js';
+import { listUserStorageSummaries, summarizeUserStorage, type UserStorageSummary } from '../accounts/user-summary.js';
 import { countAccountJobs } from '../data/datasets/job-queries.js';
 import { nodeCliCommandErrors, parseControlCommandArguments } from './users.js';
 
@@ -21,7 +21,7 @@ export interface UserAdminCommandDeps {
   mayHaveMoved?: boolean;
 }
 
-export interface UserDetails extends UserSummary {
+export interface CliUserDetails extends UserStorageSummary {
   jobs: number;
   workflows: number;
   roles: string[];
@@ -32,13 +32,13 @@ type Command<T> = (args: Record<string, unknown>) => Promise<T>;
 
 export interface UserAdminCommands {
   /** Lists matching users. `total` exceeds the length of `users` if the list was truncated. */
-  'user-list': Command<{ users: UserSummary[]; total: number }>;
-  'user-show': Command<UserDetails>;
-  'user-revoke': Command<UserSummary & { keys: number; networkSessionsEnded: boolean }>;
-  'user-verify': Command<UserSummary>;
-  'user-disable': Command<UserSummary>;
-  'user-delete': Command<UserSummary>;
-  'user-quota': Command<UserSummary>;
+  'user-list': Command<{ users: UserStorageSummary[]; total: number }>;
+  'user-show': Command<CliUserDetails>;
+  'user-revoke': Command<UserStorageSummary & { keys: number; networkSessionsEnded: boolean }>;
+  'user-verify': Command<UserStorageSummary>;
+  'user-disable': Command<UserStorageSummary>;
+  'user-delete': Command<UserStorageSummary>;
+  'user-quota': Command<UserStorageSummary>;
   'default-quota': Command<{ quotaBytes: number | null }>;
 }
 
@@ -54,7 +54,7 @@ export function createUserAdminHandlers({
   mayHaveMoved = false,
 }: UserAdminCommandDeps): UserAdminCommands {
   const summary = async (account: string) =>
-    summarizeUser(accounts, (await accounts.administration.user(account)).view) as UserSummary;
+    summarizeUserStorage(accounts, (await accounts.administration.user(account)).view) as UserStorageSummary;
 
   const find = async (name: string) => {
     const account = await findAdministeredAccount(accounts, name);
@@ -72,7 +72,7 @@ export function createUserAdminHandlers({
     async 'user-list'(args) {
       const { search, all } = parseControlCommandArguments(listArgs, args);
       const part = search?.toLowerCase() ?? '';
-      const users = (await listUserSummaries(accounts)).filter(
+      const users = (await listUserStorageSummaries(accounts)).filter(
         ({ state, email, username }) =>
           (all || state !== 'deleted') && (email.toLowerCase().includes(part) || username.includes(part)),
       );
@@ -82,7 +82,7 @@ export function createUserAdminHandlers({
       const account = await find(parseControlCommandArguments(z.object({ login }), args).login);
       const { view } = await accounts.administration.user(account);
       return {
-        ...(summarizeUser(accounts, view) as UserSummary),
+        ...(summarizeUserStorage(accounts, view) as UserStorageSummary),
         jobs: await countAccountJobs(view),
         workflows: [...view.list('workflow')].filter(({ deleted }) => !deleted).length,
         ...accounts.roles.namesOf(account),
@@ -170,7 +170,7 @@ export async function findAdministeredAccount(accounts: Accounts, name: string):
 }
 
 /** Sets or removes a user's individual quota. It is an ordinary Galaxy quota, named after the immutable account id. */
-async function setOwnQuota(quotas: Quotas, { id }: UserSummary, text: string): Promise<void> {
+async function setOwnQuota(quotas: Quotas, { id }: UserStorageSummary, text: string): Promise<void> {
   const name = getPersonalQuotaName(id);
   const own = listAllQuotas(quotas).find((quota) => quota.name === name);
   if (text === 'default') {

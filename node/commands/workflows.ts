@@ -8,7 +8,7 @@ import { EventLoopYielder } from '../../protocol/runtime/event-loop-yielder.js';
 import type { Accounts } from '../accounts/accounts.js';
 import type { Toolbox } from '../toolbox/tool.js';
 import { flattenWorkflowSteps } from '../workflows/definition.js';
-import { findMissingToolVersion } from '../workflows/missing.js';
+import { getStepToolIdIfNotInstalled } from '../workflows/missing.js';
 import { resolveStepTool } from '../workflows/step-model.js';
 import { getLatestWorkflowVersionIds, loadWorkflowDefinition } from '../workflows/versions.js';
 import { nodeCliCommandErrors, parseControlCommandArguments } from './users.js';
@@ -30,13 +30,11 @@ export interface WorkflowToolAvailability {
 }
 
 /** Maximum number of tools per availability query, because control socket requests are limited in size. */
-export const TOOLS_PER_AVAILABILITY_QUERY_MAX = 50;
+export const TOOLS_PER_CLI_QUERY_MAX = 50;
 
 const sessionArgs = z.object({ login: z.string().nullable() });
 const toolsArgs = z.object({
-  tools: z
-    .array(z.object({ id: z.string().max(1024), version: z.string().max(255) }))
-    .max(TOOLS_PER_AVAILABILITY_QUERY_MAX),
+  tools: z.array(z.object({ id: z.string().max(1024), version: z.string().max(255) })).max(TOOLS_PER_CLI_QUERY_MAX),
 });
 
 export interface WorkflowCliSocketHandlers {
@@ -112,7 +110,7 @@ export async function listMissingWorkflowTools(
       if (record === undefined || record.deleted) return;
       for (const id of new Set(
         flattenWorkflowSteps(loadWorkflowDefinition(view, version)).flatMap(
-          (step) => findMissingToolVersion(step, toolbox) ?? [],
+          (step) => getStepToolIdIfNotInstalled(step, toolbox) ?? [],
         ),
       )) {
         const { workflows, users } = found.get(id) ?? { workflows: 0, users: new Set<string>() };

@@ -19,12 +19,12 @@ import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import { deleteRows } from '../../protocol/runtime/store/delete-rows.js';
 import type { KeyValueStore } from '../../protocol/runtime/store/store.js';
 import type { InMemoryActiveJobState } from '../data/datasets/job-state.js';
-import type { ToolAndReferenceDataChecker } from '../toolbox/capabilities.js';
+import type { ToolAndDataRequirementChecker } from '../toolbox/capabilities.js';
 import type { DataTables } from '../toolbox/data-tables/data-tables.js';
 import type { Toolbox } from '../toolbox/tool.js';
 import type { CollectionOperationRunnerDeps } from './collection-ops/operator.js';
 import type { DataManagers } from './data-managers/data-managers.js';
-import { JobRecovery } from './dispatch/recovery.js';
+import { StartupJobRecovery } from './dispatch/recovery.js';
 import type { JobRouterDeps } from './dispatch/router.js';
 import type { ToolProgramResolver } from './dispatch/run-sandbox.js';
 import { type JobStateChange, JobTracker, type JobTrackerDeps, type JobTrackerOptions } from './dispatch/tracker.js';
@@ -53,7 +53,7 @@ import { buildOutcomeWithoutRun } from './outputs/outcome.js';
 import { JobQueue } from './queue/queue.js';
 import type { JobRoutingResult } from './routing/routing.js';
 import { getJobRunFolderPaths, type JobExecutor, type ResourceLimitBackend } from './run-spec.js';
-import { PastedTextSpool, uploadedPaths } from './submit/spool.js';
+import { listUploadSourcePaths, PastedTextSpool } from './submit/spool.js';
 import { JobSubmitter } from './submit/submitter.js';
 import type { JobPhase, TrackedJob } from './tracked.js';
 
@@ -70,7 +70,7 @@ export interface JobManagerDeps
   /** Resolves the environment in which a tool runs, and rejects tools whose programs are not installed. */
   programs?: ToolProgramResolver;
   /** This node's tools and reference data. If omitted, reference data is not identified and missing tools fail jobs. */
-  capabilities?: ToolAndReferenceDataChecker | undefined;
+  capabilities?: ToolAndDataRequirementChecker | undefined;
   isolation?: JobIsolation;
   dataManagers?: DataManagers | undefined;
   /** How long an interactive tool may run. */
@@ -96,7 +96,7 @@ export { JOB_MANAGER_DEFAULT_OPTIONS, type JobManagerOptions } from './manager-o
 
 export type ReloadableJobSettings = Required<Pick<JobManagerDeps, 'routing' | 'interactiveWalltimeMs'>>;
 
-export interface RunningJob {
+export interface RunningJobSummary {
   account: string;
   job: string;
   attempt: number;
@@ -173,7 +173,7 @@ export class JobManager implements JobService, LifecycleService {
   start(): Promise<void> {
     const { jobSide, across, outbox, spool, jobsFolder } = this;
     const deps = { ...jobSide, across, outbox, spool, executor: this.deps.executor };
-    return new JobRecovery(deps, { dataFolder: this.options.dataFolder, jobsFolder }).run();
+    return new StartupJobRecovery(deps, { dataFolder: this.options.dataFolder, jobsFolder }).run();
   }
 
   /** Allows jobs to start. Called once the node has checked which accounts it is still the home of. */
@@ -257,7 +257,7 @@ export class JobManager implements JobService, LifecycleService {
     }
     if (ended === undefined) return;
     this.keeper.forget(ended);
-    for (const path of uploadedPaths(ended.note.fetch)) await rm(path, { force: true });
+    for (const path of listUploadSourcePaths(ended.note.fetch)) await rm(path, { force: true });
   }
 
   /** Adopts, in the background, the unfinished jobs of an account whose home is this node. */
@@ -380,7 +380,8 @@ export class JobManager implements JobService, LifecycleService {
       queue.remove(item.job);
       keeper.forget(item);
     }
-    for (const path of waiting.flatMap(({ note }) => uploadedPaths(note.fetch))) await rm(path, { force: true });
+    for (const path of waiting.flatMap(({ note }) => listUploadSourcePaths(note.fetch)))
+      await rm(path, { force: true });
     await dispatcher.until(() => !dispatcher.running().some((item) => item.account === account), signal);
     await deleteRows(
       this.deps.store,
@@ -394,7 +395,7 @@ export class JobManager implements JobService, LifecycleService {
   /**
    * Lists running jobs. A run in a lent slot is included, and can be abandoned, until its home node has the outcome.
    */
-  running(): RunningJob[] {
+  running(): RunningJobSummary[] {
     const ended = this.outbox.ofLoans().filter(({ job }) => !this.keeper.dispatcher.holds(job));
     const held = this.keeper.dispatcher.running().map(({ account, job, attempt, phase, note }) => ({
       account,
@@ -403,7 +404,7 @@ export class JobManager implements JobService, LifecycleService {
       phase,
       isUpload: note.fetch !== undefined,
     }));
-    return [...held, ...ended.map((one): RunningJob => ({ ...one, phase: 'ending', isUpload: false }))];
+    return [...held, ...ended.map((one): RunningJobSummary => ({ ...one, phase: 'ending', isUpload: false }))];
   }
 
   /**

@@ -8,7 +8,7 @@
  */
 
 import { z } from 'zod';
-import { fileValidationResultSchema } from '../../protocol/account/content.js';
+import { datatypeValidationResultSchema } from '../../protocol/account/content.js';
 import type { JobOutcome } from '../../protocol/account/entries.js';
 import {
   deferredDatasetUploadOptionsSchema,
@@ -266,7 +266,7 @@ const runOutputResult = z.object({
   /** The source of an upload's content. */
   origin: uploadSourceAndHashesSchema.optional(),
   deferred: deferredDatasetUploadOptionsSchema.optional(),
-  validation: fileValidationResultSchema.optional(),
+  validation: datatypeValidationResultSchema.optional(),
   state: z.enum(['ok', 'empty', 'error', 'failed_metadata']),
   extension: z.string(),
   peek: z.string(),

@@ -9,7 +9,7 @@
 
 import type { InMemoryActiveJobState } from '../data/datasets/job-state.js';
 import type { JobDestination } from './destination.js';
-import { describeQueuePosition, type JobQueue, type JobQueueRecord, type QueuedJob } from './queue/queue.js';
+import { describeQueuePosition, type FairShareQueueEntry, type JobQueue, type JobQueueRecord } from './queue/queue.js';
 
 export type JobPhase = 'waiting' | 'paused' | 'queued' | 'starting' | 'running' | 'ending' | 'elsewhere';
 
@@ -20,7 +20,7 @@ export type JobPhase = 'waiting' | 'paused' | 'queued' | 'starting' | 'running' 
 export const JOB_ABORT_REASONS = ['cancelled', 'abandoned', 'overtaken'] as const;
 export type JobAbortReason = (typeof JOB_ABORT_REASONS)[number];
 
-export interface TrackedJob extends QueuedJob {
+export interface TrackedJob extends FairShareQueueEntry {
   phase: JobPhase;
   reason: string;
   /** Whether `reason` is shown to the user as a notice, because the user can act on it or needs to know. */
@@ -49,9 +49,9 @@ export interface TrackedJob extends QueuedJob {
 }
 
 /** Number of lost attempts after which a job fails. */
-export const JOB_CRASHES_MAX = 3;
+export const JOB_LOST_ATTEMPTS_MAX = 3;
 
-export function tooManyCrashesMessage(crashes: number, reason: string): string {
+export function formatTooManyLostAttemptsMessage(crashes: number, reason: string): string {
   return `The job failed because its run was interrupted ${crashes} times. On the last attempt, ${reason}.`;
 }
 

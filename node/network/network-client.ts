@@ -6,7 +6,7 @@
  */
 
 import type { ToolOrDataRequirement } from '../../protocol/account/needs.js';
-import type { FetchingBlobReaderCallback } from '../../protocol/blobs/blob.js';
+import type { InFlightBlobReaderCallback } from '../../protocol/blobs/blob.js';
 import { accountDirectoryErrors } from '../../protocol/calls/directory-errors.js';
 import type { PublicUrlReachability } from '../../protocol/calls/join.js';
 import type { AccountLogWriteLeaseSource } from '../../protocol/log/account-log.js';
@@ -28,7 +28,7 @@ import type { ToolAndDataBundleService } from './bundles/bundles.js';
 import type { NetworkBlobDeletionCheck } from './deletion/deletion-policy.js';
 import type { DrainProcedure } from './drain/procedure.js';
 import type { AccountErasureAuthority } from './erasure/authority.js';
-import type { RequestProxyServices } from './failover/fallback-router.js';
+import type { NodeToNodeHttpProxyServices } from './failover/fallback-router.js';
 import { type AccountServedHereGate, SwitchableAccountServedHereGate } from './homes/home-gate.js';
 import type { UnreachableNodeItemDetector } from './homes/waiting-ids.js';
 import type { DataLibraryAccountLogLocator } from './institutions/library-links.js';
@@ -73,7 +73,7 @@ export interface NetworkDataReplicationClient {
   bringBlob(
     blob: string,
     signal: AbortSignal,
-    onComing?: FetchingBlobReaderCallback,
+    onComing?: InFlightBlobReaderCallback,
     from?: string,
     size?: number,
   ): Promise<void>;
@@ -138,7 +138,7 @@ export interface NetworkToolAvailabilityClient {
 /** How users' requests reach this node, and which peers may forward them. */
 export interface UserRequestIngressSettings {
   /** Proxies users' requests to other nodes. Undefined on a standalone node. */
-  readonly detour: RequestProxyServices | undefined;
+  readonly detour: NodeToNodeHttpProxyServices | undefined;
   /** Whether the coordinator is or recently was down, in which case sessions issued by temporary homes are accepted. */
   readonly takesDetours: boolean;
   /** Whether the member list has the peer. */

@@ -12,10 +12,10 @@ import type { SignedToolOrDataBundle } from '../../protocol/trust/bundle.js';
 import { callPeer, defineRpcHandler, serveCalls } from '../../protocol/wire/rpc.js';
 import { isAtLeastVersion030 } from '../../protocol/wire/versions.js';
 import type {
+  BundleDiscoveryPeerInfo,
   ToolAndDataBundleDiscovery,
   ToolAndDataBundleListPage,
   ToolAndDataBundleListRequest,
-  ToolAndDataBundlePeer,
   ToolAndDataBundlePeerClient,
 } from '../network/bundles/discovery.js';
 import type { ToolAndDataBundleSubscriber } from '../network/bundles/subscriptions.js';
@@ -43,7 +43,7 @@ export class ToolAndDataBundleRpcEndpoint implements ToolAndDataBundlePeerClient
     ]);
   }
 
-  list(): ToolAndDataBundlePeer[] {
+  list(): BundleDiscoveryPeerInfo[] {
     const { peers } = this.deps;
     return peers.statuses().flatMap(({ peerId: peer, routable, addresses, version }) => {
       const member = peers.get(peer);

@@ -10,7 +10,7 @@ import { BackgroundTasks, type LifecycleService } from '../../protocol/runtime/l
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { P2pByteStream, P2pHost } from '../../protocol/runtime/p2p/host.js';
 import type { Random } from '../../protocol/runtime/random.js';
-import { backoffMs, getExponentialDelayMs } from '../../protocol/runtime/waiting/backoff.js';
+import { getExponentialDelayMs, getJitteredBackoffMs } from '../../protocol/runtime/waiting/backoff.js';
 import { raceWithAbortSignal, runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
 import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
 import { WakeupSignal } from '../../protocol/runtime/waiting/wakeup.js';
@@ -294,7 +294,8 @@ export class PeerConnectionManager implements LifecycleService {
     line.failures += 1;
     const isContact = this.chosen.has(peer);
     const delayMs = getExponentialDelayMs(line.failures, DIAL_BACKOFF);
-    line.nextDialAt = clock.monotonic() + (isContact ? backoffMs(line.failures + 1, random.float()) : delayMs);
+    line.nextDialAt =
+      clock.monotonic() + (isContact ? getJitteredBackoffMs(line.failures + 1, random.float()) : delayMs);
     if (line.isLost && isContact) {
       line.isLost = false;
       this.losses.tell({ peer, isRefused: isConnectionRefused(error) });

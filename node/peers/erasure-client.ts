@@ -2,9 +2,9 @@
 import type { z } from 'zod';
 import {
   ACCOUNT_TOMBSTONES_PAGE_MAX,
-  accountErasureCalls,
   accountErasureErrors,
   type BackupsSurvivingErasure,
+  coordinatorAccountErasureCalls,
   type HolderAccountErasureStatus,
 } from '../../protocol/calls/erasure.js';
 import type { AccountErasureSyncDigest } from '../../protocol/calls/register.js';
@@ -23,7 +23,7 @@ import type { Signer } from '../../protocol/trust/identity.js';
 import { callPeer, type RpcMethodDefinition } from '../../protocol/wire/rpc.js';
 import type { AccountErasureAuthority } from '../network/erasure/authority.js';
 
-export interface ErasureClientDeps {
+export interface AccountErasureSyncClientDeps {
   host: Pick<P2pHost, 'openStream' | 'isConnected'>;
   coordinator: string;
   signer: Signer;
@@ -43,7 +43,7 @@ export interface ErasureClientDeps {
   log: Logger;
 }
 
-export class ErasureClient implements AccountErasureAuthority, LifecycleService {
+export class AccountErasureSyncClient implements AccountErasureAuthority, LifecycleService {
   private readonly background: BackgroundTasks;
   private readonly wakeup: WakeupSignal;
   /**
@@ -60,7 +60,7 @@ export class ErasureClient implements AccountErasureAuthority, LifecycleService 
   private rounds = 0;
   private unsubscribe: (() => void) | undefined;
 
-  constructor(private readonly deps: ErasureClientDeps) {
+  constructor(private readonly deps: AccountErasureSyncClientDeps) {
     this.background = new BackgroundTasks(deps);
     this.wakeup = new WakeupSignal(deps.clock);
   }
@@ -112,12 +112,12 @@ export class ErasureClient implements AccountErasureAuthority, LifecycleService 
   }
 
   check(account: string): Promise<{ libraries: number; entries: number }> {
-    return this.callCoordinator(accountErasureCalls.check, { account });
+    return this.callCoordinator(coordinatorAccountErasureCalls.check, { account });
   }
 
   async order(account: string): Promise<void> {
     const { signer, tombstones, coordinator } = this.deps;
-    const { tombstone } = await this.callCoordinator(accountErasureCalls.order, {
+    const { tombstone } = await this.callCoordinator(coordinatorAccountErasureCalls.order, {
       order: signErasureOrder(signer, account),
     });
     await tombstones.add([verifyAccountTombstone(tombstone, coordinator)]);
@@ -126,13 +126,16 @@ export class ErasureClient implements AccountErasureAuthority, LifecycleService 
   async unsharedFiles(account: string, after: string | undefined): Promise<string[] | null> {
     // Before this node has confirmed, the coordinator's list may lack files that only this node knew of.
     if (!this.confirmed.has(account)) return null;
-    return (await this.callCoordinator(accountErasureCalls.files, { account, after })).blobs;
+    return (await this.callCoordinator(coordinatorAccountErasureCalls.files, { account, after })).blobs;
   }
 
   async holders(account: string): Promise<HolderAccountErasureStatus[]> {
     const all: HolderAccountErasureStatus[] = [];
     for (;;) {
-      const { holders } = await this.callCoordinator(accountErasureCalls.holders, { account, offset: all.length });
+      const { holders } = await this.callCoordinator(coordinatorAccountErasureCalls.holders, {
+        account,
+        offset: all.length,
+      });
       if (holders.length === 0) return all;
       all.push(...holders);
     }
@@ -149,7 +152,7 @@ export class ErasureClient implements AccountErasureAuthority, LifecycleService 
     const localOnly = new Map(tombstones.countersigned().map((one) => [one.token, one]));
     let after: string | undefined;
     do {
-      const { tombstones: tokens } = await this.callCoordinator(accountErasureCalls.list, { after });
+      const { tombstones: tokens } = await this.callCoordinator(coordinatorAccountErasureCalls.list, { after });
       const page = tokens.map((token) => localOnly.get(token) ?? verifyAccountTombstone(token, coordinator));
       await tombstones.add(page);
       for (const token of tokens) localOnly.delete(token);
@@ -157,7 +160,7 @@ export class ErasureClient implements AccountErasureAuthority, LifecycleService 
     } while (after !== undefined);
     const lost = [...localOnly.keys()];
     while (lost.length > 0)
-      await this.callCoordinator(accountErasureCalls.restore, {
+      await this.callCoordinator(coordinatorAccountErasureCalls.restore, {
         tombstones: lost.splice(0, ACCOUNT_TOMBSTONES_PAGE_MAX),
       });
   }
@@ -178,11 +181,15 @@ export class ErasureClient implements AccountErasureAuthority, LifecycleService 
       const accounts = due.splice(0, ACCOUNT_TOMBSTONES_PAGE_MAX);
       for (const one of accounts) {
         for await (const blobs of files.pages(one.account)) {
-          await this.callCoordinator(accountErasureCalls.addFiles, { account: one.account, blobs });
+          await this.callCoordinator(coordinatorAccountErasureCalls.addFiles, { account: one.account, blobs });
           one.hadFiles = true;
         }
       }
-      await this.callCoordinator(accountErasureCalls.confirm, { accounts, repositoryStore, untouched: untouched() });
+      await this.callCoordinator(coordinatorAccountErasureCalls.confirm, {
+        accounts,
+        repositoryStore,
+        untouched: untouched(),
+      });
       for (const one of accounts) confirmed.set(one.account, one);
     }
     onProgress();

@@ -6,7 +6,7 @@
 import {
   type AccountIdOrLogin,
   type AccountLocationResponse,
-  locateAccountCall,
+  askPeerToLocateAccountCall,
 } from '../../protocol/calls/fallback-routing.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
@@ -44,7 +44,7 @@ export class FallbackUserRoutingRpcEndpoint implements LifecycleService {
 
   async start(): Promise<void> {
     await serveCalls(this.deps, 'detour', [
-      defineRpcHandler(locateAccountCall, (target) => this.deps.whereabouts(target)),
+      defineRpcHandler(askPeerToLocateAccountCall, (target) => this.deps.whereabouts(target)),
     ]);
   }
 
@@ -54,7 +54,9 @@ export class FallbackUserRoutingRpcEndpoint implements LifecycleService {
 
   ask(peer: string, target: AccountIdOrLogin, signal: AbortSignal): Promise<AccountLocationResponse> {
     const { host, whereabouts } = this.deps;
-    return peer === host.peerId ? whereabouts(target) : callPeer(host, peer, locateAccountCall, target, signal);
+    return peer === host.peerId
+      ? whereabouts(target)
+      : callPeer(host, peer, askPeerToLocateAccountCall, target, signal);
   }
 
   /** Returns likely homes of an account: the node that created it, and the nodes with a DHT provider record for it. */

@@ -4,7 +4,7 @@
  * Safe to repeat if the response is lost.
  */
 
-import { joinCall, nodeRevocationStatusCall, type PublicUrlReachability } from '../../protocol/calls/join.js';
+import { joinCall, ownNodeRevocationStatusCall, type PublicUrlReachability } from '../../protocol/calls/join.js';
 import { PEER_ADDRESSES_MAX } from '../../protocol/calls/shapes.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { defineErrors, getErrorMessage } from '../../protocol/runtime/errors.js';
@@ -18,7 +18,7 @@ import { createSinglePeerGate } from '../../protocol/trust/gater.js';
 import type { NodeKey } from '../../protocol/trust/identity.js';
 import { assertInvitationNotExpired, parseInvitation } from '../../protocol/trust/invitation.js';
 import { NodeMembershipList } from '../../protocol/trust/members.js';
-import { CLOCK_SKEW_MAX_MS, LIBP2P_PROTOCOL_LIMITS } from '../../protocol/wire/limits.js';
+import { LIBP2P_PROTOCOL_LIMITS, REGISTRATION_CLOCK_SKEW_MS_MAX } from '../../protocol/wire/limits.js';
 import { callPeer } from '../../protocol/wire/rpc.js';
 import { OLDEST_SUPPORTED_PEER_VERSION } from '../../protocol/wire/versions.js';
 import { NODE_DATABASE_NAMESPACES } from '../namespaces.js';
@@ -120,7 +120,7 @@ export async function joinNetwork(
       });
     });
     const skew = Math.abs(response.time - clock.now());
-    if (skew > CLOCK_SKEW_MAX_MS) throw joinErrors('clock-off', { seconds: Math.round(skew / 1000) });
+    if (skew > REGISTRATION_CLOCK_SKEW_MS_MAX) throw joinErrors('clock-off', { seconds: Math.round(skew / 1000) });
     if (response.coordinator !== invitation.coordinator)
       throw joinErrors('wrong-answer', { reason: 'it names another coordinator' });
     const credential = verifyMemberCredential(response.credential, {
@@ -189,7 +189,7 @@ export async function checkOwnRevocation(
       signal,
       async (limit) => {
         await host.connect(coordinator, lobby, limit);
-        return callPeer(host, coordinator, nodeRevocationStatusCall, { network, credential }, limit);
+        return callPeer(host, coordinator, ownNodeRevocationStatusCall, { network, credential }, limit);
       },
     );
     if (revocation !== null) await members.merge([revocation]);

@@ -1,6 +1,8 @@
 /** Client and server of `/galaxy/lending/1`, between a job's home node and the node that lends it a job slot. */
 
 import {
+  askHomeIfJobStillWantedCall,
+  cancelLentJobCall,
   type JobOfferToLender,
   type JobSlotAvailabilityRequest,
   type JobSlotAvailabilityResponse,
@@ -8,8 +10,6 @@ import {
   type LentJobAttemptRef,
   offerJobCall,
   queryJobSlotAvailabilityCall,
-  recallLentJobCall,
-  renewLentJobCall,
 } from '../../protocol/calls/lending.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
@@ -37,11 +37,11 @@ export class JobLendingRpcEndpoint implements JobSlotLenderClient {
         const refusal = await lender.offer(peer, offer);
         return refusal === undefined ? {} : { refusal };
       }),
-      defineRpcHandler(recallLentJobCall, async (attempt, { peer }) => {
+      defineRpcHandler(cancelLentJobCall, async (attempt, { peer }) => {
         await lender.recall(peer, attempt);
         return {};
       }),
-      defineRpcHandler(renewLentJobCall, async (attempt) => ({ isOver: await lender.isOver(attempt) })),
+      defineRpcHandler(askHomeIfJobStillWantedCall, async (attempt) => ({ isOver: await lender.isOver(attempt) })),
     ]);
   }
 
@@ -60,13 +60,13 @@ export class JobLendingRpcEndpoint implements JobSlotLenderClient {
   }
 
   async recall(peer: string, attempt: LentJobAttemptRef, signal: AbortSignal): Promise<void> {
-    await callPeer(this.deps.host, peer, recallLentJobCall, attempt, signal);
+    await callPeer(this.deps.host, peer, cancelLentJobCall, attempt, signal);
   }
 
   async renew(attempt: LentJobAttemptRef, signal: AbortSignal): Promise<boolean> {
     const home = await this.deps.homeOf(attempt.account);
     if (home === undefined) throw new Error(`the home node of account ${attempt.account} is unknown`);
-    return (await callPeer(this.deps.host, home, renewLentJobCall, attempt, signal)).isOver;
+    return (await callPeer(this.deps.host, home, askHomeIfJobStillWantedCall, attempt, signal)).isOver;
   }
 }
 

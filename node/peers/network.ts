@@ -56,7 +56,7 @@ import { KnownMemberNodes } from './peer-book.js';
 import { PeerAccessPolicy, type PeerAccessPolicyOptions } from './peer-rights.js';
 import { servePeerProtocols } from './peer-services.js';
 import {
-  type HeartbeatFields,
+  type NodeHeartbeatFields,
   NodeRegistrationClient,
   type RegistrationHello,
   type RegistrationWelcome,
@@ -68,7 +68,7 @@ import { CoordinatorFailoverRequestRetrier } from './takeover-wait.js';
 import { UnreportedAccountLogHeads } from './written-heads.js';
 
 /** The load and state that a node reports in each heartbeat. */
-export interface NodeHeartbeatLoadReport extends Omit<HeartbeatFields, 'logPartners' | 'heads'> {
+export interface NodeHeartbeatLoadReport extends Omit<NodeHeartbeatFields, 'logPartners' | 'heads'> {
   /** Age of the oldest data that is not safe, ms. */
   atRiskAgeMs: number;
 }

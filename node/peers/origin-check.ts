@@ -3,7 +3,7 @@
  * local leases, and otherwise the directory. Positive results are cached and stay valid while the coordinator is down;
  * unchecked pushes then fail, and their senders retry.
  */
-import { findAccountOriginProblem } from '../../protocol/log/origin.js';
+import { findSelfSignedLeaseProblem } from '../../protocol/log/origin.js';
 import type { UserDirectoryAccount } from '../accounts/directory.js';
 
 const VOUCHED_MAX = 10_000;
@@ -25,11 +25,11 @@ export class EpochZeroLogWriterValidator {
    */
   async whyNot(pusher: string, { account, node }: { account: string; node: string }): Promise<string | undefined> {
     const origin = this.deps.known(account);
-    if (origin !== undefined) return findAccountOriginProblem({ node, pusher }, { origin });
+    if (origin !== undefined) return findSelfSignedLeaseProblem({ node, pusher }, { origin });
     const name = `${pusher}/${account}/${node}`;
     if (this.vouched.has(name)) return undefined;
     const known = await this.deps.directory.byId(account);
-    const reason = findAccountOriginProblem({ node, pusher }, known);
+    const reason = findSelfSignedLeaseProblem({ node, pusher }, known);
     // Do not cache the result for an unregistered account, whose origin is not decided yet.
     if (reason !== undefined || known === undefined) return reason;
     if (this.vouched.size >= VOUCHED_MAX) this.vouched.clear();

@@ -3,7 +3,7 @@
  * undefined.
  */
 
-import type { BlobAccessPolicy } from '../../protocol/blobs/access.js';
+import type { PeerBlobTransferPolicy } from '../../protocol/blobs/access.js';
 import type { BlobPlacementRules } from '../../protocol/placement/blob-rules.js';
 import type { AccountWithOptionalOriginNode } from '../../protocol/placement/policy.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
@@ -63,7 +63,7 @@ export class PeerAccessPolicy {
     return this.mayHold(this.deps.peers.nameOf(peer));
   }
 
-  toBlobs(): BlobAccessPolicy {
+  toBlobs(): PeerBlobTransferPolicy {
     return {
       mayServe: (peer) => toDecision(this.mayRead(peer)),
       mayHold: (peer, ref) => {

@@ -31,7 +31,7 @@ import { BackgroundTasks, type LifecycleService } from '../../protocol/runtime/l
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
 import type { Random } from '../../protocol/runtime/random.js';
-import { backoffMs } from '../../protocol/runtime/waiting/backoff.js';
+import { getJitteredBackoffMs } from '../../protocol/runtime/waiting/backoff.js';
 import { raceWithAbortSignal, startDeadline } from '../../protocol/runtime/waiting/deadline.js';
 import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
 import { WakeupSignal } from '../../protocol/runtime/waiting/wakeup.js';
@@ -60,7 +60,7 @@ export const nodeRegistrationClientErrors = defineErrors('registration', {
 
 export type RegistrationHello = Omit<NodeRegistrationHelloMessage, 'kind' | 'time' | 'members'>;
 export type RegistrationWelcome = z.output<typeof nodeRegistrationWelcomeSchema>;
-export type HeartbeatFields = Omit<z.input<typeof nodeToCoordinatorHeartbeatSchema>, 'kind' | 'sequence'>;
+export type NodeHeartbeatFields = Omit<z.input<typeof nodeToCoordinatorHeartbeatSchema>, 'kind' | 'sequence'>;
 type Channel = MessageChannel<typeof nodeToCoordinatorSchema, typeof nodeRegistrationChannel.down>;
 
 export interface NodeRegistrationClientDeps {
@@ -77,7 +77,7 @@ export interface NodeRegistrationClientDeps {
    * listed, to check that the data folder is not a copy.
    */
   hello: (requestedStart?: string) => RegistrationHello | Promise<RegistrationHello>;
-  digest: () => HeartbeatFields;
+  digest: () => NodeHeartbeatFields;
   /** Throws if a registration response or heartbeat comes from a coordinator that has been replaced. */
   checkTerm?: (from: Pick<RegistrationWelcome, 'term' | 'roster'>) => Promise<void>;
   onWelcome: (welcome: RegistrationWelcome) => Promise<void>;
@@ -250,7 +250,9 @@ export class NodeRegistrationClient implements LifecycleService {
       }
       this.setRegistered(false);
       this.markTried();
-      const pause = this.problem ? REFUSED_PAUSE_MS : Math.min(5000, backoffMs(failures, this.deps.random.float()));
+      const pause = this.problem
+        ? REFUSED_PAUSE_MS
+        : Math.min(5000, getJitteredBackoffMs(failures, this.deps.random.float()));
       this.isPausing = true;
       await this.wakeup.wait(signal, pause);
       this.isPausing = false;

@@ -1,5 +1,5 @@
 /** The transfer channels of replication: log entries over `/galaxy/log/1`, and blobs over `/galaxy/blob/1`. */
-import type { BlobRef, BlobStore, FetchingBlobReaderCallback } from '../../protocol/blobs/blob.js';
+import type { BlobRef, BlobStore, InFlightBlobReaderCallback } from '../../protocol/blobs/blob.js';
 import type { FastTransferChannel } from '../../protocol/blobs/fast-channel.js';
 import { BlobFetcher, type BlobSourcePeer } from '../../protocol/blobs/fetch.js';
 import { canBatchBlobFetch } from '../../protocol/blobs/fetch-many.js';
@@ -7,7 +7,7 @@ import { queryHeldBlobs } from '../../protocol/blobs/held.js';
 import { pushBlobs } from '../../protocol/blobs/push.js';
 import { dataPlacementErrors } from '../../protocol/calls/placement.js';
 import type { AccountLog } from '../../protocol/log/account-log.js';
-import { AccountLogExchangeClient, type AccountLogTransferResult } from '../../protocol/log/exchange.js';
+import { AccountLogExchangeClient, type AccountLogSendResult } from '../../protocol/log/exchange.js';
 import type { VersionVector } from '../../protocol/log/segment.js';
 import type { BlobPlacementRules } from '../../protocol/placement/blob-rules.js';
 import type { DataPlacementRuleExchange } from '../../protocol/placement/exchange.js';
@@ -145,7 +145,7 @@ export class ReplicationTransport
     return this.exchange.pull(peer, account, signal, onVector);
   }
 
-  async offerAccount(peer: string, account: string, signal: AbortSignal): Promise<AccountLogTransferResult> {
+  async offerAccount(peer: string, account: string, signal: AbortSignal): Promise<AccountLogSendResult> {
     if (this.rules) await this.requireAllowed(peer, [account], signal);
     return this.exchange.offerAccount(peer, account, signal);
   }
@@ -196,7 +196,7 @@ export class ReplicationTransport
   async fetch(
     blob: string,
     signal: AbortSignal,
-    onComing?: FetchingBlobReaderCallback,
+    onComing?: InFlightBlobReaderCallback,
     spared?: ReadonlySet<string>,
     given: readonly BlobSourcePeer[] = [],
     size?: number,

@@ -10,7 +10,7 @@ import { addressRangeSchema, isAddressInRanges, parseCidr } from '../../protocol
 const HOST_NAME = /^(?=.{1,253}$)[a-z0-9_]([a-z0-9_-]*[a-z0-9_])?(\.[a-z0-9_]([a-z0-9_-]*[a-z0-9_])?)*$/i;
 
 /** Schema of an allowed private host: a host name, an IP address or an address range. */
-export const privateHostSchema = z.union([
+export const allowedPrivateHostSchema = z.union([
   addressRangeSchema,
   z.string().regex(HOST_NAME, 'must be a host name, an IP address or an address range'),
 ]);

@@ -10,11 +10,9 @@ import { getExponentialDelayMs } from '../../protocol/runtime/waiting/backoff.js
 import { startDeadline } from '../../protocol/runtime/waiting/deadline.js';
 import { formatRedactedUrl } from './allowed-hosts.js';
 import { decodeContentEncoding } from './content-coding.js';
-import { RetryAfterPausesByHost, retryAfterMs } from './host-pauses.js';
-import { describeHttpStatus, followRedirects, rangeHeaders, wrapResponseAsDownload } from './http.js';
+import { parseRetryAfterHeaderMs, RetryAfterPausesByHost } from './host-pauses.js';
+import { buildRangeRequestHeaders, describeHttpStatus, followRedirects, wrapResponseAsDownload } from './http.js';
 import {
-  type DownloadDeps,
-  type DownloadOptions,
   type DownloadRange,
   describeDownloadFailure,
   type OpenDownloadConnection,
@@ -22,10 +20,12 @@ import {
   type RemoteFileRequest,
   resolveAllowedHostAddresses,
   TransientDownloadError,
+  type UrlDownloadDeps,
+  type UrlDownloadOptions,
 } from './transfer.js';
 import { parseZipMemberUrl, readZipMember, resolveDownloadUrl } from './zip-member.js';
 
-export type { DownloadDeps, DownloadOptions, RemoteFileRequest };
+export type { RemoteFileRequest, UrlDownloadDeps, UrlDownloadOptions };
 
 const DOWNLOAD_TIMEOUT_MS = 24 * 60 * 60 * 1000;
 /** Maximum number of consecutive failures without receiving any data. */
@@ -61,9 +61,9 @@ export function downloadTooLargeError(bytesMax: number): Error {
  * @throws A plain `Error` worded for the user who supplied the URL
  */
 export async function* download(
-  deps: DownloadDeps,
+  deps: UrlDownloadDeps,
   remote: RemoteFileRequest,
-  options: DownloadOptions,
+  options: UrlDownloadOptions,
 ): AsyncGenerator<Buffer> {
   const ended = new AbortController();
   const limit = startDeadline(deps.clock, DOWNLOAD_TIMEOUT_MS, options.signal, ended.signal);
@@ -96,7 +96,7 @@ export async function* download(
   }
 }
 
-function checkSize(bytes: number, { bytesMax }: DownloadOptions): void {
+function checkSize(bytes: number, { bytesMax }: UrlDownloadOptions): void {
   if (bytes > bytesMax) throw new Rejected('too large', { cause: downloadTooLargeError(bytesMax) });
 }
 
@@ -110,9 +110,9 @@ class RemoteFile {
   private waitedMs = 0;
 
   constructor(
-    private readonly deps: DownloadDeps,
+    private readonly deps: UrlDownloadDeps,
     private readonly remote: RemoteFileRequest,
-    private readonly options: DownloadOptions,
+    private readonly options: UrlDownloadOptions,
   ) {
     this.pauses = deps.pauses ?? new RetryAfterPausesByHost();
     this.waitMaxMs = options.waitMaxMs ?? WAIT_MAX_MS;
@@ -180,7 +180,11 @@ class RemoteFile {
 
   private async open(span: DownloadRange): Promise<OpenDownloadConnection> {
     const { deps, remote, options, pauses } = this;
-    const request = { ...options, publicHeaders: rangeHeaders(span), beforeRequest: (url: URL) => this.awaitHost(url) };
+    const request = {
+      ...options,
+      publicHeaders: buildRangeRequestHeaders(span),
+      beforeRequest: (url: URL) => this.awaitHost(url),
+    };
     for (let refusals = 0; ; refusals++) {
       const { url, response } = await followRedirects(deps, remote, request);
       if (response === undefined) {
@@ -221,8 +225,8 @@ class RemoteFile {
 }
 
 function requestedPause({ statusCode, headers }: IncomingMessage, refusals: number, now: number): number | undefined {
-  if (statusCode === 429) return retryAfterMs(headers, now) ?? getExponentialDelayMs(refusals, RATE_PAUSE);
-  return statusCode === 503 ? retryAfterMs(headers, now) : undefined;
+  if (statusCode === 429) return parseRetryAfterHeaderMs(headers, now) ?? getExponentialDelayMs(refusals, RATE_PAUSE);
+  return statusCode === 503 ? parseRetryAfterHeaderMs(headers, now) : undefined;
 }
 
 function retryAdvice(pauseMs: number): string {

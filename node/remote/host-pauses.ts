@@ -38,7 +38,7 @@ export class RetryAfterPausesByHost {
 }
 
 /** Reads `Retry-After` (RFC 9110, 10.2.3). A date is compared with the response's `Date`, because clocks differ. */
-export function retryAfterMs(
+export function parseRetryAfterHeaderMs(
   { 'retry-after': value = '', date = '' }: { 'retry-after'?: string | undefined; date?: string | undefined },
   now: number,
 ): number | undefined {

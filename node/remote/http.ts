@@ -6,14 +6,14 @@ import { parse as parseDisposition } from 'content-disposition';
 import { parseDownloadUrl } from './allowed-hosts.js';
 import {
   DOWNLOAD_IDLE_TIMEOUT_MS,
-  type DownloadDeps,
-  type DownloadOptions,
   type DownloadRange,
   type OpenDownloadConnection,
   REMOTE_FILE_CHANGED_MESSAGE,
   type RemoteFileRequest,
   resolveAllowedHostAddresses,
   TransientDownloadError,
+  type UrlDownloadDeps,
+  type UrlDownloadOptions,
 } from './transfer.js';
 
 const REDIRECTS_MAX = 10;
@@ -23,7 +23,7 @@ const TRANSIENT_STATUSES = [408, 425, 429, 500, 502, 503, 504];
 const GZIP_NAME = /\.(gz|tgz|bgz|bgzip|bam|bcf)$/i;
 const NAME_CHARS_MAX = 255;
 
-export interface DownloadRequestOptions extends Pick<DownloadOptions, 'privateHosts' | 'signal' | 'sign'> {
+export interface DownloadRequestOptions extends Pick<UrlDownloadOptions, 'privateHosts' | 'signal' | 'sign'> {
   isHead?: boolean;
   /** Headers that are also sent after a redirect to another server. */
   publicHeaders?: Record<string, string>;
@@ -32,7 +32,7 @@ export interface DownloadRequestOptions extends Pick<DownloadOptions, 'privateHo
 
 /** Follows redirects and checks each host. Returns no response if the final URL uses FTP. */
 export async function followRedirects(
-  deps: DownloadDeps,
+  deps: UrlDownloadDeps,
   remote: RemoteFileRequest,
   options: DownloadRequestOptions,
 ): Promise<{ url: URL; response?: IncomingMessage }> {
@@ -60,7 +60,7 @@ export async function followRedirects(
   throw new Error(`it redirects more than ${REDIRECTS_MAX} times`);
 }
 
-export function rangeHeaders(span: DownloadRange): Record<string, string> {
+export function buildRangeRequestHeaders(span: DownloadRange): Record<string, string> {
   if (isWhole(span)) return {};
   const range = `bytes=${span.from}-${span.to === undefined ? '' : span.to - 1}`;
   return span.version === undefined ? { range } : { range, 'if-range': span.version };
@@ -121,7 +121,7 @@ function suggestedName(header = ''): string | undefined {
 }
 
 async function send(
-  deps: DownloadDeps,
+  deps: UrlDownloadDeps,
   url: URL,
   { headers, form }: Pick<RemoteFileRequest, 'headers' | 'form'>,
   options: DownloadRequestOptions,

@@ -1,14 +1,14 @@
 /** Downloads a URL as text, with the same size and host restrictions as any other download. */
-import { type DownloadDeps, type DownloadOptions, download, type RemoteFileRequest } from './download.js';
+import { download, type RemoteFileRequest, type UrlDownloadDeps, type UrlDownloadOptions } from './download.js';
 
 /**
  * Downloads a URL and decodes it as UTF-8.
  * @throws A plain `Error` worded for the user who supplied the URL
  */
 export async function fetchText(
-  deps: DownloadDeps,
+  deps: UrlDownloadDeps,
   remote: RemoteFileRequest,
-  options: DownloadOptions,
+  options: UrlDownloadOptions,
 ): Promise<string> {
   const chunks: Buffer[] = [];
   for await (const chunk of download(deps, remote, options)) chunks.push(chunk);

@@ -13,7 +13,7 @@ export interface RemoteFileRequest {
   form?: string;
 }
 
-export interface DownloadDeps {
+export interface UrlDownloadDeps {
   clock: Clock;
   /** Resolves a host name to all its IP addresses. */
   resolve?: (host: string) => Promise<string[]>;
@@ -21,7 +21,7 @@ export interface DownloadDeps {
   pauses?: RetryAfterPausesByHost;
 }
 
-export interface DownloadOptions {
+export interface UrlDownloadOptions {
   /** Non-public hosts that may be contacted (see allowed-hosts.ts). */
   privateHosts: readonly string[];
   bytesMax: number;
@@ -74,9 +74,9 @@ export class TransientDownloadError extends Error {}
  * server cannot give one answer to the check and another to the socket.
  */
 export async function resolveAllowedHostAddresses(
-  { resolve = addressesOf }: DownloadDeps,
+  { resolve = addressesOf }: UrlDownloadDeps,
   url: URL,
-  { privateHosts, signal }: Pick<DownloadOptions, 'privateHosts' | 'signal'>,
+  { privateHosts, signal }: Pick<UrlDownloadOptions, 'privateHosts' | 'signal'>,
 ): Promise<string[]> {
   const host = getBareHostname(url);
   const addresses = isIP(host) ? [host] : await resolve(host);

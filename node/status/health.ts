@@ -25,7 +25,7 @@ const AT_RISK_WITH_HOURS_MS = 24 * 3_600_000;
  * Health inputs that the status report lacks. The report's `disk.freeBytes` is the space offered for replicas, not the
  * disk's free space.
  */
-export interface NodeHealthInputs {
+export interface LocalNodeHealthCheckFacts {
   /** The reasons why /readyz reports the node as not ready. */
   unready: readonly ServerNotReadyReason[];
   /** Free disk space available for user data, above `minFreeBytes`. */
@@ -51,7 +51,7 @@ const FAULTS: Partial<Record<ServerNotReadyReason, [what: string, mend: string]>
 
 export function findNodeHealthIssues(
   report: Pick<NodeStatusReport, 'network' | 'copies' | 'scrub' | 'peers'>,
-  inputs: NodeHealthInputs,
+  inputs: LocalNodeHealthCheckFacts,
 ): NodeHealthIssue[] {
   const { network, copies, scrub, peers } = report;
   const found: NodeHealthIssue[] = [];

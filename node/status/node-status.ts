@@ -53,7 +53,7 @@ export interface NodeStatusReporterDeps {
   drain?: () => DrainStatus | undefined;
 }
 
-export interface PeerStatusReport {
+export interface NodeStatusPeerEntry {
   name: string;
   kind: 'node' | 'repository';
   state: PeerStatus['state'] | 'unknown';
@@ -105,7 +105,7 @@ export interface NodeStatusReport {
     coordinatorVersion?: string;
     isBehind?: boolean;
   } | null;
-  peers: PeerStatusReport[];
+  peers: NodeStatusPeerEntry[];
   /** Job counts. `bounds` names the mechanism that enforces memory, core and process limits. */
   jobs: { queued: number; running: number; slots: number; bounds?: string };
   copies: {
@@ -186,7 +186,7 @@ export class NodeStatusReporter {
               ...(network.guests ? { guests: network.guests } : {}),
               ...versionsOf(version, network),
             },
-      peers: network === undefined ? [] : buildPeerReports(network, admin),
+      peers: network === undefined ? [] : buildNodeStatusPeerEntries(network, admin),
       jobs: { ...jobs.counts(), ...(jobs.bounds === undefined ? {} : { bounds: jobs.bounds }) },
       copies: {
         wanted: copies.copies,
@@ -260,10 +260,10 @@ export class NodeStatusReporter {
 }
 
 /** Combines each holder with its status from the coordinator. Lists the repository first, then nodes by name. */
-export function buildPeerReports(
+export function buildNodeStatusPeerEntries(
   { holders, statuses, livenessOf }: Pick<PeerNetworkStatusSnapshot, 'holders' | 'statuses' | 'livenessOf'>,
   admin: boolean,
-): PeerStatusReport[] {
+): NodeStatusPeerEntry[] {
   const byId = new Map(statuses.map((status) => [status.peerId, status]));
   return [...holders]
     .sort((a, b) => Number(b.kind === 'repository') - Number(a.kind === 'repository') || (a.domain < b.domain ? -1 : 1))

@@ -6,7 +6,12 @@ import { pluralise } from '../../protocol/runtime/text/amounts.js';
 import type { JobStateChange } from '../jobs/dispatch/tracker.js';
 import { phaseToJobState, type TrackedJob } from '../jobs/tracked.js';
 import type { NodeOptions } from '../options.js';
-import { findNodeHealthIssues, formatHealthSummary, type NodeHealthInputs, type NodeHealthIssue } from './health.js';
+import {
+  findNodeHealthIssues,
+  formatHealthSummary,
+  type LocalNodeHealthCheckFacts,
+  type NodeHealthIssue,
+} from './health.js';
 import type { NodeStatusReport } from './node-status.js';
 
 /** The options that administrators can change on the /node page. */
@@ -23,7 +28,7 @@ export interface NodeAdminOverviewServiceDeps {
   jobs: { all(): Iterable<TrackedJob>; onChange(listener: (change: JobStateChange) => void): unknown };
   /** Describes the data that exists only on this node. Returns an empty string if the machine can be switched off. */
   onlyHere: () => string;
-  facts: () => Omit<NodeHealthInputs, 'minFreeBytes' | 'hasHours'>;
+  facts: () => Omit<LocalNodeHealthCheckFacts, 'minFreeBytes' | 'hasHours'>;
   options: Pick<NodeOptions, (typeof WEB_EDITABLE_OPTIONS)[number] | 'storage.minFreeBytes'>;
 }
 

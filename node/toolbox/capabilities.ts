@@ -24,7 +24,7 @@ import { getLegacyToolVersions } from './parameters/former.js';
 import type { Tool, Toolbox } from './tool.js';
 import { computePortableToolCodeDigest } from './tool-digest.js';
 
-export interface ToolAndReferenceDataCheckerDeps {
+export interface ToolAndDataRequirementCheckerDeps {
   toolbox: Pick<Toolbox, 'tool' | 'tools' | 'lacks'>;
   tables: Pick<DataTables, 'table' | 'names'>;
   references: ReferenceDataDigests;
@@ -35,7 +35,7 @@ export interface ToolAndReferenceDataCheckerDeps {
 /** A required tool or reference data that this node cannot provide. */
 export interface MissingToolOrReferenceData {
   need: ToolOrDataRequirement;
-  /** Description of the missing tool or reference data, as returned by `ToolAndReferenceDataChecker.lack`. */
+  /** Description of the missing tool or reference data, as returned by `ToolAndDataRequirementChecker.lack`. */
   text: string;
   /** Looks up a user-defined tool, which the toolbox does not contain. */
   findTool?: (() => Tool | undefined) | undefined;
@@ -57,7 +57,7 @@ const UNMET_REASONS: Record<Exclude<ReferenceDataAvailability, 'present'>, strin
   unreadable: 'whose files this node cannot read',
 };
 
-export class ToolAndReferenceDataChecker implements LifecycleService {
+export class ToolAndDataRequirementChecker implements LifecycleService {
   readonly references: ReferenceDataDigests;
   private readonly listeners = new Listeners();
   /**
@@ -76,7 +76,7 @@ export class ToolAndReferenceDataChecker implements LifecycleService {
   /** The tools and data tables at the last poll. Compared by identity: a file change replaces the object. */
   private seen: (Tool | DataTable)[] = [];
 
-  constructor(private readonly deps: ToolAndReferenceDataCheckerDeps) {
+  constructor(private readonly deps: ToolAndDataRequirementCheckerDeps) {
     this.references = deps.references;
     this.background = new BackgroundTasks(deps);
     this.wakeup = new WakeupSignal(deps.clock);

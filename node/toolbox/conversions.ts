@@ -159,7 +159,7 @@ const COMPRESSED_EXTENSION = /^(?:gz|bz2|xz|zip|tgz|bgzip)$|.[._](?:gz|bz2|xz|zi
  * Creates a check that returns the reason to reject an unconvertible input. Only compressed datasets are rejected,
  * because many tools would exit successfully with garbage output. Other datasets pass unchanged, as in Galaxy.
  */
-export function createCompressedInputCheck(
+export function createCompressedInputRejecter(
   datatypes: DatatypeLookup,
 ): (formats: readonly string[], extension: string) => string | undefined {
   return (formats, extension) => {

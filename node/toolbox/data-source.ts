@@ -4,7 +4,7 @@
  */
 import type { JsonObject } from '../../protocol/account/entry.js';
 import type { LoadedTool, LoadedToolParameter } from './loaded.js';
-import { noSanitize } from './parameters/sanitizer.js';
+import { passThroughParameterSanitizer } from './parameters/sanitizer.js';
 import type { DataSourceParameterTranslation, DataSourceToolConfig } from './tool.js';
 
 /** The parameters that a data source site sends back, by name. */
@@ -60,7 +60,7 @@ export function addDataSourceInputs(tool: LoadedTool, response: JsonObject): Loa
         attributes: {},
         spot: { file: tool.file, line: 1 },
         validators: [],
-        sanitize: noSanitize,
+        sanitize: passThroughParameterSanitizer,
       }),
     );
   // The tool body is loaded lazily through getters, which a spread does not copy.

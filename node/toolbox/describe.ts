@@ -4,7 +4,7 @@ import type { LoadedTool, LoadedToolOutput } from './loaded.js';
 import { ToolFormParameterModelBuilder, type ToolFormParameterModelDeps } from './parameters/parameter-model.js';
 import { indexSubmittedInputs } from './parameters/parameters.js';
 
-export function describeTool(
+export function serializeToolForApi(
   tool: LoadedTool,
   deps: Pick<ToolFormParameterModelDeps, 'datatypes'>,
   options: { ioDetails: boolean; linkDetails: boolean },

@@ -8,7 +8,7 @@ import type { WrapperSourcePosition } from './errors.js';
 import type { ToolOutputMetadataAction } from './outputs/output-actions.js';
 import type { ToolInputDatasetValidator } from './parameters/dataset-validator.js';
 import type { DynamicSelectOptionsSpec } from './parameters/options-xml.js';
-import type { TextSanitizer } from './parameters/sanitizer.js';
+import type { ToolParameterSanitizer } from './parameters/sanitizer.js';
 import type { ToolParameterValueValidator } from './parameters/validator.js';
 import type { ToolParameterValidatorModel } from './parameters/validator-model.js';
 import type { ToolWrapperWarning } from './problem.js';
@@ -24,7 +24,7 @@ export interface LoadedToolParameter extends ToolParameter {
   /** The constraints of `validators` as plain data. */
   validatorModels?: ToolParameterValidatorModel[];
   datasetValidators?: ToolInputDatasetValidator[];
-  sanitize: TextSanitizer;
+  sanitize: ToolParameterSanitizer;
   /** Choices that depend on tables, datasets or other parameters. */
   dynamic?: DynamicSelectOptionsSpec;
   /** Whether a text parameter is optional only because no validator rejects the empty string. */

@@ -1,5 +1,5 @@
 /** Tool-related paths, relative to the data folder. */
-export const TOOL_FOLDERS = {
+export const TOOL_PATHS_IN_DATA_FOLDER = {
   /** Wrappers installed by `galaxy-node tool install`. */
   installed: 'tools',
   /** Data table configuration and `.loc` files. */

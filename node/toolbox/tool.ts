@@ -6,7 +6,7 @@
 import type { DatasetContent, SampleSheet } from '../../protocol/account/entries.js';
 import type { JsonObject, JsonValue } from '../../protocol/account/entry.js';
 import type { DatasetRecord } from '../../protocol/account/records.js';
-import type { InterpreterStepBudget } from './cheetah/pattern.js';
+import type { PythonInterpreterStepBudget } from './cheetah/pattern.js';
 import type { DataTables } from './data-tables/data-tables.js';
 import type { ParameterDefinition } from './parameters/definition-types.js';
 import type { ToolLoadProblem } from './problem.js';
@@ -297,7 +297,7 @@ export interface MapOverStructure {
 /** Options for expanding a tool request into jobs. Used by workflows, which expand each job of a step separately. */
 export interface ToolRequestExpansionOptions {
   /** Interpreter step budget for regular expressions and Python expressions, shared by several calls. */
-  effort?: InterpreterStepBudget;
+  effort?: PythonInterpreterStepBudget;
   /** Whether to return an invalid job along with its errors, with null for each invalid value. */
   keepsInvalid?: boolean;
   /** Whether the job is a workflow step, for which Galaxy skips the wrapper's `validate_input` hook. */

@@ -12,7 +12,7 @@ import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import { packageRoot } from '../../protocol/runtime/package.js';
 import type { Datatypes } from '../formats/datatypes/datatypes.js';
 import {
-  createCompressedInputCheck,
+  createCompressedInputRejecter,
   createConverterFinder,
   findRequiredConversions,
   listConverters,
@@ -20,7 +20,7 @@ import {
   substituteConvertedInputs,
 } from './conversions.js';
 import { addDataSourceInputs } from './data-source.js';
-import { describeTool } from './describe.js';
+import { serializeToolForApi } from './describe.js';
 import { toolErrors } from './errors.js';
 import { readToolIcon } from './icon.js';
 import type { LoadedTool } from './loaded.js';
@@ -33,7 +33,7 @@ import { UrlSelectOptionsLoader } from './parameters/remote-choices.js';
 import { createToolRequestInterpreterBudget } from './parameters/scope.js';
 import { type ToolLoadProblem, toToolLoadProblem } from './problem.js';
 import { runValidationHooks } from './rendering/code-hooks.js';
-import { prepareCommand } from './rendering/command.js';
+import { renderJobCommand } from './rendering/command.js';
 import { addMissingSoftwareNotice } from './requirements/requirement-notice.js';
 import type { ToolDependencyResolver } from './requirements/requirements.js';
 import {
@@ -58,12 +58,12 @@ import { WorkerJsIsolate } from './user-tool/isolate.js';
 import { UserDefinedToolCache } from './user-tool/user-tool-cache.js';
 import { DATA_MANAGERS_SECTION, readDataManagerConfig } from './wrapper/data-manager-conf.js';
 import { ToolWrapperLoadCache } from './wrapper/load-cache.js';
-import { getMacroImportRootFolder, ToolWrapperFileCache, type WrapperSourceFile } from './wrapper/sources.js';
+import { getMacroImportRootFolder, ToolXmlFileReadCache, type WrapperSourceFile } from './wrapper/sources.js';
 import {
   DEFAULT_PANEL_SECTION,
   listWrapperFiles,
   mergePanelSections,
-  readSections,
+  readToolPanelSections,
   type ToolboxSection,
 } from './wrapper/tool-folder.js';
 import { createLazyTool, readWrapper, ToolBodyCache } from './wrapper/wrapper-file.js';
@@ -120,7 +120,7 @@ const PROBLEMS_MAX = 1000;
 /** Folder of the bundled wrappers. It is in the source tree, because the build does not copy XML. */
 export const BUNDLED_TOOLS_FOLDER = join(packageRoot(), 'node', 'toolbox', 'tools');
 /** Cache of the load results of the bundled wrappers, written during `npm ci`. */
-export const BUNDLED_TOOLS_CACHE = join(packageRoot(), '.cache', 'bundled-tools');
+export const BUNDLED_TOOL_LOAD_CACHE_PATH = join(packageRoot(), '.cache', 'bundled-tools');
 
 export async function createToolbox(deps: ToolboxDeps, options: ToolboxOptions): Promise<Toolbox> {
   const { log } = deps;
@@ -142,7 +142,7 @@ export async function createToolbox(deps: ToolboxDeps, options: ToolboxOptions):
   const loadDeps: LoadDeps = {
     cache: await ToolWrapperLoadCache.open(log, options.cache, {
       writes: options.keepsCache ?? true,
-      seed: BUNDLED_TOOLS_CACHE,
+      seed: BUNDLED_TOOL_LOAD_CACHE_PATH,
     }),
     bodies: new ToolBodyCache(),
   };
@@ -171,7 +171,7 @@ export async function createToolbox(deps: ToolboxDeps, options: ToolboxOptions):
 
   const isInstalled = (tool: string) => catalogue.versions.has(tool);
   const converterFor = createConverterFinder(deps.datatypes, isInstalled);
-  const checkUnconvertible = createCompressedInputCheck(deps.datatypes);
+  const checkUnconvertible = createCompressedInputRejecter(deps.datatypes);
   const conversions = (tool: Tool, job: ExpandedJobParameters, context: ToolParameterDataLookup) =>
     findRequiredConversions(loaded(tool).inputs, job, context, converterFor, checkUnconvertible);
   const edamFormat = (extension: string) => deps.datatypes.get(extension)?.edamFormat;
@@ -240,7 +240,7 @@ export async function createToolbox(deps: ToolboxDeps, options: ToolboxOptions):
     planCollections: (...job) => outputPlan(...job).collections,
     conversions,
     convertersOf: (extension) => listConverters(deps.datatypes, isInstalled, extension),
-    prepare: (tool, job, context, files) => prepareCommand(loaded(tool), job, planDeps(context), files),
+    prepare: (tool, job, context, files) => renderJobCommand(loaded(tool), job, planDeps(context), files),
     evaluate(tool, job, context, files) {
       const loadedTool = loaded(tool);
       const { userCommand } = loadedTool;
@@ -288,7 +288,7 @@ export async function createToolbox(deps: ToolboxDeps, options: ToolboxOptions):
     definitions: (tool) => buildParameterDefinitions(loaded(tool).inputs),
     icon: readToolIcon,
     describe: (tool, shown) =>
-      addMissingSoftwareNotice(describeTool(loaded(tool), deps, shown), deps.programs?.lacks(tool)),
+      addMissingSoftwareNotice(serializeToolForApi(loaded(tool), deps, shown), deps.programs?.lacks(tool)),
   };
 }
 
@@ -303,7 +303,7 @@ function mergeAddedTools(catalogue: ToolCatalogue, added: ReadonlyMap<string, Lo
     if (existing.some(({ version }) => version === tool.version)) continue;
     versions.set(
       tool.id,
-      [...existing, tool].sort((a, b) => compareVersions(b.version, a.version)),
+      [...existing, tool].sort((a, b) => compareToolVersions(b.version, a.version)),
     );
   }
   const shown = [...added.values()].filter(({ hidden }) => !hidden).map(({ id }) => id);
@@ -327,7 +327,7 @@ async function loadCatalogue(
   const note = (problem: ToolLoadProblem) => {
     if (problems.length < PROBLEMS_MAX) problems.push(problem);
   };
-  const library = new ToolWrapperFileCache();
+  const library = new ToolXmlFileReadCache();
   const tools = new Map<string, LoadedTool>();
   const sections: ToolboxSection[] = [];
   const sectionRequests = new Map<string, RequestedPanelSection | undefined>();
@@ -339,7 +339,7 @@ async function loadCatalogue(
     try {
       // The path may also name a single wrapper file.
       const kind = statSync(folder, { throwIfNoEntry: false })?.isFile() ? 'file' : 'folder';
-      if (kind === 'folder' && !repository) sections.push(...(await readSections(folder)));
+      if (kind === 'folder' && !repository) sections.push(...(await readToolPanelSections(folder)));
       const boundary = repository ? folder : getMacroImportRootFolder(folder, kind);
       const files = kind === 'file' ? [folder] : await listWrapperFiles(folder);
       for await (const wrapper of readAll(files, library, (file, error) => note(toToolLoadProblem(file, error)))) {
@@ -372,7 +372,7 @@ async function loadCatalogue(
     if (list) list.push(tool);
     else versions.set(getVersionlessToolId(tool), [tool]);
   }
-  for (const list of versions.values()) list.sort((a, b) => compareVersions(b.version, a.version));
+  for (const list of versions.values()) list.sort((a, b) => compareToolVersions(b.version, a.version));
   const managers = [...versions].filter(([, [newest]]) => newest?.dataManager).map(([id]) => id);
   for (const id of managers) sectionRequests.delete(id);
   const all = [
@@ -386,7 +386,7 @@ async function loadCatalogue(
 /** Yields the files in order, with read-ahead. An unreadable file is reported to `failed` and skipped. */
 async function* readAll(
   files: readonly string[],
-  library: ToolWrapperFileCache,
+  library: ToolXmlFileReadCache,
   failed: (file: string, error: unknown) => void,
 ): AsyncGenerator<WrapperSourceFile> {
   const pending: Promise<WrapperSourceFile | undefined>[] = [];
@@ -424,7 +424,7 @@ function assignSections(versions: Map<string, LoadedTool[]>, given: readonly Too
 }
 
 /** Compares tool versions for sorting: `1.0.10` is after `1.0.9`, and `1.0.0+galaxy1` after `1.0.0`. */
-export function compareVersions(a: string, b: string): number {
+export function compareToolVersions(a: string, b: string): number {
   const parts = (version: string) => version.split(/[.+_-]/);
   const [left, right] = [parts(a), parts(b)];
   for (let i = 0; i < Math.max(left.length, right.length); i++) {

@@ -95,7 +95,7 @@ ${extra}<script src="${asset('libs.bundled.js')}"></script>
  * The frame of a Vega chart. Its script is inline, because a sandboxed frame's requests lack the gateway's routing
  * cookie.
  */
-export function renderChartPage(script: string): string {
+export function renderVegaChartFrame(script: string): string {
   return `<!DOCTYPE html>
 <html lang="en">
 <head><meta charset="utf-8"><title>Chart</title>

@@ -23,7 +23,7 @@ export function buildChartFrameCsp(script: string, isOnline: boolean): string {
 }
 
 /** Returns the CSP of the /node page, which allows only its own resources and requests to the network's address. */
-export function buildNodePageCsp(networkUrl: string | undefined): string {
+export function buildNodeStatusPageCsp(networkUrl: string | undefined): string {
   const network = networkUrl === undefined ? '' : ` ${new URL(networkUrl).origin}`;
   return buildContentSecurityPolicy({
     'default-src': "'none'",

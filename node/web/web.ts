@@ -23,9 +23,9 @@ import {
   buildInlineScripts,
   CHARTS_SCRIPT_PATH,
   HOME_NODE_REDIRECT_SCRIPT_PATH,
-  renderChartPage,
   renderClientInstallPage,
   renderClientPage,
+  renderVegaChartFrame,
   renderWelcomePage,
   SANITIZE_SCRIPT_PATH,
   SIGN_IN_RELOAD_SCRIPT_PATH,
@@ -33,7 +33,7 @@ import {
   UPLOAD_ERRORS_SCRIPT_PATH,
   type WebClientInstallNotice,
 } from './pages.js';
-import { buildChartFrameCsp, buildNodePageCsp, buildWebClientCsp } from './policies.js';
+import { buildChartFrameCsp, buildNodeStatusPageCsp, buildWebClientCsp } from './policies.js';
 
 export interface WebFrontendDeps {
   clock: Clock;
@@ -185,12 +185,12 @@ export function createWebFrontend(deps: WebFrontendDeps, options: WebFrontendOpt
         const { online } = request.query as { online?: unknown };
         return html(
           reply.header(CSP_HEADER, buildChartFrameCsp(script, online !== undefined)),
-          renderChartPage(script),
+          renderVegaChartFrame(script),
         );
       });
       app.get('/node', asFile, (_request, reply) => {
         restrictFraming(reply);
-        reply.header(CSP_HEADER, buildNodePageCsp(deps.networkUrl?.()));
+        reply.header(CSP_HEADER, buildNodeStatusPageCsp(deps.networkUrl?.()));
         return reply.header('cache-control', 'no-store').sendFile('node/index.html', own);
       });
       for (const path of ['/welcome', '/static/welcome.html']) {

@@ -36,7 +36,7 @@ const sourceNames = z.array(z.union([z.string(), z.number().transform(String)]))
 /** Fields of an entry of `out` that only describe the output. */
 const OUTPUT_DESCRIPTION = ['id', 'label', 'doc', 'type'];
 
-export function isFormat2(given: unknown): given is Fields {
+export function isFormat2Workflow(given: unknown): given is Fields {
   return isObject(given) && (given.class === 'GalaxyWorkflow' || Array.isArray(given.$graph));
 }
 

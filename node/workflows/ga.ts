@@ -8,7 +8,7 @@ import { z } from 'zod';
 import type { JsonObject, JsonValue } from '../../protocol/account/entry.js';
 import { parseToFirstIssue } from '../../protocol/runtime/text/schema-messages.js';
 import { deriveUuidFromText } from '../formats/uuid.js';
-import { isObject, parseJson } from '../toolbox/parameters/data-reference.js';
+import { isObject, tryParseToolParameterJson } from '../toolbox/parameters/data-reference.js';
 import {
   createBadStepError,
   formatStepName,
@@ -271,11 +271,12 @@ function connectInside(step: WorkflowStep, subworkflow: WorkflowDefinition, inde
  */
 export function parseStepToolState(given: unknown): JsonObject | undefined {
   if (given == null || given === '' || given === 'null') return {};
-  const state = typeof given === 'string' ? parseJson(given) : given;
+  const state = typeof given === 'string' ? tryParseToolParameterJson(given) : given;
   if (!isObject(state)) return undefined;
   const own = Object.entries(state).filter(([name]) => !name.startsWith('__'));
   const isDoubleEncoded =
-    own.length > 0 && own.every(([, value]) => typeof value === 'string' && parseJson(value) !== undefined);
+    own.length > 0 &&
+    own.every(([, value]) => typeof value === 'string' && tryParseToolParameterJson(value) !== undefined);
   const values = Object.entries(state).map(([name, value]) => {
     const once = isDoubleEncoded && typeof value === 'string' ? decodeValue(value) : value;
     return [name, unwrapUnvalidated(once as JsonValue)];
@@ -287,7 +288,7 @@ export function parseStepToolState(given: unknown): JsonObject | undefined {
  * Decodes a JSON-encoded value. A number whose spelling would change, such as `1.0`, stays a string; tools accept both.
  */
 function decodeValue(value: string): JsonValue {
-  const parsed = parseJson(value);
+  const parsed = tryParseToolParameterJson(value);
   return parsed === undefined || (typeof parsed === 'number' && String(parsed) !== value) ? value : parsed;
 }
 

@@ -16,7 +16,7 @@ export function getVersionSubstitutions({ steps }: WorkflowDefinition, deps: Dep
 }
 
 /** The id of a step's tool if the node lacks it, or if it is from a Tool Shed and the node lacks that version. */
-export function findMissingToolVersion(
+export function getStepToolIdIfNotInstalled(
   { tool: named }: Pick<WorkflowStep, 'tool'>,
   toolbox: Pick<Toolbox, 'tool'>,
 ): string | undefined {

@@ -8,7 +8,7 @@ import { parseUserYaml } from '../formats/yaml.js';
 import { isObject } from '../toolbox/parameters/data-reference.js';
 import type { WorkflowDefinition } from './definition.js';
 import { workflowErrors } from './errors.js';
-import { convertFormat2ToGa, isFormat2 } from './format2.js';
+import { convertFormat2ToGa, isFormat2Workflow } from './format2.js';
 import { stripEditorFields } from './from-editor.js';
 import { parseGaWorkflow, SUBWORKFLOW_DEPTH_MAX, type SubworkflowResolver, serializeGaWorkflow } from './ga.js';
 
@@ -33,7 +33,7 @@ export function readWorkflow(
       assertJsonWithinBudget(serializeGaWorkflow(found), budget);
       return found;
     });
-  if (isFormat2(value)) return parseGaWorkflow(convertFormat2ToGa(value, budget), findCounted);
+  if (isFormat2Workflow(value)) return parseGaWorkflow(convertFormat2ToGa(value, budget), findCounted);
   rejectUndeclaredFormat2(value);
   const file = stripEditorFields(value);
   assertJsonWithinBudget(file, budget);

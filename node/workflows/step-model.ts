@@ -13,7 +13,7 @@ import { isInputStepType } from './check.js';
 import type { WorkflowDefinition, WorkflowStep, WorkflowStepType } from './definition.js';
 import { inferStepOutputTypes } from './editing/output-types.js';
 import { buildInputStepForm } from './input-form.js';
-import { findUnmatchedValues } from './step-parameters.js';
+import { findValuesWithoutToolParameter } from './step-parameters.js';
 import { findSubstituteTool } from './substitute-tools.js';
 import { buildToolStepForm, type WorkflowEditorStepInput } from './tool-form.js';
 
@@ -160,7 +160,7 @@ function toolModel(step: WorkflowStepFieldsForEditor, deps: WorkflowEditorStepMo
   const { form, state, inputs } = buildToolStepForm(deps.toolbox, tool, deps.context, step.state, connected);
   const outputs = toolOutputs(tool, state, deps);
   // Saving from the editor drops the values that this tool version lacks, so warn the user first.
-  const lost = change ? findUnmatchedValues(step.state, createParameterFinder(tool.inputs, step.state)) : [];
+  const lost = change ? findValuesWithoutToolParameter(step.state, createParameterFinder(tool.inputs, step.state)) : [];
   const warning =
     lost.length > 0
       ? ` The installed version has no parameter for these stored values: ${lost.slice(0, 100).join(', ')}.`

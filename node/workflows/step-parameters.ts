@@ -21,15 +21,15 @@ export function isEmptyValue(value: JsonValue): boolean {
 }
 
 /** Returns the paths of the non-empty values that match no tool parameter. */
-export function findUnmatchedValues(values: JsonObject, finder: ParameterFinder, prefix = ''): string[] {
+export function findValuesWithoutToolParameter(values: JsonObject, finder: ParameterFinder, prefix = ''): string[] {
   return Object.entries(values).flatMap(([name, value]) => {
     const path = prefix + name;
     if (BOOKKEEPING.test(path) || isEmptyValue(value)) return [];
     if (finder(path).some(({ type }) => !['section', 'repeat', 'conditional'].includes(type))) return [];
     const group = decodeJsonParameterGroup(value);
-    if (isObject(group)) return findUnmatchedValues(group, finder, `${path}|`);
+    if (isObject(group)) return findValuesWithoutToolParameter(group, finder, `${path}|`);
     if (!Array.isArray(group) || !group.every(isObject)) return [path];
-    return group.flatMap((instance, index) => findUnmatchedValues(instance, finder, `${path}_${index}|`));
+    return group.flatMap((instance, index) => findValuesWithoutToolParameter(instance, finder, `${path}_${index}|`));
   });
 }
 
@@ -45,7 +45,7 @@ export function isConditionOrOrderingInput({ when }: Pick<WorkflowStep, 'when'>,
  * Returns the input name from a condition of the simple form `$(inputs.name)`. An old version of Galaxy's editor wrote
  * braces.
  */
-export function getConditionInputName(when: string): string | undefined {
+export function parseInputNameFromStepCondition(when: string): string | undefined {
   return /^\s*\$[({]inputs\.([A-Za-z_]\w*)[)}]\s*$/.exec(when)?.[1];
 }
 

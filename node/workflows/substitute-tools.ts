@@ -7,7 +7,7 @@ import { createParameterFinder } from '../toolbox/parameters/finder.js';
 import type { Tool, Toolbox } from '../toolbox/tool.js';
 import { parseShedToolId, shortToolId } from '../toolbox/tool-address.js';
 import { flattenWorkflowSteps, type WorkflowDefinition, type WorkflowStepToolRef } from './definition.js';
-import { findUnmatchedConnections, findUnmatchedValues } from './step-parameters.js';
+import { findUnmatchedConnections, findValuesWithoutToolParameter } from './step-parameters.js';
 
 /**
  * Matches the bundled wrappers of external programs. They share ids with Tool Shed tools, but have different
@@ -47,7 +47,10 @@ export function isBundledWrapperOfExternalTool({ id, bundled }: Tool): boolean {
  * Marks the steps that may use a bundled substitute tool, by their positions in `flattenWorkflowSteps`. A version
  * stored by 0.2.0 has no positions, so all its steps qualify.
  */
-export function markToolSubstitutions(definition: WorkflowDefinition, positions: readonly number[] | undefined): void {
+export function markStepsAllowingSubstituteTools(
+  definition: WorkflowDefinition,
+  positions: readonly number[] | undefined,
+): void {
   const listed = positions && new Set(positions);
   for (const [position, { tool, state, connections, when }] of flattenWorkflowSteps(definition).entries()) {
     if (tool === undefined || !tool.id.includes('/repos/') || listed?.has(position) === false) continue;
@@ -60,7 +63,7 @@ export function markToolSubstitutions(definition: WorkflowDefinition, positions:
  * Returns the positions of the steps that may use a substitute tool. They are stored with a new version, so that
  * copying or editing the workflow preserves the substitutions.
  */
-export function getSubstitutedStepIndices(definition: WorkflowDefinition, previous = definition): number[] {
+export function listStepsAllowingSubstituteTools(definition: WorkflowDefinition, previous = definition): number[] {
   const marked = new Map(
     flattenWorkflowSteps(previous).flatMap(({ uuid, tool }) => (tool?.standInFor ? [[uuid, tool.id]] : [])),
   );
@@ -82,7 +85,10 @@ export function findSubstituteTool(
   if (step === undefined) return undefined;
   const fits = (tool: Tool) => {
     const finder = createParameterFinder(tool.inputs, step.state);
-    return findUnmatchedValues(step.state, finder).length === 0 && findUnmatchedConnections(step, finder).length === 0;
+    return (
+      findValuesWithoutToolParameter(step.state, finder).length === 0 &&
+      findUnmatchedConnections(step, finder).length === 0
+    );
   };
   if (installed && fits(installed)) return undefined;
   const candidates = [toolbox.tool(bundledId(named), named.version), toolbox.tool(bundledId(named))];

@@ -11,7 +11,7 @@ import type { WorkflowDefinition } from './definition.js';
 import { workflowErrors } from './errors.js';
 import { migrateLegacyParamAndOutputNames } from './former-steps.js';
 import { parseGaWorkflow, serializeGaWorkflow } from './ga.js';
-import { getSubstitutedStepIndices, markToolSubstitutions } from './substitute-tools.js';
+import { listStepsAllowingSubstituteTools, markStepsAllowingSubstituteTools } from './substitute-tools.js';
 
 /** Maximum size of a workflow as JSON. A typical step takes about 2 kB. */
 export const WORKFLOW_BYTES_MAX = 16 * 1024 * 1024;
@@ -34,7 +34,7 @@ export function loadWorkflowDefinition(view: AccountView, version: string): Work
   if (known) return known;
   const bytes = gunzipSync(Buffer.from(parts.join(''), 'base64'), { maxOutputLength: WORKFLOW_BYTES_MAX });
   const definition = parseGaWorkflow(JSON.parse(bytes.toString('utf8')));
-  markToolSubstitutions(definition, record.standIns);
+  markStepsAllowingSubstituteTools(definition, record.standIns);
   migrateLegacyParamAndOutputNames(definition);
   definitionCache.set(parts, definition);
   return definition;
@@ -45,7 +45,10 @@ export function loadWorkflowDefinition(view: AccountView, version: string): Work
  * lacks them.
  * @throws `workflows/not-found`
  */
-export function getWorkflowVersionUuids(view: AccountView, { id, uuids }: WorkflowVersionRecord): readonly string[] {
+export function getWorkflowAndSubworkflowUuids(
+  view: AccountView,
+  { id, uuids }: WorkflowVersionRecord,
+): readonly string[] {
   return uuids ?? uuidsIn(loadWorkflowDefinition(view, id));
 }
 
@@ -111,7 +114,7 @@ export function buildWorkflowVersionDrafts(
         createdAt,
         steps: definition.steps.length,
         parts: parts.length,
-        standIns: getSubstitutedStepIndices(definition, previous),
+        standIns: listStepsAllowingSubstituteTools(definition, previous),
         ...(isNamed ? { uuids } : {}),
       },
     },

@@ -10,14 +10,14 @@ import type { AccountView, WorkflowRecord, WorkflowVersionRecord } from '../../p
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { normalizeTag } from '../data/datasets/tag-text.js';
 import type { ShareableItemWithOwner } from '../data/sharing/owners.js';
-import { ShareableItems, type ShareableItemsDeps } from '../data/sharing/shareables.js';
+import { ItemSharingService, type ItemSharingServiceDeps } from '../data/sharing/shareables.js';
 import { deriveUuidFromText } from '../formats/uuid.js';
 import type { WorkflowDefinition } from './definition.js';
 import { workflowErrors } from './errors.js';
 import { serializeGaWorkflow } from './ga.js';
 import {
   buildWorkflowVersionDrafts,
-  getWorkflowVersionUuids,
+  getWorkflowAndSubworkflowUuids,
   groupVersionsByWorkflow,
   hasAllDefinitionParts,
   listWorkflowVersions,
@@ -25,12 +25,12 @@ import {
   WORKFLOW_UUID_PATTERN,
 } from './versions.js';
 
-export interface WorkflowsDeps extends ShareableItemsDeps {
+export interface WorkflowsDeps extends ItemSharingServiceDeps {
   ids: { next(): string };
   clock: Pick<Clock, 'now'>;
 }
 
-export interface Workflow {
+export interface WorkflowWithVersions {
   record: WorkflowRecord;
   /** The workflow's versions, oldest first; never empty. The index is the version number. */
   versions: readonly WorkflowVersionRecord[];
@@ -46,10 +46,10 @@ const VERSIONS_MAX = 5_000;
 
 export class Workflows {
   /** Sharing and access checks for workflows. */
-  readonly shown: ShareableItems<'workflow'>;
+  readonly shown: ItemSharingService<'workflow'>;
 
   constructor(private readonly deps: WorkflowsDeps) {
-    this.shown = new ShareableItems(deps, 'workflow', {
+    this.shown = new ItemSharingService(deps, 'workflow', {
       notFound: (id) => workflowErrors('not-found', { what: 'workflow', id }),
       notAccessible: () => workflowErrors('not-accessible'),
       notOwner: () => workflowErrors('not-owner'),
@@ -64,7 +64,7 @@ export class Workflows {
   }
 
   /** Lists the account's workflows, or only those in `ids`. */
-  list(view: AccountView, ids?: ReadonlySet<string>): Workflow[] {
+  list(view: AccountView, ids?: ReadonlySet<string>): WorkflowWithVersions[] {
     const versions = groupVersionsByWorkflow(view);
     return [...view.list('workflow')].flatMap((record) => {
       const own = versions.get(record.id);
@@ -76,7 +76,7 @@ export class Workflows {
    * Returns a workflow with its versions.
    * @throws `workflows/not-found`
    */
-  get(view: AccountView, id: string): Workflow {
+  get(view: AccountView, id: string): WorkflowWithVersions {
     const record = view.get('workflow', id);
     const versions = record ? listWorkflowVersions(view, id) : [];
     if (record === undefined || versions.length === 0) throw workflowErrors('not-found', { what: 'workflow', id });
@@ -92,7 +92,7 @@ export class Workflows {
     const all = this.list(view);
     const uuid = named.toLowerCase();
     const has = (fits: (uuids: readonly string[]) => boolean) =>
-      all.find(({ versions }) => versions.some((one) => fits(getWorkflowVersionUuids(view, one))));
+      all.find(({ versions }) => versions.some((one) => fits(getWorkflowAndSubworkflowUuids(view, one))));
     const found = has(([own]) => own === uuid) ?? has((uuids) => uuids.includes(uuid));
     if (found === undefined) throw workflowErrors('not-found', { what: 'workflow', id: named });
     return found.record.id;
@@ -102,9 +102,12 @@ export class Workflows {
   inner(view: AccountView, id: string, uuid: string): WorkflowDefinition | undefined {
     if (!WORKFLOW_UUID_PATTERN.test(uuid)) return undefined;
     const sought = uuid.toLowerCase();
-    const named = this.get(view, id).versions.filter((one) => getWorkflowVersionUuids(view, one).includes(sought));
+    const named = this.get(view, id).versions.filter((one) =>
+      getWorkflowAndSubworkflowUuids(view, one).includes(sought),
+    );
     const newest = named.at(-1);
-    if (newest === undefined || named.some((one) => getWorkflowVersionUuids(view, one)[0] === sought)) return undefined;
+    if (newest === undefined || named.some((one) => getWorkflowAndSubworkflowUuids(view, one)[0] === sought))
+      return undefined;
     return findSubworkflow(loadWorkflowDefinition(view, newest.id), sought);
   }
 
@@ -134,7 +137,11 @@ export class Workflows {
    * Saves a new workflow with its first version.
    * @throws `workflows/too-many`, `workflows/too-large`, `workflows/bad-slug`
    */
-  async create(account: string, definition: WorkflowDefinition, given: NewWorkflow = {}): Promise<Workflow> {
+  async create(
+    account: string,
+    definition: WorkflowDefinition,
+    given: NewWorkflow = {},
+  ): Promise<WorkflowWithVersions> {
     const version = this.newVersion(this.deps.ids.next());
     const { view } = await this.deps.log.append(account, (now) => this.creation(now, version, definition, given));
     return this.get(view, version.workflow);
@@ -199,7 +206,7 @@ export class Workflows {
     id: string,
     change: WorkflowUpdateFields,
     definition?: WorkflowDefinition,
-  ): Promise<Workflow> {
+  ): Promise<WorkflowWithVersions> {
     if (change.name !== undefined && change.name.trim() === '') throw workflowErrors('no-name');
     const version = { id: this.deps.ids.next(), workflow: id, createdAt: this.deps.clock.now() };
     const { view } = await this.deps.log.append(account, (now) => {
@@ -228,7 +235,7 @@ export class Workflows {
    * @throws `workflows/not-found`, `workflows/not-accessible`
    */
   async readable(
-    reader: Parameters<ShareableItems<'workflow'>['readable']>[0],
+    reader: Parameters<ItemSharingService<'workflow'>['readable']>[0],
     named: string,
   ): Promise<ShareableItemWithOwner<'workflow'>> {
     return this.shown.readable(reader, this.idOf(reader.view, named));
@@ -248,7 +255,7 @@ function findSubworkflow({ steps }: WorkflowDefinition, uuid: string): WorkflowD
 /** Returns the latest definition with a new name, or undefined if the name is unchanged. */
 function renamed(
   view: AccountView,
-  { record, versions }: Workflow,
+  { record, versions }: WorkflowWithVersions,
   name: string | undefined,
 ): WorkflowDefinition | undefined {
   const newest = versions.at(-1);

@@ -9,7 +9,7 @@ export interface ChangedHistoryItemIds {
   readonly collection: Set<string>;
 }
 
-export interface HistoryItemLocation {
+export interface ItemRefWithHistoryId {
   kind: 'dataset' | 'collection';
   id: string;
   history: string;
@@ -28,7 +28,7 @@ export interface AccountViewChangeFeed {
   /** Returns the ids of unfinished jobs without loading their records. */
   openJobIds(): Iterable<string>;
   /** Returns a job's outputs and the collections that contain them, without loading records. */
-  itemsBehind(job: string): HistoryItemLocation[];
+  itemsBehind(job: string): ItemRefWithHistoryId[];
   /** Returns the ids of the collections that refer to this job, including nested ones and copies. */
   collectionsMadeBy?(job: string): string[];
 }

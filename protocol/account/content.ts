@@ -52,12 +52,12 @@ export const deferredDatasetUploadOptionsSchema = z.object({
 });
 
 /** The result of validating a whole file. It applies only while the dataset has this extension. */
-export const fileValidationResultSchema = z.object({
+export const datatypeValidationResultSchema = z.object({
   extension: z.string().max(255),
   state: z.enum(['ok', 'invalid', 'unknown']),
   message: z.string().max(255),
 });
-export type FileValidationResult = z.output<typeof fileValidationResultSchema>;
+export type DatatypeValidationResult = z.output<typeof datatypeValidationResultSchema>;
 
 /**
  * A dataset's content, set by its job's outcome, or at creation for a copy. It counts as safe (fully replicated) when
@@ -72,7 +72,7 @@ export const datasetContentSchema = z.object({
   origin: uploadSourceAndHashesSchema.optional(),
   /** Present if the content has not been fetched. There are then no files, regardless of `state`. */
   deferred: deferredDatasetUploadOptionsSchema.optional(),
-  validation: fileValidationResultSchema.optional(),
+  validation: datatypeValidationResultSchema.optional(),
   size: z.number().int().nonnegative(),
   /** A preview of the first lines as plain text, at most 4 KiB. The API layer converts it to HTML. */
   peek: z.string().max(8192),
@@ -95,7 +95,7 @@ export const recomputedMetadataSchema = z.object({
   peek: z.string().max(8192),
   blurb: z.string().max(1024),
   metadata: jsonObject,
-  validation: fileValidationResultSchema.optional(),
+  validation: datatypeValidationResultSchema.optional(),
 });
 export type RecomputedMetadata = z.output<typeof recomputedMetadataSchema>;
 

@@ -26,14 +26,14 @@ export const jsonObject: z.ZodType<JsonObject> = z.record(z.string(), anyJsonSch
 export const roleIdsSchema = z.array(entityId).max(100);
 
 /** Identifies the job run that produced a value. If runs conflict, the highest (epoch, attempt) wins. */
-export const jobAttemptSchema = z.object({
+export const jobEpochAndAttemptSchema = z.object({
   epoch: z.number().int().nonnegative(),
   attempt: z.number().int().nonnegative(),
 });
 /** Fields for one part of a list that is too long for a single entry. Parts are numbered from 0. */
 export const multiEntryJobListPartFields = {
   part: z.number().int().nonnegative().max(9999),
-  ...jobAttemptSchema.shape,
+  ...jobEpochAndAttemptSchema.shape,
 };
 
 /** The object categories in which changes are counted for users. All versions expect exactly these five. */
@@ -52,7 +52,7 @@ export interface BlobReferencedByLogEntry {
 }
 
 /** The files that a job produced, keyed by output name. */
-export interface JobOutputFiles {
+export interface ProducedFilesByJobOutputName {
   outputs: { [output: string]: { files: readonly { blob: string; size: number }[] } };
 }
 
@@ -118,7 +118,10 @@ export interface AccountRecordKindDefinition<
    * (protocol/log/blob-needs.ts). Called when an entry creates the record or changes a `once` or `best` field, possibly
    * before the creation entry has arrived.
    */
-  needs?(record: Partial<R>, outcomeOf: (job: string) => JobOutputFiles | undefined): BlobReferencedByLogEntry[];
+  needs?(
+    record: Partial<R>,
+    outcomeOf: (job: string) => ProducedFilesByJobOutputName | undefined,
+  ): BlobReferencedByLogEntry[];
   /** Derives fields from lists that were split across entries. May be called before the creation entry has arrived. */
   fromParts?(record: Partial<R>): Partial<R>;
   /** Phantom property that carries the record type. Never set at runtime. */

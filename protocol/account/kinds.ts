@@ -6,21 +6,21 @@ import type { AccountLogRecordBase, AccountRecordKindDefinition } from './kind.j
 import { accountKind, apiKeyKind, revokedSessionKind } from './kinds/account.js';
 import { collectionKind } from './kinds/collection.js';
 import { datasetRecordKind } from './kinds/dataset.js';
-import { genomeBuildRecordKind } from './kinds/genome-build.js';
+import { customGenomeBuildRecordKind } from './kinds/genome-build.js';
 import { historyKind } from './kinds/history.js';
 import { openIdIdentityKind } from './kinds/identity.js';
 import { impersonationKind } from './kinds/impersonation.js';
 import { invocationKind } from './kinds/invocation.js';
 import { jobRecordKind } from './kinds/job.js';
 import { jobEmailRequestRecordKind } from './kinds/job-notice.js';
-import { landingRequestKind } from './kinds/landing.js';
+import { landingRequestRecordKind } from './kinds/landing.js';
 import { libraryFolderKind, libraryKind } from './kinds/library.js';
 import { libraryEditRecordKind, libraryPartMarkerRecordKind } from './kinds/library-parts.js';
 import { notificationKind } from './kinds/notification.js';
 import { galaxyPageRecordKind, pageRevisionRecordKind } from './kinds/page.js';
 import { institutionRoleRecordKind, quotaRecordKind, userGroupRecordKind } from './kinds/rights.js';
 import { sharingRoleKind } from './kinds/role.js';
-import { toolRequestKind } from './kinds/tool-request.js';
+import { toolRequestRecordKind } from './kinds/tool-request.js';
 import { handedOverUploadKind } from './kinds/upload.js';
 import { userDefinedToolRecordKind } from './kinds/user-tool.js';
 import { visualizationRecordKind, visualizationRevisionRecordKind } from './kinds/visualization.js';
@@ -38,8 +38,8 @@ export const ACCOUNT_RECORD_KIND_DEFINITIONS = {
   collection: collectionKind,
   job: jobRecordKind,
   jobNotice: jobEmailRequestRecordKind,
-  toolRequest: toolRequestKind,
-  landing: landingRequestKind,
+  toolRequest: toolRequestRecordKind,
+  landing: landingRequestRecordKind,
   userTool: userDefinedToolRecordKind,
   upload: handedOverUploadKind,
   page: galaxyPageRecordKind,
@@ -54,7 +54,7 @@ export const ACCOUNT_RECORD_KIND_DEFINITIONS = {
   workflow: workflowKind,
   workflowVersion: workflowVersionKind,
   invocation: invocationKind,
-  genomeBuild: genomeBuildRecordKind,
+  genomeBuild: customGenomeBuildRecordKind,
   institutionRole: institutionRoleRecordKind,
   group: userGroupRecordKind,
   quota: quotaRecordKind,

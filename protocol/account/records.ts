@@ -19,7 +19,7 @@ export type { AccountRecord, ApiKeyRecord, RevokedSessionRecord } from './kinds/
 export { isAnonymousAccount } from './kinds/account.js';
 export type { CollectionRecord } from './kinds/collection.js';
 export type { DatasetRecord } from './kinds/dataset.js';
-export type { GenomeBuildRecord } from './kinds/genome-build.js';
+export type { CustomGenomeBuildRecord } from './kinds/genome-build.js';
 export type { HistoryRecord } from './kinds/history.js';
 export type { InvocationInput, InvocationRecord, InvocationStepProgress } from './kinds/invocation.js';
 export type { JobRecord } from './kinds/job.js';
@@ -118,7 +118,7 @@ export function* listNeededBlobs(view: AccountView): Generator<BlobReferencedByL
 }
 
 /** Returns the hashes of an account's API keys and linked identities, by which the directory looks it up. */
-export function getCredentialHashes(view: Pick<AccountView, 'list'>): { hash: string; revoked: boolean }[] {
+export function listApiKeyAndIdentityHashes(view: Pick<AccountView, 'list'>): { hash: string; revoked: boolean }[] {
   return [...view.list('key'), ...view.list('identity')];
 }
 

@@ -3,7 +3,7 @@ import type { BlobId, BlobRef } from './blob.js';
 
 export type BlobAccessDecision = { allowed: true } | { allowed: false; reason: string };
 
-export interface BlobAccessPolicy {
+export interface PeerBlobTransferPolicy {
   /** Whether the peer may read the blob or learn that this node has it. */
   mayServe(peer: string, id: BlobId): BlobAccessDecision | Promise<BlobAccessDecision>;
   /** Returns the reason for withholding a blob's content from a peer that passed `mayServe`, if there is one. */

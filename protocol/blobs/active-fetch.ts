@@ -27,8 +27,8 @@ import type {
   BlobRef,
   BlobStore,
   BufferOrBuffers,
-  FetchingBlobReader,
-  FetchingBlobReaderCallback,
+  InFlightBlobReader,
+  InFlightBlobReaderCallback,
   PartialBlob,
 } from './blob.js';
 import { blobErrors } from './errors.js';
@@ -40,9 +40,9 @@ import type { SmallBlobClient } from './small-gets.js';
 import {
   type BlobSourceConnection,
   type BlobSourcePeer,
-  dialSource,
+  dialBlobSource,
   PendingFastChannel,
-  withSourceConnection,
+  withBlobSourceConnection,
 } from './source-connection.js';
 
 export type { BlobSourcePeer };
@@ -71,7 +71,7 @@ const READ_GETS_MAX = 8;
 /** Interval at which another source is added while a reader waits for the manifest. */
 const READ_HEDGE_MS = 250;
 
-export class ActiveBlobFetch implements FetchingBlobReader {
+export class ActiveBlobFetch implements InFlightBlobReader {
   /** Settles when the fetch succeeds or fails. Cleanup may still be running. */
   readonly ended: Promise<BlobRef>;
   private settle: { resolve: (ref: BlobRef) => void; reject: (error: unknown) => void } | undefined;
@@ -117,7 +117,7 @@ export class ActiveBlobFetch implements FetchingBlobReader {
     if (this.isStarted) this.advance();
   }
 
-  addReader(onIncoming: FetchingBlobReaderCallback): void {
+  addReader(onIncoming: InFlightBlobReaderCallback): void {
     this.isRead = true;
     if (this.plan !== undefined) onIncoming(this);
     else if (this.settle !== undefined) {
@@ -261,10 +261,10 @@ export class ActiveBlobFetch implements FetchingBlobReader {
     const { clock, fastLane } = this.deps;
     const { peer } = source;
     const { signal } = this.stop;
-    const stream = await dialSource(this.deps, source, signal);
+    const stream = await dialBlobSource(this.deps, source, signal);
     const lane = new PendingFastChannel(isLaneWanted ? fastLane : undefined, peer);
     try {
-      await withSourceConnection(stream, { clock, signal }, async (connection) => {
+      await withBlobSourceConnection(stream, { clock, signal }, async (connection) => {
         if (this.plan === undefined) await this.begin(connection);
         if ((this.plan?.left ?? 0) * BLOB_CHUNK_BYTES >= FAST_CHANNEL_TRANSFER_BYTES_MIN)
           lane.ask(() => this.workAvailable.tell());
@@ -272,7 +272,7 @@ export class ActiveBlobFetch implements FetchingBlobReader {
       });
       const fast = lane.stream;
       if (fast === undefined) return;
-      await withSourceConnection(fast, { clock, signal }, (connection) => this.fetchChunks(connection)).catch(
+      await withBlobSourceConnection(fast, { clock, signal }, (connection) => this.fetchChunks(connection)).catch(
         (error: unknown) => {
           if (this.settle === undefined || this.plan?.isComplete || !isTransferConnectionError(error)) throw error;
           // Retry over libp2p: the peer may be healthy, with only a middlebox blocking TLS.

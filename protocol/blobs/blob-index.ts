@@ -29,7 +29,7 @@ const recordSchema = z.object({
 
 type BlobRecord = z.output<typeof recordSchema>;
 
-export interface NewBlob extends BlobRef {
+export interface BlobToIndex extends BlobRef {
   manifest: Uint8Array;
   /** The blob's content, if its file has not been synced. */
   bytes?: Uint8Array;
@@ -86,7 +86,7 @@ export class BlobIndex {
   }
 
   /** Records new blobs in one fsynced batch. */
-  async record(blobs: readonly NewBlob[], addedAt: number): Promise<void> {
+  async record(blobs: readonly BlobToIndex[], addedAt: number): Promise<void> {
     const ops: KeyValueWriteOp[] = [];
     for (const { blob, size, manifest, bytes } of blobs) {
       if (bytes !== undefined) ops.push({ ns: SMALL_BLOB_CONTENT_DB_NAMESPACE, key: blob, value: bytes });

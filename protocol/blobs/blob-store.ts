@@ -26,7 +26,7 @@ import type {
   BlobRefWithLastKeptTime,
   BlobStore,
   DamagedBlob,
-  FetchingBlobReaderCallback,
+  InFlightBlobReaderCallback,
   PartialBlob,
 } from './blob.js';
 import { BlobCommitter } from './blob-committer.js';
@@ -138,7 +138,7 @@ class FileBlobStore implements BlobStore {
   readonly takeFromSibling?: (
     id: BlobId,
     signal: AbortSignal,
-    onComing?: FetchingBlobReaderCallback,
+    onComing?: InFlightBlobReaderCallback,
   ) => Promise<boolean>;
   /** Quarantines in progress. A new copy of the blob waits for them, so that its file is not quarantined too. */
   private readonly quarantining = new Map<BlobId, Promise<void>>();

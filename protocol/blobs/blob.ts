@@ -52,7 +52,7 @@ export interface PartialBlob {
 }
 
 /** Read access to a blob while it is still being fetched. */
-export interface FetchingBlobReader {
+export interface InFlightBlobReader {
   /**
    * Returns a verified chunk, fetching it with priority if necessary. Undefined once the whole blob is in the store.
    * @throws The fetch's error, or the signal's reason
@@ -61,7 +61,7 @@ export interface FetchingBlobReader {
 }
 
 /** Called when a blob's manifest has arrived, so that reading can start during the fetch. */
-export type FetchingBlobReaderCallback = (incoming: FetchingBlobReader) => void;
+export type InFlightBlobReaderCallback = (incoming: InFlightBlobReader) => void;
 
 /** A readable handle to a blob's file or bucket object. */
 export interface BlobReadHandle {
@@ -105,7 +105,7 @@ export interface BlobStore extends LifecycleService {
    * copy.
    * @throws The signal's reason
    */
-  takeFromSibling?(id: BlobId, signal: AbortSignal, onIncoming?: FetchingBlobReaderCallback): Promise<boolean>;
+  takeFromSibling?(id: BlobId, signal: AbortSignal, onIncoming?: InFlightBlobReaderCallback): Promise<boolean>;
   manifest(id: BlobId): Promise<BlobManifest>;
   /** Fast, unverified read of a small blob. If it returns undefined, use `read`, which reports any error. */
   readSmall?(id: BlobId): Promise<Uint8Array | undefined>;

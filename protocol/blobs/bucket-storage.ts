@@ -280,7 +280,10 @@ export class BucketBlobStorage {
 }
 
 /** Reads a file in parts, for a multipart upload. */
-export async function* readFileInParts(file: string, pieceBytes: number): AsyncGenerator<Uint8Array, void, undefined> {
+export async function* readFileAsMultipartUploadParts(
+  file: string,
+  pieceBytes: number,
+): AsyncGenerator<Uint8Array, void, undefined> {
   const handle = await open(file, 'r');
   try {
     for (let position = 0; ; ) {

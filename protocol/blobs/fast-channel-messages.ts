@@ -19,18 +19,18 @@ const invitation = {
 
 const dialled = z.object({ type: z.literal('dialled'), ok: z.boolean() });
 
-export const fastChannelRequestSchema = z.discriminatedUnion('type', [
+export const fastChannelSetupRequestSchema = z.discriminatedUnion('type', [
   z.object({ type: z.literal('ask'), receives: z.boolean(), ...invitation }),
   dialled,
 ]);
 
-export const fastChannelResponseSchema = z.discriminatedUnion('type', [
+export const fastChannelSetupResponseSchema = z.discriminatedUnion('type', [
   z.object({ type: z.literal('agree'), ...invitation }),
   dialled,
 ]);
 
 export const fastChannelNegotiation = defineChannel({
   protocol: 'lane',
-  up: fastChannelRequestSchema,
-  down: fastChannelResponseSchema,
+  up: fastChannelSetupRequestSchema,
+  down: fastChannelSetupResponseSchema,
 });

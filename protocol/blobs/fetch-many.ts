@@ -1,7 +1,7 @@
 /** Fetches many blobs concurrently, so that their round trips overlap. */
 import { setMaxListeners } from 'node:events';
-import { PIPELINED_BLOB_BYTES_MAX, SMALL_BLOB_FETCH_CONCURRENCY } from '../wire/limits.js';
-import { BackpressureWindow } from './window.js';
+import { PIPELINE_ELIGIBLE_BLOB_BYTES_MAX, SMALL_BLOB_FETCH_CONCURRENCY } from '../wire/limits.js';
+import { InFlightTaskAndByteLimiter } from './window.js';
 
 /** Maximum concurrent small fetches per caller: half of the fetcher's slots. */
 const SMALL_CONCURRENCY = SMALL_BLOB_FETCH_CONCURRENCY / 2;
@@ -10,7 +10,7 @@ const IN_FLIGHT_BYTES_MAX = 16 * 2 ** 20;
 
 /** Whether a blob of this size is fetched on a shared stream. */
 export function canBatchBlobFetch(size: number | undefined): size is number {
-  return size !== undefined && size <= PIPELINED_BLOB_BYTES_MAX;
+  return size !== undefined && size <= PIPELINE_ELIGIBLE_BLOB_BYTES_MAX;
 }
 
 /**
@@ -23,7 +23,7 @@ export async function fetchBlobsConcurrently<T extends { blob: string; size?: nu
   fetch: (file: T, signal: AbortSignal) => Promise<unknown>,
 ): Promise<void> {
   signal?.throwIfAborted();
-  const window = new BackpressureWindow({ bytesMax: IN_FLIGHT_BYTES_MAX, worksMax: SMALL_CONCURRENCY });
+  const window = new InFlightTaskAndByteLimiter({ bytesMax: IN_FLIGHT_BYTES_MAX, worksMax: SMALL_CONCURRENCY });
   const stop = new AbortController();
   const onAbort = () => stop.abort(signal?.reason);
   const seen = new Set<string>();

@@ -10,7 +10,7 @@ import {
   SMALL_BLOB_FETCH_CONCURRENCY,
 } from '../wire/limits.js';
 import { ActiveBlobFetch, type BlobFetchDeps, type BlobSourcePeer } from './active-fetch.js';
-import type { BlobId, BlobRef, FetchingBlobReaderCallback } from './blob.js';
+import type { BlobId, BlobRef, InFlightBlobReaderCallback } from './blob.js';
 import { blobErrors } from './errors.js';
 import { canBatchBlobFetch } from './fetch-many.js';
 import { isBlobId } from './manifest.js';
@@ -18,7 +18,7 @@ import { SmallBlobClient } from './small-gets.js';
 
 export type { BlobFetchDeps, BlobSourcePeer };
 
-export interface BlobFetchRequest {
+export interface BlobToFetchWithSources {
   id: BlobId;
   /** The expected size, if known. It prevents a source from sending an oversized manifest. */
   size?: number;
@@ -27,7 +27,7 @@ export interface BlobFetchRequest {
   /** The peers to fetch from, in order of preference. */
   sources: readonly BlobSourcePeer[];
   /** Lets the caller read the blob while it is being fetched. */
-  onComing?: FetchingBlobReaderCallback | undefined;
+  onComing?: InFlightBlobReaderCallback | undefined;
 }
 
 export class BlobFetcher implements LifecycleService {
@@ -47,7 +47,7 @@ export class BlobFetcher implements LifecycleService {
    * @throws `blobs/unavailable` with each source's reason, `blobs/no-space`, `blobs/busy` (a peer is pushing the blob),
    * or the signal's reason
    */
-  async fetch(request: BlobFetchRequest, signal?: AbortSignal): Promise<BlobRef> {
+  async fetch(request: BlobToFetchWithSources, signal?: AbortSignal): Promise<BlobRef> {
     const { id } = request;
     if (!isBlobId(id)) throw blobErrors('malformed-id', { blob: id });
     if (this.stopped) throw blobErrors('stopped');
@@ -75,7 +75,7 @@ export class BlobFetcher implements LifecycleService {
     await this.smallGets.stop();
   }
 
-  private launch({ id, size, sizeHint, sources }: BlobFetchRequest): ActiveBlobFetch {
+  private launch({ id, size, sizeHint, sources }: BlobToFetchWithSources): ActiveBlobFetch {
     const isSmall = canBatchBlobFetch(size ?? sizeHint);
     const places = isSmall ? this.smallSlots : this.slots;
     const flight = new ActiveBlobFetch(this.deps, id, size, isSmall ? this.smallGets : undefined);

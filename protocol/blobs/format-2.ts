@@ -13,7 +13,7 @@ const DELETE_BATCH_SIZE = 1000;
  * Downgrade step that writes small blobs to files. After a crash their only copy may be a store row, which 0.1.0 does
  * not read.
  */
-export const writeSmallBlobsToFilesStep: MigrationStep = {
+export const smallBlobsToFilesDowngradeStep: MigrationStep = {
   doing: 'writing out small files',
   async run({ store, folder, progress }) {
     const blobs = folder.file('blobs');

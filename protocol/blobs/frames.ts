@@ -194,11 +194,11 @@ export interface BlobPushConfirmation {
   failure?: BlobRefusal;
 }
 
-export function encodePushConfirmations(items: BlobPushConfirmation[]): Uint8Array {
+export function encodeBlobPushConfirmations(items: BlobPushConfirmation[]): Uint8Array {
   return BlobConfirm.encode({ items });
 }
 
-export async function readPushConfirmations(reader: FrameReader): Promise<BlobPushConfirmation[]> {
+export async function readBlobPushConfirmations(reader: FrameReader): Promise<BlobPushConfirmation[]> {
   const { items } = await readMessage(reader, BlobConfirm, { items: BLOB_OFFER_ITEMS_MAX });
   return items.map(({ item, failure }) =>
     failure === undefined ? { item } : { item, failure: truncateRefusal(failure) },

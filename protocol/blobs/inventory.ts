@@ -8,7 +8,7 @@ import { blake3 } from '../runtime/blake3.js';
 const LEAF = Uint8Array.of(0);
 const NODE = Uint8Array.of(1);
 
-export class MerkleTree {
+export class SortedListMerkleHasher {
   private last: string | undefined;
   /** Complete subtrees from left to right, each larger than the next: as many as the count has bits set. */
   private readonly subtrees: { leaves: number; hash: Uint8Array }[] = [];
@@ -39,8 +39,8 @@ export class MerkleTree {
   }
 }
 
-export function merkleRoot(sorted: Iterable<string>): Uint8Array {
-  const tree = new MerkleTree();
+export function computeMerkleRoot(sorted: Iterable<string>): Uint8Array {
+  const tree = new SortedListMerkleHasher();
   for (const text of sorted) tree.add(text);
   return tree.root();
 }

@@ -10,13 +10,13 @@ import type { Logger } from '../runtime/logging/logger.js';
 import type { P2pByteStream } from '../runtime/p2p/host.js';
 import { type FrameReader, writeFrame } from '../wire/bulk.js';
 import {
-  BLOB_AWAITING_FSYNC_BYTES_MAX,
   BLOB_OFFER_ITEMS_MAX,
   BLOB_RECEIVE_BUFFER_BYTES_MAX,
   BLOB_RECEIVE_BUFFER_CHUNKS_MAX,
   BLOBS_AWAITING_FSYNC_MAX,
+  UNSYNCED_BYTES_PER_BLOB_STREAM_MAX,
 } from '../wire/limits.js';
-import type { BlobAccessDecision, BlobAccessPolicy, CorruptBlobFromPeerReport } from './access.js';
+import type { BlobAccessDecision, CorruptBlobFromPeerReport, PeerBlobTransferPolicy } from './access.js';
 import { BlobChunkBitmap } from './bitmap.js';
 import type { BlobStore, PartialBlob } from './blob.js';
 import { blobErrors } from './errors.js';
@@ -24,19 +24,19 @@ import {
   type BlobOfferDecision,
   type BlobPushConfirmation,
   createBlobProtocolError,
+  encodeBlobPushConfirmations,
   encodeOfferReply,
-  encodePushConfirmations,
   errorToBlobRefusal,
   type OfferedBlob,
   readBufferedChunkHeader,
   readChunkHeader,
 } from './frames.js';
 import { chunkLength, getBlobManifestByteLength } from './manifest.js';
-import { BackpressureWindow } from './window.js';
+import { InFlightTaskAndByteLimiter } from './window.js';
 
 export interface BlobPushReceiverDeps {
   blobs: Pick<BlobStore, 'keep' | 'partial'>;
-  access: Pick<BlobAccessPolicy, 'mayHold'>;
+  access: Pick<PeerBlobTransferPolicy, 'mayHold'>;
   log: Logger;
   onWrongBytes?: (report: CorruptBlobFromPeerReport) => void;
 }
@@ -56,13 +56,13 @@ interface IncomingItem {
 /** Receives the blobs of one push offer, from the initial decisions to the last confirmation. */
 export class BlobPushReceiver {
   private readonly incoming = new Map<number, IncomingItem>();
-  private readonly writing = new BackpressureWindow({
+  private readonly writing = new InFlightTaskAndByteLimiter({
     bytesMax: BLOB_RECEIVE_BUFFER_BYTES_MAX,
     worksMax: BLOB_RECEIVE_BUFFER_CHUNKS_MAX,
   });
   /** Limits concurrent syncs separately from writes, so that receiving continues while the disk syncs. */
-  private readonly finishing = new BackpressureWindow({
-    bytesMax: BLOB_AWAITING_FSYNC_BYTES_MAX,
+  private readonly finishing = new InFlightTaskAndByteLimiter({
+    bytesMax: UNSYNCED_BYTES_PER_BLOB_STREAM_MAX,
     worksMax: BLOBS_AWAITING_FSYNC_MAX,
   });
   private unconfirmed: BlobPushConfirmation[] = [];
@@ -224,7 +224,7 @@ export class BlobPushReceiver {
     if (this.unconfirmed.length > 1) return;
     this.confirming = this.confirming.then(async () => {
       const items = this.unconfirmed.splice(0, BLOB_OFFER_ITEMS_MAX);
-      await writeFrame(this.wire.stream, encodePushConfirmations(items));
+      await writeFrame(this.wire.stream, encodeBlobPushConfirmations(items));
     });
     // The error is thrown when `run` awaits this promise. Reading from the broken stream fails too.
     this.confirming.catch(() => {});

@@ -34,8 +34,8 @@ import {
   encodeChunkHeader,
   errorToBlobRefusal,
   type OfferedBlob,
+  readBlobPushConfirmations,
   readOfferReply,
-  readPushConfirmations,
   skipAbortedBlobs,
 } from './frames.js';
 import { IdleTimeoutStream } from './guarded-stream.js';
@@ -58,7 +58,7 @@ export type BlobPushOutcome =
   | { id: BlobId; held: true; storeId: string; sent: boolean }
   | { id: BlobId; held: false; code: string; reason: string };
 
-export interface BlobPushRequest {
+export interface PushBlobsArguments {
   peer: string;
   ids: Iterable<BlobId> | AsyncIterable<BlobId>;
   /** Called once per blob, as soon as its outcome is known. */
@@ -70,7 +70,7 @@ export interface BlobPushRequest {
  * the holder retains partial data for the next attempt.
  * @throws `blobs/stalled`, `blobs/protocol`, host errors, or the signal's reason
  */
-export async function pushBlobs(deps: BlobPushDeps, request: BlobPushRequest, signal?: AbortSignal): Promise<void> {
+export async function pushBlobs(deps: BlobPushDeps, request: PushBlobsArguments, signal?: AbortSignal): Promise<void> {
   let push: Push | undefined;
   const openPush = async (first: readonly BlobRef[]) => {
     const isLarge = first.reduce((sum, { size }) => sum + size, 0) >= FAST_CHANNEL_TRANSFER_BYTES_MIN;
@@ -99,7 +99,7 @@ export async function pushBlobs(deps: BlobPushDeps, request: BlobPushRequest, si
 /** Groups blobs into batches that fit one offer. The holder reserves space for a whole batch. */
 async function* batches(
   blobs: Pick<BlobStore, 'size'>,
-  { ids, onOutcome }: BlobPushRequest,
+  { ids, onOutcome }: PushBlobsArguments,
 ): AsyncGenerator<BlobRef[], void, undefined> {
   let batch: BlobRef[] = [];
   let bytes = 0;
@@ -143,7 +143,7 @@ class Push {
 
   constructor(
     private readonly deps: BlobPushDeps,
-    private readonly request: BlobPushRequest,
+    private readonly request: PushBlobsArguments,
     inner: P2pByteStream,
     private readonly signal: AbortSignal | undefined,
   ) {
@@ -293,7 +293,7 @@ class Push {
     failed: Set<number>,
   ): Promise<void> {
     while (waiting.size > 0) {
-      for (const { item, failure } of await readPushConfirmations(this.reader)) {
+      for (const { item, failure } of await readBlobPushConfirmations(this.reader)) {
         if (!waiting.delete(item)) throw createBlobProtocolError('received an unexpected confirmation');
         const { id } = offered[item] as OfferedItem;
         if (failure === undefined) {

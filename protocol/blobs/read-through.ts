@@ -7,7 +7,7 @@ import { isDomainError } from '../runtime/errors.js';
 import { runWithTimeout } from '../runtime/waiting/deadline.js';
 import { Listeners } from '../runtime/waiting/listeners.js';
 import { BLOB_CHUNK_BYTES } from '../wire/limits.js';
-import type { BlobId, BlobStore, FetchingBlobReader, FetchingBlobReaderCallback } from './blob.js';
+import type { BlobId, BlobStore, InFlightBlobReader, InFlightBlobReaderCallback } from './blob.js';
 import { blobErrors } from './errors.js';
 
 /** How long a fetch continues after its last reader leaves, since the next range is often requested soon. */
@@ -18,7 +18,7 @@ export const BLOB_REFETCH_DELAY_MS = 1000;
 export interface BlobReadRequest {
   id: BlobId;
   /** Fetches the blob into the store. Not called if another reader's fetch is in progress. */
-  fetch: (signal: AbortSignal, onIncoming: FetchingBlobReaderCallback) => Promise<unknown>;
+  fetch: (signal: AbortSignal, onIncoming: InFlightBlobReaderCallback) => Promise<unknown>;
   /** Timeout for each chunk. The read as a whole has no time limit. */
   waitMs: number;
   signal?: AbortSignal | undefined;
@@ -88,7 +88,7 @@ export class ReadThroughBlobReader {
 class SharedFetch {
   private readonly stop = new AbortController();
   private readonly changes = new Listeners();
-  private incoming: FetchingBlobReader | undefined;
+  private incoming: InFlightBlobReader | undefined;
   private outcome: 'stored' | { error: unknown } | undefined;
   private readers = 0;
   private cancelLinger: Cancel | undefined;
@@ -108,7 +108,7 @@ class SharedFetch {
   }
 
   /** Runs `read` once the transfer has started. Returns undefined if the blob is completely stored first. */
-  async use<T>(signal: AbortSignal, read: (coming: FetchingBlobReader) => Promise<T>): Promise<T | undefined> {
+  async use<T>(signal: AbortSignal, read: (coming: InFlightBlobReader) => Promise<T>): Promise<T | undefined> {
     this.cancelLinger?.();
     this.readers += 1;
     try {

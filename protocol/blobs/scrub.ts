@@ -12,7 +12,7 @@ import { type Clock, sleep } from '../runtime/clock.js';
 import { describeError, isDomainError } from '../runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../runtime/lifecycle.js';
 import type { Logger } from '../runtime/logging/logger.js';
-import { type KeyValueStore, readJson } from '../runtime/store/store.js';
+import { type KeyValueStore, parseStoredJson } from '../runtime/store/store.js';
 import { WakeupSignal } from '../runtime/waiting/wakeup.js';
 import type { BlobId, BlobRefWithLastKeptTime, BlobStore } from './blob.js';
 import { getErrnoCode } from './disk.js';
@@ -68,7 +68,7 @@ const roundSchema = z.object({
 });
 type Round = z.output<typeof roundSchema>;
 
-export interface BlobScrubProgress {
+export interface BlobScrubPacingInput {
   now: number;
   begunAt: number;
   withinMs: number;
@@ -79,7 +79,7 @@ export interface BlobScrubProgress {
 }
 
 /** Returns how long the scrub should pause before its next read. */
-export function getScrubPauseMs({ now, begunAt, withinMs, done, total, isBusy }: BlobScrubProgress): number {
+export function getScrubPauseMs({ now, begunAt, withinMs, done, total, isBusy }: BlobScrubPacingInput): number {
   const share = Math.min(1, done / Math.max(1, total));
   const aheadMs = begunAt + withinMs * TARGET_FRACTION * share - now;
   const isLate = begunAt + withinMs * share < now;
@@ -106,7 +106,7 @@ export class BlobScrubber implements LifecycleService {
   }
 
   async start(): Promise<void> {
-    const known = roundSchema.safeParse(readJson(await this.deps.store.get(NAMESPACE, 'round')));
+    const known = roundSchema.safeParse(parseStoredJson(await this.deps.store.get(NAMESPACE, 'round')));
     if (known.success) this.round = known.data;
     this.unreadable = new Set(this.round.unreadable);
     this.background.run('scrub blob files', (signal) => this.repeat(signal, (limit) => this.checkBatch(limit)));

@@ -16,7 +16,7 @@ import {
 } from '../wire/limits.js';
 import type { BlobRefusal } from '../wire/messages/blob.pb.js';
 import { PeerRateLimiter } from '../wire/quota.js';
-import type { BlobAccessPolicy, CorruptBlobFromPeerReport } from './access.js';
+import type { CorruptBlobFromPeerReport, PeerBlobTransferPolicy } from './access.js';
 import { BlobChunkBitmap } from './bitmap.js';
 import type { BlobId, BlobManifest, BlobStore } from './blob.js';
 import { VerifyingBlobChunkReader } from './chunk-reader.js';
@@ -52,7 +52,7 @@ export interface BlobServerDeps {
   published?:
     | { blobs: ServableExternalBlobs; mayServe(peer: string): boolean; pace?: BandwidthThrottle | undefined }
     | undefined;
-  access: BlobAccessPolicy;
+  access: PeerBlobTransferPolicy;
   clock: Clock;
   log: Logger;
   /** Called when a peer pushes a chunk that does not match its manifest. */

@@ -16,7 +16,7 @@ import { raceWithAbortSignal } from '../runtime/waiting/deadline.js';
 import { Listeners } from '../runtime/waiting/listeners.js';
 import { Semaphore } from '../runtime/waiting/semaphore.js';
 import { BLOB_CHUNK_BYTES } from '../wire/limits.js';
-import type { BlobId, BlobManifest, BlobRef, FetchingBlobReader, FetchingBlobReaderCallback } from './blob.js';
+import type { BlobId, BlobManifest, BlobRef, InFlightBlobReader, InFlightBlobReaderCallback } from './blob.js';
 import type { BlobCommitter } from './blob-committer.js';
 import type { BlobIndex } from './blob-index.js';
 import { type DiskOperations, getErrnoCode } from './disk.js';
@@ -58,8 +58,8 @@ export interface SharedFolderBlobImporterDeps {
 /** An import in progress, shared by all callers that request the blob. */
 interface PendingImport {
   ended: Promise<boolean>;
-  readers: Listeners<FetchingBlobReader>;
-  coming?: FetchingBlobReader;
+  readers: Listeners<InFlightBlobReader>;
+  coming?: InFlightBlobReader;
 }
 
 export class SharedFolderBlobImporter {
@@ -119,7 +119,7 @@ export class SharedFolderBlobImporter {
    * Imports a blob from another node's subfolder, and returns whether that succeeded. The import continues if the
    * caller aborts, so that a large file is ready for the next caller.
    */
-  async take(id: BlobId, signal: AbortSignal, onIncoming?: FetchingBlobReaderCallback): Promise<boolean> {
+  async take(id: BlobId, signal: AbortSignal, onIncoming?: InFlightBlobReaderCallback): Promise<boolean> {
     if (this.deps.index.has(id)) return true;
     const pending = this.imports.get(id) ?? this.begin(id);
     if (pending === undefined) return false;
@@ -134,12 +134,12 @@ export class SharedFolderBlobImporter {
 
   private begin(id: BlobId): PendingImport | undefined {
     if (!isBlobId(id) || this.isStopped || this.imports.size >= IMPORTS_MAX) return undefined;
-    const offer = (coming: FetchingBlobReader) => {
+    const offer = (coming: InFlightBlobReader) => {
       pending.coming = coming;
       pending.readers.tell(coming);
     };
     const ended = this.search(id, offer).finally(() => this.imports.delete(id));
-    const pending: PendingImport = { ended, readers: new Listeners<FetchingBlobReader>() };
+    const pending: PendingImport = { ended, readers: new Listeners<InFlightBlobReader>() };
     this.imports.set(id, pending);
     return pending;
   }
@@ -147,7 +147,7 @@ export class SharedFolderBlobImporter {
   /**
    * Tries each other node's subfolder. Returns false instead of rejecting, so that the caller can fetch from holders.
    */
-  private async search(id: BlobId, offer: FetchingBlobReaderCallback): Promise<boolean> {
+  private async search(id: BlobId, offer: InFlightBlobReaderCallback): Promise<boolean> {
     const { log, clock } = this.deps;
     for (const sibling of await this.subfolders()) {
       let identity = '';
@@ -190,7 +190,7 @@ export class SharedFolderBlobImporter {
     sibling: string,
     id: BlobId,
     found: Stats,
-    offer: FetchingBlobReaderCallback,
+    offer: InFlightBlobReaderCallback,
   ): Promise<'link' | 'copy'> {
     const isLarge = found.size >= PUBLISH_MANIFEST_BLOB_BYTES_MIN;
     const attempt = new AbortController();

@@ -10,9 +10,9 @@ import { Listeners } from '../runtime/waiting/listeners.js';
 import { encodeFrame, type FrameReader } from '../wire/bulk.js';
 import {
   LIBP2P_PROTOCOL_LIMITS,
-  PIPELINED_BLOB_BYTES_MAX,
-  PIPELINED_BLOB_STREAMS_MAX,
+  PIPELINE_ELIGIBLE_BLOB_BYTES_MAX,
   SMALL_BLOB_FETCH_CONCURRENCY,
+  SMALL_BLOB_STREAMS_PER_SOURCE_MAX,
 } from '../wire/limits.js';
 import type { BlobRefusal } from '../wire/messages/blob.pb.js';
 import { PeerRateLimiter } from '../wire/quota.js';
@@ -24,8 +24,8 @@ import {
   type BlobSourceConnection,
   type BlobSourceDialDeps,
   type BlobSourcePeer,
-  dialSource,
-  withSourceConnection,
+  dialBlobSource,
+  withBlobSourceConnection,
 } from './source-connection.js';
 
 /** The response to a small blob request. The manifest and content have not been verified yet. */
@@ -73,7 +73,8 @@ export class SmallBlobClient {
   private pipelineTo(source: BlobSourcePeer): Pipeline {
     const open = [...this.pipelines].filter(({ peer, isOpen }) => peer === source.peer && isOpen);
     const [shortest] = open.sort((a, b) => a.length - b.length);
-    if (shortest && (shortest.length < BUSY_REQUESTS || open.length >= PIPELINED_BLOB_STREAMS_MAX)) return shortest;
+    if (shortest && (shortest.length < BUSY_REQUESTS || open.length >= SMALL_BLOB_STREAMS_PER_SOURCE_MAX))
+      return shortest;
     const pipeline = new Pipeline(this.deps, source);
     this.pipelines.add(pipeline);
     void pipeline.ended.then(() => this.pipelines.delete(pipeline));
@@ -103,9 +104,9 @@ class Pipeline {
     const { signal } = this.stopping;
     this.peer = source.peer;
     this.clock = deps.clock;
-    this.ended = dialSource(deps, source, signal)
+    this.ended = dialBlobSource(deps, source, signal)
       .then((stream) =>
-        withSourceConnection(stream, { clock: deps.clock, signal }, (connection) => this.readResponses(connection)),
+        withBlobSourceConnection(stream, { clock: deps.clock, signal }, (connection) => this.readResponses(connection)),
       )
       .catch((error: unknown) => {
         this.isEnding = true;
@@ -163,7 +164,7 @@ async function readResponse(reader: FrameReader): Promise<SmallBlobResponse> {
   const { refusal, size, count } = await readBlobGetReply(reader, 1);
   if (refusal !== undefined) return { is: 'refused', refusal };
   if (count !== Math.min(1, chunkCount(size))) throw createBlobProtocolError('received fewer chunks than requested');
-  const isLarge = size > PIPELINED_BLOB_BYTES_MAX;
+  const isLarge = size > PIPELINE_ELIGIBLE_BLOB_BYTES_MAX;
   const read = async (length: number) => {
     if (!isLarge) return reader.readExactly(length);
     for await (const _ of reader.stream(length));

@@ -56,7 +56,7 @@ export class PendingFastChannel {
   }
 }
 
-export function dialSource(
+export function dialBlobSource(
   { host, clock }: BlobSourceDialDeps,
   { peer, addresses }: BlobSourcePeer,
   signal: AbortSignal,
@@ -71,7 +71,7 @@ export function dialSource(
  * Runs a callback on the stream, then closes the stream gracefully. Aborts it if the callback throws or the signal
  * aborts.
  */
-export async function withSourceConnection(
+export async function withBlobSourceConnection(
   inner: P2pByteStream,
   { clock, signal }: { clock: Clock; signal: AbortSignal },
   use: (connection: BlobSourceConnection) => Promise<void>,

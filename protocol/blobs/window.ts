@@ -3,7 +3,7 @@
  * slow disk. Tasks must handle their own errors. Callers wait in a FIFO queue, because racing all running tasks would
  * cost linear time per wait.
  */
-export class BackpressureWindow {
+export class InFlightTaskAndByteLimiter {
   private bytes = 0;
   private taskCount = 0;
   private readonly queue: { bytes: number; enter: () => void }[] = [];

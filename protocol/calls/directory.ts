@@ -40,7 +40,7 @@ const found = z.object({ account: accountDirectoryWireRecordSchema.nullable() })
  */
 const handOff = signedTokenSchema;
 
-export const LIBRARIES_PER_CALL = 200;
+export const LIBRARIES_PER_DIRECTORY_CALL = 200;
 export const DIRECTORY_ACCOUNTS_PER_CALL_MAX = 2000;
 
 export const accountDirectoryCalls = {
@@ -238,7 +238,7 @@ export const accountDirectoryCalls = {
   libraryLogs: defineCall({
     protocol,
     name: 'libraryLogs',
-    request: z.object({ libraries: z.array(entityId).max(LIBRARIES_PER_CALL) }),
+    request: z.object({ libraries: z.array(entityId).max(LIBRARIES_PER_DIRECTORY_CALL) }),
     response: z.object({ logs: z.array(entityId).max(DIRECTORY_ACCOUNTS_PER_CALL_MAX) }),
   }),
   /** Lists the users of the caller's institution whose home is another node, by id. `next` is the paging cursor. */

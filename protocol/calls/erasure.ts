@@ -74,7 +74,7 @@ const holderStatus = z.object({
 });
 export type HolderAccountErasureStatus = z.output<typeof holderStatus>;
 
-export const accountErasureCalls = {
+export const coordinatorAccountErasureCalls = {
   /** Dry run: checks that the caller may erase the account, and counts its data in the repository. */
   check: defineCall({
     protocol,

@@ -29,7 +29,7 @@ const locationResponse = z.object({
 });
 export type AccountLocationResponse = z.output<typeof locationResponse>;
 
-export const locateAccountCall = defineCall({
+export const askPeerToLocateAccountCall = defineCall({
   protocol: 'detour',
   name: 'whereabouts',
   request: locationRequest,

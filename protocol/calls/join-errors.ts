@@ -1,7 +1,7 @@
 /** Errors of `/galaxy/join/1`. */
 import { defineErrors } from '../runtime/errors.js';
 
-export const joinErrors = defineErrors('join', {
+export const networkJoinErrors = defineErrors('join', {
   'unknown-invitation': {
     kind: 'untrusted',
     say: 'The coordinator does not know this invitation.',

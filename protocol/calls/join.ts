@@ -6,9 +6,9 @@ import { z } from 'zod';
 import { networkNameSchema } from '../trust/credential.js';
 import { defineCall } from '../wire/rpc.js';
 import {
+  httpBaseUrlSchema,
   multiaddrs,
   peerId,
-  publicUrl,
   shortTextSchema,
   signedTokenSchema,
   unixMillisSchema,
@@ -34,7 +34,7 @@ export const joinRequest = z.object({
   oldest: version.optional(),
   /** Where members would dial this node; empty when it cannot be dialled. */
   addresses: multiaddrs,
-  publicUrl: publicUrl.nullable(),
+  publicUrl: httpBaseUrlSchema.nullable(),
 });
 
 export const joinResponse = z.object({
@@ -62,7 +62,7 @@ export const joinCall = defineCall({ protocol: 'join', name: 'join', request: jo
  * Asks the coordinator, on its endpoint for non-members, whether the caller was revoked. Members drop a revoked node's
  * connections without giving a reason.
  */
-export const nodeRevocationStatusCall = defineCall({
+export const ownNodeRevocationStatusCall = defineCall({
   protocol: 'join',
   name: 'standing',
   request: z.object({
@@ -74,7 +74,7 @@ export const nodeRevocationStatusCall = defineCall({
   response: z.object({ revocation: signedTokenSchema.nullable() }),
 });
 
-/** Token kind of the signed response to `<publicUrl>/galaxy-node/reachability?nonce=…`. */
+/** Token kind of the signed response to `<httpBaseUrlSchema>/galaxy-node/reachability?nonce=…`. */
 export const PUBLIC_URL_PROOF_TOKEN_KIND = 'reachability';
 export const REACHABILITY_PATH = '/galaxy-node/reachability';
 export const publicUrlProofSchema = z.object({ nonce: z.string().max(128) });

@@ -128,7 +128,7 @@ export const offerJobCall = defineCall({
 });
 
 /** Tells the lender to cancel a job attempt. */
-export const recallLentJobCall = defineCall({
+export const cancelLentJobCall = defineCall({
   protocol: 'lending',
   name: 'recall',
   request: attemptRef,
@@ -136,7 +136,7 @@ export const recallLentJobCall = defineCall({
 });
 
 /** Sent by the lender to ask the home node whether this attempt's outcome is still wanted. */
-export const renewLentJobCall = defineCall({
+export const askHomeIfJobStillWantedCall = defineCall({
   protocol: 'lending',
   name: 'renew',
   request: attemptRef,

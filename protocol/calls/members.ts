@@ -6,7 +6,7 @@ import { z } from 'zod';
 import { defineCall } from '../wire/rpc.js';
 import { peerId, sha256HexSchema, signedTokenSchema } from './shapes.js';
 
-export const memberListVersionSchema = z.object({
+export const memberListDigestSchema = z.object({
   /** SHA-256 over all items, hex: equal lists have equal digests. */
   digest: sha256HexSchema,
   members: z.number().int().nonnegative(),
@@ -20,12 +20,12 @@ export const fetchMemberListCall = defineCall({
   protocol: 'members',
   name: 'members',
   request: z.object({
-    version: memberListVersionSchema,
+    version: memberListDigestSchema,
     /** Paging cursor: the `next` value of the previous response. */
     after: signedTokenSchema.optional(),
   }),
   response: z.object({
-    version: memberListVersionSchema,
+    version: memberListDigestSchema,
     /** Credentials and revocations, each to be checked by its own signature. Empty when the versions agree. */
     tokens: z.array(signedTokenSchema).max(10_000),
     next: signedTokenSchema.optional(),

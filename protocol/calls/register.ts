@@ -9,13 +9,13 @@ import { z } from 'zod';
 import { CHANGED_ACCOUNT_OBJECT_KINDS } from '../account/changed-objects.js';
 import { defineChannel } from '../wire/channel.js';
 import { publicUrlReachabilitySchema } from './join.js';
-import { memberListVersionSchema } from './members.js';
+import { memberListDigestSchema } from './members.js';
 import {
   entityId,
+  httpBaseUrlSchema,
   multiaddrs,
   nonce,
   peerId,
-  publicUrl,
   shortTextSchema,
   signedTokenSchema,
   unixMillisSchema,
@@ -73,14 +73,14 @@ export const nodeRegistrationHelloSchema = z.object({
   version,
   /** The oldest peer version that the node supports; see protocol/wire/versions.ts. */
   oldest: version.optional(),
-  publicUrl: publicUrl.nullable(),
+  publicUrl: httpBaseUrlSchema.nullable(),
   addresses: multiaddrs,
   /** Storage that the node offers for other nodes' replicas. */
   capacityBytes: z.number().int().nonnegative(),
   /** Whether the node accepts log segments written by temporary homes. Older versions reject them. */
   readsGuests: z.boolean().optional(),
   credential: signedTokenSchema,
-  members: memberListVersionSchema,
+  members: memberListDigestSchema,
 });
 export type NodeRegistrationHelloMessage = z.output<typeof nodeRegistrationHelloSchema>;
 
@@ -109,7 +109,7 @@ export type AccountLogHead = z.output<typeof accountLogHeadSchema>;
 
 export const nodeToCoordinatorHeartbeatSchema = peerLoadSchema.extend({
   kind: z.literal('digest'),
-  publicUrl: publicUrl.nullable(),
+  publicUrl: httpBaseUrlSchema.nullable(),
   /** Peers that follow this node's journal. */
   logPartners: z.array(peerId).max(8),
   /**
@@ -169,7 +169,7 @@ export const nodeRegistrationWelcomeSchema = z.object({
   roster: coordinatorListTokenSchema.optional(),
   erasures: erasureState.optional(),
   time: unixMillisSchema,
-  members: memberListVersionSchema,
+  members: memberListDigestSchema,
 });
 
 export const nodeRegistrationRejectionSchema = z.object({
@@ -240,7 +240,7 @@ export const coordinatorToNodeSchema = z.discriminatedUnion('kind', [
   nodeRegistrationRejectionSchema,
   z.object({
     kind: z.literal('members'),
-    version: memberListVersionSchema,
+    version: memberListDigestSchema,
     tokens: z.array(signedTokenSchema).max(1000),
   }),
   z.object({ kind: z.literal('peers'), peers: z.array(peerStatusSchema).max(1000) }),

@@ -17,7 +17,7 @@ export const unixMillisSchema = z.number().int().nonnegative();
 export const sha256HexSchema = z.string().regex(/^[0-9a-f]{64}$/);
 export const nonce = z.string().regex(/^[0-9a-f]{16,128}$/);
 /** An HTTP or HTTPS URL without credentials, query or fragment. */
-export const publicUrl = z
+export const httpBaseUrlSchema = z
   .url({ protocol: /^https?$/ })
   .max(512)
   .refine((text) => {

@@ -4,7 +4,7 @@
  * referenced blob.
  */
 import { BLOB_DELETION_BLOCKERS_LISTED_MAX } from '../calls/deletion.js';
-import { CLOCK_SKEW_MAX_MS } from '../wire/limits.js';
+import { REGISTRATION_CLOCK_SKEW_MS_MAX } from '../wire/limits.js';
 
 export const DAY_MS = 24 * 3_600_000;
 /**
@@ -26,7 +26,7 @@ export interface BlobRetentionInfo {
 }
 
 /** A network member and the time up to which all its writes are known. */
-export interface NodeWriteWatermark {
+export interface MemberWritesKnownUntil {
   name: string;
   /**
    * The time up to which the member has reported that all its log entries are in the repository. Undefined if it has
@@ -43,8 +43,8 @@ export interface BlobDeletionDecisionInputs {
    * logged yet.
    */
   busySince: number | undefined;
-  /** The reports of all other members that may reference the blob, oldest first. See `sortWatermarksOldestFirst`. */
-  reports: readonly NodeWriteWatermark[];
+  /** The reports of all other members that may reference the blob, oldest first. See `sortByWritesKnownUntil`. */
+  reports: readonly MemberWritesKnownUntil[];
 }
 
 export type BlobDeletionDecision =
@@ -65,7 +65,8 @@ export function decideBlobDeletion(
   const lastUse = Math.max(endedAt ?? 0, keptAt);
   const until = lastUse + Math.max(graceMs, BLOB_DELETION_GRACE_DAYS_MIN * DAY_MS);
   if (now < until) return { may: 'stay', because: 'grace', until };
-  if (busySince !== undefined && lastUse >= busySince - CLOCK_SKEW_MAX_MS) return { may: 'stay', because: 'work' };
+  if (busySince !== undefined && lastUse >= busySince - REGISTRATION_CLOCK_SKEW_MS_MAX)
+    return { may: 'stay', because: 'work' };
   const of: string[] = [];
   for (const { name, until: reported } of reports) {
     if ((reported ?? 0) > lastUse + DATASET_COPY_AFTER_PURGE_MS_MAX || of.length === BLOB_DELETION_BLOCKERS_LISTED_MAX)
@@ -88,7 +89,7 @@ export function decideErasedBlobDeletion(
   return busySince !== undefined && keptAt >= busySince ? { may: 'stay', because: 'work' } : { may: 'go' };
 }
 
-export interface BlobDeletionClock {
+export interface FutureTimestampClampingClock {
   now(): number;
   /** Corrects a timestamp that a fast clock put in the future. See `JumpResistantClock`. */
   past?(time: number): number;
@@ -97,13 +98,13 @@ export interface BlobDeletionClock {
 /** Corrects future timestamps written by a fast clock, which would otherwise delay the blob's deletion. */
 export function clampFutureTimestamps<T extends { keptAt: number; endedAt?: number | undefined }>(
   info: T,
-  clock: BlobDeletionClock,
+  clock: FutureTimestampClampingClock,
 ): T {
   const past = (time: number) => clock.past?.(time) ?? time;
   return { ...info, keptAt: past(info.keptAt), ...(info.endedAt !== undefined && { endedAt: past(info.endedAt) }) };
 }
 
 /** Sorts member reports, oldest first. */
-export function sortWatermarksOldestFirst(reports: readonly NodeWriteWatermark[]): NodeWriteWatermark[] {
+export function sortByWritesKnownUntil(reports: readonly MemberWritesKnownUntil[]): MemberWritesKnownUntil[] {
   return [...reports].sort((a, b) => (a.until ?? 0) - (b.until ?? 0) || (a.name < b.name ? -1 : 1));
 }

@@ -32,18 +32,18 @@ export interface BlobDeletionPolicy {
   prepare?(signal: AbortSignal): Promise<void>;
 }
 
-export interface BlobAndByteCount {
+export interface BlobCountAndTotalBytes {
   objects: number;
   bytes: number;
 }
 
 export interface BlobGarbageCollectionStatus {
   /** Unreferenced blobs that were still stored at the last pass. */
-  waiting: BlobAndByteCount;
+  waiting: BlobCountAndTotalBytes;
   /** Blobs past their grace period whose deletion waits for reports from the nodes in `by`, largest share first. */
-  heldUp: BlobAndByteCount & { by: ({ name: string } & BlobAndByteCount)[] };
+  heldUp: BlobCountAndTotalBytes & { by: ({ name: string } & BlobCountAndTotalBytes)[] };
   /** Blobs deleted since startup. */
-  deleted: BlobAndByteCount;
+  deleted: BlobCountAndTotalBytes;
   /** When the last pass finished, in Unix milliseconds. Null if none has since startup. */
   lookedAt: number | null;
   /** Why the last pass failed, or null if it succeeded. */
@@ -62,7 +62,7 @@ export interface BlobGarbageCollectorDeps {
 export class BlobGarbageCollector implements LifecycleService {
   private readonly background: BackgroundTasks;
   private found: Pick<BlobGarbageCollectionStatus, 'waiting' | 'heldUp'> = createEmptyCounts();
-  private readonly deleted: BlobAndByteCount = { objects: 0, bytes: 0 };
+  private readonly deleted: BlobCountAndTotalBytes = { objects: 0, bytes: 0 };
   private lookedAt: number | null = null;
   private problem: string | null = null;
 
@@ -100,7 +100,7 @@ export class BlobGarbageCollector implements LifecycleService {
     const { blobs, judges, clock, log } = this.deps;
     if (this.deps.isPaused?.()) return false;
     const found = createEmptyCounts();
-    const by = new Map<string, BlobAndByteCount>();
+    const by = new Map<string, BlobCountAndTotalBytes>();
     const before = { ...this.deleted };
     try {
       await judges.prepare?.(signal);
@@ -146,13 +146,13 @@ function createEmptyCounts(): Pick<BlobGarbageCollectionStatus, 'waiting' | 'hel
   return { waiting: { objects: 0, bytes: 0 }, heldUp: { objects: 0, bytes: 0, by: [] } };
 }
 
-function add(amount: BlobAndByteCount, bytes: number): void {
+function add(amount: BlobCountAndTotalBytes, bytes: number): void {
   amount.objects += 1;
   amount.bytes += bytes;
 }
 
 /** Returns the counter for a blocking node. New nodes are not recorded once the limit is reached. */
-function getCounter(by: Map<string, BlobAndByteCount>, name: string): BlobAndByteCount {
+function getCounter(by: Map<string, BlobCountAndTotalBytes>, name: string): BlobCountAndTotalBytes {
   const known = by.get(name) ?? { objects: 0, bytes: 0 };
   if (by.size < BLOCKING_NODES_MAX) by.set(name, known);
   return known;

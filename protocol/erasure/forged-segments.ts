@@ -7,9 +7,9 @@ import { ACCOUNT_LOG_DB_NAMESPACES } from '../log/namespaces.js';
 import { accountLogSegmentRowSchema } from '../log/rows.js';
 import { isDomainError } from '../runtime/errors.js';
 import type { MigrationStepDeps } from '../runtime/store/migrations/migration.js';
-import { type KeyValueWriteOp, readJson } from '../runtime/store/store.js';
+import { type KeyValueWriteOp, parseStoredJson } from '../runtime/store/store.js';
 import {
-  assertLeaseNodeInInstitution,
+  assertValidInstitutionLogLease,
   isRoleGroupQuotaLogId,
   isStandaloneRoleGroupQuotaLogId,
 } from '../trust/institution.js';
@@ -30,7 +30,7 @@ export async function dropForgedAccountLogSegments(
       await deleteAccountLog(store, id);
     } else if (
       isRoleGroupQuotaLogId(id) &&
-      !isGenuine(accountLogSegmentRowSchema.parse(readJson(bytes)).lease, coordinator)
+      !isGenuine(accountLogSegmentRowSchema.parse(parseStoredJson(bytes)).lease, coordinator)
     ) {
       log.warn({ segment: name }, 'deleted an institution log segment written by a node outside the institution');
       const ops: KeyValueWriteOp[] = [];
@@ -44,7 +44,7 @@ export async function dropForgedAccountLogSegments(
 
 function isGenuine(lease: string, coordinator: string | undefined): boolean {
   try {
-    assertLeaseNodeInInstitution(checkLease(lease, { coordinator }), { coordinator });
+    assertValidInstitutionLogLease(checkLease(lease, { coordinator }), { coordinator });
     return true;
   } catch (error) {
     if (isDomainError(error)) return false;

@@ -5,7 +5,7 @@ import { extractBlobIds } from '../log/blob-needs.js';
 import { ACCOUNT_LOG_DB_NAMESPACES, getAccountRecordDbKey, keyRangeUnder } from '../log/namespaces.js';
 import { createSharingIndexOps } from '../log/shareable.js';
 import { deleteRows, keyRangeForId } from '../runtime/store/delete-rows.js';
-import { type KeyValueStore, type KeyValueWriteOp, readJson } from '../runtime/store/store.js';
+import { type KeyValueStore, type KeyValueWriteOp, parseStoredJson } from '../runtime/store/store.js';
 
 const OPS_PER_BATCH = 1000;
 
@@ -39,7 +39,7 @@ export async function* listBlobIdsInAccountLog(store: KeyValueStore, account: st
 export async function readEmailFromLog(store: KeyValueStore, account: string): Promise<string | undefined> {
   const bytes = await store.get(ACCOUNT_LOG_DB_NAMESPACES.record, getAccountRecordDbKey(account, 'account', account));
   try {
-    const email = readJson<StampedAccountRecord>(bytes)?.last.email?.[1];
+    const email = parseStoredJson<StampedAccountRecord>(bytes)?.last.email?.[1];
     return typeof email === 'string' ? email : undefined;
   } catch {
     return undefined;
@@ -81,7 +81,7 @@ async function indexTransferredLibraries(store: KeyValueStore, erased: string): 
   // Include the logs that now hold the erased user's contributions to other libraries, which pass to the institution's
   // log.
   for await (const [, bytes] of store.iterate(records, keyRangeUnder(`${erased}/libraryLink`))) {
-    const library = String(readJson<StampedAccountRecord>(bytes)?.last.library?.[1]);
+    const library = String(parseStoredJson<StampedAccountRecord>(bytes)?.last.library?.[1]);
     for await (const [, account] of store.iterate(
       ACCOUNT_LOG_DB_NAMESPACES.listed,
       keyRangeUnder(`${library}/libraryLink`),
@@ -93,7 +93,7 @@ async function indexTransferredLibraries(store: KeyValueStore, erased: string): 
   const ops: KeyValueWriteOp[] = [];
   for (const owner of owners) {
     for await (const [key] of store.iterate(records, keyRangeUnder(erased))) {
-      const record = readJson<StampedAccountRecord>(await store.get(records, key.replace(erased, owner)));
+      const record = parseStoredJson<StampedAccountRecord>(await store.get(records, key.replace(erased, owner)));
       if (ops.push(...createSharingIndexOps(owner, undefined, record)) >= OPS_PER_BATCH)
         await store.commit(ops.splice(0));
     }

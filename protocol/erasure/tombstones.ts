@@ -7,7 +7,7 @@ import { hash } from 'node:crypto';
 import { z } from 'zod';
 import { confirmedErasureStageSchema } from '../calls/erasure.js';
 import { ACCOUNT_LOG_DB_NAMESPACES } from '../log/namespaces.js';
-import { type KeyValueStore, readJson } from '../runtime/store/store.js';
+import { type KeyValueStore, parseStoredJson } from '../runtime/store/store.js';
 import { Listeners } from '../runtime/waiting/listeners.js';
 import { Semaphore } from '../runtime/waiting/semaphore.js';
 import type { AccountTombstone } from '../trust/erasure.js';
@@ -34,7 +34,7 @@ export class AccountTombstoneStore {
   static async open(store: KeyValueStore): Promise<AccountTombstoneStore> {
     const tombstones = new AccountTombstoneStore(store);
     for await (const [account, bytes] of store.iterate(ACCOUNT_TOMBSTONES_DB_NAMESPACE)) {
-      const erasure = row.parse(readJson(bytes));
+      const erasure = row.parse(parseStoredJson(bytes));
       // Older versions ignore tombstones, so the log may have been replicated back while one of them was running.
       const hasLog = (await store.get(ACCOUNT_LOG_DB_NAMESPACES.account, account)) !== undefined;
       tombstones.erasures.set(account, hasLog ? { ...erasure, stage: 'ordered' } : erasure);

@@ -149,7 +149,7 @@ export function applyAccountLogEntriesInMemory(
 
 /**
  * Returns the store operations for the view's pending index changes. Commit them with
- * `InMemoryAccountLogManager.commit`.
+ * `CachedAccountOperationRunner.commit`.
  */
 export function takeIndexUpdateOps(state: InMemoryAccountLogState): KeyValueWriteOp[] {
   const { ops, last } = createIndexUpdateOps(state.account, state.view.takeNews(), state.lastOutlines);

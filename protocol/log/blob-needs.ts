@@ -6,7 +6,7 @@
  */
 import { getLogEntryDefinition } from '../account/entries.js';
 import type { AccountLogEntry } from '../account/entry.js';
-import type { AccountLogRecordBase, JobOutputFiles } from '../account/kind.js';
+import type { AccountLogRecordBase, ProducedFilesByJobOutputName } from '../account/kind.js';
 import { getAccountRecordKindDefinition } from '../account/kinds.js';
 import type { AccountRecordPatch } from '../account/patch.js';
 import type { KeyValueStore, KeyValueWriteOp } from '../runtime/store/store.js';
@@ -188,7 +188,8 @@ function getRecordBlobs(view: MaterialisedAccountView, name: string): BlobIdSet 
   const [kind, id] = name.split('/') as [string, string];
   const record = view.storedOf(kind, id);
   if (record === undefined) return new Set();
-  const outcomeOf = (job: string) => view.storedOf('job', job)?.best.outcome?.value as JobOutputFiles | undefined;
+  const outcomeOf = (job: string) =>
+    view.storedOf('job', job)?.best.outcome?.value as ProducedFilesByJobOutputName | undefined;
   const needs =
     getAccountRecordKindDefinition(kind)?.needs?.(
       toPartialPlainRecord(record) as Partial<AccountLogRecordBase>,

@@ -9,7 +9,7 @@
  */
 
 import type { Clock } from '../runtime/clock.js';
-import { CLOCK_SKEW_MAX_MS } from '../wire/limits.js';
+import { REGISTRATION_CLOCK_SKEW_MS_MAX } from '../wire/limits.js';
 
 const OWN_LEAD_MS = 300;
 /**
@@ -42,7 +42,7 @@ export class MonotonicUpdateTimeClock {
   /** Returns the timestamp for a change applied now. `seen` is a writer's timestamp, which is adopted if plausible. */
   next(seen = 0): number {
     const now = this.now();
-    if (seen <= now + CLOCK_SKEW_MAX_MS) this.followed = Math.max(this.followed, seen);
+    if (seen <= now + REGISTRATION_CLOCK_SKEW_MS_MAX) this.followed = Math.max(this.followed, seen);
     const near = Math.max(now, this.followed);
     if (this.isReported || now !== this.increasedAt || this.last < near + OWN_LEAD_MS) {
       this.last = Math.max(near, this.last + 1);

@@ -253,7 +253,7 @@ export async function serveAccountLogProtocol(deps: {
 }
 
 /** The result of sending an account's log to a holder. */
-export interface AccountLogTransferResult {
+export interface AccountLogSendResult {
   storeId: string;
   /** The number of entries sent; 0 if the holder was up to date. */
   entries: number;
@@ -390,7 +390,7 @@ export class AccountLogExchangeClient {
   }
 
   /** Sends a holder all entries of the account that it is missing. */
-  async offerAccount(peer: string, account: string, signal: AbortSignal): Promise<AccountLogTransferResult> {
+  async offerAccount(peer: string, account: string, signal: AbortSignal): Promise<AccountLogSendResult> {
     const { vector: theirs, storeId } = await this.vector(peer, account, signal);
     const ours = await this.deps.log.vector(account);
     let entries = 0;

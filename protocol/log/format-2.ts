@@ -5,7 +5,7 @@
 import { describeError, isDomainError } from '../runtime/errors.js';
 import type { MigrationStep } from '../runtime/store/migrations/migration.js';
 import { LEVELDB_FOLDER_NAME } from '../runtime/store/migrations/store-format.js';
-import { type KeyValueStore, type KeyValueWriteOp, readJson } from '../runtime/store/store.js';
+import { type KeyValueStore, type KeyValueWriteOp, parseStoredJson } from '../runtime/store/store.js';
 import { checkLease } from '../trust/lease.js';
 import { loadAccountFromDisk } from './account-loader.js';
 import { ACCOUNT_LOG_DB_NAMESPACES } from './namespaces.js';
@@ -78,7 +78,7 @@ export const dropAccountIndexesStep: MigrationStep = {
 type Edit = (key: string, value: Uint8Array) => KeyValueWriteOp | undefined;
 
 function markForRebuild(account: string, value: Uint8Array): KeyValueWriteOp {
-  const { clock, applied } = accountLogSummaryRowSchema.parse(readJson(value));
+  const { clock, applied } = accountLogSummaryRowSchema.parse(parseStoredJson(value));
   return createJsonPutOp(ACCOUNT_LOG_DB_NAMESPACES.account, account, { reducer: NEEDS_REBUILD, clock, applied });
 }
 
@@ -98,7 +98,7 @@ async function editAll(store: KeyValueStore, ns: string, edit: Edit): Promise<vo
  */
 export async function findAccountLogDowngradeBlockers(store: Pick<KeyValueStore, 'iterate'>): Promise<string[]> {
   for await (const [, bytes] of store.iterate(ACCOUNT_LOG_DB_NAMESPACES.segment)) {
-    const { lease } = accountLogSegmentRowSchema.parse(readJson(bytes));
+    const { lease } = accountLogSegmentRowSchema.parse(parseStoredJson(bytes));
     try {
       checkLease(lease, { coordinator: undefined });
     } catch (error) {

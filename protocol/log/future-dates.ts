@@ -4,7 +4,7 @@
  */
 import type { Clock } from '../runtime/clock.js';
 import type { Logger } from '../runtime/logging/logger.js';
-import { CLOCK_SKEW_MAX_MS } from '../wire/limits.js';
+import { REGISTRATION_CLOCK_SKEW_MS_MAX } from '../wire/limits.js';
 
 const WARN_EVERY_MS = 3600_000;
 /** Maximum number of nodes to warn about. If more are ahead, this machine's clock is probably behind. */
@@ -17,7 +17,7 @@ export class FutureTimestampWarner {
   constructor(private readonly deps: { clock: Pick<Clock, 'monotonic'>; log: Logger }) {}
 
   note(node: string, segment: string, aheadMs: number): void {
-    if (aheadMs <= CLOCK_SKEW_MAX_MS) return;
+    if (aheadMs <= REGISTRATION_CLOCK_SKEW_MS_MAX) return;
     const now = this.deps.clock.monotonic();
     for (const [other, at] of this.warned) if (now - at >= WARN_EVERY_MS) this.warned.delete(other);
     if (this.warned.has(node) || this.warned.size >= NODES_MAX) return;

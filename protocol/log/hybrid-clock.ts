@@ -4,7 +4,8 @@
  * Remote timestamps far in the future are adopted, because their entries are already accepted elsewhere. Rejecting one
  * would block its segment from becoming safe; ignoring it would make later edits of the same field lose. The harm is
  * limited: the clock is per account, only orders writes and is never displayed as a future time, and a node with a skew
- * above `CLOCK_SKEW_MAX_MS` cannot register. Only timestamps past `HYBRID_CLOCK_MS_MAX` (the year 6429) are rejected.
+ * above `REGISTRATION_CLOCK_SKEW_MS_MAX` cannot register. Only timestamps past `HYBRID_TIME_UNIX_MS_MAX` (the year
+ * 6429) are rejected.
  */
 
 import type { HybridTime } from '../account/entry.js';
@@ -13,20 +14,20 @@ import type { Clock } from '../runtime/clock.js';
 
 const COUNTER_MAX = 0xffff;
 /** The largest accepted millisecond value of a hybrid timestamp: half of the 48-bit range. */
-export const HYBRID_CLOCK_MS_MAX = 2 ** 47 - 1;
+export const HYBRID_TIME_UNIX_MS_MAX = 2 ** 47 - 1;
 /** Pacing stops short of the maximum, so that counter overflows can still carry into the milliseconds. */
-const PACED_MS_MAX = HYBRID_CLOCK_MS_MAX - 2 ** 32;
+const PACED_MS_MAX = HYBRID_TIME_UNIX_MS_MAX - 2 ** 32;
 export const HYBRID_TIME_ZERO: HybridTime = '0000000000000000';
 
 export function formatHybridTime(ms: number, counter: number): HybridTime {
   return ms.toString(16).padStart(12, '0') + counter.toString(16).padStart(4, '0');
 }
 
-/** Parses a hybrid timestamp. Returns undefined if it is malformed or past `HYBRID_CLOCK_MS_MAX`. */
+/** Parses a hybrid timestamp. Returns undefined if it is malformed or past `HYBRID_TIME_UNIX_MS_MAX`. */
 export function parseHybridTime(time: string): { ms: number; counter: number } | undefined {
   if (!/^[0-9a-f]{16}$/.test(time)) return undefined;
   const ms = Number.parseInt(time.slice(0, 12), 16);
-  return ms > HYBRID_CLOCK_MS_MAX ? undefined : { ms, counter: Number.parseInt(time.slice(12), 16) };
+  return ms > HYBRID_TIME_UNIX_MS_MAX ? undefined : { ms, counter: Number.parseInt(time.slice(12), 16) };
 }
 
 export class HybridClock {
@@ -54,14 +55,14 @@ export class HybridClock {
   /** Returns a timestamp above all issued or observed ones, even if the wall clock went back. */
   tick(): HybridTime {
     this.keepPace();
-    const now = Math.min(Math.max(0, Math.floor(this.deps.clock.now())), HYBRID_CLOCK_MS_MAX);
+    const now = Math.min(Math.max(0, Math.floor(this.deps.clock.now())), HYBRID_TIME_UNIX_MS_MAX);
     if (now > this.ms) {
       this.ms = now;
       this.counter = 0;
     } else if (this.counter < COUNTER_MAX) this.counter++;
     else {
       // An entry with an out-of-range timestamp would be stored, but no reader would accept it.
-      if (this.ms >= HYBRID_CLOCK_MS_MAX) throw new Error('the hybrid clock has reached its maximum');
+      if (this.ms >= HYBRID_TIME_UNIX_MS_MAX) throw new Error('the hybrid clock has reached its maximum');
       this.ms++;
       this.counter = 0;
     }

@@ -2,7 +2,7 @@
  * A lazily built index over datasets and collections. It can be built in batches while items change, so adding an item
  * twice, or removing one that was never added, must be harmless.
  */
-import type { AccountRecordSummary } from './record-index.js';
+import type { AccountRecordIndexEntry } from './record-index.js';
 
 export type IndexedHistoryItemKind = 'dataset' | 'collection';
 
@@ -15,12 +15,12 @@ export class LazyHistoryItemIndex<T> {
    * iteration.
    */
   constructor(
-    private readonly rest: Iterator<[IndexedHistoryItemKind, AccountRecordSummary]>,
+    private readonly rest: Iterator<[IndexedHistoryItemKind, AccountRecordIndexEntry]>,
     private readonly place: (
       index: Map<string, T>,
       kind: IndexedHistoryItemKind,
-      before: AccountRecordSummary | undefined,
-      now: AccountRecordSummary,
+      before: AccountRecordIndexEntry | undefined,
+      now: AccountRecordIndexEntry,
     ) => void,
   ) {}
 
@@ -44,7 +44,11 @@ export class LazyHistoryItemIndex<T> {
     return true;
   }
 
-  change(kind: IndexedHistoryItemKind, before: AccountRecordSummary | undefined, now: AccountRecordSummary): void {
+  change(
+    kind: IndexedHistoryItemKind,
+    before: AccountRecordIndexEntry | undefined,
+    now: AccountRecordIndexEntry,
+  ): void {
     if (this.state !== 'unwanted') this.place(this.index, kind, before, now);
   }
 }

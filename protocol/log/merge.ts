@@ -15,7 +15,7 @@ import { parseHybridTime } from './hybrid-clock.js';
  * Merges a patch into a record. Returns a new object, or `record` itself if nothing changes. The caller must update
  * `applied`.
  */
-export function mergePatch(
+export function mergeAccountRecordPatch(
   record: StampedAccountRecord | undefined,
   patch: AccountRecordPatch,
   stamp: HybridTimeWriterStamp,

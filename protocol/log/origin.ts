@@ -7,7 +7,7 @@
  * Returns why log entries under a self-signed (epoch 0) lease must be rejected, or undefined to accept them. `known` is
  * the account's directory entry, if any.
  */
-export function findAccountOriginProblem(
+export function findSelfSignedLeaseProblem(
   run: { node: string; pusher: string },
   known: { origin?: string | undefined } | undefined,
 ): string | undefined {

@@ -6,7 +6,7 @@
 import { EventLoopYielder } from '../runtime/event-loop-yielder.js';
 import type { KeyValueStore, KeyValueWriteOp } from '../runtime/store/store.js';
 import { ACCOUNT_LOG_DB_NAMESPACES, keyRangeUnder, toSortableKey } from './namespaces.js';
-import { AccountRecordIndex, type AccountRecordSummary, addRecordSummaries } from './record-index.js';
+import { AccountRecordIndex, type AccountRecordIndexEntry, addRecordIndexEntries } from './record-index.js';
 import { type AccountLogRowParser, createJsonPutOp } from './rows.js';
 import type { PendingAccountRecordIndexWrites } from './view.js';
 
@@ -21,7 +21,7 @@ type OutlinesByKind = PendingAccountRecordIndexWrites['outlines'];
 
 interface SmallRow {
   key: string;
-  found: [kind: string, AccountRecordSummary[]][];
+  found: [kind: string, AccountRecordIndexEntry[]][];
 }
 
 export interface StoredAccountRecordIndex {
@@ -86,7 +86,7 @@ async function compactRows(
   for (const { key, found } of small) {
     joining.push({ ns, key, delete: true });
     for (const [kind, batch] of found) {
-      addRecordSummaries(joined, kind, batch);
+      addRecordIndexEntries(joined, kind, batch);
       if (slices.isDue(batch.length / OUTLINES_PER_STEP)) await slices.pause();
     }
   }
@@ -110,8 +110,8 @@ export async function createRecordIndexDeletionOps(
   return ops;
 }
 
-function* splitIntoRows(outlines: OutlinesByKind): Generator<{ [kind: string]: AccountRecordSummary[] }> {
-  let piece: { [kind: string]: AccountRecordSummary[] } = {};
+function* splitIntoRows(outlines: OutlinesByKind): Generator<{ [kind: string]: AccountRecordIndexEntry[] }> {
+  let piece: { [kind: string]: AccountRecordIndexEntry[] } = {};
   let size = 0;
   for (const [kind, ofKind] of outlines) {
     for (const one of ofKind.values()) {

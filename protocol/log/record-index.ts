@@ -4,14 +4,14 @@
  * records are read on demand.
  * Loading all records was rejected: it takes half a minute and 2 GB for a million entries.
  */
-import type { JobOutputFiles } from '../account/kind.js';
+import type { ProducedFilesByJobOutputName } from '../account/kind.js';
 import type { DatasetRecord } from '../account/kinds/dataset.js';
 import { ACCOUNT_RECORD_KIND_DEFINITIONS } from '../account/kinds.js';
 import type { StampedAccountRecord } from '../account/patch.js';
 import { type IndexedHistoryItemKind, LazyHistoryItemIndex } from './item-index.js';
 import { reassembleSplitListFields, toPartialPlainRecord } from './merge.js';
 
-export interface AccountRecordSummary {
+export interface AccountRecordIndexEntry {
   id: string;
   /** Set while the record's creation entry has not arrived. The record is stored but not visible. */
   hidden?: true;
@@ -44,12 +44,12 @@ export function isHistoryItemKind(kind: string): kind is 'dataset' | 'collection
   return kind === 'dataset' || kind === 'collection';
 }
 
-export function summariseRecord(
+export function toRecordIndexEntry(
   record: StampedAccountRecord,
-  outcomeOf: (job: string) => JobOutputFiles | undefined,
-): AccountRecordSummary {
+  outcomeOf: (job: string) => ProducedFilesByJobOutputName | undefined,
+): AccountRecordIndexEntry {
   const { kind, id, created, last, best } = record;
-  const summary: AccountRecordSummary = { id };
+  const summary: AccountRecordIndexEntry = { id };
   if (created === undefined) summary.hidden = true;
   if (kind === 'job' && best.outcome === undefined) summary.open = true;
   if (best.outcome?.rivals !== undefined) summary.hasRivals = true;
@@ -77,12 +77,12 @@ export function summariseRecord(
   return summary;
 }
 
-export function addRecordSummaries(
-  kinds: Map<string, Map<string, AccountRecordSummary>>,
+export function addRecordIndexEntries(
+  kinds: Map<string, Map<string, AccountRecordIndexEntry>>,
   kind: string,
-  batch: readonly AccountRecordSummary[],
+  batch: readonly AccountRecordIndexEntry[],
 ): void {
-  const ofKind = kinds.get(kind) ?? new Map<string, AccountRecordSummary>();
+  const ofKind = kinds.get(kind) ?? new Map<string, AccountRecordIndexEntry>();
   kinds.set(kind, ofKind);
   for (const one of batch) ofKind.set(one.id, one);
 }
@@ -110,7 +110,7 @@ interface HistoryIndex {
 
 /** The record summaries of one account, with lazily built secondary indexes for API queries. */
 export class AccountRecordIndex {
-  private readonly kinds = new Map<string, Map<string, AccountRecordSummary>>();
+  private readonly kinds = new Map<string, Map<string, AccountRecordIndexEntry>>();
   private readonly visible = new Map<string, SortedIds>();
   private readonly histories = new LazyHistoryItemIndex<HistoryIndex>(this.items(), indexItem);
   /** Maps each `kind/id` to the records that derive from it. */
@@ -120,8 +120,8 @@ export class AccountRecordIndex {
   private withRivals: Set<string> | undefined;
 
   /** Loads stored summaries, with later ones replacing earlier ones. Call only before the first query. */
-  load(kind: string, batch: readonly AccountRecordSummary[]): void {
-    addRecordSummaries(this.kinds, kind, batch);
+  load(kind: string, batch: readonly AccountRecordIndexEntry[]): void {
+    addRecordIndexEntries(this.kinds, kind, batch);
   }
 
   /** The number of records, including those that are hidden until their creation entry arrives. */
@@ -131,12 +131,12 @@ export class AccountRecordIndex {
     return size;
   }
 
-  get(kind: string, id: string): AccountRecordSummary | undefined {
+  get(kind: string, id: string): AccountRecordIndexEntry | undefined {
     return this.kinds.get(kind)?.get(id);
   }
 
   /** Adds or updates a summary. Returns false if it is unchanged. */
-  set(kind: string, summary: AccountRecordSummary): boolean {
+  set(kind: string, summary: AccountRecordIndexEntry): boolean {
     let ofKind = this.kinds.get(kind);
     if (!ofKind) {
       ofKind = new Map();
@@ -246,14 +246,14 @@ export class AccountRecordIndex {
     return this.histories.build(INDEX_BATCH_SIZE) || this.dependents.build(INDEX_BATCH_SIZE);
   }
 
-  private *items(): Iterator<[IndexedHistoryItemKind, AccountRecordSummary]> {
+  private *items(): Iterator<[IndexedHistoryItemKind, AccountRecordIndexEntry]> {
     for (const [kind, summaries] of this.kinds) {
       if (isHistoryItemKind(kind)) for (const one of summaries.values()) yield [kind, one];
     }
   }
 }
 
-function isOpen({ open, hidden }: AccountRecordSummary): boolean {
+function isOpen({ open, hidden }: AccountRecordIndexEntry): boolean {
   return open === true && !hidden;
 }
 
@@ -284,8 +284,8 @@ class SortedIds {
 function indexItem(
   histories: Map<string, HistoryIndex>,
   kind: 'dataset' | 'collection',
-  before: AccountRecordSummary | undefined,
-  { id, history, nested, hid = 0, hidMax = hid }: AccountRecordSummary,
+  before: AccountRecordIndexEntry | undefined,
+  { id, history, nested, hid = 0, hidMax = hid }: AccountRecordIndexEntry,
 ): void {
   const members = kind === 'dataset' ? 'datasets' : 'collections';
   if (before?.history !== undefined && before.history !== history) histories.get(before.history)?.[members].delete(id);
@@ -309,8 +309,8 @@ type Dependents = Map<string, string | Set<string>>;
 function indexSources(
   dependents: Dependents,
   kind: string,
-  before: AccountRecordSummary | undefined,
-  summary: AccountRecordSummary,
+  before: AccountRecordIndexEntry | undefined,
+  summary: AccountRecordIndexEntry,
 ): void {
   const name = `${kind}/${summary.id}`;
   for (const source of before?.from ?? []) {
@@ -326,7 +326,7 @@ function indexSources(
   }
 }
 
-function countUses(uses: UsageCounts, { hidden, tags = [], files = [] }: AccountRecordSummary, by: 1 | -1): void {
+function countUses(uses: UsageCounts, { hidden, tags = [], files = [] }: AccountRecordIndexEntry, by: 1 | -1): void {
   if (hidden) return;
   for (const tag of tags) {
     const count = (uses.tags.get(tag) ?? 0) + by;
@@ -348,7 +348,7 @@ function countUses(uses: UsageCounts, { hidden, tags = [], files = [] }: Account
   }
 }
 
-function isSame(a: AccountRecordSummary, b: AccountRecordSummary): boolean {
+function isSame(a: AccountRecordIndexEntry, b: AccountRecordIndexEntry): boolean {
   return (
     a.hidden === b.hidden &&
     a.history === b.history &&

@@ -6,7 +6,7 @@ import { logEntryToRecordPatches } from '../account/entries.js';
 import { type AccountLogEntry, getWriteStamp } from '../account/entry.js';
 import type { StampedAccountRecord } from '../account/patch.js';
 import { deepFreeze } from './canonical.js';
-import { mergePatch } from './merge.js';
+import { mergeAccountRecordPatch } from './merge.js';
 
 /**
  * Increase this whenever the same entries produce different records or index rows. Records stored by another version
@@ -37,6 +37,6 @@ export function applyLogEntryToAccountRecords(
   const stamp = getWriteStamp(entry);
   for (const patch of logEntryToRecordPatches(entry.type, deepFreeze(entry.payload))) {
     const name = `${patch.kind}/${patch.id}`;
-    records.set(name, mergePatch(records.get(name), patch, stamp));
+    records.set(name, mergeAccountRecordPatch(records.get(name), patch, stamp));
   }
 }

@@ -10,7 +10,7 @@ import type { KeyValueWriteOp } from '../runtime/store/store.js';
 import { accountTotalsSchema } from './account-totals.js';
 import { accountLogErrors } from './errors.js';
 import { ACCOUNT_LOG_DB_NAMESPACES, getAccountRecordDbKey } from './namespaces.js';
-import type { AccountRecordSummary } from './record-index.js';
+import type { AccountRecordIndexEntry } from './record-index.js';
 import { versionVectorSchema } from './segment.js';
 
 const count = z.number().int().nonnegative();
@@ -103,10 +103,10 @@ export class AccountLogRowParser {
   }
 
   /** Parses a record index row, validating without zod for speed. */
-  outlines(key: string, bytes: Uint8Array): [kind: string, AccountRecordSummary[]][] {
+  outlines(key: string, bytes: Uint8Array): [kind: string, AccountRecordIndexEntry[]][] {
     const ns = ACCOUNT_LOG_DB_NAMESPACES.outline;
     const value = this.parse(ns, key, bytes);
-    const all: [string, AccountRecordSummary[]][] = [];
+    const all: [string, AccountRecordIndexEntry[]][] = [];
     for (const [kind, outlines] of isObject(value) ? Object.entries(value) : [['', undefined]]) {
       if (!Array.isArray(outlines)) throw this.corrupt(ns, key, 'it is not a valid record index row');
       for (const outline of outlines) {

@@ -2,7 +2,7 @@
 
 import type { AccountLogSegmentKey } from '../account/entry.js';
 import type { Signer } from '../trust/identity.js';
-import { assertLeaseNodeInInstitution, isRoleGroupQuotaLogId } from '../trust/institution.js';
+import { assertValidInstitutionLogLease, isRoleGroupQuotaLogId } from '../trust/institution.js';
 import { signToken, verifySignedToken } from '../trust/signed.js';
 import { verifyLogSegmentLease } from '../trust/temporary-home-lease.js';
 import { accountLogErrors } from './errors.js';
@@ -34,7 +34,7 @@ export function createLogSegmentAuthenticator({
         throw accountLogErrors('wrong-lease', { account: key.account, epoch: key.epoch });
       }
       if (isRoleGroupQuotaLogId(key.account)) {
-        assertLeaseNodeInInstitution(lease, { coordinator: coordinator() });
+        assertValidInstitutionLogLease(lease, { coordinator: coordinator() });
         return { node: lease.node };
       }
       const creator = lease.epoch === 0 ? origin?.(lease.account) : undefined;

@@ -64,7 +64,7 @@ import {
 } from './segment.js';
 import { OwnerAndSharingIndex, type UserSharedItemRef } from './shareable.js';
 import type { AccountLogSegmentAuthenticator } from './trust.js';
-import { InMemoryAccountLogManager } from './working-memory.js';
+import { CachedAccountOperationRunner } from './working-memory.js';
 
 export interface AccountLogDeps {
   store: KeyValueStore;
@@ -102,7 +102,7 @@ class StoreAccountLog implements AccountLog {
   readonly census: AccountSummaryReader;
   private readonly rows: AccountLogRowParser;
   private readonly reader: AccountLogReplicationReader;
-  private readonly memory: InMemoryAccountLogManager;
+  private readonly memory: CachedAccountOperationRunner;
   private readonly shareable: OwnerAndSharingIndex;
   private readonly futureDates: FutureTimestampWarner;
   private readonly sealed = new Map<string, number>();
@@ -121,7 +121,7 @@ class StoreAccountLog implements AccountLog {
     this.futureDates = new FutureTimestampWarner(deps);
     this.rows = new AccountLogRowParser({ folder: options.folder });
     this.reader = new AccountLogReplicationReader({ store: deps.store, rows: this.rows, trust: deps.trust, isErased });
-    this.memory = new InMemoryAccountLogManager(
+    this.memory = new CachedAccountOperationRunner(
       { store: deps.store, clock: deps.clock, log: deps.log, rows: this.rows, journal: ownJournal, isErased },
       { viewRecordsMax: options.viewRecordsMax ?? bytesToCachedRecordCount(ACCOUNT_CACHE_BYTES_DEFAULT) },
     );

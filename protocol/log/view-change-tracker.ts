@@ -2,7 +2,7 @@
  * Implements change subscriptions for one view (protocol/account/changes.ts). Each set of changed ids is bounded by the
  * number of tracked records.
  */
-import type { AccountViewChangeFeed, ChangedHistoryItemIds, HistoryItemLocation } from '../account/changes.js';
+import type { AccountViewChangeFeed, ChangedHistoryItemIds, ItemRefWithHistoryId } from '../account/changes.js';
 import { type AccountRecordIndex, isHistoryItemKind } from './record-index.js';
 
 export class ViewChangeTracker implements AccountViewChangeFeed {
@@ -41,12 +41,12 @@ export class ViewChangeTracker implements AccountViewChangeFeed {
     return names.filter((name) => name.startsWith('collection/')).map((name) => name.slice('collection/'.length));
   }
 
-  itemsBehind(job: string): HistoryItemLocation[] {
-    const items: HistoryItemLocation[] = [];
+  itemsBehind(job: string): ItemRefWithHistoryId[] {
+    const items: ItemRefWithHistoryId[] = [];
     // Iterating a `Set` also visits values added meanwhile, and deduplication stops cycles of collections.
     const names = new Set(this.outlines.derivedFrom(`job/${job}`));
     for (const name of names) {
-      const [kind, id] = name.split('/') as [HistoryItemLocation['kind'], string];
+      const [kind, id] = name.split('/') as [ItemRefWithHistoryId['kind'], string];
       const outline = this.outlines.get(kind, id);
       if (outline?.history === undefined || outline.hidden) continue;
       if (!outline.nested) items.push({ kind, id, history: outline.history });

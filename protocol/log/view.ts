@@ -7,7 +7,7 @@
  */
 import type { AccountViewChangeFeed } from '../account/changes.js';
 import type { HybridTimeWriterStamp, JsonObject } from '../account/entry.js';
-import type { JobOutputFiles } from '../account/kind.js';
+import type { ProducedFilesByJobOutputName } from '../account/kind.js';
 import { ACCOUNT_RECORD_KIND_DEFINITIONS } from '../account/kinds.js';
 import type { AccountRecordPatch, StampedAccountRecord } from '../account/patch.js';
 import type {
@@ -21,8 +21,13 @@ import type {
 import { canonicalJson, deepFreeze } from './canonical.js';
 import type { MonotonicUpdateTimeClock } from './change-times.js';
 import { FutureUpdateTimeMask } from './future-timestamp-mask.js';
-import { mergePatch, toPlainRecord } from './merge.js';
-import { AccountRecordIndex, type AccountRecordSummary, isHistoryItemKind, summariseRecord } from './record-index.js';
+import { mergeAccountRecordPatch, toPlainRecord } from './merge.js';
+import {
+  AccountRecordIndex,
+  type AccountRecordIndexEntry,
+  isHistoryItemKind,
+  toRecordIndexEntry,
+} from './record-index.js';
 import { ViewChangeTracker } from './view-change-tracker.js';
 
 /** Default number of cached records above which saved ones are evicted. */
@@ -47,7 +52,7 @@ interface Slot {
 
 /** Index changes that must be written together with the changed records. */
 export interface PendingAccountRecordIndexWrites {
-  outlines: Map<string, Map<string, AccountRecordSummary>>;
+  outlines: Map<string, Map<string, AccountRecordIndexEntry>>;
   /** The last change time of each affected history and collection, keyed by `kind/id`. */
   times: Map<string, number>;
 }
@@ -230,7 +235,7 @@ export class MaterialisedAccountView implements AccountView {
   /** Merges a patch. Returns the record when the patch changed it. */
   apply(patch: AccountRecordPatch, stamp: HybridTimeWriterStamp, applied: number): StampedAccountRecord | undefined {
     const before = this.storedOf(patch.kind, patch.id);
-    const merged = mergePatch(before, patch, stamp);
+    const merged = mergeAccountRecordPatch(before, patch, stamp);
     if (merged === before) return undefined;
     // `merged` is a new object, so it can be mutated. Its values are frozen when they are read.
     merged.applied = applied;
@@ -313,13 +318,13 @@ export class MaterialisedAccountView implements AccountView {
 
   private reindex(record: StampedAccountRecord): void {
     const { kind, id } = record;
-    const outline = summariseRecord(
+    const outline = toRecordIndexEntry(
       record,
-      (job) => this.storedOf('job', job)?.best.outcome?.value as JobOutputFiles | undefined,
+      (job) => this.storedOf('job', job)?.best.outcome?.value as ProducedFilesByJobOutputName | undefined,
     );
     if (!this.outlines.set(kind, outline)) return;
     const { outlines } = this.news;
-    const ofKind = outlines.get(kind) ?? new Map<string, AccountRecordSummary>();
+    const ofKind = outlines.get(kind) ?? new Map<string, AccountRecordIndexEntry>();
     outlines.set(kind, ofKind.set(id, outline));
   }
 
@@ -363,7 +368,7 @@ export class MaterialisedAccountView implements AccountView {
     if (slot) slot.plain = undefined;
   }
 
-  private plain(kind: AccountRecordKind, outline: AccountRecordSummary): AccountRecordsByKind[AccountRecordKind] {
+  private plain(kind: AccountRecordKind, outline: AccountRecordIndexEntry): AccountRecordsByKind[AccountRecordKind] {
     const slot = this.slot(kind, outline.id);
     if (slot === undefined) throw new Error(`${kind} ${outline.id} is indexed but has no record`);
     if (slot.plain === undefined) {
@@ -375,7 +380,7 @@ export class MaterialisedAccountView implements AccountView {
     return slot.plain;
   }
 
-  private getAppliedTime({ kind, id, applied }: StampedAccountRecord, { from = [] }: AccountRecordSummary): number {
+  private getAppliedTime({ kind, id, applied }: StampedAccountRecord, { from = [] }: AccountRecordIndexEntry): number {
     if (kind !== 'dataset') return Math.max(this.shownTimes.of(applied), this.getChangeTime(`${kind}/${id}`));
     const sources = from.map((name) => {
       const [sourceKind, sourceId] = name.split('/') as [string, string];

@@ -23,7 +23,7 @@ const ACCOUNT_ID = /^[0-9a-f]{16}$/;
 /** Thrown to restart an operation whose account state was discarded during an await. */
 class StaleStateError extends Error {}
 
-export interface InMemoryAccountLogManagerDeps {
+export interface CachedAccountOperationRunnerDeps {
   store: KeyValueStore;
   clock: Clock;
   log: Logger;
@@ -32,7 +32,7 @@ export interface InMemoryAccountLogManagerDeps {
   isErased?: ((account: string) => boolean) | undefined;
 }
 
-export class InMemoryAccountLogManager {
+export class CachedAccountOperationRunner {
   private readonly cache: AccountViewCache;
   private readonly running = new Set<Promise<unknown>>();
   private readonly unsubscribe: () => void;
@@ -41,7 +41,7 @@ export class InMemoryAccountLogManager {
   private stopped = false;
 
   constructor(
-    private readonly deps: InMemoryAccountLogManagerDeps,
+    private readonly deps: CachedAccountOperationRunnerDeps,
     options: { viewRecordsMax: number },
   ) {
     const { store, clock, log, rows, isErased } = deps;

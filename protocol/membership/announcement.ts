@@ -7,7 +7,7 @@ import { z } from 'zod';
 import { networkNameSchema } from '../trust/credential.js';
 import { peerIdSchema, type Signer } from '../trust/identity.js';
 import { signToken, verifySignedToken } from '../trust/signed.js';
-import { GOSSIP_BYTES_MAX } from '../wire/limits.js';
+import { GOSSIP_MESSAGE_BYTES_MAX } from '../wire/limits.js';
 import { membershipGossipErrors } from './errors.js';
 import { NODE_STATES } from './heartbeat.js';
 
@@ -80,7 +80,7 @@ export const peerFailureAccusationSchema = z.object({
 export type PeerFailureAccusation = z.output<typeof peerFailureAccusationSchema>;
 
 const changeSchema = z.union([
-  z.object({ announcement: z.string().min(1).max(GOSSIP_BYTES_MAX) }),
+  z.object({ announcement: z.string().min(1).max(GOSSIP_MESSAGE_BYTES_MAX) }),
   z.object({ accusation: peerFailureAccusationSchema }),
 ]);
 export type MembershipGossipMessage = z.output<typeof changeSchema>;

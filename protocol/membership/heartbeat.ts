@@ -5,7 +5,7 @@
 import { z } from 'zod';
 import { geoCoordinatesSchema, timestampMsSchema } from '../trust/credential.js';
 import { peerIdSchema } from '../trust/identity.js';
-import { CLOCK_SKEW_MAX_MS, GOSSIP_HEARTBEAT_BYTES_MAX } from '../wire/limits.js';
+import { GOSSIP_HEARTBEAT_BYTES_MAX, REGISTRATION_CLOCK_SKEW_MS_MAX } from '../wire/limits.js';
 import { membershipGossipErrors } from './errors.js';
 
 /** The states that a node reports for itself. Its liveness is determined by its peers (liveness.ts). */
@@ -112,7 +112,7 @@ export function validateHeartbeat(
     return { verdict: 'reject', reason: (error as Error).message, peer: from };
   }
   if (digest.peerId !== from) return { verdict: 'reject', reason: 'its PeerId does not match the sender', peer: from };
-  if (Math.abs(digest.sentAt - known.now) > CLOCK_SKEW_MAX_MS) {
+  if (Math.abs(digest.sentAt - known.now) > REGISTRATION_CLOCK_SKEW_MS_MAX) {
     return { verdict: 'ignore', reason: 'its clock is off', peer: from };
   }
   const last = known.last(from);

@@ -9,7 +9,7 @@ import { deleteAccountLog, listBlobIdsInAccountLog } from '../erasure/log-rows.j
 import type { AccountLog } from '../log/account-log.js';
 import { USAGE_CHECKPOINT_NAMESPACE } from '../ops/usage/checkpoints.js';
 import { deleteRows, keyRangeForId } from '../runtime/store/delete-rows.js';
-import { type KeyValueStore, readJson } from '../runtime/store/store.js';
+import { type KeyValueStore, parseStoredJson } from '../runtime/store/store.js';
 import { KeyedMutex } from '../runtime/waiting/keyed-mutex.js';
 import { defineRpcHandler } from '../wire/rpc.js';
 import type { BlobPlacementRules } from './blob-rules.js';
@@ -39,7 +39,7 @@ export class EvictedLocalOnlyAccountLogs {
   ): Promise<EvictedLocalOnlyAccountLogs> {
     const evicted = new EvictedLocalOnlyAccountLogs(store, policy);
     for await (const [account, bytes] of store.iterate(EVICTED_ACCOUNT_LOGS_NAMESPACE))
-      evicted.marks.set(account, mark.parse(readJson(bytes)));
+      evicted.marks.set(account, mark.parse(parseStoredJson(bytes)));
     return evicted;
   }
 

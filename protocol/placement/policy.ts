@@ -6,7 +6,7 @@
 import { type BlobOwnerAccount, dataPlacementErrors } from '../calls/placement.js';
 import { ACCOUNT_LOG_DB_NAMESPACES, keyRangeUnder } from '../log/namespaces.js';
 import { accountLogSegmentRowSchema } from '../log/rows.js';
-import { type KeyValueStore, readJson } from '../runtime/store/store.js';
+import { type KeyValueStore, parseStoredJson } from '../runtime/store/store.js';
 import type { CoordinatorListEntry } from '../trust/coordinator-list.js';
 import { isRoleGroupQuotaLogId } from '../trust/institution.js';
 import type { NodeMembershipList } from '../trust/members.js';
@@ -112,7 +112,9 @@ export class DataPlacementPolicy {
       ...keyRangeUnder(account),
       reverse: true,
     })) {
-      const { lease } = verifyLogSegmentLease(accountLogSegmentRowSchema.parse(readJson(bytes)).lease, { coordinator });
+      const { lease } = verifyLogSegmentLease(accountLogSegmentRowSchema.parse(parseStoredJson(bytes)).lease, {
+        coordinator,
+      });
       const origin = lease.epoch === 0 ? lease.node : lease.origin;
       if (origin === undefined) continue;
       this.origins.set(account, origin);

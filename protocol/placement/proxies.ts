@@ -5,7 +5,7 @@ import { defineErrors } from '../runtime/errors.js';
 import type { NodeMembershipList } from '../trust/members.js';
 import type { AccountWithOptionalOriginNode, DataPlacementPolicy } from './policy.js';
 
-export const entranceNodeProxyErrors = defineErrors('entrance', {
+export const proxyPermissionErrors = defineErrors('entrance', {
   'not-approved': {
     kind: 'unavailable',
     say: '{node} is not an entrance of this network.',
@@ -87,5 +87,5 @@ export function createForbiddenProxyError(
   homeUrl: string | null | undefined,
 ): Error {
   const address = homeUrl ?? 'a node of your own institution';
-  return entranceNodeProxyErrors('forbidden', { node: node ?? 'this server', reason, address });
+  return proxyPermissionErrors('forbidden', { node: node ?? 'this server', reason, address });
 }

@@ -27,7 +27,7 @@ export interface Cidr extends IpAddress {
 /**
  * Parses an IPv4 or IPv6 address, ignoring any zone. IPv4-mapped addresses become IPv4. Returns undefined if invalid.
  */
-export function parseAddress(text: string): IpAddress | undefined {
+export function parseIpAddress(text: string): IpAddress | undefined {
   if (text.length > 64) return undefined;
   const bare = (text.startsWith('[') && text.endsWith(']') ? text.slice(1, -1) : text).split('%')[0] as string;
   // ipaddr.js alone would also accept octal, hexadecimal and short forms of IPv4, such as 0177.1.
@@ -43,7 +43,7 @@ export function parseAddress(text: string): IpAddress | undefined {
  */
 export function parseCidr(text: string): Cidr {
   const [addressText, prefixText, ...more] = text.split('/');
-  const address = parseAddress(addressText ?? '');
+  const address = parseIpAddress(addressText ?? '');
   if (address === undefined || more.length > 0) {
     throw addressErrors('bad-range', { text, reason: 'it does not begin with an IPv4 or IPv6 address' });
   }
@@ -73,7 +73,7 @@ function isCidr(text: string): boolean {
 
 /** Whether the text is a valid IP address in one of the ranges. */
 export function isAddressInRanges(text: string, ranges: readonly Cidr[]): boolean {
-  const address = ranges.length === 0 ? undefined : parseAddress(text);
+  const address = ranges.length === 0 ? undefined : parseIpAddress(text);
   return address !== undefined && ranges.some((range) => cidrContains(range, address));
 }
 
@@ -100,7 +100,7 @@ export function resolveClientAddress(
   let nearest = remote;
   for (let index = hops.length - 1; index >= 0; index--) {
     const hop = hops[index] as string;
-    if (parseAddress(hop) === undefined) return nearest;
+    if (parseIpAddress(hop) === undefined) return nearest;
     nearest = hop;
     if (!isTrusted(hop)) return hop;
   }
@@ -109,7 +109,7 @@ export function resolveClientAddress(
 
 /** Returns the key that identifies a client machine: its IPv4 address or IPv6 /64. Other text is returned unchanged. */
 export function getClientIpOrSubnet(address: string): string {
-  const parsed = parseAddress(address);
+  const parsed = parseIpAddress(address);
   if (parsed === undefined) return address;
   return parsed.bits === 32 ? String(parsed.value) : `${parsed.value >> 64n}/64`;
 }
@@ -117,14 +117,14 @@ export function getClientIpOrSubnet(address: string): string {
 /** Whether a host name or address is loopback, for which plain HTTP is allowed. */
 export function isLoopbackHost(host: string): boolean {
   if (host === 'localhost' || host.endsWith('.localhost')) return true;
-  const address = parseAddress(host);
+  const address = parseIpAddress(host);
   if (address === undefined) return false;
   return address.bits === 32 ? address.value >> 24n === 127n : address.value === 1n;
 }
 
 /** Whether this is an address of the public Internet, and not a private, loopback or reserved one. */
 export function isPublicAddress(text: string): boolean {
-  return parseAddress(text) !== undefined && ipaddr.process(normaliseIpAddress(text)).range() === 'unicast';
+  return parseIpAddress(text) !== undefined && ipaddr.process(normaliseIpAddress(text)).range() === 'unicast';
 }
 
 /** A valid address without brackets and zone. An IPv4 address that is mapped into IPv6 becomes plain IPv4. */

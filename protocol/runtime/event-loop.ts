@@ -2,7 +2,7 @@
 import { closeSync, openSync, readSync } from 'node:fs';
 import { type EventLoopTaskMark, onEventLoopTaskMark } from './work-marks.js';
 
-export interface EventLoopProbe {
+export interface EventLoopCpuTimeProbe {
   /** Returns the main thread's CPU time in milliseconds, excluding time spent suspended or waiting for a core. */
   cpuMs(): number;
   /** Runs a function after the current callback and its microtasks, before the next callback. */
@@ -10,9 +10,9 @@ export interface EventLoopProbe {
   close(): void;
 }
 
-export type EventLoopProbeFactory = (listener: (mark: EventLoopTaskMark) => void) => EventLoopProbe;
+export type EventLoopCpuTimeProbeFactory = (listener: (mark: EventLoopTaskMark) => void) => EventLoopCpuTimeProbe;
 
-export const openEventLoopProbe: EventLoopProbeFactory = (listener) => {
+export const openEventLoopCpuTimeProbe: EventLoopCpuTimeProbeFactory = (listener) => {
   const file = openThreadTimes();
   const release = onEventLoopTaskMark(listener);
   const buffer = Buffer.alloc(64);

@@ -4,7 +4,7 @@
  * that the network survives a long coordinator outage.
  */
 import { z } from 'zod';
-import { CLOCK_SKEW_MAX_MS } from '../wire/limits.js';
+import { REGISTRATION_CLOCK_SKEW_MS_MAX } from '../wire/limits.js';
 import { trustErrors } from './errors.js';
 import { peerIdSchema, type Signer } from './identity.js';
 import { signToken, verifySignedToken } from './signed.js';
@@ -14,7 +14,7 @@ export const MEMBER_CREDENTIAL_LIFETIME_MS = 90 * DAY_MS;
 export const MEMBER_CREDENTIAL_RENEW_AFTER_MS = MEMBER_CREDENTIAL_LIFETIME_MS / 3;
 export const MEMBER_CREDENTIAL_GRACE_MS = 30 * DAY_MS;
 /** The highest node number that a coordinator assigns. Standalone nodes pick random numbers above it. */
-export const NODE_NUMBER_MAX = 2 ** 17 - 1;
+export const ASSIGNED_NODE_NUMBER_MAX = 2 ** 17 - 1;
 
 const KIND = 'credential';
 
@@ -34,7 +34,7 @@ export const memberCredentialSchema = z.object({
   network: networkNameSchema,
   peerId: peerIdSchema,
   name: nodeOrInstitutionNameSchema,
-  nodeNumber: z.number().int().min(0).max(NODE_NUMBER_MAX),
+  nodeNumber: z.number().int().min(0).max(ASSIGNED_NODE_NUMBER_MAX),
   location: geoCoordinatesSchema.nullable(),
   /**
    * Set if the operator has approved the node as an entrance, which may proxy any user's requests. Versions before
@@ -100,7 +100,8 @@ export function getCredentialValidity(
   coordinatorHeardAt: number,
 ): MemberCredentialValidity {
   const { issuedAt, expiresAt } = credential;
-  if (issuedAt > now + CLOCK_SKEW_MAX_MS) return { state: 'early', honoured: false, reason: 'issued in the future' };
+  if (issuedAt > now + REGISTRATION_CLOCK_SKEW_MS_MAX)
+    return { state: 'early', honoured: false, reason: 'issued in the future' };
   if (now < expiresAt) {
     return now - issuedAt >= MEMBER_CREDENTIAL_RENEW_AFTER_MS
       ? { state: 'renew', honoured: true, reason: 'due for renewal' }

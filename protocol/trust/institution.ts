@@ -47,7 +47,7 @@ export function isRoleGroupQuotaLogId(id: string): boolean {
  * because segments are kept for ever.
  * @throws `trust/wrong-signer`, and the errors of `verifySignedToken`
  */
-export function assertLeaseNodeInInstitution(lease: HomeNodeLease, trust: { coordinator: string | undefined }): void {
+export function assertValidInstitutionLogLease(lease: HomeNodeLease, trust: { coordinator: string | undefined }): void {
   const { account, epoch, node } = lease;
   if (epoch === 0 && account === getStandaloneRoleGroupQuotaLogId(node)) return;
   const credential =

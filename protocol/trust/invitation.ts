@@ -20,7 +20,7 @@ const PREFIX = 'galaxy-invite:';
 /** Maximum length of an invitation. Longer input, such as a pasted file, is rejected without parsing. */
 const LINE_CHARS_MAX = 8192;
 
-export const invitationSchema = z.object({
+export const networkInvitationSchema = z.object({
   network: networkNameSchema,
   /** PeerId of the coordinator, the only peer that the joining node connects to. */
   coordinator: peerIdSchema,
@@ -32,10 +32,10 @@ export const invitationSchema = z.object({
   location: geoCoordinatesSchema.nullable(),
   expiresAt: timestampMsSchema,
 });
-export type Invitation = z.output<typeof invitationSchema>;
+export type Invitation = z.output<typeof networkInvitationSchema>;
 
 export function issueInvitation(signer: Signer, invitation: Omit<Invitation, 'coordinator'>): string {
-  return PREFIX + signToken(signer, KIND, invitationSchema.parse({ ...invitation, coordinator: signer.peerId }));
+  return PREFIX + signToken(signer, KIND, networkInvitationSchema.parse({ ...invitation, coordinator: signer.peerId }));
 }
 
 /**
@@ -49,7 +49,7 @@ export function parseInvitation(line: string): Invitation {
   if (text === '') throw malformed('it is empty');
   if (!text.startsWith(PREFIX)) throw malformed(`it does not begin with "${PREFIX}"`);
   try {
-    const { payload, signer } = verifySignedToken(text.slice(PREFIX.length), KIND, invitationSchema);
+    const { payload, signer } = verifySignedToken(text.slice(PREFIX.length), KIND, networkInvitationSchema);
     if (signer !== payload.coordinator) throw malformed('it was not signed by the coordinator that it names');
     return payload;
   } catch (cause) {

@@ -43,7 +43,7 @@ export interface SignedNodeRevocation {
 }
 
 /** A summary of the member list. It is equal for equal content, regardless of merge order. */
-export interface NodeMembershipListVersion {
+export interface NodeMembershipListDigest {
   /** SHA-256 over all items, hex. */
   digest: string;
   members: number;
@@ -76,7 +76,7 @@ export class NodeMembershipList {
   private readonly known = new Set<string>();
   private readonly listeners = new Listeners<NodeMembershipListChange>();
   private readonly merging = new Semaphore(1);
-  private versionNow: NodeMembershipListVersion | undefined;
+  private versionNow: NodeMembershipListDigest | undefined;
   private heardAt = 0;
   private readonly max: number;
 
@@ -168,7 +168,7 @@ export class NodeMembershipList {
     return getCredentialValidity(credential, now, this.heardAt);
   }
 
-  version(): NodeMembershipListVersion {
+  version(): NodeMembershipListDigest {
     if (this.versionNow === undefined) {
       const digest = createHash('sha256');
       for (const token of this.tokens()) digest.update(token).update('\n');

@@ -4,7 +4,7 @@
  * not identify the user and is not secret.
  */
 import { z } from 'zod';
-import { CLOCK_SKEW_MAX_MS } from '../wire/limits.js';
+import { REGISTRATION_CLOCK_SKEW_MS_MAX } from '../wire/limits.js';
 import { trustErrors } from './errors.js';
 import type { Signer } from './identity.js';
 import { signToken, verifySignedToken } from './signed.js';
@@ -32,7 +32,8 @@ export function issueReturnUrlToken(signer: Signer, url: string, now: number): s
 export function verifyReturnUrlToken(token: string, now: number): { url: string; node: string } {
   const { payload, signer } = verifySignedToken(token, KIND, returnUrlSchema);
   const isInTime =
-    now < payload.expiresAt + CLOCK_SKEW_MAX_MS && payload.expiresAt <= now + LIFETIME_MS + CLOCK_SKEW_MAX_MS;
+    now < payload.expiresAt + REGISTRATION_CLOCK_SKEW_MS_MAX &&
+    payload.expiresAt <= now + LIFETIME_MS + REGISTRATION_CLOCK_SKEW_MS_MAX;
   if (!isInTime) throw trustErrors('malformed', { kind: KIND, reason: 'it has expired or is not valid yet' });
   return { url: payload.url.replace(/\/$/, ''), node: signer };
 }

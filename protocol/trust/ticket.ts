@@ -4,7 +4,7 @@
  */
 import { createHash } from 'node:crypto';
 import { z } from 'zod';
-import { CLOCK_SKEW_MAX_MS } from '../wire/limits.js';
+import { REGISTRATION_CLOCK_SKEW_MS_MAX } from '../wire/limits.js';
 import { timestampMsSchema } from './credential.js';
 import { trustErrors } from './errors.js';
 import { peerIdSchema, type Signer } from './identity.js';
@@ -56,7 +56,7 @@ export interface SignInTicketCheckOptions {
 }
 
 /**
- * Verifies a sign-in ticket, allowing for `CLOCK_SKEW_MAX_MS` of clock skew.
+ * Verifies a sign-in ticket, allowing for `REGISTRATION_CLOCK_SKEW_MS_MAX` of clock skew.
  * @throws `trust/ticket-refused`
  */
 export function verifySignInTicket(token: string, expected: SignInTicketCheckOptions): SignInTicket {
@@ -71,16 +71,16 @@ export function verifySignInTicket(token: string, expected: SignInTicketCheckOpt
   if (!expected.issuedBy(signer)) throw refused('its issuer is not trusted');
   if (ticket.node !== expected.node) throw refused('it is for another node');
   if (ticket.expiresAt - ticket.issuedAt > SIGN_IN_TICKET_LIFETIME_MS) throw refused('its lifetime is too long');
-  if (ticket.issuedAt > expected.now + CLOCK_SKEW_MAX_MS) throw refused('its issue time is in the future');
-  if (expected.now >= ticket.expiresAt + CLOCK_SKEW_MAX_MS) throw refused('it has expired');
+  if (ticket.issuedAt > expected.now + REGISTRATION_CLOCK_SKEW_MS_MAX) throw refused('its issue time is in the future');
+  if (expected.now >= ticket.expiresAt + REGISTRATION_CLOCK_SKEW_MS_MAX) throw refused('it has expired');
   if (ticket.nonceHash !== null) {
-    if (expected.nonce === undefined || nonceHash(expected.nonce) !== ticket.nonceHash) {
+    if (expected.nonce === undefined || hashSignInTicketNonce(expected.nonce) !== ticket.nonceHash) {
       throw refused('it was issued for another browser');
     }
   }
   return ticket;
 }
 
-export function nonceHash(nonce: string): string {
+export function hashSignInTicketNonce(nonce: string): string {
   return createHash('sha256').update(nonce).digest('hex');
 }

@@ -4,7 +4,7 @@
  * avoids reusing numbers. It is signed so that a member cannot exhaust the numbers with false claims.
  */
 import { z } from 'zod';
-import { NODE_NUMBER_MAX, networkNameSchema } from './credential.js';
+import { ASSIGNED_NODE_NUMBER_MAX, networkNameSchema } from './credential.js';
 import { COORDINATOR_TERM_MAX } from './epoch.js';
 import { trustErrors } from './errors.js';
 import type { Signer } from './identity.js';
@@ -23,7 +23,7 @@ const witnessSchema = z.object({
   nonce: z.string().regex(/^[0-9a-f]{32}$/),
   mark: z.number().int().nonnegative(),
   /** The highest node number issued so far. */
-  nodeNumber: z.number().int().min(0).max(NODE_NUMBER_MAX),
+  nodeNumber: z.number().int().min(0).max(ASSIGNED_NODE_NUMBER_MAX),
   /**
    * The network key, encrypted for the coordinator, so that it can be recovered with only the coordinator's private
    * key.

@@ -38,7 +38,7 @@ interface SocketLike {
 
 export type TunnelSocket = Duplex & SocketLike;
 
-export function toDuplex(stream: P2pByteStream, deps: { clock: Clock }): TunnelSocket {
+export function toTunnelSocket(stream: P2pByteStream, deps: { clock: Clock }): TunnelSocket {
   const source = stream.source();
   let reading = false;
   let idle: Cancel | undefined;
@@ -132,8 +132,12 @@ export function toDuplex(stream: P2pByteStream, deps: { clock: Clock }): TunnelS
 }
 
 /** Serves one inbound stream with a Node HTTP server; resolves when the stream has ended. */
-export function acceptTunnel(server: http.Server, stream: P2pByteStream, deps: { clock: Clock }): Promise<void> {
-  const socket = toDuplex(stream, deps);
+export function serveHttpTunnelStream(
+  server: http.Server,
+  stream: P2pByteStream,
+  deps: { clock: Clock },
+): Promise<void> {
+  const socket = toTunnelSocket(stream, deps);
   return new Promise((resolve) => {
     socket.once('close', () => resolve());
     socket.on('error', () => socket.destroy());
@@ -166,7 +170,7 @@ export class TunnelAgent extends http.Agent {
     runWithTimeout(clock, LIBP2P_PROTOCOL_LIMITS.http.deadlineMs / 4, undefined, (limit) =>
       host.openStream(String(options.host), LIBP2P_PROTOCOLS.http, limit),
     ).then(
-      (stream) => done(null, toDuplex(stream, this.deps)),
+      (stream) => done(null, toTunnelSocket(stream, this.deps)),
       (error: unknown) => done(asError(error)),
     );
     return undefined;

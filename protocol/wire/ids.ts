@@ -13,7 +13,7 @@ import { type Cancel, type Clock, sleep } from '../runtime/clock.js';
 import { BackgroundTasks } from '../runtime/lifecycle.js';
 import type { Logger } from '../runtime/logging/logger.js';
 import type { Random } from '../runtime/random.js';
-import { type KeyValueStore, readJson } from '../runtime/store/store.js';
+import { type KeyValueStore, parseStoredJson } from '../runtime/store/store.js';
 import { wireErrors } from './errors.js';
 
 export type EntityId = string;
@@ -74,7 +74,7 @@ export class EntityIdGenerator {
   }
 
   async start(): Promise<void> {
-    const before = readJson<Persisted>(await this.deps.store.get(this.options.namespace, KEY));
+    const before = parseStoredJson<Persisted>(await this.deps.store.get(this.options.namespace, KEY));
     this.drawnNumber =
       before?.drawnNumber ?? NODE_NUMBERS / 2 + Math.floor(this.deps.random.float() * (NODE_NUMBERS / 2));
     if (this.number < 0) this.number = this.drawnNumber;

@@ -180,7 +180,7 @@ export const PEER_MESSAGE_OBJECT_FIELDS_MAX = 32_768;
 /** Maximum size of a JSON request body in the HTTP API. */
 export const API_BODY_BYTES_MAX = 16 * MiB;
 /** Maximum clock difference at which a node can still register with the coordinator. */
-export const CLOCK_SKEW_MAX_MS = 60_000;
+export const REGISTRATION_CLOCK_SKEW_MS_MAX = 60_000;
 
 /** Idle time after which the client closes a pooled RPC stream. The server waits twice as long. */
 export const RPC_STREAM_IDLE_TIMEOUT_MS = 30_000;
@@ -189,7 +189,7 @@ export const QUEUED_RPC_CALLS_PER_PEER_MAX = 1000;
 /** Maximum number of messages queued for sending on a channel. Further sends are rejected. */
 export const PEER_MESSAGE_SEND_QUEUE_MAX = 256;
 /** Maximum size of a gossip message. */
-export const GOSSIP_BYTES_MAX = 16 * KiB;
+export const GOSSIP_MESSAGE_BYTES_MAX = 16 * KiB;
 /** Maximum size of an encoded gossip heartbeat. */
 export const GOSSIP_HEARTBEAT_BYTES_MAX = 2 * KiB;
 /** Maximum number of peers whose heartbeats or rate limits are tracked. */
@@ -220,7 +220,7 @@ export const BLOB_HAVE_IDS_MAX = 4096;
 export const BLOB_RECEIVE_BUFFER_BYTES_MAX = 8 * MiB;
 export const BLOB_RECEIVE_BUFFER_CHUNKS_MAX = 128;
 /** Maximum bytes of complete blobs per stream that await their fsync. `BLOBS_AWAITING_FSYNC_MAX` limits the blobs. */
-export const BLOB_AWAITING_FSYNC_BYTES_MAX = 64 * MiB;
+export const UNSYNCED_BYTES_PER_BLOB_STREAM_MAX = 64 * MiB;
 export const BLOBS_AWAITING_FSYNC_MAX = 512;
 /** Maximum bytes per stream that are read but not yet sent. `BLOB_READ_AHEAD_CHUNKS_MAX` limits the chunks. */
 export const BLOB_READ_AHEAD_BYTES_MAX = 4 * MiB;
@@ -235,11 +235,11 @@ export const BLOB_FETCH_HEDGE_DELAY_MS = 1000;
 export const BLOB_FETCH_CONCURRENCY = 24;
 export const ACTIVE_AND_QUEUED_BLOB_FETCHES_MAX = 10_000;
 /** Maximum size of a blob that is fetched over a shared, pipelined stream. */
-export const PIPELINED_BLOB_BYTES_MAX = 256 * KiB;
+export const PIPELINE_ELIGIBLE_BLOB_BYTES_MAX = 256 * KiB;
 /** Maximum number of concurrent small blob fetches, in addition to ordinary fetches. */
 export const SMALL_BLOB_FETCH_CONCURRENCY = 512;
 /** Maximum number of shared streams for small blobs per source. */
-export const PIPELINED_BLOB_STREAMS_MAX = 4;
+export const SMALL_BLOB_STREAMS_PER_SOURCE_MAX = 4;
 /** Time allowed for a peer to close a blob stream after the last exchange. */
 export const BLOB_STREAM_CLOSE_TIMEOUT_MS = 2000;
 /** Minimum transfer size for a fast channel. Below it, the setup costs more time than it saves. */

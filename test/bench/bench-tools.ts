@@ -13,7 +13,7 @@ import { createToolbox } from '../../node/toolbox/toolbox.js';
 import {
   createHashedSourceFile,
   getMacroImportRootFolder,
-  ToolWrapperFileCache,
+  ToolXmlFileReadCache,
 } from '../../node/toolbox/wrapper/sources.js';
 import { expandWrapper } from '../../node/toolbox/wrapper/wrapper-file.js';
 import { childElement, getTextWithLocation } from '../../node/toolbox/wrapper/wrapper-xml.js';
@@ -265,7 +265,7 @@ const SOURCE_LOCATION = { file: 'command', line: 1 };
 async function createCase(job: RenderedSampleJob, folder: string): Promise<Case> {
   const { file } = job.tool;
   const wrapper = createHashedSourceFile(file, await readFile(file));
-  const { root } = await expandWrapper(wrapper, getMacroImportRootFolder(folder, 'folder'), new ToolWrapperFileCache());
+  const { root } = await expandWrapper(wrapper, getMacroImportRootFolder(folder, 'folder'), new ToolXmlFileReadCache());
   const command = childElement(root, 'command');
   if (!command) throw new Error(`${file} has no command`);
   const { text } = getTextWithLocation(command);

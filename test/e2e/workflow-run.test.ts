@@ -8,7 +8,11 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { SimulatedUser } from '../../bin/demo/simulated-user.js';
 import { planWorkflowInputs } from '../../bin/node-commands/workflow/inputs.js';
-import { runWorkflow, type WorkflowRunReporter, type WorkflowRunResult } from '../../bin/node-commands/workflow/run.js';
+import {
+  type CliWorkflowProgressReporter,
+  type CliWorkflowRunResult,
+  runWorkflow,
+} from '../../bin/node-commands/workflow/run.js';
 import { localInputFileSystem } from '../../bin/node-commands/workflow-commands.js';
 import { readWorkflow } from '../../node/workflows/read.js';
 import { packageRoot } from '../../protocol/runtime/package.js';
@@ -52,9 +56,9 @@ afterAll(async () => {
   scratch.remove();
 });
 
-const quiet: WorkflowRunReporter = { say: () => {}, bar: () => ({ update: () => {}, end: () => {} }) };
+const quiet: CliWorkflowProgressReporter = { say: () => {}, bar: () => ({ update: () => {}, end: () => {} }) };
 
-async function run(name: string, given: string[], output: string): Promise<WorkflowRunResult> {
+async function run(name: string, given: string[], output: string): Promise<CliWorkflowRunResult> {
   const file = readdirSync(WORKFLOWS).find((one) => one.startsWith(`${name}.`)) ?? name;
   const definition = readWorkflow(readFileSync(join(WORKFLOWS, file), 'utf8'));
   const inputs = planWorkflowInputs(definition, given, localInputFileSystem);
@@ -96,7 +100,7 @@ describe('galaxy-node workflow', () => {
     for (const output of ['first', 'second']) {
       const args = ['--input', table, '--input', 'lines=2', '--output', join(scratch.path, output), '--json'];
       const { code, stdout } = await command('run', file, ...args);
-      const result = JSON.parse(stdout) as WorkflowRunResult;
+      const result = JSON.parse(stdout) as CliWorkflowRunResult;
       expect({ code, ok: result.ok }).toEqual({ code: 0, ok: true });
       expect(result.outputs).toMatchObject([
         { output: 'selected', file: join(scratch.path, output, 'selected.tabular') },
@@ -124,7 +128,9 @@ describe('galaxy-node workflow', () => {
       });
       const inputs = '{bed_tabix.gz: File, gff_tabix.gz: File, juicer_medium_tabix.gz: collection}';
       const workflow = written('typed.yml', `class: GalaxyWorkflow\nlabel: typed\ninputs: ${inputs}\nsteps: {}\n`);
-      const { history } = JSON.parse((await command('run', workflow, ...args, '--json')).stdout) as WorkflowRunResult;
+      const { history } = JSON.parse(
+        (await command('run', workflow, ...args, '--json')).stdout,
+      ) as CliWorkflowRunResult;
       const datasets = await visitor.api<{ id: string; extension?: string }[]>(`/api/histories/${history}/contents`);
       for (const [type, row] of Object.entries(rows)) {
         const id = datasets.find(({ extension }) => extension === type)?.id;

@@ -1,6 +1,6 @@
 /** One end of a simulated stream, with ordered delivery, backpressure, half-close and reset. */
 import { P2P_STREAM_WRITE_BUFFER_BYTES_MAX, type P2pByteStream } from '../../protocol/runtime/p2p/host.js';
-import { streamErrors } from '../../protocol/runtime/p2p/muxed-stream.js';
+import { peerStreamErrors } from '../../protocol/runtime/p2p/muxed-stream.js';
 
 /** A frame between the two ends of a stream: data, window update, end of stream or reset. */
 export type SimStreamFrame = { bytes: Uint8Array } | { taken: number } | 'end' | { reset: string };
@@ -141,6 +141,6 @@ export class SimStream implements P2pByteStream {
   }
 
   private error(reason: string, cause?: unknown) {
-    return streamErrors('closed', { protocol: this.protocol, peer: this.remotePeer, reason }, { cause });
+    return peerStreamErrors('closed', { protocol: this.protocol, peer: this.remotePeer, reason }, { cause });
   }
 }

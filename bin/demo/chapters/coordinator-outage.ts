@@ -2,7 +2,7 @@
 import { rename } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { DemoChapter, DemoContext } from '../context.js';
-import { removeBlob } from '../hashes.js';
+import { simulateBlobFileLoss } from '../hashes.js';
 import type { DatasetSummary } from '../simulated-user.js';
 import { assertEqual, eventually } from '../waits.js';
 
@@ -30,7 +30,7 @@ export const coordinatorOutageChapter: DemoChapter = {
         assertEqual((await home.program.exited).code, 0, 'the node did not stop cleanly');
         await rename(join(home.folder, 'peers.json'), join(scene.folder, 'peers-deleted.json'));
         const [, sha256] = await scene.largest();
-        await removeBlob(home.folder, sha256);
+        await simulateBlobFileLoss(home.folder, sha256);
         await network.startNode(id, home.place);
       },
     );

@@ -2,13 +2,13 @@
 import { join } from 'node:path';
 import type { DemoChapter, DemoContext } from '../context.js';
 import { CorruptDataDemoPeer } from '../corrupting-peer.js';
-import { hashBlobFiles, listBlobFiles, removeBlob } from '../hashes.js';
+import { hashBlobFiles, listBlobFiles, simulateBlobFileLoss } from '../hashes.js';
 import { runJsonCommand } from '../network.js';
 import { assertEqual, eventually } from '../waits.js';
 
 const CORRUPTING_MEMBER = { name: 'Liar Institute', address: '127.0.1.31' };
 
-export const corruptDataChapter: DemoChapter = {
+export const corruptBlobFromPeerDemoChapter: DemoChapter = {
   step: '10 lies',
   title: 'A member sends corrupt data',
   telling: (scene) =>
@@ -20,14 +20,14 @@ export const corruptDataChapter: DemoChapter = {
     const [large, sha256] = await scene.largest();
     let corruptingPeerId = '';
     await scene.check(
-      corruptDataChapter,
+      corruptBlobFromPeerDemoChapter,
       'corrupt blob data from a member is detected and not stored',
       async (count) => {
         await scene.untilSafe(id);
         await home.command('stop');
         await home.program.exited;
         const before = await hashBlobFiles(home.folder);
-        await removeBlob(home.folder, sha256);
+        await simulateBlobFileLoss(home.folder, sha256);
         const node = await network.startNode(id, home.place, ['--log-level', 'info']);
         const invitation = await network.invite(CORRUPTING_MEMBER.name, undefined);
         const corruptingPeer = await CorruptDataDemoPeer.join(
@@ -63,7 +63,7 @@ export const corruptDataChapter: DemoChapter = {
       },
     );
     await scene.check(
-      corruptDataChapter,
+      corruptBlobFromPeerDemoChapter,
       'the operator revokes the corrupting member, and all data is safe without it',
       async () => {
         await runJsonCommand('galaxy-coordinator', [

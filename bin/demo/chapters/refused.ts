@@ -7,7 +7,7 @@ import { parseInvitation } from '../../../protocol/trust/invitation.js';
 import type { DemoChapter, DemoContext } from '../context.js';
 import { diffFileFingerprints, fingerprintFolderFiles, waitForStableFileFingerprints } from '../disk-snapshot.js';
 import { DemoCommandFailedError, type DemoInstitution, runJsonCommand } from '../network.js';
-import { NonMemberPeer } from '../non-member-peer.js';
+import { DemoNonMemberPeer } from '../non-member-peer.js';
 import { runProgramToExit } from '../processes.js';
 import { assertEqual, eventually, pause } from '../waits.js';
 
@@ -49,7 +49,7 @@ export const rejectedPeersChapter: DemoChapter = {
       rejectedPeersChapter,
       'a non-member that dials the coordinator or a member is disconnected',
       async () => {
-        const stranger = await NonMemberPeer.at(PEER_ADDRESS);
+        const stranger = await DemoNonMemberPeer.at(PEER_ADDRESS);
         const targets = [network.coordinatorReady, scene.home()[1].ready];
         try {
           await assertNothingStored(async () => {
@@ -80,7 +80,7 @@ export const rejectedPeersChapter: DemoChapter = {
         const line = await network.invite('Late Institute', undefined, '1s');
         const { coordinator, lobby, secret, network: name, expiresAt } = parseInvitation(line);
         await eventually('the invitation expires', 60_000, async () => clock.now() > expiresAt);
-        const stranger = await NonMemberPeer.at(PEER_ADDRESS);
+        const stranger = await DemoNonMemberPeer.at(PEER_ADDRESS);
         try {
           await assertNothingStored(async () => {
             await assertRejectedWith(network.node('stranger').command('join', line), 'trust/invitation-expired');

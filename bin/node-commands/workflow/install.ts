@@ -26,7 +26,7 @@ import { pluralise } from '../../../protocol/runtime/text/amounts.js';
 import { formatColumns } from '../../cli/columns.js';
 import { type CommonCliFlags, printResult } from '../../cli/options.js';
 import { promptConfirmation } from '../../cli/prompt.js';
-import { createDownloadProgressPrinter, openShedInstaller, reloadToolsIfRunning } from '../shed-commands.js';
+import { createShedDownloadProgressPrinter, openShedInstaller, reloadToolsIfRunning } from '../shed-commands.js';
 
 export interface WorkflowToolsInstallFlags extends CommonCliFlags {
   yes?: boolean;
@@ -43,7 +43,7 @@ export async function runWorkflowToolsInstallCommand(
 ): Promise<number> {
   const { options, folder } = place;
   const { installer } = await openShedInstaller(place);
-  const progress = createDownloadProgressPrinter(signal);
+  const progress = createShedDownloadProgressPrinter(signal);
   const { toolbox } = await openToolbox(options, folder, silentLogger);
   const planned = planWorkflowToolInstalls(definition, toolbox, options['tools.sheds'], flags.shed);
   if (planned.length > 0) {

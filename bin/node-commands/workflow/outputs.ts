@@ -32,7 +32,7 @@ const SAVEABLE_STATES = new Set(['ok', 'empty']);
 const NULL_TYPE = 'expression.json';
 
 /** Returns the marked workflow outputs, or the outputs of every tool step if none are marked. */
-export function selectOutputsToSave(
+export function selectOutputsToDownload(
   { steps }: WorkflowDefinition,
   invocation: InvocationResponse,
 ): { name: string; id: string; isCollection: boolean }[] {
@@ -47,9 +47,9 @@ export function selectOutputsToSave(
   });
 }
 
-export async function saveOutputs(
+export async function downloadWorkflowOutputs(
   client: GalaxyApiClient,
-  wanted: ReturnType<typeof selectOutputsToSave>,
+  wanted: ReturnType<typeof selectOutputsToDownload>,
   folder: string,
   onProgress: (done: number, total: number, name: string) => void,
   signal: AbortSignal,

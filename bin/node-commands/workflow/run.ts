@@ -14,7 +14,7 @@ import type { ProgressBar } from '../../cli/progress.js';
 import { GalaxyApiClient, GalaxyApiRequestError } from '../api-client.js';
 import { workflowCommandErrors } from './errors.js';
 import type { PlannedWorkflowInput, PlannedWorkflowInputElement } from './inputs.js';
-import { type DownloadedWorkflowOutput, saveOutputs, selectOutputsToSave } from './outputs.js';
+import { type DownloadedWorkflowOutput, downloadWorkflowOutputs, selectOutputsToDownload } from './outputs.js';
 import {
   computeInvocationProgress,
   findLastErrorLine,
@@ -33,7 +33,7 @@ export interface CliWorkflowRunRequest {
   output: string | undefined;
 }
 
-export interface WorkflowRunResult {
+export interface CliWorkflowRunResult {
   ok: boolean;
   invocation: string;
   workflow: string;
@@ -47,7 +47,7 @@ export interface WorkflowRunResult {
   problems: string[];
 }
 
-export interface WorkflowRunReporter {
+export interface CliWorkflowProgressReporter {
   bar(title: string, unit: 'bytes' | 'steps'): ProgressBar;
   say(line: string): void;
 }
@@ -65,9 +65,9 @@ const NESTING_MAX = 20;
 export async function runWorkflow(
   folder: string,
   wish: CliWorkflowRunRequest,
-  telling: WorkflowRunReporter,
+  telling: CliWorkflowProgressReporter,
   signal: AbortSignal,
-): Promise<WorkflowRunResult> {
+): Promise<CliWorkflowRunResult> {
   if (wish.output !== undefined) requireEmpty(wish.output);
   const session = (await sendControlCommand(folder, 'session', { login: wish.user ?? null })) as CliUserSession;
   const client = new GalaxyApiClient(session.url);
@@ -93,7 +93,7 @@ class WorkflowRunner {
   constructor(
     private readonly client: GalaxyApiClient,
     private readonly request: CliWorkflowRunRequest,
-    private readonly reporter: WorkflowRunReporter,
+    private readonly reporter: CliWorkflowProgressReporter,
     private readonly signal: AbortSignal,
   ) {
     this.aborted = new Promise((_resolve, reject) => {
@@ -102,7 +102,7 @@ class WorkflowRunner {
     this.aborted.catch(() => {});
   }
 
-  async run(): Promise<WorkflowRunResult> {
+  async run(): Promise<CliWorkflowRunResult> {
     const { definition, output, history: name } = this.request;
     const workflow = await this.importWorkflow();
     const { id: history } = await this.post<{ id: string }>('/api/histories', { name: name ?? definition.name });
@@ -245,9 +245,9 @@ class WorkflowRunner {
 
   private async downloadOutputs(invocation: InvocationResponse, folder: string): Promise<DownloadedWorkflowOutput[]> {
     const bar = this.reporter.bar('writing', 'steps');
-    const wanted = selectOutputsToSave(this.request.definition, invocation);
+    const wanted = selectOutputsToDownload(this.request.definition, invocation);
     try {
-      const saved = await saveOutputs(
+      const saved = await downloadWorkflowOutputs(
         this.client,
         wanted,
         folder,

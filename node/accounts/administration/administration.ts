@@ -5,7 +5,7 @@
  */
 import { createDraftEntry } from '../../../protocol/account/entries.js';
 import type { AccountRecord, AccountView } from '../../../protocol/account/records.js';
-import { readJson } from '../../../protocol/runtime/store/store.js';
+import { parseStoredJson } from '../../../protocol/runtime/store/store.js';
 import { NODE_DATABASE_NAMESPACES } from '../../namespaces.js';
 import type { Accounts, AccountsDeps } from '../accounts.js';
 import { isEmailUnverified } from '../admission/admission.js';
@@ -112,7 +112,7 @@ export class UserAdministration {
     const { accounts, accountLog, store } = this.deps;
     await accounts.viewOf(account);
     const row = { ns: NODE_DATABASE_NAMESPACES.disabledGuests, key: account };
-    const ownCutoff = readJson<number>(await store.get(row.ns, row.key));
+    const ownCutoff = parseStoredJson<number>(await store.get(row.ns, row.key));
     const sessionsNotBefore = await getNextSessionCutoff(this.deps, account, 1);
     await accountLog.append(account, (view) => {
       const record = view.get('account', account);

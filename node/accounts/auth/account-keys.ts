@@ -103,7 +103,7 @@ export class AccountApiKeys {
     if (account === undefined || this.deps.isErased?.(account)) return undefined;
     const hash = hashApiKey(key);
     // On the home node the account log is enough to validate a key. Otherwise the directory must know the key.
-    const isKnown = this.known.get(hash) === account || hasCoordinatorLease(this.deps.leases, account);
+    const isKnown = this.known.get(hash) === account || hasAccountLeaseFromCoordinator(this.deps.leases, account);
     if (!isKnown) {
       const owner = await this.deps.directory.byKeyHash(hash);
       if (owner === undefined || owner === 'revoked' || owner.account !== account) return undefined;
@@ -130,6 +130,6 @@ export function listActiveApiKeys(view: AccountView): ApiKeyRecord[] {
 }
 
 /** Whether the coordinator has granted this node the account's lease, which makes a directory lookup unnecessary. */
-export function hasCoordinatorLease(leases: AccountLogWriteLeaseSource, account: string): boolean {
+export function hasAccountLeaseFromCoordinator(leases: AccountLogWriteLeaseSource, account: string): boolean {
   return (leases.current(account)?.epoch ?? 0) > 0;
 }

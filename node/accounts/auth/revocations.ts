@@ -2,11 +2,13 @@
 import { createDraftEntry } from '../../../protocol/account/entries.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
-import { CLOCK_SKEW_MAX_MS } from '../../../protocol/wire/limits.js';
+import { REGISTRATION_CLOCK_SKEW_MS_MAX } from '../../../protocol/wire/limits.js';
 import { listActiveApiKeys } from './account-keys.js';
 import { getSessionRevocationCutoff } from './session.js';
 
-export type QueryRevocations = (hashes: string[]) => Promise<{ revoked: string[]; sessionsNotBefore: number }>;
+export type QueryRevokedSessionsAndKeys = (
+  hashes: string[],
+) => Promise<{ revoked: string[]; sessionsNotBefore: number }>;
 
 /** Maximum number of key hashes per revocation query. Far above the account limit; guards against oversized logs. */
 const QUERIED_KEYS_MAX = 200;
@@ -21,10 +23,10 @@ export async function getNextSessionCutoff(
 }
 
 /** Appends the key and session revocations that the directory knows but the log lacks, after an account takeover. */
-export async function applyMissedRevocations(
+export async function applyMissedSessionAndKeyRevocations(
   log: Pick<AccountLog, 'view' | 'append'>,
   account: string,
-  query: QueryRevocations,
+  query: QueryRevokedSessionsAndKeys,
 ): Promise<void> {
   const active = listActiveApiKeys(await log.view(account)).slice(0, QUERIED_KEYS_MAX);
   const { revoked, sessionsNotBefore } = await query(active.map(({ hash }) => hash));
@@ -36,7 +38,7 @@ export async function applyMissedRevocations(
     // Allow for clock skew between the session revocation times in the directory and in the account log, so that
     // sessions issued after a password change stay valid.
     const known = record.sessionsNotBefore;
-    const isLater = sessionsNotBefore > (known === undefined ? 0 : known + CLOCK_SKEW_MAX_MS);
+    const isLater = sessionsNotBefore > (known === undefined ? 0 : known + REGISTRATION_CLOCK_SKEW_MS_MAX);
     return isLater ? [...drafts, createDraftEntry('account.updated', { id: account, sessionsNotBefore })] : drafts;
   });
 }

@@ -15,7 +15,7 @@ import type { Signer } from '../../../protocol/trust/identity.js';
 import { checkLease } from '../../../protocol/trust/lease.js';
 import { signToken } from '../../../protocol/trust/signed.js';
 import { type VerifiedToken, VerifiedTokenCache } from '../../../protocol/trust/token-cache.js';
-import { CLOCK_SKEW_MAX_MS } from '../../../protocol/wire/limits.js';
+import { REGISTRATION_CLOCK_SKEW_MS_MAX } from '../../../protocol/wire/limits.js';
 
 const KIND = 'session';
 const HOUR_MS = 3_600_000;
@@ -135,7 +135,7 @@ export class SessionTokenService {
 
   private isValid({ payload, signer }: VerifiedToken<SessionTokenClaims>): boolean {
     const now = this.deps.clock.now();
-    if (payload.expiresAt <= now || payload.issuedAt > now + CLOCK_SKEW_MAX_MS) return false;
+    if (payload.expiresAt <= now || payload.issuedAt > now + REGISTRATION_CLOCK_SKEW_MS_MAX) return false;
     if (
       payload.expiresAt - payload.issuedAt >
       (payload.visitor ? ANONYMOUS_SESSION_LIFETIME_MS : SESSION_LIFETIME_MS_MAX)

@@ -7,7 +7,7 @@ import type { LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { KeyValueStore, KeyValueWriteOp } from '../../../protocol/runtime/store/store.js';
 import { trustErrors } from '../../../protocol/trust/errors.js';
 import { type SignInTicket, verifySignInTicket } from '../../../protocol/trust/ticket.js';
-import { CLOCK_SKEW_MAX_MS } from '../../../protocol/wire/limits.js';
+import { REGISTRATION_CLOCK_SKEW_MS_MAX } from '../../../protocol/wire/limits.js';
 import { accountErrors } from '../errors.js';
 
 const NS = 'ticket.spent';
@@ -53,7 +53,7 @@ export class SignInTicketRedeemer implements LifecycleService {
     if (this.spent.has(ticket.id)) throw trustErrors('ticket-refused', { reason: 'it has already been used' });
     const old = this.forgetOld();
     if (this.spent.size >= REMEMBERED_MAX) throw accountErrors('busy');
-    const validUntil = ticket.expiresAt + CLOCK_SKEW_MAX_MS;
+    const validUntil = ticket.expiresAt + REGISTRATION_CLOCK_SKEW_MS_MAX;
     // Mark the ticket as used before the first await, so that only one of two concurrent requests succeeds.
     this.spent.set(ticket.id, validUntil);
     await store.commit([...old, { ns: NS, key: ticket.id, value: String(validUntil) }]);

@@ -12,7 +12,7 @@ export type DefaultQuotaUserKind = NonNullable<Quota['defaultFor']>;
 /**
  * Picks the default quota: the one imported from `node`, else the institution's own, else the smallest other import.
  */
-export function defaultQuota(
+export function pickDefaultQuota(
   active: readonly Quota[],
   kind: DefaultQuotaUserKind,
   node: string | undefined,
@@ -29,15 +29,15 @@ export function defaultQuota(
  * from nodes' local settings, only one node's count, on top of that node's default. A quota imported from another node
  * applies only on that node, unless that node's default also applies to the user.
  */
-export function applicableQuotas(
+export function selectApplicableQuotas(
   { active, given }: { active: readonly Quota[]; given: readonly Quota[] },
   kind: DefaultQuotaUserKind,
   { origin, self }: { origin: string | undefined; self: string | undefined },
 ): { quotas: Quota[]; byDefault: Quota | undefined } {
-  const candidates = [origin, self, defaultQuota(active, kind, origin)?.importedFrom];
+  const candidates = [origin, self, pickDefaultQuota(active, kind, origin)?.importedFrom];
   const source = candidates.find((node) => node && given.some(({ importedFrom }) => importedFrom === node)) ?? origin;
   return {
     quotas: given.filter(({ importedFrom }) => !importedFrom || importedFrom === source),
-    byDefault: defaultQuota(active, kind, source),
+    byDefault: pickDefaultQuota(active, kind, source),
   };
 }

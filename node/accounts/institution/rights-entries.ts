@@ -3,7 +3,10 @@
  * pure.
  */
 import type { DraftLogEntry, JsonObject } from '../../../protocol/account/entry.js';
-import { USER_ROLE_GROUP_LIST_FIELDS, type UserRoleOrGroupPositions } from '../../../protocol/account/kinds/rights.js';
+import {
+  type ListIndexByUserRoleOrGroupId,
+  USER_ROLE_GROUP_LIST_FIELDS,
+} from '../../../protocol/account/kinds/rights.js';
 import type { AccountRecordsByKind, AccountView } from '../../../protocol/account/records.js';
 import {
   buildRoleGroupQuotaSnapshot,
@@ -18,7 +21,7 @@ const ENTRY_TYPES = { role: 'institution_role.saved', group: 'group.saved', quot
 export type RoleGroupQuotaRecordKind =
   (typeof ROLE_GROUP_QUOTA_RECORD_KINDS)[keyof typeof ROLE_GROUP_QUOTA_RECORD_KINDS];
 
-type MemberFields = { [F in (typeof USER_ROLE_GROUP_LIST_FIELDS)[number]]?: UserRoleOrGroupPositions };
+type MemberFields = { [F in (typeof USER_ROLE_GROUP_LIST_FIELDS)[number]]?: ListIndexByUserRoleOrGroupId };
 
 /** Maximum number of member changes per log entry, which keeps an entry well below its limit of 64 KiB. */
 const MEMBERS_PER_ENTRY = 1000;
@@ -51,7 +54,7 @@ export function buildRoleGroupQuotaEntries(
   return Object.keys(fields).length > 0 ? [draft(fields), ...members] : members;
 }
 
-function memberChanges(stored: UserRoleOrGroupPositions, before: ReadonlySet<string>, after: ReadonlySet<string>) {
+function memberChanges(stored: ListIndexByUserRoleOrGroupId, before: ReadonlySet<string>, after: ReadonlySet<string>) {
   const next = Object.values(stored).reduce((end, position) => Math.max(end, position + 1), 0);
   const removed = [...before].filter((id) => !after.has(id));
   const added = [...after].filter((id) => !before.has(id));
@@ -73,7 +76,7 @@ export function readRoleGroupQuotaRecords(
 }
 
 function memberLists(record: MemberFields) {
-  const inOrder = (members: UserRoleOrGroupPositions) =>
+  const inOrder = (members: ListIndexByUserRoleOrGroupId) =>
     Object.keys(members).sort((a, b) => (members[a] ?? 0) - (members[b] ?? 0) || (a < b ? -1 : 1));
   return Object.fromEntries(USER_ROLE_GROUP_LIST_FIELDS.map((field) => [field, inOrder(record[field] ?? {})]));
 }

@@ -9,9 +9,9 @@ import type { StampedAccountRecord } from '../../../protocol/account/patch.js';
 import type { AccountRecordsByKind } from '../../../protocol/account/records.js';
 import { toPlainRecord } from '../../../protocol/log/merge.js';
 import { ACCOUNT_LOG_DB_NAMESPACES, keyRangeUnder } from '../../../protocol/log/namespaces.js';
-import { type KeyValueStore, type KeyValueWriteOp, readJson } from '../../../protocol/runtime/store/store.js';
+import { type KeyValueStore, type KeyValueWriteOp, parseStoredJson } from '../../../protocol/runtime/store/store.js';
 import type { InstitutionRoleGroupQuotaLogs } from './institutions.js';
-import { defaultQuota } from './quota-choice.js';
+import { pickDefaultQuota } from './quota-choice.js';
 import {
   getPersonalQuotaName,
   PERSONAL_QUOTA_DESCRIPTION,
@@ -101,7 +101,7 @@ export async function exportLegacyRoleGroupQuotaRows(
 function quotasOfNode(rights: RoleGroupQuotaSnapshot, self: string): RoleGroupOrQuota<'quota'>[] {
   const active = [...rights.quota.values()].filter(({ deleted }) => !deleted);
   return [...rights.quota.values()].flatMap((quota) => {
-    if (quota.defaultFor !== null && quota === defaultQuota(active, quota.defaultFor, self)) return [quota];
+    if (quota.defaultFor !== null && quota === pickDefaultQuota(active, quota.defaultFor, self)) return [quota];
     if ((quota.importedFrom ?? self) !== self) return [];
     return [quota.deleted ? quota : { ...quota, defaultFor: null }];
   });
@@ -117,7 +117,7 @@ async function storedRights(
     Object.values(ROLE_GROUP_QUOTA_RECORD_KINDS).map((kind) => `${id}/${kind}`),
   )) {
     for await (const [, bytes] of store.iterate(ACCOUNT_LOG_DB_NAMESPACES.record, keyRangeUnder(prefix))) {
-      const record = readJson(bytes) as StampedAccountRecord;
+      const record = parseStoredJson(bytes) as StampedAccountRecord;
       records.set(record.id, record);
     }
   }

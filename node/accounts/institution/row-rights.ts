@@ -2,7 +2,7 @@
  * Roles, groups and quotas as rows of the node's store: id → JSON, in the namespaces `role`, `group` and `quota`. This
  * is the format of 0.2.0. It also serves programs that construct `Roles` or `Quotas` without an institution's log.
  */
-import { type KeyValueStore, type KeyValueWriteOp, readJson } from '../../../protocol/runtime/store/store.js';
+import { type KeyValueStore, type KeyValueWriteOp, parseStoredJson } from '../../../protocol/runtime/store/store.js';
 import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
 import {
   buildRoleGroupQuotaSnapshot,
@@ -23,7 +23,7 @@ export async function readRoleGroupQuotaRows(
   const rows: Record<RoleGroupQuotaKind, RoleGroupOrQuota[]> = { role: [], group: [], quota: [] };
   for (const kind of ROLE_GROUP_QUOTA_KINDS) {
     for await (const [, value] of store.iterate(prefix + kind))
-      rows[kind].push(ROLE_GROUP_QUOTA_SCHEMAS[kind].parse(readJson(value)));
+      rows[kind].push(ROLE_GROUP_QUOTA_SCHEMAS[kind].parse(parseStoredJson(value)));
   }
   return buildRoleGroupQuotaSnapshot((kind) => rows[kind]);
 }

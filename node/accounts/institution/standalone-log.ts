@@ -6,7 +6,7 @@ import type { DraftLogEntry } from '../../../protocol/account/entry.js';
 import { deleteAccountRecordsAndIndexes } from '../../../protocol/erasure/log-rows.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import { parseSegmentKey } from '../../../protocol/log/namespaces.js';
-import { type KeyValueStore, readJson } from '../../../protocol/runtime/store/store.js';
+import { type KeyValueStore, parseStoredJson } from '../../../protocol/runtime/store/store.js';
 import { NODE_DATABASE_NAMESPACES } from '../../namespaces.js';
 import type { InstitutionLogLeaseSource } from './institution-lease.js';
 import { isRoleGroupQuotaEntry } from './rights-entries.js';
@@ -31,7 +31,7 @@ export interface InstitutionLogMigrationDeps {
 export async function migrateStandaloneInstitutionLog(deps: InstitutionLogMigrationDeps): Promise<void> {
   const { store, log, lease } = deps;
   if (lease.id === lease.standaloneId) return;
-  const progress = readJson<Progress>(await store.get(NODE_DATABASE_NAMESPACES.institution, KEY)) ?? 0;
+  const progress = parseStoredJson<Progress>(await store.get(NODE_DATABASE_NAMESPACES.institution, KEY)) ?? 0;
   const isUsed = typeof progress === 'number' ? (await copy(deps, progress)) > 0 : progress === 'copied';
   lease.isStandaloneRetired = true;
   await log.unload?.(lease.standaloneId);

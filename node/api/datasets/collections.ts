@@ -22,7 +22,7 @@ import { LazyJsonList } from '../http/long-json.js';
 import { pagingQuerySchemas } from '../http/queries.js';
 import { normalizedTagListSchema } from '../http/tag-texts.js';
 import { booleanParam, entityId, entityIdParam, parseRequestInput } from '../http/validation.js';
-import { collectionSummary, serializeCollectionElement } from '../serializers/collection.js';
+import { serializeCollectionElement, serializeCollectionSummary } from '../serializers/collection.js';
 import { serializeCollectionLazily } from '../serializers/long-collection.js';
 
 interface ElementBody {
@@ -88,7 +88,7 @@ export const collectionRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     const wanted = parseRequestInput(showQuery, request.query);
     const { view, facts } = await readable(request);
     return wanted.view === 'collection'
-      ? collectionSummary(facts)
+      ? serializeCollectionSummary(facts)
       : serializeCollectionLazily(collections, view, facts);
   });
 

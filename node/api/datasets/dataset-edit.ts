@@ -5,7 +5,7 @@
  */
 import { z } from 'zod';
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
-import { computeAttributeChange, getEditableAttributes } from '../../data/datasets/attributes.js';
+import { computeMetadataAttributeChange, getEditableAttributes } from '../../data/datasets/attributes.js';
 import type { DatasetChange } from '../../data/datasets/datasets.js';
 import { datasetErrors } from '../../data/datasets/errors.js';
 import type { ComputedDatasetState } from '../../data/datasets/item-info.js';
@@ -109,7 +109,7 @@ function edit(
 /** Returns only the attributes that the form changed, because saved values override later auto-detection. */
 function attributesChange(facts: ComputedDatasetState, form: Form, datatypes: ApiDeps['datatypes']): DatasetChange {
   const { name, info, annotation, dbkey } = parseRequestInput(attributesForm, form);
-  const { change: metadata, problem } = computeAttributeChange(
+  const { change: metadata, problem } = computeMetadataAttributeChange(
     facts,
     getEditableAttributes(facts.extension, datatypes),
     form,

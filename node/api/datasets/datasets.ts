@@ -21,7 +21,7 @@ import { apiErrors } from '../http/errors.js';
 import { LazyJsonList } from '../http/long-json.js';
 import { fieldSelectionParams, listFilterQuerySchemas, pagingQuerySchemas } from '../http/queries.js';
 import { normalizedTagListSchema } from '../http/tag-texts.js';
-import { sendJsonString } from '../http/text.js';
+import { sendTextAsQuotedJson } from '../http/text.js';
 import { booleanParam, entityId, entityIdParam, parseRequestInput } from '../http/validation.js';
 import { isWebClient } from '../http/web-client.js';
 import { getDatatypeClassName } from '../libraries/library-datasets.js';
@@ -158,7 +158,7 @@ export const datasetRoutes: ApiRouteRegistrar<Uses | 'userCopies' | 'accounts'> 
     }
     const { view, facts: found } = await facts(request);
     if (query.data_type === 'raw_data') return readRawDatasetRows(deps, rows, view, found, request);
-    if (query.data_type === 'state') return sendJsonString(reply, dataState(found.state));
+    if (query.data_type === 'state') return sendTextAsQuotedJson(reply, dataState(found.state));
     if (query.data_type === 'in_use_state') return isInUse(view, found.id, deps.jobs);
     if (query.data_type !== undefined) {
       throw apiErrors('not-implemented', { method: 'GET', path: `datasets with data_type=${query.data_type}` });

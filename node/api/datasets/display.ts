@@ -8,7 +8,7 @@ import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import type { OpenedDatasetContent } from '../../data/datasets/datasets.js';
-import { decodeText } from '../../formats/datatypes/text-encoding.js';
+import { decodeFileStartAsText } from '../../formats/datatypes/text-encoding.js';
 import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { toGalaxyErrorBody, toGalaxyErrorResponse } from '../http/errors.js';
 import { type HttpByteRange, matchesIfNoneMatch, matchesIfRange, parseRange } from '../http/ranges.js';
@@ -187,7 +187,7 @@ async function readChunk(open: OpenedDatasetContent, offset: number, sizeMax: nu
       bytes = Buffer.concat([bytes, rest]);
     }
   }
-  return { ck_data: decodeText(bytes), offset: start + bytes.length, data_line_offset: 0 };
+  return { ck_data: decodeFileStartAsText(bytes), offset: start + bytes.length, data_line_offset: 0 };
 }
 
 /** Reads the bytes from `start` to `end`. With `stops`, reading ends after the first newline. */

@@ -3,7 +3,7 @@ import type { FastifyRequest } from 'fastify';
 import { getJobOutcomeMessage } from '../../data/datasets/item-info.js';
 import { requireUserOrAnonymousAccount } from '../http/auth.js';
 import type { ApiRouteRegistrar } from '../http/context.js';
-import { sendJsonString } from '../http/text.js';
+import { sendTextAsQuotedJson } from '../http/text.js';
 import { entityIdParam } from '../http/validation.js';
 
 interface Task {
@@ -27,7 +27,7 @@ export const asyncTaskStatusRoutes: ApiRouteRegistrar<'histories' | 'checksums'>
     return { state: job.outcome.state === 'ok' ? 'SUCCESS' : 'FAILURE', result: getJobOutcomeMessage(job) };
   };
 
-  app.get('/api/tasks/:id/state', async (request, reply) => sendJsonString(reply, (await taskOf(request)).state));
+  app.get('/api/tasks/:id/state', async (request, reply) => sendTextAsQuotedJson(reply, (await taskOf(request)).state));
 
   app.get('/api/tasks/:id/result', async (request) => {
     const { state, result } = await taskOf(request);

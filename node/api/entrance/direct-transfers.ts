@@ -5,12 +5,12 @@
  */
 import { Readable } from 'node:stream';
 import type { FastifyInstance, FastifyRequest } from 'fastify';
-import { isLoopbackHost, isPublicAddress, parseAddress } from '../../../protocol/runtime/addresses.js';
+import { isLoopbackHost, isPublicAddress, parseIpAddress } from '../../../protocol/runtime/addresses.js';
 import { TUS_UPLOAD_URL_PATH } from '../../data/uploads/uploads.js';
 import { isDirectClientRequest } from '../http/administration.js';
 import { isHttpsRequest, SHARING_LINKS_COOKIE } from '../http/auth.js';
 import type { ApiRouteDepsAndOptions } from '../http/route-file.js';
-import type { ProxyRequestContext } from './forwarding.js';
+import type { RequestToForwardToPeer } from './forwarding.js';
 import { hasApiKeyInUrl, isAddressedToNetworkWideHost } from './requests.js';
 
 /** Request header that enables (`1`) or disables (`0`) transfers that bypass the proxy. */
@@ -41,8 +41,8 @@ export function getDirectTransferUrl(request: FastifyRequest, { options, server 
  * Redirects an upload chunk to the network's address if the account has moved and this node may not proxy for it. A
  * direct upload's URL still points at the former home. Returns whether a response was sent.
  */
-export function redirectUploadChunk(
-  { context, detour: { routes }, request, reply }: ProxyRequestContext,
+export function redirectMovedAccountUploadChunk(
+  { context, detour: { routes }, request, reply }: RequestToForwardToPeer,
   account: string,
 ): boolean {
   const url = context.server.networkUrl?.();
@@ -76,8 +76,8 @@ export function installDirectDownloads(app: FastifyInstance, context: ApiRouteDe
  */
 function mayReach(client: string, hostname: string): boolean {
   if (isLoopbackHost(hostname)) return isLoopbackHost(client);
-  const isInternal = parseAddress(hostname) ? !isPublicAddress(hostname) : INTERNAL_NAMES.test(hostname);
-  return !isInternal || (parseAddress(client) !== undefined && !isPublicAddress(client));
+  const isInternal = parseIpAddress(hostname) ? !isPublicAddress(hostname) : INTERNAL_NAMES.test(hostname);
+  return !isInternal || (parseIpAddress(client) !== undefined && !isPublicAddress(client));
 }
 
 function canFollow(request: FastifyRequest): boolean {

@@ -6,7 +6,7 @@
 import type { Writable } from 'node:stream';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import type { AccountIdOrLogin } from '../../../protocol/calls/fallback-routing.js';
-import { entranceNodeProxyErrors } from '../../../protocol/placement/proxies.js';
+import { proxyPermissionErrors } from '../../../protocol/placement/proxies.js';
 import { sleep } from '../../../protocol/runtime/clock.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { type HttpProxyOutcome, isSafeToRetryRequest, proxyRequestToNode } from '../../../protocol/wire/http-proxy.js';
@@ -15,22 +15,22 @@ import {
   type ReplayableRequestBody,
 } from '../../../protocol/wire/replayable-body.js';
 import { fallbackUserRoutingErrors } from '../../network/failover/errors.js';
-import type { RequestProxyServices } from '../../network/failover/fallback-router.js';
+import type { NodeToNodeHttpProxyServices } from '../../network/failover/fallback-router.js';
 import type { AccountProxyDecision, AccountProxyTargetQuery } from '../../network/failover/proxy-routes.js';
 import { accountHomeErrors } from '../../network/homes/home-errors.js';
 import { ACCOUNT_ARRIVAL_WAIT_MS } from '../../network/homes/homes.js';
 import { isDirectClientRequest } from '../http/administration.js';
 import { isHttpsRequest, isStateChangingRequest } from '../http/auth.js';
-import { isPageLoad, recordHomeNodeUrl, toSafeRedirectPath } from '../http/moved.js';
+import { isPageLoad, setHomeUrlForMovedResponse, toSafeRedirectPath } from '../http/moved.js';
 import type { ApiRouteDepsAndOptions } from '../http/route-file.js';
 import { getRequestHost, hasApiKeyInUrl } from './requests.js';
 import { isInteractiveToolRequest } from './tool-origin.js';
 
 export type ForwardableBody = Pick<ReplayableRequestBody, 'isWhole' | 'sendTo' | 'stop' | 'release'>;
 
-export interface ProxyRequestContext {
+export interface RequestToForwardToPeer {
   context: ApiRouteDepsAndOptions;
-  detour: RequestProxyServices;
+  detour: NodeToNodeHttpProxyServices;
   request: FastifyRequest;
   reply: FastifyReply;
   body: ForwardableBody;
@@ -43,7 +43,7 @@ export const CONSUMED_BODY: ForwardableBody = { isWhole: false, sendTo: () => {}
 
 /** Forwards a request to the account's home node. Returns true if a response was sent, false to handle it locally. */
 export async function forwardToHomeNode(
-  exchange: ProxyRequestContext,
+  exchange: RequestToForwardToPeer,
   user: AccountIdOrLogin,
   isAlwaysProxied: boolean,
   { prefersRelay = false } = {},
@@ -63,7 +63,7 @@ export async function forwardToHomeNode(
     });
     if (route.to === 'here') {
       if (attempt > 0 && request.raw.readableDidRead && request.body === undefined) return relayBack(exchange, user);
-      if (route.homeUrl !== undefined) recordHomeNodeUrl(request, route.homeUrl);
+      if (route.homeUrl !== undefined) setHomeUrlForMovedResponse(request, route.homeUrl);
       return false;
     }
     if (!isDirectClientRequest(request)) {
@@ -73,11 +73,11 @@ export async function forwardToHomeNode(
     }
     if (route.to === 'forbidden') return redirectOrThrow(exchange, route.homeUrl, route.error);
     if (isInteractiveToolRequest(request))
-      return redirectOrThrow(exchange, route.homeUrl, entranceNodeProxyErrors('interactive-tool'));
-    if (!body.isWhole) throw entranceNodeProxyErrors('moving');
+      return redirectOrThrow(exchange, route.homeUrl, proxyPermissionErrors('interactive-tool'));
+    if (!body.isWhole) throw proxyPermissionErrors('moving');
     if ((await proxyToPeer(exchange, route.peer)) === 'answered') return true;
     guide.forget(user);
-    if (!body.isWhole || clock.monotonic() >= end) throw entranceNodeProxyErrors('moving');
+    if (!body.isWhole || clock.monotonic() >= end) throw proxyPermissionErrors('moving');
     prefersRelay = route.peer !== detour.routes?.coordinator && (detour.routes?.mayRelay(user) ?? false);
     if (!prefersRelay || attempt > 0) await sleep(clock, RETRY_DELAY_MS);
   }
@@ -87,17 +87,17 @@ export async function forwardToHomeNode(
  * Resends a request through the gateway when the account moved to this node after the body stream was consumed. Only a
  * new request can be parsed.
  */
-async function relayBack(exchange: ProxyRequestContext, user: AccountIdOrLogin): Promise<true> {
+async function relayBack(exchange: RequestToForwardToPeer, user: AccountIdOrLogin): Promise<true> {
   const { routes } = exchange.detour;
   if (routes?.mayRelay(user) && (await proxyToPeer(exchange, routes.coordinator)) === 'answered') return true;
-  throw entranceNodeProxyErrors('moving');
+  throw proxyPermissionErrors('moving');
 }
 
 /**
  * Proxies the request to a peer once. Any result but `answered` means that a retry is safe.
  * @throws `detour/broken`, `tunnel/busy`
  */
-export async function proxyToPeer(exchange: ProxyRequestContext, peerId: string): Promise<HttpProxyOutcome['kind']> {
+export async function proxyToPeer(exchange: RequestToForwardToPeer, peerId: string): Promise<HttpProxyOutcome['kind']> {
   const { context, detour, request, reply, body } = exchange;
   const isRelay = peerId === detour.routes?.coordinator;
   const target = { peerId, name: isRelay ? 'coordinator' : detour.nameOf(peerId) };
@@ -127,7 +127,7 @@ export function createForwardableBody({ raw: { headers } }: FastifyRequest, text
 
 /** Chooses the node to serve a request. Falls back to `guide` if an embedding program supplies no `routes`. */
 async function chooseRoute(
-  { routes, guide }: RequestProxyServices,
+  { routes, guide }: NodeToNodeHttpProxyServices,
   query: AccountProxyTargetQuery,
 ): Promise<AccountProxyDecision> {
   if (routes !== undefined) return routes.choose(query);
@@ -143,7 +143,7 @@ function mayBeLarge({ headers }: FastifyRequest): boolean {
 }
 
 /** Redirects a browser to the home node. A script gets the error, or it would keep sending its key to this node. */
-function redirectOrThrow({ request, reply }: ProxyRequestContext, homeUrl: string | undefined, error: Error): true {
+function redirectOrThrow({ request, reply }: RequestToForwardToPeer, homeUrl: string | undefined, error: Error): true {
   if (homeUrl === undefined || !isPageLoad(request) || hasApiKeyInUrl(request)) throw error;
   reply.header('cache-control', 'no-store').redirect(homeUrl + toSafeRedirectPath(request.url), 307);
   return true;

@@ -5,10 +5,10 @@
  */
 import type { FastifyRequest } from 'fastify';
 import { MONITOR_PATHS } from '../../../protocol/ops/monitor/monitor.js';
-import { entranceNodeProxyErrors } from '../../../protocol/placement/proxies.js';
+import { proxyPermissionErrors } from '../../../protocol/placement/proxies.js';
 import { isSafeToRetryRequest } from '../../../protocol/wire/http-proxy.js';
 import { isPageLoad, toSafeRedirectPath } from '../http/moved.js';
-import { type ProxyRequestContext, proxyToPeer } from './forwarding.js';
+import { proxyToPeer, type RequestToForwardToPeer } from './forwarding.js';
 import { getRequestUserRef, hasApiCredentials } from './requests.js';
 
 const COORDINATOR_PATHS = /^\/(network|api\/network|operator|peers)([/?]|$)/;
@@ -20,7 +20,7 @@ const NETWORK_COOKIE = 'galaxy_network';
  * Handles a request addressed to the network's host name. Returns whether a response was sent.
  * @throws `entrance/not-approved`, `entrance/no-coordinator`
  */
-export async function handleNetworkHostnameRequest(exchange: ProxyRequestContext): Promise<boolean> {
+export async function handleNetworkHostnameRequest(exchange: RequestToForwardToPeer): Promise<boolean> {
   const { context, detour, request, reply } = exchange;
   const { routes } = detour;
   // Never relay monitoring requests, because a load balancer checks each machine individually.
@@ -30,22 +30,22 @@ export async function handleNetworkHostnameRequest(exchange: ProxyRequestContext
     // The first attempt may have met a stream that was just being closed.
     if (outcome === 'broken' && exchange.body.isWhole) outcome = await proxyToPeer(exchange, routes.coordinator);
     if (outcome === 'answered') return true;
-    if (request.raw.readableDidRead) throw entranceNodeProxyErrors('no-coordinator');
+    if (request.raw.readableDidRead) throw proxyPermissionErrors('no-coordinator');
   }
   if (!COORDINATOR_PATHS.test(request.url)) return false;
   if (!routes.isEntrance && !detour.guide.isNeeded) {
-    throw entranceNodeProxyErrors('not-approved', { node: context.identity.name });
+    throw proxyPermissionErrors('not-approved', { node: context.identity.name });
   }
   // While the coordinator is down, the browser stays on this host name and is routed by its session.
   const path = request.url.split('?')[0];
   if (path === '/network/signed-out') reply.clearCookie(NETWORK_COOKIE, { path: '/' });
-  else if (!['/network/go', '/network/signed-in'].includes(path ?? '')) throw entranceNodeProxyErrors('no-coordinator');
+  else if (!['/network/go', '/network/signed-in'].includes(path ?? '')) throw proxyPermissionErrors('no-coordinator');
   const { to } = request.query as Record<string, unknown>;
   reply.header('cache-control', 'no-store').redirect(toSafeRedirectPath(typeof to === 'string' ? to : undefined), 303);
   return true;
 }
 
-function needsCoordinator({ request, context }: ProxyRequestContext): boolean {
+function needsCoordinator({ request, context }: RequestToForwardToPeer): boolean {
   if (COORDINATOR_PATHS.test(request.url)) return true;
   if (hasApiCredentials(request)) return false;
   if (isPageLoad(request)) return true;

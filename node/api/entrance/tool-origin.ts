@@ -1,6 +1,6 @@
 /** Keeps the pages of interactive tools out of every origin under which other nodes' users are served. */
 import type { FastifyInstance, FastifyRequest } from 'fastify';
-import { entranceNodeProxyErrors } from '../../../protocol/placement/proxies.js';
+import { proxyPermissionErrors } from '../../../protocol/placement/proxies.js';
 import { getTunnelPeer } from '../../../protocol/wire/http-proxy.js';
 import { INTERACTIVE_TOOL_PATH_ROOT } from '../../jobs/interactive/addresses.js';
 import { isAnonymousCaller } from '../http/auth.js';
@@ -29,7 +29,7 @@ export function installInteractiveToolOriginGuard(app: FastifyInstance, context:
     if (!isSharedOrigin(request, context)) return done();
     const ownUrl = toolsUrl ?? (server.detour?.()?.routes?.isEntrance ? null : options.publicUrl);
     if (!ownUrl || !mayRedirect || isAddressedTo(request, ownUrl))
-      return done(entranceNodeProxyErrors('interactive-tool'));
+      return done(proxyPermissionErrors('interactive-tool'));
     redirect(ownUrl.replace(/\/$/, '') + target);
   });
 }

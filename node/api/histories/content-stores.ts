@@ -32,7 +32,7 @@ const exportsQuery = z.object({
 
 const KINDS = { datasets: 'dataset', dataset_collections: 'collection' } as const;
 
-export const historyItemArchiveRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
+export const historyItemImportExportRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   const { histories, datasets, collections } = deps;
 
   app.post('/api/histories/:history/contents_from_store', async (request, reply) => {

@@ -16,7 +16,13 @@ import { apiErrors } from '../http/errors.js';
 import { LazyJsonList } from '../http/long-json.js';
 import { commaListSchema, fieldSelectionParams, listFilterQuerySchemas, pagingQuerySchemas } from '../http/queries.js';
 import { normalizedTagListSchema } from '../http/tag-texts.js';
-import { booleanParam, entityId, entityIdParam, parseRequestInput, parseRequestList } from '../http/validation.js';
+import {
+  booleanParam,
+  entityId,
+  entityIdParam,
+  parseRequestInput,
+  validateListParamItems,
+} from '../http/validation.js';
 import { parseLibraryFolderId } from '../libraries/library-folders.js';
 import { serializeDatasetDetails, serializeRestrictedDataset } from '../serializers/dataset.js';
 import { listDatasetExtraFiles } from '../serializers/dataset-details.js';
@@ -185,7 +191,7 @@ export const historyContentsRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     const caller = requireUserOrAnonymousAccount(request);
     const history = await histories.changeable(caller, entityIdParam(request.params, 'history'));
     const body = parseRequestInput(bulkBody, request.body);
-    const named = await parseRequestList(itemRef, body.items ?? [], 'items');
+    const named = await validateListParamItems(itemRef, body.items ?? [], 'items');
     if (named.length === 0) await histories.catchUp(caller.view, [history]);
     const items: HistoryItemRef[] = named.length
       ? named.map(({ id, history_content_type: type }) => ({ kind: kindOf(type), id }))

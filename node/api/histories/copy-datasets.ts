@@ -7,7 +7,7 @@ import type { HistoryItemRef } from '../../data/datasets/bulk.js';
 import { requireSignedInUser } from '../http/auth.js';
 import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
-import { repeatedFieldSchema, sendFormPage } from '../http/form-page.js';
+import { createRepeatedFormFieldSchema, sendFormPage } from '../http/form-page.js';
 import { entityId, entityIdParam, parseRequestInput } from '../http/validation.js';
 import { type CopyDatasetsPageData, renderCopyDatasetsPage } from './copy-datasets-page.js';
 
@@ -21,11 +21,11 @@ const TARGETS_MAX = 100;
 const shownQuery = z.object({ source_history: entityId.optional() });
 const form = z.object({
   source_history: entityId,
-  source_content_ids: repeatedFieldSchema(
+  source_content_ids: createRepeatedFormFieldSchema(
     z.string().regex(/^(dataset|collection)\|[0-9a-f]{16}$/, 'must be dataset|ID or collection|ID'),
     SHOWN_MAX,
   ),
-  target_history_ids: repeatedFieldSchema(entityId, TARGETS_MAX),
+  target_history_ids: createRepeatedFormFieldSchema(entityId, TARGETS_MAX),
   new_history_name: z.string().trim().max(255).optional(),
 });
 

@@ -19,7 +19,11 @@ import { fieldSelectionParams, listFilterQuerySchemas, pagingQuerySchemas, purge
 import { getCallerFairShare } from '../http/request-share.js';
 import { normalizedTagListSchema } from '../http/tag-texts.js';
 import { booleanParam, entityId, entityIdParam, parseRequestInput } from '../http/validation.js';
-import { historyDetailed, historySummary, historyWithoutStateIds } from '../serializers/history.js';
+import {
+  serializeHistoryDetailed,
+  serializeHistorySummary,
+  serializeHistoryWithoutStateIds,
+} from '../serializers/history.js';
 import { wantsHistoryStateIdsField } from '../serializers/history-response.js';
 import { type ResponseFieldSelection, selectResponseFields } from '../serializers/keys.js';
 import {
@@ -77,11 +81,13 @@ export const historyRoutes: ApiRouteRegistrar<HistoryImportDepKeys> = (app, deps
     wanted: ResponseFieldSelection,
   ) => {
     await histories.catchUpAll(found);
-    const detailed = wantsHistoryStateIdsField(wanted, 'summary') ? historyDetailed : historyWithoutStateIds;
+    const detailed = wantsHistoryStateIdsField(wanted, 'summary')
+      ? serializeHistoryDetailed
+      : serializeHistoryWithoutStateIds;
     return found.map(({ view, record: { id } }) => {
       const record = histories.own(view, id);
       const stats = histories.stats(view, record);
-      const summary = { ...historySummary(record, stats), username: ownerName(view) };
+      const summary = { ...serializeHistorySummary(record, stats), username: ownerName(view) };
       const owner = getCallerOwnsHistoryFlag(request, view);
       return selectResponseFields(
         summary,

@@ -10,7 +10,7 @@ import { parseTimestampToMs } from '../../data/histories/query.js';
 import { requireUserOrAnonymousAccount } from '../http/auth.js';
 import type { ApiRouteRegistrar } from '../http/context.js';
 import { booleanParam, entityId, parseRequestInput } from '../http/validation.js';
-import { historyWithoutStateIds } from '../serializers/history.js';
+import { serializeHistoryWithoutStateIds } from '../serializers/history.js';
 import { formatGalaxyTime } from '../serializers/time.js';
 import { createHistoryHttpResponder, getCallerOwnsHistoryFlag } from './history-reply.js';
 
@@ -43,7 +43,7 @@ export const historyLegacyRoutes: ApiRouteRegistrar<'histories' | 'jobs'> = (app
     // Omit `state_ids`, which Galaxy's client never reads.
     const now = histories.own(view, record.id);
     const shown = {
-      ...historyWithoutStateIds(view, now, histories.stats(view, now)),
+      ...serializeHistoryWithoutStateIds(view, now, histories.stats(view, now)),
       owner: getCallerOwnsHistoryFlag(request, view),
     };
     // Adjust `update_time` if the client's is ahead: until reloaded, Galaxy's client ignores a history that is not

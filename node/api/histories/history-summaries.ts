@@ -13,7 +13,7 @@ import { apiErrors } from '../http/errors.js';
 import { LazyJsonList } from '../http/long-json.js';
 import { commaListSchema } from '../http/queries.js';
 import { booleanParam, entityId, entityIdParam, parseRequestInput } from '../http/validation.js';
-import { historyItemSummary } from '../serializers/collection.js';
+import { serializeHistoryItemSummary } from '../serializers/collection.js';
 import { summarizeInvocationJobs } from '../serializers/invocation.js';
 import { findToolForJob, getApiJobState } from '../serializers/job.js';
 
@@ -31,7 +31,7 @@ const copyBody = z.object({ dbkey: z.string().min(1).max(255) });
 
 type Uses = 'histories' | 'datasets' | 'collections' | 'toolbox' | 'jobs' | 'invocations';
 
-export const historySummaryRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
+export const historyJobSummaryAndCitationRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   const { histories, datasets, collections, toolbox, jobs, invocations } = deps;
   const stateOfJob = (record: JobRecord) => {
     const state = getApiJobState({ record, local: jobs.local(record.id) });
@@ -114,7 +114,9 @@ export const historySummaryRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     const { view } = caller;
     return {
       items: new LazyJsonList(changed, ({ kind, id }) =>
-        historyItemSummary(kind === 'dataset' ? datasets.get(view, id, history) : collections.get(view, id, history)),
+        serializeHistoryItemSummary(
+          kind === 'dataset' ? datasets.get(view, id, history) : collections.get(view, id, history),
+        ),
       ),
     };
   });

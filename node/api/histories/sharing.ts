@@ -5,13 +5,13 @@
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { AccountView, ShareableItemKind } from '../../../protocol/account/records.js';
-import type { ShareableItems, ShareRecipient, SharingSettingsChange } from '../../data/sharing/shareables.js';
+import type { ItemSharingService, ShareRecipient, SharingSettingsChange } from '../../data/sharing/shareables.js';
 import type { DatasetPermissions, HistoryShareResult, SharedDatasetAccessOption } from '../../data/sharing/sharing.js';
 import { requireAuthenticated, requireSignedInUser } from '../http/auth.js';
 import type { ApiCaller, ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { booleanParam, entityId, entityIdParam, parseRequestInput, stringListParam } from '../http/validation.js';
-import { sharingStatus } from '../serializers/history.js';
+import { serializeSharingStatus } from '../serializers/history.js';
 
 const shareBody = z.object({
   user_ids: z.array(z.string().trim().max(255)).max(1000),
@@ -73,7 +73,11 @@ export const sharingRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     },
     shareWith: (...args) => sharing.shareWith(...args),
   };
-  const ofOthers = <K extends ShareableItemKind>(path: string, kind: K, items: () => ShareableItems<K>): Sharable => ({
+  const ofOthers = <K extends ShareableItemKind>(
+    path: string,
+    kind: K,
+    items: () => ItemSharingService<K>,
+  ): Sharable => ({
     path,
     kind,
     own: (caller, id) => items().changeable(caller, id),
@@ -99,14 +103,14 @@ export const sharingRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
 
     app.get(`${path}/:id/sharing`, async (request) => {
       const { view, id } = await owned(request);
-      return withAddresses(accounts, sharingStatus(view, kind, id));
+      return withAddresses(accounts, serializeSharingStatus(view, kind, id));
     });
 
     for (const [action, change] of Object.entries(LINK_ACCESS)) {
       app.put(`${path}/:id/${action}`, async (request) => {
         const { account, view, id } = await owned(request);
         await show(account, id, change);
-        return withAddresses(accounts, sharingStatus(view, kind, id));
+        return withAddresses(accounts, serializeSharingStatus(view, kind, id));
       });
     }
 
@@ -116,7 +120,7 @@ export const sharingRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
       const { people, problems } = await findPeople(accounts, account, user_ids);
       const isFound = problems.length === 0;
       const report = isFound ? await shareWith(account, id, people, share_option ?? undefined) : undefined;
-      const status = await withAddresses(accounts, sharingStatus(view, kind, id));
+      const status = await withAddresses(accounts, serializeSharingStatus(view, kind, id));
       if (kind !== 'history') return { ...status, extra: null, errors: problems };
       return { ...status, ...outcome(report, problems) };
     });
@@ -214,7 +218,7 @@ export function getRoleDisplayName(accounts: ApiDeps['accounts'], view: AccountV
 }
 
 /** Replaces the ids that `findPeople` stored by the users' present addresses, and leaves out purged users. */
-async function withAddresses(accounts: ApiDeps['accounts'], status: ReturnType<typeof sharingStatus>) {
+async function withAddresses(accounts: ApiDeps['accounts'], status: ReturnType<typeof serializeSharingStatus>) {
   const users = [];
   for (const { id, email } of status.users_shared_with ?? []) {
     if (await accounts.people.isRemoved(id)) continue;

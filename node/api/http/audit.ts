@@ -13,7 +13,7 @@ const UNTRACKED = /^\/api\/(tools|upload)(\/|$)/;
 const ID_PARAMETER = /(^|_)(ids?|users|groups|roles)$/;
 const IDS_MAX = 100;
 
-export function installAudit(app: FastifyInstance, audit: AuditLog): void {
+export function installAuditLogHooks(app: FastifyInstance, audit: AuditLog): void {
   app.addHook('preHandler', (request, { raw }, done) => {
     // A destroyed response emits no further `close`.
     if (!isStateChangingRequest(request) || UNTRACKED.test(request.routeOptions.url ?? '') || raw.destroyed)

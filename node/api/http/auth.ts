@@ -238,7 +238,7 @@ export function getCsrfToken(
 }
 
 /** Whether a form's CSRF token matches the browser's session or visit cookie. */
-export function hasCsrfToken(request: FastifyRequest, token: unknown): boolean {
+export function isCsrfTokenValid(request: FastifyRequest, token: unknown): boolean {
   if (typeof token !== 'string') return false;
   if (request.session && constantTimeEquals(token, request.session.csrf)) return true;
   const visit = request.cookies[VISIT_COOKIE];
@@ -267,7 +267,7 @@ export function rejectCrossSiteForm(
   token: unknown,
 ): void {
   rejectCrossSiteRequest(request, deps, options);
-  if (!hasCsrfToken(request, token)) throw apiErrors('cross-site');
+  if (!isCsrfTokenValid(request, token)) throw apiErrors('cross-site');
 }
 
 /**

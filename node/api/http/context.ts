@@ -44,10 +44,10 @@ import type { UserDataLocationDescriber } from '../../status/user-copies.js';
 import type { DataTables } from '../../toolbox/data-tables/data-tables.js';
 import type { ToolShedInstallService } from '../../toolbox/shed/shed-service.js';
 import type { Toolbox } from '../../toolbox/tool.js';
-import type { DynamicTools } from '../../toolbox/user-tool/dynamic-tools.js';
+import type { AdminDynamicToolService } from '../../toolbox/user-tool/dynamic-tools.js';
 import type { UserTools } from '../../toolbox/user-tool/user-tools.js';
 import type { Invocations } from '../../workflows/invocations/invocations.js';
-import type { WorkflowToolAndDataPinner } from '../../workflows/invocations/requirements.js';
+import type { WorkflowToolAndDataVersionPinner } from '../../workflows/invocations/requirements.js';
 import type { InvocationScheduler } from '../../workflows/invocations/scheduler.js';
 import type { Workflows } from '../../workflows/workflows.js';
 
@@ -85,7 +85,7 @@ export interface ApiDeps {
   genomeBuilds: CustomGenomeBuilds;
   toolbox: Toolbox;
   userTools: UserTools;
-  dynamicTools: Pick<DynamicTools, 'list' | 'get' | 'create' | 'deactivate'>;
+  dynamicTools: Pick<AdminDynamicToolService, 'list' | 'get' | 'create' | 'deactivate'>;
   tables: DataTables;
   sheds: Pick<ToolShedInstallService, 'list' | 'get' | 'install' | 'remove' | 'newest'> &
     Partial<Pick<ToolShedInstallService, 'installPrograms'>>;
@@ -95,7 +95,7 @@ export interface ApiDeps {
   toolRequests: ToolRunRequestService;
   landings: LandingRequests;
   invocations: Invocations;
-  workflowNeeds?: Pick<WorkflowToolAndDataPinner, 'pin'>;
+  workflowNeeds?: Pick<WorkflowToolAndDataVersionPinner, 'pin'>;
   scheduler?: Pick<InvocationScheduler, 'whyWaiting'>;
   notices: Pick<JobEmailNotifier, 'ask'>;
   pages: GalaxyPageService;

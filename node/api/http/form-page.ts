@@ -26,6 +26,6 @@ export function sendFormPage(reply: FastifyReply, page: string): FastifyReply {
 }
 
 /** Builds an array schema for a repeatable form field, which arrives as a plain value if it occurs only once. */
-export function repeatedFieldSchema<S extends z.ZodType>(one: S, max: number) {
+export function createRepeatedFormFieldSchema<S extends z.ZodType>(one: S, max: number) {
   return z.preprocess((value) => (value === undefined ? [] : [value].flat()), z.array(one).max(max));
 }

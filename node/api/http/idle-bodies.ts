@@ -5,7 +5,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 
-export const BODY_IDLE_TIMEOUT_MS = 120_000;
+export const REQUEST_BODY_IDLE_TIMEOUT_MS = 120_000;
 
 /**
  * Closes the connection if the client stalls while sending the body. Overrides Node's default of closing on any

@@ -45,7 +45,7 @@ export function isAccountMovedError(error: unknown): boolean {
   return isDomainError(error) && (error.kind === 'moved' || ['log/not-home', 'log/sealed'].includes(error.code));
 }
 
-export interface AccountMovedResponse {
+export interface SendAccountMovedOptions {
   /** The network's address. */
   network: string;
   message: string;
@@ -57,14 +57,14 @@ export interface AccountMovedResponse {
 const homeUrls = new WeakMap<FastifyRequest, string>();
 
 /** Records the public URL of the account's home node, for inclusion in the 410 response. */
-export function recordHomeNodeUrl(request: FastifyRequest, url: string): void {
+export function setHomeUrlForMovedResponse(request: FastifyRequest, url: string): void {
   homeUrls.set(request, url);
 }
 
 export function sendAccountMoved(
   request: FastifyRequest,
   reply: FastifyReply,
-  { network, message, isUntouched, cookie }: AccountMovedResponse,
+  { network, message, isUntouched, cookie }: SendAccountMovedOptions,
 ): FastifyReply {
   const go = `${network}/network/go`;
   reply.headers({

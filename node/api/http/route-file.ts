@@ -4,7 +4,7 @@ import type { FastifyInstance } from 'fastify';
 import type { HealthAndMetricsHttpHooks } from '../../../protocol/ops/monitor/monitor.js';
 import type { HttpConnectionLimits } from '../../../protocol/runtime/http/connection-limiter.js';
 import type { Signer } from '../../../protocol/trust/identity.js';
-import type { RequestProxyServices } from '../../network/failover/fallback-router.js';
+import type { NodeToNodeHttpProxyServices } from '../../network/failover/fallback-router.js';
 import type { UnreachableNodeItemDetector } from '../../network/homes/waiting-ids.js';
 import type { WriteReplicationWaiter } from '../../network/replication/second-holder.js';
 import type { AuthOptions } from './auth.js';
@@ -23,7 +23,7 @@ export interface ApiServerOptions extends AuthOptions {
   /** Whether a browser redirected to `networkUrl` would get no response. */
   isNetworkUrlDown?: () => Promise<boolean>;
   /** Returns the services for proxying requests to other nodes. Undefined on a standalone node. */
-  detour?: () => RequestProxyServices | undefined;
+  detour?: () => NodeToNodeHttpProxyServices | undefined;
   /** This node's key, used to sign its return address in the sign-in hand-off. */
   signer?: Signer;
   /** Resolves when startup is complete. Requests wait for it, because the server listens before all services are up. */

@@ -8,7 +8,7 @@ import {
   type WorkflowRecord,
 } from '../../../protocol/account/records.js';
 import type { ShareableItemWithOwner } from '../../data/sharing/owners.js';
-import type { ShareableItems } from '../../data/sharing/shareables.js';
+import type { ItemSharingService } from '../../data/sharing/shareables.js';
 import type { ApiCaller } from './context.js';
 import { apiErrors } from './errors.js';
 
@@ -25,7 +25,7 @@ export interface ShareableListQuery {
  */
 export async function listVisibleShareables<K extends ShareableItemKind>(
   caller: ApiCaller,
-  items: ShareableItems<K>,
+  items: ItemSharingService<K>,
   { show_own, show_published, show_shared, user_id: user }: ShareableListQuery,
 ): Promise<{ view: AccountView; ids: ReadonlySet<string> | undefined }[]> {
   if (user !== undefined && user !== caller.account && !caller.admin) throw apiErrors('admin-needed');

@@ -16,7 +16,7 @@ export function parseRequestInput<S extends z.ZodType>(schema: S, value: unknown
 }
 
 /** Validates each item of the long list parameter `name`, yielding to the event loop between batches. */
-export async function parseRequestList<S extends z.ZodType>(schema: S, list: readonly unknown[], name: string) {
+export async function validateListParamItems<S extends z.ZodType>(schema: S, list: readonly unknown[], name: string) {
   const slices = new EventLoopYielder('checking a request');
   const items: z.output<S>[] = [];
   // Parsing the JSON of a long list has already blocked the event loop, so yield first.

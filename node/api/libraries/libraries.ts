@@ -22,7 +22,11 @@ import { requireAdmin, requireAuthenticated, requireSignedInUser } from '../http
 import type { ApiCaller, ApiRouteRegistrar } from '../http/context.js';
 import { getCallerFairShare } from '../http/request-share.js';
 import { booleanParam, entityIdParam, parseRequestInput } from '../http/validation.js';
-import { type LibraryItemRights, libraryLegacySummary, librarySummary } from '../serializers/library.js';
+import {
+  type LibraryItemRights,
+  serializeLibraryLegacySummary,
+  serializeLibrarySummary,
+} from '../serializers/library.js';
 import { listAvailableRoles, parseLibraryPermissions, toRoleNameIdPairs } from './library-roles.js';
 
 const text = z.string().overwrite(unescapeActiveMarkup).max(16_384).nullish();
@@ -33,7 +37,7 @@ export const undeleteFlagSchema = z.object({ undelete: booleanParam.nullish() })
 export const libraryRoutes: ApiRouteRegistrar<'libraries' | HistoryImportDepKeys> = (app, deps) => {
   const { libraries, accounts, clock } = deps;
   const summary = (caller: ApiCaller, owned: LibraryWithAccountView) =>
-    librarySummary(owned, getLibraryItemRights(libraries, caller, owned, owned.library), clock.now());
+    serializeLibrarySummary(owned, getLibraryItemRights(libraries, caller, owned, owned.library), clock.now());
   const one = (request: FastifyRequest) => libraries.get(request.caller, entityIdParam(request.params));
 
   // The creator becomes the library's curator. The master key has no account, and acts for the node's first
@@ -123,7 +127,7 @@ export const libraryRoutes: ApiRouteRegistrar<'libraries' | HistoryImportDepKeys
     const update = action === 'remove_restrictions' ? { access: [] } : roles;
     const changed = await libraries.setPermissions(caller, owned, update);
     // Legacy requests have no `action`, and expect the library as the response.
-    return action === undefined ? libraryLegacySummary(changed) : permissions(changed);
+    return action === undefined ? serializeLibraryLegacySummary(changed) : permissions(changed);
   });
 };
 

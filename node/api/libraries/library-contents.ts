@@ -15,14 +15,14 @@ import { normalizedTagListSchema } from '../http/tag-texts.js';
 import { booleanParam, entityIdParam, parseRequestInput } from '../http/validation.js';
 import { serializeLibraryDataset, toApiLibraryFolderId } from '../serializers/library.js';
 import { linkDataOnlySchema } from '../uploads/fetch-request.js';
-import type { FileSourceFileToUpload } from '../uploads/server-files.js';
+import type { FileSourceFileToImport } from '../uploads/server-files.js';
 import { planLegacyUpload } from '../uploads/upload-form.js';
 import { resolveUploadItems, submitUpload, type UploadDepKeys } from '../uploads/uploads.js';
 import { getDatatypeClassName, getLibraryDatasetEditor } from './library-datasets.js';
 import {
   copyIntoLibrary,
   getLibraryFolderDetails,
-  libraryCopyBodySchema,
+  historyToLibraryCopyBodySchema,
   parseLibraryFolderId,
 } from './library-folders.js';
 import { listServerImportFiles } from './library-uploads.js';
@@ -48,7 +48,7 @@ const creation = z.object({
   file_type: z.string().max(255).nullish(),
   dbkey: z.string().max(255).nullish(),
   tag_using_filenames: booleanParam.nullish(),
-  ...libraryCopyBodySchema.shape,
+  ...historyToLibraryCopyBodySchema.shape,
 });
 const deletion = z.object({ purged: booleanParam.nullish(), purge: booleanParam.nullish() });
 
@@ -189,7 +189,7 @@ async function uploadInto(
   return submitUpload(deps, owner, { history: place.folder.id, tool: 'upload1', items }, files);
 }
 
-function plannedFrom({ uri, name }: FileSourceFileToUpload, body: Request['body']): PlannedUploadItem {
+function plannedFrom({ uri, name }: FileSourceFileToImport, body: Request['body']): PlannedUploadItem {
   const { file_type, dbkey, link_data_only: link } = body;
   return {
     ...(link == null ? {} : { link }),

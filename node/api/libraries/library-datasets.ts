@@ -12,7 +12,7 @@ import type { ApiCaller, ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { normalizedTagListSchema } from '../http/tag-texts.js';
 import { entityIdParam, parseRequestInput } from '../http/validation.js';
-import { libraryDatasetDetails } from '../serializers/library.js';
+import { serializeLibraryDatasetDetails } from '../serializers/library.js';
 import { getLibraryItemRights, undeleteFlagSchema } from './libraries.js';
 import { listAvailableRoles, parseLibraryPermissions, toRoleNameIdPairs } from './library-roles.js';
 
@@ -31,7 +31,7 @@ export const libraryDatasetRoutes: ApiRouteRegistrar<
   const { libraries, accounts, datasets } = deps;
   const one = (request: FastifyRequest) => libraries.dataset(request.caller, entityIdParam(request.params));
   const page = (caller: ApiCaller, place: LibraryDataset, facts: ComputedDatasetState) =>
-    libraryDatasetDetails(
+    serializeLibraryDatasetDetails(
       place,
       facts,
       getDatatypeClassName(deps, facts),

@@ -41,7 +41,7 @@ const contentsQuery = z.object({
   offset: integerParam({ min: 0, max: 1_000_000 }).optional(),
 });
 
-export const libraryCopyBodySchema = z.object({
+export const historyToLibraryCopyBodySchema = z.object({
   from_hda_id: entityId.nullish(),
   from_hdca_id: entityId.nullish(),
   ldda_message: z.string().max(4096).nullish(),
@@ -162,7 +162,12 @@ export const libraryFolderRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   app.post('/api/folders/:id/contents', async (request) => {
     const caller = requireAuthenticated(request);
     const folder = parseLibraryFolderId((request.params as Record<string, unknown>).id);
-    const copied = await copyIntoLibrary(deps, caller, folder, parseRequestInput(libraryCopyBodySchema, request.body));
+    const copied = await copyIntoLibrary(
+      deps,
+      caller,
+      folder,
+      parseRequestInput(historyToLibraryCopyBodySchema, request.body),
+    );
     if (copied === undefined) {
       throw apiErrors('bad-parameter', { parameter: 'from_hda_id', reason: 'is missing' });
     }
@@ -182,7 +187,11 @@ export async function copyIntoLibrary(
   }: Pick<ApiDeps, 'libraries' | 'histories' | 'datasets' | 'datatypes'> & Partial<Pick<ApiDeps, 'jobs' | 'clock'>>,
   caller: ApiCaller,
   folder: string,
-  { from_hda_id: dataset, from_hdca_id: collection, ldda_message: message }: z.output<typeof libraryCopyBodySchema>,
+  {
+    from_hda_id: dataset,
+    from_hdca_id: collection,
+    ldda_message: message,
+  }: z.output<typeof historyToLibraryCopyBodySchema>,
 ) {
   if (!dataset && !collection) return undefined;
   const place = await libraries.target(caller, folder);

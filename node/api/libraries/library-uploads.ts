@@ -13,10 +13,10 @@ import { apiErrors } from '../http/errors.js';
 import type { DataLibraryUploadDestination } from '../uploads/fetch-request.js';
 import {
   createTooManyUploadFilesError,
-  type FileSourceFileToUpload,
+  type FileSourceFileToImport,
   findFileSourceForPath,
   listFileSourceFolder,
-  toFileSourceFileToUpload,
+  toFileSourceFileToImport,
 } from '../uploads/server-files.js';
 import { parseLibraryFolderId } from './library-folders.js';
 
@@ -59,7 +59,7 @@ export async function listServerImportFiles(
   { options, clock }: Pick<ApiDeps, 'options' | 'clock'>,
   { admin }: Pick<ApiCaller, 'admin'>,
   request: ServerImportRequest,
-): Promise<FileSourceFileToUpload[] | undefined> {
+): Promise<FileSourceFileToImport[] | undefined> {
   const isFolder = request.upload_option === 'upload_directory';
   if (!isFolder && request.upload_option !== 'upload_paths') return undefined;
   if (!admin) throw apiErrors('admin-needed');
@@ -71,7 +71,7 @@ export async function listServerImportFiles(
   // Use only local folder sources, because remote sources have no path on this machine.
   const sources: readonly FileSource[] = options['uploads.fileSources'];
   const folders = sources.filter((source): source is FolderFileSource => 'folder' in source);
-  const found: FileSourceFileToUpload[] = [];
+  const found: FileSourceFileToImport[] = [];
   for (const line of lines) {
     const place = isFolder
       ? parseFileSourceUri(folders, `gxfiles://${line.replace(/^\/+/, '')}`)
@@ -80,7 +80,7 @@ export async function listServerImportFiles(
     found.push(
       ...(isWhole
         ? await listFileSourceFolder({ clock }, place, request.preserve_dirs ?? false)
-        : [toFileSourceFileToUpload(place)]),
+        : [toFileSourceFileToImport(place)]),
     );
     if (found.length > UPLOAD_ITEMS_MAX) throw createTooManyUploadFilesError();
   }

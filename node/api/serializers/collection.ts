@@ -14,7 +14,7 @@ export type HDCADetailed = components['schemas']['HDCADetailed'];
 type Element = components['schemas']['DCESummary'];
 type JobStateSummary = components['schemas']['HDCJobStateSummary'];
 
-export function collectionSummary(facts: ComputedCollectionState): HDCASummary {
+export function serializeCollectionSummary(facts: ComputedCollectionState): HDCASummary {
   const { record, population } = facts;
   const url = `/api/histories/${record.history}/contents/dataset_collections/${facts.id}`;
   return {
@@ -83,12 +83,12 @@ const NO_JOBS: JobStateSummary = {
 };
 
 /** Serialises a collection with its elements. The extra `state` field is for planemo, which checks uploads with it. */
-export function collectionDetailed(
+export function serializeCollectionDetailed(
   facts: ComputedCollectionState,
   elements: readonly CollectionElementInfo[],
 ): HDCADetailed & { state: string } {
   return {
-    ...collectionSummary(facts),
+    ...serializeCollectionSummary(facts),
     state: facts.state,
     populated: isPopulated(facts),
     implicit_collection_jobs_id: facts.record.implicit ? facts.id : null,
@@ -160,6 +160,6 @@ function elementObject(facts: ComputedDatasetState): NonNullable<Element['object
   } as const);
 }
 
-export function historyItemSummary(item: ComputedHistoryItemState): HDASummary | HDCASummary {
-  return item.kind === 'dataset' ? serializeDatasetSummary(item) : collectionSummary(item);
+export function serializeHistoryItemSummary(item: ComputedHistoryItemState): HDASummary | HDCASummary {
+  return item.kind === 'dataset' ? serializeDatasetSummary(item) : serializeCollectionSummary(item);
 }

@@ -18,7 +18,7 @@ export type HDADetailed = components['schemas']['HDADetailed'];
 /** Datatype-specific metadata fields, such as `metadata_columns`. */
 type MetadataFields = { [field: `metadata_${string}`]: JsonValue };
 
-export function datasetUrl(facts: ComputedDatasetState): string {
+export function getDatasetApiPath(facts: ComputedDatasetState): string {
   return `/api/histories/${facts.record.history}/contents/${facts.id}`;
 }
 
@@ -43,7 +43,7 @@ export function serializeDatasetSummary(facts: ComputedDatasetState): HDASummary
     tags: [...facts.tags],
     create_time: formatGalaxyTime(getCreationTime(record)),
     update_time: formatGalaxyTime(facts.updatedAt),
-    url: datasetUrl(facts),
+    url: getDatasetApiPath(facts),
     copied_from_ldda_id: null,
     object_store_id: null,
   };
@@ -61,7 +61,7 @@ export function serializeDatasetDetails(
   owner: string,
 ): HDADetailed & MetadataFields {
   const { record, content } = facts;
-  const url = datasetUrl(facts);
+  const url = getDatasetApiPath(facts);
   const validation = content?.validation?.extension === facts.extension ? content.validation : undefined;
   // Use `Object.assign`: V8 is six times slower for a literal that starts with a spread and adds this many fields.
   return Object.assign(serializeDatasetSummary(facts), metadataFields(facts), {

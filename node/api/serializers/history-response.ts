@@ -5,7 +5,7 @@
 import type { AccountView, HistoryRecord } from '../../../protocol/account/records.js';
 import { DATASET_STATES } from '../../data/datasets/item-info.js';
 import type { HistoryStats } from '../../data/histories/stats.js';
-import { historySummary, historyWithoutStateIds } from './history.js';
+import { serializeHistorySummary, serializeHistoryWithoutStateIds } from './history.js';
 import { type ResponseFieldSelection, selectResponseFields } from './keys.js';
 
 /** Whether the requested history fields include `state_ids`. `defaultView` applies if the request selects no fields. */
@@ -25,8 +25,10 @@ export function serializeHistoryJson(
   wanted: ResponseFieldSelection,
   owner?: boolean,
 ): Buffer {
-  const detailed = () => Object.assign(historyWithoutStateIds(view, record, stats), { owner });
-  const rest = JSON.stringify(selectResponseFields(historySummary(record, stats), detailed, wanted, 'detailed'));
+  const detailed = () => Object.assign(serializeHistoryWithoutStateIds(view, record, stats), { owner });
+  const rest = JSON.stringify(
+    selectResponseFields(serializeHistorySummary(record, stats), detailed, wanted, 'detailed'),
+  );
   if (!wantsHistoryStateIdsField(wanted, 'detailed')) return Buffer.from(rest);
   const pieces: Buffer[] = [];
   let text = `${rest.slice(0, -1)}${rest === '{}' ? '' : ','}"state_ids":{`;

@@ -36,7 +36,7 @@ export function historyUrl(id: string): string {
   return `/api/histories/${id}`;
 }
 
-export function historySummary(record: HistoryRecord, stats: HistoryStats): HistorySummary {
+export function serializeHistorySummary(record: HistoryRecord, stats: HistoryStats): HistorySummary {
   return {
     model_class: 'History',
     id: record.id,
@@ -55,7 +55,7 @@ export function historySummary(record: HistoryRecord, stats: HistoryStats): Hist
 }
 
 /** Serialises a history in full, including `state_ids`. `reader` is the requesting account. */
-export function historyDetailed(
+export function serializeHistoryDetailed(
   view: AccountView,
   record: HistoryRecord,
   stats: HistoryStats,
@@ -63,10 +63,14 @@ export function historyDetailed(
 ): HistoryDetailed & ClientHistory & { owner: boolean } {
   const ids: Partial<Record<string, string[]>> = stats.ids;
   const byState = Object.fromEntries(Object.keys(stats.states).map((state) => [state, ids[state] ?? []]));
-  return { ...historyWithoutStateIds(view, record, stats), state_ids: byState, owner: view.account === reader };
+  return {
+    ...serializeHistoryWithoutStateIds(view, record, stats),
+    state_ids: byState,
+    owner: view.account === reader,
+  };
 }
 
-export function historyWithoutStateIds(
+export function serializeHistoryWithoutStateIds(
   view: AccountView,
   record: HistoryRecord,
   stats: HistoryStats,
@@ -76,7 +80,7 @@ export function historyWithoutStateIds(
   const username = owner?.username || null;
   const slug = record.slug ?? null;
   return {
-    ...historySummary(record, stats),
+    ...serializeHistorySummary(record, stats),
     contents_url: `${historyUrl(record.id)}/contents`,
     create_time: formatGalaxyTime(getCreationTime(record)),
     genome_build: record.genomeBuild ?? '?',
@@ -99,7 +103,7 @@ export function historyWithoutStateIds(
 }
 
 /** Serialises the sharing settings of a history, page, visualisation or workflow for its owner. */
-export function sharingStatus(view: AccountView, kind: ShareableItemKind, id: string): SharingStatus {
+export function serializeSharingStatus(view: AccountView, kind: ShareableItemKind, id: string): SharingStatus {
   const record = view.get(kind, id) as AccountRecordsByKind[ShareableItemKind];
   const owner = view.get('account', view.account);
   const username = owner?.username ?? null;
@@ -125,5 +129,5 @@ export function emailHash(email: string | undefined): string {
 }
 
 export function serializeHistorySharing(view: AccountView, { id }: Pick<HistoryRecord, 'id'>): SharingStatus {
-  return sharingStatus(view, 'history', id);
+  return serializeSharingStatus(view, 'history', id);
 }

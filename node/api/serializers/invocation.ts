@@ -45,12 +45,12 @@ export interface StepJobsSummary {
 type Jobs = Pick<JobService, 'local'>;
 
 /** Returns an invocation's API state. `isNew` means that scheduling has not started. */
-export function invocationState({ ended }: InvocationRecord, isNew = false): InvocationSummary['state'] {
+export function getInvocationApiState({ ended }: InvocationRecord, isNew = false): InvocationSummary['state'] {
   return ended?.state ?? (isNew ? 'new' : 'ready');
 }
 
 /** Serialises an invocation summary. Pass `newest`, the latest version of each workflow, to reuse it across calls. */
-export function invocationSummary(
+export function serializeInvocationSummary(
   view: AccountView,
   record: InvocationRecord,
   {
@@ -64,7 +64,7 @@ export function invocationSummary(
     workflow_id: getInvokedWorkflowId(view, record, newest),
     history_id: record.history,
     uuid: deriveDatasetUuid(record.id),
-    state: invocationState(record, isNew),
+    state: getInvocationApiState(record, isNew),
     create_time: formatGalaxyTime(getCreationTime(record)),
     update_time: formatGalaxyTime(getLastChangeTime(record)),
     landing_uuid: null,
@@ -72,7 +72,7 @@ export function invocationSummary(
   };
 }
 
-export function invocationDetails(
+export function serializeInvocationDetails(
   invocation: ResolvedWorkflowInvocation,
   jobs: Jobs,
   options: { isNew?: boolean; withJobs?: boolean; newest?: ReadonlyMap<string, string> } = {},
@@ -93,7 +93,7 @@ export function invocationDetails(
     }
   }
   return {
-    ...invocationSummary(invocation.view, record, options),
+    ...serializeInvocationSummary(invocation.view, record, options),
     steps: options.isNew ? [] : serializeInvocationSteps(invocation, jobs, options.withJobs ?? false),
     inputs,
     input_step_parameters: parameters,
@@ -144,7 +144,9 @@ export function serializeInvocationSteps(
   jobs: Jobs,
   withJobs: boolean,
 ): InvocationStep[] {
-  return invocation.definition.steps.flatMap((_, index) => invocationStep(invocation, index, jobs, withJobs) ?? []);
+  return invocation.definition.steps.flatMap(
+    (_, index) => serializeInvocationStep(invocation, index, jobs, withJobs) ?? [],
+  );
 }
 
 /** For `legacy_job_state`: a step is listed once for each of its jobs, with the state of that job. */
@@ -160,7 +162,7 @@ export function serializeStepsPerJob(
   );
 }
 
-export function invocationStep(
+export function serializeInvocationStep(
   invocation: ResolvedWorkflowInvocation,
   index: number,
   jobs: Jobs,

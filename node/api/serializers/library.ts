@@ -27,13 +27,13 @@ export function toApiLibraryFolderId(id: string): string {
   return `F${id}`;
 }
 
-export function librarySummary(
+export function serializeLibrarySummary(
   { library }: LibraryWithAccountView,
   can: LibraryItemRights,
   now: number,
 ): Schemas['LibrarySummary'] {
   return {
-    ...libraryLegacySummary({ library }),
+    ...serializeLibraryLegacySummary({ library }),
     public: !library.access?.length,
     create_time_pretty: `${formatDuration(now - library.createdAt)} ago`,
     can_user_add: can.add,
@@ -42,7 +42,7 @@ export function librarySummary(
   };
 }
 
-export function libraryLegacySummary({
+export function serializeLibraryLegacySummary({
   library,
 }: Pick<LibraryWithAccountView, 'library'>): Schemas['LibraryLegacySummary'] {
   return {
@@ -180,7 +180,7 @@ export function serializeLibraryAssociation(
   };
 }
 
-export function libraryDatasetDetails(
+export function serializeLibraryDatasetDetails(
   place: LibraryDataset,
   facts: ComputedDatasetState,
   className: string,

@@ -1,10 +1,10 @@
-/** Serialises a collection like `collectionDetailed`, but loads its elements lazily as they are sent. */
+/** Serialises a collection like `serializeCollectionDetailed`, but loads its elements lazily as they are sent. */
 import type { SampleSheet } from '../../../protocol/account/entries.js';
 import type { AccountView } from '../../../protocol/account/records.js';
 import type { CollectionElementInfo, DatasetCollectionService } from '../../data/collections/collections.js';
 import type { ComputedCollectionState } from '../../data/datasets/item-info.js';
 import { LazyJsonList } from '../http/long-json.js';
-import { collectionDetailed, serializeCollectionElement } from './collection.js';
+import { serializeCollectionDetailed, serializeCollectionElement } from './collection.js';
 
 type Elements = Pick<DatasetCollectionService, 'eachElement'>;
 
@@ -15,5 +15,5 @@ export function serializeCollectionLazily(collections: Elements, view: AccountVi
       if (element.collection === undefined) return shaped;
       return { ...shaped, object: { ...shaped.object, elements: elementsOf(element.collection) } };
     });
-  return { ...collectionDetailed(facts, []), elements: elementsOf(facts, facts.record.sheet) };
+  return { ...serializeCollectionDetailed(facts, []), elements: elementsOf(facts, facts.record.sheet) };
 }

@@ -20,7 +20,7 @@ export type PageDetails = components['schemas']['PageDetails'];
 type RevisionSummary = components['schemas']['PageRevisionSummary'];
 type RevisionDetails = components['schemas']['PageRevisionDetails'];
 
-export function pageSummary(view: AccountView, { record, revisions }: GalaxyPageWithRevisions): PageSummary {
+export function serializePageSummary(view: AccountView, { record, revisions }: GalaxyPageWithRevisions): PageSummary {
   const owner = view.get('account', view.account);
   const latest = revisions.at(-1) as PageRevisionRecord;
   return {
@@ -44,11 +44,11 @@ export function pageSummary(view: AccountView, { record, revisions }: GalaxyPage
   };
 }
 
-export function pageDetails(view: AccountView, page: GalaxyPageWithRevisions): PageDetails {
+export function serializePageDetails(view: AccountView, page: GalaxyPageWithRevisions): PageDetails {
   const latest = page.revisions.at(-1) as PageRevisionRecord;
   const text = shownText(latest);
   return {
-    ...pageSummary(view, page),
+    ...serializePageSummary(view, page),
     annotation: escapeActiveMarkup(page.record.annotation ?? null),
     content: text,
     content_editor: text,
@@ -57,7 +57,7 @@ export function pageDetails(view: AccountView, page: GalaxyPageWithRevisions): P
   };
 }
 
-export function pageRevisionSummary(revision: PageRevisionRecord): RevisionSummary {
+export function serializePageRevisionSummary(revision: PageRevisionRecord): RevisionSummary {
   const { id, page, source, createdAt } = revision;
   return {
     id,
@@ -68,9 +68,9 @@ export function pageRevisionSummary(revision: PageRevisionRecord): RevisionSumma
   };
 }
 
-export function pageRevisionDetails(revision: PageRevisionRecord): RevisionDetails {
+export function serializePageRevisionDetails(revision: PageRevisionRecord): RevisionDetails {
   return {
-    ...pageRevisionSummary(revision),
+    ...serializePageRevisionSummary(revision),
     title: escapeActiveMarkup(revision.title),
     content: shownText(revision),
     content_format: revision.format,

@@ -14,18 +14,21 @@ import { formatGalaxySize, formatGalaxyTime } from './time.js';
 type Schemas = components['schemas'];
 export type DetailedUser = Schemas['DetailedUserModel'] & { model_class: 'User'; tags_used: string[]; active: boolean };
 export type BasicUserResponse = Schemas['UserModel'];
-export type AnonymousUser = Schemas['AnonUserModel'];
+export type AnonymousUserResponse = Schemas['AnonUserModel'];
 
-export const ANONYMOUS_USER: AnonymousUser = {
+export const ANONYMOUS_USER_RESPONSE: AnonymousUserResponse = {
   total_disk_usage: 0,
   nice_total_disk_usage: formatGalaxySize(0),
   quota_percent: null,
 };
 
 /** Serialises the current user for the client. An anonymous user has only disk usage fields. */
-export function serializeCurrentUser(view: AccountView | undefined, accounts: Accounts): DetailedUser | AnonymousUser {
+export function serializeCurrentUser(
+  view: AccountView | undefined,
+  accounts: Accounts,
+): DetailedUser | AnonymousUserResponse {
   const record = view?.get('account', view.account);
-  if (view === undefined || record === undefined) return ANONYMOUS_USER;
+  if (view === undefined || record === undefined) return ANONYMOUS_USER_RESPONSE;
   if (!isAnonymousAccount(record)) return serializeDetailedUser(record, view, accounts);
   const { bytes } = view.usage();
   const { quota_percent } = getUserQuotaFields(accounts, view, bytes);

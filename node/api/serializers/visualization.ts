@@ -15,7 +15,7 @@ import { formatGalaxyTime } from './time.js';
 export type SavedVisualizationSummary = components['schemas']['VisualizationSummary'];
 type Details = components['schemas']['VisualizationShowResponse'];
 
-export function savedVisualizationSummary(
+export function serializeVisualizationSummary(
   view: AccountView,
   { record, revisions }: SavedVisualization,
 ): SavedVisualizationSummary {
@@ -36,7 +36,7 @@ export function savedVisualizationSummary(
   };
 }
 
-export function savedVisualizationDetails(
+export function serializeVisualizationDetails(
   view: AccountView,
   { record, revisions }: SavedVisualization,
   plugin: VisualizationPluginResponse | undefined,

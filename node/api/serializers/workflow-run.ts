@@ -21,7 +21,7 @@ import {
   type WorkflowEditorStepModel,
   type WorkflowEditorStepModelDeps,
 } from '../../workflows/step-model.js';
-import type { Workflow } from '../../workflows/workflows.js';
+import type { WorkflowWithVersions } from '../../workflows/workflows.js';
 
 /**
  * Builds the run form of a workflow.
@@ -29,7 +29,7 @@ import type { Workflow } from '../../workflows/workflows.js';
  */
 export function buildWorkflowRunForm(
   view: AccountView,
-  { record, versions }: Workflow,
+  { record, versions }: WorkflowWithVersions,
   { version, definition }: { version: number; definition: WorkflowDefinition },
   deps: WorkflowEditorStepModelDeps & { datatypes: Pick<Datatypes, 'all' | 'accepts' | 'get'> },
 ): JsonObject {

@@ -15,13 +15,13 @@ import { serializePostJobActions } from '../../workflows/ga.js';
 import { parseTrsUrl } from '../../workflows/registries.js';
 import { buildEditorStepModel, type WorkflowEditorStepModelDeps } from '../../workflows/step-model.js';
 import { loadWorkflowDefinition } from '../../workflows/versions.js';
-import type { Workflow } from '../../workflows/workflows.js';
+import type { WorkflowWithVersions } from '../../workflows/workflows.js';
 import { emailHash } from './history.js';
 import { formatGalaxyTime } from './time.js';
 
 type Detailed = components['schemas']['StoredWorkflowDetailed'];
 
-export function workflowSummary(view: AccountView, { record, versions }: Workflow) {
+export function serializeWorkflowSummary(view: AccountView, { record, versions }: WorkflowWithVersions) {
   const owner = view.get('account', view.account);
   const latest = versions.at(-1) as WorkflowVersionRecord;
   return {
@@ -49,7 +49,7 @@ export function workflowSummary(view: AccountView, { record, versions }: Workflo
   };
 }
 
-export function getWorkflowUpdateTime({ record, versions }: Workflow): number {
+export function getWorkflowUpdateTime({ record, versions }: WorkflowWithVersions): number {
   return getLastChangeTime(record, ...versions.slice(-1));
 }
 
@@ -68,22 +68,25 @@ function sourceOf(source: string | undefined): { [key: string]: string } | null 
 }
 
 /** Adds the address from which the workflow was imported. */
-export function withImportSource(definition: WorkflowDefinition, { source }: Workflow['record']): WorkflowDefinition {
+export function withImportSource(
+  definition: WorkflowDefinition,
+  { source }: WorkflowWithVersions['record'],
+): WorkflowDefinition {
   return source === undefined
     ? definition
     : { ...definition, rest: { ...definition.rest, source_metadata: sourceOf(source) } };
 }
 
-export function workflowDetails(
+export function serializeWorkflowDetails(
   view: AccountView,
-  workflow: Workflow,
+  workflow: WorkflowWithVersions,
   { version, definition }: { version: number; definition: WorkflowDefinition },
 ): Detailed {
   const { rest, steps } = definition;
   const text = (name: string) => (typeof rest[name] === 'string' ? rest[name] : null);
   const inputs = steps.flatMap((step, index) => (isInputStepType(step.type) ? [[index, inputOf(step)]] : []));
   return {
-    ...workflowSummary(view, workflow),
+    ...serializeWorkflowSummary(view, workflow),
     name: definition.name,
     number_of_steps: steps.length,
     annotation: escapeActiveMarkup(definition.annotation || null),

@@ -10,7 +10,7 @@ import { escapeHtml } from '../../../protocol/runtime/text/text.js';
 import { needsEmailVerification } from '../../accounts/admission/policy.js';
 import { getVersionlessToolId } from '../../toolbox/shed-tools.js';
 import type { Tool } from '../../toolbox/tool.js';
-import { compareVersions } from '../../toolbox/toolbox.js';
+import { compareToolVersions } from '../../toolbox/toolbox.js';
 import { GALAXY_VERSION } from '../../version.js';
 import { requireAdmin } from '../http/auth.js';
 import type { ApiCaller, ApiDeps } from '../http/context.js';
@@ -71,7 +71,7 @@ function lineages(tools: readonly Tool[]) {
     versions.set(getVersionlessToolId(tool), [...(versions.get(getVersionlessToolId(tool)) ?? []), tool.version]);
   return [...versions].map(([id, of]) => ({
     id,
-    lineage: { tool_id: id, tool_versions: of.sort(compareVersions), lineage_type: 'stock' },
+    lineage: { tool_id: id, tool_versions: of.sort(compareToolVersions), lineage_type: 'stock' },
   }));
 }
 

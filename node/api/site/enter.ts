@@ -8,7 +8,7 @@
 import { z } from 'zod';
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
 import { randomHex } from '../../../protocol/runtime/random.js';
-import { nonceHash, type SignInTicket } from '../../../protocol/trust/ticket.js';
+import { hashSignInTicketNonce, type SignInTicket } from '../../../protocol/trust/ticket.js';
 import type { SignInTicketRedeemer } from '../../accounts/auth/tickets.js';
 import { accountErrors } from '../../accounts/errors.js';
 import { type AccountServedHereGate, waitForAccountArrival } from '../../network/homes/home-gate.js';
@@ -58,7 +58,7 @@ export function ticketSignInRoutes({
       if (params.ticket === undefined) {
         const nonce = known !== undefined && /^[0-9a-f]{32}$/.test(known) ? known : randomHex(random, 16);
         reply.setCookie(NONCE_COOKIE, nonce, { ...cookie, path: TICKET_SIGN_IN_PATH, maxAge: NONCE_SECONDS });
-        const search = new URLSearchParams({ node: identity.peerId, nonce: nonceHash(nonce), to });
+        const search = new URLSearchParams({ node: identity.peerId, nonce: hashSignInTicketNonce(nonce), to });
         return reply.redirect(`${network}/network/ticket?${search}`, 303);
       }
 

@@ -8,14 +8,14 @@ import type { AccountIdOrLogin } from '../../../protocol/calls/fallback-routing.
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
 import { getTunnelPeer } from '../../../protocol/wire/http-proxy.js';
 import { ReplayableRequestBody, RequestReplayMemoryBudget } from '../../../protocol/wire/replayable-body.js';
-import type { RequestProxyServices } from '../../network/failover/fallback-router.js';
+import type { NodeToNodeHttpProxyServices } from '../../network/failover/fallback-router.js';
 import { accountHomeErrors } from '../../network/homes/home-errors.js';
-import { redirectUploadChunk } from '../entrance/direct-transfers.js';
+import { redirectMovedAccountUploadChunk } from '../entrance/direct-transfers.js';
 import {
   CONSUMED_BODY,
   createForwardableBody,
   forwardToHomeNode,
-  type ProxyRequestContext,
+  type RequestToForwardToPeer,
 } from '../entrance/forwarding.js';
 import { handleNetworkHostnameRequest } from '../entrance/network-name.js';
 import {
@@ -81,15 +81,18 @@ export async function forwardAfterAccountMove(
   const body = text === undefined ? streamed : createForwardableBody(request, text);
   const exchange = { context, detour, request, reply, body };
   if (await forwardToHomeNode(exchange, user, true, { prefersRelay: true })) return true;
-  return 'account' in user && redirectUploadChunk(exchange, user.account);
+  return 'account' in user && redirectMovedAccountUploadChunk(exchange, user.account);
 }
 
-function getProxyServices(request: FastifyRequest, context: ApiRouteDepsAndOptions): RequestProxyServices | undefined {
+function getProxyServices(
+  request: FastifyRequest,
+  context: ApiRouteDepsAndOptions,
+): NodeToNodeHttpProxyServices | undefined {
   return isInteractiveToolHost(request, context) ? undefined : context.server.detour?.();
 }
 
 /** Forwards the request if another node should serve it. Returns whether a response was sent. */
-async function route(exchange: ProxyRequestContext): Promise<boolean> {
+async function route(exchange: RequestToForwardToPeer): Promise<boolean> {
   const { context, detour, request } = exchange;
   const peer = getTunnelPeer(request.raw);
   if (peer === undefined && isAddressedToNetworkWideHost(request, context)) {

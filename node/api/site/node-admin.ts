@@ -3,7 +3,7 @@ import { z } from 'zod';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import type { ConfigOptionChangeResult } from '../../../protocol/runtime/config/live-options.js';
 import { runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
-import type { UserSummary } from '../../accounts/user-summary.js';
+import type { UserStorageSummary } from '../../accounts/user-summary.js';
 import { type NodeAdminOverviewService, WEB_EDITABLE_OPTIONS } from '../../status/overview.js';
 import { requireAdmin } from '../http/auth.js';
 import type { ApiRouteModuleInstaller } from '../http/route-file.js';
@@ -14,7 +14,7 @@ export interface NodeAdminRoutesDeps {
   /** Returns the result of `galaxy-node can-stop`. */
   canStop: (signal: AbortSignal) => Promise<unknown>;
   clock: Clock;
-  users: () => Promise<UserSummary[]>;
+  users: () => Promise<UserStorageSummary[]>;
   /** The result of `galaxy-node workflow missing`. */
   missingTools?: () => Promise<unknown>;
   /** Validates an option's value, saves it in the configuration file and applies it. */

@@ -4,7 +4,7 @@
  */
 import { z } from 'zod';
 import type { JsonObject } from '../../../protocol/account/entry.js';
-import { shedErrors } from '../../toolbox/shed/errors.js';
+import { toolShedErrors } from '../../toolbox/shed/errors.js';
 import type { Tool } from '../../toolbox/tool.js';
 import { requireAdmin } from '../http/auth.js';
 import type { ApiRouteRegistrar } from '../http/context.js';
@@ -45,7 +45,7 @@ export const toolDependencyRoutes: ApiRouteRegistrar<'toolbox' | 'sheds'> = (app
       requireFound(toolbox.tool(id), 'tool', id),
     );
     const reasons = await sheds.installPrograms?.(tools.map(({ id }) => id));
-    if (reasons !== undefined) throw shedErrors('no-programs', { reasons });
+    if (reasons !== undefined) throw toolShedErrors('no-programs', { reasons });
     return tools.map((tool) => ({
       tool_ids: [tool.id],
       status: toolbox.packages?.(tool).map(serializeDependencyStatus) ?? [],

@@ -8,7 +8,7 @@ import type { ToolRequestRecord } from '../../../protocol/account/records.js';
 import { requireUserOrAnonymousAccount } from '../http/auth.js';
 import type { ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
-import { sendJsonString } from '../http/text.js';
+import { sendTextAsQuotedJson } from '../http/text.js';
 import { booleanParam, entityId, entityIdParam, parseRequestInput } from '../http/validation.js';
 import { findToolToRun, runTool } from './run-tool.js';
 
@@ -76,7 +76,7 @@ export const toolRequestRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   app.get('/api/tool_requests/:id/state', async (request, reply) => {
     const { view } = requireUserOrAnonymousAccount(request);
     toolRequests.get(view, entityIdParam(request.params));
-    return sendJsonString(reply, 'submitted');
+    return sendTextAsQuotedJson(reply, 'submitted');
   });
 
   app.get('/api/histories/:id/tool_requests', async (request) => {

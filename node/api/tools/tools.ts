@@ -15,7 +15,7 @@ import { buildParameterSchema } from '../../toolbox/parameters/parameter-schema.
 import { getVersionlessToolId } from '../../toolbox/shed-tools.js';
 import type { Tool, Toolbox } from '../../toolbox/tool.js';
 import { shortToolId, stripToolIdVersion } from '../../toolbox/tool-address.js';
-import { isYaml } from '../../toolbox/wrapper/wrapper-file.js';
+import { hasYamlExtension } from '../../toolbox/wrapper/wrapper-file.js';
 import { requireAdmin, requireUserOrAnonymousAccount } from '../http/auth.js';
 import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
@@ -180,7 +180,7 @@ export const toolRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
       case 'raw_tool_source':
         return reply
           .type('text/plain; charset=utf-8')
-          .header('language', isYaml(tool.file) ? 'yaml' : 'xml')
+          .header('language', hasYamlExtension(tool.file) ? 'yaml' : 'xml')
           .send(tool.source);
       case 'requirements':
         return toolbox.packages?.(tool).map(serializeDependencyStatus) ?? serializeToolPackageRequirements(tool);

@@ -4,7 +4,7 @@ import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import { createToolParameterDataLookup } from '../../jobs/submit/tool-context.js';
-import { buildRuntimeInputsSchema } from '../../toolbox/parameters/parameter-schema.js';
+import { buildUserToolAutocompleteSchema } from '../../toolbox/parameters/parameter-schema.js';
 import type { UserTool } from '../../toolbox/user-tool/user-tools.js';
 import { requireSignedInUser } from '../http/auth.js';
 import type { ApiRouteRegistrar } from '../http/context.js';
@@ -71,7 +71,7 @@ export const unprivilegedToolRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     requireSignedInUser(request);
     const body = parseRequestInput(createBody, request.body);
     const tool = await userTools.read(request.caller, body.representation as JsonObject);
-    return buildRuntimeInputsSchema(toolbox.definitions?.(tool) ?? []);
+    return buildUserToolAutocompleteSchema(toolbox.definitions?.(tool) ?? []);
   });
 };
 

@@ -20,14 +20,14 @@ import type { ApiCaller, ApiDeps } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { type FileSourceAccessDeps, getCallerFileSources } from './allowed-sources.js';
 
-export interface FileSourceFileToUpload {
+export interface FileSourceFileToImport {
   uri: string;
   name: string;
   /** Names of the file's parent folders, relative to the requested folder. */
   folders: string[];
 }
 
-export function toFileSourceFileToUpload({ source, path }: FileSourceLocation): FileSourceFileToUpload {
+export function toFileSourceFileToImport({ source, path }: FileSourceLocation): FileSourceFileToImport {
   return { uri: formatFileSourceUri(source, path), name: path.split('/').at(-1) ?? '', folders: [] };
 }
 
@@ -39,7 +39,7 @@ export async function listFileSourceFolder(
   deps: Pick<ApiDeps, 'clock'>,
   place: FileSourceLocation,
   recursive: boolean,
-): Promise<FileSourceFileToUpload[]> {
+): Promise<FileSourceFileToImport[]> {
   const { entries, total } = await listFileSource(deps, place, { recursive, offset: 0, limit: 2 * UPLOAD_ITEMS_MAX });
   const files = entries.filter(({ isFolder }) => !isFolder);
   if (total > entries.length || files.length > UPLOAD_ITEMS_MAX) throw createTooManyUploadFilesError();
@@ -151,7 +151,7 @@ class Expansion {
 }
 
 /** Builds nested fetch elements that mirror the files' folder structure. */
-function nested(files: readonly FileSourceFileToUpload[], more: Fields): Fields[] {
+function nested(files: readonly FileSourceFileToImport[], more: Fields): Fields[] {
   const root: Fields[] = [];
   const levels = new Map<string, Fields[]>([['', root]]);
   for (const { uri, folders } of files) {

@@ -19,7 +19,7 @@ import { parseJsonField, readForm, releaseUploadedFiles } from '../http/form-bod
 import type { ApiRouteDepsAndOptions } from '../http/route-file.js';
 import { entityId, parseRequestInput } from '../http/validation.js';
 import { prepareLibraryFetch } from '../libraries/library-uploads.js';
-import { collectionDetailed } from '../serializers/collection.js';
+import { serializeCollectionDetailed } from '../serializers/collection.js';
 import { serializeDatasetDetails, withOutputName } from '../serializers/dataset.js';
 import { serializeJobSummary } from '../serializers/job.js';
 import { type FileSourceAccessDeps, getCallerFileSources } from './allowed-sources.js';
@@ -192,7 +192,7 @@ export async function submitUpload(
     ),
     output_collections: Object.entries(created).map(([name, id]) => {
       const facts = collections.get(view, id);
-      return withOutputName(collectionDetailed(facts, collections.elements(view, facts)), name);
+      return withOutputName(serializeCollectionDetailed(facts, collections.elements(view, facts)), name);
     }),
     jobs: record === undefined ? [] : [serializeJobSummary({ view, record, local: jobs.local(job) })],
     implicit_collections: [],

@@ -17,7 +17,7 @@ import {
   parseSampleSheetWorkbook,
   SAMPLE_SHEET_TYPES,
 } from '../../data/workbooks/sample-sheet-workbook.js';
-import { readSpreadsheet, WORKBOOK_ROWS_MAX, XLSX_TYPE } from '../../data/workbooks/spreadsheet.js';
+import { parseBase64Spreadsheet, WORKBOOK_ROWS_MAX, XLSX_TYPE } from '../../data/workbooks/spreadsheet.js';
 import { type WorkbookTemplate, writeWorkbookTemplate } from '../../data/workbooks/template.js';
 import { getReadableCollection } from '../datasets/collections.js';
 import { formatContentDisposition } from '../datasets/display.js';
@@ -147,7 +147,7 @@ async function readSheet(request: FastifyRequest, content: string) {
   const share = getCallerFairShare(request);
   await share.reserve('document');
   await share.turn();
-  const sheet = await readSpreadsheet(content);
+  const sheet = await parseBase64Spreadsheet(content);
   await share.turn();
   return sheet;
 }

@@ -2,7 +2,7 @@
 import type { components } from '@galaxyproject/galaxy-api-client';
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
-import type { GenomeBuildRecord } from '../../../protocol/account/records.js';
+import type { CustomGenomeBuildRecord } from '../../../protocol/account/records.js';
 import { listCustomBuilds } from '../../data/datasets/genome-builds.js';
 import type { ApiRouteRegistrar } from '../http/context.js';
 import { entityId, entityIdParam, parseRequestInput } from '../http/validation.js';
@@ -56,6 +56,6 @@ export const customGenomeBuildRoutes: ApiRouteRegistrar<'accounts' | 'histories'
   });
 };
 
-function customBuild({ key, name, lengths, chromosomes, fasta }: GenomeBuildRecord): CustomBuild {
+function customBuild({ key, name, lengths, chromosomes, fasta }: CustomGenomeBuildRecord): CustomBuild {
   return { id: key, name, len: lengths.blob, count: String(chromosomes), ...(fasta ? { fasta } : {}) };
 }

@@ -7,7 +7,7 @@ import { requireAdmin } from '../http/auth.js';
 import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors, requireDeleted, requireFound } from '../http/errors.js';
 import { purgeFlagSchema } from '../http/queries.js';
-import { sendJsonString } from '../http/text.js';
+import { sendTextAsQuotedJson } from '../http/text.js';
 import { booleanParam, entityIdParam, parseRequestInput } from '../http/validation.js';
 import { formatGalaxySize } from '../serializers/time.js';
 import { serializeBasicUser } from '../serializers/user.js';
@@ -69,7 +69,7 @@ export const quotaRoutes: ApiRouteRegistrar<'accounts'> = (app, { accounts }) =>
   }
 
   app.put('/api/quotas/:id', async (request, reply) =>
-    sendJsonString(reply, await changeQuota(accounts, named(request).id, request.body)),
+    sendTextAsQuotedJson(reply, await changeQuota(accounts, named(request).id, request.body)),
   );
 
   app.delete('/api/quotas/:id', async (request, reply) => {
@@ -81,19 +81,19 @@ export const quotaRoutes: ApiRouteRegistrar<'accounts'> = (app, { accounts }) =>
       parseRequestInput(purgeFlagSchema, request.body).purge ??
       false;
     if (purge) await quotas.remove(quota.id);
-    return sendJsonString(reply, `${purge ? 'Purged' : 'Deleted'} 1 quotas: ${quota.name}`);
+    return sendTextAsQuotedJson(reply, `${purge ? 'Purged' : 'Deleted'} 1 quotas: ${quota.name}`);
   });
   app.post('/api/quotas/:id/purge', async (request, reply) => {
     const quota = named(request);
     requireDeleted('quota', quota, 'purged');
     await quotas.remove(quota.id);
-    return sendJsonString(reply, `Purged 1 quotas: ${quota.name}`);
+    return sendTextAsQuotedJson(reply, `Purged 1 quotas: ${quota.name}`);
   });
   app.post('/api/quotas/deleted/:id/undelete', async (request, reply) => {
     const found = named(request);
     requireDeleted('quota', found, 'undeleted');
     const quota = await quotas.change(found.id, { deleted: false });
-    return sendJsonString(reply, `Undeleted 1 quotas: ${quota.name}`);
+    return sendTextAsQuotedJson(reply, `Undeleted 1 quotas: ${quota.name}`);
   });
 };
 

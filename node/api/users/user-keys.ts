@@ -9,7 +9,7 @@ import { isDirectClientRequest } from '../http/administration.js';
 import { recheckCredentials } from '../http/auth.js';
 import type { ApiDeps } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
-import { sendJsonString } from '../http/text.js';
+import { sendTextAsQuotedJson } from '../http/text.js';
 import { formatGalaxyTime } from '../serializers/time.js';
 import { getAdministeredUserView, requireSelfOrAdmin, requireSelfOrInstitutionAdmin } from './users.js';
 
@@ -39,7 +39,7 @@ export function userApiKeyRoutes(app: FastifyInstance, deps: Pick<ApiDeps, 'acco
 
   app.get('/api/users/:id/api_key', async (request, reply) => {
     await getAdministeredUserView(accounts, requireSelfOrAdmin(request));
-    return sendJsonString(reply, (await newestKey(request))?.key ?? (await create(request, false)));
+    return sendTextAsQuotedJson(reply, (await newestKey(request))?.key ?? (await create(request, false)));
   });
   app.get('/api/users/:id/api_key/detailed', async (request, reply) => {
     const key = await newestKey(request);
@@ -47,8 +47,8 @@ export function userApiKeyRoutes(app: FastifyInstance, deps: Pick<ApiDeps, 'acco
     return { key: key.key, create_time: formatGalaxyTime(key.createdAt) } satisfies Key;
   });
   app.get('/api/users/:id/api_key/inputs', async (request) => inputs((await newestKey(request))?.key));
-  app.post('/api/users/:id/api_key', async (request, reply) => sendJsonString(reply, await create(request)));
-  app.put('/api/users/:id/api_key', async (request, reply) => sendJsonString(reply, await create(request)));
+  app.post('/api/users/:id/api_key', async (request, reply) => sendTextAsQuotedJson(reply, await create(request)));
+  app.put('/api/users/:id/api_key', async (request, reply) => sendTextAsQuotedJson(reply, await create(request)));
   app.put('/api/users/:id/api_key/inputs', async (request) => inputs(await create(request)));
   app.delete('/api/users/:id/api_key', async (request, reply) => {
     await runAdminActionOnUser(deps, requireSelfOrAdmin(request), { type: 'revoke-keys' });

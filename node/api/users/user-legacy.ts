@@ -13,7 +13,7 @@ import { isAdminPage, isDirectClientRequest } from '../http/administration.js';
 import {
   clearSessionCookie,
   completeSignIn,
-  hasCsrfToken,
+  isCsrfTokenValid,
   rejectCrossSiteForm,
   rejectCrossSiteRequest,
   requireSignedInUser,
@@ -54,7 +54,7 @@ const logoutQuery = z.object({
   show_login: booleanParam.optional(),
 });
 
-export const userLegacyRoutes: ApiRouteModuleInstaller = (app, context) => {
+export const signInUpAndOutFormRoutes: ApiRouteModuleInstaller = (app, context) => {
   const { accounts, passwords, impersonations, options, server, clock } = context;
   const resetThrottle = new SignInThrottle({ clock });
   const background = new BackgroundTasks({ log: context.log });
@@ -131,7 +131,7 @@ export const userLegacyRoutes: ApiRouteModuleInstaller = (app, context) => {
           // A link on another site must not sign anyone out.
           const site = request.headers['sec-fetch-site'];
           const own = site === 'same-origin' || site === 'none';
-          if (!own && !hasCsrfToken(request, query.session_csrf_token)) throw apiErrors('cross-site');
+          if (!own && !isCsrfTokenValid(request, query.session_csrf_token)) throw apiErrors('cross-site');
           await runAdminActionOnUser(context, session.account, {
             type: 'sign-out',
             session: query.logout_all ? undefined : session.id,

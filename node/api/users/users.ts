@@ -19,10 +19,10 @@ import type { AccountScanFilter } from '../../accounts/homed-accounts.js';
 import { requireAdmin, requireAuthenticated, requireSignedInUser } from '../http/auth.js';
 import type { ApiCaller, ApiDeps } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
-import { sendJsonString } from '../http/text.js';
+import { sendTextAsQuotedJson } from '../http/text.js';
 import { booleanParam, entityIdParam, integerParam, parseRequestInput } from '../http/validation.js';
 import {
-  type AnonymousUser,
+  type AnonymousUserResponse,
   type DetailedUser,
   getUserQuotaFields,
   serializeBasicUser,
@@ -49,7 +49,7 @@ const THEME = /^[\w.-]{1,64}$/;
 export function userRoutes(app: FastifyInstance, deps: Pick<ApiDeps, 'accounts' | 'histories'>): void {
   const { accounts } = deps;
 
-  const current = (request: FastifyRequest): DetailedUser | AnonymousUser => {
+  const current = (request: FastifyRequest): DetailedUser | AnonymousUserResponse => {
     return serializeCurrentUser(request.caller.view, accounts);
   };
 
@@ -167,7 +167,7 @@ export function userRoutes(app: FastifyInstance, deps: Pick<ApiDeps, 'accounts' 
     if (!THEME.test(theme))
       throw apiErrors('bad-parameter', { parameter: 'theme', reason: 'is not a valid theme name' });
     await accounts.setPreferences(account, { theme });
-    return sendJsonString(reply, theme);
+    return sendTextAsQuotedJson(reply, theme);
   });
 
   app.get('/api/users/:id/credentials', async (request) => {

@@ -4,13 +4,18 @@ import { z } from 'zod';
 import { applyOffsetAndLimit } from '../../data/histories/query.js';
 import { type GalaxyPageContent, getPageRevision } from '../../data/pages/pages.js';
 import { unescapeActiveMarkup } from '../../formats/markup/inert-text.js';
-import { buildReportPageText } from '../../workflows/invocations/report.js';
+import { convertInvocationReportToPageText } from '../../workflows/invocations/report.js';
 import { requireSignedInUser } from '../http/auth.js';
 import type { ApiRouteRegistrar } from '../http/context.js';
 import { filterAndSortShareables, listVisibleShareables } from '../http/shareable-lists.js';
 import { normalizedTagListSchema } from '../http/tag-texts.js';
 import { booleanParam, entityId, entityIdParam, integerParam, parseRequestInput } from '../http/validation.js';
-import { pageDetails, pageRevisionDetails, pageRevisionSummary, pageSummary } from '../serializers/page.js';
+import {
+  serializePageDetails,
+  serializePageRevisionDetails,
+  serializePageRevisionSummary,
+  serializePageSummary,
+} from '../serializers/page.js';
 
 const listQuery = z.object({
   deleted: booleanParam.default(false),
@@ -56,7 +61,9 @@ export const pageRoutes: ApiRouteRegistrar<'pages' | 'histories' | 'invocations'
     const ofHistory = all.filter(({ one }) => !query.history_id || one.record.history === query.history_id);
     const found = filterAndSortShareables(ofHistory, request.caller, query);
     reply.header('total_matches', found.length);
-    return applyOffsetAndLimit(found, query.offset, query.limit).map(({ view, one }) => pageSummary(view, one));
+    return applyOffsetAndLimit(found, query.offset, query.limit).map(({ view, one }) =>
+      serializePageSummary(view, one),
+    );
   });
 
   app.post('/api/pages', async (request) => {
@@ -71,15 +78,19 @@ export const pageRoutes: ApiRouteRegistrar<'pages' | 'histories' | 'invocations'
     } = parseRequestInput(createBody, request.body);
     if (history) histories.own(view, history);
     const given = { title: title ?? '', slug, annotation, history: history ?? undefined };
-    const report = invocation && !rest.content ? buildReportPageText(invocations.get(view, invocation)) : undefined;
+    const report =
+      invocation && !rest.content ? convertInvocationReportToPageText(invocations.get(view, invocation)) : undefined;
     const format = report === undefined ? (rest.content_format ?? 'html') : 'markdown';
     const text = { text: report ?? rest.content ?? '', format, source: rest.edit_source };
-    return pageDetails(view, await pages.create(account, omitNullish(given), omitNullish(text) as GalaxyPageContent));
+    return serializePageDetails(
+      view,
+      await pages.create(account, omitNullish(given), omitNullish(text) as GalaxyPageContent),
+    );
   });
 
   app.get('/api/pages/:id', async (request) => {
     const { view, record } = await readable(request);
-    return pageDetails(view, pages.get(view, record.id));
+    return serializePageDetails(view, pages.get(view, record.id));
   });
 
   app.put('/api/pages/:id', async (request) => {
@@ -88,7 +99,7 @@ export const pageRoutes: ApiRouteRegistrar<'pages' | 'histories' | 'invocations'
     const { content, content_format, edit_source: source, ...change } = parseRequestInput(updateBody, request.body);
     const format = content_format ?? page.revisions.at(-1)?.format ?? 'markdown';
     const text = content == null ? undefined : (omitNullish({ text: content, format, source }) as GalaxyPageContent);
-    return pageDetails(view, await pages.update(account, page.record.id, omitNullish(change), text));
+    return serializePageDetails(view, await pages.update(account, page.record.id, omitNullish(change), text));
   });
 
   for (const [method, path, deleted] of [
@@ -110,20 +121,20 @@ export const pageRoutes: ApiRouteRegistrar<'pages' | 'histories' | 'invocations'
     const { view, record } = await readable(request);
     const { revisions } = pages.get(view, record.id);
     const { sort_desc: newestFirst } = parseRequestInput(revisionsQuery, request.query);
-    return (newestFirst ? [...revisions].reverse() : revisions).map(pageRevisionSummary);
+    return (newestFirst ? [...revisions].reverse() : revisions).map(serializePageRevisionSummary);
   });
 
   app.get('/api/pages/:id/revisions/:revision', async (request) => {
     const { view, record } = await readable(request);
     const page = pages.get(view, record.id);
-    return pageRevisionDetails(getPageRevision(page, entityIdParam(request.params, 'revision')));
+    return serializePageRevisionDetails(getPageRevision(page, entityIdParam(request.params, 'revision')));
   });
 
   app.post('/api/pages/:id/revisions/:revision/revert', async (request) => {
     const { account, view } = await own(request);
     const [id, revision] = [entityIdParam(request.params), entityIdParam(request.params, 'revision')];
     const { revisions } = await pages.revert(account, view, id, revision);
-    return pageRevisionDetails(revisions.at(-1) as (typeof revisions)[number]);
+    return serializePageRevisionDetails(revisions.at(-1) as (typeof revisions)[number]);
   });
 };
 

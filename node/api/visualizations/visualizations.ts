@@ -28,7 +28,7 @@ import {
   parseRequestInput,
 } from '../http/validation.js';
 import { serializeVisualizationPlugin } from '../serializers/plugin.js';
-import { savedVisualizationDetails, savedVisualizationSummary } from '../serializers/visualization.js';
+import { serializeVisualizationDetails, serializeVisualizationSummary } from '../serializers/visualization.js';
 import { sendVisualization, withHtmlErrorPage } from './visualization-page.js';
 
 const listQuery = z.object({
@@ -84,7 +84,7 @@ export const visualizationRoutes: ApiRouteRegistrar<Uses> = (
 
   /**
    * Copies a readable visualisation into the caller's account and returns the new id.
-   * @throws the errors of `ShareableItems.readable`
+   * @throws the errors of `ItemSharingService.readable`
    */
   const copy = async (request: FastifyRequest, account: string, original: string): Promise<string> => {
     const { view, record } = await saved.shown.readable(request.caller, original);
@@ -115,7 +115,7 @@ export const visualizationRoutes: ApiRouteRegistrar<Uses> = (
     const found = filterAndSortShareables(all, request.caller, query);
     reply.header('total_matches', found.length);
     return applyOffsetAndLimit(found, query.offset, query.limit).map(({ view, one }) =>
-      savedVisualizationSummary(view, one),
+      serializeVisualizationSummary(view, one),
     );
   });
 
@@ -141,7 +141,7 @@ export const visualizationRoutes: ApiRouteRegistrar<Uses> = (
   app.get('/api/visualizations/:id', async (request) => {
     const { view, record } = await saved.shown.readable(request.caller, entityIdParam(request.params));
     const found = saved.get(view, record.id);
-    return savedVisualizationDetails(view, found, pluginOf(found.record.type));
+    return serializeVisualizationDetails(view, found, pluginOf(found.record.type));
   });
 
   app.put('/api/visualizations/:id', async (request, reply) => {

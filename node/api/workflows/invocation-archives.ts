@@ -42,7 +42,7 @@ import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { getCallerFairShare } from '../http/request-share.js';
 import { booleanParam, entityId, entityIdParam, parseRequestInput } from '../http/validation.js';
 import { buildBioComputeObject } from '../serializers/biocompute.js';
-import { invocationDetails, invocationSummary } from '../serializers/invocation.js';
+import { serializeInvocationDetails, serializeInvocationSummary } from '../serializers/invocation.js';
 
 export type InvocationArchiveDepKeys =
   | ('invocations' | 'histories' | 'datasets' | 'collections' | 'datatypes')
@@ -87,8 +87,8 @@ export const invocationArchiveRoutes: ApiRouteRegistrar<
     return imported.map(({ id }) => {
       const invocation = invocations.get(caller.view, id);
       return input.view === 'element' || input.step_details
-        ? invocationDetails(invocation, deps.jobs, { withJobs: input.step_details ?? false })
-        : invocationSummary(invocation.view, invocation.record);
+        ? serializeInvocationDetails(invocation, deps.jobs, { withJobs: input.step_details ?? false })
+        : serializeInvocationSummary(invocation.view, invocation.record);
     });
   });
 

@@ -23,9 +23,9 @@ import { booleanParam, entityId, entityIdParam, integerParam, parseRequestInput 
 import { buildBioComputeObject } from '../serializers/biocompute.js';
 import {
   buildInvocationRerunRequest,
-  invocationDetails,
-  invocationStep,
-  invocationSummary,
+  serializeInvocationDetails,
+  serializeInvocationStep,
+  serializeInvocationSummary,
   serializeStepsPerJob,
   summarizeInvocationJobs,
   summarizeStepJobs,
@@ -99,7 +99,7 @@ export const invocationRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
       const { drafts, invocations: wanted, isBatch } = await prepareInvocations(deps, request, workflow);
       const records = await invocations.create(caller.account, wanted, drafts);
       const answers = records.map((record) =>
-        invocationDetails(invocations.get(caller.view, record.id), jobs, { isNew: true }),
+        serializeInvocationDetails(invocations.get(caller.view, record.id), jobs, { isNew: true }),
       );
       return isBatch ? answers : answers[0];
     });
@@ -120,10 +120,10 @@ export const invocationRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     app.get(one, async (request) => {
       const { step_details: withJobs, view, legacy_job_state: isByJob } = parseRequestInput(showQuery, request.query);
       const invocation = await found(request);
-      if (view === 'collection') return invocationSummary(invocation.view, invocation.record);
+      if (view === 'collection') return serializeInvocationSummary(invocation.view, invocation.record);
       const waiting = waitingSteps(deps, invocation);
       const details = {
-        ...invocationDetails(invocation, jobs, { withJobs: withJobs ?? false }),
+        ...serializeInvocationDetails(invocation, jobs, { withJobs: withJobs ?? false }),
         ...(waiting.length > 0 && { waiting }),
       };
       return isByJob ? { ...details, steps: serializeStepsPerJob(invocation, jobs, withJobs ?? false) } : details;
@@ -132,7 +132,7 @@ export const invocationRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     app.delete(one, async (request) => {
       const { view, record } = await found(request);
       await invocations.cancel(view.account, record.id);
-      return invocationDetails(invocations.get(view, record.id), jobs);
+      return serializeInvocationDetails(invocations.get(view, record.id), jobs);
     });
 
     app.get(`${one}/jobs_summary`, async (request) => summarizeInvocationJobs(await found(request), jobs));
@@ -160,7 +160,7 @@ export const invocationRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
       const index = definition.steps.findIndex((_, step) => deriveInvocationStepId(record.id, step) === id);
       if (index < 0) throw apiErrors('not-found', { what: 'step of this invocation', id });
       await invocations.review(view.account, record.id, index, action);
-      return invocationStep(invocations.get(view, record.id), index, jobs);
+      return serializeInvocationStep(invocations.get(view, record.id), index, jobs);
     });
   }
 
@@ -229,7 +229,7 @@ function stepNamed(
   for (const record of among) {
     const invocation = invocations.get(view, record.id);
     const index = invocation.definition.steps.findIndex((_, step) => deriveInvocationStepId(record.id, step) === id);
-    const step = index < 0 ? undefined : invocationStep(invocation, index, jobs);
+    const step = index < 0 ? undefined : serializeInvocationStep(invocation, index, jobs);
     if (step) return step;
   }
   return undefined;
@@ -262,8 +262,8 @@ async function list(deps: Pick<ApiDeps, 'invocations' | 'jobs' | 'accounts'>, ca
   const answers = shown.map(({ view, record }) => {
     const options = { withJobs: query.step_details ?? false, newest: newestIn.get(view) ?? new Map() };
     return query.view === 'element' || query.step_details
-      ? invocationDetails(invocations.get(view, record.id), jobs, options)
-      : invocationSummary(view, record, options);
+      ? serializeInvocationDetails(invocations.get(view, record.id), jobs, options)
+      : serializeInvocationSummary(view, record, options);
   });
   return { total: all.length, answers };
 }

@@ -11,11 +11,11 @@ import {
 } from '../../workflows/extract.js';
 import { findExtractionCandidates } from '../../workflows/extractable.js';
 import { readWorkflow } from '../../workflows/read.js';
-import type { Workflow } from '../../workflows/workflows.js';
+import type { WorkflowWithVersions } from '../../workflows/workflows.js';
 import { requireSignedInUser } from '../http/auth.js';
 import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
-import { repeatedFieldSchema, sendFormPage } from '../http/form-page.js';
+import { createRepeatedFormFieldSchema, sendFormPage } from '../http/form-page.js';
 import { LazyJsonList } from '../http/long-json.js';
 import { acceptJsonString, entityId, entityIdParam, parseRequestInput } from '../http/validation.js';
 import { serializeExtractionJob } from '../serializers/extraction.js';
@@ -53,10 +53,10 @@ const byIds = z.object({
 const form = z.looseObject({
   history_id: entityId,
   workflow_name: z.string().trim().max(1024).optional(),
-  job_ids: repeatedFieldSchema(entityId, STEPS_MAX),
-  implicit_collection_jobs_ids: repeatedFieldSchema(entityId, STEPS_MAX),
-  hda_ids: repeatedFieldSchema(entityId, STEPS_MAX),
-  hdca_ids: repeatedFieldSchema(entityId, STEPS_MAX),
+  job_ids: createRepeatedFormFieldSchema(entityId, STEPS_MAX),
+  implicit_collection_jobs_ids: createRepeatedFormFieldSchema(entityId, STEPS_MAX),
+  hda_ids: createRepeatedFormFieldSchema(entityId, STEPS_MAX),
+  hdca_ids: createRepeatedFormFieldSchema(entityId, STEPS_MAX),
 });
 
 export const workflowExtractionRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
@@ -133,7 +133,7 @@ export async function extractWorkflowByHids(
   request: FastifyRequest,
   history: string,
   selection: z.output<typeof extractWorkflowByHidsSchema>,
-): Promise<Workflow> {
+): Promise<WorkflowWithVersions> {
   const { datasets, collections } = requireSignedInUser(request).view.items(history);
   const numbered = (hids: readonly number[], among: readonly { id: string; hid: number; settledHid?: number }[]) => {
     const known = new Map(among.map((one) => [getHistoryItemNumber(one), one.id]));
@@ -159,7 +159,7 @@ async function extract(
   deps: Pick<ApiDeps, 'workflows'>,
   request: FastifyRequest,
   { jobs, mapped, ...selection }: WorkflowExtractionRequest & { mapped: readonly string[] },
-): Promise<Workflow> {
+): Promise<WorkflowWithVersions> {
   const { account, view } = requireSignedInUser(request);
   const absent = (what: string, id: string) => apiErrors('not-found', { what, id });
   for (const id of jobs) if (view.get('job', id) === undefined) throw absent('job', id);

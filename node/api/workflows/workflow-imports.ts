@@ -22,7 +22,7 @@ import {
 } from '../../workflows/registries.js';
 import { findMissingWorkflowTools } from '../../workflows/step-model.js';
 import { WORKFLOW_BYTES_MAX } from '../../workflows/versions.js';
-import type { Workflow } from '../../workflows/workflows.js';
+import type { WorkflowWithVersions } from '../../workflows/workflows.js';
 import { createDisconnectSignal } from '../datasets/display.js';
 import { requireAdmin, requireSignedInUser } from '../http/auth.js';
 import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
@@ -30,7 +30,7 @@ import { apiErrors } from '../http/errors.js';
 import { type FormBody, parseJsonField, readForm, releaseUploadedFiles } from '../http/form-body.js';
 import { getCallerFairShare } from '../http/request-share.js';
 import { booleanParam, entityId, parseRequestInput } from '../http/validation.js';
-import { workflowSummary } from '../serializers/workflow.js';
+import { serializeWorkflowSummary } from '../serializers/workflow.js';
 import { extractWorkflowByHids, extractWorkflowByHidsSchema } from './workflow-extraction.js';
 import { createEditorStepModelDeps, type WorkflowDepKeys, withDefaultToolVersion } from './workflows.js';
 
@@ -230,7 +230,7 @@ export async function findOrImportWorkflow(
   return newestId(await add(deps, request, text, { source }));
 }
 
-function newestId({ record, versions }: Workflow): string {
+function newestId({ record, versions }: WorkflowWithVersions): string {
   return versions.at(-1)?.id ?? record.id;
 }
 
@@ -260,7 +260,7 @@ async function add(
   request: FastifyRequest,
   given: unknown,
   fields: Record<string, unknown>,
-): Promise<Workflow> {
+): Promise<WorkflowWithVersions> {
   const { account, view } = requireSignedInUser(request);
   const { publish, importable, hidden, import_tools: installsTools } = parseRequestInput(importFlags, fields);
   if (installsTools) requireAdmin(request);
@@ -283,7 +283,7 @@ async function add(
 }
 
 /** Copies a workflow that the caller may read into the caller's account. */
-async function copy(deps: Pick<ApiDeps, Uses>, request: FastifyRequest, id: string): Promise<Workflow> {
+async function copy(deps: Pick<ApiDeps, Uses>, request: FastifyRequest, id: string): Promise<WorkflowWithVersions> {
   const { account } = requireSignedInUser(request);
   const { view, record } = await deps.workflows.readable(request.caller, id);
   const { definition } = deps.workflows.definition(view, record.id);
@@ -305,12 +305,12 @@ async function copy(deps: Pick<ApiDeps, Uses>, request: FastifyRequest, id: stri
   });
 }
 
-function summary(request: FastifyRequest, workflow: Workflow) {
-  return workflowSummary(requireSignedInUser(request).view, workflow);
+function summary(request: FastifyRequest, workflow: WorkflowWithVersions) {
+  return serializeWorkflowSummary(requireSignedInUser(request).view, workflow);
 }
 
 /** Builds the import response. It reports missing tools as an error, although the workflow has been saved. */
-function buildImportResponse(deps: Pick<ApiDeps, Uses>, request: FastifyRequest, { record }: Workflow) {
+function buildImportResponse(deps: Pick<ApiDeps, Uses>, request: FastifyRequest, { record }: WorkflowWithVersions) {
   const { view } = requireSignedInUser(request);
   const { definition } = deps.workflows.definition(view, record.id);
   const tools = createEditorStepModelDeps(deps, request.caller);

@@ -32,23 +32,23 @@ import {
   getDefaultStepTitle,
   type WorkflowEditorStepModelDeps,
 } from '../../workflows/step-model.js';
-import type { Workflow, WorkflowUpdateFields } from '../../workflows/workflows.js';
+import type { WorkflowUpdateFields, WorkflowWithVersions } from '../../workflows/workflows.js';
 import { requireSignedInUser } from '../http/auth.js';
 import type { ApiCaller, ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { failBackIfToolsMissing, listWorkflowToolRefs } from '../http/seek-tools.js';
 import { createSearchPredicate, getSearchableFields, listVisibleShareables } from '../http/shareable-lists.js';
 import { normalizedTagListSchema } from '../http/tag-texts.js';
-import { sendJsonString } from '../http/text.js';
+import { sendTextAsQuotedJson } from '../http/text.js';
 import { booleanParam, entityId, integerParam, parseRequestInput } from '../http/validation.js';
-import { invocationState } from '../serializers/invocation.js';
+import { getInvocationApiState } from '../serializers/invocation.js';
 import { formatGalaxyTime } from '../serializers/time.js';
 import {
   getWorkflowUpdateTime,
+  serializeWorkflowDetails,
   serializeWorkflowForEditor,
+  serializeWorkflowSummary,
   withImportSource,
-  workflowDetails,
-  workflowSummary,
 } from '../serializers/workflow.js';
 import { buildWorkflowRunForm, previewWorkflow } from '../serializers/workflow-run.js';
 
@@ -134,7 +134,7 @@ export const workflowRoutes: ApiRouteRegistrar<WorkflowDepKeys> = (app, deps) =>
     const found = await listWorkflows(deps, request.caller, query);
     reply.header('total_matches', found.length);
     const shown = applyOffsetAndLimit(found, query.offset ?? undefined, query.limit ?? undefined);
-    if (!query.missing_tools) return shown.map(({ view, workflow }) => workflowSummary(view, workflow));
+    if (!query.missing_tools) return shown.map(({ view, workflow }) => serializeWorkflowSummary(view, workflow));
     const tools = createEditorStepModelDeps(deps, request.caller);
     return findMissingShedRepositories(
       shown.map(({ view, workflow: { record } }) => {
@@ -149,7 +149,7 @@ export const workflowRoutes: ApiRouteRegistrar<WorkflowDepKeys> = (app, deps) =>
     const own = workflows.list(view).filter(({ record }) => !record.deleted && !record.hidden);
     return {
       ids_in_menu: own.filter(({ record }) => record.showInToolPanel).map(({ record }) => record.id),
-      workflows: own.map((one) => workflowSummary(view, one)),
+      workflows: own.map((one) => serializeWorkflowSummary(view, one)),
     };
   });
 
@@ -174,7 +174,7 @@ export const workflowRoutes: ApiRouteRegistrar<WorkflowDepKeys> = (app, deps) =>
     const { view, workflow, found, isInner } = await loadRequestedWorkflow(deps, request, version);
     // For a subworkflow, echo the requested id, so that the client's later requests find the same subworkflow.
     return {
-      ...workflowDetails(view, workflow, found),
+      ...serializeWorkflowDetails(view, workflow, found),
       ...(isInner ? { id: parseWorkflowIdParam(request), hidden: true } : {}),
     };
   });
@@ -187,7 +187,7 @@ export const workflowRoutes: ApiRouteRegistrar<WorkflowDepKeys> = (app, deps) =>
     if (view === undefined) return counts;
     for (const one of deps.invocations.list(view)) {
       if (one.workflow !== record.id) continue;
-      const state = invocationState(one);
+      const state = getInvocationApiState(one);
       counts[state] = (counts[state] ?? 0) + 1;
     }
     return counts;
@@ -215,7 +215,7 @@ export const workflowRoutes: ApiRouteRegistrar<WorkflowDepKeys> = (app, deps) =>
         );
       case 'instance':
       case 'legacy':
-        return workflowDetails(view, workflow, found);
+        return serializeWorkflowDetails(view, workflow, found);
       case 'run': {
         await failBackIfToolsMissing(deps, request, listWorkflowToolRefs(definition));
         const history = await runHistory(deps, request.caller, query.history_id ?? undefined);
@@ -268,7 +268,7 @@ export const workflowRoutes: ApiRouteRegistrar<WorkflowDepKeys> = (app, deps) =>
     }
     const definition = hasContent ? buildUpdatedDefinition(deps, view, id, sent) : undefined;
     const changed = await workflows.update(account, id, changeOf(sent), definition);
-    return workflowDetails(view, changed, workflows.definition(view, id));
+    return serializeWorkflowDetails(view, changed, workflows.definition(view, id));
   });
 
   app.put('/api/workflows/:id/refactor', async (request) => {
@@ -316,7 +316,7 @@ export const workflowRoutes: ApiRouteRegistrar<WorkflowDepKeys> = (app, deps) =>
     const { record } = await workflows.update(account, id, { deleted: true });
     // BioBlend 1.0 sends the JSON content type with every request, and fails unless the response has a body.
     if (request.headers['content-type'] === 'application/json') {
-      return sendJsonString(reply, `Workflow '${record.name}' successfully deleted`);
+      return sendTextAsQuotedJson(reply, `Workflow '${record.name}' successfully deleted`);
     }
     return reply.code(204).send();
   });
@@ -369,7 +369,7 @@ async function loadRequestedWorkflow(
   named = parseWorkflowIdParam(request),
 ): Promise<{
   view: AccountView;
-  workflow: Workflow;
+  workflow: WorkflowWithVersions;
   found: { version: number; definition: WorkflowDefinition };
   isInner: boolean;
 }> {
@@ -383,7 +383,11 @@ async function loadRequestedWorkflow(
 }
 
 /** Returns the requested version number, or the version whose id is `named`. Undefined means the newest. */
-function resolveVersion({ versions }: Workflow, number: number | undefined, named: string): number | undefined {
+function resolveVersion(
+  { versions }: WorkflowWithVersions,
+  number: number | undefined,
+  named: string,
+): number | undefined {
   const own = versions.findIndex(({ id }) => id === named);
   return number ?? (own < 0 ? undefined : own);
 }
@@ -428,10 +432,13 @@ function changeOf(sent: z.output<typeof changeBody>): WorkflowUpdateFields {
 
 interface Listed {
   view: AccountView;
-  workflow: Workflow;
+  workflow: WorkflowWithVersions;
 }
 
-const ORDERS: Record<'create_time' | 'update_time' | 'name', (a: Workflow, b: Workflow) => number> = {
+const ORDERS: Record<
+  'create_time' | 'update_time' | 'name',
+  (a: WorkflowWithVersions, b: WorkflowWithVersions) => number
+> = {
   create_time: (a, b) => a.record.createdAt - b.record.createdAt,
   update_time: (a, b) => getWorkflowUpdateTime(a) - getWorkflowUpdateTime(b),
   name: (a, b) => a.record.name.localeCompare(b.record.name),

@@ -16,7 +16,7 @@ import {
 } from '../../toolbox/requirements/conda-create.js';
 import { getJobSearchPath } from '../../toolbox/requirements/job-path.js';
 import { condaFolder } from '../../toolbox/requirements/programs.js';
-import { shedErrors } from '../../toolbox/shed/errors.js';
+import { toolShedErrors } from '../../toolbox/shed/errors.js';
 import type { InstalledShedRepository } from '../../toolbox/shed/installed.js';
 import {
   type NewlyInstalledShedRepository,
@@ -33,7 +33,7 @@ import {
 import type { ToolShedFetchOptions } from '../../toolbox/shed/repository-files.js';
 import type { EphemerisToolListEntry } from '../../toolbox/shed/tool-list-file.js';
 import type { Tool, Toolbox } from '../../toolbox/tool.js';
-import { TOOL_FOLDERS } from '../../toolbox/tool-folders.js';
+import { TOOL_PATHS_IN_DATA_FOLDER } from '../../toolbox/tool-folders.js';
 import { openToolbox } from './toolbox-offline.js';
 import { findUnmetRequirements, type UnmetToolRequirement } from './unmet-requirements.js';
 
@@ -42,7 +42,7 @@ export interface NodeOptionsAndDataFolder {
   folder: string;
 }
 
-export interface ShedInstallOutcome {
+export interface ShedRepositoryInstallOutcome {
   /** The repository's name, including the resolved revision if known. */
   repository: string;
   state: 'installed' | 'already-installed' | 'failed';
@@ -51,7 +51,7 @@ export interface ShedInstallOutcome {
 }
 
 export interface ShedInstallReport {
-  outcomes: ShedInstallOutcome[];
+  outcomes: ShedRepositoryInstallOutcome[];
   tools: { id: string; section: string }[];
   lacking: UnmetToolRequirement[];
 }
@@ -63,14 +63,14 @@ export interface ShedInstallReport {
 const CONNECTION_FAILURES_MAX = 3;
 
 export function getDataTableLocations({ options, folder }: NodeOptionsAndDataFolder) {
-  return { folder: join(folder, TOOL_FOLDERS.tables), adopted: options['tools.dataTables'] };
+  return { folder: join(folder, TOOL_PATHS_IN_DATA_FOLDER.tables), adopted: options['tools.dataTables'] };
 }
 
 export function createOfflineShedInstaller(clock: Clock, node: NodeOptionsAndDataFolder): ToolShedInstaller {
   return new ToolShedInstaller(
     { clock, path: getJobSearchPath(), datatypes: createDatatypes() },
     {
-      tools: join(node.folder, TOOL_FOLDERS.installed),
+      tools: join(node.folder, TOOL_PATHS_IN_DATA_FOLDER.installed),
       tables: getDataTableLocations(node),
       sheds: node.options['tools.sheds'],
     },
@@ -82,10 +82,10 @@ export async function installShedRepositories(
   installer: Pick<ToolShedInstaller, 'install'>,
   entries: readonly EphemerisToolListEntry[],
   fetching: ToolShedFetchOptions,
-): Promise<ShedInstallOutcome[]> {
-  const outcomes: ShedInstallOutcome[] = [];
+): Promise<ShedRepositoryInstallOutcome[]> {
+  const outcomes: ShedRepositoryInstallOutcome[] = [];
   const failuresByShed = new Map<string, { count: number; error: unknown }>();
-  const one = async (request: ToolShedInstallRequest): Promise<ShedInstallOutcome> => {
+  const one = async (request: ToolShedInstallRequest): Promise<ShedRepositoryInstallOutcome> => {
     const failures = failuresByShed.get(request.shed) ?? { count: 0, error: undefined };
     if (failures.count >= CONNECTION_FAILURES_MAX) return failed(formatRepositoryLabel(request), failures.error);
     failuresByShed.delete(request.shed);
@@ -113,7 +113,7 @@ export async function installShedRepositories(
   return outcomes;
 }
 
-function failed(repository: string, error: unknown): ShedInstallOutcome {
+function failed(repository: string, error: unknown): ShedRepositoryInstallOutcome {
   const code = isDomainError(error) ? error.code : 'internal';
   return { repository, state: 'failed', added: [], error: { code, message: describeError(error) } };
 }
@@ -146,7 +146,7 @@ export function formatCondaOutcomes(environments: readonly CondaEnvironmentResul
 
 /** Reports the tool panel sections and unmet requirements of the newly installed tools. */
 export async function buildShedInstallReport(
-  outcomes: ShedInstallOutcome[],
+  outcomes: ShedRepositoryInstallOutcome[],
   node: NodeOptionsAndDataFolder,
 ): Promise<ShedInstallReport> {
   const ids = new Set(outcomes.flatMap(({ added }) => added.flatMap(({ tools }) => tools)));
@@ -162,7 +162,7 @@ export async function buildShedInstallReport(
 
 export function formatShedInstallReport({ outcomes, tools, lacking }: ShedInstallReport): string[] {
   const sections = new Map(tools.map(({ id, section }) => [id, section]));
-  const count = (state: ShedInstallOutcome['state']) => outcomes.filter((one) => one.state === state).length;
+  const count = (state: ShedRepositoryInstallOutcome['state']) => outcomes.filter((one) => one.state === state).length;
   const [only] = outcomes;
   return [
     ...outcomes
@@ -194,12 +194,12 @@ export function findInstalledRevisions(
   shed: string | undefined,
 ): InstalledShedRepository[] {
   const named = parseShedRepositoryName(text);
-  if (named === undefined) throw shedErrors('bad-name', { text });
+  if (named === undefined) throw toolShedErrors('bad-name', { text });
   const found = all
     .filter(({ owner, name }) => owner === named.owner && name === named.name)
     .filter(({ revision }) => named.revision === undefined || revision === named.revision)
     .filter((one) => shed === undefined || shedHost(one.shed) === shedHost(parseShedOrigin(shed)));
-  if (found.length === 0) throw shedErrors('not-installed', { repository: text });
+  if (found.length === 0) throw toolShedErrors('not-installed', { repository: text });
   return found;
 }
 

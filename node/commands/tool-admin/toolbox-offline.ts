@@ -16,12 +16,12 @@ import { getJobSearchPath } from '../../toolbox/requirements/job-path.js';
 import { createRequirementResolver, type ToolDependencyOptions } from '../../toolbox/requirements/programs.js';
 import type { ToolDependencyResolver } from '../../toolbox/requirements/requirements.js';
 import type { Toolbox } from '../../toolbox/tool.js';
-import { TOOL_FOLDERS } from '../../toolbox/tool-folders.js';
+import { TOOL_PATHS_IN_DATA_FOLDER } from '../../toolbox/tool-folders.js';
 import { BUNDLED_TOOLS_FOLDER, createToolbox } from '../../toolbox/toolbox.js';
 import { DATA_MANAGERS_SECTION } from '../../toolbox/wrapper/data-manager-conf.js';
-import { installTools, moveToolsToSection } from '../../toolbox/wrapper/install.js';
+import { installLocalToolWrappers, moveToolsToSection } from '../../toolbox/wrapper/install.js';
 import { isOutsideFolder } from '../../toolbox/wrapper/sources.js';
-import { DEFAULT_PANEL_SECTION, mergePanelSections, readSections } from '../../toolbox/wrapper/tool-folder.js';
+import { DEFAULT_PANEL_SECTION, mergePanelSections, readToolPanelSections } from '../../toolbox/wrapper/tool-folder.js';
 import { findUnmetRequirements, type UnmetToolRequirement } from './unmet-requirements.js';
 
 export interface ReadOnlyCliToolbox {
@@ -37,11 +37,11 @@ export async function openToolbox(
   folder: string,
   log: Logger,
 ): Promise<ReadOnlyCliToolbox> {
-  const installed = resolve(folder, TOOL_FOLDERS.installed);
+  const installed = resolve(folder, TOOL_PATHS_IN_DATA_FOLDER.installed);
   const configured = [...options['tools.folders']];
   const toolbox = await createToolbox(
     { datatypes: createDatatypes(), log },
-    { folders: configured, installed, cache: join(folder, TOOL_FOLDERS.cache), keepsCache: false },
+    { folders: configured, installed, cache: join(folder, TOOL_PATHS_IN_DATA_FOLDER.cache), keepsCache: false },
   );
   const resolver = await resolverOf(options, log, folder);
   return {
@@ -93,12 +93,15 @@ export async function installLocalWrappers(
   log: Logger,
   context?: LocalToolInstallContext,
 ): Promise<LocalToolInstallResult> {
-  const installed = await installTools({ datatypes: createDatatypes(), log }, source, tools);
+  const installed = await installLocalToolWrappers({ datatypes: createDatatypes(), log }, source, tools);
   const { folder, replaced, tools: copied, refused, sampleTables } = installed;
   const ids = [...new Set(copied.map(({ id }) => id))];
   if (section !== undefined) await moveToolsToSection(tools, ids, section);
   // Include the bundled sections, so that a tool with a known id keeps its position in the tool panel.
-  const sections = mergePanelSections([...(await readSections(BUNDLED_TOOLS_FOLDER)), ...(await readSections(tools))]);
+  const sections = mergePanelSections([
+    ...(await readToolPanelSections(BUNDLED_TOOLS_FOLDER)),
+    ...(await readToolPanelSections(tools)),
+  ]);
   sections.push({ ...DATA_MANAGERS_SECTION, tools: copied.filter((one) => one.dataManager).map(({ id }) => id) });
   const sectionOf = (id: string) => sections.findLast((one) => one.tools.includes(id)) ?? DEFAULT_PANEL_SECTION;
   let tables: string[] = [];

@@ -21,13 +21,13 @@ import type { ToolShedFetchOptions } from '../../toolbox/shed/repository-files.j
 import type { Tool, Toolbox } from '../../toolbox/tool.js';
 import { flattenWorkflowSteps, type WorkflowDefinition, type WorkflowStep } from '../../workflows/definition.js';
 import { buildStepStateWithoutDatasets } from '../../workflows/invocations/step-state.js';
-import { findMissingToolVersion } from '../../workflows/missing.js';
+import { getStepToolIdIfNotInstalled } from '../../workflows/missing.js';
 import { resolveStepTool } from '../../workflows/step-model.js';
 import {
   getDataTableLocations,
   installShedRepositories,
   type NodeOptionsAndDataFolder,
-  type ShedInstallOutcome,
+  type ShedRepositoryInstallOutcome,
 } from './shed-offline.js';
 import { openToolbox } from './toolbox-offline.js';
 
@@ -62,7 +62,7 @@ export function planWorkflowToolInstalls(
 ): ToolShedInstallRequest[] {
   const planned = new Map<string, ToolShedInstallRequest>();
   for (const step of flattenWorkflowSteps(definition)) {
-    const id = findMissingToolVersion(step, toolbox);
+    const id = getStepToolIdIfNotInstalled(step, toolbox);
     const named = id === undefined ? undefined : toolIdToRevisionSelector(id);
     if (id === undefined || named === undefined || planned.get(id)?.revision) continue;
     const isListed = listed.some((one) => shedHost(parseShedOrigin(one)) === shedHost(named.shed));
@@ -89,7 +89,7 @@ export function installWorkflowTools(
   installer: ToolShedInstaller,
   planned: readonly ToolShedInstallRequest[],
   fetching: ToolShedFetchOptions,
-): Promise<ShedInstallOutcome[]> {
+): Promise<ShedRepositoryInstallOutcome[]> {
   const hasTool = async (request: ToolShedInstallRequest, at: string) => {
     const info = await installer.client.info({ ...request, revision: at }, fetching.signal).catch((error: unknown) => {
       if (!isDomainError(error, 'shed/no-revision')) throw error;
@@ -121,7 +121,7 @@ export async function findMissingWorkflowDependencies(
   const packages = tools.flatMap((tool) => (tool.bundled ? [] : resolver.resolve(tool).packages));
   const data = steps.flatMap((step) => missingData(step, toolbox, tables));
   return {
-    missingTools: [...new Set(steps.flatMap((step) => findMissingToolVersion(step, toolbox) ?? []))],
+    missingTools: [...new Set(steps.flatMap((step) => getStepToolIdIfNotInstalled(step, toolbox) ?? []))],
     missingPrograms: tools.flatMap((tool) => {
       const reason = resolver.lacks(tool);
       return reason === undefined ? [] : [{ tool: tool.id, reason }];

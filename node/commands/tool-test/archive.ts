@@ -4,8 +4,8 @@
  * asynchronous.
  */
 import { inflateRawSync } from 'node:zlib';
-import { TAR_BLOCK_BYTES, TarCursor } from '../../formats/archives/tar.js';
-import { decompress, UnreadableToolTestFileError } from './test-file.js';
+import { IncrementalTarHeaderParser, TAR_BLOCK_BYTES } from '../../formats/archives/tar.js';
+import { gunzipToolTestFile, UnreadableToolTestFileError } from './test-file.js';
 
 export interface ArchiveMember {
   name: string;
@@ -23,7 +23,7 @@ const ENTRY_OF_ZIP = 0x02014b50;
  */
 export function listArchiveMembersSync(bytes: Buffer, name: string): ArchiveMember[] | undefined {
   if (bytes.subarray(0, 2).toString('latin1') === 'PK') return zipMembers(bytes, name);
-  const plain = decompress(bytes, name);
+  const plain = gunzipToolTestFile(bytes, name);
   if (plain.length >= TAR_BLOCK_BYTES && plain.subarray(257, 262).toString('latin1') === 'ustar')
     return tarMembers(plain, name);
   return undefined;
@@ -74,7 +74,7 @@ function unzip(
 
 function tarMembers(bytes: Buffer, archive: string): ArchiveMember[] {
   const members: ArchiveMember[] = [];
-  const cursor = new TarCursor();
+  const cursor = new IncrementalTarHeaderParser();
   try {
     while (!cursor.isDone && cursor.offset + cursor.length <= bytes.length && members.length < MEMBERS_MAX) {
       const header = cursor.advance(bytes.subarray(cursor.offset, cursor.offset + cursor.length));

@@ -5,14 +5,20 @@
 
 import type { JsonValue } from '../../../protocol/account/entry.js';
 import { canonicalJson } from '../../../protocol/log/canonical.js';
-import { splitLines } from '../../toolbox/cheetah/string-methods.js';
+import { splitLinesKeepingEnds } from '../../toolbox/cheetah/string-methods.js';
 import type { ToolTestAssertion } from '../../toolbox/wrapper/test-case.js';
 import { parseXmlBoolean } from '../../toolbox/wrapper/wrapper-xml.js';
 import { listArchiveMembersSync } from './archive.js';
 import { checkAssertionBounds, InvalidAssertionBoundError, isAssertionNegated } from './bounds.js';
 import { escapeTestRegex, ToolTestRegex, ToolTestRegexError } from './pattern.js';
 import { splitTestLines, ToolTestFile, UnreadableToolTestFileError } from './test-file.js';
-import { findXmlElements, parseOutputXml, serializeXmlNode, XmlAssertionError, type XmlNode } from './xml-path.js';
+import {
+  findXmlElements,
+  parseXmlDatasetUnderTest,
+  serializeXmlElementUnderTest,
+  XmlAssertionError,
+  type XmlElementUnderTest,
+} from './xml-path.js';
 
 export interface ToolTestAssertionResults {
   problems: string[];
@@ -124,21 +130,22 @@ const CHECKS = new Map<string, Check>(
         'lines',
         attributes,
       ),
-    has_n_lines: ({ text }, attributes) => one(checkAssertionBounds(splitLines(text).length, 'lines', attributes)),
+    has_n_lines: ({ text }, attributes) =>
+      one(checkAssertionBounds(splitLinesKeepingEnds(text).length, 'lines', attributes)),
     has_n_columns: ({ text }, attributes) => one(columns(text, attributes)),
     has_size: ({ size }, attributes) =>
       one(checkAssertionBounds(size, 'bytes', attributes, { exact: attributes.size === undefined ? 'value' : 'size' })),
     has_archive_member: archiveMember,
     is_valid_xml: ({ text }) => {
-      parseOutputXml(text);
+      parseXmlDatasetUnderTest(text);
       return [];
     },
     has_element_with_path: ({ text }, attributes) =>
-      checkCount(findXmlElements(parseOutputXml(text), attributes.path ?? '').length, 'elements', attributes),
+      checkCount(findXmlElements(parseXmlDatasetUnderTest(text), attributes.path ?? '').length, 'elements', attributes),
     has_n_elements_with_path: ({ text }, attributes) =>
       one(
         checkAssertionBounds(
-          findXmlElements(parseOutputXml(text), attributes.path ?? '').length,
+          findXmlElements(parseXmlDatasetUnderTest(text), attributes.path ?? '').length,
           'elements',
           attributes,
         ),
@@ -191,8 +198,8 @@ function within(file: ToolTestFile, children: readonly ToolTestAssertion[]): str
   return checkAssertions(file, children).problems.map((problem) => `${file.name}: ${problem}`);
 }
 
-function requireElement(text: string, path: string): XmlNode {
-  const [first] = findXmlElements(parseOutputXml(text), path);
+function requireElement(text: string, path: string): XmlElementUnderTest {
+  const [first] = findXmlElements(parseXmlDatasetUnderTest(text), path);
   if (first === undefined) throw new XmlAssertionError(`there is no element ${path}`);
   return first;
 }
@@ -214,13 +221,14 @@ function matches(found: string, expression: string, how: { negate: string | unde
 }
 
 function xmlElement({ text }: ToolTestFile, attributes: Attributes, children: readonly ToolTestAssertion[]): string[] {
-  const found = findXmlElements(parseOutputXml(text), attributes.path ?? '');
+  const found = findXmlElements(parseXmlDatasetUnderTest(text), attributes.path ?? '');
   const wrong = checkCount(found.length, 'elements', attributes);
   if (wrong.length > 0 || children.length === 0 || isAssertionNegated(attributes)) return wrong;
   const { attribute } = attributes;
   const chosen = parseXmlBoolean(attributes.all, false) ? found : found.slice(0, 1);
   return chosen.flatMap((node) => {
-    const held = attribute === undefined || attribute === '' ? serializeXmlNode(node) : node.attributes[attribute];
+    const held =
+      attribute === undefined || attribute === '' ? serializeXmlElementUnderTest(node) : node.attributes[attribute];
     return held === undefined ? [`there is no attribute ${attribute}`] : inside(held, attributes.path ?? '', children);
   });
 }

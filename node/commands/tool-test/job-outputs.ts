@@ -2,7 +2,7 @@
 import type { AccountView, CollectionRecord, DatasetRecord, JobRecord } from '../../../protocol/account/records.js';
 import { getDatasetContent, getMergedMetadata } from '../../../protocol/account/records.js';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
-import { discoveredDatasetId } from '../../jobs/outputs/discovered-list.js';
+import { deriveDiscoveredDatasetId } from '../../jobs/outputs/discovered-list.js';
 import type { TestOutputDataset } from './verify.js';
 
 export class ToolTestJobOutputs {
@@ -41,7 +41,7 @@ export class ToolTestJobOutputs {
   }
 
   discovered(output: string, designation: string): TestOutputDataset | undefined {
-    const record = this.view.get('dataset', discoveredDatasetId(this.job.id, `${output}/${designation}`));
+    const record = this.view.get('dataset', deriveDiscoveredDatasetId(this.job.id, `${output}/${designation}`));
     return record && this.produced(record);
   }
 

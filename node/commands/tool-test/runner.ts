@@ -25,13 +25,13 @@ import type {
 import { checkAssertions } from './assertions.js';
 import { ToolTestJobOutputs } from './job-outputs.js';
 import type { ToolTestJobInfo, ToolTestResult, ToolTestStatus } from './result.js';
-import { TestInputStager, type TestInputStagerDeps, TestInputStagingError } from './staging.js';
+import { ToolTestInputUploadError, ToolTestInputUploader, type ToolTestInputUploaderDeps } from './staging.js';
 import { ToolTestDataLocator } from './test-data.js';
 import { ToolTestFile } from './test-file.js';
 import { fillToolTestInputPlaceholders, planTestInputs } from './test-inputs.js';
 import { createEmptyTestOutputCheckResult, type ToolTestOutputCheckResult, verifyTestOutputDataset } from './verify.js';
 
-export interface ToolTestDeps extends TestInputStagerDeps {
+export interface ToolTestDeps extends ToolTestInputUploaderDeps {
   jobs: Pick<JobService, 'submit' | 'submitFetch' | 'cancel' | 'onChange'>;
   toolbox: Pick<Toolbox, 'expand' | 'outputPlan'>;
   blobs: Pick<BlobStore, 'path' | 'has' | 'read'>;
@@ -64,14 +64,14 @@ export const TOOL_TEST_TIMEOUT_MS = 5 * 60_000;
 
 /** Runs tool tests. Each instance can be used for only one run. */
 export class ToolTestRunner {
-  private readonly staging: TestInputStager;
+  private readonly staging: ToolTestInputUploader;
 
   constructor(
     private readonly deps: ToolTestDeps,
     private readonly options: ToolTestOptions,
   ) {
     const { account, history, folder, signal } = options;
-    this.staging = new TestInputStager(deps, { account, history, folder: join(folder, 'staging'), signal });
+    this.staging = new ToolTestInputUploader(deps, { account, history, folder: join(folder, 'staging'), signal });
   }
 
   /** Runs the tests and calls `onResult` after each. Rejects only if the signal aborts. */
@@ -111,11 +111,11 @@ export class ToolTestRunner {
     } catch (error) {
       const late = limit.signal.aborted && !signal.aborted;
       result =
-        error instanceof TestInputStagingError && error.kind === 'not-run'
+        error instanceof ToolTestInputUploadError && error.kind === 'not-run'
           ? { ...createEmptyTestOutputCheckResult(), notRun: [error.message] }
           : late
             ? { problems: [`the test did not finish within ${allowedMs / 1000} s`], notRun: [] }
-            : { problems: [describeError(error)], notRun: [], broken: !(error instanceof TestInputStagingError) };
+            : { problems: [describeError(error)], notRun: [], broken: !(error instanceof ToolTestInputUploadError) };
     } finally {
       limit.cancel();
     }

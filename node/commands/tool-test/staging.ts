@@ -20,7 +20,7 @@ import type { ToolTestDataLocator } from './test-data.js';
 import type { PlannedToolTestCollection, ToolTestInputFile } from './test-inputs.js';
 
 /** Thrown when a test's input is missing, remote or cannot be uploaded. */
-export class TestInputStagingError extends Error {
+export class ToolTestInputUploadError extends Error {
   constructor(
     message: string,
     readonly kind: 'problem' | 'not-run',
@@ -29,14 +29,14 @@ export class TestInputStagingError extends Error {
   }
 }
 
-export interface TestInputStagerDeps {
+export interface ToolTestInputUploaderDeps {
   jobs: Pick<JobService, 'submitFetch' | 'onChange'>;
   log: Pick<AccountLog, 'view'>;
   datasets: Pick<Datasets, 'update'>;
   collections: Pick<DatasetCollectionService, 'create'>;
 }
 
-export class TestInputStager {
+export class ToolTestInputUploader {
   private readonly uploads = new Map<string, Promise<string>>();
   private copies = 0;
   private readonly ended: JobWaiter;
@@ -47,7 +47,7 @@ export class TestInputStager {
   private readonly signal: AbortSignal;
 
   constructor(
-    private readonly deps: TestInputStagerDeps,
+    private readonly deps: ToolTestInputUploaderDeps,
     private readonly options: { account: string; history: string; folder: string; signal: AbortSignal },
   ) {
     this.signal = AbortSignal.any([options.signal, this.closing.signal]);
@@ -72,13 +72,13 @@ export class TestInputStager {
     const path = data.find(wanted.file);
     if (path === undefined) {
       if (wanted.location !== undefined) {
-        throw new TestInputStagingError(
+        throw new ToolTestInputUploadError(
           `the file ${wanted.file} is remote (location=), and tool tests do not download files`,
           'not-run',
         );
       }
       const places = data.places.length > 0 ? `looked in ${data.places.join(', ')}` : 'no test-data folder was found';
-      throw new TestInputStagingError(`test-data has no file ${wanted.file} (${places})`, 'problem');
+      throw new ToolTestInputUploadError(`test-data has no file ${wanted.file} (${places})`, 'problem');
     }
     const key = JSON.stringify([path, wanted]);
     let uploading = this.uploads.get(key);
@@ -147,7 +147,7 @@ export class TestInputStager {
     const dataset = view.get('dataset', id);
     const content = dataset && getDatasetContent(view, dataset);
     if (content === undefined || content.state === 'error') {
-      throw new TestInputStagingError(
+      throw new ToolTestInputUploadError(
         `${wanted.file} could not be uploaded: ${content?.info ?? 'the upload job produced no dataset'}`,
         'problem',
       );
@@ -169,7 +169,7 @@ class JobWaiter {
   private readonly off: () => void;
 
   constructor(
-    private readonly deps: Pick<TestInputStagerDeps, 'jobs' | 'log'>,
+    private readonly deps: Pick<ToolTestInputUploaderDeps, 'jobs' | 'log'>,
     private readonly account: string,
   ) {
     this.off = deps.jobs.onChange(({ account: whose, job, state }) => {
@@ -183,7 +183,9 @@ class JobWaiter {
     this.off();
   }
 
-  /** Resolves when the job has finished or is paused. Rejects with the signal's reason on abort. */
+  /**
+   * Resolves when the job has finished, or becomes paused during the wait. Rejects with the signal's reason on abort.
+   */
   async when(job: string, signal: AbortSignal): Promise<void> {
     const finished = new Promise<void>((resolve) => {
       const waiting = this.waiting.get(job) ?? new Set();

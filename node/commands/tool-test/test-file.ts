@@ -56,12 +56,12 @@ export class ToolTestFile {
   }
 
   decompressed(): ToolTestFile {
-    return new ToolTestFile(decompress(this.bytes, this.name), this.name);
+    return new ToolTestFile(gunzipToolTestFile(this.bytes, this.name), this.name);
   }
 }
 
 /** Decompresses gzip and BGZF, and returns uncompressed data unchanged. Throws for other compression formats. */
-export function decompress(bytes: Buffer, name: string): Buffer {
+export function gunzipToolTestFile(bytes: Buffer, name: string): Buffer {
   const kind = detectCompression(bytes);
   if (kind === undefined) return bytes;
   if (kind !== 'gzip')

@@ -13,7 +13,7 @@ const FILES_MAX = 1000;
 const DEPTH_MAX = 20;
 
 /** Finds the distinct test data table configurations for the given absolute wrapper or folder paths. */
-export function findTestDataTableFiles(paths: readonly string[]): string[] {
+export function findTestDataTableConfigFiles(paths: readonly string[]): string[] {
   const found = new Set<string>();
   for (const path of paths) {
     const isFolder = statSync(path).isDirectory();
@@ -25,7 +25,7 @@ export function findTestDataTableFiles(paths: readonly string[]): string[] {
 
 /** Copies the test data table configurations into `folder`, the node's `tool-data`. */
 export function installTestDataTables(paths: readonly string[], folder: string): void {
-  const files = findTestDataTableFiles(paths);
+  const files = findTestDataTableConfigFiles(paths);
   if (files.length > 0) mkdirSync(folder, { recursive: true, mode: 0o700 });
   for (const [index, file] of files.entries()) {
     if (statSync(file).size > BYTES_MAX) continue;

@@ -9,19 +9,19 @@ import { readXml, XmlParseError } from '../../toolbox/wrapper/xml-reader.js';
 
 export class XmlAssertionError extends Error {}
 
-export interface XmlNode {
+export interface XmlElementUnderTest {
   /** The element's name, as `{namespace}name` if it has a namespace. */
   tag: string;
   attributes: Readonly<Record<string, string>>;
   /** The text before the first child element, as in ElementTree. */
   text: string;
-  children: XmlNode[];
-  parent: XmlNode | undefined;
+  children: XmlElementUnderTest[];
+  parent: XmlElementUnderTest | undefined;
   source: XmlElement;
 }
 
 /** Parses a tool's XML output. Any DOCTYPE is dropped, so external entities are never read. */
-export function parseOutputXml(text: string): XmlNode {
+export function parseXmlDatasetUnderTest(text: string): XmlElementUnderTest {
   try {
     const root = readXml(withoutDoctype(text.replace(/^\ufeff/, '')), 'output');
     return build(root, undefined, new Map());
@@ -32,19 +32,19 @@ export function parseOutputXml(text: string): XmlNode {
 }
 
 /** The element itself as text, for assertions inside `xml_element`. */
-export function serializeXmlNode(node: XmlNode): string {
+export function serializeXmlElementUnderTest(node: XmlElementUnderTest): string {
   const { source } = node;
   const attributes = Object.entries(source.attributes).map(([name, value]) => ` ${name}="${escapeXml(value)}"`);
   const inner = source.children.map((child, index) => {
     if (!isElement(child)) return escapeXml(child.text);
     const at = source.children.slice(0, index).filter(isElement).length;
-    return serializeXmlNode(node.children[at] as XmlNode);
+    return serializeXmlElementUnderTest(node.children[at] as XmlElementUnderTest);
   });
   return `<${source.name}${attributes.join('')}>${inner.join('')}</${source.name}>`;
 }
 
-export function findXmlElements(root: XmlNode, path: string): XmlNode[] {
-  let current: XmlNode[] = [root];
+export function findXmlElements(root: XmlElementUnderTest, path: string): XmlElementUnderTest[] {
+  let current: XmlElementUnderTest[] = [root];
   // Treat an absolute path as relative to the root element, as ElementTree does.
   const steps = splitSteps(path.replace(/^\/(?!\/)/, ''));
   for (const step of steps) {
@@ -98,7 +98,7 @@ function splitSteps(path: string): string[] {
   return [...steps, step];
 }
 
-function filtered(nodes: XmlNode[], test: string, path: string): XmlNode[] {
+function filtered(nodes: XmlElementUnderTest[], test: string, path: string): XmlElementUnderTest[] {
   if (/^\d+$/.test(test)) return nodes.slice(Number(test) - 1, Number(test));
   const last = /^last\(\)(?:\s*-\s*(\d+))?$/.exec(test);
   if (last) return nodes.slice(nodes.length - 1 - Number(last[1] ?? 0)).slice(0, 1);
@@ -117,15 +117,15 @@ function valuesOf(value: string | undefined): string[] {
   return value === undefined ? [] : [value];
 }
 
-function texts(node: XmlNode, name: string): string[] {
+function texts(node: XmlElementUnderTest, name: string): string[] {
   return node.children.filter((child) => sameTag(child.tag, name)).map(innerText);
 }
 
-function innerText(node: XmlNode): string {
+function innerText(node: XmlElementUnderTest): string {
   let text = '';
   let index = 0;
   for (const child of node.source.children) {
-    text += isElement(child) ? innerText(node.children[index++] as XmlNode) : child.text;
+    text += isElement(child) ? innerText(node.children[index++] as XmlElementUnderTest) : child.text;
   }
   return text;
 }
@@ -135,15 +135,19 @@ function sameTag(tag: string, name: string): boolean {
   return name.startsWith('{*}') && tag.replace(/^\{[^}]*\}/, '') === name.slice(3);
 }
 
-function descendants(node: XmlNode): XmlNode[] {
+function descendants(node: XmlElementUnderTest): XmlElementUnderTest[] {
   return node.children.flatMap((child) => [child, ...descendants(child)]);
 }
 
-function unique(nodes: XmlNode[]): XmlNode[] {
+function unique(nodes: XmlElementUnderTest[]): XmlElementUnderTest[] {
   return [...new Set(nodes)];
 }
 
-function build(source: XmlElement, parent: XmlNode | undefined, outer: ReadonlyMap<string, string>): XmlNode {
+function build(
+  source: XmlElement,
+  parent: XmlElementUnderTest | undefined,
+  outer: ReadonlyMap<string, string>,
+): XmlElementUnderTest {
   const spaces = new Map(outer);
   const attributes: Record<string, string> = {};
   for (const [name, value] of Object.entries(source.attributes)) {
@@ -158,7 +162,7 @@ function build(source: XmlElement, parent: XmlNode | undefined, outer: ReadonlyM
     return `{${space}}${name.slice(colon + 1)}`;
   };
   const first = source.children[0];
-  const node: XmlNode = {
+  const node: XmlElementUnderTest = {
     tag: qualified(source.name, true),
     attributes: Object.fromEntries(Object.entries(attributes).map(([name, value]) => [qualified(name, false), value])),
     text: first !== undefined && !isElement(first) ? first.text : '',

@@ -20,7 +20,7 @@ import { defineErrors, describeError, isDomainError } from '../../../protocol/ru
 import { EventLoopYielder, ITERATIONS_PER_EVENT_LOOP_YIELD } from '../../../protocol/runtime/event-loop-yielder.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
-import { type KeyValueStore, type KeyValueWriteOp, readJson } from '../../../protocol/runtime/store/store.js';
+import { type KeyValueStore, type KeyValueWriteOp, parseStoredJson } from '../../../protocol/runtime/store/store.js';
 import { NODE_DATABASE_NAMESPACES } from '../../namespaces.js';
 import {
   type AccountLogBulkChangePlan,
@@ -297,13 +297,13 @@ export class BulkAccountLogWriteService implements BulkAccountLogWriter, Lifecyc
     for await (const [key] of store.iterate(NS, keyRangeUnder(change))) if (key !== head) keys.push(key);
     const begun = await store.get(NS, head);
     if (begun === undefined) return keys.length === 0 ? undefined : store.commit(keys.map(removal));
-    const { epoch, shift } = startedBulkChangeRowSchema.parse(readJson(begun));
+    const { epoch, shift } = startedBulkChangeRowSchema.parse(parseStoredJson(begun));
     for (const [index, key] of keys.entries()) {
       const bytes = await store.get(NS, key);
       if (bytes === undefined) continue;
       await slices.pause();
       signal.throwIfAborted();
-      const steps = pendingBulkChangeBatchSchema.parse(readJson(bytes));
+      const steps = pendingBulkChangeBatchSchema.parse(parseStoredJson(bytes));
       try {
         await this.deps.whenHere(account);
         if (leases.current(account)?.epoch !== epoch) throw accountLogErrors('not-home', { account });

@@ -59,12 +59,12 @@ export function buildNewCollectionDrafts(created: LogEntryPayload<'collection.cr
   const rowCount = Object.keys(sheet.rows).length;
   return [
     createDraftEntry('collection.created', { ...created, sheet: { ...sheet, rows: {} }, rowCount }),
-    ...buildSheetRowDrafts(id, sheet.rows),
+    ...buildSampleSheetRowLogEntries(id, sheet.rows),
   ];
 }
 
 /** Splits the rows of a sample sheet into entries small enough for the account log. */
-export function buildSheetRowDrafts(id: string, byIdentifier: SampleSheet['rows']): DraftLogEntry[] {
+export function buildSampleSheetRowLogEntries(id: string, byIdentifier: SampleSheet['rows']): DraftLogEntry[] {
   const rows = Object.entries(byIdentifier).map(([identifier, values]) => ({ identifier, values }));
   return splitToFitLogEntries(rows, ROWS_PER_PART).map((portion, part) =>
     createDraftEntry('collection.rows', { id, part, rows: portion }),

@@ -6,8 +6,12 @@
 
 import { z } from 'zod';
 import { type SampleSheet, sampleSheetSchema } from '../../../protocol/account/entries.js';
-import { InterpreterStepBudget, InvalidPythonRegexError, StepLimitedRegex } from '../../toolbox/cheetah/pattern.js';
-import { enforceRegexBudget } from '../../toolbox/parameters/pattern-limit.js';
+import {
+  InvalidPythonRegexError,
+  PythonInterpreterStepBudget,
+  StepLimitedRegex,
+} from '../../toolbox/cheetah/pattern.js';
+import { assertCompiledRegexSizeWithinLimit } from '../../toolbox/parameters/pattern-limit.js';
 import { parseValidator } from '../../toolbox/parameters/validator.js';
 import type { XmlElement } from '../../toolbox/wrapper/wrapper-xml.js';
 
@@ -56,19 +60,19 @@ const column = sampleSheetSchema.shape.columns.element
 
 /** Strict schema of the column definitions in a request. Definitions in the account log are parsed more leniently. */
 export const sampleSheetColumnsSchema = z.preprocess((columns) => {
-  enforceRegexBudget(columns, 'The list of columns');
+  assertCompiledRegexSizeWithinLimit(columns, 'The list of columns');
   return columns;
 }, z.array(column).max(100));
 
 /** Validates a cell. Returns the problem as a phrase to follow the column name, or undefined if the cell is valid. */
-export type CellValidator = (value: SampleSheetCell) => string | undefined;
+export type SampleSheetCellValidator = (value: SampleSheetCell) => string | undefined;
 
 /** Creates the validator for a column. `identifiers` are the element names; all columns share the `effort` budget. */
 export function createColumnValidator(
   { type, optional, restrictions, validators }: SampleSheetColumn,
   identifiers: ReadonlySet<string>,
   effort = createSheetRegexBudget(),
-): CellValidator {
+): SampleSheetCellValidator {
   const rules = (validators ?? []).flatMap((one) => ruleOf(one as ColumnValidator, effort));
   const allowed = restrictions && new Set(restrictions);
   return (value) => {
@@ -85,8 +89,8 @@ export function createColumnValidator(
   };
 }
 
-export function createSheetRegexBudget(rows = 0): InterpreterStepBudget {
-  return new InterpreterStepBudget(Math.min(STEPS.base + STEPS.perRow * rows, STEPS.max));
+export function createSheetRegexBudget(rows = 0): PythonInterpreterStepBudget {
+  return new PythonInterpreterStepBudget(Math.min(STEPS.base + STEPS.perRow * rows, STEPS.max));
 }
 
 function isOfType(value: SampleSheetCell, type: Exclude<SampleSheetColumn['type'], 'element_identifier'>): boolean {
@@ -94,7 +98,10 @@ function isOfType(value: SampleSheetCell, type: Exclude<SampleSheetColumn['type'
   return typeof value === { string: 'string', float: 'number', boolean: 'boolean' }[type];
 }
 
-function ruleOf({ type, ...options }: ColumnValidator, effort: InterpreterStepBudget): CellValidator[] {
+function ruleOf(
+  { type, ...options }: ColumnValidator,
+  effort: PythonInterpreterStepBudget,
+): SampleSheetCellValidator[] {
   const spot = { file: 'column_definitions', line: 1 };
   const text = 'expression' in options ? options.expression : '';
   const attributes = Object.entries(options).flatMap(([name, value]) =>

@@ -6,7 +6,7 @@ import type { Clock } from '../../../protocol/runtime/clock.js';
 import type { LiveJobStateListener, LiveJobStates } from './item-info.js';
 import { type InMemoryActiveJobState, type JobStateSource, TERMINAL_JOB_STATES } from './job-state.js';
 
-export class LiveJobStateTracker implements LiveJobStates {
+export class UnloggedJobStateChangeTracker implements LiveJobStates {
   /**
    * Time of the last state change, by job id. Holds only unfinished jobs, so the queue's limit also limits this map.
    */

@@ -53,7 +53,7 @@ export type MetadataAttributeChange =
  * Validates the requested attribute values and returns the changed ones as an entry's `metadata`, in which an empty
  * string means unset. Names that are not attributes of the datatype are ignored.
  */
-export function computeAttributeChange(
+export function computeMetadataAttributeChange(
   facts: Pick<ComputedDatasetState, 'metadata'>,
   attributes: readonly EditableMetadataAttribute[],
   requested: Readonly<Record<string, unknown>>,

@@ -19,14 +19,14 @@ import type { ComputedDatasetState } from './item-info.js';
 
 export type ChecksumAlgorithm = FileHash['algorithm'];
 
-export interface Checksum {
+export interface DatasetFileChecksum {
   algorithm: ChecksumAlgorithm;
   value: string;
   /** Path of the extra file that was hashed; undefined for the dataset's primary file. */
   path?: string;
 }
 
-export interface ChecksumTask {
+export interface DatasetChecksumTask {
   id: string;
   /** Id of the dataset. Any user who can read the dataset may query this task. */
   dataset: string;
@@ -57,7 +57,7 @@ interface ChecksumRequest {
 }
 
 interface RunningTask {
-  task: ChecksumTask;
+  task: DatasetChecksumTask;
   done: Promise<void>;
 }
 
@@ -67,7 +67,7 @@ const FINISHED_MAX = 1000;
 
 export class DatasetChecksumService implements LifecycleService {
   private readonly running = new Map<string, RunningTask>();
-  private readonly finished = new Map<string, ChecksumTask>();
+  private readonly finished = new Map<string, DatasetChecksumTask>();
   private readonly background: BackgroundTasks;
   private readonly semaphore = new Semaphore(1);
 
@@ -88,7 +88,7 @@ export class DatasetChecksumService implements LifecycleService {
     facts: ComputedDatasetState,
     request: ChecksumRequest,
     ms: number,
-  ): Promise<ChecksumTask> {
+  ): Promise<DatasetChecksumTask> {
     const { algorithm, path } = request;
     const id = deriveEntityId(view.account, 'checksum', facts.id, algorithm, path ?? '');
     const known = getKnownChecksums(facts).find((one) => one.algorithm === algorithm && one.path === path);
@@ -98,7 +98,7 @@ export class DatasetChecksumService implements LifecycleService {
     return running.task;
   }
 
-  task(id: string): ChecksumTask | undefined {
+  task(id: string): DatasetChecksumTask | undefined {
     return this.running.get(id)?.task ?? this.finished.get(id);
   }
 
@@ -109,7 +109,7 @@ export class DatasetChecksumService implements LifecycleService {
     request: ChecksumRequest,
   ): RunningTask {
     if (this.running.size >= WAITING_MAX) throw datasetErrors('too-many-checksums', { max: WAITING_MAX });
-    const task: ChecksumTask = { id, dataset, state: 'STARTED', result: '' };
+    const task: DatasetChecksumTask = { id, dataset, state: 'STARTED', result: '' };
     const done = this.semaphore.run(async () => {
       try {
         task.result = await this.compute(view, dataset, request, this.background.signal);
@@ -157,7 +157,7 @@ export class DatasetChecksumService implements LifecycleService {
     return value;
   }
 
-  private end(task: ChecksumTask): ChecksumTask {
+  private end(task: DatasetChecksumTask): DatasetChecksumTask {
     this.finished.delete(task.id);
     this.finished.set(task.id, task);
     const [oldest] = this.finished.keys();
@@ -167,8 +167,14 @@ export class DatasetChecksumService implements LifecycleService {
 }
 
 /** Returns a dataset's known checksums: those verified at upload, and those computed since. */
-export function getKnownChecksums({ content, record }: Pick<ComputedDatasetState, 'content' | 'record'>): Checksum[] {
-  const uploaded: Checksum[] = (content?.origin?.hashes ?? []).map(({ algorithm, value }) => ({ algorithm, value }));
+export function getKnownChecksums({
+  content,
+  record,
+}: Pick<ComputedDatasetState, 'content' | 'record'>): DatasetFileChecksum[] {
+  const uploaded: DatasetFileChecksum[] = (content?.origin?.hashes ?? []).map(({ algorithm, value }) => ({
+    algorithm,
+    value,
+  }));
   const { hashes } = record;
   if (hashes === undefined || content === undefined) return uploaded;
   const main = getPrimaryFile(content);
@@ -177,12 +183,12 @@ export function getKnownChecksums({ content, record }: Pick<ComputedDatasetState
     ...content.files.filter(({ role }) => role !== 'primary').map(({ blob, path }) => ({ blob, path })),
   ];
   const computed = files.flatMap(({ blob, ...file }) =>
-    HASH_FUNCTIONS.flatMap((algorithm): Checksum[] => {
+    HASH_FUNCTIONS.flatMap((algorithm): DatasetFileChecksum[] => {
       const value = hashes[keyOf(algorithm, blob)];
       return typeof value === 'string' ? [{ algorithm, value, ...file }] : [];
     }),
   );
-  const isNew = (one: Checksum) =>
+  const isNew = (one: DatasetFileChecksum) =>
     !uploaded.some(({ algorithm }) => one.path === undefined && algorithm === one.algorithm);
   return [...uploaded, ...computed.filter(isNew)];
 }

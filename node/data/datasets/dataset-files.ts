@@ -3,7 +3,7 @@
  * only exist on their own node.
  */
 import type { DatasetPrimaryFile } from '../../../protocol/account/entries.js';
-import type { BlobStore, FetchingBlobReaderCallback } from '../../../protocol/blobs/blob.js';
+import type { BlobStore, InFlightBlobReaderCallback } from '../../../protocol/blobs/blob.js';
 import { type BlobReadRequest, ReadThroughBlobReader } from '../../../protocol/blobs/read-through.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
@@ -23,7 +23,7 @@ export interface DatasetContentReaderDeps {
         account: string,
         blob: string,
         signal: AbortSignal,
-        onComing?: FetchingBlobReaderCallback,
+        onComing?: InFlightBlobReaderCallback,
         size?: number,
       ) => Promise<void>)
     | undefined;

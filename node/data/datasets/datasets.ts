@@ -17,7 +17,7 @@ import type { Clock } from '../../../protocol/runtime/clock.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import type { Datatypes } from '../../formats/datatypes/datatypes.js';
-import { decodeText } from '../../formats/datatypes/text-encoding.js';
+import { decodeFileStartAsText } from '../../formats/datatypes/text-encoding.js';
 import { type BulkAccountLogWriter, getBulkAccountLogWriter } from '../bulk/changes.js';
 import { iterateCollectionDatasets } from '../collections/traversal.js';
 import type { IdSource } from '../histories/histories.js';
@@ -423,7 +423,7 @@ export class Datasets {
     const wanted = Math.min(bytesMax, open.size);
     const chunks: Uint8Array[] = [];
     for await (const chunk of open.stream({ start: 0, end: wanted })) chunks.push(chunk);
-    const text = decodeText(Buffer.concat(chunks));
+    const text = decodeFileStartAsText(Buffer.concat(chunks));
     const truncated = open.size > wanted;
     const lastLine = truncated ? text.lastIndexOf('\n') : -1;
     return { text: lastLine > 0 ? text.slice(0, lastLine + 1) : text, truncated };

@@ -2,7 +2,7 @@
  * Custom builds: genomes defined by a user. Tools read their chromosome lengths like those of a genome installed by the
  * operator. A dataset keeps its build key when the custom build is deleted.
  */
-import type { AccountView, GenomeBuildRecord } from '../../../protocol/account/records.js';
+import type { AccountView, CustomGenomeBuildRecord } from '../../../protocol/account/records.js';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
@@ -42,7 +42,7 @@ export class CustomGenomeBuilds {
     view: AccountView,
     { key, name }: { key: string; name: string },
     source: ChromosomeLengthsSource,
-  ): Promise<GenomeBuildRecord> {
+  ): Promise<CustomGenomeBuildRecord> {
     const { ids, log, clock, blobs } = this.deps;
     checkCanAddBuild(view, key);
     const found =
@@ -65,7 +65,7 @@ export class CustomGenomeBuilds {
       };
       return [{ type: 'genome_build.created', payload }];
     });
-    return after.get('genomeBuild', id) as GenomeBuildRecord;
+    return after.get('genomeBuild', id) as CustomGenomeBuildRecord;
   }
 
   /**
@@ -86,7 +86,7 @@ export class CustomGenomeBuilds {
    */
   async chromosomes(
     account: string,
-    { name, lengths }: GenomeBuildRecord,
+    { name, lengths }: CustomGenomeBuildRecord,
     signal: AbortSignal,
   ): Promise<ChromosomeNameAndLength[]> {
     const { blobs, datasets } = this.deps;
@@ -98,14 +98,14 @@ export class CustomGenomeBuilds {
 }
 
 /** Returns the account's non-deleted custom builds, in order of creation. */
-export function listCustomBuilds(view: AccountView): GenomeBuildRecord[] {
+export function listCustomBuilds(view: AccountView): CustomGenomeBuildRecord[] {
   return [...view.list('genomeBuild')].filter(({ deleted }) => !deleted);
 }
 
 /**
  * Returns a function that maps a custom build's key to its chromosome-lengths blob. The builds are loaded on first use.
  */
-export function createCustomBuildLookup(view: AccountView): (key: string) => string | undefined {
+export function createCustomGenomeLengthsLookup(view: AccountView): (key: string) => string | undefined {
   let known: Map<string, string> | undefined;
   return (key) => {
     if (key === '?') return undefined;

@@ -8,7 +8,7 @@ import { type DatasetContent, getPrimaryFile, type RecomputedMetadata } from '..
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import type { DatasetRecord } from '../../../protocol/account/records.js';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
-import type { Datatypes, FileInspectionLimits } from '../../formats/datatypes/datatypes.js';
+import type { Datatypes, FileLineCountingLimits } from '../../formats/datatypes/datatypes.js';
 import { stripCompressionSuffix } from '../../formats/datatypes/inspect.js';
 import { COMPRESSION_HEAD_BYTES, detectCompression, readLeadingFileBytes } from '../../formats/datatypes/prefix.js';
 import { datasetErrors } from './errors.js';
@@ -20,7 +20,7 @@ export interface DatasetInspectionDeps {
 type Compression = 'gzip' | 'bzip2' | 'xz' | 'none';
 const SUFFIXES: Readonly<Record<Compression, string>> = { gzip: '.gz', bzip2: '.bz2', xz: '.xz', none: '' };
 
-const LIMITS: FileInspectionLimits = { countedBytesMax: 256 * 1024 ** 2, decompressedBytesMax: 256 * 1024 ** 2 };
+const LIMITS: FileLineCountingLimits = { countedBytesMax: 256 * 1024 ** 2, decompressedBytesMax: 256 * 1024 ** 2 };
 /** Maximum length of a peek that fits in a log entry. */
 const PEEK_CHARS_MAX = 8192;
 const BLURB_CHARS_MAX = 1024;

@@ -3,7 +3,7 @@
  * reads are cached, so scrolling through a long table reads it only once.
  */
 import { defineErrors } from '../../../protocol/runtime/errors.js';
-import { decodeText } from '../../formats/datatypes/text-encoding.js';
+import { decodeFileStartAsText } from '../../formats/datatypes/text-encoding.js';
 import type { OpenedDatasetContent } from './datasets.js';
 
 export const datasetRowErrors = defineErrors('rows', {
@@ -71,7 +71,7 @@ export class DatasetRowReader {
         held += line.length + ROW_BYTES;
         if (held > RESPONSE_BYTES_MAX)
           throw datasetRowErrors('too-many', { name, mebibytes: RESPONSE_BYTES_MAX / 2 ** 20 });
-        rows.push(decodeText(line));
+        rows.push(decodeFileStartAsText(line));
       } else if (at - from.at > SKIPPED_BYTES_MAX) throw datasetRowErrors('too-far', { name, row: request.offset });
       row += 1;
       if (row >= end) break;

@@ -5,7 +5,7 @@
 import { constants, type Dirent, type Stats } from 'node:fs';
 import { type FileHandle, lstat, open, opendir, realpath, stat } from 'node:fs/promises';
 import { join, resolve, sep } from 'node:path';
-import { type DownloadOptions, downloadTooLargeError } from '../../remote/download.js';
+import { downloadTooLargeError, type UrlDownloadOptions } from '../../remote/download.js';
 import { fileSourceErrors } from '../../remote/errors.js';
 import {
   type FileSource,
@@ -79,9 +79,9 @@ export async function statFileSourcePath(location: FileSourceLocation<FolderFile
  * Streams a file from a folder file source.
  * @throws `file-sources/not-there`, `file-sources/unreadable`, or a plain `Error` if the file is too large
  */
-export async function* readFromFolder(
+export async function* streamFileFromFolderSource(
   location: FileSourceLocation<FolderFileSource>,
-  { bytesMax, signal, onSize, onProgress }: Omit<DownloadOptions, 'privateHosts'>,
+  { bytesMax, signal, onSize, onProgress }: Omit<UrlDownloadOptions, 'privateHosts'>,
 ): AsyncGenerator<Buffer> {
   const { file, stat: opened } = await openFileInFolderSource(location);
   try {

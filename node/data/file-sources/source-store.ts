@@ -7,7 +7,7 @@ import type { Clock } from '../../../protocol/runtime/clock.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
 import { runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
 import { getBareHostname } from '../../remote/allowed-hosts.js';
-import { type DownloadDeps, type DownloadOptions, download } from '../../remote/download.js';
+import { download, type UrlDownloadDeps, type UrlDownloadOptions } from '../../remote/download.js';
 import { fileSourceErrors } from '../../remote/errors.js';
 import {
   childElement,
@@ -31,7 +31,7 @@ const PAGES_MAX = 20;
 const PAGE_BYTES_MAX = 8 * 2 ** 20;
 const LIST_MS = 60_000;
 
-type Deps = DownloadDeps & { clock: Clock };
+type Deps = UrlDownloadDeps & { clock: Clock };
 
 /**
  * Lists one page of the entries under a path in a bucket.
@@ -103,19 +103,19 @@ async function allEntries(
  * @throws The plain `Error`s of `download`
  */
 export function readFromBucket(
-  deps: DownloadDeps,
+  deps: UrlDownloadDeps,
   { source, path }: FileSourceLocation<BucketFileSource>,
-  options: Omit<DownloadOptions, 'privateHosts'>,
+  options: Omit<UrlDownloadOptions, 'privateHosts'>,
 ): AsyncGenerator<Buffer> {
   const url = `${source.bucket}/${keyOf(source, path).split('/').map(encodeS3UriComponent).join('/')}`;
   return downloadSigned(deps, source, url, options);
 }
 
 async function* downloadSigned(
-  deps: DownloadDeps,
+  deps: UrlDownloadDeps,
   source: BucketFileSource,
   url: string,
-  options: Omit<DownloadOptions, 'privateHosts'>,
+  options: Omit<UrlDownloadOptions, 'privateHosts'>,
 ): AsyncGenerator<Buffer> {
   // Discard the read error, which would reveal the key file's path to users.
   const key = source.keyFile === null ? '' : await readFile(source.keyFile, 'utf8').catch(() => '');

@@ -1,6 +1,6 @@
 /** Lists and reads file sources of either type: folder or bucket. */
 import type { Clock } from '../../../protocol/runtime/clock.js';
-import type { DownloadDeps, DownloadOptions } from '../../remote/download.js';
+import type { UrlDownloadDeps, UrlDownloadOptions } from '../../remote/download.js';
 import type {
   BucketFileSource,
   FileSourceListing,
@@ -8,7 +8,7 @@ import type {
   FileSourceLocation,
   FolderFileSource,
 } from './file-sources.js';
-import { listFolder, readFromFolder } from './source-folder.js';
+import { listFolder, streamFileFromFolderSource } from './source-folder.js';
 import { listBucket, readFromBucket } from './source-store.js';
 
 /**
@@ -30,12 +30,12 @@ export function listFileSource(
  * @throws `file-sources/not-there`, `file-sources/unreadable`, and the plain `Error`s of `download`
  */
 export function readFromFileSource(
-  deps: DownloadDeps,
+  deps: UrlDownloadDeps,
   location: FileSourceLocation,
-  options: Omit<DownloadOptions, 'privateHosts'>,
+  options: Omit<UrlDownloadOptions, 'privateHosts'>,
 ): AsyncGenerator<Buffer> {
   return isFolder(location)
-    ? readFromFolder(location, options)
+    ? streamFileFromFolderSource(location, options)
     : readFromBucket(deps, location as FileSourceLocation<BucketFileSource>, options);
 }
 

@@ -11,14 +11,14 @@ import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { type BulkAccountLogWriter, getBulkAccountLogWriter } from '../bulk/changes.js';
 import type { LiveJobStates } from '../datasets/item-info.js';
-import { HistoryExports } from '../model-store/history-exports.js';
+import { HistoryExportJobRecorder } from '../model-store/history-exports.js';
 import { HistoryImports } from '../model-store/history-imports.js';
 import type { UserDataAccessSettings, UserRequestingDataAccess } from '../sharing/access.js';
 import type { LibraryDatasetCopyRestrictor } from '../sharing/copy-restrictions.js';
 import { AccessCheckedItemLookup } from '../sharing/item-access.js';
 import { type HistoryWithOwner, type OtherNodeSharedItemAccess, SharedItemOwnerLookup } from '../sharing/owners.js';
 import { applyDefaultAccess } from '../sharing/restrictions.js';
-import { ShareableItems } from '../sharing/shareables.js';
+import { ItemSharingService } from '../sharing/shareables.js';
 import { HistorySharingService } from '../sharing/sharing.js';
 import { refreshHistoryIndexes } from './account-indexes.js';
 import { historyErrors } from './errors.js';
@@ -58,16 +58,16 @@ export class Histories {
   readonly sharing: HistorySharingService;
   readonly items: AccessCheckedItemLookup;
   readonly imports: HistoryImports;
-  readonly exports: HistoryExports;
-  private readonly shareables: ShareableItems<'history'>;
+  readonly exports: HistoryExportJobRecorder;
+  private readonly shareables: ItemSharingService<'history'>;
   private readonly community: UserDataAccessSettings;
 
   constructor(private readonly deps: HistoriesDeps) {
     this.community = deps.community ?? { rolesOf: () => new Set(), admitsVisitors: true };
     this.items = new AccessCheckedItemLookup(new SharedItemOwnerLookup(deps), this.community);
     this.imports = new HistoryImports(deps);
-    this.exports = new HistoryExports(deps);
-    this.shareables = new ShareableItems({ ...deps, community: this.community }, 'history', {
+    this.exports = new HistoryExportJobRecorder(deps);
+    this.shareables = new ItemSharingService({ ...deps, community: this.community }, 'history', {
       notFound: (id) => historyErrors('not-found', { id }),
       notAccessible: () => historyErrors('not-accessible'),
       notOwner: () => historyErrors('not-owner'),

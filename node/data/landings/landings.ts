@@ -16,7 +16,7 @@ import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import type { LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import { type Random, randomHex } from '../../../protocol/runtime/random.js';
-import { type KeyValueStore, type KeyValueWriteOp, readJson } from '../../../protocol/runtime/store/store.js';
+import { type KeyValueStore, type KeyValueWriteOp, parseStoredJson } from '../../../protocol/runtime/store/store.js';
 import { deriveEntityId, type EntityIdGenerator } from '../../../protocol/wire/ids.js';
 import { NODE_DATABASE_NAMESPACES } from '../../namespaces.js';
 import { landingRequestErrors } from './errors.js';
@@ -297,7 +297,7 @@ function requireSecret(uuid: string, { secret }: Row, given: string | undefined)
 }
 
 function readRow(value: Uint8Array): Row | undefined {
-  return row.safeParse(readJson(value)).data;
+  return row.safeParse(parseStoredJson(value)).data;
 }
 
 function sizeOf(bytes: number): number {

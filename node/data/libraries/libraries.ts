@@ -24,7 +24,7 @@ import {
   type UserDataAccessSettings,
   type UserRequestingDataAccess,
 } from '../sharing/access.js';
-import { auditRead, type OtherNodeSharedItemAccess, SharedItemOwnerLookup } from '../sharing/owners.js';
+import { auditNonOwnerRead, type OtherNodeSharedItemAccess, SharedItemOwnerLookup } from '../sharing/owners.js';
 import { appendDatasetCopies, type DatasetCopySource, LIBRARY_DATASETS_PER_COPY_MAX } from './dataset-copies.js';
 import { dataLibraryErrors } from './errors.js';
 import { buildLibraryImportDrafts } from './import.js';
@@ -137,7 +137,7 @@ export class DataLibraryService {
     if (location === undefined || dataset === undefined || !this.mayRead(reader, location.view, dataset)) {
       throw dataLibraryErrors('not-found', { what: 'library dataset', id });
     }
-    auditRead(this.deps.community, reader, location.view, 'dataset', id);
+    auditNonOwnerRead(this.deps.community, reader, location.view, 'dataset', id);
     return { ...location, dataset };
   }
 
@@ -374,7 +374,7 @@ export class DataLibraryService {
       for (const inner of children.get(id) ?? []) walk(inner, folders);
     };
     walk(folder, []);
-    auditRead(this.deps.community, reader, view, 'libraryFolder', folder.id);
+    auditNonOwnerRead(this.deps.community, reader, view, 'libraryFolder', folder.id);
     return found;
   }
 

@@ -3,7 +3,7 @@ import { PUBLISHED_RECORDS_INDEX_KEY } from '../../../protocol/account/kind.js';
 import { deriveLibraryPartMarkerId } from '../../../protocol/account/kinds/library-parts.js';
 import type { AccountView } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
-import { createLibraryView, type LibraryView } from './library-view.js';
+import { createMultiLogDataLibraryView, type MultiLogDataLibraryView } from './library-view.js';
 
 /**
  * Node services needed for libraries that span several logs. Without them, a library is entirely in its owner's log.
@@ -38,17 +38,17 @@ export class DataLibraryFinder {
    * Updates a library's logs and returns their joined view. `holder` is a log with the library's record or a link to
    * it.
    */
-  async open(library: string, holder: string, maxAgeMs?: number): Promise<LibraryView | undefined> {
+  async open(library: string, holder: string, maxAgeMs?: number): Promise<MultiLogDataLibraryView | undefined> {
     return (await this.openAll([{ id: library, account: holder }], maxAgeMs))[0];
   }
 
   /** Updates and returns every library for which this node holds a log. */
-  async all(maxAgeMs?: number): Promise<LibraryView[]> {
+  async all(maxAgeMs?: number): Promise<MultiLogDataLibraryView[]> {
     return this.openAll(await this.listed(), maxAgeMs);
   }
 
   /** Returns every library for which this node holds a log, without contacting other nodes. */
-  async allHeld(): Promise<LibraryView[]> {
+  async allHeld(): Promise<MultiLogDataLibraryView[]> {
     return this.join(await this.listed());
   }
 
@@ -60,7 +60,10 @@ export class DataLibraryFinder {
     return listed;
   }
 
-  private async openAll(libraries: { id: string; account: string }[], maxAgeMs?: number): Promise<LibraryView[]> {
+  private async openAll(
+    libraries: { id: string; account: string }[],
+    maxAgeMs?: number,
+  ): Promise<MultiLogDataLibraryView[]> {
     const host = this.deps.libraryHost;
     if (host === undefined) return this.join(libraries);
     const logs = new Set(
@@ -78,10 +81,10 @@ export class DataLibraryFinder {
     }
   }
 
-  private async join(libraries: { id: string; account: string }[]): Promise<LibraryView[]> {
-    const views: LibraryView[] = [];
+  private async join(libraries: { id: string; account: string }[]): Promise<MultiLogDataLibraryView[]> {
+    const views: MultiLogDataLibraryView[] = [];
     for (const { id, account } of libraries) {
-      const view = createLibraryView(id, await this.partsOf(id, account), (one) =>
+      const view = createMultiLogDataLibraryView(id, await this.partsOf(id, account), (one) =>
         this.deps.libraryHost?.institutionOf(one),
       );
       if (view !== undefined) views.push(view);

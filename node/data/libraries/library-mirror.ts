@@ -14,7 +14,7 @@ import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtim
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
 import { DataLibraryFinder, type MultiAccountLibraryServices } from './library-finder.js';
-import type { LibraryView } from './library-view.js';
+import type { MultiLogDataLibraryView } from './library-view.js';
 import {
   appendInBatches,
   generateLibraryCopyLogEntries,
@@ -87,7 +87,7 @@ export class InstitutionLibraryMirror implements LifecycleService {
     }
   }
 
-  private async mirror(view: LibraryView, signal: AbortSignal): Promise<void> {
+  private async mirror(view: MultiLogDataLibraryView, signal: AbortSignal): Promise<void> {
     const { log, libraryHost: host } = this.deps;
     const own = host.ownInstitution();
     for (const part of view.parts) {
@@ -103,7 +103,7 @@ export class InstitutionLibraryMirror implements LifecycleService {
     }
   }
 
-  private *purges(view: LibraryView, part: AccountView): Iterable<DraftLogEntry[]> {
+  private *purges(view: MultiLogDataLibraryView, part: AccountView): Iterable<DraftLogEntry[]> {
     for (const id of iterateLibraryRecordIds(view)) {
       const dataset = view.get('dataset', id);
       this.watched.add(id).add(dataset?.job ?? id);
@@ -113,7 +113,7 @@ export class InstitutionLibraryMirror implements LifecycleService {
     }
   }
 
-  private *copies(view: LibraryView, copy: AccountView): Iterable<DraftLogEntry[]> {
+  private *copies(view: MultiLogDataLibraryView, copy: AccountView): Iterable<DraftLogEntry[]> {
     const { library, account: curator } = view;
     const link = deriveLibraryPartMarkerId(library, copy.account);
     if (curator !== copy.account && copy.get('libraryLink', link)?.curator !== curator) {

@@ -12,7 +12,7 @@ import {
 import type { AccountRecordKind, AccountRecordsByKind, AccountView } from '../../../protocol/account/records.js';
 import { isRoleGroupQuotaLogId } from '../../../protocol/trust/institution.js';
 
-export class LibraryView implements AccountView {
+export class MultiLogDataLibraryView implements AccountView {
   readonly account: string;
   private others: AccountView[] = [];
 
@@ -150,15 +150,15 @@ export class LibraryView implements AccountView {
  * Joins the logs that hold a library into one view. Undefined if none has the library's own record. A user's log is
  * preferred to an institution's as the curator (owner).
  */
-export function createLibraryView(
+export function createMultiLogDataLibraryView(
   library: string,
   parts: readonly AccountView[],
   institutionOf: (account: string) => string | undefined,
-): LibraryView | undefined {
+): MultiLogDataLibraryView | undefined {
   const holders = parts.filter((part) => part.get('library', library)).sort((a, b) => (a.account < b.account ? -1 : 1));
   const curator = holders.find(({ account }) => !isRoleGroupQuotaLogId(account)) ?? holders[0];
   if (curator === undefined) return undefined;
-  const view = new LibraryView(library, curator, institutionOf(curator.account));
+  const view = new MultiLogDataLibraryView(library, curator, institutionOf(curator.account));
   for (const part of parts) view.include(part);
   return view;
 }
@@ -168,7 +168,7 @@ export function createLibraryView(
  * that account.
  */
 export function getViewAsDatasetOwner(view: AccountView, dataset: string): AccountView {
-  const account = view instanceof LibraryView ? view.holderOf('dataset', dataset)?.account : undefined;
+  const account = view instanceof MultiLogDataLibraryView ? view.holderOf('dataset', dataset)?.account : undefined;
   return account === undefined || account === view.account
     ? view
     : Object.create(view, { account: { value: account } });

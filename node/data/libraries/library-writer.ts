@@ -12,7 +12,7 @@ import type { Clock } from '../../../protocol/runtime/clock.js';
 import { isRoleGroupQuotaLogId } from '../../../protocol/trust/institution.js';
 import { dataLibraryErrors } from './errors.js';
 import { DataLibraryFinder, type DataLibraryFinderDeps } from './library-finder.js';
-import { LibraryView } from './library-view.js';
+import { MultiLogDataLibraryView } from './library-view.js';
 
 export type DataLibraryAccountLog = Pick<AccountLog, 'append' | 'view'>;
 
@@ -37,7 +37,7 @@ export class DataLibraryLogWriter {
    */
   logFor(view: AccountView, user: string | undefined): string {
     const host = this.deps.libraryHost;
-    if (host === undefined || !(view instanceof LibraryView)) return view.account;
+    if (host === undefined || !(view instanceof MultiLogDataLibraryView)) return view.account;
     // Erasure disables the curator's account first, so that nothing is added to a log that is about to be erased.
     if (host.isHome(view.account) && !isDisabled(view)) return view.account;
     const isOwn = view.institution === host.ownInstitution();
@@ -53,7 +53,7 @@ export class DataLibraryLogWriter {
    * jobs.
    */
   async accountForUpload(view: AccountView, user: string): Promise<AccountView> {
-    if (!(view instanceof LibraryView)) return view;
+    if (!(view instanceof MultiLogDataLibraryView)) return view;
     const chosen = this.logFor(view, user);
     const account = isRoleGroupQuotaLogId(chosen) ? user : chosen;
     return (await this.deps.log.append(account, (now) => buildLibraryContributorLinkDrafts(view, now))).view;
@@ -61,7 +61,7 @@ export class DataLibraryLogWriter {
 
   /** Returns a substitute account log through which any service can add to the library as if it were one account. */
   adding(view: AccountView, user: string | undefined): DataLibraryAccountLog {
-    if (this.deps.libraryHost === undefined || !(view instanceof LibraryView)) return this.deps.log;
+    if (this.deps.libraryHost === undefined || !(view instanceof MultiLogDataLibraryView)) return this.deps.log;
     return { view: async () => view, append: (_account, build) => this.append(view, user, build) };
   }
 
@@ -71,7 +71,7 @@ export class DataLibraryLogWriter {
    */
   editing(view: AccountView, user: string | undefined): DataLibraryAccountLog {
     const log = this.adding(view, user);
-    if (!(view instanceof LibraryView)) return log;
+    if (!(view instanceof MultiLogDataLibraryView)) return log;
     return {
       view: async () => view,
       append: async (account, build) => {
@@ -84,11 +84,11 @@ export class DataLibraryLogWriter {
 
   /** Whether the library belongs to another institution, where this node's administrators have no special rights. */
   isForeign(view: AccountView): boolean {
-    return view instanceof LibraryView && view.institution !== this.deps.libraryHost?.ownInstitution();
+    return view instanceof MultiLogDataLibraryView && view.institution !== this.deps.libraryHost?.ownInstitution();
   }
 
   private async append(
-    view: LibraryView,
+    view: MultiLogDataLibraryView,
     user: string | undefined,
     build: Parameters<DataLibraryAccountLog['append']>[1],
   ): ReturnType<DataLibraryAccountLog['append']> {
@@ -110,7 +110,7 @@ export class DataLibraryLogWriter {
   /**
    * Converts a record update to a `library.edited` entry, unless writing the update to this log has the same effect.
    */
-  private toEditIfNeeded(view: LibraryView, account: string, draft: DraftLogEntry): DraftLogEntry {
+  private toEditIfNeeded(view: MultiLogDataLibraryView, account: string, draft: DraftLogEntry): DraftLogEntry {
     const kind = EDITED_KINDS[draft.type];
     const id = String(draft.payload.id);
     const holder = kind && view.holderOf(kind, id);
@@ -142,7 +142,7 @@ function isDisabled(view: AccountView): boolean {
  * exists.
  */
 export function buildLibraryContributorLinkDrafts(
-  view: Pick<LibraryView, 'library' | 'account'>,
+  view: Pick<MultiLogDataLibraryView, 'library' | 'account'>,
   log: AccountView,
 ): DraftLogEntry[] {
   const id = deriveLibraryPartMarkerId(view.library, log.account);

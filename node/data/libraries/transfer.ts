@@ -9,7 +9,7 @@ import { splitLongFileLists } from '../datasets/content-files.js';
 import { buildDatasetCopyDraft } from '../datasets/copies.js';
 import { CopiedItemToJobLinker } from '../provenance/job-links.js';
 import { dataLibraryErrors } from './errors.js';
-import type { LibraryView } from './library-view.js';
+import type { MultiLogDataLibraryView } from './library-view.js';
 
 const PERMISSIONS = ['access', 'add', 'modify', 'manage'] as const;
 type Permissions = { [P in (typeof PERMISSIONS)[number]]?: string[] | undefined };
@@ -100,7 +100,7 @@ export function* generateLibraryCopyLogEntries(
 }
 
 /** The ids of a library, its folders and its datasets. */
-export function* iterateLibraryRecordIds(view: LibraryView): Iterable<string> {
+export function* iterateLibraryRecordIds(view: MultiLogDataLibraryView): Iterable<string> {
   yield view.library;
   for (const { id, library } of view.list('libraryFolder')) {
     if (library === view.library) yield* [id, ...view.itemIds(id, 'dataset')];
@@ -111,7 +111,10 @@ export function* iterateLibraryRecordIds(view: LibraryView): Iterable<string> {
  * Generates the current library edits that a log lacks. They keep their revisions, so a copy never overrides a later
  * edit.
  */
-export function* generateMissingLibraryEdits(view: LibraryView, to: AccountView): Iterable<DraftLogEntry[]> {
+export function* generateMissingLibraryEdits(
+  view: MultiLogDataLibraryView,
+  to: AccountView,
+): Iterable<DraftLogEntry[]> {
   for (const id of iterateLibraryRecordIds(view)) {
     const known = to.get('libraryEdit', id);
     yield [...view.editsOf(id)]

@@ -14,7 +14,7 @@ import { GALAXY_VERSION } from '../../version.js';
 import { iterateJobProducedParts, iterateNestedCollections } from '../collections/traversal.js';
 import { redactNodePaths } from '../datasets/command-line.js';
 import { isUploadJob } from '../datasets/job-state.js';
-import { type ItemIdMapper, redactJob, remapJobItemIds } from '../provenance/job-references.js';
+import { type HistoryItemIdMapper, redactJob, remapJobItemIds } from '../provenance/job-references.js';
 import {
   findHistoryItem,
   findProducingJob,
@@ -120,7 +120,7 @@ export class ExportArchiveJobSerializer {
    * exported with content.
    */
   *lines(wanted: ReadonlySet<string>): Iterable<JsonObject> {
-    const rename: ItemIdMapper = (_, id) => this.items.find(id);
+    const rename: HistoryItemIdMapper = (_, id) => this.items.find(id);
     const ordered = Array.from(this.jobs.values(), (job) => ({ job, at: getLastChangeTime(job.record) }));
     for (const { job } of ordered.sort((a, b) => a.at - b.at)) {
       const record = this.mayRead

@@ -28,7 +28,7 @@ export interface ArchiveExportOptions {
   includeHidden: boolean;
 }
 
-export interface ArchiveExportScope extends ArchiveExportOptions {
+export interface FilteredHistoryExportOptions extends ArchiveExportOptions {
   /** Read permission check, given if the archive is for a user other than the owner. */
   mayRead?: ReadPermissionCheck | undefined;
   /** Decides which items come with their files, instead of `includeDeleted` and `includeHidden`. */
@@ -58,7 +58,7 @@ export function* buildHistoryArchiveMembers(
   history: HistoryRecord,
   items: readonly ComputedHistoryItemState[],
   facts: (id: string) => ComputedDatasetState,
-  { includeFiles, includeDeleted, includeHidden, mayRead, isWanted }: ArchiveExportScope,
+  { includeFiles, includeDeleted, includeHidden, mayRead, isWanted }: FilteredHistoryExportOptions,
   run?: InvocationExportData,
 ): Generator<void, ExportArchiveFile[]> {
   const isIncluded = isWanted ?? ((item) => (includeDeleted || !item.deleted) && (includeHidden || item.visible));

@@ -8,7 +8,7 @@ import type { Clock } from '../../../protocol/runtime/clock.js';
 import { deriveEntityId } from '../../../protocol/wire/ids.js';
 import { buildFinishedJobDrafts, EXPORT_HISTORY_TOOL_ID } from './import-job.js';
 
-export class HistoryExports {
+export class HistoryExportJobRecorder {
   constructor(private readonly deps: { log: Pick<AccountLog, 'append'>; clock: Clock }) {}
 
   /**

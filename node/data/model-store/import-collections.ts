@@ -15,7 +15,7 @@ import type { JobsImportedFromArchive } from './imported-jobs.js';
 import type { ParsedModelStore } from './read.js';
 
 /** Returns the new ids of the imported collections that resulted from mapping a tool over a collection. */
-export function* findImplicitCollections(
+export function* findImportedImplicitCollections(
   store: Pick<ParsedModelStore, 'jobs' | 'implicit' | 'datasets'>,
   collections: ReadonlyMap<string, ModelStoreCollection>,
 ): Generator<undefined, Set<string>> {

@@ -14,7 +14,7 @@ import { getUrlIfSafeToStore } from '../datasets/origin-uri.js';
 import { parseTimestampToMs } from '../histories/query.js';
 import { getCollectionArchiveKeys, getDatasetArchiveKeys, mapArchiveKeysToIds } from './archive-ids.js';
 import { MODEL_STORE_FILES, type ModelStoreDataset, type ModelStoreHistory } from './attributes.js';
-import { findImplicitCollections, generateCollectionImport } from './import-collections.js';
+import { findImportedImplicitCollections, generateCollectionImport } from './import-collections.js';
 import {
   type ArchiveJobImportContext,
   buildImportedJobs,
@@ -106,7 +106,7 @@ function* lazyItemDrafts(
   const datasets = new Map(own.map((one, index) => [datasetIds[index] as string, one]));
   const collections = new Map(lists.map((one, index) => [collectionIds[index] as string, one]));
   const ids = yield* mapArchiveKeysToIds(datasets, collections);
-  const mapped = yield* findImplicitCollections(store, collections);
+  const mapped = yield* findImportedImplicitCollections(store, collections);
   // Cap times at now: job listings assume that no job was created after its account's last change.
   const importing: ArchiveJobImportContext = {
     ...target,

@@ -7,10 +7,10 @@ import type { LogEntryPayload } from '../../../protocol/account/entries.js';
 import type { DraftLogEntry, JsonObject } from '../../../protocol/account/entry.js';
 import type { AccountView, PageRecord, PageRevisionRecord } from '../../../protocol/account/records.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
-import { ShareableItems, type ShareableItemsDeps } from '../sharing/shareables.js';
+import { ItemSharingService, type ItemSharingServiceDeps } from '../sharing/shareables.js';
 import { pageErrors } from './errors.js';
 
-export interface GalaxyPageServiceDeps extends ShareableItemsDeps {
+export interface GalaxyPageServiceDeps extends ItemSharingServiceDeps {
   ids: { next(): string };
   clock: Pick<Clock, 'now'>;
 }
@@ -31,10 +31,10 @@ const PART_CHARS = 10_000;
 
 export class GalaxyPageService {
   /** Sharing and access checks for pages. */
-  readonly shown: ShareableItems<'page'>;
+  readonly shown: ItemSharingService<'page'>;
 
   constructor(private readonly deps: GalaxyPageServiceDeps) {
-    this.shown = new ShareableItems(deps, 'page', {
+    this.shown = new ItemSharingService(deps, 'page', {
       notFound: (id) => pageErrors('not-found', { what: 'page', id }),
       notAccessible: () => pageErrors('not-accessible'),
       notOwner: () => pageErrors('not-owner'),

@@ -12,7 +12,7 @@ import type { HistoryItemKind, ReadPermissionCheck } from './lineage.js';
 export const UNAVAILABLE_INPUT_REF = { src: 'hda', id: '0000000000000000' } as const;
 
 /** Returns the replacement id for an item, or undefined to omit the item. */
-export type ItemIdMapper = (kind: HistoryItemKind, id: string) => string | undefined;
+export type HistoryItemIdMapper = (kind: HistoryItemKind, id: string) => string | undefined;
 
 const DEPTH_MAX = 40;
 
@@ -51,7 +51,7 @@ export function findDataReferencePaths(params: JsonObject, matches: (reference: 
   return paths;
 }
 
-export function remapJobItemIds(job: JobRecord, rename: ItemIdMapper, renameOutput = rename): JobRecord {
+export function remapJobItemIds(job: JobRecord, rename: HistoryItemIdMapper, renameOutput = rename): JobRecord {
   const outputs = (kind: HistoryItemKind, ids: Record<string, string> = {}) =>
     Object.fromEntries(
       Object.entries(ids).flatMap(([name, id]) => {
@@ -89,7 +89,7 @@ export function remapJobItemIds(job: JobRecord, rename: ItemIdMapper, renameOutp
  */
 export function redactJob(
   job: JobRecord,
-  rename: ItemIdMapper,
+  rename: HistoryItemIdMapper,
   mayRead: ReadPermissionCheck,
   identifiers?: ReadonlySet<string>,
 ): JobRecord {

@@ -1,7 +1,7 @@
 /** Rewrites a job to refer to the copies of its inputs and outputs that a reader owns or may read. */
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
-import { type ItemIdMapper, redactJob, remapJobItemIds } from './job-references.js';
+import { type HistoryItemIdMapper, redactJob, remapJobItemIds } from './job-references.js';
 import {
   findHistoryItem,
   type HistoryItemCopyIndex,
@@ -13,7 +13,7 @@ import {
 export function createAccessibleItemIdMapper(
   mayRead: ReadPermissionCheck,
   counterparts: HistoryItemCopyIndex | undefined,
-): ItemIdMapper {
+): HistoryItemIdMapper {
   return (kind, id) => (mayRead(kind, id) ? id : counterparts?.find(id));
 }
 

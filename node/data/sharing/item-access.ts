@@ -16,7 +16,7 @@ import {
   type UserRequestingDataAccess,
 } from './access.js';
 import { jobAccessErrors } from './job-access-error.js';
-import { auditRead, type SharedItemOwnerLookup } from './owners.js';
+import { auditNonOwnerRead, type SharedItemOwnerLookup } from './owners.js';
 
 /**
  * Access-checked item lookup. Each `…Holder` method returns the view of the item's owner, or undefined if there is no
@@ -131,7 +131,7 @@ export class AccessCheckedItemLookup {
       if (createError) throw createError();
       return undefined;
     }
-    auditRead(this.policy, reader, view, kind, id);
+    auditNonOwnerRead(this.policy, reader, view, kind, id);
     return view;
   }
 }

@@ -20,7 +20,7 @@ import {
   getCandidateLibraryIdsForItem,
   type MultiAccountLibraryServices,
 } from '../libraries/library-finder.js';
-import type { LibraryView } from '../libraries/library-view.js';
+import type { MultiLogDataLibraryView } from '../libraries/library-view.js';
 import { isItemUnaffectedByUserPurge, type UserDataAccessSettings, type UserRequestingDataAccess } from './access.js';
 import { remoteAccountReadErrors } from './errors.js';
 
@@ -79,7 +79,7 @@ export interface SharedItemOwnerLookupDeps {
 }
 
 /** Adds a read to the audit log, unless the reader is the owner. */
-export function auditRead(
+export function auditNonOwnerRead(
   policy: UserDataAccessSettings,
   reader: UserRequestingDataAccess,
   owner: AccountView,
@@ -114,7 +114,7 @@ export class SharedItemOwnerLookup {
   }
 
   /** Returns all libraries, except those whose owner's or institution's log cannot be confirmed as up to date. */
-  async libraries(): Promise<LibraryView[]> {
+  async libraries(): Promise<MultiLogDataLibraryView[]> {
     const others = this.deps.otherHomes?.();
     const publishers = (await others?.ownersShowing?.(PUBLISHED_RECORDS_INDEX_KEY)) ?? [];
     await Promise.all([

@@ -23,7 +23,7 @@ import {
   type UserRequestingDataAccess,
 } from './access.js';
 import {
-  auditRead,
+  auditNonOwnerRead,
   type ShareableItemWithOwner,
   type SharedItemListOptions,
   SharedItemOwnerLookup,
@@ -31,13 +31,13 @@ import {
 } from './owners.js';
 import { generateUniqueSlug, getOtherItemSlugs, isSlug } from './slugs.js';
 
-export interface ShareableItemsDeps extends SharedItemOwnerLookupDeps {
+export interface ItemSharingServiceDeps extends SharedItemOwnerLookupDeps {
   log: SharedItemOwnerLookupDeps['log'] & Pick<AccountLog, 'append'>;
   community: UserDataAccessSettings;
 }
 
 /** Error factories for one kind of shareable item. */
-export interface ShareableItemErrors {
+export interface ShareableItemErrorFactories {
   notFound(id: string): Error;
   notAccessible(): Error;
   notOwner(): Error;
@@ -62,13 +62,13 @@ type ShareableWithId = SharingFields & { id: string };
 const SHARED_WITH_MAX = 500;
 const SLUG_CHARS_MAX = 255;
 
-export class ShareableItems<K extends ShareableItemKind> {
+export class ItemSharingService<K extends ShareableItemKind> {
   private readonly owners: SharedItemOwnerLookup;
 
   constructor(
-    private readonly deps: ShareableItemsDeps,
+    private readonly deps: ItemSharingServiceDeps,
     private readonly kind: K,
-    private readonly errors: ShareableItemErrors,
+    private readonly errors: ShareableItemErrorFactories,
   ) {
     this.owners = new SharedItemOwnerLookup(deps);
   }
@@ -80,7 +80,7 @@ export class ShareableItems<K extends ShareableItemKind> {
     const found = await this.owners.find(this.kind, id);
     if (found === undefined) throw this.errors.notFound(id);
     if (!mayReadShareable(reader, found.view, found.record, this.deps.community)) throw this.errors.notAccessible();
-    auditRead(this.deps.community, reader, found.view, this.kind, id);
+    auditNonOwnerRead(this.deps.community, reader, found.view, this.kind, id);
     return found;
   }
 
@@ -107,7 +107,7 @@ export class ShareableItems<K extends ShareableItemKind> {
       if (own !== slug || deleted || purged) continue;
       if (!mayRead({ ...reader, links: new Set([getSharingLinkKey(record)]) }, account, record, this.deps.community))
         continue;
-      auditRead(this.deps.community, reader, view, this.kind, record.id);
+      auditNonOwnerRead(this.deps.community, reader, view, this.kind, record.id);
       return { account, view, record };
     }
     return undefined;

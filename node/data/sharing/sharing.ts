@@ -14,7 +14,7 @@ import type { BulkChangeDraftLogEntry } from '../bulk/plan.js';
 import { datasetErrors } from '../datasets/errors.js';
 import { historyErrors } from '../histories/errors.js';
 import { iterateHistoryRecords } from '../histories/item-walk.js';
-import { LibraryView } from '../libraries/library-view.js';
+import { MultiLogDataLibraryView } from '../libraries/library-view.js';
 import { DataLibraryLogWriter } from '../libraries/library-writer.js';
 import {
   hasAllRequiredRoles,
@@ -28,7 +28,7 @@ import {
   generateStepsToRestrictCopies,
 } from './copy-restrictions.js';
 import { buildAccessRestrictionDraft, getRequiredRoles } from './restrictions.js';
-import type { ShareableItems, ShareRecipient } from './shareables.js';
+import type { ItemSharingService, ShareRecipient } from './shareables.js';
 
 export type SharedDatasetAccessOption = 'make_public' | 'make_accessible_to_shared' | 'no_changes';
 
@@ -56,7 +56,7 @@ export class HistorySharingService {
     private readonly deps: DatasetCopyAccessPropagatorDeps & {
       clock: Clock;
       community: UserDataAccessSettings;
-      shown: Pick<ShareableItems<'history'>, 'sharing'>;
+      shown: Pick<ItemSharingService<'history'>, 'sharing'>;
     },
   ) {
     this.copies = new DatasetCopyAccessPropagator(deps);
@@ -179,8 +179,10 @@ export class HistorySharingService {
     const { community } = this.deps;
     let changes: DatasetAccessRolesChange[] = [];
     const libraries = new DataLibraryLogWriter(this.deps);
-    const target = owner instanceof LibraryView ? { log: libraries.editing(owner, reader.view?.account) } : this.deps;
-    const isForeign = owner instanceof LibraryView ? libraries.isForeign(owner) : community.isForeign?.(owner.account);
+    const target =
+      owner instanceof MultiLogDataLibraryView ? { log: libraries.editing(owner, reader.view?.account) } : this.deps;
+    const isForeign =
+      owner instanceof MultiLogDataLibraryView ? libraries.isForeign(owner) : community.isForeign?.(owner.account);
     const manager = { ...reader, admin: reader.admin && !isForeign };
     const view = await getBulkAccountLogWriter(target).write(owner.account, {
       name: 'changing the permissions of a dataset',

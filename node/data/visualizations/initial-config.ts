@@ -34,7 +34,7 @@ export function buildInitialVisualizationConfig(
 ): JsonObject {
   const plain = { dataset_id: facts.id };
   if (name === 'cytoscape' && !hasNodePositions(facts)) return { ...plain, settings: { layout_name: 'cose' } };
-  const genome = name === 'igv' ? findReferenceGenome(facts, source, tables) : undefined;
+  const genome = name === 'igv' ? findGenomeBrowserReference(facts, source, tables) : undefined;
   if (genome === undefined) return plain;
   const { id, hid, extension, record } = genome;
   return {
@@ -82,7 +82,7 @@ function isObject(value: JsonValue | undefined): value is JsonObject {
 }
 
 /** Finds the dataset to use as reference genome. If undefined, the browser looks up the genome by its build. */
-export function findReferenceGenome(
+export function findGenomeBrowserReference(
   facts: ComputedDatasetState,
   source: ReferenceGenomeDatasetLookup,
   tables: Pick<DataTables, 'table'>,

@@ -11,7 +11,7 @@ import type {
 } from '../../../protocol/account/records.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { defineErrors } from '../../../protocol/runtime/errors.js';
-import { ShareableItems, type ShareableItemsDeps } from '../sharing/shareables.js';
+import { ItemSharingService, type ItemSharingServiceDeps } from '../sharing/shareables.js';
 
 export const savedVisualizationErrors = defineErrors('saved-visualizations', {
   'not-found': {
@@ -56,7 +56,7 @@ export const savedVisualizationErrors = defineErrors('saved-visualizations', {
   },
 });
 
-export interface SavedVisualizationsDeps extends ShareableItemsDeps {
+export interface SavedVisualizationsDeps extends ItemSharingServiceDeps {
   ids: { next(): string };
   clock: Pick<Clock, 'now'>;
 }
@@ -75,11 +75,11 @@ const SAVED_MAX = 10_000;
 
 export class SavedVisualizations {
   /** Sharing and access checks for saved visualisations. */
-  readonly shown: ShareableItems<'visualization'>;
+  readonly shown: ItemSharingService<'visualization'>;
 
   constructor(private readonly deps: SavedVisualizationsDeps) {
     const badSlug = (slug: string) => savedVisualizationErrors('bad-slug', { slug });
-    this.shown = new ShareableItems(deps, 'visualization', {
+    this.shown = new ItemSharingService(deps, 'visualization', {
       notFound: (id) => savedVisualizationErrors('not-found', { id }),
       notAccessible: () => savedVisualizationErrors('not-accessible'),
       notOwner: () => savedVisualizationErrors('not-owner'),

@@ -14,10 +14,10 @@ import {
   type FetchVisualizationsOptions,
   fetchVisualizations,
   folderOfVisualization,
+  getVisualizationsCacheFolder,
   isVisualizationDownloaded,
   type PinnedVisualizationPackage,
   VISUALIZATION_ASSETS,
-  visualizationsFolder,
 } from '../../remote/assets/visualization-assets.js';
 import { canPluginShowDatatype, parsePluginXml, type VisualizationPlugin } from './plugin-xml.js';
 
@@ -169,7 +169,7 @@ export class VisualizationPlugins implements LifecycleService {
  * data folder.
  */
 export function getVisualizationFolders(dataFolder: string): string[] {
-  return [visualizationsFolder(), join(dataFolder, 'visualizations')];
+  return [getVisualizationsCacheFolder(), join(dataFolder, 'visualizations')];
 }
 
 /** Whether a plugin's entry script is installed. Some plugins have only a form, and use another plugin's script. */

@@ -11,8 +11,8 @@ import {
   recognizeColumns,
   toParsedColumn,
 } from './column-titles.js';
-import { derivePairIdentifier, type ElementIdentifierFillOptions, fillMissingIdentifiers } from './identifiers.js';
-import { buildWorkbookParseLog, getRowValuesByColumnKey } from './parse-log.js';
+import { derivePairIdentifier, type ElementIdentifiersFromUrlsOptions, fillMissingIdentifiers } from './identifiers.js';
+import { buildWorkbookParseLog, getWorkbookRowValuesByColumn } from './parse-log.js';
 import type { Spreadsheet } from './spreadsheet.js';
 import {
   blankNonTitleHeaderCells,
@@ -86,7 +86,7 @@ const named = (title: string): WorkbookTemplateColumn => ({ title, help: 'The na
  */
 export function parseUploadWorkbook(
   sheet: Spreadsheet,
-  fill: ElementIdentifierFillOptions | undefined,
+  fill: ElementIdentifiersFromUrlsOptions | undefined,
 ): ParsedFetchWorkbook {
   const header = findHeader(sheet, (titles) => {
     const known = recognizeColumns(blankNonTitleHeaderCells(titles));
@@ -104,7 +104,7 @@ export function parseUploadWorkbook(
     used: columns.map(({ index }) => index),
   });
   const log: ParsedFetchWorkbook['parse_log'] = buildWorkbookParseLog(sheet, columns, notes);
-  const rows = lines.map(({ cells }) => texts(getRowValuesByColumnKey(cells, columns)));
+  const rows = lines.map(({ cells }) => texts(getWorkbookRowValuesByColumn(cells, columns)));
   const lists = columns.filter(({ type }) => type === 'list_identifiers');
   const inner = lists.at(-1);
   const split = second === undefined ? { rows, columns } : splitPairs(rows, columns, [first, second], inner);
@@ -175,7 +175,7 @@ function splitPairs(
 
 const isUri = ({ type }: ParsedWorkbookColumn) => type === 'url' || type === 'url_deferred';
 
-function texts(values: ReturnType<typeof getRowValuesByColumnKey>): Row {
+function texts(values: ReturnType<typeof getWorkbookRowValuesByColumn>): Row {
   return Object.fromEntries(
     Object.entries(values).map(([key, value]) => [key, value === null ? null : cellText(value)]),
   );

@@ -1,6 +1,6 @@
 /** Derives the element identifiers of a list from the URLs of its files. No I/O. */
 
-export interface ElementIdentifierFillOptions {
+export interface ElementIdentifiersFromUrlsOptions {
   fill_inner_list_identifiers: boolean;
   /** Suffix appended to a duplicate identifier; `{#}` is replaced by a number. */
   deduplication_pattern: string;
@@ -38,7 +38,7 @@ export function derivePairIdentifier(forward: string, reverse: string): string {
 /** Fills in missing identifiers from file names, numbering duplicates. Given identifiers are not changed. */
 export function fillMissingIdentifiers(
   rows: readonly { uri: string; identifier: string | null }[],
-  { deduplication_pattern: pattern, deduplication_index_from: from }: ElementIdentifierFillOptions,
+  { deduplication_pattern: pattern, deduplication_index_from: from }: ElementIdentifiersFromUrlsOptions,
 ): string[] {
   const taken = new Set<string>();
   const next = new Map<string, number>();

@@ -43,7 +43,7 @@ export function buildWorkbookParseLog(
   return log.concat(notes.map((message) => ({ message, content_type: contentType })));
 }
 
-export const getRowValuesByColumnKey = (
+export const getWorkbookRowValuesByColumn = (
   row: readonly SpreadsheetCell[],
   columns: readonly RecognizedWorkbookColumn[],
 ) => Object.fromEntries(columns.map((column) => [getColumnRowKey(column), row[column.index] ?? null]));

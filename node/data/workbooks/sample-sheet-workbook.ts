@@ -6,7 +6,7 @@ import type { components } from '@galaxyproject/galaxy-api-client';
 import type { SampleSheetColumn } from '../collections/sample-sheet-columns.js';
 import { hasDecimalComma, parseCellValue } from './cell-value.js';
 import { recognizeColumns, toParsedColumn } from './column-titles.js';
-import { buildWorkbookParseLog, getRowValuesByColumnKey } from './parse-log.js';
+import { buildWorkbookParseLog, getWorkbookRowValuesByColumn } from './parse-log.js';
 import { locateSheetColumns } from './sheet-layout.js';
 import type { Spreadsheet } from './spreadsheet.js';
 import { blankNonTitleHeaderCells, cellText, createInvalidWorkbookError, readSheetDataRows } from './table.js';
@@ -97,7 +97,7 @@ export function parseSampleSheetWorkbook(
 ): ParsedWorkbook {
   const files = named ? [ELEMENT] : FILE_COLUMNS[type];
   const { lines, extra, notes } = readLines(sheet, files, columns);
-  const rows = lines.map(({ cells, values }) => ({ ...getRowValuesByColumnKey(cells, extra), ...values }));
+  const rows = lines.map(({ cells, values }) => ({ ...getWorkbookRowValuesByColumn(cells, extra), ...values }));
   return { rows, extra_columns: extra.map(toParsedColumn), parse_log: buildWorkbookParseLog(sheet, extra, notes) };
 }
 

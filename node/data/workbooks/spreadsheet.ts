@@ -6,7 +6,7 @@
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { UntrustedInputLimitTracker } from '../../../protocol/runtime/input/limits.js';
 import { readCsvRows } from '../../formats/datatypes/sniffing/csv.js';
-import { decodeText, isText } from '../../formats/datatypes/text-encoding.js';
+import { decodeFileStartAsText, isText } from '../../formats/datatypes/text-encoding.js';
 import { spreadsheetWorkbookErrors } from './errors.js';
 import { readXlsx, type SpreadsheetCell } from './xlsx-reader.js';
 
@@ -31,7 +31,7 @@ export const XLSX_TYPE = 'application/vnd.openxmlformats-officedocument.spreadsh
  * Parses a Base64-encoded spreadsheet, as clients send it.
  * @throws `workbooks/unreadable`, `input/over-limit`
  */
-export async function readSpreadsheet(content: string): Promise<Spreadsheet> {
+export async function parseBase64Spreadsheet(content: string): Promise<Spreadsheet> {
   const bytes = Buffer.from(content, 'base64');
   if (bytes.length === 0)
     throw spreadsheetWorkbookErrors('unreadable', { reason: 'it is empty, or not sent in Base64' });
@@ -79,7 +79,7 @@ async function workbook(bytes: Buffer): Promise<Spreadsheet> {
 function delimited(bytes: Buffer): Spreadsheet {
   if (!isText(bytes))
     throw spreadsheetWorkbookErrors('unreadable', { reason: 'it is neither an .xlsx workbook nor text' });
-  const text = decodeText(bytes);
+  const text = decodeFileStartAsText(bytes);
   const delimiter = delimiterOf(text);
   const rows: string[][] = [];
   for (const row of readCsvRows(text, { delimiter, quote: '"' })) {

@@ -68,8 +68,8 @@ export async function* readTarFiles(source: AsyncIterable<Buffer>): AsyncGenerat
  * @throws `UnreadableArchiveError`, `input/over-limit`
  */
 export async function* readTarEntries(source: AsyncIterable<Buffer>): AsyncGenerator<TarEntry> {
-  const reader = new ByteReader(source);
-  const cursor = new TarCursor();
+  const reader = new ChunkStreamByteReader(source);
+  const cursor = new IncrementalTarHeaderParser();
   const budget = new UntrustedInputLimitTracker('archive', 'The archive');
   try {
     while (!cursor.isDone) {
@@ -126,7 +126,7 @@ export function computeTarLength(members: Iterable<Pick<TarFileToWrite, 'path' |
  * Steps through the headers of an archive without doing I/O, so that streams, files and buffers share one parser. Until
  * `isDone`, the caller reads `length` bytes at `offset` and passes them to `advance`.
  */
-export class TarCursor {
+export class IncrementalTarHeaderParser {
   offset = 0;
   isDone = false;
   private extension: TarHeader | undefined;
@@ -250,7 +250,7 @@ function encodeHeader(path: string, size: number): Buffer {
 }
 
 /** Reads exact byte counts from chunks of any size. */
-export class ByteReader {
+export class ChunkStreamByteReader {
   private offset = 0;
   private readonly chunks: AsyncIterator<Uint8Array>;
   private rest: Buffer = Buffer.alloc(0);

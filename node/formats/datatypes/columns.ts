@@ -26,7 +26,7 @@ const DECIMAL = /^\s*(?:[+-]?(?:(?:\d+(?:\.\d*)?|\.\d+)(?:e[+-]?\d+)?|inf(?:init
 /** Column types from narrowest to widest. A column gets the widest type of its fields. */
 const WIDTHS: readonly ColumnType[] = ['int', 'float', 'list', 'str'];
 
-export function typeOfField(field: string, delimiter: string): ColumnType | undefined {
+export function detectTableCellType(field: string, delimiter: string): ColumnType | undefined {
   if (field === '') return undefined;
   if (INTEGER.test(field)) return 'int';
   if (DECIMAL.test(field)) return 'float';
@@ -36,7 +36,7 @@ export function typeOfField(field: string, delimiter: string): ColumnType | unde
 /**
  * Detects the column count, types and names from the start of a table. If `truncated`, the last line may be incomplete.
  */
-export function columnMetadata(text: string, truncated: boolean, form: DelimitedTextFormat): JsonObject {
+export function detectColumnMetadata(text: string, truncated: boolean, form: DelimitedTextFormat): JsonObject {
   const { delimiter } = form;
   const seen = new ColumnTypeTracker(delimiter);
   let first: ColumnTypeTracker | undefined;
@@ -73,7 +73,7 @@ export function columnMetadata(text: string, truncated: boolean, form: Delimited
 /** Whether a row is the header. As in Galaxy, the file's first line is; a row after comments must contain only text. */
 function isHeader(fields: readonly string[], isFirst: boolean, { header, delimiter }: DelimitedTextFormat): boolean {
   if (header !== 'perhaps') return header === 'always';
-  return isFirst || (fields.length > 1 && fields.every((field) => typeOfField(field, delimiter) === 'str'));
+  return isFirst || (fields.length > 1 && fields.every((field) => detectTableCellType(field, delimiter) === 'str'));
 }
 
 class ColumnTypeTracker {
@@ -86,7 +86,7 @@ class ColumnTypeTracker {
     for (let i = 0; i < count; i++) {
       const current = this.widths[i] ?? -1;
       if (current === WIDTHS.length - 1) continue;
-      const type = typeOfField(fields[i] ?? '', this.delimiter);
+      const type = detectTableCellType(fields[i] ?? '', this.delimiter);
       this.widths[i] = type === undefined ? current : Math.max(current, WIDTHS.indexOf(type));
     }
   }

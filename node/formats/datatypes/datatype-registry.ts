@@ -1,6 +1,6 @@
 /** The datatype registry, which implements `Datatypes`. It is immutable, so one instance per process suffices. */
 import { getAcceptingFormats } from './accepted-as.js';
-import type { Datatype, Datatypes, FileInspectionLimits } from './datatypes.js';
+import type { Datatype, Datatypes, FileLineCountingLimits } from './datatypes.js';
 import { DATATYPE_TABLE, type DatatypeTableRow } from './datatypes-table.js';
 import { DEFAULT_FILE_INSPECTION_LIMITS, inspectFile, stripCompressionSuffix } from './inspect.js';
 import { sniffFile } from './sniff.js';
@@ -9,7 +9,7 @@ import { validateFile } from './validation.js';
 /** Placeholder extensions, which mean that the datatype is detected once the content exists. */
 const UNDECIDED = new Set(['', 'auto', '_sniff_']);
 
-export function createDatatypes(defaults: FileInspectionLimits = DEFAULT_FILE_INSPECTION_LIMITS): Datatypes {
+export function createDatatypes(defaults: FileLineCountingLimits = DEFAULT_FILE_INSPECTION_LIMITS): Datatypes {
   const rows = new Map(DATATYPE_TABLE.map((row) => [row.extension, row]));
   const types = new Map(DATATYPE_TABLE.map((row) => [row.extension, datatype(row, rows)]));
   const all = [...types.values()].sort((a, b) => (a.extension < b.extension ? -1 : 1));

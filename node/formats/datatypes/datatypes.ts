@@ -3,7 +3,7 @@
  * interfaces. Inspection reads only the given file, up to a size limit.
  */
 
-import type { FileValidationResult } from '../../../protocol/account/content.js';
+import type { DatatypeValidationResult } from '../../../protocol/account/content.js';
 import type { JsonObject } from '../../../protocol/account/entry.js';
 
 export interface Datatype {
@@ -20,7 +20,7 @@ export interface Datatype {
 }
 
 /** Limits on how much of a file is read to count lines. Beyond them, the file size is shown instead. */
-export interface FileInspectionLimits {
+export interface FileLineCountingLimits {
   /** Maximum size of a file whose lines are counted. */
   countedBytesMax: number;
   /** Maximum decompressed size for counting lines, since a small gzip file can expand to terabytes. */
@@ -32,7 +32,7 @@ export interface FileInspectionLimits {
 }
 
 /** The result of inspecting a file's content. */
-export interface FileInspectionResult {
+export interface DatasetFileInspectionResult {
   extension: string;
   state: 'ok' | 'empty';
   peek: string;
@@ -40,7 +40,7 @@ export interface FileInspectionResult {
   metadata: JsonObject;
   /** A message that describes why the content is corrupt or truncated. */
   fault?: string;
-  validation?: FileValidationResult;
+  validation?: DatatypeValidationResult;
 }
 
 export interface Datatypes {
@@ -54,5 +54,5 @@ export interface Datatypes {
    * Computes a file's peek, counts and column metadata. Sniffs the datatype first if `extension` is `auto` or
    * `_sniff_`.
    */
-  inspect(file: string, extension: string, limits?: FileInspectionLimits): Promise<FileInspectionResult>;
+  inspect(file: string, extension: string, limits?: FileLineCountingLimits): Promise<DatasetFileInspectionResult>;
 }

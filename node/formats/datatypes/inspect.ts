@@ -11,8 +11,8 @@ import { replaceControlCharacters } from '../../../protocol/runtime/text/text.js
 import { decompressFile, type StreamCompression } from '../archives/decompress.js';
 import { UnreadableArchiveError } from '../archives/unreadable-archive-error.js';
 import { BAM_HEADER_READ_BYTES, bamMetadata } from './bam-header.js';
-import { columnMetadata, type DelimitedTextFormat } from './columns.js';
-import type { FileInspectionLimits, FileInspectionResult } from './datatypes.js';
+import { type DelimitedTextFormat, detectColumnMetadata } from './columns.js';
+import type { DatasetFileInspectionResult, FileLineCountingLimits } from './datatypes.js';
 import { detectIntervalColumns } from './interval-columns.js';
 import { LineCounter, type LineCounts } from './line-counts.js';
 import {
@@ -23,10 +23,15 @@ import {
   readLeadingFileBytes,
 } from './prefix.js';
 import { detectCsvDelimiter } from './sniffing/csv.js';
-import { type DetectedTextEncoding, decodeText, detectTextEncoding, transcodeToUtf8 } from './text-encoding.js';
-import { vcfMetadata } from './vcf-header.js';
+import {
+  type DetectedTextEncoding,
+  decodeFileStartAsText,
+  detectTextEncoding,
+  transcodeToUtf8,
+} from './text-encoding.js';
+import { parseVcfHeaderMetadata } from './vcf-header.js';
 
-export const DEFAULT_FILE_INSPECTION_LIMITS: FileInspectionLimits = {
+export const DEFAULT_FILE_INSPECTION_LIMITS: FileLineCountingLimits = {
   countedBytesMax: 16 * 1024 ** 3,
   decompressedBytesMax: 1024 ** 3,
 };
@@ -49,8 +54,8 @@ export interface DatatypeWithAncestors {
 export async function inspectFile(
   file: string,
   kind: DatatypeWithAncestors,
-  options: FileInspectionLimits,
-): Promise<FileInspectionResult> {
+  options: FileLineCountingLimits,
+): Promise<DatasetFileInspectionResult> {
   const { size } = await stat(file);
   const { extension } = kind;
   if (size === 0) return { extension, state: 'empty', peek: '', blurb: 'empty', metadata: {} };
@@ -67,7 +72,7 @@ export async function inspectFile(
   if (!prefix || !form || !(is('txt') || packing || extension === 'data')) {
     return { extension, state: 'ok', peek: binaryPeek(kind), blurb: formatGalaxySize(size), metadata: {} };
   }
-  const text = decodeText(prefix.bytes);
+  const text = decodeFileStartAsText(prefix.bytes);
   const table = tableForm(is, text);
   const { counts, fault } = await countLines(file, { packing, form, size, comment: is('sam') ? '@' : '#' }, options);
   const metadata: JsonObject = {};
@@ -82,10 +87,10 @@ export async function inspectFile(
   }
   if (table) {
     const more = prefix.truncated ? await readStart(file, packing, TABLE_BYTES) : undefined;
-    const rows = more ? decodeText(more.bytes) : text;
-    Object.assign(metadata, columnMetadata(rows, more?.truncated ?? false, table));
+    const rows = more ? decodeFileStartAsText(more.bytes) : text;
+    Object.assign(metadata, detectColumnMetadata(rows, more?.truncated ?? false, table));
   }
-  if (is('vcf')) Object.assign(metadata, vcfMetadata(text));
+  if (is('vcf')) Object.assign(metadata, parseVcfHeaderMetadata(text));
   if (is('bed')) Object.assign(metadata, bedColumns(Number(metadata.columns ?? 3)));
   else if (is('interval')) Object.assign(metadata, detectIntervalColumns(text));
   const blurb = counts ? blurbOf(base, is, counts) : formatGalaxySize(size);
@@ -175,7 +180,7 @@ interface CountOptions {
 async function countLines(
   file: string,
   { packing, form, size, comment }: CountOptions,
-  options: FileInspectionLimits,
+  options: FileLineCountingLimits,
 ): Promise<{ counts?: LineCounts; fault?: string }> {
   if (size > options.countedBytesMax) return {};
   const counter = new LineCounter(comment);

@@ -5,17 +5,20 @@
 import { fileURLToPath } from 'node:url';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { WorkerThreadQueue } from '../../../protocol/runtime/thread.js';
-import type { Datatypes, FileInspectionLimits, FileInspectionResult } from './datatypes.js';
+import type { DatasetFileInspectionResult, Datatypes, FileLineCountingLimits } from './datatypes.js';
 import { fileInspectionErrors } from './inspection-error.js';
 import { detectCompression, readLeadingFileBytes } from './prefix.js';
 
 export interface FileInspectionRequest {
   file: string;
   /** Options for a full inspection. If absent, the datatype is only sniffed. */
-  inspect?: { extension: string; limits: FileInspectionLimits | undefined };
+  inspect?: { extension: string; limits: FileLineCountingLimits | undefined };
 }
 
-export type FileInspectionResponse = { extension: string } | { inspection: FileInspectionResult } | { fault: string };
+export type FileInspectionResponse =
+  | { extension: string }
+  | { inspection: DatasetFileInspectionResult }
+  | { fault: string };
 
 export interface FileInspectionThreadOptions {
   /** The thread's script; by default look-main.js beside this file. */
@@ -31,7 +34,7 @@ const RESOURCES = { maxOldGenerationSizeMb: 1024 };
 type Inspector = Pick<Datatypes, 'get' | 'inspect' | 'sniff'>;
 
 /** Wraps `datatypes` so that large files are handled in a worker thread. Its methods can throw `datasets/not-seen`. */
-export function createThreadedInspector(
+export function createThreadedFileInspector(
   { datatypes, clock }: { datatypes: Inspector; clock: Pick<Clock, 'after'> },
   {
     entry = fileURLToPath(new URL('./look-main.js', import.meta.url)),

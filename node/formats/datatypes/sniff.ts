@@ -7,7 +7,7 @@ import { readHdf5TopLevel } from './sniffing/hdf5-tree.js';
 import { SniffedFileSample, type SniffedFileSampleParts } from './sniffing/sample.js';
 import { sniffCompressed, sniffSample } from './sniffing/sniff-sample.js';
 import { readSqliteTables } from './sniffing/sqlite-tables.js';
-import { tarMembers } from './sniffing/tar-members.js';
+import { listTarMembers } from './sniffing/tar-members.js';
 import { listZipMembers } from './sniffing/zip-members.js';
 
 const TAIL_BYTES = 28;
@@ -52,7 +52,7 @@ function isZip(bytes: Buffer): boolean {
 /** Builds a sample with the tar members, HDF5 tree or SQLite tables of the file. Corrupt structures are omitted. */
 async function addStructure(parts: SniffedFileSampleParts, window: LimitedFileReader): Promise<SniffedFileSample> {
   const sample = new SniffedFileSample(parts);
-  if (sample.has(257, 'ustar')) return new SniffedFileSample({ ...parts, members: await tarMembers(window) });
+  if (sample.has(257, 'ustar')) return new SniffedFileSample({ ...parts, members: await listTarMembers(window) });
   if (sample.has(0, '\x89HDF\r\n\x1a\n')) {
     return new SniffedFileSample({ ...parts, tree: await readHdf5TopLevel(window).catch(() => undefined) });
   }

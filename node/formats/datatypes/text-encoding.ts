@@ -114,7 +114,7 @@ export function isText(bytes: Buffer): boolean {
 }
 
 /** Decodes the start of a file, without its BOM. Lines that are not valid UTF-8 are decoded as Windows-1252. */
-export function decodeText(bytes: Buffer): string {
+export function decodeFileStartAsText(bytes: Buffer): string {
   const form = detectTextEncoding(bytes) ?? { encoding: 'utf-8', markBytes: 0 };
   if (form.encoding !== 'utf-8') return decodeWide(bytes, form);
   const text = bytes.subarray(form.markBytes);

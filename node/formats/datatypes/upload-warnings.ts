@@ -2,7 +2,7 @@
  * Generates warnings, each with its cause and fix, about uploaded text that tools will not read as the user expects.
  * The text is never modified. No I/O.
  */
-import { iterateTableRows, splitFields, typeOfField } from './columns.js';
+import { detectTableCellType, iterateTableRows, splitFields } from './columns.js';
 import { classifyHtmlOrXmlResponse } from './server-responses.js';
 import { detectCsvDelimiter } from './sniffing/csv.js';
 
@@ -102,7 +102,7 @@ function checkSpaceSeparated(lines: readonly string[]): string[] {
     return [];
   }
   const numbers = (column: number) =>
-    rows.filter((row) => /^(?:int|float)$/.test(typeOfField(row[column] ?? '', ' ') ?? ''));
+    rows.filter((row) => /^(?:int|float)$/.test(detectTableCellType(row[column] ?? '', ' ') ?? ''));
   const isOfNumbers = first.some((_, column) => numbers(column).length >= Math.max(2, rows.length * 0.6));
   const isOfPlaces = [1, 2].every((column) => numbers(column).length === rows.length);
   if (!isOfNumbers && !isOfPlaces) return [];
@@ -144,7 +144,7 @@ function checkNumericColumns({ text, truncated, extension }: UploadedTextSample)
     for (const [index, field] of fields.entries()) {
       const column = columns[index] ?? { numbers: 0, words: 0, odd: [] };
       columns[index] = column;
-      const type = typeOfField(field, delimiter);
+      const type = detectTableCellType(field, delimiter);
       if (type === 'list' && DECIMAL_COMMA.test(field)) column.comma ??= { row, field };
       else if (type === 'list' || type === 'str') column.words += 1;
       if (type === 'int' || type === 'float') column.numbers += 1;

@@ -1,6 +1,6 @@
 /** Checks a whole file against its datatype, for the formats that Galaxy validates: FASTQ, VCF and BAM. */
 import { createReadStream } from 'node:fs';
-import type { FileValidationResult } from '../../../protocol/account/content.js';
+import type { DatatypeValidationResult } from '../../../protocol/account/content.js';
 import { formatGalaxySize } from '../../../protocol/runtime/text/amounts.js';
 import { decompressFile, hasBgzfEndMarker } from '../archives/decompress.js';
 import { UnreadableArchiveError } from '../archives/unreadable-archive-error.js';
@@ -23,7 +23,7 @@ export async function validateFile(
   file: string,
   { extension, lineage }: DatatypeWithAncestors,
   bytesMax: number,
-): Promise<FileValidationResult> {
+): Promise<DatatypeValidationResult> {
   const isBam = extension === 'bam' || extension.endsWith('.bam');
   const isVcf = lineage.includes('vcf') || extension === 'vcf_bgzip';
   const check = lineage.includes('fastq') ? fastqCheck(lineage) : isVcf ? vcfCheck : undefined;

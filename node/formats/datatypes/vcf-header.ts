@@ -9,7 +9,7 @@ const NAME_CHARS = 100;
 const FIXED_COLUMNS = 9;
 
 /** Parses VCF metadata from the start of a file. An unterminated last line may be truncated and is ignored. */
-export function vcfMetadata(text: string): JsonObject {
+export function parseVcfHeaderMetadata(text: string): JsonObject {
   const contigs: string[] = [];
   let samples: string[] | undefined;
   for (const line of text.split(/\r?\n/).slice(0, -1)) {

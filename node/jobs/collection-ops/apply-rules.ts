@@ -12,7 +12,7 @@ import {
   type CollectionOpResult,
   invalidCollectionOpError,
   parseTagCells,
-  sortedBy,
+  sortByKeyLikePython,
 } from './elements.js';
 import {
   applyRuleBuilderRules,
@@ -173,5 +173,5 @@ function elementsOf(group: Group, pairRank: string | undefined, name = 'the resu
   if (pairRank !== 'paired' && elements.length === 1) return [{ ...first, identifier: 'unpaired' }];
   if (group.has('unpaired')) throw invalidCollectionOpError(`${name} would have both paired and unpaired datasets`);
   // The forward dataset comes first, whatever the order of the rows.
-  return sortedBy(elements, ({ identifier }) => identifier);
+  return sortByKeyLikePython(elements, ({ identifier }) => identifier);
 }

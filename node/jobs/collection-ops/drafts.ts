@@ -13,12 +13,12 @@ import {
 } from '../../../protocol/account/records.js';
 import {
   buildElementTreeDrafts,
-  buildSheetRowDrafts,
+  buildSampleSheetRowLogEntries,
   type CollectionElementTree,
 } from '../../data/collections/collection-drafts.js';
 import { buildDatasetCopyDraft } from '../../data/datasets/copies.js';
 import { computeJobResultDigest } from '../handover/ranked-outcome.js';
-import { discoveredDatasetId } from '../outputs/discovered-list.js';
+import { deriveDiscoveredDatasetId } from '../outputs/discovered-list.js';
 import {
   assertValidElementIdentifiers,
   type CollectionOpElement,
@@ -56,7 +56,7 @@ export function buildCollectionOpLogEntries(
   let hid = now.nextHid(job.history);
   let copies = 0;
   const copied = ({ dataset, tags }: CollectionOpLeafElement, key: string): string => {
-    const id = discoveredDatasetId(job.id, key);
+    const id = deriveDiscoveredDatasetId(job.id, key);
     copies += 1;
     if (copies > COPIES_MAX) throw invalidCollectionOpError(`it would create more than ${COPIES_MAX} datasets`);
     // A copy written by a former home node may have different content, so rewrite it under the same hid.
@@ -89,7 +89,10 @@ export function buildCollectionOpLogEntries(
     const level = levelOf(elements, [output]);
     if (record.sheet) {
       drafts.push(
-        ...buildSheetRowDrafts(id, Object.fromEntries(elements.map(({ identifier, row = [] }) => [identifier, row]))),
+        ...buildSampleSheetRowLogEntries(
+          id,
+          Object.fromEntries(elements.map(({ identifier, row = [] }) => [identifier, row])),
+        ),
       );
     }
     const { history, collectionType } = record;

@@ -164,7 +164,7 @@ export function assertValidElementIdentifiers(elements: readonly CollectionOpEle
 }
 
 /** A stable sort as in Python, which orders texts by code points where JavaScript compares UTF-16 units. */
-export function sortedBy<T>(items: readonly T[], keyOf: (item: T) => string | number | bigint): T[] {
+export function sortByKeyLikePython<T>(items: readonly T[], keyOf: (item: T) => string | number | bigint): T[] {
   const keyed = items.map((item) => {
     const key = keyOf(item);
     return { item, key: typeof key === 'string' ? key.replace(/[\ud800-\udbff]/g, '\uffff$&') : key };
@@ -182,7 +182,7 @@ export function parseTagCells(cells: readonly string[]): string[] {
   const tags = new Set(Array.from(written, (tag) => normalizeTag(tag).slice(0, TAG_CHARS_MAX)));
   tags.delete('');
   // Galaxy lists tags in the order of their displayed form.
-  return sortedBy([...tags], (tag) => tag.replace(/^name:/, '#'));
+  return sortByKeyLikePython([...tags], (tag) => tag.replace(/^name:/, '#'));
 }
 
 /** Renames elements, and also the references to them in the `element_identifier` columns of their sample sheet. */

@@ -18,7 +18,7 @@ import { readLeadingFileBytes } from '../../formats/datatypes/prefix.js';
 import { getEffectiveExtension } from '../../toolbox/dataset-attributes.js';
 import { toolErrors } from '../../toolbox/errors.js';
 import { isObject } from '../../toolbox/parameters/data-reference.js';
-import { stringifyLikePython } from '../../toolbox/rendering/inputs-json.js';
+import { stringifyLikePythonJsonDumps } from '../../toolbox/rendering/inputs-json.js';
 import { resolveJobDatasets } from '../../toolbox/rendering/names.js';
 import type { Toolbox } from '../../toolbox/tool.js';
 import {
@@ -79,7 +79,7 @@ async function expressionResult(
     const value = values[name] ?? null;
     if (output === undefined) continue;
     if (valueType !== undefined || value === null) {
-      const text = stringifyLikePython(value);
+      const text = stringifyLikePythonJsonDumps(value);
       const blob = await storeText(blobs, text);
       // Treat an absent output dataset as skipped, so that it keeps its datatype and the "Filter null" tool removes it.
       const content = valueType === undefined ? createSkippedOutputContent(blob) : createJsonValueContent(blob, text);

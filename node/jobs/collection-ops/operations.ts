@@ -15,7 +15,7 @@ import {
   buildListCollection,
   convertSampleSheetToList,
   duplicateToCollection,
-  extractDataset,
+  extractDatasetFromCollection,
   flatCrossProduct,
   flattenCollection,
   mergeCollections,
@@ -58,7 +58,7 @@ const OPERATIONS: Record<CollectionOperationId, CollectionOperation> = {
   __ZIP_COLLECTION__: { make: zipIntoPair, needs: 'places' },
   // A plain dataset output gets its content from the job's outcome, so the inputs must have finished.
   __UNZIP_COLLECTION__: { make: unzipPair, needs: 'ends' },
-  __EXTRACT_DATASET__: { make: extractDataset, needs: 'ends' },
+  __EXTRACT_DATASET__: { make: extractDatasetFromCollection, needs: 'ends' },
   __FLATTEN__: { make: flattenCollection, needs: 'places' },
   __MERGE_COLLECTION__: { make: mergeCollections, needs: 'places' },
   __BUILD_LIST__: { make: buildListCollection, needs: 'places' },

@@ -27,7 +27,7 @@ import {
 } from './elements.js';
 import { type CollectionOperation, findCollectionOperation, getOperationInputFiles } from './operations.js';
 import { checkCollectionOpReadiness } from './readiness.js';
-import { serializeOperationElements } from './selection.js';
+import { collectionOpElementsToJson } from './selection.js';
 import { buildSkippedStepResult, replaceDatasetsWithNulls, withOutputChanges } from './step-effects.js';
 
 export interface CollectionOperationRunnerDeps {
@@ -90,7 +90,7 @@ export class CollectionOperationRunner {
     // The element list is stored to resolve conflicts between home nodes, so a standalone node (epoch 0) needs none.
     const isRecorded = submitted && finish && !submitted.skipped && (leases.current(account)?.epoch ?? 0) > 0;
     const selection = isRecorded
-      ? serializeOperationElements(before, finish(new CollectionOpInputs(before, submitted, texts)))
+      ? collectionOpElementsToJson(before, finish(new CollectionOpInputs(before, submitted, texts)))
       : undefined;
     const list = selection && (await blobs.put(Readable.from([Buffer.from(selection)])));
     let isStale = false;
@@ -102,7 +102,7 @@ export class CollectionOperationRunner {
       const epoch = getEpochForRankingJobOutcomes(leases.current(account)) ?? 0;
       const by = { epoch, attempt, executor: this.executor, endedAt: clock.now() };
       const result = (finish ?? operation.make)(new CollectionOpInputs(now, job, texts));
-      isStale = selection !== undefined && selection !== serializeOperationElements(now, result);
+      isStale = selection !== undefined && selection !== collectionOpElementsToJson(now, result);
       if (isStale) return [];
       const ending = list ? { ...by, found: { blob: list.blob, size: list.size } } : by;
       return { drafts: buildCollectionOpLogEntries(now, job, result, ending), also: [...also] };

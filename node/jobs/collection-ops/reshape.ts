@@ -100,7 +100,7 @@ export function buildListCollection(inputs: CollectionOpInputs): CollectionOpRes
   return { collections: { output } };
 }
 
-export function extractDataset(inputs: CollectionOpInputs): CollectionOpResult {
+export function extractDatasetFromCollection(inputs: CollectionOpInputs): CollectionOpResult {
   const elements = inputs.elements('input');
   const found = selectElement(inputs, elements);
   if (found === undefined) {

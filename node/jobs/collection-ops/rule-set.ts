@@ -7,16 +7,16 @@ import { z } from 'zod';
 import { UntrustedInputLimitTracker } from '../../../protocol/runtime/input/limits.js';
 import type { SampleSheetCell } from '../../data/collections/sample-sheet-columns.js';
 import {
-  InterpreterStepBudget,
   InvalidPythonRegexError,
+  PythonInterpreterStepBudget,
   type RegexMatch,
   RegexStepLimitError,
   StepLimitedRegex,
 } from '../../toolbox/cheetah/pattern.js';
 import { RegexEngineInputText } from '../../toolbox/cheetah/regex-machine.js';
-import { enforceRegexBudget } from '../../toolbox/parameters/pattern-limit.js';
+import { assertCompiledRegexSizeWithinLimit } from '../../toolbox/parameters/pattern-limit.js';
 import { parsePythonFloat } from '../../toolbox/parameters/python-number.js';
-import { invalidCollectionOpError, sortedBy } from './elements.js';
+import { invalidCollectionOpError, sortByKeyLikePython } from './elements.js';
 
 const column = z.number().int().nonnegative().max(1000);
 const columns = z.array(column).max(100);
@@ -124,9 +124,9 @@ export function applyRuleBuilderRules<T extends RuleBuilderRowSource>(
   { rules }: Pick<RuleBuilderRuleSet, 'rules'>,
   given: readonly T[],
 ): RuleBuilderRow<T>[] {
-  enforceRegexBudget(rules, 'The rule set');
+  assertCompiledRegexSizeWithinLimit(rules, 'The rule set');
   const matches = given.length * rules.filter((one) => 'expression' in one).length;
-  const effort = new InterpreterStepBudget(Math.min(STEPS.base + STEPS.perMatch * matches, STEPS.max));
+  const effort = new PythonInterpreterStepBudget(Math.min(STEPS.base + STEPS.perMatch * matches, STEPS.max));
   const budget = new UntrustedInputLimitTracker('rules', 'The rule set');
   let rows: RuleBuilderRow<T>[] = given.map((source) => ({ cells: [], source }));
   for (const [index, one] of rules.entries()) {
@@ -184,7 +184,7 @@ function withCells<T>(
 function applyOne<T extends RuleBuilderRowSource>(
   rule: Rule,
   rows: RuleBuilderRow<T>[],
-  effort: InterpreterStepBudget,
+  effort: PythonInterpreterStepBudget,
   budget: UntrustedInputLimitTracker,
 ): RuleBuilderRow<T>[] {
   const adding = (cell: (row: RuleBuilderRow<T>, index: number) => string) =>
@@ -235,7 +235,7 @@ function applyOne<T extends RuleBuilderRowSource>(
     case 'add_filter_compare':
       return keeping((row) => compares(numberOf(cellOf(row, rule.target_column)), rule.compare_type, rule.value));
     case 'sort':
-      return sortedBy(rows, (row) => (rule.numeric ? numberOf : String)(cellOf(row, rule.target_column)));
+      return sortByKeyLikePython(rows, (row) => (rule.numeric ? numberOf : String)(cellOf(row, rule.target_column)));
     case 'swap_columns': {
       const { target_column_0: a, target_column_1: b } = rule;
       return rows.map((row) => {
@@ -282,7 +282,7 @@ function sheetCell(at: number, { columns }: RuleBuilderRowSource): string {
 function addRegexColumns<T>(
   rule: Rule & { type: 'add_column_regex' },
   rows: RuleBuilderRow<T>[],
-  effort: InterpreterStepBudget,
+  effort: PythonInterpreterStepBudget,
   budget: UntrustedInputLimitTracker,
 ): RuleBuilderRow<T>[] {
   const { expression, replacement, group_count: groups, target_column: target } = rule;

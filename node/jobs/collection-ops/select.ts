@@ -6,7 +6,7 @@ import {
   type CollectionOpResult,
   collectLeafDatasets,
   invalidCollectionOpError,
-  sortedBy,
+  sortByKeyLikePython,
 } from './elements.js';
 
 type DatasetPredicate = (dataset: DatasetRecord, inputs: CollectionOpInputs) => boolean;
@@ -71,7 +71,9 @@ export function sortCollection(inputs: CollectionOpInputs): CollectionOpResult {
   const elements = inputs.elements('input');
   const how = inputs.text('sort_type', 'sort_type');
   if (how === 'file') return { collections: { output: inOrderOf(inputs.lines('sort_type|sort_file'), elements) } };
-  const sorted = sortedBy(elements, ({ identifier }) => (how === 'numeric' ? numberIn(identifier) : identifier));
+  const sorted = sortByKeyLikePython(elements, ({ identifier }) =>
+    how === 'numeric' ? numberIn(identifier) : identifier,
+  );
   return { collections: { output: sorted } };
 }
 

@@ -15,7 +15,7 @@ import type { CollectionOpElement, CollectionOpLeafElement, CollectionOpResult }
  * Serialises the result's elements as JSON. Returns undefined if there is no collection, an element is unfinished, or
  * the list would be too large.
  */
-export function serializeOperationElements(view: AccountView, { collections }: CollectionOpResult): string | undefined {
+export function collectionOpElementsToJson(view: AccountView, { collections }: CollectionOpResult): string | undefined {
   if (collections === undefined) return undefined;
   const list: DiscoveredOutputList = { version: 1, datasets: [], collections: {}, files: {}, said: {} };
   for (const [output, elements] of Object.entries(collections)) {

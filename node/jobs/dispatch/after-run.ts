@@ -52,7 +52,7 @@ export interface JobRunCompletionHandlerOptions {
 }
 
 /** The part of the dispatcher that starts queued jobs. */
-export interface JobStarter {
+export interface QueuedJobStarter {
   readonly isStopped: boolean;
   /** Starts queued jobs if there are free slots. */
   pump(): void;
@@ -81,7 +81,7 @@ export class JobRunCompletionHandler {
   constructor(
     private readonly deps: JobRunCompletionHandlerDeps,
     private readonly options: JobRunCompletionHandlerOptions,
-    private readonly starter: JobStarter,
+    private readonly starter: QueuedJobStarter,
     private readonly events: DispatchedJobCallbacks,
   ) {
     this.reservations = new DiskSpaceReservations(

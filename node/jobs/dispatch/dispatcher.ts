@@ -21,7 +21,7 @@ import type { BackgroundTasks } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import type { KeyValueStore } from '../../../protocol/runtime/store/store.js';
 import type { LinkedDatasetFileReader } from '../../data/file-sources/linked-files.js';
-import type { ToolAndReferenceDataChecker } from '../../toolbox/capabilities.js';
+import type { ToolAndDataRequirementChecker } from '../../toolbox/capabilities.js';
 import type { DataTables } from '../../toolbox/data-tables/data-tables.js';
 import type { Toolbox } from '../../toolbox/tool.js';
 import type { DataManagers } from '../data-managers/data-managers.js';
@@ -50,7 +50,7 @@ import {
   type JobStartedLogWriteResult,
   mustRecordJobStart,
 } from './next.js';
-import { isJobRequirementMissingError, prepareJobRun } from './prepared-run.js';
+import { isUnrunnableOnThisNodeError, prepareJobRun } from './prepared-run.js';
 import { JobRouter, type JobRouterDeps } from './router.js';
 import type { ToolProgramResolver } from './run-sandbox.js';
 
@@ -63,7 +63,7 @@ export interface JobDispatcherDeps extends Omit<JobRouterDeps, 'executor'> {
   tables: Pick<DataTables, 'table'>;
   /** Resolves the environment in which a tool runs. May be omitted if no tool has requirements. */
   programs?: ToolProgramResolver;
-  capabilities?: ToolAndReferenceDataChecker | undefined;
+  capabilities?: ToolAndDataRequirementChecker | undefined;
   isolation?: JobIsolation;
   dataManagers?: Pick<DataManagers, 'mayStart' | 'fillTables'> | undefined;
   interactiveWalltimeMs?: number;
@@ -313,7 +313,7 @@ export class JobDispatcher {
       return { ...(await prepareJobRun(this.deps, request)), epoch: this.runEnd.epochOf(item) };
     } catch (error) {
       if (isOutOfSpaceError(error)) return decideNextDispatchStep(item, { is: 'noted', start: 'failed' });
-      return { do: 'end', as: isJobRequirementMissingError(error) ? 'unable' : 'error', why: describeError(error) };
+      return { do: 'end', as: isUnrunnableOnThisNodeError(error) ? 'unable' : 'error', why: describeError(error) };
     }
   }
 

@@ -15,7 +15,7 @@ import { createTrackedJob, type TrackedJob } from '../tracked.js';
 import type { JobDispatcher } from './dispatcher.js';
 import type { JobSchedulingDecision } from './placement.js';
 
-export interface ImmediateJobStarterDeps {
+export interface JobStartWriteCoalescerDeps {
   log: Pick<AccountLog, 'append'>;
   queue: Pick<JobQueue<TrackedJob>, 'admit'>;
   dispatcher: Pick<JobDispatcher, 'router' | 'isWaitingForWork' | 'takeEarly' | 'withdraw'>;
@@ -33,11 +33,11 @@ export interface JobSubmissionWriteBatch {
   notes: readonly JobQueueRecord[];
 }
 
-export class ImmediateJobStarter {
+export class JobStartWriteCoalescer {
   /** Number of batches being written whose jobs will be added to the queue. */
   private pendingBatches = 0;
 
-  constructor(private readonly deps: ImmediateJobStarterDeps) {}
+  constructor(private readonly deps: JobStartWriteCoalescerDeps) {}
 
   /**
    * Appends to the account log and starts jobs early where possible. The caller reserves queue capacity beforehand, and

@@ -10,27 +10,27 @@ import type { AccountView, JobRecord } from '../../../protocol/account/records.j
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import type { BackgroundTasks } from '../../../protocol/runtime/lifecycle.js';
-import type { MissingToolOrReferenceData, ToolAndReferenceDataChecker } from '../../toolbox/capabilities.js';
+import type { MissingToolOrReferenceData, ToolAndDataRequirementChecker } from '../../toolbox/capabilities.js';
 import { getSelectedTableRows } from '../../toolbox/data-tables/used-lines.js';
 import { type DatatypeConversionDeps, findJobTool } from '../submit/conversions.js';
 import type { TrackedJob } from '../tracked.js';
 
-export interface JobRequirementWatcherDeps extends Pick<DatatypeConversionDeps, 'toolbox' | 'tables'> {
-  capabilities?: ToolAndReferenceDataChecker | undefined;
+export interface JobsAwaitingToolsOrDataDeps extends Pick<DatatypeConversionDeps, 'toolbox' | 'tables'> {
+  capabilities?: ToolAndDataRequirementChecker | undefined;
   log: Pick<AccountLog, 'append'>;
   background: BackgroundTasks;
 }
 
 const asNeed = (line: RequiredDataTableRow): ToolOrDataRequirement => ({ kind: 'reference', ...line });
 
-export class JobRequirementWatcher {
+export class JobsAwaitingToolsOrData {
   /**
    * Jobs that wait only for a missing tool, program or reference data, each with a function that stops watching for it.
    */
   readonly waiting = new Map<TrackedJob, () => void>();
   private readonly completing = new WeakSet<TrackedJob>();
 
-  constructor(private readonly deps: JobRequirementWatcherDeps) {}
+  constructor(private readonly deps: JobsAwaitingToolsOrDataDeps) {}
 
   lackOf(view: AccountView, job: JobRecord): MissingToolOrReferenceData | undefined {
     const { capabilities } = this.deps;

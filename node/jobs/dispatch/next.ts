@@ -9,7 +9,7 @@
  */
 import type { JobEndWithoutResult } from '../outputs/outcome.js';
 import type { JobRunResult } from '../run-spec.js';
-import { JOB_CRASHES_MAX, type TrackedJob, tooManyCrashesMessage } from '../tracked.js';
+import { formatTooManyLostAttemptsMessage, JOB_LOST_ATTEMPTS_MAX, type TrackedJob } from '../tracked.js';
 
 /**
  * Result of writing `job.started`. `failed`: a temporary write error. `refused`: the job must not start on this node.
@@ -103,8 +103,8 @@ function afterLoss(
   job: DispatchedJobState,
   { reason, isHome }: Extract<JobDispatchEvent, { is: 'lost' }>,
 ): JobDispatchStep {
-  if (job.crashes >= JOB_CRASHES_MAX)
-    return { do: 'end', as: 'error', why: tooManyCrashesMessage(job.crashes, reason) };
+  if (job.crashes >= JOB_LOST_ATTEMPTS_MAX)
+    return { do: 'end', as: 'error', why: formatTooManyLostAttemptsMessage(job.crashes, reason) };
   // An upload must be retried on this node, which has the only copy of its files.
   const staysHere = isHome || job.note.fetch !== undefined;
   return { do: staysHere ? 'again' : 'give up', why: `attempt ${job.attempt} was lost: ${reason}` };

@@ -12,7 +12,7 @@ import { getLatestLentAttempt } from '../lending/fence.js';
 import type { JobEndWithoutResult } from '../outputs/outcome.js';
 import type { JobInputConversion } from '../submit/conversions.js';
 import { getUploadSourceNode } from '../submit/submission.js';
-import { JOB_CRASHES_MAX, type TrackedJob, tooManyCrashesMessage } from '../tracked.js';
+import { formatTooManyLostAttemptsMessage, JOB_LOST_ATTEMPTS_MAX, type TrackedJob } from '../tracked.js';
 import { checkInputReadiness, type JobInputReadinessContext } from './readiness.js';
 
 export type JobSchedulingDecision =
@@ -56,11 +56,11 @@ export function decideJobScheduling(
   const isOpen = job.outcome === undefined || (item.note.fetch !== undefined && wasJobUnableToRun(job.outcome));
   if (!isOpen) return { in: 'nowhere' };
   if (job.cancelled) return { in: 'outcome', end: 'deleted', reason: job.cancelReason ?? 'The job was cancelled.' };
-  if (item.crashes >= JOB_CRASHES_MAX) {
+  if (item.crashes >= JOB_LOST_ATTEMPTS_MAX) {
     return {
       in: 'outcome',
       end: 'error',
-      reason: tooManyCrashesMessage(item.crashes, 'the node stopped unexpectedly'),
+      reason: formatTooManyLostAttemptsMessage(item.crashes, 'the node stopped unexpectedly'),
     };
   }
   // Only this node has an upload's files, so it runs the upload and reports the outcome to the current home node.

@@ -11,7 +11,7 @@ import type { LinkedDatasetFileReader } from '../../data/file-sources/linked-fil
 import { hasTemplateTableLookups } from '../../toolbox/data-tables/used-lines.js';
 import { asLoadedTool } from '../../toolbox/loaded.js';
 import { createParameterFinder, formatParameterName } from '../../toolbox/parameters/finder.js';
-import { migrateJobParameters, migrateLegacyToolOutputName } from '../../toolbox/parameters/former.js';
+import { migrateLegacyToolJobParameters, migrateLegacyToolOutputName } from '../../toolbox/parameters/former.js';
 import type { Toolbox } from '../../toolbox/tool.js';
 import type { DataManagers } from '../data-managers/data-managers.js';
 import type { JobDestination } from '../destination.js';
@@ -69,7 +69,7 @@ export interface JobRunPreparationRequest {
 class ToolMissing extends Error {}
 
 /** Whether the error means that this node lacks something that the job needs, which another node might have. */
-export function isJobRequirementMissingError(error: unknown): boolean {
+export function isUnrunnableOnThisNodeError(error: unknown): boolean {
   return (
     error instanceof ToolMissing ||
     isDomainError(error, 'data-manager/other-node') ||
@@ -149,7 +149,7 @@ export async function prepareJobRun(
       links.push({ path: `${extraFilesFolder(file)}/${one.path}`, target: blobs.path(one.blob) });
   }
   const digests = computeJobCacheDigests(view, tool, job.params);
-  const submitted = migrateJobParameters(asLoadedTool(tool), { state: job.params, inputs: job.inputs });
+  const submitted = migrateLegacyToolJobParameters(asLoadedTool(tool), { state: job.params, inputs: job.inputs });
   const known = createToolParameterDataLookup(view, job.history, { blobs, tables });
   const { job: expanded, context } = applyFinishedConversions(view, submitted, known, conversions);
   // Validate again: validators, columns and options could not inspect unfinished or deferred data at submission.

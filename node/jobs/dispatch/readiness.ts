@@ -4,7 +4,7 @@ import type { AccountView, DatasetRecord, JobRecord } from '../../../protocol/ac
 import { getDatasetContent, getHistoryItemNumber } from '../../../protocol/account/records.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
 import { getPopulatedState, iterateNestedCollections } from '../../data/collections/traversal.js';
-import { createCustomBuildLookup } from '../../data/datasets/genome-builds.js';
+import { createCustomGenomeLengthsLookup } from '../../data/datasets/genome-builds.js';
 import { getEffectiveGenomeBuild } from '../../toolbox/dataset-attributes.js';
 import {
   conversionFailedError,
@@ -97,7 +97,7 @@ export function checkInputReadiness(
   }
   const unconverted = checkConversions(conversions);
   if (unconverted) return unconverted;
-  const lengthsOf = createCustomBuildLookup(view);
+  const lengthsOf = createCustomGenomeLengthsLookup(view);
   const sizes = new Map<string, number>();
   const absent = listJobInputDatasets(view, job, createConvertedInputLookup(conversions)).flatMap(({ dataset }) => {
     if (dataset === undefined) return [];

@@ -22,18 +22,18 @@ import { getLentJobAccountView } from '../lending/loan.js';
 import type { JobQueueRecord } from '../queue/queue.js';
 import type { JobExecutor } from '../run-spec.js';
 import { removeRunCgroups } from '../runners/resource-limits.js';
-import { type PastedTextSpool, rebaseUploadPaths, uploadedPaths } from '../submit/spool.js';
+import { listUploadSourcePaths, type PastedTextSpool, rebaseUploadPaths } from '../submit/spool.js';
 
-export interface JobRecoveryDeps extends JobManagerPartsForLending {
+export interface StartupJobRecoveryDeps extends JobManagerPartsForLending {
   across: Pick<MovedAccountJobHandover, 'adopt' | 'reclaim'>;
   executor: Pick<JobExecutor, 'follow' | 'free' | 'slots'>;
   outbox: Pick<JobOutcomeOutbox, 'start'>;
   spool: Pick<PastedTextSpool, 'open'>;
 }
 
-export class JobRecovery {
+export class StartupJobRecovery {
   constructor(
-    private readonly deps: JobRecoveryDeps,
+    private readonly deps: StartupJobRecoveryDeps,
     private readonly options: { dataFolder: string; jobsFolder: string },
   ) {}
 
@@ -123,6 +123,6 @@ export class JobRecovery {
         },
       );
     }
-    await this.deps.spool.open(new Set(notes.flatMap(({ fetch }) => uploadedPaths(fetch))));
+    await this.deps.spool.open(new Set(notes.flatMap(({ fetch }) => listUploadSourcePaths(fetch))));
   }
 }

@@ -24,8 +24,8 @@ import { DatatypeConversionSubmitter } from '../submit/conversion-submitter.js';
 import { getRequiredConversions } from '../submit/conversions.js';
 import { createTrackedJob, type JobPhase, phaseToJobState, type TrackedJob } from '../tracked.js';
 import { JobDispatcher, type JobDispatcherDeps, type JobDispatcherOptions } from './dispatcher.js';
-import { ImmediateJobStarter } from './early-start.js';
-import { JobRequirementWatcher } from './job-needs.js';
+import { JobStartWriteCoalescer } from './early-start.js';
+import { JobsAwaitingToolsOrData } from './job-needs.js';
 import { CollectionOperationJobs } from './operation-jobs.js';
 import { decideJobScheduling, type JobSchedulingDecision } from './placement.js';
 
@@ -57,8 +57,8 @@ const NO_COPY = 'this node has no intact copy, and no other node provides one at
 
 export class JobTracker {
   readonly dispatcher: JobDispatcher;
-  readonly early: ImmediateJobStarter;
-  readonly needs: JobRequirementWatcher;
+  readonly early: JobStartWriteCoalescer;
+  readonly needs: JobsAwaitingToolsOrData;
   readonly restedLenders: LenderCooldowns;
   readonly prospects: JobWaitExplainer;
   readonly operations: CollectionOperationJobs;
@@ -90,9 +90,9 @@ export class JobTracker {
         if (!this.isHome(account)) this.deps.onGaveUp(account, job, reason);
       },
     });
-    this.needs = new JobRequirementWatcher(deps);
+    this.needs = new JobsAwaitingToolsOrData(deps);
     this.restedLenders = new LenderCooldowns(deps);
-    this.early = new ImmediateJobStarter({ ...deps, keeper: this, dispatcher: this.dispatcher });
+    this.early = new JobStartWriteCoalescer({ ...deps, keeper: this, dispatcher: this.dispatcher });
     this.conversions = new DatatypeConversionSubmitter({ ...deps, keeper: this }, options);
     this.operations = new CollectionOperationJobs(
       { ...deps, evaluate: createExpressionToolEvaluator(deps), keeper: this, dispatcher: this.dispatcher },

@@ -38,7 +38,7 @@ import { ActiveJobRun } from './active-run.js';
 import { waitForRunExit } from './follow-run.js';
 import { killJobProcessesUnderFolder } from './process-sweep.js';
 import {
-  buildRunEnvironment,
+  buildToolEnvVarsWithSearchPath,
   createJobRunFolder,
   createToolRunFolder,
   isJobRunFolderMissing,
@@ -183,7 +183,7 @@ export class JobRunSupervisor {
   private setUpRun(spec: JobRunSpec, work: ToolCommandWorkload): JobLaunchCommand {
     const { script, working } = getJobRunFolderPaths(spec.folder);
     createToolRunFolder(spec, work);
-    const environment = buildRunEnvironment(spec, this.options.path, work.command.environment);
+    const environment = buildToolEnvVarsWithSearchPath(spec, this.options.path, work.command.environment);
     return prepareLaunchCommand(spec, work, { script, cwd: working, environment, purpose: 'tool' });
   }
 
@@ -266,7 +266,7 @@ export class JobRunSupervisor {
     const { work, folder, limits } = spec;
     return new JobOutputFileIndexer(this.deps, {
       folder,
-      environment: buildRunEnvironment(spec, this.options.path),
+      environment: buildToolEnvVarsWithSearchPath(spec, this.options.path),
       killGraceMs: limits.killGraceMs,
       start: (script, environment) => {
         const start = { script, cwd: folder, environment, purpose: 'index' } as const;

@@ -12,7 +12,7 @@ import type { ToolCommandWorkload } from '../runners/start.js';
 import { getJobRunStateFolder } from './run-state.js';
 
 /** Builds a tool's environment. Only PATH is taken from the node's environment, which may contain secrets. */
-export function buildRunEnvironment(
+export function buildToolEnvVarsWithSearchPath(
   spec: JobRunSpec,
   path: string,
   own: Record<string, string> = {},

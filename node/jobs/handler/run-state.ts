@@ -19,8 +19,8 @@
  * - `taken`: the blobs in which outputs have been stored.
  *
  * The supervisor uses empty marker files. They can be created on a full disk, are never partly written, and are all
- * read by one listing, which is also the fastest way to see them on NFS. Nothing is fsynced, because a power failure
- * kills the run anyway.
+ * read by one listing, which is also the fastest way to see them on NFS. The markers are not fsynced, because a power
+ * failure kills the run anyway.
  */
 import { appendFileSync, existsSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { lstat, readdir, readlink, rm, rmdir, unlink } from 'node:fs/promises';

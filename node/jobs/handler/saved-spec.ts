@@ -4,7 +4,7 @@
  */
 
 import { z } from 'zod';
-import { toolPackageSourcesSchema } from '../../../protocol/account/kinds/job.js';
+import { packagesUsedByJobSchema } from '../../../protocol/account/kinds/job.js';
 import { CONTAINER_ENGINES } from '../../toolbox/requirements/requirement-engine.js';
 import type {
   DatasetDiscoveryRule,
@@ -183,7 +183,7 @@ export const savedJobRunSpecSchema: z.ZodType<JobRunSpec> = z.looseObject({
     .looseObject({
       commandLine: z.string(),
       inputBlobs: textsByName,
-      programs: toolPackageSourcesSchema.optional(),
+      programs: packagesUsedByJobSchema.optional(),
       digests: z.looseObject({ tool: z.string(), inputs: z.string() }).optional(),
       epoch: z.number(),
       environment: z.string().optional(),

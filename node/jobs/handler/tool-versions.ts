@@ -3,7 +3,7 @@
  */
 import { readFile } from 'node:fs/promises';
 import type { Clock } from '../../../protocol/runtime/clock.js';
-import { replaceFile } from '../outputs/work-files.js';
+import { writeFileWithoutFollowingLink } from '../outputs/work-files.js';
 import { runLocalProcess } from '../runners/local.js';
 import type { JobLaunchCommand } from '../runners/start.js';
 
@@ -51,7 +51,7 @@ export class ToolVersionCommandCache {
   ): Promise<string> {
     const file = `${folder}/version.sh`;
     const output = `${logFolder}/version.txt`;
-    replaceFile(file, script);
+    writeFileWithoutFollowingLink(file, script);
     const run = runLocalProcess(this.deps, {
       ...start(file),
       cwd: folder,

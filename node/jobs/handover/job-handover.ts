@@ -69,7 +69,7 @@ export class MovedAccountJobHandover {
       if (executor !== undefined) {
         note.elsewhere = executor.peer;
         if (executor.boot !== undefined) note.elsewhereBoot = executor.boot;
-        const startedAt = lastAttempt(view.get('job', id)?.attempts ?? {})?.startedAt;
+        const startedAt = getLastJobAttempt(view.get('job', id)?.attempts ?? {})?.startedAt;
         if (startedAt !== undefined) note.elsewhereRun = { startedAt, wasSilent: executor.isSilent ?? false };
       }
       notes.push(note);
@@ -246,15 +246,15 @@ export function clearRemoteExecutor({
 /** Upgrades an old queue record whose `elsewhere` is just `true`, using the job's last executor in the account log. */
 export function backfillQueuedJobExecutor(note: JobQueueRecord, job: JobRecord | undefined): JobQueueRecord {
   if (note.elsewhere !== true) return note;
-  const peer = lastExecutor(job?.attempts ?? {});
+  const peer = getLastJobExecutorNode(job?.attempts ?? {});
   return peer === undefined ? clearRemoteExecutor(note) : { ...note, elsewhere: peer };
 }
 
 /** Returns the PeerId of the node that started the job's latest attempt. */
-export function lastExecutor(attempts: JobRecord['attempts']): string | undefined {
-  return lastAttempt(attempts)?.executor;
+export function getLastJobExecutorNode(attempts: JobRecord['attempts']): string | undefined {
+  return getLastJobAttempt(attempts)?.executor;
 }
 
-export function lastAttempt(attempts: JobRecord['attempts']): JobRecord['attempts'][string] | undefined {
+export function getLastJobAttempt(attempts: JobRecord['attempts']): JobRecord['attempts'][string] | undefined {
   return attempts[String(Math.max(0, ...Object.keys(attempts).map(Number)))];
 }

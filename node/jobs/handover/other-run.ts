@@ -23,7 +23,7 @@ import { deriveEntityId } from '../../../protocol/wire/ids.js';
 import {
   buildElementTree,
   buildElementTreeDrafts,
-  buildSheetRowDrafts,
+  buildSampleSheetRowLogEntries,
   type CollectionElementTree,
 } from '../../data/collections/collection-drafts.js';
 import { iterateCollectionDatasets } from '../../data/collections/traversal.js';
@@ -32,7 +32,11 @@ import { clipText } from '../../data/datasets/outcome-size.js';
 import { remapJobItemIds } from '../../data/provenance/job-references.js';
 import { COPIED_FROM_CHAIN_LENGTH_MAX, getRequiredRoles } from '../../data/sharing/restrictions.js';
 import { deriveDatasetUuid } from '../../formats/uuid.js';
-import { type DiscoveredDataset, type DiscoveredOutputList, discoveredDatasetId } from '../outputs/discovered-list.js';
+import {
+  type DiscoveredDataset,
+  type DiscoveredOutputList,
+  deriveDiscoveredDatasetId,
+} from '../outputs/discovered-list.js';
 import { addInheritedDatasetPermissions } from '../submit/new-access.js';
 import { contentComparisonKey } from './ranked-outcome.js';
 
@@ -81,7 +85,7 @@ export function buildDuplicateJobRunLogDrafts(
     const members = found?.collections[output]?.map(({ identifiers, key }) => ({
       identifiers,
       kind: 'dataset' as const,
-      id: element(discoveredDatasetId(job.id, key)),
+      id: element(deriveDiscoveredDatasetId(job.id, key)),
     }));
     const level = members ? buildElementTree(members) : levelOf(view, original, element);
     const visible = original.parent === undefined && original.visible !== false;
@@ -122,7 +126,7 @@ function outputsOf(view: AccountView, job: JobRecord, run: Outcome, found: Disco
     return [{ id, output, name, visible, extension: content.extension, content: { ...content, files } }];
   });
   const discovered = (found?.datasets ?? []).map(({ key, name, extension, visible, content }) => ({
-    id: discoveredDatasetId(job.id, key),
+    id: deriveDiscoveredDatasetId(job.id, key),
     name,
     extension,
     visible,
@@ -144,7 +148,7 @@ function differs(
     const members = elements.map(({ identifiers, key }) => ({
       identifiers,
       kind: 'dataset' as const,
-      id: discoveredDatasetId(job.id, key),
+      id: deriveDiscoveredDatasetId(job.id, key),
     }));
     return idsIn(buildElementTree(members)).join() !== idsIn(shown ? levelOf(view, shown, (id) => id) : []).join();
   });
@@ -296,7 +300,7 @@ function collectionDrafts(
   const columns = sheet ? { sheet: { ...sheet, rows: {} } } : {};
   return [
     ...buildElementTreeDrafts(id, level, { history, hid, createdAt, collectionType }),
-    ...buildSheetRowDrafts(id, sheet?.rows ?? {}),
+    ...buildSampleSheetRowLogEntries(id, sheet?.rows ?? {}),
     createDraftEntry('collection.created', {
       ...place,
       ...columns,

@@ -20,7 +20,7 @@ import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
-import { type KeyValueStore, type KeyValueWriteOp, readJson } from '../../../protocol/runtime/store/store.js';
+import { type KeyValueStore, type KeyValueWriteOp, parseStoredJson } from '../../../protocol/runtime/store/store.js';
 import { getExponentialDelayMs } from '../../../protocol/runtime/waiting/backoff.js';
 import { jobErrors } from '../errors.js';
 import { isLentJobOutcomeStale } from '../lending/fence.js';
@@ -33,7 +33,7 @@ import {
 } from '../outputs/discovered-list.js';
 import { buildOutcomeWithoutRun } from '../outputs/outcome.js';
 import { addInheritedDatasetPermissions } from '../submit/new-access.js';
-import { assignOutcomeRank, isOutcomeOutranked } from './ranked-outcome.js';
+import { assignOutcomeRank, isJobOutcomeOutranked } from './ranked-outcome.js';
 import { REMOTE_JOB_RECLAIM_DELAY_MS_MAX } from './remote-runs.js';
 
 /** Sends job reports to an account's home node. The composition root injects the network adapter. */
@@ -106,7 +106,7 @@ export class JobOutcomeOutbox implements LifecycleService {
 
   async start(): Promise<void> {
     for await (const [key, bytes] of this.deps.store.iterate(JOB_DB_NAMESPACES.outbox)) {
-      const entry = readJson<PendingOutcome | DeliveredOutcome>(bytes);
+      const entry = parseStoredJson<PendingOutcome | DeliveredOutcome>(bytes);
       if (entry && 'deliveredAt' in entry) this.delivered.set(key, entry);
       else if (entry) this.enqueue(key, entry);
     }
@@ -400,7 +400,7 @@ export function buildOutcomeEntries(
   const outcome = assignOutcomeRank(reported, job);
   if (outcome === undefined) return [];
   // The datasets of a second successful result are created by result-conflicts.ts.
-  const made = isOutcomeOutranked(outcome, job?.outcome)
+  const made = isJobOutcomeOutranked(outcome, job?.outcome)
     ? []
     : addInheritedDatasetPermissions(view, buildDiscoveredOutputEntries(view, outcome, found));
   // The outcome comes last, so that a node with only a part of the log never shows the job as ended without its

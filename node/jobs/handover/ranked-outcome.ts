@@ -17,7 +17,7 @@ export function isFailedOutcome({ state }: Outcome): boolean {
 }
 
 /** Whether the `known` outcome ranks at least as high as the new one, and so stays visible. */
-export function isOutcomeOutranked(outcome: JobOutcome, known: Outcome | undefined): boolean {
+export function isJobOutcomeOutranked(outcome: JobOutcome, known: Outcome | undefined): boolean {
   if (known === undefined) return false;
   const [[epoch, attempt], [knownEpoch, knownAttempt]] = [getJobOutcomeRank(outcome), getJobOutcomeRank(known)];
   return knownEpoch > epoch || (knownEpoch === epoch && knownAttempt >= attempt);
@@ -33,7 +33,7 @@ export function assignOutcomeRank(outcome: JobOutcome, job: JobRecord | undefine
     // The outcome with the highest epoch is shown. Give failures epoch 0, so that a success reported later by a
     // disconnected node replaces them.
     const ranked = isFailedOutcome(outcome) ? { ...outcome, epoch: 0 } : outcome;
-    return isOutcomeOutranked(ranked, known) ? undefined : ranked;
+    return isJobOutcomeOutranked(ranked, known) ? undefined : ranked;
   }
   const good = { ...outcome, result: computeJobResultDigest(outcome) };
   if (known?.state === 'ok') {
@@ -43,7 +43,7 @@ export function assignOutcomeRank(outcome: JobOutcome, job: JobRecord | undefine
     // The user has already seen the known result, so store the new one with a lower rank.
     return isKnown ? undefined : { ...good, epoch: 0 };
   }
-  if (known === undefined || !isOutcomeOutranked(good, known)) return good;
+  if (known === undefined || !isJobOutcomeOutranked(good, known)) return good;
   return isFailedOutcome(known) ? { ...good, epoch: known.epoch, attempt: known.attempt + 1 } : undefined;
 }
 

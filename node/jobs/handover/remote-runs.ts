@@ -69,7 +69,9 @@ export interface RemoteJobMonitorDeps {
     /** Reclaims jobs from another node. `cause` is a clause that gives the reason. */
     reclaim(account: string, jobs: Iterable<string>, cause: string): Promise<void>;
   };
-  /** Queries a peer for the status of up to `JOBS_PER_STATUS_QUERY_MAX` jobs. Rejects if the peer does not respond. */
+  /**
+   * Queries a peer for the status of up to `JOBS_PER_PEER_STATUS_QUERY_MAX` jobs. Rejects if the peer does not respond.
+   */
   ask(peer: string, jobs: readonly RemoteJob[], signal: AbortSignal): Promise<ReadonlyMap<string, RemoteJobStatus>>;
   peers: { status(peer: string): PeerLivenessInfo | undefined; onChange(listener: () => void): () => void };
   /** Whether this node receives peer liveness information, from the coordinator or else from other members. */
@@ -89,7 +91,7 @@ export const UPLOAD_JOB_RECLAIM_DELAY_FACTOR = 10;
 export const REMOTE_JOB_RECLAIM_DELAY_MS_MAX = 72 * 3_600_000;
 export const REMOTE_JOB_POLL_INITIAL_MS = 5000;
 export const REMOTE_JOB_POLL_MS_MAX = 600_000;
-export const JOBS_PER_STATUS_QUERY_MAX = 500;
+export const JOBS_PER_PEER_STATUS_QUERY_MAX = 500;
 const QUERY_TIMEOUT_MS = 10_000;
 const RETRY_MS = 5000;
 
@@ -240,8 +242,8 @@ export class RemoteJobMonitor implements LifecycleService {
   private async queryPeer(peer: string, jobs: readonly RemoteJob[], signal: AbortSignal): Promise<void> {
     try {
       await runWithTimeout(this.deps.clock, QUERY_TIMEOUT_MS, signal, async (limit) => {
-        for (let first = 0; first < jobs.length; first += JOBS_PER_STATUS_QUERY_MAX) {
-          const some = jobs.slice(first, first + JOBS_PER_STATUS_QUERY_MAX);
+        for (let first = 0; first < jobs.length; first += JOBS_PER_PEER_STATUS_QUERY_MAX) {
+          const some = jobs.slice(first, first + JOBS_PER_PEER_STATUS_QUERY_MAX);
           const statuses = await this.deps.ask(peer, some, limit);
           this.unanswered.delete(peer);
           await this.reclaim(

@@ -4,10 +4,10 @@ import { isAbsolute, join } from 'node:path';
 import { packageRoot } from '../../../protocol/runtime/package.js';
 import type { BubblewrapInfo, JobIsolationSupport } from '../run-spec.js';
 import { createCommandExecutor } from '../runners/local.js';
-import { programSupportsOption } from '../runners/program-option.js';
+import { isOptionNameInProgramBinary } from '../runners/program-option.js';
 import { canDisableUserNamespaces } from '../runners/sandbox-program.js';
 import { ENV_COMMAND_RESET_SIGNALS_FLAG, ENV_PROGRAM } from '../runners/supervisor.js';
-import { buildMountArguments } from './mount-plan.js';
+import { buildBubblewrapMountArguments } from './mount-plan.js';
 
 /**
  * Signals that bubblewrap must ignore. It shares the tool's process group and forwards nothing, so its death would kill
@@ -41,8 +41,8 @@ export function withDefaultSignals({ ignoresSignals }: BubblewrapInfo, command: 
 /**
  * Runs bubblewrap once, because many systems have it installed but forbid its namespaces. `path` is the PATH of jobs.
  */
-export async function probeBubblewrap(path: string): Promise<JobIsolationSupport> {
-  const program = path
+export async function probeBubblewrap(searchPath: string): Promise<JobIsolationSupport> {
+  const program = searchPath
     .split(':')
     .map((folder) => join(folder, 'bwrap'))
     .find((file) => isAbsolute(file) && existsSync(file));
@@ -52,15 +52,15 @@ export async function probeBubblewrap(path: string): Promise<JobIsolationSupport
       remedy: 'Install it (apt install bubblewrap), and restart the node.',
     };
   }
-  const ask = createCommandExecutor({ PATH: path });
-  const ignoresSignals = programSupportsOption(ENV_PROGRAM, ENV_COMMAND_RESET_SIGNALS_FLAG.slice(2));
+  const ask = createCommandExecutor({ PATH: searchPath });
+  const ignoresSignals = isOptionNameInProgramBinary(ENV_PROGRAM, ENV_COMMAND_RESET_SIGNALS_FLAG.slice(2));
   // Root must not use a user namespace, in which it could not access, and so not hide, other users' private folders.
-  const choices = process.geteuid?.() !== 0 && canDisableUserNamespaces(path) ? [true, false] : [false];
+  const choices = process.geteuid?.() !== 0 && canDisableUserNamespaces(searchPath) ? [true, false] : [false];
   let failure = '';
   for (const disablesUserNamespaces of choices) {
     const bubblewrap = { program, ignoresSignals, disablesUserNamespaces };
     const trial = withDefaultSignals(bubblewrap, ['/bin/sh', '-c', 'cd "$0"', packageRoot()]);
-    const { exitCode, said } = await ask(bubblewrapCommand(bubblewrap, buildMountArguments([]), trial));
+    const { exitCode, said } = await ask(bubblewrapCommand(bubblewrap, buildBubblewrapMountArguments([]), trial));
     if (exitCode === 0) return bubblewrap;
     failure = said;
   }

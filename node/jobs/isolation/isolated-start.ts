@@ -3,7 +3,7 @@
  * `working` to `outputs`, which fails between mounts. The node therefore trusts no name in that folder once the tool
  * has started.
  */
-import { replaceFile } from '../outputs/work-files.js';
+import { writeFileWithoutFollowingLink } from '../outputs/work-files.js';
 import {
   getJobRunFolderPaths,
   JOB_PROCESS_MARKER_ENV_VARIABLE,
@@ -15,7 +15,7 @@ import type { JobLaunchCommand, JobScriptLaunchRequest } from '../runners/start.
 import { buildShellExports, quoteShellArguments } from '../runners/supervisor.js';
 import { bubblewrapCommand, withDefaultSignals } from './bubblewrap.js';
 import { ensureJavaPerfDataFolder } from './machine-paths.js';
-import { buildMountArguments, type ResolvedSandboxPathRule } from './mount-plan.js';
+import { buildBubblewrapMountArguments, type ResolvedSandboxPathRule } from './mount-plan.js';
 import { createPathResolver } from './path-resolver.js';
 import { getInputStagingFolders, getStagedJobInputPath } from './staged-inputs.js';
 
@@ -30,9 +30,9 @@ export function buildIsolatedCommand(
   const { bubblewrap } = isolation;
   const paths = getJobRunFolderPaths(folder);
   const isTool = start.purpose === 'tool';
-  if (isTool) for (const log of [paths.stdout, paths.stderr]) replaceFile(log, '');
+  if (isTool) for (const log of [paths.stdout, paths.stderr]) writeFileWithoutFollowingLink(log, '');
   // Set the tool's variables inside the sandbox, so that LD_PRELOAD and the like do not affect bubblewrap itself.
-  replaceFile(
+  writeFileWithoutFollowingLink(
     paths.entry,
     `cd ${quoteForShell(start.cwd)} || exit 125
 unset OLDPWD
@@ -44,7 +44,7 @@ exec 3>&2 2>${quoteForShell(isTool ? paths.shellLog : '/dev/null')}
 exit $?
 `,
   );
-  const mounts = buildMountArguments(resolvedRules(folder, isTool ? isolation : { ...isolation, blobs: [] }));
+  const mounts = buildBubblewrapMountArguments(resolvedRules(folder, isTool ? isolation : { ...isolation, blobs: [] }));
   if (mounts.filter((word) => word === '--ro-bind').length > MOUNTS_MAX) {
     throw new Error(
       `it reads more than ${MOUNTS_MAX} linked files, which is the limit for an isolated job. ` +

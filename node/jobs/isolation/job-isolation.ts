@@ -11,10 +11,10 @@ import { waitAtMost } from '../../../protocol/runtime/waiting/deadline.js';
 import type { RenderedJobCommand, Tool } from '../../toolbox/tool.js';
 import type { JobExecutor, JobIsolationProblem, JobIsolationSpec, JobSandboxPathAccessRule } from '../run-spec.js';
 import {
-  acceleratorDevices,
   findAdjacentDataFolders,
   findDataFolderSymlinks,
   findDataFoldersOfPeer,
+  listAcceleratorDeviceFiles,
 } from './machine-paths.js';
 import { type DataTableRowList, findReferenceFiles, listReferenceFileWithIndexes } from './reference-files.js';
 import { selectSmallInputsToCopy } from './staged-inputs.js';
@@ -150,7 +150,7 @@ export class JobIsolation implements LifecycleService {
     this.isSearching = true;
     try {
       hide(await findDataFolderSymlinks(dataFolder));
-      this.devices = await acceleratorDevices();
+      this.devices = await listAcceleratorDeviceFiles();
       if (coordinator !== undefined) hide(await findDataFoldersOfPeer(coordinator));
       hide(await findAdjacentDataFolders(dataFolder));
     } finally {

@@ -4,7 +4,7 @@ import { readdir, readFile, stat } from 'node:fs/promises';
 import { userInfo } from 'node:os';
 import { dirname, join } from 'node:path';
 import { CONTROL_SOCKET } from '../../../protocol/runtime/data-folder.js';
-import { TOOL_FOLDERS } from '../../toolbox/tool-folders.js';
+import { TOOL_PATHS_IN_DATA_FOLDER } from '../../toolbox/tool-folders.js';
 
 type Environment = Readonly<Record<string, string | undefined>>;
 
@@ -80,14 +80,14 @@ export function ensureJavaPerfDataFolder(): string | undefined {
 }
 
 /** The device files of GPUs and similar hardware. */
-export async function acceleratorDevices(): Promise<string[]> {
+export async function listAcceleratorDeviceFiles(): Promise<string[]> {
   const names = await readdir('/dev').catch(() => []);
   return names.filter((name) => ACCELERATOR.test(name)).map((name) => join('/dev', name));
 }
 
 /** Parts of the data folder that are symbolic links, for example to another disk. */
 export async function findDataFolderSymlinks(dataFolder: string): Promise<string[]> {
-  const forJobs: string[] = Object.values(TOOL_FOLDERS);
+  const forJobs: string[] = Object.values(TOOL_PATHS_IN_DATA_FOLDER);
   return (await readdir(dataFolder, { withFileTypes: true }))
     .filter((entry) => entry.isSymbolicLink() && !forJobs.includes(entry.name))
     .map(({ name }) => join(dataFolder, name));

@@ -25,7 +25,7 @@ type Rules = ReadonlyMap<string, ResolvedSandboxPathRule>;
 /** Rule that replaces /dev with bubblewrap's minimal devices, so that a job running as root cannot read raw disks. */
 const DEVICES: ResolvedSandboxPathRule = { real: '/dev', isFolder: true, links: [], access: 'hidden' };
 
-export function buildMountArguments(given: readonly ResolvedSandboxPathRule[]): string[] {
+export function buildBubblewrapMountArguments(given: readonly ResolvedSandboxPathRule[]): string[] {
   const all = byPath(given);
   const accepted = given.filter((rule) => !isRedirected(rule, all));
   const rules = byPath(accepted);

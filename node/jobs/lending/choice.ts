@@ -7,7 +7,7 @@ import type { PeerStatus } from '../../../protocol/calls/register.js';
 import { formatBytes, formatDuration } from '../../../protocol/runtime/text/amounts.js';
 
 /** Fixed cost of offloading a job (requests, fsyncs, returning the outcome). Jobs that start sooner stay local. */
-export const OFFLOAD_OVERHEAD_MS = 2000;
+export const JOB_OFFLOAD_OVERHEAD_MS = 2000;
 /**
  * Bandwidth assumed until it has been measured: a conservative 80 Mbit/s, so that jobs with large inputs stay local.
  */
@@ -26,7 +26,7 @@ export interface LocalJobQueueWaitEstimate {
   isAssumed: boolean;
 }
 
-export interface OffloadDecisionInput {
+export interface JobOffloadDecisionInput {
   wait: LocalJobQueueWaitEstimate;
   inputBytes: number;
   /** Measured bandwidth to other nodes, or undefined if nothing has been sent yet. */
@@ -34,7 +34,7 @@ export interface OffloadDecisionInput {
   peers: readonly ({ peer: string; name: string } & ({ whyNot: string } | { lackingBytes: number }))[];
 }
 
-export interface OffloadDecision {
+export interface JobOffloadDecision {
   /** The chosen lender, or undefined if the job stays on this node. */
   to: { peer: string; name: string } | undefined;
   reasons: string[];
@@ -53,17 +53,17 @@ export function estimateLocalWait(
   return { ms: Math.max(0, queue.oldestRunMs) * rounds, isAssumed: true };
 }
 
-/** Returns why a peer is not a candidate lender, if so. `hasHad` means that it was offered the job before. */
+/** Returns why a peer is not a candidate lender, if so. `wasOfferedJob` means that it was offered the job before. */
 export function checkLenderEligibility(
   peer: JobSlotLenderCandidate,
   maySendTo: readonly string[] | null,
-  hasHad: boolean,
+  wasOfferedJob: boolean,
 ): string | undefined {
   if (maySendTo !== null && !maySendTo.includes(peer.name)) return 'it is not listed in replication.maySendTo';
   if (peer.state === 'draining') return 'it is leaving the network';
   if (peer.awayUntil !== undefined) return 'it is temporarily away';
   if (peer.state !== 'serving' || !peer.routable) return 'it is not available';
-  if (hasHad) return 'it has already been offered this job';
+  if (wasOfferedJob) return 'it has already been offered this job';
   return peer.running < peer.slots ? undefined : 'it has no free slot';
 }
 
@@ -72,7 +72,7 @@ export function chooseFastestLender({
   inputBytes,
   bytesPerSecond,
   peers,
-}: OffloadDecisionInput): OffloadDecision {
+}: JobOffloadDecisionInput): JobOffloadDecision {
   const isMeasured = bytesPerSecond !== undefined && bytesPerSecond > 0;
   const rate = isMeasured ? bytesPerSecond : ASSUMED_TRANSFER_BYTES_PER_SECOND;
   const link = `${formatBytes(rate)}/s (${isMeasured ? 'measured' : 'assumed'})`;
@@ -86,7 +86,7 @@ export function chooseFastestLender({
     }
     const lacking = Math.min(one.lackingBytes, inputBytes);
     // Assume that the outputs will be as large as the inputs.
-    const ms = OFFLOAD_OVERHEAD_MS + ((lacking + inputBytes) / rate) * 1000;
+    const ms = JOB_OFFLOAD_OVERHEAD_MS + ((lacking + inputBytes) / rate) * 1000;
     const bytes = `${formatBytes(lacking)} to send and about ${formatBytes(inputBytes)} to receive`;
     reasons.push(
       `${one.name} has a free slot, and the transfer would take ${formatDuration(ms)}: ${bytes} at ${link}.`,
@@ -105,7 +105,10 @@ export function chooseFastestLender({
  * Chooses a lender for a job that this node cannot run: the peer tried least often, then the one missing the least
  * input data.
  */
-export function chooseCapableLender(peers: OffloadDecisionInput['peers'], had: readonly string[]): OffloadDecision {
+export function chooseLenderForUnrunnableJob(
+  peers: JobOffloadDecisionInput['peers'],
+  had: readonly string[],
+): JobOffloadDecision {
   const times = ({ peer }: { peer: string }) => had.filter((one) => one === peer).length;
   const [best] = peers
     .filter((one) => 'lackingBytes' in one)

@@ -28,10 +28,10 @@ import {
   iterateNestedCollections,
   listPositionedCollectionElements,
 } from '../../data/collections/traversal.js';
-import { createCustomBuildLookup } from '../../data/datasets/genome-builds.js';
+import { createCustomGenomeLengthsLookup } from '../../data/datasets/genome-builds.js';
 import { isUploadJob } from '../../data/datasets/job-state.js';
 import { getJsonByteLength } from '../../data/datasets/outcome-size.js';
-import type { ToolAndReferenceDataChecker } from '../../toolbox/capabilities.js';
+import type { ToolAndDataRequirementChecker } from '../../toolbox/capabilities.js';
 import { restrictTablesToRows, usesDataTables } from '../../toolbox/data-tables/used-lines.js';
 import { getEffectiveGenomeBuild } from '../../toolbox/dataset-attributes.js';
 import { asLoadedTool } from '../../toolbox/loaded.js';
@@ -53,7 +53,7 @@ export interface JobOffloadCheckDeps {
   tables: ToolParameterDataLookupDeps['tables'];
   blobs: Pick<BlobStore, 'path'>;
   programs?: ToolProgramResolver;
-  capabilities?: ToolAndReferenceDataChecker | undefined;
+  capabilities?: ToolAndDataRequirementChecker | undefined;
 }
 
 const NO_TABLES: JobOffloadCheckDeps['tables'] = { table: () => undefined };
@@ -188,7 +188,7 @@ export function buildUncheckedLentJobRecords(
 ): { records: LentJobAccountData } | { why: string } {
   const why = deps.toolbox.tool(job.tool, job.toolVersion) && checkToolOffloadable(deps, job.tool, job.toolVersion);
   if (why !== undefined) return { why };
-  const lengthsOf = createCustomBuildLookup(view);
+  const lengthsOf = createCustomGenomeLengthsLookup(view);
   const hasOwnBuild = listJobInputDatasets(view, job).some(
     ({ dataset }) =>
       dataset && lengthsOf(getEffectiveGenomeBuild({ record: dataset, content: getDatasetContent(view, dataset) })),

@@ -32,7 +32,7 @@ import {
   getLocalToolDigest,
   LENDER_TOOL_MISMATCH_MESSAGE,
 } from './lendable.js';
-import { createLentJobAccountView, type JobSlotLoan, listLentJobInputFiles, sumFileSizes } from './loan.js';
+import { type AcceptedLentJob, createLentJobAccountView, listLentJobInputFiles, sumFileSizes } from './loan.js';
 
 export interface JobSlotLenderDeps {
   side: JobManagerPartsForLending;
@@ -108,7 +108,7 @@ export class JobSlotLender implements LifecycleService {
       return refuse('job', 'it already has this job');
     }
     const files = listLentJobInputFiles(records);
-    const loan: JobSlotLoan = { home: peer, lender: side.self, attempt, acceptedAt: clock.now(), records };
+    const loan: AcceptedLentJob = { home: peer, lender: side.self, attempt, acceptedAt: clock.now(), records };
     const note: JobQueueRecord = { account, job, order: queue.nextOrder(), epoch, forgiven: 1, loan };
     const incoming = createTrackedJob(note, { attempt, crashes: 0 });
     const uncertain = isUnchecked ? checkLentCommandReproducible(side, records.job) : undefined;
@@ -217,7 +217,7 @@ export class JobSlotLender implements LifecycleService {
   }
 
   /** Validates an offered job against the local tool and routing rules, and sets the number of slots that it needs. */
-  private checkJob(item: TrackedJob, { records }: JobSlotLoan): LendingRejection | undefined {
+  private checkJob(item: TrackedJob, { records }: AcceptedLentJob): LendingRejection | undefined {
     const { side } = this.deps;
     const { router } = side.keeper.dispatcher;
     const view = createLentJobAccountView(item.account, records);

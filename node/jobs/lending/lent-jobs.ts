@@ -30,7 +30,7 @@ export interface JobSlotLenderClient {
   recall(peer: string, attempt: LentJobAttemptRef, signal: AbortSignal): Promise<void>;
 }
 
-export interface OffloadedJobsDeps {
+export interface OffloadedJobDispatcherDeps {
   side: JobManagerPartsForLending;
   line: JobSlotLenderClient;
   refusals: Pick<JobLendingRejectionCache, 'remember'>;
@@ -45,11 +45,11 @@ export function canOffloadJob({ leases }: Pick<JobManagerPartsForLending, 'lease
   return lease !== undefined && lease.standIn === undefined;
 }
 
-export class OffloadedJobs {
+export class OffloadedJobDispatcher {
   /** Offloaded jobs, which still count against this node's concurrency limits. */
   private readonly lent = new Map<string, TrackedJob>();
 
-  constructor(private readonly deps: OffloadedJobsDeps) {}
+  constructor(private readonly deps: OffloadedJobDispatcherDeps) {}
 
   /** Stops counting jobs whose account has moved away, since no event reports that. */
   uncountMoved(): void {

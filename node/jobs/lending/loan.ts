@@ -6,7 +6,7 @@ import type { AccountRecordKind, AccountRecordsByKind, AccountView } from '../..
 import type { LentJobAccountData } from '../../../protocol/calls/lending.js';
 import { DATATYPE_CONVERTER_OUTPUT_NAME } from '../../toolbox/conversions.js';
 
-export interface JobSlotLoan {
+export interface AcceptedLentJob {
   /** PeerId of the node that offered the job. */
   home: string;
   /** PeerId of the node that runs the job. */
@@ -33,7 +33,7 @@ const CONVERTED: NonNullable<AccountRecordsByKind['job']['outcome']> = {
   outputs: {},
 };
 
-const views = new WeakMap<JobSlotLoan, AccountView>();
+const views = new WeakMap<AcceptedLentJob, AccountView>();
 
 /** Returns the account view for a job in a lent slot, or undefined for one of this node's own jobs. */
 export function getLentJobAccountView({
@@ -41,7 +41,7 @@ export function getLentJobAccountView({
   loan,
 }: {
   account: string;
-  loan?: JobSlotLoan;
+  loan?: AcceptedLentJob;
 }): AccountView | undefined {
   if (loan === undefined) return undefined;
   const attempts = { [loan.attempt]: { executor: loan.lender, startedAt: loan.acceptedAt } };

@@ -22,13 +22,13 @@ import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
 import type { TrackedJob } from '../tracked.js';
 import {
   checkLenderEligibility,
-  chooseCapableLender,
   chooseFastestLender,
+  chooseLenderForUnrunnableJob,
   estimateLocalWait,
+  JOB_OFFLOAD_OVERHEAD_MS,
+  type JobOffloadDecisionInput,
   type JobSlotLenderCandidate,
   type LocalJobQueueWaitEstimate,
-  OFFLOAD_OVERHEAD_MS,
-  type OffloadDecisionInput,
 } from './choice.js';
 import { listPastLenders } from './failed-runs.js';
 import type { JobManagerPartsForLending } from './job-side.js';
@@ -39,9 +39,9 @@ import {
   getLocalToolDigest,
   LENDER_TOOL_MISMATCH_MESSAGE,
 } from './lendable.js';
-import { canOffloadJob, type JobSlotLenderClient, OffloadedJobs } from './lent-jobs.js';
+import { canOffloadJob, type JobSlotLenderClient, OffloadedJobDispatcher } from './lent-jobs.js';
 import { listLentJobInputFiles, sumFileSizes } from './loan.js';
-import { JobLendingRejectionCache, jobRequirementsKey } from './refusals.js';
+import { buildToolAndReferenceNeedsKey, JobLendingRejectionCache } from './refusals.js';
 
 export interface JobOffloaderDeps {
   /** Returns why placement rules forbid running the account's jobs on the peer, if they do. */
@@ -57,7 +57,7 @@ export interface JobOffloaderDeps {
 }
 
 /** Maximum number of times a job is offloaded before it must run on its home node. */
-export const OFFLOAD_ATTEMPTS_MAX = 3;
+export const OFFLOADS_PER_JOB_MAX = 3;
 /** Maximum number of peers queried for one job. */
 const QUERIED_PEERS_MAX = 4;
 /** Maximum number of ineligible peers listed in an explanation. */
@@ -78,7 +78,7 @@ export class JobOffloader implements LifecycleService {
   /** Jobs that can never be offloaded. */
   private readonly pinned = new WeakSet<TrackedJob>();
   private readonly packed = new WeakMap<TrackedJob, LentJobAccountData>();
-  private readonly lent: OffloadedJobs;
+  private readonly lent: OffloadedJobDispatcher;
   private readonly refusals: JobLendingRejectionCache;
   /** Monotonic time after which a job that this node cannot run may be offered again. */
   private readonly pausedUntil = new WeakMap<TrackedJob, number>();
@@ -90,7 +90,7 @@ export class JobOffloader implements LifecycleService {
   ) {
     this.background = new BackgroundTasks({ log: deps.side.logger });
     this.refusals = new JobLendingRejectionCache(deps.side);
-    this.lent = new OffloadedJobs({ ...deps, refusals: this.refusals, background: this.background });
+    this.lent = new OffloadedJobDispatcher({ ...deps, refusals: this.refusals, background: this.background });
     this.wakeup = new WakeupSignal(deps.side.clock);
   }
 
@@ -167,7 +167,7 @@ export class JobOffloader implements LifecycleService {
       const view = await log.view(item.account);
       const job = view.get('job', item.job);
       if (job === undefined) continue;
-      const kind = `${item.account} ${jobRequirementsKey(job)}`;
+      const kind = `${item.account} ${buildToolAndReferenceNeedsKey(job)}`;
       const reasons = stuck.get(kind);
       if (reasons) item.lending = reasons;
       else {
@@ -206,7 +206,7 @@ export class JobOffloader implements LifecycleService {
     const { open, closed } = this.sortPeers(item.account, job, [], advertising);
     const query = this.buildSlotQuery(job, listLentJobInputFiles(packed.records));
     const responses = await Promise.all(open.map((peer) => this.querySlot(peer, query, signal)));
-    const { to, reasons } = chooseCapableLender([...responses, ...closed], listPastLenders(job));
+    const { to, reasons } = chooseLenderForUnrunnableJob([...responses, ...closed], listPastLenders(job));
     item.lending = reasons;
     if (to === undefined) return 'no lender';
     if (route.is !== 'placed' || !side.keeper.needs.waiting.has(item)) return 'stays';
@@ -223,7 +223,7 @@ export class JobOffloader implements LifecycleService {
     const { side, bytesPerSecond } = this.deps;
     const wait = this.waitOf(item);
     if (!canOffloadJob(this.deps.side, item) || wait === undefined) return false;
-    if (wait.ms <= OFFLOAD_OVERHEAD_MS) {
+    if (wait.ms <= JOB_OFFLOAD_OVERHEAD_MS) {
       item.lending = ['The job stays on this node: it is expected to start sooner than it could on another node.'];
       return false;
     }
@@ -233,7 +233,7 @@ export class JobOffloader implements LifecycleService {
     if (item.note.hasFailedAtLender) return this.pin(item, 'it has already failed on another node');
     const had = listPastLenders(job);
     const why =
-      had.length >= OFFLOAD_ATTEMPTS_MAX
+      had.length >= OFFLOADS_PER_JOB_MAX
         ? 'other nodes have returned it too often'
         : checkDestinationOffloadable(item.destination);
     if (why !== undefined) return this.pin(item, why);
@@ -292,7 +292,7 @@ export class JobOffloader implements LifecycleService {
   /** Splits the peers into those to query (most free slots first) and a sample of ineligible ones with reasons. */
   private sortPeers(account: string, job: JobRecord, had: readonly string[], preferred: readonly string[] = []) {
     const open: JobSlotLenderCandidate[] = [];
-    const closed: OffloadDecisionInput['peers'][number][] = [];
+    const closed: JobOffloadDecisionInput['peers'][number][] = [];
     for (const peer of this.deps.peers.list()) {
       const { peerId, name } = peer;
       const whyNot =

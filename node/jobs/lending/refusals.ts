@@ -13,7 +13,7 @@ const REFUSAL_MS = { busy: 2000, job: 0, tool: 300_000, node: 60_000 };
 const REFUSALS_MAX = 10_000;
 
 /** Returns a key that is equal for jobs that need the same tool and reference data. */
-export function jobRequirementsKey({ tool, toolVersion, toolCode, references = [] }: JobKind): string {
+export function buildToolAndReferenceNeedsKey({ tool, toolVersion, toolCode, references = [] }: JobKind): string {
   return JSON.stringify([
     tool,
     toolVersion,
@@ -29,7 +29,7 @@ export class JobLendingRejectionCache {
   constructor(private readonly deps: { clock: Pick<Clock, 'monotonic'> }) {}
 
   remember(peer: string, job: JobKind, { of, reason }: LendingRejection): void {
-    const key = of === 'tool' ? `${peer} ${jobRequirementsKey(job)}` : peer;
+    const key = of === 'tool' ? `${peer} ${buildToolAndReferenceNeedsKey(job)}` : peer;
     const times = of === 'node' ? (this.known.get(key)?.times ?? 0) + 1 : 0;
     const ms =
       times > 0
@@ -46,7 +46,7 @@ export class JobLendingRejectionCache {
 
   whyNot(peer: string, job: JobKind): string | undefined {
     const now = this.deps.clock.monotonic();
-    return [this.known.get(peer), this.known.get(`${peer} ${jobRequirementsKey(job)}`)].find(
+    return [this.known.get(peer), this.known.get(`${peer} ${buildToolAndReferenceNeedsKey(job)}`)].find(
       (one) => one && one.until > now,
     )?.reason;
   }

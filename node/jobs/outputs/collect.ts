@@ -8,10 +8,14 @@ import { writeFileSync } from 'node:fs';
 import { lstat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { getErrorMessage } from '../../../protocol/runtime/errors.js';
-import type { Datatypes, FileInspectionLimits, FileInspectionResult } from '../../formats/datatypes/datatypes.js';
+import type {
+  DatasetFileInspectionResult,
+  Datatypes,
+  FileLineCountingLimits,
+} from '../../formats/datatypes/datatypes.js';
 import { DISK_FULL_MESSAGE, type DiskSpaceGuard, isOutOfSpaceError, noopDiskSpaceGuard } from '../disk-space.js';
 import { getJobRunFolderPaths, type JobRunOutputResult, type JobRunOutputSpec } from '../run-spec.js';
-import { JOB_OUTPUT_EXTRA_FILES_MAX } from './discovered-list.js';
+import { EXTRA_FILES_PER_JOB_MAX } from './discovered-list.js';
 import {
   type BeforeOutputFileMoveHook,
   findFirstGlobMatch,
@@ -28,7 +32,7 @@ import {
  * Collects and inspects the declared outputs. Throws, without failing any, if the disk is full and `inRoom` does not
  * wait.
  */
-export async function collectOutputs(
+export async function collectJobOutputs(
   deps: { datatypes: Datatypes; inRoom?: DiskSpaceGuard; beforeMove?: BeforeOutputFileMoveHook },
   folder: string,
   outputs: readonly JobRunOutputSpec[],
@@ -43,7 +47,7 @@ export async function collectOutputs(
       const inspection = await inspectOutput(deps, output, missing ?? '');
       const extra = output.leavesFiles
         ? []
-        : await extraFiles(folder, output, JOB_OUTPUT_EXTRA_FILES_MAX - extraCount, inRoom);
+        : await extraFiles(folder, output, EXTRA_FILES_PER_JOB_MAX - extraCount, inRoom);
       extraCount += extra.length;
       results.push({
         ...inspection,
@@ -64,8 +68,8 @@ export async function inspectOutput(
   deps: { datatypes: Datatypes },
   output: JobRunOutputSpec,
   info: string,
-  limits?: FileInspectionLimits,
-): Promise<JobRunOutputResult & Pick<FileInspectionResult, 'fault'>> {
+  limits?: FileLineCountingLimits,
+): Promise<JobRunOutputResult & Pick<DatasetFileInspectionResult, 'fault'>> {
   try {
     const inspection = await deps.datatypes.inspect(output.file, output.extension, limits);
     return { name: output.name, file: output.file, info, ...inspection };
@@ -115,7 +119,7 @@ async function extraFiles(
     const real = await resolveFileInsideJobFolder(folder, join(root, path), path);
     if (real === undefined) continue;
     if (found.length >= max)
-      throw new Error(`The job produced more than the limit of ${JOB_OUTPUT_EXTRA_FILES_MAX} extra files.`);
+      throw new Error(`The job produced more than the limit of ${EXTRA_FILES_PER_JOB_MAX} extra files.`);
     const file = join(root, path);
     // Replace symbolic and hard links with a copy that nothing else can modify.
     if (real !== file || (await lstat(file)).nlink > 1) await replaceWithCopy(folder, real, file, inRoom);

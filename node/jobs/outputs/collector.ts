@@ -16,7 +16,7 @@ import { DEFAULT_FILE_INSPECTION_LIMITS } from '../../formats/datatypes/inspect.
 import type { JobFailureReason } from '../destination.js';
 import { type DiskSpaceGuard, hasDiskFullMessage, InsufficientSpaceError, isOutOfSpaceError } from '../disk-space.js';
 import { type DiskFullCulpritJob, findDiskFullCause, isDiskFull } from '../handler/full-disk.js';
-import { buildRunEnvironment } from '../handler/run-environment.js';
+import { buildToolEnvVarsWithSearchPath } from '../handler/run-environment.js';
 import { readFullJobLog, readJobLogTail, readRunLogs } from '../handler/run-log.js';
 import {
   appendJobRunStateLine,
@@ -54,7 +54,7 @@ import {
   prepareLaunchCommand,
   type ToolCommandWorkload,
 } from '../runners/start.js';
-import { collectOutputs, describeJobOutputError, failedOutputResult, isAutoDetectExtension } from './collect.js';
+import { collectJobOutputs, describeJobOutputError, failedOutputResult, isAutoDetectExtension } from './collect.js';
 import { type DiscoveredOutputs, discoverDatasets } from './discover.js';
 import { applyToolFailureRules, OUT_OF_MEMORY_MESSAGE } from './failure-detection.js';
 import type { JobOutputFileIndexer } from './index-files.js';
@@ -264,7 +264,7 @@ export class JobRunResultCollector {
     }
     const decided = outputs.map((output) => withProvidedDatatype(output, provided, found));
     const results: JobRunOutputResult[] = [];
-    for (const result of await collectOutputs(deps, spec.folder, decided, found?.taken)) {
+    for (const result of await collectJobOutputs(deps, spec.folder, decided, found?.taken)) {
       results.push(await inRoom(() => indexer.indexed(withProvidedMetadata(result, provided, found))));
     }
     const files: NonNullable<JobRunResult['found']> = [];
@@ -303,7 +303,7 @@ export class JobRunResultCollector {
     const { folder } = spec;
     const script = work.command.versionScript;
     if (script === undefined || end.stopped !== undefined || spec.batch !== undefined) return undefined;
-    const environment = buildRunEnvironment(spec, this.options.path);
+    const environment = buildToolEnvVarsWithSearchPath(spec, this.options.path);
     return this.versions.of(script, {
       folder,
       logFolder: getJobRunStateFolder(folder),

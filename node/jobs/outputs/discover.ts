@@ -6,8 +6,8 @@ import { mkdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Datatypes } from '../../formats/datatypes/datatypes.js';
 import {
-  InterpreterStepBudget,
   InvalidPythonRegexError,
+  PythonInterpreterStepBudget,
   RegexStepLimitError,
   StepLimitedRegex,
 } from '../../toolbox/cheetah/pattern.js';
@@ -24,7 +24,7 @@ import { describeJobOutputError, extraFilesFolder, inspectOutput } from './colle
 import {
   DISCOVERED_COLLECTION_DEPTH_MAX,
   DISCOVERED_DATASETS_MAX,
-  JOB_OUTPUT_EXTRA_FILES_MAX,
+  EXTRA_FILES_PER_JOB_MAX,
 } from './discovered-list.js';
 import {
   PROVIDED_METADATA_ANY_OUTPUT_KEY,
@@ -96,7 +96,7 @@ class DatasetFinder {
   private readonly keys = new Set<string>();
   /** Cached folder listings, as of the end of the run. */
   private readonly listings = new Map<string, string[]>();
-  private readonly effort = new InterpreterStepBudget(STEPS_MAX);
+  private readonly effort = new PythonInterpreterStepBudget(STEPS_MAX);
   private count = 0;
   private extraCount = 0;
 
@@ -246,8 +246,8 @@ class DatasetFinder {
     const extra: ExtraFiles = [];
     const root = join(getJobRunFolderPaths(this.folder).working, directory);
     for (const path of await this.filesBelow(root, { recurse: true, shown: directory })) {
-      if (this.extraCount >= JOB_OUTPUT_EXTRA_FILES_MAX) {
-        this.note(`The tool produced more than ${JOB_OUTPUT_EXTRA_FILES_MAX} extra files; the rest were skipped.`);
+      if (this.extraCount >= EXTRA_FILES_PER_JOB_MAX) {
+        this.note(`The tool produced more than ${EXTRA_FILES_PER_JOB_MAX} extra files; the rest were skipped.`);
         break;
       }
       const target = join(extraFilesFolder(file), path);
@@ -323,7 +323,7 @@ class DatasetFinder {
 
   private groupsIn(name: string, pattern: StepLimitedRegex, path: string): Match['groups'] | undefined {
     try {
-      return pattern.match(name, new InterpreterStepBudget(NAME_STEPS_MAX, this.effort));
+      return pattern.match(name, new PythonInterpreterStepBudget(NAME_STEPS_MAX, this.effort));
     } catch (error) {
       if (!(error instanceof RegexStepLimitError)) throw error;
       this.note(`${path} was skipped: matching it against the pattern ${pattern.source} takes too long.`);

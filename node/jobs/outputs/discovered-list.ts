@@ -32,9 +32,9 @@ import { inputNameTags } from '../submit/name-tags.js';
 /** Maximum number of datasets that one job may discover. The rest are skipped with a message. */
 export const DISCOVERED_DATASETS_MAX = 10_000;
 /** Maximum number of extra files across all outputs of one job. */
-export const JOB_OUTPUT_EXTRA_FILES_MAX = 10_000;
+export const EXTRA_FILES_PER_JOB_MAX = 10_000;
 /** Maximum number of files in one dataset: its extra files, its primary file and its index. */
-const FILES_MAX = JOB_OUTPUT_EXTRA_FILES_MAX + 2;
+const FILES_MAX = EXTRA_FILES_PER_JOB_MAX + 2;
 /** Maximum size of the list of discovered outputs, including dataset descriptions. */
 export const DISCOVERED_OUTPUT_LIST_BYTES_MAX = 64 * 2 ** 20;
 /** Maximum nesting depth of a discovered collection, which is enough for Galaxy's tools. */
@@ -68,7 +68,7 @@ export const discoveredOutputListSchema = z.object({
   /** Collection elements, by output name. */
   collections: z.record(z.string(), z.array(discoveredCollectionElementSchema).max(DISCOVERED_DATASETS_MAX)),
   /** Extra files of the declared outputs, by output name. */
-  files: z.record(z.string(), z.array(datasetContentFileSchema).max(JOB_OUTPUT_EXTRA_FILES_MAX)),
+  files: z.record(z.string(), z.array(datasetContentFileSchema).max(EXTRA_FILES_PER_JOB_MAX)),
   /** Dataset names and genome builds that the tool provided, by output name. */
   said: z.record(z.string(), z.object({ name: z.string().max(255), genomeBuild: z.string().max(255) }).partial()),
 });
@@ -128,12 +128,12 @@ export function listDiscoveredFiles(list: DiscoveredOutputList | undefined): { b
   return [...contents, ...Object.values(list.files).flat()];
 }
 
-export function discoveredDatasetId(job: string, datasetKey: string): string {
-  return deriveEntityId(job, discoveredDatasetIdSeed(datasetKey));
+export function deriveDiscoveredDatasetId(job: string, datasetKey: string): string {
+  return deriveEntityId(job, getDiscoveredDatasetIdSeed(datasetKey));
 }
 
 /** Returns the name from which a discovered dataset's id is derived. It is unique among the job's outputs. */
-export function discoveredDatasetIdSeed(datasetKey: string): string {
+export function getDiscoveredDatasetIdSeed(datasetKey: string): string {
   return `found/${datasetKey}`;
 }
 
@@ -150,7 +150,7 @@ export function buildDiscoveredOutputEntries(
   const tags = inputNameTags(view, job);
   let hid = view.nextHid(job.history);
   for (const found of list.datasets) {
-    const id = discoveredDatasetId(job.id, found.key);
+    const id = deriveDiscoveredDatasetId(job.id, found.key);
     const known = view.get('dataset', id);
     // If an earlier outcome created the dataset, preserve the user's edits and replace only the content.
     const attributes = known ?? { name: found.name, extension: found.extension, visible: found.visible };
@@ -204,7 +204,7 @@ function collectionDrafts(
     elements.map((one) => ({
       identifiers: one.identifiers,
       kind: 'dataset',
-      id: discoveredDatasetId(job.id, one.key),
+      id: deriveDiscoveredDatasetId(job.id, one.key),
     })),
   );
   const made = { epoch: outcome.epoch, attempt: outcome.attempt };

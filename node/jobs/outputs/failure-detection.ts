@@ -5,8 +5,8 @@
  * case-insensitive, as in Galaxy. A pattern that exceeds its step budget does not match, and the job's message says so.
  */
 import {
-  InterpreterStepBudget,
   InvalidPythonRegexError,
+  PythonInterpreterStepBudget,
   type RegexMatch,
   RegexStepLimitError,
   StepLimitedRegex,
@@ -90,14 +90,16 @@ type OutputRule = Extract<ToolFailureRule, { when: 'output' }>;
 class OutputMatcher {
   /** Messages about patterns that could not be evaluated. */
   readonly notes: string[] = [];
-  private readonly effort: InterpreterStepBudget;
+  private readonly effort: PythonInterpreterStepBudget;
   private readonly inputs = new Map<'stdout' | 'stderr', RegexEngineInputText>();
 
   constructor(
     private readonly ended: Pick<ToolProcessOutput, 'stdout' | 'stderr'>,
     private readonly baseSteps: number,
   ) {
-    this.effort = new InterpreterStepBudget(SHARE * stepsFor(ended.stdout.length + ended.stderr.length, baseSteps));
+    this.effort = new PythonInterpreterStepBudget(
+      SHARE * stepsFor(ended.stdout.length + ended.stderr.length, baseSteps),
+    );
   }
 
   /** Returns the rule's message if its pattern occurs in the tool's output. */
@@ -127,7 +129,7 @@ class OutputMatcher {
     const text = this.ended[name];
     const input = this.inputs.get(name) ?? new RegexEngineInputText(text);
     this.inputs.set(name, input);
-    return pattern.search(input, new InterpreterStepBudget(stepsFor(text.length, this.baseSteps), this.effort));
+    return pattern.search(input, new PythonInterpreterStepBudget(stepsFor(text.length, this.baseSteps), this.effort));
   }
 }
 

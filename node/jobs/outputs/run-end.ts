@@ -16,7 +16,7 @@ import { getEpochForRankingJobOutcomes } from '../handover/failover-jobs.js';
 import type { JobOutcomeOutbox } from '../handover/outbox.js';
 import type { JobQueue } from '../queue/queue.js';
 import { getJobRunFolderPaths, type JobRunResult } from '../run-spec.js';
-import { uploadedPaths } from '../submit/spool.js';
+import { listUploadSourcePaths } from '../submit/spool.js';
 import { uploadOutputName } from '../submit/submission.js';
 import type { TrackedJob } from '../tracked.js';
 import {
@@ -141,7 +141,7 @@ export class FinishedJobFinalizer {
 
   /** Removes the run's folder and any uploaded source files. Call only once the outcome is durable. */
   async clean(item: TrackedJob): Promise<void> {
-    const sources = item.unwanted === 'abandoned' ? [] : uploadedPaths(item.note.fetch);
+    const sources = item.unwanted === 'abandoned' ? [] : listUploadSourcePaths(item.note.fetch);
     const warn = (err: unknown) =>
       this.deps.logger.warn({ job: item.job, err }, "failed to remove a job's uploaded files");
     await this.discard(item);

@@ -46,7 +46,7 @@ export async function resolveFileInsideJobFolder(
 }
 
 /** Writes a file into a run's folder without following a link that the tool has left under its name. */
-export function replaceFile(path: string, text: string): void {
+export function writeFileWithoutFollowingLink(path: string, text: string): void {
   if (lstatIfExists(path)) rmSync(path, { recursive: true });
   writeFileSync(path, text, { flag: 'wx', mode: 0o600 });
 }

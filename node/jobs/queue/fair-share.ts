@@ -15,14 +15,14 @@ import {
   type JobQueueEntry,
   type JobQueueFairShareAccount,
   type JobQueueFairShareGroup,
-  mergeJobsByPriority,
+  mergeAccountSubqueuesByPriority,
   type RunningJobCounter,
 } from './lines.js';
 import { compareVirtualTime, FairShareQueueLevel } from './shares.js';
-import { type JobAndCoreCounts, SortedSet } from './sorted-set.js';
+import { type JobCountAndRequestedCores, SortedSet } from './sorted-set.js';
 
 /** A job in the fair-share queue. Its fields must not change while it is queued. */
-export interface QueuedJob {
+export interface FairShareQueueEntry {
   account: string;
   job: string;
   order: number;
@@ -39,7 +39,7 @@ interface Pool {
   forecast?: QueuePositionForecast | undefined;
 }
 
-export class FairShareQueue<T extends QueuedJob> {
+export class FairShareQueue<T extends FairShareQueueEntry> {
   private readonly pools = new Map<string, Pool>();
   private readonly byJob = new Map<string, { item: T; entry: JobQueueEntry; contest: Pool }>();
   private readonly counts = new Map<string, RunningJobCounter>();
@@ -88,7 +88,7 @@ export class FairShareQueue<T extends QueuedJob> {
   }
 
   /** Dequeues a job to start it, and charges its account's and group's share. Returns false if it is not queued. */
-  takeOut(item: Pick<QueuedJob, 'job'>): boolean {
+  takeOut(item: Pick<FairShareQueueEntry, 'job'>): boolean {
     const known = this.byJob.get(item.job);
     if (known === undefined) return false;
     const { cost, line } = known.entry;
@@ -150,7 +150,7 @@ export class FairShareQueue<T extends QueuedJob> {
   }
 
   /** Counts a job against its concurrency limits until `vacate`, even if it was not queued or exceeds them. */
-  occupy(item: Pick<QueuedJob, 'job' | 'claim'>): void {
+  occupy(item: Pick<FairShareQueueEntry, 'job' | 'claim'>): void {
     const keys = new Set(item.claim?.limits.map((limit) => limit.key));
     if (keys.size === 0 || this.occupied.has(item.job)) return;
     const counts = [...keys].map((key) => this.use(key));
@@ -160,7 +160,7 @@ export class FairShareQueue<T extends QueuedJob> {
   }
 
   /** Releases the limits that `occupy` counted, even if the job's limits have changed since. */
-  vacate(item: Pick<QueuedJob, 'job'>): void {
+  vacate(item: Pick<FairShareQueueEntry, 'job'>): void {
     const counts = this.occupied.get(item.job);
     if (counts === undefined) return;
     this.occupied.delete(item.job);
@@ -180,7 +180,7 @@ export class FairShareQueue<T extends QueuedJob> {
   }
 
   /** Estimates the number and cores of the jobs that will start before this one. Undefined if it is not queued. */
-  ahead(job: string): JobAndCoreCounts | undefined {
+  ahead(job: string): JobCountAndRequestedCores | undefined {
     const known = this.byJob.get(job);
     if (known === undefined) return undefined;
     known.contest.forecast ??= new QueuePositionForecast();
@@ -258,7 +258,7 @@ export class FairShareQueue<T extends QueuedJob> {
   ): T | undefined {
     let examined = 0;
     for (const member of members) {
-      for (const entry of mergeJobsByPriority(freeLines(member, lanes), end)) {
+      for (const entry of mergeAccountSubqueuesByPriority(freeLines(member, lanes), end)) {
         if (++examined > lookMax) return undefined;
         const item = this.itemOf(entry);
         if (fits(item)) return item;
@@ -295,7 +295,7 @@ function freeLines(member: JobQueueFairShareAccount, lanes: readonly string[]): 
   );
 }
 
-function weightsOf({ claim }: QueuedJob): { group: number; member: number } {
+function weightsOf({ claim }: FairShareQueueEntry): { group: number; member: number } {
   return { group: clamp(claim?.group?.weight ?? claim?.weight), member: clamp(claim?.weight) };
 }
 

@@ -18,7 +18,7 @@ import {
   type JobQueueFairShareGroup,
 } from './lines.js';
 import { compareVirtualTime, type FairShareParticipant, type FairShareQueueLevel } from './shares.js';
-import type { JobAndCoreCounts } from './sorted-set.js';
+import type { JobCountAndRequestedCores } from './sorted-set.js';
 
 const BLOCK_TURNS = 128;
 const BLOCKS_MAX = 256;
@@ -27,27 +27,27 @@ const ROUNDING = 1e-6;
 
 /** Cached predictions of queue positions. Valid until the queue or a limit's running count changes. */
 export class QueuePositionForecast {
-  private readonly blocks = new Map<string, JobAndCoreCounts[]>();
+  private readonly blocks = new Map<string, JobCountAndRequestedCores[]>();
 
-  ahead(entry: JobQueueEntry, groups: FairShareQueueLevel<JobQueueFairShareGroup>): JobAndCoreCounts {
+  ahead(entry: JobQueueEntry, groups: FairShareQueueLevel<JobQueueFairShareGroup>): JobCountAndRequestedCores {
     const { line } = entry;
     const { member } = line;
     const passes = (gate: JobConcurrencyGate) =>
       isConcurrencyLimitReached(gate) && !line.gates.some((own) => own.name === gate.name);
     const counts = (other: AccountJobSubqueue) => !other.gates.some(passes);
-    const addMember = (other: JobQueueFairShareAccount, sum: JobAndCoreCounts) => {
+    const addMember = (other: JobQueueFairShareAccount, sum: JobCountAndRequestedCores) => {
       for (const one of other.lines.values()) {
         if (!counts(one)) continue;
         sum.jobs += one.entries.size;
         sum.cost += one.entries.cost;
       }
     };
-    const addGroup = (other: JobQueueFairShareGroup, sum: JobAndCoreCounts) => {
+    const addGroup = (other: JobQueueFairShareGroup, sum: JobCountAndRequestedCores) => {
       for (const one of other.members.waiting.values()) addMember(one, sum);
     };
 
     const sum = { jobs: 0, cost: 0 };
-    const add = (more: JobAndCoreCounts) => {
+    const add = (more: JobCountAndRequestedCores) => {
       sum.jobs += more.jobs;
       sum.cost += more.cost;
     };
@@ -66,7 +66,7 @@ export class QueuePositionForecast {
     own: S,
     turn: number,
     accumulate: Accumulator<S>,
-  ): JobAndCoreCounts {
+  ): JobCountAndRequestedCores {
     const from = turn - (turn % BLOCK_TURNS);
     const key = `${from}${name}`;
     let block = this.blocks.get(key);
@@ -75,18 +75,18 @@ export class QueuePositionForecast {
       block = computeBlock(level, own, from, accumulate);
       this.blocks.set(key, block);
     }
-    return block[turn - from] as JobAndCoreCounts;
+    return block[turn - from] as JobCountAndRequestedCores;
   }
 }
 
-type Accumulator<S> = (share: S, sum: JobAndCoreCounts) => void;
+type Accumulator<S> = (share: S, sum: JobCountAndRequestedCores) => void;
 
 function computeBlock<S extends FairShareParticipant>(
   level: FairShareQueueLevel<S>,
   own: S,
   from: number,
   accumulate: Accumulator<S>,
-): JobAndCoreCounts[] {
+): JobCountAndRequestedCores[] {
   const mine = { jobs: 0, cost: 0 };
   accumulate(own, mine);
   const ownStart = Math.max(own.tag, level.now);

@@ -57,7 +57,7 @@ export function compareJobPriority(a: JobQueueEntry, b: JobQueueEntry): number {
 }
 
 /** Merges an account's lists of queued jobs into one sequence, in priority order (`low`) or its reverse (`high`). */
-export function* mergeJobsByPriority(
+export function* mergeAccountSubqueuesByPriority(
   lines: readonly AccountJobSubqueue[],
   end: 'low' | 'high',
 ): Generator<JobQueueEntry, undefined> {

@@ -6,14 +6,14 @@
  * restart resets it, but preserves the order within each account. Callers wake the dispatcher after a push.
  */
 
-import { type KeyValueStore, type KeyValueWriteOp, readJson } from '../../../protocol/runtime/store/store.js';
+import { type KeyValueStore, type KeyValueWriteOp, parseStoredJson } from '../../../protocol/runtime/store/store.js';
 import { pluralise } from '../../../protocol/runtime/text/amounts.js';
 import { jobErrors } from '../errors.js';
-import type { JobSlotLoan } from '../lending/loan.js';
+import type { AcceptedLentJob } from '../lending/loan.js';
 import { JOB_DB_NAMESPACES } from '../namespaces.js';
 import type { ResubmissionState } from '../routing/routing.js';
 import type { SpooledUploadItem } from '../submit/spool.js';
-import { FairShareQueue, type QueuedJob } from './fair-share.js';
+import { FairShareQueue, type FairShareQueueEntry } from './fair-share.js';
 
 /** This node's durable record of a job, stored until the job's outcome is recorded. */
 export interface JobQueueRecord {
@@ -41,14 +41,14 @@ export interface JobQueueRecord {
   /** The items of an upload job, whose sources are stored on this node. */
   fetch?: SpooledUploadItem[];
   /** Set if the job belongs to another node and runs in a slot lent by this node. */
-  loan?: JobSlotLoan;
+  loan?: AcceptedLentJob;
   /** Id of the request that created the job. Used only in this node's log output. */
   request?: string;
 }
 
-export type { QueuedJob };
+export type { FairShareQueueEntry };
 
-export class JobQueue<T extends QueuedJob = QueuedJob> extends FairShareQueue<T> {
+export class JobQueue<T extends FairShareQueueEntry = FairShareQueueEntry> extends FairShareQueue<T> {
   private unfinished = 0;
   private lastOrder = 0;
 
@@ -63,7 +63,7 @@ export class JobQueue<T extends QueuedJob = QueuedJob> extends FairShareQueue<T>
   async load(): Promise<JobQueueRecord[]> {
     const notes: JobQueueRecord[] = [];
     for await (const [, bytes] of this.deps.store.iterate(JOB_DB_NAMESPACES.queue)) {
-      const note = readJson<JobQueueRecord>(bytes);
+      const note = parseStoredJson<JobQueueRecord>(bytes);
       if (note) notes.push(note);
     }
     notes.sort((a, b) => a.order - b.order);

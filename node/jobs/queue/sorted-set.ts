@@ -4,12 +4,12 @@
  */
 
 /** A number of jobs, and the cores that they ask for together. */
-export interface JobAndCoreCounts {
+export interface JobCountAndRequestedCores {
   jobs: number;
   cost: number;
 }
 
-interface Branch<V> extends JobAndCoreCounts {
+interface Branch<V> extends JobCountAndRequestedCores {
   value: V;
   height: number;
   low: Branch<V> | undefined;
@@ -51,7 +51,7 @@ export class SortedSet<V> {
   }
 
   /** Returns the count and total cost of the values before `value`, which need not be in the set. */
-  before(value: V): JobAndCoreCounts {
+  before(value: V): JobCountAndRequestedCores {
     const sum = { jobs: 0, cost: 0 };
     for (let branch = this.root; branch; ) {
       const isBefore = this.compare(branch.value, value) < 0;

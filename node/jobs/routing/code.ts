@@ -43,7 +43,7 @@ class LazyNames extends Map<string, PyValue> {
 /**
  * A partial emulation of a Galaxy object. Missing attributes throw, so that `getattr` cannot silently use its default.
  */
-export class GalaxyPythonObjectStub extends PyObject {
+export class JobRoutingGalaxyObjectStub extends PyObject {
   constructor(
     readonly typeName: string,
     private readonly lookup: JobRoutingVariableLookup,

@@ -3,7 +3,11 @@
  * full Tool Shed ids, but a local tool may have only its short id and version (tool-address.ts). The missing part is
  * taken from keys that contain the tool's literal full id; if there are none, the repository is guessed.
  */
-import { InterpreterStepBudget, InvalidPythonRegexError, StepLimitedRegex } from '../../toolbox/cheetah/pattern.js';
+import {
+  InvalidPythonRegexError,
+  PythonInterpreterStepBudget,
+  StepLimitedRegex,
+} from '../../toolbox/cheetah/pattern.js';
 import { parseShedToolId } from '../../toolbox/tool-address.js';
 
 const STEPS_MAX = 100_000;
@@ -21,12 +25,14 @@ export class TpvIdPattern {
 
   /** @throws `RegexStepLimitError` if matching exceeds the step limit */
   matches(text: string): boolean {
-    return text.startsWith(this.start) && this.pattern.match(text, new InterpreterStepBudget(STEPS_MAX)) !== undefined;
+    return (
+      text.startsWith(this.start) && this.pattern.match(text, new PythonInterpreterStepBudget(STEPS_MAX)) !== undefined
+    );
   }
 }
 
 /** Maps each short tool id to the full Tool Shed ids (without version) that appear literally in the keys. */
-export function indexToolShedIds(keys: Iterable<string>): ReadonlyMap<string, readonly string[]> {
+export function indexToolShedIdsByShortId(keys: Iterable<string>): ReadonlyMap<string, readonly string[]> {
   const addresses = new Map<string, string[]>();
   for (const key of keys) {
     const [, address, id] =
@@ -51,7 +57,7 @@ export class TpvToolIdPattern {
   readonly isForRepository: boolean;
 
   /**
-   * @param addresses the known Tool Shed ids, from `indexToolShedIds`
+   * @param addresses the known Tool Shed ids, from `indexToolShedIdsByShortId`
    * @throws `InvalidPythonRegexError` if the pattern is invalid
    */
   constructor(

@@ -16,13 +16,13 @@ import {
   getYamlSectionEntries,
   isMapping,
   type JobRoutingYamlSource,
-  yamlNameListSchema,
+  jobRoutingNameListSchema,
   yamlScalarSchema,
 } from './source.js';
-import type { JobRoutingTarget, RunnerKindsByName } from './target.js';
+import type { JobConfOrTpvDestination, RunnerKindsByName } from './target.js';
 
 export type JobConfEnvironment = { id: string; place: JobRoutingFileLocation; tags: readonly string[] } & (
-  | { is: 'plain'; target: JobRoutingTarget }
+  | { is: 'plain'; target: JobConfOrTpvDestination }
   /** A TPV dispatcher. `files` holds paths and URLs as written, or rules that are inline in job_conf. */
   | { is: 'tpv'; files: (string | JobRoutingYamlSource)[] }
   | { is: 'held'; problem: JobRoutingConfigProblem }
@@ -53,7 +53,7 @@ const runnerShape = z.object({ id: yamlScalarSchema, load: z.string(), drmaa_lib
 const environmentShape = z.object({
   id: yamlScalarSchema,
   runner: yamlScalarSchema.nullish(),
-  tags: yamlNameListSchema,
+  tags: jobRoutingNameListSchema,
   env: jobConfEnvListSchema.optional(),
   resubmit: z.preprocess((one) => (isMapping(one) ? [one] : one), z.array(jobResubmitRuleSchema).nullish()),
   params: z.record(z.string(), z.unknown()).nullish(),
@@ -124,7 +124,7 @@ function readEnvironment(
 ): JobConfEnvironment {
   const id = yamlScalarSchema.safeParse(source.data.id).data ?? String(key);
   const place = source.place(`environment ${id}`);
-  const about = { id, place, tags: yamlNameListSchema.safeParse(source.data.tags).data ?? [] };
+  const about = { id, place, tags: jobRoutingNameListSchema.safeParse(source.data.tags).data ?? [] };
   const blocked = (level: 'error' | 'waits', message: string): JobConfEnvironment => ({
     ...about,
     is: 'held',

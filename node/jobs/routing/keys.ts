@@ -6,7 +6,7 @@ export function isIgnorableYamlKey(key: string): boolean {
   return /^([_.]|x-|(description|comment|note|doc|label|name|anchors|aliases)$)/.test(key);
 }
 
-export function unknownKeyMessage(key: string, known: Iterable<string>): string {
+export function describeUnknownRoutingKey(key: string, known: Iterable<string>): string {
   const meant = findClosestName(key, known);
   return `\`${key}\` is not a valid key at this position. ${meant ? `Change it to \`${meant}\`` : 'Move it'}, or remove it.`;
 }
@@ -14,5 +14,5 @@ export function unknownKeyMessage(key: string, known: Iterable<string>): string 
 /** Returns a message about the first key that looks like a typo of a `known` key. For mappings that allow any key. */
 export function describeMisspeltConfigKey(keys: readonly string[], known: ReadonlySet<string>): string | undefined {
   const key = keys.find((one) => !known.has(one) && !isIgnorableYamlKey(one) && findClosestName(one, known));
-  return key && unknownKeyMessage(key, known);
+  return key && describeUnknownRoutingKey(key, known);
 }

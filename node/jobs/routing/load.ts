@@ -3,7 +3,7 @@
 import { existsSync } from 'node:fs';
 import { readFile, stat } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
-import { decodeText } from '../../../protocol/runtime/text/text-file.js';
+import { detectEncodingAndDecode } from '../../../protocol/runtime/text/text-file.js';
 import { type JobConfEnvironment, readJobConf } from './job-conf.js';
 import { compileJobRouting, isUrlString } from './plan.js';
 import { JobRoutingProblemCollector, jobRoutingErrors } from './problems.js';
@@ -59,7 +59,7 @@ async function read(file: string): Promise<JobRoutingYamlSource> {
   // Reading a pipe could block forever.
   if (!found.isFile()) throw refuse('it is not a regular file');
   if (found.size > FILE_BYTES_MAX) throw refuse('it is larger than 16 MiB');
-  const decoded = decodeText(await readFile(file).catch(failed));
+  const decoded = detectEncodingAndDecode(await readFile(file).catch(failed));
   if (decoded === undefined) throw refuse('it is not text in UTF-8, UTF-16 or Windows-1252');
   return parseJobRoutingYaml(file, decoded.text);
 }

@@ -5,7 +5,7 @@ import { JobLimitAndFairnessRules } from './limits-and-fairness.js';
 import type { JobRoutingConfigProblem, JobRoutingFileLocation, JobRoutingProblemCollector } from './problems.js';
 import { validateResubmitRule } from './resubmit.js';
 import type { JobRoutingYamlSource } from './source.js';
-import { formatUnknownJobEnvironmentMessage, resolveRunnerKind, resolveTargetResources } from './target.js';
+import { formatUnknownJobEnvironmentMessage, resolveDestinationResources, resolveRunnerKind } from './target.js';
 import { TpvRules } from './tpv-rules.js';
 import type { JobRoutingDefaults } from './types.js';
 
@@ -113,7 +113,7 @@ function check(
   const known = new Set(plan.stops.keys());
   for (const loaded of all) {
     if (loaded.is === 'plain') {
-      const provision = resolveTargetResources(loaded.target, plan.runners, defaults);
+      const provision = resolveDestinationResources(loaded.target, plan.runners, defaults);
       if ('level' in provision) problems.add(provision.level, loaded.place, provision.message);
       for (const item of loaded.target.resubmit()) {
         validateResubmitRule(item, item.place, problems);

@@ -8,7 +8,7 @@ import {
   type JobRoutingProblemCollector,
 } from './problems.js';
 import type { JobResubmitRule } from './settings.js';
-import type { JobRoutingTarget } from './target.js';
+import type { JobConfOrTpvDestination } from './target.js';
 import { interpreterValueToNumber } from './tpv-names.js';
 import type { JobFailureReasonAndTiming } from './types.js';
 
@@ -66,7 +66,7 @@ export interface ResubmitDecision {
  * @throws `JobRoutingAbort`
  */
 export function evaluateResubmitRules(
-  target: JobRoutingTarget,
+  target: JobConfOrTpvDestination,
   ended: JobFailureReasonAndTiming,
   attempt: number,
 ): ResubmitDecision | undefined {

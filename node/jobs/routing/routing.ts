@@ -16,7 +16,11 @@ import {
   routingBlockedError,
 } from './problems.js';
 import { evaluateResubmitRules, RESUBMITS_MAX } from './resubmit.js';
-import { formatUnknownJobEnvironmentMessage, type JobRoutingTarget, resolveTargetResources } from './target.js';
+import {
+  formatUnknownJobEnvironmentMessage,
+  type JobConfOrTpvDestination,
+  resolveDestinationResources,
+} from './target.js';
 import { chooseTpvDestination } from './tpv-choice.js';
 import type {
   JobFailureReasonAndTiming,
@@ -131,7 +135,7 @@ export class JobRoutingRules {
    * Selects the job's environment or TPV destination, and explains the choice in `steps`.
    * @throws `JobRoutingAbort`
    */
-  private targetOf(plan: CompiledJobRouting, input: JobRoutingInput, steps: string[]): JobRoutingTarget {
+  private targetOf(plan: CompiledJobRouting, input: JobRoutingInput, steps: string[]): JobConfOrTpvDestination {
     if (plan.broken) throw routingBlockedError(plan.broken, plan.broken.message);
     const { count = 0, environment } = input.resubmitted ?? {};
     if (count > 0) steps.push(`This is attempt ${count + 1}${environment ? `, resubmitted to ${environment}` : ''}.`);
@@ -154,10 +158,10 @@ export class JobRoutingRules {
   private destinationOf(
     plan: CompiledJobRouting,
     input: JobRoutingInput,
-    target: JobRoutingTarget,
+    target: JobConfOrTpvDestination,
     steps: string[],
   ): JobDestination {
-    const provision = resolveTargetResources(target, plan.runners, this.defaults);
+    const provision = resolveDestinationResources(target, plan.runners, this.defaults);
     if ('level' in provision) throw routingBlockedError(target.place, provision.message);
     const { claims } = plan;
     const times = [provision.walltimeMs, claims.walltimeMs].filter((ms) => ms !== null);
@@ -181,7 +185,7 @@ export class JobRoutingRules {
  */
 function nextResubmission(
   input: JobRoutingInput,
-  target: JobRoutingTarget,
+  target: JobConfOrTpvDestination,
   ended: JobFailureReasonAndTiming,
 ): JobResubmission | undefined {
   const count = (input.resubmitted?.count ?? 0) + 1;

@@ -98,7 +98,7 @@ export const yamlScalarSchema = z
 
 export const yamlBooleanSchema = yamlScalarSchema.transform((text) => /^(true|yes|on|1)$/i.test(text));
 
-export const yamlNameListSchema = z
+export const jobRoutingNameListSchema = z
   .union(
     [z.array(yamlScalarSchema), yamlScalarSchema.transform((text) => text.split(',').map((word) => word.trim()))],
     {

@@ -7,7 +7,7 @@ import type { JobRoutingConfigProblem, JobRoutingFileLocation } from './problems
 import type { JobConfEnvItem, JobResubmitRule } from './settings.js';
 import type { JobRoutingDefaults } from './types.js';
 
-export interface JobRoutingTarget {
+export interface JobConfOrTpvDestination {
   id: string;
   place: JobRoutingFileLocation;
   runner: string | undefined;
@@ -29,10 +29,10 @@ export interface JobRoutingTarget {
  */
 export type RunnerKindsByName = ReadonlyMap<string, 'local' | 'slurm' | 'drmaa' | { other: string }>;
 
-export type JobRoutingTargetResources = Omit<JobDestination, 'claim' | 'outputBytesMax'>;
-export type JobRoutingTargetProblem = Pick<JobRoutingConfigProblem, 'level' | 'message'>;
+export type JobDestinationResources = Omit<JobDestination, 'claim' | 'outputBytesMax'>;
+export type JobDestinationConfigProblem = Pick<JobRoutingConfigProblem, 'level' | 'message'>;
 
-const invalid = (message: string): JobRoutingTargetProblem => ({ level: 'error', message });
+const invalid = (message: string): JobDestinationConfigProblem => ({ level: 'error', message });
 
 export function formatUnknownJobEnvironmentMessage(name: string): string {
   return `There is no environment with the id or tag ${name}. Add it, or use an existing one.`;
@@ -43,7 +43,7 @@ export function resolveRunnerKind(
   name: string | undefined,
   specification: string,
   runners: RunnerKindsByName,
-): 'local' | 'slurm' | JobRoutingTargetProblem {
+): 'local' | 'slurm' | JobDestinationConfigProblem {
   if (name === undefined) return invalid('No runner is specified. Add `runner: local` or `runner: slurm`.');
   const kind = runners.get(name);
   if (kind === 'local' || kind === 'slurm') return kind;
@@ -56,15 +56,15 @@ export function resolveRunnerKind(
   };
 }
 
-export function resolveTargetResources(
-  target: JobRoutingTarget,
+export function resolveDestinationResources(
+  target: JobConfOrTpvDestination,
   runners: RunnerKindsByName,
   defaults: JobRoutingDefaults,
-): JobRoutingTargetResources | JobRoutingTargetProblem {
+): JobDestinationResources | JobDestinationConfigProblem {
   const specification = target.params.get('native_specification') ?? '';
   const runner = resolveRunnerKind(target.runner, specification, runners);
   if (typeof runner !== 'string') return runner;
-  const provision: JobRoutingTargetResources = {
+  const provision: JobDestinationResources = {
     environment: target.id,
     runner,
     cores: target.cores === undefined ? defaults.cores : Math.max(1, Math.ceil(target.cores)),
@@ -78,9 +78,9 @@ export function resolveTargetResources(
 }
 
 function locally(
-  provision: JobRoutingTargetResources,
-  params: JobRoutingTarget['params'],
-): JobRoutingTargetResources | JobRoutingTargetProblem {
+  provision: JobDestinationResources,
+  params: JobConfOrTpvDestination['params'],
+): JobDestinationResources | JobDestinationConfigProblem {
   const [slots, mem, walltime] = [params.get('local_slots'), params.get('mem'), params.get('walltime')];
   const cores = slots === undefined ? provision.cores : parseCoreCount(slots);
   if (cores === undefined) return invalid(`Invalid local_slots "${slots}". Use a whole number of at least 1.`);
@@ -94,9 +94,9 @@ function locally(
 }
 
 function bySlurm(
-  provision: JobRoutingTargetResources,
+  provision: JobDestinationResources,
   specification: string,
-): JobRoutingTargetResources | JobRoutingTargetProblem {
+): JobDestinationResources | JobDestinationConfigProblem {
   if (specification.trim() === '') {
     return { ...provision, submitArguments: provision.gpus > 0 ? [`--gres=gpu:${provision.gpus}`] : [] };
   }

@@ -5,9 +5,9 @@
 import { findClosestName } from '../../../protocol/runtime/text/near-miss.js';
 import { str } from '../../toolbox/cheetah/template.js';
 import { isSequence, isTruthy, PyCallable, type PyValue, sequenceItems } from '../../toolbox/cheetah/values.js';
-import { GalaxyPythonObjectStub, type JobRoutingPythonExpression } from './code.js';
+import { JobRoutingGalaxyObjectStub, type JobRoutingPythonExpression } from './code.js';
 import { formatJobRoutingFileLocation, JobRoutingAbort, routingBlockedError } from './problems.js';
-import type { JobRoutingTarget } from './target.js';
+import type { JobConfOrTpvDestination } from './target.js';
 import {
   createEmptyTpvEntity,
   mergeTpvEntities,
@@ -40,7 +40,7 @@ export function chooseTpvDestination(
   cores: number,
   steps: string[],
   only?: string,
-): JobRoutingTarget {
+): JobConfOrTpvDestination {
   if (rules.broken) throw routingBlockedError(rules.broken, rules.broken.message);
   const about = { facts, cores, context: rules.context };
   const scopeOf: ScopeOf = (entity, before) => new TpvExpressionScope(about, entity, before);
@@ -137,7 +137,10 @@ function ranked(
     const scope = scopeOf(one);
     const scored = new PyCallable('score', () => score(one));
     const attribute = (key: string) => (key === 'weight' ? scope.figure(key) : scope.attribute(key));
-    byObject.set(new GalaxyPythonObjectStub('destination', (key) => (key === 'score' ? scored : attribute(key))), one);
+    byObject.set(
+      new JobRoutingGalaxyObjectStub('destination', (key) => (key === 'score' ? scored : attribute(key))),
+      one,
+    );
   }
   const order = rank.value((name) => (name === 'candidate_destinations' ? [...byObject.keys()] : job.lookup(name)));
   if (!isSequence(order) || !sequenceItems(order).every((item) => byObject.has(item))) {
@@ -150,7 +153,7 @@ function ranked(
   return best[0];
 }
 
-function targetOf(scope: TpvExpressionScope, destination: TpvEntity): JobRoutingTarget {
+function targetOf(scope: TpvExpressionScope, destination: TpvEntity): JobConfOrTpvDestination {
   const { entity } = scope;
   const text = (code: JobRoutingPythonExpression) => str(code.value(scope.lookupForCommand));
   const optional = (code: JobRoutingPythonExpression | undefined) => code && text(code);

@@ -2,7 +2,7 @@
 import { z } from 'zod';
 import { findClosestName } from '../../../protocol/runtime/text/near-miss.js';
 import { JobRoutingPythonExpression } from './code.js';
-import { isIgnorableYamlKey, unknownKeyMessage } from './keys.js';
+import { describeUnknownRoutingKey, isIgnorableYamlKey } from './keys.js';
 import type { JobRoutingConfigProblem, JobRoutingFileLocation, JobRoutingProblemCollector } from './problems.js';
 import {
   formatIgnoredJobConfKeys,
@@ -17,8 +17,8 @@ import {
   getNestedYamlSource,
   isMapping,
   type JobRoutingYamlSource,
+  jobRoutingNameListSchema,
   yamlBooleanSchema,
-  yamlNameListSchema,
   yamlScalarSchema,
 } from './source.js';
 
@@ -65,17 +65,17 @@ const shape = z.object({
   abstract: yamlBooleanSchema.nullish(),
   inherits: yamlScalarSchema.nullish(),
   runner: yamlScalarSchema.nullish(),
-  tags: yamlNameListSchema,
+  tags: jobRoutingNameListSchema,
   env: jobConfEnvListSchema.optional(),
   params: jobDestinationParamsSchema.optional(),
   resubmit: z.record(z.string(), jobResubmitRuleSchema).nullish(),
   context: z.record(z.string(), z.unknown()).nullish(),
   scheduling: z
     .strictObject({
-      require: yamlNameListSchema,
-      prefer: yamlNameListSchema,
-      accept: yamlNameListSchema,
-      reject: yamlNameListSchema,
+      require: jobRoutingNameListSchema,
+      prefer: jobRoutingNameListSchema,
+      accept: jobRoutingNameListSchema,
+      reject: jobRoutingNameListSchema,
     })
     .nullish(),
   rules: z.array(z.record(z.string(), z.unknown())).nullish(),
@@ -214,7 +214,7 @@ function findUnknownKeys(
   const strays = new Map<string, JobRoutingConfigProblem | undefined>();
   for (const [key, value] of Object.entries(source.data)) {
     if (KEYS[kind].includes(key) || isIgnorableYamlKey(key)) continue;
-    const [place, message] = [source.place(name, key), unknownKeyMessage(key, KEYS[kind])];
+    const [place, message] = [source.place(name, key), describeUnknownRoutingKey(key, KEYS[kind])];
     // A misspelt `abstract` key is only reported and blocks no jobs, because inheritance works without it.
     if (kind === 'job' && findClosestName(key, ['abstract'])) problems.add('note', place, message);
     else strays.set(key, value === null ? undefined : { ...place, level: 'error', message });

@@ -12,7 +12,7 @@ import {
   type TemplateEvaluationMeter,
   toJsNumber,
 } from '../../toolbox/cheetah/values.js';
-import { GalaxyPythonObjectStub, toInterpreterValue } from './code.js';
+import { JobRoutingGalaxyObjectStub, toInterpreterValue } from './code.js';
 import type { JobRoutingInput } from './types.js';
 
 type Helper = (input: JobRoutingInput, given: PyValue[], meter: TemplateEvaluationMeter) => PyValue;
@@ -35,8 +35,8 @@ export const TPV_HELPERS: ReadonlyMap<string, Helper> = new Map<string, Helper>(
   ['weighted_random_sampling', ({ job }, [destinations]) => weightedShuffle(job, destinations)],
 ]);
 
-export function createTpvHelpers(input: JobRoutingInput): GalaxyPythonObjectStub {
-  return new GalaxyPythonObjectStub('helpers', (name) => {
+export function createTpvHelpers(input: JobRoutingInput): JobRoutingGalaxyObjectStub {
+  return new JobRoutingGalaxyObjectStub('helpers', (name) => {
     const helper = TPV_HELPERS.get(name);
     if (!helper) return undefined;
     return new PyCallable(name, ({ positional, named }, meter) => {
@@ -94,7 +94,7 @@ function weightedShuffle(job: string, destinations: PyValue | undefined): PyValu
   const refuse = () => createUnsupportedCheetahError('helpers.weighted_random_sampling takes a list of destinations');
   if (destinations === undefined || !isSequence(destinations)) throw refuse();
   const turns = sequenceItems(destinations).map((one) => {
-    if (!(one instanceof GalaxyPythonObjectStub)) throw refuse();
+    if (!(one instanceof JobRoutingGalaxyObjectStub)) throw refuse();
     const weight = Number(toJsNumber(one.attribute('weight')) ?? 1);
     return {
       one,

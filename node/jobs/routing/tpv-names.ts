@@ -2,8 +2,8 @@
 import { createUnsupportedCheetahError } from '../../toolbox/cheetah/errors.js';
 import { PyCallable, PyFloat, type PyValue, toJsNumber } from '../../toolbox/cheetah/values.js';
 import {
-  GalaxyPythonObjectStub,
   type JobRoutingAllowedVariables,
+  JobRoutingGalaxyObjectStub,
   type JobRoutingVariableLookup,
   toInterpreterValue,
 } from './code.js';
@@ -98,21 +98,21 @@ export class TpvExpressionScope {
       case 'attempt':
         return (facts.resubmitted?.count ?? 0) + 1;
       case 'tool':
-        return new GalaxyPythonObjectStub(name, (key) =>
+        return new JobRoutingGalaxyObjectStub(name, (key) =>
           key === 'id' || key === 'version' ? safeText(facts.tool[key], forCommand) : undefined,
         );
       case 'user':
         return facts.user.email === '' ? null : userObject(facts.user, forCommand);
       case 'entity':
       case 'self':
-        return new GalaxyPythonObjectStub(name, (key) => this.attribute(key));
+        return new JobRoutingGalaxyObjectStub(name, (key) => this.attribute(key));
       case 'helpers':
         return createTpvHelpers(facts);
       // `job` and `app` are placeholders that can only be passed to helpers.
       case 'job':
       case 'app':
         if (forCommand) throw createUnsupportedCheetahError(`it uses ${name}, which is not available`);
-        return new GalaxyPythonObjectStub(name, () => undefined);
+        return new JobRoutingGalaxyObjectStub(name, () => undefined);
       case 'tool_params':
         if (forCommand)
           throw createUnsupportedCheetahError('tool_params contains user input, so it cannot be used in commands');
@@ -130,12 +130,12 @@ function safeText(text: string, forCommand: boolean): string {
   return text;
 }
 
-function userObject(user: JobRoutingInput['user'], forCommand: boolean): GalaxyPythonObjectStub {
+function userObject(user: JobRoutingInput['user'], forCommand: boolean): JobRoutingGalaxyObjectStub {
   const role = (name: string) =>
-    new GalaxyPythonObjectStub('role', (key) =>
+    new JobRoutingGalaxyObjectStub('role', (key) =>
       key === 'name' ? safeText(name, forCommand) : key === 'deleted' ? false : undefined,
     );
-  return new GalaxyPythonObjectStub('user', (key) => {
+  return new JobRoutingGalaxyObjectStub('user', (key) => {
     if (key === 'all_roles') return new PyCallable(key, () => user.roles.map(role));
     if (key === 'username') return safeText(user.name, forCommand);
     return key === 'id' || key === 'email' ? safeText(user[key], forCommand) : undefined;

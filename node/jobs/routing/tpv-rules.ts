@@ -3,8 +3,8 @@
  */
 import { InvalidPythonRegexError, RegexStepLimitError } from '../../toolbox/cheetah/pattern.js';
 import type { JobRoutingPythonExpression } from './code.js';
-import { indexToolShedIds, TpvIdPattern, TpvToolIdPattern } from './id-pattern.js';
-import { isIgnorableYamlKey, unknownKeyMessage } from './keys.js';
+import { indexToolShedIdsByShortId, TpvIdPattern, TpvToolIdPattern } from './id-pattern.js';
+import { describeUnknownRoutingKey, isIgnorableYamlKey } from './keys.js';
 import { BoundedMemoCache } from './memo.js';
 import {
   formatJobRoutingFileLocation,
@@ -137,7 +137,7 @@ export class TpvRules {
         'This entity is not inherited automatically. Add `default_inherits: default` under global.',
       );
     }
-    const addresses = indexToolShedIds(tools.concrete.map(({ id }) => id));
+    const addresses = indexToolShedIdsByShortId(tools.concrete.map(({ id }) => id));
     this.tools = new Matcher(tools, (entity) => toolPattern(entity, addresses, problems), problems);
     this.roles = new Matcher(roles, ({ id }) => new TpvIdPattern(id), problems);
     this.users = new Matcher(users, ({ id }) => new TpvIdPattern(id), problems);
@@ -237,7 +237,7 @@ function checkTop(
       broken =
         key === 'pools'
           ? problems.add('waits', place, '`pools` is not supported. Remove it, and set `limits` in job_conf instead.')
-          : problems.add('error', place, unknownKeyMessage(key, known));
+          : problems.add('error', place, describeUnknownRoutingKey(key, known));
     }
   }
   return broken;
@@ -245,7 +245,7 @@ function checkTop(
 
 function toolPattern(
   entity: TpvEntity,
-  addresses: ReturnType<typeof indexToolShedIds>,
+  addresses: ReturnType<typeof indexToolShedIdsByShortId>,
   problems: JobRoutingProblemCollector,
 ): TpvToolIdPattern {
   const pattern = new TpvToolIdPattern(entity.id, addresses);

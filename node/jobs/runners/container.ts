@@ -8,7 +8,7 @@
 import { toolErrors } from '../../toolbox/errors.js';
 import { hasImageStore } from '../../toolbox/requirements/requirement-engine.js';
 import type { ContainerSpec } from '../run-spec.js';
-import { getJobProcessMarkerEnvVariable, listSandboxMounts, type SandboxedJobLaunch } from './enclosed.js';
+import { getJobProcessMarkerEnvVariable, listSandboxMounts, type SandboxedJobLaunchRequest } from './enclosed.js';
 import { buildUniqueJobRunName } from './run-name.js';
 
 const PROCESSES_MAX = 4096;
@@ -26,14 +26,14 @@ export interface ContainerCommand {
  * @throws `toolbox/image` for an invalid image name
  */
 export function buildContainerCommand(
-  run: SandboxedJobLaunch,
+  run: SandboxedJobLaunchRequest,
   place: ContainerSpec,
   user: { uid: number; gid: number },
 ): ContainerCommand {
   return hasImageStore(place.engine) ? ociCommand(run, place, user) : apptainerCommand(run, place);
 }
 
-function ociCommand(run: SandboxedJobLaunch, place: ContainerSpec, { uid, gid }: { uid: number; gid: number }) {
+function ociCommand(run: SandboxedJobLaunchRequest, place: ContainerSpec, { uid, gid }: { uid: number; gid: number }) {
   const { spec, cwd, entry } = run;
   const { engine, image, pull, network, limits, confined, engineEnvironment } = place;
   if (!/^[a-z0-9][a-z0-9._:/@-]*$/i.test(image)) throw toolErrors('image', { image });
@@ -60,7 +60,7 @@ function ociCommand(run: SandboxedJobLaunch, place: ContainerSpec, { uid, gid }:
 }
 
 /** Builds an Apptainer command. It needs no kill command: its PID namespace ends with the node's child process. */
-function apptainerCommand(run: SandboxedJobLaunch, place: ContainerSpec): ContainerCommand {
+function apptainerCommand(run: SandboxedJobLaunchRequest, place: ContainerSpec): ContainerCommand {
   const { engine, image, network, engineEnvironment } = place;
   if (image.startsWith('-') || /[\0\r\n]/.test(image) || image.trim() === '') throw toolErrors('image', { image });
   const [variable, value] = getJobProcessMarkerEnvVariable(run);
@@ -80,7 +80,7 @@ function apptainerCommand(run: SandboxedJobLaunch, place: ContainerSpec): Contai
 }
 
 /** Returns a container name that is unique even if two nodes on one machine run the same job. */
-export function getJobContainerName({ spec, purpose }: Pick<SandboxedJobLaunch, 'spec' | 'purpose'>): string {
+export function getJobContainerName({ spec, purpose }: Pick<SandboxedJobLaunchRequest, 'spec' | 'purpose'>): string {
   const name = buildUniqueJobRunName(`job-${spec.job}-${spec.attempt}`, spec.folder);
   return purpose === 'tool' ? name : `${name}-${purpose}`;
 }

@@ -15,7 +15,7 @@ import {
 /** Maximum number of read-only mounts. Each repeats its path, and the system limits arguments to about 2 MiB. */
 const READS_MAX = 4000;
 
-export interface SandboxedJobLaunch {
+export interface SandboxedJobLaunchRequest {
   spec: Pick<JobRunSpec, 'job' | 'attempt' | 'folder' | 'cores' | 'memoryMb'>;
   purpose: 'tool' | 'version' | 'index';
   cwd: string;
@@ -64,7 +64,7 @@ export function quoteForShell(text: string): string {
 
 /** Returns the run's mounts, parents first, so that later mounts can be nested in earlier ones. */
 export function listSandboxMounts(
-  run: SandboxedJobLaunch,
+  run: SandboxedJobLaunchRequest,
   place: SandboxOrContainer,
 ): { path: string; at: string; writable: boolean }[] {
   const { folder } = run.spec;
@@ -89,7 +89,7 @@ export function listSandboxMounts(
 }
 
 /** Returns the environment variable by which the node finds the run's processes, even after a restart. */
-export function getJobProcessMarkerEnvVariable({ spec }: SandboxedJobLaunch): readonly [string, string] {
+export function getJobProcessMarkerEnvVariable({ spec }: SandboxedJobLaunchRequest): readonly [string, string] {
   return [JOB_PROCESS_MARKER_ENV_VARIABLE, spec.folder];
 }
 

@@ -13,7 +13,7 @@ import { killJobProcessesUnderFolder, readLastAssignedProcessId } from '../handl
 import { getJobRunStateFilePath, readJobRunMarkerFiles, readJobRunStateFile } from '../handler/run-state.js';
 import type { JobRunSpec } from '../run-spec.js';
 import { signalProcessGroup } from './local.js';
-import { programSupportsOption } from './program-option.js';
+import { isOptionNameInProgramBinary } from './program-option.js';
 import { applyResourceLimits, NO_RESOURCE_LIMIT_SHELL_HOOKS, removeRunCgroups } from './resource-limits.js';
 import { buildReusableSupervisorInput } from './reusable-supervisor.js';
 import type { JobProcessState, JobRunner } from './runner.js';
@@ -39,7 +39,7 @@ interface OwnRun {
 
 export class LocalJobRunner implements JobRunner {
   private readonly shells: JobSupervisorShellPool;
-  private readonly resetsSignals = programSupportsOption(ENV_PROGRAM, ENV_COMMAND_RESET_SIGNALS_FLAG.slice(2));
+  private readonly resetsSignals = isOptionNameInProgramBinary(ENV_PROGRAM, ENV_COMMAND_RESET_SIGNALS_FLAG.slice(2));
   private readonly ids = new WeakMap<JobSupervisorShell, string>();
   /** Runs started by this process, by id. Their completion is signalled by an event, without polling. */
   private readonly own = new Map<string, OwnRun>();

@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 
 /** Whether the program's binary contains `option`, given without dashes. False if the program is unreadable. */
-export function programSupportsOption(program: string, option: string): boolean {
+export function isOptionNameInProgramBinary(program: string, option: string): boolean {
   try {
     return readFileSync(program).includes(option);
   } catch {

@@ -22,9 +22,9 @@ import {
   ENV_PROGRAM,
   getSupervisorTickMs,
   JOB_OPEN_FILES_MAX,
-  ORPHANED_JOB_KILL_TIMEOUT_MS,
+  JOB_SUPERVISOR_SHELL_HELPERS,
+  MISSING_JOB_STATE_GRACE_MS,
   quoteShellArguments,
-  SUPERVISOR_SHELL_HELPERS,
   SYNC_OUTPUTS_COMMAND,
   TOOL_STDIO_FLUSH_TIMEOUT_MS,
 } from './supervisor.js';
@@ -52,13 +52,13 @@ const STATE = `"$folder"${getJobRunStateFolder('')}`;
 export const REUSABLE_JOB_SUPERVISOR_SCRIPT = `exec 3<&0 4>&1 </dev/null >/dev/null
 cd /proc
 unset SHLVL OLDPWD
-${SUPERVISOR_SHELL_HELPERS}
+${JOB_SUPERVISOR_SHELL_HELPERS}
 watch() {
   trap '' TERM HUP PIPE
   exec 3<&- 4>&-
   while read -r tool; do
     [ -n "$tool" ] && IFS= read -r folder || continue
-    ran=0 asked=0 missed=0 tick=1 missable=${ORPHANED_JOB_KILL_TIMEOUT_MS.here / 1000}
+    ran=0 asked=0 missed=0 tick=1 missable=${MISSING_JOB_STATE_GRACE_MS.here / 1000}
     limits() { :; }; finish() { :; }
     cd ${STATE} && . ./run.sh
     until read -r -t "$tick"; do
@@ -146,7 +146,7 @@ export function buildReusableSupervisorInput(
   const environment = Object.fromEntries(variables.filter(([name]) => !BASH_VARIABLES.test(name)));
   const others = variables.filter(([name]) => BASH_VARIABLES.test(name)).map(([name, value]) => `${name}=${value}`);
   const argv = [...(others.length > 0 ? [ENV_PROGRAM, ...others] : []), ...hooks.before, ...start.argv];
-  return `tick=${tickMs / 1000} missable=${Math.ceil(ORPHANED_JOB_KILL_TIMEOUT_MS.here / tickMs)}
+  return `tick=${tickMs / 1000} missable=${Math.ceil(MISSING_JOB_STATE_GRACE_MS.here / tickMs)}
 blocks=${Math.floor(spec.limits.logBytesMax / BLOCK_BYTES) + 1}
 begin() {
   ${hooks.enter}

@@ -4,7 +4,7 @@
  */
 import { existsSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { programSupportsOption } from './program-option.js';
+import { isOptionNameInProgramBinary } from './program-option.js';
 
 const OPTION = 'disable-userns';
 /** Maximum size of a binary to search. bubblewrap is less than a tenth of this. */
@@ -15,8 +15,8 @@ const NAMESPACES_MAX = '/proc/sys/user/max_user_namespaces';
 const known = new Map<string, boolean>();
 
 /** Whether bubblewrap can disable user namespaces. False if it is setuid or the system has no user namespaces. */
-export function canDisableUserNamespaces(path: string): boolean {
-  for (const folder of path.split(':').filter((one) => one.startsWith('/'))) {
+export function canDisableUserNamespaces(searchPath: string): boolean {
+  for (const folder of searchPath.split(':').filter((one) => one.startsWith('/'))) {
     const file = join(folder, 'bwrap');
     // PATH may name a folder that this user cannot enter, for which `statSync` throws.
     const stat = existsSync(file) ? statSync(file) : undefined;
@@ -26,7 +26,7 @@ export function canDisableUserNamespaces(path: string): boolean {
       known.get(key) ??
       (stat.size <= BYTES_MAX &&
         (stat.mode & 0o4000) === 0 &&
-        programSupportsOption(file, OPTION) &&
+        isOptionNameInProgramBinary(file, OPTION) &&
         hasUserNamespaces());
     known.set(key, can);
     return can;

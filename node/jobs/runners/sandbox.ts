@@ -5,7 +5,7 @@
  * /tmp is a folder of the run on disk, because a tmpfs would let a tool use unlimited memory.
  */
 import type { SandboxSpec } from '../run-spec.js';
-import { getJobProcessMarkerEnvVariable, listSandboxMounts, type SandboxedJobLaunch } from './enclosed.js';
+import { getJobProcessMarkerEnvVariable, listSandboxMounts, type SandboxedJobLaunchRequest } from './enclosed.js';
 
 /** A system folder that programs need. `link` is its target if it is a symbolic link. */
 export interface SandboxSystemFolder {
@@ -14,11 +14,11 @@ export interface SandboxSystemFolder {
 }
 
 /** Builds the sandbox command. `sealed` disables nested user namespaces, which expose much of the kernel. */
-export function sandboxCommand(
-  run: SandboxedJobLaunch,
+export function buildSandboxCommand(
+  run: SandboxedJobLaunchRequest,
   place: SandboxSpec,
   system: readonly SandboxSystemFolder[],
-  path: string,
+  searchPath: string,
   sealed: boolean,
 ): string[] {
   const { folder } = run.spec;
@@ -43,7 +43,7 @@ export function sandboxCommand(
     ]),
     ...['--chdir', run.cwd, '--unshare-all', '--die-with-parent', '--new-session', '--cap-drop', 'ALL'],
     ...(sealed ? ['--unshare-user', '--disable-userns'] : []),
-    ...['--clearenv', '--setenv', 'PATH', path, '--setenv', variable, value],
+    ...['--clearenv', '--setenv', 'PATH', searchPath, '--setenv', variable, value],
     ...['/bin/sh', run.entry],
   ];
 }

@@ -6,12 +6,17 @@ import { existsSync, lstatSync, mkdirSync, readdirSync, readlinkSync, rmSync } f
 import { join } from 'node:path';
 import { hasImageStore } from '../../toolbox/requirements/requirement-engine.js';
 import { buildIsolatedCommand } from '../isolation/isolated-start.js';
-import { replaceFile } from '../outputs/work-files.js';
+import { writeFileWithoutFollowingLink } from '../outputs/work-files.js';
 import type { JobRunSpec, JobRunWorkload, SandboxOrContainer } from '../run-spec.js';
 import { getJobRunFolderPaths, isConfinedAsUntrusted } from '../run-spec.js';
 import { buildContainerCommand } from './container.js';
-import { buildEnvironmentScript, buildSandboxEntryScript, quoteForShell, type SandboxedJobLaunch } from './enclosed.js';
-import { type SandboxSystemFolder, sandboxCommand } from './sandbox.js';
+import {
+  buildEnvironmentScript,
+  buildSandboxEntryScript,
+  quoteForShell,
+  type SandboxedJobLaunchRequest,
+} from './enclosed.js';
+import { buildSandboxCommand, type SandboxSystemFolder } from './sandbox.js';
 import { canDisableUserNamespaces } from './sandbox-program.js';
 
 export type ToolCommandWorkload = Extract<JobRunWorkload, { kind: 'command' }>;
@@ -28,7 +33,7 @@ export interface JobScriptLaunchRequest {
   cwd: string;
   /** The script's environment variables, including PATH. */
   environment: Record<string, string>;
-  purpose: SandboxedJobLaunch['purpose'];
+  purpose: SandboxedJobLaunchRequest['purpose'];
 }
 
 const BASH = 'if [ -z "$BASH_VERSION" ] && command -v bash >/dev/null 2>&1; then exec bash "$0"; fi';
@@ -45,17 +50,20 @@ export function prepareLaunchCommand(
   if (work.isolation) return buildIsolatedCommand(spec.folder, work.isolation, { ...start, script });
   if (place === undefined) return { argv: ['/bin/sh', script], environment };
   rmSync(paths.entered, { force: true });
-  replaceFile(paths.environment, buildEnvironmentScript(environment));
-  replaceFile(paths.entry, buildSandboxEntryScript({ entered: paths.entered, environment: paths.environment, script }));
+  writeFileWithoutFollowingLink(paths.environment, buildEnvironmentScript(environment));
+  writeFileWithoutFollowingLink(
+    paths.entry,
+    buildSandboxEntryScript({ entered: paths.entered, environment: paths.environment, script }),
+  );
   const { sharedHome } = work;
   const writes = isConfinedAsUntrusted(place) || sharedHome === undefined ? [] : [sharedHome];
   for (const folder of writes) mkdirSync(folder, { recursive: true, mode: 0o700 });
-  const run: SandboxedJobLaunch = { spec, purpose, cwd, writes, entry: paths.entry };
+  const run: SandboxedJobLaunchRequest = { spec, purpose, cwd, writes, entry: paths.entry };
   const existing: SandboxOrContainer = { ...place, reads: place.reads.filter((path) => existsSync(path)) };
   const { PATH = '' } = environment;
   if (existing.kind === 'sandbox') {
     return {
-      argv: sandboxCommand(run, existing, listSandboxSystemFolders(), PATH, canDisableUserNamespaces(PATH)),
+      argv: buildSandboxCommand(run, existing, listSandboxSystemFolders(), PATH, canDisableUserNamespaces(PATH)),
       environment: { PATH },
     };
   }
@@ -107,9 +115,9 @@ export function isVanishedMountError(reason: string): boolean {
 function writeSetUp(spec: JobRunSpec, text: string, script: string): string {
   const paths = getJobRunFolderPaths(spec.folder);
   const first = `${paths.setUp}.first`;
-  replaceFile(paths.setUp, text);
+  writeFileWithoutFollowingLink(paths.setUp, text);
   const failed = quoteForShell(paths.setUpFailed);
-  replaceFile(
+  writeFileWithoutFollowingLink(
     first,
     [
       BASH,

@@ -19,7 +19,7 @@ const TICK_MS = 1000;
 /**
  * How long a run's state may be missing before the supervisor kills the run. Longer for shared disks, which can stall.
  */
-export const ORPHANED_JOB_KILL_TIMEOUT_MS = { here: 2000, remote: 600_000 };
+export const MISSING_JOB_STATE_GRACE_MS = { here: 2000, remote: 600_000 };
 /** How long to keep reading logs after the tool exits, in case a child still holds the pipe open. */
 export const TOOL_STDIO_FLUSH_TIMEOUT_MS = 2000;
 const BLOCK_BYTES = 512;
@@ -27,7 +27,7 @@ export const JOB_OPEN_FILES_MAX = 65_536;
 const NAME = /^[A-Za-z_][A-Za-z0-9_]*$/;
 
 export const SYNC_OUTPUTS_COMMAND = 'sync -f . && true >synced';
-export const SUPERVISOR_SHELL_HELPERS = `stop() { [ -e stopped ] || { true >"stopped.$1"; true >stopped; }; }
+export const JOB_SUPERVISOR_SHELL_HELPERS = `stop() { [ -e stopped ] || { true >"stopped.$1"; true >stopped; }; }
 signal() { kill -"$1" -"$tool" || kill -"$1" "$tool"; } 2>/dev/null`;
 
 export interface JobSupervisorScriptOptions {
@@ -45,7 +45,7 @@ export function buildSupervisorScript(spec: JobRunSpec, supervision: JobSupervis
 exec </dev/null
 cd ${quoteForShell(getJobRunStateFolder(spec.folder))} && [ ! -e stopped ] && mkfifo stdout stderr || exit 1
 exec 3>said
-${SUPERVISOR_SHELL_HELPERS}
+${JOB_SUPERVISOR_SHELL_HELPERS}
 ${buildCleanupShellFunction(start)}
 keep() {
   trap '' TERM
@@ -113,7 +113,7 @@ function watchText(spec: JobRunSpec, isRemote: boolean): string {
   ran=0 asked=0 over=0 missed=0 before=$!
   trap '[ "$!" = "$before" ] || kill -KILL $!; wait; exit' USR2
   while sleep ${tickMs / 1000} & wait $!; kill -0 $$; do
-    if [ -e run.json ]; then missed=0; elif [ $((missed += 1)) -ge ${ticks(ORPHANED_JOB_KILL_TIMEOUT_MS[isRemote ? 'remote' : 'here'])} ]; then break; fi
+    if [ -e run.json ]; then missed=0; elif [ $((missed += 1)) -ge ${ticks(MISSING_JOB_STATE_GRACE_MS[isRemote ? 'remote' : 'here'])} ]; then break; fi
     if [ -e ended ]; then
       [ $((over += 1)) -lt ${ticks(TOOL_STDIO_FLUSH_TIMEOUT_MS)} ] || kill -USR1 $$
       continue

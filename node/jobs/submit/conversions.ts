@@ -17,7 +17,7 @@ import {
 } from '../../../protocol/account/records.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
 import { deriveEntityId } from '../../../protocol/wire/ids.js';
-import { createCustomBuildLookup } from '../../data/datasets/genome-builds.js';
+import { createCustomGenomeLengthsLookup } from '../../data/datasets/genome-builds.js';
 import { getJobOutcomeMessage } from '../../data/datasets/item-info.js';
 import {
   DATATYPE_CONVERTER_INPUT_NAME,
@@ -156,7 +156,7 @@ function keyOf(
   keyParts.push(['detected', reads.content?.metadata?.chromCol ?? null]);
   // A bigWig file contains its genome build's chromosome lengths, so the build is part of the conversion's cache key.
   const build = getEffectiveGenomeBuild(reads);
-  if (to === 'bigwig') keyParts.push([build, createCustomBuildLookup(view)(build) ?? null]);
+  if (to === 'bigwig') keyParts.push([build, createCustomGenomeLengthsLookup(view)(build) ?? null]);
   const converter = toolbox.tool(tool);
   const version = converter ? `${converter.version} ${computeNodeSpecificToolDigest(converter)}` : '';
   return deriveEntityId(

@@ -2,13 +2,13 @@
 import { REQUIRED_DATA_TABLE_ROWS_MAX, type RequiredDataTableRow } from '../../../protocol/account/needs.js';
 import type { AccountView } from '../../../protocol/account/records.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
-import type { ToolAndReferenceDataChecker } from '../../toolbox/capabilities.js';
+import type { ToolAndDataRequirementChecker } from '../../toolbox/capabilities.js';
 import type { DataTable } from '../../toolbox/data-tables/data-tables.js';
 import { type DataTableLookup, getTableRowKey } from '../../toolbox/data-tables/line-files.js';
 import {
   dedupeTableRows,
+  getDataTableRowId,
   getSelectedTableRows,
-  getTableRowId,
   hasTemplateTableLookups,
   predictTableRowsReadByTemplates,
   usesDataTables,
@@ -29,11 +29,11 @@ import { createToolParameterDataLookup, type ToolParameterDataLookupDeps } from 
 
 export interface ReferenceDataPinningDeps extends ToolParameterDataLookupDeps {
   toolbox: Pick<Toolbox, 'tool'> & Partial<Pick<Toolbox, 'prepare'>>;
-  capabilities?: ToolAndReferenceDataChecker | undefined;
+  capabilities?: ToolAndDataRequirementChecker | undefined;
 }
 
 /** Records the identity of this node's tool code in each submission that does not have one. */
-export function pinToolCode(
+export function pinToolCodeIdentity(
   { capabilities, toolbox }: ReferenceDataPinningDeps,
   submissions: readonly JobSubmission[],
 ): JobSubmission[] {
@@ -60,7 +60,7 @@ export async function pinReferenceData(
   const { capabilities, toolbox } = deps;
   const identified = new Map(
     fixed.map(({ table, key, digest }): [string, RequiredDataTableRow] => [
-      getTableRowId({ table, key }),
+      getDataTableRowId({ table, key }),
       { table, key, ...(digest && { digest }) },
     ]),
   );
@@ -75,9 +75,9 @@ export async function pinReferenceData(
     const lines = linesOfJob(deps, tool, submission, context);
     if (lines.length > REQUIRED_DATA_TABLE_ROWS_MAX)
       throw jobErrors('too-many-references', { count: lines.length, max: REQUIRED_DATA_TABLE_ROWS_MAX });
-    const fresh = lines.filter((line) => !identified.has(getTableRowId(line)));
-    for (const line of await capabilities.references.pin(fresh)) identified.set(getTableRowId(line), line);
-    all[index] = { ...submission, references: lines.flatMap((line) => identified.get(getTableRowId(line)) ?? []) };
+    const fresh = lines.filter((line) => !identified.has(getDataTableRowId(line)));
+    for (const line of await capabilities.references.pin(fresh)) identified.set(getDataTableRowId(line), line);
+    all[index] = { ...submission, references: lines.flatMap((line) => identified.get(getDataTableRowId(line)) ?? []) };
   }
   return all;
 }
@@ -122,11 +122,11 @@ export function findUnpinnedTableRows(
   tables: Iterable<DataTable>,
   known: readonly RequiredDataTableRow[],
 ): RequiredDataTableRow[] {
-  const ids = new Set(known.map(getTableRowId));
+  const ids = new Set(known.map(getDataTableRowId));
   const lines = [...tables].flatMap((table) =>
     table.rows.map((fields) => ({ fields, line: { table: table.name, key: getTableRowKey(table, fields) } })),
   );
-  const explained = lines.flatMap(({ fields, line }) => (ids.has(getTableRowId(line)) ? fields : []));
+  const explained = lines.flatMap(({ fields, line }) => (ids.has(getDataTableRowId(line)) ? fields : []));
   const paths = findReferenceFiles([lines.map(({ fields }) => fields)], command).filter(
     (path) => !explained.some((field) => field.startsWith(path)),
   );

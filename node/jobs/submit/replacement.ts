@@ -15,7 +15,7 @@ import { type JobAndOutputIds, type JobSubmissionLogDrafts, planSubmission } fro
  * Plans a job that takes over a failed job's outputs.
  * @throws `jobs/not-replaceable`
  */
-export function planJobReplacement(
+export function planFailedJobReplacement(
   before: AccountView,
   replaced: string,
   submission: JobSubmission,

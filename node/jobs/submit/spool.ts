@@ -13,7 +13,7 @@ export type SpooledUploadItem = Omit<UploadJobItem, 'source' | 'extra'> & {
 };
 
 /** Returns the paths of all local source files of an upload. */
-export function uploadedPaths(fetch: readonly SpooledUploadItem[] = []): string[] {
+export function listUploadSourcePaths(fetch: readonly SpooledUploadItem[] = []): string[] {
   return fetch
     .flatMap(({ source, extra = [] }) => [source, ...extra.map((one) => one.source)])
     .flatMap((source) => (source.kind === 'file' ? [source.path] : []));

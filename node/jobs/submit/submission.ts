@@ -24,7 +24,7 @@ import type {
   SubmittedJob,
   UploadJobSubmission,
 } from '../job.js';
-import { DISCOVERED_DATASETS_MAX, discoveredDatasetIdSeed } from '../outputs/discovered-list.js';
+import { DISCOVERED_DATASETS_MAX, getDiscoveredDatasetIdSeed } from '../outputs/discovered-list.js';
 import { computeSmallestJobOutcomeBytes } from '../outputs/outcome.js';
 import { collectNameTags } from './name-tags.js';
 
@@ -63,7 +63,7 @@ export type ImplicitCollectionsByOutput = ReadonlyMap<string, { id: string; hid:
  * Checks that each job and its future outcome fit in a log entry.
  * @throws `jobs/too-large`, `jobs/too-many-outputs`
  */
-export function checkSubmissionSizes(submissions: readonly JobSubmission[], first = 0): void {
+export function assertJobsFitInLogEntries(submissions: readonly JobSubmission[], first = 0): void {
   for (const [at, { state, inputs, outputs, collections, outputChanges, references }] of submissions.entries()) {
     const index = first + at;
     const names = [...outputs, ...(collections ?? [])].map(({ name }) => [name, '0123456789abcdef']);
@@ -259,7 +259,7 @@ export function planUploadJob(
   if (ids.size > 0) job.outputCollections = Object.fromEntries(ids);
   const planned = plan(history, job, datasets.slice(0, declaredMax), identity, hid, now);
   for (const { output, ...fields } of datasets.slice(declaredMax)) {
-    const id = identity.output(discoveredDatasetIdSeed(output));
+    const id = identity.output(getDiscoveredDatasetIdSeed(output));
     const place = {
       id,
       history,

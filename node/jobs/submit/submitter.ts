@@ -30,12 +30,12 @@ import type { TrackedJob } from '../tracked.js';
 import type { DatatypeConversionDeps } from './conversions.js';
 import { addInheritedDatasetPermissions } from './new-access.js';
 import { writeInPipelinedBatches } from './overlapping-batches.js';
-import { pinReferenceData, pinToolCode, type ReferenceDataPinningDeps } from './references.js';
+import { pinReferenceData, pinToolCodeIdentity, type ReferenceDataPinningDeps } from './references.js';
 import { assertSubmissionsRunnable } from './refusals.js';
-import { planJobReplacement } from './replacement.js';
+import { planFailedJobReplacement } from './replacement.js';
 import type { PastedTextSpool, SpooledUploadItem } from './spool.js';
 import {
-  checkSubmissionSizes,
+  assertJobsFitInLogEntries,
   dropExistingItemDrafts,
   JOBS_PER_SUBMIT_BATCH,
   type JobAndOutputIds,
@@ -113,9 +113,9 @@ export class JobSubmitter {
     const submissions = await pinReferenceData(
       this.deps,
       await this.deps.log.view(account),
-      pinToolCode(this.deps, admitted),
+      pinToolCodeIdentity(this.deps, admitted),
     );
-    await checkInBatches(submissions, (some, first) => checkSubmissionSizes(some, first));
+    await checkInBatches(submissions, (some, first) => assertJobsFitInLogEntries(some, first));
     if (replaces !== undefined && submissions.length > 1) {
       throw jobErrors('not-replaceable', {
         job: replaces,
@@ -152,7 +152,7 @@ export class JobSubmitter {
       known: submission.known,
       isWhole: jobs !== undefined,
       plan: (identity, hid, now, before) => {
-        if (replaces !== undefined) return planJobReplacement(before, replaces, submission, identity, hid, now);
+        if (replaces !== undefined) return planFailedJobReplacement(before, replaces, submission, identity, hid, now);
         const isFirst = index === 0;
         const outer = isFirst ? opening(hid, now) : around;
         const skipped = isFirst ? (outer?.hids ?? 0) : 0;

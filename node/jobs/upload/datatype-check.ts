@@ -8,7 +8,7 @@ import type { LeadingFileBytes } from '../../formats/datatypes/prefix.js';
 import { classifyHtmlOrXmlResponse } from '../../formats/datatypes/server-responses.js';
 import { SniffedFileSample } from '../../formats/datatypes/sniffing/sample.js';
 import { sniffSample } from '../../formats/datatypes/sniffing/sniff-sample.js';
-import { decodeText, detectTextEncoding } from '../../formats/datatypes/text-encoding.js';
+import { decodeFileStartAsText, detectTextEncoding } from '../../formats/datatypes/text-encoding.js';
 import { isAutoDetectExtension } from '../outputs/collect.js';
 import type { UploadJobFileSpec } from '../run-spec.js';
 
@@ -52,7 +52,7 @@ export function checkDeclaredDatatype(
     );
   }
   if (!TAKES_ANY_TEXT.test(base) && detectTextEncoding(head.bytes) !== undefined) {
-    const answer = classifyHtmlOrXmlResponse(decodeText(head.bytes));
+    const answer = classifyHtmlOrXmlResponse(decodeFileStartAsText(head.bytes));
     const kinds = [base, ...type.parents];
     const isPage = answer === 'page' && !kinds.includes('html');
     if (isPage || answer === 'error' || (answer === 'xml' && NEVER_XML.some((kind) => kinds.includes(kind)))) {

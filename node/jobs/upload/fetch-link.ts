@@ -8,7 +8,7 @@ import { type FileSource, formatFileSourceUri } from '../../data/file-sources/fi
 import { getSizeAndMtime, parseLinkableUri } from '../../data/file-sources/linked-files.js';
 import { openFileInFolderSource } from '../../data/file-sources/source-folder.js';
 import { computeFileChecksum } from '../../formats/archives/archive.js';
-import type { Datatypes, FileInspectionLimits } from '../../formats/datatypes/datatypes.js';
+import type { Datatypes, FileLineCountingLimits } from '../../formats/datatypes/datatypes.js';
 import { detectCompression, readDecompressedPrefix, readLeadingFileBytes } from '../../formats/datatypes/prefix.js';
 import { detectTextEncoding } from '../../formats/datatypes/text-encoding.js';
 import { fileSourceErrors } from '../../remote/errors.js';
@@ -20,7 +20,7 @@ import { checkDeclaredDatatype, isTextType } from './datatype-check.js';
 /** Maximum size of a link's URI, so that an outcome with many links fits in one log entry. */
 const LINK_BYTES_MAX = 1024;
 const PROBE_BYTES = 64 * 1024;
-const LIMITS: FileInspectionLimits = { countedBytesMax: 1024 ** 3, decompressedBytesMax: 1024 ** 3 };
+const LIMITS: FileLineCountingLimits = { countedBytesMax: 1024 ** 3, decompressedBytesMax: 1024 ** 3 };
 
 export interface LinkFileAsDatasetDeps {
   datatypes: Datatypes;

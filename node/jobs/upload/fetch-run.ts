@@ -20,11 +20,11 @@ import {
 } from '../../formats/archives/archive.js';
 import type { Datatypes } from '../../formats/datatypes/datatypes.js';
 import {
-  type DownloadDeps,
-  type DownloadOptions,
   download,
   type RemoteFileRequest,
   UnresumableDownloadError,
+  type UrlDownloadDeps,
+  type UrlDownloadOptions,
 } from '../../remote/download.js';
 import { getFreeDiskBytes, InsufficientSpaceError, isOutOfSpaceError, writeWithSpaceCheck } from '../disk-space.js';
 import type { UploadArchiveExtractionOptions } from '../job.js';
@@ -43,7 +43,7 @@ import { convertUploadedFile } from './fetch.js';
 import { checkHashes, linkFileAsDataset } from './fetch-link.js';
 import type { UploadSizeOptions } from './unpack-upload.js';
 
-export interface UploadJobDeps extends Pick<DownloadDeps, 'resolve' | 'pauses'> {
+export interface UploadJobDeps extends Pick<UrlDownloadDeps, 'resolve' | 'pauses'> {
   datatypes: Datatypes;
   clock: Clock;
   /** Creates the output's index file, if its datatype has one. */
@@ -195,7 +195,7 @@ class UploadRun {
     remote: RemoteFileRequest,
     target: string,
     shown: string,
-    more: Pick<DownloadOptions, 'keepsGzip' | 'onName'> = {},
+    more: Pick<UrlDownloadOptions, 'keepsGzip' | 'onName'> = {},
   ): Promise<void> {
     if (remote.url.startsWith(INLINE_BASE64_URL_SCHEME))
       return writeFile(target, Buffer.from(remote.url.slice(INLINE_BASE64_URL_SCHEME.length), 'base64'));

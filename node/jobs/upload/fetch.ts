@@ -9,13 +9,13 @@ import { copyFile, link, mkdir, open, rm, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { assertNotTruncated, hasBgzfEndMarker, isBgzf } from '../../formats/archives/decompress.js';
-import type { Datatypes, FileInspectionLimits } from '../../formats/datatypes/datatypes.js';
+import type { Datatypes, FileLineCountingLimits } from '../../formats/datatypes/datatypes.js';
 import { stripCompressionSuffix } from '../../formats/datatypes/inspect.js';
 import { type LeadingFileBytes, readDecompressedPrefix, readLeadingFileBytes } from '../../formats/datatypes/prefix.js';
 import {
   type DetectedTextEncoding,
   DOS_EOF_BYTE,
-  decodeText,
+  decodeFileStartAsText,
   detectTextEncoding,
   transcodeToUtf8,
 } from '../../formats/datatypes/text-encoding.js';
@@ -104,7 +104,7 @@ async function convert(
   else await linkOrCopy(file, output.file);
   const bytesMax = Math.min(options.bytesMax, READ_BYTES + READ_RATIO * (await stat(output.file)).size);
   const end = new TextTailBuffer(PROBE_BYTES);
-  const limits: FileInspectionLimits = { countedBytesMax: options.bytesMax, decompressedBytesMax: bytesMax };
+  const limits: FileLineCountingLimits = { countedBytesMax: options.bytesMax, decompressedBytesMax: bytesMax };
   if (packing !== undefined) limits.onText = (part) => end.add(part);
   const { fault, ...seen } = await inspectOutput(deps, output, '', limits);
   if (fault !== undefined) throw new Error(fault);
@@ -210,7 +210,7 @@ function textNotes(
   { name }: UploadJobFileSpec,
   { head, end, isOpen, ...seen }: TextSample,
 ) {
-  const text = decodeText(head.bytes);
+  const text = decodeFileStartAsText(head.bytes);
   const extension = stripCompressionSuffix(seen.extension);
   const kinds = [extension, ...(deps.datatypes.get(extension)?.parents ?? [])];
   const format = FORMATS.find(([kind]) => kinds.includes(kind))?.[1];

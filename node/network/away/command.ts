@@ -6,7 +6,7 @@ import { formatBytes, formatDuration, formatUtcDateTime, pluralise } from '../..
 import { formatSchemaProblem, validateWithSchema } from '../../../protocol/runtime/text/schema-messages.js';
 import type { DrainState } from '../drain/drain.js';
 import { describeReplicationLimits } from '../drain/estimate.js';
-import type { DrainPlan } from '../drain/plan.js';
+import type { DrainDryRunReport } from '../drain/plan.js';
 import type { DrainProcedure } from '../drain/procedure.js';
 import {
   countUnreplicatedWork,
@@ -119,7 +119,10 @@ export function createCanStopCommand(deps: CanStopCommandDeps): ControlCommandHa
 /** Minimum estimate for `galaxy-node away`: the time to notify the coordinator and hand over active users. */
 const AWAY_ESTIMATE_MS_MIN = 5000;
 
-function awayMs({ bytes }: UnreplicatedChangeAndBlobCounts, { bytesPerSecond, copies }: DrainPlan): number | null {
+function awayMs(
+  { bytes }: UnreplicatedChangeAndBlobCounts,
+  { bytesPerSecond, copies }: DrainDryRunReport,
+): number | null {
   if (bytes === 0) return AWAY_ESTIMATE_MS_MIN;
   // All copies of a new file are sent in parallel and share the bandwidth.
   return bytesPerSecond
@@ -138,7 +141,7 @@ function canStopText(
     jobs,
     awayMs: away,
   }: Pick<SafeToStopReport, 'may' | 'state' | 'onlyHere' | 'jobs' | 'awayMs'>,
-  plan: DrainPlan,
+  plan: DrainDryRunReport,
 ): string[] {
   const lines = [
     may
@@ -168,7 +171,7 @@ function describeRunningJobs(jobs: number): string {
   return `${pluralise(jobs, 'job')} will keep running while the node is stopped. If this machine is rebooted, jobs on it start again from the beginning.`;
 }
 
-function describeDrainTime({ estimateMs, lacking, jobs }: DrainPlan): string {
+function describeDrainTime({ estimateMs, lacking, jobs }: DrainDryRunReport): string {
   const and = jobs.running > 0 ? ', and it also waits for running jobs' : '';
   if (estimateMs === null) return `has ${formatBytes(lacking.bytes)} to copy (duration unknown)${and}`;
   return `takes about ${formatDuration(Math.max(AWAY_ESTIMATE_MS_MIN, estimateMs))}${and}`;

@@ -5,8 +5,8 @@
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
 import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
 import type {
+  BundleDiscoveryPeerInfo,
   ToolAndDataBundleDiscovery,
-  ToolAndDataBundlePeer,
   ToolAndDataBundlePeerClient,
   ToolOrDataBundleWithHolders,
 } from './discovery.js';
@@ -83,7 +83,7 @@ type InstallOptions = Pick<ToolOrDataBundleInstallRequest, 'allowCode' | 'allowS
   from?: string | undefined;
 };
 
-const getInstitutionNames = (members: readonly ToolAndDataBundlePeer[]) => [
+const getInstitutionNames = (members: readonly BundleDiscoveryPeerInfo[]) => [
   ...new Set(members.map(({ institution }) => institution)),
 ];
 

@@ -13,7 +13,7 @@ import {
 import type { Tool, Toolbox } from '../../toolbox/tool.js';
 import { shortToolId, stripToolIdVersion } from '../../toolbox/tool-address.js';
 import { computeNodeSpecificToolDigest } from '../../toolbox/tool-digest.js';
-import { compareVersions } from '../../toolbox/toolbox.js';
+import { compareToolVersions } from '../../toolbox/toolbox.js';
 import { toolOrDataBundleErrors } from './errors.js';
 import { loadTemporaryToolbox, type NodeToolboxAndDataTables } from './local-tools.js';
 import type { ToolCodeBundleManifest } from './manifest.js';
@@ -113,5 +113,5 @@ function findShadowedTools(tool: Tool, toolbox: Pick<Toolbox, 'tool'>): Tool[] {
   if (usual === undefined) return [];
   if (tool.repository)
     return usual.repository && stripToolIdVersion(usual.id) !== stripToolIdVersion(tool.id) ? [usual] : [];
-  return usual.repository || compareVersions(tool.version, usual.version) >= 0 ? [usual] : [];
+  return usual.repository || compareToolVersions(tool.version, usual.version) >= 0 ? [usual] : [];
 }

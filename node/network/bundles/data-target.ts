@@ -11,13 +11,13 @@ import { toolOrDataBundleErrors } from './errors.js';
 import type { DataTableLines } from './held.js';
 import type { NodeToolboxAndDataTables } from './local-tools.js';
 import type { DataBundleManifest } from './manifest.js';
-import { toolBundleNameFormatters } from './names.js';
+import { bundleCliNameFormatters } from './names.js';
 
 /** Galaxy's placeholder for the folder of the `.loc` file. Lines that use it stay valid when the data folder moves. */
 const HERE = '$__HERE__';
 
 const conflict = ({ table, key }: DataBundleManifest, reason: string) =>
-  toolOrDataBundleErrors('conflict', { name: toolBundleNameFormatters.data(table, key), reason });
+  toolOrDataBundleErrors('conflict', { name: bundleCliNameFormatters.data(table, key), reason });
 
 function hasKey({ tables }: NodeToolboxAndDataTables, { table, key }: DataBundleManifest): boolean {
   const found = tables.table(table);

@@ -21,7 +21,7 @@ import type { StoredToolOrDataBundle, ToolAndDataBundleStore } from './held.js';
 
 const CONCURRENT_PEERS_MAX = 32;
 
-export interface ToolAndDataBundlePeer {
+export interface BundleDiscoveryPeerInfo {
   peer: string;
   institution: string;
   addresses: readonly string[];
@@ -42,7 +42,7 @@ export interface ToolAndDataBundleListPage {
 
 export interface ToolAndDataBundlePeerClient {
   /** Returns the other members that are online and whose version supports bundles. */
-  list(): ToolAndDataBundlePeer[];
+  list(): BundleDiscoveryPeerInfo[];
   onChange(listener: () => void): () => void;
   bundlesOf(
     peer: string,
@@ -142,7 +142,7 @@ export class ToolAndDataBundleDiscovery {
   async offer(
     bundles: readonly StoredToolOrDataBundle[],
     mode: ToolOrDataBundleOfferMode,
-    peers: readonly ToolAndDataBundlePeer[],
+    peers: readonly BundleDiscoveryPeerInfo[],
     signal: AbortSignal,
   ) {
     const signed = bundles.flatMap(({ signatures }) => signatures.map((one) => one.signed));
@@ -166,13 +166,13 @@ export class ToolAndDataBundleDiscovery {
 
   /** Runs `ask` for each member with limited concurrency, and returns the members for which it failed. */
   private async queryEach(
-    peers: readonly ToolAndDataBundlePeer[],
+    peers: readonly BundleDiscoveryPeerInfo[],
     signal: AbortSignal,
     ask: (peer: string) => Promise<void>,
   ) {
     const limit = new Semaphore(CONCURRENT_PEERS_MAX);
-    const silent: ToolAndDataBundlePeer[] = [];
-    const queryOne = (member: ToolAndDataBundlePeer) =>
+    const silent: BundleDiscoveryPeerInfo[] = [];
+    const queryOne = (member: BundleDiscoveryPeerInfo) =>
       ask(member.peer).catch((error: unknown) => {
         this.deps.log.debug({ peer: member.peer, err: error }, 'bundle request to a member failed');
         silent.push(member);

@@ -17,7 +17,7 @@ import { formatBytes } from '../../../protocol/runtime/text/amounts.js';
 import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
 import type { ToolOrDataBundleSummary } from '../../../protocol/trust/bundle.js';
 import { toolOrDataBundleErrors } from './errors.js';
-import type { HashedFile, ToolAndDataBundleStore } from './held.js';
+import type { BundleFileWithChunkHashes, ToolAndDataBundleStore } from './held.js';
 import { listAncestorFolders, type ToolOrDataBundleManifest } from './manifest.js';
 
 const CONCURRENT_WRITES_MAX = 8;
@@ -60,13 +60,13 @@ export class ToolOrDataBundleDownload {
     { kind, files }: ToolOrDataBundleManifest,
     root: string,
     onBytes: (bytes: number) => void,
-  ): Promise<HashedFile[]> {
+  ): Promise<BundleFileWithChunkHashes[]> {
     const distinct = [...new Map(files.map((file) => [file.blob, file])).values()];
     if (kind === 'data') for (const { blob } of distinct) await this.shareInstalled(blob);
     await this.fetch(distinct, onBytes);
     const folders = [root, ...[...listAncestorFolders(files)].map((folder) => join(root, folder))];
     for (const folder of folders) await mkdir(folder, { recursive: true });
-    const placed: HashedFile[] = [];
+    const placed: BundleFileWithChunkHashes[] = [];
     for (const { blob, size, path, isExecutable } of files) {
       this.options.signal.throwIfAborted();
       const target = join(root, path);

@@ -15,7 +15,7 @@ import type { ServableExternalBlobs } from '../../../protocol/blobs/serve.js';
 import { makeFolder, writeDurably } from '../../../protocol/runtime/data-folder.js';
 import type { LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
-import { type KeyValueStore, readJson } from '../../../protocol/runtime/store/store.js';
+import { type KeyValueStore, parseStoredJson } from '../../../protocol/runtime/store/store.js';
 import { KeyedMutex } from '../../../protocol/runtime/waiting/keyed-mutex.js';
 import { signedToolOrDataBundleSchema, toolOrDataBundleSummarySchema } from '../../../protocol/trust/bundle.js';
 import { TOOL_AND_DATA_BUNDLES_PER_NODE_MAX } from '../../../protocol/wire/limits.js';
@@ -58,7 +58,7 @@ const localBundleSchema = toolOrDataBundleSummarySchema.extend({
 });
 export type StoredToolOrDataBundle = z.output<typeof localBundleSchema>;
 
-export interface HashedFile extends HeldFile {
+export interface BundleFileWithChunkHashes extends HeldFile {
   /** The blob's own manifest: its size and chunk hashes. */
   hashes: Uint8Array;
 }
@@ -67,7 +67,7 @@ export async function hashFileInPlace(
   path: string,
   signal: AbortSignal,
   onBytes = (_bytes: number) => {},
-): Promise<HashedFile> {
+): Promise<BundleFileWithChunkHashes> {
   const file = await open(path, 'r');
   try {
     const { mtimeMs, size: expected } = await file.stat();
@@ -98,7 +98,7 @@ export class ToolAndDataBundleStore implements ServableExternalBlobs, LifecycleS
 
   async start(): Promise<void> {
     for await (const [, value] of this.deps.store.iterate(NODE_DATABASE_NAMESPACES.bundles)) {
-      this.index(localBundleSchema.parse(readJson(value)));
+      this.index(localBundleSchema.parse(parseStoredJson(value)));
     }
   }
 
@@ -126,7 +126,7 @@ export class ToolAndDataBundleStore implements ServableExternalBlobs, LifecycleS
   async add(
     bundle: Omit<StoredToolOrDataBundle, 'files'>,
     manifest: string,
-    content: readonly HashedFile[],
+    content: readonly BundleFileWithChunkHashes[],
   ): Promise<StoredToolOrDataBundle> {
     const { id } = bundle;
     const { dataFolder } = this.options;

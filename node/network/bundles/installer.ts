@@ -33,10 +33,15 @@ import {
 } from './data-target.js';
 import { ToolOrDataBundleDownload, type ToolOrDataBundleDownloadDeps } from './download.js';
 import { toolOrDataBundleErrors } from './errors.js';
-import type { DataTableLines, HashedFile, StoredToolOrDataBundle, ToolAndDataBundleStore } from './held.js';
+import type {
+  BundleFileWithChunkHashes,
+  DataTableLines,
+  StoredToolOrDataBundle,
+  ToolAndDataBundleStore,
+} from './held.js';
 import type { NodeToolboxAndDataTables } from './local-tools.js';
 import { type DataBundleManifest, parseBundleManifest, type ToolCodeBundleManifest } from './manifest.js';
-import { shortenToolOrDataBundleId, toolBundleNameFormatters } from './names.js';
+import { bundleCliNameFormatters, shortenToolOrDataBundleId } from './names.js';
 
 /** An unfinished download that nobody resumes is deleted after this time. */
 const STAGING_MS = 7 * 24 * 3_600_000;
@@ -81,7 +86,7 @@ export interface ToolOrDataBundleInstallerDeps extends ToolOrDataBundleDownloadD
 interface FetchedBundle extends ToolOrDataBundleInstallRequest {
   json: string;
   staged: string;
-  fetchFiles(): Promise<HashedFile[]>;
+  fetchFiles(): Promise<BundleFileWithChunkHashes[]>;
 }
 
 const PRESENT: ToolOrDataBundleInstallResult = { state: 'present', notes: [] };
@@ -256,7 +261,7 @@ export class ToolOrDataBundleInstaller implements LifecycleService {
     for (const need of manifest.kind === 'repository' ? manifest.repository.needs : []) {
       const revisions = await new InstalledShedRepositoryStore(local.toolsFolder).revisionsOf(need);
       if (revisions.length === 0)
-        notes.push(`The bundle depends on ${toolBundleNameFormatters.repository(need)}, which is a separate bundle.`);
+        notes.push(`The bundle depends on ${bundleCliNameFormatters.repository(need)}, which is a separate bundle.`);
     }
     return { state: 'installed', notes };
   }
@@ -276,7 +281,7 @@ export class ToolOrDataBundleInstaller implements LifecycleService {
 
   private async commit(
     { bundle, json, staged, subscription, signal }: FetchedBundle,
-    files: readonly HashedFile[],
+    files: readonly BundleFileWithChunkHashes[],
     { from, to, data }: { from: string; to: string; data?: DataTableLines },
     reveal = () => {},
   ): Promise<void> {

@@ -1,6 +1,6 @@
 /** The parts of the node's toolbox and data tables that publishing and installing use. */
 import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
-import type { ToolAndReferenceDataChecker } from '../../toolbox/capabilities.js';
+import type { ToolAndDataRequirementChecker } from '../../toolbox/capabilities.js';
 import type { DataTables, DataTablesOptions } from '../../toolbox/data-tables/data-tables.js';
 import type { CondaEnvironmentResult } from '../../toolbox/requirements/conda-create.js';
 import type { Tool, Toolbox } from '../../toolbox/tool.js';
@@ -10,7 +10,7 @@ export interface NodeToolboxAndDataTables {
   datatypes: ToolboxDeps['datatypes'];
   toolbox: Pick<Toolbox, 'tool' | 'tools' | 'lacks' | 'reload'>;
   tables: DataTables;
-  capabilities: Pick<ToolAndReferenceDataChecker, 'references' | 'refresh'>;
+  capabilities: Pick<ToolAndDataRequirementChecker, 'references' | 'refresh'>;
   /** The folder of installed tools. */
   toolsFolder: string;
   /** Returns the configured tool folders (`tools.folders`). */

@@ -11,7 +11,7 @@ import type { ToolOrDataBundleSummary } from '../../../protocol/trust/bundle.js'
 import { shedInstallRecordSchema } from '../../toolbox/shed/installed.js';
 import { tryParseShedOrigin } from '../../toolbox/shed/names.js';
 import { toolOrDataBundleErrors } from './errors.js';
-import { toolBundleNameFormatters } from './names.js';
+import { bundleCliNameFormatters } from './names.js';
 
 const FILES_MAX = 20_000;
 const LEVELS_MAX = 24;
@@ -88,15 +88,15 @@ export function summarizeBundleManifest(
     // Count identical data files once, because they are installed as hard links to one copy.
     const bytes = total(new Map(manifest.files.map((one) => [one.blob, one])).values());
     return {
-      name: toolBundleNameFormatters.data(manifest.table, manifest.key),
+      name: bundleCliNameFormatters.data(manifest.table, manifest.key),
       bytes,
       isCode: hasExecutableContent(manifest),
     };
   }
   const name =
     manifest.kind === 'tool'
-      ? toolBundleNameFormatters.tool(manifest.tools[0] as z.output<typeof tool>)
-      : toolBundleNameFormatters.repository(manifest.repository);
+      ? bundleCliNameFormatters.tool(manifest.tools[0] as z.output<typeof tool>)
+      : bundleCliNameFormatters.repository(manifest.repository);
   return { name, bytes: total(manifest.files), isCode: true };
 }
 

@@ -4,7 +4,7 @@
  */
 import { formatRepositoryLabel } from '../../toolbox/shed/names.js';
 
-export const toolBundleNameFormatters = {
+export const bundleCliNameFormatters = {
   tool: ({ id, version }: { id: string; version: string }) => `tool:${id}@${version}`,
   repository: (revision: Parameters<typeof formatRepositoryLabel>[0]) =>
     `repository:${formatRepositoryLabel(revision)}`,

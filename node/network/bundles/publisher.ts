@@ -5,7 +5,12 @@ import { hashBlobContent } from '../../../protocol/blobs/recover.js';
 import type { ToolOrDataBundleSummary } from '../../../protocol/trust/bundle.js';
 import { TOOL_OR_DATA_MANIFEST_BYTES_MAX } from '../../../protocol/wire/limits.js';
 import { toolOrDataBundleErrors } from './errors.js';
-import { type HashedFile, hashFileInPlace, type StoredToolOrDataBundle, type ToolAndDataBundleStore } from './held.js';
+import {
+  type BundleFileWithChunkHashes,
+  hashFileInPlace,
+  type StoredToolOrDataBundle,
+  type ToolAndDataBundleStore,
+} from './held.js';
 import type { BundleInstallProgressListener } from './installer.js';
 import { summarizeBundleManifest, validateBundleManifest } from './manifest.js';
 import type { PublishableToolOrDataSource, ToolOrDataBundleDraft } from './sources.js';
@@ -61,7 +66,7 @@ async function buildManifest(
     progress.doneBytes += bytes;
     onProgress(progress);
   };
-  const hashed = new Map<string, HashedFile>();
+  const hashed = new Map<string, BundleFileWithChunkHashes>();
   for (const [path, file] of [...draft.files].sort(([a], [b]) => (a < b ? -1 : 1))) {
     hashed.set(path, await hashFileInPlace(file, signal, onBytes));
   }

@@ -24,7 +24,7 @@ import { isToolWrapperFileName } from '../../toolbox/wrapper/tool-folder.js';
 import { toolOrDataBundleErrors } from './errors.js';
 import { loadTemporaryToolbox, type NodeToolboxAndDataTables } from './local-tools.js';
 import type { DataBundleManifest, ToolOrDataBundleManifest } from './manifest.js';
-import { toolBundleNameFormatters } from './names.js';
+import { bundleCliNameFormatters } from './names.js';
 
 type WithoutFiles<M> = M extends unknown ? Omit<M, 'files'> : never;
 
@@ -73,14 +73,14 @@ function repositorySource(installed: InstalledShedRepository, tools: readonly To
   const { shed, owner, name, revision, number, needs, files: folder } = installed;
   const own = tools.filter(({ file }) => file.startsWith(`${folder}/`));
   return {
-    name: toolBundleNameFormatters.repository(installed),
+    name: bundleCliNameFormatters.repository(installed),
     aliases: own.flatMap((tool) =>
-      [tool.id, shortToolId(tool.id)].map((id) => toolBundleNameFormatters.tool({ id, version: tool.version })),
+      [tool.id, shortToolId(tool.id)].map((id) => bundleCliNameFormatters.tool({ id, version: tool.version })),
     ),
-    dependencies: needs.map(toolBundleNameFormatters.repository),
+    dependencies: needs.map(bundleCliNameFormatters.repository),
     draft: async () => ({
       files: await codeFiles(
-        toolBundleNameFormatters.repository(installed),
+        bundleCliNameFormatters.repository(installed),
         await listToolFilesToInstall(folder),
         folder,
         folder,
@@ -95,7 +95,7 @@ function repositorySource(installed: InstalledShedRepository, tools: readonly To
  * unrelated tools.
  */
 function toolSource(local: NodeToolboxAndDataTables, tool: Tool): PublishableToolOrDataSource {
-  const name = toolBundleNameFormatters.tool(tool);
+  const name = bundleCliNameFormatters.tool(tool);
   const draft = async (): Promise<ToolOrDataBundleDraft> => {
     const folder = dirname(tool.file);
     const plan = await planWrapperInstall(tool.file);
@@ -159,7 +159,7 @@ function dataSource(
   key: string,
   given: readonly DataTableRow[],
 ): PublishableToolOrDataSource {
-  const name = toolBundleNameFormatters.data(table.name, key);
+  const name = bundleCliNameFormatters.data(table.name, key);
   const refuse = (reason: string) => toolOrDataBundleErrors('unpublishable', { name, reason });
   const draft = async (): Promise<ToolOrDataBundleDraft> => {
     const files: ToolOrDataBundleDraft['files'] = new Map();

@@ -7,7 +7,7 @@ import type { Clock } from '../../../protocol/runtime/clock.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
-import { type KeyValueStore, readJson } from '../../../protocol/runtime/store/store.js';
+import { type KeyValueStore, parseStoredJson } from '../../../protocol/runtime/store/store.js';
 import { getExponentialDelayMs } from '../../../protocol/runtime/waiting/backoff.js';
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
 import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
@@ -15,8 +15,8 @@ import type { PublishedToolOrDataBundle } from '../../../protocol/trust/bundle.j
 import { TOOL_AND_DATA_BUNDLES_PER_NODE_MAX } from '../../../protocol/wire/limits.js';
 import { NODE_DATABASE_NAMESPACES } from '../../namespaces.js';
 import type {
+  BundleDiscoveryPeerInfo,
   ToolAndDataBundleDiscovery,
-  ToolAndDataBundlePeer,
   ToolAndDataBundlePeerClient,
   ToolOrDataBundleWithHolders,
 } from './discovery.js';
@@ -100,7 +100,7 @@ export class ToolAndDataBundleSubscriber implements LifecycleService {
 
   async start(): Promise<void> {
     for await (const [, value] of this.deps.store.iterate(NODE_DATABASE_NAMESPACES.subscriptions)) {
-      this.follow(toolOrDataBundleSubscriptionSchema.parse(readJson(value)));
+      this.follow(toolOrDataBundleSubscriptionSchema.parse(parseStoredJson(value)));
     }
     this.release = this.deps.peers.onChange(() => this.searching.wake());
     this.background.run('looking for subscribed bundles', (signal) => this.runSearchLoop(signal));
@@ -277,7 +277,7 @@ export class ToolAndDataBundleSubscriber implements LifecycleService {
   private async runSearchLoop(signal: AbortSignal): Promise<void> {
     const { peers, clock } = this.deps;
     let queried = new Map<string, { nextAt: number; failures: number }>();
-    const nextAt = ({ peer }: ToolAndDataBundlePeer) => queried.get(peer)?.nextAt ?? 0;
+    const nextAt = ({ peer }: BundleDiscoveryPeerInfo) => queried.get(peer)?.nextAt ?? 0;
     while (!signal.aborted) {
       const members = this.followed.size > 0 ? peers.list() : [];
       // Forget members that went offline, so that they are queried as soon as they return.
@@ -288,7 +288,7 @@ export class ToolAndDataBundleSubscriber implements LifecycleService {
         (one) => !queried.has(one.peer) || one.isConnected || this.followed.has(one.institution),
       );
       const due = watched.filter((one) => nextAt(one) <= clock.monotonic());
-      const silent: ToolAndDataBundlePeer[] = [];
+      const silent: BundleDiscoveryPeerInfo[] = [];
       for (const followed of due.length > 0 ? [...this.followed.values()] : []) {
         silent.push(...(await this.search(followed, due, signal)));
       }
@@ -308,7 +308,7 @@ export class ToolAndDataBundleSubscriber implements LifecycleService {
    */
   private async search(
     { subscription, candidates }: ActiveSubscription,
-    members: ToolAndDataBundlePeer[],
+    members: BundleDiscoveryPeerInfo[],
     signal: AbortSignal,
   ) {
     const before = new Set([...candidates.values()].map(({ bundle }) => bundle));

@@ -5,11 +5,11 @@
  */
 import type { BlobRefWithLastKeptTime } from '../../../protocol/blobs/blob.js';
 import {
-  type BlobDeletionClock,
   type BlobDeletionDecision,
   type BlobDeletionDecisionInputs,
   clampFutureTimestamps,
   decideBlobDeletion,
+  type FutureTimestampClampingClock,
 } from '../../../protocol/deletion/decision.js';
 import type { BlobDeletionPolicy } from '../../../protocol/deletion/deletion.js';
 import type { AccountLog, AccountLogWriteLeaseSource } from '../../../protocol/log/account-log.js';
@@ -28,7 +28,7 @@ export interface NodeBlobDeletionPolicyDeps {
   isLocalOnly?: (account: string) => boolean;
   ledger: Pick<ReplicationLedger, 'tracked' | 'release'>;
   jobs: { busySince(): number | undefined };
-  clock: BlobDeletionClock;
+  clock: FutureTimestampClampingClock;
   /** Asks the rest of the network whether blobs may be deleted. Throws if the network is unreachable. */
   others: NetworkBlobDeletionCheck;
 }

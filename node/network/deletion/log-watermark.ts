@@ -12,7 +12,7 @@ import type { ReplicationLedger } from '../replication/ledger.js';
 
 const POLL_MS = 30_000;
 
-export interface AccountLogDeliveryTimeTrackerDeps {
+export interface AccountLogSyncWatermarkTrackerDeps {
   log: Pick<AccountLog, 'writers'>;
   ledger: Pick<ReplicationLedger, 'logConfirmation'>;
   /**
@@ -28,13 +28,13 @@ export interface AccountLogDeliveryTimeTrackerDeps {
   logger: Logger;
 }
 
-export class AccountLogDeliveryTimeTracker implements LifecycleService {
+export class AccountLogSyncWatermarkTracker implements LifecycleService {
   private readonly background: BackgroundTasks;
   private awaited: { at: number; writers: { writer: string; last: number }[] } | undefined;
   private reached: { until: number; storeId: string } | undefined;
   private cancel: (() => void) | undefined;
 
-  constructor(private readonly deps: AccountLogDeliveryTimeTrackerDeps) {
+  constructor(private readonly deps: AccountLogSyncWatermarkTrackerDeps) {
     this.background = new BackgroundTasks({ log: deps.logger });
   }
 

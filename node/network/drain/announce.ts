@@ -7,7 +7,7 @@ import type { DrainIncomingDataGate } from './gate.js';
 import type { CoordinatorDrainApi } from './handover.js';
 import type { NodeDrainStep, NodeDrainStepContext, NodeDrainStepResult } from './step.js';
 
-export class AnnounceDrainStep implements NodeDrainStep {
+export class NotifyCoordinatorDrainStep implements NodeDrainStep {
   readonly name = 'announce';
   readonly say = 'notifying the coordinator that this node is draining';
 

@@ -10,8 +10,8 @@ import { sanitiseForDisplay } from '../../../protocol/runtime/errors.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { formatBytes, pluralise } from '../../../protocol/runtime/text/amounts.js';
 import type {
+  BundleDiscoveryPeerInfo,
   ToolAndDataBundleDiscovery,
-  ToolAndDataBundlePeer,
   ToolAndDataBundlePeerClient,
 } from '../bundles/discovery.js';
 import type { StoredToolOrDataBundle, ToolAndDataBundleStore } from '../bundles/held.js';
@@ -77,7 +77,7 @@ export class ToolAndDataBundleDrainStep implements NodeDrainStep {
       members.map(({ peer }) => [peer, { heardAt: clock.monotonic(), movedAt: clock.monotonic() }]),
     );
     // Every subscriber is awaited, not only the first, because a user's work needs its tool and its genome on one node.
-    const isAwaited = ({ peer }: ToolAndDataBundlePeer) => {
+    const isAwaited = ({ peer }: BundleDiscoveryPeerInfo) => {
       const { heardAt = 0, movedAt = 0 } = times.get(peer) ?? {};
       const wants = responses.get(peer)?.bundles.some(({ id, state }) => state === 'wanted' && unique.has(id)) ?? true;
       return wants && clock.monotonic() < Math.min(heardAt + SILENCE_MS, movedAt + STALL_MS);
@@ -112,14 +112,14 @@ export class ToolAndDataBundleDrainStep implements NodeDrainStep {
     return this.deps.held.all().filter(({ state }) => state === 'ready');
   }
 
-  private members(): ToolAndDataBundlePeer[] {
+  private members(): BundleDiscoveryPeerInfo[] {
     return this.deps.peers.list().filter(({ isServing }) => isServing);
   }
 }
 
 function findUnreplicated(
   bundles: readonly StoredToolOrDataBundle[],
-  members: readonly ToolAndDataBundlePeer[],
+  members: readonly BundleDiscoveryPeerInfo[],
   responses: Responses,
 ): UnreplicatedToolOrDataBundle[] {
   const unique = new Map(

@@ -10,7 +10,7 @@ import { formatSchemaProblem, validateWithSchema } from '../../../protocol/runti
 import { formatUnreplicatedBundles } from './bundles.js';
 import type { DrainOutcome, NodeDrainService } from './drain.js';
 import { drainErrors } from './errors.js';
-import { formatDrainPlan } from './plan.js';
+import { formatDrainDryRunReport } from './plan.js';
 import type { DrainProcedure } from './procedure.js';
 import { formatUnderReplicatedData } from './report.js';
 
@@ -34,7 +34,11 @@ export interface DrainCommandDeps {
   receiptPath: string;
 }
 
-export function drainCommand({ drain, leaving: current, receiptPath }: DrainCommandDeps): ControlCommandHandler {
+export function createDrainCommandHandler({
+  drain,
+  leaving: current,
+  receiptPath,
+}: DrainCommandDeps): ControlCommandHandler {
   return async (args, progress, signal): Promise<DrainCommandResponse> => {
     const { data, problem } = validateWithSchema(argumentsSchema, args);
     if (problem !== undefined) throw drainErrors('bad-arguments', { reason: formatSchemaProblem(problem) });
@@ -65,7 +69,7 @@ export function drainCommand({ drain, leaving: current, receiptPath }: DrainComm
       const plan = await leaving.plan(acceptCopies, signal, now);
       plan.unserved = await leaving.unserved?.(signal);
       plan.bundles = (await leaving.bundles?.preview(signal)) ?? [];
-      return { text: formatDrainPlan(plan), safe: plan.possible, plan };
+      return { text: formatDrainDryRunReport(plan), safe: plan.possible, plan };
     }
     const outcome = drain.outcome(signal);
     outcome.catch(() => {});

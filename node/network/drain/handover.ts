@@ -39,7 +39,7 @@ export interface CoordinatorDrainApi {
    */
   compare(root: string, round: number, signal: AbortSignal): Promise<DrainInventoryComparisonResponse>;
   /**
-   * Requests the signed receipt for a verified inventory.
+   * Asks the coordinator for the signed receipt for a verified inventory.
    * @throws `handover/not-compared`
    */
   receipt(root: string, signal: AbortSignal): Promise<string>;

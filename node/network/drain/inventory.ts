@@ -5,7 +5,7 @@
  * time.
  */
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
-import { MerkleTree } from '../../../protocol/blobs/inventory.js';
+import { SortedListMerkleHasher } from '../../../protocol/blobs/inventory.js';
 import {
   DRAIN_INVENTORY_ITEMS_MAX,
   DRAIN_INVENTORY_PAGE_ITEMS_MAX,
@@ -157,7 +157,7 @@ export class SendInventoryDrainStep implements NodeDrainStep {
 
   /** Computes the inventory's Merkle root and size in advance, to avoid sending an unchanged or oversized inventory. */
   private async computeRoot(signal: AbortSignal): Promise<{ root: string; objects: number }> {
-    const tree = new MerkleTree();
+    const tree = new SortedListMerkleHasher();
     let objects = 0;
     for await (const item of listDrainInventory(this.deps, signal)) {
       objects += 1;

@@ -2,7 +2,7 @@
  * Persists the state of a drain. Each step is recorded before the next begins, so that the drain resumes after a crash.
  */
 import { z } from 'zod';
-import { type KeyValueStore, readJson } from '../../../protocol/runtime/store/store.js';
+import { type KeyValueStore, parseStoredJson } from '../../../protocol/runtime/store/store.js';
 import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
 import { NODE_DATABASE_NAMESPACES } from '../../namespaces.js';
 
@@ -36,7 +36,7 @@ export class NodeDrainStateStore {
 
   async load(): Promise<void> {
     const bytes = await this.deps.store.get(NODE_DATABASE_NAMESPACES.drain, KEY);
-    this.current = bytes === undefined ? undefined : recordSchema.parse(readJson(bytes));
+    this.current = bytes === undefined ? undefined : recordSchema.parse(parseStoredJson(bytes));
   }
 
   /** Applies a change to the record, on disk first and then in memory. Updates are serialised, so that none is lost. */

@@ -29,7 +29,7 @@ export interface BlobCountAndSize {
   bytes: number;
 }
 
-export interface DrainPlan {
+export interface DrainDryRunReport {
   /** Whether a drain started now could complete. */
   possible: boolean;
   /** The obstacles to a drain, and other warnings for the operator. */
@@ -60,7 +60,7 @@ export interface DrainPlan {
   bundles?: UnreplicatedToolOrDataBundle[];
 }
 
-export interface DrainPlanDeps {
+export interface DrainDryRunDeps {
   log: Pick<AccountLog, 'accounts'>;
   leases: AccountLogWriteLeaseSource;
   blobs: Pick<BlobStore, 'list'>;
@@ -75,18 +75,18 @@ export interface DrainPlanDeps {
   bytesPerSecond: () => number | undefined;
 }
 
-export interface DrainPlanOptions {
+export interface DrainDryRunOptions {
   acceptCopies: number | undefined;
   copies: number;
   limits?: EffectiveReplicationLimits;
   deadlineMs?: number;
 }
 
-export async function planDrain(
-  deps: DrainPlanDeps,
-  { acceptCopies, copies: known, limits = { at: 0, isLifted: true }, deadlineMs }: DrainPlanOptions,
+export async function buildDrainDryRunReport(
+  deps: DrainDryRunDeps,
+  { acceptCopies, copies: known, limits = { at: 0, isLifted: true }, deadlineMs }: DrainDryRunOptions,
   signal?: AbortSignal,
-): Promise<DrainPlan> {
+): Promise<DrainDryRunReport> {
   const terms = await deps.terms();
   const wanted = terms?.copies ?? known;
   const copies = Math.min(acceptCopies ?? wanted, wanted);
@@ -166,7 +166,7 @@ export async function planDrain(
   };
 }
 
-export function formatDrainPlan(plan: DrainPlan): string[] {
+export function formatDrainDryRunReport(plan: DrainDryRunReport): string[] {
   const amount = ({ blobs, bytes }: BlobCountAndSize) => `${pluralise(blobs, 'object')}, ${formatBytes(bytes)}`;
   const { accounts, total, unique, lacking, unknown, jobs, copies, domains, bytesPerSecond, estimateMs } = plan;
   const lines = [

@@ -15,7 +15,7 @@ import { type BlobTransferChannel, excludeOfflineHolders, type ReplicaHolderList
 import type { ReplicationLedger } from '../replication/ledger.js';
 import type { ReplicationBandwidthLimits } from '../replication/rate-limiter.js';
 import { AccountsDrainStep } from './accounts.js';
-import { AnnounceDrainStep } from './announce.js';
+import { NotifyCoordinatorDrainStep } from './announce.js';
 import { type ToolAndDataBundleDrainDeps, ToolAndDataBundleDrainStep } from './bundles.js';
 import { type DrainReplicationControl, ReplicateAllDataDrainStep } from './data.js';
 import { StopWritesDrainStep } from './freeze.js';
@@ -24,14 +24,14 @@ import type { CoordinatorDrainApi } from './handover.js';
 import { SendInventoryDrainStep } from './inventory.js';
 import { JobsDrainStep } from './jobs.js';
 import { formatLinkedFilesSummary, type LinkedInPlaceFilesSummary } from './linked-files.js';
-import { type DrainPlan, planDrain } from './plan.js';
-import { formatDrainReceiptSummary, ReceiptDrainStep, verifyOwnDrainReceipt } from './receipt.js';
+import { buildDrainDryRunReport, type DrainDryRunReport } from './plan.js';
+import { formatDrainReceiptSummary, ObtainReceiptDrainStep, verifyOwnDrainReceipt } from './receipt.js';
 import type { NodeDrainStep } from './step.js';
 import {
+  AwaitUserUploadsDrainStep,
   type DrainJobControl,
   type DrainUploadControl,
   type PendingReferenceDataDigestCount,
-  UploadsDrainStep,
 } from './uploads.js';
 
 export interface DrainProcedureDeps {
@@ -80,8 +80,8 @@ export interface DrainProcedure {
   readonly steps: readonly NodeDrainStep[];
   readonly bundles?: Pick<ToolAndDataBundleDrainStep, 'preview' | 'notTaken'> | undefined;
   cancel(signal: AbortSignal): Promise<void>;
-  plan(copies: number | undefined, signal?: AbortSignal, now?: boolean): Promise<DrainPlan>;
-  readonly unserved?: ((signal?: AbortSignal) => Promise<DrainPlan['unserved']>) | undefined;
+  plan(copies: number | undefined, signal?: AbortSignal, now?: boolean): Promise<DrainDryRunReport>;
+  readonly unserved?: ((signal?: AbortSignal) => Promise<DrainDryRunReport['unserved']>) | undefined;
   /** Returns a readable summary of a receipt, with notes on the files and accounts that were not handed over. */
   explain(receipt: string): Promise<string[]>;
 }
@@ -110,15 +110,15 @@ export function createDrainProcedure(deps: DrainProcedureDeps, options: DrainPro
   };
   const bundles = deps.bundles && new ToolAndDataBundleDrainStep({ ...deps.bundles, clock, logger }, times);
   const steps: NodeDrainStep[] = [
-    new AnnounceDrainStep({ handover, gate, copying: data }),
+    new NotifyCoordinatorDrainStep({ handover, gate, copying: data }),
     ...(bundles ? [bundles] : []),
-    new UploadsDrainStep({ uploads, jobs, references: deps.references, clock }, times),
+    new AwaitUserUploadsDrainStep({ uploads, jobs, references: deps.references, clock }, times),
     accounts,
     new JobsDrainStep({ uploads, jobs, clock }, times),
     new StopWritesDrainStep({ gate, accounts, homes, jobs, writable: () => writableAccounts(log, leases) }),
     data,
     inventory,
-    new ReceiptDrainStep({
+    new ObtainReceiptDrainStep({
       handover,
       inventory,
       data,
@@ -132,7 +132,7 @@ export function createDrainProcedure(deps: DrainProcedureDeps, options: DrainPro
     bundles,
     cancel: (signal) => handover.cancel(signal),
     plan: (accept, signal, now = false) =>
-      planDrain(
+      buildDrainDryRunReport(
         {
           log,
           leases,

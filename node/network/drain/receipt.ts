@@ -70,7 +70,7 @@ export function formatDrainReceiptSummary({
   ];
 }
 
-export interface ReceiptDrainStepDeps {
+export interface ObtainReceiptDrainStepDeps {
   handover: Pick<CoordinatorDrainApi, 'compare' | 'receipt'>;
   inventory: Pick<SendInventoryDrainStep, 'root' | 'forget'>;
   data: Pick<ReplicateAllDataDrainStep, 'distrust'>;
@@ -82,7 +82,7 @@ export interface ReceiptDrainStepDeps {
 /** Backoff for polling the verification's progress, which takes long for a large inventory. */
 const POLL_BACKOFF = { firstMs: 100, mostMs: 2000 };
 
-export class ReceiptDrainStep implements NodeDrainStep {
+export class ObtainReceiptDrainStep implements NodeDrainStep {
   readonly name = 'receipt';
   readonly say = 'waiting for the coordinator to verify the copies on other nodes and sign the receipt';
   readonly bar = 'comparing';
@@ -91,7 +91,7 @@ export class ReceiptDrainStep implements NodeDrainStep {
   /** The number of the verification round. Incremented each time the drain returns to copying. */
   private round = 1;
 
-  constructor(private readonly deps: ReceiptDrainStepDeps) {}
+  constructor(private readonly deps: ObtainReceiptDrainStepDeps) {}
 
   async run(context: NodeDrainStepContext): Promise<NodeDrainStepResult> {
     const { handover, inventory, data, check } = this.deps;

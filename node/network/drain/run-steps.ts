@@ -6,7 +6,7 @@ import type { Clock } from '../../../protocol/runtime/clock.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import type { Random } from '../../../protocol/runtime/random.js';
-import { backoffMs } from '../../../protocol/runtime/waiting/backoff.js';
+import { getJitteredBackoffMs } from '../../../protocol/runtime/waiting/backoff.js';
 import type { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
 import type { NodeDrainStateStore, PersistedDrainState } from './journal.js';
 import type { NodeDrainStep, NodeDrainStepContext, NodeDrainStepResult } from './step.js';
@@ -69,7 +69,7 @@ export async function runDrainSteps(deps: DrainRunnerDeps, signal: AbortSignal):
       view.waitsFor(reason);
       logger.warn({ step: step.name, reason, setbacks }, 'drain step failed; will retry');
     }
-    await wakeup.wait(signal, backoffMs(setbacks, random.float()));
+    await wakeup.wait(signal, getJitteredBackoffMs(setbacks, random.float()));
   }
 }
 

@@ -45,7 +45,7 @@ export interface PendingReferenceDataDigestCount {
 
 export const DRAIN_STEP_POLL_MS = 250;
 
-export class UploadsDrainStep implements NodeDrainStep {
+export class AwaitUserUploadsDrainStep implements NodeDrainStep {
   readonly name = 'uploads';
   readonly say = 'waiting for uploads to finish';
   private endMs: number | undefined;

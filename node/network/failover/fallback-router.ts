@@ -31,13 +31,13 @@ import {
 } from './choose-route.js';
 import { fallbackUserRoutingErrors } from './errors.js';
 import { findNewestLeaseToken } from './held-log.js';
-import { StaleLeaseDetector } from './own-leases.js';
+import { SupersededOwnLeaseDetector } from './own-leases.js';
 import type { AccountProxyTargetSelector } from './proxy-routes.js';
 import { type AccountLocationSearchDeps, searchMembersForAccount } from './search.js';
 import { TemporaryHomeNodeService, type TemporaryHomeNodeServiceDeps } from './temporary-home.js';
 
 /** The services that the HTTP server needs to proxy requests to other nodes. */
-export interface RequestProxyServices {
+export interface NodeToNodeHttpProxyServices {
   guide: CoordinatorOutageHomeFinder;
   /** Chooses proxy routes in normal operation. If absent, requests are proxied only while the coordinator is down. */
   routes?: AccountProxyTargetSelector;
@@ -108,7 +108,7 @@ export class CoordinatorOutageUserRouter
   implements CoordinatorOutageHomeFinder, AccountServedHereGate, LifecycleService
 {
   readonly standIn: TemporaryHomeNodeService;
-  readonly ownLeases: StaleLeaseDetector;
+  readonly ownLeases: SupersededOwnLeaseDetector;
   private readonly background: BackgroundTasks;
   private readonly wakeup: WakeupSignal;
   private readonly routeCache = new LruCache<string, CachedRoute>(CACHED_ROUTES_MAX);
@@ -121,7 +121,7 @@ export class CoordinatorOutageUserRouter
 
   constructor(private readonly deps: CoordinatorOutageUserRouterDeps) {
     this.standIn = new TemporaryHomeNodeService(deps);
-    this.ownLeases = new StaleLeaseDetector({ ...deps, search: (account) => this.search({ account }) });
+    this.ownLeases = new SupersededOwnLeaseDetector({ ...deps, search: (account) => this.search({ account }) });
     this.background = new BackgroundTasks({ log: deps.logger });
     this.wakeup = new WakeupSignal(deps.clock);
   }

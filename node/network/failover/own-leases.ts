@@ -12,7 +12,7 @@ import type { HeldAccountLeases } from '../../accounts/held-leases.js';
 import type { AccountHomeManager } from '../homes/homes.js';
 import { type AccountLocationSearchResult, maxByEpoch } from './choose-route.js';
 
-export interface StaleLeaseDetectorDeps {
+export interface SupersededOwnLeaseDetectorDeps {
   self: string;
   leases: Pick<HeldAccountLeases, 'current' | 'onChange'>;
   homes: Pick<AccountHomeManager, 'leave'>;
@@ -37,11 +37,11 @@ const RETRY_MS = 5000;
  */
 const CHECK_VALID_MS = 5 * 60_000;
 
-export class StaleLeaseDetector {
+export class SupersededOwnLeaseDetector {
   private checks = new LruCache<string, Check>(CHECKS_MAX);
   private wasConfirmed = false;
 
-  constructor(private readonly deps: StaleLeaseDetectorDeps) {}
+  constructor(private readonly deps: SupersededOwnLeaseDetectorDeps) {}
 
   /** Records that the coordinator has confirmed this node's leases, and clears the cached checks. */
   confirmed(): void {

@@ -6,7 +6,7 @@
 import type { AccountIdOrLogin } from '../../../protocol/calls/fallback-routing.js';
 import type { BlobOwnerAccount } from '../../../protocol/calls/placement.js';
 import type { PeerStatus } from '../../../protocol/calls/register.js';
-import { type AccountProxyNodePolicy, entranceNodeProxyErrors } from '../../../protocol/placement/proxies.js';
+import { type AccountProxyNodePolicy, proxyPermissionErrors } from '../../../protocol/placement/proxies.js';
 import { getClientIpOrSubnet } from '../../../protocol/runtime/addresses.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
@@ -146,7 +146,7 @@ export class AccountProxyTargetSelector {
     if (home !== self) return this.routeTo(home, { ...located, home });
     if (await waitForAccountArrival({ homes: guide, clock: this.deps.clock }, located.account, ACCOUNT_ARRIVAL_WAIT_MS))
       return { to: 'here' };
-    throw entranceNodeProxyErrors('moving');
+    throw proxyPermissionErrors('moving');
   }
 
   /** Whether the account's requests may be relayed through the coordinator. Those of a local-only account must not. */
@@ -235,10 +235,10 @@ export class AccountProxyTargetSelector {
     const key = JSON.stringify(target);
     const running = this.lookups.get(key);
     if (running === undefined && !this.quota.take(getClientIpOrSubnet(client), clock.monotonic()))
-      throw entranceNodeProxyErrors('busy');
+      throw proxyPermissionErrors('busy');
     const lookup = running ?? this.lookUp(target).finally(() => this.lookups.delete(key));
     this.lookups.set(key, lookup);
-    const late = () => entranceNodeProxyErrors('no-coordinator');
+    const late = () => proxyPermissionErrors('no-coordinator');
     try {
       return await runWithTimeout(clock, LOOKUP_MS, undefined, (limit) => raceWithAbortSignal(lookup, limit, late));
     } catch (error) {

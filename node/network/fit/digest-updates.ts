@@ -20,12 +20,12 @@ import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
-import type { ToolAndReferenceDataChecker } from '../../toolbox/capabilities.js';
+import type { ToolAndDataRequirementChecker } from '../../toolbox/capabilities.js';
 import type { PendingToolAndDataNeedsTracker } from './open-needs.js';
 
 export interface JobToolAndDataDigestUpdaterDeps {
   log: Pick<AccountLog, 'append'>;
-  capabilities: Pick<ToolAndReferenceDataChecker, 'has' | 'newerDigest'>;
+  capabilities: Pick<ToolAndDataRequirementChecker, 'has' | 'newerDigest'>;
   /** The unfinished jobs and invocations of each account whose home is this node. */
   open: ReadonlyMap<string, Pick<PendingToolAndDataNeedsTracker, 'ids' | 'changeable'>>;
   /**

@@ -23,14 +23,14 @@ import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtim
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
 import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
-import type { ToolAndReferenceDataChecker } from '../../toolbox/capabilities.js';
+import type { ToolAndDataRequirementChecker } from '../../toolbox/capabilities.js';
 import { findNextJobRequirements, type ToolAndReferenceDataLookup } from './next-needs.js';
 import { PendingToolAndDataNeedsTracker } from './open-needs.js';
 
 export interface ToolCapabilityReporterDeps {
   log: Pick<AccountLog, 'view' | 'census' | 'onApplied'>;
   leases: AccountLogWriteLeaseSource;
-  capabilities: Pick<ToolAndReferenceDataChecker, 'list' | 'onChange' | 'identifyTools'>;
+  capabilities: Pick<ToolAndDataRequirementChecker, 'list' | 'onChange' | 'identifyTools'>;
   unrecorded: ToolAndReferenceDataLookup['unrecorded'];
   runsElsewhere: ToolAndReferenceDataLookup['runsElsewhere'];
   /** Called after an account's unfinished jobs and invocations have been re-read. */

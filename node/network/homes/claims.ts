@@ -4,7 +4,7 @@
  * work resumes at the next registration.
  */
 
-import { getCredentialHashes } from '../../../protocol/account/records.js';
+import { listApiKeyAndIdentityHashes } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
@@ -42,7 +42,7 @@ export async function registerPreJoinAccounts(
         await deps.network.claim({ account, email, username, passwordHash });
       }
       const view = await deps.log.view(account, { inPassing: true });
-      for (const { hash, revoked } of getCredentialHashes(view)) {
+      for (const { hash, revoked } of listApiKeyAndIdentityHashes(view)) {
         await deps.network.putKey({ account, hash, revoked });
       }
       await deps.store.commit([{ ns: NS, key: account, value: '' }]);

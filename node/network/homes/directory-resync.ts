@@ -5,7 +5,7 @@
  * which may have changed.
  */
 
-import { getCredentialHashes } from '../../../protocol/account/records.js';
+import { listApiKeyAndIdentityHashes } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
@@ -108,7 +108,7 @@ async function reportAccount(
   if (record === undefined) return undefined;
   const { email, username, passwordHash } = record;
   const now = await directory.restore({ account, email, username, passwordHash, lease });
-  for (const { hash, revoked } of getCredentialHashes(view)) {
+  for (const { hash, revoked } of listApiKeyAndIdentityHashes(view)) {
     await directory.putKey({ account, hash, revoked, isReminder: true }).catch((error: unknown) => {
       // Ignore keys that the directory has revoked, and accounts that have moved meanwhile.
       if (!isDomainError(error, 'directory/key-revoked') && !isDomainError(error, 'directory/not-home')) throw error;

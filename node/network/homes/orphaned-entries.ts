@@ -10,7 +10,7 @@ import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
-import { type KeyValueStore, readJson } from '../../../protocol/runtime/store/store.js';
+import { type KeyValueStore, parseStoredJson } from '../../../protocol/runtime/store/store.js';
 import { runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
 import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
 import { findHolder, isHolderReachable, type ReplicaHolderList } from '../replication/holders.js';
@@ -80,7 +80,8 @@ export class LostNodeAccountLogForwarder implements LifecycleService {
     if (newlyLost.size > 0) {
       for await (const [name, row] of this.deps.store.iterate(ACCOUNT_LOG_DB_NAMESPACES.segment)) {
         const key = parseSegmentKey(name);
-        if (key && newlyLost.has(accountLogSegmentRowSchema.parse(readJson(row)).node)) this.pending.add(key.account);
+        if (key && newlyLost.has(accountLogSegmentRowSchema.parse(parseStoredJson(row)).node))
+          this.pending.add(key.account);
       }
     }
     this.knownLost = new Set(lost);

@@ -18,7 +18,7 @@ import type { ReplicationRateLimiter } from '../replication/rate-limiter.js';
 import type { HomeNodeChangeListener } from './arrivals.js';
 
 /** Maximum size of a prefetched file. Larger files are streamed while they arrive, so prefetching would save little. */
-export const PREFETCH_FILE_BYTES_MAX = 16 * 2 ** 20;
+export const NEW_HOME_PREFETCH_FILE_BYTES_MAX = 16 * 2 ** 20;
 export const PREFETCH_HISTORY_AGE_MS_MAX = 14 * 24 * 3_600_000;
 /** Minimum disk space that prefetching leaves free. The reserve is a quarter of the stored bytes if that is more. */
 export const PREFETCH_FREE_DISK_BYTES_MIN = 2 ** 30;
@@ -109,7 +109,7 @@ export class RecentFilePrefetcher implements HomeNodeChangeListener, LifecycleSe
     const seen = new Set<string>();
     for await (const { blob, size } of recentFiles(await log.view(account), clock.now())) {
       if (isOff() || seen.size >= FILES_MAX) return;
-      if (seen.has(blob) || size > Math.min(budget, PREFETCH_FILE_BYTES_MAX)) continue;
+      if (seen.has(blob) || size > Math.min(budget, NEW_HOME_PREFETCH_FILE_BYTES_MAX)) continue;
       seen.add(blob);
       budget -= size;
       if (blobs.has(blob) || size > space) continue;

@@ -7,7 +7,7 @@ import { type AccountLogEntry, type AccountLogSegmentKey, formatSegmentKey } fro
 import type { AccountLog, AccountLogWriteLeaseSource } from '../../../protocol/log/account-log.js';
 import { getAccountLogEntryDbKey } from '../../../protocol/log/namespaces.js';
 import { accountLogSegmentKeySchema } from '../../../protocol/log/segment.js';
-import { type KeyValueStore, type KeyValueWriteOp, readJson } from '../../../protocol/runtime/store/store.js';
+import { type KeyValueStore, type KeyValueWriteOp, parseStoredJson } from '../../../protocol/runtime/store/store.js';
 import { NODE_DATABASE_NAMESPACES } from '../../namespaces.js';
 
 const ns = NODE_DATABASE_NAMESPACES.unmerged;
@@ -39,7 +39,7 @@ export class UnmergedAccountLogEntryTracker {
   async *left(log: Pick<AccountLog, 'entry'>): AsyncIterable<{ account: string; entries: AccountLogEntry[] }> {
     const gone: LogEntryRangeStart[] = [];
     for await (const [, row] of this.deps.store.iterate(ns)) {
-      const { key, from, count } = runSchema.parse(readJson(row));
+      const { key, from, count } = runSchema.parse(parseStoredJson(row));
       if (this.deps.leases.current(key.account) === undefined) {
         gone.push({ ...key, seq: from });
         continue;

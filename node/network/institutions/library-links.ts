@@ -2,7 +2,7 @@
  * Queries the repository for the logs that contain parts of a library. Responses are cached briefly, for the requests
  * of one page.
  */
-import { LIBRARIES_PER_CALL } from '../../../protocol/calls/directory.js';
+import { LIBRARIES_PER_DIRECTORY_CALL } from '../../../protocol/calls/directory.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { LruCache } from '../../../protocol/runtime/lru-cache.js';
 import { waitAtMost } from '../../../protocol/runtime/waiting/deadline.js';
@@ -22,8 +22,8 @@ export class DataLibraryAccountLogLocator {
    */
   async of(libraries: readonly string[], maxAgeMs = FRESH_MS): Promise<string[]> {
     const pages: Promise<string[]>[] = [];
-    for (let first = 0; first < libraries.length; first += LIBRARIES_PER_CALL) {
-      pages.push(this.page(libraries.slice(first, first + LIBRARIES_PER_CALL), maxAgeMs));
+    for (let first = 0; first < libraries.length; first += LIBRARIES_PER_DIRECTORY_CALL) {
+      pages.push(this.page(libraries.slice(first, first + LIBRARIES_PER_DIRECTORY_CALL), maxAgeMs));
     }
     return (await Promise.all(pages)).flat();
   }

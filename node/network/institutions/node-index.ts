@@ -1,9 +1,9 @@
 /** Lists the nodes of each institution by the id of its log. The index is rebuilt when the member list has changed. */
 import { getInstitutionRoleGroupQuotaLogId } from '../../../protocol/trust/institution.js';
-import type { NodeMembershipList, NodeMembershipListVersion } from '../../../protocol/trust/members.js';
+import type { NodeMembershipList, NodeMembershipListDigest } from '../../../protocol/trust/members.js';
 
 export class InstitutionNodeIndex {
-  private version: NodeMembershipListVersion | undefined;
+  private version: NodeMembershipListDigest | undefined;
   private readonly nodes = new Map<string, string[]>();
 
   constructor(private readonly members: Pick<NodeMembershipList, 'version' | 'list' | 'revoked'>) {}

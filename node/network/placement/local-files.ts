@@ -17,7 +17,7 @@ import { getReferencedBlobs } from '../replication/replication.js';
 const RETRY_MS = 5000;
 const REVIEW_BATCH_SIZE = 500;
 
-export interface LocalOnlyFileCopyReconcilerDeps {
+export interface LocalOnlyFileConfirmationPrunerDeps {
   blobRules: BlobPlacementRules;
   store: KeyValueStore;
   log: Pick<AccountLog, 'onApplied'>;
@@ -28,7 +28,7 @@ export interface LocalOnlyFileCopyReconcilerDeps {
   logger: Logger;
 }
 
-export class LocalOnlyFileCopyReconciler implements LifecycleService {
+export class LocalOnlyFileConfirmationPruner implements LifecycleService {
   /** The serial number of the placement rule under which each account's files were last reviewed. */
   private readonly reviewed = new Map<string, number | undefined>();
   private readonly waiting = new Set<string>();
@@ -36,7 +36,7 @@ export class LocalOnlyFileCopyReconciler implements LifecycleService {
   private readonly wakeup: WakeupSignal;
   private readonly releases: (() => void)[] = [];
 
-  constructor(private readonly deps: LocalOnlyFileCopyReconcilerDeps) {
+  constructor(private readonly deps: LocalOnlyFileConfirmationPrunerDeps) {
     this.background = new BackgroundTasks({ log: deps.logger });
     this.wakeup = new WakeupSignal(deps.clock);
   }

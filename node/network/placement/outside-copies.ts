@@ -14,7 +14,7 @@ import type { Clock } from '../../../protocol/runtime/clock.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
-import { type KeyValueStore, readJson } from '../../../protocol/runtime/store/store.js';
+import { type KeyValueStore, parseStoredJson } from '../../../protocol/runtime/store/store.js';
 import { getExponentialDelayMs } from '../../../protocol/runtime/waiting/backoff.js';
 import { runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
 import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
@@ -85,7 +85,10 @@ export class OutsideInstitutionCopyEraser implements LifecycleService {
     const { store, holders, policy } = this.deps;
     for await (const [key, bytes] of store.iterate(NS)) {
       const [account = '', peer = ''] = key.split('/');
-      this.accounts.set(account, (this.accounts.get(account) ?? new Map()).set(peer, row.parse(readJson(bytes))));
+      this.accounts.set(
+        account,
+        (this.accounts.get(account) ?? new Map()).set(peer, row.parse(parseStoredJson(bytes))),
+      );
     }
     this.releases.push(
       holders.onChange(() => this.isIdle && this.wake()),

@@ -6,7 +6,7 @@ import { ACCOUNT_LOG_DB_NAMESPACES, parseSegmentKey } from '../../../protocol/lo
 import { accountLogJournalRowSchema, accountLogSegmentRowSchema } from '../../../protocol/log/rows.js';
 import { EVICTED_ACCOUNT_LOGS_NAMESPACE } from '../../../protocol/placement/eviction.js';
 import { getLatestAccountPlacementRule, SignedDataPlacementRules } from '../../../protocol/placement/rules.js';
-import { type KeyValueStore, readJson } from '../../../protocol/runtime/store/store.js';
+import { type KeyValueStore, parseStoredJson } from '../../../protocol/runtime/store/store.js';
 import { pluralise } from '../../../protocol/runtime/text/amounts.js';
 import { verifyLogSegmentLease } from '../../../protocol/trust/temporary-home-lease.js';
 import { readJoinedNetworkRecord } from '../network-record.js';
@@ -20,7 +20,7 @@ export async function findDataPlacementDowngradeBlockers(store: KeyValueStore): 
     const { account = '', writer = '' } = parseSegmentKey(name) ?? {};
     if (getLatestAccountPlacementRule(rules.accounts.get(account) ?? [])?.isLocalOnly) localOnly.add(account);
     if ((await store.get(ACCOUNT_LOG_DB_NAMESPACES.writer, writer)) === undefined) continue;
-    const { node, lease } = accountLogSegmentRowSchema.parse(readJson(bytes));
+    const { node, lease } = accountLogSegmentRowSchema.parse(parseStoredJson(bytes));
     const { origin = node } = verifyLogSegmentLease(lease, { coordinator }).lease;
     if (origin !== node && rules.nodes.get(origin)?.maySendTo) hosted.add(account);
   }
@@ -48,7 +48,7 @@ async function hasEvictedEntries(store: KeyValueStore): Promise<boolean> {
   for await (const [account] of store.iterate(EVICTED_ACCOUNT_LOGS_NAMESPACE)) evicted.add(account);
   if (evicted.size === 0) return false;
   for await (const [, bytes] of store.iterate(ACCOUNT_LOG_DB_NAMESPACES.journal)) {
-    if (evicted.has(accountLogJournalRowSchema.parse(readJson(bytes)).account)) return true;
+    if (evicted.has(accountLogJournalRowSchema.parse(parseStoredJson(bytes)).account)) return true;
   }
   return false;
 }

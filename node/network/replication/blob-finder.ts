@@ -10,7 +10,7 @@ import { describeError } from '../../../protocol/runtime/errors.js';
 import type { BackgroundTasks } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import type { Random } from '../../../protocol/runtime/random.js';
-import { backoffMs } from '../../../protocol/runtime/waiting/backoff.js';
+import { getJitteredBackoffMs } from '../../../protocol/runtime/waiting/backoff.js';
 import { runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
 import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
 import {
@@ -228,7 +228,7 @@ export class MissingBlobHolderFinder {
         if (signal.aborted) return;
         refund?.();
         const failures = (this.backoffs.get(blob)?.failures ?? 0) + 1;
-        const until = this.deps.clock.monotonic() + backoffMs(failures, this.deps.random.float());
+        const until = this.deps.clock.monotonic() + getJitteredBackoffMs(failures, this.deps.random.float());
         this.backoffs.set(blob, { failures, until, repairBytes });
         this.nextRetryAt = Math.min(this.nextRetryAt, until);
         logger[spared.size > 0 ? 'debug' : 'warn'](

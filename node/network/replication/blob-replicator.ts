@@ -20,7 +20,7 @@ import type { FailureDomainLookup } from './holder-sets.js';
 import {
   type BlobTransferChannel,
   excludeOfflineHolders,
-  getHolderExclusionReason,
+  explainUncountedHolderCopies,
   isHolderReachable,
   listHoldersWithinInstitution,
   type ReplicaHolder,
@@ -465,7 +465,7 @@ export class BlobReplicator implements LifecycleService {
     const { isLeaving } = this;
     const ownDomain = this.deps.holders.domain;
     const all = (isLeaving ? excludeOfflineHolders(this.deps.holders) : this.deps.holders).list();
-    const serving = all.filter((holder) => getHolderExclusionReason(holder, ownDomain) === undefined);
+    const serving = all.filter((holder) => explainUncountedHolderCopies(holder, ownDomain) === undefined);
     const domains = new Map(serving.map(({ peer, domain }) => [peer, domain]));
     // Outside the replication hours, send only blobs that have no copy on another holder yet.
     const copies = this.isOpen ? this.copies : Math.min(1, this.copies);
@@ -479,7 +479,7 @@ function applyRule(round: Round, rule: BlobPlacementRule | undefined): Round {
   if (rule === undefined) return round;
   if (rule.localTo === undefined) return { ...round, rule };
   const nodes = listHoldersWithinInstitution(rule.localTo, [...round.holders.values()]);
-  const serving = nodes.filter((node) => getHolderExclusionReason(node, undefined) === undefined);
+  const serving = nodes.filter((node) => explainUncountedHolderCopies(node, undefined) === undefined);
   const domainOf = (peer: string) => serving.find((node) => node.peer === peer)?.domain;
   return { ...round, rule, serving, domainOf, holders: new Map(nodes.map((node) => [node.peer, node])) };
 }

@@ -13,7 +13,7 @@
  */
 import { z } from 'zod';
 import type { BlobId } from '../../../protocol/blobs/blob.js';
-import { type KeyValueStore, type KeyValueWriteOp, readJson } from '../../../protocol/runtime/store/store.js';
+import { type KeyValueStore, type KeyValueWriteOp, parseStoredJson } from '../../../protocol/runtime/store/store.js';
 import { BlobCountsByHolderSet, type HolderSetBlobTotals } from './holder-sets.js';
 
 export interface BlobHolderConfirmationsRow {
@@ -166,7 +166,7 @@ export class BlobHolderConfirmationsTable {
       await Promise.all(
         ids.slice(first, first + ROWS_PER_BATCH).map(async (blob) => {
           const bytes = await this.store.get(NS_BLOBS, blob);
-          if (bytes !== undefined) rows.set(blob, blobShape.parse(readJson(bytes)));
+          if (bytes !== undefined) rows.set(blob, blobShape.parse(parseStoredJson(bytes)));
         }),
       );
     }
@@ -174,7 +174,8 @@ export class BlobHolderConfirmationsTable {
   }
 
   async *all(): AsyncIterable<[BlobId, BlobHolderConfirmationsRow]> {
-    for await (const [blob, bytes] of this.store.iterate(NS_BLOBS)) yield [blob, blobShape.parse(readJson(bytes))];
+    for await (const [blob, bytes] of this.store.iterate(NS_BLOBS))
+      yield [blob, blobShape.parse(parseStoredJson(bytes))];
   }
 
   /** Returns one page of a holder set's blobs, oldest first. */
@@ -273,13 +274,13 @@ export class BlobHolderConfirmationsTable {
   }
 
   private async load(): Promise<void> {
-    const highest = count.default(0).parse(readJson(await this.store.get(NS_OWN, 'holder')));
+    const highest = count.default(0).parse(parseStoredJson(await this.store.get(NS_OWN, 'holder')));
     const sets: HolderSetBlobTotals[] = [];
     for await (const [name, bytes] of this.store.iterate(NS_SETS))
-      sets.push({ name, ...setShape.parse(readJson(bytes)), oldest: await this.oldest(name, '') });
+      sets.push({ name, ...setShape.parse(parseStoredJson(bytes)), oldest: await this.oldest(name, '') });
     const holders: [number, z.output<typeof holderShape>][] = [];
     for await (const [number, bytes] of this.store.iterate(NS_HOLDERS))
-      holders.push([Number(number), holderShape.parse(readJson(bytes))]);
+      holders.push([Number(number), holderShape.parse(parseStoredJson(bytes))]);
     // Replace the state synchronously, so that no reader sees it partly loaded.
     this.highest = Math.max(this.highest, highest);
     this.holders.clear();
@@ -317,7 +318,7 @@ export class BlobHolderConfirmationsTable {
     };
     for await (const [key, bytes] of this.store.iterate(NS_CONFIRMED)) {
       const slash = key.lastIndexOf('/');
-      const { storeId, at } = confirmedShape.parse(readJson(bytes));
+      const { storeId, at } = confirmedShape.parse(parseStoredJson(bytes));
       const blob = key.slice(0, slash);
       const by = found.get(blob) ?? [];
       by.push([await this.number(key.slice(slash + 1), storeId), at]);

@@ -11,7 +11,7 @@ import { isHolderReachable, type ReplicaHolderList } from './holders.js';
 import type { ReplicationLedger } from './ledger.js';
 import type { ReplicationDurabilityTracker } from './replication.js';
 
-export interface FlushToPeersDeps {
+export interface WaitUntilPeersHoldAllDataDeps {
   replication: Pick<ReplicationDurabilityTracker, 'onlyHere'>;
   ledger: Pick<ReplicationLedger, 'onChange'>;
   holders: ReplicaHolderList;
@@ -27,8 +27,8 @@ export interface FlushToPeersDeps {
 const POLL_MS = 100;
 
 /** Waits up to `waitMs` until peers have all data that exists only on this node. Returns whether they do. */
-export async function flushToPeers(
-  deps: FlushToPeersDeps,
+export async function waitUntilPeersHoldAllData(
+  deps: WaitUntilPeersHoldAllDataDeps,
   {
     waitMs,
     onLeft,

@@ -2,7 +2,7 @@
  * The interfaces through which replication uses the network: the list of holders, and the channels that transfer data
  * to them. The adapters in node/peers implement them. A standalone node has no holders.
  */
-import type { BlobId, FetchingBlobReaderCallback } from '../../../protocol/blobs/blob.js';
+import type { BlobId, InFlightBlobReaderCallback } from '../../../protocol/blobs/blob.js';
 import type { LogSegmentEntryBatch } from '../../../protocol/log/segment.js';
 import type { FailureDomainLookup } from './holder-sets.js';
 
@@ -63,7 +63,7 @@ export interface ReplicaHolderList {
  * Returns the reason why a holder's copies do not count, or undefined if they do. A holder must be serving, responding,
  * and outside this node's institution. All copy counting uses this rule.
  */
-export function getHolderExclusionReason(
+export function explainUncountedHolderCopies(
   { serving, kind, domain, absence }: ReplicaHolder,
   own: string | undefined,
 ): string | undefined {
@@ -73,7 +73,7 @@ export function getHolderExclusionReason(
 }
 
 export function listServingHolders(holders: Pick<ReplicaHolderList, 'domain' | 'list'>): ReplicaHolder[] {
-  return holders.list().filter((holder) => getHolderExclusionReason(holder, holders.domain) === undefined);
+  return holders.list().filter((holder) => explainUncountedHolderCopies(holder, holders.domain) === undefined);
 }
 
 /**
@@ -117,7 +117,7 @@ export function createServingFailureDomainLookup(
       const holder = findHolder(holders, peer);
       domains.set(
         peer,
-        holder && getHolderExclusionReason(holder, holders.domain) === undefined ? holder.domain : undefined,
+        holder && explainUncountedHolderCopies(holder, holders.domain) === undefined ? holder.domain : undefined,
       );
     }
     return domains.get(peer);
@@ -142,7 +142,7 @@ export function createInstitutionFailureDomainLookup(
 ): FailureDomainLookup {
   return (peer) => {
     const holder = findHolder(holders, peer);
-    return holder && holder.domain === institution && getHolderExclusionReason(holder, undefined) === undefined
+    return holder && holder.domain === institution && explainUncountedHolderCopies(holder, undefined) === undefined
       ? peer
       : undefined;
   };
@@ -199,7 +199,7 @@ export interface BlobTransferChannel {
   fetch(
     blob: BlobId,
     signal: AbortSignal,
-    onComing?: FetchingBlobReaderCallback,
+    onComing?: InFlightBlobReaderCallback,
     spared?: ReadonlySet<string>,
   ): Promise<void>;
 }

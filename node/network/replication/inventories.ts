@@ -14,12 +14,12 @@ import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
-import { type KeyValueStore, type KeyValueWriteOp, readJson } from '../../../protocol/runtime/store/store.js';
+import { type KeyValueStore, type KeyValueWriteOp, parseStoredJson } from '../../../protocol/runtime/store/store.js';
 import { runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
 import {
   type BlobTransferChannel,
+  explainUncountedHolderCopies,
   findHolder,
-  getHolderExclusionReason,
   isHolderReachable,
   type ReplicaHolderList,
 } from './holders.js';
@@ -43,7 +43,7 @@ const progressShape = z.object({
 });
 type Progress = z.output<typeof progressShape>;
 
-export interface BlobReplicaAuditorDeps {
+export interface HolderBlobInventoryAuditorDeps {
   store: KeyValueStore;
   ledger: Pick<ReplicationLedger, 'blobHolders' | 'confirmedBy' | 'compare'>;
   lane: Pick<BlobTransferChannel, 'have'>;
@@ -61,14 +61,14 @@ export function getNextStaggeredTimeSlot(key: string, since: number, intervalMs:
   return offsetMs + (Math.floor((since - offsetMs) / intervalMs) + 1) * intervalMs;
 }
 
-export class BlobReplicaAuditor implements LifecycleService {
+export class HolderBlobInventoryAuditor implements LifecycleService {
   private readonly background: BackgroundTasks;
   /** The audit progress of each holder in the ledger. */
   private readonly progress = new Map<string, Progress>();
   private readonly retryAt = new Map<string, number>();
 
   constructor(
-    private readonly deps: BlobReplicaAuditorDeps,
+    private readonly deps: HolderBlobInventoryAuditorDeps,
     private readonly options: { self: string; intervalMs: number },
   ) {
     this.background = new BackgroundTasks({ log: deps.logger });
@@ -84,7 +84,8 @@ export class BlobReplicaAuditor implements LifecycleService {
 
   async start(): Promise<void> {
     const { store, clock, logger } = this.deps;
-    for await (const [peer, bytes] of store.iterate(NS)) this.progress.set(peer, progressShape.parse(readJson(bytes)));
+    for await (const [peer, bytes] of store.iterate(NS))
+      this.progress.set(peer, progressShape.parse(parseStoredJson(bytes)));
     this.background.run('audit holders', async (signal) => {
       while (!signal.aborted) {
         let waitMs = this.pollMs;
@@ -149,7 +150,7 @@ export class BlobReplicaAuditor implements LifecycleService {
     const holder = findHolder(holders, peer);
     return (
       holder !== undefined &&
-      getHolderExclusionReason(holder, holders.domain) === undefined &&
+      explainUncountedHolderCopies(holder, holders.domain) === undefined &&
       isHolderReachable(holder)
     );
   }

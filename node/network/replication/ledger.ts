@@ -15,7 +15,7 @@ import type { BlobId } from '../../../protocol/blobs/blob.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import type { LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import { ReadWriteLock } from '../../../protocol/runtime/shared-lock.js';
-import { type KeyValueStore, type KeyValueWriteOp, readJson } from '../../../protocol/runtime/store/store.js';
+import { type KeyValueStore, type KeyValueWriteOp, parseStoredJson } from '../../../protocol/runtime/store/store.js';
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
 import {
   type BlobHolderConfirmationsRow,
@@ -113,7 +113,7 @@ export class ReplicationLedger implements LifecycleService {
     const { store } = this.deps;
     const { storeId } = this.options;
     const known = await store.get(NS_OWN, 'store');
-    if (storeId !== undefined && (known === undefined || readJson(known) !== storeId)) {
+    if (storeId !== undefined && (known === undefined || parseStoredJson(known) !== storeId)) {
       const ops = [json(NS_OWN, 'store', storeId)];
       if (known !== undefined) {
         await this.forgetCopies();
@@ -124,25 +124,25 @@ export class ReplicationLedger implements LifecycleService {
       await store.commit(ops);
     }
     const restored = await store.get(NS_OWN, 'restored');
-    this.restoredWriters = new Set(restored && z.array(z.string()).parse(readJson(restored)));
+    this.restoredWriters = new Set(restored && z.array(z.string()).parse(parseStoredJson(restored)));
     await this.table.start();
     for (const { peer, storeId } of this.table.stores()) this.recordStoreId(peer, storeId);
     for await (const [key, bytes] of store.iterate(NS_LOG)) {
       const [writer, peer] = key.split('/') as [string, string];
-      const confirmed = logShape.parse(readJson(bytes));
+      const confirmed = logShape.parse(parseStoredJson(bytes));
       getOrCreateMap(this.logs, writer).set(peer, confirmed);
       this.recordStoreId(peer, confirmed.storeId);
     }
     for await (const [key, bytes] of store.iterate(NS_FOREIGN)) {
       const [account, peer] = key.split('/') as [string, string];
-      const { success, data: confirmed } = foreignShape.safeParse(readJson(bytes));
+      const { success, data: confirmed } = foreignShape.safeParse(parseStoredJson(bytes));
       // Skip rows in an older format without an entry count; the holder is queried again.
       if (!success) continue;
       getOrCreateMap(this.foreign, peer).set(account, confirmed);
       this.recordStoreId(peer, confirmed.storeId);
     }
     for await (const [writer, bytes] of store.iterate(NS_CURSOR))
-      this.cursors.set(writer, z.number().parse(readJson(bytes)));
+      this.cursors.set(writer, z.number().parse(parseStoredJson(bytes)));
   }
 
   /** Drops all blob confirmations, for example when a drained node returns. Must be called before `start`. */

@@ -11,7 +11,7 @@ import { describeError, isDomainError } from '../../../protocol/runtime/errors.j
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import type { Random } from '../../../protocol/runtime/random.js';
-import { backoffMs } from '../../../protocol/runtime/waiting/backoff.js';
+import { getJitteredBackoffMs } from '../../../protocol/runtime/waiting/backoff.js';
 import { runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
 import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
@@ -32,7 +32,7 @@ import { AccountLogPushCache, buildLegacyAccountLogPush, buildNextAccountLogPush
 import type { ReplicationLedger } from './ledger.js';
 import { AccountLogReplicaPeerProgress } from './partner-progress.js';
 import { chooseHolders, chooseSameInstitutionHolders } from './placement.js';
-import type { AccountLogReplicaPeer, AccountLogReplicaProgress } from './second-holder.js';
+import type { AccountLogReplicaPeer, LogReplicationProgressSource } from './second-holder.js';
 
 export interface AccountLogReplicatorOptions {
   peerId: string;
@@ -66,7 +66,7 @@ interface Worker {
   isSibling: boolean;
 }
 
-export class AccountLogReplicator implements AccountLogReplicaProgress, LifecycleService {
+export class AccountLogReplicator implements LogReplicationProgressSource, LifecycleService {
   private readonly background: BackgroundTasks;
   private readonly workers = new Map<string, Worker>();
   private readonly releases: (() => void)[] = [];
@@ -321,7 +321,7 @@ export class AccountLogReplicator implements AccountLogReplicaProgress, Lifecycl
         width = WIDTH_MIN;
         logger.warn({ peer, reason: describeError(error), failures }, 'failed to replicate to a log partner');
         // Ignore wakeups during the backoff, or a busy node would retry at every append.
-        await sleep(clock, backoffMs(failures, random.float()), signal).catch(() => {});
+        await sleep(clock, getJitteredBackoffMs(failures, random.float()), signal).catch(() => {});
       }
     }
   }

@@ -5,7 +5,7 @@
  * moving data. Existing copies are recorded in the ledger and never recomputed.
  */
 import { createHash } from 'node:crypto';
-import { getHolderExclusionReason, isHolderReachable, type ReplicaHolder } from './holders.js';
+import { explainUncountedHolderCopies, isHolderReachable, type ReplicaHolder } from './holders.js';
 
 export interface ReplicaPlacementRequest {
   /** The rendezvous hashing key: a blob id, or a node's PeerId when choosing its log partners. */
@@ -84,7 +84,7 @@ export function chooseSameInstitutionHolders(
 }
 
 function getRejectionReason(request: ReplicaPlacementRequest, candidate: ReplicaHolder): string | undefined {
-  const reason = getHolderExclusionReason(candidate, request.ownDomain);
+  const reason = explainUncountedHolderCopies(candidate, request.ownDomain);
   if (reason) return reason;
   if (!isHolderReachable(candidate)) return 'not connected';
   if (candidate.freeBytes < request.sizeBytes) return 'not enough free space';

@@ -4,7 +4,7 @@
  */
 import type { BlobId } from '../../../protocol/blobs/blob.js';
 
-export interface BlobPushLimits {
+export interface BlobPushBatchSizeLimits {
   blobsMax: number;
   /** Maximum total size of one push. A larger blob is sent in a push of its own. */
   bytesMax: number;
@@ -38,7 +38,10 @@ export class BlobPushQueue {
   }
 
   /** Removes and returns the blobs for the next push. Blobs for which `sizeOf` returns undefined are dropped. */
-  take(limits: BlobPushLimits, sizeOf: (blob: BlobId) => number | undefined): { blobs: BlobId[]; bytes: number } {
+  take(
+    limits: BlobPushBatchSizeLimits,
+    sizeOf: (blob: BlobId) => number | undefined,
+  ): { blobs: BlobId[]; bytes: number } {
     const blobs: BlobId[] = [];
     let bytes = 0;
     for (const blob of this) {

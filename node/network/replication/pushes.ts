@@ -9,12 +9,12 @@ import { describeError } from '../../../protocol/runtime/errors.js';
 import type { BackgroundTasks } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import type { Random } from '../../../protocol/runtime/random.js';
-import { backoffMs } from '../../../protocol/runtime/waiting/backoff.js';
+import { getJitteredBackoffMs } from '../../../protocol/runtime/waiting/backoff.js';
 import { startDeadline } from '../../../protocol/runtime/waiting/deadline.js';
 import { BLOB_OFFER_ITEMS_MAX } from '../../../protocol/wire/limits.js';
 import type { BlobTransferChannel, ReplicaHolder, TransferRateLimiter } from './holders.js';
 import type { ReplicationLedger } from './ledger.js';
-import { type BlobPushLimits, BlobPushQueue } from './push-queue.js';
+import { type BlobPushBatchSizeLimits, BlobPushQueue } from './push-queue.js';
 
 /**
  * Maximum number of blobs per push: as many as one protocol message can list, because each push costs the same round
@@ -22,7 +22,7 @@ import { type BlobPushLimits, BlobPushQueue } from './push-queue.js';
  */
 export const BLOBS_PER_PUSH = BLOB_OFFER_ITEMS_MAX;
 export const BLOB_BYTES_PER_PUSH = 64 * 2 ** 20;
-const PUSH: BlobPushLimits = { blobsMax: BLOBS_PER_PUSH, bytesMax: BLOB_BYTES_PER_PUSH };
+const PUSH: BlobPushBatchSizeLimits = { blobsMax: BLOBS_PER_PUSH, bytesMax: BLOB_BYTES_PER_PUSH };
 /**
  * Maximum number of nodes pushed to concurrently. Each may need a dial, and enough bandwidth under a limit not to
  * appear stalled.
@@ -179,7 +179,10 @@ export class BlobPushScheduler {
       if (signals.some(({ aborted }) => aborted)) return;
       this.sent.failures += 1;
       const failures = (this.backoffs.get(peer)?.failures ?? 0) + 1;
-      this.backoffs.set(peer, { failures, until: clock.monotonic() + backoffMs(failures, this.deps.random.float()) });
+      this.backoffs.set(peer, {
+        failures,
+        until: clock.monotonic() + getJitteredBackoffMs(failures, this.deps.random.float()),
+      });
       if (failures >= FAILURES_BEFORE_SKIP) this.deps.onEnded(this.unqueue(peer));
       logger.warn({ peer, reason: describeError(error), failures }, 'failed to push blobs to a holder');
     } finally {

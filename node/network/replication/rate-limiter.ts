@@ -1,6 +1,6 @@
 /** Applies the operator's bandwidth limits and hours to replication, unless `drain --now` overrides them. */
 import type { Clock } from '../../../protocol/runtime/clock.js';
-import { Throttle } from '../../../protocol/runtime/waiting/throttle.js';
+import { ThroughputLimiter } from '../../../protocol/runtime/waiting/throttle.js';
 import type { TransferRateLimiter } from './holders.js';
 import { isWithinTimeWindow, MINUTE_MS } from './hours.js';
 
@@ -21,9 +21,9 @@ export interface ReplicationBandwidthLimits {
 export class ReplicationRateLimiter {
   /** Whether `drain --now` overrides all bandwidth limits and hours. */
   isUrgent = false;
-  private all: Throttle | undefined;
-  private repairsOut: Throttle | undefined;
-  private busy: Throttle | undefined;
+  private all: ThroughputLimiter | undefined;
+  private repairsOut: ThroughputLimiter | undefined;
+  private busy: ThroughputLimiter | undefined;
   /** The earliest monotonic time at which the next repair fetch may start. */
   private fetchAtMs = 0;
 
@@ -42,7 +42,8 @@ export class ReplicationRateLimiter {
   renew(): void {
     const { clock, limits } = this;
     this.fetchAtMs = 0;
-    const throttle = (perSecond: number | null | undefined) => (perSecond ? new Throttle(clock, perSecond) : undefined);
+    const throttle = (perSecond: number | null | undefined) =>
+      perSecond ? new ThroughputLimiter(clock, perSecond) : undefined;
     this.all = throttle(limits.maxBytesPerSecond);
     this.repairsOut = throttle(limits.repairBytesPerSecond);
     this.busy = throttle(limits.busyBytesPerSecond);
@@ -69,7 +70,7 @@ export class ReplicationRateLimiter {
     const always = [isRepair ? this.repairsOut : undefined, this.all].filter((one) => one !== undefined);
     const { busy } = this;
     if (always.length === 0 && busy === undefined) return undefined;
-    const take = async (throttles: readonly Throttle[], bytes: number, signal?: AbortSignal) => {
+    const take = async (throttles: readonly ThroughputLimiter[], bytes: number, signal?: AbortSignal) => {
       for (const throttle of throttles) await throttle.take(bytes, signal);
     };
     return (bytes, signal) => {

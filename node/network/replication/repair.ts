@@ -3,7 +3,7 @@
  * online → away (announced, with a return time) → online, or missing once that time has passed
  * online → missing (copies do not count) → online, or gone after the grace period (copies are replaced) → online
  */
-import { getHolderExclusionReason, type HolderAbsence, type ReplicaHolder } from './holders.js';
+import { explainUncountedHolderCopies, type HolderAbsence, type ReplicaHolder } from './holders.js';
 
 /**
  * How long a holder must be silent before it counts as missing. Longer for the repository, which cannot announce a
@@ -59,7 +59,7 @@ export function getBlobReplicationNeed(
   for (const peer of peers) {
     const holder = holders.get(peer);
     if (holder === undefined || holder.absence === 'gone') isLoss = true;
-    else if (getHolderExclusionReason({ ...holder, absence: undefined }, ownDomain) === undefined) {
+    else if (explainUncountedHolderCopies({ ...holder, absence: undefined }, ownDomain) === undefined) {
       expected.add(holder.domain);
       if (holder.absence !== 'missing') have.add(holder.domain);
     }

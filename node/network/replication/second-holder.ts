@@ -26,7 +26,7 @@ export interface AccountLogReplicaPeer {
   positionOf(writer: string): number;
 }
 
-export interface AccountLogReplicaProgress {
+export interface LogReplicationProgressSource {
   /** Returns the log partners with their confirmed positions. Empty while replication is paused or stopped. */
   progress(): AccountLogReplicaPeer[];
   /**
@@ -79,7 +79,7 @@ export function getWriteConfirmationState(
 export class WriteReplicationWaiter implements LifecycleService {
   private readonly changes = new Listeners();
   private readonly releases: (() => void)[] = [];
-  private partners: AccountLogReplicaProgress | undefined;
+  private partners: LogReplicationProgressSource | undefined;
   private pending: Write[] = [];
   private serial = 0;
   /** The serial number of the latest write that was dropped from the pending list without a confirmation. */
@@ -111,7 +111,7 @@ export class WriteReplicationWaiter implements LifecycleService {
   }
 
   /** Sets the log partners when the node becomes a member. A standalone node never waits. */
-  use(partners: AccountLogReplicaProgress): void {
+  use(partners: LogReplicationProgressSource): void {
     this.partners = partners;
     this.releases.push(partners.onProgress(() => this.review()));
   }

@@ -24,7 +24,7 @@ import { findHolder, isHolderReachable, type ReplicaHolderList } from '../replic
 import { rankLikelyHolders } from '../replication/placement.js';
 import { isLogCopyCurrent } from './freshness.js';
 
-export interface AccountLogCopyRefresherDeps {
+export interface SharedItemOwnerLogRefresherDeps {
   self: string;
   coordinator: string;
   registration: { readonly registered: boolean };
@@ -59,10 +59,10 @@ const CHECK_MS = 8000;
  */
 const LIKELY_PARTNERS = 4;
 
-export class AccountLogCopyRefresher implements LifecycleService {
+export class SharedItemOwnerLogRefresher implements LifecycleService {
   private readonly background: BackgroundTasks;
 
-  constructor(private readonly deps: AccountLogCopyRefresherDeps) {
+  constructor(private readonly deps: SharedItemOwnerLogRefresherDeps) {
     this.background = new BackgroundTasks({ log: deps.logger });
   }
 

@@ -8,7 +8,7 @@
 import { join } from 'node:path';
 import { defineErrors } from '../../../protocol/runtime/errors.js';
 import { packageRoot } from '../../../protocol/runtime/package.js';
-import { npmPack } from './npm-pack.js';
+import { downloadNpmPackageArchives } from './npm-pack.js';
 import {
   checkIntegrity,
   findPackageProblem,
@@ -16,10 +16,10 @@ import {
   type NpmPackageLayout,
   type PinnedNpmPackage,
   withDownloadDeadline,
-  withWorkFolder,
+  withTemporarySiblingFolder,
 } from './pinned-package.js';
 
-export const webClientErrors = defineErrors('client', {
+export const webClientInstallErrors = defineErrors('client', {
   'no-npm': {
     kind: 'unavailable',
     say: 'The Galaxy web client cannot be fetched: npm could not be run ({reason}).',
@@ -88,7 +88,7 @@ const SHAPE: NpmPackageLayout = {
   kept: 'dist',
   // Files without which the client cannot load.
   needed: ['libs.bundled.js', 'analysis.bundled.js', 'base.css'],
-  errors: webClientErrors,
+  errors: webClientInstallErrors,
 };
 
 /** Returns the folder in which this installation caches the web client. */
@@ -107,7 +107,7 @@ export async function hasWebClient(folder: string): Promise<boolean> {
  */
 export async function assertWebClientComplete(folder: string): Promise<void> {
   const reason = await findPackageProblem(folder, SHAPE);
-  if (reason !== undefined) throw webClientErrors('incomplete', { folder, reason });
+  if (reason !== undefined) throw webClientInstallErrors('incomplete', { folder, reason });
 }
 
 /**
@@ -120,14 +120,14 @@ export async function fetchWebClient(options: FetchWebClientOptions): Promise<{ 
   const { folder, onProgress, signal } = options;
   if ((await findPackageProblem(folder, SHAPE, pin)) === undefined) return { version: pin.version, fetched: false };
   const bytesTotal = pin.bytes ?? 0;
-  await withWorkFolder(folder, webClientErrors, async (work) => {
+  await withTemporarySiblingFolder(folder, webClientInstallErrors, async (work) => {
     onProgress?.({ step: 'fetch', bytes: 0, bytesTotal });
     const limitMs = options.deadlineMs ?? DEADLINE_MS;
-    const archive = await withDownloadDeadline(limitMs, signal, webClientErrors, (deadline) =>
+    const archive = await withDownloadDeadline(limitMs, signal, webClientInstallErrors, (deadline) =>
       (options.pack ?? packWithNpm)(pin, work, deadline),
     );
     onProgress?.({ step: 'check', bytes: 0, bytesTotal });
-    await checkIntegrity(archive, pin, webClientErrors);
+    await checkIntegrity(archive, pin, webClientInstallErrors);
     const onBytes = (bytes: number) => onProgress?.({ step: 'unpack', bytes, bytesTotal });
     await installPackageArchive(archive, folder, work, pin, SHAPE, { signal, onBytes });
   });
@@ -135,6 +135,6 @@ export async function fetchWebClient(options: FetchWebClientOptions): Promise<{ 
 }
 
 async function packWithNpm(pin: WebClientPackagePin, folder: string, signal: AbortSignal): Promise<string> {
-  const [archive = ''] = await npmPack([pin], folder, signal, webClientErrors);
+  const [archive = ''] = await downloadNpmPackageArchives([pin], folder, signal, webClientInstallErrors);
   return archive;
 }

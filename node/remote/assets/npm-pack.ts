@@ -32,7 +32,7 @@ const packOutput = z.array(z.object({ filename: z.string().min(1).max(255) }));
 /**
  * Downloads the packages' archives into `folder` with one npm call, and returns their paths in the order of `wanted`.
  */
-export async function npmPack(
+export async function downloadNpmPackageArchives(
   wanted: readonly NpmPackageSpec[],
   folder: string,
   signal: AbortSignal,

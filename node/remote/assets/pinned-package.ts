@@ -56,7 +56,7 @@ const manifestSchema = z.object({ version: z.string(), integrity: z.string(), fi
  * Runs `work` with a temporary folder next to `folder`, and removes it afterwards.
  * @throws `unwritable`
  */
-export async function withWorkFolder<T>(
+export async function withTemporarySiblingFolder<T>(
   folder: string,
   errors: NpmPackageErrorFactory,
   work: (place: string) => Promise<T>,

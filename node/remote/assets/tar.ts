@@ -4,7 +4,7 @@
  */
 import { defineErrors } from '../../../protocol/runtime/errors.js';
 import {
-  ByteReader,
+  ChunkStreamByteReader,
   decodeTarHeader,
   roundUpToTarBlock,
   TAR_BLOCK_BYTES,
@@ -36,7 +36,7 @@ export interface TarLimits {
  * @throws `tar/unsafe`, or the errors of `source`
  */
 export async function* readTar(source: AsyncIterable<Uint8Array>, limits: TarLimits): AsyncGenerator<TarFileEntry> {
-  const reader = new ByteReader(source);
+  const reader = new ChunkStreamByteReader(source);
   const take = async (length: number) => {
     const bytes = await reader.read(length);
     if (bytes.length < length) throw refuse('it is truncated');

@@ -6,14 +6,14 @@
 import { join } from 'node:path';
 import { defineErrors, isDomainError } from '../../../protocol/runtime/errors.js';
 import { packageRoot } from '../../../protocol/runtime/package.js';
-import { npmPack } from './npm-pack.js';
+import { downloadNpmPackageArchives } from './npm-pack.js';
 import {
   checkIntegrity,
   findPackageProblem,
   installPackageArchive,
   type PinnedNpmPackage,
   withDownloadDeadline,
-  withWorkFolder,
+  withTemporarySiblingFolder,
 } from './pinned-package.js';
 
 export const visualizationDownloadErrors = defineErrors('visualizations', {
@@ -112,7 +112,7 @@ const DEADLINE_MS = 60_000;
 const ABSENT_CODES: ReadonlySet<unknown> = new Set(['E404', 'ETARGET']);
 
 /** Returns the folder in which this installation caches visualisations. */
-export function visualizationsFolder(): string {
+export function getVisualizationsCacheFolder(): string {
   return join(packageRoot(), '.cache', 'visualizations');
 }
 
@@ -169,7 +169,7 @@ async function fetchTogether(
   options: FetchVisualizationsOptions,
 ): Promise<void> {
   const { folder, signal, deadlineMs = DEADLINE_MS, pack = packWithNpm } = options;
-  await withWorkFolder(join(folder, 'new'), visualizationDownloadErrors, async (work) => {
+  await withTemporarySiblingFolder(join(folder, 'new'), visualizationDownloadErrors, async (work) => {
     const archives = await withDownloadDeadline(deadlineMs, signal, visualizationDownloadErrors, (deadline) =>
       pack(pins, work, deadline),
     );
@@ -186,7 +186,7 @@ function packWithNpm(
   folder: string,
   signal: AbortSignal,
 ): Promise<string[]> {
-  return npmPack(pins, folder, signal, visualizationDownloadErrors);
+  return downloadNpmPackageArchives(pins, folder, signal, visualizationDownloadErrors);
 }
 
 function shapeOf({ id }: PinnedVisualizationPackage) {

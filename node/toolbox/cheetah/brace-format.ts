@@ -5,14 +5,14 @@ import { keyError } from './exceptions.js';
 import { checkPyFormatFieldWidth, formatFloatByType } from './percent.js';
 import { charFromCodePoint, repr, str } from './text.js';
 import {
+  getPythonTypeName,
   PY_VALUE_MEMORY_WEIGHTS,
   PyFloat,
   PyObject,
   type PyValue,
   type TemplateEvaluationMeter,
   toJsNumber,
-  toPlainValue,
-  typeName,
+  unwrapTemplateHostObject,
 } from './values.js';
 
 /** How a field's `.name` and `[key]` are looked up. */
@@ -121,7 +121,7 @@ export function applyPyFormatSpec(given: PyValue, text: string, meter: TemplateE
   if (text === '') return str(given, meter.python);
   if (given instanceof PyObject && given.format) return given.format(text, meter);
   const found = SPEC.exec(text);
-  const value = toPlainValue(given);
+  const value = unwrapTemplateHostObject(given);
   const number = toJsNumber(value);
   if (!found) throw valueError(`Invalid format specifier '${text}'`);
   const [, fill, align, sign = '-', , alternate, zero, width, comma, precision, type] = found;
@@ -130,7 +130,7 @@ export function applyPyFormatSpec(given: PyValue, text: string, meter: TemplateE
   meter.size(wide, PY_VALUE_MEMORY_WEIGHTS.character);
   if (number === undefined || (typeof value === 'boolean' && type === 's')) {
     if (typeof value !== 'string' && !(typeof value === 'boolean')) {
-      throw typeError(`unsupported format string passed to ${typeName(value)}.__format__`);
+      throw typeError(`unsupported format string passed to ${getPythonTypeName(value)}.__format__`);
     }
     if (type !== undefined && type !== 's') throw unknown(type, value);
     if (align === '=') throw valueError("'=' alignment not allowed in string format specifier");
@@ -157,7 +157,7 @@ export function applyPyFormatSpec(given: PyValue, text: string, meter: TemplateE
 }
 
 function unknown(type: string, value: PyValue): Error {
-  return valueError(`Unknown format code '${type}' for object of type '${typeName(value)}'`);
+  return valueError(`Unknown format code '${type}' for object of type '${getPythonTypeName(value)}'`);
 }
 
 function integerBody(

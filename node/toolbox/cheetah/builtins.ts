@@ -4,7 +4,7 @@ import { compare, sorted } from './compare.js';
 import { formatFloatFixed, scaleAndRoundHalfEven } from './decimal.js';
 import { attributeError, PythonError, typeError, valueError } from './errors.js';
 import { PYTHON_EXCEPTION_CLASSES } from './exceptions.js';
-import { type BuiltinImplementation, call, defineBuiltin, expectPyInt, expectPyString } from './functions.js';
+import { type BuiltinImplementation, callPyValue, defineBuiltin, expectPyInt, expectPyString } from './functions.js';
 import { collectIterable, createPythonIterator, type IteratorNextFunction, toIteratorOrPy2List } from './iterate.js';
 import { normalizePyInt } from './numbers.js';
 import { applyBinaryOperator } from './operators.js';
@@ -14,6 +14,7 @@ import { isInstance, PYTHON_BASESTRING_TYPE, PYTHON_INT_TYPE, PYTHON_STR_TYPE, P
 import {
   firstDefined,
   getPythonObjectId,
+  getPythonTypeName,
   isTruthy,
   PY_VALUE_MEMORY_WEIGHTS,
   PyCallable,
@@ -25,8 +26,7 @@ import {
   type TemplateEvaluationMeter,
   TemplateHostObject,
   toJsNumber,
-  toPlainValue,
-  typeName,
+  unwrapTemplateHostObject,
 } from './values.js';
 
 /** A Python built-in. If `python` is set, it exists only in that major version. */
@@ -67,7 +67,7 @@ function extreme(name: string, sign: number) {
       if (otherwise === undefined) throw valueError(`${name}() arg is an empty sequence`);
       return otherwise;
     }
-    const keyOf = (value: PyValue) => (key === null ? value : call(key, [value], meter));
+    const keyOf = (value: PyValue) => (key === null ? value : callPyValue(key, [value], meter));
     let best = first;
     let bestKey = keyOf(first);
     for (const item of rest) {
@@ -80,9 +80,9 @@ function extreme(name: string, sign: number) {
 }
 
 function rounded(value: PyValue, digits: PyValue, python: 2 | 3): PyValue {
-  const number = toJsNumber(toPlainValue(value, 0));
-  if (number === undefined) throw typeError(`type ${typeName(value)} doesn't define __round__ method`);
-  const isFloat = toPlainValue(value) instanceof PyFloat || python === 2;
+  const number = toJsNumber(unwrapTemplateHostObject(value, 0));
+  if (number === undefined) throw typeError(`type ${getPythonTypeName(value)} doesn't define __round__ method`);
+  const isFloat = unwrapTemplateHostObject(value) instanceof PyFloat || python === 2;
   const places = digits === null ? 0 : expectPyInt(digits, 'round()');
   if (!isFloat && places >= 0) return number;
   const x = Number(number);
@@ -116,18 +116,19 @@ function halfUp(size: number, places: number): number {
 }
 
 function absolute(given: PyValue): PyValue {
-  const value = toPlainValue(given, 0);
+  const value = unwrapTemplateHostObject(given, 0);
   const number = toJsNumber(value);
-  if (number === undefined) throw typeError(`bad operand type for abs(): '${typeName(value)}'`);
+  if (number === undefined) throw typeError(`bad operand type for abs(): '${getPythonTypeName(value)}'`);
   if (value instanceof PyFloat) return new PyFloat(Math.abs(value.value));
   return normalizePyInt(number < 0 ? -number : number);
 }
 
 function addRadixFormatter(name: string, radix: number, prefix: string): void {
   add(name, 'number', ([given], meter) => {
-    const value = toPlainValue(given ?? null, 0);
+    const value = unwrapTemplateHostObject(given ?? null, 0);
     const number = value instanceof PyFloat ? undefined : toJsNumber(value);
-    if (number === undefined) throw typeError(`'${typeName(value)}' object cannot be interpreted as an integer`);
+    if (number === undefined)
+      throw typeError(`'${getPythonTypeName(value)}' object cannot be interpreted as an integer`);
     const lead = name === 'oct' && meter.python === 2 ? '0' : prefix;
     return `${number < 0 ? '-' : ''}${lead}${(number < 0 ? -number : number).toString(radix)}`;
   });
@@ -143,7 +144,7 @@ function attribute(
   name: string,
   meter: TemplateEvaluationMeter,
 ): PyValue | undefined {
-  const key = toPlainValue(given ?? null);
+  const key = unwrapTemplateHostObject(given ?? null);
   if (typeof key !== 'string') throw typeError(`${name}(): attribute name must be string`);
   return meter.attribute(object, key);
 }
@@ -170,7 +171,7 @@ function mapped([callee = null, ...sources]: PyValue[], meter: TemplateEvaluatio
     if (!items) return undefined;
     meter.step();
     if (callee === null && meter.python === 2) return items.length === 1 ? items[0] : new PyTuple(items);
-    return call(callee, items, meter);
+    return callPyValue(callee, items, meter);
   });
 }
 
@@ -179,13 +180,13 @@ function filtered(callee: PyValue, source: PyValue, meter: TemplateEvaluationMet
   const kept: IteratorNextFunction = () => {
     for (let item = next(); item !== undefined; item = next()) {
       meter.step();
-      if (isTruthy(callee === null ? item : call(callee, [item], meter))) return item;
+      if (isTruthy(callee === null ? item : callPyValue(callee, [item], meter))) return item;
     }
     return undefined;
   };
   const found = toIteratorOrPy2List('filter', meter, kept);
   // In Python 2, filtering a string or tuple returns the same type.
-  const unwrapped = toPlainValue(source);
+  const unwrapped = unwrapTemplateHostObject(source);
   if (Array.isArray(found) && typeof unwrapped === 'string') return found.map(String).join('');
   return Array.isArray(found) && unwrapped instanceof PyTuple ? new PyTuple(found) : found;
 }
@@ -199,7 +200,7 @@ export function reduceIterable(
   const next = createPythonIterator(source);
   let total = start === undefined ? next() : start;
   if (total === undefined) throw typeError('reduce() of empty iterable with no initial value');
-  for (let item = next(); item !== undefined; item = next()) total = call(callee, [total, item], meter);
+  for (let item = next(); item !== undefined; item = next()) total = callPyValue(callee, [total, item], meter);
   return total;
 }
 
@@ -248,7 +249,8 @@ add('format', 'value spec?', ([value = null, spec], meter) =>
 );
 add('getattr', 'object name default?', ([object = null, name, otherwise], meter) => {
   const found = firstDefined(attribute(object, name, 'getattr', meter), otherwise);
-  if (found === undefined) throw attributeError(`'${typeName(object)}' object has no attribute '${String(name)}'`);
+  if (found === undefined)
+    throw attributeError(`'${getPythonTypeName(object)}' object has no attribute '${String(name)}'`);
   return found;
 });
 add(
@@ -263,14 +265,16 @@ add('issubclass', 'class classinfo', ([one = null, other = null]) => {
   return one === other;
 });
 add('iter', 'object', ([value = null]) =>
-  value instanceof PyIterator ? value : new PyIterator(`${typeName(value)}_iterator`, createPythonIterator(value)),
+  value instanceof PyIterator
+    ? value
+    : new PyIterator(`${getPythonTypeName(value)}_iterator`, createPythonIterator(value)),
 );
 add('len', 'object', ([value = null], meter) => pyLen(value, meter));
 addVariadic('map', (values, _, meter) => mapped(values, meter));
 addVariadic('max', extreme('max', 1));
 addVariadic('min', extreme('min', -1));
 add('next', 'iterator default?', ([given = null, otherwise]) => {
-  if (!(given instanceof PyIterator)) throw typeError(`'${typeName(given)}' object is not an iterator`);
+  if (!(given instanceof PyIterator)) throw typeError(`'${getPythonTypeName(given)}' object is not an iterator`);
   const item = firstDefined(given.next(), otherwise);
   if (item === undefined) throw new PythonError('StopIteration', '');
   return item;
@@ -299,8 +303,8 @@ add('reversed', 'sequence', ([given = null], meter) => {
   const value = given instanceof TemplateHostObject ? (given.iterate() ?? given.plain()) : given;
   const isOrdered =
     typeof value === 'string' || Array.isArray(value) || value instanceof PyTuple || value instanceof PyDict;
-  if (!isOrdered && typeName(value) !== 'range' && !typeName(value).startsWith('dict_')) {
-    throw typeError(`'${typeName(given)}' object is not reversible`);
+  if (!isOrdered && getPythonTypeName(value) !== 'range' && !getPythonTypeName(value).startsWith('dict_')) {
+    throw typeError(`'${getPythonTypeName(given)}' object is not reversible`);
   }
   return new PyIterator('reversed', createPythonIterator([...collectIterable(value, meter)].reverse()));
 });
@@ -317,10 +321,10 @@ table.set('sorted', {
       items,
       {
         reverse: isTruthy(old[2] ?? named.get('reverse') ?? false),
-        ...(key === null ? {} : { key: (value: PyValue) => call(key, [value], meter) }),
+        ...(key === null ? {} : { key: (value: PyValue) => callPyValue(key, [value], meter) }),
         ...(order === null
           ? {}
-          : { order: (a: PyValue, b: PyValue) => expectPyInt(call(order, [a, b], meter), 'cmp') }),
+          : { order: (a: PyValue, b: PyValue) => expectPyInt(callPyValue(order, [a, b], meter), 'cmp') }),
       },
       meter,
     );

@@ -4,6 +4,7 @@ import { collectIterable, createPythonIterator } from './iterate.js';
 import type { ComparisonOperator } from './syntax.js';
 import {
   chargeStringSteps,
+  getPythonTypeName,
   isSequence,
   PY_VALUE_MEMORY_WEIGHTS,
   PyDict,
@@ -18,16 +19,15 @@ import {
   type TemplateEvaluationMeter,
   TemplateHostObject,
   toJsNumber,
-  toPlainValue,
-  typeName,
+  unwrapTemplateHostObject,
 } from './values.js';
 
 const DEPTH_MAX = 200;
 
 export function equal(givenLeft: PyValue, givenRight: PyValue, meter: TemplateEvaluationMeter, depth = 0): boolean {
   if (givenLeft === givenRight) return true;
-  const left = toPlainValue(givenLeft, givenRight);
-  const right = toPlainValue(givenRight, givenLeft);
+  const left = unwrapTemplateHostObject(givenLeft, givenRight);
+  const right = unwrapTemplateHostObject(givenRight, givenLeft);
   if (typeof left === 'string' && typeof right === 'string') {
     if (left.length !== right.length) return false;
     chargeStringSteps(left.length, meter);
@@ -92,8 +92,8 @@ export function compare(
   operator = '<',
   depth = 0,
 ): number {
-  const left = toPlainValue(givenLeft, givenRight);
-  const right = toPlainValue(givenRight, givenLeft);
+  const left = unwrapTemplateHostObject(givenLeft, givenRight);
+  const right = unwrapTemplateHostObject(givenRight, givenLeft);
   if (typeof left === 'string' && typeof right === 'string') return compareText(left, right, meter);
   const a = toJsNumber(left);
   const b = toJsNumber(right);
@@ -113,7 +113,9 @@ export function compare(
   const order = difference(left, right);
   if (order !== undefined) return order;
   if (meter.python === 2) return compareMixedTypes(left, right);
-  throw typeError(`'${operator}' not supported between instances of '${typeName(left)}' and '${typeName(right)}'`);
+  throw typeError(
+    `'${operator}' not supported between instances of '${getPythonTypeName(left)}' and '${getPythonTypeName(right)}'`,
+  );
 }
 
 function difference(left: PyValue, right: PyValue): number | undefined {
@@ -145,17 +147,23 @@ const isHighSurrogate = (unit: number) => unit >= 0xd800 && unit <= 0xdbff;
 /** Orders values of different types as Python 2 does: None, then numbers, then by type name. */
 function compareMixedTypes(left: PyValue, right: PyValue): number {
   const rank = (value: PyValue) =>
-    value === null ? '' : toJsNumber(value) !== undefined ? ' ' : value instanceof PyFloat ? ' ' : typeName(value);
+    value === null
+      ? ''
+      : toJsNumber(value) !== undefined
+        ? ' '
+        : value instanceof PyFloat
+          ? ' '
+          : getPythonTypeName(value);
   const [x, y] = [rank(left), rank(right)];
   return x < y ? -1 : x > y ? 1 : 0;
 }
 
-export function contains(container: PyValue, item: PyValue, meter: TemplateEvaluationMeter): boolean {
+export function evaluatePythonInOperator(container: PyValue, item: PyValue, meter: TemplateEvaluationMeter): boolean {
   const target = container instanceof TemplateHostObject ? (container.iterate() ?? container.plain(item)) : container;
   if (typeof target === 'string') {
-    const part = toPlainValue(item, target);
+    const part = unwrapTemplateHostObject(item, target);
     if (typeof part !== 'string') {
-      throw typeError(`'in <string>' requires string as left operand, not ${typeName(item)}`);
+      throw typeError(`'in <string>' requires string as left operand, not ${getPythonTypeName(item)}`);
     }
     meter.step(1 + Math.floor(target.length / 1000));
     return target.includes(part);
@@ -165,7 +173,7 @@ export function contains(container: PyValue, item: PyValue, meter: TemplateEvalu
   if (target instanceof PySet) return target.has(item);
   if (target instanceof PyDictView && target.kind === 'keys') return target.dict.has(item);
   if (target instanceof PyRange) {
-    const number = toJsNumber(toPlainValue(item));
+    const number = toJsNumber(unwrapTemplateHostObject(item));
     if (typeof number !== 'number' || !Number.isInteger(number)) return false;
     const index = (number - target.start) / target.step;
     return Number.isInteger(index) && index >= 0 && index < target.length;
@@ -178,7 +186,7 @@ export function contains(container: PyValue, item: PyValue, meter: TemplateEvalu
     }
     return false;
   }
-  throw typeError(`argument of type '${typeName(container)}' is not iterable`);
+  throw typeError(`argument of type '${getPythonTypeName(container)}' is not iterable`);
 }
 
 export function evaluateComparison(
@@ -193,9 +201,9 @@ export function evaluateComparison(
     case '!=':
       return !equal(left, right, meter);
     case 'in':
-      return contains(right, left, meter);
+      return evaluatePythonInOperator(right, left, meter);
     case 'not in':
-      return !contains(right, left, meter);
+      return !evaluatePythonInOperator(right, left, meter);
     case 'is':
       return left === right;
     case 'is not':

@@ -19,7 +19,16 @@ import type {
   PythonExpressionNode,
   PythonFunctionParameterNode,
 } from './syntax.js';
-import { type CallArguments, isTruthy, PyCallable, PyDict, PySet, PyTuple, type PyValue, typeName } from './values.js';
+import {
+  type CallArguments,
+  getPythonTypeName,
+  isTruthy,
+  PyCallable,
+  PyDict,
+  PySet,
+  PyTuple,
+  type PyValue,
+} from './values.js';
 
 export type CompiledPythonExpression = (frame: CheetahVariableFrame) => PyValue;
 export type CompiledPythonAssignment = (frame: CheetahVariableFrame, value: PyValue) => void;
@@ -137,7 +146,7 @@ export class PythonExpressionCompiler {
       const given = args(frame);
       machine.step();
       machine.at = at;
-      if (!(called instanceof PyCallable)) throw typeError(`'${typeName(called)}' object is not callable`);
+      if (!(called instanceof PyCallable)) throw typeError(`'${getPythonTypeName(called)}' object is not callable`);
       return called.call(given, machine);
     };
   }
@@ -204,7 +213,7 @@ export class PythonExpressionCompiler {
           dict.set(operand, item);
         } else {
           const more = value(frame);
-          if (!(more instanceof PyDict)) throw typeError(`'${typeName(more)}' object is not a mapping`);
+          if (!(more instanceof PyDict)) throw typeError(`'${getPythonTypeName(more)}' object is not a mapping`);
           for (const [operand, item] of more.entries.values()) dict.set(operand, item);
         }
       }
@@ -339,7 +348,8 @@ function name(key: string, search: boolean, auto: boolean, at: number): Compiled
 }
 
 function spreadNames(value: PyValue, named: Map<string, PyValue>): void {
-  if (!(value instanceof PyDict)) throw typeError(`argument after ** must be a mapping, not ${typeName(value)}`);
+  if (!(value instanceof PyDict))
+    throw typeError(`argument after ** must be a mapping, not ${getPythonTypeName(value)}`);
   for (const [key, operand] of value.entries.values()) {
     if (typeof key !== 'string') throw typeError('keywords must be strings');
     named.set(key, operand);

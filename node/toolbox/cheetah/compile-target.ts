@@ -5,7 +5,7 @@ import { createUnsupportedCheetahError, valueError } from './errors.js';
 import { collectIterable } from './iterate.js';
 import { setPyItem } from './subscript.js';
 import type { PythonAssignmentTarget } from './syntax.js';
-import { TemplateHostObject, typeName } from './values.js';
+import { getPythonTypeName, TemplateHostObject } from './values.js';
 
 export function compileTarget(
   target: PythonAssignmentTarget,
@@ -34,7 +34,9 @@ export function compileTarget(
         const container = object(frame);
         frame.machine.at = at;
         if (container instanceof TemplateHostObject && container.assign(target.name, value)) return;
-        throw createUnsupportedCheetahError(`setting the attribute '${target.name}' of a ${typeName(container)}`);
+        throw createUnsupportedCheetahError(
+          `setting the attribute '${target.name}' of a ${getPythonTypeName(container)}`,
+        );
       };
     }
     case 'star':

@@ -50,10 +50,11 @@ export function formatFloatExponential(x: number, digits: number): string {
   return `${text[0]}${digits > 0 ? `.${text.slice(1)}` : ''}${exponentText(exponent)}`;
 }
 
-/** Formats a number like `%.{precision}g`. `keep` retains trailing zeros, like the `#` flag. */
-export function formatFloatGeneral(x: number, precision: number, keep = false): string {
+/** Formats a number like `%.{precision}g`. `keepsTrailingZeros` retains trailing zeros, like the `#` flag. */
+export function formatFloatGeneral(x: number, precision: number, keepsTrailingZeros = false): string {
   const { text, exponent } = significant(x, precision - 1);
-  const trim = (digits: string) => (keep || !digits.includes('.') ? digits : digits.replace(/\.?0+$/, ''));
+  const trim = (digits: string) =>
+    keepsTrailingZeros || !digits.includes('.') ? digits : digits.replace(/\.?0+$/, '');
   if (exponent < -4 || exponent >= precision) {
     const mantissa = text.length > 1 ? `${text[0]}.${text.slice(1)}` : text;
     return trim(mantissa) + exponentText(exponent);

@@ -14,7 +14,7 @@ import {
   PyIterator,
   type PyValue,
   type TemplateEvaluationMeter,
-  toPlainValue,
+  unwrapTemplateHostObject,
 } from './values.js';
 
 const table = new Map<string, PyMethod<PyDict>>();
@@ -112,7 +112,7 @@ method('elements', '', (self, _, meter) => {
 /** Implements `dict(…)` and `update(…)`: adds a mapping or pairs, then the keyword arguments. */
 export function updateDict(self: PyDict, { positional, named }: CallArguments, meter: TemplateEvaluationMeter): void {
   if (positional.length > 1) throw typeError(`expected at most 1 argument, got ${positional.length}`);
-  const source = positional[0] === undefined ? null : toPlainValue(positional[0]);
+  const source = positional[0] === undefined ? null : unwrapTemplateHostObject(positional[0]);
   if (self.kind === 'Counter' && !(source instanceof PyDict) && source !== null) {
     for (const item of collectIterable(source, meter)) self.set(item, expectPyInt(self.get(item) ?? 0, 'Counter') + 1);
   } else if (source instanceof PyDict) {

@@ -1,7 +1,7 @@
 /** Python's exceptions: their classes, the objects, and how the interpreter's own errors become them. */
 import { PythonError, typeError } from './errors.js';
 import { repr, str } from './text.js';
-import { PyCallable, PyObject, PyTuple, type PyValue, toPlainValue } from './values.js';
+import { PyCallable, PyObject, PyTuple, type PyValue, unwrapTemplateHostObject } from './values.js';
 
 /** Maps each exception class to its base class. */
 const PARENTS: ReadonlyMap<string, string> = new Map([
@@ -77,7 +77,7 @@ export const PYTHON_EXCEPTION_CLASSES: ReadonlyMap<string, PyCallable> = new Map
 
 /** Creates a `KeyError` whose argument is the missing key. */
 export function keyError(given: PyValue): PythonError {
-  const key = toPlainValue(given);
+  const key = unwrapTemplateHostObject(given);
   return new PythonError('KeyError', repr(key), new PyExceptionObject('KeyError', [key]));
 }
 

@@ -3,13 +3,13 @@ import { typeError } from './errors.js';
 import {
   type CallArguments,
   firstDefined,
+  getPythonTypeName,
   PyCallable,
   PyDict,
   PyTuple,
   type PyValue,
   type TemplateEvaluationMeter,
-  toPlainValue,
-  typeName,
+  unwrapTemplateHostObject,
 } from './values.js';
 
 export interface PyFunctionParameter {
@@ -134,25 +134,25 @@ export function defineBuiltin(
   );
 }
 
-export function call(callee: PyValue, positional: PyValue[], meter: TemplateEvaluationMeter): PyValue {
-  if (!(callee instanceof PyCallable)) throw typeError(`'${typeName(callee)}' object is not callable`);
+export function callPyValue(callee: PyValue, positional: PyValue[], meter: TemplateEvaluationMeter): PyValue {
+  if (!(callee instanceof PyCallable)) throw typeError(`'${getPythonTypeName(callee)}' object is not callable`);
   meter.step();
   return callee.call({ positional, named: new Map() }, meter);
 }
 
 export function expectPyString(given: PyValue | undefined, what: string): string {
-  const value = toPlainValue(given ?? null);
-  if (typeof value !== 'string') throw typeError(`${what} must be str, not ${typeName(value)}`);
+  const value = unwrapTemplateHostObject(given ?? null);
+  if (typeof value !== 'string') throw typeError(`${what} must be str, not ${getPythonTypeName(value)}`);
   return value;
 }
 
 /** Converts an argument to a JavaScript integer for an index or count, clamped to the safe range. */
 export function expectPyInt(given: PyValue | undefined, what: string): number {
-  const value = toPlainValue(given ?? null, 0);
+  const value = unwrapTemplateHostObject(given ?? null, 0);
   if (typeof value === 'boolean') return value ? 1 : 0;
   if (typeof value === 'bigint') return value > 0n ? Number.MAX_SAFE_INTEGER : Number.MIN_SAFE_INTEGER;
   if (typeof value !== 'number')
-    throw typeError(`${what}: '${typeName(value)}' object cannot be interpreted as an integer`);
+    throw typeError(`${what}: '${getPythonTypeName(value)}' object cannot be interpreted as an integer`);
   return value;
 }
 

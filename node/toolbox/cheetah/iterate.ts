@@ -2,6 +2,7 @@
 import { PythonError, typeError, valueError } from './errors.js';
 import { indexByCodePoint } from './text.js';
 import {
+  getPythonTypeName,
   isSequence,
   PyDict,
   PyDictView,
@@ -13,7 +14,6 @@ import {
   sequenceItems,
   type TemplateEvaluationMeter,
   TemplateHostObject,
-  typeName,
 } from './values.js';
 
 export type IteratorNextFunction = () => PyValue | undefined;
@@ -36,7 +36,7 @@ export function createPythonIterator(value: PyValue): IteratorNextFunction {
     const unwrapped = value.plain();
     if (!(unwrapped instanceof TemplateHostObject) && unwrapped !== null) return createPythonIterator(unwrapped);
   }
-  throw typeError(`'${typeName(value)}' object is not iterable`);
+  throw typeError(`'${getPythonTypeName(value)}' object is not iterable`);
 }
 
 function over(items: readonly PyValue[] | string): IteratorNextFunction {

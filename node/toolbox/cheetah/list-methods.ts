@@ -2,7 +2,7 @@
 import { equal, sorted } from './compare.js';
 import { indexError, valueError } from './errors.js';
 import {
-  call,
+  callPyValue,
   createMethodRegistrar,
   expectPyInt,
   type PyMethod,
@@ -11,7 +11,7 @@ import {
 } from './functions.js';
 import { collectIterable } from './iterate.js';
 import { repr } from './text.js';
-import { isTruthy, type PyValue, type TemplateEvaluationMeter, toPlainValue } from './values.js';
+import { isTruthy, type PyValue, type TemplateEvaluationMeter, unwrapTemplateHostObject } from './values.js';
 
 const table = new Map<string, PyMethod<PyValue[]>>();
 const method = createMethodRegistrar(table);
@@ -31,7 +31,7 @@ function position(
     meter.step();
     if (equal(self[i] ?? null, item, meter)) return i;
   }
-  throw valueError(`${repr(toPlainValue(item))} is not in list`);
+  throw valueError(`${repr(unwrapTemplateHostObject(item))} is not in list`);
 }
 
 method('append', 'object', (self, [item = null], meter) => {
@@ -92,9 +92,9 @@ table.set('sort', (self, args, meter) => {
     self,
     {
       reverse: isTruthy(reverse ?? false),
-      ...(key !== undefined && key !== null ? { key: (value: PyValue) => call(key, [value], meter) } : {}),
+      ...(key !== undefined && key !== null ? { key: (value: PyValue) => callPyValue(key, [value], meter) } : {}),
       ...(first !== undefined && first !== null
-        ? { order: (a: PyValue, b: PyValue) => expectPyInt(call(first, [a, b], meter), 'cmp') }
+        ? { order: (a: PyValue, b: PyValue) => expectPyInt(callPyValue(first, [a, b], meter), 'cmp') }
         : {}),
     },
     meter,
@@ -111,4 +111,4 @@ method('clear', '', (self) => {
   return null;
 });
 
-export const LIST_METHODS = table as unknown as PyMethodTable<never>;
+export const PYTHON_LIST_METHODS = table as unknown as PyMethodTable<never>;

@@ -4,12 +4,13 @@
 import { DICT_METHODS } from './dict-methods.js';
 import { typeError } from './errors.js';
 import { type PyMethod, type PyMethodTable, unpackArguments } from './functions.js';
-import { LIST_METHODS } from './list-methods.js';
+import { PYTHON_LIST_METHODS } from './list-methods.js';
 import { PYTHON_NUMBER_METHODS } from './number-methods.js';
 import { PYTHON_SET_METHODS } from './set-methods.js';
 import { PYTHON_STRING_METHODS } from './string-methods.js';
 import {
   type CallArguments,
+  getPythonTypeName,
   PyCallable,
   PyDict,
   PyFloat,
@@ -19,14 +20,13 @@ import {
   PyTuple,
   type PyValue,
   type TemplateEvaluationMeter,
-  toPlainValue,
-  typeName,
+  unwrapTemplateHostObject,
 } from './values.js';
 
 /** The methods of a value's type. */
 function methodsOf(value: PyValue): PyMethodTable<never> | undefined {
   if (typeof value === 'string') return PYTHON_STRING_METHODS;
-  if (Array.isArray(value)) return LIST_METHODS;
+  if (Array.isArray(value)) return PYTHON_LIST_METHODS;
   if (value instanceof PyDict) return DICT_METHODS;
   if (value instanceof PySet) return PYTHON_SET_METHODS;
   if (value instanceof PyTuple || value instanceof PyRange) return SEQUENCE_METHODS;
@@ -65,9 +65,11 @@ export function unboundMethod(type: string, methods: PyMethodTable<never>, name:
   const method = methods.get(name);
   if (!method) return undefined;
   return new PyCallable(name, ({ positional: [given, ...positional], named }, meter) => {
-    const self = toPlainValue(given ?? null);
+    const self = unwrapTemplateHostObject(given ?? null);
     if (given === undefined || (methodsOf(self) as PyMethodTable<never> | undefined) !== methods) {
-      throw typeError(`descriptor '${name}' for '${type}' objects doesn't apply to a '${typeName(self)}' object`);
+      throw typeError(
+        `descriptor '${name}' for '${type}' objects doesn't apply to a '${getPythonTypeName(self)}' object`,
+      );
     }
     meter.step();
     return method(self as never, { positional, named }, meter);
@@ -81,7 +83,7 @@ const SEQUENCE_METHODS: PyMethodTable<never> = new Map<string, PyMethod<never>>(
       const items =
         self instanceof PyTuple ? [...self.items] : Array.from({ length: self.length }, (_, i): PyValue => self.at(i));
       meter.step(items.length);
-      return (LIST_METHODS as PyMethodTable<PyValue[]>).get(name)?.(items, args, meter) ?? null;
+      return (PYTHON_LIST_METHODS as PyMethodTable<PyValue[]>).get(name)?.(items, args, meter) ?? null;
     },
   ]) as [string, PyMethod<never>][],
 );

@@ -3,12 +3,13 @@
 import { reduceIterable } from './builtins.js';
 import { evaluateComparison } from './compare.js';
 import { attributeError, interpreterLimitError, typeError } from './errors.js';
-import { call, defineBuiltin } from './functions.js';
+import { callPyValue, defineBuiltin } from './functions.js';
 import { applyBinaryOperator, applyUnaryOperator } from './operators.js';
 import { getSubscript } from './subscript.js';
 import type { BinaryOperator, ComparisonOperator } from './syntax.js';
 import { PYTHON_COUNTER_TYPE, PYTHON_DEFAULTDICT_TYPE, PYTHON_ORDERED_DICT_TYPE } from './types.js';
 import {
+  getPythonTypeName,
   isTruthy,
   PyCallable,
   PyDict,
@@ -16,7 +17,6 @@ import {
   PyTuple,
   type PyValue,
   type TemplateEvaluationMeter,
-  typeName,
 } from './values.js';
 
 export const PYTHON_COLLECTIONS_MODULE: readonly [string, PyValue][] = [
@@ -112,7 +112,7 @@ export const PYTHON_OPERATOR_MODULE: readonly [string, PyValue][] = [
     let value = object;
     for (const part of String(key).split('.')) {
       const found = meter.attribute(value, part);
-      if (found === undefined) throw attributeError(`'${typeName(value)}' object has no attribute '${part}'`);
+      if (found === undefined) throw attributeError(`'${getPythonTypeName(value)}' object has no attribute '${part}'`);
       value = found;
     }
     return value;
@@ -121,7 +121,7 @@ export const PYTHON_OPERATOR_MODULE: readonly [string, PyValue][] = [
     'methodcaller',
     new PyCallable('methodcaller', ({ positional: [name = null, ...args] }) =>
       defineBuiltin('operator.methodcaller', 'object', ([object = null], meter) =>
-        call(meter.attribute(object, String(name)) ?? null, args, meter),
+        callPyValue(meter.attribute(object, String(name)) ?? null, args, meter),
       ),
     ),
   ],

@@ -1,7 +1,7 @@
 /** Python's `itertools` module. Iterators are lazy as in Python; infinite ones are stopped by the step limit. */
 import { equal } from './compare.js';
 import { valueError } from './errors.js';
-import { call, defineBuiltin, expectPyInt } from './functions.js';
+import { callPyValue, defineBuiltin, expectPyInt } from './functions.js';
 import { collectIterable, createPythonIterator, generatorToIterator, type IteratorNextFunction } from './iterate.js';
 import { applyBinaryOperator } from './operators.js';
 import { isTruthy, PyCallable, PyIterator, PyTuple, type PyValue, type TemplateEvaluationMeter } from './values.js';
@@ -147,7 +147,7 @@ function* grouped(
   key: PyValue,
   meter: TemplateEvaluationMeter,
 ): Generator<PyValue, undefined> {
-  const keyOf = (item: PyValue) => (key === null ? item : call(key, [item], meter));
+  const keyOf = (item: PyValue) => (key === null ? item : callPyValue(key, [item], meter));
   let items: PyValue[] = [];
   let current: PyValue | undefined;
   for (let item = next(); item !== undefined; item = next()) {
@@ -180,9 +180,9 @@ function lazily(name: string): [string, PyValue] {
             if (items.length === 0 || items.some((item) => item === undefined)) return undefined;
             const all = items as PyValue[];
             if (old === 'zip') return new PyTuple(all);
-            if (old === 'map') return call(callee, all, meter);
+            if (old === 'map') return callPyValue(callee, all, meter);
             const [item = null] = all;
-            if (isTruthy(callee === null ? item : call(callee, [item], meter))) return item;
+            if (isTruthy(callee === null ? item : callPyValue(callee, [item], meter))) return item;
           }
         }),
       );
@@ -261,7 +261,7 @@ export const ITERTOOLS_MODULE: readonly [string, PyValue][] = [
         'takewhile',
         counted(meter, () => {
           const item = ended ? undefined : next();
-          ended = item === undefined || !isTruthy(call(callee, [item], meter));
+          ended = item === undefined || !isTruthy(callPyValue(callee, [item], meter));
           return ended ? undefined : item;
         }),
       );
@@ -275,7 +275,7 @@ export const ITERTOOLS_MODULE: readonly [string, PyValue][] = [
       return createIterator('dropwhile', () => {
         for (let item = next(); item !== undefined; item = next()) {
           meter.step();
-          started ||= !isTruthy(call(callee, [item], meter));
+          started ||= !isTruthy(callPyValue(callee, [item], meter));
           if (started) return item;
         }
         return undefined;
@@ -288,7 +288,7 @@ export const ITERTOOLS_MODULE: readonly [string, PyValue][] = [
       const next = createPythonIterator(items);
       return createIterator('starmap', () => {
         const item = next();
-        return item === undefined ? undefined : call(callee, [...collectIterable(item, meter)], meter);
+        return item === undefined ? undefined : callPyValue(callee, [...collectIterable(item, meter)], meter);
       });
     }),
   ],
@@ -303,7 +303,8 @@ export const ITERTOOLS_MODULE: readonly [string, PyValue][] = [
         meter.step();
         if (total === undefined) total = item;
         else
-          total = callee === null ? applyBinaryOperator('+', total, item, meter) : call(callee, [total, item], meter);
+          total =
+            callee === null ? applyBinaryOperator('+', total, item, meter) : callPyValue(callee, [total, item], meter);
         return total;
       });
     }),

@@ -2,9 +2,10 @@
 
 import { formatPythonFloat } from './decimal.js';
 import { createUnsupportedCheetahError, interpreterLimitError, PythonError, typeError } from './errors.js';
-import { call, defineBuiltin, expectPyInt, expectPyString } from './functions.js';
+import { callPyValue, defineBuiltin, expectPyInt, expectPyString } from './functions.js';
 import { parseInteger } from './numbers.js';
 import {
+  getPythonTypeName,
   isSequence,
   isTruthy,
   PY_VALUE_MEMORY_WEIGHTS,
@@ -16,8 +17,7 @@ import {
   type TemplateEvaluationMeter,
   TemplateHostObject,
   toJsNumber,
-  toPlainValue,
-  typeName,
+  unwrapTemplateHostObject,
 } from './values.js';
 
 const DEPTH_MAX = 200;
@@ -70,7 +70,7 @@ class Writer {
       );
     }
     if (value instanceof PyDict) return this.wrapped('{', '}', this.pairs(value, depth), depth);
-    throw typeError(`Object of type ${typeName(given)} is not JSON serializable`);
+    throw typeError(`Object of type ${getPythonTypeName(given)} is not JSON serializable`);
   }
 
   private pairs(dict: PyDict, depth: number): string[] {
@@ -97,13 +97,13 @@ function floatJson(value: number): string {
 }
 
 function keyText(given: PyValue): string {
-  const key = toPlainValue(given);
+  const key = unwrapTemplateHostObject(given);
   if (typeof key === 'string') return key;
   if (key === null) return 'null';
   if (typeof key === 'boolean') return String(key);
   if (key instanceof PyFloat) return floatJson(key.value);
   if (toJsNumber(key) !== undefined) return String(key);
-  throw typeError(`keys must be str, int, float, bool or None, not ${typeName(key)}`);
+  throw typeError(`keys must be str, int, float, bool or None, not ${getPythonTypeName(key)}`);
 }
 
 const dumps = defineBuiltin(
@@ -112,7 +112,7 @@ const dumps = defineBuiltin(
   ([value = null, , ascii, , , cls, indent, separators, otherwise, sort], meter) => {
     if ((cls ?? null) !== null || (otherwise ?? null) !== null)
       throw createUnsupportedCheetahError('json.dumps() with cls or default');
-    const level = toPlainValue(indent ?? null);
+    const level = unwrapTemplateHostObject(indent ?? null);
     const text =
       level === null
         ? undefined
@@ -231,9 +231,9 @@ class Reader {
 }
 
 const loads = defineBuiltin('loads', 's encoding?', ([given], meter) => {
-  const text = toPlainValue(given ?? null);
+  const text = unwrapTemplateHostObject(given ?? null);
   if (typeof text !== 'string') {
-    throw typeError(`the JSON object must be str, bytes or bytearray, not ${typeName(given ?? null)}`);
+    throw typeError(`the JSON object must be str, bytes or bytearray, not ${getPythonTypeName(given ?? null)}`);
   }
   meter.size(text.length, PY_VALUE_MEMORY_WEIGHTS.character);
   return new Reader(text, meter).all();
@@ -245,7 +245,7 @@ const dump = new PyCallable('dump', ({ positional, named }, meter) => {
   if (file === undefined) throw typeError("dump() missing 1 required positional argument: 'fp'");
   options.delete('fp');
   const text = dumps.call({ positional: positional.filter((_, index) => index !== 1), named: options }, meter);
-  call(meter.attribute(file, 'write') ?? null, [text], meter);
+  callPyValue(meter.attribute(file, 'write') ?? null, [text], meter);
   return null;
 });
 
@@ -256,7 +256,7 @@ export const JSON_MODULE: readonly [string, PyValue][] = [
   [
     'load',
     defineBuiltin('load', 'fp', ([file = null], meter) =>
-      call(loads, [call(meter.attribute(file, 'read') ?? null, [], meter)], meter),
+      callPyValue(loads, [callPyValue(meter.attribute(file, 'read') ?? null, [], meter)], meter),
     ),
   ],
 ];

@@ -5,12 +5,19 @@ import { collectIterable } from './iterate.js';
 import { normalizePyInt } from './numbers.js';
 import { applyBinaryOperator } from './operators.js';
 import { exp, log10, naturalLog, pow } from './rounded-math.js';
-import { PyFloat, type PyValue, type TemplateEvaluationMeter, toJsNumber, toPlainValue, typeName } from './values.js';
+import {
+  getPythonTypeName,
+  PyFloat,
+  type PyValue,
+  type TemplateEvaluationMeter,
+  toJsNumber,
+  unwrapTemplateHostObject,
+} from './values.js';
 
 function real(given: PyValue | undefined): number {
-  const value = toPlainValue(given ?? null, new PyFloat(0));
+  const value = unwrapTemplateHostObject(given ?? null, new PyFloat(0));
   const number = toJsNumber(value);
-  if (number === undefined) throw typeError(`must be real number, not ${typeName(value)}`);
+  if (number === undefined) throw typeError(`must be real number, not ${getPythonTypeName(value)}`);
   return Number(number);
 }
 
@@ -35,7 +42,7 @@ function whole(name: string, body: (x: number) => number): [string, PyValue] {
   return [
     name,
     defineBuiltin(name, 'x', ([given], meter) => {
-      const value = toPlainValue(given ?? null, new PyFloat(0));
+      const value = unwrapTemplateHostObject(given ?? null, new PyFloat(0));
       const exact = typeof value === 'number' || typeof value === 'bigint';
       if (meter.python === 2 && name !== 'trunc') return new PyFloat(body(real(value)));
       return exact ? value : normalizePyInt(body(real(value)));
@@ -51,9 +58,9 @@ function positive(x: number): number {
 const logarithm = (x: number) => naturalLog(positive(x));
 
 function big(given: PyValue | undefined, name: string): bigint {
-  const value = toPlainValue(given ?? null, 0);
+  const value = unwrapTemplateHostObject(given ?? null, 0);
   if (typeof value !== 'number' && typeof value !== 'bigint' && typeof value !== 'boolean') {
-    throw typeError(`'${typeName(value)}' object cannot be interpreted as an integer in ${name}()`);
+    throw typeError(`'${getPythonTypeName(value)}' object cannot be interpreted as an integer in ${name}()`);
   }
   return BigInt(value);
 }

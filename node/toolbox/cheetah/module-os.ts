@@ -11,7 +11,7 @@ import {
   PyTuple,
   type PyValue,
   type TemplateEvaluationMeter,
-  toPlainValue,
+  unwrapTemplateHostObject,
 } from './values.js';
 
 const pathText = (given: PyValue | undefined) =>
@@ -114,7 +114,7 @@ export const OS_PATH_MODULE: readonly [string, PyValue][] = [
   [
     'commonprefix',
     defineBuiltin('commonprefix', 'list', ([items = null], meter) =>
-      commonPrefix(collectIterable(toPlainValue(items), meter)),
+      commonPrefix(collectIterable(unwrapTemplateHostObject(items), meter)),
     ),
   ],
   ['sep', '/'],

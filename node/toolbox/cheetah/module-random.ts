@@ -7,7 +7,14 @@ import { defineBuiltin, expectPyInt } from './functions.js';
 import { collectIterable } from './iterate.js';
 import { applyBinaryOperator } from './operators.js';
 import { str } from './text.js';
-import { PyFloat, PyObject, type PyValue, type TemplateEvaluationMeter, toJsNumber, toPlainValue } from './values.js';
+import {
+  PyFloat,
+  PyObject,
+  type PyValue,
+  type TemplateEvaluationMeter,
+  toJsNumber,
+  unwrapTemplateHostObject,
+} from './values.js';
 
 function below(count: number, meter: TemplateEvaluationMeter): number {
   return Math.floor(meter.scratch.next() * count);
@@ -30,7 +37,7 @@ function shuffled(given: readonly PyValue[], meter: TemplateEvaluationMeter): Py
 }
 
 const itemsOf = (given: PyValue | undefined, meter: TemplateEvaluationMeter) =>
-  collectIterable(toPlainValue(given ?? null), meter);
+  collectIterable(unwrapTemplateHostObject(given ?? null), meter);
 
 export const RANDOM_MODULE: readonly [string, PyValue][] = [
   ['random', defineBuiltin('random', '', (_, { scratch }) => new PyFloat(scratch.next()))],
@@ -114,7 +121,7 @@ export const RANDOM_MODULE: readonly [string, PyValue][] = [
   [
     'shuffle',
     defineBuiltin('shuffle', 'x', ([given = null], meter) => {
-      const list = toPlainValue(given);
+      const list = unwrapTemplateHostObject(given);
       if (Array.isArray(list)) list.splice(0, list.length, ...shuffled(list, meter));
       return null;
     }),
@@ -151,5 +158,5 @@ export const UUID_MODULE: readonly [string, PyValue][] = [
 ];
 
 function weight(value: PyValue): number {
-  return Number(toJsNumber(toPlainValue(value)) ?? 0);
+  return Number(toJsNumber(unwrapTemplateHostObject(value)) ?? 0);
 }

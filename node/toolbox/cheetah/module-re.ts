@@ -1,10 +1,10 @@
 /** Python's `re` module: pattern objects, match objects and the module-level functions. */
 import { indexError, PythonError, typeError } from './errors.js';
-import { call, defineBuiltin, expectPyInt, expectPyString } from './functions.js';
+import { callPyValue, defineBuiltin, expectPyInt, expectPyString } from './functions.js';
 import { toIteratorOrPy2List } from './iterate.js';
 import { RegexEngineInputText, type RegexMatchMode, runRegex } from './regex-machine.js';
 import { compileRegexCached, type RegexProgram } from './regex-program.js';
-import { REGEX_FLAGS, regexError } from './regex-syntax.js';
+import { createPythonRegexError, REGEX_FLAGS } from './regex-syntax.js';
 import { codePointLength, quotePythonString } from './text.js';
 import {
   PY_VALUE_MEMORY_WEIGHTS,
@@ -14,7 +14,7 @@ import {
   PyTuple,
   type PyValue,
   type TemplateEvaluationMeter,
-  toPlainValue,
+  unwrapTemplateHostObject,
 } from './values.js';
 
 class MatchValue extends PyObject {
@@ -37,7 +37,7 @@ class MatchValue extends PyObject {
   }
 
   indexOf(given: PyValue): number {
-    const value = toPlainValue(given);
+    const value = unwrapTemplateHostObject(given);
     const { program } = this.pattern;
     const index = typeof value === 'string' ? program.names.get(value) : value;
     if (typeof index !== 'number' || index < 0 || index > program.groups) throw indexError('no such group');
@@ -238,14 +238,14 @@ function substituted(
   meter: TemplateEvaluationMeter,
 ): { text: string; count: number } {
   const input = new RegexEngineInputText(expectPyString(given, 'expected string or bytes-like object: the input'));
-  const replacement = toPlainValue(by ?? null);
+  const replacement = unwrapTemplateHostObject(by ?? null);
   const expand = typeof replacement === 'string' ? expander(replacement, pattern.program) : undefined;
   const parts: string[] = [];
   let from = 0;
   let length = 0;
   let times = 0;
   for (const match of pattern.all(input, countOf(count), meter)) {
-    const result = expand ? expand(match) : expectPyString(call(replacement, [match], meter), 'the replacement');
+    const result = expand ? expand(match) : expectPyString(callPyValue(replacement, [match], meter), 'the replacement');
     const before = input.slice(from, match.slots[0] ?? 0);
     parts.push(before, result);
     length += before.length + result.length;
@@ -285,15 +285,15 @@ export function parseRegexReplacement(template: string, program: RegexProgram): 
 function groupIndex(name: string, program: RegexProgram): number {
   const index = /^\d+$/.test(name) ? Number(name) : program.names.get(name);
   if (index === undefined) throw indexError(`unknown group name '${name}'`);
-  if (index > program.groups) throw regexError(`invalid group reference ${index}`);
+  if (index > program.groups) throw createPythonRegexError(`invalid group reference ${index}`);
   return index;
 }
 
 function escapeOf(char: string): string {
   const known = { a: '\x07', b: '\b', f: '\f', n: '\n', r: '\r', t: '\t', v: '\v', '\\': '\\' }[char];
   if (known !== undefined) return known;
-  if (char === '') throw regexError('bad escape (end of pattern)');
-  if (/[A-Za-z]/.test(char)) throw regexError(`bad escape \\${char}`);
+  if (char === '') throw createPythonRegexError('bad escape (end of pattern)');
+  if (/[A-Za-z]/.test(char)) throw createPythonRegexError(`bad escape \\${char}`);
   return `\\${char}`;
 }
 
@@ -303,7 +303,7 @@ function patternOf(given: PyValue | undefined, flags: PyValue | undefined): PyRe
     if (number !== 0) throw new PythonError('ValueError', 'cannot process flags argument with a compiled pattern');
     return given;
   }
-  const pattern = toPlainValue(given ?? null);
+  const pattern = unwrapTemplateHostObject(given ?? null);
   if (typeof pattern !== 'string') throw typeError('first argument must be string or compiled pattern');
   return new PyRegexPattern(compileRegexCached(pattern, number));
 }

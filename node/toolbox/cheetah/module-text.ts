@@ -1,6 +1,6 @@
 /** Python's `string`, `shlex` and `textwrap` modules, and a few harmless constants of `sys`. */
 import { valueError } from './errors.js';
-import { call, defineBuiltin, expectPyString } from './functions.js';
+import { callPyValue, defineBuiltin, expectPyString } from './functions.js';
 import { collectIterable } from './iterate.js';
 import { pyStrMaketrans } from './string-methods.js';
 import {
@@ -9,7 +9,7 @@ import {
   PyTuple,
   type PyValue,
   type TemplateEvaluationMeter,
-  toPlainValue,
+  unwrapTemplateHostObject,
 } from './values.js';
 
 const LOWER = 'abcdefghijklmnopqrstuvwxyz';
@@ -23,7 +23,7 @@ function old(name: string): [string, PyValue] {
   return [
     name,
     new PyCallable(name, ({ positional: [self = null, ...args] }, meter) =>
-      call(meter.attribute(toPlainValue(self), name) ?? null, args, meter),
+      callPyValue(meter.attribute(unwrapTemplateHostObject(self), name) ?? null, args, meter),
     ),
   ];
 }
@@ -55,7 +55,7 @@ export const PY_STRING_MODULE: readonly [string, PyValue][] = [
   [
     'join',
     defineBuiltin('join', 'words sep?', ([words = null, by = ' '], meter) =>
-      call(meter.attribute(by, 'join') ?? null, [words], meter),
+      callPyValue(meter.attribute(by, 'join') ?? null, [words], meter),
     ),
   ],
   ...['lower', 'upper', 'strip', 'lstrip', 'rstrip', 'split', 'replace', 'find', 'count', 'capitalize', 'zfill'].map(

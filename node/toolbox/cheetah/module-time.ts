@@ -11,7 +11,7 @@ import {
   type PyValue,
   type TemplateEvaluationMeter,
   toJsNumber,
-  toPlainValue,
+  unwrapTemplateHostObject,
 } from './values.js';
 
 const DAY_MS = 86_400_000;
@@ -183,7 +183,7 @@ class Duration extends PyObject {
 }
 
 function secondsOf(given: PyValue, unitSeconds = 1): number {
-  const amount = toJsNumber(toPlainValue(given, new PyFloat(0)));
+  const amount = toJsNumber(unwrapTemplateHostObject(given, new PyFloat(0)));
   if (amount === undefined) throw typeError('an amount of time must be a number');
   return Number(amount) * unitSeconds;
 }

@@ -14,6 +14,7 @@ import { PYTHON_DUNDER_METHODS } from './operator-methods.js';
 import { getSubscript } from './subscript.js';
 import {
   firstDefined,
+  getPythonTypeName,
   isTruthy,
   PyCallable,
   PyDict,
@@ -21,7 +22,6 @@ import {
   type PyValue,
   type TemplateEvaluationMeter,
   TemplateHostObject,
-  typeName,
 } from './values.js';
 
 class BareObject extends PyObject {
@@ -167,7 +167,9 @@ export function getPythonAttribute(object: PyValue, name: string, machine: Cheet
   const found = findAttribute(object, name, machine);
   if (found !== undefined) return found;
   const what =
-    object instanceof PyCallable && object.isType ? `type object '${object.name}'` : `'${typeName(object)}' object`;
+    object instanceof PyCallable && object.isType
+      ? `type object '${object.name}'`
+      : `'${getPythonTypeName(object)}' object`;
   throw attributeError(`${what} has no attribute '${name}'`);
 }
 

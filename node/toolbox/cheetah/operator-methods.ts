@@ -1,5 +1,5 @@
 /** Operator dunder methods. Templates use `d.__setitem__('a', 3)`, for example, to assign inside an expression. */
-import { contains, evaluateComparison } from './compare.js';
+import { evaluateComparison, evaluatePythonInOperator } from './compare.js';
 import { defineBuiltin } from './functions.js';
 import { collectIterable } from './iterate.js';
 import { applyBinaryOperator } from './operators.js';
@@ -7,7 +7,7 @@ import { pyLen } from './string-methods.js';
 import { deletePyItem, getSubscript, setPyItem } from './subscript.js';
 import type { BinaryOperator, ComparisonOperator } from './syntax.js';
 import { repr, str } from './text.js';
-import { isTruthy, type PyCallable, type PyValue, TemplateHostObject, toPlainValue } from './values.js';
+import { isTruthy, type PyCallable, type PyValue, TemplateHostObject, unwrapTemplateHostObject } from './values.js';
 
 const COMPARISONS: Readonly<Record<string, ComparisonOperator>> = {
   __eq__: '==',
@@ -40,7 +40,7 @@ export const PYTHON_DUNDER_METHODS: ReadonlyMap<string, (self: PyValue) => PyCal
   (self: PyValue) => PyCallable
 >([
   ['__str__', strMethod],
-  ['__repr__', (self) => defineBuiltin('__repr__', '', () => repr(toPlainValue(self)))],
+  ['__repr__', (self) => defineBuiltin('__repr__', '', () => repr(unwrapTemplateHostObject(self)))],
   ['__len__', (self) => defineBuiltin('__len__', '', (_, meter) => pyLen(self, meter))],
   ['__bool__', (self) => defineBuiltin('__bool__', '', () => isTruthy(self))],
   ['__iter__', (self) => defineBuiltin('__iter__', '', (_, meter) => [...collectIterable(self, meter)])],
@@ -50,7 +50,8 @@ export const PYTHON_DUNDER_METHODS: ReadonlyMap<string, (self: PyValue) => PyCal
   ],
   [
     '__contains__',
-    (self) => defineBuiltin('__contains__', 'item', ([item = null], meter) => contains(self, item, meter)),
+    (self) =>
+      defineBuiltin('__contains__', 'item', ([item = null], meter) => evaluatePythonInOperator(self, item, meter)),
   ],
   [
     '__setitem__',

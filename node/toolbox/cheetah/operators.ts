@@ -5,6 +5,7 @@ import { applyNumericOperator, applyNumericUnary } from './numbers.js';
 import { applyPercentFormat } from './percent.js';
 import type { BinaryOperator } from './syntax.js';
 import {
+  getPythonTypeName,
   isSequence,
   PY_VALUE_MEMORY_WEIGHTS,
   PyDict,
@@ -14,8 +15,7 @@ import {
   type PyValue,
   sequenceItems,
   type TemplateEvaluationMeter,
-  toPlainValue,
-  typeName,
+  unwrapTemplateHostObject,
 } from './values.js';
 
 export function applyBinaryOperator(
@@ -28,9 +28,9 @@ export function applyBinaryOperator(
     const result = applyNumericOperator(operator, givenLeft, givenRight, meter.python);
     if (result !== undefined) return result;
   }
-  const left = toPlainValue(givenLeft, givenRight);
+  const left = unwrapTemplateHostObject(givenLeft, givenRight);
   if (operator === '%' && typeof left === 'string') return applyPercentFormat(left, givenRight, meter);
-  const right = toPlainValue(givenRight, givenLeft);
+  const right = unwrapTemplateHostObject(givenRight, givenLeft);
   const number = applyNumericOperator(operator, left, right, meter.python);
   if (number !== undefined) return number;
   const own = left instanceof PyObject ? left.operate?.(operator, right) : undefined;
@@ -43,10 +43,10 @@ export function applyBinaryOperator(
         : ofSets(operator, left, right, meter);
   if (found !== undefined) return found;
   if (operator === '+' && typeof left === 'string') {
-    throw typeError(`can only concatenate str (not "${typeName(right)}") to str`);
+    throw typeError(`can only concatenate str (not "${getPythonTypeName(right)}") to str`);
   }
   throw typeError(
-    `unsupported operand type(s) for ${operator === '**' ? '** or pow()' : operator}: '${typeName(left)}' and '${typeName(right)}'`,
+    `unsupported operand type(s) for ${operator === '**' ? '** or pow()' : operator}: '${getPythonTypeName(left)}' and '${getPythonTypeName(right)}'`,
   );
 }
 
@@ -118,9 +118,9 @@ function ofSets(
 }
 
 export function applyUnaryOperator(operator: '-' | '+' | '~', given: PyValue): PyValue {
-  const value = toPlainValue(given);
+  const value = unwrapTemplateHostObject(given);
   const result = applyNumericUnary(operator, value);
-  if (result === undefined) throw typeError(`bad operand type for unary ${operator}: '${typeName(value)}'`);
+  if (result === undefined) throw typeError(`bad operand type for unary ${operator}: '${getPythonTypeName(value)}'`);
   return result;
 }
 

@@ -19,13 +19,13 @@ export class InvalidPythonRegexError extends Error {}
 export class RegexStepLimitError extends Error {}
 
 /** A budget of interpreter steps, shared by the evaluations of one request or job. */
-export class InterpreterStepBudget {
+export class PythonInterpreterStepBudget {
   private spent = 0;
 
   /** Steps are also charged to the `parent` budget, if there is one. */
   constructor(
     readonly stepsMax: number,
-    private readonly parent?: InterpreterStepBudget,
+    private readonly parent?: PythonInterpreterStepBudget,
   ) {}
 
   /** Number of steps remaining, also limited by the parent budget. */
@@ -96,7 +96,7 @@ export class StepLimitedRegex {
    * Matches at the start of the text like `re.match`, and returns the named groups or undefined.
    * @throws `RegexStepLimitError`
    */
-  match(text: string, effort: InterpreterStepBudget): Record<string, string | undefined> | undefined {
+  match(text: string, effort: PythonInterpreterStepBudget): Record<string, string | undefined> | undefined {
     const input = new RegexEngineInputText(text);
     const slots = this.run(input, false, effort);
     if (slots === undefined) return undefined;
@@ -112,7 +112,7 @@ export class StepLimitedRegex {
    * Whether the pattern matches anywhere in the input.
    * @throws `RegexStepLimitError`
    */
-  isIn(input: RegexEngineInputText, effort: InterpreterStepBudget): boolean {
+  isIn(input: RegexEngineInputText, effort: PythonInterpreterStepBudget): boolean {
     return this.run(input, true, effort) !== undefined;
   }
 
@@ -120,7 +120,7 @@ export class StepLimitedRegex {
    * Returns the first match in the input, like `re.search`.
    * @throws `RegexStepLimitError`
    */
-  search(input: RegexEngineInputText, effort: InterpreterStepBudget): RegexMatch | undefined {
+  search(input: RegexEngineInputText, effort: PythonInterpreterStepBudget): RegexMatch | undefined {
     const slots = this.run(input, true, effort);
     if (slots === undefined) return undefined;
     const group = (index: number) => {
@@ -130,7 +130,7 @@ export class StepLimitedRegex {
     return { text: group(0), group: (name) => group(this.program.names.get(name) ?? Number(name)) };
   }
 
-  private run(input: RegexEngineInputText, search: boolean, effort: InterpreterStepBudget): number[] | undefined {
+  private run(input: RegexEngineInputText, search: boolean, effort: PythonInterpreterStepBudget): number[] | undefined {
     // Charge at least one step per call, or matching many short strings would be free.
     effort.step(1 + Math.floor(input.text.length / CHARS_PER_STEP));
     try {

@@ -6,6 +6,7 @@ import { keyError } from './exceptions.js';
 import { repr, str } from './text.js';
 import {
   firstDefined,
+  getPythonTypeName,
   PY_VALUE_MEMORY_WEIGHTS,
   PyDict,
   PyFloat,
@@ -14,8 +15,7 @@ import {
   type TemplateEvaluationMeter,
   TemplateHostObject,
   toJsNumber,
-  toPlainValue,
-  typeName,
+  unwrapTemplateHostObject,
 } from './values.js';
 
 const WIDTH_MAX = 10_000;
@@ -39,7 +39,7 @@ export function applyPercentFormat(template: string, given: PyValue, meter: Temp
   };
   const count = (text: string | undefined): number | undefined => {
     if (text === undefined) return undefined;
-    const number = text === '*' ? toPlainValue(next()) : Number(text);
+    const number = text === '*' ? unwrapTemplateHostObject(next()) : Number(text);
     if (typeof number !== 'number') throw typeError('* wants int');
     return number;
   };
@@ -58,7 +58,7 @@ export function applyPercentFormat(template: string, given: PyValue, meter: Temp
     if (key === undefined) value = next();
     else {
       byName = true;
-      const mapping = toPlainValue(given);
+      const mapping = unwrapTemplateHostObject(given);
       if (!(mapping instanceof PyDict)) throw typeError('format requires a mapping');
       const found = firstDefined(mapping.get(key), mapping.missing?.(meter));
       if (found === undefined) throw keyError(key);
@@ -114,16 +114,16 @@ function convert(value: PyValue, spec: Spec, meter: TemplateEvaluationMeter, at:
 }
 
 function character(given: PyValue): string {
-  const value = toPlainValue(given, 0);
+  const value = unwrapTemplateHostObject(given, 0);
   if (typeof value === 'number' && value >= 0 && value <= 0x10ffff) return String.fromCodePoint(value);
   if (typeof value === 'string' && Array.from(value).length === 1) return value;
   throw typeError('%c requires int or char');
 }
 
 function whole(given: PyValue, type: string, kind: string): bigint {
-  const value = toPlainValue(given, 0);
+  const value = unwrapTemplateHostObject(given, 0);
   const number = toJsNumber(value);
-  if (number === undefined) throw typeError(`%${type} format: ${kind} is required, not ${typeName(value)}`);
+  if (number === undefined) throw typeError(`%${type} format: ${kind} is required, not ${getPythonTypeName(value)}`);
   if (typeof number === 'number' && !Number.isFinite(number)) throw valueError('cannot convert float to integer');
   if (value instanceof PyFloat && kind === 'an integer')
     throw typeError(`%${type} format: ${kind} is required, not float`);
@@ -146,9 +146,9 @@ function radix(value: PyValue, { flags, precision, type }: Spec): string {
 }
 
 function float(given: PyValue, { flags, precision, type }: Spec): string {
-  const value = toPlainValue(given, new PyFloat(0));
+  const value = unwrapTemplateHostObject(given, new PyFloat(0));
   const number = toJsNumber(value);
-  if (number === undefined) throw typeError(`must be real number, not ${typeName(value)}`);
+  if (number === undefined) throw typeError(`must be real number, not ${getPythonTypeName(value)}`);
   const text = formatFloatByType(Number(number), type.toLowerCase(), precision, flags.includes('#'));
   return type === type.toUpperCase() ? text.toUpperCase() : text;
 }

@@ -1,7 +1,7 @@
 /** Compiles a regular expression's syntax tree into instructions for regex-machine.ts. */
 import { interpreterLimitError } from './errors.js';
 import { analyzeRegexStart, type RegexStartHints } from './regex-start.js';
-import { type CodePointTest, parseRegex, type RegexNode, regexError } from './regex-syntax.js';
+import { type CodePointTest, createPythonRegexError, parseRegex, type RegexNode } from './regex-syntax.js';
 
 export type RegexInstruction =
   | { op: 'set'; test: CodePointTest }
@@ -45,7 +45,7 @@ let cachedWeight = 0;
 /** Compiles a pattern, with caching: wrappers use the same patterns for every job. */
 export function compileRegexCached(pattern: string, flags: number): RegexProgram {
   if (pattern.length > PATTERN_CHARS_MAX) {
-    throw regexError(`the pattern is longer than ${PATTERN_CHARS_MAX} characters`);
+    throw createPythonRegexError(`the pattern is longer than ${PATTERN_CHARS_MAX} characters`);
   }
   const key = `${flags}:${pattern}`;
   const existing = cached.get(key);
@@ -114,7 +114,7 @@ class Writer {
         return;
       case 'look': {
         const back = node.behind ? widthOf(node.body) : 0;
-        if (back === undefined) throw regexError('look-behind requires fixed-width pattern');
+        if (back === undefined) throw createPythonRegexError('look-behind requires fixed-width pattern');
         this.push(steps, { op: 'look', program: this.program(node.body), negative: node.negative, back });
         return;
       }

@@ -30,7 +30,7 @@ export interface ParsedRegex {
 
 const DEPTH_MAX = 100;
 export const REGEX_REPEAT_MAX = 1_000_000;
-export const regexError = (reason: string) => new PythonError('error', reason);
+export const createPythonRegexError = (reason: string) => new PythonError('error', reason);
 
 const isDigit: CodePointTest = (code) =>
   code < 128 ? code >= 48 && code <= 57 : /\p{Nd}/u.test(String.fromCodePoint(code));
@@ -86,7 +86,7 @@ class Parser {
 
   parse(): ParsedRegex {
     const root = this.choice();
-    if (this.at < this.chars.length) throw regexError(`unbalanced parenthesis at position ${this.at}`);
+    if (this.at < this.chars.length) throw createPythonRegexError(`unbalanced parenthesis at position ${this.at}`);
     return { root, groups: this.groups, names: this.names, flags: this.flags };
   }
 
@@ -106,9 +106,9 @@ class Parser {
 
   private until(end: string, what: string): string {
     const stop = this.chars.indexOf(end, this.at);
-    if (stop < 0) throw regexError(`missing ${end}, unterminated name at position ${this.at}`);
+    if (stop < 0) throw createPythonRegexError(`missing ${end}, unterminated name at position ${this.at}`);
     const text = this.chars.slice(this.at, stop).join('');
-    if (text === '') throw regexError(`missing ${what} at position ${this.at}`);
+    if (text === '') throw createPythonRegexError(`missing ${what} at position ${this.at}`);
     this.at = stop + 1;
     return text;
   }
@@ -159,9 +159,9 @@ class Parser {
       case '*':
       case '+':
       case '?':
-        throw regexError(`nothing to repeat at position ${start}`);
+        throw createPythonRegexError(`nothing to repeat at position ${start}`);
       default:
-        if (char === '{' && this.bounds(start)) throw regexError(`nothing to repeat at position ${start}`);
+        if (char === '{' && this.bounds(start)) throw createPythonRegexError(`nothing to repeat at position ${start}`);
         return this.literal(char.codePointAt(0) ?? 0);
     }
   }
@@ -199,9 +199,10 @@ class Parser {
         this.at = bounds.end - 1;
       }
       this.at++;
-      if (!first) throw regexError(`multiple repeat at position ${start}`);
-      if (body.kind === 'anchor') throw regexError(`nothing to repeat at position ${start}`);
-      if (range.most < range.least) throw regexError(`min repeat greater than max repeat at position ${start}`);
+      if (!first) throw createPythonRegexError(`multiple repeat at position ${start}`);
+      if (body.kind === 'anchor') throw createPythonRegexError(`nothing to repeat at position ${start}`);
+      if (range.most < range.least)
+        throw createPythonRegexError(`min repeat greater than max repeat at position ${start}`);
       if (range.least > REGEX_REPEAT_MAX)
         throw interpreterLimitError('a repetition in a regular expression is too large');
       const mode = this.accept('?') ? 'lazy' : this.accept('+') ? 'possessive' : 'greedy';
@@ -215,7 +216,7 @@ class Parser {
     if (this.accept('P=')) {
       const name = this.until(')', 'group name');
       const index = this.names.get(name);
-      if (index === undefined) throw regexError(`unknown group name '${name}' at position ${start + 4}`);
+      if (index === undefined) throw createPythonRegexError(`unknown group name '${name}' at position ${start + 4}`);
       return { kind: 'back', index, fold: this.has('I') };
     }
     if (this.accept('#')) {
@@ -237,7 +238,7 @@ class Parser {
   }
 
   private closed(start: number, body: RegexNode): RegexNode {
-    if (!this.accept(')')) throw regexError(`missing ), unterminated subpattern at position ${start}`);
+    if (!this.accept(')')) throw createPythonRegexError(`missing ), unterminated subpattern at position ${start}`);
     return body;
   }
 
@@ -245,8 +246,10 @@ class Parser {
     const index = ++this.groups;
     if (index > 200) throw interpreterLimitError('more than 200 groups in a regular expression');
     if (name !== undefined) {
-      if (!/^[\p{L}_][\p{L}\p{N}_]*$/u.test(name)) throw regexError(`bad character in group name '${name}'`);
-      if (this.names.has(name)) throw regexError(`redefinition of group name '${name}' at position ${start}`);
+      if (!/^[\p{L}_][\p{L}\p{N}_]*$/u.test(name))
+        throw createPythonRegexError(`bad character in group name '${name}'`);
+      if (this.names.has(name))
+        throw createPythonRegexError(`redefinition of group name '${name}' at position ${start}`);
       this.names.set(name, index);
     }
     this.open.add(index);
@@ -258,7 +261,7 @@ class Parser {
   private condition(start: number): RegexNode {
     const name = this.until(')', 'group name');
     const index = /^\d+$/.test(name) ? Number(name) : this.names.get(name);
-    if (index === undefined) throw regexError(`unknown group name '${name}' at position ${start + 3}`);
+    if (index === undefined) throw createPythonRegexError(`unknown group name '${name}' at position ${start + 3}`);
     const yes = this.sequence();
     const no: RegexNode = this.accept('|') ? this.sequence() : { kind: 'sequence', items: [] };
     return this.closed(start, { kind: 'condition', index, yes, no });
@@ -266,7 +269,7 @@ class Parser {
 
   private inlineFlags(start: number): RegexNode | undefined {
     const found = /^([aiLmsux]*)(?:-([imsx]+))?([:)])/.exec(this.chars.slice(this.at, this.at + 20).join(''));
-    if (!found) throw regexError(`unknown extension ?${this.peek() ?? ''} at position ${start + 1}`);
+    if (!found) throw createPythonRegexError(`unknown extension ?${this.peek() ?? ''} at position ${start + 1}`);
     const bits = (letters: string) =>
       [...letters].reduce(
         (sum, letter) => sum | (REGEX_FLAGS[letter.toUpperCase() as keyof typeof REGEX_FLAGS] ?? 0),
@@ -300,7 +303,7 @@ class Parser {
 
   private escape(start: number): RegexNode {
     const char = this.chars[this.at];
-    if (char === undefined) throw regexError(`bad escape (end of pattern) at position ${start}`);
+    if (char === undefined) throw createPythonRegexError(`bad escape (end of pattern) at position ${start}`);
     const test = this.classTest(char);
     const ascii = this.has('A');
     if (test) {
@@ -316,8 +319,9 @@ class Parser {
     if (digits !== undefined && !/^[0-3][0-7][0-7]/.test(this.chars.slice(this.at, this.at + 3).join(''))) {
       this.at += digits.length;
       const index = Number(digits);
-      if (index > this.groups) throw regexError(`invalid group reference ${index} at position ${start + 1}`);
-      if (this.open.has(index)) throw regexError(`cannot refer to an open group at position ${start}`);
+      if (index > this.groups)
+        throw createPythonRegexError(`invalid group reference ${index} at position ${start + 1}`);
+      if (this.open.has(index)) throw createPythonRegexError(`cannot refer to an open group at position ${start}`);
       return { kind: 'back', index, fold: this.has('I') };
     }
     return this.literal(this.escapedCode(start));
@@ -330,7 +334,7 @@ class Parser {
     if (hex) {
       this.at += hex[0].length;
       const code = Number.parseInt(hex[1] ?? hex[2] ?? hex[3] ?? '0', 16);
-      if (code > 0x10ffff) throw regexError(`bad escape at position ${start}`);
+      if (code > 0x10ffff) throw createPythonRegexError(`bad escape at position ${start}`);
       return code;
     }
     const octal = /^(?:0[0-7]{0,2}|[0-3][0-7]{2})/.exec(rest)?.[0];
@@ -342,7 +346,7 @@ class Parser {
     const known = { a: 7, f: 12, n: 10, r: 13, t: 9, v: 11 }[char];
     if (known !== undefined) return known;
     if (char === 'N') throw createUnsupportedCheetahError('characters by their Unicode name in a regular expression');
-    if (/[A-Za-z0-9]/.test(char)) throw regexError(`bad escape \\${char} at position ${start}`);
+    if (/[A-Za-z0-9]/.test(char)) throw createPythonRegexError(`bad escape \\${char} at position ${start}`);
     return char.codePointAt(0) ?? 0;
   }
 
@@ -351,14 +355,15 @@ class Parser {
     const ranges: [low: number, high: number][] = [];
     const classes = new Set<CodePointTest>();
     for (let first = true; first || this.peek() !== ']'; first = false) {
-      if (this.at >= this.chars.length) throw regexError(`unterminated character set at position ${start}`);
+      if (this.at >= this.chars.length) throw createPythonRegexError(`unterminated character set at position ${start}`);
       const low = this.setItem();
       if (typeof low === 'number' && this.peek() === '-' && this.chars[this.at + 1] !== ']') {
         const dash = this.at++;
-        if (this.at >= this.chars.length) throw regexError(`unterminated character set at position ${start}`);
+        if (this.at >= this.chars.length)
+          throw createPythonRegexError(`unterminated character set at position ${start}`);
         const high = this.setItem();
-        if (typeof high !== 'number') throw regexError(`bad character range at position ${dash - 1}`);
-        if (high < low) throw regexError(`bad character range at position ${dash - 1}`);
+        if (typeof high !== 'number') throw createPythonRegexError(`bad character range at position ${dash - 1}`);
+        if (high < low) throw createPythonRegexError(`bad character range at position ${dash - 1}`);
         ranges.push([low, high]);
       } else if (typeof low === 'number') ranges.push([low, low]);
       else classes.add(low);
@@ -378,7 +383,7 @@ class Parser {
     const char = this.chars[this.at++] ?? '';
     if (char !== '\\') return char.codePointAt(0) ?? 0;
     const letter = this.peek() ?? '';
-    if (letter === '') throw regexError(`bad escape (end of pattern) at position ${start}`);
+    if (letter === '') throw createPythonRegexError(`bad escape (end of pattern) at position ${start}`);
     const test = this.classTest(letter);
     if (test || letter === 'b') {
       this.at++;

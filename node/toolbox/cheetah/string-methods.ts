@@ -7,6 +7,7 @@ import { getSubscript } from './subscript.js';
 import { charFromCodePoint, codePointLength, indexByCodePoint } from './text.js';
 import {
   chargeStringSteps,
+  getPythonTypeName,
   isTruthy,
   PY_VALUE_MEMORY_WEIGHTS,
   PyDict,
@@ -17,8 +18,7 @@ import {
   type PyValue,
   type TemplateEvaluationMeter,
   TemplateHostObject,
-  toPlainValue,
-  typeName,
+  unwrapTemplateHostObject,
 } from './values.js';
 
 const table = new Map<string, PyMethod<string>>();
@@ -42,13 +42,15 @@ const LINES = new RegExp(
 );
 
 /** Splits text like Python's `splitlines(keepends=True)`, which also recognises Unicode line breaks. */
-export function splitLines(text: string): string[] {
+export function splitLinesKeepingEnds(text: string): string[] {
   return [...(text.match(LINES) ?? [])];
 }
 
 function stripped(self: string, given: PyValue | undefined, left: boolean, right: boolean): string {
   const chars =
-    given === undefined || toPlainValue(given) === null ? undefined : new Set(expectPyString(given, 'strip arg'));
+    given === undefined || unwrapTemplateHostObject(given) === null
+      ? undefined
+      : new Set(expectPyString(given, 'strip arg'));
   const shouldStrip = chars ? (char: string) => chars.has(char) : (char: string) => ONE_SPACE.test(char);
   let [from, to] = [0, self.length];
   while (left && from < to && shouldStrip(self[from] ?? '')) from++;
@@ -64,7 +66,7 @@ function split(
   meter: TemplateEvaluationMeter,
 ): PyValue {
   const limit = most === undefined ? -1 : expectPyInt(most, 'maxsplit');
-  const bare = given === undefined || toPlainValue(given) === null;
+  const bare = given === undefined || unwrapTemplateHostObject(given) === null;
   const separator = bare ? '' : expectPyString(given, 'the separator');
   if (!bare && separator === '') throw valueError('empty separator');
   const pieces = bare ? words(self) : self.split(separator).map((text) => ({ text, start: 0, end: 0 }));
@@ -136,7 +138,7 @@ function range(
 ): { text: string; from: number } | undefined {
   const all = indexByCodePoint(self);
   const clip = (given: PyValue | undefined, otherwise: number) => {
-    const value = toPlainValue(given ?? null);
+    const value = unwrapTemplateHostObject(given ?? null);
     if (value === null) return otherwise;
     const index = expectPyInt(value, 'slice indices');
     return Math.max(0, index < 0 ? index + all.length : index);
@@ -154,12 +156,12 @@ function begins(
   test: (text: string, part: string) => boolean,
 ): boolean {
   const part = range(self, args[1], args[2]);
-  const given = toPlainValue(args[0] ?? null);
+  const given = unwrapTemplateHostObject(args[0] ?? null);
   const all = given instanceof PyTuple ? given.items : [given];
   return all.some((one) => {
-    const text = toPlainValue(one);
+    const text = unwrapTemplateHostObject(one);
     if (typeof text !== 'string') {
-      throw typeError(`${name} first arg must be str or a tuple of str, not ${typeName(given)}`);
+      throw typeError(`${name} first arg must be str or a tuple of str, not ${getPythonTypeName(given)}`);
     }
     return part !== undefined && test(part.text, text);
   });
@@ -196,9 +198,9 @@ function join(self: string, given: PyValue, meter: TemplateEvaluationMeter): str
   const items = collectIterable(given, meter);
   let length = 0;
   const parts = items.map((item, index) => {
-    const part = toPlainValue(item, self);
+    const part = unwrapTemplateHostObject(item, self);
     if (typeof part !== 'string') {
-      throw typeError(`sequence item ${index}: expected str instance, ${typeName(item)} found`);
+      throw typeError(`sequence item ${index}: expected str instance, ${getPythonTypeName(item)} found`);
     }
     length += part.length + self.length;
     meter.fits(length);
@@ -237,7 +239,7 @@ method('rstrip', 'chars?', (self, [chars]) => stripped(self, chars, false, true)
 method('split', 'sep? maxsplit?', (self, [by, most], meter) => split(self, by, most, false, meter));
 method('rsplit', 'sep? maxsplit?', (self, [by, most], meter) => split(self, by, most, true, meter));
 method('splitlines', 'keepends?', (self, [keep], meter) => {
-  const lines = splitLines(self);
+  const lines = splitLinesKeepingEnds(self);
   meter.size(lines.length, PY_VALUE_MEMORY_WEIGHTS.text);
   return isTruthy(keep ?? false) ? lines : lines.map((line) => line.replace(LINE_END_LAST, ''));
 });
@@ -343,7 +345,9 @@ method('encode', 'encoding? errors?', (self) => self);
 method('decode', 'encoding? errors?', (self) => self);
 method('format_map', 'mapping', (self, [given], meter) => {
   if (!(given instanceof PyDict)) throw typeError('format_map() needs a dictionary');
-  const named = new Map([...given.entries.values()].map(([key, value]) => [String(toPlainValue(key)), value]));
+  const named = new Map(
+    [...given.entries.values()].map(([key, value]) => [String(unwrapTemplateHostObject(key)), value]),
+  );
   return formatBraces(self, [], named, lookupOf(meter), meter);
 });
 table.set('format', (self, { positional, named }, meter) => {
@@ -355,7 +359,7 @@ function lookupOf(meter: TemplateEvaluationMeter) {
   return {
     attribute: (value: PyValue, name: string) => {
       const found = meter.attribute(value, name);
-      if (found === undefined) throw attributeError(`'${typeName(value)}' object has no attribute '${name}'`);
+      if (found === undefined) throw attributeError(`'${getPythonTypeName(value)}' object has no attribute '${name}'`);
       return found;
     },
     item: (value: PyValue, key: PyValue) => getSubscript(value, key, meter),
@@ -398,5 +402,5 @@ export function pyLen(given: PyValue, meter: TemplateEvaluationMeter): number {
   if (value instanceof PyDictView) return value.dict.size;
   if (value instanceof PyRange) return value.length;
   meter.step();
-  throw typeError(`object of type '${typeName(given)}' has no len()`);
+  throw typeError(`object of type '${getPythonTypeName(given)}' has no len()`);
 }

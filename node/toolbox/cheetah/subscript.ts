@@ -5,6 +5,7 @@ import { keyError } from './exceptions.js';
 import { indexByCodePoint } from './text.js';
 import {
   chargeStringSteps,
+  getPythonTypeName,
   isSequence,
   PY_VALUE_MEMORY_WEIGHTS,
   PyCallable,
@@ -15,8 +16,7 @@ import {
   sequenceItems,
   type TemplateEvaluationMeter,
   TemplateHostObject,
-  toPlainValue,
-  typeName,
+  unwrapTemplateHostObject,
 } from './values.js';
 
 export function getSubscript(object: PyValue, key: PyValue, meter: TemplateEvaluationMeter): PyValue {
@@ -35,27 +35,31 @@ export function getSubscript(object: PyValue, key: PyValue, meter: TemplateEvalu
     const found = object.item(key);
     if (found !== undefined) return found;
     const inner = object.iterate() ?? object.plain();
-    if (inner instanceof TemplateHostObject) throw typeError(`'${typeName(object)}' object is not subscriptable`);
+    if (inner instanceof TemplateHostObject)
+      throw typeError(`'${getPythonTypeName(object)}' object is not subscriptable`);
     return getSubscript(inner, key, meter);
   }
   if (typeof object === 'string') {
     chargeStringSteps(object.length, meter);
     const all = indexByCodePoint(object);
-    return all[indexIn(all.length, key, 'string', typeName(object))] ?? '';
+    return all[indexIn(all.length, key, 'string', getPythonTypeName(object))] ?? '';
   }
   if (isSequence(object)) {
     const items = sequenceItems(object);
-    return items[indexIn(items.length, key, typeName(object), typeName(object))] ?? null;
+    return items[indexIn(items.length, key, getPythonTypeName(object), getPythonTypeName(object))] ?? null;
   }
   if (object instanceof PyRange) return object.at(indexIn(object.length, key, 'range object', 'range'));
-  throw typeError(`'${object instanceof PyCallable ? object.name : typeName(object)}' object is not subscriptable`);
+  throw typeError(
+    `'${object instanceof PyCallable ? object.name : getPythonTypeName(object)}' object is not subscriptable`,
+  );
 }
 
 function indexIn(length: number, given: PyValue, what: string, type: string): number {
-  const index = toPlainValue(given, 0);
+  const index = unwrapTemplateHostObject(given, 0);
   const number = typeof index === 'boolean' ? Number(index) : index;
   if (typeof number === 'bigint') throw indexError(`cannot fit 'int' into an index-sized integer`);
-  if (typeof number !== 'number') throw typeError(`${type} indices must be integers or slices, not ${typeName(index)}`);
+  if (typeof number !== 'number')
+    throw typeError(`${type} indices must be integers or slices, not ${getPythonTypeName(index)}`);
   const at = number < 0 ? number + length : number;
   if (at < 0 || at >= length) throw indexError(`${what} index out of range`);
   return at;
@@ -64,7 +68,7 @@ function indexIn(length: number, given: PyValue, what: string, type: string): nu
 /** Resolves slice bounds to a start index, a count and a step. */
 function resolveSlice(length: number, bounds: readonly PyValue[]): { start: number; count: number; step: number } {
   const read = (given: PyValue | undefined): number | undefined => {
-    const value = toPlainValue(given ?? null, 0);
+    const value = unwrapTemplateHostObject(given ?? null, 0);
     if (value === null) return undefined;
     if (typeof value === 'boolean') return Number(value);
     if (typeof value === 'bigint') return value > 0n ? Number.MAX_SAFE_INTEGER : Number.MIN_SAFE_INTEGER;
@@ -90,7 +94,7 @@ export function getPySlice(given: PyValue, bounds: readonly PyValue[], meter: Te
   }
   if (typeof object !== 'string' && !isSequence(object)) {
     if (object instanceof PyDict) throw typeError("unhashable type: 'slice'");
-    throw typeError(`'${typeName(object)}' object is not subscriptable`);
+    throw typeError(`'${getPythonTypeName(object)}' object is not subscriptable`);
   }
   if (typeof object === 'string') chargeStringSteps(object.length, meter);
   const all = typeof object === 'string' ? indexByCodePoint(object) : sequenceItems(object);
@@ -110,7 +114,7 @@ export function setPyItem(object: PyValue, key: PyValue, value: PyValue, meter: 
     object.set(key, value);
   } else if (Array.isArray(object)) {
     object[indexIn(object.length, key, 'list assignment', 'list')] = value;
-  } else throw typeError(`'${typeName(object)}' object does not support item assignment`);
+  } else throw typeError(`'${getPythonTypeName(object)}' object does not support item assignment`);
 }
 
 export function deletePyItem(object: PyValue, key: PyValue, meter: TemplateEvaluationMeter): void {
@@ -118,5 +122,5 @@ export function deletePyItem(object: PyValue, key: PyValue, meter: TemplateEvalu
   if (object instanceof PyDict) {
     if (!object.delete(key)) throw keyError(key);
   } else if (Array.isArray(object)) object.splice(indexIn(object.length, key, 'list assignment', 'list'), 1);
-  else throw typeError(`'${typeName(object)}' object doesn't support item deletion`);
+  else throw typeError(`'${getPythonTypeName(object)}' object doesn't support item deletion`);
 }

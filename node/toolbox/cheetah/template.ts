@@ -30,7 +30,7 @@ import { CheetahTemplateParser } from './parser.js';
 import type { CheetahTemplateScratchSpace } from './scratch.js';
 import { parsePythonBlock } from './statement.js';
 import type { PythonExpressionNode } from './syntax.js';
-import { type CallArguments, PyCallable, type PyValue, type TemplateFileAccess, typeName } from './values.js';
+import { type CallArguments, getPythonTypeName, PyCallable, type PyValue, type TemplateFileAccess } from './values.js';
 
 export type { TemplateErrorKind, TemplateLocation } from './errors.js';
 export { TemplateError } from './errors.js';
@@ -134,7 +134,7 @@ function compileProgram(source: string, python: 2 | 3): (machine: CheetahInterpr
     if (main(frame) !== 'return') return frame.out.text();
     // As in Cheetah, a top-level `#return` value replaces the template's output.
     if (typeof frame.returned !== 'string') {
-      throw typeError(`__str__ returned non-string (type ${typeName(frame.returned)})`);
+      throw typeError(`__str__ returned non-string (type ${getPythonTypeName(frame.returned)})`);
     }
     return frame.returned;
   };

@@ -5,7 +5,7 @@ import { createUnsupportedCheetahError, typeError, valueError } from './errors.j
 import { isExceptionSubclass, PYTHON_EXCEPTION_CLASSES } from './exceptions.js';
 import { expectPyInt, type PyMethodTable, unpackArguments } from './functions.js';
 import { collectIterable } from './iterate.js';
-import { LIST_METHODS } from './list-methods.js';
+import { PYTHON_LIST_METHODS } from './list-methods.js';
 import { unboundMethod } from './methods.js';
 import { PYTHON_NUMBER_METHODS } from './number-methods.js';
 import { normalizePyInt, parseFloatText, parseInteger } from './numbers.js';
@@ -14,6 +14,7 @@ import { PYTHON_STRING_METHODS, pyStrMaketrans } from './string-methods.js';
 import { quotePythonString, str } from './text.js';
 import {
   type CallArguments,
+  getPythonTypeName,
   isSequence,
   isTruthy,
   PY_VALUE_MEMORY_WEIGHTS,
@@ -28,8 +29,7 @@ import {
   type TemplateEvaluationMeter,
   TemplateHostObject,
   toJsNumber,
-  toPlainValue,
-  typeName,
+  unwrapTemplateHostObject,
 } from './values.js';
 
 const NO_METHODS: PyMethodTable<never> = new Map();
@@ -65,7 +65,7 @@ function collection(
 
 function toInteger(args: CallArguments): PyValue {
   const [given = 0, radix] = unpackArguments('int', args, ['x', 'base'], 0);
-  const value = toPlainValue(given, 0);
+  const value = unwrapTemplateHostObject(given, 0);
   if (radix === undefined) {
     if (value instanceof PyFloat) {
       if (Number.isNaN(value.value)) throw valueError('cannot convert float NaN to integer');
@@ -77,7 +77,9 @@ function toInteger(args: CallArguments): PyValue {
   }
   if (typeof value !== 'string') {
     if (radix !== undefined) throw typeError("int() can't convert non-string with explicit base");
-    throw typeError(`int() argument must be a string, a bytes-like object or a real number, not '${typeName(value)}'`);
+    throw typeError(
+      `int() argument must be a string, a bytes-like object or a real number, not '${getPythonTypeName(value)}'`,
+    );
   }
   const base = radix === undefined ? 10 : expectPyInt(radix, 'int()');
   if (base !== 0 && (base < 2 || base > 36)) throw valueError('int() base must be >= 2 and <= 36, or 0');
@@ -88,11 +90,11 @@ function toInteger(args: CallArguments): PyValue {
 
 function toFloat(args: CallArguments): PyValue {
   const [given = 0] = unpackArguments('float', args, ['x'], 0);
-  const value = toPlainValue(given, new PyFloat(0));
+  const value = unwrapTemplateHostObject(given, new PyFloat(0));
   const number = toJsNumber(value);
   if (number !== undefined) return new PyFloat(Number(number));
   if (typeof value !== 'string') {
-    throw typeError(`float() argument must be a string or a real number, not '${typeName(value)}'`);
+    throw typeError(`float() argument must be a string or a real number, not '${getPythonTypeName(value)}'`);
   }
   const found = parseFloatText(value);
   if (!found) throw valueError(`could not convert string to float: ${quotePythonString(value)}`);
@@ -135,7 +137,7 @@ export const PYTHON_STR_TYPE = type(
   'str',
   (args, meter) => {
     const [value, encoding] = unpackArguments('str', args, ['object', 'encoding', 'errors'], 0);
-    if (encoding !== undefined && typeof toPlainValue(value ?? null) !== 'string')
+    if (encoding !== undefined && typeof unwrapTemplateHostObject(value ?? null) !== 'string')
       throw typeError('decoding str is not supported');
     if (value === undefined) return '';
     const text = str(value, meter.python);
@@ -180,7 +182,7 @@ export const PYTHON_TYPES: ReadonlyMap<string, PyCallable> = new Map(
     PYTHON_DEFAULTDICT_TYPE,
     type('float', toFloat, PYTHON_NUMBER_METHODS),
     type('bool', (args) => isTruthy(unpackArguments('bool', args, ['x'], 0)[0] ?? false), PYTHON_NUMBER_METHODS),
-    collection('list', (items) => [...items], LIST_METHODS),
+    collection('list', (items) => [...items], PYTHON_LIST_METHODS),
     collection('tuple', (items) => new PyTuple([...items])),
     collection('set', (items, meter) => setFrom(items, meter, false), PYTHON_SET_METHODS),
     collection('frozenset', (items, meter) => setFrom(items, meter, true), PYTHON_SET_METHODS),
@@ -215,7 +217,7 @@ const others = new Map<string, PyCallable>();
 
 /** Implements `type(value)`, returning the same object for the same type. */
 export function typeOf(value: PyValue): PyCallable {
-  const name = typeName(value);
+  const name = getPythonTypeName(value);
   const known = PYTHON_TYPES.get(name) ?? PYTHON_EXCEPTION_CLASSES.get(name) ?? others.get(name);
   if (known) return known;
   const created = type(name, () => {
@@ -230,11 +232,13 @@ export function isInstance(value: PyValue, types: PyValue): boolean {
   if (!(types instanceof PyCallable) || !types.isType) {
     throw typeError('isinstance() arg 2 must be a type, a tuple of types, or a union');
   }
-  if (types.name === 'object' || PYTHON_ABSTRACT_BASE_CLASSES.get(types)?.includes(typeName(value))) return true;
+  if (types.name === 'object' || PYTHON_ABSTRACT_BASE_CLASSES.get(types)?.includes(getPythonTypeName(value)))
+    return true;
   if (types === PYTHON_BASESTRING_TYPE) return isInstance(value, PYTHON_STR_TYPE);
-  if (PYTHON_EXCEPTION_CLASSES.get(types.name) === types) return isExceptionSubclass(typeName(value), types.name);
+  if (PYTHON_EXCEPTION_CLASSES.get(types.name) === types)
+    return isExceptionSubclass(getPythonTypeName(value), types.name);
   if (value instanceof TemplateHostObject && value.is(types.name)) return true;
-  const own = typeName(value);
+  const own = getPythonTypeName(value);
   return (
     own === types.name ||
     (own === 'bool' && types === PYTHON_INT_TYPE) ||

@@ -242,7 +242,7 @@ export function sequenceItems(value: PyValue[] | PyTuple): readonly PyValue[] {
   return Array.isArray(value) ? value : value.items;
 }
 
-export function typeName(value: PyValue): string {
+export function getPythonTypeName(value: PyValue): string {
   if (value === null) return 'NoneType';
   switch (typeof value) {
     case 'boolean':
@@ -267,7 +267,7 @@ export function typeName(value: PyValue): string {
 }
 
 /** Unwraps a host object, such as a parameter, to the plain value that operators work on. */
-export function toPlainValue(value: PyValue, other?: PyValue): PyValue {
+export function unwrapTemplateHostObject(value: PyValue, other?: PyValue): PyValue {
   return value instanceof TemplateHostObject ? value.plain(other) : value;
 }
 
@@ -325,7 +325,7 @@ const KEY_CHARS_MAX = 20_000;
  * escaped, since tuple keys use that prefix.
  */
 export function toHashKey(given: PyValue, depth = 0): PyHashKey {
-  const value = toPlainValue(given);
+  const value = unwrapTemplateHostObject(given);
   if (typeof value === 'string') return value.startsWith('\u0000') ? `\u0000s${value}` : value;
   if (value === null) return null;
   if (value instanceof PyObject && value.magnitude) return `\u0000m${value.typeName}${value.magnitude()}`;
@@ -349,7 +349,7 @@ export function toHashKey(given: PyValue, depth = 0): PyHashKey {
     return `\u0000${value instanceof PyTuple ? 't' : 'f'}${JSON.stringify(parts)}`;
   }
   if (Array.isArray(value) || value instanceof PyDict || value instanceof PySet) {
-    throw typeError(`unhashable type: '${typeName(value)}'`);
+    throw typeError(`unhashable type: '${getPythonTypeName(value)}'`);
   }
   return value as object;
 }

@@ -37,7 +37,7 @@ import {
   type ReferenceDataFileSystem,
   realReferenceDataFileSystem,
 } from './line-files.js';
-import { getTableRowId } from './used-lines.js';
+import { getDataTableRowId } from './used-lines.js';
 
 export interface ReferenceDataDigestsDeps {
   tables: DataTableLookup;
@@ -126,7 +126,7 @@ export class ReferenceDataDigests {
    */
   async verify(reference: RequiredDataTableRow): Promise<void> {
     if (!(await this.finishesWithin(this.list(reference), LIST_WAIT_MS)))
-      this.listings.delete(getTableRowId(reference));
+      this.listings.delete(getDataTableRowId(reference));
   }
 
   /**
@@ -221,17 +221,17 @@ export class ReferenceDataDigests {
   }
 
   private current(reference: RequiredDataTableRow): Listing | undefined {
-    const known = this.listings.get(getTableRowId(reference));
+    const known = this.listings.get(getDataTableRowId(reference));
     return known && known.text === digestOfJson(this.linesOf(reference)?.lines ?? []) ? known : undefined;
   }
 
   private hasFailed(reference: RequiredDataTableRow): boolean {
-    const failedAt = this.failedAt.get(getTableRowId(reference));
+    const failedAt = this.failedAt.get(getDataTableRowId(reference));
     return failedAt !== undefined && this.deps.clock.monotonic() - failedAt < RETRY_MS;
   }
 
   private list(reference: RequiredDataTableRow): Promise<void> {
-    const id = getTableRowId(reference);
+    const id = getDataTableRowId(reference);
     return this.runDeduplicated(this.listing, reference, async () => {
       const before = this.listings.get(id);
       let after: Listing | undefined;
@@ -313,7 +313,7 @@ export class ReferenceDataDigests {
     reference: RequiredDataTableRow,
     work: (signal: AbortSignal) => Promise<void>,
   ): Promise<void> {
-    const id = getTableRowId(reference);
+    const id = getDataTableRowId(reference);
     if (!running.has(id)) {
       this.background.run('identifying reference data', (signal) => {
         const done = work(signal)

@@ -2,7 +2,7 @@
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import type { RequiredDataTableRow } from '../../../protocol/account/needs.js';
 import { asLoadedTool, type LoadedToolParameter } from '../loaded.js';
-import { mapToolState } from '../parameters/state-map.js';
+import { transformToolStateValues } from '../parameters/state-map.js';
 import type { Tool } from '../tool.js';
 import {
   type DataTableLookup,
@@ -34,7 +34,7 @@ function tableUse(tool: Tool): TableUse {
       return [one, ...inner.flatMap(within)];
     };
     use = {
-      selected: new Set(inputs.flatMap(within).flatMap((one) => getSelectTableName(one) ?? [])),
+      selected: new Set(inputs.flatMap(within).flatMap((one) => getSelectParameterDataTableName(one) ?? [])),
       literals: templateText.includes('tool_data_tables')
         ? [...(templateText.match(/(?<=['"])[\w.+-]+(?=['"])/g) ?? [])]
         : undefined,
@@ -45,7 +45,7 @@ function tableUse(tool: Tool): TableUse {
   return use;
 }
 
-export function getSelectTableName({ type, dynamic }: LoadedToolParameter): string | undefined {
+export function getSelectParameterDataTableName({ type, dynamic }: LoadedToolParameter): string | undefined {
   const source = type === 'select' ? dynamic?.source : undefined;
   if (source?.kind === 'file' && dynamic?.separator === '\t') return LOC_FILE_TABLE_NAME_PREFIX + source.file;
   return source?.kind === 'table' ? source.table : undefined;
@@ -65,7 +65,7 @@ export function hasTemplateTableLookups(tool: Tool): boolean {
 export function getSelectedTableRows(tool: Tool, state: JsonObject, tables: DataTableLookup): RequiredDataTableRow[] {
   if (tableUse(tool).selected.size === 0) return [];
   const found: RequiredDataTableRow[][] = [];
-  mapToolState(
+  transformToolStateValues(
     asLoadedTool(tool).inputs,
     state,
     (parameter, selection) => void found.push(getRowsForSelectValue(parameter, selection, tables)),
@@ -79,7 +79,7 @@ export function getRowsForSelectValue(
   tables: DataTableLookup,
 ): RequiredDataTableRow[] {
   const { dynamic, options = [] } = parameter;
-  const name = getSelectTableName(parameter);
+  const name = getSelectParameterDataTableName(parameter);
   if (name === undefined || dynamic === undefined) return [];
   const table = findDataTable(tables, name);
   const column = dynamic.columns.get('value') ?? table?.columns.get('value') ?? 0;
@@ -148,10 +148,10 @@ export function collectJsonStrings(value: JsonValue | undefined): string[] {
   return typeof value === 'object' && value !== null ? Object.values(value).flatMap(collectJsonStrings) : [];
 }
 
-export const getTableRowId = ({ table, key }: RequiredDataTableRow) => `${table}\0${key}`;
+export const getDataTableRowId = ({ table, key }: RequiredDataTableRow) => `${table}\0${key}`;
 
 export function dedupeTableRows(lines: readonly RequiredDataTableRow[]): RequiredDataTableRow[] {
-  return [...new Map(lines.map((line) => [getTableRowId(line), line])).values()];
+  return [...new Map(lines.map((line) => [getDataTableRowId(line), line])).values()];
 }
 
 /** Returns a view of `tables` restricted to the given rows. `others` controls the tables that contain none of them. */

@@ -16,19 +16,19 @@ import { WorkerJsIsolate } from '../user-tool/isolate.js';
 import { looksLikeUserTool, readUserTool } from '../user-tool/user-tool.js';
 import { parseConfigFiles, parseEnvironment } from '../wrapper/environment-xml.js';
 import { resolveToolProfileBehaviour } from '../wrapper/profile.js';
-import { compileElementTemplate, type WrapperTemplateOptions } from '../wrapper/source-template.js';
+import { compileElementTemplate, type ToolTemplateCompileOptions } from '../wrapper/source-template.js';
 import {
   createHashedSourceFile,
   getMacroImportRootFolder,
-  ToolWrapperFileCache,
+  ToolXmlFileReadCache,
   type WrapperSourceFile,
 } from '../wrapper/sources.js';
 import { parseTests } from '../wrapper/test-xml.js';
 import { readTool } from '../wrapper/wrapper.js';
-import { expandWrapper, isYaml } from '../wrapper/wrapper-file.js';
+import { expandWrapper, hasYamlExtension } from '../wrapper/wrapper-file.js';
 import { childElement, childElements, parseXmlBoolean, type XmlElement } from '../wrapper/wrapper-xml.js';
 import { type LintFinding, LintFindingCollector } from './finding.js';
-import { lintNames } from './names.js';
+import { lintParameterAndOutputNames } from './names.js';
 import { lintToolXmlStructure } from './structure.js';
 
 export type { LintFinding, LintLevel } from './finding.js';
@@ -38,7 +38,7 @@ export async function lintToolFile(
   file: string,
   isolate: JavaScriptIsolate = new WorkerJsIsolate({ clock: systemClock }),
 ): Promise<LintFinding[]> {
-  if (isYaml(file)) return lintUserTool(await readFile(file, 'utf8'), file, isolate);
+  if (hasYamlExtension(file)) return lintUserTool(await readFile(file, 'utf8'), file, isolate);
   return lintWrapper(await readFile(file), file);
 }
 
@@ -48,14 +48,14 @@ export async function lintWrapper(source: string | Uint8Array, file: string): Pr
   const wrapper: WrapperSourceFile = createHashedSourceFile(file, Buffer.from(source));
   let root: XmlElement;
   try {
-    const expanded = await expandWrapper(wrapper, getMacroImportRootFolder(file, 'file'), new ToolWrapperFileCache());
+    const expanded = await expandWrapper(wrapper, getMacroImportRootFolder(file, 'file'), new ToolXmlFileReadCache());
     root = expanded.root;
     if (root.name !== 'tool') {
       findings.add('error', 'no-tool', root, `the root element is <${root.name}>`, 'Use <tool> as the root element.');
       return findings.sorted(file);
     }
     lintToolXmlStructure(root, findings);
-    lintNames(root, findings);
+    lintParameterAndOutputNames(root, findings);
     collectLoaderErrors(root, findings, file);
     attempt(findings, file, () => {
       for (const note of readTool(expanded, { file, check: true }).head.notes) addNote(findings, note);
@@ -125,7 +125,7 @@ function getPythonVersion(root: XmlElement): 2 | 3 {
 /** Parses each part of the wrapper separately, so that one loader error does not hide the others. */
 function collectLoaderErrors(root: XmlElement, findings: LintFindingCollector, file: string): void {
   const sanitize = parseXmlBoolean(childElement(root, 'options')?.attributes.sanitize, true);
-  const rendering: WrapperTemplateOptions = { check: true, python: getPythonVersion(root) };
+  const rendering: ToolTemplateCompileOptions = { check: true, python: getPythonVersion(root) };
   const inputs = childElement(root, 'inputs');
   for (const child of childElements(inputs)) {
     attempt(findings, file, () => parseInputs({ ...(inputs as XmlElement), children: [child] }, { sanitize }));

@@ -38,7 +38,7 @@ interface DeclaredNames {
   several: Set<string>;
 }
 
-export function lintNames(root: XmlElement, findings: LintFindingCollector): void {
+export function lintParameterAndOutputNames(root: XmlElement, findings: LintFindingCollector): void {
   const declared: DeclaredNames = { names: new Set(), texts: new Set(), several: new Set() };
   collect(childElement(root, 'inputs'), declared, findings);
   lintOutputs(root, declared, findings);

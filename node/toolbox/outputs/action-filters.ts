@@ -1,8 +1,8 @@
 /** The `<filter>` elements of an output action. Each turns the rows of an `<option>` into other rows. */
 import { parseInteger } from '../cheetah/numbers.js';
 import {
-  InterpreterStepBudget,
   InvalidPythonRegexError,
+  PythonInterpreterStepBudget,
   RegexStepLimitError,
   StepLimitedRegex,
 } from '../cheetah/pattern.js';
@@ -149,7 +149,7 @@ const COMPARISONS = new Map<string, (wanted: Cell) => (cell: Cell) => boolean>([
     're_search',
     (wanted) => {
       const pattern = new StepLimitedRegex(String(wanted));
-      const effort = new InterpreterStepBudget(SEARCH_STEPS_MAX);
+      const effort = new PythonInterpreterStepBudget(SEARCH_STEPS_MAX);
       return (cell) => pattern.isIn(new RegexEngineInputText(String(cell)), effort);
     },
   ],

@@ -13,7 +13,7 @@ import { isObject, parseDataReferences } from '../parameters/data-reference.js';
 import { followToolStatePath, resolveCollectionReference, resolveParameterDatasets } from '../parameters/scope.js';
 import { type DatatypeMatcher, TemplateInputDataset } from '../rendering/template-values.js';
 import type { ExpandedJobParameters, ToolInputDataset, ToolParameterDataLookup } from '../tool.js';
-import { compileAttributeTemplate, type WrapperTemplateOptions } from '../wrapper/source-template.js';
+import { compileAttributeTemplate, type ToolTemplateCompileOptions } from '../wrapper/source-template.js';
 import { childElements, type XmlElement } from '../wrapper/wrapper-xml.js';
 import { type OutputActionFilter, type OutputActionOptionRows, parseOutputActionFilter } from './action-filters.js';
 
@@ -64,7 +64,7 @@ const DEPTH_MAX = 20;
 
 export function parseOutputActions(
   parent: XmlElement,
-  rendering: WrapperTemplateOptions,
+  rendering: ToolTemplateCompileOptions,
   depth = 0,
 ): ToolOutputMetadataAction[] {
   if (depth > DEPTH_MAX) throw invalidWrapperError('<actions> are nested too deeply', parent);
@@ -75,7 +75,7 @@ export function parseOutputActions(
   });
 }
 
-function parseAction(given: XmlElement, rendering: WrapperTemplateOptions): ToolOutputMetadataAction {
+function parseAction(given: XmlElement, rendering: ToolTemplateCompileOptions): ToolOutputMetadataAction {
   const { type, name = '', default: otherwise } = given.attributes;
   if (type !== 'metadata' && type !== 'format') throw unsupportedFeatureError(`the action "${type ?? ''}"`, given);
   if (type === 'metadata' && name === '') throw invalidWrapperError('a metadata <action> has no name', given);
@@ -92,7 +92,7 @@ function parseAction(given: XmlElement, rendering: WrapperTemplateOptions): Tool
   };
 }
 
-function parseCase(given: XmlElement, rendering: WrapperTemplateOptions, depth: number): ToolOutputMetadataAction {
+function parseCase(given: XmlElement, rendering: ToolTemplateCompileOptions, depth: number): ToolOutputMetadataAction {
   const { name } = given.attributes;
   if (!name) throw invalidWrapperError('a <conditional> in <actions> has no name', given);
   const whens = childElements(given).map((when): ActionWhen => {

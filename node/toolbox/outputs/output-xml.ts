@@ -10,13 +10,13 @@ import type { ToolWrapperWarning } from '../problem.js';
 import {
   compileAttributeTemplate,
   compileElementExpression,
-  type WrapperTemplateOptions,
+  type ToolTemplateCompileOptions,
 } from '../wrapper/source-template.js';
 import { childElement, childElements, elementText, parseXmlBoolean, type XmlElement } from '../wrapper/wrapper-xml.js';
 import { parseDiscoverDatasets } from './discover-xml.js';
 import { parseOutputActions } from './output-actions.js';
 
-export interface ToolOutputXmlParseOptions extends WrapperTemplateOptions {
+export interface ToolOutputXmlParseOptions extends ToolTemplateCompileOptions {
   trimFromWorkDir: boolean;
   /** Whether outputs may be plain values, which only expression tools allow. */
   takesValues?: boolean;
@@ -44,7 +44,7 @@ export function parseOutputs(parent: XmlElement | undefined, options: ToolOutput
 }
 
 /** Returns the name of the file in which the tool may describe its outputs, by default `galaxy.json`. */
-export function providedMetadataFile(parent: XmlElement | undefined): string {
+export function getProvidedMetadataFileName(parent: XmlElement | undefined): string {
   const written = parent?.attributes.provided_metadata_file;
   if (parent === undefined || written === undefined) return 'galaxy.json';
   checkInside(written, 'provided_metadata_file', parent);

@@ -5,7 +5,7 @@
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import { getMergedMetadata } from '../../../protocol/account/records.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
-import { InterpreterStepBudget } from '../cheetah/pattern.js';
+import { PythonInterpreterStepBudget } from '../cheetah/pattern.js';
 import { type CompiledCheetahTemplate, TemplateError, type TemplateRenderOptions } from '../cheetah/template.js';
 import type { PyValue } from '../cheetah/values.js';
 import { isTruthy } from '../cheetah/values.js';
@@ -72,7 +72,7 @@ class Planner {
   private readonly genomeBuild: string | undefined;
   private readonly bounds: TemplateRenderOptions = {
     stepsMax: STEPS_MAX,
-    effort: new InterpreterStepBudget(JOB_STEPS_MAX),
+    effort: new PythonInterpreterStepBudget(JOB_STEPS_MAX),
   };
 
   constructor(

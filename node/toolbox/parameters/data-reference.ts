@@ -56,7 +56,7 @@ export function parseDataReferences(raw: JsonValue | undefined, depth = 0): Pars
 function fromText(text: string, depth: number): ParsedDataReferences {
   const trimmed = text.trim();
   if (trimmed.startsWith('{') || trimmed.startsWith('[')) {
-    const parsed = parseJson(trimmed);
+    const parsed = tryParseToolParameterJson(trimmed);
     return parsed === undefined
       ? { wrong: 'The dataset reference is not valid JSON.' }
       : parseDataReferences(parsed, depth + 1);
@@ -80,7 +80,7 @@ function fromList(list: JsonValue[], depth: number): ParsedDataReferences {
  * Parses JSON in a parameter value. Returns undefined if the text is not valid JSON.
  * @throws `json/too-deep`
  */
-export function parseJson(text: string): JsonValue | undefined {
+export function tryParseToolParameterJson(text: string): JsonValue | undefined {
   return parseEmbeddedJsonString(text, 'The JSON in the value of a parameter') as JsonValue | undefined;
 }
 

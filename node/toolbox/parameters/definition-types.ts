@@ -3,8 +3,8 @@ import type { components, GalaxyApiPaths } from '@galaxyproject/galaxy-api-clien
 
 export type GalaxyOpenApiSchemas = components['schemas'];
 
-export type ToolInputsResponse =
+export type ToolParameterDefinitionsResponse =
   GalaxyApiPaths['/api/tools/{tool_id}/inputs']['get']['responses'][200]['content']['application/json'];
 
 /** CWL parameter types are omitted, because a node runs no CWL tools. */
-export type ParameterDefinition = Extract<ToolInputsResponse[number], { parameter_type: `gx_${string}` }>;
+export type ParameterDefinition = Extract<ToolParameterDefinitionsResponse[number], { parameter_type: `gx_${string}` }>;

@@ -10,11 +10,11 @@ import { resolveColumnIndex } from '../wrapper/columns.js';
 import { isObject } from './data-reference.js';
 import type { DynamicOptionColumns, DynamicOptionFilterContext, DynamicOptionRow } from './option-filters.js';
 import type { DynamicSelectOptionsSpec } from './options-xml.js';
-import { resolveParameterDatasets, type ToolParameterLookup } from './scope.js';
+import { resolveParameterDatasets, type ToolParameterReferenceResolver } from './scope.js';
 
 export interface DynamicOptionsContext {
   context: ToolParameterDataLookup | undefined;
-  scope: ToolParameterLookup;
+  scope: ToolParameterReferenceResolver;
   /** Cache of computed rows and choices. Absent if the parameter state can change during this object's lifetime. */
   readonly found?: Map<DynamicSelectOptionsSpec, { rows?: DynamicOptionRows; choices?: SelectParameterChoices }>;
 }
@@ -25,7 +25,7 @@ export interface DynamicOptionsContext {
  */
 export function createDynamicOptionsContext(
   context: ToolParameterDataLookup | undefined,
-  scope: ToolParameterLookup,
+  scope: ToolParameterReferenceResolver,
 ): DynamicOptionsContext {
   return { context, scope, found: new Map() };
 }

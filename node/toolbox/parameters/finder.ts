@@ -2,11 +2,11 @@
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import type { LoadedToolParameter } from '../loaded.js';
 import type { ToolParameter } from '../tool.js';
-import { parseJson } from './data-reference.js';
+import { tryParseToolParameterJson } from './data-reference.js';
 import { checkParameterValue } from './parameter-value.js';
 import {
   findActiveCaseIndex,
-  getSubmittedGroup,
+  getSubmittedNestedParameters,
   getSubmittedValue,
   indexSubmittedInputs,
   type SubmittedToolParameterValues,
@@ -37,7 +37,8 @@ function find(
     if (rest.length === 0) return [parameter];
     if (parameter.type === 'repeat' && !isInstance) return [];
     const stored = decodeJsonParameterGroup(given && getSubmittedValue(given, parameter.name));
-    const inner = given && getSubmittedGroup(given, name, Array.isArray(stored) ? stored[Number(index)] : stored);
+    const inner =
+      given && getSubmittedNestedParameters(given, name, Array.isArray(stored) ? stored[Number(index)] : stored);
     return find(childrenOf(parameter, inner), rest, inner);
   });
 }
@@ -52,7 +53,7 @@ function childrenOf(group: ToolParameter, given: SubmittedToolParameterValues | 
 
 /** Decodes a parameter group that an old file stored as JSON text. */
 export function decodeJsonParameterGroup(value: JsonValue | undefined): JsonValue | undefined {
-  return typeof value === 'string' ? (parseJson(value) ?? value) : value;
+  return typeof value === 'string' ? (tryParseToolParameterJson(value) ?? value) : value;
 }
 
 /** Names a parameter by its label in the form, followed by the path that scripts use. */

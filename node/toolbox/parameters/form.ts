@@ -1,6 +1,6 @@
 /** Builds the tool form model for GET and POST /api/tools/{id}/build, with the values that the user has entered. */
 import type { JsonObject } from '../../../protocol/account/entry.js';
-import { describeTool } from '../describe.js';
+import { serializeToolForApi } from '../describe.js';
 import { renderToolHelp } from '../help/help.js';
 import type { LoadedTool } from '../loaded.js';
 import type { ToolParameterDataLookup } from '../tool.js';
@@ -22,7 +22,7 @@ export function buildToolForm(
     indexSubmittedInputs(migrateToolState(tool, inputs)),
   );
   return {
-    ...describeTool(tool, deps, { ioDetails: false, linkDetails: true }),
+    ...serializeToolForApi(tool, deps, { ioDetails: false, linkDetails: true }),
     inputs: parameters,
     help: renderToolHelp(tool.help, tool.helpFormat),
     // Galaxy labels rendered HTML help with this format; the client shows other formats as plain text.

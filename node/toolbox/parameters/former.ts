@@ -6,9 +6,9 @@
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import type { LoadedTool, LoadedToolParameter } from '../loaded.js';
 import type { ExpandedJobParameters, Tool } from '../tool.js';
-import { isObject, parseJson } from './data-reference.js';
+import { isObject, tryParseToolParameterJson } from './data-reference.js';
 import { LEGACY_TOOL_PARAMETER_NAMES, type LegacyToolParameterNames } from './former-names.js';
-import { defaultValue } from './parameter-value.js';
+import { getToolParameterDefault } from './parameter-value.js';
 import { findActiveCaseIndex } from './parameters.js';
 
 type ToolIdentity = Pick<Tool, 'id' | 'bundled'>;
@@ -98,7 +98,7 @@ export function getInputsWithLegacyOptions(
 
 /** Parses a string value as JSON, because old workflow files store parameter groups as JSON text. */
 function decoded(value: JsonValue | undefined): JsonValue | undefined {
-  return typeof value === 'string' ? parseJson(value) : value;
+  return typeof value === 'string' ? tryParseToolParameterJson(value) : value;
 }
 
 /** Sets a value in `group`. Inner groups are copied first, because they may belong to the caller. */
@@ -118,7 +118,7 @@ function withValue(group: JsonObject, [name = '', ...rest]: string[], value: Jso
 }
 
 /** Migrates a job that may have been queued before an upgrade. Parameters added since then get their defaults. */
-export function migrateJobParameters(
+export function migrateLegacyToolJobParameters(
   tool: ToolIdentity & Pick<LoadedTool, 'inputs'>,
   job: ExpandedJobParameters,
 ): ExpandedJobParameters {
@@ -137,7 +137,7 @@ function fillDefault(parameter: LoadedToolParameter, existing: JsonValue | undef
   const { type, test, cases, inputs = [] } = parameter;
   if (type === 'repeat') return Array.isArray(existing) ? existing.map((one) => fillDefaults(inputs, one)) : [];
   if (type === 'section') return fillDefaults(inputs, existing);
-  if (test === undefined) return existing === undefined ? (defaultValue(parameter) ?? null) : existing;
+  if (test === undefined) return existing === undefined ? (getToolParameterDefault(parameter) ?? null) : existing;
   const state = fillDefaults([test], existing);
   const index = findActiveCaseIndex(parameter, state[test.name] ?? null);
   return { ...fillDefaults(cases?.[index ?? -1]?.inputs ?? [], state), __current_case__: index ?? null };

@@ -23,7 +23,7 @@ import {
 } from './data-reference.js';
 import { resolveCollectionReference } from './scope.js';
 
-export const JOBS_PER_REQUEST_MAX = 1000;
+export const JOBS_PER_TOOL_RUN_REQUEST_MAX = 1000;
 
 /** The `map_over_type` that runs one job per dataset, even for a parameter that accepts multiple datasets. */
 export const MAP_OVER_SINGLE_DATASETS = 'single_datasets';
@@ -187,8 +187,8 @@ export function combineBatchInputs(axes: readonly BatchInputDimension[]): BatchI
   );
   if (mismatch)
     return { path: mismatch.path, wrong: 'This collection has a different structure from the other input collection.' };
-  if (free.reduce((product, axis) => product * axis.values.length, length) > JOBS_PER_REQUEST_MAX) {
-    return { path: axes[0]?.path ?? '', wrong: `One request may start at most ${JOBS_PER_REQUEST_MAX} jobs.` };
+  if (free.reduce((product, axis) => product * axis.values.length, length) > JOBS_PER_TOOL_RUN_REQUEST_MAX) {
+    return { path: axes[0]?.path ?? '', wrong: `One request may start at most ${JOBS_PER_TOOL_RUN_REQUEST_MAX} jobs.` };
   }
   let chosen = Array.from(
     { length },

@@ -1,5 +1,5 @@
 /** The `<filter>` elements of `<options>`. Each transforms the rows of a data table or file. No I/O. */
-import { InterpreterStepBudget, RegexStepLimitError } from '../cheetah/pattern.js';
+import { PythonInterpreterStepBudget, RegexStepLimitError } from '../cheetah/pattern.js';
 import { invalidWrapperError, unsupportedFeatureError, type WrapperSourcePosition } from '../errors.js';
 import { resolveColumnIndex } from '../wrapper/columns.js';
 import { parseXmlBoolean, type XmlElement } from '../wrapper/wrapper-xml.js';
@@ -14,7 +14,7 @@ export interface DynamicOptionFilterContext {
   /** Returns a metadata value for each dataset of a data parameter, or undefined if no dataset is selected. */
   metadata(reference: string, key: string): string[] | undefined;
   /** The step budget shared by the whole request. */
-  effort?: InterpreterStepBudget | undefined;
+  effort?: PythonInterpreterStepBudget | undefined;
   table(name: string): { columns: ReadonlyMap<string, number>; rows: readonly DynamicOptionRow[] } | undefined;
 }
 
@@ -96,7 +96,7 @@ function regexp(given: XmlElement): Apply {
   const keep = parseXmlBoolean(given.attributes.keep, true);
   const { file, line } = given;
   return (rows, columns, context) => {
-    const effort = new InterpreterStepBudget(STEPS_MAX, context.effort);
+    const effort = new PythonInterpreterStepBudget(STEPS_MAX, context.effort);
     try {
       return rows.filter((row) => (pattern.match(field(row, columns), effort) !== undefined) === keep);
     } catch (error) {

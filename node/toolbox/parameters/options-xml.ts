@@ -4,7 +4,7 @@ import { invalidWrapperError, unsupportedFeatureError } from '../errors.js';
 import type { DrillDownOptionNode, ToolSelectOption } from '../tool.js';
 import { parseColumnIndexes } from '../wrapper/columns.js';
 import { childElement, childElements, elementText, parseXmlBoolean, type XmlElement } from '../wrapper/wrapper-xml.js';
-import { isObject, parseJson } from './data-reference.js';
+import { isObject, tryParseToolParameterJson } from './data-reference.js';
 import { type DynamicOptionFilter, parseOptionFilter } from './option-filters.js';
 
 export interface SelectOptionsUrlSource {
@@ -119,7 +119,7 @@ function urlSourceOf(given: XmlElement): SelectOptionsUrlSource | undefined {
   if (/\$\{?__user/.test(url + text('request_headers') + text('request_body'))) {
     throw unsupportedFeatureError('<options from_url> that depends on the user', given);
   }
-  const written = parseJson(text('request_headers') || '{}');
+  const written = tryParseToolParameterJson(text('request_headers') || '{}');
   if (!isObject(written)) throw invalidWrapperError('<request_headers> must contain a JSON object', given);
   const headers = Object.fromEntries(
     Object.entries(written).map(([name, value]) => [name.toLowerCase(), String(value)]),

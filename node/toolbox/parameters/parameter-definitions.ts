@@ -5,14 +5,18 @@
 import type { LoadedToolParameter } from '../loaded.js';
 import type { DrillDownOptionNode } from '../tool.js';
 import { parseXmlBoolean } from '../wrapper/wrapper-xml.js';
-import type { GalaxyOpenApiSchemas, ParameterDefinition, ToolInputsResponse } from './definition-types.js';
+import type {
+  GalaxyOpenApiSchemas,
+  ParameterDefinition,
+  ToolParameterDefinitionsResponse,
+} from './definition-types.js';
 import type { ToolParameterValidatorModel } from './validator-model.js';
 
 type TestDefinition = GalaxyOpenApiSchemas['ConditionalParameterModel']['test_parameter'];
 type When = GalaxyOpenApiSchemas['ConditionalWhen'];
 
 /** Narrows a group's parameters to Galaxy's own types; the API type also allows CWL parameters. */
-export function excludeCwlParameters(parameters: ToolInputsResponse): ParameterDefinition[] {
+export function excludeCwlParameters(parameters: ToolParameterDefinitionsResponse): ParameterDefinition[] {
   return parameters.filter((one): one is ParameterDefinition => one.parameter_type.startsWith('gx_'));
 }
 

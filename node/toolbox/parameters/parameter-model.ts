@@ -18,12 +18,12 @@ import { type DataInputReference, isObject, parseDataReferences } from './data-r
 import { validateInputDataset } from './dataset-check.js';
 import { createDynamicOptionsContext, type DynamicOptionsContext } from './dynamic-options.js';
 import { buildColumnSelectModel, buildDrillDownModel, buildSelectOptionsModel } from './option-model.js';
-import { checkParameterValue, defaultValue } from './parameter-value.js';
+import { checkParameterValue, getToolParameterDefault } from './parameter-value.js';
 import {
   findActiveCaseIndex,
   getDefaultRepeatCount,
   getRepeatInstances,
-  getSubmittedGroup,
+  getSubmittedNestedParameters,
   getSubmittedValue,
   indexSubmittedInputs,
   type SubmittedToolParameterValues,
@@ -100,7 +100,11 @@ export class ToolFormParameterModelBuilder {
       case 'conditional':
         return {
           ...base,
-          ...this.conditional(parameter, getSubmittedGroup(given, name, getSubmittedValue(given, name)), path),
+          ...this.conditional(
+            parameter,
+            getSubmittedNestedParameters(given, name, getSubmittedValue(given, name)),
+            path,
+          ),
         };
       case 'section':
         return {
@@ -109,7 +113,7 @@ export class ToolFormParameterModelBuilder {
           expanded: parseXmlBoolean(parameter.attributes.expanded, false),
           inputs: this.group(
             parameter.inputs ?? [],
-            getSubmittedGroup(given, name, getSubmittedValue(given, name)),
+            getSubmittedNestedParameters(given, name, getSubmittedValue(given, name)),
             `${path}|`,
           ),
         };
@@ -186,7 +190,7 @@ export class ToolFormParameterModelBuilder {
     }
     const checked = submitted === undefined ? undefined : checkParameterValue(parameter, submitted, source);
     if (checked && 'wrong' in checked) this.errors[path] = checked.wrong;
-    const fallback = defaultValue(parameter, source) ?? null;
+    const fallback = getToolParameterDefault(parameter, source) ?? null;
     const value = checked && 'value' in checked ? checked.value : checked ? (submitted ?? null) : fallback;
     const shown = this.typeSpecificFields(parameter, value, path, source);
     const effective = shown.value ?? value;

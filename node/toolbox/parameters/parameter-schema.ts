@@ -15,7 +15,7 @@ import {
 type DefinitionOfType<Type extends ParameterDefinition['type']> = Extract<ParameterDefinition, { type: Type }>;
 
 /** Builds the OpenAPI document that the user tool editor uses to autocomplete `inputs.`. */
-export function buildRuntimeInputsSchema(parameters: readonly ParameterDefinition[]): JsonObject {
+export function buildUserToolAutocompleteSchema(parameters: readonly ParameterDefinition[]): JsonObject {
   const kind = 'job_runtime';
   return {
     openapi: '3.1.0',

@@ -5,7 +5,7 @@ import { withoutControlCharacters } from '../../../protocol/runtime/text/text.js
 import type { LoadedToolParameter } from '../loaded.js';
 import type { DrillDownOptionNode, ToolInputDataset, ToolSelectOption } from '../tool.js';
 import { parseXmlBoolean } from '../wrapper/wrapper-xml.js';
-import { isObject, parseJson } from './data-reference.js';
+import { isObject, tryParseToolParameterJson } from './data-reference.js';
 import { type DynamicOptionsContext, getSelectChoices } from './dynamic-options.js';
 import { encodeFloatForJson, parsePythonFloat } from './python-number.js';
 import { EMPTY_PARAMETER_SCOPE, resolveParameterDatasets } from './scope.js';
@@ -27,7 +27,7 @@ export const EMPTY_DYNAMIC_OPTIONS_CONTEXT: DynamicOptionsContext = {
 };
 
 /** Returns a parameter's default value, or undefined if the user must provide one. */
-export function defaultValue(
+export function getToolParameterDefault(
   parameter: LoadedToolParameter,
   source: DynamicOptionsContext = EMPTY_DYNAMIC_OPTIONS_CONTEXT,
 ): JsonValue | undefined {
@@ -109,7 +109,7 @@ export function checkParameterValue(
   raw: JsonValue | undefined,
   source: DynamicOptionsContext = EMPTY_DYNAMIC_OPTIONS_CONTEXT,
 ): ParameterCheckResult {
-  const given = raw === undefined ? defaultValue(parameter, source) : raw;
+  const given = raw === undefined ? getToolParameterDefault(parameter, source) : raw;
   if (given === undefined) return { wrong: missingValue(parameter, source) };
   const typed = checkType(parameter, given, source);
   if ('wrong' in typed) return typed;
@@ -191,7 +191,7 @@ function checkBuild(parameter: LoadedToolParameter, given: JsonValue): Parameter
 
 /** Checks only that the rules are an object. Their contents are validated when they are applied. */
 function checkRules(given: JsonValue): ParameterCheckResult {
-  const rules = typeof given === 'string' ? parseJson(given) : given;
+  const rules = typeof given === 'string' ? tryParseToolParameterJson(given) : given;
   return isObject(rules)
     ? { value: rules }
     : { wrong: 'The rules must be an object with the keys "rules" and "mapping".' };

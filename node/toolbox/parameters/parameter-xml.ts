@@ -21,7 +21,12 @@ import {
   parseStaticOptions,
 } from './options-xml.js';
 import { encodeFloatForJson, parsePythonFloat } from './python-number.js';
-import { defaultSanitize, noSanitize, parseSanitizer, type TextSanitizer } from './sanitizer.js';
+import {
+  defaultToolParameterSanitizer,
+  parseSanitizer,
+  passThroughParameterSanitizer,
+  type ToolParameterSanitizer,
+} from './sanitizer.js';
 import { type ParsedToolParameterValidator, parseValidator } from './validator.js';
 
 const SIMPLE_TYPES = [
@@ -136,7 +141,7 @@ function group(child: XmlElement, type: 'conditional' | 'repeat' | 'section'): L
     attributes: child.attributes,
     spot: getLocation(child),
     validators: [],
-    sanitize: noSanitize,
+    sanitize: passThroughParameterSanitizer,
   };
 }
 
@@ -399,10 +404,10 @@ function getLocation({ file, line }: XmlElement): WrapperSourcePosition {
   return { file, line };
 }
 
-function sanitizerOf(child: XmlElement, options: ToolParameterXmlParseOptions): TextSanitizer {
+function sanitizerOf(child: XmlElement, options: ToolParameterXmlParseOptions): ToolParameterSanitizer {
   const given = childElement(child, 'sanitizer');
   if (given) return parseSanitizer(given);
-  return options.sanitize ? defaultSanitize : noSanitize;
+  return options.sanitize ? defaultToolParameterSanitizer : passThroughParameterSanitizer;
 }
 
 function numberAttributes(child: XmlElement): { min?: number; max?: number } {

@@ -5,7 +5,7 @@
  */
 
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
-import type { InterpreterStepBudget } from '../cheetah/pattern.js';
+import type { PythonInterpreterStepBudget } from '../cheetah/pattern.js';
 import { type FindConverter, NO_CONVERTERS } from '../conversions.js';
 import type { LoadedToolParameter } from '../loaded.js';
 import type {
@@ -19,8 +19,8 @@ import {
   type DataInputReference,
   isObject,
   parseDataReferences,
-  parseJson,
   serializeDataReference,
+  tryParseToolParameterJson,
 } from './data-reference.js';
 import { type ToolInputDatasetLookupResult, validateInputDataset } from './dataset-check.js';
 import { createDynamicOptionsContext } from './dynamic-options.js';
@@ -72,12 +72,12 @@ export function getSubmittedValue(given: SubmittedToolParameterValues, name: str
 }
 
 /** Returns the submitted values of a conditional, a section or one repeat instance. */
-export function getSubmittedGroup(
+export function getSubmittedNestedParameters(
   given: SubmittedToolParameterValues,
   name: string,
   raw: JsonValue | undefined,
 ): SubmittedToolParameterValues {
-  const nested = typeof raw === 'string' ? parseJson(raw) : raw;
+  const nested = typeof raw === 'string' ? tryParseToolParameterJson(raw) : raw;
   return {
     nested: isObject(nested) ? nested : undefined,
     flat: given.flat,
@@ -92,15 +92,17 @@ export function getSubmittedRepeats(
   name: string,
 ): SubmittedToolParameterValues[] | undefined {
   const found = getSubmittedValue(given, name);
-  const raw = typeof found === 'string' ? parseJson(found) : found;
+  const raw = typeof found === 'string' ? tryParseToolParameterJson(found) : found;
   if (Array.isArray(raw)) {
-    return raw.slice(0, REPEATS_MAX + 1).map((item, index) => getSubmittedGroup(given, `${name}_${index}`, item));
+    return raw
+      .slice(0, REPEATS_MAX + 1)
+      .map((item, index) => getSubmittedNestedParameters(given, `${name}_${index}`, item));
   }
   const instances: SubmittedToolParameterValues[] = [];
   while (instances.length <= REPEATS_MAX) {
     const instance = `${name}_${instances.length}`;
     if (!given.groups.has(`${given.prefix}${instance}|`)) break;
-    instances.push(getSubmittedGroup(given, instance, undefined));
+    instances.push(getSubmittedNestedParameters(given, instance, undefined));
   }
   return instances.length > 0 ? instances : undefined;
 }
@@ -116,7 +118,7 @@ export function getRepeatInstances(
   parameter: LoadedToolParameter,
 ): SubmittedToolParameterValues[] {
   const count = Math.min(getDefaultRepeatCount(parameter), REPEATS_MAX + 1);
-  const blank = (index: number) => getSubmittedGroup(given, `${parameter.name}_${index}`, undefined);
+  const blank = (index: number) => getSubmittedNestedParameters(given, `${parameter.name}_${index}`, undefined);
   return getSubmittedRepeats(given, parameter.name) ?? Array.from({ length: count }, (_, index) => blank(index));
 }
 
@@ -202,7 +204,7 @@ function resolveAll(
 /** The context shared by all jobs of a request. */
 interface RequestContext {
   context: ToolParameterDataLookup;
-  effort: InterpreterStepBudget;
+  effort: PythonInterpreterStepBudget;
   converterFor: FindConverter;
 }
 
@@ -248,12 +250,16 @@ class Resolver {
     this.last = path;
     switch (parameter.type) {
       case 'conditional':
-        state[name] = this.conditional(parameter, getSubmittedGroup(given, name, getSubmittedValue(given, name)), path);
+        state[name] = this.conditional(
+          parameter,
+          getSubmittedNestedParameters(given, name, getSubmittedValue(given, name)),
+          path,
+        );
         return;
       case 'section':
         state[name] = this.group(
           parameter.inputs ?? [],
-          getSubmittedGroup(given, name, getSubmittedValue(given, name)),
+          getSubmittedNestedParameters(given, name, getSubmittedValue(given, name)),
           `${path}|`,
         );
         return;

@@ -10,7 +10,7 @@ const INVALID_PATTERN_WEIGHT = 1000;
  * because twelve characters can compile to 20,000 instructions.
  * @throws `input/over-limit`
  */
-export function enforceRegexBudget(document: unknown, what: string): void {
+export function assertCompiledRegexSizeWithinLimit(document: unknown, what: string): void {
   const budget = new UntrustedInputLimitTracker('patterns', what);
   const visit = (value: unknown, key: string) => {
     if (typeof value === 'object' && value !== null) {

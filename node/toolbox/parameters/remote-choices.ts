@@ -9,10 +9,10 @@ import { fetchText } from '../../remote/text.js';
 import type { LoadedToolParameter } from '../loaded.js';
 import type { ToolParameterDataLookup } from '../tool.js';
 import { type JavaScriptIsolate, JS_ISOLATE_LIMITS } from '../user-tool/evaluation.js';
-import { parseJson } from './data-reference.js';
+import { tryParseToolParameterJson } from './data-reference.js';
 import type { SelectOptionsUrlSource } from './options-xml.js';
 import { expandToolRequest } from './parameters.js';
-import { mapToolState } from './state-map.js';
+import { transformToolStateValues } from './state-map.js';
 
 type Loaded = NonNullable<SelectOptionsUrlSource['loaded']>;
 
@@ -39,7 +39,7 @@ export class UrlSelectOptionsLoader {
     if (jobs?.length) {
       sources = [];
       for (const { state } of jobs)
-        mapToolState(parameters, state, (parameter) => sources.push(...sourcesIn([parameter])));
+        transformToolStateValues(parameters, state, (parameter) => sources.push(...sourcesIn([parameter])));
     }
     await Promise.all(
       [...new Set(sources)].map(async (source) => {
@@ -72,7 +72,7 @@ export class UrlSelectOptionsLoader {
     const response = await runWithTimeout(clock, DEADLINE_MS, undefined, (signal) =>
       fetchText({ clock }, remote, { ...options, signal }),
     )
-      .then(parseJson)
+      .then(tryParseToolParameterJson)
       .catch(failed);
     // As in Galaxy, the expression also runs without a response, so that it can offer a fallback.
     const list = postprocess
@@ -98,7 +98,7 @@ export class UrlSelectOptionsLoader {
       expressions: [expression],
     });
     if ('fault' in result) throw new Error(result.fault.reason);
-    return parseJson(result.values[0]?.plain ?? '');
+    return tryParseToolParameterJson(result.values[0]?.plain ?? '');
   }
 }
 

@@ -4,7 +4,7 @@
  */
 import { childElements, parseXmlBoolean, type XmlElement } from '../wrapper/wrapper-xml.js';
 
-export type TextSanitizer = (text: string) => string;
+export type ToolParameterSanitizer = (text: string) => string;
 
 const LETTERS = 'abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ';
 const DIGITS = '0123456789';
@@ -46,7 +46,11 @@ const PRESETS: ReadonlyMap<string, string> = new Map([
   ['string.printable', `${DIGITS}${LETTERS}${PUNCTUATION}${WHITESPACE}`],
 ]);
 
-function build(allowed: ReadonlySet<string>, named: ReadonlyMap<string, string>, invalid: string): TextSanitizer {
+function build(
+  allowed: ReadonlySet<string>,
+  named: ReadonlyMap<string, string>,
+  invalid: string,
+): ToolParameterSanitizer {
   return (text) => {
     let out = '';
     for (const char of text) out += allowed.has(char) ? char : (named.get(char) ?? invalid);
@@ -54,14 +58,22 @@ function build(allowed: ReadonlySet<string>, named: ReadonlyMap<string, string>,
   };
 }
 
-export const defaultSanitize: TextSanitizer = build(new Set(ALLOWED), new Map(ESCAPE_TOKENS), INVALID);
+export const defaultToolParameterSanitizer: ToolParameterSanitizer = build(
+  new Set(ALLOWED),
+  new Map(ESCAPE_TOKENS),
+  INVALID,
+);
 /** Sanitiser for dataset names, identifiers and metadata, in which Galaxy also allows `@`. */
-export const sanitizeDatasetName: TextSanitizer = build(new Set(`${ALLOWED}@`), new Map(ESCAPE_TOKENS), INVALID);
-export const noSanitize: TextSanitizer = (text) => text;
+export const sanitizeDatasetName: ToolParameterSanitizer = build(
+  new Set(`${ALLOWED}@`),
+  new Map(ESCAPE_TOKENS),
+  INVALID,
+);
+export const passThroughParameterSanitizer: ToolParameterSanitizer = (text) => text;
 
 /** Parses a `<sanitizer>`. As in Galaxy, unknown elements and presets are ignored and allow no extra characters. */
-export function parseSanitizer(given: XmlElement): TextSanitizer {
-  if (!parseXmlBoolean(given.attributes.sanitize, true)) return noSanitize;
+export function parseSanitizer(given: XmlElement): ToolParameterSanitizer {
+  if (!parseXmlBoolean(given.attributes.sanitize, true)) return passThroughParameterSanitizer;
   let allowed = new Set(ALLOWED);
   let named = new Map(ESCAPE_TOKENS);
   for (const child of childElements(given)) {

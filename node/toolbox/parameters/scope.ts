@@ -3,7 +3,7 @@
  * Parameters that come later in the form are looked up in the submitted values.
  */
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
-import { InterpreterStepBudget } from '../cheetah/pattern.js';
+import { PythonInterpreterStepBudget } from '../cheetah/pattern.js';
 import type { ToolInputCollection, ToolInputDataset, ToolParameterDataLookup } from '../tool.js';
 import { type DataInputReference, isObject, parseDataReferences } from './data-reference.js';
 
@@ -15,27 +15,27 @@ interface Group {
   submitted: SubmittedValueLookup | undefined;
 }
 
-export interface ToolParameterLookup {
+export interface ToolParameterReferenceResolver {
   /** Returns the value of the referenced parameter, or undefined if it is unknown. */
   find(reference: string): JsonValue | undefined;
   /** The step budget shared by all regular expressions and Python expressions of the request. */
-  readonly effort?: InterpreterStepBudget;
+  readonly effort?: PythonInterpreterStepBudget;
 }
 
 /** Step budget per request, about one second of CPU time. */
 const STEPS_MAX = 2_000_000;
 
-export function createToolRequestInterpreterBudget(): InterpreterStepBudget {
-  return new InterpreterStepBudget(STEPS_MAX);
+export function createToolRequestInterpreterBudget(): PythonInterpreterStepBudget {
+  return new PythonInterpreterStepBudget(STEPS_MAX);
 }
 
 /** A scope that contains no parameters. */
-export const EMPTY_PARAMETER_SCOPE: ToolParameterLookup = { find: () => undefined };
+export const EMPTY_PARAMETER_SCOPE: ToolParameterReferenceResolver = { find: () => undefined };
 
-export class ToolParameterScope implements ToolParameterLookup {
+export class ToolParameterScope implements ToolParameterReferenceResolver {
   private readonly groups: Group[] = [];
 
-  constructor(readonly effort: InterpreterStepBudget = createToolRequestInterpreterBudget()) {}
+  constructor(readonly effort: PythonInterpreterStepBudget = createToolRequestInterpreterBudget()) {}
 
   enter(state: JsonObject, submitted?: SubmittedValueLookup): void {
     this.groups.push({ state, submitted });

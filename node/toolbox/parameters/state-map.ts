@@ -6,29 +6,31 @@ import { isObject } from './data-reference.js';
 /** Maps the value of a non-group parameter. Returning undefined omits the parameter. */
 export type ParameterValueMapper<T> = (parameter: LoadedToolParameter, stored: JsonValue) => T | undefined;
 
-export interface MappedToolState<T> {
-  [name: string]: T | MappedToolState<T> | MappedToolState<T>[];
+export interface TransformedToolState<T> {
+  [name: string]: T | TransformedToolState<T> | TransformedToolState<T>[];
 }
 
-export function mapToolState<T>(
+export function transformToolStateValues<T>(
   parameters: readonly LoadedToolParameter[],
   state: JsonObject,
   leaf: ParameterValueMapper<T>,
-): MappedToolState<T> {
-  const one = (parameter: LoadedToolParameter, stored: JsonValue): MappedToolState<T>[string] | undefined => {
+): TransformedToolState<T> {
+  const one = (parameter: LoadedToolParameter, stored: JsonValue): TransformedToolState<T>[string] | undefined => {
     const inner = isObject(stored) ? stored : {};
     switch (parameter.type) {
       case 'conditional':
-        return mapToolState(getActiveCaseInputs(parameter, inner), inner, leaf);
+        return transformToolStateValues(getActiveCaseInputs(parameter, inner), inner, leaf);
       case 'section':
-        return mapToolState(parameter.inputs ?? [], inner, leaf);
+        return transformToolStateValues(parameter.inputs ?? [], inner, leaf);
       case 'repeat':
-        return listOf(stored).map((item) => mapToolState(parameter.inputs ?? [], isObject(item) ? item : {}, leaf));
+        return listOf(stored).map((item) =>
+          transformToolStateValues(parameter.inputs ?? [], isObject(item) ? item : {}, leaf),
+        );
       default:
         return leaf(parameter, stored);
     }
   };
-  const mapped: [string, MappedToolState<T>[string]][] = [];
+  const mapped: [string, TransformedToolState<T>[string]][] = [];
   for (const parameter of parameters) {
     const value = one(parameter, state[parameter.name] ?? null);
     if (value !== undefined) mapped.push([parameter.name, value]);

@@ -15,7 +15,10 @@ export type ToolParameterValidatorModel =
 /**
  * Builds the API model of a validator with its error `message`. Undefined for validators that need more than the value.
  */
-export function validatorModel(given: XmlElement, message: string): ToolParameterValidatorModel | undefined {
+export function buildParameterValidatorModel(
+  given: XmlElement,
+  message: string,
+): ToolParameterValidatorModel | undefined {
   const { type } = given.attributes;
   const common = { message, negate: parseXmlBoolean(given.attributes.negate, false), implicit: false };
   switch (type) {

@@ -2,7 +2,7 @@
  * Parses and runs `<validator>` elements for parameter values. Python expressions run in the template interpreter,
  * without `eval` or file access. Dataset validators are in dataset-validator.ts.
  */
-import { InterpreterStepBudget, RegexStepLimitError } from '../cheetah/pattern.js';
+import { PythonInterpreterStepBudget, RegexStepLimitError } from '../cheetah/pattern.js';
 import { TemplateError } from '../cheetah/template.js';
 import { isTruthy, PyFloat, type PyValue } from '../cheetah/values.js';
 import { invalidWrapperError, unsupportedFeatureError } from '../errors.js';
@@ -11,7 +11,7 @@ import { compileElementExpression } from '../wrapper/source-template.js';
 import { elementText, parseXmlBoolean, type XmlElement } from '../wrapper/wrapper-xml.js';
 import { parseDatasetValidator, type ToolInputDatasetValidator } from './dataset-validator.js';
 import { compilePythonPattern } from './python-pattern.js';
-import { type ToolParameterValidatorModel, validatorModel } from './validator-model.js';
+import { buildParameterValidatorModel, type ToolParameterValidatorModel } from './validator-model.js';
 import {
   createRangeCheck,
   isValueInDataTable,
@@ -23,7 +23,7 @@ import {
 export type ToolParameterValueValidator = (
   value: ToolParameterValidatorInput,
   context?: Pick<ToolParameterDataLookup, 'tables'>,
-  effort?: InterpreterStepBudget,
+  effort?: PythonInterpreterStepBudget,
 ) => string | undefined;
 
 export type ParsedToolParameterValidator =
@@ -33,7 +33,7 @@ export type ParsedToolParameterValidator =
 type ValuePredicate = (
   value: ToolParameterValidatorInput,
   context: Pick<ToolParameterDataLookup, 'tables'> | undefined,
-  effort: InterpreterStepBudget,
+  effort: PythonInterpreterStepBudget,
 ) => boolean;
 
 const SHOWN_MAX = 60;
@@ -51,14 +51,14 @@ export function parseValidator(given: XmlElement, checked = true, float = false)
   const check: ToolParameterValueValidator = (value, context, effort) => {
     if (skips?.(value)) return undefined;
     try {
-      const isValid = passes(value, context, new InterpreterStepBudget(STEPS_MAX, effort));
+      const isValid = passes(value, context, new PythonInterpreterStepBudget(STEPS_MAX, effort));
       return isValid === negate ? formatMessage(message, otherwise, value) : undefined;
     } catch (error) {
       if (!(error instanceof RegexStepLimitError)) throw error;
       return 'Checking this value took too long. Try a shorter value.';
     }
   };
-  return { on: 'value', type, check, model: validatorModel(given, message ?? otherwise) };
+  return { on: 'value', type, check, model: buildParameterValidatorModel(given, message ?? otherwise) };
 }
 
 /** Returns the wrapper's error message with `%s` replaced by the value, or else the default message. */

@@ -4,7 +4,7 @@
  */
 import { getMergedMetadata } from '../../../protocol/account/records.js';
 import { createUnsupportedCheetahError } from '../cheetah/errors.js';
-import { call, defineBuiltin } from '../cheetah/functions.js';
+import { callPyValue, defineBuiltin } from '../cheetah/functions.js';
 import { str, TemplateError, type TemplateRenderOptions } from '../cheetah/template.js';
 import { PyDict, PyObject, type PyValue } from '../cheetah/values.js';
 import { getEffectiveExtension } from '../dataset-attributes.js';
@@ -173,7 +173,7 @@ function application(): HookObject {
         }),
     ),
     change_datatype: defineBuiltin('change_datatype', 'data ext', ([data = null, extension = null], meter) => {
-      call(meter.attribute(data, 'change_datatype') ?? null, [extension], meter);
+      callPyValue(meter.attribute(data, 'change_datatype') ?? null, [extension], meter);
       return data;
     }),
   });

@@ -5,7 +5,7 @@
 import type { SampleSheet } from '../../../protocol/account/entries.js';
 import { str } from '../cheetah/template.js';
 import { PyCallable, PyFloat, type PyValue, TemplateHostObject } from '../cheetah/values.js';
-import { sanitizeDatasetName, type TextSanitizer } from '../parameters/sanitizer.js';
+import { sanitizeDatasetName, type ToolParameterSanitizer } from '../parameters/sanitizer.js';
 import { type TemplateInputDataset, type TemplateUnsetDataset, toSanitizedValue } from './template-values.js';
 
 /** The template value of a parameter that accepts multiple datasets. */
@@ -75,7 +75,7 @@ export class TemplateInputCollection extends TemplateHostObject {
   constructor(
     private readonly info: CheetahDatasetCollectionMetadata,
     private readonly elements: readonly TemplateCollectionElement[],
-    private readonly clean: TextSanitizer = sanitizeDatasetName,
+    private readonly clean: ToolParameterSanitizer = sanitizeDatasetName,
   ) {
     super();
   }

@@ -47,7 +47,7 @@ export interface JobCommandPaths {
 const PREFER_BASH = `if [ -z "\${BASH_VERSION:-}" ] && [ -f "$0" ] && command -v bash >/dev/null 2>&1; then exec bash "$0"; fi`;
 const CONFIG_FOLDER = '.configs';
 
-export function prepareCommand(
+export function renderJobCommand(
   tool: LoadedTool,
   job: ExpandedJobParameters,
   deps: ToolOutputPlanDeps,

@@ -11,7 +11,7 @@ import { getInputCollectionLeaves } from '../outputs/output-source.js';
 import { parseDataReferences } from '../parameters/data-reference.js';
 import { decodeFloatFromJson } from '../parameters/python-number.js';
 import { resolveCollectionReference } from '../parameters/scope.js';
-import { type MappedToolState, mapToolState } from '../parameters/state-map.js';
+import { type TransformedToolState, transformToolStateValues } from '../parameters/state-map.js';
 import type { ExpandedJobParameters, ToolInputDataset, ToolParameterDataLookup } from '../tool.js';
 import { formatColorParameter } from './parameter-text.js';
 
@@ -29,8 +29,8 @@ export function renderInputsJson(
   paths: Paths,
 ): string {
   const serializer = new ValueSerializer(tool.rules.typedJson, file.dataStyle, context, paths);
-  return stringifyLikePython(
-    mapToolState<Leaf>(tool.inputs, job.state, (parameter, stored) => serializer.one(parameter, stored)),
+  return stringifyLikePythonJsonDumps(
+    transformToolStateValues<Leaf>(tool.inputs, job.state, (parameter, stored) => serializer.one(parameter, stored)),
   );
 }
 
@@ -52,12 +52,14 @@ export function toTypedParameterValue(
 type Leaf = JsonValue | PyFloat;
 
 /** Serialises a value like Python's `json.dumps`: ASCII only, with spaces after commas and colons. */
-export function stringifyLikePython(value: Leaf | MappedToolState<Leaf> | MappedToolState<Leaf>[]): string {
+export function stringifyLikePythonJsonDumps(
+  value: Leaf | TransformedToolState<Leaf> | TransformedToolState<Leaf>[],
+): string {
   if (value instanceof PyFloat) return Number.isFinite(value.value) ? str(value) : infinite(value.value);
-  if (Array.isArray(value)) return `[${value.map(stringifyLikePython).join(', ')}]`;
+  if (Array.isArray(value)) return `[${value.map(stringifyLikePythonJsonDumps).join(', ')}]`;
   if (typeof value === 'object' && value !== null) {
     return `{${Object.entries(value)
-      .map(([name, stored]) => `${stringifyLikePython(name)}: ${stringifyLikePython(stored)}`)
+      .map(([name, stored]) => `${stringifyLikePythonJsonDumps(name)}: ${stringifyLikePythonJsonDumps(stored)}`)
       .join(', ')}}`;
   }
   const escaped = (char: string) => `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`;

@@ -8,7 +8,7 @@ import type { LoadedTool, LoadedToolParameter } from '../loaded.js';
 import { isObject, parseDataReferences } from '../parameters/data-reference.js';
 import { createDynamicOptionsContext } from '../parameters/dynamic-options.js';
 import { decodeFloatFromJson } from '../parameters/python-number.js';
-import { noSanitize, sanitizeDatasetName } from '../parameters/sanitizer.js';
+import { passThroughParameterSanitizer, sanitizeDatasetName } from '../parameters/sanitizer.js';
 import { resolveCollectionReference, ToolParameterScope } from '../parameters/scope.js';
 import { getActiveCaseInputs } from '../parameters/state-map.js';
 import type {
@@ -237,7 +237,7 @@ class Builder {
   }
 
   private get clean() {
-    return this.options.purpose === 'command' ? sanitizeDatasetName : noSanitize;
+    return this.options.purpose === 'command' ? sanitizeDatasetName : passThroughParameterSanitizer;
   }
 
   private collection(stored: JsonValue): PyValue {

@@ -14,7 +14,7 @@ import {
   type PyValue,
   TemplateHostObject,
   toJsNumber,
-  toPlainValue,
+  unwrapTemplateHostObject,
 } from '../cheetah/values.js';
 import { toolErrors } from '../errors.js';
 import type { LoadedToolParameter } from '../loaded.js';
@@ -27,7 +27,7 @@ import {
 } from '../parameters/dynamic-options.js';
 import { flattenOptionTree } from '../parameters/parameter-value.js';
 import { decodeFloatFromJson } from '../parameters/python-number.js';
-import type { TextSanitizer } from '../parameters/sanitizer.js';
+import type { ToolParameterSanitizer } from '../parameters/sanitizer.js';
 import type { DrillDownOptionNode } from '../tool.js';
 import { parseXmlBoolean } from '../wrapper/wrapper-xml.js';
 import { jsonToPyValue } from './template-values.js';
@@ -120,7 +120,11 @@ export class TemplateParameterValue extends TemplateHostObject {
     if (parameter.type === 'float') return new PyFloat(decodeFloatFromJson(stored));
     // Numeric text acts as a number when the other operand is one, as in Galaxy.
     const text = this.text();
-    if (other !== undefined && toJsNumber(toPlainValue(other)) !== undefined && /^[+-]?\d+(?:\.\d+)?$/.test(text)) {
+    if (
+      other !== undefined &&
+      toJsNumber(unwrapTemplateHostObject(other)) !== undefined &&
+      /^[+-]?\d+(?:\.\d+)?$/.test(text)
+    ) {
       return text.includes('.') ? new PyFloat(Number(text)) : Number(text);
     }
     return text;
@@ -194,7 +198,7 @@ export class TemplateParameterValue extends TemplateHostObject {
 }
 
 /** Sanitises the result of a string method: a string, or a list or tuple of strings. */
-function sanitizeResult(value: PyValue, sanitize: TextSanitizer): PyValue {
+function sanitizeResult(value: PyValue, sanitize: ToolParameterSanitizer): PyValue {
   if (typeof value === 'string') return sanitize(value);
   if (Array.isArray(value)) return value.map((one) => sanitizeResult(one, sanitize));
   return value instanceof PyTuple ? new PyTuple(value.items.map((one) => sanitizeResult(one, sanitize))) : value;

@@ -12,7 +12,11 @@ import { defineBuiltin } from '../cheetah/functions.js';
 import { str } from '../cheetah/template.js';
 import { isTruthy, PyCallable, PyDict, PyFloat, PyTuple, type PyValue, TemplateHostObject } from '../cheetah/values.js';
 import { getEffectiveExtension, getEffectiveGenomeBuild } from '../dataset-attributes.js';
-import { noSanitize, sanitizeDatasetName, type TextSanitizer } from '../parameters/sanitizer.js';
+import {
+  passThroughParameterSanitizer,
+  sanitizeDatasetName,
+  type ToolParameterSanitizer,
+} from '../parameters/sanitizer.js';
 import type { ToolInputDataset } from '../tool.js';
 
 /** Whether a dataset of `extension` is one of `formats`. */
@@ -48,7 +52,7 @@ class Metadata extends TemplateHostObject {
   readonly typeName = 'MetadataCollection';
   constructor(
     private readonly values: JsonObject,
-    private readonly clean: TextSanitizer,
+    private readonly clean: ToolParameterSanitizer,
     private readonly file: (name: string) => string | undefined = () => undefined,
   ) {
     super();
@@ -77,7 +81,9 @@ class Metadata extends TemplateHostObject {
     if (Array.isArray(value)) return this.clean(value.map((item) => String(item ?? '')).join(','));
     if (typeof value === 'string') return this.clean(value);
     // As in Galaxy, commands get numeric metadata as strings; filters and labels get the number.
-    return typeof value === 'number' && this.clean !== noSanitize ? String(value) : jsonToPyValue(value);
+    return typeof value === 'number' && this.clean !== passThroughParameterSanitizer
+      ? String(value)
+      : jsonToPyValue(value);
   }
 }
 
@@ -90,7 +96,7 @@ export class TemplateInputDataset extends TemplateHostObject {
     private readonly path: string,
     private readonly identifier: string | undefined,
     private readonly accepts: DatatypeMatcher,
-    private readonly clean: TextSanitizer = sanitizeDatasetName,
+    private readonly clean: ToolParameterSanitizer = sanitizeDatasetName,
     private readonly files: TemplateDatasetDetailLookups = {},
   ) {
     super();
@@ -102,7 +108,14 @@ export class TemplateInputDataset extends TemplateHostObject {
   }
 
   private raw(): TemplateInputDataset {
-    return new TemplateInputDataset(this.dataset, this.path, this.identifier, this.accepts, noSanitize, this.files);
+    return new TemplateInputDataset(
+      this.dataset,
+      this.path,
+      this.identifier,
+      this.accepts,
+      passThroughParameterSanitizer,
+      this.files,
+    );
   }
 
   private sanitized(text: string): PyValue {
@@ -128,7 +141,7 @@ export class TemplateInputDataset extends TemplateHostObject {
     const { record, content, hid } = this.dataset;
     switch (name) {
       case 'unsanitized':
-        return this.clean === noSanitize ? this : this.raw();
+        return this.clean === passThroughParameterSanitizer ? this : this.raw();
       case 'created_from_basename':
         return content?.createdFrom === undefined ? null : this.sanitized(content.createdFrom);
       case 'ext':
@@ -248,7 +261,7 @@ class SafeText extends TemplateHostObject {
 }
 
 /** Sanitises text for a template. Returns a plain string if nothing changed, otherwise a `SafeText`. */
-export function toSanitizedValue(text: string, clean: TextSanitizer): PyValue {
+export function toSanitizedValue(text: string, clean: ToolParameterSanitizer): PyValue {
   const harmless = clean(text);
   return harmless === text ? text : new SafeText(harmless, text);
 }
@@ -262,7 +275,7 @@ class DatatypeValue extends TemplateHostObject {
   readonly typeName = 'Datatype';
   constructor(
     private readonly extension: string,
-    private readonly clean: TextSanitizer,
+    private readonly clean: ToolParameterSanitizer,
     private readonly edamFormat: string | undefined,
   ) {
     super();

@@ -3,7 +3,7 @@
  * tool`.
  */
 import { resolve } from 'node:path';
-import { TOOL_FOLDERS } from '../tool-folders.js';
+import { TOOL_PATHS_IN_DATA_FOLDER } from '../tool-folders.js';
 import { filterContainerEngineEnv } from './requirement-engine.js';
 import { type ToolContainerConfig, ToolDependencyResolver } from './requirements.js';
 import { ImageAndCondaEnvInventory, type ImageAndCondaEnvInventoryDeps } from './software-inventory.js';
@@ -17,7 +17,7 @@ export interface ToolDependencyOptions {
 }
 
 export function condaFolder(options: Pick<ToolDependencyOptions, 'tools.conda'>, dataFolder: string): string {
-  return options['tools.conda'] ?? resolve(dataFolder, TOOL_FOLDERS.conda);
+  return options['tools.conda'] ?? resolve(dataFolder, TOOL_PATHS_IN_DATA_FOLDER.conda);
 }
 
 /**
@@ -40,7 +40,7 @@ export function createRequirementResolver(
     conda: dataFolder === undefined ? (options['tools.conda'] ?? null) : condaFolder(options, dataFolder),
     isCondaOptional: !options['tools.conda'],
     referenceFolders: [
-      dataFolder && resolve(dataFolder, TOOL_FOLDERS.tables),
+      dataFolder && resolve(dataFolder, TOOL_PATHS_IN_DATA_FOLDER.tables),
       options['tools.dataManagerFolder'],
     ].flatMap((one) => one || []),
     interactive: options['interactive.enabled'] ?? false,

@@ -11,7 +11,7 @@ import { hasControlCharacters } from '../../../protocol/runtime/text/text.js';
 import { decompressFile } from '../../formats/archives/decompress.js';
 import { readTarEntries } from '../../formats/archives/tar.js';
 import { UnreadableArchiveError } from '../../formats/archives/unreadable-archive-error.js';
-import { shedErrors } from './errors.js';
+import { toolShedErrors } from './errors.js';
 import { formatRepositoryLabel, type ToolShedRevision } from './names.js';
 
 export interface ToolShedArchiveLimits {
@@ -57,7 +57,7 @@ export async function unpackToolShedArchive(
     if (!(cause instanceof InvalidArchiveError || cause instanceof UnreadableArchiveError)) throw cause;
     const reason =
       cause instanceof InvalidArchiveError ? cause.message : 'it is corrupt, truncated or not a tar.gz file';
-    throw shedErrors('bad-archive', { repository: formatRepositoryLabel(of), reason }, { cause });
+    throw toolShedErrors('bad-archive', { repository: formatRepositoryLabel(of), reason }, { cause });
   }
 }
 

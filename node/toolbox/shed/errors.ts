@@ -1,6 +1,6 @@
 import { defineErrors } from '../../../protocol/runtime/errors.js';
 
-export const shedErrors = defineErrors('shed', {
+export const toolShedErrors = defineErrors('shed', {
   'bad-address': {
     kind: 'bad-request',
     say: '"{text}" is not a valid Tool Shed URL.',

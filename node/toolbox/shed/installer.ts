@@ -12,7 +12,7 @@ import { startDeadline } from '../../../protocol/runtime/waiting/deadline.js';
 import type { DataTablesOptions } from '../data-tables/data-tables.js';
 import { NOT_INSTALLED_TOOL_PANEL_SECTION } from '../requirements/requirement-notice.js';
 import { createToolbox, type ToolboxDeps } from '../toolbox.js';
-import { shedErrors } from './errors.js';
+import { toolShedErrors } from './errors.js';
 import {
   getShedRevisionFilesFolder,
   type InstalledShedRepository,
@@ -111,7 +111,7 @@ export class ToolShedInstaller {
       return { wanted, added };
     } catch (cause) {
       if (!signal.aborted || fetching.signal.aborted) throw cause;
-      throw shedErrors(
+      throw toolShedErrors(
         'too-slow',
         { repository: formatRepositoryLabel(request), time: formatDuration(INSTALL_TIMEOUT_MS) },
         { cause },
@@ -136,7 +136,7 @@ export class ToolShedInstaller {
     const visit = async (requested: ToolShedRevision): Promise<string> => {
       if (!isNew(requested)) return requested.revision;
       if (seen.size > REPOSITORIES_MAX) {
-        throw shedErrors('too-many', { repository: formatRepositoryLabel(request), max: REPOSITORIES_MAX });
+        throw toolShedErrors('too-many', { repository: formatRepositoryLabel(request), max: REPOSITORIES_MAX });
       }
       const installed = await this.folder.revisionsOf(requested);
       const findInstalled = (revision: string) => installed.find((one) => one.revision === revision);
@@ -177,7 +177,7 @@ export class ToolShedInstaller {
     const problems = toolbox.problems().map(({ message }) => message.replaceAll(`${files}/`, ''));
     // Fail only for the requested repository: one unloadable dependency must not block the rest of a suite.
     if (tools.length === 0 && problems.length > 0 && getShedRepositoryKey(info) === getShedRepositoryKey(request)) {
-      throw shedErrors('no-tool-loads', { repository: formatRepositoryLabel(info), reason: problems[0] });
+      throw toolShedErrors('no-tool-loads', { repository: formatRepositoryLabel(info), reason: problems[0] });
     }
     const notes = [
       ...(info.isDeprecated ? ["The repository's owner has marked it as deprecated."] : []),

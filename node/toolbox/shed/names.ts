@@ -3,7 +3,7 @@
  * so each is validated strictly. No I/O.
  */
 import { z } from 'zod';
-import { shedErrors } from './errors.js';
+import { toolShedErrors } from './errors.js';
 
 export const MAIN_TOOL_SHED_URL = 'https://toolshed.g2.bx.psu.edu';
 
@@ -54,7 +54,7 @@ export const shedUrlSchema = z
  */
 export function parseShedOrigin(text: string): string {
   const origin = tryParseShedOrigin(text);
-  if (origin === undefined) throw shedErrors('bad-address', { text });
+  if (origin === undefined) throw toolShedErrors('bad-address', { text });
   return origin;
 }
 
@@ -71,7 +71,7 @@ export function shedHost(shed: string): string {
 export function requireAllowedShed(text: string, sheds: readonly string[]): string {
   const host = shedHost(parseShedOrigin(text));
   const found = sheds.map(parseShedOrigin).find((one) => shedHost(one) === host);
-  if (found === undefined) throw shedErrors('not-listed', { shed: host });
+  if (found === undefined) throw toolShedErrors('not-listed', { shed: host });
   return found;
 }
 

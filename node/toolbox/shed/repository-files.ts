@@ -8,7 +8,7 @@ import { pipeline } from 'node:stream/promises';
 import { describeError } from '../../../protocol/runtime/errors.js';
 import { download } from '../../remote/download.js';
 import { TOOL_SHED_ARCHIVE_LIMITS, unpackToolShedArchive } from './archive.js';
-import { shedErrors } from './errors.js';
+import { toolShedErrors } from './errors.js';
 import { cloneRevisionToArchive, type MercurialDeps } from './mercurial.js';
 import { formatRepositoryLabel, type ToolShedRevision } from './names.js';
 import { getShedPrivateHosts } from './shed-client.js';
@@ -48,7 +48,7 @@ export async function fetchRevisionFiles(
     await pipeline(bytes, createWriteStream(archive)).catch((cause: unknown) => {
       signal.throwIfAborted();
       const reasons = { archive: sentence(cause), mercurial: sentence(first) };
-      throw shedErrors('no-files', { repository: formatRepositoryLabel(of), ...reasons }, { cause });
+      throw toolShedErrors('no-files', { repository: formatRepositoryLabel(of), ...reasons }, { cause });
     });
   }
   const paths = await unpackToolShedArchive(archive, target, { of, signal });

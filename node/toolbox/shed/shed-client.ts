@@ -6,7 +6,7 @@ import { formatSchemaProblem, validateWithSchema } from '../../../protocol/runti
 import { runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
 import { getBareHostname } from '../../remote/allowed-hosts.js';
 import { fetchText } from '../../remote/text.js';
-import { shedErrors } from './errors.js';
+import { toolShedErrors } from './errors.js';
 import {
   changesetRevisionSchema,
   formatRepositoryLabel,
@@ -72,7 +72,7 @@ export class ToolShedClient {
   async revisions({ shed, owner, name }: ToolShedRepository, signal: AbortSignal): Promise<string[]> {
     const found = await this.request(shed, 'get_ordered_installable_revisions', { name, owner }, revisions, signal);
     if (found?.length) return found;
-    throw shedErrors('no-repository', { shed: shedHost(shed), repository: formatRepositoryLabel({ owner, name }) });
+    throw toolShedErrors('no-repository', { shed: shedHost(shed), repository: formatRepositoryLabel({ owner, name }) });
   }
 
   /**
@@ -87,9 +87,9 @@ export class ToolShedClient {
     const response = await this.request(shed, 'get_repository_revision_install_info', query, installInfo, signal);
     const about = { shed: shedHost(shed), repository: formatRepositoryLabel({ owner, name }), revision: requested };
     const [found] = Object.values(response?.[2] ?? {});
-    if (response === undefined || found === undefined) throw shedErrors('no-revision', about);
+    if (response === undefined || found === undefined) throw toolShedErrors('no-revision', about);
     const [{ deprecated }, { malicious, valid_tools: tools }] = response;
-    if (malicious) throw shedErrors('malicious', about);
+    if (malicious) throw toolShedErrors('malicious', about);
     return {
       shed,
       owner,
@@ -113,7 +113,7 @@ export class ToolShedClient {
       const { tools } = await this.info({ ...wanted, revision: one }, signal);
       if (tools.some(({ id, version }) => id === tool.id && version === tool.version)) return one;
     }
-    throw shedErrors('no-version', {
+    throw toolShedErrors('no-version', {
       repository: formatRepositoryLabel(wanted),
       tool: tool?.id,
       version: tool?.version,
@@ -142,9 +142,9 @@ export class ToolShedClient {
       signal.throwIfAborted();
       const reason = describeError(cause).replace(/^\S+ could not be fetched: /, '');
       if (/^its server answered 40[04]\b/.test(reason)) return undefined;
-      throw shedErrors('unreachable', { shed: shedHost(shed), reason: reason.replace(/\.?$/, '.') }, { cause });
+      throw toolShedErrors('unreachable', { shed: shedHost(shed), reason: reason.replace(/\.?$/, '.') }, { cause });
     }
-    const refuse = (reason: string) => shedErrors('bad-answer', { shed: shedHost(shed), reason });
+    const refuse = (reason: string) => toolShedErrors('bad-answer', { shed: shedHost(shed), reason });
     let json: unknown;
     try {
       json = JSON.parse(text);

@@ -8,7 +8,7 @@ import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { KeyedMutex } from '../../../protocol/runtime/waiting/keyed-mutex.js';
 import type { CondaEnvironmentResult } from '../requirements/conda-create.js';
 import type { Toolbox } from '../tool.js';
-import { shedErrors } from './errors.js';
+import { toolShedErrors } from './errors.js';
 import { getShedRevisionApiId, type InstalledShedRepository } from './installed.js';
 import {
   ToolShedInstaller,
@@ -73,7 +73,7 @@ export class ToolShedInstallService implements LifecycleService {
     { withPrograms = false } = {},
   ): Promise<ToolShedInstallStatus[]> {
     const request = { ...requested, shed: requireAllowedShed(requested.shed, this.options.sheds) };
-    if (this.waiting.size >= WAITING_MAX) throw shedErrors('busy', { max: WAITING_MAX });
+    if (this.waiting.size >= WAITING_MAX) throw toolShedErrors('busy', { max: WAITING_MAX });
     const { shed, owner, name, revision } = request;
     const state: ToolShedInstallStatus = {
       shed,

@@ -7,7 +7,7 @@ import { z } from 'zod';
 import { describeError } from '../../../protocol/runtime/errors.js';
 import { findClosestName } from '../../../protocol/runtime/text/near-miss.js';
 import { formatSchemaProblem, validateWithSchema } from '../../../protocol/runtime/text/schema-messages.js';
-import { shedErrors } from './errors.js';
+import { toolShedErrors } from './errors.js';
 import type { InstalledShedRepository, RequestedPanelSection } from './installed.js';
 import type { ToolShedInstallRequest } from './installer.js';
 import {
@@ -55,12 +55,12 @@ const FOR_EPHEMERIS = ['api_key', 'galaxy_instance'];
  * Parses a tool list. `defaults` applies to settings that the file omits.
  * @throws `shed/bad-list`
  */
-export function readToolList(
+export function parseEphemerisToolList(
   text: string,
   file: string,
   defaults: Pick<ToolShedInstallRequest, 'shed' | 'section' | 'withDependencies'>,
 ): { entries: EphemerisToolListEntry[]; notes: string[] } {
-  const refuse = (reason: string) => shedErrors('bad-list', { file, reason });
+  const refuse = (reason: string) => toolShedErrors('bad-list', { file, reason });
   let document: unknown;
   try {
     document = parse(text, { schema: 'failsafe', merge: true, maxAliasCount: ALIASES_MAX, logLevel: 'error' });
@@ -106,7 +106,7 @@ function unknownKeys(given: unknown, known: readonly string[]): string[] {
 /**
  * Serialises installed revisions as a tool list that reproduces them. Each repository's revisions must be oldest first.
  */
-export function serializeToolList(installed: readonly InstalledShedRepository[]): string {
+export function serializeEphemerisToolList(installed: readonly InstalledShedRepository[]): string {
   const tools = new Map<string, { revisions: string[]; [key: string]: unknown }>();
   for (const one of installed) {
     tools.set(getShedRepositoryKey(one), {

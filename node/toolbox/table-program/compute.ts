@@ -13,7 +13,7 @@ import {
   quoteExcerptForMessage,
   TableToolFailedLineCounter,
 } from './lines.js';
-import { cellValue, TabularRowExpression } from './row-expression.js';
+import { parseTabularCell, TabularRowExpression } from './row-expression.js';
 
 interface Operation {
   cond: string;
@@ -117,7 +117,7 @@ function header(line: string, steps: readonly Step[]): string {
 function typedCells(cells: readonly string[], types: readonly string[], number: number): PyValue[] {
   return cells.map((cell, index) => {
     if (types[index] === 'list') return cell.split(',').map((item) => decodeByteString(item).replace(/^ +| +$/g, ''));
-    const value = cellValue(cell, types[index]);
+    const value = parseTabularCell(cell, types[index]);
     if (value !== undefined) return value;
     throw new Error(
       `Failed to convert ${quoteExcerptForMessage(cell)} in line #${number}, column ${index + 1}, to a number. Declare the header line, or turn off "Autodetect column types" and use int() or float() in the expression.`,

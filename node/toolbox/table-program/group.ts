@@ -10,7 +10,7 @@ import {
   transformByteString,
 } from './lines.js';
 import {
-  formatFullPrecision,
+  formatIntegerOr14Digits,
   formatSignificantDigits,
   GrowableFloat64List,
   parseFloatCell,
@@ -182,7 +182,7 @@ function calculating(
       const result = calculate(values.take());
       if (rounds && Number.isFinite(result)) return String(BigInt(roundToEven(result)));
       // Print sums and order statistics in full: Galaxy's six digits would change a count or a coordinate.
-      return type === 'mean' || type === 'std' ? formatSignificantDigits(result) : formatFullPrecision(result);
+      return type === 'mean' || type === 'std' ? formatSignificantDigits(result) : formatIntegerOr14Digits(result);
     },
   };
 }

@@ -26,7 +26,7 @@ export function formatSignificantDigits(value: number, digits = 6): string {
 }
 
 /** Formats a number with all digits of an integer, or 14 significant digits otherwise, which hides rounding errors. */
-export function formatFullPrecision(value: number): string {
+export function formatIntegerOr14Digits(value: number): string {
   return formatSignificantDigits(value, Number.isSafeInteger(value) ? 16 : 14);
 }
 

@@ -84,7 +84,10 @@ export class TabularRowExpression {
     for (const use of this.uses) {
       const cell = getTabularCell(line, use.column);
       if (cell === undefined) return valueError(`there is no column ${use.column}`);
-      use.value = cellValue(cell, typeFor(use, byCell && use.equals !== 'text' ? undefined : types[use.column - 1]));
+      use.value = parseTabularCell(
+        cell,
+        typeFor(use, byCell && use.equals !== 'text' ? undefined : types[use.column - 1]),
+      );
       if (use.value === undefined) return valueError(`${quoteExcerptForMessage(cell)} is not a number`);
     }
     return this.evaluate();
@@ -103,7 +106,7 @@ function typeFor({ needs }: RowExpressionColumnReference, declared: string | und
  * Parses a cell as the column type, or infers it if undefined. An `int` column may contain floats, since types are
  * sampled.
  */
-export function cellValue(cell: string, type: string | undefined): PyValue | undefined {
+export function parseTabularCell(cell: string, type: string | undefined): PyValue | undefined {
   if (type === 'str' || type === 'list') return decodeByteString(cell);
   const whole = type === 'float' ? undefined : parseIntegerCell(cell);
   if (whole !== undefined) return whole;

@@ -3,7 +3,7 @@ import { PythonError, typeError } from '../cheetah/errors.js';
 import { PyCallable, PyFloat, type PyValue, toJsNumber } from '../cheetah/values.js';
 import { eachLine, isBlankOrComment, type LineWriter, TableToolFailedLineCounter } from './lines.js';
 import {
-  formatFullPrecision,
+  formatIntegerOr14Digits,
   formatSignificantDigits,
   GrowableFloat64List,
   quantile,
@@ -73,6 +73,6 @@ export function runSummaryStatisticsTool(input: string, out: LineWriter, { cond 
     formatSignificantDigits(value),
   );
   out.write('#sum\tmean\tstdev\t0%\t25%\t50%\t75%\t100%');
-  out.write([formatFullPrecision(total), ...estimates, ...quartiles.map(formatFullPrecision)].join('\t'));
+  out.write([formatIntegerOr14Digits(total), ...estimates, ...quartiles.map(formatIntegerOr14Digits)].join('\t'));
   return `Summary of ${count} ${count === 1 ? 'value' : 'values'}.${invalid.report()}`;
 }

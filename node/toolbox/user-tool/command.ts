@@ -9,10 +9,10 @@ import type { ExpandedJobParameters, RenderedJobCommand, ToolParameterDataLookup
 import { type EvaluatedJsExpression, type JavaScriptIsolate, JS_ISOLATE_LIMITS } from './evaluation.js';
 import type { EmbeddedJsExpression, TextOrJsExpression } from './expression.js';
 import { addTaintMarks, splitByTaint, TAINTED_CHARACTER_SETS } from './marks.js';
-import { buildExpressionInputs, type UserTextAndPathTaintMarkers } from './runtime-inputs.js';
+import { buildExpressionInputs, type TextAndPathTaintFunctions } from './runtime-inputs.js';
 import { buildSafeShellScript, type ShellScriptFragment } from './shell-text.js';
 
-export interface UserToolCommandPaths {
+export interface UserToolJobPathsAndResources {
   inputPath(dataset: string): string;
   workFolder: string;
   cores?: number;
@@ -31,10 +31,10 @@ export async function prepareUserToolCommand(
   command: UserDefinedToolCommandTemplate,
   job: ExpandedJobParameters,
   context: ToolParameterDataLookup,
-  files: UserToolCommandPaths,
+  files: UserToolJobPathsAndResources,
 ): Promise<RenderedJobCommand> {
   const { inputPath, workFolder } = files;
-  const inputs = (clean: UserTextAndPathTaintMarkers) =>
+  const inputs = (clean: TextAndPathTaintFunctions) =>
     JSON.stringify(buildExpressionInputs(tool.inputs, job, { context, inputPath, clean }));
   const plain = inputs({ text: (text) => text, path: (path) => path });
   if (plain.length > JS_ISOLATE_LIMITS.inputBytes) {

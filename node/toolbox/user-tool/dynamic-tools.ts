@@ -8,7 +8,7 @@ import { z } from 'zod';
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import type { LifecycleService } from '../../../protocol/runtime/lifecycle.js';
-import { type KeyValueStore, readJson } from '../../../protocol/runtime/store/store.js';
+import { type KeyValueStore, parseStoredJson } from '../../../protocol/runtime/store/store.js';
 import { deriveDatasetUuid } from '../../formats/uuid.js';
 import { NODE_DATABASE_NAMESPACES } from '../../namespaces.js';
 import { toolErrors } from '../errors.js';
@@ -27,21 +27,21 @@ export type DynamicTool = Readonly<z.output<typeof row>>;
 const BYTES_MAX = 256 * 1024;
 const TOOLS_MAX = 1000;
 
-export interface DynamicToolsDeps {
+export interface AdminDynamicToolServiceDeps {
   store: Pick<KeyValueStore, 'commit' | 'iterate'>;
   ids: { next(): string };
   clock: Pick<Clock, 'now'>;
   toolbox: Pick<Toolbox, 'ofUser' | 'checkExpressions' | 'tool' | 'place'>;
 }
 
-export class DynamicTools implements LifecycleService {
+export class AdminDynamicToolService implements LifecycleService {
   private readonly all = new Map<string, DynamicTool>();
 
-  constructor(private readonly deps: DynamicToolsDeps) {}
+  constructor(private readonly deps: AdminDynamicToolServiceDeps) {}
 
   async start(): Promise<void> {
     for await (const [id, value] of this.deps.store.iterate(NODE_DATABASE_NAMESPACES.dynamicTools)) {
-      const found = row.safeParse(readJson(value));
+      const found = row.safeParse(parseStoredJson(value));
       if (found.success) this.all.set(id, found.data);
     }
     this.deps.toolbox.place?.(this.list());

@@ -5,9 +5,9 @@ import { getMergedMetadata } from '../../../protocol/account/records.js';
 import { getEffectiveExtension, getEffectiveGenomeBuild } from '../dataset-attributes.js';
 import { toolErrors } from '../errors.js';
 import type { LoadedTool, LoadedToolParameter } from '../loaded.js';
-import { isObject, parseJson } from '../parameters/data-reference.js';
+import { isObject, tryParseToolParameterJson } from '../parameters/data-reference.js';
 import { resolveParameterDatasets } from '../parameters/scope.js';
-import { mapToolState } from '../parameters/state-map.js';
+import { transformToolStateValues } from '../parameters/state-map.js';
 import { toTypedParameterValue } from '../rendering/inputs-json.js';
 import type { DatasetHeadReader, ExpandedJobParameters, ToolInputDataset, ToolParameterDataLookup } from '../tool.js';
 import { type JavaScriptIsolate, JS_ISOLATE_LIMITS } from './evaluation.js';
@@ -29,9 +29,9 @@ export async function evaluateExpressionTool(
   const { code, spot } = tool.expression;
   const failure = (reason: string) =>
     toolErrors('expression-failed', { tool: tool.name, reason: reason.replace(/\.$/, '') });
-  // Collect the parameters first and read datasets afterwards, because `mapToolState` is synchronous.
+  // Collect the parameters first and read datasets afterwards, because `transformToolStateValues` is synchronous.
   const leaves: [LoadedToolParameter, JsonValue][] = [];
-  mapToolState(tool.inputs, job.state, (parameter, stored) => leaves.push([parameter, stored]));
+  transformToolStateValues(tool.inputs, job.state, (parameter, stored) => leaves.push([parameter, stored]));
   const values: JsonValue[] = [];
   let size = 0;
   for (const [parameter, stored] of leaves) {
@@ -48,7 +48,7 @@ export async function evaluateExpressionTool(
   values.reverse();
   const evaluated = await isolate.evaluate({
     libraries: [GLOBALS],
-    plain: JSON.stringify(mapToolState(tool.inputs, job.state, () => values.pop())),
+    plain: JSON.stringify(transformToolStateValues(tool.inputs, job.state, () => values.pop())),
     isMutable: true,
     marked: [],
     runtime: '{}',
@@ -63,7 +63,7 @@ export async function evaluateExpressionTool(
     throw toolErrors('expression', { file: spot.file, line: spot.line + line, reason });
   }
   const [value] = evaluated.values;
-  const result = value && !value.isText ? parseJson(value.plain) : undefined;
+  const result = value && !value.isText ? tryParseToolParameterJson(value.plain) : undefined;
   if (!isObject(result)) throw failure('its expression did not return an object');
   if (result.__error_message !== undefined) throw failure(String(result.__error_message));
   return Object.fromEntries(tool.outputs.map(({ name, from = name }) => [name, valueAt(result, from)]));

@@ -7,7 +7,7 @@ import { getEffectiveExtension } from '../dataset-attributes.js';
 import type { LoadedToolParameter } from '../loaded.js';
 import { parseDataReferences } from '../parameters/data-reference.js';
 import { resolveCollectionReference } from '../parameters/scope.js';
-import { mapToolState } from '../parameters/state-map.js';
+import { transformToolStateValues } from '../parameters/state-map.js';
 import type {
   ExpandedJobParameters,
   ToolInputCollectionElement,
@@ -18,11 +18,11 @@ import type {
 export interface JsExpressionInputsOptions {
   context: ToolParameterDataLookup;
   inputPath(dataset: string): string;
-  clean: UserTextAndPathTaintMarkers;
+  clean: TextAndPathTaintFunctions;
 }
 
 /** Transformations applied to user-supplied text and to paths, used for taint marking. */
-export interface UserTextAndPathTaintMarkers {
+export interface TextAndPathTaintFunctions {
   text(text: string): string;
   path(path: string): string;
 }
@@ -33,7 +33,7 @@ export function buildExpressionInputs(
   options: JsExpressionInputsOptions,
 ): JsonObject {
   const converter = new ValueConverter(options);
-  return mapToolState(parameters, job.state, (parameter, stored) => converter.one(parameter, stored));
+  return transformToolStateValues(parameters, job.state, (parameter, stored) => converter.one(parameter, stored));
 }
 
 class ValueConverter {

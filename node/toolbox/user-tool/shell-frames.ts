@@ -88,7 +88,7 @@ export function createShellPipelineStage(from: number, isPiped: boolean): ShellP
   return { words: [], word: undefined, redirected: '', hasInput: false, isPiped, texts: [], from };
 }
 
-export function createHereDocDelimiter(): HereDocDelimiterScanState {
+export function createHereDocDelimiterScanState(): HereDocDelimiterScanState {
   return { tabs: false, text: '', begun: false, quoted: false, quote: '' };
 }
 

@@ -5,7 +5,7 @@
  * <<EOF`; shell-readers.ts).
  */
 import {
-  createHereDocDelimiter,
+  createHereDocDelimiterScanState,
   createShellPipelineStage,
   describeStdinExecutedAsCode,
   type HereDocDelimiterScanState,
@@ -177,7 +177,7 @@ export class ShellQuotingContextScanner {
       // `((` begins arithmetic, with and without a dollar sign before it.
       if (before === '(') top.mode = 'arithmetic';
       else if (before !== '=') this.restart(top);
-    } else if (char === '<' && before === '<') this.delimiter = createHereDocDelimiter();
+    } else if (char === '<' && before === '<') this.delimiter = createHereDocDelimiterScanState();
     else if (char === '&' && /[<>|]/.test(before)) return;
     else if (char === '|' && before === '>') return;
     else if (/[<>]/.test(char)) this.redirection(char);

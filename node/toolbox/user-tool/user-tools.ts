@@ -10,7 +10,7 @@ import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { deriveDatasetUuid } from '../../formats/uuid.js';
 import { toolErrors } from '../errors.js';
-import { enforceRegexBudget } from '../parameters/pattern-limit.js';
+import { assertCompiledRegexSizeWithinLimit } from '../parameters/pattern-limit.js';
 import type { Tool, Toolbox } from '../tool.js';
 
 export interface UserToolsDeps {
@@ -109,7 +109,7 @@ export class UserTools {
   private async load(uuid: string, representation: JsonObject): Promise<Tool> {
     const bytes = Buffer.byteLength(JSON.stringify(representation));
     if (bytes > BYTES_MAX) throw toolErrors('user-tool-large', { bytes, max: BYTES_MAX });
-    enforceRegexBudget(representation, 'The tool');
+    assertCompiledRegexSizeWithinLimit(representation, 'The tool');
     const { toolbox } = this.deps;
     const tool = toolbox.ofUser?.(uuid, representation);
     if (tool === undefined) throw toolErrors('user-tools-off');

@@ -6,7 +6,7 @@ import { invalidWrapperError } from '../errors.js';
 import type { DataSourceParameterTranslation, DataSourceToolConfig, DataSourceToolParameter } from '../tool.js';
 import { childElement, childElements, type XmlElement } from './wrapper-xml.js';
 
-export function parseDataSource(root: XmlElement): DataSourceToolConfig {
+export function parseDataSourceToolXml(root: XmlElement): DataSourceToolConfig {
   const inputs = childElement(root, 'inputs');
   const url = inputs?.attributes.action ?? '';
   if (!/^https?:\/\/[^/\s]/i.test(url) || !URL.canParse(url)) {

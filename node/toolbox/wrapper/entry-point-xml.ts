@@ -5,7 +5,7 @@
 import { invalidWrapperError } from '../errors.js';
 import type { ToolWrapperWarning } from '../problem.js';
 import type { InteractiveToolEntryPointSpec } from '../tool.js';
-import { compileAttributeTemplate, type WrapperTemplateOptions } from './source-template.js';
+import { compileAttributeTemplate, type ToolTemplateCompileOptions } from './source-template.js';
 import { childElement, childElements, elementText, parseXmlBoolean, type XmlElement } from './wrapper-xml.js';
 
 export const INTERACTIVE_TOOL_TYPE = 'interactive';
@@ -18,7 +18,7 @@ const RESERVED_HEADER = /^(host|connection|upgrade|content-length|transfer-encod
 
 export function parseEntryPoints(
   root: XmlElement,
-  rendering: WrapperTemplateOptions,
+  rendering: ToolTemplateCompileOptions,
   notes: ToolWrapperWarning[],
 ): InteractiveToolEntryPointSpec[] {
   const given = childElements(childElement(root, 'entry_points'), 'entry_point');
@@ -40,7 +40,7 @@ export function parseEntryPoints(
 function entryPointOf(
   given: XmlElement,
   toolName: string,
-  rendering: WrapperTemplateOptions,
+  rendering: ToolTemplateCompileOptions,
   notes: ToolWrapperWarning[],
 ): InteractiveToolEntryPointSpec {
   const { attributes, file, line } = given;

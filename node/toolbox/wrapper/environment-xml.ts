@@ -2,12 +2,12 @@
 import { invalidWrapperError, unsupportedFeatureError } from '../errors.js';
 import type { ToolEnvironmentVariable, ToolJobConfigFileDefinition } from '../loaded.js';
 import { ENTRY_POINT_PATH_INJECT_VALUE, INTERACTIVE_TOOL_TYPE } from './entry-point-xml.js';
-import { compileElementTemplate, type WrapperTemplateOptions } from './source-template.js';
+import { compileElementTemplate, type ToolTemplateCompileOptions } from './source-template.js';
 import { childElements, elementText, parseXmlBoolean, type XmlElement } from './wrapper-xml.js';
 
 export function parseEnvironment(
   parent: XmlElement | undefined,
-  rendering: WrapperTemplateOptions,
+  rendering: ToolTemplateCompileOptions,
   toolType?: string,
 ): ToolEnvironmentVariable[] {
   return childElements(parent, 'environment_variable').flatMap((child) => {
@@ -33,7 +33,7 @@ const DATA_STYLES = new Set(['', 'paths', 'staging_path_and_source_path']);
 
 export function parseConfigFiles(
   parent: XmlElement | undefined,
-  rendering: WrapperTemplateOptions,
+  rendering: ToolTemplateCompileOptions,
 ): ToolJobConfigFileDefinition[] {
   return childElements(parent).map((child, index): ToolJobConfigFileDefinition => {
     const { filename, name = filename ?? `config_${index}` } = child.attributes;

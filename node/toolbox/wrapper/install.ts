@@ -18,14 +18,14 @@ import { createToolbox } from '../toolbox.js';
 import {
   getMacroImportRootFolder,
   readToolMacroImports,
-  ToolWrapperFileCache,
   type ToolWrapperSourceFiles,
+  ToolXmlFileReadCache,
 } from './sources.js';
-import { readSections, type ToolboxSection } from './tool-folder.js';
-import { isYaml } from './wrapper-file.js';
+import { readToolPanelSections, type ToolboxSection } from './tool-folder.js';
+import { hasYamlExtension } from './wrapper-file.js';
 import { parseXml } from './wrapper-xml.js';
 
-export interface ToolInstallResult {
+export interface LocalWrapperInstallResult {
   /** The folder that the tools were installed into. */
   folder: string;
   tools: Tool[];
@@ -54,11 +54,11 @@ const EXCLUDED_NAMES = new Set(['node_modules', '__pycache__', 'tool_test_output
  * Installs the wrapper or folder `source` into the node's tool folder `tools`.
  * @throws `toolbox/install` (with the loader's message, file and line), `toolbox/folder`
  */
-export async function installTools(
+export async function installLocalToolWrappers(
   deps: { datatypes: Pick<Datatypes, 'accepts' | 'get'>; log: Logger },
   source: string,
   tools: string,
-): Promise<ToolInstallResult> {
+): Promise<LocalWrapperInstallResult> {
   const path = resolve(source);
   const stats = await stat(path).catch(() => undefined);
   if (stats === undefined) throw installError(source, 'there is no such file or folder');
@@ -101,7 +101,7 @@ export async function moveToolsToSection(
   ids: readonly string[],
   section: string,
 ): Promise<ToolboxSection> {
-  const before = await readSections(tools);
+  const before = await readToolPanelSections(tools);
   const id = section.toLowerCase().replace(/[^a-z0-9]+/g, '_');
   const known = before.find((one) => one.id === section || one.name.toLowerCase() === section.toLowerCase());
   const chosen: ToolboxSection = known ?? { id, name: section, tools: [] };
@@ -144,10 +144,10 @@ async function planFolder(path: string): Promise<Plan> {
  * Lists the files to install for a single wrapper: the wrapper, its imports, and adjacent files other than wrappers.
  */
 export async function planWrapperInstall(path: string): Promise<Plan> {
-  const library = new ToolWrapperFileCache();
+  const library = new ToolXmlFileReadCache();
   const wrapper = await library.read(path);
   const sources: ToolWrapperSourceFiles = { wrapper, imports: new Map(), absent: [] };
-  if (!isYaml(path))
+  if (!hasYamlExtension(path))
     await readToolMacroImports(parseXml(wrapper.bytes, path), sources, getMacroImportRootFolder(path, 'file'), library);
   const folder = dirname(path);
   const files = new Set([path, ...[...sources.imports.values()].map((one) => one.path)]);

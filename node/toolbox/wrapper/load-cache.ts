@@ -15,8 +15,8 @@ import { packageVersion } from '../../../protocol/runtime/package.js';
 import type { ToolMetadata } from '../loaded.js';
 import {
   getMacroImportKey,
-  type ToolWrapperFileCache,
   type ToolWrapperSourceFiles,
+  type ToolXmlFileReadCache,
   type WrapperSourceFile,
 } from './sources.js';
 import type { LoadedWrapperFile, WrapperLoadResult } from './wrapper-file.js';
@@ -96,7 +96,7 @@ export class ToolWrapperLoadCache {
   async find(
     wrapper: WrapperSourceFile,
     boundary: string,
-    library: ToolWrapperFileCache,
+    library: ToolXmlFileReadCache,
   ): Promise<LoadedWrapperFile | undefined> {
     this.seen.add(wrapper.path);
     const cached = this.records.get(wrapper.path);

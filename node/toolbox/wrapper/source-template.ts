@@ -12,7 +12,7 @@ import {
 import { translateTemplateErrors, type WrapperSourcePosition } from '../errors.js';
 import { getTextLineLocation, getTextWithLocation, type XmlElement } from './wrapper-xml.js';
 
-export interface WrapperTemplateOptions {
+export interface ToolTemplateCompileOptions {
   /** Whether to compile immediately, so that unsupported constructs are rejected at load time. */
   check: boolean;
   /** The Python major version that the wrapper was written for (profile.ts). */
@@ -21,7 +21,7 @@ export interface WrapperTemplateOptions {
 
 export function compileElementTemplate(
   given: XmlElement,
-  { check, python }: WrapperTemplateOptions,
+  { check, python }: ToolTemplateCompileOptions,
 ): CompiledCheetahTemplate {
   const { text, place } = getTextWithLocation(given);
   const where = (line: number) => getTextLineLocation(given, line - place.line);
@@ -32,7 +32,7 @@ export function compileElementTemplate(
 export function compileAttributeTemplate(
   text: string,
   spot: WrapperSourcePosition,
-  { check, python }: WrapperTemplateOptions,
+  { check, python }: ToolTemplateCompileOptions,
 ): CompiledCheetahTemplate {
   return template(
     () => compileTemplate(text, spot, { python }),

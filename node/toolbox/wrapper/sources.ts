@@ -66,7 +66,7 @@ export function getMacroImportKey(file: string, name: string): string {
 }
 
 /** A cache that reads each source file once during its lifetime. */
-export class ToolWrapperFileCache {
+export class ToolXmlFileReadCache {
   private readonly files = new Map<string, Promise<WrapperSourceFile>>();
   private readonly real = new Map<string, Promise<string>>();
 
@@ -122,7 +122,7 @@ export function createHashedSourceFile(path: string, bytes: Buffer): WrapperSour
 const parsed = new LruCache<string, XmlElement>(PARSED_MAX);
 
 /** Returns the element that holds a file's macro definitions: the root, or `<macros>` if the file is another tool. */
-export function parsedMacros(source: WrapperSourceFile): XmlElement {
+export function getMacroDefinitionsElement(source: WrapperSourceFile): XmlElement {
   const root = parsed.getOrMake(getMacroImportKey(source.path, source.hash), () => parseXml(source.bytes, source.path));
   return root.name === 'tool' ? (childElement(root, 'macros') ?? root) : root;
 }
@@ -135,7 +135,7 @@ export async function readToolMacroImports(
   root: XmlElement,
   { wrapper, imports, absent }: ToolWrapperSourceFiles,
   boundary: string,
-  library: ToolWrapperFileCache,
+  library: ToolXmlFileReadCache,
 ): Promise<void> {
   const walk = async (macros: XmlElement): Promise<void> => {
     for (const importing of childElements(macros, 'import')) {
@@ -145,7 +145,7 @@ export async function readToolMacroImports(
       if (imports.size >= IMPORTS_MAX) throw importError(importing, name, `there are more than ${IMPORTS_MAX} imports`);
       const source = await find(importing, name);
       imports.set(key, source);
-      await walk(parsedMacros(source));
+      await walk(getMacroDefinitionsElement(source));
     }
   };
   const find = async (importing: XmlElement, name: string): Promise<WrapperSourceFile> => {
@@ -198,6 +198,6 @@ export function createImportResolver(sources: ToolWrapperSourceFiles): (importin
     const name = elementText(importing).trim();
     const source = sources.imports.get(getMacroImportKey(importing.file, name));
     if (!source) throw importError(importing, name, 'the imported file was not loaded');
-    return parsedMacros(source);
+    return getMacroDefinitionsElement(source);
   };
 }

@@ -66,7 +66,7 @@ export function isToolWrapperFileName(name: string): boolean {
  * Reads a folder's `sections.yml`. Returns an empty list if the file does not exist.
  * @throws `toolbox/sections`
  */
-export async function readSections(folder: string): Promise<ToolboxSection[]> {
+export async function readToolPanelSections(folder: string): Promise<ToolboxSection[]> {
   const file = join(folder, 'sections.yml');
   let text: string;
   try {

@@ -12,8 +12,8 @@ import {
   createImportResolver,
   getMacroImportKey,
   readToolMacroImports,
-  type ToolWrapperFileCache,
   type ToolWrapperSourceFiles,
+  type ToolXmlFileReadCache,
   type WrapperSourceFile,
 } from './sources.js';
 import { readTool } from './wrapper.js';
@@ -39,11 +39,11 @@ const HEAD_BYTES = 64 * 1024;
 export async function readWrapper(
   wrapper: WrapperSourceFile,
   boundary: string,
-  library: ToolWrapperFileCache,
+  library: ToolXmlFileReadCache,
 ): Promise<LoadedWrapperFile> {
   const sources: ToolWrapperSourceFiles = { wrapper, imports: new Map(), absent: [] };
   try {
-    if (isYaml(wrapper.path)) return { sources, verdict: loadYamlTool(wrapper) };
+    if (hasYamlExtension(wrapper.path)) return { sources, verdict: loadYamlTool(wrapper) };
     const name = rootName(wrapper);
     if (name !== undefined && name !== 'tool') return { sources, verdict: { kind: 'other' } };
     const root = parseXml(wrapper.bytes, wrapper.path);
@@ -67,7 +67,7 @@ function loadYamlTool({ path, bytes }: WrapperSourceFile): WrapperLoadResult {
   return { kind: 'tool', head: JSON.parse(JSON.stringify(head)) as ToolMetadata };
 }
 
-export function isYaml(path: string): boolean {
+export function hasYamlExtension(path: string): boolean {
   return /\.ya?ml$/.test(path);
 }
 
@@ -75,7 +75,7 @@ export function isYaml(path: string): boolean {
 export async function expandWrapper(
   wrapper: WrapperSourceFile,
   boundary: string,
-  library: ToolWrapperFileCache,
+  library: ToolXmlFileReadCache,
 ): Promise<MacroExpandedToolXml & { sources: ToolWrapperSourceFiles }> {
   const sources: ToolWrapperSourceFiles = { wrapper, imports: new Map(), absent: [] };
   const root = parseXml(wrapper.bytes, wrapper.path);
@@ -201,7 +201,8 @@ class LazyBody implements ToolFormAndCommandDefinition {
 
 function parseBody(sources: ToolWrapperSourceFiles): ToolFormAndCommandDefinition {
   const { path, bytes } = sources.wrapper;
-  if (isYaml(path)) return readUserTool(decodeWrapperXmlBytes(bytes, path), { file: path, check: false }).body;
+  if (hasYamlExtension(path))
+    return readUserTool(decodeWrapperXmlBytes(bytes, path), { file: path, check: false }).body;
   const expanded = expandedFrom(parseXml(bytes, path), sources);
   return readTool(expanded, { file: path, check: false }).body;
 }

@@ -7,14 +7,14 @@
 import { invalidWrapperError, unsupportedFeatureError } from '../errors.js';
 import type { ToolFormAndCommandDefinition, ToolMetadata } from '../loaded.js';
 import { isCollectionOperationId } from '../operation-ids.js';
-import { parseOutputs, providedMetadataFile } from '../outputs/output-xml.js';
+import { getProvidedMetadataFileName, parseOutputs } from '../outputs/output-xml.js';
 import { parseInputs } from '../parameters/parameter-xml.js';
 import type { ToolWrapperWarning } from '../problem.js';
 import { parseRequirements } from '../requirements/requirement-xml.js';
 import { parseCitations, parseCreators, parseXrefs } from './about-xml.js';
 import { parseHooks } from './code-xml.js';
 import { DATA_MANAGER_TOOL_TYPE } from './data-manager-conf.js';
-import { parseDataSource } from './data-source-xml.js';
+import { parseDataSourceToolXml } from './data-source-xml.js';
 import { INTERACTIVE_TOOL_TYPE, parseEntryPoints } from './entry-point-xml.js';
 import { parseConfigFiles, parseEnvironment } from './environment-xml.js';
 import { parseFailureRules } from './failure-rules.js';
@@ -135,7 +135,7 @@ function parseMetadata(
     edamOperations: texts(childElement(root, 'edam_operations'), 'edam_operation'),
     edamTopics: texts(childElement(root, 'edam_topics'), 'edam_topic'),
     action,
-    ...(action === 'source' ? { dataSource: parseDataSource(root) } : {}),
+    ...(action === 'source' ? { dataSource: parseDataSourceToolXml(root) } : {}),
     ...(icon ? { icon } : {}),
     license: root.attributes.license,
     creators: parseCreators(childElement(root, 'creator')),
@@ -167,7 +167,7 @@ function parseBody(
       notes,
       takesValues: root.attributes.tool_type === EXPRESSION,
     }),
-    providedMetadataFile: providedMetadataFile(childElement(root, 'outputs')),
+    providedMetadataFile: getProvidedMetadataFileName(childElement(root, 'outputs')),
     command: command && {
       template: compileElementTemplate(command, rendering),
       interpreter: interpreterOf(command, rules, notes),

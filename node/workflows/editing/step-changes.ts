@@ -14,7 +14,11 @@ import { workflowErrors } from '../errors.js';
 import { parseStepToolState } from '../ga.js';
 import { getStepValueAtPath, setStepValueAtPath } from '../step-defaults.js';
 import { resolveStepTool, type WorkflowEditorStepModelDeps } from '../step-model.js';
-import { findUnmatchedValues, isConditionOrOrderingInput, isConnectedOrRuntimeValue } from '../step-parameters.js';
+import {
+  findValuesWithoutToolParameter,
+  isConditionOrOrderingInput,
+  isConnectedOrRuntimeValue,
+} from '../step-parameters.js';
 import { buildToolStepForm } from '../tool-form.js';
 
 /** The type of workflow input that can feed each type of tool parameter. */
@@ -70,7 +74,7 @@ export class WorkflowStepRefactorer {
       if (getStepValueAtPath(given, path) !== undefined || isConnectedOrRuntimeValue(value)) continue;
       adjusted(path, `No value found for '${label || path}'. Using default: '${value}'.`);
     }
-    for (const path of findUnmatchedValues(given, createParameterFinder(tool.inputs, state))) {
+    for (const path of findValuesWithoutToolParameter(given, createParameterFinder(tool.inputs, state))) {
       adjusted(path, `Version ${tool.version} has no parameter '${path}', so its value was removed.`);
     }
     step.tool_state = state;

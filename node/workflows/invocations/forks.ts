@@ -129,7 +129,7 @@ function contestedJobs(invocation: ResolvedWorkflowInvocation): string[] {
  * Fails a step whose input lists have different elements after two home nodes ran an earlier step. Lists are paired by
  * position, so samples could be mismatched.
  */
-export function rejectMismatchedLists(
+export function rejectListsDivergedAcrossHomes(
   invocation: ResolvedWorkflowInvocation,
   step: number,
   connected: WorkflowStepInputsByPath,

@@ -18,7 +18,7 @@ import { createWorkflowSizeBudget, readWorkflow } from '../read.js';
 import { deriveImplicitCollectionId, deriveStepJobId, deriveSubInvocationId } from './progress.js';
 
 /** A stored workflow version, with the drafts that create it if it does not exist yet. */
-export interface StoredWorkflowVersionRef {
+export interface WorkflowVersionRefWithDrafts {
   workflow: string;
   version: string;
   drafts: DraftLogEntry[];
@@ -27,7 +27,7 @@ export interface StoredWorkflowVersionRef {
 interface Run {
   id: string;
   attributes: ModelStoreInvocationWithSteps;
-  stored: Pick<StoredWorkflowVersionRef, 'workflow' | 'version'>;
+  stored: Pick<WorkflowVersionRefWithDrafts, 'workflow' | 'version'>;
   steps: LogEntryPayload<'invocation.advanced'>['steps'];
   parent?: { invocation: string; step: number };
 }
@@ -39,7 +39,7 @@ interface Run {
 export function buildInvocationImportDrafts(
   store: ParsedModelStore,
   target: Omit<ModelStoreImportTarget, 'decided'>,
-  keep: (definition: WorkflowDefinition) => StoredWorkflowVersionRef,
+  keep: (definition: WorkflowDefinition) => WorkflowVersionRefWithDrafts,
 ): { drafts: DraftLogEntry[]; invocations: string[] } {
   if (store.invocations.length === 0) throw createInvalidModelStoreError('it contains no workflow invocation');
   const decided = { jobs: new Map<string, string>(), collections: new Map<string, string>() };
@@ -77,7 +77,7 @@ export function buildInvocationImportDrafts(
   };
   const before: DraftLogEntry[] = [];
   const budget = createWorkflowSizeBudget();
-  const workflows = new Map<string, { definition: WorkflowDefinition; stored: StoredWorkflowVersionRef }>();
+  const workflows = new Map<string, { definition: WorkflowDefinition; stored: WorkflowVersionRefWithDrafts }>();
   // Cache workflows by name, so that several invocations share one even if this import creates it.
   const workflowOf = (name: string) => {
     const known = workflows.get(name);

@@ -1,7 +1,7 @@
 /** Validates the values given for a workflow's input parameters, and converts them to their declared types. No I/O. */
 import type { JsonValue } from '../../../protocol/account/entry.js';
 import { isObject } from '../../toolbox/parameters/data-reference.js';
-import { enforceRegexBudget } from '../../toolbox/parameters/pattern-limit.js';
+import { assertCompiledRegexSizeWithinLimit } from '../../toolbox/parameters/pattern-limit.js';
 import { createToolRequestInterpreterBudget } from '../../toolbox/parameters/scope.js';
 import { parseValidator } from '../../toolbox/parameters/validator.js';
 import { invocationErrors } from './errors.js';
@@ -30,7 +30,7 @@ export function createWorkflowInputValidator(
   effort = createToolRequestInterpreterBudget(),
 ): (value: JsonValue) => JsonValue {
   const invalid = (reason: string) => invocationErrors('cannot-run', { reason: `the input ${name} ${reason}` });
-  enforceRegexBudget(rules.validators ?? [], `The input ${name}`);
+  assertCompiledRegexSizeWithinLimit(rules.validators ?? [], `The input ${name}`);
   const validators = (rules.validators ?? []).map((given) => {
     const set = Object.entries(isObject(given) ? given : {}).filter(([, one]) => typeof one !== 'object' && one !== '');
     const attributes = Object.fromEntries(set.map(([key, one]) => [key, String(one)]));

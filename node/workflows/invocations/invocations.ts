@@ -13,7 +13,7 @@ import type { ParsedModelStore } from '../../data/model-store/read.js';
 import { applyDefaultAccess } from '../../data/sharing/restrictions.js';
 import type { WorkflowDefinition } from '../definition.js';
 import { invocationErrors } from './errors.js';
-import { buildInvocationImportDrafts, type StoredWorkflowVersionRef } from './import.js';
+import { buildInvocationImportDrafts, type WorkflowVersionRefWithDrafts } from './import.js';
 import { flattenInvocations, type ResolvedWorkflowInvocation, resolveInvocation } from './progress.js';
 
 export interface InvocationsDeps {
@@ -95,7 +95,7 @@ export class Invocations {
       keep,
       ...options
     }: Pick<ModelStoreImportTarget, 'node' | 'discarded'> & {
-      keep(view: AccountView, definition: WorkflowDefinition): StoredWorkflowVersionRef;
+      keep(view: AccountView, definition: WorkflowDefinition): WorkflowVersionRefWithDrafts;
     },
   ): Promise<InvocationRecord[]> {
     const { ids, clock, log } = this.deps;

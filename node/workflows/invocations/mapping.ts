@@ -7,7 +7,7 @@ import type { InvocationInput } from '../../../protocol/account/records.js';
 import {
   type CollectionElementsAtDepth,
   getElementsAtDepth,
-  JOBS_PER_REQUEST_MAX,
+  JOBS_PER_TOOL_RUN_REQUEST_MAX,
 } from '../../toolbox/parameters/map-over.js';
 import type {
   MapOverStructure,
@@ -16,7 +16,7 @@ import type {
   ToolParameterDataLookup,
 } from '../../toolbox/tool.js';
 import { invocationErrors } from './errors.js';
-import { getStepConnections, type ResolvedWorkflowInvocation } from './progress.js';
+import { getStepInputConnections, type ResolvedWorkflowInvocation } from './progress.js';
 import type { WorkflowStepInputsByPath } from './step-readiness.js';
 import { getSubworkflowMapOverDepths } from './subcollections.js';
 
@@ -67,7 +67,7 @@ export function mapStepOverCollections(
 ): StepCollectionMapping {
   const { runs, skipped = false } = invocation.record;
   const runLevelsByStep = getSubworkflowMapOverDepths(invocation);
-  const sources = getStepConnections(invocation.definition, step);
+  const sources = getStepInputConnections(invocation.definition, step);
   // Galaxy takes the identifiers from the input whose name sorts first.
   const axes = [...connected.keys()].sort().flatMap((path) =>
     (connected.get(path) ?? []).flatMap((input, position) => {
@@ -83,8 +83,8 @@ export function mapStepOverCollections(
   const deepest = Math.max(...axes.map(({ levels }) => levels));
   const main = axes.find(({ levels }) => levels === deepest) ?? ofRuns;
   if (main === undefined) return { slices: [{ inputs: connected, isSkipped: skipped }], runLevels: 0 };
-  if (main.places.length > JOBS_PER_REQUEST_MAX) {
-    const reason = `a step can start at most ${JOBS_PER_REQUEST_MAX} jobs, but ${describeCollection(main)} would need more`;
+  if (main.places.length > JOBS_PER_TOOL_RUN_REQUEST_MAX) {
+    const reason = `a step can start at most ${JOBS_PER_TOOL_RUN_REQUEST_MAX} jobs, but ${describeCollection(main)} would need more`;
     throw invocationErrors('cannot-run', { reason });
   }
   const runLevels = Math.max(main.runLevels, ...axes.map((axis) => axis.runLevels));

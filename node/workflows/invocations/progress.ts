@@ -179,7 +179,7 @@ export function deriveImplicitCollectionId(
 }
 
 /** Groups the sources of a step's connections by parameter path, preserving their order. */
-export function getStepConnections(
+export function getStepInputConnections(
   definition: WorkflowDefinition,
   step: number,
 ): Map<string, { step: number; output: string }[]> {

@@ -61,7 +61,7 @@ export function buildInvocationReport(invocation: ResolvedWorkflowInvocation): s
  * Converts an invocation report to the text of a page. A page's readers cannot access the invocation, so the first
  * lists of inputs and outputs are expanded to the individual items.
  */
-export function buildReportPageText(invocation: ResolvedWorkflowInvocation): string {
+export function convertInvocationReportToPageText(invocation: ResolvedWorkflowInvocation): string {
   const section = (kind: 'input' | 'output') =>
     invocation.definition.steps
       .flatMap((step, index) => {

@@ -4,7 +4,7 @@
  */
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import { isObject } from '../../toolbox/parameters/data-reference.js';
-import { enforceRegexBudget } from '../../toolbox/parameters/pattern-limit.js';
+import { assertCompiledRegexSizeWithinLimit } from '../../toolbox/parameters/pattern-limit.js';
 import { createToolRequestInterpreterBudget } from '../../toolbox/parameters/scope.js';
 import { isInputStepType } from '../check.js';
 import type { WorkflowDefinition, WorkflowStep } from '../definition.js';
@@ -43,7 +43,7 @@ export function expandInvocationRequest(
 ): NormalizedInvocationRequest[] {
   if (definition.steps.length === 0) throw cannotRun('it does not have any steps');
   const parameters = parametersByStep(definition, request.parameters ?? {}, request.isNormalized ?? false);
-  enforceRegexBudget(
+  assertCompiledRegexSizeWithinLimit(
     definition.steps.map((step) => getInputConstraints(step).validators ?? []),
     'The workflow',
   );

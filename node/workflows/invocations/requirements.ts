@@ -17,19 +17,19 @@ import type { AccountView, InvocationRecord } from '../../../protocol/account/re
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import { createToolParameterDataLookup, type ToolParameterDataLookupDeps } from '../../jobs/submit/tool-context.js';
-import type { ToolAndReferenceDataChecker } from '../../toolbox/capabilities.js';
+import type { ToolAndDataRequirementChecker } from '../../toolbox/capabilities.js';
 import {
   dedupeTableRows,
   findMatchingTableRows,
   getRowGenomeBuilds,
   getSelectedTableRows,
-  getSelectTableName,
+  getSelectParameterDataTableName,
   predictTableRowsReadByTemplates,
   usesDataTables,
 } from '../../toolbox/data-tables/used-lines.js';
 import { getEffectiveGenomeBuild } from '../../toolbox/dataset-attributes.js';
 import { asLoadedTool } from '../../toolbox/loaded.js';
-import { mapToolState } from '../../toolbox/parameters/state-map.js';
+import { transformToolStateValues } from '../../toolbox/parameters/state-map.js';
 import { resolveJobDatasets } from '../../toolbox/rendering/names.js';
 import type { Tool, Toolbox, ToolParameterDataLookup } from '../../toolbox/tool.js';
 import { parseShedToolId } from '../../toolbox/tool-address.js';
@@ -44,9 +44,9 @@ import {
 } from './step-requirements.js';
 import { getStepStatesBeforeRun } from './validate-steps.js';
 
-export interface WorkflowToolAndDataPinnerDeps extends ToolParameterDataLookupDeps {
+export interface WorkflowToolAndDataVersionPinnerDeps extends ToolParameterDataLookupDeps {
   toolbox: Pick<Toolbox, 'tool' | 'ofUser' | 'expand'>;
-  capabilities: ToolAndReferenceDataChecker;
+  capabilities: ToolAndDataRequirementChecker;
   log: Pick<AccountLog, 'append'>;
   definition: (view: AccountView, version: string) => WorkflowDefinition;
   ids: { isOwn(id: string): boolean };
@@ -54,10 +54,10 @@ export interface WorkflowToolAndDataPinnerDeps extends ToolParameterDataLookupDe
 
 type Run = Pick<InvocationRecord, 'inputs' | 'parameters' | 'history'>;
 
-export class WorkflowToolAndDataPinner implements PinnedWorkflowRequirements {
+export class WorkflowToolAndDataVersionPinner implements PinnedWorkflowRequirements {
   private readonly positions = new WeakMap<WorkflowDefinition, number[]>();
 
-  constructor(private readonly deps: WorkflowToolAndDataPinnerDeps) {}
+  constructor(private readonly deps: WorkflowToolAndDataVersionPinnerDeps) {}
 
   /**
    * Returns the tools and reference data that the run would currently use on this node.
@@ -210,8 +210,8 @@ export class WorkflowToolAndDataPinner implements PinnedWorkflowRequirements {
       ...getSelectedTableRows(tool, state, tables),
       ...getDataTableRowsOfInvalidInputs(tool, given, errors, tables),
     ];
-    mapToolState(asLoadedTool(tool).inputs, state, (parameter) => {
-      const table = parameter.dynamic?.depends.length ? getSelectTableName(parameter) : undefined;
+    transformToolStateValues(asLoadedTool(tool).inputs, state, (parameter) => {
+      const table = parameter.dynamic?.depends.length ? getSelectParameterDataTableName(parameter) : undefined;
       if (table !== undefined && !lines.some((line) => line.table === table))
         lines.push(...findMatchingTableRows(tables, table, builds));
     });

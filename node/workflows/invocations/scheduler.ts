@@ -21,7 +21,7 @@ import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { KeyedMutex } from '../../../protocol/runtime/waiting/keyed-mutex.js';
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
 import type { JobService } from '../../jobs/job.js';
-import type { ToolAndReferenceDataChecker } from '../../toolbox/capabilities.js';
+import type { ToolAndDataRequirementChecker } from '../../toolbox/capabilities.js';
 import type { WorkflowDefinition } from '../definition.js';
 import { planIntermediateCleanup } from './cleanup.js';
 import { buildCompletionNotification } from './end-notice.js';
@@ -47,7 +47,7 @@ export interface InvocationSchedulerDeps {
   leases: AccountLogWriteLeaseSource;
   steps: WorkflowStepRunner;
   needs?: PinnedWorkflowRequirements;
-  capabilities?: Pick<ToolAndReferenceDataChecker, 'firstLack' | 'watch'>;
+  capabilities?: Pick<ToolAndDataRequirementChecker, 'firstLack' | 'watch'>;
   jobs: Pick<JobService, 'cancel'>;
   /** Returns the definition of a workflow version. Throws if it is not in the account's log. */
   definition: (view: AccountView, version: string) => WorkflowDefinition;

@@ -10,7 +10,7 @@ import { listJobInputDatasets } from '../../jobs/dispatch/readiness.js';
 import { ORDER_ONLY_CONNECTION, type StepConnection } from '../definition.js';
 import {
   getAllInvocationJobs,
-  getStepConnections,
+  getStepInputConnections,
   getStepJobsIfAllSubmitted,
   getSubworkflowInvocation,
   type InvocationMessage,
@@ -79,7 +79,7 @@ export function getStepReadiness(
   const connected: WorkflowStepInputsByPath = new Map();
   const jobs: string[] = [];
   let isOpen = false;
-  for (const [path, sources] of getStepConnections(definition, step)) {
+  for (const [path, sources] of getStepInputConnections(definition, step)) {
     const values: InvocationInput[] = [];
     for (const { step: source, output } of sources) {
       if (path === ORDER_ONLY_CONNECTION) {

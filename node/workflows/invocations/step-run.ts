@@ -15,9 +15,9 @@ import { applyJobCache } from '../../jobs/submit/job-cache.js';
 import { pinReferenceData } from '../../jobs/submit/references.js';
 import { dropExistingItemDrafts } from '../../jobs/submit/submission.js';
 import { createToolParameterDataLookup } from '../../jobs/submit/tool-context.js';
-import type { ToolAndReferenceDataChecker } from '../../toolbox/capabilities.js';
+import type { ToolAndDataRequirementChecker } from '../../toolbox/capabilities.js';
 import type { DataTables } from '../../toolbox/data-tables/data-tables.js';
-import { getSelectedTableRows, getTableRowId, restrictTablesToRows } from '../../toolbox/data-tables/used-lines.js';
+import { getDataTableRowId, getSelectedTableRows, restrictTablesToRows } from '../../toolbox/data-tables/used-lines.js';
 import { isObject } from '../../toolbox/parameters/data-reference.js';
 import { createParameterFinder, type ParameterFinder } from '../../toolbox/parameters/finder.js';
 import { buildToolInstallHint } from '../../toolbox/shed/names.js';
@@ -38,7 +38,7 @@ import { invocationErrors } from './errors.js';
 import {
   buildStepProgressDraft,
   chooseJobIdBase,
-  rejectMismatchedLists,
+  rejectListsDivergedAcrossHomes,
   type WorkflowStepWithJobPlan,
 } from './forks.js';
 import { getInputConstraints } from './input-rules.js';
@@ -76,7 +76,7 @@ export interface WorkflowStepRunnerDeps {
    * Pinned tools and reference data. Without this and `capabilities`, a step uses the installed tool version, or fails.
    */
   needs?: PinnedWorkflowRequirements;
-  capabilities?: ToolAndReferenceDataChecker;
+  capabilities?: ToolAndDataRequirementChecker;
   /**
    * Whether all member nodes support forked steps, to which a later home node gives its own job ids. If absent, steps
    * are never forked.
@@ -137,7 +137,7 @@ export class WorkflowStepRunner {
     });
     const isSkipped = plan.jobs.length > 0 && plan.jobs.every((job) => job.isSkipped);
     const implicit = isSkipped ? named.implicit.map((one) => ({ ...one, hidden: true })) : named.implicit;
-    if (implicit.length > 0) rejectMismatchedLists(invocation, step, connected);
+    if (implicit.length > 0) rejectListsDivergedAcrossHomes(invocation, step, connected);
     const base = this.baseFor(invocation, {
       step,
       connected,
@@ -224,10 +224,10 @@ export class WorkflowStepRunner {
       new WorkflowStepJobPlanner({ ...this.deps, context, values, onInvalid }, invocation, step, tool).plan(connected);
     const plan = await planIn(context);
     if (references.length === 0) return plan;
-    const pinned = new Set(references.map(getTableRowId));
+    const pinned = new Set(references.map(getDataTableRowId));
     if (
       plan.jobs.every(({ job }) =>
-        getSelectedTableRows(tool, job.state, tables).every((line) => pinned.has(getTableRowId(line))),
+        getSelectedTableRows(tool, job.state, tables).every((line) => pinned.has(getDataTableRowId(line))),
       )
     )
       return plan;

@@ -3,7 +3,11 @@
  */
 
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
-import { isObject, parseJson, serializeDataReference } from '../../toolbox/parameters/data-reference.js';
+import {
+  isObject,
+  serializeDataReference,
+  tryParseToolParameterJson,
+} from '../../toolbox/parameters/data-reference.js';
 import { createParameterFinder } from '../../toolbox/parameters/finder.js';
 import type { ToolParameter } from '../../toolbox/tool.js';
 import { isConnectedOrRuntimeValue } from '../step-parameters.js';
@@ -135,7 +139,7 @@ export function deleteToolStateValue(state: JsonObject, path: string): void {
 /** Returns a parameter group. Old files store it as JSON text, which is parsed in place so that it can be modified. */
 function storedGroup(at: JsonObject, name: string): JsonValue | undefined {
   if (!Object.hasOwn(at, name)) return undefined;
-  const parsed = typeof at[name] === 'string' ? parseJson(at[name]) : undefined;
+  const parsed = typeof at[name] === 'string' ? tryParseToolParameterJson(at[name]) : undefined;
   if (typeof parsed === 'object') at[name] = withoutPlaceholders(parsed);
   return at[name];
 }

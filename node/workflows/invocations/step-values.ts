@@ -8,7 +8,7 @@ import { fetchBlobsConcurrently } from '../../../protocol/blobs/fetch-many.js';
 import { hasIntactBlob } from '../../../protocol/blobs/integrity.js';
 import { JSON_VALUE_DATATYPE } from '../../data/datasets/value-content.js';
 import { getEffectiveExtension } from '../../toolbox/dataset-attributes.js';
-import { isObject, parseJson } from '../../toolbox/parameters/data-reference.js';
+import { isObject, tryParseToolParameterJson } from '../../toolbox/parameters/data-reference.js';
 import type { ToolInputCollectionElement, ToolParameterDataLookup } from '../../toolbox/tool.js';
 import { containsWholeWord } from '../step-parameters.js';
 import { invocationErrors } from './errors.js';
@@ -58,7 +58,7 @@ export class WorkflowStepDatasetValueReader {
       this.cache.set(file.id, Buffer.concat(chunks).toString('utf8').trimEnd());
     }
     const text = this.cache.get(file.id) as string;
-    const value = parseJson(text);
+    const value = tryParseToolParameterJson(text);
     if (isText && typeof value === 'number') return text.trim();
     return value === undefined ? text : value;
   }

@@ -17,15 +17,15 @@ import { migrateRequestedParams } from '../former-steps.js';
 import { getStepDefaults, isFileOrCollectionDefault } from '../step-defaults.js';
 import {
   findUnmatchedConnections,
-  findUnmatchedValues,
-  getConditionInputName,
+  findValuesWithoutToolParameter,
   isConditionOrOrderingInput,
   isEmptyValue,
+  parseInputNameFromStepCondition,
 } from '../step-parameters.js';
 import { isBundledWrapperOfExternalTool } from '../substitute-tools.js';
 import { getPostJobActions, POST_JOB_ACTION_TYPES } from './actions.js';
 import { invocationErrors } from './errors.js';
-import { getStepConnections, OMITTED_WORKFLOW_INPUT, resolveInputStepValue } from './progress.js';
+import { getStepInputConnections, OMITTED_WORKFLOW_INPUT, resolveInputStepValue } from './progress.js';
 import type { WorkflowStepInputsByPath } from './step-readiness.js';
 import { findStepTool, groupSubworkflowParameters } from './step-run.js';
 import { buildStepStateWithoutDatasets, isDataParameter } from './step-state.js';
@@ -129,7 +129,7 @@ function innerLevel(outer: Level, index: number, definition: WorkflowDefinition)
  */
 function knownConnections(level: Level, index: number): WorkflowStepInputsByPath {
   const connected: WorkflowStepInputsByPath = new Map();
-  for (const [path, sources] of getStepConnections(level.definition, index)) {
+  for (const [path, sources] of getStepInputConnections(level.definition, index)) {
     const values = sources.map((from) => level.inputValue(from.step));
     connected.set(
       path,
@@ -203,7 +203,7 @@ function subworkflowProblems(outer: Level, index: number, check: Check): string[
 function toolProblems(level: Level, index: number, tool: Tool, check: Check): string[] {
   const step = level.definition.steps[index] as WorkflowStep;
   const requested = migrateRequestedParams(step, level.parameters[index]);
-  const sources = getStepConnections(level.definition, index);
+  const sources = getStepInputConnections(level.definition, index);
   const open: WorkflowStepInputsByPath = new Map([...sources.keys()].map((path) => [path, []]));
   const finder = createParameterFinder(
     tool.inputs,
@@ -224,9 +224,9 @@ function toolProblems(level: Level, index: number, tool: Tool, check: Check): st
   const problems = [
     ...listed(
       'has a stored value for the unknown parameter',
-      ignoresLeftovers ? [] : findUnmatchedValues(step.state, stored),
+      ignoresLeftovers ? [] : findValuesWithoutToolParameter(step.state, stored),
     ),
-    ...listed('was given a value for the unknown parameter', findUnmatchedValues(requested, finder)),
+    ...listed('was given a value for the unknown parameter', findValuesWithoutToolParameter(requested, finder)),
     ...listed(
       'has default data for the unknown data parameter',
       getStepDefaults(step).flatMap(([path, value]) =>
@@ -265,7 +265,7 @@ function valueProblems(level: Level, index: number, tool: Tool, check: Check): s
   const step = level.definition.steps[index] as WorkflowStep;
   const requested = migrateRequestedParams(step, level.parameters[index]);
   const connected = knownConnections(level, index);
-  const [condition] = connected.get(getConditionInputName(step.when ?? '') ?? '') ?? [];
+  const [condition] = connected.get(parseInputNameFromStepCondition(step.when ?? '') ?? '') ?? [];
   const isWanted = step.when === undefined || (condition?.kind === 'value' && condition.value === true);
   const isCertain = isWanted && !level.mayBeSkipped;
   const state = buildStepStateWithoutDatasets(step.state, requested, connected, tool.inputs);

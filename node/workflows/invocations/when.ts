@@ -2,7 +2,7 @@
 
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import type { JavaScriptIsolate } from '../../toolbox/user-tool/evaluation.js';
-import { getConditionInputName } from '../step-parameters.js';
+import { parseInputNameFromStepCondition } from '../step-parameters.js';
 import type { InvocationMessage } from './progress.js';
 
 /** Thrown to fail an invocation at a step. `told` is the message to record, in Galaxy's format. */
@@ -36,7 +36,7 @@ function pythonType(value: JsonValue): string {
 
 /** Evaluates the common form `$(inputs.name)` directly, without the JavaScript worker thread. */
 function plainInput(expression: string, inputs: JsonObject): JsonValue | undefined {
-  const name = getConditionInputName(expression);
+  const name = parseInputNameFromStepCondition(expression);
   return name !== undefined && Object.hasOwn(inputs, name) ? inputs[name] : undefined;
 }
 

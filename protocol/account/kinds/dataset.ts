@@ -19,7 +19,7 @@ import {
   defineRecordKind,
   entityId,
   type JobAttemptRank,
-  jobAttemptSchema,
+  jobEpochAndAttemptSchema,
   jsonObject,
   multiEntryJobListPartFields,
   roleIdsSchema,
@@ -60,7 +60,7 @@ const created = z.object({
    * The content of a copy or a discovered dataset, which no job outcome records. `made` identifies the discovering run.
    */
   content: datasetContentSchema.optional(),
-  made: jobAttemptSchema.optional(),
+  made: jobEpochAndAttemptSchema.optional(),
   ...fields,
   name: accountRecordNameSchema,
   extension: z.string().max(255),

@@ -23,11 +23,11 @@ const created = z.object({
 });
 type Created = Omit<z.output<typeof created>, 'id'>;
 
-export interface GenomeBuildRecord extends AccountLogRecordBase, Created {
+export interface CustomGenomeBuildRecord extends AccountLogRecordBase, Created {
   deleted: boolean;
 }
 
-export const genomeBuildRecordKind = defineRecordKind<GenomeBuildRecord, Created>()({
+export const customGenomeBuildRecordKind = defineRecordKind<CustomGenomeBuildRecord, Created>()({
   defaults: { deleted: false },
   needs: ({ deleted, lengths }) => (deleted || lengths === undefined ? [] : [lengths]),
   entries: {

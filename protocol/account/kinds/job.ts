@@ -70,7 +70,7 @@ const submitted = z.object({
 type Submitted = Omit<z.output<typeof submitted>, 'id'>;
 
 /** The source of each package of a tool. `source` is the name of the conda environment or of the image. */
-export const toolPackageSourcesSchema = z
+export const packagesUsedByJobSchema = z
   .array(
     z.object({
       name: z.string(),
@@ -112,7 +112,7 @@ const outcome = z.object({
   inputBlobs: z.record(z.string(), z.string().max(128)).optional(),
   /** Digests of the tool and of the inputs' properties when the command was rendered, for the job cache. */
   digests: z.object({ tool: z.string().max(64), inputs: z.string().max(64) }).optional(),
-  programs: toolPackageSourcesSchema.optional(),
+  programs: packagesUsedByJobSchema.optional(),
   metrics: jsonObject.optional(),
 });
 export type JobOutcome = z.output<typeof outcome>;

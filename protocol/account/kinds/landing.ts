@@ -37,7 +37,7 @@ export interface LandingRequestRecord extends AccountLogRecordBase, Claimed {
   state: JsonObject;
 }
 
-export const landingRequestKind = defineRecordKind<LandingRequestRecord, Claimed>()({
+export const landingRequestRecordKind = defineRecordKind<LandingRequestRecord, Claimed>()({
   defaults: {},
   entries: {
     'landing.claimed': defineLogEntryType({

@@ -14,7 +14,7 @@ import {
 
 /** Membership changes by id: a number adds the member at that list position, and null removes the member. */
 const memberChanges = z.record(entityId, z.number().int().nonnegative().nullable()).optional();
-export type UserRoleOrGroupPositions = { [id: string]: number };
+export type ListIndexByUserRoleOrGroupId = { [id: string]: number };
 
 export const USER_ROLE_GROUP_LIST_FIELDS = ['users', 'roles', 'groups'] as const;
 
@@ -31,7 +31,7 @@ const common = z.object({
 
 interface RightsRecord extends AccountLogRecordBase {
   name: string;
-  users: UserRoleOrGroupPositions;
+  users: ListIndexByUserRoleOrGroupId;
   deleted: boolean;
   purged: boolean;
   importedFrom?: string | null;
@@ -74,7 +74,7 @@ export const institutionRoleRecordKind = defineRecordKind<InstitutionRoleRecord,
 });
 
 export interface UserGroupRecord extends RightsRecord {
-  roles: UserRoleOrGroupPositions;
+  roles: ListIndexByUserRoleOrGroupId;
 }
 
 export const userGroupRecordKind = defineRecordKind<UserGroupRecord, object>()({
@@ -97,7 +97,7 @@ export const quotaFieldsSchema = z.object({
 });
 
 export interface QuotaRecord extends RightsRecord, z.output<typeof quotaFieldsSchema> {
-  groups: UserRoleOrGroupPositions;
+  groups: ListIndexByUserRoleOrGroupId;
 }
 
 export const quotaRecordKind = defineRecordKind<QuotaRecord, object>()({

@@ -26,7 +26,7 @@ export interface ToolRequestRecord extends AccountLogRecordBase, Created {
   jobs?: string[];
 }
 
-export const toolRequestKind = defineRecordKind<ToolRequestRecord, Created>()({
+export const toolRequestRecordKind = defineRecordKind<ToolRequestRecord, Created>()({
   defaults: {},
   entries: {
     'tool_request.created': defineLogEntryType({

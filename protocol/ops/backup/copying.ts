@@ -27,7 +27,7 @@ export interface DamagedBackupItem {
 }
 
 /** Thrown when a source file cannot be read, to distinguish that from a write failure at the destination. */
-export class BackupReadError extends Error {
+export class BackupSourceFileReadError extends Error {
   readonly errno: string | undefined;
 
   constructor(
@@ -44,7 +44,7 @@ export class BackupReadError extends Error {
   }
 }
 
-export const CHECKSUM_MISMATCH_REASON = 'the content does not match its checksum';
+export const BACKUP_CHECKSUM_MISMATCH_REASON = 'the content does not match its checksum';
 
 export function isCausedByFullDisk(error: unknown): boolean {
   for (let inner = error; inner instanceof Error; inner = inner.cause) {
@@ -55,11 +55,11 @@ export function isCausedByFullDisk(error: unknown): boolean {
 
 /**
  * Reads a file in chunks up to its size when opened, without following a symbolic link.
- * @throws `BackupReadError`
+ * @throws `BackupSourceFileReadError`
  */
 export async function* readFileInPieces(file: string, pieceBytes: number): AsyncGenerator<Buffer, void, undefined> {
   const failed = (cause: unknown): never => {
-    throw new BackupReadError(file, cause);
+    throw new BackupSourceFileReadError(file, cause);
   };
   const handle = await open(file, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK).catch(failed);
   try {

@@ -5,7 +5,7 @@
 import type { BigIntStats } from 'node:fs';
 import { lstat, readdir, readlink } from 'node:fs/promises';
 import { join } from 'node:path';
-import { type BackupDeps, BackupReadError, readFileInPieces } from './copying.js';
+import { type BackupDeps, BackupSourceFileReadError, readFileInPieces } from './copying.js';
 import { backupErrors } from './errors.js';
 import { isSkippedByBackupWalk } from './layout.js';
 import { type SubmitPoolTask, withTaskPool } from './pool.js';
@@ -30,7 +30,7 @@ export interface BackupWalkOptions {
 /**
  * Copies a folder's files to the backup and returns their entries. Skips sockets, pipes, devices and files deleted
  * meanwhile.
- * @throws `BackupReadError`
+ * @throws `BackupSourceFileReadError`
  */
 export async function backUpFolderFiles(
   deps: BackupDeps,
@@ -48,7 +48,10 @@ export async function backUpFolderFiles(
       const found = await ignoreMissing(file, lstat(file, { bigint: true }));
       if (found === undefined) {
         if (name.includes('\ufffd'))
-          throw new BackupReadError(file, new Error('the file name is not valid UTF-8, so the file must be renamed'));
+          throw new BackupSourceFileReadError(
+            file,
+            new Error('the file name is not valid UTF-8, so the file must be renamed'),
+          );
         continue;
       }
       count += 1;
@@ -95,7 +98,7 @@ export async function backUpFile(
       onBytes(piece.length);
     }
   } catch (error) {
-    if (error instanceof BackupReadError && error.errno === 'ENOENT') return undefined;
+    if (error instanceof BackupSourceFileReadError && error.errno === 'ENOENT') return undefined;
     throw error;
   }
   return { is: 'file', mode: modeOf(found), size, mtimeMs: Number(found.mtimeMs), stamp: isFresh ? '' : stamp, pieces };
@@ -123,7 +126,7 @@ function modeOf({ mode }: BigIntStats): number {
 
 function ignoreMissing<T>(file: string, operation: Promise<T>): Promise<T | undefined> {
   return operation.catch((cause: unknown) => {
-    const failure = new BackupReadError(file, cause);
+    const failure = new BackupSourceFileReadError(file, cause);
     if (failure.errno === 'ENOENT' || failure.errno === 'ENOTDIR') return undefined;
     throw failure;
   });

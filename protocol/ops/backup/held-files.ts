@@ -6,7 +6,7 @@ import { constants, copyFileSync, linkSync, mkdirSync, readdirSync, rmSync } fro
 import { copyFile, link, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { getErrnoCode } from '../../blobs/disk.js';
-import { BACKUP_UPLOAD_HARD_LINKS_FOLDER, PENDING_UPLOAD_FOLDERS } from './layout.js';
+import { BACKUP_PARTIAL_UPLOAD_LINKS_FOLDER, PENDING_UPLOAD_FOLDERS } from './layout.js';
 
 /** Flag for the copy that is used where hard links fail, such as across file systems. */
 const COPY = constants.COPYFILE_FICLONE;
@@ -20,9 +20,10 @@ export async function hardLinkUploadsForBackup(
   signal: AbortSignal,
   atMoment: () => void,
 ): Promise<void> {
-  const pathsOf = (path: string) => [join(folder, path), join(folder, BACKUP_UPLOAD_HARD_LINKS_FOLDER, path)] as const;
+  const pathsOf = (path: string) =>
+    [join(folder, path), join(folder, BACKUP_PARTIAL_UPLOAD_LINKS_FOLDER, path)] as const;
   for (const place of PENDING_UPLOAD_FOLDERS)
-    mkdirSync(join(folder, BACKUP_UPLOAD_HARD_LINKS_FOLDER, place), { recursive: true, mode: 0o700 });
+    mkdirSync(join(folder, BACKUP_PARTIAL_UPLOAD_LINKS_FOLDER, place), { recursive: true, mode: 0o700 });
   const early = new Set<string>();
   for (const path of PENDING_UPLOAD_FOLDERS.flatMap((place) => filesIn(folder, place))) {
     signal.throwIfAborted();
@@ -38,12 +39,12 @@ export async function hardLinkUploadsForBackup(
 }
 
 export function removeUploadBackupHardLinks(folder: string): Promise<void> {
-  return rm(join(folder, BACKUP_UPLOAD_HARD_LINKS_FOLDER), { recursive: true, force: true });
+  return rm(join(folder, BACKUP_PARTIAL_UPLOAD_LINKS_FOLDER), { recursive: true, force: true });
 }
 
 /** Removes hard links left by a process that was killed during a backup. */
 export function removeStaleBackupHardLinks(folder: string): void {
-  rmSync(join(folder, BACKUP_UPLOAD_HARD_LINKS_FOLDER), { recursive: true, force: true });
+  rmSync(join(folder, BACKUP_PARTIAL_UPLOAD_LINKS_FOLDER), { recursive: true, force: true });
 }
 
 function holdNow(file: string, name: string): void {

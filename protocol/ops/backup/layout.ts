@@ -6,7 +6,7 @@ import { SHARE_NOTE } from '../../blobs/shared-folder.js';
 import { CONTROL_SOCKET } from '../../runtime/data-folder.js';
 
 /** Folder of hard links to in-progress uploads, which exists during the backup of a running node. */
-export const BACKUP_UPLOAD_HARD_LINKS_FOLDER = 'backup-hold';
+export const BACKUP_PARTIAL_UPLOAD_LINKS_FOLDER = 'backup-hold';
 /** Staging folder of a restore in progress. */
 export const RESTORE_STAGING_FOLDER = 'restore-unfinished';
 export const LAST_BACKUP_FILE = 'last-backup.json';
@@ -43,7 +43,7 @@ const LEFT_OUT: ReadonlySet<string> = new Set([
   'upgrade',
   // These paths are specific to this process, machine or folder.
   ...['process.lock', CONTROL_SOCKET, SHARE_NOTE, 'lost+found'],
-  ...[BACKUP_UPLOAD_HARD_LINKS_FOLDER, RESTORE_STAGING_FOLDER, LAST_BACKUP_FILE, RESTORED_FROM_BACKUP_FILE],
+  ...[BACKUP_PARTIAL_UPLOAD_LINKS_FOLDER, RESTORE_STAGING_FOLDER, LAST_BACKUP_FILE, RESTORED_FROM_BACKUP_FILE],
 ]);
 
 /**

@@ -9,7 +9,7 @@ import { fsyncPath } from '../../runtime/folders.js';
 import { type BackupDeps, createProgressCounter } from './copying.js';
 import { backupErrors } from './errors.js';
 import { withTaskPool } from './pool.js';
-import { BackupFilesInUse } from './referenced-files.js';
+import { SnapshotReferencedBackupFiles } from './referenced-files.js';
 import { type FileCountAndSize, selectBackupsToPrune } from './snapshot.js';
 import { BACKUP_CONTENT_FOLDERS, type BackupTarget, readdirOrEmpty } from './target.js';
 
@@ -30,7 +30,7 @@ export async function pruneBackups(deps: BackupDeps, target: BackupTarget, keep:
   const ids = await target.ids();
   const removed = selectBackupsToPrune(ids, keep);
   const kept = ids.slice(removed.length);
-  const referenced = new BackupFilesInUse(target, deps.signal);
+  const referenced = new SnapshotReferencedBackupFiles(target, deps.signal);
   for (const id of kept) {
     const reason = await target.snapshot(id).then(
       (snapshot) => referenced.add(snapshot),

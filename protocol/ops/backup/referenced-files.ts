@@ -12,7 +12,7 @@ import {
 } from './tables.js';
 import type { BackupContentFolder, BackupTarget } from './target.js';
 
-export interface BackupFileInUse {
+export interface SnapshotReferencedBackupFile {
   area: BackupContentFolder;
   /** Approximate size of the file in bytes. */
   size: number;
@@ -20,9 +20,9 @@ export interface BackupFileInUse {
   what: string;
 }
 
-export class BackupFilesInUse {
+export class SnapshotReferencedBackupFiles {
   /** The referenced files by name. The map grows with the size of the backup target. */
-  readonly all = new Map<string, BackupFileInUse>();
+  readonly all = new Map<string, SnapshotReferencedBackupFile>();
   /** Hashes of the table pieces already scanned. Snapshots share most pieces, so each is read only once. */
   private readonly listed = new Set<string>();
 
@@ -36,7 +36,7 @@ export class BackupFilesInUse {
     const { target, all } = this;
     for (const name of ['store', 'blobs', 'lacking', 'files'] as const) {
       const { pieces, bytes } = tables[name];
-      const need: BackupFileInUse = {
+      const need: SnapshotReferencedBackupFile = {
         area: 'pieces',
         size: Math.round(bytes / pieces.length),
         what: BACKUP_TABLE_LABELS[name],

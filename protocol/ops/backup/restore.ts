@@ -14,11 +14,11 @@ import { randomHex } from '../../runtime/random.js';
 import { LEVELDB_FOLDER_NAME, writeDatabaseFormatVersion } from '../../runtime/store/migrations/store-format.js';
 import { createStoreFromRows } from '../../runtime/store/store-snapshots.js';
 import { formatBytes, formatUtcDateTime } from '../../runtime/text/amounts.js';
-import { BLOB_CHUNK_BYTES, CLOCK_SKEW_MAX_MS } from '../../wire/limits.js';
+import { BLOB_CHUNK_BYTES, REGISTRATION_CLOCK_SKEW_MS_MAX } from '../../wire/limits.js';
 import {
+  BACKUP_CHECKSUM_MISMATCH_REASON,
   type BackupDeps,
-  BackupReadError,
-  CHECKSUM_MISMATCH_REASON,
+  BackupSourceFileReadError,
   createProgressCounter,
   type DamagedBackupItem,
   fileMatchesBlob,
@@ -32,7 +32,7 @@ import { withTaskPool } from './pool.js';
 import { recordBackupTarget, recordRestore } from './record.js';
 import { chownAndSyncTree, RestoreDestination } from './restore-destination.js';
 import { getEncodedBackupRowSize } from './rows.js';
-import { type BackupFileEntry, type BackupSnapshot, getSnapshotSize } from './snapshot.js';
+import { type BackupFileEntry, type BackupSnapshot, getSnapshotRestoreBytes } from './snapshot.js';
 import {
   BACKUP_TABLE_LABELS,
   readBlobsMissingFromBackup,
@@ -97,7 +97,11 @@ export async function restoreBackup(
     await folder?.abandon().catch(() => {});
     const path = resolve(options.folder);
     if (isCausedByFullDisk(error))
-      throw backupErrors('no-room', { folder: path, needed: formatBytes(getSnapshotSize(snapshot)) }, { cause: error });
+      throw backupErrors(
+        'no-room',
+        { folder: path, needed: formatBytes(getSnapshotRestoreBytes(snapshot)) },
+        { cause: error },
+      );
     if (isDomainError(error) || getErrnoCode(error) === undefined) throw error;
     throw dataFolderErrors('unwritable', { folder: path, reason: describeError(error) }, { cause: error });
   }
@@ -241,13 +245,13 @@ class Restore {
     try {
       const content = readFileInPieces(target.fileOf('blobs', ref.blob), BLOB_CHUNK_BYTES);
       if (!(await writeVerifiedBlobFile(deps, ref, content, { file, mode: 0o444, onBytes })))
-        throw target.damage(what, CHECKSUM_MISMATCH_REASON);
+        throw target.damage(what, BACKUP_CHECKSUM_MISMATCH_REASON);
       await chmod(file, 0o444);
       await mkdir(dirname(to), { recursive: true });
       await rename(file, to);
     } catch (error) {
       await rm(file, { force: true });
-      throw error instanceof BackupReadError ? target.readError(error, what) : error;
+      throw error instanceof BackupSourceFileReadError ? target.readError(error, what) : error;
     }
   }
 
@@ -291,7 +295,7 @@ class Restore {
     const { takenAt, path, uid, bucket } = this.snapshot;
     const { folder } = this;
     const notes: string[] = [];
-    if (this.deps.clock.now() < takenAt - CLOCK_SKEW_MAX_MS) {
+    if (this.deps.clock.now() < takenAt - REGISTRATION_CLOCK_SKEW_MS_MAX) {
       notes.push(
         `This machine's clock is earlier than the backup (${formatUtcDateTime(takenAt)}). Correct it before starting, or ids may be reused.`,
       );

@@ -7,11 +7,11 @@ import { raceWithAbortSignal, runWithTimeout } from '../../runtime/waiting/deadl
 import { Semaphore } from '../../runtime/waiting/semaphore.js';
 import type { BackupDeps } from './copying.js';
 import { backupErrors } from './errors.js';
-import { BACKUP_UPLOAD_HARD_LINKS_FOLDER } from './layout.js';
+import { BACKUP_PARTIAL_UPLOAD_LINKS_FOLDER } from './layout.js';
 import { backupTimestampSchema } from './record.js';
 import { decodeBackupRows } from './rows.js';
 import { BACKUP_SESSION_IDLE_MS_MAX } from './service.js';
-import { type BackupSource, readInRanges } from './source.js';
+import { type BackupSource, readBackupSourceInRanges } from './source.js';
 
 const RESPONSE_TIMEOUT_MS = 5 * 60_000;
 const END_MS = 30_000;
@@ -72,7 +72,7 @@ export async function openOnlineBackupSource(
     signal: closed.signal,
     freeze: async () => {
       const { takenAt } = await request(z.object({ takenAt: backupTimestampSchema }), 'backup-moment');
-      return { takenAt, underWay: join(folder, BACKUP_UPLOAD_HARD_LINKS_FOLDER) };
+      return { takenAt, underWay: join(folder, BACKUP_PARTIAL_UPLOAD_LINKS_FOLDER) };
     },
     rows: async () => {
       const parts: Buffer[] = [];
@@ -87,7 +87,7 @@ export async function openOnlineBackupSource(
     },
     fromBucket: hasBucket
       ? ({ blob, size }) =>
-          readInRanges(
+          readBackupSourceInRanges(
             size,
             async (range) => (await request(z.object({ bytes }), 'backup-blob', { blob, ...range })).bytes,
           )

@@ -87,7 +87,7 @@ export function blake3Hex(bytes: Uint8Array): string {
 }
 
 /** Returns the total number of bytes that restoring the snapshot writes. */
-export function getSnapshotSize({ tables, blobs, files }: BackupSnapshot): number {
+export function getSnapshotRestoreBytes({ tables, blobs, files }: BackupSnapshot): number {
   return tables.store.bytes + blobs.bytes + files.bytes;
 }
 

@@ -24,7 +24,7 @@ export interface BackupSource {
   close(isGood: boolean): Promise<void>;
 }
 
-export async function* readInRanges(
+export async function* readBackupSourceInRanges(
   size: number,
   read: (range: { start: number; end: number }) => Promise<Uint8Array>,
 ): AsyncGenerator<Uint8Array> {

@@ -15,10 +15,10 @@ import { DataFolder } from '../../runtime/data-folder.js';
 import { describeError } from '../../runtime/errors.js';
 import { assertStoreIntact } from '../../runtime/store/store.js';
 import { type KeyValueStoreSnapshot, openOfflineStoreSnapshot } from '../../runtime/store/store-snapshots.js';
-import { type BackupDeps, BackupReadError, isCausedByFullDisk } from './copying.js';
+import { type BackupDeps, BackupSourceFileReadError, isCausedByFullDisk } from './copying.js';
 import { backupErrors } from './errors.js';
 import { saveLastBackupTime } from './record.js';
-import { type BackupSource, readInRanges } from './source.js';
+import { type BackupSource, readBackupSourceInRanges } from './source.js';
 
 const TABLE = /^\d+\.(?:ldb|sst)$/;
 const SMALL = /^(?:\d+\.log|MANIFEST-\d+|CURRENT)$/;
@@ -58,7 +58,8 @@ export function createOfflineBackupSource(
       return { takenAt: frozen.takenAt, underWay: folder.path };
     },
     rows: async () => (await rows?.next()) ?? [],
-    fromBucket: bucket && ((ref) => readInRanges(ref.size, (range) => fromBucket(bucket, ref, range, signal))),
+    fromBucket:
+      bucket && ((ref) => readBackupSourceInRanges(ref.size, (range) => fromBucket(bucket, ref, range, signal))),
     confirm: async () => {
       const isTouched = frozen !== undefined && frozen.files !== JSON.stringify(await filesOf(store));
       const { boot } = DataFolder.open(folder.path, folder.info.kind).info;
@@ -83,7 +84,7 @@ async function filesOf(store: string): Promise<{ name: string; size: number }[]>
     return files;
   } catch (cause) {
     if (getErrnoCode(cause) === 'ENOENT') return [];
-    throw new BackupReadError(store, cause);
+    throw new BackupSourceFileReadError(store, cause);
   }
 }
 

@@ -23,9 +23,9 @@ import { verifyLevelDbTableChecksums } from '../../runtime/store/store-check.js'
 import { splitStoreRowKey } from '../../runtime/store/store-snapshots.js';
 import { BLOB_CHUNK_BYTES } from '../../wire/limits.js';
 import {
+  BACKUP_CHECKSUM_MISMATCH_REASON,
   type BackupDeps,
-  BackupReadError,
-  CHECKSUM_MISMATCH_REASON,
+  BackupSourceFileReadError,
   createProgressCounter,
   type DamagedBackupItem,
   readFileInPieces,
@@ -44,7 +44,7 @@ import {
   backupSnapshotSchema,
   type FileCountAndSize,
 } from './snapshot.js';
-import { type BackupSource, readInRanges } from './source.js';
+import { type BackupSource, readBackupSourceInRanges } from './source.js';
 import { createOfflineBackupSource } from './stopped-source.js';
 import {
   BackupTableWriter,
@@ -102,7 +102,7 @@ export async function takeBackup(deps: BackupDeps, options: BackupOptions): Prom
       ? result
       : { ...result, pruned: await pruneBackups(deps, target, keep) };
   } catch (error) {
-    if (!(error instanceof BackupReadError)) throw toBackupTargetError(options.target, error);
+    if (!(error instanceof BackupSourceFileReadError)) throw toBackupTargetError(options.target, error);
     throw backupErrors('unreadable', { file: error.file, reason: error.message }, { cause: error });
   } finally {
     await target?.release();
@@ -249,7 +249,7 @@ class Backup {
     const folder = this.options.folder.file('store');
     const onBytes = createProgressCounter(this.deps, 'checking the store', 0);
     const reason = await verifyLevelDbTableChecksums(folder, this.deps.signal, onBytes).catch((cause: unknown) => {
-      throw this.deps.signal.aborted ? cause : new BackupReadError(folder, cause);
+      throw this.deps.signal.aborted ? cause : new BackupSourceFileReadError(folder, cause);
     });
     if (reason !== undefined) throw keyValueStoreErrors('damaged', { folder, reason });
   }
@@ -378,15 +378,15 @@ class Backup {
       ...(fromBucket === undefined ? [] : [() => fromBucket(ref)]),
       ...(unsynced === undefined
         ? []
-        : [() => readInRanges(ref.size, async ({ start, end }) => unsynced.subarray(start, end))]),
+        : [() => readBackupSourceInRanges(ref.size, async ({ start, end }) => unsynced.subarray(start, end))]),
     ];
     let reason = 'the file is missing';
     for (const content of readers) {
       try {
         if (await this.target.putBlob(ref, content(), onBytes)) return undefined;
-        reason = CHECKSUM_MISMATCH_REASON;
+        reason = BACKUP_CHECKSUM_MISMATCH_REASON;
       } catch (error) {
-        if (error instanceof BackupReadError && error.isDamage) {
+        if (error instanceof BackupSourceFileReadError && error.isDamage) {
           if (error.errno !== 'ENOENT') reason = error.message;
         } else if (!isDomainError(error, 'blobs/damaged') && !isDomainError(error, 'blobs/not-found')) throw error;
       }

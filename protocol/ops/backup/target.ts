@@ -23,9 +23,9 @@ import { fsyncPath } from '../../runtime/folders.js';
 import { randomHex } from '../../runtime/random.js';
 import { formatSchemaProblem, validateWithSchema } from '../../runtime/text/schema-messages.js';
 import {
+  BACKUP_CHECKSUM_MISMATCH_REASON,
   type BackupDeps,
-  BackupReadError,
-  CHECKSUM_MISMATCH_REASON,
+  BackupSourceFileReadError,
   createReadBackMismatchError,
   isCausedByFullDisk,
   writeSynced,
@@ -187,7 +187,7 @@ export class BackupTarget {
     const what = `snapshot ${id}`;
     const found = sealed.safeParse(tryParseJsonBytes(await this.read(this.snapshotFile(id), what))).data;
     if (found === undefined || found.hash !== blake3Hex(Buffer.from(JSON.stringify(found.snapshot)))) {
-      throw this.damage(what, CHECKSUM_MISMATCH_REASON);
+      throw this.damage(what, BACKUP_CHECKSUM_MISMATCH_REASON);
     }
     const { data, problem } = validateWithSchema(backupSnapshotSchema, found.snapshot);
     if (problem !== undefined) throw this.damage(what, formatSchemaProblem(problem));
@@ -228,7 +228,7 @@ export class BackupTarget {
   async piece(hash: string, what: string): Promise<Buffer> {
     const compressed = await this.read(this.fileOf('pieces', hash), what);
     const bytes = await decompress(compressed, { maxOutputLength: PIECE_BYTES_MAX }).catch(() => undefined);
-    if (bytes === undefined || blake3Hex(bytes) !== hash) throw this.damage(what, CHECKSUM_MISMATCH_REASON);
+    if (bytes === undefined || blake3Hex(bytes) !== hash) throw this.damage(what, BACKUP_CHECKSUM_MISMATCH_REASON);
     return bytes;
   }
 
@@ -256,13 +256,13 @@ export class BackupTarget {
   }
 
   /** Converts a read failure into a damage error or an error about the target's accessibility. */
-  readError(failure: BackupReadError, what: string): unknown {
+  readError(failure: BackupSourceFileReadError, what: string): unknown {
     return failure.isDamage ? this.damage(what, failure.message) : toBackupTargetError(this.path, failure.cause);
   }
 
   private read(file: string, what: string): Promise<Buffer> {
     return readFile(file).catch((cause: unknown) => {
-      throw this.readError(new BackupReadError(file, cause), what);
+      throw this.readError(new BackupSourceFileReadError(file, cause), what);
     });
   }
 

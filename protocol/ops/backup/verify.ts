@@ -3,16 +3,16 @@
 import { isDomainError } from '../../runtime/errors.js';
 import { BLOB_CHUNK_BYTES } from '../../wire/limits.js';
 import {
+  BACKUP_CHECKSUM_MISMATCH_REASON,
   type BackupDeps,
-  BackupReadError,
-  CHECKSUM_MISMATCH_REASON,
+  BackupSourceFileReadError,
   createProgressCounter,
   type DamagedBackupItem,
   readFileInPieces,
   StreamingBlobHasher,
 } from './copying.js';
 import { withTaskPool } from './pool.js';
-import { type BackupFileInUse, BackupFilesInUse } from './referenced-files.js';
+import { type SnapshotReferencedBackupFile, SnapshotReferencedBackupFiles } from './referenced-files.js';
 import type { BackupSnapshot, FileCountAndSize } from './snapshot.js';
 import type { BackupTarget } from './target.js';
 
@@ -53,7 +53,7 @@ export async function verifyBackups(
 ): Promise<BackupVerifyResult> {
   const damage: BackupVerifyResult['damage'] = [];
   const snapshots: BackupSnapshot[] = [];
-  const referenced = new BackupFilesInUse(target, deps.signal);
+  const referenced = new SnapshotReferencedBackupFiles(target, deps.signal);
   const unlisted = new Map<number, string>();
   for (const listed of await listSnapshots(target, ids)) {
     if (listed.damage !== undefined) {
@@ -68,7 +68,7 @@ export async function verifyBackups(
   const checked: FileCountAndSize = { files: referenced.all.size, bytes: 0 };
   for (const { size } of referenced.all.values()) checked.bytes += size;
   const onBytes = createProgressCounter(deps, 'verifying', checked.bytes);
-  const bad = new Map<string, BackupFileInUse>();
+  const bad = new Map<string, SnapshotReferencedBackupFile>();
   await withTaskPool(deps.signal, async (begin) => {
     for (const [name, need] of referenced.all) {
       await begin(() =>
@@ -97,10 +97,10 @@ async function needsOneOf(
   deps: BackupDeps,
   target: BackupTarget,
   snapshot: BackupSnapshot,
-  bad: ReadonlyMap<string, BackupFileInUse>,
+  bad: ReadonlyMap<string, SnapshotReferencedBackupFile>,
 ) {
   if (bad.size === 0) return false;
-  const own = new BackupFilesInUse(target, deps.signal);
+  const own = new SnapshotReferencedBackupFiles(target, deps.signal);
   await own.add(snapshot);
   return [...bad.keys()].some((name) => own.all.has(name));
 }
@@ -109,7 +109,7 @@ async function checkFile(
   { signal }: BackupDeps,
   target: BackupTarget,
   name: string,
-  { area, size, what }: BackupFileInUse,
+  { area, size, what }: SnapshotReferencedBackupFile,
   onBytes: (bytes: number) => void,
 ): Promise<void> {
   if (area === 'pieces') {
@@ -122,9 +122,9 @@ async function checkFile(
       signal.throwIfAborted();
     }
   } catch (error) {
-    throw error instanceof BackupReadError ? target.readError(error, what) : error;
+    throw error instanceof BackupSourceFileReadError ? target.readError(error, what) : error;
   }
-  if (!hash.is({ blob: name, size })) throw target.damage(what, CHECKSUM_MISMATCH_REASON);
+  if (!hash.is({ blob: name, size })) throw target.damage(what, BACKUP_CHECKSUM_MISMATCH_REASON);
 }
 
 /** Extracts the details of a `backup/damaged` error, and rethrows any other error. */

@@ -1,6 +1,6 @@
 /** Fastify hooks that report HTTP requests to the event loop monitor. Both programs use them. */
 import type { ServerResponse } from 'node:http';
-import type { EventLoopMonitor } from './loop-watch.js';
+import type { EventLoopBlockerReporter } from './loop-watch.js';
 
 /** The fields of a fastify request that the hooks use. */
 interface RoutedRequest {
@@ -14,7 +14,7 @@ export function getRouteLabel({ method, routeOptions }: Omit<RoutedRequest, 'bod
   return `${method} ${routeOptions.url ?? 'unrouted'}`;
 }
 
-export function createEventLoopMonitorHttpHooks(watch: Pick<EventLoopMonitor, 'handles' | 'answers'>) {
+export function createEventLoopMonitorHttpHooks(watch: Pick<EventLoopBlockerReporter, 'handles' | 'answers'>) {
   return {
     preHandler(request: RoutedRequest, reply: { raw: ServerResponse }, done: () => void): void {
       watch.handles(getRouteLabel(request), reply.raw, request.body !== undefined);

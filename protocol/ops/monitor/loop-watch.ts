@@ -11,16 +11,16 @@
  */
 import type { ServerResponse } from 'node:http';
 import type { Cancel, Clock } from '../../runtime/clock.js';
-import type { EventLoopProbe, EventLoopProbeFactory } from '../../runtime/event-loop.js';
+import type { EventLoopCpuTimeProbe, EventLoopCpuTimeProbeFactory } from '../../runtime/event-loop.js';
 import type { Logger } from '../../runtime/logging/logger.js';
 import type { EventLoopTaskMark } from '../../runtime/work-marks.js';
 import type { Metrics } from './metrics.js';
 import type { EventLoopMonitorOptions } from './options.js';
 
-export interface EventLoopMonitorDeps {
+export interface EventLoopBlockerReporterDeps {
   clock: Pick<Clock, 'monotonic' | 'after'>;
   log: Pick<Logger, 'info' | 'warn'>;
-  open: EventLoopProbeFactory | undefined;
+  open: EventLoopCpuTimeProbeFactory | undefined;
   metrics: Metrics | undefined;
 }
 
@@ -44,8 +44,8 @@ interface BlockingStats {
   untold: number;
 }
 
-export class EventLoopMonitor {
-  private loop: EventLoopProbe | undefined;
+export class EventLoopBlockerReporter {
+  private loop: EventLoopCpuTimeProbe | undefined;
   private cancelTick: Cancel | undefined;
   private readAt = 0;
   private cpuMs = 0;
@@ -57,7 +57,7 @@ export class EventLoopMonitor {
   private readonly holds = new Map<string, BlockingStats>();
 
   constructor(
-    private readonly deps: EventLoopMonitorDeps,
+    private readonly deps: EventLoopBlockerReporterDeps,
     private readonly options: Partial<EventLoopMonitorOptions>,
   ) {
     const each = (value: (holds: BlockingStats) => number) => () =>

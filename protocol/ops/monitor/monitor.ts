@@ -10,14 +10,14 @@ import type { IncomingMessage } from 'node:http';
 import { isLoopbackHost } from '../../runtime/addresses.js';
 import type { Cancel, Clock } from '../../runtime/clock.js';
 import { describeError } from '../../runtime/errors.js';
-import type { EventLoopProbeFactory } from '../../runtime/event-loop.js';
+import type { EventLoopCpuTimeProbeFactory } from '../../runtime/event-loop.js';
 import { BackgroundTasks, type LifecycleService } from '../../runtime/lifecycle.js';
 import type { Logger } from '../../runtime/logging/logger.js';
 import { splitHostPort } from '../../runtime/p2p/listen.js';
 import { getMetricsDenialReason, type MetricsOrMainHttpPort } from './access.js';
 import { healthAndMetricsEndpointErrors } from './errors.js';
 import { type HttpRequestMetricsRecorder, registerHttpMetrics } from './http-metrics.js';
-import { EventLoopMonitor } from './loop-watch.js';
+import { EventLoopBlockerReporter } from './loop-watch.js';
 import type { Metrics } from './metrics.js';
 import { MetricsHttpServer, type MetricsServerHttpResponse } from './monitor-port.js';
 import type { EventLoopMonitorOptions, MetricsOptions } from './options.js';
@@ -39,7 +39,7 @@ export interface HealthAndMetricsDeps {
   clock: Clock;
   log: Logger;
   /** Opens the event loop instrumentation. If omitted, the event loop is not monitored. */
-  eventLoop?: EventLoopProbeFactory | undefined;
+  eventLoop?: EventLoopCpuTimeProbeFactory | undefined;
 }
 
 /** The part of `HealthAndMetricsService` that an HTTP server uses. */
@@ -56,7 +56,7 @@ export class HealthAndMetricsService implements LifecycleService {
   /** Records an HTTP request in the metrics. Undefined if metrics are disabled. */
   readonly countRequest: HttpRequestMetricsRecorder | undefined;
   /** The event loop monitor. It is inactive during startup and shutdown, when blocking delays no users. */
-  readonly loop: EventLoopMonitor;
+  readonly loop: EventLoopBlockerReporter;
   /** A service that marks the program as running. The composition root adds it after the services that serve users. */
   readonly running: LifecycleService = {
     start: async () => {
@@ -100,7 +100,7 @@ export class HealthAndMetricsService implements LifecycleService {
       listen === null ? undefined : new MetricsHttpServer((...request) => this.answer(...request, 'own'), listen);
     if (metrics !== undefined) this.declareReadiness(metrics);
     this.timeLoop = metrics && registerProcessMetrics(metrics, program, clock);
-    this.loop = new EventLoopMonitor({ clock, log, open: deps.eventLoop, metrics }, options);
+    this.loop = new EventLoopBlockerReporter({ clock, log, open: deps.eventLoop, metrics }, options);
     this.countRequest = metrics && registerHttpMetrics(metrics, clock);
     this.store = new DatabaseWriteHealthMonitor({ clock, background: this.background, metrics });
     // Read metrics only once running: a service that has not loaded its state would report false zeros.

@@ -3,7 +3,7 @@
  * but records do not. They are committed after the resulting rows are on disk, so a crash in between only rewrites the
  * same rows.
  */
-import { type KeyValueStore, type KeyValueWriteOp, readJson } from '../../runtime/store/store.js';
+import { type KeyValueStore, type KeyValueWriteOp, parseStoredJson } from '../../runtime/store/store.js';
 
 export const USAGE_CHECKPOINT_NAMESPACE = 'usage.note';
 
@@ -40,6 +40,6 @@ export class UsageCollectorCheckpoints {
     if (text !== undefined) return JSON.parse(text);
     return this.below instanceof UsageCollectorCheckpoints
       ? this.below.stored(key)
-      : readJson(await this.below.get(USAGE_CHECKPOINT_NAMESPACE, key));
+      : parseStoredJson(await this.below.get(USAGE_CHECKPOINT_NAMESPACE, key));
   }
 }

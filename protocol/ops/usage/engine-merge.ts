@@ -14,7 +14,12 @@ import {
   selectFromParquetSql,
   selectUnchangedRowsSql,
 } from './engine-tables.js';
-import { getUsagePeriodMonth, listUnsupersededUsagePeriods, periodEndsBefore, usagePeriodFilePath } from './layout.js';
+import {
+  getUsagePeriodMonth,
+  isUsagePeriodBeforeDay,
+  listUnsupersededUsagePeriods,
+  usagePeriodFilePath,
+} from './layout.js';
 import { USAGE_TABLE_NAMES } from './tables.js';
 
 export async function mergeUsageBatches(
@@ -40,7 +45,7 @@ export async function mergeUsageBatches(
         : one;
     const periods = new Set([...days, ...stored.filter((one) => placeOf(one) !== one)].map(placeOf));
     await mkdir(join(work, table));
-    for (const period of [...periods].filter((one) => !periodEndsBefore(one, from)).sort()) {
+    for (const period of [...periods].filter((one) => !isUsagePeriodBeforeDay(one, from)).sort()) {
       const isIn =
         period === getUsagePeriodMonth(period)
           ? `day BETWEEN DATE '${period}-01' AND last_day(DATE '${period}-01')`

@@ -15,7 +15,12 @@ import {
   selectFromParquetSql,
   selectUnchangedRowsSql,
 } from './engine-tables.js';
-import { getUsagePeriodMonth, listUnsupersededUsagePeriods, periodEndsBefore, usagePeriodFilePath } from './layout.js';
+import {
+  getUsagePeriodMonth,
+  isUsagePeriodBeforeDay,
+  listUnsupersededUsagePeriods,
+  usagePeriodFilePath,
+} from './layout.js';
 import type { QueryResultCell, UsageQueryResultTable } from './report.js';
 import { USAGE_TABLE_NAMES, type UsageTableName } from './tables.js';
 
@@ -67,7 +72,7 @@ async function createView(connection: DuckDBConnection, table: UsageTableName, {
   const { days, hasMoved } = await queryChangedDays(connection, table);
   const touched = new Set([...days, ...Array.from(days, getUsagePeriodMonth)]);
   const stored = (await listUnsupersededUsagePeriods(folder, table)).filter(
-    (period) => !periodEndsBefore(period, from),
+    (period) => !isUsagePeriodBeforeDay(period, from),
   );
   const pathsOf = (some: string[]) => some.map((period) => usagePeriodFilePath(folder, table, period));
   const changed = pathsOf(stored.filter((period) => hasMoved || touched.has(period)));

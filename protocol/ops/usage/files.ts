@@ -10,9 +10,9 @@ import type { UsageStatisticsQueryEngine } from './engine.js';
 import type { MergedUsageStatsFile } from './engine-messages.js';
 import {
   fallbackIfFileMissing,
+  isUsagePeriodBeforeDay,
   listStoredUsagePeriods,
   listUsageBatches,
-  periodEndsBefore,
   takeBatchesWithinLimit,
   USAGE_STATS_BATCH_FOLDER,
   USAGE_STATS_STAGING_FOLDER,
@@ -158,7 +158,7 @@ export class UsageStatsFolderWriter {
     return this.filesLock.run(async () => {
       for (const table of USAGE_TABLE_NAMES) {
         for (const period of await listStoredUsagePeriods(this.folder, table)) {
-          if (periodEndsBefore(period, from))
+          if (isUsagePeriodBeforeDay(period, from))
             await rm(usagePeriodFilePath(this.folder, table, period), { force: true });
         }
       }

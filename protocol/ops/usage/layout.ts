@@ -42,7 +42,7 @@ export function getUsagePeriodMonth(period: string): string {
 }
 
 /** Whether the whole period is before the day `from`. */
-export function periodEndsBefore(period: string, from: string): boolean {
+export function isUsagePeriodBeforeDay(period: string, from: string): boolean {
   return period < from.slice(0, period.length);
 }
 

@@ -10,12 +10,12 @@ import { USAGE_FILE_FORMAT_VERSION } from './tables.js';
 /**
  * Maximum amount of unmerged batches that a query loads. More accumulate only during a backfill or when merges fail.
  */
-export const USAGE_UNMERGED_BATCH_LIMITS = { count: 500, bytes: 8 * 2 ** 20 };
+export const USAGE_QUERY_BATCH_LOAD_LIMITS = { count: 500, bytes: 8 * 2 ** 20 };
 const ATTEMPTS_MAX = 3;
 /** A start date later than any record, which makes the tables appear empty. */
 const NEVER = '9999-01-01';
 
-export interface UsageStatsQueryRequest {
+export interface LocalUsageStatsSqlQuery {
   folder: string;
   sql: string;
   /** The first day to include, as YYYY-MM-DD. */
@@ -37,13 +37,13 @@ export interface UsageStatsQueryResult {
  */
 export async function queryUsageStatsTables(
   engine: Pick<UsageStatisticsQueryEngine, 'query'>,
-  request: UsageStatsQueryRequest,
+  request: LocalUsageStatsSqlQuery,
   signal?: AbortSignal,
 ): Promise<UsageStatsQueryResult> {
   const { folder, sql, from, limits } = request;
   for (let attempt = 1; ; attempt++) {
     const { state, batches } = await readPendingBatches(folder);
-    const loaded = takeBatchesWithinLimit(batches, USAGE_UNMERGED_BATCH_LIMITS);
+    const loaded = takeBatchesWithinLimit(batches, USAGE_QUERY_BATCH_LOAD_LIMITS);
     const work = { folder, sql, from: state ? from : NEVER, batches: loaded.map(({ path }) => path) };
     try {
       return { table: await engine.query(work, limits, signal), state, isBehind: loaded.length < batches.length };

@@ -31,7 +31,7 @@ import {
   type UsageRetentionWindow,
 } from './layout.js';
 import { buildUsageReportQuery, listUsageReports } from './named-reports.js';
-import { queryUsageStatsTables, USAGE_UNMERGED_BATCH_LIMITS } from './query.js';
+import { queryUsageStatsTables, USAGE_QUERY_BATCH_LOAD_LIMITS } from './query.js';
 import type { UsageQueryResultTable, UsageReportDescription, UsageReportRunner } from './report.js';
 import { StoredAccountLogReader } from './stored-log.js';
 
@@ -76,7 +76,7 @@ export function getUsageMergeDelayMs(
     return bytes >= USAGE_STATS_MERGE_LIMITS.bytes || batches.length >= USAGE_STATS_MERGE_LIMITS.count
       ? 0
       : USAGE_STATS_FILE_MERGE_DELAY_MS;
-  if (bytes >= USAGE_UNMERGED_BATCH_LIMITS.bytes / 8 || batches.length >= USAGE_UNMERGED_BATCH_LIMITS.count / 4)
+  if (bytes >= USAGE_QUERY_BATCH_LOAD_LIMITS.bytes / 8 || batches.length >= USAGE_QUERY_BATCH_LOAD_LIMITS.count / 4)
     return 0;
   const ageMs = now.ms - oldest.writtenAt;
   // Use the absolute age, because batches appear to be in the future after the clock is set back.

@@ -12,7 +12,7 @@ import { writeDurably } from '../data-folder.js';
 import { DomainError, defineErrors } from '../errors.js';
 import { findClosestName } from '../text/near-miss.js';
 import { formatSchemaProblem, validateWithSchema } from '../text/schema-messages.js';
-import { decodeText, type Encoding } from '../text/text-file.js';
+import { detectEncodingAndDecode, type Encoding } from '../text/text-file.js';
 
 export const configErrors = defineErrors('config', {
   unreadable: {
@@ -284,7 +284,7 @@ function readText(file: string): { text: string; encoding: Encoding } {
   } catch (error) {
     throw configErrors('unreadable', { file, reason: (error as Error).message }, { cause: error });
   }
-  const decoded = decodeText(bytes);
+  const decoded = detectEncodingAndDecode(bytes);
   if (decoded === undefined) throw configErrors('not-text', { file });
   return decoded;
 }

@@ -8,7 +8,7 @@ import type { Clock } from '../clock.js';
 import { type DomainError, defineErrors, describeError } from '../errors.js';
 import { REQUEST_BODY_DISCARD_BYTES_MAX, REQUEST_BODY_DISCARD_MS_MAX } from './rest-of-body.js';
 
-export const httpServerErrors = defineErrors('door', {
+export const earlyHttpRejectionErrors = defineErrors('door', {
   'address-too-long': {
     kind: 'too-large',
     say: 'The URL of the request is longer than {kib} KiB.',
@@ -51,16 +51,18 @@ export function rejectMalformedRequest(
 ): void {
   const size = { kib: Math.floor(maxHeaderSize / 1024) };
   if (error.code === 'ECONNRESET' || !socket.writable) socket.destroy();
-  else if (error.code === 'ERR_HTTP_REQUEST_TIMEOUT') refuse(socket, clock, 408, 408001, httpServerErrors('too-slow'));
-  else if (error.code !== 'HPE_HEADER_OVERFLOW') refuse(socket, clock, 400, 400008, httpServerErrors('not-http'));
+  else if (error.code === 'ERR_HTTP_REQUEST_TIMEOUT')
+    refuse(socket, clock, 408, 408001, earlyHttpRejectionErrors('too-slow'));
+  else if (error.code !== 'HPE_HEADER_OVERFLOW')
+    refuse(socket, clock, 400, 400008, earlyHttpRejectionErrors('not-http'));
   else if (isUrlTooLong(error.rawPacket))
-    refuse(socket, clock, 414, 400008, httpServerErrors('address-too-long', size));
-  else refuse(socket, clock, 431, 400008, httpServerErrors('headers-too-large', size));
+    refuse(socket, clock, 414, 400008, earlyHttpRejectionErrors('address-too-long', size));
+  else refuse(socket, clock, 431, 400008, earlyHttpRejectionErrors('headers-too-large', size));
 }
 
 /** Rejects a new connection with status 503, without serving any request. */
-export function refuseConnection(socket: Duplex, clock: Clock): void {
-  refuse(socket, clock, 503, 503001, httpServerErrors('no-room'));
+export function refuseConnectionWith503(socket: Duplex, clock: Clock): void {
+  refuse(socket, clock, 503, 503001, earlyHttpRejectionErrors('no-room'));
 }
 
 /**

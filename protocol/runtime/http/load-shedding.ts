@@ -3,7 +3,7 @@
  * usual format.
  */
 import type { IncomingMessage } from 'node:http';
-import { httpServerErrors } from './early-replies.js';
+import { earlyHttpRejectionErrors } from './early-replies.js';
 import { exceedsPerClientConnectionLimit } from './web-connections.js';
 
 /**
@@ -17,8 +17,8 @@ export function createLoadSheddingHooks() {
       isStopping = true;
     },
     onRequest({ raw }: { raw: IncomingMessage }, _reply: unknown, done: (error?: Error) => void): void {
-      if (isStopping) done(httpServerErrors('stopping'));
-      else done(exceedsPerClientConnectionLimit(raw) ? httpServerErrors('no-room') : undefined);
+      if (isStopping) done(earlyHttpRejectionErrors('stopping'));
+      else done(exceedsPerClientConnectionLimit(raw) ? earlyHttpRejectionErrors('no-room') : undefined);
     },
   };
 }

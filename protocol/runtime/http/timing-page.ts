@@ -17,7 +17,7 @@ const REMEMBER_SECONDS = 12 * 3600;
 const RETRY_SECONDS = 60;
 
 /** Round trips in milliseconds by `getLatencyCookieKey`. Infinity stands for a node that did not answer. */
-export type NodeLatencies = ReadonlyMap<string, number>;
+export type BrowserToNodeLatencies = ReadonlyMap<string, number>;
 
 export interface LatencyProbeTarget {
   peerId: string;
@@ -107,7 +107,7 @@ function reportUrl(url: string): string {
  * Parses reported timings or the cookie, dropping invalid entries. The result is empty if no node responded, which
  * indicates a problem with the browser's own connection.
  */
-export function parseNodeLatencies(text: string | undefined): NodeLatencies {
+export function parseBrowserToNodeLatencies(text: string | undefined): BrowserToNodeLatencies {
   const timings = new Map<string, number>();
   for (const entry of text?.split('_', LATENCY_PROBE_NODES_MAX) ?? []) {
     const [, key, ms] = /^([A-Za-z0-9]{1,10})\.(\d{1,3}|x)$/.exec(entry) ?? [];
@@ -117,7 +117,7 @@ export function parseNodeLatencies(text: string | undefined): NodeLatencies {
 }
 
 /** Returns a Set-Cookie value that stores the timings, so that the browser skips the timing page. */
-export function formatLatencyCookie(timings: NodeLatencies, isSecure: boolean): string {
+export function formatLatencyCookie(timings: BrowserToNodeLatencies, isSecure: boolean): string {
   const value = [...timings].map(([key, ms]) => `${key}.${Number.isFinite(ms) ? ms : 'x'}`).join('_') || 'none';
   const seconds = timings.size > 0 ? REMEMBER_SECONDS : RETRY_SECONDS;
   return `${NODE_LATENCY_COOKIE}=${value}; Path=/; HttpOnly; SameSite=Lax; Max-Age=${seconds}${isSecure ? '; Secure' : ''}`;

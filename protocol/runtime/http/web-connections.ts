@@ -7,7 +7,7 @@ import { Socket } from 'node:net';
 import { getClientIpOrSubnet } from '../addresses.js';
 import type { Clock } from '../clock.js';
 import { HttpConnectionLimiter, type HttpConnectionLimits } from './connection-limiter.js';
-import { refuseConnection } from './early-replies.js';
+import { refuseConnectionWith503 } from './early-replies.js';
 import { readOpenFileLimit } from './open-files.js';
 
 /**
@@ -88,7 +88,7 @@ export function enforceConnectionLimits(
     } else if (deps.clock !== undefined && refused < REFUSED_MAX) {
       refused++;
       socket.once('close', () => refused--);
-      refuseConnection(socket, deps.clock);
+      refuseConnectionWith503(socket, deps.clock);
     } else socket.destroy();
   });
 

@@ -5,10 +5,10 @@
  * a failure.
  */
 import type { Cancel, Clock } from '../clock.js';
-import type { LogFields } from './log-fields.js';
+import type { LoggerFields } from './log-fields.js';
 
 export type LogLineLevel = 'debug' | 'info' | 'warn' | 'error';
-export type LogLineWriter = (level: LogLineLevel, fields: LogFields, message: string) => void;
+export type LogLineWriter = (level: LogLineLevel, fields: LoggerFields, message: string) => void;
 
 export const LOGGER_DEDUPLICATION_LIMITS = { windowMs: 60_000, writtenMax: 3, kindsMax: 1000, idsMax: 50 } as const;
 
@@ -23,7 +23,7 @@ interface LineGroup {
   sinceMs: number;
   written: number;
   folded: number;
-  last: LogFields;
+  last: LoggerFields;
   ids: Map<string, Set<unknown>>;
   cancel?: Cancel;
 }
@@ -33,7 +33,7 @@ export class LoggerMessageDeduplicator {
 
   constructor(private readonly deps: { clock: Pick<Clock, 'monotonic' | 'after'>; write: LogLineWriter }) {}
 
-  take(level: LogLineLevel, fields: LogFields, message: string): void {
+  take(level: LogLineLevel, fields: LoggerFields, message: string): void {
     const { clock, write } = this.deps;
     const group = canDeduplicate(level, message) ? this.getGroup(level, fields, message) : undefined;
     if (group === undefined || group.written < LOGGER_DEDUPLICATION_LIMITS.writtenMax) {
@@ -59,7 +59,7 @@ export class LoggerMessageDeduplicator {
   }
 
   /** Returns the group of similar lines. Undefined if there are too many groups, in which case the line is written. */
-  private getGroup(level: LogLineLevel, fields: LogFields, message: string): LineGroup | undefined {
+  private getGroup(level: LogLineLevel, fields: LoggerFields, message: string): LineGroup | undefined {
     const now = this.deps.clock.monotonic();
     const isOver = ({ folded, sinceMs }: LineGroup) =>
       folded === 0 && now - sinceMs >= LOGGER_DEDUPLICATION_LIMITS.windowMs;
@@ -91,7 +91,7 @@ function canDeduplicate(level: LogLineLevel, message: string): boolean {
   return level === 'warn' || level === 'error' || (level === 'info' && /\b(?:could not|failed to) /.test(message));
 }
 
-function getComparisonKey(level: LogLineLevel, fields: LogFields): string {
+function getComparisonKey(level: LogLineLevel, fields: LoggerFields): string {
   return JSON.stringify(fields, (key, value: unknown) => {
     if (COUNTERS.test(key)) return undefined;
     if (level === 'error' || key === 'peer' || key === 'file') return value;

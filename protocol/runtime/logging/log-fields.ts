@@ -2,7 +2,7 @@
 import { getErrorMessage } from '../errors.js';
 import { REDACTED, redactSecrets } from './redaction.js';
 
-export type LogFields = Record<string, unknown>;
+export type LoggerFields = Record<string, unknown>;
 
 /** Keys that every log line has. A caller's field with the same name is renamed to `itsName`, `itsTime` and so on. */
 const OWN_KEYS = new Set(['level', 'time', 'pid', 'hostname', 'name', 'msg']);
@@ -15,7 +15,7 @@ const OBJECTS_MAX = 500;
 const CHARS_MAX = 8000;
 
 /** Sanitises log data. `describe` converts errors at any depth, which would otherwise serialise as `{}`. */
-export function sanitiseLogFields(data: object, describe: (error: Error) => unknown): LogFields {
+export function sanitiseLoggerFields(data: object, describe: (error: Error) => unknown): LoggerFields {
   let objects = 0;
   const sanitiseEntry = (key: string, value: unknown, depth: number): unknown =>
     SECRET_KEY.test(key) && value !== undefined && typeof value !== 'boolean' ? REDACTED : plain(value, depth);
@@ -40,7 +40,7 @@ export function sanitiseLogFields(data: object, describe: (error: Error) => unkn
     return Object.fromEntries(entries.map(([key, item]) => [key, sanitiseEntry(key, item, depth + 1)]));
   }
 
-  const fields: LogFields = {};
+  const fields: LoggerFields = {};
   for (const [key, value] of Object.entries(data)) {
     const name = OWN_KEYS.has(key) ? `its${key.charAt(0).toUpperCase()}${key.slice(1)}` : key;
     objects = 0;

@@ -6,7 +6,7 @@
 import { pino } from 'pino';
 import { describeError, isDomainError } from '../errors.js';
 import { LoggerMessageDeduplicator, type LogLineLevel, type LogLineWriter } from './log-deduplicator.js';
-import { sanitiseLogFields } from './log-fields.js';
+import { sanitiseLoggerFields } from './log-fields.js';
 
 export interface Logger {
   debug(data: object, message: string): void;
@@ -69,7 +69,7 @@ export function createLogger({ level: first, name, output }: LoggerOptions): Log
   const bound = (bindings: object): Logger => {
     const at = (wanted: LogLineLevel) => (data: object, message: string) => {
       if (!writes(wanted)) return;
-      const fields = sanitiseLogFields({ ...bindings, ...data }, (error) => errorForLog(error, level));
+      const fields = sanitiseLoggerFields({ ...bindings, ...data }, (error) => errorForLog(error, level));
       // Do not deduplicate at debug level.
       if (level === 'debug') write(wanted, fields, message);
       else deduplicator.take(wanted, fields, message);

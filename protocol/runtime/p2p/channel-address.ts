@@ -2,7 +2,7 @@
  * Chooses the address for dialling a peer's fast transfer channel. The host always comes from an authenticated
  * connection, so a peer cannot direct this node at a third party.
  */
-import { parseAddress } from '../addresses.js';
+import { parseIpAddress } from '../addresses.js';
 import type { TcpAddress } from './first-to-answer.js';
 
 export interface PeerConnectionAddressAndRtt {
@@ -38,6 +38,6 @@ function tcpAddress(multiaddr: string): TcpAddress | undefined {
 }
 
 function isSameIp(one: string, other: string): boolean {
-  const [a, b] = [parseAddress(one), parseAddress(other)];
+  const [a, b] = [parseIpAddress(one), parseIpAddress(other)];
   return a !== undefined && a.bits === b?.bits && a.value === b.value;
 }

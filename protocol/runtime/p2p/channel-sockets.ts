@@ -15,7 +15,7 @@ import {
   type AwaitedInboundFastChannel,
   CONNECTIONS_PER_FAST_CHANNEL_MAX,
   type FastChannelCounters,
-  type FastChannelCredentials,
+  type FastChannelPreSharedKey,
   type FastChannelStream,
   type FastChannelTransport,
 } from './host.js';
@@ -28,7 +28,7 @@ const TLS = { minVersion: 'TLSv1.3', ciphers: 'TLS_AES_128_GCM_SHA256:TLS_CHACHA
 /**
  * Maximum number of unauthenticated sockets. The oldest is closed first, so that silent clients cannot block others.
  */
-export const UNAUTHENTICATED_SOCKETS_MAX = 256;
+export const FAST_CHANNEL_PRE_AUTH_SOCKETS_MAX = 256;
 export const FAST_CHANNEL_AUTH_TIMEOUT_MS = 10_000;
 /** The round-trip time above which default kernel buffers limit one connection to less than 1 Gbit/s. */
 const HIGH_LATENCY_MS = 40;
@@ -77,7 +77,7 @@ export class TlsFastChannelTransport implements FastChannelTransport {
     }
     const ends = getAddressPair(socket);
     const [oldest] = this.unauthenticated.keys();
-    if (oldest !== undefined && this.unauthenticated.size >= UNAUTHENTICATED_SOCKETS_MAX)
+    if (oldest !== undefined && this.unauthenticated.size >= FAST_CHANNEL_PRE_AUTH_SOCKETS_MAX)
       this.forget(oldest)?.destroy();
     this.forget(ends)?.destroy();
     this.unauthenticated.set(ends, {
@@ -105,7 +105,7 @@ export class TlsFastChannelTransport implements FastChannelTransport {
     return times.length > 0 && Math.min(...times) >= HIGH_LATENCY_MS ? CONNECTIONS_PER_FAST_CHANNEL_MAX : 1;
   }
 
-  expect(peer: string, protocol: string, credentials: FastChannelCredentials): AwaitedInboundFastChannel {
+  expect(peer: string, protocol: string, credentials: FastChannelPreSharedKey): AwaitedInboundFastChannel {
     const stripes = getKeyIdentities(credentials).map((name) =>
       this.expectOne(peer, protocol, { ...credentials, name }),
     );
@@ -131,7 +131,7 @@ export class TlsFastChannelTransport implements FastChannelTransport {
   async dial(
     peer: string,
     protocol: string,
-    credentials: FastChannelCredentials & { addresses: readonly string[] },
+    credentials: FastChannelPreSharedKey & { addresses: readonly string[] },
     signal: AbortSignal,
   ): Promise<FastChannelStream> {
     const dials = await Promise.allSettled(
@@ -147,7 +147,7 @@ export class TlsFastChannelTransport implements FastChannelTransport {
     return combineStripes(lanes);
   }
 
-  private expectOne(peer: string, protocol: string, { name, key }: FastChannelCredentials): AwaitedInboundFastChannel {
+  private expectOne(peer: string, protocol: string, { name, key }: FastChannelPreSharedKey): AwaitedInboundFastChannel {
     let lane: TlsChannelStream | undefined;
     const arrived = new Promise<FastChannelStream>((resolve) => {
       const admit = (socket: TLSSocket) => {
@@ -168,7 +168,7 @@ export class TlsFastChannelTransport implements FastChannelTransport {
   private async dialOne(
     peer: string,
     protocol: string,
-    { name, key, addresses }: FastChannelCredentials & { addresses: readonly string[] },
+    { name, key, addresses }: FastChannelPreSharedKey & { addresses: readonly string[] },
     signal: AbortSignal,
   ): Promise<FastChannelStream> {
     signal.throwIfAborted();
@@ -264,7 +264,7 @@ function getAddressPair({ remoteAddress, remotePort, localAddress, localPort }: 
 }
 
 /** Returns a separate single-use key identity for each connection of a channel. */
-function getKeyIdentities({ name, stripes = 1 }: FastChannelCredentials): string[] {
+function getKeyIdentities({ name, stripes = 1 }: FastChannelPreSharedKey): string[] {
   return Array.from({ length: stripes }, (_, index) => (index === 0 ? name : `${name}.${index}`));
 }
 

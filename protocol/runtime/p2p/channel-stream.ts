@@ -9,7 +9,7 @@ import { yieldToEventLoop } from '../clock.js';
 import { isDomainError } from '../errors.js';
 import { Listeners } from '../waiting/listeners.js';
 import type { FastChannelCounters, FastChannelStream } from './host.js';
-import { streamErrors } from './muxed-stream.js';
+import { peerStreamErrors } from './muxed-stream.js';
 
 const SLAB_BYTES = 1024 * 1024;
 const SPARE_SLABS_MAX = 8;
@@ -188,6 +188,6 @@ export class TlsChannelStream implements FastChannelStream {
   }
 
   private error(reason: string, cause?: unknown): Error {
-    return streamErrors('closed', { protocol: this.protocol, peer: this.remotePeer, reason }, { cause });
+    return peerStreamErrors('closed', { protocol: this.protocol, peer: this.remotePeer, reason }, { cause });
   }
 }

@@ -47,7 +47,7 @@ export interface FastChannelStream extends P2pByteStream {
 }
 
 /** One-time credentials for a fast transfer channel: a TLS pre-shared key and its identity. */
-export interface FastChannelCredentials {
+export interface FastChannelPreSharedKey {
   name: string;
   key: Uint8Array;
   /** The number of parallel TCP connections. Defaults to one. */
@@ -77,14 +77,14 @@ export interface FastChannelTransport {
   /** Returns the recommended number of parallel connections for a fast channel to the peer. */
   stripesFor?(peer: string): number;
   /** Accepts the first inbound connection that has the key, and attributes it to `peer`. */
-  expect(peer: string, protocol: string, credentials: FastChannelCredentials): AwaitedInboundFastChannel;
+  expect(peer: string, protocol: string, credentials: FastChannelPreSharedKey): AwaitedInboundFastChannel;
   /**
    * Dials a fast channel to the host of the peer's existing connection. Announced addresses can supply only the port.
    */
   dial(
     peer: string,
     protocol: string,
-    credentials: FastChannelCredentials & { addresses: readonly string[] },
+    credentials: FastChannelPreSharedKey & { addresses: readonly string[] },
     signal: AbortSignal,
   ): Promise<FastChannelStream>;
 }

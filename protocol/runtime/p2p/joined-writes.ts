@@ -5,7 +5,7 @@
 import type { Socket } from 'node:net';
 
 /** The members of libp2p's TCP connection that this module uses. Its public type omits them. */
-export interface TcpConnection {
+export interface Libp2pTcpConnectionInternals {
   socket: Pick<Socket, 'cork' | 'uncork' | 'writableLength'>;
   sendData(data: { byteLength: number }): unknown;
   sendReset(): void;
@@ -14,7 +14,7 @@ export interface TcpConnection {
 /** Maximum number of corked bytes: half of the socket's high-water mark. */
 const HELD_BYTES_MAX = 8 * 1024;
 
-export function coalesceSocketWrites(connection: TcpConnection): void {
+export function coalesceSocketWrites(connection: Libp2pTcpConnectionInternals): void {
   const { socket } = connection;
   const sendData = connection.sendData.bind(connection);
   const sendReset = connection.sendReset.bind(connection);

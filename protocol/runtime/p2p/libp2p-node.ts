@@ -21,7 +21,7 @@ import { createLibp2p, type ServiceFactoryMap } from 'libp2p';
 import { type Clock, systemClock } from '../clock.js';
 import type { Logger } from '../logging/logger.js';
 import { DHT_PROTOCOL, type GossipValidationResult, type PeerConnectionGate } from './host.js';
-import { coalesceSocketWrites, type TcpConnection } from './joined-writes.js';
+import { coalesceSocketWrites, type Libp2pTcpConnectionInternals } from './joined-writes.js';
 import { RECEIVE_WINDOW_BYTES_GUARANTEED, RECEIVE_WINDOW_BYTES_MIN } from './receive-windows.js';
 
 export interface Libp2pHostDeps {
@@ -222,7 +222,7 @@ const noiseWithJoinedWrites: ReturnType<typeof noise> = (components) => {
   for (const method of ['secureInbound', 'secureOutbound'] as const) {
     const secure = encrypter[method].bind(encrypter);
     encrypter[method] = (connection, options) => {
-      coalesceSocketWrites(connection as unknown as TcpConnection);
+      coalesceSocketWrites(connection as unknown as Libp2pTcpConnectionInternals);
       return secure(connection, options);
     };
   }

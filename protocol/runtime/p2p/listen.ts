@@ -32,7 +32,7 @@ const REASONS: Record<string, string> = {
  * The HTTP keep-alive timeout. It must exceed a reverse proxy's (60 s for nginx and AWS, 120 s for Caddy), or the proxy
  * may reuse a closing connection and return 502.
  */
-export const HTTP_KEEP_ALIVE_TIMEOUT_MS = 130_000;
+export const HTTP_SERVER_KEEP_ALIVE_TIMEOUT_MS = 130_000;
 
 /** Splits HOST:PORT. An IPv6 host must be in brackets. */
 export function splitHostPort(listen: string): { host: string; port: number } {

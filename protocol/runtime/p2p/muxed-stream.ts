@@ -7,7 +7,7 @@ import { defineErrors } from '../errors.js';
 import { Listeners } from '../waiting/listeners.js';
 import { P2P_STREAM_WRITE_BUFFER_BYTES_MAX, type P2pByteStream } from './host.js';
 
-export const streamErrors = defineErrors('stream', {
+export const peerStreamErrors = defineErrors('stream', {
   closed: {
     kind: 'unavailable',
     say: 'The {protocol} stream with {peer} closed unexpectedly: {reason}.',
@@ -205,6 +205,6 @@ export class MuxedStream implements P2pByteStream {
   }
 
   private error(reason: string, cause?: unknown) {
-    return streamErrors('closed', { protocol: this.protocol, peer: this.remotePeer, reason }, { cause });
+    return peerStreamErrors('closed', { protocol: this.protocol, peer: this.remotePeer, reason }, { cause });
   }
 }

@@ -4,7 +4,7 @@
  * needed.
  */
 import type { FastChannelStream } from './host.js';
-import { streamErrors } from './muxed-stream.js';
+import { peerStreamErrors } from './muxed-stream.js';
 
 export const FAST_CHANNEL_STRIPE_BYTES = 256 * 1024;
 
@@ -52,7 +52,7 @@ export class StripedChannelStream implements FastChannelStream {
       for (const { source, rest } of readers) {
         if (rest.length === 0 && (await source.next()).done) continue;
         const reason = 'one of its connections ended before the others';
-        throw streamErrors('closed', { protocol: this.protocol, peer: this.remotePeer, reason });
+        throw peerStreamErrors('closed', { protocol: this.protocol, peer: this.remotePeer, reason });
       }
       isFinished = true;
     } finally {

@@ -20,7 +20,7 @@ export const YAMUX_STATE_ESTABLISHED = 3;
 export const YAMUX_WINDOW_UPDATE_THRESHOLD_BYTES = 32 * 1024;
 
 /** @deprecated The host uses `YamuxReceiveWindowSizer`, which also sizes the window. */
-export function batchWindowUpdates(stream: YamuxWindowState): void {
+export function batchYamuxWindowUpdates(stream: YamuxWindowState): void {
   const send = stream.sendWindowUpdate.bind(stream);
   stream.sendWindowUpdate = () => {
     if (

@@ -8,7 +8,7 @@
  */
 import { z } from 'zod';
 import type { Cancel, Clock } from '../clock.js';
-import { type KeyValueStore, type KeyValueWriteOp, readJson } from './store.js';
+import { type KeyValueStore, type KeyValueWriteOp, parseStoredJson } from './store.js';
 
 const NS = 'lineage';
 const NOTE = 'note/';
@@ -102,8 +102,8 @@ export class DataFolderStartHistory {
     isWeighty: (op: KeyValueWriteOp) => boolean = () => false,
   ): Promise<DataFolderStartHistory> {
     const lineage = new DataFolderStartHistory(inner, clock, nonce, isWeighty);
-    const known = z.array(start).parse(readJson(await inner.get(NS, 'starts')) ?? []);
-    const last = start.optional().parse(readJson(await inner.get(NS, 'mark')));
+    const known = z.array(start).parse(parseStoredJson(await inner.get(NS, 'starts')) ?? []);
+    const last = start.optional().parse(parseStoredJson(await inner.get(NS, 'mark')));
     lineage.earlier = known.map((one) => (one.nonce === last?.nonce ? last : one));
     // Save the previous process's final write counter before this process overwrites its row.
     if (last !== undefined) await inner.commit([starts(lineage.earlier)]);

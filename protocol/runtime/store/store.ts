@@ -420,6 +420,6 @@ function toLevelOp(op: KeyValueWriteOp): LevelDbBatchOperation {
 }
 
 /** Parses a stored JSON value without validation. Values are validated before they are written. */
-export function readJson<T>(bytes: Uint8Array | undefined): T | undefined {
+export function parseStoredJson<T>(bytes: Uint8Array | undefined): T | undefined {
   return bytes === undefined ? undefined : (JSON.parse(Buffer.from(bytes).toString('utf8')) as T);
 }

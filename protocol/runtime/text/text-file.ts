@@ -14,7 +14,7 @@ const WINDOWS_1252 = '€\u0081‚ƒ„…†‡ˆ‰Š‹Œ\u008dŽ\u008f\u0090
 const BYTE_ORDER_MARK = /^\ufeff/;
 
 /** Detects UTF-8, UTF-16 or Windows-1252 and decodes the bytes. Returns undefined for binary data. */
-export function decodeText(bytes: Buffer): { text: string; encoding: Encoding } | undefined {
+export function detectEncodingAndDecode(bytes: Buffer): { text: string; encoding: Encoding } | undefined {
   const order = detectByteOrder(bytes);
   if (order !== undefined && bytes.length % 2 === 1) return undefined;
   const encoding = order !== undefined ? 'UTF-16' : isUtf8(bytes) ? 'UTF-8' : 'Windows-1252';

@@ -15,6 +15,6 @@ export function getExponentialDelayMs(failures: number, { firstMs, mostMs }: Bac
 /**
  * Returns a back-off delay of 250 ms to 15 s. `jitter`, from 0 to 1, scales it to 50–100 % so that retries spread out.
  */
-export function backoffMs(failures: number, jitter: number): number {
+export function getJitteredBackoffMs(failures: number, jitter: number): number {
   return Math.round(getExponentialDelayMs(failures, DEFAULT_BACKOFF) * (0.5 + jitter / 2));
 }

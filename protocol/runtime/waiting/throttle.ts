@@ -1,7 +1,7 @@
 import { type Clock, sleep } from '../clock.js';
 
 /** Limits the combined rate of all callers to an amount per second, in arrival order. */
-export class Throttle {
+export class ThroughputLimiter {
   private freeAt = 0;
 
   constructor(

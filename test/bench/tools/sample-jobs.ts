@@ -5,7 +5,7 @@
 import { createDatatypes } from '../../../node/formats/datatypes/datatype-registry.js';
 import type { PyValue } from '../../../node/toolbox/cheetah/values.js';
 import type { LoadedTool } from '../../../node/toolbox/loaded.js';
-import { prepareCommand } from '../../../node/toolbox/rendering/command.js';
+import { renderJobCommand } from '../../../node/toolbox/rendering/command.js';
 import type {
   ExpandedJobParameters,
   Tool,
@@ -68,7 +68,7 @@ function renderSampleJob(toolbox: Toolbox, tool: LoadedTool): RenderedSampleJob 
     workFolder: WORK,
   };
   let names: ReadonlyMap<string, PyValue> = new Map();
-  // Intercept `render` to capture the variables that `prepareCommand` passes to the template.
+  // Intercept `render` to capture the variables that `renderJobCommand` passes to the template.
   const listening = new Proxy(tool, {
     get: (target, key) => {
       const held: unknown = Reflect.get(target, key);
@@ -85,14 +85,14 @@ function renderSampleJob(toolbox: Toolbox, tool: LoadedTool): RenderedSampleJob 
       };
     },
   });
-  const { commandLine = '' } = prepareCommand(listening, job, deps, files);
+  const { commandLine = '' } = renderJobCommand(listening, job, deps, files);
   return {
     tool,
     job,
     context,
     names,
     rendered: commandLine,
-    prepare: () => void prepareCommand(tool, job, deps, files),
+    prepare: () => void renderJobCommand(tool, job, deps, files),
   };
 }
 

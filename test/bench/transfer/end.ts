@@ -19,7 +19,7 @@ import type { P2pHost } from '../../../protocol/runtime/p2p/host.js';
 import { createLibp2pHost } from '../../../protocol/runtime/p2p/libp2p-host.js';
 import { systemRandom as random } from '../../../protocol/runtime/random.js';
 import { type KeyValueStore, openStore } from '../../../protocol/runtime/store/store.js';
-import { Throttle } from '../../../protocol/runtime/waiting/throttle.js';
+import { ThroughputLimiter } from '../../../protocol/runtime/waiting/throttle.js';
 import { NodeKey } from '../../../protocol/trust/identity.js';
 import { readPeakMemoryBytes } from './programs.js';
 
@@ -49,7 +49,7 @@ const IMPORT_BATCH_SIZE = 64;
 
 class TransferEndpoint implements TransferEndpointApi {
   private opened: { host: P2pHost; fastLane: FastTransferChannel; store: KeyValueStore; blobs: BlobStore } | undefined;
-  private throttle: Throttle | undefined;
+  private throttle: ThroughputLimiter | undefined;
 
   async open(folder: string) {
     const key = await NodeKey.generate();
@@ -84,7 +84,7 @@ class TransferEndpoint implements TransferEndpointApi {
   }
 
   async limit(bytesPerSecond: number): Promise<void> {
-    this.throttle = new Throttle(clock, bytesPerSecond);
+    this.throttle = new ThroughputLimiter(clock, bytesPerSecond);
   }
 
   async connect(peer: string, addresses: string[]): Promise<void> {

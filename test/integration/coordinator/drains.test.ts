@@ -5,7 +5,7 @@ import { formatPeerTable } from '../../../bin/coordinator-commands/peer-table.js
 import { verifyReceipt } from '../../../coordinator/drains/receipts.js';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
 import { openBlobStore } from '../../../protocol/blobs/blob-store.js';
-import { merkleRoot } from '../../../protocol/blobs/inventory.js';
+import { computeMerkleRoot } from '../../../protocol/blobs/inventory.js';
 import { pushBlobs } from '../../../protocol/blobs/push.js';
 import { serveBlobs } from '../../../protocol/blobs/serve.js';
 import { accountDirectoryCalls } from '../../../protocol/calls/directory.js';
@@ -77,7 +77,7 @@ describe('drain verification at the coordinator', () => {
     return items;
   };
   const rootOf = (items: DrainInventoryItem[]) =>
-    Buffer.from(merkleRoot(items.map(toInventoryMerkleLeaf))).toString('hex');
+    Buffer.from(computeMerkleRoot(items.map(toInventoryMerkleLeaf))).toString('hex');
   const send = async (node: Node, items: DrainInventoryItem[]) => {
     await callPeer(...connection(node), nodeDrainCalls.inventory, { page: 0, items: items.slice(0, 1), last: false });
     await callPeer(...connection(node), nodeDrainCalls.inventory, { page: 1, items: items.slice(1), last: true });

@@ -1,6 +1,6 @@
 /** Tests the authorisation of erasure orders against a real coordinator. */
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { accountErasureCalls } from '../../../protocol/calls/erasure.js';
+import { coordinatorAccountErasureCalls } from '../../../protocol/calls/erasure.js';
 import { countersignErasure, signErasureOrder } from '../../../protocol/trust/erasure.js';
 import { callPeer } from '../../../protocol/wire/rpc.js';
 import {
@@ -37,7 +37,7 @@ async function signUp(at: TestPeer, home = at) {
 }
 
 const order = (caller: TestPeer, account: string, signer = caller) =>
-  callPeer(caller.host, coordinator.key.peerId, accountErasureCalls.order, {
+  callPeer(caller.host, coordinator.key.peerId, coordinatorAccountErasureCalls.order, {
     order: signErasureOrder(signer.key, account),
   });
 const expectCode = (work: Promise<unknown>, code: string) => expect(work).rejects.toMatchObject({ code });
@@ -70,7 +70,7 @@ it('rejects wrong signatures and unknown accounts', async () => {
   await expectCode(order(alpha, toHexEntityId(0xfff)), 'erasure/unknown-account');
   const tombstones = [countersignErasure(beta.key, signErasureOrder(beta.key, account), 1)];
   await expectCode(
-    callPeer(beta.host, coordinator.key.peerId, accountErasureCalls.restore, { tombstones }),
+    callPeer(beta.host, coordinator.key.peerId, coordinatorAccountErasureCalls.restore, { tombstones }),
     'trust/wrong-signer',
   );
   expect(await coordinator.parts.directory.byId(account)).toBeDefined();
@@ -90,7 +90,7 @@ it('rejects an order while the home node runs an older version, and lists such a
   await expectCode(order(alpha, (await signUp(alpha, old)).account), 'erasure/older-home');
   const { account } = await signUp(alpha);
   await order(alpha, account);
-  const { holders } = await callPeer(alpha.host, coordinator.key.peerId, accountErasureCalls.holders, {
+  const { holders } = await callPeer(alpha.host, coordinator.key.peerId, coordinatorAccountErasureCalls.holders, {
     account,
     offset: 0,
   });

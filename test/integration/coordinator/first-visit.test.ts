@@ -11,7 +11,7 @@ import { greatCircleKm } from '../../../coordinator/members/routing.js';
 import { systemClock } from '../../../protocol/runtime/clock.js';
 import { getLatencyCookieKey } from '../../../protocol/runtime/http/timing-page.js';
 import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
-import { acceptTunnel } from '../../../protocol/wire/http-tunnel.js';
+import { serveHttpTunnelStream } from '../../../protocol/wire/http-tunnel.js';
 import { LIBP2P_PROTOCOL_LIMITS, LIBP2P_PROTOCOLS } from '../../../protocol/wire/limits.js';
 import {
   eventually,
@@ -66,7 +66,7 @@ beforeAll(async () => {
     const peer = await joinPeer(coordinator, invitation);
     const server = http.createServer(({ url = '' }, response) => response.setHeader('x-url', url).end());
     await peer.host.handle(LIBP2P_PROTOCOLS.http, LIBP2P_PROTOCOL_LIMITS.http, (stream) =>
-      acceptTunnel(server, stream, { clock: systemClock }),
+      serveHttpTunnelStream(server, stream, { clock: systemClock }),
     );
     stops.push((await serveAsNode(peer)).stop, () => peer.host.stop());
   }

@@ -7,8 +7,8 @@ import { systemClock } from '../../../protocol/runtime/clock.js';
 import { NodeKey } from '../../../protocol/trust/identity.js';
 import { issueReturnUrlToken } from '../../../protocol/trust/return-url.js';
 import { signToken } from '../../../protocol/trust/signed.js';
-import { nonceHash, verifySignInTicket } from '../../../protocol/trust/ticket.js';
-import { acceptTunnel } from '../../../protocol/wire/http-tunnel.js';
+import { hashSignInTicketNonce, verifySignInTicket } from '../../../protocol/trust/ticket.js';
+import { serveHttpTunnelStream } from '../../../protocol/wire/http-tunnel.js';
 import { LIBP2P_PROTOCOL_LIMITS, LIBP2P_PROTOCOLS } from '../../../protocol/wire/limits.js';
 import { callPeer } from '../../../protocol/wire/rpc.js';
 import {
@@ -71,7 +71,7 @@ class FakeNode {
   async serve(): Promise<void> {
     await this.peer.host.handle(LIBP2P_PROTOCOLS.http, LIBP2P_PROTOCOL_LIMITS.http, (stream) => {
       this.streams++;
-      return acceptTunnel(this.server, stream, { clock: systemClock });
+      return serveHttpTunnelStream(this.server, stream, { clock: systemClock });
     });
   }
 
@@ -300,7 +300,7 @@ describe("the gateway at the network's address", () => {
     // The node has set its nonce cookie and sends the browser back for the ticket.
     const query = new URLSearchParams({
       node: far.peer.key.peerId,
-      nonce: nonceHash('n0nce'),
+      nonce: hashSignInTicketNonce('n0nce'),
       to: '/datasets/x?tab=1',
     });
     const ticketed = await sendRequest(`${base}/network/ticket?${query}`, { headers: { ...PAGE, cookie } });
@@ -316,7 +316,7 @@ describe("the gateway at the network's address", () => {
     expect(() => verifySignInTicket(ticket, { ...expected, nonce: 'another' })).toThrow('another browser');
     expect(() => verifySignInTicket(ticket, { ...expected, node: near.peer.key.peerId })).toThrow('another node');
     // No ticket is issued for a node other than the user's home node.
-    const wrong = new URLSearchParams({ node: near.peer.key.peerId, nonce: nonceHash('n0nce'), to: '/' });
+    const wrong = new URLSearchParams({ node: near.peer.key.peerId, nonce: hashSignInTicketNonce('n0nce'), to: '/' });
     const refused = await sendRequest(`${base}/network/ticket?${wrong}`, { headers: { cookie } });
     expect(refused.headers.location).toBe('/network/go?to=%2F');
   });

@@ -5,7 +5,7 @@ import { formatPeerTable } from '../../../bin/coordinator-commands/peer-table.js
 import { hasLostCoordinatorState } from '../../../coordinator/directory/terms.js';
 import { checkBlobDeletionCall } from '../../../protocol/calls/deletion.js';
 import { accountDirectoryCalls } from '../../../protocol/calls/directory.js';
-import { nodeRevocationStatusCall } from '../../../protocol/calls/join.js';
+import { ownNodeRevocationStatusCall } from '../../../protocol/calls/join.js';
 import { fetchMemberListCall, MEMBER_NODE_LIST_PAGE_CHARS_MAX } from '../../../protocol/calls/members.js';
 import { systemClock } from '../../../protocol/runtime/clock.js';
 import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
@@ -157,7 +157,7 @@ it('a member that joined after the backup is readmitted when it presents its cre
   stops.push(() => lobbyClient.stop());
   await lobbyClient.connect(peerId, lobby, AbortSignal.timeout(HANG_MS));
   const { credential } = late.joined;
-  expect(await callPeer(lobbyClient, peerId, nodeRevocationStatusCall, { network: 'testnet', credential })).toEqual({
+  expect(await callPeer(lobbyClient, peerId, ownNodeRevocationStatusCall, { network: 'testnet', credential })).toEqual({
     revocation: null,
   });
   await late.host.connect(peerId, network, AbortSignal.timeout(HANG_MS));

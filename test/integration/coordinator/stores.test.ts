@@ -4,7 +4,7 @@ import { CoordinatorSerialNumberCounters } from '../../../coordinator/directory/
 import { CoordinatorAccountDirectory } from '../../../coordinator/directory/directory.js';
 import { NodeInvitationService } from '../../../coordinator/directory/invitations.js';
 import { GatewayBrowserSessions } from '../../../coordinator/directory/sessions.js';
-import { isAcceptablePasswordHash, SignInPasswordVerifier } from '../../../coordinator/directory/sign-in.js';
+import { isArgon2idHashWithinCostLimits, SignInPasswordVerifier } from '../../../coordinator/directory/sign-in.js';
 import { SpentSingleUseTokenStore } from '../../../coordinator/directory/spent.js';
 import { HomeNodeAssigner } from '../../../coordinator/homes/homes.js';
 import { Locks } from '../../../coordinator/legacy.js';
@@ -264,10 +264,10 @@ describe('signing in', () => {
   });
 
   it('rejects hashes that are too expensive to verify or use another algorithm', async () => {
-    expect(isAcceptablePasswordHash(await hash('x', CHEAP))).toBe(true);
-    expect(isAcceptablePasswordHash('$argon2id$v=19$m=4194304,t=2,p=1$c29tZXNhbHQ$aGFzaA')).toBe(false);
-    expect(isAcceptablePasswordHash('$2b$10$abcdefghijklmnopqrstuv')).toBe(false);
-    expect(isAcceptablePasswordHash('$argon2id$rubbish')).toBe(false);
+    expect(isArgon2idHashWithinCostLimits(await hash('x', CHEAP))).toBe(true);
+    expect(isArgon2idHashWithinCostLimits('$argon2id$v=19$m=4194304,t=2,p=1$c29tZXNhbHQ$aGFzaA')).toBe(false);
+    expect(isArgon2idHashWithinCostLimits('$2b$10$abcdefghijklmnopqrstuv')).toBe(false);
+    expect(isArgon2idHashWithinCostLimits('$argon2id$rubbish')).toBe(false);
   });
 });
 

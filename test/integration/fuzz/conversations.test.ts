@@ -13,7 +13,7 @@ import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { encodeFrame, FrameReader } from '../../../protocol/wire/bulk.js';
 import { MessageChannel } from '../../../protocol/wire/channel.js';
-import { acceptTunnel, TunnelAgent } from '../../../protocol/wire/http-tunnel.js';
+import { serveHttpTunnelStream, TunnelAgent } from '../../../protocol/wire/http-tunnel.js';
 import { LIBP2P_PROTOCOL_LIMITS, LIBP2P_PROTOCOLS, type ProtocolName } from '../../../protocol/wire/limits.js';
 import { BlobPiece } from '../../../protocol/wire/messages/blob.pb.js';
 import { callPeer, defineRpcHandler, type RpcMethodDefinition, serveCalls } from '../../../protocol/wire/rpc.js';
@@ -117,7 +117,7 @@ const tunnel = {
     await network
       .host(SERVER)
       .handle(LIBP2P_PROTOCOLS.http, LIBP2P_PROTOCOL_LIMITS.http, (stream) =>
-        acceptTunnel(server, stream, { clock: new SteppedTestClock() }),
+        serveHttpTunnelStream(server, stream, { clock: new SteppedTestClock() }),
       );
     const stream = await network.host(PEER).openStream(SERVER, LIBP2P_PROTOCOLS.http, NEVER);
     await stream.write(mutateBytes(Buffer.from(REQUEST), rng));

@@ -12,7 +12,7 @@ import { afterAll, describe, expect, it } from 'vitest';
 import { parse, stringify } from 'yaml';
 import { z } from 'zod';
 import { readModelStoreArchive } from '../../../node/data/model-store/read.js';
-import { readSpreadsheet } from '../../../node/data/workbooks/spreadsheet.js';
+import { parseBase64Spreadsheet } from '../../../node/data/workbooks/spreadsheet.js';
 import { readTarEntries, streamTarArchive } from '../../../node/formats/archives/tar.js';
 import { streamZipArchive } from '../../../node/formats/archives/zip-writer.js';
 import { parseUserYaml, stringifyYamlWithJsonFallback } from '../../../node/formats/yaml.js';
@@ -281,7 +281,7 @@ describe('archives', () => {
 });
 
 describe('workbooks', () => {
-  const read = (bytes: Buffer) => unlessRefused(() => readSpreadsheet(bytes.toString('base64')));
+  const read = (bytes: Buffer) => unlessRefused(() => parseBase64Spreadsheet(bytes.toString('base64')));
 
   it('limits a shared string by its expanded size', () =>
     forAll(fc.tuple(between(1, 3000), between(1, 40_000)), 30, async ([rows, length]) => {

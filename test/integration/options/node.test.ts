@@ -12,7 +12,7 @@ import { NODE_OPTIONS, type NodeOptions } from '../../../node/options.js';
 import { systemClock, yieldToEventLoop } from '../../../protocol/runtime/clock.js';
 import { loadConfig } from '../../../protocol/runtime/config/config.js';
 import { DataFolder } from '../../../protocol/runtime/data-folder.js';
-import { openEventLoopProbe } from '../../../protocol/runtime/event-loop.js';
+import { openEventLoopCpuTimeProbe } from '../../../protocol/runtime/event-loop.js';
 import { BackgroundTasks } from '../../../protocol/runtime/lifecycle.js';
 import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { systemRandom } from '../../../protocol/runtime/random.js';
@@ -64,7 +64,13 @@ beforeAll(async () => {
     loadConfig(NODE_OPTIONS, sources),
     DataFolder.open(dataFolder, 'node'),
     {
-      ...{ clock: systemClock, random: systemRandom, logger: silentLogger, sources, eventLoop: openEventLoopProbe },
+      ...{
+        clock: systemClock,
+        random: systemRandom,
+        logger: silentLogger,
+        sources,
+        eventLoop: openEventLoopCpuTimeProbe,
+      },
       ...{ bundledTools: false, visualizations: false },
       // A fake executor whose runs never finish.
       createExecutor: (_deps, options) => ({
@@ -237,7 +243,7 @@ it('applies changes to Tool Sheds, data tables and the metrics token', async () 
 
 it('applies a new threshold for reporting a blocked event loop', async () => {
   const isCounted = async () => {
-    const loop = openEventLoopProbe(() => {});
+    const loop = openEventLoopCpuTimeProbe(() => {});
     await yieldToEventLoop();
     new BackgroundTasks({ log: silentLogger }).run('computing', async () => {
       for (const until = loop.cpuMs() + 70; loop.cpuMs() < until; );

@@ -4,7 +4,7 @@
  */
 import { describe, expect, it, vi } from 'vitest';
 import type { z } from 'zod';
-import { findStandbyDowngradeBlockers } from '../../../coordinator/directory/seat.js';
+import { findCoordinatorDowngradeBlockers } from '../../../coordinator/directory/seat.js';
 import { COORDINATOR_STORE_NAMESPACES } from '../../../coordinator/namespaces.js';
 import { NODE_DATABASE_NAMESPACES } from '../../../node/namespaces.js';
 import { findStandbyChangeDowngradeBlockers } from '../../../node/peers/deposits.js';
@@ -189,7 +189,9 @@ describe('a standby', () => {
       await pair.untilFollowing();
       expect(state()).toEqual([true, 'revoked']);
       for (const machine of [first, second]) {
-        expect(await world.until(findStandbyDowngradeBlockers(new MemoryStore(machine.backUp().rows)))).toHaveLength(1);
+        expect(
+          await world.until(findCoordinatorDowngradeBlockers(new MemoryStore(machine.backUp().rows))),
+        ).toHaveLength(1);
       }
     }),
   );

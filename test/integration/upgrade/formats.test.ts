@@ -4,7 +4,7 @@ import { syncBuiltinESMExports } from 'node:module';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest';
 import { coordinatorMigrations } from '../../../coordinator/app/migrations.js';
-import { NODE_MIGRATIONS } from '../../../node/app/migrations.js';
+import { NODE_DATA_FOLDER_MIGRATIONS } from '../../../node/app/migrations.js';
 import { DATA_FOLDER_FORMAT_VERSION, DataFolder } from '../../../protocol/runtime/data-folder.js';
 import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import {
@@ -15,9 +15,9 @@ import { listRollbackCopies } from '../../../protocol/runtime/store/migrations/r
 import { readFormatVersions } from '../../../protocol/runtime/store/migrations/store-format.js';
 import {
   type DataFolderUpgradeDeps,
-  undoUpgrade,
-  undoUpgradeFromCopy,
-  upgradeFolder,
+  downgradeDataFolder,
+  restorePreUpgradeCopy,
+  upgradeDataFolder,
 } from '../../../protocol/runtime/store/migrations/upgrade.js';
 import {
   type KeyValueStoreFactory,
@@ -36,8 +36,8 @@ const OLD = join(scratch.path, 'old');
 const NEW = join(scratch.path, 'new');
 const NEW_STORE_ID = 'f'.repeat(32);
 const LATER = { ns: 'admin', key: 'later', value: '' };
-const [TO_2] = NODE_MIGRATIONS as [DataFolderMigration];
-const ALL = { migrations: NODE_MIGRATIONS };
+const [TO_2] = NODE_DATA_FOLDER_MIGRATIONS as [DataFolderMigration];
+const ALL = { migrations: NODE_DATA_FOLDER_MIGRATIONS };
 let copyCount = 0;
 
 const clock = { now: () => Date.UTC(2100, 0, 1), monotonic: () => 0 };
@@ -127,7 +127,7 @@ beforeAll(async () => {
   );
   before = await contentsOf(copyOf(OLD));
   cpSync(OLD, NEW, { recursive: true });
-  await upgradeFolder(depsOf(NEW));
+  await upgradeDataFolder(depsOf(NEW));
   after = await contentsOf(copyOf(NEW));
   await write(NEW, LATER);
 });
@@ -141,7 +141,7 @@ const LEDGER = /^ledger\.(blobs|confirmed|index|sets|holders)\0/;
 
 describe('the list of migrations', () => {
   it('of each program leads from format 1 to that of the program without a gap', () => {
-    for (const list of [NODE_MIGRATIONS, coordinatorMigrations({ 'repository.s3.endpoint': null })]) {
+    for (const list of [NODE_DATA_FOLDER_MIGRATIONS, coordinatorMigrations({ 'repository.s3.endpoint': null })]) {
       expect(selectPendingMigrations(list, { folder: 1, store: 1 })?.at(-1)?.to).toBe(DATA_FOLDER_FORMAT_VERSION);
     }
   });
@@ -159,7 +159,7 @@ describe('an upgrade', () => {
     const path = copyOf(OLD);
     const finishedSteps = new Set<string>();
     const deps = depsOf(path, { onProgress: ({ doing, done, total }) => done === total && finishedSteps.add(doing) });
-    expect(await upgradeFolder(deps)).toEqual({ from: 1, to: 2 });
+    expect(await upgradeDataFolder(deps)).toEqual({ from: 1, to: 2 });
     expect([...finishedSteps]).toEqual([
       'copying the store',
       'indexing the accounts',
@@ -173,15 +173,15 @@ describe('an upgrade', () => {
     }
     expect(await contentsOf(join(path, 'upgrade/format-1'))).toEqual(before);
     const untouched = hashFilesInFolder(path);
-    expect(await upgradeFolder(deps)).toEqual({ from: 2, to: 2 });
+    expect(await upgradeDataFolder(deps)).toEqual({ from: 2, to: 2 });
     expect(hashFilesInFolder(path)).toEqual(untouched);
   });
 
   it('killed at any point leaves the old store or a folder that the old version rejects, and can be completed', async () => {
-    for (const path of await collectCrashStates(OLD, upgradeFolder)) {
+    for (const path of await collectCrashStates(OLD, upgradeDataFolder)) {
       const isRefused = DataFolder.open(path, 'node').info.format > 1;
       expect(await contentsOf(copyOf(isRefused ? join(path, 'upgrade/format-1') : path))).toEqual(before);
-      await upgradeFolder(depsOf(path));
+      await upgradeDataFolder(depsOf(path));
       expect(await contentsOf(path)).toEqual(after);
       expect(await contentsOf(join(path, 'upgrade/format-1'))).toEqual(before);
     }
@@ -190,7 +190,7 @@ describe('an upgrade', () => {
   it('does nothing while another process has the store open, even without a lock file', async () => {
     const path = copyOf(OLD);
     const other = await openStore(join(path, 'store'));
-    await expect(upgradeFolder(depsOf(path))).rejects.toMatchObject({ code: 'store/locked' });
+    await expect(upgradeDataFolder(depsOf(path))).rejects.toMatchObject({ code: 'store/locked' });
     await other.close();
     expect([DataFolder.open(path, 'node').info.format, existsSync(join(path, 'upgrade'))]).toEqual([1, false]);
   });
@@ -201,7 +201,7 @@ describe('an upgrade', () => {
       throw new Error('ENOSPC: no space left on device');
     });
     syncBuiltinESMExports();
-    await expect(upgradeFolder(deps)).rejects.toThrow(/Could not create a rollback copy.*no space left/);
+    await expect(upgradeDataFolder(deps)).rejects.toThrow(/Could not create a rollback copy.*no space left/);
     expect(readFormatVersions(deps.folder)).toEqual({ folder: 1, store: 1 });
     expect(fs.readdirSync(deps.folder.file('upgrade'))).toEqual([]);
   });
@@ -209,13 +209,13 @@ describe('an upgrade', () => {
   it('is not needed for a new folder, whose store records its format at the first start', async () => {
     const { kind, peerId, storeId, createdAt } = DataFolder.open(OLD, 'node').info;
     const { path } = DataFolder.create(join(scratch.path, 'fresh'), { kind, peerId, storeId, createdAt });
-    expect(await upgradeFolder(depsOf(path, ALL))).toEqual({ from: 3, to: 3 });
+    expect(await upgradeDataFolder(depsOf(path, ALL))).toEqual({ from: 3, to: 3 });
     expect(readFileSync(join(path, 'store/FORMAT'), 'utf8')).toBe('3\n');
   });
 
   it('hard-links the table files of its rollback copy', async () => {
     const path = copyOf(OLD);
-    await upgradeFolder(depsOf(path, { migrations: [{ ...TO_2, forward: [] }] }));
+    await upgradeDataFolder(depsOf(path, { migrations: [{ ...TO_2, forward: [] }] }));
     const store = join(path, 'upgrade/format-1/store');
     const tables = fs.readdirSync(store).filter((name) => name.endsWith('.ldb'));
     expect(tables.map((name) => statSync(join(store, name)).nlink)).toContain(2);
@@ -225,15 +225,15 @@ describe('an upgrade', () => {
     const path = copyOf(OLD);
     const key = (Object.keys(before).find((name) => name.startsWith('log.entry\0')) as string).split('\0')[1] as string;
     await write(path, { ns: 'log.entry', key, delete: true });
-    expect(await upgradeFolder(depsOf(path, ALL))).toEqual({ from: 1, to: 3 });
+    expect(await upgradeDataFolder(depsOf(path, ALL))).toEqual({ from: 1, to: 3 });
   });
 
   it('that fails names the step, and the rollback copy restores the exact previous state', async () => {
     const path = copyOf(OLD);
     const failing = { doing: 'sorting', run: () => Promise.reject(new Error('the disk is gone')) };
     const deps = depsOf(path, { migrations: [{ ...TO_2, forward: [...TO_2.forward, failing] }] });
-    await expect(upgradeFolder(deps)).rejects.toThrow(/to format 2 failed while sorting: the disk is gone\./);
-    expect(await undoUpgradeFromCopy(deps, NEW_STORE_ID)).toEqual({ from: 2, to: 1, isRestored: false });
+    await expect(upgradeDataFolder(deps)).rejects.toThrow(/to format 2 failed while sorting: the disk is gone\./);
+    expect(await restorePreUpgradeCopy(deps, NEW_STORE_ID)).toEqual({ from: 2, to: 1, isRestored: false });
     expect(DataFolder.open(path, 'node').info).toEqual(DataFolder.open(OLD, 'node').info);
     expect(await contentsOf(path)).toEqual(before);
   });
@@ -245,15 +245,15 @@ describe('an upgrade', () => {
     const path = copyOf(NEW);
     writeFileSync(join(path, 'store/FORMAT'), format);
     const untouched = hashFilesInFolder(path);
-    await expect(upgradeFolder(depsOf(path))).rejects.toThrow(message);
+    await expect(upgradeDataFolder(depsOf(path))).rejects.toThrow(message);
     expect(hashFilesInFolder(path)).toEqual(untouched);
   });
 });
 
 it('the migration to format 3 and back, killed at any point, can be repeated and keeps every entry', async () => {
   const thereAndBack = async (deps: DataFolderUpgradeDeps) => {
-    expect(await upgradeFolder({ ...deps, ...ALL })).toMatchObject({ to: 3 });
-    expect(await undoUpgrade({ ...deps, ...ALL })).toEqual({ from: 3, to: 2 });
+    expect(await upgradeDataFolder({ ...deps, ...ALL })).toMatchObject({ to: 3 });
+    expect(await downgradeDataFolder({ ...deps, ...ALL })).toEqual({ from: 3, to: 2 });
   };
   for (const path of await collectCrashStates(NEW, thereAndBack)) {
     await thereAndBack(depsOf(path));
@@ -271,23 +271,23 @@ describe('a rollback', () => {
   }
 
   it('killed at any point can be repeated or upgraded again, and keeps data stored since the upgrade', async () => {
-    for (const path of await collectCrashStates(NEW, undoUpgrade)) {
+    for (const path of await collectCrashStates(NEW, downgradeDataFolder)) {
       const again = copyOf(path);
-      await upgradeFolder(depsOf(again));
+      await upgradeDataFolder(depsOf(again));
       const indexed = /^log\.(blob|owner|account|record)\0|^ledger\.blobs\0/;
       expect(Object.keys(await contentsOf(again, indexed))).toEqual(Object.keys(matching(after, indexed)));
-      if (DataFolder.open(path, 'node').info.format > 1) await undoUpgrade(depsOf(path));
+      if (DataFolder.open(path, 'node').info.format > 1) await downgradeDataFolder(depsOf(path));
       await expectRolledBack(path);
     }
   });
 
   it('from the copy, killed at any point, never leaves the old store under the old storeId, and loses neither store', async () => {
-    for (const path of await collectCrashStates(NEW, (deps) => undoUpgradeFromCopy(deps, NEW_STORE_ID))) {
+    for (const path of await collectCrashStates(NEW, (deps) => restorePreUpgradeCopy(deps, NEW_STORE_ID))) {
       const started = copyOf(path);
-      await upgradeFolder(depsOf(started));
+      await upgradeDataFolder(depsOf(started));
       const isRewound = (await contentsOf(started))['admin\0later'] === undefined;
       if (isRewound) expect(DataFolder.open(started, 'node').info.storeId).toBe(NEW_STORE_ID);
-      if (DataFolder.open(path, 'node').info.format > 1) await undoUpgradeFromCopy(depsOf(path), NEW_STORE_ID);
+      if (DataFolder.open(path, 'node').info.format > 1) await restorePreUpgradeCopy(depsOf(path), NEW_STORE_ID);
       expect(DataFolder.open(path, 'node').info).toMatchObject({ format: 1, storeId: NEW_STORE_ID });
       expect(await contentsOf(path)).toEqual(before);
       expect((await contentsOf(join(path, 'upgrade/format-2')))['admin\0later']).toBe('');
@@ -304,23 +304,23 @@ describe('a rollback', () => {
     );
     writeFileSync(join(path, 'shared-folder.json'), JSON.stringify({ folders: ['/share/node-1'] }));
     const deps = depsOf(path);
-    await expect(undoUpgrade(deps)).rejects.toThrow(
+    await expect(downgradeDataFolder(deps)).rejects.toThrow(
       /\/share\/node-1.*1 unfinished job.*temporary home.*cannot read those changes\./,
     );
-    await expect(undoUpgradeFromCopy(deps, NEW_STORE_ID)).rejects.toThrow(/its files are in \/share\/node-1/);
+    await expect(restorePreUpgradeCopy(deps, NEW_STORE_ID)).rejects.toThrow(/its files are in \/share\/node-1/);
     expect(readFormatVersions(deps.folder)).toEqual({ folder: 2, store: 2 });
     const [withBucket] = coordinatorMigrations({ 'repository.s3.endpoint': 'https://s3.example.net' });
     expect(await withBucket?.filesAway(deps.folder)).toEqual([expect.stringContaining('in a bucket')]);
   });
 
   it('is refused below the first format, without a copy, and to a damaged copy', async () => {
-    await expect(undoUpgrade(depsOf(OLD))).rejects.toMatchObject({ code: 'upgrade/no-way-back' });
+    await expect(downgradeDataFolder(depsOf(OLD))).rejects.toMatchObject({ code: 'upgrade/no-way-back' });
     const deps = depsOf(copyOf(NEW));
     const current = deps.folder.file('upgrade/format-1/store/CURRENT');
     writeFileSync(current, readFileSync(current).subarray(1));
-    await expect(undoUpgradeFromCopy(deps, NEW_STORE_ID)).rejects.toMatchObject({ code: 'store/corrupt' });
+    await expect(restorePreUpgradeCopy(deps, NEW_STORE_ID)).rejects.toMatchObject({ code: 'store/corrupt' });
     rmSync(deps.folder.file('upgrade'), { recursive: true });
     expect(listRollbackCopies(deps.folder)).toEqual([]);
-    await expect(undoUpgradeFromCopy(deps, NEW_STORE_ID)).rejects.toMatchObject({ code: 'upgrade/no-copy' });
+    await expect(restorePreUpgradeCopy(deps, NEW_STORE_ID)).rejects.toMatchObject({ code: 'upgrade/no-copy' });
   });
 });

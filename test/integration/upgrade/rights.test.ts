@@ -4,7 +4,7 @@ import { afterAll, expect, it } from 'vitest';
 import { Quotas } from '../../../node/accounts/quotas.js';
 import { UserRoleAndGroupService } from '../../../node/accounts/roles.js';
 import { type NodeCore, openNodeCore } from '../../../node/app/core.js';
-import { NODE_MIGRATIONS } from '../../../node/app/migrations.js';
+import { NODE_DATA_FOLDER_MIGRATIONS } from '../../../node/app/migrations.js';
 import { writeJoinedNetworkRecord } from '../../../node/network/network-record.js';
 import { NODE_OPTIONS } from '../../../node/options.js';
 import { ACCOUNT_LOG_DB_NAMESPACES } from '../../../protocol/log/namespaces.js';
@@ -15,8 +15,13 @@ import { loadConfig } from '../../../protocol/runtime/config/config.js';
 import { DataFolder } from '../../../protocol/runtime/data-folder.js';
 import { silentLogger as log } from '../../../protocol/runtime/logging/logger.js';
 import { systemRandom as random } from '../../../protocol/runtime/random.js';
-import { undoUpgrade } from '../../../protocol/runtime/store/migrations/upgrade.js';
-import { type KeyValueStore, levelStoreFactory, openStore, readJson } from '../../../protocol/runtime/store/store.js';
+import { downgradeDataFolder } from '../../../protocol/runtime/store/migrations/upgrade.js';
+import {
+  type KeyValueStore,
+  levelStoreFactory,
+  openStore,
+  parseStoredJson,
+} from '../../../protocol/runtime/store/store.js';
 import { issueMemberCredential } from '../../../protocol/trust/credential.js';
 import { NodeKey } from '../../../protocol/trust/identity.js';
 import { initFolder } from '../../../protocol/trust/init-folder.js';
@@ -54,7 +59,13 @@ async function newNode(name: string) {
       return work(core).finally(() => core.lifecycle.stop());
     },
     async afterUndo(work: (store: KeyValueStore) => Promise<void>): Promise<void> {
-      await undoUpgrade({ folder: folder(), migrations: NODE_MIGRATIONS, stores: levelStoreFactory, clock, log });
+      await downgradeDataFolder({
+        folder: folder(),
+        migrations: NODE_DATA_FOLDER_MIGRATIONS,
+        stores: levelStoreFactory,
+        clock,
+        log,
+      });
       const store = await openStore(join(dataFolder, 'store'));
       await work(store).finally(() => store.close());
     },
@@ -139,7 +150,10 @@ it("the upgrade deletes an outsider's segment that the older version had stored"
     await stored.append(UPPSALA, () => [{ type: 'institution_role.saved', payload: { id, users: { [BEN]: 1 } } }]);
     await stored.stop?.();
     // Version 0.2.0 records reducer version 10 for accounts whose entries it has applied.
-    const row = { ...readJson<object>(await store.get(ACCOUNT_LOG_DB_NAMESPACES.account, UPPSALA)), reducer: 10 };
+    const row = {
+      ...parseStoredJson<object>(await store.get(ACCOUNT_LOG_DB_NAMESPACES.account, UPPSALA)),
+      reducer: 10,
+    };
     await store.commit([{ ns: ACCOUNT_LOG_DB_NAMESPACES.account, key: UPPSALA, value: JSON.stringify(row) }]);
   });
   await node.run(async ({ accounts }) => expect(accounts.roles.get(id)?.users).toEqual([ADA]));

@@ -1,11 +1,14 @@
 import { expect, it } from 'vitest';
-import { ClientRequestLimiter, GATEWAY_REQUEST_QUEUE_TIMEOUT_MS } from '../../../coordinator/http/client-limiter.js';
+import {
+  GATEWAY_REQUEST_QUEUE_TIMEOUT_MS,
+  PerClientConcurrencyLimiter,
+} from '../../../coordinator/http/client-limiter.js';
 import { ManualClock } from '../../support/manual-clock.js';
 
 it('a request leaves the queue on timeout or disconnect, and a raised limit applies at the next release', async () => {
   const clock = new ManualClock();
   const options = { streamsPerClientMax: 1 };
-  const limiter = new ClientRequestLimiter({ clock }, options);
+  const limiter = new PerClientConcurrencyLimiter({ clock }, options);
   const release = await limiter.take('a');
   const late = limiter.take('a');
   clock.advance(GATEWAY_REQUEST_QUEUE_TIMEOUT_MS);

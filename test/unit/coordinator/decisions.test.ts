@@ -5,8 +5,8 @@ import {
   findInventoryOrderError,
   versionVectorCovers,
 } from '../../../coordinator/drains/receipts.js';
-import { decideFailback } from '../../../coordinator/homes/failback.js';
-import { decideRehome, type RehomeDecisionInput } from '../../../coordinator/homes/rehome.js';
+import { decideAccountFailback } from '../../../coordinator/homes/failback.js';
+import { type AccountFailoverDecisionInput, decideAccountFailover } from '../../../coordinator/homes/rehome.js';
 import { decideNodeRegistration, type RegisteringNodeKnownStatus } from '../../../coordinator/members/admission.js';
 import type { CoordinatorPeerView } from '../../../coordinator/members/peer.js';
 import { computePeerPresence } from '../../../coordinator/members/presence.js';
@@ -168,7 +168,7 @@ const node = (peerId: string, change: Partial<UserRoutingCandidateNode> = {}): U
   assigned: 0,
   ...change,
 });
-const rehomeInput = (change: Partial<RehomeDecisionInput> = {}): RehomeDecisionInput => ({
+const rehomeInput = (change: Partial<AccountFailoverDecisionInput> = {}): AccountFailoverDecisionInput => ({
   nowMs: NOW,
   home: { peerId: 'a', name: 'A', state: 'serving', presence: 'dead', lostAtMs: NOW - 6000 },
   nodes: [node('a', { routable: false }), node('b'), node('c')],
@@ -179,14 +179,14 @@ const rehomeInput = (change: Partial<RehomeDecisionInput> = {}): RehomeDecisionI
   thresholds: { deadMs: 5000, massWindowMs: 10_000, massHoldMs: 60_000, loopLateMs: 1000, startGraceMs: 15_000 },
   ...change,
 });
-const home = (change: Partial<RehomeDecisionInput['home']>) => ({ ...rehomeInput().home, ...change });
+const home = (change: Partial<AccountFailoverDecisionInput['home']>) => ({ ...rehomeInput().home, ...change });
 
 describe('a new home node', () => {
   it('is assigned when the old one has been unreachable for long enough', () => {
-    expect(decideRehome(rehomeInput())).toMatchObject({ rehome: true, to: 'b' });
+    expect(decideAccountFailover(rehomeInput())).toMatchObject({ rehome: true, to: 'b' });
   });
 
-  it.each<[string, Partial<RehomeDecisionInput>, RegExp]>([
+  it.each<[string, Partial<AccountFailoverDecisionInput>, RegExp]>([
     ['the old one responds', { home: home({ presence: 'alive', lostAtMs: undefined }) }, /and responding/],
     ['it was lost a moment ago', { home: home({ presence: 'unroutable', lostAtMs: NOW - 4999 }) }, /only 4999 ms/],
     ["the coordinator's loop is late", { self: { startedAtMs: NOW - 100_000, loopLateMs: 1001 } }, /lagging/],
@@ -204,19 +204,19 @@ describe('a new home node', () => {
       /^C reaches A, but the coordinator cannot/,
     ],
   ])('is not assigned while %s', (_name, change, reason) => {
-    const decision = decideRehome(rehomeInput(change));
+    const decision = decideAccountFailover(rehomeInput(change));
     expect(decision).toMatchObject({ rehome: false, homeServes: change.home?.presence === 'alive' });
     expect(decision.reasons[0]).toMatch(reason);
   });
 
   it('is assigned after one failure in a network of two nodes, but not if no other node exists', () => {
     const two = rehomeInput({ servers: [{ peerId: 'a', lostAtMs: NOW - 6000 }, { peerId: 'b' }] });
-    expect(decideRehome(two)).toMatchObject({ rehome: true });
+    expect(decideAccountFailover(two)).toMatchObject({ rehome: true });
     const alone = rehomeInput({
       nodes: [node('a', { routable: false })],
       servers: [{ peerId: 'a', lostAtMs: NOW - 6000 }],
     });
-    expect(decideRehome(alone)).toMatchObject({ rehome: false, homeServes: false });
+    expect(decideAccountFailover(alone)).toMatchObject({ rehome: false, homeServes: false });
   });
 
   it('is assigned after two of three nodes die, if the third confirms it and no changes would be missing', () => {
@@ -224,45 +224,45 @@ describe('a new home node', () => {
       servers: [{ peerId: 'a', lostAtMs: NOW - 6000 }, { peerId: 'b', lostAtMs: NOW - 6000 }, { peerId: 'c' }],
       witnesses: { reach: [], lack: ['C'], isAsking: false },
     };
-    expect(decideRehome(rehomeInput({ ...together, missing: 0 }))).toMatchObject({ rehome: true });
+    expect(decideAccountFailover(rehomeInput({ ...together, missing: 0 }))).toMatchObject({ rehome: true });
     for (const missing of [1, undefined]) {
-      const held = decideRehome(rehomeInput({ ...together, missing }));
+      const held = decideAccountFailover(rehomeInput({ ...together, missing }));
       expect(held).toMatchObject({ rehome: false, retryAfterMs: 54_000 });
       expect(held.reasons[0]).toMatch(/only A has the latest changes to this account/);
     }
     const unheard = { ...together, missing: 0, witnesses: { reach: [], lack: [], isAsking: false } };
-    expect(decideRehome(rehomeInput(unheard)).reasons[0]).toMatch(/own connection may be at fault/);
+    expect(decideAccountFailover(rehomeInput(unheard)).reasons[0]).toMatch(/own connection may be at fault/);
   });
 
   it('is assigned after a minute even if other nodes reach the old one, because they cannot relay its users', () => {
     const witnesses = { reach: ['B'], lack: [], isAsking: false };
     const lost = (ms: number) => rehomeInput({ home: home({ lostAtMs: NOW - ms }), servers: [], witnesses });
-    expect(decideRehome(lost(59_999))).toMatchObject({ rehome: false, retryAfterMs: 1 });
-    expect(decideRehome(lost(60_000))).toMatchObject({ rehome: true });
+    expect(decideAccountFailover(lost(59_999))).toMatchObject({ rehome: false, retryAfterMs: 1 });
+    expect(decideAccountFailover(lost(60_000))).toMatchObject({ rehome: true });
   });
 
   it('waits at most a minute for a second serving witness', () => {
     const witnesses = { reach: [], lack: ['B'], awaited: ['C'], isAsking: false };
     const lost = (ms: number) => rehomeInput({ home: home({ lostAtMs: NOW - ms }), servers: [], witnesses });
-    expect(decideRehome(lost(6000))).toMatchObject({ rehome: false, isHold: true, retryAfterMs: 54_000 });
-    expect(decideRehome(lost(60_000))).toMatchObject({ rehome: true });
+    expect(decideAccountFailover(lost(6000))).toMatchObject({ rehome: false, isHold: true, retryAfterMs: 54_000 });
+    expect(decideAccountFailover(lost(60_000))).toMatchObject({ rehome: true });
   });
 
   it('is not delayed by nodes that failed much earlier, and is never delayed indefinitely', () => {
     const before = [{ peerId: 'a', lostAtMs: NOW - 6000 }, { peerId: 'b', lostAtMs: NOW - 600_000 }, { peerId: 'c' }];
-    expect(decideRehome(rehomeInput({ servers: before }))).toMatchObject({ rehome: true });
+    expect(decideAccountFailover(rehomeInput({ servers: before }))).toMatchObject({ rehome: true });
     const lostAtMs = NOW - 60_001;
     const held = rehomeInput({
       home: home({ lostAtMs }),
       servers: [{ peerId: 'a', lostAtMs }, { peerId: 'b', lostAtMs }, { peerId: 'c' }],
     });
-    expect(decideRehome(held)).toMatchObject({ rehome: true });
+    expect(decideAccountFailover(held)).toMatchObject({ rehome: true });
   });
 
   it('is assigned immediately when the old one was drained or revoked', () => {
     for (const state of ['drained', 'revoked'] as const) {
       const self = { startedAtMs: NOW, loopLateMs: 9999 };
-      expect(decideRehome(rehomeInput({ home: home({ state, presence: 'alive' }), self }))).toMatchObject({
+      expect(decideAccountFailover(rehomeInput({ home: home({ state, presence: 'alive' }), self }))).toMatchObject({
         rehome: true,
       });
     }
@@ -273,7 +273,7 @@ describe('a home node that announces a temporary absence', () => {
   it('retains its accounts during the handover period, unless it has already stopped', () => {
     const nodes = [node('a', { isAway: true }), node('b')];
     const decide = (presence: 'alive' | 'away', agoMs: number) =>
-      decideRehome(rehomeInput({ home: home({ presence, isAway: true, awaySinceMs: NOW - agoMs }), nodes }));
+      decideAccountFailover(rehomeInput({ home: home({ presence, isAway: true, awaySinceMs: NOW - agoMs }), nodes }));
     expect(decide('alive', 30_000)).toMatchObject({ rehome: false, homeServes: true });
     expect(decide('alive', 35_000)).toMatchObject({ rehome: true });
     expect(decide('away', 1000)).toMatchObject({ rehome: true });
@@ -283,13 +283,13 @@ describe('a home node that announces a temporary absence', () => {
     const nodes = (isAway: boolean) => [node('a', { isAway: true }), node('b', { isAway })];
     const going = home({ presence: 'alive', isAway: true });
     const self = { startedAtMs: NOW, loopLateMs: 9999 };
-    const decision = decideRehome(rehomeInput({ home: going, nodes: nodes(false), self }));
+    const decision = decideAccountFailover(rehomeInput({ home: going, nodes: nodes(false), self }));
     expect(decision).toMatchObject({ rehome: true, to: 'b' });
     expect(decision.reasons[0]).toBe('A is temporarily away');
     const alone = rehomeInput({ home: going, nodes: nodes(true) });
-    expect(decideRehome(alone)).toMatchObject({ rehome: false, homeServes: true });
+    expect(decideAccountFailover(alone)).toMatchObject({ rehome: false, homeServes: true });
     const gone = home({ presence: 'away', isAway: true });
-    expect(decideRehome({ ...alone, home: gone })).toMatchObject({ rehome: false, homeServes: false });
+    expect(decideAccountFailover({ ...alone, home: gone })).toMatchObject({ rehome: false, homeServes: false });
   });
 });
 
@@ -326,13 +326,14 @@ describe('failback to the preferred node', () => {
     ],
     ['is overloaded', uppsala({ assigned: 1000 }), /overloaded/],
   ])('is denied while that node %s', (_name, preferred, reason) => {
-    const decision = decideFailback({ home: 'f', preferred, nowMs: NOW }, { wellMs: 60_000 });
+    const decision = decideAccountFailback({ home: 'f', preferred, nowMs: NOW }, { wellMs: 60_000 });
     expect(decision.go).toBe(false);
     expect(decision.reason).toMatch(reason);
   });
 
   it('is allowed once that node has served for a while, unless the account is already there', () => {
-    const decide = (home: string) => decideFailback({ home, preferred: uppsala(), nowMs: NOW }, { wellMs: 60_000 });
+    const decide = (home: string) =>
+      decideAccountFailback({ home, preferred: uppsala(), nowMs: NOW }, { wellMs: 60_000 });
     expect(decide('f')).toMatchObject({ go: true, to: 'u' });
     expect(decide('u')).toMatchObject({ go: false });
   });

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { P2pByteStream } from '../../../protocol/runtime/p2p/host.js';
-import { KeyedSemaphore, toDuplex } from '../../../protocol/wire/http-tunnel.js';
+import { KeyedSemaphore, toTunnelSocket } from '../../../protocol/wire/http-tunnel.js';
 import { ManualClock } from '../../fixtures/coordinator/support.js';
 
 /** A stream whose remote end is the test. */
@@ -43,7 +43,7 @@ class FakeStream implements P2pByteStream {
 describe('a stream as a socket', () => {
   it('pulls data only while it is being read, and ends with the remote stream', async () => {
     const stream = new FakeStream(Array.from({ length: 100 }, () => Buffer.alloc(64 * 1024, 1)));
-    const socket = toDuplex(stream, { clock: new ManualClock() });
+    const socket = toTunnelSocket(stream, { clock: new ManualClock() });
     socket.read(0);
     await new Promise((resolve) => setImmediate(resolve));
     expect(stream.pulled).toBeLessThan(5);
@@ -54,7 +54,7 @@ describe('a stream as a socket', () => {
 
   it('delays a write until the stream has accepted the previous one', async () => {
     const stream = new FakeStream([]);
-    const socket = toDuplex(stream, { clock: new ManualClock() });
+    const socket = toTunnelSocket(stream, { clock: new ManualClock() });
     const done: number[] = [];
     socket.write('a', () => done.push(1));
     socket.write('b', () => done.push(2));
@@ -69,7 +69,7 @@ describe('a stream as a socket', () => {
 
   it('combines corked writes into one', () => {
     const stream = new FakeStream([]);
-    const socket = toDuplex(stream, { clock: new ManualClock() });
+    const socket = toTunnelSocket(stream, { clock: new ManualClock() });
     socket.cork();
     for (const piece of ['head', 'body', 'end']) socket.write(piece);
     socket.uncork();
@@ -79,7 +79,7 @@ describe('a stream as a socket', () => {
   it('emits one idle timeout, resets the timer on activity, and can remove the listener', async () => {
     const clock = new ManualClock();
     const stream = new FakeStream([]);
-    const socket = toDuplex(stream, { clock });
+    const socket = toTunnelSocket(stream, { clock });
     let idle = 0;
     const onIdle = () => idle++;
     socket.setTimeout(1000, onIdle);

@@ -8,7 +8,7 @@ import {
 } from '../../../coordinator/members/routing.js';
 import { findPublicUrlProblem } from '../../../coordinator/peers/reachability.js';
 import {
-  parseNodeLatencies,
+  parseBrowserToNodeLatencies,
   renderLatencyProbePage,
   splitLatencyReportFromUrl,
 } from '../../../protocol/runtime/http/timing-page.js';
@@ -21,7 +21,7 @@ const node = (peerId: string, more: Partial<UserRoutingCandidateNode> = {}): Use
   ...more,
 });
 const chosen = (report: string, ...nodes: UserRoutingCandidateNode[]) =>
-  chooseBestNodeForUser({}, withMeasuredLatencies(nodes, parseNodeLatencies(report))).node;
+  chooseBestNodeForUser({}, withMeasuredLatencies(nodes, parseBrowserToNodeLatencies(report))).node;
 
 describe('measured latencies', () => {
   it('rank an unmeasured node after nodes that responded, and before nodes that did not', () => {
@@ -49,7 +49,7 @@ describe('measured latencies', () => {
   it.each(['a.-1', 'a.NaN', 'a.1e9', 'a.1000', 'a.', '.1', 'a.1;Path=/', 'a.x_b.x'])(
     'ignore the report %s',
     (report) => {
-      expect(parseNodeLatencies(report).size).toBe(0);
+      expect(parseBrowserToNodeLatencies(report).size).toBe(0);
     },
   );
 

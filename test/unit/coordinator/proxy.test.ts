@@ -14,7 +14,7 @@ import {
   type HttpProxyRequestOptions,
   proxyRequestToNode,
 } from '../../../protocol/wire/http-proxy.js';
-import { acceptTunnel, KeyedSemaphore, TunnelAgent } from '../../../protocol/wire/http-tunnel.js';
+import { KeyedSemaphore, serveHttpTunnelStream, TunnelAgent } from '../../../protocol/wire/http-tunnel.js';
 import { LIBP2P_PROTOCOL_LIMITS, LIBP2P_PROTOCOLS } from '../../../protocol/wire/limits.js';
 import { HANG_MS } from '../../support/deadlines.js';
 import { MemoryNetwork } from '../../support/memory-streams.js';
@@ -34,7 +34,7 @@ async function open(node: Handler, options: { proxy?: HttpProxyRequestOptions; p
   await network
     .host('node')
     .handle(LIBP2P_PROTOCOLS.http, LIBP2P_PROTOCOL_LIMITS.http, (stream) =>
-      acceptTunnel(nodeServer, stream, { clock }),
+      serveHttpTunnelStream(nodeServer, stream, { clock }),
     );
   const agent = new TunnelAgent({ host: network.host('coordinator'), clock }, { streamsPerPeerMax: 64 });
   const places = new KeyedSemaphore({ placesMax: options.placesMax ?? 8, waitingMax: 1 });

@@ -1,17 +1,17 @@
 /** Tests which reports a coordinator that has lost data waits for before it allows deletions. */
 import { expect, it } from 'vitest';
 import { toOperatorNodeListEntry } from '../../../coordinator/members/peer.js';
-import { AccountLogDeliveryWatermarks } from '../../../coordinator/repository/reports.js';
+import { NodeToCoordinatorLogWatermarks } from '../../../coordinator/repository/reports.js';
 import { createRegistryPeer } from './registry-peer.js';
 
 const NO_DOUBTS = { isUnheard: () => false, isFromBefore: () => false, awaitsLogsOf: () => false };
 
 function listMissingReports(
-  doubts: Partial<NonNullable<ConstructorParameters<typeof AccountLogDeliveryWatermarks>[0]['doubts']>>,
+  doubts: Partial<NonNullable<ConstructorParameters<typeof NodeToCoordinatorLogWatermarks>[0]['doubts']>>,
 ): string[] {
   const rows = () =>
     [createRegistryPeer('holder'), createRegistryPeer('unseen', { state: 'joined' })].map(toOperatorNodeListEntry);
-  const reports = new AccountLogDeliveryWatermarks({
+  const reports = new NodeToCoordinatorLogWatermarks({
     registry: { rows },
     storeId: () => 'store',
     doubts: { ...NO_DOUBTS, ...doubts },

@@ -3,7 +3,7 @@
  * confirmed.
  */
 import { expect, it } from 'vitest';
-import { bumpAccountRevisions, mergeAccountVersions } from '../../../coordinator/directory/account-merge.js';
+import { bumpAccountRevisions, mergeDirectoryAccountVersions } from '../../../coordinator/directory/account-merge.js';
 import { getNextCoordinatorSerialNumber, mergeSerialNumberCounters } from '../../../coordinator/directory/counters.js';
 import { UnconfirmedStandbyChangeQueue } from '../../../coordinator/standby/feed.js';
 import { systemClock } from '../../../protocol/runtime/clock.js';
@@ -32,10 +32,10 @@ it("merges one machine's new password with the other's new name and home, in eit
   const base = { email: 'a@example.org', username: 'ada', passwordHash: 'old', home: 'a', epoch: 1, sessionsAfter: 0 };
   const first = bumpAccountRevisions(base, { ...base, passwordHash: 'new', username: 'ada-1', sessionsAfter: 5 }, 1);
   const second = bumpAccountRevisions(base, { ...base, username: 'ada-2', home: 'b', epoch: 2 }, 2);
-  const merged = mergeAccountVersions(first, second);
+  const merged = mergeDirectoryAccountVersions(first, second);
   expect(merged).toMatchObject({ passwordHash: 'new', username: 'ada-2', home: 'b', sessionsAfter: 5 });
-  expect(mergeAccountVersions(second, first)).toEqual(merged);
-  expect(mergeAccountVersions(merged, base)).toEqual(merged);
+  expect(mergeDirectoryAccountVersions(second, first)).toEqual(merged);
+  expect(mergeDirectoryAccountVersions(merged, base)).toEqual(merged);
 });
 
 it('treats neither a read nor a cursor from before a reset as a confirmation', async ({ signal }) => {

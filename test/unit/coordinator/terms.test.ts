@@ -6,7 +6,7 @@ import {
 } from '../../../coordinator/directory/counters.js';
 import { NodeInvitationService } from '../../../coordinator/directory/invitations.js';
 import { SharedNetworkEncryptionKey } from '../../../coordinator/directory/network-key.js';
-import { CoordinatorTermTracker } from '../../../coordinator/directory/terms.js';
+import { CoordinatorRestoreDetector } from '../../../coordinator/directory/terms.js';
 import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { randomHex, systemRandom } from '../../../protocol/runtime/random.js';
 import { DataFolderStartHistory } from '../../../protocol/runtime/store/lineage.js';
@@ -41,7 +41,7 @@ async function startOn(disk: MemoryStore, isFromKey = false, knownKey?: string, 
   const deps = { store, clock, signer: key, counters, members, random: systemRandom, memberOps: () => [] };
   const invitations = new NodeInvitationService(deps, { network: 'testnet' });
   const networkKey = new SharedNetworkEncryptionKey({ signer: key, random: systemRandom }, knownKey);
-  const terms = new CoordinatorTermTracker(
+  const terms = new CoordinatorRestoreDetector(
     { store, lineage, counters, invitations, networkKey, signer: key, clock, log: silentLogger },
     { network: 'testnet', storeId: restoredAs ?? 'ab'.repeat(16), isRestored: restoredAs !== undefined },
   );

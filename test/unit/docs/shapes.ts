@@ -1,6 +1,12 @@
 /** Writes a schema in the short notation that docs/design/protocol/messages.md explains. */
 import { z } from 'zod';
-import { multiaddrs, peerId, publicUrl, signedTokenSchema, unixMillisSchema } from '../../../protocol/calls/shapes.js';
+import {
+  httpBaseUrlSchema,
+  multiaddrs,
+  peerId,
+  signedTokenSchema,
+  unixMillisSchema,
+} from '../../../protocol/calls/shapes.js';
 import { networkNameSchema } from '../../../protocol/trust/credential.js';
 
 type Schema = z.core.JSONSchema.JSONSchema;
@@ -9,7 +15,7 @@ const NAMED = {
   network: networkNameSchema,
   multiaddrs,
   PeerId: peerId,
-  url: publicUrl,
+  url: httpBaseUrlSchema,
   time: unixMillisSchema,
   token: signedTokenSchema,
 };

@@ -19,11 +19,11 @@ export interface CsvDialect {
 export interface CsvSample {
   text: string;
   truncated: boolean;
-  /** The delimiter and quote character, as detected by `guessDialect`. */
+  /** The delimiter and quote character, as detected by `guessCsvDialect`. */
   dialect: CsvDialect | undefined;
 }
 
-export function looksLikeTable({ text, truncated, dialect }: CsvSample, delimiter: ',' | '\t'): boolean {
+export function looksLikeCsvWithHeader({ text, truncated, dialect }: CsvSample, delimiter: ',' | '\t'): boolean {
   if (dialect?.delimiter !== delimiter || dialect.quote !== '"') return false;
   if (!hasHeader(text.slice(0, DIALECT_CHARS), dialect)) return false;
   return areEvenRows(readCsvRows(text, { delimiter, quote: '"' }), delimiter === '\t', truncated);
@@ -115,7 +115,7 @@ function readQuoted(text: string, start: number, delimiter: string, quote: strin
   }
 }
 
-export function guessDialect(whole: string): CsvDialect | undefined {
+export function guessCsvDialect(whole: string): CsvDialect | undefined {
   const text = whole.slice(0, DIALECT_CHARS);
   const quoted = dialectFromQuotes(text);
   const delimiter = quoted?.delimiter || delimiterFromFrequency(text);

@@ -15,7 +15,7 @@ export function isMothurSabund(sample: SniffedFileSample): boolean {
   return rows.length > 0 && rows.every((row) => isCounted(row, 1) && row.slice(2).every(isIntegerText));
 }
 
-export function isOtu(sample: SniffedFileSample): boolean {
+export function isMothurOtuTable(sample: SniffedFileSample): boolean {
   const [first = [], ...rows] = rowsOf(sample);
   return first.length >= 2 && rows.length >= 2 && rows.every((row) => isCounted(row, 1));
 }
@@ -48,7 +48,8 @@ function isMatrix(sample: SniffedFileSample, widthOf: (line: number, sequences: 
 }
 
 export const isLowerTriangleMatrix = (sample: SniffedFileSample): boolean => isMatrix(sample, (line) => line);
-export const isSquareMatrix = (sample: SniffedFileSample): boolean => isMatrix(sample, (_, sequences) => sequences + 1);
+export const isSquareDistanceMatrix = (sample: SniffedFileSample): boolean =>
+  isMatrix(sample, (_, sequences) => sequences + 1);
 
 export function isPairwiseDistanceMatrix(sample: SniffedFileSample): boolean {
   const rows = rowsOf(sample);
@@ -57,7 +58,7 @@ export function isPairwiseDistanceMatrix(sample: SniffedFileSample): boolean {
   return hasNames && rows.some((row) => !isIntegerText(row[2]));
 }
 
-export function isOligos(sample: SniffedFileSample): boolean {
+export function isMothurOligos(sample: SniffedFileSample): boolean {
   const rows = rowsOf(sample).filter(([first]) => !first?.startsWith('#'));
   const isPrimer = (row: readonly string[]) => row.length === 2 && /^(?:forward|reverse)$/.test(row[0] ?? '');
   return rows.length > 0 && rows.every((row) => isPrimer(row) || (row.length === 3 && row[0] === 'barcode'));
@@ -80,7 +81,7 @@ export function isMothurLaneMask(sample: SniffedFileSample): boolean {
   return sample.wholeLines.length === 1 && mask.length >= 1000 && /^[01]+$/.test(mask);
 }
 
-export function isTaxonomy(sample: SniffedFileSample): boolean {
+export function isMothurTaxonomy(sample: SniffedFileSample): boolean {
   const rows = rowsOf(sample, 300).filter(([first]) => !first?.startsWith('#'));
   const fits = rows.every(
     (row) => (row.length === 2 || (row.length === 3 && isIntegerText(row[2]))) && areTaxa(row[1] ?? ''),

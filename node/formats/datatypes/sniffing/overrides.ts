@@ -13,7 +13,7 @@ import {
 } from './genome.js';
 import { isSvg } from './markup.js';
 import type { SniffRule } from './order.js';
-import { isHighQualityFastq, isIupacFastq, isLooseFasta } from './sequences.js';
+import { isFastqWithSangerOnlyScores, isIupacFastq, isLooseFasta } from './sequences.js';
 import { isCsvOfNumbers, isNumberList } from './tables.js';
 
 interface SniffOverride {
@@ -55,7 +55,7 @@ export const SNIFF_OVERRIDES: readonly SniffOverride[] = [
     reason: 'A table of numbers is still CSV if it has one odd field, such as a unit below the header.',
   },
   {
-    rule: ['fastqsanger', 'text', isHighQualityFastq, 'gz bz2'],
+    rule: ['fastqsanger', 'text', isFastqWithSangerOnlyScores, 'gz bz2'],
     ahead: 'fastq',
     galaxy: 'fastq',
     reason: 'Scores above 72, as in HiFi reads, can only be Sanger, and aligners reject reads of unknown encoding.',

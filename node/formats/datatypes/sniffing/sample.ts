@@ -2,8 +2,8 @@
  * The view of a file that sniffers get: its decompressed start, as bytes and as text. No I/O: the file's last bytes,
  * archive members and database tables are read in advance, within limits.
  */
-import { decodeText, detectTextEncoding } from '../text-encoding.js';
-import { type CsvDialect, guessDialect } from './csv.js';
+import { decodeFileStartAsText, detectTextEncoding } from '../text-encoding.js';
+import { type CsvDialect, guessCsvDialect } from './csv.js';
 
 export type SniffedFileCompression = 'gzip' | 'bzip2' | 'xz' | 'zip';
 
@@ -71,7 +71,7 @@ export class SniffedFileSample {
 
   /** The sample decoded as text, without a BOM. */
   get text(): string {
-    return this.once('text', () => (this.isBinary ? this.bytes.toString('latin1') : decodeText(this.bytes)));
+    return this.once('text', () => (this.isBinary ? this.bytes.toString('latin1') : decodeFileStartAsText(this.bytes)));
   }
 
   /** The sample's lines, without line endings. The last one may be truncated. */
@@ -144,7 +144,7 @@ export class SniffedFileSample {
 
   /** The detected CSV delimiter and quote character, if any. */
   get dialect(): CsvDialect | undefined {
-    return this.once('dialect', () => guessDialect(this.text));
+    return this.once('dialect', () => guessCsvDialect(this.text));
   }
 
   /**

@@ -45,7 +45,7 @@ export function isPeff(sample: SniffedFileSample): boolean {
 }
 
 /** Whether the file contains SOLiD quality scores, in which all reads have the same length. */
-export function isSolidQuality(sample: SniffedFileSample): boolean {
+export function isAbiSolidQualityFile(sample: SniffedFileSample): boolean {
   const start = sample.lines.findIndex((line) => !line.startsWith('#'));
   const lines = start < 0 ? [] : sample.lines.slice(start, start + 24);
   let length: number | undefined;
@@ -83,8 +83,8 @@ export function isSangerFastq(sample: SniffedFileSample): boolean {
   return isFirstRead(sample, /^[NGTAC]*$/i) && qualities(sample).every((line) => /^[!-S]*$/.test(line));
 }
 
-/** Whether the file is FASTQ with scores so high that only the Sanger encoding can represent them. */
-export function isHighQualityFastq(sample: SniffedFileSample): boolean {
+/** Whether the file is FASTQ with scores so high that the Sanger encoding is assumed. */
+export function isFastqWithSangerOnlyScores(sample: SniffedFileSample): boolean {
   const scores = qualities(sample);
   const isSanger = scores.every((line) => /^[!-~]*$/.test(line)) && scores.some((line) => /[j-~]/.test(line));
   return isFirstRead(sample, /^[NGTAC]*$/i) && isSanger;

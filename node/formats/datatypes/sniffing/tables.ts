@@ -1,14 +1,14 @@
 /** Sniffers for tables with a recognisable header, and for generic tables. */
-import { looksLikeTable, readCsvRows } from './csv.js';
+import { looksLikeCsvWithHeader, readCsvRows } from './csv.js';
 import type { SniffedFileSample } from './sample.js';
 import { firstWord, isIntegerText, isNumber, splitOnWhitespace } from './values.js';
 
 export function isCsv(sample: SniffedFileSample): boolean {
-  return looksLikeTable(sample, ',');
+  return looksLikeCsvWithHeader(sample, ',');
 }
 
 export function isTsv(sample: SniffedFileSample): boolean {
-  return looksLikeTable(sample, '\t');
+  return looksLikeCsvWithHeader(sample, '\t');
 }
 
 /** Whether the file is CSV with rows of equal width and a named, mostly numeric column. */

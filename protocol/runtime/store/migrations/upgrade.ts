@@ -61,7 +61,7 @@ const LOG_EVERY_MS = 5000;
  * Runs all pending migrations on a data folder.
  * @throws `upgrade/…`, `folder/newer`, or store errors
  */
-export async function upgradeFolder(baseDeps: DataFolderUpgradeDeps): Promise<DataFolderFormatChange> {
+export async function upgradeDataFolder(baseDeps: DataFolderUpgradeDeps): Promise<DataFolderFormatChange> {
   const deps = withProgress(baseDeps);
   const { folder, log } = deps;
   await finishPendingMigrationRollback(folder, bytes(deps, 'restoring the rollback copy'));
@@ -121,7 +121,7 @@ async function forward(deps: Required<DataFolderUpgradeDeps>, migration: DataFol
  * Downgrades a data folder by one format, preserving all data.
  * @throws `upgrade/…`, or store errors
  */
-export async function undoUpgrade(baseDeps: DataFolderUpgradeDeps): Promise<DataFolderFormatChange> {
+export async function downgradeDataFolder(baseDeps: DataFolderUpgradeDeps): Promise<DataFolderFormatChange> {
   const deps = withProgress(baseDeps);
   const { folder } = deps;
   const migration = getLastMigration(deps);
@@ -145,7 +145,7 @@ export async function undoUpgrade(baseDeps: DataFolderUpgradeDeps): Promise<Data
  * network.
  * @throws `upgrade/…`, or store errors
  */
-export async function undoUpgradeFromCopy(
+export async function restorePreUpgradeCopy(
   baseDeps: DataFolderUpgradeDeps,
   storeId: string,
 ): Promise<DataFolderFormatChange & { isRestored: boolean }> {

@@ -1,28 +1,28 @@
 import fc from 'fast-check';
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import type { JobConcurrencyLimit, JobQueuePriorityAndLimits } from '../../../../node/jobs/destination.js';
-import { FairShareQueue, type QueuedJob } from '../../../../node/jobs/queue/fair-share.js';
+import { FairShareQueue, type FairShareQueueEntry } from '../../../../node/jobs/queue/fair-share.js';
 import { SortedSet } from '../../../../node/jobs/queue/sorted-set.js';
 
 const LANES = ['local', 'upload'];
 const SEEDED = { seed: 13, numRuns: 150 };
 const limit = (key: string, max: number): JobConcurrencyLimit => ({ key, max, say: `${max} of ${key}` });
-type JobOverrides = Partial<JobQueuePriorityAndLimits> & Pick<QueuedJob, 'lane' | 'cost'>;
+type JobOverrides = Partial<JobQueuePriorityAndLimits> & Pick<FairShareQueueEntry, 'lane' | 'cost'>;
 
-class Queue extends FairShareQueue<QueuedJob> {
+class Queue extends FairShareQueue<FairShareQueueEntry> {
   private orders = 0;
 
-  add(account: string, count = 1, { lane, cost, ...overrides }: JobOverrides = {}): QueuedJob {
+  add(account: string, count = 1, { lane, cost, ...overrides }: JobOverrides = {}): FairShareQueueEntry {
     const claim = { priority: 0, weight: 1, limits: [], ...overrides };
-    let item: QueuedJob | undefined;
+    let item: FairShareQueueEntry | undefined;
     for (let added = 0; added < count; added++) {
       item = { account, job: `job${++this.orders}`, order: this.orders, lane, cost, claim };
       this.push(item);
     }
-    return item as QueuedJob;
+    return item as FairShareQueueEntry;
   }
 
-  start(lanes = LANES): QueuedJob | undefined {
+  start(lanes = LANES): FairShareQueueEntry | undefined {
     const item = this.peek(lanes);
     if (item && this.takeOut(item)) this.occupy(item);
     return item;
@@ -42,9 +42,9 @@ describe('fair-share scheduling', () => {
   it('is round-robin over accounts by default, and reports exact queue positions', () => {
     const steps = fc.array(fc.tuple(fc.nat(9), fc.nat(40)), { maxLength: 120, size: 'max' });
     const check = (list: [number, number][]) => {
-      const queue = new FairShareQueue<QueuedJob>();
-      let round: QueuedJob[][] = [];
-      const take = (fits: (item: QueuedJob) => boolean) => {
+      const queue = new FairShareQueue<FairShareQueueEntry>();
+      let round: FairShareQueueEntry[][] = [];
+      const take = (fits: (item: FairShareQueueEntry) => boolean) => {
         const line = round.find((one) => one.some(fits));
         const item = line?.splice(line.findIndex(fits), 1)[0];
         if (line) round = [...round.filter((one) => one !== line), line].filter((one) => one.length > 0);
@@ -61,11 +61,11 @@ describe('fair-share scheduling', () => {
           queue.remove(`job${pick}`);
           round = round.map((one) => one.filter(({ order }) => order !== pick)).filter((one) => one.length > 0);
         } else {
-          const fits = (item: QueuedJob) => action > 7 || item.order % 4 === pick % 4;
+          const fits = (item: FairShareQueueEntry) => action > 7 || item.order % 4 === pick % 4;
           expect(queue.take(fits)).toBe(take(fits));
         }
       });
-      const rest = round.flat().map(() => take(() => true) as QueuedJob);
+      const rest = round.flat().map(() => take(() => true) as FairShareQueueEntry);
       expect(rest.map(({ job }) => queue.position(job))).toEqual(rest.map((_, index) => index + 1));
     };
     fc.assert(fc.property(steps, check), SEEDED);
@@ -230,7 +230,7 @@ describe('concurrency limits', () => {
     const same = fc.property(fc.array(step, { maxLength: 200, size: 'max' }), (steps) => {
       // The reference queue has no limits; the test filters out its blocked jobs by brute force.
       const [queue, plain] = [new Queue(), new Queue()];
-      const running: QueuedJob[] = [];
+      const running: FairShareQueueEntry[] = [];
       const limitsOf = new Map<string, JobConcurrencyLimit[]>();
       const isFull = ({ key, max }: JobConcurrencyLimit) =>
         running.filter(({ job }) => limitsOf.get(job)?.some((one) => one.key === key)).length >= max;
@@ -265,7 +265,7 @@ describe('the cost of the queue', () => {
       queue.add(`user${user}`, 40, { group, limits: [own, tool, site] });
       queue.add(`user${user}`, 40, { group, limits: [own, site] });
     }
-    const running: QueuedJob[] = [];
+    const running: FairShareQueueEntry[] = [];
     const work = (rounds: number) => {
       for (let round = 0; round < rounds; round++) {
         for (let item = queue.start(); item; item = queue.start()) running.push(item);

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { ActiveJobRun } from '../../../../node/jobs/handler/active-run.js';
 import { waitForRunExit } from '../../../../node/jobs/handler/follow-run.js';
-import { buildRunEnvironment, createToolRunFolder } from '../../../../node/jobs/handler/run-environment.js';
+import { buildToolEnvVarsWithSearchPath, createToolRunFolder } from '../../../../node/jobs/handler/run-environment.js';
 import {
   getJobRunStateFilePath,
   persistJobRunState,
@@ -50,7 +50,7 @@ async function start(script: string, { environment = {}, limits }: RunOverrides 
   createToolRunFolder(spec, work);
   persistJobRunState({ spec, machineBoot: '', givenAt: 0 });
   const argv = ['/bin/sh', getJobRunFolderPaths(folder).script];
-  const id = await runner.start(spec, { argv, environment: buildRunEnvironment(spec, PATH, environment) });
+  const id = await runner.start(spec, { argv, environment: buildToolEnvVarsWithSearchPath(spec, PATH, environment) });
   return { spec, id, folder, supervisor: Number(id.split(':')[0]) };
 }
 

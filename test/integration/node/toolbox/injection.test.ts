@@ -6,7 +6,7 @@ import { mkdir, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { createDatatypes } from '../../../../node/formats/datatypes/datatype-registry.js';
-import { collectOutputs } from '../../../../node/jobs/outputs/collect.js';
+import { collectJobOutputs } from '../../../../node/jobs/outputs/collect.js';
 import { discoverDatasets } from '../../../../node/jobs/outputs/discover.js';
 import { readToolProvidedMetadata } from '../../../../node/jobs/outputs/provided-metadata.js';
 import { getJobRunFolderPaths } from '../../../../node/jobs/run-spec.js';
@@ -452,14 +452,14 @@ describe('files left by a run', () => {
       await symlink(secret, join(folder, 'outputs', 'dataset_0.dat_files', 'stolen'));
     };
     await inRun(prepare, async (folder) => {
-      const [result] = await collectOutputs(deps, folder, [output(folder, {})]);
+      const [result] = await collectJobOutputs(deps, folder, [output(folder, {})]);
       expect(result?.extra ?? []).toEqual([]);
       expect(result?.info).toContain("outside the job's folder");
     });
     await inRun(
       async (folder, secret) => symlink(join(secret, '..'), join(folder, 'working', 'd')),
       async (folder) => {
-        const [result] = await collectOutputs(deps, folder, [output(folder, { fromWorkDir: 'd/sec*' })]);
+        const [result] = await collectJobOutputs(deps, folder, [output(folder, { fromWorkDir: 'd/sec*' })]);
         expect(result).toMatchObject({ state: 'error', info: expect.stringContaining("outside the job's folder") });
       },
     );

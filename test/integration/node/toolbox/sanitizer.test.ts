@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { defaultSanitize } from '../../../../node/toolbox/parameters/sanitizer.js';
+import { defaultToolParameterSanitizer } from '../../../../node/toolbox/parameters/sanitizer.js';
 import type { Toolbox } from '../../../../node/toolbox/tool.js';
 import { fakeContext, fakeDatasetId } from '../../../fixtures/node/toolbox/fake-context.js';
 import { loadTestWrappers, runTool, temporaryFolder } from '../../../fixtures/node/toolbox/run-tool.js';
@@ -70,7 +70,7 @@ describe('a text parameter', () => {
   it('contains only allowed characters after sanitizing, for any input', () => {
     fc.assert(
       fc.property(fc.string({ unit: 'binary' }), (text) => {
-        expect(defaultSanitize(text)).toMatch(/^[A-Za-z0-9 \-=_.()/+*^,:?!]*$/);
+        expect(defaultToolParameterSanitizer(text)).toMatch(/^[A-Za-z0-9 \-=_.()/+*^,:?!]*$/);
       }),
     );
   });

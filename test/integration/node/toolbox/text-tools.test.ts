@@ -3,7 +3,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { asLoadedTool } from '../../../../node/toolbox/loaded.js';
 import {
-  migrateJobParameters,
+  migrateLegacyToolJobParameters,
   migrateLegacyToolOutputName,
   migrateParameterPath,
 } from '../../../../node/toolbox/parameters/former.js';
@@ -221,7 +221,10 @@ describe('parameter names and values from 0.2.0', () => {
   });
 
   it('are translated and completed in a queued job', () => {
-    const { state } = migrateJobParameters(toolOf('join1'), { state: filling({ fill_value: '0' }), inputs: {} });
+    const { state } = migrateLegacyToolJobParameters(toolOf('join1'), {
+      state: filling({ fill_value: '0' }),
+      inputs: {},
+    });
     expect(state.fill_empty_columns).toMatchObject({
       fill_columns_by: 'fill_unjoined_only',
       do_fill_empty_columns: { column_fill_type: 'single_fill_value', fill_value: '0', __current_case__: 0 },

@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { fastChannelNegotiation } from '../../../../protocol/blobs/fast-channel-messages.js';
-import { encodeBlobRequest, readOfferReply, readPushConfirmations } from '../../../../protocol/blobs/frames.js';
+import { encodeBlobRequest, readBlobPushConfirmations, readOfferReply } from '../../../../protocol/blobs/frames.js';
 import { CONNECTIONS_PER_FAST_CHANNEL_MAX, type P2pByteStream } from '../../../../protocol/runtime/p2p/host.js';
 import { FrameReader, writeFrame } from '../../../../protocol/wire/bulk.js';
 import { openChannel } from '../../../../protocol/wire/channel.js';
@@ -172,7 +172,7 @@ describe('an open fast transfer channel', () => {
     await readOfferReply(reader, [size]);
     await writeFrame(channel, BlobPiece.encode({ item: 0, chunk: 1 }));
     await channel.write(generateTestBytes(MiB, 2));
-    expect(await readPushConfirmations(reader)).toMatchObject([{ failure: { code: 'blobs/wrong-bytes' } }]);
+    expect(await readBlobPushConfirmations(reader)).toMatchObject([{ failure: { code: 'blobs/wrong-bytes' } }]);
     expect(holder.wrong).toEqual([{ peer: home.peer, id, chunk: 1 }]);
   });
 

@@ -1,7 +1,7 @@
 import { chmod, mkdir, readdir, rm, stat, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import type { FetchingBlobReader, FetchingBlobReaderCallback } from '../../../../protocol/blobs/blob.js';
+import type { InFlightBlobReader, InFlightBlobReaderCallback } from '../../../../protocol/blobs/blob.js';
 import { PUBLISH_MANIFEST_BLOB_BYTES_MIN } from '../../../../protocol/blobs/shared-folder-importer.js';
 import {
   BlobFixture,
@@ -31,7 +31,7 @@ afterEach(async () => {
   await a.remove();
 });
 
-const importBlob = (blob: string, onComing?: FetchingBlobReaderCallback, signal = NEVER) =>
+const importBlob = (blob: string, onComing?: InFlightBlobReaderCallback, signal = NEVER) =>
   b.blobs.takeFromSibling?.(blob, signal, onComing);
 const inodeOf = async (fixture: BlobFixture, blob: string) => (await stat(fixture.blobs.path(blob))).ino;
 
@@ -130,7 +130,7 @@ describe("another node's large file in the shared folder", () => {
   it('can be read before it is hashed, and is still imported when its first reader aborts', async () => {
     const { bytes, blob, go } = await prepareBlockedImport();
     const impatient = new AbortController();
-    const incoming = await new Promise<FetchingBlobReader>((resolve) =>
+    const incoming = await new Promise<InFlightBlobReader>((resolve) =>
       importBlob(blob, resolve, impatient.signal)?.catch(() => {}),
     );
     expect(Buffer.from((await incoming.chunk(8, NEVER)) ?? [])).toEqual(
@@ -151,7 +151,7 @@ describe("another node's large file in the shared folder", () => {
     const { bytes, blob, go } = await prepareBlockedImport();
     await corruptFile(a.blobs.path(blob), bytes.length);
     let taken: Promise<boolean> | undefined;
-    const incoming = await new Promise<FetchingBlobReader>((resolve) => (taken = importBlob(blob, resolve)));
+    const incoming = await new Promise<InFlightBlobReader>((resolve) => (taken = importBlob(blob, resolve)));
     await expect(incoming.chunk(0, NEVER)).rejects.toMatchObject({ code: 'blobs/unavailable' });
     go();
     expect(await taken).toBe(false);

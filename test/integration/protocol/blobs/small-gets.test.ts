@@ -5,8 +5,8 @@ import { fetchBlobsConcurrently } from '../../../../protocol/blobs/fetch-many.js
 import { BlobPlacementRules, type BlobPlacementRulesDeps } from '../../../../protocol/placement/blob-rules.js';
 import {
   BLOB_FETCH_HEDGE_DELAY_MS,
-  PIPELINED_BLOB_BYTES_MAX,
-  PIPELINED_BLOB_STREAMS_MAX,
+  PIPELINE_ELIGIBLE_BLOB_BYTES_MAX,
+  SMALL_BLOB_STREAMS_PER_SOURCE_MAX,
 } from '../../../../protocol/wire/limits.js';
 import { generateTestBytes, MiB, putTestBlob, readStreamToBuffer } from '../../../fixtures/protocol/blobs/fixture.js';
 import { TransferFixture, type TransferNode } from '../../../fixtures/protocol/blobs/transfer-fixture.js';
@@ -59,7 +59,7 @@ it('pipelines all requests on a few streams, and replaces a source that does not
   const opened = vi.spyOn(local.host, 'openStream');
   const fetching = fetchAll(refs, 'silent', 'good');
   await vi.waitFor(() => expect(refs.filter(({ blob }) => !sent.includes(blob))).toEqual([]), HANG_MS);
-  expect(opened).toHaveBeenCalledTimes(PIPELINED_BLOB_STREAMS_MAX);
+  expect(opened).toHaveBeenCalledTimes(SMALL_BLOB_STREAMS_PER_SOURCE_MAX);
   clock.advance(BLOB_FETCH_HEDGE_DELAY_MS);
   await fetching.finally(answer);
   await expectStored(refs);
@@ -77,8 +77,8 @@ it('fetches files from the next source when one lacks or corrupts them', async (
 });
 
 it('a wrong size hint affects neither that file nor the following ones', async () => {
-  const files = [2 * MiB + 1, PIPELINED_BLOB_BYTES_MAX + 1, PIPELINED_BLOB_BYTES_MAX, 0, 7].map((size) =>
-    generateTestBytes(size),
+  const files = [2 * MiB + 1, PIPELINE_ELIGIBLE_BLOB_BYTES_MAX + 1, PIPELINE_ELIGIBLE_BLOB_BYTES_MAX, 0, 7].map(
+    (size) => generateTestBytes(size),
   );
   const { refs } = await holder('good', files);
   await fetchAll(

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { checkEmail, checkPassword, checkUsername } from '../../../../node/accounts/account-rules.js';
+import { checkEmail, checkUsername, validateNewPassword } from '../../../../node/accounts/account-rules.js';
 import { accountOfApiKey, loadSecretCipher, newApiKey, SecretCipher } from '../../../../node/accounts/auth/api-keys.js';
 import { SignInThrottle } from '../../../../node/accounts/auth/attempts.js';
 import { PasswordHashingService } from '../../../../node/accounts/auth/passwords.js';
@@ -30,7 +30,7 @@ describe('the rules for e-mail addresses, names and passwords', () => {
   it('accept what Galaxy accepts and return the trimmed value', () => {
     expect(checkEmail(' Ada.Lovelace+x@mail.example.org ')).toBe('Ada.Lovelace+x@mail.example.org');
     expect(checkUsername('ada_l-1.2')).toBe('ada_l-1.2');
-    expect(checkPassword('123456', '123456')).toBe('123456');
+    expect(validateNewPassword('123456', '123456')).toBe('123456');
   });
 
   it.each(['', 'a', 'a@b', '@b.c', 'a b@c.de', 'a@b@c.de', `${'a'.repeat(251)}@b.cd`, '"<x>"@b.cd'])(

@@ -1,7 +1,7 @@
 /** Tests which accounts a node with many accounts loads into memory at start-up and for user and admin requests. */
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { listUserSummaries } from '../../../../node/accounts/user-summary.js';
+import { listUserStorageSummaries } from '../../../../node/accounts/user-summary.js';
 import { openNodeCore } from '../../../../node/app/core.js';
 import { createNode, type GalaxyNode } from '../../../../node/node.js';
 import { NODE_OPTIONS } from '../../../../node/options.js';
@@ -145,7 +145,7 @@ it('another user’s item id loads only its owner’s account, and an unknown id
 
 it('listing users and looking up logins loads no accounts', async () => {
   const { accounts: all } = node.parts;
-  const summaries = await listUserSummaries(all);
+  const summaries = await listUserStorageSummaries(all);
   expect(summaries).toHaveLength(USERS);
   expect(summaries[0]).toMatchObject({ username: `user${USERS - 1}`, bytes: USERS, histories: 1, openJobs: 0 });
   expect((await get('/api/users?f_name=user17', keys.admin)).body).toMatchObject([{ id: accounts[17] }]);

@@ -4,7 +4,7 @@ import { createServer } from 'node:http';
 import { type AddressInfo, connect, type Socket } from 'node:net';
 import { afterEach, expect, it } from 'vitest';
 import { abortOnIdleBody } from '../../../../node/api/http/idle-bodies.js';
-import { HTTP_KEEP_ALIVE_TIMEOUT_MS } from '../../../../protocol/runtime/p2p/listen.js';
+import { HTTP_SERVER_KEEP_ALIVE_TIMEOUT_MS } from '../../../../protocol/runtime/p2p/listen.js';
 import { closeTestApis, openTestApi } from '../../../fixtures/node/api/data-api.js';
 
 afterEach(closeTestApis);
@@ -52,6 +52,6 @@ it('does not time out a request that is complete or that waits for the server to
 
 it('the keep-alive timeout is longer than a reverse proxy’s idle timeout', async () => {
   const { server } = await openTestApi();
-  expect(server.httpServer.keepAliveTimeout).toBe(HTTP_KEEP_ALIVE_TIMEOUT_MS);
-  expect(HTTP_KEEP_ALIVE_TIMEOUT_MS).toBeGreaterThan(120_000);
+  expect(server.httpServer.keepAliveTimeout).toBe(HTTP_SERVER_KEEP_ALIVE_TIMEOUT_MS);
+  expect(HTTP_SERVER_KEEP_ALIVE_TIMEOUT_MS).toBeGreaterThan(120_000);
 });

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { z } from 'zod';
-import { entityId, parseRequestInput, parseRequestList } from '../../../../node/api/http/validation.js';
+import { entityId, parseRequestInput, validateListParamItems } from '../../../../node/api/http/validation.js';
 import { ITERATIONS_PER_EVENT_LOOP_YIELD } from '../../../../protocol/runtime/event-loop-yielder.js';
 
 const item = z.object({ id: entityId, count: z.coerce.number() });
@@ -18,7 +18,7 @@ describe('a long list in a request', () => {
       most = Math.max(most, ++inTurn);
       return true;
     });
-    const items = await parseRequestList(counting, good(1000), 'items').finally(() => clearImmediate(next));
+    const items = await validateListParamItems(counting, good(1000), 'items').finally(() => clearImmediate(next));
     expect(items.map(({ count }) => count)).toEqual([...Array(1000).keys()]);
     expect(most).toBe(ITERATIONS_PER_EVENT_LOOP_YIELD);
   });
@@ -33,7 +33,7 @@ describe('a long list in a request', () => {
       (error) => error,
     );
     expect(syncError.message).toContain(message);
-    await expect(parseRequestList(item, items, 'items')).rejects.toMatchObject({
+    await expect(validateListParamItems(item, items, 'items')).rejects.toMatchObject({
       code: syncError.code,
       message: syncError.message,
     });

@@ -2,7 +2,7 @@ import { chmodSync, readFileSync, rmSync, utimesSync, writeFileSync } from 'node
 import { Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import { afterEach, describe, expect, it, vi } from 'vitest';
-import { NODE_MIGRATIONS } from '../../../../node/app/migrations.js';
+import { NODE_DATA_FOLDER_MIGRATIONS } from '../../../../node/app/migrations.js';
 import { DatasetContentReader } from '../../../../node/data/datasets/dataset-files.js';
 import { createToolParameterDataLookup } from '../../../../node/jobs/submit/tool-context.js';
 import { WorkflowStepDatasetValueReader } from '../../../../node/workflows/invocations/step-values.js';
@@ -54,7 +54,7 @@ it("a data manager job for another node's tables is paused", async () => {
 
 it('an unfinished job with reference data blocks a downgrade to 0.2.0', async () => {
   const fixture = await (await JobManagerFixture.create()).open();
-  const obstacles = () => NODE_MIGRATIONS.find(({ to }) => to === 3)?.obstacles(fixture.store);
+  const obstacles = () => NODE_DATA_FOLDER_MIGRATIONS.find(({ to }) => to === 3)?.obstacles(fixture.store);
   const { job } = await fixture.submit('map');
   expect(await obstacles()).toEqual([]);
   const references = [{ table: 'all_fasta', key: 'hg38', digest: 'abc' }];

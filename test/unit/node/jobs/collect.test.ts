@@ -3,7 +3,7 @@ import { linkSync, mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, symli
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { collectOutputs } from '../../../../node/jobs/outputs/collect.js';
+import { collectJobOutputs } from '../../../../node/jobs/outputs/collect.js';
 import { getJobRunFolderPaths, type JobRunOutputSpec } from '../../../../node/jobs/run-spec.js';
 import { FakeDatatypes } from '../../../fixtures/node/jobs/fakes.js';
 
@@ -30,7 +30,7 @@ async function collect(fields: Partial<JobRunOutputSpec> = {}) {
     extension: 'txt',
     ...fields,
   };
-  const [result] = await collectOutputs({ datatypes: new FakeDatatypes() }, folder, [output]);
+  const [result] = await collectJobOutputs({ datatypes: new FakeDatatypes() }, folder, [output]);
   return { result, file: output.file };
 }
 
@@ -54,7 +54,7 @@ describe('collecting outputs', () => {
       extension: 'txt',
       fromWorkDir,
     }));
-    const results = await collectOutputs({ datatypes: new FakeDatatypes() }, folder, outputs);
+    const results = await collectJobOutputs({ datatypes: new FakeDatatypes() }, folder, outputs);
     expect(results.map(({ state }) => state)).toEqual(['ok', 'ok', 'ok']);
     for (const one of outputs) {
       expect(readFileSync(one.file, 'utf8')).toBe('made\n');

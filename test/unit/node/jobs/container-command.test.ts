@@ -7,9 +7,9 @@ import { buildContainerCommand } from '../../../../node/jobs/runners/container.j
 import {
   buildEnvironmentScript,
   buildSandboxEntryScript,
-  type SandboxedJobLaunch,
+  type SandboxedJobLaunchRequest,
 } from '../../../../node/jobs/runners/enclosed.js';
-import { sandboxCommand } from '../../../../node/jobs/runners/sandbox.js';
+import { buildSandboxCommand } from '../../../../node/jobs/runners/sandbox.js';
 import { canDisableUserNamespaces } from '../../../../node/jobs/runners/sandbox-program.js';
 
 const NAMESPACES = '/proc/sys/user/max_user_namespaces';
@@ -18,7 +18,7 @@ const FOLDER = '/data/jobs/00000000000000c1-2';
 const ANNA = { uid: 1000, gid: 1001 };
 const ROOT = { uid: 0, gid: 0 };
 
-function run(options: Partial<SandboxedJobLaunch> = {}): SandboxedJobLaunch {
+function run(options: Partial<SandboxedJobLaunchRequest> = {}): SandboxedJobLaunchRequest {
   return {
     spec: { job: '00000000000000c1', attempt: 2, folder: FOLDER, cores: 4, memoryMb: 2048 },
     purpose: 'tool',
@@ -193,7 +193,7 @@ describe('the command line of a container', () => {
   });
 
   it('uses different container names for the version command and for another data folder', () => {
-    const getName = (one: SandboxedJobLaunch) => buildContainerCommand(one, container(), ANNA).end?.at(-1);
+    const getName = (one: SandboxedJobLaunchRequest) => buildContainerCommand(one, container(), ANNA).end?.at(-1);
     const otherRun = run();
     otherRun.spec = { ...otherRun.spec, folder: '/other/jobs/00000000000000c1-2' };
     const names = [getName(run()), getName(run({ purpose: 'version' })), getName(otherRun)];
@@ -211,7 +211,7 @@ describe('the command line of the sandbox', () => {
 
   it("mounts the system and inputs read-only and the job's folders writable, and unshares all namespaces", () => {
     const sandbox = { kind: 'sandbox' as const, reads: ['/data/blobs/ab/abcd'] };
-    expect(sandboxCommand(run(), sandbox, system, '/usr/bin:/bin', false)).toEqual([
+    expect(buildSandboxCommand(run(), sandbox, system, '/usr/bin:/bin', false)).toEqual([
       'bwrap',
       ...['--ro-bind', '/usr', '/usr'],
       ...['--symlink', 'usr/bin', '/bin'],
@@ -232,7 +232,7 @@ describe('the command line of the sandbox', () => {
   });
 
   it('disables user namespaces if bubblewrap supports it', () => {
-    const argv = sandboxCommand(run(), { kind: 'sandbox', reads: [] }, system, '/usr/bin:/bin', true);
+    const argv = buildSandboxCommand(run(), { kind: 'sandbox', reads: [] }, system, '/usr/bin:/bin', true);
     const from = argv.indexOf('--unshare-all');
     expect(argv.slice(from, from + 8)).toEqual([
       ...['--unshare-all', '--die-with-parent', '--new-session', '--cap-drop', 'ALL'],
@@ -264,7 +264,7 @@ describe('the command line of the sandbox', () => {
   it('is rejected if the data folder is inside a folder that every tool can read', () => {
     const inside = run();
     inside.spec = { ...inside.spec, folder: '/usr/local/galaxy-data/jobs/1' };
-    expect(() => sandboxCommand(inside, { kind: 'sandbox', reads: [] }, system, '/usr/bin', false)).toThrow(
+    expect(() => buildSandboxCommand(inside, { kind: 'sandbox', reads: [] }, system, '/usr/bin', false)).toThrow(
       'The data folder is inside /usr',
     );
   });

@@ -4,7 +4,7 @@ import {
   buildDiscoveredOutputEntries,
   DISCOVERED_OUTPUT_LIST_BYTES_MAX,
   type DiscoveredOutputList,
-  discoveredDatasetId,
+  deriveDiscoveredDatasetId,
   readDiscoveredOutputList,
 } from '../../../../node/jobs/outputs/discovered-list.js';
 import { trimDiscoveredOutputList } from '../../../../node/jobs/outputs/fitted-list.js';
@@ -53,7 +53,7 @@ describe('buildDiscoveredOutputEntries', () => {
     const drafts = buildDiscoveredOutputEntries(account(), outcome, list);
     expect(drafts.map(({ type }) => type)).toEqual(['dataset.created', 'dataset.created']);
     expect(drafts[0]?.payload).toMatchObject({
-      id: discoveredDatasetId(JOB, 'out/a'),
+      id: deriveDiscoveredDatasetId(JOB, 'out/a'),
       hid: 7,
       name: 'out/a',
       job: JOB,
@@ -64,7 +64,7 @@ describe('buildDiscoveredOutputEntries', () => {
   });
 
   it("preserves the user's edits when the outcome is applied again", () => {
-    const id = discoveredDatasetId(JOB, 'out/a');
+    const id = deriveDiscoveredDatasetId(JOB, 'out/a');
     const known = { id, hid: 4, name: 'my name', extension: 'bed', createdAt: 9, visible: false };
     const [draft] = buildDiscoveredOutputEntries(account({ [id]: known }), outcome, {
       ...empty,

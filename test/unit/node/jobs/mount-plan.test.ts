@@ -1,6 +1,9 @@
 /** Tests the mounts generated from path access rules. test/e2e/isolation.test.ts runs them in bubblewrap. */
 import { expect, it } from 'vitest';
-import { buildMountArguments, type ResolvedSandboxPathRule } from '../../../../node/jobs/isolation/mount-plan.js';
+import {
+  buildBubblewrapMountArguments,
+  type ResolvedSandboxPathRule,
+} from '../../../../node/jobs/isolation/mount-plan.js';
 
 function rule(
   access: ResolvedSandboxPathRule['access'],
@@ -11,7 +14,7 @@ function rule(
 }
 
 const lines = (rules: ResolvedSandboxPathRule[]) =>
-  buildMountArguments(rules)
+  buildBubblewrapMountArguments(rules)
     .join(' ')
     .split(/ (?=--)/);
 const added = (...rules: ResolvedSandboxPathRule[]) => lines(rules).filter((line) => !lines([]).includes(line));

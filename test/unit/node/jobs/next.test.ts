@@ -6,7 +6,7 @@ import {
   type JobDispatchEvent,
   mustRecordJobStart,
 } from '../../../../node/jobs/dispatch/next.js';
-import type { JobSlotLoan } from '../../../../node/jobs/lending/loan.js';
+import type { AcceptedLentJob } from '../../../../node/jobs/lending/loan.js';
 
 const note = { account: 'a', job: 'j', order: 1, epoch: 1, forgiven: 0 };
 const job = (overrides: Partial<DispatchedJobState> = {}): DispatchedJobState => ({
@@ -63,14 +63,14 @@ describe('the next dispatch step', () => {
   });
 
   it('returns a lent job to its home node after a failure that the tool did not report', () => {
-    const lent = job({ note: { ...note, loan: {} as JobSlotLoan } });
+    const lent = job({ note: { ...note, loan: {} as AcceptedLentJob } });
     const decideStep = (failure: JobFailureReason) =>
       decideNextDispatchStep(lent, { is: 'finished', result: { state: 'error', failure } }).do;
     expect([decideStep('unknown_error'), decideStep('tool_detected_failure')]).toEqual(['give up', 'take in']);
   });
 
   it("uses the home node's attempt number for a lent job, and returns the job if it cannot run", () => {
-    const lent = job({ note: { ...note, loan: { attempt: 7 } as JobSlotLoan } });
+    const lent = job({ note: { ...note, loan: { attempt: 7 } as AcceptedLentJob } });
     expect(decideNextDispatchStep(lent, TAKEN)).toMatchObject({ do: 'prepare', attempt: 7 });
     expect(decideNextDispatchStep(lent, { is: 'not taken' })).toEqual({
       do: 'give up',

@@ -1,18 +1,18 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { describeQueuePosition, JobQueue, type QueuedJob } from '../../../../node/jobs/queue/queue.js';
+import { describeQueuePosition, type FairShareQueueEntry, JobQueue } from '../../../../node/jobs/queue/queue.js';
 import type { KeyValueStore } from '../../../../protocol/runtime/store/store.js';
 
 const noStore = {} as KeyValueStore;
 
-function createQueue(items: readonly QueuedJob[]): JobQueue {
+function createQueue(items: readonly FairShareQueueEntry[]): JobQueue {
   const queue = new JobQueue({ store: noStore }, { queueMax: 1000 });
   for (const item of items) queue.push(item);
   return queue;
 }
 
-function drain(queue: JobQueue): QueuedJob[] {
-  const taken: QueuedJob[] = [];
+function drain(queue: JobQueue): FairShareQueueEntry[] {
+  const taken: FairShareQueueEntry[] = [];
   for (let item = queue.take(); item !== undefined; item = queue.take()) taken.push(item);
   return taken;
 }
@@ -20,7 +20,7 @@ function drain(queue: JobQueue): QueuedJob[] {
 /** Generates lists of jobs from up to four users, in order of acceptance. */
 const jobs = fc
   .array(fc.constantFrom('anna', 'bert', 'cleo', 'dora'), { maxLength: 60 })
-  .map((accounts) => accounts.map((account, order): QueuedJob => ({ account, order, job: `job${order}` })));
+  .map((accounts) => accounts.map((account, order): FairShareQueueEntry => ({ account, order, job: `job${order}` })));
 
 describe('the job queue', () => {
   it('hands out every job once, first come first served within an account', () => {

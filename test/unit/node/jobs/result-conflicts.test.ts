@@ -2,7 +2,7 @@ import { Readable } from 'node:stream';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { iterateCollectionDatasets } from '../../../../node/data/collections/traversal.js';
 import { appendOutcome } from '../../../../node/jobs/handover/outbox.js';
-import { type DiscoveredOutputList, discoveredDatasetId } from '../../../../node/jobs/outputs/discovered-list.js';
+import { type DiscoveredOutputList, deriveDiscoveredDatasetId } from '../../../../node/jobs/outputs/discovered-list.js';
 import { createDraftEntry, type DatasetContent, type JobOutcome } from '../../../../protocol/account/entries.js';
 import type { DraftLogEntry } from '../../../../protocol/account/entry.js';
 import { type CollectionRecord, type JobRecord, listNeededBlobs } from '../../../../protocol/account/records.js';
@@ -312,8 +312,8 @@ describe('a downstream job', () => {
     await finishJob(former, split, '', {}, await discovered({ a: 'a1', b: 'b1' }));
     await finishJob(home, split, '', {}, await discovered({ a: 'a2', c: 'c2' }));
     const job = await runReaderJob(former, 'collection', id, {
-      [discoveredDatasetId(split, 'a')]: 'a1',
-      [discoveredDatasetId(split, 'b')]: 'b1',
+      [deriveDiscoveredDatasetId(split, 'a')]: 'a1',
+      [deriveDiscoveredDatasetId(split, 'b')]: 'b1',
     });
     await merge();
     expect(await textsIn(await correctedInput(job))).toEqual(['a1', 'b1']);

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import {
-  PREFETCH_FILE_BYTES_MAX,
+  NEW_HOME_PREFETCH_FILE_BYTES_MAX,
   PREFETCH_FREE_DISK_BYTES_MIN,
   PREFETCH_HISTORY_AGE_MS_MAX,
   RecentFilePrefetcher,
@@ -13,7 +13,7 @@ import { Listeners } from '../../../../protocol/runtime/waiting/listeners.js';
 import { ManualClock } from '../../../support/manual-clock.js';
 
 const DEFAULTS = { bytesMax: 2 ** 30, spare: 2 ** 30, ageMs: 0, isPaused: false, leaves: false, rate: 0 };
-const SIZES = { old: 10, huge: PREFETCH_FILE_BYTES_MAX + 1, deleted: 10, middle: 10, new: 10 };
+const SIZES = { old: 10, huge: NEW_HOME_PREFETCH_FILE_BYTES_MAX + 1, deleted: 10, middle: 10, new: 10 };
 
 function setUp(given: Partial<typeof DEFAULTS>) {
   const { bytesMax, spare, ageMs, isPaused, rate } = { ...DEFAULTS, ...given };

@@ -1,9 +1,9 @@
 import { expect, it } from 'vitest';
 import {
+  allowedPrivateHostSchema,
   checkDownloadHost,
   getBareHostname,
   parseHttpUrl,
-  privateHostSchema,
 } from '../../../../node/remote/allowed-hosts.js';
 
 it('only public addresses are allowed, in any notation', () => {
@@ -26,8 +26,8 @@ it('a host name is rejected if any of its addresses is private, or if it has non
 
 it('the administrator allows hosts by name, by address or by range, and no others', () => {
   const allowed = ['Data.lab.example', '10.20.0.0/16', '127.0.0.5', 'fd12::/16'];
-  for (const one of allowed) expect(privateHostSchema.safeParse(one).success, one).toBe(true);
-  expect(privateHostSchema.safeParse('http://data.lab.example/').success).toBe(false);
+  for (const one of allowed) expect(allowedPrivateHostSchema.safeParse(one).success, one).toBe(true);
+  expect(allowedPrivateHostSchema.safeParse('http://data.lab.example/').success).toBe(false);
   expect(checkDownloadHost(allowed, 'data.lab.example', ['192.168.0.9'])).toBeUndefined();
   expect(checkDownloadHost(allowed, 'other.example', ['10.20.3.4', 'fd12::9'])).toBeUndefined();
   expect(checkDownloadHost(allowed, 'other.example', ['10.21.3.4'])).toBeDefined();

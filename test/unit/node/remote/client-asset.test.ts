@@ -11,7 +11,7 @@ import {
   fetchWebClient,
   hasWebClient,
   type WebClientPackagePin,
-  webClientErrors,
+  webClientInstallErrors,
 } from '../../../../node/remote/assets/client-asset.js';
 import { readTar } from '../../../../node/remote/assets/tar.js';
 import { WebClientInstaller } from '../../../../node/web/client-installer.js';
@@ -241,7 +241,7 @@ describe('the web client installer', () => {
     const fetch = async ({ folder: place }: { folder: string }) => {
       attempts += 1;
       onAttempt();
-      if (attempts < 3) throw webClientErrors('not-fetched', { reason: 'the network is away' });
+      if (attempts < 3) throw webClientInstallErrors('not-fetched', { reason: 'the network is away' });
       await createFakeWebClient(place);
       return { version: '25.1.2', fetched: true };
     };
@@ -266,7 +266,7 @@ describe('the web client installer', () => {
 
   it('uses the next folder when the first cannot be written', async () => {
     const fetch = async ({ folder: place }: { folder: string }) => {
-      if (place !== folder) throw webClientErrors('unwritable', { folder: place, reason: 'read-only' });
+      if (place !== folder) throw webClientInstallErrors('unwritable', { folder: place, reason: 'read-only' });
       return { version: '25.1.2', fetched: true };
     };
     const own = [join(parent, 'read-only'), folder];

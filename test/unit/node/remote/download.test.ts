@@ -4,7 +4,7 @@ import { brotliCompressSync, deflateSync, gzipSync } from 'node:zlib';
 import { describe, expect, it, vi } from 'vitest';
 import { getUrlIfSafeToStore } from '../../../../node/data/datasets/origin-uri.js';
 import { streamZipArchive as streamedZip } from '../../../../node/formats/archives/zip-writer.js';
-import { RetryAfterPausesByHost, retryAfterMs } from '../../../../node/remote/host-pauses.js';
+import { parseRetryAfterHeaderMs, RetryAfterPausesByHost } from '../../../../node/remote/host-pauses.js';
 import { buildSimpleZip } from '../../../fixtures/node/commands/tool-test/archives.js';
 import {
   createDelaySkippingClock,
@@ -34,7 +34,7 @@ describe('Retry-After', () => {
     ['-5', undefined],
     ['soon', undefined],
   ])('reads %s', (value, ms) => {
-    expect(retryAfterMs({ 'retry-after': value, date: 'Sun, 06 Nov 1994 08:49:00 GMT' }, 0)).toBe(ms);
+    expect(parseRetryAfterHeaderMs({ 'retry-after': value, date: 'Sun, 06 Nov 1994 08:49:00 GMT' }, 0)).toBe(ms);
   });
 
   it.each([429, 503])('is obeyed and reported after status %i', async (status) => {

@@ -5,7 +5,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { createDatatypes } from '../../../../node/formats/datatypes/datatype-registry.js';
 import { createToolbox } from '../../../../node/toolbox/toolbox.js';
 import { listToolLoaderSourceFiles, ToolWrapperLoadCache } from '../../../../node/toolbox/wrapper/load-cache.js';
-import { ToolWrapperFileCache } from '../../../../node/toolbox/wrapper/sources.js';
+import { ToolXmlFileReadCache } from '../../../../node/toolbox/wrapper/sources.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
 import { runTool, temporaryFolder } from '../../../fixtures/node/toolbox/run-tool.js';
 
@@ -186,7 +186,7 @@ describe('an unusable cache is discarded and rebuilt', () => {
   it('a missing cache starts from its seed, unless the seed is from another version', async () => {
     await writeFile(file('a.xml'), wrapper('a'));
     await start();
-    const library = new ToolWrapperFileCache();
+    const library = new ToolXmlFileReadCache();
     const find = async () => {
       const seeded = await ToolWrapperLoadCache.open(log, join(folder.path, 'own'), { writes: false, seed: cache() });
       return seeded.find(await library.read(file('a.xml')), join(folder.path, 'tools'), library);

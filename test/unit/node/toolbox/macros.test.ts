@@ -1,7 +1,7 @@
 import { mkdir, symlink, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { getMacroImportRootFolder, ToolWrapperFileCache } from '../../../../node/toolbox/wrapper/sources.js';
+import { getMacroImportRootFolder, ToolXmlFileReadCache } from '../../../../node/toolbox/wrapper/sources.js';
 import { expandWrapper } from '../../../../node/toolbox/wrapper/wrapper-file.js';
 import {
   childElement,
@@ -26,7 +26,7 @@ async function put(files: Record<string, string>): Promise<void> {
 }
 
 async function expandFile(name: string, boundary = folder.path) {
-  const library = new ToolWrapperFileCache();
+  const library = new ToolXmlFileReadCache();
   return expandWrapper(await library.read(join(folder.path, name)), boundary, library);
 }
 

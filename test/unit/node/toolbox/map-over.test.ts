@@ -4,7 +4,7 @@ import {
   type BatchInputDimension,
   combineBatchInputs,
   getBatchInputDimension,
-  JOBS_PER_REQUEST_MAX,
+  JOBS_PER_TOOL_RUN_REQUEST_MAX,
 } from '../../../../node/toolbox/parameters/map-over.js';
 import type {
   ToolInputCollection,
@@ -130,7 +130,7 @@ describe('combining batch axes', () => {
       wrong: expect.stringContaining('Select at least one input'),
     });
     expect(chosen(plain('a', 40, false), plain('b', 40, false))).toMatchObject({
-      wrong: expect.stringContaining(String(JOBS_PER_REQUEST_MAX)),
+      wrong: expect.stringContaining(String(JOBS_PER_TOOL_RUN_REQUEST_MAX)),
     });
     const [flat, deep] = [
       axis({}, hdca('flat')),

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { InterpreterStepBudget } from '../../../../node/toolbox/cheetah/pattern.js';
+import { PythonInterpreterStepBudget } from '../../../../node/toolbox/cheetah/pattern.js';
 import {
   type DynamicOptionColumns,
   type DynamicOptionFilterContext,
@@ -41,7 +41,7 @@ describe('option filters', () => {
     const evil = [[`${'a'.repeat(60)}!`, 'x', 'y']];
     const filter = 'type="regexp" column="value" value="(\\w+,?)+$"';
     expect(() => filtered(filter, {}, evil)).toThrow('takes too many steps');
-    const effort = new InterpreterStepBudget(10);
+    const effort = new PythonInterpreterStepBudget(10);
     const many = Array.from({ length: 8 }, () => ['a', 'A', '']);
     expect(filtered(filter, { effort }, many)).toHaveLength(8);
     expect(() => filtered(filter, { effort }, many)).toThrow('takes too many steps');

@@ -4,7 +4,7 @@
  */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import {
-  getSubmittedGroup,
+  getSubmittedNestedParameters,
   getSubmittedRepeats,
   indexSubmittedInputs,
 } from '../../../../node/toolbox/parameters/parameters.js';
@@ -133,7 +133,11 @@ describe('the values of one request', () => {
     expect(keyScans).toBe(1);
     expect(
       getSubmittedRepeats(
-        getSubmittedGroup(indexSubmittedInputs({ 's|r_0|a|b': 1, 's|r_1|a': 1, 's|r_3|a': 1 }), 's', undefined),
+        getSubmittedNestedParameters(
+          indexSubmittedInputs({ 's|r_0|a|b': 1, 's|r_1|a': 1, 's|r_3|a': 1 }),
+          's',
+          undefined,
+        ),
         'r',
       ),
     ).toHaveLength(2);

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { merkleRoot } from '../../../../protocol/blobs/inventory.js';
+import { computeMerkleRoot } from '../../../../protocol/blobs/inventory.js';
 import { blake3 } from '../../../../protocol/runtime/blake3.js';
 
 /** Reference Merkle root from RFC 9162: splits at the largest power of two below the leaf count. */
@@ -16,12 +16,12 @@ describe('a Merkle root', () => {
   it('matches RFC 9162 for any number of leaves', () => {
     for (let count = 0; count <= 40; count++) {
       const leaves = Array.from({ length: count }, (_, index) => String(index).padStart(4, '0'));
-      expect(Buffer.compare(merkleRoot(leaves), referenceRoot(leaves))).toBe(0);
+      expect(Buffer.compare(computeMerkleRoot(leaves), referenceRoot(leaves))).toBe(0);
     }
   });
 
   it('rejects unsorted or duplicate leaves', () => {
-    expect(() => merkleRoot(['b', 'a'])).toThrow(RangeError);
-    expect(() => merkleRoot(['a', 'a'])).toThrow(RangeError);
+    expect(() => computeMerkleRoot(['b', 'a'])).toThrow(RangeError);
+    expect(() => computeMerkleRoot(['a', 'a'])).toThrow(RangeError);
   });
 });

@@ -1,7 +1,7 @@
 import { chmod, readFile, writeFile } from 'node:fs/promises';
 import { afterAll, describe, expect, it, vi } from 'vitest';
 import { openBlobStore } from '../../../../protocol/blobs/blob-store.js';
-import { BlobScrubber, type BlobScrubProgress, getScrubPauseMs } from '../../../../protocol/blobs/scrub.js';
+import { BlobScrubber, type BlobScrubPacingInput, getScrubPauseMs } from '../../../../protocol/blobs/scrub.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
 import { advanceClockUntil, constantRandom } from '../../../fixtures/node/network/drain/fixture.js';
 import { ManualClock } from '../../../support/manual-clock.js';
@@ -167,7 +167,7 @@ describe('the last good copy', () => {
 });
 
 it('spreads a scrub over its interval, and pauses while the node is busy unless it is behind schedule', () => {
-  const at = (change: Partial<BlobScrubProgress>) =>
+  const at = (change: Partial<BlobScrubPacingInput>) =>
     getScrubPauseMs({ now: 0, begunAt: 0, withinMs: 1000, done: 50, total: 100, isBusy: false, ...change });
   expect(at({})).toBe(400);
   expect(at({ now: 400 })).toBe(0);

@@ -9,7 +9,7 @@ import { BlobCommitter } from '../../../../protocol/blobs/blob-committer.js';
 import { SMALL_BLOB_BYTES_MAX, SMALL_BLOB_CONTENT_DB_NAMESPACE } from '../../../../protocol/blobs/blob-index.js';
 import { type BlobStoreOptions, openBlobStore } from '../../../../protocol/blobs/blob-store.js';
 import { type DiskOperations, systemDisk } from '../../../../protocol/blobs/disk.js';
-import { writeSmallBlobsToFilesStep } from '../../../../protocol/blobs/format-2.js';
+import { smallBlobsToFilesDowngradeStep } from '../../../../protocol/blobs/format-2.js';
 import { hashSmallBlob } from '../../../../protocol/blobs/manifest.js';
 import { silentLogger as log } from '../../../../protocol/runtime/logging/logger.js';
 import { systemRandom as random } from '../../../../protocol/runtime/random.js';
@@ -254,7 +254,7 @@ describe('a power cut', () => {
     const all = [await stored(), await stored()];
     disk.cut();
     const folder = { path: root, file: (name: string) => join(root, name) };
-    await writeSmallBlobsToFilesStep.run({ store: new MemoryStore(rows), folder, clock, log, progress: () => {} });
+    await smallBlobsToFilesDowngradeStep.run({ store: new MemoryStore(rows), folder, clock, log, progress: () => {} });
     expect(blobsInDatabase()).toEqual([]);
     disk.cut();
     for (const one of all) await expectIntact(one);

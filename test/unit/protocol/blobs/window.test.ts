@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { BackpressureWindow } from '../../../../protocol/blobs/window.js';
+import { InFlightTaskAndByteLimiter } from '../../../../protocol/blobs/window.js';
 
 const turns = async (count = 5) => {
   for (let turn = 0; turn < count; turn++) await Promise.resolve();
@@ -27,7 +27,7 @@ class ManualTasks {
 describe('a backpressure window', () => {
   it('starts the tasks that fit and queues the rest', async () => {
     const tasks = new ManualTasks();
-    const window = new BackpressureWindow({ bytesMax: 10, worksMax: 3 });
+    const window = new InFlightTaskAndByteLimiter({ bytesMax: 10, worksMax: 3 });
     const added = [4, 4, 4, 2].map((bytes, name) => window.add(bytes, tasks.work(name)));
     await turns();
     // The last task would fit, but the queue is first in, first out.
@@ -39,7 +39,7 @@ describe('a backpressure window', () => {
 
   it('runs an oversized task on its own', async () => {
     const tasks = new ManualTasks();
-    const window = new BackpressureWindow({ bytesMax: 10, worksMax: 3 });
+    const window = new InFlightTaskAndByteLimiter({ bytesMax: 10, worksMax: 3 });
     void window.add(1, tasks.work(0));
     void window.add(50, tasks.work(1));
     void window.add(1, tasks.work(2));
@@ -53,7 +53,7 @@ describe('a backpressure window', () => {
 
   it('is drained once all running and queued tasks have finished', async () => {
     const tasks = new ManualTasks();
-    const window = new BackpressureWindow({ bytesMax: 1, worksMax: 1 });
+    const window = new InFlightTaskAndByteLimiter({ bytesMax: 1, worksMax: 1 });
     await window.drained();
     void window.add(1, tasks.work(0));
     void window.add(1, tasks.work(1));
@@ -72,7 +72,7 @@ describe('a backpressure window', () => {
     await fc.assert(
       fc.asyncProperty(bytes, fc.infiniteStream(fc.nat()), async (sizes, picks) => {
         const tasks = new ManualTasks();
-        const window = new BackpressureWindow({ bytesMax: 10, worksMax: 4 });
+        const window = new InFlightTaskAndByteLimiter({ bytesMax: 10, worksMax: 4 });
         const adding = Promise.all(sizes.map((size, name) => window.add(size, tasks.work(name))));
         const ended = new Set<number>();
         while (ended.size < sizes.length) {

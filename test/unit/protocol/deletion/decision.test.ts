@@ -3,7 +3,7 @@ import {
   DATASET_COPY_AFTER_PURGE_MS_MAX,
   DAY_MS,
   decideBlobDeletion,
-  sortWatermarksOldestFirst,
+  sortByWritesKnownUntil,
 } from '../../../../protocol/deletion/decision.js';
 
 const NOW = 1_800_000_000_000;
@@ -40,7 +40,7 @@ describe('the decision to delete a blob', () => {
   });
 
   it('waits for, and names, members that have not reported their changes past the copy window', () => {
-    const reports = sortWatermarksOldestFirst([
+    const reports = sortByWritesKnownUntil([
       { name: 'Uppsala', until: NOW },
       { name: 'Freiburg', until: ended.endedAt + DATASET_COPY_AFTER_PURGE_MS_MAX },
       { name: 'Oslo', until: undefined },

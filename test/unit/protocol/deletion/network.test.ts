@@ -4,9 +4,9 @@
  */
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { UnreferencedBlobChecker } from '../../../../coordinator/repository/deletion-checker.js';
-import { AccountLogDeliveryWatermarks } from '../../../../coordinator/repository/reports.js';
+import { NodeToCoordinatorLogWatermarks } from '../../../../coordinator/repository/reports.js';
 import { NodeBlobDeletionPolicy } from '../../../../node/network/deletion/deletion-policy.js';
-import { AccountLogDeliveryTimeTracker } from '../../../../node/network/deletion/log-watermark.js';
+import { AccountLogSyncWatermarkTracker } from '../../../../node/network/deletion/log-watermark.js';
 import { ReplicationLedger } from '../../../../node/network/replication/ledger.js';
 import type { DraftLogEntry } from '../../../../protocol/account/entry.js';
 import { DAY_MS } from '../../../../protocol/deletion/decision.js';
@@ -31,7 +31,7 @@ const COORDINATOR = 'coordinator';
 
 let clock: ManualClock;
 let repository: TestLog;
-let reports: AccountLogDeliveryWatermarks;
+let reports: NodeToCoordinatorLogWatermarks;
 let states: Map<string, string>;
 let stores: BlobFixture[];
 
@@ -42,7 +42,7 @@ beforeEach(async () => {
   states = new Map();
   stores = [];
   const rows = () => [...states].map(([peerId, state]) => ({ peerId, name: peerId, state })) as never;
-  reports = new AccountLogDeliveryWatermarks({ registry: { rows }, storeId: () => STORE });
+  reports = new NodeToCoordinatorLogWatermarks({ registry: { rows }, storeId: () => STORE });
 });
 
 afterEach(async () => {
@@ -87,7 +87,7 @@ async function member(name: string, account: string) {
   );
   test.log.needs.onNeeded((named) => blobs.refer(named));
   const deletion = new BlobGarbageCollector({ blobs, judges, clock, log: silentLogger }, { graceMs });
-  const written = new AccountLogDeliveryTimeTracker({
+  const written = new AccountLogSyncWatermarkTracker({
     log: test.log,
     ledger,
     repository: () => ({ peer: COORDINATOR, storeId: STORE }),

@@ -6,7 +6,7 @@ import type { DraftLogEntry } from '../../../../protocol/account/entry.js';
 import type { AccountView } from '../../../../protocol/account/records.js';
 import type { AccountTotals } from '../../../../protocol/log/account-totals.js';
 import { ACCOUNT_LOG_DB_NAMESPACES } from '../../../../protocol/log/namespaces.js';
-import { readJson } from '../../../../protocol/runtime/store/store.js';
+import { parseStoredJson } from '../../../../protocol/runtime/store/store.js';
 import {
   ACCOUNT,
   collect,
@@ -120,7 +120,7 @@ it.each([
   const first = await openTestLog();
   await first.log.append(ACCOUNT, () => STEPS.flat());
   await first.log.append(toHexEntityId(7), () => [historyCreated(toHexEntityId(8))]);
-  const row = readJson<object>(await first.store.get(ACCOUNT_LOG_DB_NAMESPACES.account, ACCOUNT));
+  const row = parseStoredJson<object>(await first.store.get(ACCOUNT_LOG_DB_NAMESPACES.account, ACCOUNT));
   await first.store.commit([
     { ns: ACCOUNT_LOG_DB_NAMESPACES.account, key: ACCOUNT, value: JSON.stringify({ ...row, ...change }) },
   ]);

@@ -2,13 +2,13 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import {
   formatHybridTime,
-  HYBRID_CLOCK_MS_MAX,
+  HYBRID_TIME_UNIX_MS_MAX,
   HybridClock,
   parseHybridTime,
 } from '../../../../protocol/log/hybrid-clock.js';
 
 const wall = fc.integer({ min: 0, max: 2 ** 43 });
-const time = fc.tuple(fc.oneof(wall, fc.integer({ min: 0, max: HYBRID_CLOCK_MS_MAX - 10 })), fc.nat(0xffff));
+const time = fc.tuple(fc.oneof(wall, fc.integer({ min: 0, max: HYBRID_TIME_UNIX_MS_MAX - 10 })), fc.nat(0xffff));
 
 describe('the hybrid clock', () => {
   it('increases with each tick and exceeds every observed timestamp, regardless of the wall clock', () => {
@@ -53,14 +53,14 @@ describe('the hybrid clock', () => {
   });
 
   it('still issues valid timestamps after pacing near the maximum', () => {
-    const last = formatHybridTime(HYBRID_CLOCK_MS_MAX - 10, 0xffff);
+    const last = formatHybridTime(HYBRID_TIME_UNIX_MS_MAX - 10, 0xffff);
     const next = new HybridClock({ clock: { now: () => 1000 } }, last, 0).tick();
     expect(next > last).toBe(true);
     expect(parseHybridTime(next)).toBeDefined();
   });
 
   it('throws instead of issuing a timestamp past the maximum', () => {
-    const clock = new HybridClock({ clock: { now: () => 5 } }, formatHybridTime(HYBRID_CLOCK_MS_MAX, 0xffff));
+    const clock = new HybridClock({ clock: { now: () => 5 } }, formatHybridTime(HYBRID_TIME_UNIX_MS_MAX, 0xffff));
     expect(() => clock.tick()).toThrow('maximum');
   });
 
@@ -76,9 +76,9 @@ describe('the hybrid clock', () => {
   });
 
   it('rejects timestamps that are malformed or too close to the maximum', () => {
-    expect(parseHybridTime(formatHybridTime(HYBRID_CLOCK_MS_MAX, 0xffff))).toBeDefined();
+    expect(parseHybridTime(formatHybridTime(HYBRID_TIME_UNIX_MS_MAX, 0xffff))).toBeDefined();
     for (const text of [
-      formatHybridTime(HYBRID_CLOCK_MS_MAX + 1, 0),
+      formatHybridTime(HYBRID_TIME_UNIX_MS_MAX + 1, 0),
       'ffffffffffffffff',
       '',
       'xyz',

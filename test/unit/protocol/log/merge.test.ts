@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { JsonObject, JsonValue } from '../../../../protocol/account/entry.js';
 import type { AccountRecordPatch, StampedAccountRecord } from '../../../../protocol/account/patch.js';
-import { mergePatch, toPlainRecord } from '../../../../protocol/log/merge.js';
+import { mergeAccountRecordPatch, toPlainRecord } from '../../../../protocol/log/merge.js';
 
 const field = fc.constantFrom('a', 'b', '__proto__', 'constructor');
 const value = fc.oneof(fc.constantFrom<JsonValue>(1, 2, 'x', null, true), fc.constant<JsonValue>({ deep: [1] }));
@@ -33,7 +33,7 @@ const patch: fc.Arbitrary<[AccountRecordPatch, string]> = fc.tuple(
 
 const mergeAll = (patches: [AccountRecordPatch, string][]) =>
   patches.reduce<StampedAccountRecord | undefined>(
-    (record, [next, stamp]) => mergePatch(record, next, stamp),
+    (record, [next, stamp]) => mergeAccountRecordPatch(record, next, stamp),
     undefined,
   );
 
@@ -62,7 +62,7 @@ describe('merging patches', () => {
       fc.property(fc.array(patch, { minLength: 1, maxLength: 6 }), (patches) => {
         const record = mergeAll(patches) as StampedAccountRecord;
         const before = structuredClone(record);
-        for (const [again, stamp] of patches) expect(mergePatch(record, again, stamp)).toBe(record);
+        for (const [again, stamp] of patches) expect(mergeAccountRecordPatch(record, again, stamp)).toBe(record);
         expect(record).toEqual(before);
       }),
     );
@@ -70,7 +70,7 @@ describe('merging patches', () => {
 
   it('is not vulnerable to prototype pollution', () => {
     const hostile = JSON.parse('{"__proto__": {"polluted": true}}') as JsonObject;
-    const merged = mergePatch(
+    const merged = mergeAccountRecordPatch(
       undefined,
       { kind: 'thing', id: '1', creates: true, last: hostile, keys: { k: hostile } },
       's1',

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import type { AccountLogSegmentKey, DraftLogEntry, JsonObject } from '../../../../protocol/account/entry.js';
-import { formatHybridTime, HYBRID_CLOCK_MS_MAX } from '../../../../protocol/log/hybrid-clock.js';
+import { formatHybridTime, HYBRID_TIME_UNIX_MS_MAX } from '../../../../protocol/log/hybrid-clock.js';
 import { ACCOUNT_LOG_DB_NAMESPACES, getAccountLogEntryDbKey } from '../../../../protocol/log/namespaces.js';
 import {
   type AccountLogSegmentHead,
@@ -156,13 +156,17 @@ describe('receiving entries from a peer', () => {
         {
           type: 'history.updated',
           payload: { id: HISTORY, name: 'from elsewhere' },
-          time: formatHybridTime(HYBRID_CLOCK_MS_MAX, 0),
+          time: formatHybridTime(HYBRID_TIME_UNIX_MS_MAX, 0),
         },
-        { type: 'dataset.purged', payload: { id: toHexEntityId(1) }, time: formatHybridTime(HYBRID_CLOCK_MS_MAX, 1) },
+        {
+          type: 'dataset.purged',
+          payload: { id: toHexEntityId(1) },
+          time: formatHybridTime(HYBRID_TIME_UNIX_MS_MAX, 1),
+        },
         {
           type: 'item.hid',
           payload: { id: toHexEntityId(1), kind: 'dataset', hid: 8 },
-          time: formatHybridTime(HYBRID_CLOCK_MS_MAX, 2),
+          time: formatHybridTime(HYBRID_TIME_UNIX_MS_MAX, 2),
         },
       ]),
     );

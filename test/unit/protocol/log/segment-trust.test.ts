@@ -5,7 +5,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { accountDirectoryErrors } from '../../../../protocol/calls/directory-errors.js';
 import type { AccountLogWriteLeaseSource } from '../../../../protocol/log/account-log.js';
 import { AccountLogExchangeClient, serveAccountLogProtocol } from '../../../../protocol/log/exchange.js';
-import { findAccountOriginProblem } from '../../../../protocol/log/origin.js';
+import { findSelfSignedLeaseProblem } from '../../../../protocol/log/origin.js';
 import { createLogSegmentAuthenticator } from '../../../../protocol/log/segment-trust.js';
 import { openAccountLog } from '../../../../protocol/log/store-account-log.js';
 import { viewToCanonicalJson } from '../../../../protocol/log/view.js';
@@ -111,7 +111,7 @@ describe('the account log with real signatures', () => {
         mayStore: async (peer, { account, node }) => {
           asked.push([peer, account]);
           if (isDirectoryDown) throw accountDirectoryErrors('away');
-          return findAccountOriginProblem({ node, pusher: peer }, { origin });
+          return findSelfSignedLeaseProblem({ node, pusher: peer }, { origin });
         },
       },
     });
@@ -170,7 +170,7 @@ describe('the account log with real signatures', () => {
     const exchange = new AccountLogExchangeClient({
       host: network.host('taker'),
       log: receiver.log,
-      mayStore: async ({ node }) => findAccountOriginProblem({ node, pusher: b.peerId }, { origin }),
+      mayStore: async ({ node }) => findSelfSignedLeaseProblem({ node, pusher: b.peerId }, { origin }),
     });
     const { signal } = new AbortController();
     await expect(exchange.pull('holder', ACCOUNT, signal)).rejects.toMatchObject({ code: 'log/untrusted' });
@@ -182,7 +182,8 @@ describe('the account log with real signatures', () => {
   });
 
   it("accepts a node's own entries while the account is unclaimed", () => {
-    const why = (node: string, origin?: { origin?: string }) => findAccountOriginProblem({ node, pusher: 'a' }, origin);
+    const why = (node: string, origin?: { origin?: string }) =>
+      findSelfSignedLeaseProblem({ node, pusher: 'a' }, origin);
     expect([why('a'), why('a', { origin: 'a' }), why('b', { origin: 'b' }), why('b', {})]).toEqual(
       Array(4).fill(undefined),
     );

@@ -10,7 +10,7 @@ import {
   validateHeartbeat,
 } from '../../../../protocol/membership/heartbeat.js';
 import { NodeKey } from '../../../../protocol/trust/identity.js';
-import { CLOCK_SKEW_MAX_MS, GOSSIP_HEARTBEAT_BYTES_MAX } from '../../../../protocol/wire/limits.js';
+import { GOSSIP_HEARTBEAT_BYTES_MAX, REGISTRATION_CLOCK_SKEW_MS_MAX } from '../../../../protocol/wire/limits.js';
 
 const NOW = Date.UTC(2026, 2, 1);
 let peer: string;
@@ -97,7 +97,7 @@ describe('a heartbeat’s digest', () => {
     expect(validateHeartbeat(other, bytes, known)).toMatchObject({ verdict: 'ignore', reason: 'not a member' });
     expect(validateHeartbeat(other, bytes, { ...known, admits: () => true })).toMatchObject({ verdict: 'reject' });
     expect(validateHeartbeat(peer, Buffer.from('{}'), known)).toMatchObject({ verdict: 'reject' });
-    const late = encodeHeartbeat(digest({ sentAt: NOW - CLOCK_SKEW_MAX_MS - 1 }));
+    const late = encodeHeartbeat(digest({ sentAt: NOW - REGISTRATION_CLOCK_SKEW_MS_MAX - 1 }));
     expect(validateHeartbeat(peer, late, known)).toMatchObject({ verdict: 'ignore', reason: 'its clock is off' });
     const seen = { ...known, last: () => ({ boot: 3, sequence: 10 }) };
     expect(validateHeartbeat(peer, bytes, seen)).toMatchObject({ verdict: 'ignore', reason: 'not newer' });

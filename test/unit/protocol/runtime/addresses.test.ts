@@ -3,8 +3,8 @@ import { describe, expect, it } from 'vitest';
 import {
   cidrContains,
   isLoopbackHost,
-  parseAddress,
   parseCidr,
+  parseIpAddress,
   resolveClientAddress,
 } from '../../../../protocol/runtime/addresses.js';
 
@@ -17,13 +17,13 @@ describe('addresses and ranges', () => {
   it.each(['127.1', '0177.0.0.1', '0x7f.0.0.1', '2130706433', '::ffff:0x7f.0.0.1', '::ffff:127.0.0.01', '::00001'])(
     'rejects the non-standard form %s',
     (text) => {
-      expect(parseAddress(text)).toBeUndefined();
+      expect(parseIpAddress(text)).toBeUndefined();
     },
   );
 
   it('distinguishes IPv4-compatible from IPv4-mapped addresses (RFC 4291, 2.5.5)', () => {
-    expect(parseAddress('::127.0.0.1')).toEqual({ bits: 128, value: 0x7f000001n });
-    expect(parseAddress('::ffff:127.0.0.1')).toEqual({ bits: 32, value: 0x7f000001n });
+    expect(parseIpAddress('::127.0.0.1')).toEqual({ bits: 128, value: 0x7f000001n });
+    expect(parseIpAddress('::ffff:127.0.0.1')).toEqual({ bits: 32, value: 0x7f000001n });
   });
 
   it.each([
@@ -41,7 +41,7 @@ describe('addresses and ranges', () => {
     ['fe80::/10', 'fe80::1%eth0', true],
     ['::1/128', '[::1]', true],
   ])('%s contains %s: %s', (cidr, address, expected) => {
-    const parsed = parseAddress(address);
+    const parsed = parseIpAddress(address);
     expect(parsed !== undefined && cidrContains(parseCidr(cidr), parsed)).toBe(expected);
   });
 
@@ -63,7 +63,7 @@ describe('addresses and ranges', () => {
   it('finds an address in every range derived from it', () => {
     fc.assert(
       fc.property(fc.oneof(ipv4, ipv6), fc.nat(32), (address, prefix) => {
-        const parsed = parseAddress(address);
+        const parsed = parseIpAddress(address);
         expect(parsed).toBeDefined();
         expect(cidrContains(parseCidr(`${address}/${prefix}`), parsed as NonNullable<typeof parsed>)).toBe(true);
       }),
@@ -73,7 +73,7 @@ describe('addresses and ranges', () => {
   it('never throws when parsing arbitrary text as an address', () => {
     fc.assert(
       fc.property(fc.string({ maxLength: 100 }), (text) => {
-        expect(() => parseAddress(text)).not.toThrow();
+        expect(() => parseIpAddress(text)).not.toThrow();
       }),
     );
   });

@@ -20,12 +20,12 @@ import { checkLease, issueLease } from '../../../../protocol/trust/lease.js';
 import { issueRevocation, verifyMemberRevocation } from '../../../../protocol/trust/revocation.js';
 import { signToken } from '../../../../protocol/trust/signed.js';
 import {
+  hashSignInTicketNonce,
   issueSignInTicket,
-  nonceHash,
   SIGN_IN_TICKET_LIFETIME_MS,
   verifySignInTicket,
 } from '../../../../protocol/trust/ticket.js';
-import { CLOCK_SKEW_MAX_MS } from '../../../../protocol/wire/limits.js';
+import { REGISTRATION_CLOCK_SKEW_MS_MAX } from '../../../../protocol/wire/limits.js';
 
 const NOW = Date.UTC(2026, 2, 1);
 const DAY = 24 * 3600 * 1000;
@@ -87,8 +87,8 @@ describe('a credential', () => {
 
   it('dated in the future is honoured only within the allowed clock skew', () => {
     const { credential } = issueMemberCredential(coordinator, subject(), NOW);
-    expect(getCredentialValidity(credential, NOW - CLOCK_SKEW_MAX_MS, 0).honoured).toBe(true);
-    expect(getCredentialValidity(credential, NOW - CLOCK_SKEW_MAX_MS - 1, 0).state).toBe('early');
+    expect(getCredentialValidity(credential, NOW - REGISTRATION_CLOCK_SKEW_MS_MAX, 0).honoured).toBe(true);
+    expect(getCredentialValidity(credential, NOW - REGISTRATION_CLOCK_SKEW_MS_MAX - 1, 0).state).toBe('early');
   });
 
   it('is not issued for a node number in the standalone range, or for invalid coordinates', () => {
@@ -226,7 +226,7 @@ describe('a ticket', () => {
   const issue = (change: Partial<Parameters<typeof issueSignInTicket>[1]> = {}, signer = coordinator) =>
     issueSignInTicket(
       signer,
-      { id: 'cd'.repeat(16), account: ACCOUNT, node: node.peerId, nonceHash: nonceHash(nonce), ...change },
+      { id: 'cd'.repeat(16), account: ACCOUNT, node: node.peerId, nonceHash: hashSignInTicketNonce(nonce), ...change },
       NOW,
     );
   const expected = (change: object = {}) => ({
@@ -251,9 +251,13 @@ describe('a ticket', () => {
       ['issuer is not trusted', () => verifySignInTicket(issue({}, stranger), expected())],
       [
         'expired',
-        () => verifySignInTicket(issue(), expected({ now: NOW + SIGN_IN_TICKET_LIFETIME_MS + CLOCK_SKEW_MAX_MS })),
+        () =>
+          verifySignInTicket(
+            issue(),
+            expected({ now: NOW + SIGN_IN_TICKET_LIFETIME_MS + REGISTRATION_CLOCK_SKEW_MS_MAX }),
+          ),
       ],
-      ['future', () => verifySignInTicket(issue(), expected({ now: NOW - CLOCK_SKEW_MAX_MS - 1 }))],
+      ['future', () => verifySignInTicket(issue(), expected({ now: NOW - REGISTRATION_CLOCK_SKEW_MS_MAX - 1 }))],
       ['changed', () => verifySignInTicket(corruptSignature(issue()), expected())],
     ];
     for (const [reason, check] of cases) {
@@ -272,7 +276,7 @@ describe('a ticket', () => {
   });
 
   it('tolerates the maximum allowed clock skew', () => {
-    for (const skew of [-CLOCK_SKEW_MAX_MS, CLOCK_SKEW_MAX_MS]) {
+    for (const skew of [-REGISTRATION_CLOCK_SKEW_MS_MAX, REGISTRATION_CLOCK_SKEW_MS_MAX]) {
       expect(verifySignInTicket(issue(), expected({ now: NOW + skew })).account).toBe(ACCOUNT);
     }
   });

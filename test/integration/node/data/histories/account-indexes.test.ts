@@ -1,7 +1,7 @@
 /** Checks that running totals and cached history rows match a full scan of the records, for any order of entries. */
 import fc from 'fast-check';
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { LiveJobStateTracker } from '../../../../../node/data/datasets/activity.js';
+import { UnloggedJobStateChangeTracker } from '../../../../../node/data/datasets/activity.js';
 import type { HistoryContentsQuery } from '../../../../../node/data/datasets/contents.js';
 import { UPDATE_TIME_FILTER_MARGIN_MS } from '../../../../../node/data/datasets/contents.js';
 import type { LiveJobStates } from '../../../../../node/data/datasets/item-info.js';
@@ -141,7 +141,7 @@ function createFixture() {
   const locals = new Map<string, InMemoryActiveJobState>();
   const changes = new Listeners<{ account: string; job: string; state: JobState }>();
   const forgotten = new Listeners<{ account: string; job: string }>();
-  const activity = new LiveJobStateTracker({
+  const activity = new UnloggedJobStateChangeTracker({
     clock,
     jobs: {
       local: (id) => locals.get(id),

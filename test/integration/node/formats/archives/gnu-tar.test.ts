@@ -16,7 +16,7 @@ import { buffer, text } from 'node:stream/consumers';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { readTarEntries, streamTarArchive } from '../../../../../node/formats/archives/tar.js';
 import { createLimitedBufferReader } from '../../../../../node/formats/datatypes/sniffing/file-window.js';
-import { tarMembers } from '../../../../../node/formats/datatypes/sniffing/tar-members.js';
+import { listTarMembers } from '../../../../../node/formats/datatypes/sniffing/tar-members.js';
 
 const FOLDER = 'd'.repeat(80);
 const LONG_NAME = `${FOLDER}/${'é'.repeat(40)}`;
@@ -48,7 +48,7 @@ describe('archives written by GNU tar', () => {
     for await (const { path, kind, link, content } of readTarEntries(Readable.from(bytes)))
       found.push([path, kind, link, await text(content)]);
     expect(found).toEqual(expected);
-    expect((await tarMembers(createLimitedBufferReader(bytes))).map(({ name }) => name)).toEqual(names);
+    expect((await listTarMembers(createLimitedBufferReader(bytes))).map(({ name }) => name)).toEqual(names);
   });
 
   it('are read past a sparse file whose map fills several blocks', async () => {
@@ -57,12 +57,12 @@ describe('archives written by GNU tar', () => {
       truncateSync(join(cwd, 'sparse'), hole * 2 ** 20);
     }
     const bytes = execFileSync('tar', ['-Scf-', '--format=gnu', 'sparse', 'ü'], { cwd });
-    expect((await tarMembers(createLimitedBufferReader(bytes))).map(({ name }) => name)).toEqual(['sparse', 'ü']);
+    expect((await listTarMembers(createLimitedBufferReader(bytes))).map(({ name }) => name)).toEqual(['sparse', 'ü']);
   });
 
   it.each(['gnu', 'pax'])('report a size above 8 GiB in the %s format', async (format) => {
     const head = execFileSync('sh', ['-c', `tar -cf- --format=${format} large | head -c 2048`], { cwd });
-    expect(await tarMembers(createLimitedBufferReader(head))).toEqual([
+    expect(await listTarMembers(createLimitedBufferReader(head))).toEqual([
       { name: 'large', size: LARGE_BYTES, isFile: true },
     ]);
   });

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { createDatatypes } from '../../../../../node/formats/datatypes/datatype-registry.js';
-import { createThreadedInspector } from '../../../../../node/formats/datatypes/inspection-thread.js';
+import { createThreadedFileInspector } from '../../../../../node/formats/datatypes/inspection-thread.js';
 import { systemClock } from '../../../../../protocol/runtime/clock.js';
 import { compileEntry } from '../../../../fixtures/compile.js';
 import { temporaryFolder } from '../../../../fixtures/node/toolbox/run-tool.js';
@@ -38,7 +38,7 @@ describe('file inspection in a worker thread', () => {
     };
     return {
       here,
-      ...createThreadedInspector(
+      ...createThreadedFileInspector(
         { datatypes, clock: systemClock },
         { entry: compileEntry('node/formats/datatypes/look-main.ts'), ...options },
       ),

@@ -1,6 +1,6 @@
 import { expect, it, onTestFinished } from 'vitest';
 import type { StoredToolOrDataBundle } from '../../../../../node/network/bundles/held.js';
-import { drainCommand } from '../../../../../node/network/drain/command.js';
+import { createDrainCommandHandler } from '../../../../../node/network/drain/command.js';
 import type { ToolOrDataBundleOfferResponse } from '../../../../../protocol/calls/bundles.js';
 import {
   advanceClockUntil,
@@ -64,7 +64,11 @@ async function drain(members: Record<string, Member>) {
   };
   const node = await fixture.start({});
   onTestFinished(() => node.stop());
-  const command = drainCommand({ drain: node.drain, leaving: () => node.leaving, receiptPath: 'receipt.txt' });
+  const command = createDrainCommandHandler({
+    drain: node.drain,
+    leaving: () => node.leaving,
+    receiptPath: 'receipt.txt',
+  });
   const result = command({}, () => {}, new AbortController().signal);
   await advanceClockUntil(clock, () => fixture.coordinator.calls.some((call) => call.startsWith('rehome')), 1000);
   return { minutes: Math.floor(elapsed()), ...((await advanceUntilSettled(clock, result)) as object) };

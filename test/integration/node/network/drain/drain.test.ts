@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { NODE_DATABASE_NAMESPACES } from '../../../../../node/namespaces.js';
-import { drainCommand } from '../../../../../node/network/drain/command.js';
+import { createDrainCommandHandler } from '../../../../../node/network/drain/command.js';
 import type { DrainProgress } from '../../../../../node/network/drain/report.js';
 import { BlobReplicator } from '../../../../../node/network/replication/blob-replicator.js';
 import {
@@ -30,7 +30,11 @@ async function kill(node: RunningDrainNode): Promise<void> {
 }
 
 function requestDrain(node: RunningDrainNode, args: Record<string, unknown> = {}, progress: DrainProgress[] = []) {
-  const command = drainCommand({ drain: node.drain, leaving: () => node.leaving, receiptPath: '/data/receipt.txt' });
+  const command = createDrainCommandHandler({
+    drain: node.drain,
+    leaving: () => node.leaving,
+    receiptPath: '/data/receipt.txt',
+  });
   const response = command(args, (line) => progress.push(line as DrainProgress), new AbortController().signal);
   return response as Promise<{ text: string[]; safe: boolean; [fact: string]: unknown }>;
 }
@@ -145,7 +149,7 @@ describe('a drain', () => {
   it('finishes immediately on a standalone node', async () => {
     const fixture = await createSmallDrainFixture();
     const node = await start(fixture, { noNetwork: true });
-    const command = drainCommand({ drain: node.drain, leaving: () => undefined, receiptPath: '' });
+    const command = createDrainCommandHandler({ drain: node.drain, leaving: () => undefined, receiptPath: '' });
     const response = await command({}, () => {}, new AbortController().signal);
     expect(response).toMatchObject({ safe: true, text: [expect.stringContaining('is not in a network')] });
     expect(await node.drain.done).toEqual({ safe: true });

@@ -16,11 +16,11 @@ import {
   formatLinkedFilesSummary,
   summarizeLinkedInPlaceFiles,
 } from '../../../../../node/network/drain/linked-files.js';
-import { formatDrainPlan } from '../../../../../node/network/drain/plan.js';
+import { formatDrainDryRunReport } from '../../../../../node/network/drain/plan.js';
 import { waitUntilPagesStopPolling } from '../../../../../node/network/drain/quiet.js';
 import {
   formatDrainReceiptSummary,
-  ReceiptDrainStep,
+  ObtainReceiptDrainStep,
   verifyOwnDrainReceipt,
 } from '../../../../../node/network/drain/receipt.js';
 import {
@@ -29,7 +29,7 @@ import {
   OUTDATED_DRAIN_RECEIPT_FILE,
 } from '../../../../../node/network/drain/receipt-file.js';
 import type { NodeDrainStepContext, RemainingDrainWork } from '../../../../../node/network/drain/step.js';
-import { UploadsDrainStep } from '../../../../../node/network/drain/uploads.js';
+import { AwaitUserUploadsDrainStep } from '../../../../../node/network/drain/uploads.js';
 import { ACCOUNT_ARRIVAL_WAIT_MS, AccountHomeManager } from '../../../../../node/network/homes/homes.js';
 import { BlobReplicator } from '../../../../../node/network/replication/blob-replicator.js';
 import { ReplicationLedger } from '../../../../../node/network/replication/ledger.js';
@@ -100,7 +100,7 @@ describe('the uploads step', () => {
     const [uploads, jobs] = [new FakeUploads(), new FakeJobs()];
     uploads.inProgress = 1;
     jobs.uploadsLeft = 2;
-    const step = new UploadsDrainStep({ uploads, jobs, clock }, { uploadsMs: HOUR_MS });
+    const step = new AwaitUserUploadsDrainStep({ uploads, jobs, clock }, { uploadsMs: HOUR_MS });
     await step.begin();
     // A slow upload must not block new uploads.
     expect(uploads.closed).toBeUndefined();
@@ -117,7 +117,7 @@ describe('the uploads step', () => {
     const clock = new ManualClock();
     const [uploads, jobs] = [new FakeUploads(), new FakeJobs()];
     uploads.inProgress = 1;
-    const step = new UploadsDrainStep({ uploads, jobs, clock }, { uploadsMs: 1000 });
+    const step = new AwaitUserUploadsDrainStep({ uploads, jobs, clock }, { uploadsMs: 1000 });
     expect(await step.run(context(clock, { since: clock.now() - 1000 }))).toBeUndefined();
   });
 });
@@ -132,7 +132,7 @@ describe('the time limit of a step', () => {
     const stop = new AbortController();
     const began = clock.monotonic();
     const ends: number[] = [];
-    const uploading = new UploadsDrainStep({ uploads, jobs, clock }, { uploadsMs: 10_000 })
+    const uploading = new AwaitUserUploadsDrainStep({ uploads, jobs, clock }, { uploadsMs: 10_000 })
       .run(context(clock, { since }))
       .then(() => ends.push(clock.monotonic() - began));
     const running = new JobsDrainStep({ uploads, jobs, clock }, { jobsMs: 10_000 })
@@ -264,7 +264,9 @@ describe('linked files', () => {
     const fixture = await createSmallDrainFixture();
     fixture.staying = { files: 3, bytes: 10, datasets: 3, owners: [] };
     const node = await fixture.start();
-    expect(formatDrainPlan(await node.leaving.plan(undefined)).join('\n')).toContain('Not handed over: 3 linked files');
+    expect(formatDrainDryRunReport(await node.leaving.plan(undefined)).join('\n')).toContain(
+      'Not handed over: 3 linked files',
+    );
     await node.drain.begin();
     await advanceUntilSettled(fixture.clock, node.drain.done);
     expect((await node.leaving.explain(fixture.saved as string)).join('\n')).toContain(
@@ -436,7 +438,7 @@ describe("during the coordinator's comparison", () => {
       return value;
     };
     const distrusted: unknown[] = [];
-    const step = new ReceiptDrainStep({
+    const step = new ObtainReceiptDrainStep({
       handover: {
         compare: async (_root, round) => {
           rounds.push(round);

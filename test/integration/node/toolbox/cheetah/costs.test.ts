@@ -3,7 +3,7 @@
  * memory.
  */
 import { describe, expect, it } from 'vitest';
-import { InterpreterStepBudget } from '../../../../../node/toolbox/cheetah/pattern.js';
+import { PythonInterpreterStepBudget } from '../../../../../node/toolbox/cheetah/pattern.js';
 import {
   catchTemplateError,
   render,
@@ -15,7 +15,7 @@ const items = (length: number) => Array.from({ length }, (_, index) => index);
 
 /** Returns the number of steps that rendering a template uses. */
 function steps(template: string, names: TemplateVariablesJson = {}): number {
-  const effort = new InterpreterStepBudget(10_000_000);
+  const effort = new PythonInterpreterStepBudget(10_000_000);
   render(template, names, { effort });
   return 10_000_000 - effort.left;
 }
@@ -106,7 +106,7 @@ describe('total allocation per render is limited', () => {
 
 describe('a step budget shared by several renders', () => {
   it('limits their combined steps', () => {
-    const effort = new InterpreterStepBudget(1000);
+    const effort = new PythonInterpreterStepBudget(1000);
     render('#for $i in range(100)\n#silent $i\n#end for', {}, { effort });
     expect(effort.left).toBeLessThan(1000);
     const fault = catchTemplateError(() => render('#while 1\n#end while', {}, { effort }));

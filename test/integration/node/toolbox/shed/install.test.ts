@@ -7,7 +7,7 @@ import { installShedRepositories } from '../../../../../node/commands/tool-admin
 import { createDatatypes } from '../../../../../node/formats/datatypes/datatype-registry.js';
 import { TpvToolIdPattern } from '../../../../../node/jobs/routing/id-pattern.js';
 import { unpackToolShedArchive } from '../../../../../node/toolbox/shed/archive.js';
-import { shedErrors } from '../../../../../node/toolbox/shed/errors.js';
+import { toolShedErrors } from '../../../../../node/toolbox/shed/errors.js';
 import { getShedRevisionApiId } from '../../../../../node/toolbox/shed/installed.js';
 import { ToolShedInstaller, type ToolShedInstallRequest } from '../../../../../node/toolbox/shed/installer.js';
 import {
@@ -16,7 +16,7 @@ import {
   tryParseShedOrigin,
 } from '../../../../../node/toolbox/shed/names.js';
 import { ToolShedInstallService } from '../../../../../node/toolbox/shed/shed-service.js';
-import { readToolList, serializeToolList } from '../../../../../node/toolbox/shed/tool-list-file.js';
+import { parseEphemerisToolList, serializeEphemerisToolList } from '../../../../../node/toolbox/shed/tool-list-file.js';
 import { createToolbox } from '../../../../../node/toolbox/toolbox.js';
 import { systemClock } from '../../../../../protocol/runtime/clock.js';
 import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
@@ -251,7 +251,7 @@ tools:
   install_repository_dependencies: yes
   tool_panel_section_lable: Typo
 `;
-    const { entries, notes } = readToolList(text, 'list.yaml', defaults);
+    const { entries, notes } = parseEphemerisToolList(text, 'list.yaml', defaults);
     expect(entries).toMatchObject([
       { wish: { shed: defaults.shed, revision: '012345678901', section: { id: 'own' }, withDependencies: false } },
       { wish: { revision: '123456789e12' } },
@@ -262,19 +262,25 @@ tools:
     ]);
     expect(notes).toEqual([expect.stringContaining('Did you mean tool_panel_section_label?')]);
     for (const bad of ['', 'tools: 3', 'tools: ['])
-      expect(() => readToolList(bad, 'f', defaults)).toThrow('cannot be used');
+      expect(() => parseEphemerisToolList(bad, 'f', defaults)).toThrow('cannot be used');
   });
 
   it('is exported from the installed repositories and can be read back', async () => {
     const revision = shed.publish('ada/listed', { files: one('listed') }, '000000000123');
     await install('ada/listed', { section: { label: 'Mine' } });
-    const { entries } = readToolList(serializeToolList(await installer().folder.all()), 'f', defaults);
+    const { entries } = parseEphemerisToolList(
+      serializeEphemerisToolList(await installer().folder.all()),
+      'f',
+      defaults,
+    );
     expect(entries).toMatchObject([{ wish: { shed: shed.url, revision, section: { label: 'Mine' } } }]);
   });
 
   it('stops contacting a Tool Shed after it was unreachable three times', async () => {
     let requests = 0;
-    const unreachable = { install: () => Promise.reject(shedErrors('unreachable', { reason: String(++requests) })) };
+    const unreachable = {
+      install: () => Promise.reject(toolShedErrors('unreachable', { reason: String(++requests) })),
+    };
     const outcomes = await installShedRepositories(
       unreachable,
       new Array(6).fill({ wish: installRequest('ada/a') }),

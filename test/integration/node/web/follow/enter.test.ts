@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { NodeKey } from '../../../../../protocol/trust/identity.js';
-import { nonceHash } from '../../../../../protocol/trust/ticket.js';
+import { hashSignInTicketNonce } from '../../../../../protocol/trust/ticket.js';
 import {
   ACCEPT_JSON_HEADERS,
   FAKE_NETWORK_URL,
@@ -42,7 +42,7 @@ describe('ticket sign-in', () => {
     expect(ticketUrl.origin + ticketUrl.pathname).toBe(`${FAKE_NETWORK_URL}/network/ticket`);
     expect(Object.fromEntries(ticketUrl.searchParams)).toEqual({
       node: fixture.node.peerId,
-      nonce: nonceHash(cookie?.value as string),
+      nonce: hashSignInTicketNonce(cookie?.value as string),
       to: '/histories/list?a=1',
     });
     expect(response.headers['referrer-policy']).toBe('no-referrer');

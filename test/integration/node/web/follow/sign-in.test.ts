@@ -2,7 +2,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { UserDirectoryAccount } from '../../../../../node/accounts/directory.js';
 import { getVerifiedOwnUrl } from '../../../../../node/api/http/hand-off.js';
 import { verifyReturnUrlToken } from '../../../../../protocol/trust/return-url.js';
-import { nonceHash } from '../../../../../protocol/trust/ticket.js';
+import { hashSignInTicketNonce } from '../../../../../protocol/trust/ticket.js';
 import {
   ACCEPT_JSON_HEADERS,
   FAKE_HAND_OFF_TOKEN,
@@ -65,7 +65,7 @@ describe('sign-up in a network', () => {
     const browser = fixture.browser();
     const account = await fixture.signUp(browser);
     await browser.get('/galaxy-node/enter?to=/');
-    const hash = nonceHash(browser.cookies.get('galaxynonce') as string);
+    const hash = hashSignInTicketNonce(browser.cookies.get('galaxynonce') as string);
     await browser.get(`/galaxy-node/enter?to=/&ticket=${fixture.ticket(account, { nonceHash: hash })}`);
     expect((await browser.get('/')).statusCode).toBe(200);
   });

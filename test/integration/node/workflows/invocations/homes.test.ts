@@ -1,6 +1,6 @@
 import { afterAll, afterEach, beforeAll, expect, it } from 'vitest';
 import type { JobHandlerProcessPool } from '../../../../../node/jobs/handler/handler-pool.js';
-import { lastExecutor } from '../../../../../node/jobs/handover/job-handover.js';
+import { getLastJobExecutorNode } from '../../../../../node/jobs/handover/job-handover.js';
 import type { JobExecutor, JobRunCallbacks, JobRunSpec } from '../../../../../node/jobs/run-spec.js';
 import type { Toolbox } from '../../../../../node/toolbox/tool.js';
 import { deriveStepJobId, resolveStepOutput } from '../../../../../node/workflows/invocations/progress.js';
@@ -113,7 +113,7 @@ class Home {
     await fixture.log.adopted(ANNA_ACCOUNT_ID);
     const peer = former?.fixture.node;
     const open = [...(await fixture.view()).list('job')].filter(({ outcome }) => outcome === undefined);
-    const running = open.filter(({ attempts }) => peer !== undefined && lastExecutor(attempts) === peer);
+    const running = open.filter(({ attempts }) => peer !== undefined && getLastJobExecutorNode(attempts) === peer);
     await fixture.jobs.across.adopt(ANNA_ACCOUNT_ID, new Map(running.map(({ id }) => [id, { peer: peer ?? '' }])));
     await engine.scheduler.adopt(ANNA_ACCOUNT_ID);
   }

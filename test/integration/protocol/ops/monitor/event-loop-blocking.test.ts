@@ -9,7 +9,7 @@ import { BULK_CHANGE_BATCH_WRITE_COST_MAX } from '../../../../../node/data/bulk/
 import { AccountLogRowParser } from '../../../../../protocol/log/rows.js';
 import type { MaterialisedAccountView } from '../../../../../protocol/log/view.js';
 import { yieldToEventLoop } from '../../../../../protocol/runtime/clock.js';
-import { openEventLoopProbe } from '../../../../../protocol/runtime/event-loop.js';
+import { openEventLoopCpuTimeProbe } from '../../../../../protocol/runtime/event-loop.js';
 import { ITERATIONS_PER_EVENT_LOOP_YIELD } from '../../../../../protocol/runtime/event-loop-yielder.js';
 import { BackgroundTasks } from '../../../../../protocol/runtime/lifecycle.js';
 import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
@@ -87,7 +87,7 @@ it('no large operation blocks the event loop, or reads or writes more than one b
 });
 
 it('detects work that does block the event loop', async () => {
-  const loop = openEventLoopProbe(() => {});
+  const loop = openEventLoopCpuTimeProbe(() => {});
   await yieldToEventLoop();
   new BackgroundTasks({ log: silentLogger }).run('computing', async () => {
     for (const until = loop.cpuMs() + 1.2 * large.heldMs; loop.cpuMs() < until; );

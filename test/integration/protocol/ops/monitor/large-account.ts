@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { SimulatedUser } from '../../../../../bin/demo/simulated-user.js';
 import { createNode } from '../../../../../node/node.js';
 import { DataFolder } from '../../../../../protocol/runtime/data-folder.js';
-import { openEventLoopProbe } from '../../../../../protocol/runtime/event-loop.js';
+import { openEventLoopCpuTimeProbe } from '../../../../../protocol/runtime/event-loop.js';
 import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
 import {
   datasetCreated,
@@ -64,7 +64,7 @@ export async function startNodeWithLargeAccount(
     return [output, jobSubmitted(job, id), jobEnded(job, { outputs: { out: content } })];
   });
   await first.parts.log.append(account, () => [historyCreated()]);
-  const loop = openEventLoopProbe(() => {});
+  const loop = openEventLoopCpuTimeProbe(() => {});
   const before = loop.cpuMs();
   while (drafts.length > 0) await first.parts.log.append(account, () => drafts.splice(0, 1000).flat());
   options['eventLoop.heldMs'] = Math.round(size.heldMs(loop.cpuMs() - before));
@@ -79,7 +79,7 @@ export async function startNodeWithLargeAccount(
   const node = await createNode(options, DataFolder.open(folder, 'node'), {
     ...JOBLESS_NODE_RUNTIME,
     logger,
-    eventLoop: openEventLoopProbe,
+    eventLoop: openEventLoopCpuTimeProbe,
   });
   await node.start();
 

@@ -3,7 +3,10 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { ToolTestDataLocator } from '../../../../../node/commands/tool-test/test-data.js';
-import { findTestDataTableFiles, installTestDataTables } from '../../../../../node/commands/tool-test/test-tables.js';
+import {
+  findTestDataTableConfigFiles,
+  installTestDataTables,
+} from '../../../../../node/commands/tool-test/test-tables.js';
 import { createDataTables } from '../../../../../node/toolbox/data-tables/data-tables.js';
 
 let root: string;
@@ -61,8 +64,8 @@ describe('test data tables', () => {
     const wrapper = write('tools/one/sub/t.xml');
     const one = write('tools/one/tool_data_table_conf.xml.test');
     const two = write('tools/two/tool_data_table_conf.xml.test');
-    expect(findTestDataTableFiles([join(root, 'tools')])).toEqual([one, two]);
-    expect(findTestDataTableFiles([wrapper])).toEqual([one]);
+    expect(findTestDataTableConfigFiles([join(root, 'tools')])).toEqual([one, two]);
+    expect(findTestDataTableConfigFiles([wrapper])).toEqual([one]);
   });
 
   it('are read by the node, with the files beside the wrapper', () => {

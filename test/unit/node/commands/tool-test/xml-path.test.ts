@@ -1,5 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import { findXmlElements, parseOutputXml, serializeXmlNode } from '../../../../../node/commands/tool-test/xml-path.js';
+import {
+  findXmlElements,
+  parseXmlDatasetUnderTest,
+  serializeXmlElementUnderTest,
+} from '../../../../../node/commands/tool-test/xml-path.js';
 
 const DOCUMENT = `<?xml version="1.0"?>
 <!DOCTYPE library [<!ELEMENT library ANY>]>
@@ -9,7 +13,7 @@ const DOCUMENT = `<?xml version="1.0"?>
   <x:extra><page>c</page></x:extra>
 </library>`;
 
-const root = parseOutputXml(DOCUMENT);
+const root = parseXmlDatasetUnderTest(DOCUMENT);
 const found = (path: string) => findXmlElements(root, path).map(({ tag, text }) => `${tag}:${text.trim()}`);
 
 describe('ElementTree paths', () => {
@@ -41,9 +45,9 @@ describe('ElementTree paths', () => {
 
 it('a serialised element includes its attributes, text and children', () => {
   const [book] = findXmlElements(root, 'book[2]');
-  expect(serializeXmlNode(book!)).toBe('<book id="2"><title>Two &amp; more</title><page></page></book>');
+  expect(serializeXmlElementUnderTest(book!)).toBe('<book id="2"><title>Two &amp; more</title><page></page></book>');
 });
 
 it('invalid XML is reported with its line number', () => {
-  expect(() => parseOutputXml('<a>\n<b></a>')).toThrow(/the output is not valid XML: .* \(line 2\)/);
+  expect(() => parseXmlDatasetUnderTest('<a>\n<b></a>')).toThrow(/the output is not valid XML: .* \(line 2\)/);
 });

@@ -2,7 +2,7 @@
  * Tests bulk changes that span several slices on a real account log, with rejections, crashes and concurrent writers.
  */
 import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
-import { NODE_MIGRATIONS } from '../../../../../node/app/migrations.js';
+import { NODE_DATA_FOLDER_MIGRATIONS } from '../../../../../node/app/migrations.js';
 import {
   BulkAccountLogWriteService,
   type BulkAccountLogWriteServiceDeps,
@@ -128,7 +128,7 @@ describe('a bulk change', () => {
 
   it('is finished after a crash, and blocks a downgrade until then', async () => {
     const test = await crashMidPurge();
-    expect(await NODE_MIGRATIONS[0]?.obstacles?.(test.store)).toContainEqual(
+    expect(await NODE_DATA_FOLDER_MIGRATIONS[0]?.obstacles?.(test.store)).toContainEqual(
       expect.stringContaining('a bulk change was interrupted'),
     );
     const { changes } = createChanges(test);

@@ -5,7 +5,7 @@ import { logEntryToRecordPatches } from '../../../../../protocol/account/entries
 import type { DraftLogEntry, HybridTimeWriterStamp } from '../../../../../protocol/account/entry.js';
 import type { StampedAccountRecord } from '../../../../../protocol/account/patch.js';
 import type { AccountView, CollectionRecord } from '../../../../../protocol/account/records.js';
-import { mergePatch, toPlainRecord } from '../../../../../protocol/log/merge.js';
+import { mergeAccountRecordPatch, toPlainRecord } from '../../../../../protocol/log/merge.js';
 
 function creation(samples: number) {
   const id = '0123456789abcdef';
@@ -17,7 +17,7 @@ function creation(samples: number) {
 function applyDrafts(drafts: DraftLogEntry[]): CollectionRecord {
   let stored: StampedAccountRecord | undefined;
   for (const patch of drafts.flatMap(({ type, payload }) => logEntryToRecordPatches(type, payload))) {
-    stored = mergePatch(stored, patch, '1' as HybridTimeWriterStamp);
+    stored = mergeAccountRecordPatch(stored, patch, '1' as HybridTimeWriterStamp);
   }
   return toPlainRecord(stored as StampedAccountRecord) as unknown as CollectionRecord;
 }

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { LiveJobStateTracker } from '../../../../../node/data/datasets/activity.js';
+import { UnloggedJobStateChangeTracker } from '../../../../../node/data/datasets/activity.js';
 import { buildDatasetCopyDraft } from '../../../../../node/data/datasets/copies.js';
 import {
   getComputedCollectionState,
@@ -192,7 +192,7 @@ it("the time of a job's last local state change is tracked until the job finishe
       return () => {};
     },
   };
-  const activity = new LiveJobStateTracker({ jobs, clock });
+  const activity = new UnloggedJobStateChangeTracker({ jobs, clock });
   expect(activity.touchedAt(JOB)).toBe(0);
   clock.advance(500);
   notify({ account: 'a', job: JOB, state: 'paused' });

@@ -5,8 +5,8 @@ import { afterEach, beforeEach, expect, it } from 'vitest';
 import { parseFileSourceUri } from '../../../../../node/data/file-sources/file-sources.js';
 import {
   listFolder,
-  readFromFolder,
   rejectDataFolderOverlap,
+  streamFileFromFolderSource,
 } from '../../../../../node/data/file-sources/source-folder.js';
 
 let base: string;
@@ -23,7 +23,11 @@ const at = (path: string) => parseFileSourceUri([{ id: 'a', label: 'A', doc: '',
 
 async function read(path: string, { bytesMax = 1000, onSize = async () => {} } = {}): Promise<string> {
   const chunks: Buffer[] = [];
-  for await (const chunk of readFromFolder(at(path), { bytesMax, onSize, signal: new AbortController().signal })) {
+  for await (const chunk of streamFileFromFolderSource(at(path), {
+    bytesMax,
+    onSize,
+    signal: new AbortController().signal,
+  })) {
     chunks.push(chunk);
   }
   return Buffer.concat(chunks).toString();

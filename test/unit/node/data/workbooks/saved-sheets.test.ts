@@ -3,14 +3,14 @@ import { expect, it } from 'vitest';
 import type { SampleSheetColumn } from '../../../../../node/data/collections/sample-sheet-columns.js';
 import { parseUploadWorkbook } from '../../../../../node/data/workbooks/fetch-workbook.js';
 import { parseSampleSheetWorkbook } from '../../../../../node/data/workbooks/sample-sheet-workbook.js';
-import { readSpreadsheet } from '../../../../../node/data/workbooks/spreadsheet.js';
+import { parseBase64Spreadsheet } from '../../../../../node/data/workbooks/spreadsheet.js';
 
 const COLUMNS: SampleSheetColumn[] = [
   { name: 'batch', type: 'int', optional: false },
   { name: 'dose', type: 'float', optional: true },
 ];
 const TITLES = 'Element identifier,batch,dose';
-const read = (text: string) => readSpreadsheet(Buffer.from(text).toString('base64'));
+const read = (text: string) => parseBase64Spreadsheet(Buffer.from(text).toString('base64'));
 const parse = async (text: string) => parseSampleSheetWorkbook(await read(text), 'sample_sheet', COLUMNS, true);
 
 it.each([

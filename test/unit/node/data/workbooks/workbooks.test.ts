@@ -12,13 +12,13 @@ import {
   parseCollectionSheet,
   parseSampleSheetWorkbook,
 } from '../../../../../node/data/workbooks/sample-sheet-workbook.js';
-import { readSpreadsheet, type Spreadsheet } from '../../../../../node/data/workbooks/spreadsheet.js';
+import { parseBase64Spreadsheet, type Spreadsheet } from '../../../../../node/data/workbooks/spreadsheet.js';
 import { type WorkbookTemplate, writeWorkbookTemplate } from '../../../../../node/data/workbooks/template.js';
 import type { SpreadsheetCell } from '../../../../../node/data/workbooks/xlsx-reader.js';
 import { buildSimpleZip } from '../../../../fixtures/node/commands/tool-test/archives.js';
 import { readZipTexts } from '../../../../support/zip.js';
 
-const read = (bytes: Buffer | string) => readSpreadsheet(Buffer.from(bytes).toString('base64'));
+const read = (bytes: Buffer | string) => parseBase64Spreadsheet(Buffer.from(bytes).toString('base64'));
 const filled = async (template: WorkbookTemplate, rows: SpreadsheetCell[][]) =>
   read(await writeWorkbookTemplate({ ...template, rows }));
 const sheetOf = (...rows: SpreadsheetCell[][]): Spreadsheet => ({ contentType: 'text/csv', delimiter: ',', rows });

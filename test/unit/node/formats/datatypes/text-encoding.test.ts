@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import {
-  decodeText,
+  decodeFileStartAsText,
   detectTextEncoding,
   getCompleteUtf8Length,
   transcodeToUtf8,
@@ -26,7 +26,7 @@ describe('text encoding', () => {
       Buffer.from('M\u00fcnchen\n', 'latin1'),
       Buffer.from('Zürich'),
     ]);
-    expect(decodeText(bytes)).toBe('Köln\nMünchen\nZürich');
+    expect(decodeFileStartAsText(bytes)).toBe('Köln\nMünchen\nZürich');
   });
 
   it('is converted to the same UTF-8 for any chunk size', async () => {

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { describe, expect, it } from 'vitest';
 import { createDatatypes } from '../../../../../node/formats/datatypes/datatype-registry.js';
-import { vcfMetadata } from '../../../../../node/formats/datatypes/vcf-header.js';
+import { parseVcfHeaderMetadata } from '../../../../../node/formats/datatypes/vcf-header.js';
 
 const HEADER = [
   '##fileformat=VCFv4.2',
@@ -17,28 +17,28 @@ const RECORD = 'chr1\t5\t.\tA\tC\t50\t.\tDP=4\tGT\t1\t0';
 
 describe('the header of a VCF file', () => {
   it('yields the sample names and contigs', () => {
-    expect(vcfMetadata(`${HEADER}\n${FIXED}\tmother\ta child\n${RECORD}\n`)).toEqual({
+    expect(parseVcfHeaderMetadata(`${HEADER}\n${FIXED}\tmother\ta child\n${RECORD}\n`)).toEqual({
       sample_names: ['mother', 'a child'],
       contigs: ['chr1', 'chr2'],
     });
   });
 
   it('yields no samples without genotypes, and no contigs if none are declared', () => {
-    expect(vcfMetadata('##fileformat=VCFv4.2\n#CHROM\tPOS\tID\tREF\tALT\tQUAL\tFILTER\tINFO\n')).toEqual({
+    expect(parseVcfHeaderMetadata('##fileformat=VCFv4.2\n#CHROM\tPOS\tID\tREF\tALT\tQUAL\tFILTER\tINFO\n')).toEqual({
       sample_names: [],
     });
   });
 
   it('is read only from complete header lines if truncated or invalid', () => {
-    expect(vcfMetadata(`${HEADER}\n${FIXED}\tmoth`)).toEqual({ contigs: ['chr1', 'chr2'] });
-    expect(vcfMetadata(`${RECORD}\n${FIXED}\tlate\n`)).toEqual({});
-    expect(vcfMetadata('')).toEqual({});
+    expect(parseVcfHeaderMetadata(`${HEADER}\n${FIXED}\tmoth`)).toEqual({ contigs: ['chr1', 'chr2'] });
+    expect(parseVcfHeaderMetadata(`${RECORD}\n${FIXED}\tlate\n`)).toEqual({});
+    expect(parseVcfHeaderMetadata('')).toEqual({});
   });
 
   it('omits sample names that are too many for a log entry, and replaces control characters', () => {
     const many = Array.from({ length: 251 }, (_, index) => `s${index}`).join('\t');
-    expect(vcfMetadata(`${HEADER}\n${FIXED}\t${many}\n`)).toEqual({ contigs: ['chr1', 'chr2'] });
-    expect(vcfMetadata(`${FIXED}\ta\u0007b\n`)).toEqual({ sample_names: ['a?b'] });
+    expect(parseVcfHeaderMetadata(`${HEADER}\n${FIXED}\t${many}\n`)).toEqual({ contigs: ['chr1', 'chr2'] });
+    expect(parseVcfHeaderMetadata(`${FIXED}\ta\u0007b\n`)).toEqual({ sample_names: ['a?b'] });
   });
 
   it('becomes dataset metadata, whether compressed or not', async () => {

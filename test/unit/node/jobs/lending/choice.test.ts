@@ -3,21 +3,21 @@ import {
   checkLenderEligibility,
   chooseFastestLender,
   estimateLocalWait,
+  JOB_OFFLOAD_OVERHEAD_MS,
+  type JobOffloadDecisionInput,
   type JobSlotLenderCandidate,
-  OFFLOAD_OVERHEAD_MS,
-  type OffloadDecisionInput,
 } from '../../../../../node/jobs/lending/choice.js';
 
 const GB = 1e9;
 const lyon = (lackingBytes: number) => ({ peer: 'l', name: 'Lyon', lackingBytes });
 const oslo = (lackingBytes: number) => ({ peer: 'o', name: 'Oslo', lackingBytes });
-const buildInput = (waitMs: number, overrides: Partial<OffloadDecisionInput>): OffloadDecisionInput => ({
+const buildInput = (waitMs: number, overrides: Partial<JobOffloadDecisionInput>): JobOffloadDecisionInput => ({
   ...{ wait: { ms: waitMs, isAssumed: false }, inputBytes: GB, bytesPerSecond: undefined, peers: [lyon(GB)] },
   ...overrides,
 });
 
 describe('choosing a lender', () => {
-  it.each<[string, OffloadDecisionInput, string | undefined]>([
+  it.each<[string, JobOffloadDecisionInput, string | undefined]>([
     ['offloads if the wait is longer than the transfer', buildInput(300_000, {}), 'Lyon'],
     ['does not offload if the transfer is longer than the wait', buildInput(150_000, {}), undefined],
     ['prefers a peer that already has the inputs', buildInput(150_000, { peers: [lyon(GB), oslo(0)] }), 'Oslo'],
@@ -30,7 +30,7 @@ describe('choosing a lender', () => {
     ],
     [
       'does not offload if the wait is within the overhead',
-      buildInput(OFFLOAD_OVERHEAD_MS, { inputBytes: 0 }),
+      buildInput(JOB_OFFLOAD_OVERHEAD_MS, { inputBytes: 0 }),
       undefined,
     ],
     ['does not offload without peers', buildInput(900_000, { peers: [] }), undefined],

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { flushToPeers } from '../../../../../node/network/replication/flush-to-peers.js';
+import { waitUntilPeersHoldAllData } from '../../../../../node/network/replication/flush-to-peers.js';
 import { ReplicationLedger } from '../../../../../node/network/replication/ledger.js';
 import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
 import { advanceUntilSettled } from '../../../../fixtures/node/network/drain/fixture.js';
@@ -20,7 +20,7 @@ function createFixture() {
   const replication = { onlyHere: () => state.left };
   const begun = clock.now();
   const leave = (signal = new AbortController().signal) =>
-    flushToPeers(
+    waitUntilPeersHoldAllData(
       {
         replication,
         ledger,

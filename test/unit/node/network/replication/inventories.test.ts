@@ -1,6 +1,9 @@
 import { afterEach, describe, expect, it } from 'vitest';
 import { BlobReplicator } from '../../../../../node/network/replication/blob-replicator.js';
-import { BlobReplicaAuditor, getNextStaggeredTimeSlot } from '../../../../../node/network/replication/inventories.js';
+import {
+  getNextStaggeredTimeSlot,
+  HolderBlobInventoryAuditor,
+} from '../../../../../node/network/replication/inventories.js';
 import { ReplicationLedger } from '../../../../../node/network/replication/ledger.js';
 import { silentLogger as logger } from '../../../../../protocol/runtime/logging/logger.js';
 import { advanceClockUntil, constantRandom as random } from '../../../../fixtures/node/network/drain/fixture.js';
@@ -36,7 +39,7 @@ async function createFixture(held: Record<string, string[]>) {
   const lane = new FakeReplicationTransport(holders);
   const deps = { store, ledger, lane, holders, clock, logger };
   const start = async () => {
-    const auditor = new BlobReplicaAuditor(deps, { self: 'self', intervalMs: DAY_MS });
+    const auditor = new HolderBlobInventoryAuditor(deps, { self: 'self', intervalMs: DAY_MS });
     await auditor.start();
     running.push(auditor);
     return auditor;

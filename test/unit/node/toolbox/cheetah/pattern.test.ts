@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import {
-  InterpreterStepBudget,
   InvalidPythonRegexError,
+  PythonInterpreterStepBudget,
   RegexStepLimitError,
   StepLimitedRegex,
 } from '../../../../../node/toolbox/cheetah/pattern.js';
@@ -10,9 +10,9 @@ import { compileRegex, compileRegexCached } from '../../../../../node/toolbox/ch
 import { REGEX_FLAGS } from '../../../../../node/toolbox/cheetah/regex-syntax.js';
 
 const match = (pattern: string, text: string, steps = 10_000) =>
-  new StepLimitedRegex(pattern).match(text, new InterpreterStepBudget(steps));
+  new StepLimitedRegex(pattern).match(text, new PythonInterpreterStepBudget(steps));
 const found = (pattern: string, text: string, steps = 10_000) =>
-  new StepLimitedRegex(pattern).isIn(new RegexEngineInputText(text), new InterpreterStepBudget(steps));
+  new StepLimitedRegex(pattern).isIn(new RegexEngineInputText(text), new PythonInterpreterStepBudget(steps));
 
 describe('a step-limited regular expression', () => {
   it('matches at the start and returns its named groups', () => {
@@ -34,12 +34,12 @@ describe('a step-limited regular expression', () => {
   });
 
   it('charges the parent step budget, even for short strings', () => {
-    const whole = new InterpreterStepBudget(10);
+    const whole = new PythonInterpreterStepBudget(10);
     const pattern = new StepLimitedRegex('a');
-    for (let i = 0; i < 10; i++) pattern.match('a', new InterpreterStepBudget(5, whole));
+    for (let i = 0; i < 10; i++) pattern.match('a', new PythonInterpreterStepBudget(5, whole));
     expect(whole.left).toBe(0);
-    expect(new InterpreterStepBudget(5, whole).left).toBe(0);
-    expect(() => pattern.match('a', new InterpreterStepBudget(5, whole))).toThrow(RegexStepLimitError);
+    expect(new PythonInterpreterStepBudget(5, whole).left).toBe(0);
+    expect(() => pattern.match('a', new PythonInterpreterStepBudget(5, whole))).toThrow(RegexStepLimitError);
   });
 });
 

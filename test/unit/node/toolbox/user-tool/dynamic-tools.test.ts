@@ -2,7 +2,7 @@
 import { afterEach, expect, it } from 'vitest';
 import { createDatatypes } from '../../../../../node/formats/datatypes/datatype-registry.js';
 import { createToolbox } from '../../../../../node/toolbox/toolbox.js';
-import { DynamicTools } from '../../../../../node/toolbox/user-tool/dynamic-tools.js';
+import { AdminDynamicToolService } from '../../../../../node/toolbox/user-tool/dynamic-tools.js';
 import { systemClock } from '../../../../../protocol/runtime/clock.js';
 import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
 import { closeTestApis, openTestApi } from '../../../../fixtures/node/api/data-api.js';
@@ -84,7 +84,12 @@ it('dynamic tools survive a restart', async () => {
   const store = new MemoryStore();
   const start = async () => {
     const toolbox = await newToolbox();
-    const tools = new DynamicTools({ store, ids: { next: () => '0123456789abcdef' }, clock: systemClock, toolbox });
+    const tools = new AdminDynamicToolService({
+      store,
+      ids: { next: () => '0123456789abcdef' },
+      clock: systemClock,
+      toolbox,
+    });
     await tools.start();
     return { toolbox, tools };
   };

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { ReplicaHolder } from '../../../../../node/network/replication/holders.js';
-import { buildPeerReports } from '../../../../../node/status/node-status.js';
+import { buildNodeStatusPeerEntries } from '../../../../../node/status/node-status.js';
 import type { PeerStatus } from '../../../../../protocol/calls/register.js';
 import {
   ACCEPT_JSON_HEADERS,
@@ -117,7 +117,7 @@ describe('the node status report', () => {
 
   it('lists at most 1000 peers', () => {
     const holders = Array.from({ length: 1500 }, (_, n) => holder(String(n), `institution ${n}`));
-    expect(buildPeerReports({ holders, statuses: [] }, false)).toHaveLength(1000);
+    expect(buildNodeStatusPeerEntries({ holders, statuses: [] }, false)).toHaveLength(1000);
   });
 });
 

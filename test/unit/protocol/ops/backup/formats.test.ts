@@ -1,7 +1,7 @@
 /** Backups of folders that have an older format, or are between two formats. */
 import { readdirSync, rmSync } from 'node:fs';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { NODE_MIGRATIONS } from '../../../../../node/app/migrations.js';
+import { NODE_DATA_FOLDER_MIGRATIONS } from '../../../../../node/app/migrations.js';
 import { systemClock } from '../../../../../protocol/runtime/clock.js';
 import { ControlSocketServer } from '../../../../../protocol/runtime/control.js';
 import { DataFolder } from '../../../../../protocol/runtime/data-folder.js';
@@ -10,14 +10,14 @@ import {
   readFormatVersions,
   writeDatabaseFormatVersion,
 } from '../../../../../protocol/runtime/store/migrations/store-format.js';
-import { upgradeFolder } from '../../../../../protocol/runtime/store/migrations/upgrade.js';
+import { upgradeDataFolder } from '../../../../../protocol/runtime/store/migrations/upgrade.js';
 import { levelStoreFactory as stores } from '../../../../../protocol/runtime/store/store.js';
 import { BackupFixture } from '../../../../fixtures/protocol/ops/backup/fixture.js';
 import { readAllStoreRows, unpackFolderFixture } from '../../../../support/upgrade/stored-folder.js';
 
 const open = (path: string) => DataFolder.open(path, 'node');
 const upgrade = (path: string) =>
-  upgradeFolder({ folder: open(path), migrations: NODE_MIGRATIONS, stores, clock: systemClock, log });
+  upgradeDataFolder({ folder: open(path), migrations: NODE_DATA_FOLDER_MIGRATIONS, stores, clock: systemClock, log });
 
 async function oldFormatFixture() {
   const site = new BackupFixture();

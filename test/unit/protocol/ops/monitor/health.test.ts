@@ -1,14 +1,14 @@
 /** Tests which conditions the node's status page and `status --watch` report as problems. */
 import { expect, it } from 'vitest';
-import { findNodeHealthIssues, type NodeHealthInputs } from '../../../../../node/status/health.js';
+import { findNodeHealthIssues, type LocalNodeHealthCheckFacts } from '../../../../../node/status/health.js';
 
 const HOUR_MS = 3_600_000;
-const HEALTHY: NodeHealthInputs = {
+const HEALTHY: LocalNodeHealthCheckFacts = {
   ...{ unready: [], roomBytes: 1e12, minFreeBytes: 5e8, unloadedTools: 0 },
   ...{ areJobsLocked: false, hasHours: false, lagMs: 0 },
 };
 
-function describeIssues(inputs: Partial<NodeHealthInputs>, atRiskMs: number): string {
+function describeIssues(inputs: Partial<LocalNodeHealthCheckFacts>, atRiskMs: number): string {
   const none = { objects: 0, bytes: 0 };
   const atRisk = { objects: Number(atRiskMs > 0), bytes: 1000, oldestAgeMs: atRiskMs };
   const report = {
@@ -22,7 +22,7 @@ function describeIssues(inputs: Partial<NodeHealthInputs>, atRiskMs: number): st
     .join(' ');
 }
 
-it.each<[Partial<NodeHealthInputs>, number, RegExp]>([
+it.each<[Partial<LocalNodeHealthCheckFacts>, number, RegExp]>([
   [{}, 0, /^$/],
   [{ unready: ['disk-full'], roomBytes: 0 }, 0, /^problem: The disk is full[^:]*$/],
   [{ roomBytes: 1e8 }, 0, /^notice: The disk has room for only 100/],

@@ -2,9 +2,9 @@
 import { EventEmitter } from 'node:events';
 import type { ServerResponse } from 'node:http';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { EventLoopMonitor } from '../../../../../protocol/ops/monitor/loop-watch.js';
+import { EventLoopBlockerReporter } from '../../../../../protocol/ops/monitor/loop-watch.js';
 import { Metrics } from '../../../../../protocol/ops/monitor/metrics.js';
-import { openEventLoopProbe } from '../../../../../protocol/runtime/event-loop.js';
+import { openEventLoopCpuTimeProbe } from '../../../../../protocol/runtime/event-loop.js';
 import { BackgroundTasks } from '../../../../../protocol/runtime/lifecycle.js';
 import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
 import { onEventLoopTaskMark } from '../../../../../protocol/runtime/work-marks.js';
@@ -22,7 +22,7 @@ function setUp() {
     timers.add(run);
     return () => void timers.delete(run);
   };
-  const watch = new EventLoopMonitor(
+  const watch = new EventLoopBlockerReporter(
     {
       clock: { monotonic: () => time.wall, after },
       log: { info: logAt('info'), warn: logAt('warn') },
@@ -127,7 +127,7 @@ describe('the event loop monitor', () => {
   });
 
   it('does not count a waiting thread as CPU time on the real event loop', () => {
-    const loop = openEventLoopProbe(() => {});
+    const loop = openEventLoopCpuTimeProbe(() => {});
     onTestFinished(() => loop.close());
     const before = loop.cpuMs();
     Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 200);

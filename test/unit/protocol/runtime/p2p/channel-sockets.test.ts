@@ -6,8 +6,8 @@ import { yieldToEventLoop } from '../../../../../protocol/runtime/clock.js';
 import { selectFastChannelAddress } from '../../../../../protocol/runtime/p2p/channel-address.js';
 import {
   FAST_CHANNEL_AUTH_TIMEOUT_MS,
+  FAST_CHANNEL_PRE_AUTH_SOCKETS_MAX,
   TlsFastChannelTransport,
-  UNAUTHENTICATED_SOCKETS_MAX,
 } from '../../../../../protocol/runtime/p2p/channel-sockets.js';
 import { createLibp2pNode } from '../../../../../protocol/runtime/p2p/libp2p-node.js';
 import { allowAllPeersGate } from '../../../../../protocol/trust/gater.js';
@@ -90,7 +90,7 @@ describe('the port of a host', () => {
 
   it('limits the number and lifetime of unauthenticated sockets, without affecting open channels', async () => {
     const silent: Promise<unknown>[] = [];
-    for (let count = 0; count < UNAUTHENTICATED_SOCKETS_MAX; count++) {
+    for (let count = 0; count < FAST_CHANNEL_PRE_AUTH_SOCKETS_MAX; count++) {
       silent.push(closed(connect(port, '127.0.0.1')));
       await once(server, 'connection');
     }

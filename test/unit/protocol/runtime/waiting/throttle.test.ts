@@ -1,10 +1,10 @@
 import { expect, it } from 'vitest';
-import { Throttle } from '../../../../../protocol/runtime/waiting/throttle.js';
+import { ThroughputLimiter } from '../../../../../protocol/runtime/waiting/throttle.js';
 import { ManualClock } from '../../../../support/manual-clock.js';
 
 it('limits the combined rate of all callers, and serves them in order of arrival', async () => {
   const clock = new ManualClock();
-  const throttle = new Throttle(clock, 100);
+  const throttle = new ThroughputLimiter(clock, 100);
   const gone: string[] = [];
   const take = (name: string, amount: number) => throttle.take(amount).then(() => gone.push(name));
   const all = [take('a', 50), take('b', 200), take('c', 1)];

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { backoffMs, getExponentialDelayMs } from '../../../../../protocol/runtime/waiting/backoff.js';
+import { getExponentialDelayMs, getJitteredBackoffMs } from '../../../../../protocol/runtime/waiting/backoff.js';
 import { WakeupSignal } from '../../../../../protocol/runtime/waiting/wakeup.js';
 import { ManualClock } from '../../../../support/manual-clock.js';
 
@@ -44,8 +44,8 @@ describe('a wake-up signal', () => {
 
 describe('retry backoff', () => {
   it('grows with each failure up to 15 seconds, with jitter', () => {
-    const least = Array.from({ length: 20 }, (_, failures) => backoffMs(failures, 0));
-    const most = Array.from({ length: 20 }, (_, failures) => backoffMs(failures, 1));
+    const least = Array.from({ length: 20 }, (_, failures) => getJitteredBackoffMs(failures, 0));
+    const most = Array.from({ length: 20 }, (_, failures) => getJitteredBackoffMs(failures, 1));
     expect(most[0]).toBe(250);
     expect(most.at(-1)).toBe(15_000);
     expect([...most].sort((a, b) => a - b)).toEqual(most);
