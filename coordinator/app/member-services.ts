@@ -122,8 +122,8 @@ export function createHomeAssignmentServices(
     }),
   );
   const catalogs = new ToolAndReferenceCatalogsByNode({ registry });
-  // Nodes resend these requirements, so losing them is harmless, and their writes do not advance the counter that
-  // detects a restore from backup.
+  // Nodes resend their accounts' tool and reference data requirements, so losing them is harmless. Saving them
+  // therefore does not advance the write counter that detects a restore from backup.
   const demands = new AccountToolAndReferenceNeedsStore({
     store: base.lineage.uncounted,
     isErased: base.tombstones.has,

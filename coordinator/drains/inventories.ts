@@ -19,19 +19,25 @@ import type { UnderReplicatedItem } from './receipts.js';
 const count = z.number().int().nonnegative();
 
 export const drainInventoryStatusSchema = z.object({
-  /** Identifies the boot of the node that announced the drain. A restart invalidates the inventory. */
+  /**
+   * Identifies the process start in which the node announced its drain. A restart invalidates the inventory (the list
+   * of its account logs and blobs).
+   */
   start: z.string(),
   copies: z.number().int().positive(),
-  /** Number of inventory pages received. */
+  /** Number of pages received of the draining node's list of account logs and blobs. */
   pages: count,
   complete: z.boolean(),
-  /** Merkle root of the complete inventory, or '' until it is complete. */
+  /** Merkle root of the draining node's list of account logs and blobs, or '' until the whole list has arrived. */
   root: z.string(),
   accounts: count,
   blobs: count,
   bytes: count,
   last: drainInventoryItemSchema.optional(),
-  /** The comparison round. Pages that lacked copies in an earlier round are checked again. */
+  /**
+   * Number of the current round of checking the draining node's data against its holders. Inventory pages that lacked
+   * copies in an earlier round are checked again.
+   */
   round: count,
   /** Holder → the chunk and round of its failed spot check. None of its copies count until it passes. */
   wrong: z.record(z.string(), z.object({ id: z.string(), chunk: count, round: count })),
@@ -45,7 +51,7 @@ const pageResult = z.object({
   copies: z.number().int().positive(),
   size: amount,
   missing: amount,
-  /** The lowest number of copies of any item in the page. */
+  /** The lowest number of copies of any account log or blob in this page of the draining node's inventory. */
   copiesLeast: count,
   /** The holders whose confirmations were counted, with their store ids. */
   holders: z.array(z.object({ peerId: z.string(), storeId: z.string() })),
@@ -71,7 +77,7 @@ export class DrainInventoryStore {
     await this.deps.store.commit([recordOp(peer, record)]);
   }
 
-  /** Saves an inventory page and the updated drain record atomically. */
+  /** Atomically saves one page of a draining node's list of logs and blobs, and the drain's updated status. */
   async addPage(
     peer: string,
     page: number,
@@ -102,7 +108,7 @@ export class DrainInventoryStore {
     await this.deps.store.commit([{ ns: COORDINATOR_STORE_NAMESPACES.comparisons, key: pageKey(peer, page), value }]);
   }
 
-  /** Iterates over the saved comparison results in page order. */
+  /** Iterates over the saved results of checking a draining node's copies, one per inventory page, in page order. */
   async *results(peer: string): AsyncIterable<[number, DrainInventoryPageComparison]> {
     for await (const [key, bytes] of this.deps.store.iterate(COORDINATOR_STORE_NAMESPACES.comparisons, rangeOf(peer))) {
       yield [Number(key.slice(peer.length + 1)), pageResult.parse(parseStoredJson(bytes))];
@@ -116,7 +122,10 @@ export class DrainInventoryStore {
     return found === undefined ? [] : storedResult.parse(found).unsafe;
   }
 
-  /** Deletes the inventory and its comparison results, but not the drain record. */
+  /**
+   * Deletes a draining node's list of logs and blobs and the results of checking their copies, but not the drain's
+   * status.
+   */
   async clear(peer: string): Promise<void> {
     for (const ns of [COORDINATOR_STORE_NAMESPACES.inventories, COORDINATOR_STORE_NAMESPACES.comparisons]) {
       for (;;) {
@@ -131,8 +140,8 @@ export class DrainInventoryStore {
   }
 
   async forget(peer: string): Promise<void> {
-    // Invalidate the record first, so that after a crash the next start finishes the deletion instead of using a
-    // partial inventory.
+    // Invalidate the drain's status first, so that after a crash the next start finishes deleting its inventory pages
+    // instead of using the remaining ones.
     const over = { pages: 0, complete: false, root: '', accounts: 0, blobs: 0, bytes: 0, round: 0, wrong: {} };
     await this.save(peer, { start: '', copies: 1, ...over });
     await this.clear(peer);

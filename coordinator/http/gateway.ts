@@ -148,8 +148,8 @@ export class CoordinatorHttpGateway {
   }
 
   /**
-   * Runs one of the coordinator's own routes under the per-client limit and a timeout, since these also wait for a
-   * home.
+   * Runs one of the coordinator's own routes under the per-client request limit and a timeout, because like proxied
+   * requests it may wait for a home node.
    */
   private async withClientLimit<T>(request: FastifyRequest, work: (visit: RequestContext) => Promise<T>): Promise<T> {
     const release = await this.clientLimiter.take(this.clientOf(request));
@@ -393,7 +393,10 @@ export class CoordinatorHttpGateway {
     }
   }
 
-  /** Resolves the home once. Moves triggered by unauthenticated callers are rate-limited. */
+  /**
+   * Makes one attempt to resolve the account's home node. Account moves triggered by unauthenticated callers are
+   * rate-limited.
+   */
   private resolve(visit: RequestContext, account: AccountDirectoryEntry): Promise<ResolvedHomeNode> {
     const mayMove = () => visit.isShown || this.moves.take(account.account, visit.client);
     return this.deps.homes.resolve(account, visit.location, mayMove, visit.timings);

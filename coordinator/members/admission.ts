@@ -38,7 +38,9 @@ export interface LastRegisteredNodeBoot {
 export interface RegisteringNodeKnownStatus {
   revoked: boolean;
   credentialExpiresAtMs: number;
-  /** The node's last admitted process start. Undefined if it has never registered. */
+  /**
+   * The most recent start of the node's process whose registration was accepted. Undefined if it has never registered.
+   */
   last?: LastRegisteredNodeBoot;
   /** Whether a registration with this PeerId is open and has sent a recent heartbeat. */
   live: boolean;
@@ -118,8 +120,8 @@ export function decideNodeRegistration(
     const { bootNonce: nonce, mark, storeId } = last;
     const hasHistory = request.starts !== undefined && mark !== undefined;
     if (hasHistory && storeId === request.storeId && !startHistoryIncludes({ nonce, mark }, request.starts ?? [])) {
-      // Include the nonce of the process start on record. A node sends only part of its start history, so it can retry
-      // with that start if it has it.
+      // Include the nonce of the node's last registered start. A node sends only part of its start history, so it can
+      // retry with that start if it has it.
       return reject(
         'restored',
         { start: nonce },

@@ -80,7 +80,7 @@ export type PeerRecord = z.output<typeof peerRecordSchema>;
 export interface PublicUrlCheckResult {
   verified: boolean;
   reason: string;
-  /** Monotonic time of the check. */
+  /** Monotonic time at which the node's public URL was checked. */
   atMs: number;
 }
 
@@ -151,7 +151,7 @@ export function assertPeerTransition(from: PeerState, to: PeerState): void {
     throw new Error(`invalid peer state transition from ${from} to ${to}`);
 }
 
-/** Returns the record in a new state, without a drain receipt that no longer applies. */
+/** Returns a member's record with its state set to `to`, dropping the drain receipt if it no longer applies. */
 export function withPeerState(record: PeerRecord, to: PeerState): PeerRecord {
   const { state: from } = record;
   if (from === to) return record;
@@ -160,7 +160,10 @@ export function withPeerState(record: PeerRecord, to: PeerState): PeerRecord {
   return { ...record, state: to, ...cleared };
 }
 
-/** Returns the record after an admitted registration. Only a reconnecting process keeps its state. */
+/**
+ * Returns the node's record, updated for an accepted registration. Its state is reset to `joining` unless the same
+ * process is reconnecting.
+ */
 export function applyRegistrationToRecord(
   before: PeerRecord,
   hello: PeerRegistrationInfo,

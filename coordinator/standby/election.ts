@@ -21,8 +21,8 @@ export interface EtcdLeaderKeyValue {
 export interface EtcdLeaderKeyClient {
   read(signal: AbortSignal): Promise<EtcdLeaderKeyValue | undefined>;
   /**
-   * Renews this machine's lease, and makes the key hold `value` under it, unless the key has changed since it was
-   * `seen`.
+   * Renews this machine's etcd lease and writes `value` to the leader key under that lease, unless the key has changed
+   * since it was read as `seen`.
    */
   hold(value: string, seen: EtcdLeaderKeyValue | undefined, signal: AbortSignal): Promise<boolean>;
 }
@@ -71,7 +71,8 @@ export class CoordinatorElection implements LifecycleService {
     this.background.run('take part in the election', async (signal) => {
       while (!signal.aborted) {
         try {
-          // Keep holding the key after a standby is removed, because that standby may not know of its removal.
+          // Keep holding the etcd leader key after a standby is removed, because that standby may not know of its
+          // removal.
           if (!seat.isSole) await this.round(signal);
           this.problem = null;
         } catch (error) {

@@ -25,7 +25,8 @@ export function explainUserRouting(
     locationReason: reason,
     node: node ?? null,
     ranked: ranked.slice(0, RANKED_MAX),
-    // Skip the first reason if a node was chosen, because it repeats the top of the ranking.
+    // If a node was chosen, omit the first line of the routing explanation, which only repeats the first entry of
+    // `ranked`.
     reasons: reasons.slice(node === undefined ? 0 : 1, REASONS_MAX),
     others: Math.max(0, ranked.length - RANKED_MAX),
   };

@@ -106,7 +106,8 @@ export function createProxyAndFallbackRouting(deps: ProxyAndFallbackRoutingDeps)
     tunnel: calls.tunnel,
     nameOf: (peer) => peers.nameOf(peer),
     entrances: () => {
-      // Log partners come first: they know the names of this node's users in a network of any size.
+      // List the log partners first as entrances, because they know the login names of this node's users however large
+      // the network is.
       const near = [...deps.logPartners().flatMap((peer) => peers.status(peer) ?? []), ...peers.statuses()];
       const urls = near.flatMap(({ routable, publicUrl }) => (routable && publicUrl ? [publicUrl] : []));
       return [...new Set(urls)].slice(0, ENTRANCES_MAX).map((url) => url.replace(/\/$/, ''));

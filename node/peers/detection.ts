@@ -157,7 +157,10 @@ export class FailureDetectionService implements LifecycleService {
     return this.listeners.add(listener);
   }
 
-  /** Returns the handler for state exchanges, to be served under `/galaxy/members/1`. */
+  /**
+   * Returns the handler with which peers exchange liveness announcements and failure reports, served under
+   * `/galaxy/members/1`.
+   */
   call(): RpcHandler {
     return defineRpcHandler(syncNodeAnnouncementsCall, async ({ announcement, accusations, groups }, { peer }) => {
       this.learn(announcement, true);
@@ -251,7 +254,7 @@ export class FailureDetectionService implements LifecycleService {
       });
       this.applyEffects(this.detector.answered(peer));
     } catch {
-      // The detector's own timeout handles a missing response.
+      // Ignore a failed ping: the failure detector's own timeout handles the missing response.
     }
   }
 
@@ -274,7 +277,7 @@ export class FailureDetectionService implements LifecycleService {
         );
         for (const token of announcements) this.learn(token, false);
         for (const one of accusations) this.applyEffects(this.detector.accused(peer, one));
-        // Stop if nothing was learnt, because the same request would get the same response.
+        // Stop if the response had no new announcements, because the same request would get the same response.
         if (!hasMore || this.standings.groups().join() === request.groups.join()) return;
       }
     } catch (error) {
@@ -330,7 +333,7 @@ export class FailureDetectionService implements LifecycleService {
       try {
         await this.publish(bytes);
       } catch (error) {
-        // Peers that miss the change learn it at the next state exchange.
+        // Peers that miss this gossip message learn of the change when they next exchange membership state with a peer.
         this.deps.log.debug({ reason: describeError(error) }, 'failed to gossip a membership change');
       }
     });

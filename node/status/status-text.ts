@@ -9,7 +9,7 @@ import type { ReplicaRepairStatus } from '../network/network-snapshot.js';
 import type { NodeStatusReport } from './node-status.js';
 import { formatCoordinatorVersionWarning } from './version-text.js';
 
-/** Maximum number of peers listed by name. */
+/** Maximum number of peers that the status report lists by name. */
 const NAMED_MAX = 5;
 
 export function formatNodeStatus(

@@ -16,7 +16,8 @@ export async function fetchMemberList(
 ): Promise<void> {
   const { host, members, log } = deps;
   try {
-    // Send the initial version with every request, so that merged pages do not make the lists look equal too early.
+    // Send the local member list's initial version with every request. An updated one could make the two lists look
+    // equal before all pages are fetched.
     const version = members.version();
     let after: string | undefined;
     for (let pages = 0; pages < PAGES_MAX; pages++) {

@@ -26,7 +26,10 @@ export const fetchMemberListCall = defineCall({
   }),
   response: z.object({
     version: memberListDigestSchema,
-    /** Credentials and revocations, each to be checked by its own signature. Empty when the versions agree. */
+    /**
+     * Members' credentials and revocations, each verified by its own signature. Empty if both peers' member lists have
+     * the same version.
+     */
     tokens: z.array(signedTokenSchema).max(10_000),
     next: signedTokenSchema.optional(),
   }),

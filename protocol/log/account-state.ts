@@ -56,7 +56,10 @@ export interface AccountLogSegmentState extends AccountLogSegmentRow {
 
 export interface InMemoryAccountLogState {
   readonly account: string;
-  /** The cache generation in which this state was loaded. The state is stale once the generation changes. */
+  /**
+   * The account cache's generation number when this account was loaded. The in-memory state is stale once that number
+   * changes.
+   */
   readonly generation: number;
   readonly view: MaterialisedAccountView;
   readonly tally: AccountTotals;
@@ -64,7 +67,9 @@ export interface InMemoryAccountLogState {
   readonly segments: Map<string, AccountLogSegmentState>;
   /** The sequence number of the account's last record index row. */
   lastOutlines: number;
-  /** The number of operations using this state. It is not evicted while this is above zero. */
+  /**
+   * The number of operations using this account's in-memory state, which is not evicted while the number is above zero.
+   */
   users: number;
 }
 

@@ -5,7 +5,7 @@
  */
 interface Mark {
   applied: number;
-  /** The journal position just before the batch. */
+  /** The journal position just before this batch of log entries. */
   before: number;
 }
 

@@ -34,7 +34,10 @@ import { ViewChangeTracker } from './view-change-tracker.js';
 const RECORDS_MAX = 250_000;
 /** Number of record summaries that use as much memory as one record. */
 const OUTLINES_PER_RECORD = 16;
-/** Number of summaries that use as much memory as one record, including the state of change subscribers. */
+/**
+ * Number of record summaries that use as much memory as one full record, when the state that change subscribers hold
+ * for each is included.
+ */
 const FOLLOWED_PER_RECORD = 5;
 
 /**
@@ -46,7 +49,7 @@ const REVISIONS: ReadonlySet<AccountRecordKind> = new Set(['workflowVersion', 'p
 interface Slot {
   record: StampedAccountRecord;
   plain?: AccountRecordsByKind[AccountRecordKind];
-  /** The number of the batch that writes the record; 0 when it was read from the disk. */
+  /** Sequence number of the store write that saves the record; 0 if the record was read from disk. */
   batch: number;
 }
 
@@ -75,7 +78,7 @@ export class MaterialisedAccountView implements AccountView {
   private times = new Map<string, number>();
   private news: PendingAccountRecordIndexWrites = { outlines: new Map(), times: new Map() };
   private read: PersistedAccountViewData['read'] | undefined;
-  /** The number of the batch that receives new changes. The store saves batches in order. */
+  /** Sequence number of the next store write, which will save new changes to records. Writes are saved in order. */
   private batch = 1;
   private savedBatch = 0;
   /**
@@ -334,7 +337,8 @@ export class MaterialisedAccountView implements AccountView {
     if (seen.has(name)) return;
     seen.add(name);
     this.shownTimes.applied(applied);
-    // Use the summary's history, which only items have. A job refers to a history but is not an item in it.
+    // Read the history id from the record's index entry, which has one only for datasets and collections. A job refers
+    // to a history but is not an item in it.
     const history = this.outlines.get(kind, id)?.history;
     this.changeTracker?.note(kind, id, history);
     if (kind === 'history' || kind === 'collection') this.advanceChangeTime(kind, id, applied);

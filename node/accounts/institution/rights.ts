@@ -9,7 +9,10 @@ const common = z.object({
   name: z.string(),
   users: members,
   deleted: z.boolean(),
-  /** PeerId of the node on which the record was local before that node was upgraded or joined the network. */
+  /**
+   * PeerId of the node that stored this role, group or quota only locally, before that node was upgraded or joined the
+   * network.
+   */
   importedFrom: z.string().nullish(),
 });
 
@@ -44,7 +47,10 @@ export interface RoleGroupQuotaStore {
   own(): RoleGroupQuotaSnapshot;
   /** Returns the roles, groups and quotas of an account's institution, or undefined if unknown on this node. */
   of(account: string): RoleGroupQuotaSnapshot | undefined;
-  /** Returns the rights of the one institution that may define `role` in permissions on the data of `owner`. */
+  /**
+   * Returns the roles, groups and quotas of the one institution that may define `role` in permissions on the data of
+   * `owner`.
+   */
   defining(role: string, owner: string): RoleGroupQuotaSnapshot | undefined;
   /** PeerId of the node at which a user signed up. */
   nodeOf(account: string): string | undefined;

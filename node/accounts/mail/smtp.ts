@@ -42,7 +42,8 @@ export class Smtp implements MailTransport {
   async carry({ id, to, subject, text, replyTo, until }: MailMessage): Promise<'accepted' | 'refused'> {
     try {
       const headers = { 'Auto-Submitted': 'auto-generated' };
-      // Retries reuse the Message-ID so that mail clients deduplicate them. A new message has a different `until`.
+      // Retries reuse the Message-ID so that mail clients deduplicate them. A new message with the same `id` has a
+      // different `until` time, and so a new Message-ID.
       const messageId = `<${id}.${until}@galaxy-node>`;
       await this.transport.sendMail({ to, subject, text, headers, messageId, ...(replyTo ? { replyTo } : {}) });
       return 'accepted';

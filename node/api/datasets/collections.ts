@@ -156,7 +156,7 @@ const collectionChange = z.object({
 
 /**
  * Applies an update request to a collection and returns its details.
- * @throws the errors of `Collections.update`
+ * @throws the errors of `DatasetCollectionService.update`
  */
 export async function updateCollection(
   { collections }: Pick<ApiDeps, 'collections'>,
@@ -171,7 +171,7 @@ export async function updateCollection(
 
 /**
  * Loads the collection in the request path, if the caller owns it or may read its history.
- * @throws `histories/not-accessible` and the errors of `Collections.get`
+ * @throws `histories/not-accessible` and the errors of `DatasetCollectionService.read`
  */
 export async function getReadableCollection(
   { histories, collections }: Pick<ApiDeps, 'histories' | 'collections'>,
@@ -199,7 +199,8 @@ export async function createCollection(
   const facts = await collections.create(caller.account, {
     history: history.id,
     ...toCollectionSpec(body, copies),
-    // Galaxy copies elements by default, but BioBlend and the client identify them by id and set this flag explicitly.
+    // Unlike Galaxy, do not copy the elements by default: BioBlend and the web client identify elements by id, and set
+    // `copy_elements` explicitly.
     copyElements: body.copy_elements ?? false,
     hideSource: body.hide_source_items ?? false,
     ...(body.tags ? { tags: body.tags } : {}),

@@ -27,7 +27,7 @@ export async function handleNetworkHostnameRequest(exchange: RequestToForwardToP
   if (routes === undefined || MONITOR_PATHS.includes(request.routeOptions.url ?? '')) return false;
   if (routes.isEntrance && routes.canRelay && needsCoordinator(exchange)) {
     let outcome = await proxyToPeer(exchange, routes.coordinator);
-    // The first attempt may have met a stream that was just being closed.
+    // Retry once, because the first attempt may have used a stream to the coordinator that was just being closed.
     if (outcome === 'broken' && exchange.body.isWhole) outcome = await proxyToPeer(exchange, routes.coordinator);
     if (outcome === 'answered') return true;
     if (request.raw.readableDidRead) throw proxyPermissionErrors('no-coordinator');
@@ -36,7 +36,8 @@ export async function handleNetworkHostnameRequest(exchange: RequestToForwardToP
   if (!routes.isEntrance && !detour.guide.isNeeded) {
     throw proxyPermissionErrors('not-approved', { node: context.identity.name });
   }
-  // While the coordinator is down, the browser stays on this host name and is routed by its session.
+  // While the coordinator is down, the browser stays on the network's shared host name and is routed by its session
+  // cookie.
   const path = request.url.split('?')[0];
   if (path === '/network/signed-out') reply.clearCookie(NETWORK_COOKIE, { path: '/' });
   else if (!['/network/go', '/network/signed-in'].includes(path ?? '')) throw proxyPermissionErrors('no-coordinator');

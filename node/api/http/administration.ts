@@ -47,8 +47,8 @@ export function isDirectClientRequest(request: FastifyRequest): boolean {
 const meantForHome = new WeakSet<FastifyRequest>();
 
 /**
- * Marks a request for routing to the account's home. Requests to the network's host name reach an arbitrary node, so
- * they must not administer it.
+ * Marks a request for routing to the account's home node. A request to the network's shared host name reaches an
+ * arbitrary node, so it must not count as administration of that node.
  */
 export function markForHomeRouting(request: FastifyRequest): void {
   meantForHome.add(request);
@@ -62,7 +62,8 @@ export function isAdministrationRequest(request: FastifyRequest): boolean {
   if (root === 'api' && RESOURCES.has(resource)) return true;
   if (OTHER_PATHS.some((paths) => paths.test(path))) return true;
   if (request.headers['run-as'] || (request.query as Record<string, unknown>).run_as) return true;
-  // Serve all GETs from admin pages too, because the client also loads the user's histories when it starts.
+  // Treat every GET from an admin page as administration too, because the web client also loads the user's histories
+  // when it starts.
   const page = request.headers.referer?.replace(/^https?:\/\/[^/]+/, '');
   return request.method === 'GET' && (READ_PATHS.test(path) || isAdminPage(page));
 }

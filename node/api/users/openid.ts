@@ -114,7 +114,8 @@ export const openIdRoutes: ApiRouteModuleInstaller = (app, context) => {
     const signedIn = await entrance.create(providerOf(request), request.cookies[COOKIE] ?? '', token, visitor);
     await sendSignUpVerification(context, request, signedIn.account);
     reply.clearCookie(COOKIE, cookie(request));
-    // The client navigates without a page load, so defer the network hand-off to the next one.
+    // The web client navigates without reloading, so defer the redirect that sets the network cookie until the next
+    // page load.
     if ((await finishSignIn(request, reply, signedIn, '/')) !== '/')
       deferSignInHandOff(request, reply, options.publicUrl);
     return { redirect_uri: '/' };

@@ -67,7 +67,10 @@ export const sampleSheetColumnsSchema = z.preprocess((columns) => {
 /** Validates a cell. Returns the problem as a phrase to follow the column name, or undefined if the cell is valid. */
 export type SampleSheetCellValidator = (value: SampleSheetCell) => string | undefined;
 
-/** Creates the validator for a column. `identifiers` are the element names; all columns share the `effort` budget. */
+/**
+ * Creates the validator for a sample sheet column. `identifiers` are the element names; `effort` is the regex step
+ * limit that all columns share.
+ */
 export function createColumnValidator(
   { type, optional, restrictions, validators }: SampleSheetColumn,
   identifiers: ReadonlySet<string>,

@@ -164,8 +164,8 @@ export function createMultiLogDataLibraryView(
 }
 
 /**
- * Returns the view with `account` set to the account that really holds the dataset. A copy can only share a job within
- * that account.
+ * Returns a library's view with `account` set to the account whose log holds the dataset. A copy of a dataset can refer
+ * to the original's job only within that account.
  */
 export function getViewAsDatasetOwner(view: AccountView, dataset: string): AccountView {
   const account = view instanceof MultiLogDataLibraryView ? view.holderOf('dataset', dataset)?.account : undefined;

@@ -31,7 +31,7 @@ export interface ArchiveExportOptions {
 export interface FilteredHistoryExportOptions extends ArchiveExportOptions {
   /** Read permission check, given if the archive is for a user other than the owner. */
   mayRead?: ReadPermissionCheck | undefined;
-  /** Decides which items come with their files, instead of `includeDeleted` and `includeHidden`. */
+  /** Selects the history items whose files are exported. Overrides `includeDeleted` and `includeHidden`. */
   isWanted?(item: ComputedHistoryItemState): boolean;
 }
 
@@ -295,7 +295,8 @@ function treeOf(view: AccountView, record: CollectionRecord, depth: number): Jso
       const { index, identifier, dataset, collection } = place;
       const rows = record.sheet?.rows ?? {};
       const columns = (Object.hasOwn(rows, identifier) && rows[identifier]) || null;
-      // Our jobs refer to a nested collection by its own id, whereas Galaxy's refer to the element that holds it.
+      // Export an element under its nested collection's id: our jobs refer to that id, whereas Galaxy expects the id of
+      // the element.
       const base = {
         encoded_id: collection?.id ?? place.id,
         columns,

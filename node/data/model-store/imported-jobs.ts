@@ -193,7 +193,8 @@ function resolved(reference: JsonObject, ids: ImportedIdsByModelStoreKey): Resol
     case 'hdca':
       return among('collection', ids.collections);
     case 'dce':
-      // Version 0.2.0 referred to the nested collection itself, always with its element identifier.
+      // In archives from version 0.2.0, a `dce` reference has the nested collection's own id, and always an
+      // `element_identifier`.
       return ids.elements?.get(key) ?? ('element_identifier' in reference ? among('collection', ids.inner) : undefined);
     default:
       return undefined;

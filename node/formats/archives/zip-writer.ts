@@ -12,7 +12,7 @@ export interface ZipEntryToWrite {
   /** Path inside the archive, with forward slashes. */
   path: string;
   size: number;
-  /** Opens the member's content. Called only when the stream reaches this member. */
+  /** Opens the file's content. Called only when the zip writer reaches this file. */
   open(): AsyncIterable<Uint8Array> | Promise<AsyncIterable<Uint8Array>>;
 }
 

@@ -3,7 +3,10 @@ import type { JsonObject } from '../../../protocol/account/entry.js';
 
 const DEFAULT_COLUMNS = { chromCol: 1, startCol: 2, endCol: 3 };
 
-/** Column titles, among them those of UCSC's tables and of BioMart. An earlier title wins. */
+/**
+ * Header names that identify each column of an interval file, including UCSC's and BioMart's. Names earlier in a list
+ * take precedence.
+ */
 const TITLES = {
   chromCol: ['chrom', 'CHROMOSOME', 'CHROM', 'Chromosome Name'],
   startCol: ['start', 'START', 'chromStart', 'txStart', 'Start Position (bp)'],

@@ -93,9 +93,9 @@ export interface RuleBuilderRow<T> {
 export interface RuleBuilderRowSource {
   identifiers: readonly string[];
   tags: readonly string[];
-  /** The position at each level of the collection, from 0. */
+  /** The element's zero-based position at each nesting level of the collection. */
   indices?: readonly number[];
-  /** The row in the sample sheet. */
+  /** The collection element's row in its sample sheet. */
   columns?: readonly SampleSheetCell[] | undefined;
 }
 
@@ -104,11 +104,17 @@ class RuleFailure extends Error {}
 
 /** Maximum number of rows, enough for 10,000 paired samples. A rule may double the number of rows. */
 const ROWS_MAX = 20_000;
-/** Step budget shared by all regular expressions. A pattern with several groups takes about 200 on a file name. */
+/**
+ * Limit on regex engine steps, shared by all Rule Builder rules. A pattern with several groups takes about 200 steps on
+ * a file name.
+ */
 const STEPS = { base: 100_000, perMatch: 5000, max: 5_000_000 };
-/** Copying this many cells costs as much as handling one row. */
+/** Number of copied cells that count as one row operation towards the Rule Builder's work limit. */
 const CELLS_PER_OPERATION = 32;
-/** Budget cost per row of the rule types that cost more than the default of 1. */
+/**
+ * Operations counted per row towards the Rule Builder's work limit, for rule types that cost more than the default of
+ * 1.
+ */
 const RULE_COSTS: Partial<Record<Rule['type'], number>> = {
   sort: 8,
   add_column_regex: 8,
@@ -149,7 +155,7 @@ export function applyRuleBuilderRules<T extends RuleBuilderRowSource>(
   return rows;
 }
 
-/** Charges the budget for the cells that a rule will read and copy. */
+/** Counts the cells that a Rule Builder rule will read and copy towards the work limit in `budget`. */
 function chargeRule(
   rule: Rule,
   rows: readonly RuleBuilderRow<RuleBuilderRowSource>[],
@@ -243,7 +249,8 @@ function applyOne<T extends RuleBuilderRowSource>(
         return { ...row, cells: row.cells.map((cell, at) => (at === a ? second : at === b ? first : cell)) };
       });
     }
-    // Split each row in two. A listed column appears only in the row for its list; the first list takes precedence.
+    // Split each row in two. Columns in `target_columns_0` go only to the first row, any others in `target_columns_1`
+    // only to the second, and the rest to both.
     case 'split_columns': {
       const { target_columns_0: first, target_columns_1: second } = rule;
       const without = (row: RuleBuilderRow<T>, leftOut: (at: number) => boolean) => ({

@@ -25,7 +25,7 @@ export interface DataTableChangePlan {
   moves: ReferenceDataFileMove[];
   /** Rows to add to and remove from each table. A row is the list of its fields. */
   tables: { name: string; add: string[][]; remove: string[][] }[];
-  /** Tables for which the tool wrote rows although its configuration does not declare them. */
+  /** Data tables for which the data manager wrote rows although its configuration does not declare them. */
   ignored: string[];
 }
 

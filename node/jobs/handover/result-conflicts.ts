@@ -36,9 +36,12 @@ const RETRY = { firstMs: 1000, mostMs: 60_000 };
 const NOTIFY_INTERVAL_MS = 3_600_000;
 
 export class JobResultConflictResolver {
-  /** For each account being processed, the jobs that have finished since the last pass. */
+  /** For each account being checked for conflicting job results, the jobs that have finished since its last check. */
   private readonly pending = new Map<string, { ended: Set<string>; isDue: boolean }>();
-  /** For each account with conflicts, the epoch in which the inputs of all its jobs were last checked. */
+  /**
+   * For each account with conflicting job results, the lease epoch in which the inputs of all its jobs were last
+   * checked.
+   */
   private readonly scanned = new Map<string, number>();
 
   constructor(private readonly deps: JobResultConflictResolverDeps) {}
@@ -94,7 +97,8 @@ export class JobResultConflictResolver {
     const contested = view.jobsWithRivals?.();
     if (!contested?.size) return;
     const unresolved = this.scanned.get(account) === epoch ? ended.filter((id) => contested.has(id)) : [...contested];
-    // Collect errors per job, so that a file list on an unreachable node does not block the other conflicts.
+    // Collect errors per job, so that one result whose file list cannot be fetched does not stop other jobs' conflicts
+    // from being resolved.
     const errors = new Map<string, unknown>();
     for (const id of unresolved) {
       for (const run of getUnsavedConflictingJobOutcomes(view.get('job', id) ?? {})) {
@@ -159,7 +163,7 @@ function notificationDrafts(view: AccountView, job: JobRecord, now: number): Dra
   const id = deriveEntityId(job.history, `other runs/${Math.floor(now / NOTIFY_INTERVAL_MS)}`);
   if (view.get('notification', id) !== undefined) return [];
   const first = view.get('dataset', Object.values(job.outputs)[0] ?? '');
-  // The message is rendered as Markdown, so it links to the history instead of quoting a name.
+  // The notification is rendered as Markdown, so it links to the history instead of including a user-supplied name.
   const message =
     `While two nodes could not reach each other, both ran the same job${first ? ` (dataset ${getHistoryItemNumber(first)})` : ''}, ` +
     `and the results differ. Both are in [the history](/histories/view?id=${job.history}): search it for "other run", ` +

@@ -39,7 +39,8 @@ export function withDefaultSignals({ ignoresSignals }: BubblewrapInfo, command: 
 }
 
 /**
- * Runs bubblewrap once, because many systems have it installed but forbid its namespaces. `path` is the PATH of jobs.
+ * Runs bubblewrap once, because many systems have it installed but forbid its namespaces. `searchPath` is the PATH of
+ * jobs.
  */
 export async function probeBubblewrap(searchPath: string): Promise<JobIsolationSupport> {
   const program = searchPath

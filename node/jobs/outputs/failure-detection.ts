@@ -30,11 +30,14 @@ export interface ToolFailureDetectionResult {
 }
 
 /**
- * Base step budget of a pattern: a few tenths of a second. A linear scan takes under a third of a step per character.
+ * Base limit on regex engine steps for one failure pattern: a few tenths of a second. A linear scan takes under a third
+ * of a step per character.
  */
 const STEPS_MAX = 1_000_000;
 const STEPS_OF_CHARACTER = 0.5;
-/** Step budget of all of a job's patterns, as a multiple of one pattern's budget. */
+/**
+ * Limit on regex engine steps for all of a job's failure patterns together, as a multiple of the limit for one pattern.
+ */
 const SHARE = 5;
 /** Maximum length of the matched text quoted in a message. */
 const MATCH_CHARS_MAX = 256;

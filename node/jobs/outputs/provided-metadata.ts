@@ -152,7 +152,7 @@ function readLine(
     const one = into.get(output) ?? parseOutput({});
     if (one.files.length < FILES_MAX) one.files.push(...fileOf(entry, {}));
     into.set(output, one);
-    // The line also describes the file if a discovery pattern of any output matches it.
+    // Also apply this `galaxy.json` line's metadata if any output's discovery pattern finds the file.
     const any = into.get(PROVIDED_METADATA_ANY_OUTPUT_KEY) ?? parseOutput({});
     any.described ??= new Map();
     if (any.described.size < FILES_MAX)

@@ -28,7 +28,10 @@ export class JobStartGate {
     this.onChange();
   }
 
-  /** Lifts the startup restriction. A drain that resumed after a restart still blocks jobs. */
+  /**
+   * Lifts the block on starting jobs that applies while the node starts up. A drain that resumed after a restart still
+   * blocks jobs.
+   */
   open(): void {
     this.isClosed = false;
     this.onChange();

@@ -13,7 +13,7 @@ export interface JobResubmitRule<T = string> {
   delay: T | undefined;
 }
 
-/** The environment parameters that are supported. */
+/** The supported parameters of a job destination (an "environment" in job_conf). */
 export const SUPPORTED_DESTINATION_PARAMS: ReadonlySet<string> = new Set([
   'native_specification',
   'nativeSpecification',

@@ -17,7 +17,7 @@ export type JobProcessState =
 
 export interface JobRunnerStartContext {
   signal: AbortSignal;
-  /** Reports why the start is delayed. */
+  /** Reports why the start of the job's run is delayed. */
   tell(why: string): void;
 }
 

@@ -100,7 +100,8 @@ function linesOfJob(
     const command = deps.toolbox.prepare?.(tool, job, { ...context, tables: recorded.tables }, files);
     return dedupeTableRows([...likely, ...(command ? findUnpinnedTableRows(command, recorded.read, likely) : [])]);
   } catch {
-    // The template may need an input that is unfinished. If it has a real error, the run reports that.
+    // Ignore a failure to render the command: its template may need an unfinished input. A real template error is
+    // reported when the job runs.
     return dedupeTableRows(likely);
   }
 }

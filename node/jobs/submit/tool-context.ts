@@ -198,7 +198,8 @@ export function createToolParameterDataLookup(
 }
 
 /**
- * Returns the context as if no dataset had finished. Validation errors that disappear with it are caused by content.
+ * Returns a parameter lookup that treats every dataset as unfinished. A validation error that disappears with this
+ * lookup was caused by a dataset's content.
  */
 export function withDatasetsTreatedAsUnfinished(context: ToolParameterDataLookup): ToolParameterDataLookup {
   const unfinished = (dataset: ToolInputDataset) => ({ ...dataset, content: undefined });
@@ -253,7 +254,7 @@ function firstLines(blobs: Pick<BlobStore, 'path'>, blob: string): string[] | un
   try {
     file = openSync(blobs.path(blob), 'r');
   } catch (error) {
-    // A file that has vanished is fetched again before its job starts.
+    // Tolerate a missing blob file: it is fetched again before the job that reads it starts.
     if (!isDomainError(error) && getErrnoCode(error) !== 'ENOENT') throw error;
     return undefined;
   }

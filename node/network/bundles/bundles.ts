@@ -51,7 +51,7 @@ export interface ToolOrDataBundleCommandResult {
     | 'removed'
     | 'failed';
   notes: string[];
-  /** The error code of a failure. */
+  /** The error code, if the command failed for this bundle. */
   code?: string;
   /** The local files that publishing would let every member read. Set only in a dry run. */
   files?: string[];

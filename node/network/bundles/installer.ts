@@ -202,7 +202,7 @@ export class ToolOrDataBundleInstaller implements LifecycleService {
     const { bundle, signal } = fetched;
     if (await hasBundleReferenceData(local, manifest, signal)) return PRESENT;
     const files = await fetched.fetchFiles();
-    // The table may have changed during a long download.
+    // Check again, because the data table may have changed during a long download.
     if (await hasBundleReferenceData(local, manifest, signal)) return PRESENT;
     const to = join(local.tablesPlace.folder, 'bundles', bundle.id);
     const data = prepareDataTableLines(local, manifest, to);

@@ -149,7 +149,10 @@ export class ToolAndDataBundleSubscriber implements LifecycleService {
     }
   }
 
-  /** Re-evaluates all candidate bundles after a removal, which frees budget and may resolve a conflict. */
+  /**
+   * Re-evaluates all candidate bundles after a bundle is removed, which frees space under the subscription's size limit
+   * and may resolve a conflict.
+   */
   reconsider(): void {
     for (const { candidates } of this.followed.values()) {
       this.addCandidates(
@@ -207,8 +210,8 @@ export class ToolAndDataBundleSubscriber implements LifecycleService {
   }
 
   /**
-   * Adds installation candidates, smallest first so that tools do not wait behind a genome. `resetAttempts` resets
-   * earlier attempts.
+   * Adds bundles to install, smallest first so that tools do not wait behind a genome. `resetAttempts` clears their
+   * failure counts and retry delays.
    */
   private addCandidates(bundles: readonly ToolOrDataBundleWithHolders[], resetAttempts = false): void {
     for (const bundle of smallestFirst(bundles)) {
@@ -234,7 +237,8 @@ export class ToolAndDataBundleSubscriber implements LifecycleService {
       ...added.map((bundle): Candidate => ({ bundle, failures: 0, retryAt: 0 })),
     ].filter(({ bundle }) => !discovery.isRevoked(bundle));
     const open = all.filter(({ bundle, done, isRefused }) => !done && !isRefused && !held.get(bundle.id));
-    // Sort failing bundles last, so that they do not use up the budget of the others.
+    // Sort repeatedly failing bundles last, so that they do not use up the subscription's size limit ahead of
+    // installable ones.
     open.sort((a, b) => Number(a.failures >= FAILURES_MAX) - Number(b.failures >= FAILURES_MAX));
     const paid = held.all().filter(({ installed }) => installed?.subscription === institution);
     const usedBytes = paid.reduce((sum, { bytes }) => sum + bytes, 0);
@@ -303,8 +307,8 @@ export class ToolAndDataBundleSubscriber implements LifecycleService {
   }
 
   /**
-   * Updates a subscription's candidates from `members`, and returns those that did not respond. Withdrawn bundles are
-   * dropped to free their budget.
+   * Queries `members` for a subscription's bundles, and returns the members that did not respond. Withdrawn bundles are
+   * dropped, so that they no longer count towards its size limit.
    */
   private async search(
     { subscription, candidates }: ActiveSubscription,
@@ -347,7 +351,8 @@ export class ToolAndDataBundleSubscriber implements LifecycleService {
     const current = { id: bundle.id, doneBytes: 0 };
     this.current = current;
     try {
-      // An unfinished download that has lost its share of the budget must free its space.
+      // Delete the partial downloads of bundles that no longer fit the subscription's size limit, to free their disk
+      // space.
       for (const one of all) if (refusals.has(one.bundle.id) && one.failures > 0) await installer.abandon(one.bundle);
       candidate.done = await installer.install({
         bundle,

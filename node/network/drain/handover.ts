@@ -34,12 +34,12 @@ export interface CoordinatorDrainApi {
   rehome(account: string, signal: AbortSignal): Promise<AssignedHomeNode>;
   inventory(page: number, items: readonly DrainInventoryItem[], last: boolean, signal: AbortSignal): Promise<number>;
   /**
-   * Starts verifying the inventory against the holders, and returns the progress. A higher `round` rechecks items that
-   * lacked copies.
+   * Asks the coordinator to verify that holders have this draining node's logs and blobs, and returns the progress. A
+   * higher `round` rechecks items that lacked copies.
    */
   compare(root: string, round: number, signal: AbortSignal): Promise<DrainInventoryComparisonResponse>;
   /**
-   * Asks the coordinator for the signed receipt for a verified inventory.
+   * Asks the coordinator for the signed drain receipt, once the copies of this node's logs and blobs are verified.
    * @throws `handover/not-compared`
    */
   receipt(root: string, signal: AbortSignal): Promise<string>;

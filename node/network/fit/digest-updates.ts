@@ -70,7 +70,10 @@ export class JobToolAndDataDigestUpdater implements LifecycleService {
     return this.background.stop();
   }
 
-  /** Triggers a check after the set of unfinished jobs and invocations has changed. */
+  /**
+   * Triggers a check for newer tool and reference data digests, after the set of unfinished jobs and invocations has
+   * changed.
+   */
   wake(): void {
     this.wakeup.wake();
   }
@@ -111,7 +114,7 @@ export class JobToolAndDataDigestUpdater implements LifecycleService {
         }
       } catch (err) {
         if (!isDomainError(err)) throw err;
-        // The next round retries, on this node or on the account's next home.
+        // The next check for newer digests retries the write, on this node or on the account's next home node.
         logger.debug({ account, err }, 'failed to record updated digests of unfinished jobs');
       }
     }

@@ -22,7 +22,10 @@ export class SwitchableAccountServedHereGate implements AccountServedHereGate {
 
   constructor(private readonly deps: { leases: AccountLogWriteLeaseSource }) {}
 
-  /** Delegates to the member's implementation after a join. Undefined restores the standalone behaviour. */
+  /**
+   * Delegates the home node checks to `homes` once this node has joined a network. Undefined restores the standalone
+   * behaviour.
+   */
   use(homes: AccountServedHereGate | undefined): void {
     this.homes = homes;
   }

@@ -49,7 +49,7 @@ const LOOKUPS_PER_MINUTE = 6000;
 const CONCURRENT_CHECKS_MAX = 32;
 
 interface Check {
-  /** When the check started, on the monotonic clock. */
+  /** Monotonic time at which this node started checking that its copy of the account log is current. */
   at: number;
   isRunning: boolean;
   isCurrent: Promise<boolean>;

@@ -1,6 +1,6 @@
 /**
- * Queries the repository for the logs that contain parts of a library. Responses are cached briefly, for the requests
- * of one page.
+ * Queries the repository for the account logs that contain parts of a data library. Responses are cached briefly, so
+ * that the requests of one web page share them.
  */
 import { LIBRARIES_PER_DIRECTORY_CALL } from '../../../protocol/calls/directory.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';

@@ -82,7 +82,10 @@ export class BlobHolderConfirmationsTable {
   private readonly numbering = new Map<string, Promise<number>>();
   private waiting: PendingChange[] = [];
   private flushing: Promise<void> | undefined;
-  /** Whether memory may differ from the store, because a failed write can still appear after the store is reopened. */
+  /**
+   * Whether the in-memory holders and totals must be reloaded, because a failed write can still appear after the store
+   * is reopened.
+   */
   private needsReload = false;
 
   constructor(private readonly store: KeyValueStore) {}
@@ -100,8 +103,8 @@ export class BlobHolderConfirmationsTable {
   }
 
   /**
-   * Converts the rows to data folder format 1 for a downgrade; called instead of `start`. If interrupted, `start`
-   * converts them back.
+   * Converts the ledger's blob rows to data folder format 1 for a downgrade; called instead of `start`. If interrupted,
+   * `start` converts them back.
    */
   async giveBack(): Promise<void> {
     await this.start();
@@ -264,8 +267,8 @@ export class BlobHolderConfirmationsTable {
   }
 
   /**
-   * Returns a set's first index position at or after `from`. Starting there avoids LevelDB's slow scan over deleted
-   * rows.
+   * Returns the sort key of a holder set's oldest blob at or after `from`. Starting there avoids LevelDB's slow scan
+   * over deleted rows.
    */
   private async oldest(set: string, from: string): Promise<string> {
     const range = { gte: `${set}/${from}`, lt: getRangeEnd(set), limit: 1 };
@@ -281,7 +284,7 @@ export class BlobHolderConfirmationsTable {
     const holders: [number, z.output<typeof holderShape>][] = [];
     for await (const [number, bytes] of this.store.iterate(NS_HOLDERS))
       holders.push([Number(number), holderShape.parse(parseStoredJson(bytes))]);
-    // Replace the state synchronously, so that no reader sees it partly loaded.
+    // Replace the in-memory holders and totals synchronously, so that no reader sees them partly loaded.
     this.highest = Math.max(this.highest, highest);
     this.holders.clear();
     for (const [number, holder] of holders) this.holders.set(number, holder);

@@ -28,8 +28,8 @@ export interface ReplicaHolder {
 }
 
 /**
- * The state of an offline holder. `away`: announced, and its copies count. `missing`: its copies do not count, but it
- * may return. `gone`: its copies are replaced.
+ * The state of an offline holder. `away`: it announced its absence, and its copies count. `missing`: unreachable within
+ * the grace period; its copies do not count. `gone`: unreachable beyond that period; its copies are replaced.
  */
 export type HolderAbsence = 'away' | 'missing' | 'gone';
 
@@ -154,7 +154,7 @@ export interface AccountLogPushBatch {
   after: number;
   through: number;
   runs: LogSegmentEntryBatch[];
-  /** Number of covered journal positions that belong to erased accounts. */
+  /** Number of journal positions in this push's range that belong to erased accounts. */
   erased?: number;
 }
 

@@ -49,7 +49,7 @@ interface PendingUpload {
   job: string;
   /** The files of the job's outcome that no holder has confirmed. */
   uncopied: Set<BlobId>;
-  /** Whether a response has given up waiting for the upload. */
+  /** Whether an HTTP response timed out waiting for a second holder to copy this upload. */
   isLate: boolean;
 }
 
@@ -135,7 +135,8 @@ export class WriteReplicationWaiter implements LifecycleService {
     this.review();
     // A timed-out upload indicates a backlog, behind which further uploads would time out too.
     if (bytes > UPLOAD_BYTES_MAX || this.pending.some(({ upload }) => upload?.isLate)) return;
-    // Use an unreachable position until the job's outcome supplies the real one.
+    // Use an infinite journal position, which no holder can confirm, until the upload job's outcome is written and
+    // supplies the real one.
     const position = Number.POSITIVE_INFINITY;
     this.add({ account, writer: '', position, upload: { job, uncopied: new Set(), isLate: false } });
   }
@@ -150,7 +151,8 @@ export class WriteReplicationWaiter implements LifecycleService {
       if (write.serial > end) return false;
       if (write.upload) return !isRead && write.serial > mark && write.account === account;
       if (isRead) return write.serial > mark && (account === undefined || write.account === account);
-      // A repeated request may find its change already made, so earlier writes of its account count too.
+      // A retried request may find its change already written, so also wait for the account's earlier unconfirmed
+      // writes.
       return write.serial > mark || write.account === account;
     };
     const first = this.pending.find(isAwaited);
@@ -188,7 +190,8 @@ export class WriteReplicationWaiter implements LifecycleService {
     if (ended.size === 0) return;
     for (const write of this.pending) {
       if (write.upload === undefined || !ended.has(write.upload.job)) continue;
-      // The elements of an uploaded collection are further entries of the same commit.
+      // Collect the blobs of all entries in the commit, because an uploaded collection's elements are in entries
+      // separate from the job's outcome.
       const blobs = entries.flatMap(getReferencedBlobs).map(({ blob }) => blob);
       write.upload.uncopied = new Set(blobs);
       Object.assign(write, journal);

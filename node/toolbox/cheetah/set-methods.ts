@@ -1,4 +1,4 @@
-/** The methods of sets. */
+/** The methods of Python sets. */
 import { isSubset } from './compare.js';
 import { attributeError, typeError } from './errors.js';
 import { keyError } from './exceptions.js';

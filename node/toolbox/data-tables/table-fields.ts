@@ -18,7 +18,7 @@ export interface DataTableRowDetails {
   folder: string | undefined;
   /** File sizes in bytes, by path. */
   files: ReadonlyMap<string, number>;
-  /** A hash that changes whenever a field, file name or file size changes. */
+  /** A hash of the data table row that changes whenever one of its fields, file names or file sizes changes. */
   fingerprint: string;
 }
 

@@ -2,7 +2,10 @@ import { UntrustedInputLimitTracker } from '../../../protocol/runtime/input/limi
 import { UnlocatedTemplateError } from '../cheetah/errors.js';
 import { compileRegexCached } from '../cheetah/regex-program.js';
 
-/** Budget charged for an invalid pattern. It is high, because compilation may do a lot of work before it fails. */
+/**
+ * Amount that an invalid regular expression counts towards the limit on compiled size. It is high, because compilation
+ * may do a lot of work before it fails.
+ */
 const INVALID_PATTERN_WEIGHT = 1000;
 
 /**

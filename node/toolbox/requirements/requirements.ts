@@ -59,7 +59,7 @@ export interface ToolContainerConfig extends ContainerImagePolicy {
   networkFor?: readonly string[] | undefined;
   /** Whether the container engine limits cores, memory and processes. */
   limits: boolean;
-  /** Extra command-line arguments for the engine. Not applied to untrusted tools. */
+  /** Extra command-line arguments for the container engine. Not applied to untrusted tools. */
   arguments?: readonly string[] | undefined;
 }
 
@@ -85,7 +85,7 @@ export interface ToolDependencyResolverOptions {
 export interface InstalledImagesAndCondaEnvs extends LocalContainerImages {
   /** Names of conda environments. */
   environments: ReadonlySet<string> | undefined;
-  /** Error messages for the sources that could not be listed. */
+  /** Error messages from failed attempts to list container images or conda environments. */
   problems: readonly string[];
 }
 
@@ -340,7 +340,8 @@ export class ToolDependencyResolver {
     const packages = getRequiredPackages(tool);
     if (!conda || environments === undefined || packages.length === 0) return resolved;
     const together = find(packages, environments);
-    // Several libraries cannot come from separate environments: each has its own interpreter, which sees only its own.
+    // A tool's R, Perl or Python libraries must share one conda environment, because an interpreter sees only the
+    // libraries of its own environment.
     const isApart = (one: RequiredToolPackage) =>
       !isLanguageLibrary(one) || packages.filter(isLanguageLibrary).length === 1;
     return resolved.map((one) => {

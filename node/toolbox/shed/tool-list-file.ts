@@ -32,7 +32,7 @@ const yesOrNo = z
   .regex(/^(?:true|false|yes|no|on|off)$/i, 'must be true or false')
   .transform((text) => /^(?:true|yes|on)$/i.test(text));
 
-/** Settings that may appear at the top level, as defaults, and in each entry. */
+/** Installation settings that a tool list may give at its top level, as defaults, and in each entry. */
 const shared = z.object({
   tool_shed_url: maybe(shedUrlSchema),
   tool_panel_section_id: maybe(z.string().max(255)),

@@ -36,7 +36,8 @@ export function splitByTaint(plain: string, marked: readonly string[], isText: b
   if (!isText) return [{ by: /^[\w.+-]+$/.test(plain) ? 'author' : 'user', text: plain }];
   const same = marked.find((one) => removeTaintMarks(one) === plain);
   if (same === undefined) return [{ by: 'user', text: plain }];
-  // Ordinary characters adjacent to a user character count as part of the same user-supplied word.
+  // Split into words without shell metacharacters. A word that contains any user-supplied character counts as
+  // user-supplied as a whole.
   const runs = same.matchAll(/(?:[\w./:,@+-]|\P{ASCII})+|[\s\S]/gu);
   const pieces: AuthorOrUserTextFragment[] = [];
   for (const [run] of runs) {

@@ -47,7 +47,7 @@ export class InvalidWrappersError extends Error {
 const FILES_MAX = 20_000;
 const BYTES_MAX = 2 * 2 ** 30;
 const LEVELS_MAX = 20;
-/** Files and folders that are not copied, because tools do not need them. */
+/** Files and folders that are skipped when a wrapper is installed, because tools do not need them. */
 const EXCLUDED_NAMES = new Set(['node_modules', '__pycache__', 'tool_test_output.html', 'tool_test_output.json']);
 
 /**
@@ -62,7 +62,8 @@ export async function installLocalToolWrappers(
   const path = resolve(source);
   const stats = await stat(path).catch(() => undefined);
   if (stats === undefined) throw installError(source, 'there is no such file or folder');
-  // Load the originals first, so that problems refer to the author's files rather than the copies.
+  // Load the wrappers from their source first, so that error messages name the author's files rather than the installed
+  // copies.
   const { tools: before, problems } = await loadWrappers(deps, path, source);
   const plan = stats.isDirectory() ? await planFolder(path) : await planWrapperInstall(path);
   const refusedFiles = new Set(problems.map(({ file, wrapper }) => wrapper ?? file));

@@ -26,7 +26,7 @@ export interface NormalizedInvocationRequest {
   /** Inputs by step index: a value, or a reference to a dataset or collection. */
   inputs: { [step: string]: JsonValue };
   parameters: { [step: string]: JsonObject };
-  /** The batch values that distinguish this run from the request's other runs. */
+  /** The values selected for this workflow run from the request's batch inputs, which expand into several runs. */
   chosen: JsonValue[];
 }
 

@@ -231,10 +231,11 @@ export class WorkflowStepRunner {
       )
     )
       return plan;
-    // Replan with only the pinned entries: an unset parameter defaults to its table's first entry, which may have
-    // changed since the request.
+    // Plan the jobs again with only the data table rows pinned for the invocation: an unset parameter defaults to its
+    // table's first row, which may have changed since the request.
     return planIn({ ...context, tables: restrictTablesToRows(tables, references, 'kept') }).catch((error: unknown) => {
-      // The unpinned entry was not a default but was computed by an earlier step, so keep the first plan.
+      // If replanning fails, the unpinned data table row was not a default but was computed by an earlier step, so keep
+      // the first plan.
       if (isDomainError(error, 'invocations/cannot-run')) return plan;
       throw error;
     });
@@ -284,7 +285,8 @@ export class WorkflowStepRunner {
     for (const { input, inner } of connections) {
       const [given] = connected.get(input) ?? [];
       if (inner === undefined || given === undefined || given === OMITTED_WORKFLOW_INPUT) continue;
-      // A computed value is read now, because the names of outputs may contain it.
+      // Read a parameter value that an earlier step computed from its dataset now, because the subworkflow's output
+      // names may contain it.
       inputs[inner] =
         given.kind === 'dataset' && takesValue(input)
           ? { kind: 'value', value: await values.read(given.id) }

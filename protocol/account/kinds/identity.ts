@@ -15,7 +15,7 @@ const linked = z.object({
   issuer: z.string().max(1024),
   /** The hash by which the directory looks up this identity. */
   hash: z.string().length(64),
-  /** The address that the provider reported when the identity was linked. For display only. */
+  /** The e-mail address that the OpenID provider reported when the identity was linked. For display only. */
   email: z.string().max(255),
   createdAt: timestampSchema,
 });

@@ -25,9 +25,10 @@ export const PENDING_UPLOAD_FOLDERS = ['uploads/incoming', 'uploads/claimed', 'j
 export const TOOL_AND_DATA_STAGING_FOLDERS = { code: 'tools/.incoming', data: 'tool-data/.incoming' } as const;
 
 const LEFT_OUT: ReadonlySet<string> = new Set([
-  // These paths are backed up by dedicated steps.
+  // The backup's folder walk skips these paths, because dedicated steps copy them.
   ...['folder.json', 'store', 'blobs', ...PENDING_UPLOAD_FOLDERS],
-  // These paths are regenerated or downloaded again. Running jobs restart, so their folders are not needed.
+  // These paths are not backed up, because they are regenerated or downloaded again. Running jobs restart, so their
+  // folders are not needed.
   ...[
     'cache',
     'conda',
@@ -37,11 +38,12 @@ const LEFT_OUT: ReadonlySet<string> = new Set([
     'jobs',
     ...Object.values(TOOL_AND_DATA_STAGING_FOLDERS),
   ],
-  // A restored store has a new id, and the usage tables are then filled again from its logs.
+  // The usage statistics are not backed up: a restored store has a new id, so they are rebuilt from its account logs.
   'usage',
-  // The pre-upgrade copies can roll back only this particular store.
+  // The copies saved before an upgrade are not backed up, because they can roll back only this store, not a restored
+  // one.
   'upgrade',
-  // These paths are specific to this process, machine or folder.
+  // These paths are not backed up, because they are specific to this process, machine or data folder.
   ...['process.lock', CONTROL_SOCKET, SHARE_NOTE, 'lost+found'],
   ...[BACKUP_PARTIAL_UPLOAD_LINKS_FOLDER, RESTORE_STAGING_FOLDER, LAST_BACKUP_FILE, RESTORED_FROM_BACKUP_FILE],
 ]);

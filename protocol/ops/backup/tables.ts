@@ -33,7 +33,10 @@ export class BackupTableWriter {
   private rows: Row[] = [];
   private bytes = 0;
 
-  /** Pieces are written through the task pool of `begin`, and are complete only when that pool has finished. */
+  /**
+   * `begin` submits the write of each piece of the table to a task pool. The pieces are on disk only when that pool has
+   * finished.
+   */
   constructor(
     private readonly target: Pick<BackupTarget, 'putPiece'>,
     private readonly begin: SubmitPoolTask,

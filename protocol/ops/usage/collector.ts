@@ -45,7 +45,7 @@ export class UsageStatisticsCollector {
   /** Cursor of the full scan: the last account id scanned. Undefined if no scan is in progress. */
   private scanned: string | undefined = '';
   private isLoaded = false;
-  /** Whether the log of any account could not be read. */
+  /** Whether the usage statistics are incomplete, because at least one account log could not be read. */
   hasGaps = false;
 
   constructor(
@@ -68,7 +68,8 @@ export class UsageStatisticsCollector {
     try {
       return await this.fill(signal);
     } catch (error) {
-      // After a failure the files and the set of changed accounts are unreliable, so reload and rescan.
+      // After a failure the usage files and the set of changed accounts are unreliable, so reload the files and rescan
+      // all accounts.
       this.isLoaded = false;
       this.scanned = '';
       throw error;
@@ -117,11 +118,14 @@ export class UsageStatisticsCollector {
     const { log } = this.deps;
     const after = this.scanned ?? '';
     const page = await log.accounts(after, ACCOUNTS_PAGE);
-    // On error, process the whole page; the faulty account is reported when it is read individually.
+    // On error, collect usage from every account in this page; the faulty account is reported when it is read
+    // individually.
     const unread = await findAccountsWithUncollectedUsage({ log, notes, generation }, page).catch(() => page);
-    // If `changed` is full, a concurrent change may have been dropped, so process the whole page.
+    // If the set of changed accounts is full, a concurrent change may have been dropped, so process every account in
+    // this page.
     const due = this.changed.size < CHANGED_MAX ? unread : page;
-    // Advance the cursor unless an overflow of `changed` has reset it meanwhile.
+    // Advance the cursor of the scan over all accounts, unless an overflow of `changed` has restarted the scan
+    // meanwhile.
     if (this.scanned === after) this.scanned = page.length < ACCOUNTS_PAGE ? undefined : page.at(-1);
     for (const account of due) this.changed.add(account);
     return due;

@@ -27,7 +27,7 @@ export interface UsageStatsQueryResult {
   table: UsageQueryResultTable;
   /** The state of the usage folder. Undefined if it has no readable records, in which case the tables were empty. */
   state: UsageStatsFolderState | undefined;
-  /** Whether some unmerged batches were left out of the result. */
+  /** Whether the query left out some batches of usage rows that have not been merged into the tables yet. */
   isBehind: boolean;
 }
 
@@ -48,7 +48,7 @@ export async function queryUsageStatsTables(
     try {
       return { table: await engine.query(work, limits, signal), state, isBehind: loaded.length < batches.length };
     } catch (error) {
-      // Retry, because a merge may have removed a file after it was listed.
+      // Retry the query, because a concurrent merge of usage batches may have removed a file after it was listed.
       if (attempt === ATTEMPTS_MAX || !isDomainError(error, 'usage/unreadable')) throw error;
     }
   }
@@ -56,7 +56,8 @@ export async function queryUsageStatsTables(
 
 async function readPendingBatches(folder: string) {
   try {
-    // Read the state last, so that a batch merged and removed in between is not mistaken for a pending one.
+    // Read the usage folder's state after listing its batch files, so that a batch merged and removed in between is not
+    // mistaken for a pending one.
     const batches = await listUsageBatches(folder);
     const found = await readUsageStatsFolderState(folder);
     const state = found?.format === USAGE_FILE_FORMAT_VERSION ? found : undefined;

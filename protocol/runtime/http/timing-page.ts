@@ -149,7 +149,8 @@ export function renderLatencyProbePage(
         'connect-src': [...new Set(targets.map(({ url }) => policySource(url)))].join(' '),
       }),
     },
-    // The empty icon prevents a request for /favicon.ico, which would tie the browser to a node before it has measured.
+    // The empty icon prevents a request for /favicon.ico, which would tie the browser to a node before it has measured
+    // the nodes' latencies.
     body: `<!doctype html><html lang="en"><head><meta charset="utf-8"><title>Galaxy</title><link rel="icon" href="data:,">
 <noscript><meta http-equiv="refresh" content="0;url=${next}"></noscript>
 <meta name="viewport" content="width=device-width"><style>body{font:16px/1.5 system-ui,sans-serif;margin:15vh auto;max-width:36em;padding:0 1em;color:#25303d}</style></head>

@@ -1,5 +1,5 @@
 /**
- * Implements `Host` on js-libp2p: connections, streams, gossip and provider records. libp2p-node.ts configures the
+ * Implements `P2pHost` on js-libp2p: connections, streams, gossip and provider records. libp2p-node.ts configures the
  * node. A libp2p dial succeeds even if the peer then rejects this node, so `connect` also waits for a response.
  */
 import { createHash } from 'node:crypto';

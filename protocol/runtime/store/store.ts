@@ -141,7 +141,7 @@ class LevelStore implements KeyValueStore {
   private isReopenDue = false;
   private broken = false;
   private closed = false;
-  /** The cached result of the scan for damaged tables. */
+  /** The cached result of the scan for damaged LevelDB table files. */
   private damage: Promise<string | undefined> | undefined;
   /** Pending while the database is being closed and reopened. */
   private reopening: Promise<void> | undefined;
@@ -247,9 +247,9 @@ class LevelStore implements KeyValueStore {
   async compact(personalKeys: readonly string[]): Promise<void> {
     const db = await this.readable();
     const outerRows = LEVELDB_COMPACTION_BOUND_NAMESPACES.map((ns) => ({ ns, key: '' }));
-    // The first pass moves all rows to the deepest level, and the second rewrites that level.
+    // The first compaction moves all rows to LevelDB's deepest level, and the second rewrites that level.
     for (const pass of [compactTables, compactTables, unlinkReplacedTables]) {
-      // This write also detects a failure of the previous pass, which LevelDB reports in no other way.
+      // This write also detects a failure of the preceding compaction, which LevelDB reports in no other way.
       await this.commit(outerRows.map((row) => ({ ...row, value: '' })));
       await this.interruptReaders();
       await pass(db);
@@ -389,7 +389,7 @@ class LevelStore implements KeyValueStore {
   }
 }
 
-/** Scans all tables for damage, yielding to the event loop after each. */
+/** Scans all LevelDB table files for damage, yielding to the event loop after each. */
 async function describeDamage(folder: string): Promise<string | undefined> {
   for (const damage of scanLevelDbTablesForDamage(folder, Number.POSITIVE_INFINITY)) {
     if (damage !== undefined) return damage;

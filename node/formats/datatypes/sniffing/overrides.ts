@@ -19,7 +19,7 @@ import { isCsvOfNumbers, isNumberList } from './tables.js';
 interface SniffOverride {
   rule: SniffRule;
   ahead?: string;
-  /** The datatype that Galaxy detects for such a file. */
+  /** The datatype that Galaxy itself detects for the files that this override matches. */
   galaxy: string;
   reason: string;
 }

@@ -31,7 +31,7 @@ export function parseSimpleTable(lines: readonly string[]): { table: RstTable; u
     const line = lines[at] as string;
     if (RST_SIMPLE_TABLE_BORDER_PATTERN.test(line) && line.includes('=')) {
       borders.push(at);
-      // The last border has a blank line or nothing after it.
+      // A border followed by a blank line, or by the end of the text, ends the table.
       if ((lines[at + 1] ?? '').trim() === '') break;
     }
   }
