@@ -36,7 +36,8 @@ export async function setEntranceApproval(
   const { peerId, name } = peer.record;
   const reason = isApproved ? getIneligibleReason(peer) : undefined;
   if (reason !== undefined) throw coordinatorErrors('no-entrance', { name, reason });
-  // Loop until the change is visible, because a concurrent renewal may replace the credential.
+  // Loop until the node's credential shows the requested entrance approval, because a concurrent renewal may replace
+  // the credential.
   for (;;) {
     const credential = members.get(peerId)?.credential;
     if (credential === undefined) return toEntranceRow(peer);

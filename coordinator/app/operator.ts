@@ -55,7 +55,7 @@ export async function rehomeUsers(
     throw coordinatorErrors('takes-nobody', { name, reason: 'it has announced a temporary absence' });
   const accounts =
     'from' in selector ? directory.homedAt(registry.find(selector.from).record.peerId) : [selector.login];
-  // Check all accounts first, so that a rejection changes nothing.
+  // Check all accounts before moving any, so that a rejection changes nothing.
   const allowed: string[] = [];
   for await (const login of accounts) {
     const account = 'from' in selector ? await directory.byId(login) : await directory.find(login);

@@ -62,11 +62,14 @@ export interface CoordinatorDrainManagerDeps {
 export interface CoordinatorDrainManagerOptions {
   network: string;
   copies: number;
-  /** Time allowed for holders to reconnect after the coordinator starts, before any comparison runs. */
+  /**
+   * Time allowed for holders to reconnect after the coordinator starts, before any draining node's inventory is checked
+   * against their copies.
+   */
   startGraceMs: number;
 }
 
-/** Maximum number of pages compared concurrently across all drains, which limits memory use. */
+/** Maximum number of inventory pages verified concurrently across all drains, which limits memory use. */
 const PAGE_CONCURRENCY = 4;
 /** Placeholder store id for the repository, which is queried directly in this process. */
 const OWN_STORE = 'own';
@@ -200,7 +203,7 @@ export class CoordinatorDrainManager implements LifecycleService {
   }
 
   /**
-   * Starts the inventory comparison if needed, and returns its progress.
+   * Starts checking a draining node's inventory against the holders' copies if needed, and returns the progress.
    * @throws `handover/not-draining`, `handover/accounts-left`, `handover/inventory-order`
    */
   async compare(peer: string, root: string, round: number): Promise<DrainInventoryComparisonResponse> {
@@ -215,7 +218,10 @@ export class CoordinatorDrainManager implements LifecycleService {
     return comparison.answer();
   }
 
-  /** Returns the comparison's progress, or undefined until the whole inventory has arrived. */
+  /**
+   * Returns the progress of checking a draining node's inventory against the holders' copies, or undefined until the
+   * whole inventory has arrived.
+   */
   async progress(peer: string): Promise<DrainInventoryComparisonResponse | undefined> {
     const drain = this.drains.get(peer);
     return drain?.record.complete ? drain.comparison.answer() : undefined;
@@ -248,7 +254,8 @@ export class CoordinatorDrainManager implements LifecycleService {
     ]);
     const isDrained = drained.done();
     if (this.drains.get(peer) === drain) this.drop(peer);
-    // The node restarted during the write, so the receipt covers its previous run and is withheld.
+    // The node restarted while the receipt was being saved, so the receipt describes its state before the restart and
+    // is withheld.
     if (!isDrained) throw drainAndReceiptErrors('not-draining');
     return text;
   }
@@ -282,11 +289,11 @@ export class CoordinatorDrainManager implements LifecycleService {
     return { number, op, text };
   }
 
-  /** Discards the node's previous inventory and starts an empty one. */
+  /** Discards the draining node's previous inventory of accounts and blobs, and starts an empty one. */
   private async resetInventory(peer: string, before: Drain): Promise<Drain> {
     before.comparison.stop();
     const { start, copies } = before.record;
-    // Replace the record first, so that the old pages are not used while they are being deleted.
+    // Replace the drain's record first, so that the old inventory pages are not used while they are being deleted.
     const record = { start, copies, ...emptyInventory() };
     const drain = this.add(peer, record);
     await this.inventories.save(peer, record);
@@ -318,7 +325,8 @@ export class CoordinatorDrainManager implements LifecycleService {
       blobs: record.blobs + items.length - accounts,
       bytes: items.reduce((sum, { bytes }) => sum + bytes, record.bytes),
       complete: last,
-      // The order check needs only the last item's kind and id, not its version vector.
+      // Checking the sort order of the next inventory page needs only the last item's kind and id, not its version
+      // vector.
       ...(end === undefined ? {} : { last: { kind: end.kind, id: end.id, bytes: 0 } }),
     };
     for (const item of items) tree.add(toInventoryMerkleLeaf(item));

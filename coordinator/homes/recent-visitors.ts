@@ -4,7 +4,10 @@
  */
 import type { Clock } from '../../protocol/runtime/clock.js';
 
-/** Length of a counting period. A user counts for the rest of the current period and all of the next. */
+/**
+ * Length of a period for counting the anonymous users routed to each node. A user counts for the rest of the current
+ * period and all of the next.
+ */
 const PERIOD_MS = 60_000;
 
 export class RecentAnonymousUsersPerNode {

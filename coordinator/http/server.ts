@@ -173,8 +173,8 @@ export function buildCoordinatorHttpApp(
     discardBodyAfterResponse(request.raw, reply.raw, deps.clock);
     // Set the header on the raw response, because the proxy bypasses Fastify's reply.
     reply.raw.setHeader(REQUEST_ID_HEADER, request.id);
-    // Check the relaying node for the coordinator's own routes. The gateway does so for the rest, once it knows the
-    // account.
+    // For the coordinator's own routes, check that the relaying node is an approved proxy. The gateway checks all other
+    // requests once it knows the account.
     if (request.routeOptions.url !== '/*') requireApprovedProxy(deps, request.raw);
   });
   const shedding = createLoadSheddingHooks();

@@ -47,8 +47,8 @@ export interface AccountDirectoryRpcDeps {
   authority?: Pick<CoordinatorWriteQuorumGuard, 'require'>;
   secondMachine?: Pick<AccountDirectoryChangeReplicator, 'secure'>;
   /**
-   * Whether the member's calls may be served. False if it may know a higher term, or hold changes that the directory
-   * lacks.
+   * Whether the coordinator may serve the member's directory calls. False if the member may know a higher election
+   * term, or hold changes that the directory lacks.
    */
   mayAnswer?(peer: string): boolean;
   sessions: GatewayBrowserSessions;

@@ -8,7 +8,10 @@ import { isSignificantFreeSpaceChange } from '../../protocol/membership/announce
 import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
 import type { CoordinatorPeerView } from '../members/peer.js';
 
-/** Above this many connected nodes, changes are batched, since all nodes change together after a restart. */
+/**
+ * Above this many connected nodes, peer status broadcasts are batched, since all statuses change together after a
+ * restart.
+ */
 const UNBATCHED_NODES_MAX = 50;
 
 export interface PeerStatusBroadcasterDeps {

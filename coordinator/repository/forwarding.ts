@@ -16,10 +16,16 @@ import { KeyedMutex } from '../../protocol/runtime/waiting/keyed-mutex.js';
 import { Semaphore } from '../../protocol/runtime/waiting/semaphore.js';
 import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
 
-/** Delay before forwarding: short to batch a burst of entries, and longer to let a new home fetch the log itself. */
+/**
+ * Delay before forwarding log entries to a home node: short after new entries, to batch a burst, and longer after a new
+ * lease, to let the new home fetch the log itself.
+ */
 const DELAY_MS = { entries: 1000, lease: 30_000 };
 const RETRY = { firstMs: 1000, mostMs: 60_000 };
-/** Timeout of one attempt. The next attempt resumes after the entries already delivered. */
+/**
+ * Timeout of one attempt to forward log entries to a home node. The next attempt resumes after the entries already
+ * delivered.
+ */
 const OFFER_MS = 60_000;
 const HOME_CONCURRENCY = 16;
 /**
@@ -50,7 +56,8 @@ export interface AccountLogToHomeForwarderDeps {
 
 interface Mark {
   /**
-   * Monotonic time of the next attempt. Undefined if the running attempt covers everything, or the home is unreachable.
+   * Monotonic time of the next attempt to forward the account's log entries. Undefined if the running attempt covers
+   * all of them, or the home node is unreachable.
    */
   dueAt: number | undefined;
   cancel?: Cancel;
@@ -87,8 +94,8 @@ export class AccountLogToHomeForwarder implements LifecycleService {
   }
 
   /**
-   * Marks an account for forwarding. The caller must commit the result in the batch that stores the cause, with no
-   * await in between.
+   * Marks an account as having log entries to forward to its home. The caller must commit the returned operations in
+   * the batch that stores the new entries or lease, with no await in between.
    */
   mark(account: string, cause: keyof typeof DELAY_MS): KeyValueWriteOp[] {
     this.schedule(account, DELAY_MS[cause]);
@@ -127,9 +134,11 @@ export class AccountLogToHomeForwarder implements LifecycleService {
     mark.dueAt = undefined;
     mark.isUnderWay = true;
     try {
-      // Write barrier: batches are saved in order, so the change that set the mark is readable after this commit.
+      // Write barrier: batches are saved in order, so the change that marked the account for forwarding is readable
+      // after this commit.
       await store.commit([markOp(account)]);
-      // An account missing from the directory is marked again when it is restored there.
+      // Skip an account that is missing from the directory. It is marked for forwarding again when it is restored
+      // there.
       const home = await homeOf(account);
       const isDone = home === undefined || (await this.forward(account, home, signal));
       mark.failures = 0;

@@ -12,7 +12,10 @@ import type { CoordinatorPeerView, PeerRecord } from '../members/peer.js';
 import type { MemberNodeRegistry } from '../members/registry.js';
 
 const FRESH_MS = 5000;
-/** How long to wait for a majority, since members need time to register after a start or takeover. */
+/**
+ * How long the coordinator waits for contact with a majority of members, which need time to register after a start or
+ * takeover.
+ */
 const WAIT_MS = 3000;
 const POLL_INTERVAL_MS = 100;
 
@@ -42,8 +45,9 @@ export class CoordinatorWriteQuorumGuard {
   }
 
   /**
-   * Whether the coordinator has the quorum for this kind of change. To register an e-mail address or public name, the
-   * etcd lease is not enough, because a successor must also learn of it.
+   * Whether the coordinator has the quorum to register an e-mail address or public name (`name`), or to make any other
+   * change that cannot be merged after a network split (`decision`). For a name, the etcd lease alone is not enough,
+   * because a successor must also learn of the name.
    */
   allows(what: 'decision' | 'name'): boolean {
     const { seat } = this.deps;
@@ -63,7 +67,8 @@ export class CoordinatorWriteQuorumGuard {
   }
 
   /**
-   * Waits briefly until the coordinator has the quorum for this kind of change.
+   * Waits briefly until the coordinator has the quorum to register an e-mail address or public name (`name`), or to
+   * make any other change that cannot be merged after a network split (`decision`).
    * @throws `standby/no-authority`, `standby/superseded`
    */
   async require(what: 'decision' | 'name' = 'decision'): Promise<void> {
@@ -75,8 +80,8 @@ export class CoordinatorWriteQuorumGuard {
   }
 
   /**
-   * Counts the voters with a recent heartbeat. Presence is not enough, because it stays `alive` after the coordinator
-   * was paused.
+   * Counts the members that count towards the quorum, and those of them with a recent heartbeat. `presence` is not
+   * enough, because it stays `alive` after the coordinator was paused.
    */
   private contact(): { heard: number; members: number } {
     const voters = this.voters();

@@ -17,7 +17,7 @@ export interface AuditCommandDeps {
 export interface AuditLogQueryResult {
   /** The matching events, oldest first. */
   events: AuditRecord[];
-  /** Whether older events match too. */
+  /** Whether audit events older than those returned also match the query. */
   hasMore: boolean;
   /** Current e-mail addresses by account id, for those accounts in the events whose logs this node holds. */
   users: Record<string, string>;

@@ -165,7 +165,8 @@ async function saveLibraries(deps: UserEraseDeps, view: AccountView, newOwner: s
   const deadline = deps.clock.monotonic() + WAIT_MS;
   const wasDisabled = view.get('account', account)?.deleted ?? false;
   await deps.setDisabled?.(account, true);
-  // The second pass picks up items that were submitted just before the user was disabled and arrived during the first.
+  // Transfer the libraries twice, to pick up items that were submitted just before the user was disabled and arrived
+  // during the first transfer.
   for (let passes = 0; passes < 2; ) {
     try {
       await sleep(deps.clock, POLL_MS);

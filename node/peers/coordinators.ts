@@ -168,7 +168,7 @@ export class CoordinatorListTracker implements LifecycleService {
       roster.term > before.term &&
       (this.hasSeats || before.active !== SOLE_COORDINATOR_MACHINE_NUMBER);
     if (isTakeover && from !== members.coordinator) await host.disconnect(members.coordinator);
-    // Push the new list, because members still registered with the former coordinator would not request it.
+    // Push the new coordinator list, because members still registered with the former coordinator would not request it.
     if (isTakeover) for (const peer of this.connectedMembers()) if (peer !== from) this.exchange(peer);
     if (from !== members.coordinator) this.deps.onFound();
     return roster.term;

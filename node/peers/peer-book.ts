@@ -139,8 +139,8 @@ export class KnownMemberNodes implements ReplicaHolderList, LifecycleService {
     if (detected !== undefined && (gossip?.counts() || (detected.liveness === 'left' && !isFromEarlierBoot)))
       return detected.liveness;
     if (known === undefined) return undefined;
-    // Treat an unreachable peer that no member reports on as dead: it died before they knew it, and the coordinator's
-    // last status is stale.
+    // Treat an unreachable peer that no member reports on as dead: it failed before the members learnt of its
+    // existence, and the coordinator's last status is stale.
     if (known.routable && gossip?.counts() && this.contacts.isOutOfReach(peer) && this.isInformed) return 'dead';
     if (known.routable) return 'alive';
     if (known.state === 'drained') return 'left';

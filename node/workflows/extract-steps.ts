@@ -27,7 +27,8 @@ export function groupJobsIntoSteps(view: AccountView, jobs: readonly JobRecord[]
   const stepOf = new Map<string, ExtractedWorkflowToolStep>();
   for (const history of new Set(jobs.map((job) => job.history))) {
     for (const whole of view.items(history).collections) {
-      // Skip a copy whose original is in the same account, because the original may cover the same jobs.
+      // Skip a copied collection whose original is in the same account, because the original may hold the outputs of
+      // the same jobs.
       if (!whole.implicit || view.get('collection', whole.copiedFrom ?? '')) continue;
       const parts = [...iterateJobProducedParts(view, whole)];
       const [first, ...others] = parts.flatMap(({ job }) => view.get('job', job ?? '') ?? []);
@@ -94,7 +95,7 @@ export class StepOutputsByHistoryItem {
     const all = new Set(jobs.flatMap(idsOf));
     const varies = all.size > new Set(given).size;
     const read = new Set([...all].flatMap((id) => this.originalsIn(id)));
-    // A step that read only some elements must not get the whole collection.
+    // Connect a collection to the extracted workflow step only if the step's jobs read all of its datasets.
     const covered = [...new Set([...read].flatMap((id) => this.containers.get(id) ?? []))].filter(
       ({ originals }) => (!varies || originals.size === read.size) && [...originals].every((id) => read.has(id)),
     );

@@ -9,8 +9,8 @@ import { shortToolId } from '../toolbox/tool-address.js';
 import type { WorkflowDefinition, WorkflowStep } from './definition.js';
 
 /**
- * Returns a step's tool for looking up renames. Always marked as bundled, because the current names also fit Galaxy's
- * own wrapper.
+ * Returns a step's tool for looking up renamed parameters and outputs. Always marked as bundled, because the current
+ * names also fit Galaxy's own wrapper.
  */
 function toolOf(step: Pick<WorkflowStep, 'tool'> | undefined) {
   const { id = '', standInFor } = step?.tool ?? {};

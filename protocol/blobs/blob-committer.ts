@@ -213,7 +213,8 @@ export class BlobCommitter {
         this.announce({ blob: waiting.blob, size: waiting.size });
       }
     }
-    // Reset in the same tick as the last queue check. Otherwise a new entry could be left without a flush.
+    // Clear `flushing` in the same tick as the last queue check. Otherwise a newly queued blob might never be
+    // committed.
     this.flushing = undefined;
   }
 

@@ -27,7 +27,7 @@ export class BlobDeletionLock {
   constructor(private readonly deps: { index: BlobIndex; clock: Pick<Clock, 'now'> }) {}
 
   async keep(ids: readonly BlobId[]): Promise<Set<BlobId>> {
-    // Loop, because new removals may start while waiting for these.
+    // Loop, because further blob removals may start while waiting for the current ones.
     for (let busy = this.removing(ids); busy.length > 0; busy = this.removing(ids)) {
       for (const id of busy) await this.untilFree(id);
     }

@@ -40,7 +40,10 @@ export class SmallFileIo {
 
   constructor(private readonly clock: Pick<Clock, 'monotonic'>) {}
 
-  /** Runs the synchronous variant of an operation if the blocking budget allows, otherwise the asynchronous one. */
+  /**
+   * Runs a file operation synchronously, or asynchronously if disk waits have recently blocked the main thread for too
+   * long.
+   */
   async either<T>(runSync: () => T, runAsync: () => Promise<T>): Promise<T> {
     while (this.sliceMs >= SLICE_MS) await this.nextSlice();
     const begun = this.clock.monotonic();

@@ -74,7 +74,7 @@ export const ownNodeRevocationStatusCall = defineCall({
   response: z.object({ revocation: signedTokenSchema.nullable() }),
 });
 
-/** Token kind of the signed response to `<httpBaseUrlSchema>/galaxy-node/reachability?nonce=…`. */
+/** Token kind of the signed response to `<publicUrl>/galaxy-node/reachability?nonce=…`. */
 export const PUBLIC_URL_PROOF_TOKEN_KIND = 'reachability';
 export const REACHABILITY_PATH = '/galaxy-node/reachability';
 export const publicUrlProofSchema = z.object({ nonce: z.string().max(128) });

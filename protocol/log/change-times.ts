@@ -13,13 +13,13 @@ import { REGISTRATION_CLOCK_SKEW_MS_MAX } from '../wire/limits.js';
 
 const OWN_LEAD_MS = 300;
 /**
- * Maximum lead of change timestamps over the clock. Under half a second, because a new home node adds its lead to that
- * of the former one.
+ * How far `update_time` timestamps may run ahead of the wall clock. Under half a second, because a new home node adds
+ * its lead to that of the former one.
  */
 export const UPDATE_TIME_CLOCK_LEAD_MS_MAX = 480;
 /**
- * Timestamps are reset if they lead the clock by more than this. A smaller lead is left to expire, so as not to disturb
- * scripts that filter by time.
+ * `update_time` timestamps are reset if they are ahead of the wall clock by more than this. With a smaller lead the
+ * clock is left to catch up, so as not to disturb scripts that filter by time.
  */
 const REWIND_AFTER_MS = 90 * 60_000;
 
@@ -27,7 +27,7 @@ export class MonotonicUpdateTimeClock {
   private last = 0;
   /** The highest timestamp adopted from another writer or from the store. */
   private followed = 0;
-  /** The clock time at which `last` was last increased. */
+  /** The wall-clock time at which the latest issued timestamp (`last`) was last increased. */
   private increasedAt = 0;
   /** Whether a client may have seen `last`, in which case the next change needs a higher timestamp. */
   private isReported = false;
@@ -39,7 +39,10 @@ export class MonotonicUpdateTimeClock {
     return Math.max(this.now(), this.last);
   }
 
-  /** Returns the timestamp for a change applied now. `seen` is a writer's timestamp, which is adopted if plausible. */
+  /**
+   * Returns the `update_time` timestamp for a change applied now. `seen` is the timestamp from the change's writer,
+   * which is adopted unless it exceeds the allowed clock skew.
+   */
   next(seen = 0): number {
     const now = this.now();
     if (seen <= now + REGISTRATION_CLOCK_SKEW_MS_MAX) this.followed = Math.max(this.followed, seen);

@@ -15,7 +15,10 @@ import type { Clock } from '../runtime/clock.js';
 const COUNTER_MAX = 0xffff;
 /** The largest accepted millisecond value of a hybrid timestamp: half of the 48-bit range. */
 export const HYBRID_TIME_UNIX_MS_MAX = 2 ** 47 - 1;
-/** Pacing stops short of the maximum, so that counter overflows can still carry into the milliseconds. */
+/**
+ * Highest millisecond value to which `keepPace` advances the hybrid clock. It is below the maximum, so that counter
+ * overflows can still carry into the milliseconds.
+ */
 const PACED_MS_MAX = HYBRID_TIME_UNIX_MS_MAX - 2 ** 32;
 export const HYBRID_TIME_ZERO: HybridTime = '0000000000000000';
 

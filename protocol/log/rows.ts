@@ -29,7 +29,7 @@ const headMark = z.object({ seq: count, bytes: count });
 export const accountLogSegmentEndRowSchema = z.object({
   seq: z.number().int().positive(),
   hash: z.string().regex(/^[0-9a-f]{64}$/),
-  /** The time of the last entry. */
+  /** The hybrid timestamp of the segment's last entry. */
   time: hex16,
   /** The total size of the segment's entries, in bytes. */
   bytes: count,

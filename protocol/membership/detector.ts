@@ -79,7 +79,7 @@ interface Suspicion {
   cause: PeerFailureAccusation['cause'];
   /** Whether another member has already declared the suspect dead. */
   isSure: boolean;
-  /** When the suspicion began, in the detector's local time. */
+  /** When the member was first suspected of failure, on the failure detector's clock. */
   since: number;
 }
 
@@ -93,7 +93,7 @@ interface Member {
 }
 
 interface Contact {
-  /** When the contact was last probed, in the detector's local time. */
+  /** When the peer was last probed, on the failure detector's clock, which advances only while this process runs. */
   probedAt: number;
   /** When the pending probe was sent. Undefined if there is none. */
   askedAt: number | undefined;
@@ -216,9 +216,9 @@ export class FailureDetector {
     contact.answeredAt = this.localMs;
     this.answeredAt = this.localMs;
     const member = this.members.get(peer);
-    // Gossip missed this peer's announcement. Fetch it, since a peer cannot be accused without one.
+    // Gossip missed this peer's liveness announcement. Fetch it, since a peer cannot be reported as failed without one.
     if (member === undefined || this.gone.has(peer)) return this.compare(peer);
-    // If this node is the only accuser, the response clears the suspicion.
+    // If only this node suspects the peer of failure, the peer's response to the probe clears the suspicion.
     const accusers = member.suspicion?.accusers;
     if (accusers?.size !== 1 || !accusers.has(this.options.self)) return [];
     return this.setLiveness(member, 'alive', 'it responded to a probe');
@@ -357,7 +357,8 @@ export class FailureDetector {
     }
     if (this.localMs - suspicion.since < this.suspicionTimeoutMs(member, suspicion)) return effects;
     if (contact !== undefined && contact.answeredAt > suspicion.since) {
-      // The suspect responds but has not refuted, so it has not received the accusation. Send it directly.
+      // The suspect responds but has not announced that it is alive, so it does not know that it is suspected. Notify
+      // it directly.
       suspicion.since = this.localMs;
       return [...effects, ...this.compare(peer)];
     }
@@ -374,14 +375,17 @@ export class FailureDetector {
     // Gossip needs about one more hop for each tenfold increase in members.
     const reach = 1 + Math.max(0, Math.log10((this.members.size + 1) / CONTACTS_NEAR));
     const least = REFUTE_MS[cause] * reach;
-    // Allow extra time only for timeouts, since slowness does not cause a refused connection.
+    // Give a slow member extra time only if its probe timed out, since slowness does not cause a refused connection.
     const slow = cause === 'silent' ? this.slowness(member) : 0;
     const patience = least * (slow + ALONE_FACTOR - (ALONE_FACTOR - 1) * Math.min(1, agreed)) * this.timeoutFactor;
     const isOwnFault = cause === 'silent' && this.isCutOff;
     return Math.max(isOwnFault ? CUT_OFF_FACTOR * patience : patience, member.word.silenceMs ?? 0);
   }
 
-  /** Returns the number of accusers needed for the shortest timeout, capped by the number of live members. */
+  /**
+   * Returns how many members must suspect a peer for the shortest timeout to apply, capped by the number of live
+   * members.
+   */
   private enough(): number {
     return Math.max(1, Math.min(ACCUSERS_ENOUGH, this.members.size - this.gone.size));
   }

@@ -82,7 +82,7 @@ function mayReach(client: string, hostname: string): boolean {
 
 function canFollow(request: FastifyRequest): boolean {
   const { caller, cookies, headers } = request;
-  // A client does not send its cookies to another host.
+  // Do not redirect a request that relies on cookies, because a client does not send them to another host.
   if (
     caller?.via === 'session' ||
     caller?.via === 'visitor' ||

@@ -111,7 +111,8 @@ export const historyContentsRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     await histories.catchUp(view, [record]);
     const found = await datasets.longPage(view, record.id, coreQuery(query, only));
     const isDetailed = detailChooser(query, deps.clock.now());
-    // In this list Galaxy adds `keys` to the summary, where other routes send the keys alone.
+    // For this route Galaxy returns the summary fields plus those named in `keys`, whereas other routes return only the
+    // named fields.
     const wanted = query.keys === undefined ? query : { view: query.view ?? 'summary', keys: query.keys };
     const responses = new LazyJsonList(found.items, (item) => {
       const isRestricted = item.kind === 'dataset' && !histories.items.mayRead(request.caller, view, item.record);

@@ -149,7 +149,7 @@ export class HistorySharingService {
     }
     const write = () => getBulkAccountLogWriter(this.deps).write(account, { name: 'making histories private', steps });
     await write();
-    // Repeat, because a dataset may have been created while the first change was being planned.
+    // Restrict access a second time, because a dataset may have been created while the first write was being planned.
     await write();
     await this.copies.inLibraries(account, changes);
     return wasShared;

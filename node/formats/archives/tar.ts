@@ -81,8 +81,8 @@ export async function* readTarEntries(source: AsyncIterable<Buffer>): AsyncGener
       const bodyStart = cursor.offset + TAR_BLOCK_BYTES;
       const header = cursor.advance(bytes);
       budget.spend('entries');
-      // The caller limits the size of file content. All other bytes are invisible to the caller, so they are limited
-      // here.
+      // The caller limits the size of file content, but never sees the archive's remaining bytes, such as extended
+      // headers, so limit those here.
       budget.spend('headerBytes', (header?.kind === 'file' ? header.start : cursor.offset) - bodyStart);
       if (header === undefined) continue;
       budget.check('nameLength', header.path.length);

@@ -84,7 +84,7 @@ export class JobStartWriteCoalescer {
   private take(note: JobQueueRecord, view: AccountView, drafts: readonly DraftLogEntry[], accepted: Promise<boolean>) {
     const { dispatcher, keeper } = this.deps;
     if (this.pendingBatches > 0 || !dispatcher.isWaitingForWork) return undefined;
-    // Two requests may submit the same workflow job.
+    // Skip a job that already exists, because two requests may submit the same workflow job.
     const record = view.get('job', note.job) === undefined ? recordIn(drafts, note.job) : undefined;
     if (record === undefined) return undefined;
     if (keeper.placeOf(createTrackedJob(note, { attempt: 0, crashes: 0 }), view, record).in !== 'queue')
@@ -105,7 +105,7 @@ export class JobStartWriteCoalescer {
   }
 }
 
-/** Builds the job's record as it will appear once the drafts are applied. */
+/** Builds the job's record as it will appear once the draft log entries are applied. */
 function recordIn(drafts: readonly DraftLogEntry[], job: string): JobRecord | undefined {
   const draft = drafts.find(({ type, payload }) => type === 'job.submitted' && payload.id === job);
   const submitted = draft && logEntrySchemas['job.submitted'].safeParse(draft.payload).data;

@@ -61,7 +61,8 @@ export function checkInputReadiness(
     } else if (!isUsable(content)) failed.push(dataset);
   }
   if (deleted.length > 0) {
-    // Scripts recognise this cause by Galaxy's phrase, which is singular for any number of inputs.
+    // Scripts match Galaxy's phrase "was deleted before the job started", so the subject must be singular for any
+    // number of inputs.
     const [subject, pronoun] =
       deleted.length === 1 ? [list(deleted), 'it'] : [`Each of ${list(deleted, false)}`, 'them'];
     return {

@@ -78,13 +78,18 @@ type Ending = JobRunResult | { lost: string };
 /** Interval between checks for enough disk space to store a tool's outputs. */
 const SPACE_POLL_MS = 1000;
 const TEXT_CHARS_MAX = 1000;
-/** Maximum number of prepared runs. The oldest is evicted, because the node does not report aborted starts. */
+/**
+ * Maximum number of job runs that are set up but not yet started. The oldest is evicted, because the node does not
+ * report aborted starts.
+ */
 const PREPARED_MAX = 256;
 
 export class JobRunSupervisor {
   private readonly hostPauses = new RetryAfterPausesByHost();
   private readonly running = new Map<string, { spec: JobRunSpec; active: ActiveJobRun }>();
-  /** Runs whose folder was created while their start was being fsynced. */
+  /**
+   * Launch commands of the runs whose folder was created in advance, while the record of their start was being fsynced.
+   */
   private readonly prepared = new Map<string, JobLaunchCommand>();
   private readonly runners: Runners;
   private readonly collector: JobRunResultCollector;
@@ -171,7 +176,8 @@ export class JobRunSupervisor {
     const [oldest = ''] = this.prepared.keys();
     if (this.prepared.size >= PREPARED_MAX) this.prepared.delete(oldest);
     try {
-      // Skip an existing folder: this message may be so late that another handler already has the run.
+      // Skip a run whose folder exists: the request to prepare it may be so late that another handler process already
+      // has the run.
       if (spec.work.kind === 'command' && isJobRunFolderMissing(spec))
         this.prepared.set(runKey(spec), this.setUpRun(spec, spec.work));
     } catch {

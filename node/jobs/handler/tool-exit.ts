@@ -19,7 +19,7 @@ export interface ToolExitStatus {
 
 export interface ToolExitEvidence {
   marks: JobRunMarkerFileState;
-  /** The runner's final state. Only queried if the marker files are inconclusive. */
+  /** The job's final state as reported by its runner. Only queried if the run's marker files are inconclusive. */
   gone: Extract<JobProcessState, { is: 'gone' }> | undefined;
   /** Whether the shell reported that a signal killed the tool. An exit code above 128 alone does not prove that. */
   isSignalled: boolean;

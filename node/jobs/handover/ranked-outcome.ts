@@ -23,7 +23,10 @@ export function isJobOutcomeOutranked(outcome: JobOutcome, known: Outcome | unde
   return knownEpoch > epoch || (knownEpoch === epoch && knownAttempt >= attempt);
 }
 
-/** Returns the outcome with the rank under which to write it, or undefined if it is redundant. */
+/**
+ * Returns the job outcome with the rank (epoch, attempt) under which to log it, or undefined if the job's existing
+ * outcome makes it redundant.
+ */
 export function assignOutcomeRank(outcome: JobOutcome, job: JobRecord | undefined): JobOutcome | undefined {
   const known = job?.outcome;
   // A run that ends after its job was cancelled changes nothing, unless another home has recorded and shown its result.

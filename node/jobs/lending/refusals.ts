@@ -23,7 +23,10 @@ export function buildToolAndReferenceNeedsKey({ tool, toolVersion, toolCode, ref
 }
 
 export class JobLendingRejectionCache {
-  /** Rejections keyed by peer, or by peer and job kind. `until` is monotonic. */
+  /**
+   * Cached rejections by lenders, keyed by peer, or by peer plus required tool and reference data. `until` is the
+   * expiry on the monotonic clock.
+   */
   private readonly known = new Map<string, { reason: string; until: number; times: number }>();
 
   constructor(private readonly deps: { clock: Pick<Clock, 'monotonic'> }) {}

@@ -75,7 +75,7 @@ const NAME_MAX = 255;
 const NOTES_MAX = 20;
 /** Maximum number of pattern matching steps for one file name. */
 const NAME_STEPS_MAX = 50_000;
-/** Maximum number of pattern matching steps for a whole run, which takes a few seconds. */
+/** Maximum number of regex steps for matching all file names of one job run. Reaching it takes a few seconds. */
 const STEPS_MAX = 10_000_000;
 
 export async function discoverDatasets(

@@ -54,7 +54,7 @@ export interface BatchSystem {
 export const BATCH_SYSTEM_TIMING_DEFAULTS = { lookMs: 500, listMs: 5000, retryMs: 1000, retryMaxMs: 30_000 };
 
 interface Listing {
-  /** Monotonic time at which the listing was requested. */
+  /** Monotonic time at which the job list was requested from the batch system. */
   at: number;
   /** Jobs by id, or undefined if the batch system did not respond (see `problem`). */
   jobs: ReadonlyMap<string, BatchSystemJobStatus> | undefined;
@@ -64,7 +64,10 @@ interface Listing {
 export class BatchSystemJobRunner implements JobRunner {
   private listing: Listing | undefined;
   private isListing = false;
-  /** Monotonic time at which each run was registered. An older listing cannot be expected to include it. */
+  /**
+   * Monotonic time at which this runner began to track each batch job. An earlier job list from the batch system cannot
+   * be expected to include the job.
+   */
   private readonly since = new Map<string, number>();
   private readonly closing = new AbortController();
 
@@ -103,7 +106,7 @@ export class BatchSystemJobRunner implements JobRunner {
     const savedId = readJobRunStateFile(spec.folder, 'id');
     if (savedId) return this.saveId(spec, savedId);
     const id = await this.retryUntilResponse(starting, () => this.findByName(nameOf(spec)));
-    // The job may have finished and been dropped from the listing while the node was down.
+    // The job may have finished and left the batch system's job list while the node was down.
     return id === undefined && !readJobRunMarkerFiles(spec.folder).isDone
       ? undefined
       : this.saveId(spec, id ?? 'unknown');

@@ -80,7 +80,8 @@ export function describeLaunchFailure(
 ): string | undefined {
   const paths = getJobRunFolderPaths(spec.folder);
   const { place } = work;
-  // Check the marker only on failure, because a successful tool may have emptied its temporary folder.
+  // A marker file shows that the sandbox or container started. Check it only on failure, because a successful tool may
+  // have emptied its temporary folder.
   const mark = work.isolation ? paths.shellLog : place && paths.entered;
   if (mark !== undefined && exitCode !== 0 && !existsSync(mark)) {
     const errorLine = lastLine(lastWords());

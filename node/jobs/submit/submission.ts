@@ -168,7 +168,7 @@ export interface ImplicitCollectionPlan {
   hids: number;
   /** The parent collections of each job's outputs, in submission order. */
   around: ImplicitCollectionsByOutput[];
-  /** Output name → collection. */
+  /** Ids of the implicit collections, by output name. */
   ids: Record<string, string>;
 }
 

@@ -14,8 +14,8 @@ export const toolOrDataBundleSubscriptionSchema = z.object({
 export type ToolOrDataBundleSubscription = z.output<typeof toolOrDataBundleSubscriptionSchema>;
 
 /**
- * Returns the reason for each candidate bundle that the subscription skips, by id. Earlier candidates get the budget
- * first; one that does not fit does not block smaller ones.
+ * Returns the reason for each candidate bundle that the subscription skips, by id. The subscription's disk allowance
+ * goes to earlier candidates first; one that does not fit does not block smaller ones.
  */
 export function getBundleSkipReasons(
   { budgetBytes, allowCode, removed }: ToolOrDataBundleSubscription,

@@ -80,7 +80,7 @@ export async function reapplyDrainRestrictions(
   for (const step of deps.steps) {
     if (!getRecord(deps.journal).done.includes(step.name)) continue;
     await step.begin?.(createContext(deps, step, new AbortController().signal)).catch((error: unknown) => {
-      // The step runs again later, and is then retried until it succeeds.
+      // Only log the failure: the drain step runs again later, and is then retried until it succeeds.
       deps.logger.warn(
         { step: step.name, reason: describeError(error) },
         'failed to restore a drain step after the restart',
@@ -103,7 +103,7 @@ async function runStep(deps: DrainRunnerDeps, step: NodeDrainStep, signal: Abort
   const context = createContext(deps, step, signal);
   await step.begin?.(context);
   const result = await step.run(context);
-  // Do not journal a step that was halted, because a later request may have undone it.
+  // Do not record an aborted drain step as done, because a later request may have undone it.
   signal.throwIfAborted();
   if (result !== undefined) return result;
   if (!getRecord(journal).done.includes(name)) {

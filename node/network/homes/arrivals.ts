@@ -155,7 +155,8 @@ export class IncomingAccountMoves {
     const rights = wasComplete ? undefined : this.deps.fetchRightsOf?.(account);
     const [collected] = await Promise.all([this.deps.gathering.bring(account, from, signal), rights]);
     const isEmpty = Object.keys(await log.vector(account)).length === 0;
-    // This node registered the account but never wrote it, because the response was lost. The first sign-in creates it.
+    // This node registered the account in the directory but wrote no log entry, because the coordinator's response was
+    // lost. The first sign-in creates the account.
     const isNew = isEmpty && from === undefined && collected.repositoryAnswered && this.deps.isOwnClaim(lease.token);
     if (!isNew && (isEmpty || (collected.knowing === 0 && !wasComplete)))
       throw accountHomeErrors('no-holder', { account });
@@ -166,7 +167,8 @@ export class IncomingAccountMoves {
     }
     // Mark everything as changed, because open pages request only the changes since their last poll of the former home.
     await log.adopted(account);
-    // The takeover checks the whole account, so drop its pending merge. Only entries that arrive later need one.
+    // The takeover checks the whole account for conflicts, so drop its pending merge. Only log entries that arrive
+    // later need another merge.
     this.deps.merges.forget(account);
     const view = await log.view(account);
     await this.deps.merges.settle(account, new Set(view.historiesWithCollisions()));

@@ -7,7 +7,10 @@ import { createDeferred, type Deferred } from '../../../protocol/runtime/waiting
 import type { HeldAccountLeases } from '../../accounts/held-leases.js';
 
 export class HomeLeaseConfirmationGate {
-  /** The check in progress: the accounts confirmed so far, and the requests that wait for the others. */
+  /**
+   * State of the running check of leases with the coordinator: the accounts confirmed so far, and the requests that
+   * wait for unconfirmed accounts.
+   */
   private running: { confirmed: Set<string>; waiting: Map<string, Deferred> } | undefined;
   private readonly first = createDeferred();
 
@@ -21,7 +24,10 @@ export class HomeLeaseConfirmationGate {
     this.running ??= { confirmed: new Set(), waiting: new Map() };
   }
 
-  /** Marks an account as confirmed. Returns false if no check is running or `epoch` is not that of the held lease. */
+  /**
+   * Records that the coordinator confirmed this node as the account's home. Returns false if no lease check is running
+   * or `epoch` is not that of the held lease.
+   */
   confirm(account: string, epoch: number | undefined): boolean {
     if (this.running === undefined || epoch === undefined) return false;
     if (this.leases.current(account)?.epoch !== epoch) return false;
@@ -44,7 +50,8 @@ export class HomeLeaseConfirmationGate {
   }
 
   /**
-   * Returns a promise that resolves when the account's status may have changed, or undefined if no check is running.
+   * Returns a promise that resolves when the account's confirmation status may have changed, or undefined if leases are
+   * not being checked with the coordinator.
    */
   next(account: string): Promise<void> | undefined {
     if (this.running === undefined) return undefined;

@@ -26,7 +26,10 @@ import type { ReplicationRateLimiter } from './rate-limiter.js';
 
 const QUERY_BATCH_SIZE = 4096;
 const QUERY_TIMEOUT_MS = 20_000;
-/** Maximum number of holders queried concurrently. Up to this many holders, all are queried about every blob. */
+/**
+ * Maximum number of holders queried concurrently. If there are no more holders than this, each is queried about every
+ * blob.
+ */
 const HOLDERS_QUERIED_MAX = 32;
 /** Number of likely holders queried per blob in a large network, in addition to the repository. */
 const LIKELY_MAX = 16;
@@ -56,7 +59,7 @@ export interface MissingBlobHolderFinderDeps {
 export class MissingBlobHolderFinder {
   private readonly toQuery = new Set<BlobId>();
   private isQuerying = false;
-  /** The missing blobs that have been queried since the holders last changed. */
+  /** The missing blobs about which holders have been queried since the list of holders last changed. */
   private readonly queried = new Set<BlobId>();
   private readonly toFetch = new Map<BlobId, number | undefined>();
   /** The blobs, with their sizes, that wait for the repair bandwidth limit. They use no fetch slot while waiting. */
@@ -112,8 +115,8 @@ export class MissingBlobHolderFinder {
   }
 
   /**
-   * Starts the queries and fetches that are due. Returns the delay in ms until the next one, or undefined if none is
-   * scheduled.
+   * Starts the holder queries and blob fetches that are due. Returns the delay in ms until the next one, or undefined
+   * if none is scheduled.
    */
   step(): number | undefined {
     if (this.toQuery.size > 0 && !this.isQuerying) {

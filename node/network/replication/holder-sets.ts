@@ -58,7 +58,7 @@ export class BlobCountsByHolderSet {
     }
   }
 
-  /** Returns the names of the sets that contain the holder. */
+  /** Returns the names of the holder sets (groups of peers that confirmed the same blobs) that contain this holder. */
   namesWith(holder: number): string[] {
     const isIn = new RegExp(`\\b${holder}\\b`);
     return [...this.sets.keys()].filter((name) => isIn.test(name));

@@ -50,7 +50,10 @@ export interface AccountLogReplicatorOptions {
 const COUNT_RETRY_MS = 5000;
 
 const WIDTH_MIN = 1 / 16;
-/** A push that finishes within this time doubles the size of the next, which then still fits the call's deadline. */
+/**
+ * If a batch of log entries is pushed within this time, the next batch is twice as large, and still fits the call's
+ * deadline.
+ */
 const QUICK_MS = LIBP2P_PROTOCOL_LIMITS.log.deadlineMs / 3;
 
 /** Sends one batch, scaled to the fraction `width` of the maximum size. Returns whether more may be pending. */
@@ -77,8 +80,8 @@ export class AccountLogReplicator implements LogReplicationProgressSource, Lifec
   private readonly progressed = new Listeners();
   private paused: boolean;
   /**
-   * Whether all partners were unresponsive at the last assignment. A broken connection can look open, so new partners
-   * must then respond before they count.
+   * Whether all log partners were unresponsive when partners were last chosen. A broken connection can look open, so
+   * new partners must then respond before they count.
    */
   private isCutOff = false;
 
@@ -195,7 +198,8 @@ export class AccountLogReplicator implements LogReplicationProgressSource, Lifec
   progressOf(account: string, partners: readonly AccountLogReplicaPeer[]): readonly AccountLogReplicaPeer[] {
     const { separate, holders } = this.deps;
     if (!separate?.has(account)) return partners;
-    // No account in the journal is withheld from the repository, so its journal position still counts.
+    // Placement rules never withhold a journalled account from the repository, so the repository's confirmed journal
+    // position also counts for this account.
     const isRepository = ({ peer }: AccountLogReplicaPeer) => findHolder(holders, peer)?.kind === 'repository';
     return [
       ...separate.progress(account),

@@ -82,7 +82,7 @@ export class ReplicationDurabilityTracker implements LifecycleService {
   }
 
   async start(): Promise<void> {
-    // The listener stays after a stop, so that a write which ends during the stop still counts as at risk.
+    // Never unsubscribe this listener, so that a write that finishes during shutdown still counts as at risk.
     this.deps.log.onApplied(({ own }) => {
       if (!own) return;
       const { writer, position } = this.deps.log.writtenBy(Number.POSITIVE_INFINITY);

@@ -89,7 +89,8 @@ export function loadTableDefinitions(
         if (!existing && adopted.includes(file)) {
           table.files = [...new Set([join(folder, `${table.name.replace(/[^\w.-]/g, '_')}.loc`), ...table.files])];
         }
-        // Several configurations add files to one table, as Tool Shed repositories do.
+        // Merge the file lists, because several configurations (such as those of Tool Shed repositories) can add files
+        // to one data table.
         found.set(
           table.name,
           existing ? { ...existing, files: [...new Set([...existing.files, ...table.files])] } : table,

@@ -57,7 +57,7 @@ interface Listing {
   local: string;
   content: string | undefined;
   unhashed: DataTableRowFile[];
-  /** Monotonic time after which the listing is stale. */
+  /** Monotonic time after which this listing of reference data files is stale. */
   staleAt: number;
 }
 
@@ -122,7 +122,8 @@ export class ReferenceDataDigests {
   }
 
   /**
-   * Lists the files again, so that `stateOf` is up to date. Discards the cached listing if the disk does not respond.
+   * Lists the reference data's files again, so that `stateOf` is up to date. Discards the cached listing if the disk
+   * does not respond.
    */
   async verify(reference: RequiredDataTableRow): Promise<void> {
     if (!(await this.finishesWithin(this.list(reference), LIST_WAIT_MS)))
@@ -152,8 +153,8 @@ export class ReferenceDataDigests {
   }
 
   /**
-   * Waits for hashing and returns the content digest. Undefined if the data is missing, unreadable or has too many
-   * files.
+   * Waits for hashing and returns the reference data's content digest. Undefined if that data is missing, unreadable or
+   * has too many files.
    */
   async digestOf(reference: RequiredDataTableRow): Promise<string | undefined> {
     await this.verify(reference);
@@ -198,7 +199,10 @@ export class ReferenceDataDigests {
     return bytes;
   }
 
-  /** Lists this node's reference data once for each digest that it is known to match. */
+  /**
+   * Lists this node's known reference data. Each data table entry appears with its provisional local digest, and again
+   * with its content digest once that is computed.
+   */
   identified(): RequiredDataTableRow[] {
     const found: RequiredDataTableRow[] = [];
     const tables = new Map<string, DataTable | undefined>();
@@ -305,8 +309,8 @@ export class ReferenceDataDigests {
   }
 
   /**
-   * Runs `work` once for all concurrent callers. The promise never rejects: a failure makes the data unreadable for a
-   * while.
+   * Runs `work` once per data table entry for all concurrent callers. The promise never rejects: after a failure, the
+   * entry's reference data is reported as unreadable until a retry is due.
    */
   private runDeduplicated(
     running: Map<string, Promise<void>>,

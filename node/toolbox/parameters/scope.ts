@@ -22,7 +22,7 @@ export interface ToolParameterReferenceResolver {
   readonly effort?: PythonInterpreterStepBudget;
 }
 
-/** Step budget per request, about one second of CPU time. */
+/** Maximum number of Python interpreter and regex steps per request, about one second of CPU time. */
 const STEPS_MAX = 2_000_000;
 
 export function createToolRequestInterpreterBudget(): PythonInterpreterStepBudget {
@@ -45,7 +45,7 @@ export class ToolParameterScope implements ToolParameterReferenceResolver {
     this.groups.pop();
   }
 
-  /** Returns a snapshot of the current group stack, for later lookups. */
+  /** Returns a copy of this scope with the currently enclosing parameter groups, for later lookups. */
   copy(): ToolParameterScope {
     const copy = new ToolParameterScope(this.effort);
     copy.groups.push(...this.groups);

@@ -6,7 +6,7 @@
  */
 
 export interface ShellWord {
-  /** The word without quotes, with each user value replaced by `x`. */
+  /** The text of the shell word without quotes, with each user-supplied value replaced by `x`. */
   text: string;
   /** Whether the word is a redirection target rather than an argument. */
   isTarget: boolean;
@@ -26,7 +26,7 @@ export interface ShellInjectionAnalysis {
 interface Language {
   /** Options whose argument is program code, including clusters such as `-ne`. */
   code: RegExp;
-  /** Other options that consume the next word as their argument. */
+  /** Matches the interpreter's options that consume the next word as an argument that is not program code. */
   takes: RegExp;
   /** Whether the first operand is a script file (standard input if absent) or the program text. */
   operand: 'file' | 'program';

@@ -94,7 +94,8 @@ export class ParsedYamlWithPositions {
       } else if (isSeq(node)) inner = node.items[Number(key)];
       if (!isMap(inner) && !isSeq(inner) && !isScalar(inner)) break;
       node = inner;
-      // Point at scalars and list items themselves; for a nested collection, keep the position of its key.
+      // Use the source position of a scalar or list item itself; for a YAML mapping or list under a key, use the key's
+      // position.
       if (isScalar(inner)) start = inner.range?.[0] ?? start;
       else if (typeof key === 'number') start = inner.range?.[0] ?? start;
     }

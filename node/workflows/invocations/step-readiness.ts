@@ -137,7 +137,8 @@ export function findMissingWorkflowOutputs(invocation: ResolvedWorkflowInvocatio
 }
 
 /**
- * The status of a step's dependency. The step is checked again when one of `jobs` finishes; if empty, it need not wait.
+ * The status of a workflow step's dependency. The step is checked again when one of `jobs` finishes, and need not wait
+ * if `jobs` is empty.
  */
 type DependencyStatus = { is: 'failed'; message: InvocationMessage } | { is: 'known'; jobs: string[] };
 

@@ -20,7 +20,7 @@ export const landingRequestContentSchema = z.object({
   version: z.string().max(255).optional(),
   /** Prefilled values, keyed by form field name. */
   state: jsonObject,
-  /** The originating site, as self-reported. */
+  /** The external site that created the landing request, as reported by that site. */
   origin: z.string().max(4096).optional(),
 });
 export type LandingRequestContent = z.output<typeof landingRequestContentSchema>;

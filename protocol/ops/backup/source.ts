@@ -7,7 +7,7 @@ import { BACKUP_RANGE_BYTES_MAX } from './service.js';
 
 export interface BackupSource {
   readonly isRunning: boolean;
-  /** Aborts when the source becomes unavailable. */
+  /** Aborts when the source of the backup becomes unavailable. */
   readonly signal: AbortSignal;
   /** Takes the point-in-time snapshot. `underWay` is the folder that holds the pending uploads as of that time. */
   freeze(): Promise<{ takenAt: number; underWay: string }>;

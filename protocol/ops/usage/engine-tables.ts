@@ -35,7 +35,7 @@ export function selectFromParquetSql(table: UsageTableName, paths: readonly stri
   return `SELECT ${sqlColumnList(table)} FROM read_parquet(${pathList(paths)}, hive_partitioning = false)`;
 }
 
-/** Loads the latest version of each row in the batches. */
+/** Loads the latest version of each usage row from the unmerged batch files into DuckDB. */
 export async function loadUsageBatches(connection: DuckDBConnection, batches: readonly string[]): Promise<void> {
   const types = new Map<string, UsageColumnType>([
     ['table', 'VARCHAR'],

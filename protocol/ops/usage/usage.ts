@@ -43,7 +43,8 @@ const STOP_WITHIN_MS = 2000;
 const EXPIRE_EVERY_MS = 3_600_000;
 const RETRY = { firstMs: 10_000, mostMs: 3_600_000 };
 /**
- * Maximum number of unmerged batches. If merges keep failing, collection pauses here and resumes from the logs later.
+ * Maximum number of unmerged usage batch files. If merges keep failing, usage collection pauses at this limit and
+ * resumes from the account logs later.
  */
 const BATCHES_MAX = 2000;
 const REPORTS_WAITING_MAX = 32;
@@ -59,11 +60,13 @@ export interface UsageStatisticsDeps extends Omit<UsageStatisticsCollectorDeps, 
 
 export interface UsageStatisticsOptions {
   keepDays: number | null;
-  /** Whether to follow the logs from startup, instead of from the first query. */
+  /** Whether to collect usage records from the account logs from startup, instead of from the first query. */
   isEager: boolean;
 }
 
-/** Returns the time until the batches should be merged, or undefined if there are none. */
+/**
+ * Returns the time until the usage batch files should be merged into the Parquet files, or undefined if there are none.
+ */
 export function getUsageMergeDelayMs(
   batches: readonly UsageBatchFile[],
   now: { ms: number; isFilling: boolean },
@@ -71,7 +74,8 @@ export function getUsageMergeDelayMs(
   const [oldest] = batches;
   if (oldest === undefined) return undefined;
   const bytes = batches.reduce((sum, batch) => sum + batch.bytes, 0);
-  // A backfill touches all days, and each merge rewrites them, so wait for a full set of batches.
+  // While old log entries are being collected, each merge rewrites the usage files of all days, so wait until the
+  // batches reach the merge limit.
   if (now.isFilling)
     return bytes >= USAGE_STATS_MERGE_LIMITS.bytes || batches.length >= USAGE_STATS_MERGE_LIMITS.count
       ? 0
@@ -159,7 +163,7 @@ export class UsageStatisticsService implements LifecycleService, UsageReportRunn
     }
   }
 
-  /** Merges all pending batches immediately. */
+  /** Merges all pending batches of usage records into the Parquet files immediately. */
   merge(): Promise<void> {
     return this.tracked(async (signal) => {
       while (this.files.batches.length > 0) await this.files.merge(this.horizon, signal);
@@ -196,7 +200,10 @@ export class UsageStatisticsService implements LifecycleService, UsageReportRunn
     await this.merges.wait(signal, inMs ?? EXPIRE_EVERY_MS);
   }
 
-  /** Collects until up to date. Returns false if aborted, or if the batch limit is reached. */
+  /**
+   * Collects usage records from the account logs until up to date. Returns false if aborted, or if too many batch files
+   * are waiting to be merged.
+   */
   private async collect(signal: AbortSignal): Promise<boolean> {
     while (this.files.batches.length < BATCHES_MAX) {
       try {
@@ -238,7 +245,10 @@ export class UsageStatisticsService implements LifecycleService, UsageReportRunn
     });
   }
 
-  /** Collects briefly at shutdown, so that offline queries see recent data. The rest is read after the next start. */
+  /**
+   * Collects usage records for a limited time at shutdown, so that offline queries see recent data. The remaining log
+   * entries are read after the next start.
+   */
   private async end(): Promise<void> {
     await this.background.stop();
     if (this.unsubscribe === undefined) return;

@@ -123,7 +123,8 @@ export class ReloadableConfig<T extends OptionSpecs> implements LifecycleService
   }
 
   /**
-   * Like `set`, for a command that writes the file itself: it calls with `check` before writing and `take` afterwards.
+   * Changes an option. `write` also saves it in the configuration file. A command that writes the file itself calls
+   * with `check` (validate only) before writing, and with `take` (apply) afterwards.
    */
   change(name: string, raw: unknown, how: 'check' | 'take' | 'write', by?: string): Promise<ConfigOptionChangeResult> {
     return this.serialise(async () => {
@@ -191,7 +192,7 @@ export class ReloadableConfig<T extends OptionSpecs> implements LifecycleService
     return { file, options, problem: problems[0] === undefined ? null : describeError(problems[0]) };
   }
 
-  /** Waits for the change in progress and rejects all others. */
+  /** Waits for the option change in progress, and rejects queued and future changes. */
   async stop(): Promise<void> {
     this.stopping.abort(configErrors('busy'));
     await this.mutex.run(async () => {});

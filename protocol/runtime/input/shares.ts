@@ -53,7 +53,7 @@ interface CallerState {
   name: string;
   /** Number of the caller's open requests and unfinished time slices. The caller's state is dropped at zero. */
   references: number;
-  /** Time used in the current turn of the event loop. */
+  /** Main-thread time that this API caller has used in the current turn of the event loop. */
   usedMs: number;
   queues: Record<MemoryHeavyRequestKind | 'turn', Semaphore>;
 }
@@ -116,7 +116,8 @@ export class ApiCallerFairShareScheduler {
     const { clock } = this.deps;
     const start = clock.monotonic();
     caller.references += 1;
-    // A `nextTick` queued from a microtask runs after all microtasks, which is when the work has started to wait.
+    // A `nextTick` queued from a microtask runs after all microtasks, so this resumes once the caller's request is
+    // waiting for I/O or a timer.
     await new Promise((resolve) => process.nextTick(resolve));
     const usedMs = caller.usedMs + clock.monotonic() - start;
     caller.usedMs = usedMs;

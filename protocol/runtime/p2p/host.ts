@@ -56,9 +56,12 @@ export interface FastChannelPreSharedKey {
 
 export interface AwaitedInboundFastChannel {
   readonly arrived: Promise<FastChannelStream>;
-  /** Reduces the number of expected connections to what the peer agreed to. Call before reading `arrived`. */
+  /**
+   * Reduces the number of parallel TCP connections that the channel expects to the number that the peer agreed to. Call
+   * before reading `arrived`.
+   */
   narrow?(stripes: number): void;
-  /** Revokes the key and aborts any channel that was opened with it. */
+  /** Revokes the pre-shared key and aborts any fast transfer channel that was opened with it. */
   withdraw(): void;
 }
 

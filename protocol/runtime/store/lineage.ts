@@ -182,7 +182,7 @@ export class DataFolderStartHistory {
     if (sinceMs < STORE_WRITE_COUNTER_SAVE_INTERVAL_MS) {
       this.due ??= this.clock.after(STORE_WRITE_COUNTER_SAVE_INTERVAL_MS - sinceMs, () => {
         this.due = undefined;
-        // Ignore the error: writers of real data will see the disk failure themselves.
+        // Ignore a failure to save the write counter: ordinary writes will report the disk failure themselves.
         this.mark([]).catch(() => {});
       });
       return this.inner.commit(ops);

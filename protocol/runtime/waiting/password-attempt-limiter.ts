@@ -9,8 +9,8 @@ export interface RemainingPasswordAttempts {
   /** The subject of the limit, such as an IP address or a username. */
   key: string;
   /**
-   * Returns how many checks may run now, at most the remaining allowed failures. At 0 or less, new and queued checks
-   * are rejected.
+   * Returns how many password checks may run now, at most the remaining allowed failures. At 0 or less, new and queued
+   * checks are rejected.
    */
   left: () => number;
 }
@@ -18,12 +18,15 @@ export interface RemainingPasswordAttempts {
 export interface PasswordAttemptLimiterOptions {
   atOnceMax: number;
   waitingMax: number;
-  /** Maximum number of queued checks per key, so that one client cannot fill the queue. */
+  /**
+   * Maximum number of queued password checks per key (such as an IP address or username), so that one client cannot
+   * fill the queue.
+   */
   waitingPerKeyMax: number;
   waitMs: number;
   /** Creates the error for a full queue or an expired wait. */
   busy: () => Error;
-  /** Creates the error for when no more failures are allowed. */
+  /** Creates the error for when no more failed password attempts are allowed. */
   spent: () => Error;
 }
 
@@ -37,7 +40,7 @@ interface Waiter {
 export class PasswordAttemptLimiter {
   private readonly running = new KeyCounter();
   private readonly waiting = new KeyCounter();
-  /** Queued checks, in arrival order. */
+  /** Queued password checks, in arrival order. */
   private readonly queue = new Set<Waiter>();
 
   constructor(
