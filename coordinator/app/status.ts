@@ -42,7 +42,10 @@ export interface CoordinatorStatus extends Partial<BackupStatus> {
   problems: { name: string; problem: string | null }[];
 }
 
-/** Status information that the adapters provide. */
+/**
+ * Supplies the network's URL and each node's current problem for the coordinator's status report. Provided by the
+ * adapters.
+ */
 export interface NetworkUrlAndPeerProblemSource {
   networkUrl(): string;
   problemOf(peer: string, audience: StatusAudience): string | null;

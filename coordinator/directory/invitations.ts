@@ -153,7 +153,7 @@ export class NodeInvitationService implements LifecycleService {
       if (found.used !== undefined) {
         if (found.used.peerId !== peerId) throw networkJoinErrors('used-invitation');
         await this.deps.members.merge([found.used.credential]);
-        // Prefer the current credential, which may have been renewed since.
+        // Prefer the member's current credential, which may have been renewed since the invitation was redeemed.
         const credential = this.deps.members.get(peerId)?.token ?? found.used.credential;
         return { credential, nodeNumber: found.used.nodeNumber, name: found.name, again: true };
       }
@@ -178,7 +178,8 @@ export class NodeInvitationService implements LifecycleService {
         this.op(key, used),
         ...this.deps.memberOps({ peerId, name: found.name, nodeNumber }),
       ]);
-      // After a crash between the commit and this merge, the node retries and its credential is merged then.
+      // If the coordinator crashes after the commit but before adding the credential to the member list, the joining
+      // node retries, which adds it.
       await this.deps.members.merge([token]);
       return { credential: token, nodeNumber, name: found.name, again: false };
     });

@@ -1,16 +1,16 @@
 /**
- * Detects that the coordinator was restored from a backup, and starts a new term.
- * A restored coordinator has lost recent admissions, revocations and account moves. Each member therefore presents a
- * progress token: the coordinator's own signed record of its progress. If a token is ahead of the store, a new term
- * begins. Epochs and revocation numbers start with the term, so none is issued twice, and node numbers continue well
- * above the highest one reported. The coordinator does not wait for absent members.
+ * Detects that the coordinator was restored from a backup, and starts a new term. A restored coordinator has lost
+ * recent admissions, revocations and account moves. Each member therefore presents a progress token: the coordinator's
+ * own signed record of its progress. If a token is ahead of the store, a new term begins. Epochs and revocation numbers
+ * start with the term, so none is issued twice, and node numbers continue well above the highest one reported. The
+ * coordinator does not wait for absent members.
  * Members also supply the lost data: the signed member list (registration.ts) and the accounts with their leases
- * (`Directory.restore`). All open invitations are withdrawn, because some may have been used since the backup. A data
- * folder created by `restore` begins a term at its first start, and a coordinator recreated from its key does so at the
- * first progress token, from which it also recovers the network key. Both derive the term from the clock, so that it
- * exceeds all earlier ones.
- * A promoted standby begins the term in its coordinator list. A coordinator with a standby never overrides a higher
- * term (seat.ts).
+ * (`CoordinatorAccountDirectory.restore`). All open invitations are withdrawn, because some may have been used since
+ * the backup.
+ * A data folder created by the `restore` command begins a term at its first start, and a coordinator recreated from its
+ * key does so at the first progress token, from which it also recovers the network key. Both derive the term from the
+ * clock, so that it exceeds all earlier ones. A promoted standby begins the term in its coordinator list. A coordinator
+ * with a standby never overrides a higher term (seat.ts).
  */
 import { createHash } from 'node:crypto';
 import { z } from 'zod';
@@ -209,13 +209,15 @@ export class CoordinatorRestoreDetector {
     await this.mutex.run(async () => {
       if (roster !== undefined && roster.active !== SOLE_COORDINATOR_MACHINE_NUMBER) {
         this.knowsOfSeats = true;
-        // The list's term can exceed the token's if the member learnt of a takeover only from its peers.
+        // The coordinator list's term can exceed the term in the member's saved progress record, if the member learnt
+        // of a takeover only from its peers.
         if (roster.term > this.term) reported.term = Math.max(reported.term, roster.term);
       }
       this.rejectHigherTerm(reported.term);
       if (this.isTakeover) counters.noteGiven('nodeNumber', reported.nodeNumber);
       if (this.isTermUnsaved) await this.write(from, () => counters.sameTerm());
-      // A term that began before any member registered knows only the backup's node numbers.
+      // A restored coordinator that began its term before any member registered knows only the backup's node numbers.
+      // It needs another term if a member reports a higher one.
       const isBehind = this.options.isRestored === true && reported.nodeNumber > counters.nodeNumber;
       if (!isBehind && !hasLostCoordinatorState(reported, { term: this.term, starts: lineage.starts })) return;
       this.deps.networkKey?.recall(reported.networkKey);

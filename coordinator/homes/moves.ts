@@ -91,8 +91,8 @@ export class AccountMoveDecider {
   }
 
   /**
-   * Whether a change at another node could justify moving the account immediately for its tools or reference data, so
-   * that its home should query again.
+   * Whether a change in another node's tools or reference data could justify moving the account immediately. If so, the
+   * home node should keep polling for a move.
    */
   async mayBecomeUrgent(account: AccountDirectoryEntry): Promise<boolean> {
     const { registry, demands, catalogs } = this.deps;
@@ -141,8 +141,8 @@ export class AccountMoveDecider {
   }
 
   /**
-   * Looks for a better node other than the preferred one. With `takesPartial`, a node that lacks fewer requirements
-   * qualifies even if it cannot run the next job.
+   * Looks for a node to move the account to, other than its home and its preferred node. With `takesPartial`, a node
+   * that lacks fewer tools and reference data than the home qualifies even if it cannot run the next job.
    */
   private async toThirdNode(
     account: AccountDirectoryEntry,

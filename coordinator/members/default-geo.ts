@@ -20,7 +20,7 @@ export interface GeoDatabasePaths {
 }
 
 export interface GeoIpDatabaseFileProvider {
-  /** Returns the database files if they are already installed. */
+  /** Returns the paths of the IP location database's files, if they are already installed. */
   find(): Promise<GeoDatabasePaths | undefined>;
   fetch(signal: AbortSignal): Promise<GeoDatabasePaths>;
 }

@@ -79,8 +79,8 @@ export class MemberNodeRegistry {
     private readonly deps: {
       store: KeyValueStore;
       /**
-       * Saves the write counters that nodes report without advancing the coordinator's own, which detects a restore
-       * from backup; see protocol/runtime/store/lineage.ts.
+       * Store access that does not advance the coordinator's write counter, used to save the write counters that nodes
+       * report. These counters detect a restore from backup; see protocol/runtime/store/lineage.ts.
        */
       uncounted?: Pick<KeyValueStore, 'commit'>;
       clock: Clock;
@@ -178,7 +178,8 @@ export class MemberNodeRegistry {
     do {
       before = entry.record;
       record = applyRegistrationToRecord(before, hello, resumed);
-      // Write the new boot and its state atomically; otherwise a reconnect would resume the previous boot's state.
+      // Write the node's new boot number and state atomically; otherwise a reconnect would resume the state from before
+      // its restart.
       await this.deps.store.commit([this.op(record)]);
       // If the record changed during the write (for example by a revocation), apply the registration again on top.
     } while (entry.record !== before);
@@ -303,7 +304,8 @@ export class MemberNodeRegistry {
       done: () => {
         const { state, last } = entry.record;
         const isSameStart = last?.boot === record.last?.boot && last?.bootNonce === record.last?.bootNonce;
-        // The node restarted during the write. Save its current record again, over the drained one.
+        // The member restarted or stopped draining during the commit. Overwrite the committed `drained` record with its
+        // current one.
         if (state !== 'draining' || !isSameStart) {
           this.persist(entry);
           return false;
@@ -317,7 +319,9 @@ export class MemberNodeRegistry {
     };
   }
 
-  /** Returns a drained peer to the draining state, because its inventory no longer matches its receipt. */
+  /**
+   * Returns a drained peer to the draining state, because the data that it holds no longer matches its drain receipt.
+   */
   drainReopened(peerId: string): void {
     const entry = this.requireEntry(peerId);
     if (entry.record.state !== 'drained') return;

@@ -15,7 +15,7 @@ export interface FailedCoordinatorToNodeCommand {
   /** The node's error code, or 'unanswered' after a timeout. */
   code: string;
   attempts: number;
-  /** Monotonic time of the first failure. */
+  /** Monotonic time at which the command first failed. */
   sinceMs: number;
   /** Whether the command will be retried. */
   again: boolean;
@@ -106,7 +106,7 @@ export class CoordinatorToNodeCommandSender {
     for (const peer of [...this.peers.keys()]) this.lost(peer);
   }
 
-  /** Returns the number of a node's failed, still current commands, and the first few of them. */
+  /** Counts the failed commands to a node that still match their account's current home, and returns the first few. */
   failures(peer: string): { count: number; first: FailedCoordinatorToNodeCommand[] } {
     const first: FailedCoordinatorToNodeCommand[] = [];
     let count = 0;

@@ -76,7 +76,7 @@ export async function serveJoinRequests(
   });
   const standing = defineRpcHandler(ownNodeRevocationStatusCall, async ({ network, credential }, { peer }) => {
     if (network !== options.network) throw networkJoinErrors('wrong-network');
-    // Merging an unknown credential is safe: it is signed, and any revocation overrides it.
+    // Adding an unknown credential to the member list is safe: it is signed, and any revocation overrides it.
     if (credential !== undefined && deps.members.get(peer) === undefined) await deps.members.merge([credential]);
     return { revocation: deps.members.revocationTokenOf(peer) ?? null };
   });

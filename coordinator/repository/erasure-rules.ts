@@ -24,8 +24,8 @@ export function isVersionTooOldForErasure({ state, version }: Member): boolean {
 }
 
 /**
- * Returns the institution that may erase an account: the user's own, or that of the home node once all its nodes have
- * left.
+ * Returns the institution that may erase an account: the user's own or, if all nodes of the user's institution have
+ * left, the home node's institution.
  */
 export function getInstitutionAllowedToErase(
   own: string,

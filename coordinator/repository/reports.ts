@@ -12,7 +12,10 @@ export class NodeToCoordinatorLogWatermarks {
   constructor(
     private readonly deps: {
       registry: Pick<MemberNodeRegistry, 'rows'>;
-      /** Returns the repository's current store id. Reports about any other store do not count. */
+      /**
+       * Returns the repository's current store id. A member's report of delivered log entries counts only if it names
+       * this id.
+       */
       storeId: () => string;
       /** Checks for gaps in the coordinator's knowledge after data loss. If omitted, no loss is assumed. */
       doubts?: {
@@ -34,9 +37,9 @@ export class NodeToCoordinatorLogWatermarks {
   }
 
   /**
-   * Lists the reports that deletion must wait for, skipping revoked, drained and never-registered members. After data
-   * loss, a report counts only once the logs that the member holds for others are recovered too. `instead` can override
-   * a member's report.
+   * Lists the time up to which each member has delivered its log entries; blob deletion waits for these reports. Skips
+   * revoked, drained and never-registered members. After data loss, a report counts only once the logs that the member
+   * holds for others are recovered too. `instead` can override a member's report.
    */
   list(instead?: (peer: string) => { until: number; storeId: string } | undefined): MemberWritesKnownUntil[] {
     const storeId = this.deps.storeId();

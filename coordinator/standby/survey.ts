@@ -22,7 +22,7 @@ import { peerRecordSchema } from '../members/peer.js';
 import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
 import { countsTowardCoordinatorQuorum } from './authority.js';
 
-/** Timeout of the whole exchange. A connection and a call take about twelve round trips. */
+/** Timeout for exchanging coordinator lists with all peers. A connection and a call take about twelve round trips. */
 const SURVEY_MS = 3000;
 const DIAL_CONCURRENCY = 64;
 

@@ -25,7 +25,7 @@ export interface GameDayDrillObservations {
   /** Number of sampled accounts that have a new home. */
   moved: number;
   rehomedMs?: number;
-  /** Account logs and files that the latest check did not find while the node was down. */
+  /** Numbers of account logs and files that the failure drill's latest check could not find while the node was down. */
   lacking?: { accounts: number; files: number };
   intactMs?: number;
   /** Number of files with fewer copies than before the fault. */

@@ -37,7 +37,8 @@ export class UserRoleAndGroupService {
   /** Returns the user's role ids, direct or through groups, that are valid for accessing the data of `owner`. */
   of(account: string, owner = account): ReadonlySet<string> {
     const found = new Set<string>();
-    // Use only the institution logs that each request refreshes. A stale log could still list a removed member.
+    // Use only the logs of this node's, the user's and the owner's institutions, which each request refreshes. Any
+    // other log could be stale and still list a user who was removed from a role.
     for (const rights of new Set([this.rights.own(), this.rights.of(account), this.rights.of(owner)])) {
       for (const id of rights ? this.getAssignedRoles(rights, account) : []) {
         if (this.rights.defining(id, owner) === rights) found.add(id);

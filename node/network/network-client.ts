@@ -107,7 +107,10 @@ export interface NetworkAccountsClient {
   readonly libraryLinks?: Pick<DataLibraryAccountLogLocator, 'of'>;
   /** Explains that an unknown id may belong to data that only an unreachable node has. Absent on a standalone node. */
   readonly waitingIds?: Pick<UnreachableNodeItemDetector, 'explain'>;
-  /** Records the start of an account's request; call the result when it ends. `isWork` is false for a page's GET. */
+  /**
+   * Records the start of a user's request, and returns a function to call when it finishes. `isWork` is false for a GET
+   * sent by a web page.
+   */
   asks(account: string, isWork: boolean): () => void;
   /**
    * Returns the account's preferred home node, after setting it to `node` if given.

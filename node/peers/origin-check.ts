@@ -30,7 +30,8 @@ export class EpochZeroLogWriterValidator {
     if (this.vouched.has(name)) return undefined;
     const known = await this.deps.directory.byId(account);
     const reason = findSelfSignedLeaseProblem({ node, pusher }, known);
-    // Do not cache the result for an unregistered account, whose origin is not decided yet.
+    // Do not cache the result for an account that is not in the directory, because its creating node is not recorded
+    // yet.
     if (reason !== undefined || known === undefined) return reason;
     if (this.vouched.size >= VOUCHED_MAX) this.vouched.clear();
     this.vouched.add(name);

@@ -29,7 +29,10 @@ export const TOOL_LANDING_SCRIPT_PATH = '/static/galaxy-node/landing.js';
  * Admin pages for features that the node lacks. They are hidden with CSS, because the client has no option for that.
  */
 const ABSENT_ADMIN_PAGES = ['data_manager', 'forms', 'reset_metadata', 'sanitize_allow'];
-/** Selectors of other client elements that are hidden because they lead to empty or missing pages. */
+/**
+ * CSS selectors of web client elements, besides admin page links, that are hidden because they lead to empty or missing
+ * pages.
+ */
 const ABSENT_PARTS = [
   // The job link of a history export. There is no job, because the archive is built during the download.
   'i:has(>.show-job-link)',

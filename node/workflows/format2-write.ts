@@ -17,8 +17,8 @@ import { serializePostJobActions } from './ga.js';
 import { type StepRenumbering, sortStepsTopologically } from './order.js';
 
 /**
- * Fields of `rest` that are not copied: Format 2 writes them differently, or they are conversion leftovers that would
- * be applied twice.
+ * Fields of a step's `rest` that are not copied to the Format 2 output: it writes them differently, or they are left
+ * over from an earlier conversion and would be applied twice.
  */
 const NOT_COPIED = new Set([
   'name',

@@ -30,7 +30,10 @@ export interface ToolStepForm {
   /** The nested tool state, with a value for every parameter. */
   state: JsonObject;
   inputs: WorkflowEditorStepInput[];
-  /** Form fields of the selected cases, by path. `errors` holds their validation errors, also by path. */
+  /**
+   * The form's fields by parameter path, covering only the selected case of each conditional. `errors` holds their
+   * validation errors, also by path.
+   */
   fields: Map<string, JsonObject>;
   errors: JsonObject;
 }

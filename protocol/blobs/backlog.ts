@@ -75,8 +75,8 @@ export class SmallBlobFsyncQueue {
   }
 
   /**
-   * Removes a blob from the queue. Call before rewriting its file, so that a sync of the old file cannot delete the new
-   * content row.
+   * Removes a blob from the fsync queue. Call before rewriting its file, so that a sync of the old file cannot delete
+   * the store row that holds the new content.
    */
   forget(blob: BlobId): void {
     this.bytes -= this.entries.get(blob)?.size ?? 0;
@@ -136,7 +136,7 @@ export class SmallBlobFsyncQueue {
     else this.cancelTimer ??= clock.after(SMALL_BLOB_FSYNC_DELAY_MS, begin);
   }
 
-  /** Flushes all blobs that are due. Returns false if one could not be flushed. */
+  /** Syncs all small blobs whose deferred fsync is due. Returns false if one could not be synced. */
   private async flushDue(): Promise<boolean> {
     for (let round = this.due(); round.length > 0 && !this.isLate; round = this.due()) {
       await this.flush(round);
@@ -200,7 +200,8 @@ export class SmallBlobFsyncQueue {
     const { keeping, index, disk, path, tempFile, log } = this.deps;
     const { blob } = ref;
     if (await syncAndVerifyFile(path(blob), ref)) return;
-    // Block deletion meanwhile: the next start would restore a deleted blob whose file had been recreated.
+    // Block deletion of the blob while its file is recreated. Otherwise the next start would find the file and restore
+    // the deleted blob.
     await keeping.whileKept(blob, async () => {
       const bytes = await index.row(blob);
       if (bytes === undefined) return;

@@ -145,7 +145,8 @@ export class SharedFolderBlobImporter {
   }
 
   /**
-   * Tries each other node's subfolder. Returns false instead of rejecting, so that the caller can fetch from holders.
+   * Tries to import the blob from each other node's subfolder of the shared folder. Returns false instead of rejecting,
+   * so that the caller can fetch it from holders.
    */
   private async search(id: BlobId, offer: InFlightBlobReaderCallback): Promise<boolean> {
     const { log, clock } = this.deps;

@@ -148,7 +148,7 @@ export const accountDirectoryCalls = {
     protocol,
     name: 'revocations',
     request: z.object({ account: entityId, hashes: z.array(sha256HexSchema).max(REVOCATION_CHECK_API_KEYS_MAX) }),
-    /** The revoked hashes among those requested, and the time before which sessions are invalid. */
+    /** The requested API key hashes that are revoked, and the time before which the account's sessions are invalid. */
     response: z.object({
       revoked: z.array(sha256HexSchema).max(REVOCATION_CHECK_API_KEYS_MAX),
       sessionsNotBefore: z.number().int().nonnegative(),

@@ -21,8 +21,8 @@ import type { AccountLogRowParser } from './rows.js';
 import type { MaterialisedAccountView } from './view.js';
 
 /**
- * Sizes the set of accounts whose hash chains were verified: one account per this many records of cache capacity. An
- * account dropped from the set is verified again.
+ * The cache's capacity in records, divided by this number, is how many accounts are remembered as having verified hash
+ * chains. A forgotten account is verified again.
  */
 const RECORDS_PER_CHECKED = 4;
 
@@ -152,8 +152,8 @@ export class AccountViewCache {
         recordsMax: Math.ceil(this.options.viewRecordsMax / 2),
         onRead: () => this.residents.grew(account),
       });
-      // Advance the change timestamps past the stored one even if the loaded state is stale, because later timestamps
-      // must exceed all stored ones.
+      // Advance the update time clock past the account's stored timestamp even if this load is discarded as stale,
+      // because new timestamps must exceed all stored ones.
       this.times.found(loaded.applied);
       loaded.state.view.shownTimes.reset(this.times.ceiling, loaded.applied);
       if (loaded.refolded !== undefined) {
@@ -178,7 +178,8 @@ export class AccountViewCache {
       this.residents.add(loaded.state);
       this.stateByView.set(loaded.state.view, loaded.state);
     } catch (error) {
-      // If saving rebuilt records failed, the generation has changed. Waiting callers then load again without saving.
+      // A failure to save rebuilt records invalidates the cache and starts a new generation. Do not throw then: waiting
+      // callers load the account again without saving.
       if (generation === this.generation) throw error;
     } finally {
       if (generation === this.generation) this.loading.delete(account);

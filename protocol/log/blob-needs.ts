@@ -20,13 +20,16 @@ import type { MaterialisedAccountView } from './view.js';
 export interface BlobReferencingAccounts {
   /** The accounts with a record that references the blob. */
   neededBy: ReadonlySet<string>;
-  /** When the last locally known reference was removed, in Unix milliseconds. Undefined if none was removed. */
+  /**
+   * When the last reference to the blob known on this node was removed, in Unix milliseconds. Undefined if none was
+   * removed.
+   */
   endedAt: number | undefined;
 }
 
 const BLOB_IDS = /bafkr4i[a-z2-7]{52}/g;
 const BLOB_ID = /^bafkr4i[a-z2-7]{52}$/;
-/** The pseudo record kind for references from entries that this version cannot fully parse. */
+/** The pseudo record kind for blob references from log entries that this version cannot fully parse. */
 const UNPARSED_KIND = 'unread';
 
 type BlobIdSet = ReadonlySet<string>;
@@ -39,7 +42,7 @@ export class BlobReferenceDiff {
 
   constructor(private readonly view: MaterialisedAccountView) {}
 
-  /** Captures the current references of the records that a patch affects. Call before applying the patch. */
+  /** Captures the current blob references of the records that a patch affects. Call before applying the patch. */
   willApply(patch: AccountRecordPatch): void {
     for (const name of getAffectedRecords(this.view, patch)) {
       if (!this.before.has(name)) this.before.set(name, getRecordBlobs(this.view, name));
@@ -50,7 +53,10 @@ export class BlobReferenceDiff {
     for (const blob of findBlobsInUnknownFields(entry)) this.unread.add(blob);
   }
 
-  /** Returns the index updates and the newly referenced blobs. Call after applying the last patch. */
+  /**
+   * Returns the updates to the blob reference index, and the newly referenced blobs. Call after applying the last
+   * record patch.
+   */
   ops(at: number): { ops: KeyValueWriteOp[]; needed: string[] } {
     const { account } = this.view;
     const ops: KeyValueWriteOp[] = [];
@@ -69,7 +75,10 @@ export class BlobReferenceDiff {
   }
 }
 
-/** Returns all blob reference rows of a rebuilt account. `before` is the view that the other version produced. */
+/**
+ * Returns all blob reference rows of an account whose records were rebuilt from its log. `before` is the view from
+ * before the rebuild, produced by a different reducer version.
+ */
 export function rebuildBlobReferenceRows(
   before: MaterialisedAccountView,
   after: MaterialisedAccountView,
@@ -107,7 +116,8 @@ export class BlobReferenceIndex {
     let endedAt: number | undefined;
     for await (const [key, value] of this.deps.store.iterate(ACCOUNT_LOG_DB_NAMESPACES.blob, keyRangeUnder(blob))) {
       const [, account = '', kind, id] = key.split('/');
-      // Skip another version's placeholder rows: the rebuild has replaced them with current ones.
+      // Skip blob references that a different reducer version recorded for entries it could not parse. Rebuilding the
+      // account has replaced them with current rows.
       if (kind === UNPARSED_KIND && id !== String(ACCOUNT_LOG_REDUCER_VERSION)) continue;
       if (value.length === 0) neededBy.add(account);
       else endedAt = Math.max(endedAt ?? 0, Number(Buffer.from(value).toString('latin1')));

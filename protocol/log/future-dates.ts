@@ -7,7 +7,10 @@ import type { Logger } from '../runtime/logging/logger.js';
 import { REGISTRATION_CLOCK_SKEW_MS_MAX } from '../wire/limits.js';
 
 const WARN_EVERY_MS = 3600_000;
-/** Maximum number of nodes to warn about. If more are ahead, this machine's clock is probably behind. */
+/**
+ * Maximum number of nodes to warn about for future timestamps. If more nodes seem ahead, this machine's clock is
+ * probably behind.
+ */
 const NODES_MAX = 16;
 
 export class FutureTimestampWarner {

@@ -6,7 +6,7 @@ import { LIBP2P_PROTOCOL_LIMITS } from '../wire/limits.js';
 import type { AccountLog } from './account-log.js';
 import type { LogSegmentEntryBatch } from './segment.js';
 
-/** Maximum number of entries in a short batch. Verifying and applying them takes about 20 ms. */
+/** Maximum number of log entries per batch after splitting. Verifying and applying that many takes about 20 ms. */
 const SHORT_ENTRIES = 128;
 const SHORT_BYTES = 64 * 1024;
 export const ACCOUNT_LOG_BATCHES_PER_MESSAGE_MAX = 512;

@@ -70,7 +70,10 @@ export const PEER_FAILURE_CAUSES = ['refused', 'silent'] as const;
 
 export const peerFailureAccusationSchema = z.object({
   peer: peerIdSchema,
-  /** The boot number in the last announcement that the accuser knows. Accusations with outdated numbers are ignored. */
+  /**
+   * The suspected member's boot number, from its latest announcement known to the accuser. Accusations with outdated
+   * numbers are ignored.
+   */
   boot: count,
   refutation: count.max(2 ** 39),
   cause: z.enum(PEER_FAILURE_CAUSES),

@@ -20,7 +20,7 @@ const RETRY = { firstMs: 250, mostMs: 30_000 };
 export interface DataPlacementRuleExchangeDeps {
   host: Pick<P2pHost, 'handle' | 'openStream' | 'onPeer' | 'connectedPeers' | 'isConnected'>;
   rules: SignedDataPlacementRules;
-  /** Handlers for the protocol's other calls. */
+  /** Handlers for the placement protocol's calls other than `rules`. */
   answers: Parameters<typeof serveCalls>[2];
   clock: Clock;
   log: Logger;

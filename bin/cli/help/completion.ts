@@ -21,7 +21,7 @@ interface CompletionTable {
   program: string;
   /** The name of the generated shell completion function. */
   own: string;
-  /** Completion candidates by position. Positions with identical candidates share a row. */
+  /** Shell completion candidates by position on the command line. Positions with identical candidates share a row. */
   rows: { places: string[]; offer: ShellCompletionCandidates }[];
   /** Full names of all subcommands. */
   commands: string[];

@@ -44,7 +44,8 @@ export class LogBackedRoleGroupQuotaStore implements RoleGroupQuotaStore {
     const rights = this.snapshot(id);
     if (id === undefined || rights === undefined || ROLE_GROUP_QUOTA_KINDS.some((kind) => rights[kind].size > 0))
       return rights;
-    // An institution that still runs 0.2.0 has written no log, which must not read as "no quota".
+    // An institution that still runs 0.2.0 has written no institution log, so treat its quotas as unknown rather than
+    // absent.
     return institutions.fetcher?.hasUpgradedNode(id) === false ? undefined : rights;
   }
 

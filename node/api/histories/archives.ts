@@ -65,7 +65,7 @@ export const zipDownloadRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
 
 /**
  * Sends the readable datasets of a collection as a zip archive.
- * @throws the errors of `Collections.get`
+ * @throws the errors of `DatasetCollectionService.get`
  */
 export function sendCollectionZip(
   deps: Pick<ApiDeps, Uses>,

@@ -68,7 +68,8 @@ export const jobListRoutes: ApiRouteRegistrar<'jobs' | 'accounts' | 'invocations
     const order = (a: JobWithAccountAndLiveState, b: JobWithAccountAndLiveState) => ofRecords(a.record, b.record);
     let found: JobWithAccountAndLiveState[] = [];
     const slices = new EventLoopYielder('listing jobs');
-    // Once the page is full, an account that has not changed since the oldest job on it has nothing to add.
+    // Once the result page is full, skip accounts whose last change is older than the page's oldest job, since none of
+    // their jobs can be on the page.
     const changedSince = () => {
       const oldest = found[offset + limit - 1]?.record;
       if (oldest === undefined) return from ?? 0;

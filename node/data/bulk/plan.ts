@@ -1,4 +1,7 @@
-/** Describes a bulk change as a sequence of steps, and defines how the steps are split into slices. No I/O. */
+/**
+ * Describes a bulk change as a sequence of log entries (steps), and defines how they are split into batches (slices)
+ * for writing. No I/O.
+ */
 import { z } from 'zod';
 import type { DraftLogEntry, JsonObject } from '../../../protocol/account/entry.js';
 import type { AccountView } from '../../../protocol/account/records.js';
@@ -21,11 +24,14 @@ export interface AccountLogBulkChangePlan {
    * that is inspected but not changed, because other requests can only run between two values.
    */
   steps(view: AccountView): Iterable<BulkChangeDraftLogEntry | undefined>;
-  /** The history or collection that the steps create. It is marked deleted while incomplete, so that it is not used. */
+  /**
+   * The history or collection that the bulk change creates. It is marked deleted while incomplete, so that it is not
+   * used.
+   */
   makes?: { kind: 'history' | 'collection'; id: string };
   /**
-   * Id of the history in which the steps number new items, starting at its `nextHid`. The item in `makes` gets the
-   * highest number.
+   * Id of the history in which the bulk change assigns hids to new items, starting at its `nextHid`. The item in
+   * `makes` gets the highest hid.
    */
   numbersIn?: string;
 }
@@ -59,8 +65,8 @@ export function getLogEntryWriteCost(bytes: number): number {
 }
 
 /**
- * Whether the step must be in the same slice as the previous step. Otherwise an imported job without its outcome would
- * be run, or a dataset would lack files.
+ * Whether a bulk change's entry must be written in the same batch as the previous entry. Otherwise an imported job
+ * without its outcome would be run, or a dataset would lack files.
  */
 export function mustBatchWithPreviousEntry({ type }: BulkChangeDraftLogEntry): boolean {
   return type === 'job.outcome' || type === 'dataset.files';

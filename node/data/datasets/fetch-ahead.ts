@@ -23,7 +23,7 @@ export function createArchivePrefetcher<T>(
   let position = -1;
 
   async function* due(): AsyncGenerator<BlobRef & { member: T }> {
-    /** Cumulative size of the missing files before each member. */
+    /** For each archive member, the total size of the preceding files that this node must fetch. */
     const offsets: number[] = [];
     let bytes = 0;
     for (const [index, member] of members.entries()) {

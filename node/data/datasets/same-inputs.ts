@@ -30,7 +30,7 @@ interface Leaf {
   dataset: string;
   /** The dataset's element identifier in its collection, if known. */
   identifier: string | undefined;
-  /** The dataset that was given, which may be a copy of `dataset`. */
+  /** The record of the dataset passed as the job's input. It may be a copy of the original, whose id is `dataset`. */
   record?: DatasetRecord | undefined;
   /**
    * The properties of the enclosing collection that a tool can read: name, type, outer identifiers, sample sheet row.

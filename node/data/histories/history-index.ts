@@ -62,7 +62,7 @@ export class HistoryIndex {
     );
   }
 
-  /** Updates the index and returns its totals and rows, which are valid until the account view changes. */
+  /** Updates the history's index and returns its totals and rows, which are valid until the account view changes. */
   now(): {
     totals: Readonly<HistoryTotals>;
     blocks: Pick<HistoryIndexRowsByHidBlock, 'select' | 'matching' | 'idRuns'>;

@@ -217,8 +217,8 @@ function areOutputsReadable(
     const output = view.get(kind, id)?.output;
     if (output !== undefined && closed.has(output) && isWhollyOpen(id)) closed.delete(output);
   }
-  // A history copy omits deleted outputs, so ignore them, except for uploads, whose parameters would reveal their
-  // names.
+  // Deleted outputs need not be readable, because a history copy omits them. Upload jobs are an exception, since their
+  // parameters would reveal the deleted outputs' names.
   const isLeftBehind = (id: string) => {
     const record = view.get(kind, id);
     return record?.deleted && !isUploadJob(job) && getRequiredRoles(view, record).length === 0;

@@ -42,7 +42,7 @@ export function isSameRoles(a: readonly string[], b: readonly string[]): boolean
   return a.every((role) => b.includes(role)) && b.every((role) => a.includes(role));
 }
 
-/** The entry that changes a dataset's restriction without granting anything. */
+/** Builds the log entry that sets a dataset's access roles without counting as an explicit grant of access. */
 export function buildAccessRestrictionDraft(id: string, access: readonly string[]): DraftLogEntry {
   return { type: 'dataset.updated', payload: { id, access: [...access], grants: false } };
 }

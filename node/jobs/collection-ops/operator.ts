@@ -87,7 +87,8 @@ export class CollectionOperationRunner {
       submitted &&
       operation &&
       (await this.stepEffects(submitted, operation, new CollectionOpInputs(before, submitted, texts)));
-    // The element list is stored to resolve conflicts between home nodes, so a standalone node (epoch 0) needs none.
+    // The operation's output elements are stored as a blob only to resolve conflicts between home nodes, so a
+    // standalone node (epoch 0) skips this.
     const isRecorded = submitted && finish && !submitted.skipped && (leases.current(account)?.epoch ?? 0) > 0;
     const selection = isRecorded
       ? collectionOpElementsToJson(before, finish(new CollectionOpInputs(before, submitted, texts)))

@@ -7,7 +7,8 @@ import { JSON_VALUE_DATATYPE } from '../../data/datasets/value-content.js';
 import type { CollectionOpElement, CollectionOpInputs, CollectionOpResult } from './elements.js';
 
 /**
- * The datatypes that the step sets. The inputs must then be finished and on this node, to read their metadata again.
+ * Returns the datatypes that a workflow step sets on a collection operation's outputs. If there are any, the inputs
+ * must be finished and on this node, so that their metadata can be read again.
  */
 export function getDatatypeOverrides({ outputChanges = {} }: Pick<JobRecord, 'outputChanges'>): string[] {
   return Object.values(outputChanges).flatMap(({ extension }) => extension ?? []);

@@ -46,7 +46,7 @@ export interface JobRunCompletionHandlerDeps {
 export interface JobRunCompletionHandlerOptions {
   /** Absolute path of the folder that contains one subfolder per attempt. */
   jobsFolder: string;
-  /** Initial delay before retrying a start that could not be recorded. Doubles up to `retryMaxMs`. */
+  /** Initial delay before retrying a job whose start could not be recorded. Doubles up to `retryMaxMs`. */
   retryMs: number;
   retryMaxMs: number;
 }

@@ -52,7 +52,8 @@ export function decideJobScheduling(
   context: JobSchedulingContext,
 ): JobSchedulingDecision {
   if (job === undefined) return { in: 'nowhere' };
-  // An upload that another node failed for lack of its files must still run on the node that has them.
+  // If another node marked an upload as failed because it lacked the uploaded files, the node that has them must still
+  // run it.
   const isOpen = job.outcome === undefined || (item.note.fetch !== undefined && wasJobUnableToRun(job.outcome));
   if (!isOpen) return { in: 'nowhere' };
   if (job.cancelled) return { in: 'outcome', end: 'deleted', reason: job.cancelReason ?? 'The job was cancelled.' };

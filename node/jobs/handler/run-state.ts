@@ -63,7 +63,7 @@ export interface JobRunMarkerFileState {
   isSynced: boolean;
   /** The machine's boot id for each attempt to collect the outputs. */
   collectedIn: string[];
-  /** Number of collection attempts that were interrupted by a clean shutdown. */
+  /** Number of attempts to collect the outputs that were interrupted by a clean shutdown. */
   left: number;
 }
 

@@ -108,7 +108,8 @@ export function buildDuplicateJobRunLogDrafts(
     references: job.references,
     createdAt,
   };
-  // The outcome precedes the job, so that a node with only a part of these entries never runs it.
+  // Write `job.outcome` before `job.submitted`, so that a node that has received only some of these entries never runs
+  // the job.
   return addInheritedDatasetPermissions(view, [
     ...splitLongFileLists(datasets),
     ...collections,
@@ -212,8 +213,8 @@ function datasetRead(view: AccountView, id: string, reader: Outcome): string {
     const read = likeliest(versions, reader);
     if (read !== undefined && read !== source.id)
       return contentComparisonKey(contentById(view, read)) === contentComparisonKey(content) ? id : read;
-    // Stop following the chain of dataset copies at one that has the blob as its own content. Such a copy has a second
-    // version only if both nodes created it.
+    // Stop following `copiedFrom` at a dataset whose own content is the blob that the job read. Such a copy has a
+    // second version only if both nodes in the conflict created it.
     if (source.content !== undefined && hasBlob(source.id)) break;
     source = view.get('dataset', source.copiedFrom ?? '');
   }
@@ -248,7 +249,7 @@ function collectionRead(view: AccountView, collection: CollectionRecord, reader:
 
 interface Version {
   id: string;
-  /** The epoch of the run that created this version. */
+  /** The epoch of the job run that created this version of the output. */
   epoch: number;
 }
 

@@ -82,7 +82,7 @@ export function createLentJobAccountView(
       list(kind).flatMap((one) => (one.history === history && !('parent' in one && one.parent) ? [one.id] : [])),
     openJobs: () => [own],
     madeBy: (id) => (id === job.id ? Object.values(job.outputs) : []),
-    // Stubs: the lender never changes or displays these histories.
+    // The remaining methods are stubs, because a lender never changes or displays the histories of the job's owner.
     changedAt: () => 0,
     nextHid: () => 1,
     usage: () => ({ bytes: 0, tags: [] }),

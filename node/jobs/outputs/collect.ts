@@ -29,8 +29,8 @@ import {
 } from './work-files.js';
 
 /**
- * Collects and inspects the declared outputs. Throws, without failing any, if the disk is full and `inRoom` does not
- * wait.
+ * Collects and inspects a job's declared outputs. If the disk is full and `inRoom` does not wait for space, throws
+ * instead of marking an output as failed.
  */
 export async function collectJobOutputs(
   deps: { datatypes: Datatypes; inRoom?: DiskSpaceGuard; beforeMove?: BeforeOutputFileMoveHook },

@@ -8,7 +8,7 @@ import type { JobRunOutputResult } from '../run-spec.js';
 import { type LocalProcessHandle, runLocalProcess } from '../runners/local.js';
 import type { JobLaunchCommand } from '../runners/start.js';
 
-/** Metadata name and command by extension. The names are Galaxy's. */
+/** For each datatype, Galaxy's metadata name for its index file, and the command that creates the index. */
 const INDEXES: Readonly<Record<string, { name: string; program: string; line: string }>> = {
   bam: { name: 'bam_index', program: 'samtools', line: 'samtools index "$INDEX_FROM" "$INDEX_TO"' },
   cram: { name: 'cram_index', program: 'samtools', line: 'samtools index "$INDEX_FROM" "$INDEX_TO"' },
@@ -45,7 +45,7 @@ export interface JobOutputFileIndexerOptions {
    * Returns the command that runs an indexing script. If the tool was confined, the script is confined in the same way.
    */
   start(script: string, environment: Record<string, string>): JobLaunchCommand;
-  /** The run being indexed. It tracks the indexing processes, and cancelling it stops them. */
+  /** The job run whose outputs are being indexed. It tracks the indexing processes, and cancelling it stops them. */
   run: { readonly signal: AbortSignal; follow(run: LocalProcessHandle): void };
 }
 

@@ -227,7 +227,8 @@ export async function findFirstGlobMatch(
     const names = path.split('/');
     return names.length === parts.length && names.every((name, index) => parts[index]?.(name));
   });
-  // Fall back to the link that leads outside, so that collecting it fails instead of producing an empty output.
+  // If the only match is a link that leads outside the run's folder, return it, so that collecting the output fails
+  // instead of producing an empty one.
   return [...paths, ...taken].sort()[0] ?? outside;
 }
 

@@ -43,7 +43,7 @@ export class JobWaitExplainer {
     return { position, waitMs: isOpen ? this.waitMs(ahead, item.cost ?? 1) : undefined };
   }
 
-  /** How long a job of `cost` slots would wait behind `ahead`. */
+  /** Estimates how long a job that needs `cost` slots would wait behind the queued jobs counted in `ahead`. */
   waitMs(ahead: { jobs: number; cost: number }, cost: number): number | undefined {
     const now = this.deps.clock.now();
     const running = this.localRuns().map((one) => ({

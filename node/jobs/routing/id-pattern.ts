@@ -31,7 +31,10 @@ export class TpvIdPattern {
   }
 }
 
-/** Maps each short tool id to the full Tool Shed ids (without version) that appear literally in the keys. */
+/**
+ * Maps each short tool id to the full Tool Shed ids (without version) that appear literally in the keys of TPV
+ * entities.
+ */
 export function indexToolShedIdsByShortId(keys: Iterable<string>): ReadonlyMap<string, readonly string[]> {
   const addresses = new Map<string, string[]>();
   for (const key of keys) {
@@ -47,13 +50,16 @@ export function indexToolShedIdsByShortId(keys: Iterable<string>): ReadonlyMap<s
 
 export class TpvToolIdPattern {
   private readonly whole: TpvIdPattern;
-  /** Patterns for the short form `ID/VERSION`. Undefined if the key is not a Tool Shed id or cannot be shortened. */
+  /**
+   * Patterns that match a tool's short `ID/VERSION`. Undefined if the TPV key is not a Tool Shed id or cannot be
+   * shortened.
+   */
   private readonly short: ShortPatterns | undefined;
-  /** Patterns for the short form `ID/VERSION`, for a key of the form `.*OWNER/REPOSITORY/…`. */
+  /** Patterns that match a tool's short `ID/VERSION`, if the TPV key has the form `.*OWNER/REPOSITORY/…`. */
   private readonly fromOwner: ShortPatterns | undefined;
-  /** Whether the key can only match tools whose full Tool Shed id is known. */
+  /** Whether the TPV key can only match tools whose full Tool Shed id is known. */
   readonly needsAddress: boolean;
-  /** Whether the key matches every tool of a repository. */
+  /** Whether the TPV key matches every tool of a Tool Shed repository. */
   readonly isForRepository: boolean;
 
   /**
@@ -84,7 +90,8 @@ export class TpvToolIdPattern {
     const fits = ({ tool, named }: ShortPatterns) =>
       tool.matches(end) && (!named || (known.length === 0 && named.matches(end)));
     if (this.fromOwner && fits(this.fromOwner)) return true;
-    // Without short patterns, match against a placeholder Tool Shed id, so that keys like `.*/bowtie2/.*` still apply.
+    // If the TPV key has no pattern for a short `ID/VERSION`, match it against a placeholder Tool Shed id, so that keys
+    // like `.*/bowtie2/.*` still apply.
     return this.short ? fits(this.short) : this.whole.matches(`-/repos/-/-/${end}`);
   }
 
@@ -97,7 +104,8 @@ export class TpvToolIdPattern {
 interface ShortPatterns {
   tool: TpvIdPattern;
   /**
-   * For a key that covers a whole repository, matches the tools named after it, such as `picard_SortSam` for `picard`.
+   * If the TPV key covers a whole Tool Shed repository, matches the tools named after that repository, such as
+   * `picard_SortSam` for `picard`.
    */
   named?: TpvIdPattern;
 }
@@ -111,7 +119,7 @@ function shortPatterns(repository: string, rest: string): ShortPatterns | undefi
     const named = new TpvIdPattern(`(?i)(?:${repository})[_/]`);
     return matchesAll(named) ? undefined : { tool, named };
   } catch (error) {
-    // The key cannot be split if a bracket spans several of its path segments.
+    // The TPV key's regex cannot be split at its slashes if a bracket spans several path segments.
     if (error instanceof InvalidPythonRegexError) return undefined;
     throw error;
   }

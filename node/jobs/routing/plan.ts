@@ -15,7 +15,7 @@ export type LoadedJobConfEnvironment =
   | (Pick<JobConfEnvironment, 'id' | 'place' | 'tags'> & { is: 'tpv'; rules: TpvRules });
 
 export interface CompiledJobRouting extends Pick<JobConf, 'runners' | 'tools' | 'broken'> {
-  /** Environments, by id and by tag. */
+  /** The job_conf environments, by id and by tag. */
   stops: ReadonlyMap<string, readonly LoadedJobConfEnvironment[]>;
   fallback: JobConfEnvironmentReference | JobRoutingConfigProblem;
   claims: JobLimitAndFairnessRules;

@@ -81,14 +81,14 @@ export function chooseTpvDestination(
   return targetOf(scopeOf(merged, job), chosen);
 }
 
-/** Throws if the entity is invalid or has an unknown key. `matters` selects the unknown keys that are relevant. */
+/** Throws if the TPV entity is invalid, or has an unknown key for which `matters` returns true. */
 function requireValid(entity: TpvEntity, matters: (stray: string) => boolean = () => true): TpvEntity {
   const problem = entity.broken ?? [...entity.strays].find(([key, one]) => one !== undefined && matters(key))?.[1];
   if (problem) throw routingBlockedError(problem, problem.message);
   return entity;
 }
 
-/** Merges every matching rule into the entity, and removes the rules from the result. */
+/** Merges every matching TPV rule into the TPV entity, and removes the rules from the result. */
 function withRules(entity: TpvEntity, scopeOf: ScopeOf, steps: string[]): TpvEntity {
   let result = entity;
   for (const rule of entity.rules.values()) {
@@ -100,7 +100,8 @@ function withRules(entity: TpvEntity, scopeOf: ScopeOf, steps: string[]): TpvEnt
     steps.push(`${formatJobRoutingFileLocation(rule.place)} applies: ${condition.source.trim()}.`);
     const fail = rule.code.get('fail');
     if (fail) throw new JobRoutingAbort('fails', str(fail.value(lookup)).trim());
-    // `execute` is always an unsupported Python block, so evaluating it makes the job wait.
+    // A TPV rule's `execute` block is Python that this node does not support. Evaluating it throws, which leaves the
+    // job waiting.
     rule.code.get('execute')?.value(lookup);
     result = { ...mergeTpvEntities(result, rule), id: entity.id, place: entity.place };
   }

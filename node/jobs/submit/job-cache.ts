@@ -15,7 +15,10 @@ import type { Tool } from '../../toolbox/tool.js';
 import { computeNodeSpecificToolDigest } from '../../toolbox/tool-digest.js';
 import type { JobSubmission } from '../job.js';
 
-/** The digests that a run records when its command is rendered, for the cache to compare. */
+/**
+ * Computes the digests of a job's tool and inputs. A run records them when its command is rendered, so that the job
+ * cache can compare later jobs with it.
+ */
 export function computeJobCacheDigests(view: AccountView, tool: Tool, params: JsonObject): JobOutcome['digests'] {
   return { tool: computeNodeSpecificToolDigest(tool), inputs: computeInputsDigest(view, params) };
 }

@@ -24,11 +24,11 @@ export interface PlannedUploadTarget {
   collection?: string;
   /** Whether the item goes into a library, where the enclosing lists become folders. */
   inLibrary?: boolean;
-  /** The identifiers of the enclosing lists, outermost first. */
+  /** The element identifiers of the nested list collections that contain the uploaded item, outermost first. */
   around: string[];
   /**
-   * Whether the item's name is its innermost element identifier. An archive may instead become the enclosing list
-   * itself.
+   * Whether the uploaded item's name is its element identifier in the innermost list. An uploaded archive may instead
+   * be unpacked to form that list.
    */
   isNamed: boolean;
   mayFail?: boolean;

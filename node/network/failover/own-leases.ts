@@ -23,13 +23,13 @@ export interface SupersededOwnLeaseDetectorDeps {
 
 interface Check {
   ended: Promise<void>;
-  /** When the check's result expires, on the monotonic clock. */
+  /** When the result of the lease check expires, on the monotonic clock. */
   until: number;
 }
 
 const CHECKS_MAX = 10_000;
 const WAIT_MS = 5000;
-/** Delay before repeating a search that no member answered, since members may not be connected yet. */
+/** Delay before querying the members for a newer lease again if none responded, since they may not be connected yet. */
 const RETRY_MS = 5000;
 /**
  * How long a successful lease check stays valid. If only this node is partitioned, the coordinator may still move the

@@ -49,7 +49,10 @@ export interface ToolCapabilityReporterDeps {
 }
 
 const WORK_ENTRY = /^(job\.(?!started)|invocation\.)/;
-/** The window in which changes are batched into one report. */
+/**
+ * The window in which changes to available or needed tools and reference data are batched into one report to the
+ * coordinator.
+ */
 const BATCH_MS = 250;
 const RETRY_MS = 2000;
 /** Maximum number of capabilities to advertise. Each tool uses two catalogue entries, and the node itself uses one. */
@@ -125,7 +128,8 @@ export class ToolCapabilityReporter implements LifecycleService {
   }
 
   /**
-   * Reports the account again with a different blocked job, after the coordinator found no node for the previous one.
+   * Reports the account's tool and reference data needs again for a different blocked job, after the coordinator found
+   * no node that can run the previous one.
    */
   reportOtherWork(account: string): void {
     const needs = this.needs.get(account);
@@ -217,7 +221,8 @@ export class ToolCapabilityReporter implements LifecycleService {
       signal.throwIfAborted();
       await this.readAccount(account).catch((error: unknown) => {
         if (!isDomainError(error, 'log/corrupt')) throw error;
-        // A damaged account must not hold up the reports of the others.
+        // Skip an account with a corrupt log, so that the tool and reference data needs of other accounts are still
+        // reported.
         this.unread.delete(account);
       });
     }
@@ -259,7 +264,8 @@ export class ToolCapabilityReporter implements LifecycleService {
     const { log, unrecorded, runsElsewhere } = this.deps;
     const needs = this.needs.get(account) ?? new PendingToolAndDataNeedsTracker();
     const report = needs.report(account);
-    // A list at the size limit may be truncated, and so omit a requirement that this node cannot meet.
+    // The account is not blocked if this node meets all its listed requirements. A list at the size limit does not
+    // prove that, since it may be truncated.
     if (report.open.length < ACCOUNT_TOOL_AND_DATA_NEEDS_MAX && report.open.every((need) => this.catalog.has(need))) {
       needs.isBlocked = false;
       return { ...report, next: [] };

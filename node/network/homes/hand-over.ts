@@ -46,8 +46,8 @@ export async function handOverAccount(
   name: (account: string, signal: AbortSignal) => Promise<AssignedHomeNode>,
   signal: AbortSignal,
 ): Promise<AssignedHomeNode> {
-  // Save uploads before sealing, because that writes to the log. An account without a lease has no uploads on this
-  // node.
+  // Saving uploads writes to the account log, so do it before `seal` blocks writes. An account without a lease has no
+  // uploads on this node.
   if (leases.current(account) !== undefined) await uploads.leave(account, signal);
   await homes.seal(account, signal);
   const next = await name(account, signal);

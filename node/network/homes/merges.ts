@@ -20,11 +20,11 @@ const RETRY_MS = 2000;
 
 export interface RemoteLogEntryMergerDeps {
   log: Pick<AccountLog, 'append' | 'view'>;
-  /** The durable list of pending merges. Without it, they are lost in a crash. */
+  /** Durable record of the received log entries that await merging. Without it, pending merges are lost in a crash. */
   unmerged?: Pick<UnmergedAccountLogEntryTracker, 'left' | 'merged'>;
   /** Whether this node is the account's home and has finished taking it over. */
   isHere: (account: string) => boolean;
-  /** Called after a merge, with the blobs that the merged entries refer to. */
+  /** Called after log entries from other nodes are merged, with the blobs that those entries refer to. */
   onMerged: (account: string, blobs: readonly BlobReferencedByLogEntry[]) => Promise<void>;
   clock: Clock;
   logger: Logger;
@@ -55,7 +55,7 @@ export class RemoteLogEntryMerger implements LifecycleService {
     await this.background.stop();
   }
 
-  /** Resumes the merges of entries that a previous run stored but did not merge. */
+  /** Resumes merging the log entries that this node received and stored, but did not merge, before it restarted. */
   resume(log: Pick<AccountLog, 'entry'>): void {
     this.background.run('resume merges', async (signal) => {
       for await (const { account, entries } of this.deps.unmerged?.left(log) ?? []) {
@@ -85,12 +85,18 @@ export class RemoteLogEntryMerger implements LifecycleService {
     this.go(account);
   }
 
-  /** Drops the account's pending merge, because a takeover is about to check the whole account. */
+  /**
+   * Drops the account's pending merge of received log entries, because this node is about to take over the account and
+   * check all of it.
+   */
   forget(account: string): void {
     this.waiting.delete(account);
   }
 
-  /** Starts the account's pending merge, if any, for example once it has arrived or been unsealed. */
+  /**
+   * Starts merging the account's received log entries, if any are waiting, for example once the account has moved to
+   * this node or become writable again.
+   */
   go(account: string): void {
     if (this.merging.has(account) || !this.waiting.has(account)) return;
     this.merging.add(account);
@@ -113,8 +119,8 @@ export class RemoteLogEntryMerger implements LifecycleService {
               items: new Set([...pending.items, ...(since?.items ?? [])]),
               blobs: new Map([...pending.blobs, ...(since?.blobs ?? [])]),
             });
-            // An account whose writes are blocked for a handover is merged by its next home, or by this node if it
-            // stays.
+            // Stop if the account's writes are blocked for a handover. Its next home merges the received entries, or
+            // this node does if the account stays.
             if (isDomainError(error, 'log/sealed') || signal.aborted) return;
             this.deps.logger.warn(
               { account, reason: describeError(error) },
@@ -129,7 +135,7 @@ export class RemoteLogEntryMerger implements LifecycleService {
     });
   }
 
-  /** Starts the pending merges of all accounts. */
+  /** Starts merging the received log entries of every account that has some waiting. */
   goAll(): void {
     for (const account of [...this.waiting.keys()]) this.go(account);
   }

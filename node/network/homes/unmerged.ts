@@ -22,8 +22,8 @@ export class UnmergedAccountLogEntryTracker {
   ) {}
 
   /**
-   * Returns the store operations that mark entries as unmerged. None unless this node is the home: a later takeover
-   * checks the whole account.
+   * Returns the store operations that mark received log entries as unmerged. Empty unless this node is the account's
+   * home, because a node checks the whole account when it becomes the home.
    */
   note(key: AccountLogSegmentKey, entries: readonly AccountLogEntry[]): KeyValueWriteOp[] {
     const [first] = entries;
@@ -35,7 +35,10 @@ export class UnmergedAccountLogEntryTracker {
     return this.deps.store.commit(runs.map((start) => ({ ns, key: toStoreKey(start), delete: true })));
   }
 
-  /** Yields the entries that previous runs left unmerged. Drops the records of accounts that have moved. */
+  /**
+   * Yields the received log entries that were still unmerged when this node last stopped. Drops the records of accounts
+   * that have moved to another node.
+   */
   async *left(log: Pick<AccountLog, 'entry'>): AsyncIterable<{ account: string; entries: AccountLogEntry[] }> {
     const gone: LogEntryRangeStart[] = [];
     for await (const [, row] of this.deps.store.iterate(ns)) {

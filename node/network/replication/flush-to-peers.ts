@@ -18,7 +18,7 @@ export interface WaitUntilPeersHoldAllDataDeps {
   isPaused: () => boolean;
   /** Whether no holder accepts any of the remaining files. */
   isStuck: () => boolean;
-  /** Counts the remaining changes that have no allowed holder. */
+  /** Counts the unreplicated changes that no holder is allowed to store. */
   unplaceable?: () => number;
   clock: Clock;
   logger: Logger;

@@ -15,8 +15,8 @@ const ITEMS_PER_PUSH = 2048;
 /** Maximum size of a push's entries and headers. Half the message limit, because base64 adds a third. */
 const BYTES_PER_PUSH = LIBP2P_PROTOCOL_LIMITS.log.messageBytesMax / 2;
 /**
- * How many times its proportional share of a push's bytes is first read from each segment. Above 1, because entries
- * vary in size.
+ * The first read from each segment is limited to this multiple of the segment's proportional share of the push size.
+ * Above 1, because entries vary in size.
  */
 const SHARES_READ = 4;
 const READ_BYTES_MIN = 128 * 1024;
@@ -100,8 +100,8 @@ function groupBySegment(items: readonly AccountLogJournalItem[]): SegmentRange[]
 }
 
 /**
- * Returns the longest prefix of the items that was read and fits the size limit. The first item is exempt, since it
- * always fits a message.
+ * Returns the leading journal items whose entries are in `runs` and together fit in `bytesMax`. The first item is
+ * exempt from the limit, since it always fits in a message.
  */
 function takeFittingPrefix(
   items: readonly AccountLogJournalItem[],
@@ -122,8 +122,8 @@ function takeFittingPrefix(
 }
 
 /**
- * Minimum number of entries in a cached push. Shorter pushes are cheap to rebuild, and a later partner then gets newer
- * entries too.
+ * Minimum number of log entries for a push to be cached. Shorter pushes are cheap to rebuild, and rebuilding one for
+ * the next log partner also picks up newer entries.
  */
 const SHARED_ITEMS_MIN = 64;
 const SHARED_PUSHES_MAX = 4;

@@ -63,8 +63,8 @@ export class ReplicationRateLimiter {
   }
 
   /**
-   * Returns a rate limiter for a push, or undefined if no limit is set. It decides per chunk, so a push speeds up once
-   * it becomes urgent.
+   * Returns a rate limiter for a push to a peer, or undefined if no limit is set. Limits are checked per chunk, so
+   * `drain --now` also speeds up a push in progress.
    */
   pacer(isRepair: boolean): TransferRateLimiter | undefined {
     const always = [isRepair ? this.repairsOut : undefined, this.all].filter((one) => one !== undefined);
@@ -88,8 +88,8 @@ export class ReplicationRateLimiter {
   }
 
   /**
-   * Charges a repair fetch against the limit, and returns a refund function. Failed fetches are refunded; the one that
-   * completes the blob pays in full.
+   * Counts the fetch of a blob for repair against the repair bandwidth limit, and returns a function that undoes this.
+   * Failed fetches are undone; the fetch that completes the blob counts its full size.
    */
   chargeFetch(bytes: number): () => void {
     const { repairBytesPerSecond } = this.limits;

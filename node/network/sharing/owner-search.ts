@@ -83,7 +83,8 @@ export class NetworkSharedItemOwnerSearch implements OwnerDirectory {
   private async askMembers(query: SharedItemOwnerQuery, hasDirectoryAnswered: boolean, also: string[] = []) {
     const { holders, ask, followersOf } = this.deps;
     const nodes = holders.list().filter(({ kind }) => kind === 'node');
-    // The repository lacks local-only accounts, and may have missed the last changes of a node that is now down.
+    // Also query this institution's nodes and the log partners of unreachable nodes: the repository lacks local-only
+    // accounts, and may have missed the last changes of a node that is now down.
     const siblings = nodes.filter(({ domain }) => domain === holders.domain).map(({ peer }) => peer);
     const forAbsent = nodes.flatMap((node) =>
       node.serving && !isHolderReachable(node) ? (followersOf(node.peer) ?? []) : [],

@@ -11,8 +11,8 @@ export interface RegexStartHints {
    */
   firsts: Uint8Array | undefined;
   /**
-   * The character set of a leading unbounded repeat. If a match fails at the start of such a run, it fails throughout
-   * the run, which can be skipped.
+   * The character set of an unbounded repeat at the start of the regex, as in `.*error`. If matching fails at the start
+   * of a sequence of these characters, it fails throughout, so the search skips the sequence.
    */
   runs: CodePointTest | undefined;
 }

@@ -74,7 +74,8 @@ export class UrlSelectOptionsLoader {
     )
       .then(tryParseToolParameterJson)
       .catch(failed);
-    // As in Galaxy, the expression also runs without a response, so that it can offer a fallback.
+    // As in Galaxy, the `postprocess` expression runs even if fetching the options failed, so that it can supply
+    // fallback options.
     const list = postprocess
       ? await this.postprocessed(postprocess, JSON.stringify(response ?? null)).catch(failed)
       : response;

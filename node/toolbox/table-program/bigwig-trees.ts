@@ -63,7 +63,7 @@ export function encodeBlockRTree(blocks: BigWigBlock[], blockSize: number, offse
 /** Encodes a tree's nodes breadth-first, each padded to `fanOut` slots. `key` encodes the key of a range of values. */
 function nodes(values: Buffer[], key: (first: number, last: number) => Buffer, fanOut: number, offset: number): Buffer {
   const count = values.length;
-  // `width` is the number of values below one slot, so it is 1 in the leaves.
+  // `width` is the number of leaf values under one slot of a tree node, so it is 1 in the leaves.
   const nodeBytes = (width: number) =>
     NODE_HEADER_BYTES + fanOut * (key(0, 0).length + (width === 1 ? (values[0]?.length ?? 0) : 8));
   const widths = [1];

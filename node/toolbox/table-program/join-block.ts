@@ -24,7 +24,7 @@ export class HashJoinBlock {
     this.nextInChain = new Int32Array(linesMax + 1);
   }
 
-  /** Replaces the content with as many of the reader's lines as fit. */
+  /** Refills this in-memory join block with as many of the reader's next lines as fit. */
   load(reader: LineReader): void {
     let count = 0;
     let size = 0;

@@ -1,6 +1,6 @@
 /**
- * Select random lines (`random_lines1`). A seed must select the same lines as in Galaxy, so the three ways of drawing
- * and the sizes at which each applies are fixed.
+ * The "Select random lines" tool (`random_lines1`). A seed must select the same lines as in Galaxy, so the three
+ * sampling algorithms, and the sizes at which each applies, must not change.
  */
 import { type LineWriter, readLineChunks } from './lines.js';
 import { MersenneTwister } from './mersenne-twister.js';

@@ -122,7 +122,7 @@ export class WorkflowStepRefactorer {
   }
 
   /**
-   * Prepares the replacement of `${name}` by an input with that label.
+   * Prepares to replace the workflow variable `${name}` with a workflow input labelled `label`.
    * @returns the parameters to connect, and the type of the input.
    * @throws `workflows/bad-step`
    */
@@ -158,7 +158,7 @@ export class WorkflowStepRefactorer {
     const when = typeof step.when === 'string' ? step.when : undefined;
     const isGone = (name: JsonValue | undefined) =>
       Boolean(name) && name !== ORDER_ONLY_CONNECTION && !outputs.has(String(name));
-    // Check the other steps only if a connected output was removed, which is rare.
+    // Scan the whole workflow for broken connections only if this step lost a connected output, which is rare.
     this.used ??= usedOutputs(this.steps);
     for (const target of this.used.get(step.id)?.some(isGone) ? this.steps : [step]) {
       for (const [path, sources] of connectionsOf(target)) {

@@ -100,7 +100,10 @@ export function applyPostJobActions(
   };
 }
 
-/** Returns the changes that a job must apply when it finishes, to discovered elements and copied datasets. */
+/**
+ * Returns the name, datatype and tag changes from post-job actions that a job applies to its discovered elements and
+ * copied datasets when it finishes.
+ */
 function laterChanges(
   job: JobSubmission,
   actions: readonly PostJobAction[],

@@ -42,7 +42,7 @@ export const sampleSheetSchema = z.object({
       }),
     )
     .max(100),
-  /** The rows, keyed by element identifier. */
+  /** The sample sheet's rows, keyed by element identifier. */
   rows: z.record(z.string().max(1024), z.array(cell).max(100)),
 });
 export type SampleSheet = z.output<typeof sampleSheetSchema>;
@@ -68,7 +68,7 @@ const created = z.object({
   /** The enclosing collection. A nested collection is not a history item and shares its parent's hid. */
   parent: entityId.optional(),
   sheet: sampleSheetSchema.optional(),
-  /** The number of rows of a sheet whose rows are in `collection.rows` entries. */
+  /** The number of rows in the sample sheet, if its rows are stored separately in `collection.rows` entries. */
   rowCount: z.number().int().positive().optional(),
   /** Whether the elements are discovered only when the collection's job finishes. */
   discovered: z.boolean().optional(),

@@ -91,10 +91,10 @@ export function createBackupHandlers(deps: BackupServiceDeps): Record<string, Co
 }
 
 class Session {
-  /** Resolves when the session has released all its resources. */
+  /** Resolves when the backup session has released all its resources. */
   over: Promise<void> = Promise.resolve();
   private readonly ended = new AbortController();
-  /** Serialises the session's operations, so that cleanup waits for the one in progress. */
+  /** Runs the backup session's operations one at a time, so that cleanup waits for the one in progress. */
   private readonly steps = new Semaphore(1);
   private frozen: { rows: KeyValueStoreSnapshot; takenAt: number } | undefined;
   private unsent: Buffer = Buffer.alloc(0);

@@ -80,7 +80,8 @@ export async function verifyBackups(
     }
   });
   if (bad.size === 0) {
-    // All hashes match, so any unreadable table has invalid rows. Report its snapshot as damaged.
+    // All backup files match their hashes, so a snapshot whose table could not be read has invalid rows. Report that
+    // snapshot as damaged.
     for (const [id, reason] of unlisted) damage.push({ what: `snapshot ${id}`, reason, file: target.snapshotFile(id) });
   }
 

@@ -7,14 +7,14 @@ export interface UsageStatsQueryTask {
   folder: string;
   /** Paths of the unmerged batch files, oldest first. */
   batches: string[];
-  /** The first day to include, as YYYY-MM-DD. */
+  /** The first day of usage statistics that the query covers, as YYYY-MM-DD. */
   from: string;
   sql: string;
   rowsMax: number;
 }
 
 export interface UsageStatsMergeTask extends Pick<UsageStatsQueryTask, 'folder' | 'batches'>, UsageRetentionWindow {
-  /** Staging folder for the new files, with the same layout as `folder`. */
+  /** Staging folder for the merged usage statistics files, with the same layout as `folder`. */
   work: string;
 }
 

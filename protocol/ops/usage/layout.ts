@@ -60,7 +60,7 @@ export async function listUnsupersededUsagePeriods(folder: string, table: UsageT
 
 /** The date boundaries for retaining and compacting usage rows. */
 export interface UsageRetentionWindow {
-  /** The first day that is kept. */
+  /** The earliest day for which usage rows are retained. */
   from: string;
   /** The earliest month that is still stored as daily files. Each earlier month is merged into one file. */
   openMonth: string;

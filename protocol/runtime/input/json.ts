@@ -33,7 +33,7 @@ export function parseUserJson(
 }
 
 /**
- * Checks JSON text against the budget without validating its syntax.
+ * Checks JSON text against the input size limits without validating its syntax.
  * @throws `input/over-limit`, `json/too-deep`
  */
 export function assertJsonTextWithinBudget(
@@ -45,7 +45,8 @@ export function assertJsonTextWithinBudget(
 }
 
 /**
- * Checks a value against the budget as if it were serialised, so a shared reference counts each time.
+ * Checks a value against the input size limits as if it were serialised, so an object that is referenced twice counts
+ * twice.
  * @throws `input/over-limit`, `json/too-deep`
  */
 export function assertJsonWithinBudget(value: unknown, budget: UntrustedInputLimitTracker): void {
@@ -98,8 +99,8 @@ class JsonCounter {
   }
 
   /**
-   * Charges JSON text to the budget and returns where it ends. Depth is unlimited by default, since a string may only
-   * resemble JSON.
+   * Counts JSON text against the input size limits, and returns the offset at which the JSON ends. Depth is unlimited
+   * by default, since a string may only resemble JSON.
    */
   text(text: string, encodings: number, depthMax = Number.POSITIVE_INFINITY): number {
     const { budget } = this;
@@ -156,7 +157,10 @@ class JsonCounter {
     return text.length;
   }
 
-  /** Charges a string's nested JSON and its separators, since lists such as `id,id,id` are later split into values. */
+  /**
+   * Counts a string's nested JSON and its separators against the input size limits, since lists such as `id,id,id` are
+   * later split into values.
+   */
   private string(value: string, encodings: number): void {
     const text = value.trimStart();
     const end = JSON_START.test(text) ? value.length - text.length + this.text(text, encodings + 1) : 0;

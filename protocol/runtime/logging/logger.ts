@@ -27,7 +27,10 @@ export type LogLevel = 'silent' | 'error' | 'warn' | 'info' | 'debug';
 const LEVELS: readonly LogLevel[] = ['silent', 'error', 'warn', 'info', 'debug'];
 const UNWRITTEN_BYTES_MAX = 4 * 2 ** 20;
 
-/** A clock whose timers do not keep the process alive. Pending summaries are written at exit instead. */
+/**
+ * A clock whose timers do not keep the process alive. Pending counts of suppressed duplicate log lines are written at
+ * exit instead.
+ */
 const IDLE_CLOCK = {
   monotonic: () => performance.now(),
   after(delayMs: number, run: () => void) {

@@ -68,7 +68,10 @@ type Issue = z.core.$ZodIssue;
 type RawIssue = Parameters<z.core.$ZodErrorMap>[0];
 
 const NO_UNION_MATCH = 'does not match any of the accepted formats';
-/** Maximum number of issues to describe. A failing union describes every issue of each of its options. */
+/**
+ * Maximum number of zod validation issues for which a message is built. A failing union needs one for every issue of
+ * each of its options.
+ */
 const DESCRIBED_MAX = 50_000;
 const SHOWN_CHARS_MAX = 40;
 const VALUES_SHOWN_MAX = 20;
