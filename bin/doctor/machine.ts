@@ -44,7 +44,7 @@ export async function runDoctorChecks(checks: DoctorChecks): Promise<DoctorFindi
  */
 export class DoctorServerProbe {
   readonly isRunning: boolean;
-  /** The result of the first failed query. Once it is set, no further queries are sent. */
+  /** The `doctor` finding for the first failed query to the server. Once it is set, no further queries are sent. */
   failure: DoctorCheckResult | undefined;
 
   constructor(

@@ -173,8 +173,8 @@ export class CoordinatorRoleAndListTracker {
     return this.mutex.run(async () => {
       const received = this.check(token);
       if (!isNewerCoordinatorList(received, this.roster)) return;
-      // Without a standby, a newer list means that this coordinator was restored. Reissue it with the current
-      // addresses.
+      // Without a standby, receiving a newer coordinator list means that this coordinator was restored from a backup.
+      // Reissue the list with the current addresses.
       if (this.isSole) return received.term === this.term ? this.issue({ serial: received.serial }) : undefined;
       await this.save({ isActive: this.isActive && received.term === this.term }, received);
     });

@@ -1,7 +1,7 @@
 /**
- * Finds out which holders have the items of one inventory page. The repository is queried first, then nodes, each only
- * for items that still lack copies. An unresponsive holder is skipped for a minute. A holder that fails a spot check is
- * reported to the caller, and none of its copies count.
+ * Finds out which holders have copies of the blobs and account logs in one page of a draining node's inventory. The
+ * repository is queried first, then nodes, each only for items that still lack copies. An unresponsive holder is
+ * skipped for a minute. A holder that fails a spot check is reported to the caller, and none of its copies count.
  */
 import { setMaxListeners } from 'node:events';
 import { chunkCount } from '../../protocol/blobs/manifest.js';
@@ -28,7 +28,9 @@ export interface ReplicaHolderIdentity {
   name: string;
   /** The failure domain: the institution's name. The repository is a separate failure domain. */
   domain: string;
-  /** The store that the holder's confirmations apply to. If it changes, the holder must be queried again. */
+  /**
+   * Id of the holder's data store when it confirmed its copies. If the id changes, the holder must be queried again.
+   */
   storeId: string;
 }
 
@@ -50,7 +52,7 @@ export interface HolderCopyCheckResult {
 const BLOBS_PER_SAMPLE = 500;
 const SAMPLES_PER_PAGE_MAX = 2;
 const VECTOR_CONCURRENCY = 16;
-/** Timeout of one query. A slower holder does not count. */
+/** Timeout of one query to a holder. The copies of a holder that responds more slowly are not counted. */
 const QUERY_TIMEOUT_MS = 15_000;
 /** How long an unresponsive holder is skipped. */
 const BACKOFF_MS = 60_000;

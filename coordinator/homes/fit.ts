@@ -42,12 +42,13 @@ export function decideFailbackTiming(
   const preferredCatalog = catalogs.of(preferred);
   if (homeCatalog === undefined) return 'when idle';
   if (preferredCatalog === undefined && isPinned) return 'after open work';
-  // An older node publishes no catalog. Assume that the preferred node meets the requirements, since the work probably
-  // started there.
+  // A node of an older version publishes no catalog of its tools and reference data. If the preferred node is one,
+  // assume that it has what the work needs, since the work probably started there.
   const isGained = (need: string) =>
     !homeCatalog.has(need) && (preferredCatalog?.has(need) ?? catalogs.isOld(preferred));
   const wouldStrandWork = open.some((need) => homeCatalog.has(need) && !preferredCatalog?.has(need));
-  // If each node lacks some requirement, the account stays until its next work needs the preferred node.
+  // Unfinished work needs a tool or reference data that the current home has and the preferred node lacks. Move after
+  // that work, unless the next work needs something that only the preferred node has.
   if (wouldStrandWork) return next.some(isGained) ? 'at once' : 'after open work';
   return [...open, ...recent].some(isGained) ? 'at once' : 'when idle';
 }

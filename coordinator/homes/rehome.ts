@@ -14,7 +14,7 @@ import { chooseBestNodeForUser, type UserRoutingCandidateNode, type UserRoutingR
 import type { IndirectNodeProbeResults } from '../members/witnesses.js';
 
 export interface AccountFailoverDecisionInput extends Omit<UserRoutingRequest, 'home' | 'exclude' | 'institution'> {
-  /** The current monotonic time. All times in this input are monotonic. */
+  /** The current time on the monotonic clock, which all other times in this object also use. */
   nowMs: number;
   home: {
     peerId: string;

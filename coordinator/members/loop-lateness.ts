@@ -23,7 +23,8 @@ export class EventLoopLagTracker {
     const now = this.clock.monotonic();
     const lateMs = Math.max(0, now - this.lastMs - this.everyMs);
     this.lastMs = now;
-    // Remember the peak, so that the backlog of heartbeats is processed before any peer is declared silent.
+    // Remember the peak event loop lag for a while, so that queued heartbeats are processed before any peer is declared
+    // unreachable.
     if (lateMs >= this.heldMs || now > this.heldUntilMs) {
       this.heldMs = lateMs;
       this.heldUntilMs = now + HOLD_MS;

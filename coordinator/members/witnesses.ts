@@ -14,7 +14,10 @@ import type { MemberNodeRegistry } from './registry.js';
 export interface IndirectNodeProbeResults {
   reach: readonly string[];
   lack: readonly string[];
-  /** Serving nodes that have not responded yet. Set only while there are fewer than two reports. */
+  /**
+   * The serving nodes that were asked to probe the lost node and have not responded yet. Set only while fewer than two
+   * nodes have reported.
+   */
   awaited?: readonly string[];
   /** Whether the first round of probes is still in progress. */
   isAsking: boolean;
@@ -29,10 +32,15 @@ export interface IndirectNodeProberDeps {
 }
 
 const WITNESSES = 2;
-/** Maximum number of nodes asked per round. A node that does not respond is replaced by another. */
+/**
+ * Maximum number of nodes asked to probe a lost node in one round. A node that does not respond is replaced by another.
+ */
 const ASKED_MAX = 4;
 const PROBE_TIMEOUT_MS = 2500;
-/** Minimum interval between rounds. Rounds repeat automatically while the loss is recent, and later only on demand. */
+/**
+ * Minimum interval between rounds of probing a lost node. They repeat automatically soon after contact is lost, and
+ * later only on demand.
+ */
 const REPEAT_MS = 5000;
 const RECENT_MS = 60_000;
 const POLL_INTERVAL_MS = 1000;
@@ -43,7 +51,7 @@ const POLL_INTERVAL_MS = 1000;
 type ProbeResult = 'reach' | 'lack' | 'late' | 'unable';
 
 interface ProbeRound {
-  /** When the peer was lost. Reports about an earlier loss are discarded. */
+  /** When the coordinator lost contact with the probed node. Probe results from an earlier outage are discarded. */
   lostAtMs: number;
   askedAtMs: number;
   isUnderWay: boolean;

@@ -15,7 +15,7 @@ export interface MemberPublicUrlVerifierDeps {
   reachability: NodeReachabilityChecker;
   background: BackgroundTasks;
   log: Logger;
-  /** Sends the result to the node. */
+  /** Sends a node the result of checking its public URL. */
   tell(peer: string, url: PublicUrlReachability): void;
 }
 
@@ -41,7 +41,8 @@ export class MemberPublicUrlVerifier {
         const { verified, reason } = check;
         const hasChanged = before?.verified !== verified || before.reason !== reason;
         if (hasChanged) this.deps.log.info({ peer, publicUrl, verified, reason }, 'public URL check result changed');
-        // Always send the result, because a restarted node has lost the previous one.
+        // Send the node the result of its URL check even if it is unchanged, because a restarted node has lost the
+        // previous one.
         this.deps.tell(peer, { ok: verified, reason: reason.slice(0, 500) });
       } finally {
         this.checking.delete(peer);

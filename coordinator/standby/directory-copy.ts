@@ -45,7 +45,9 @@ export class StandbyAccountDirectoryReplica {
 
   constructor(private readonly deps: StandbyAccountDirectoryReplicaDeps) {}
 
-  /** Acknowledges the stored changes, long-polls for new ones and saves them. */
+  /**
+   * Acknowledges the directory changes saved so far, long-polls the active coordinator for new ones, and saves them.
+   */
   async advance(signal: AbortSignal): Promise<void> {
     const { host, key, seat, clock } = this.deps;
     let pending: CoordinatorDirectoryRow[] = [];
@@ -69,7 +71,8 @@ export class StandbyAccountDirectoryReplica {
   }
 
   /**
-   * Compares all rows and returns those that differ. Changes made meanwhile, including merges, arrive through the feed.
+   * Compares all directory rows with the active coordinator's, and returns those that differ. Changes made meanwhile,
+   * including merges, arrive through the change feed.
    */
   private async compareAll(signal: AbortSignal): Promise<CoordinatorDirectoryRow[]> {
     const { host, key, seat, clock } = this.deps;
@@ -97,8 +100,8 @@ export class StandbyAccountDirectoryReplica {
   }
 
   /**
-   * Returns the differing rows in a range. Local rows about to be replaced are first sent for merging, as they may be
-   * the only copy.
+   * Returns the directory rows in a key range that differ from the active coordinator's. Local rows about to be
+   * replaced are first sent to it for merging, as they may be the only copy.
    */
   private async compare(
     ns: string,

@@ -61,7 +61,10 @@ export class CoordinatorRoleSwitcher<R extends RunningCoordinatorRole> implement
     return this.role;
   }
 
-  /** Builds the first role. A machine that was active first asks whether it has been replaced. */
+  /**
+   * Builds the services for this machine's initial role, active or standby. A machine that was active checks beforehand
+   * whether its standby has taken over.
+   */
   async open(): Promise<void> {
     const { seat, store } = this.deps;
     if (seat.isActive && seat.partner !== undefined)
@@ -92,7 +95,8 @@ export class CoordinatorRoleSwitcher<R extends RunningCoordinatorRole> implement
    */
   async promote(): Promise<StandbyPromotionResult> {
     const { seat } = this.deps;
-    // An active machine also queries the members, because it may have been replaced without knowing.
+    // Query the members even if this machine considers itself the active coordinator, because the standby may have
+    // taken over without its knowledge.
     const survey = seat.isActive && seat.partner === undefined ? undefined : await this.survey(this.background.signal);
     const promoted = !seat.isActive;
     if (promoted) this.requirePromotable(survey?.silent ?? []);
@@ -127,8 +131,8 @@ export class CoordinatorRoleSwitcher<R extends RunningCoordinatorRole> implement
         this.background.signal.throwIfAborted();
         if (seat.isActive) return;
         await this.halt();
-        // Discard drain state, which nodes announce again. All accounts are then marked for forwarding, since their
-        // state is unknown.
+        // Discard the state of drains, which nodes announce again. All accounts' logs are then marked for forwarding to
+        // their home nodes, since this machine does not know which were forwarded.
         for (const ns of [
           COORDINATOR_STORE_NAMESPACES.drains,
           COORDINATOR_STORE_NAMESPACES.inventories,

@@ -133,8 +133,8 @@ export class AnonymousUsers implements LifecycleService {
     const { account } = session;
     if (!this.deps.mayStay() || this.deps.leases.current(account) === undefined) return undefined;
     const goesTo = this.rows.get(account)?.goesTo;
-    // The target account's home node may already have copied the anonymous data, with only its response lost. Data
-    // added now would then never be moved.
+    // Reject the anonymous session while its data is moving to an account on another node. That node may already have
+    // copied the data, with only its response lost, so data added now would never be moved.
     if (goesTo !== undefined && this.deps.leases.current(goesTo) === undefined) return undefined;
     const view = await this.deps.accountLog.view(account);
     const record = view.get('account', account);
@@ -293,7 +293,7 @@ export class AnonymousUsers implements LifecycleService {
     const write = (drafts: (now: AccountView) => DraftLogEntry[]) =>
       accountLog.append(account, (now) => {
         const record = now.get('account', account);
-        // Skip a user who has signed up but whose row was left behind by a crash or a full disk.
+        // Do not purge a user who has signed up, but is still listed as anonymous because of a crash or a full disk.
         return record === undefined || !isAnonymousAccount(record) ? [] : drafts(now);
       });
     const purges = (now: AccountView, kind: 'dataset' | 'history') =>
@@ -322,7 +322,7 @@ export class AnonymousUsers implements LifecycleService {
     const known = this.rows.get(account);
     const now = this.deps.clock.now();
     if (known !== undefined && Math.abs(now - known.seenAt) < HOUR_MS / 2) return;
-    // The row may be missing if the account was dropped for having no datasets; recreate it.
+    // Recreate the anonymous account's tracking row if needed: it is deleted when an account without datasets is idle.
     const seen: Row = { ...known, seenAt: now };
     this.rows.set(account, seen);
     await this.deps.store.commit([put(account, seen)]);

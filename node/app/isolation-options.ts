@@ -12,7 +12,8 @@ import type { NodeCore } from './core.js';
 export function getJobIsolationOptions({ options, folder, runtime }: NodeCore): JobIsolationOptions {
   const managedFolder = options['tools.dataManagerFolder'] ?? folder.file(TOOL_PATHS_IN_DATA_FOLDER.managed);
   const programFolders = getJobSearchPath().split(':').filter(isAbsolute);
-  // Jobs can read most paths anyway. These paths are listed because they may be inside a hidden or writable folder.
+  // Paths that jobs are explicitly allowed to read. Most paths are readable anyway, but these may be inside a folder
+  // that is hidden from jobs or writable by them.
   const read = [
     packageRoot(),
     process.execPath,

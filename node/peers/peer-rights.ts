@@ -80,8 +80,8 @@ export class PeerAccessPolicy {
   }
 
   /**
-   * Whether this node accepts data of the owner's institution. Checked when the sender's institution is not allowed,
-   * since a node also sends data of other institutions' users.
+   * Whether this node accepts data of the owner's institution. Checked when this node does not hold data for the
+   * sending node's institution, since a node also sends data of other institutions' users.
    */
   private holdsDataOf(owner: AccountWithOptionalOriginNode): boolean {
     const policy = this.deps.placement?.policy;

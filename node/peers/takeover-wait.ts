@@ -38,7 +38,8 @@ export class CoordinatorFailoverRequestRetrier {
         return await request();
       } catch (error) {
         if (!isDomainError(error, 'directory/away') || !this.deps.hasStandby()) throw error;
-        // Sleep before checking the window, because a request can fail just before the registration is lost.
+        // Sleep before checking whether the retry period is over. The period starts when this node loses its
+        // registration with the coordinator, and a request can fail just before that.
         await sleep(clock, RETRY_MS, stopping).catch(() => {});
         if (stopping.aborted || clock.monotonic() - Math.min(startedAtMs, this.changedAtMs) > TAKEOVER_MS) throw error;
       }

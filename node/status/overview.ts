@@ -38,7 +38,7 @@ export interface NodeAdminOverviewReport {
   stop: { may: boolean; say: string };
   /** Job counts by state. `ok` and `error` are totals since the node started. */
   jobs: Record<'waiting' | 'paused' | 'queued' | 'running' | 'ok' | 'error', number>;
-  /** Current values of the options that the page can change. */
+  /** Current values of the options that administrators can change on the /node page. */
   switches: Record<string, unknown>;
 }
 

@@ -91,7 +91,8 @@ export class AccountEraser implements LifecycleService {
   }
 
   /**
-   * Runs one stage for all accounts that are due. They share one compaction, and a failure does not block the others.
+   * Runs one erasure stage for all accounts that are due. They share one store compaction, and one account's failure
+   * does not block the others.
    */
   private async advance(
     from: AccountErasureState['stage'],

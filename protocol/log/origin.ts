@@ -12,8 +12,8 @@ export function findSelfSignedLeaseProblem(
   known: { origin?: string | undefined } | undefined,
 ): string | undefined {
   if (known === undefined) {
-    // The directory lacks the account (not registered yet, or a name conflict). Accept it from the node that wrote it,
-    // or that node's replication would stall.
+    // The directory lacks the account (not registered yet, or a name conflict). Accept its entries from the node that
+    // wrote them, or that node's replication would stall.
     return run.node === run.pusher
       ? undefined
       : 'the account is not in the directory, and the sender is not the node that wrote the entries';

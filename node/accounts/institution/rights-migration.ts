@@ -80,7 +80,8 @@ export async function exportLegacyRoleGroupQuotaRows(
   self: string,
 ): Promise<void> {
   const baseline = await readRoleGroupQuotaRows(store, BASELINE);
-  // The node has not started since an earlier export, so the rows are newer than the log.
+  // A baseline means that the node has not started since an earlier export. The stored roles, groups and quotas are
+  // then newer than the log, so do not overwrite them.
   if (ROLE_GROUP_QUOTA_KINDS.some((kind) => baseline[kind].size > 0)) return;
   const rights = await storedRights(store, logs, self);
   const rows = { role: rights.role.values(), group: rights.group.values(), quota: quotasOfNode(rights, self) };
@@ -95,8 +96,8 @@ export async function exportLegacyRoleGroupQuotaRows(
 }
 
 /**
- * Selects the quotas to export. The older version would sum imports from several nodes, and allows one default per
- * kind.
+ * Selects the quotas to export when downgrading this node. Omits quotas imported from other nodes, which the older
+ * version would add up, and leaves only one default quota per kind of user, as that version requires.
  */
 function quotasOfNode(rights: RoleGroupQuotaSnapshot, self: string): RoleGroupOrQuota<'quota'>[] {
   const active = [...rights.quota.values()].filter(({ deleted }) => !deleted);

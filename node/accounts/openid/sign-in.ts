@@ -62,7 +62,10 @@ export class OpenIdSignIn {
       identities: LinkedIdentities;
       accounts: Pick<Accounts, 'isHome' | 'signedIn' | 'record' | 'byLogin' | 'signUp'> &
         Partial<Pick<Accounts, 'admission' | 'revokeAccess' | 'changePassword'>>;
-      /** Encrypts the flow state with the network-wide key, because the browser may return to a different node. */
+      /**
+       * Encrypts the OpenID sign-in state with the network-wide key, because the browser may return to a different
+       * node.
+       */
       sealer: Pick<SecretCipher, 'seal' | 'open'>;
       elsewhere: () => HomeNodeOpenIdSignInClient;
       clock: Clock;
@@ -212,7 +215,10 @@ function staleFlowError(provider: string) {
   return openIdErrors('refused', { provider, reason: 'the sign-in has expired or was started in another browser' });
 }
 
-/** Hashes the flow state into a token that is safe to show in a URL. The state itself stays in the browser's cookie. */
+/**
+ * Hashes the OpenID sign-in state into a token that is safe to show in a URL. The state itself stays in the browser's
+ * cookie.
+ */
 function tokenOf(keep: string): string {
   return createHash('sha256').update(keep).digest('hex').slice(0, 32);
 }

@@ -67,7 +67,8 @@ export async function forwardToHomeNode(
       return false;
     }
     if (!isDirectClientRequest(request)) {
-      // Never forward a request that came through the tunnel, to prevent loops. Both nodes look the home up again.
+      // To prevent loops, never forward a request that another peer has already forwarded. That peer and this node both
+      // look up the account's home again.
       guide.forget(user);
       throw accountHomeErrors('moved');
     }
@@ -103,7 +104,8 @@ export async function proxyToPeer(exchange: RequestToForwardToPeer, peerId: stri
   const target = { peerId, name: isRelay ? 'coordinator' : detour.nameOf(peerId) };
   const proto = isHttpsRequest(request, context.options.publicUrl) ? 'https' : 'http';
   const forwarded = { client: request.clientAddress, proto, host: getRequestHost(request) };
-  // The gateway has already waited for a moving account, so its response is final.
+  // When relaying through the coordinator's gateway, do not retry an "account moved" response: the gateway has already
+  // waited for the move.
   const options = { holdMoved: !isRelay, isRelay, body };
   const outcome = await proxyRequestToNode(detour.tunnel, request.raw, reply.raw, target, forwarded, options);
   if (outcome.kind === 'answered' || reply.raw.destroyed) {

@@ -38,7 +38,7 @@ function toValidationError({ keys, reason }: SchemaProblem, value: unknown, para
 
 const MALFORMED_ID = 'malformed-id';
 
-/** Schema for an entity id in a body or query. `parse` reports a mismatch as `api/malformed-id`. */
+/** Schema for an entity id in a body or query. `parseRequestInput` reports a mismatch as `api/malformed-id`. */
 export const entityId = z.string().regex(/^[0-9a-f]{16}$/, MALFORMED_ID);
 
 /** Returns the validated entity id in the path parameter `name`. */

@@ -85,7 +85,8 @@ export const libraryContentsRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     // Galaxy uses only `folder_id`, so some scripts put the folder's id in the path instead of the library's.
     const named = parseLibraryFolderId((request.params as { library: string }).library);
     const { library, view } = await libraries.folder(sender, named).catch(() => libraries.get(sender, named));
-    // The master key acts as the curator, which it may do only in its own institution.
+    // A request with the master API key has no account, so it acts as the account that stores the library. That is
+    // allowed only within this node's institution.
     if (sender.account === undefined) libraries.require(sender, view, {}, 'add', 'add anything');
     const caller = { ...sender, account: sender.account ?? view.account, view: sender.view ?? view };
     const { fields, files } = await readForm(request, deps.uploads);
@@ -161,7 +162,7 @@ interface Request {
   files: Map<string, UploadedFile>;
 }
 
-/** Uploads into the folder as if it were a history. */
+/** Uploads files into a library folder, treating that folder as a history. */
 async function uploadInto(
   deps: Pick<ApiDeps, Uses>,
   caller: ApiCaller & { account: string },

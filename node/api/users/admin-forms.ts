@@ -344,7 +344,7 @@ async function userOptions(accounts: Accounts, users: readonly string[]): Promis
 }
 
 /**
- * Merges the form's selection with the members that it did not show.
+ * Returns the users selected in an admin form, plus the users in `before` that the form did not show.
  * @throws `api/bad-parameter` for a user who was not offered
  */
 async function chosenUsers(

@@ -153,7 +153,7 @@ export function userRoutes(app: FastifyInstance, deps: Pick<ApiDeps, 'accounts' 
     requireSelfOrAdmin(request);
     return reply.code(204).send();
   });
-  // The same no-op recalculation for the caller's own account.
+  // Recalculating the caller's own disk usage is also a no-op.
   for (const path of ['/api/users/current/recalculate_disk_usage', '/api/users/recalculate_disk_usage']) {
     app.put(path, async (request, reply) => {
       requireSignedInUser(request);

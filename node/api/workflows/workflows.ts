@@ -400,7 +400,7 @@ function buildUpdatedDefinition(
   sent: Record<string, unknown>,
 ): WorkflowDefinition {
   const { definition: before } = deps.workflows.definition(view, id);
-  // Comments may be sent without the steps.
+  // A request may update the workflow's comments without sending its steps, which then come from the stored version.
   const base = sent.steps === undefined ? serializeGaWorkflow(before) : { name: before.name };
   const read = readWorkflow({ ...base, ...sent, uuid: undefined }, createSubworkflowResolver(view, before));
   const definition = isWorkflowEditorPayload(sent) ? restoreNonEditorFields(read, before) : read;

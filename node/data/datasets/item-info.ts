@@ -154,7 +154,8 @@ export function getComputedDatasetState(
   const content = getDatasetContent(view, record);
   const producer = findProducingJob(view, record);
   const job = producer && view.get('job', producer.job);
-  // A finished copy may be shared without its original, so do not expose the original job's messages on it.
+  // A copy of a finished dataset may be shared without its original, so do not show the producing job's messages on the
+  // copy.
   const reporting = record.copiedFrom !== undefined && record.content ? undefined : job;
   const linked = content?.linked;
   const isLocal = linked === undefined || activity.node === undefined || linked.node === activity.node;

@@ -14,10 +14,13 @@ export interface AccountRecordsAwaitingReindex {
 }
 
 export class AccountRecordReindexQueue {
-  /** The catch-up in progress. All callers share it, so each event-loop turn processes only one batch. */
+  /** The batched reindexing in progress. All callers share it, so each event-loop turn processes only one batch. */
   private working: Promise<void> | undefined;
 
-  /** `finish` runs after each round of batched processing; each value that it yields gives up the event loop. */
+  /**
+   * `finish` is a generator that runs after each round of batched reindexing. Each time it yields, other event loop
+   * tasks get to run.
+   */
   constructor(
     private readonly changed: readonly AccountRecordsAwaitingReindex[],
     private readonly finish: () => Iterable<void> = () => [],
@@ -32,7 +35,8 @@ export class AccountRecordReindexQueue {
   }
 
   /**
-   * Processes the backlog in batches until at most one batch remains, or records change faster than they are processed.
+   * Reindexes changed records in batches. Stops when at most one batch remains, or when records change faster than they
+   * are reindexed.
    */
   shorten(): Promise<void> {
     if (this.size <= ACCOUNT_RECORDS_PER_REINDEX_BATCH) return this.working ?? Promise.resolve();
@@ -42,7 +46,10 @@ export class AccountRecordReindexQueue {
     return this.working;
   }
 
-  /** Processes the backlog in rounds. Stops when a round does not shrink it, so that writers cannot starve a reader. */
+  /**
+   * Reindexes the queued records in rounds. Stops when a round does not shrink the queue, so that writers cannot starve
+   * a reader.
+   */
   private async processInBatches(): Promise<void> {
     let before = Number.POSITIVE_INFINITY;
     while (this.size > ACCOUNT_RECORDS_PER_REINDEX_BATCH && this.size < before) {

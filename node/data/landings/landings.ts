@@ -55,7 +55,7 @@ interface IndexEntry {
   bytes: number;
   endsAt: number;
   claimedBy: string | null;
-  /** Network address of the request's creator. Not persisted across restarts. */
+  /** Network address of the client that created the landing request. Not persisted across restarts. */
   from?: string;
 }
 
@@ -132,7 +132,7 @@ export class LandingRequests implements LifecycleService {
     return uuid;
   }
 
-  /** Deletes the requests that an erased account had claimed. */
+  /** Deletes the landing requests that an erased account had claimed. */
   async erase(account: string): Promise<void> {
     const claimed = [...this.tracked].filter(([, { claimedBy }]) => claimedBy === account).map(([uuid]) => uuid);
     await this.deps.store.commit(claimed.map((key) => ({ ns: NODE_DATABASE_NAMESPACES.landings, key, delete: true })));

@@ -34,7 +34,7 @@ export interface InstitutionLibraryMirrorDeps {
   logger: Logger;
 }
 
-/** Delay before each pass, so that a burst of changes is handled together. */
+/** Delay before each update of the library mirror, so that a burst of changes is handled together. */
 const SETTLE_MS = 5000;
 /** Interval for polling for library contributions made on other nodes. */
 const POLL_MS = 5 * 60_000;
@@ -42,7 +42,10 @@ const POLL_MS = 5 * 60_000;
 export class InstitutionLibraryMirror implements LifecycleService {
   private readonly background: BackgroundTasks;
   private readonly wakeup: WakeupSignal;
-  /** Ids of the mirrored records and their jobs. A log entry that refers to one of them triggers a pass. */
+  /**
+   * Ids of the mirrored library records and their jobs. A log entry that refers to one of them triggers an update of
+   * the mirror.
+   */
   private readonly watched = new Set<unknown>();
   private unsubscribe: (() => void) | undefined;
 

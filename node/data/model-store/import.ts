@@ -122,7 +122,7 @@ function* lazyItemDrafts(
     if (job.state === 'error') failed.add(drafts[0]?.payload.id);
     yield* drafts;
   }
-  // Assign a copy the producing job of its closest original.
+  // For a copied item, use the job that produced the nearest item in the chain from which it was copied.
   const findProducer = (keys: unknown[], known: ReadonlyMap<string, string>) =>
     keys.map((key) => producers.get(known.get(String(key)) ?? '')).find((producer) => producer !== undefined);
   const folders = groupExtraFilesByFolder(files);

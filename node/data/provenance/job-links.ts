@@ -79,7 +79,8 @@ export class CopiedItemToJobLinker {
     const { history, mayRead = () => false } = this.target;
     const copied = new Set(this.copies.values());
     for (const original of this.jobs) {
-      // A readable input that is not copied keeps its id, so that a separate copy of it is recognised later.
+      // A job input that is not being copied keeps its id if the user may read it, so that a copy made separately can
+      // later be recognised as that input.
       const redacted = redactJob(
         this.source.get('job', original) as JobRecord,
         (kind, id) => this.copies.get(this.originals.find(id) ?? '') ?? (mayRead(kind, id) ? id : undefined),
@@ -106,7 +107,8 @@ export class CopiedItemToJobLinker {
         createdAt,
       });
       if (known || outcome === undefined) continue;
-      // The outcome has the shape of an imported one, so usage reports and the job cache ignore it.
+      // The copied job's outcome looks like that of a job imported from an archive, so usage reports and the job cache
+      // ignore it.
       yield createDraftEntry('job.outcome', {
         id,
         epoch: 0,

@@ -122,7 +122,8 @@ export class AccessCheckedItemLookup {
     id: string,
     createError?: () => Error,
   ) {
-    // The reader's own record of a library's dataset may lack the edits in other logs.
+    // Do not read a library dataset from the requesting user's own account view, which may lack edits stored in other
+    // accounts' logs.
     const isInLibrary = kind === 'dataset' && reader.view && getCandidateLibraryIdsForItem(reader.view, id).length > 0;
     if (reader.view?.get(kind, id) && !isInLibrary) return reader.view;
     const view = await this.owners.viewWith(id);

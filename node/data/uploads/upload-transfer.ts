@@ -131,7 +131,8 @@ export class MovedAccountUploadTransfer {
     const { log, blobs, bringBlob } = this.deps;
     const path = join(store.directory, id);
     const { blob, size, metadata } = file;
-    // The file already exists if an earlier attempt crashed before writing the entry.
+    // The upload's file already exists if an earlier attempt to restore it crashed before recording that in the account
+    // log.
     if (!(await exists(path))) {
       const upload = new Upload({ id, offset: 0, metadata, ...(size === undefined ? {} : { size }) });
       if (blob === undefined) await store.create(upload);
@@ -141,7 +142,8 @@ export class MovedAccountUploadTransfer {
         await store.configstore.set(id, upload);
         await rename(`${path}${TEMP_SUFFIX}`, path);
         await fsyncPath(store.directory);
-        // Remove the marker, so that the upload is not found again after it has been used.
+        // Remove the marker file that points to the upload's blob, so that the upload is not recovered again after it
+        // has been used.
         await rm(`${path}${MARKER_SUFFIX}`, { force: true });
       }
     }

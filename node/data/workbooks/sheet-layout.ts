@@ -53,7 +53,8 @@ export function locateSheetColumns(
   const notes: string[] = [];
   for (const [index, file] of files.entries()) {
     if (places[index] !== ABSENT) continue;
-    // Users often rename these columns ("Sample"), so accept an unknown title at the column's position in the template.
+    // Users often rename the URL and identifier columns (to "Sample", say), so accept an unknown title at the position
+    // that the column has in the template.
     const usual = titles.findIndex(Boolean) + index;
     const fitting = titles.findIndex((title, at) => isFree(at) && keyOfTitle(title) === file.key);
     const isUnknown = isFree(usual) && [undefined, 'url'].includes(keyOfTitle(titles[usual] ?? ''));

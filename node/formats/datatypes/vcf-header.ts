@@ -24,7 +24,10 @@ export function parseVcfHeaderMetadata(text: string): JsonObject {
   return { ...named('sample_names', samples), ...named('contigs', contigs.length > 0 ? contigs : undefined) };
 }
 
-/** Returns the names as a metadata field, or nothing if there are too many: a partial list would be misleading. */
+/**
+ * Returns sample or contig names as a metadata field, or no field if there are too many: a partial list would be
+ * misleading.
+ */
 function named(field: string, names: readonly string[] | undefined): JsonObject {
   if (names === undefined || names.length > NAMES_MAX) return {};
   return { [field]: names.map((name) => replaceControlCharacters(name.slice(0, NAME_CHARS), '?', '')) };

@@ -13,7 +13,9 @@ export class DispatchedJobs {
     return this.held.has(job);
   }
 
-  /** Whether this exact object is held, rather than a later one with the same job id. */
+  /**
+   * Whether the dispatcher is handling this exact `TrackedJob` object, rather than a later one with the same job id.
+   */
   holds(item: TrackedJob): boolean {
     return this.held.get(item.job) === item;
   }

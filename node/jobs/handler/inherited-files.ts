@@ -9,7 +9,10 @@ const DESCRIPTORS = '/proc/self/fdinfo';
 const CHANNEL = 3;
 const O_CLOEXEC = 0o2000000;
 
-/** Closes all other file descriptors that a child would inherit. Node.js marks its own as close-on-exec. */
+/**
+ * Closes the file descriptors that a child would inherit, except the standard streams and the IPC channel. Node.js
+ * marks its own as close-on-exec.
+ */
 export function closeInheritedFiles(): void {
   if (!existsSync(DESCRIPTORS)) return;
   for (const descriptor of readdirSync(DESCRIPTORS).map(Number)) {

@@ -103,7 +103,7 @@ const UNKNOWN = 'the node that had the job no longer has a record of it';
 /** Polling state for one peer: the time of the next query, and the number of jobs in the last one. */
 interface PollState {
   at: number;
-  /** Number of queries sent so far. */
+  /** Number of job status queries sent to the peer so far, which determines the backoff. */
   times: number;
   jobs: number;
   boot: number | undefined;
@@ -164,8 +164,8 @@ export class RemoteJobMonitor implements LifecycleService {
     await this.reclaim(outOfReach, OUT_OF_REACH);
     for (const peer of this.polls.keys()) if (!there.has(peer)) this.polls.delete(peer);
     for (const peer of this.unanswered.keys()) if (!there.has(peer)) this.unanswered.delete(peer);
-    // An upload whose run was just reclaimed still needs the remote node's files and gets a new grace period, so check
-    // again soon.
+    // An upload job that was just reclaimed from another node still needs that node's files, and gets a new grace
+    // period to wait for them. Check the remote jobs again soon.
     const waits = [next, lost.length > 0 ? RETRY_MS : undefined];
     const due: Promise<void>[] = [];
     for (const [peer, jobs] of there) {

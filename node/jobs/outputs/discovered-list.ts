@@ -58,7 +58,7 @@ export const discoveredDatasetSchema = z.object({
 export const discoveredCollectionElementSchema = z.object({
   /** Element identifiers from the outermost list to the innermost. */
   identifiers: z.array(z.string().max(1024)).min(1).max(DISCOVERED_COLLECTION_DEPTH_MAX),
-  /** The key of the dataset in the same list. */
+  /** The key of the element's dataset among the run's discovered datasets. */
   key,
 });
 

@@ -110,7 +110,8 @@ function computeBlock<S extends FairShareParticipant>(
     const step = meanCost / other.weight;
     const start = Math.max(other.tag, level.now);
     const turns = (ownStart - start + from * ownStep) / step;
-    // In a fair-share tie, the account or group that needs fewer job starts to reach the virtual time goes first.
+    // Decide which of two accounts or groups goes first when their fair-share virtual times tie: the one that needs
+    // fewer job starts to reach that time.
     const winsTie = start === ownStart ? compareVirtualTime(other, own) < 0 : start > ownStart;
     const taken = winsTie ? Math.floor(turns + ROUNDING) + 1 : Math.ceil(turns - ROUNDING);
     const rate = ownStep / step;

@@ -25,7 +25,10 @@ export class JobSlotAllocator {
     private readonly options: { batchSlots: number },
   ) {}
 
-  /** Dequeues the next job that fits. Its slots are reserved until `prepared`, and its limits until `release`. */
+  /**
+   * Dequeues the next job for which slots are free. They are reserved until `prepared` is called, and the job counts
+   * against concurrency limits until `release` is called.
+   */
   take(takes: JobStartGate['takes']): TrackedJob | undefined {
     if (takes === 'none' || this.deps.queue.size === 0) return undefined;
     const item =

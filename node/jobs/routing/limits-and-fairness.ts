@@ -60,9 +60,11 @@ export class JobLimitAndFairnessRules {
   broken: JobRoutingConfigProblem | undefined;
   walltimeMs: number | null = null;
   outputBytesMax: number | null = null;
-  /** The environments and tags that limits refer to, with their source locations. */
+  /** The job environments and environment tags that job_conf's limits name, each with its location in the file. */
   readonly environments = new Map<string, JobRoutingFileLocation>();
-  /** Concurrency limits by subject, then by whether they apply per user. */
+  /**
+   * Job concurrency limits, keyed by what they apply to (such as an environment), then by whether they are per user.
+   */
   private readonly counts = new Map<string, Map<boolean, Omit<JobConcurrencyLimit, 'key'>>>();
   private readonly users = new Map<string, { weight?: number | undefined; priority?: number | undefined }>();
   private readonly groups = new Map<string, { order: number; weight: number }>();

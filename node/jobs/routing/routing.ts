@@ -142,7 +142,8 @@ export class JobRoutingRules {
     const selected =
       (environment && pickEnvironment(plan, environment, input)) || mappedEnvironment(plan, input, steps);
     if (selected.is === 'held') throw routingBlockedError(selected.problem, selected.problem.message);
-    // A resubmission may also name a destination of the dispatcher that the job came through.
+    // Instead of a job_conf environment, a resubmission may name a destination of the TPV dispatcher that routed the
+    // job.
     const only = environment && !plan.stops.has(environment) ? environment : undefined;
     if (only && !(selected.is === 'tpv' && selected.rules.destinations.some(({ id }) => id === only))) {
       throw new JobRoutingAbort(

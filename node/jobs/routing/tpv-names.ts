@@ -37,7 +37,10 @@ export class TpvExpressionScope {
   private readonly resourceCache = new Map<string, PyValue>();
   private readonly evaluating = new Set<string>();
 
-  /** `before` is the job's scope without the destination, so that a destination can use `cores: min(cores, 4)`. */
+  /**
+   * `before` evaluates names as they were before the TPV destination was applied, so that a destination can use `cores:
+   * min(cores, 4)`.
+   */
   constructor(
     private readonly job: { facts: JobRoutingInput; cores: number; context: ReadonlyMap<string, unknown> },
     readonly entity: TpvEntity,
@@ -49,7 +52,10 @@ export class TpvExpressionScope {
   /** Name lookup for text that reaches a shell or sbatch. Rejects values through which a user could inject commands. */
   readonly lookupForCommand: JobRoutingVariableLookup = (name) => this.named(name, true);
 
-  /** Name lookup for a rule's `if` and `fail`. In a destination, a bare `cores` is the job's original request. */
+  /**
+   * Name lookup for a TPV rule's `if` and `fail`. In a destination's rules, `cores` means the number that the job
+   * requested, before the destination changed it.
+   */
   readonly lookupForRule: JobRoutingVariableLookup = (name) =>
     this.before && TPV_RESOURCES.some((resource) => resource === name) ? this.before.lookup(name) : this.lookup(name);
 
@@ -108,7 +114,7 @@ export class TpvExpressionScope {
         return new JobRoutingGalaxyObjectStub(name, (key) => this.attribute(key));
       case 'helpers':
         return createTpvHelpers(facts);
-      // `job` and `app` are placeholders that can only be passed to helpers.
+      // In TPV expressions, `job` and `app` are placeholders that can only be passed to the `helpers` functions.
       case 'job':
       case 'app':
         if (forCommand) throw createUnsupportedCheetahError(`it uses ${name}, which is not available`);

@@ -168,8 +168,8 @@ export class JobSubmitter {
     });
     try {
       await writeInPipelinedBatches(wanted, jobs === undefined ? JOBS_PER_SUBMIT_BATCH : WORKFLOW_JOBS_PER_BATCH, {
-        // Do not pipeline a workflow step's batches. No client is waiting, so other users get the time during each
-        // fsync.
+        // Do not overlap the writes of a workflow step's job batches. No client is waiting for them, and this leaves
+        // the event loop free for other users during each fsync.
         write: (some, staged) => this.accept(account, some.map(toBatch), request, jobs ? undefined : staged),
         written: (some) => accepted.push(...some),
       });

@@ -40,9 +40,12 @@ export interface ToolOrDataBundleDraft {
 
 export interface PublishableToolOrDataSource {
   name: string;
-  /** Other names that select this source. A repository can be selected by any of its tools. */
+  /**
+   * Alternative names by which this item can be selected for publishing. A Tool Shed repository can be selected by any
+   * of its tools.
+   */
   aliases: string[];
-  /** The names of the repositories that this source depends on. */
+  /** The names of the Tool Shed repositories that this publishable item depends on. */
   dependencies: string[];
   /**
    * Collects the files that the bundle would contain.
@@ -105,7 +108,8 @@ function toolSource(local: NodeToolboxAndDataTables, tool: Tool): PublishableToo
     const tools = [tool];
     const wrappers = [...paths].filter((file) => file !== tool.file && isToolWrapperFileName(basename(file)));
     for (const other of (await loadTemporaryToolbox(local, { folders: wrappers })).tools()) {
-      // The install plan includes another XML wrapper only if this tool imports that wrapper's macros.
+      // Another tool's XML wrapper is among these files only if this tool imports its macros, so it must stay in the
+      // bundle.
       if (required.has(other.file) || other.file.endsWith('.xml')) tools.push(other);
       else paths.delete(other.file);
     }
@@ -171,7 +175,8 @@ function dataSource(
         if (!isAbsolute(field)) return field;
         const own = found.filter((file) => file.column === column).map(({ path }) => path);
         if (own.length === 0) throw refuse(`no file exists at ${field}`);
-        // Each field gets its own folder, so that the files of two fields cannot collide.
+        // Each field of a data table row gets its own folder in the bundle, so that the files of two fields cannot
+        // collide.
         const inBundle = (path: string) => join(`${index}-${column}`, relative(dirname(field), path));
         for (const path of [...own, ...findFastaIndexes(field)]) files.set(inBundle(path), path);
         return { path: inBundle(field), endsWithSlash: field.endsWith('/') };

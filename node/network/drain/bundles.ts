@@ -26,8 +26,8 @@ const POLL_MS = 1000;
 /** How long to keep polling a member that does not respond. Long enough to cover a restart. */
 const SILENCE_MS = 30_000;
 /**
- * How long to wait for a subscriber without progress. It reports none while it hashes a genome or creates an
- * environment.
+ * How long a drain waits for a node that is installing a bundle but reports no progress. A node reports none while it
+ * hashes a genome or creates a tool's environment.
  */
 const STALL_MS = 20 * 60_000;
 const LISTED_MAX = 20;

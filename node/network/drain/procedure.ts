@@ -75,7 +75,7 @@ export interface DrainProcedureOptions {
   deadlineMs: number;
 }
 
-/** The steps and operations that `Drain` needs from a member node. */
+/** The steps and operations that a member node provides for running its drain. */
 export interface DrainProcedure {
   readonly steps: readonly NodeDrainStep[];
   readonly bundles?: Pick<ToolAndDataBundleDrainStep, 'preview' | 'notTaken'> | undefined;

@@ -8,7 +8,7 @@ export interface RemainingDrainWork {
   /** Number of bytes that the step has processed, for the progress bar. */
   bytesDone?: number;
   bytesTotal?: number;
-  /** A readable description of what the step is waiting for. */
+  /** A readable description of what the drain step is waiting for. */
   say?: string;
 }
 
@@ -28,7 +28,7 @@ export interface NodeDrainStepContext {
 
 export type NodeDrainStepResult =
   | undefined
-  /** Returns to the named earlier step, whose condition is no longer met. */
+  /** Makes the drain go back to the named earlier step, whose condition is no longer met. */
   | { backTo: string }
   /** Completes the drain with its receipt. Only the last step returns this. */
   | { receipt: string };
@@ -46,9 +46,12 @@ export interface NodeDrainStep {
   begin?(context: NodeDrainStepContext): Promise<void>;
   /** Resolves when the step's condition is met. Must be idempotent, because every step runs again after a restart. */
   run(context: NodeDrainStepContext): Promise<NodeDrainStepResult>;
-  /** Whether this error, before any step has completed, rejects the drain instead of being retried. */
+  /**
+   * Whether this error makes the drain request fail, instead of the step being retried. Applies only before any step
+   * has completed.
+   */
   refuses?(error: unknown): boolean;
-  /** Whether the step currently prevents the drain from being cancelled. */
+  /** Whether this drain step currently prevents the drain from being cancelled. */
   binding?(): boolean;
   /** Reverts `begin` when the drain is cancelled. Called for every step, in reverse order. */
   undo?(): Promise<void>;

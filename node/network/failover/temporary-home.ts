@@ -43,8 +43,8 @@ export interface TemporaryHomeNodeServiceDeps {
 
 const TRANSFER_MS = 60_000;
 /**
- * How long to wait for all members' entries. After that a log without gaps is served, and slower pulls continue in the
- * background.
+ * How long a temporary home waits for all members to send an account's log entries. After that it serves the account if
+ * the log has no gaps, and slower pulls continue in the background.
  */
 const ALL_PULLS_MS = 5000;
 

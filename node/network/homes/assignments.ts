@@ -120,8 +120,8 @@ export class HomeAssignmentSync {
     const known = Number(lineage.noted(TERM) ?? 1);
     const deps = { self: key.peerId, leases, log, directory, logger: runtime.logger };
     await resyncRestoredAccountDirectory(deps, held, term > known);
-    // If this node was restored too, the newest passwords and keys are in logs that it must first fetch from other
-    // holders.
+    // If this node was restored from a backup as well as the coordinator, the newest passwords and API keys are in
+    // account logs that it must first fetch from other holders.
     for (const [account, lease] of term > known ? held : []) {
       if (leases.knownEpoch(account) >= lease.epoch) continue;
       void reportArrivedAccountToDirectory(deps, account, lease.token, homes.adopt(account, undefined, lease));

@@ -17,7 +17,10 @@ import { findHolder, isHolderReachable, type ReplicaHolderList } from '../replic
 import type { AccountLogTransport } from './log-collector.js';
 
 const OFFER_MS = 60_000;
-/** Minimum pause between rounds. Holders can change many times a second, and each round scans all members. */
+/**
+ * Minimum pause between searches for lost nodes' log entries. Holders can change many times a second, and each search
+ * scans all members.
+ */
 const ROUND_PAUSE_MS = 3000;
 const RETRY_MS = 30_000;
 

@@ -64,7 +64,7 @@ interface LogCopyState {
   pulls: Map<string, Promise<boolean>>;
   /** The version vectors announced by the peers with a pull in progress. */
   announced: Map<string, VersionVector>;
-  /** Whether any peer has answered since this node started. */
+  /** Whether any peer has responded to a request for this institution's log since this node started. */
   isAnswered: boolean;
   /** Monotonic start time of the first refresh round since a peer last responded. */
   silentSince: number | undefined;
@@ -187,7 +187,8 @@ export class InstitutionLogFollower implements LifecycleService {
       copy.silentSince = undefined;
       return true;
     } catch (error) {
-      // Treat a rejection as a response, or the user would be locked out. An older repository never serves this log.
+      // Count a peer's refusal to send the institution's log as a response, or that institution's users would be locked
+      // out. An older repository never serves such logs.
       if (isDomainError(error) && ['forbidden', 'untrusted'].includes(error.kind)) copy.isAnswered = true;
       logger.debug({ peer, log: id, reason: describeError(error) }, "failed to pull an institution's log");
       return false;

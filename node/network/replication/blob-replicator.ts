@@ -73,7 +73,10 @@ const REFUSALS_MAX = 10_000;
 /** Minimum increase in a holder's free space that triggers a retry of the blobs that no holder could accept. */
 const FREE_SPACE_STEP_BYTES = 2 ** 20;
 
-/** The holders and settings shared by all blobs in one placement round. */
+/**
+ * The holders and settings used to choose where a batch of blobs is replicated. A blob with a placement rule gets its
+ * own adjusted copy of them.
+ */
 interface Round extends BlobReplicationNeedInputs {
   serving: ReplicaHolder[];
   domainOf: FailureDomainLookup;
@@ -359,7 +362,10 @@ export class BlobReplicator implements LifecycleService {
     this.recount();
   }
 
-  /** Assigns one batch of the backlog to holders. Returns true if there is nothing to process at the moment. */
+  /**
+   * Assigns one batch of the blobs awaiting replication to holders. Returns true if there is nothing to process at the
+   * moment.
+   */
   private async placeBatch(): Promise<boolean> {
     const { usual, finder } = this;
     const track = this.tracks.find((one) => {
@@ -397,7 +403,8 @@ export class BlobReplicator implements LifecycleService {
     if (placedDomains.size >= need.wanted) return;
     const request = { ...this.request(blob, need), placedDomains, sizeBytes: size, owners: rule?.institutions };
     if (rule?.localTo !== undefined) request.maySendTo = null;
-    // Include busy holders in the placement, unless they keep failing or their queue is too long.
+    // A holder that is busy with transfers can still be chosen for this blob, unless pushes to it keep failing or its
+    // queue is too long.
     const allowed = rule === undefined ? serving : serving.filter(({ peer }) => rule.whyNot(peer) === undefined);
     const open = allowed.filter(({ peer }) => !this.hasRefused(peer, blob) && !pushes.isFailing(peer));
     const free = open.filter(({ peer, kind }) => kind === 'repository' || pushes.queuedFor(peer) < QUEUED_FOR_NODE_MAX);
@@ -407,8 +414,8 @@ export class BlobReplicator implements LifecycleService {
     for (const holder of placement.chosen) pushes.add(holder, blob, size, isRarest);
     if (placement.missing === 0) return;
     this.hasParked = true;
-    // Without rejections or failures, only new holders or free space can help. Those trigger a recheck, so retry
-    // rarely.
+    // If no holder has rejected the blob or is failing, only a new holder or freed space can help. Both trigger a
+    // recheck anyway, so use the long retry delay.
     this.offerAgain(open.length < allowed.length || rule?.isUnknown ? PARKED_MS : NO_SPACE_RETRY_MS);
   }
 
@@ -474,7 +481,10 @@ export class BlobReplicator implements LifecycleService {
   }
 }
 
-/** Applies a blob's placement rule to the round. The only holders of a local-only blob are its institution's nodes. */
+/**
+ * Returns the holders and settings for replicating one blob, adjusted for its placement rule. The only holders of a
+ * local-only blob are its institution's nodes.
+ */
 function applyRule(round: Round, rule: BlobPlacementRule | undefined): Round {
   if (rule === undefined) return round;
   if (rule.localTo === undefined) return { ...round, rule };

@@ -1,7 +1,7 @@
 /**
- * Annotates each holder as away, missing or gone, depending on how long it has been unreachable (repair.ts). Time is
- * measured on the monotonic clock from when this process noticed the absence, so a clock change triggers no repair, and
- * a restart resets the grace period.
+ * Annotates each absent holder as away (it announced its absence), missing (unreachable, within the grace period) or
+ * gone (beyond the grace period); see repair.ts. Time is measured on the monotonic clock from when this process noticed
+ * the absence, so a clock change triggers no repair, and a restart resets the grace period.
  */
 
 import type { PeerStatus } from '../../../protocol/calls/register.js';

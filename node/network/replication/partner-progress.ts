@@ -59,8 +59,8 @@ export class AccountLogReplicaPeerProgress {
     });
     try {
       const response = await call;
-      // Count users' entries that were sent separately, so that a user's write does not wait for an institution's entry
-      // that an older partner rejects for now (deferring-lane.ts).
+      // Prefer `sentAhead`, the position that includes users' entries sent ahead of an institution's log entry. A
+      // user's write then does not wait while an older log partner rejects that entry (deferring-lane.ts).
       this.positions.set(writer, response.sentAhead ?? response.position);
       this.onResponse();
       return response;
@@ -70,7 +70,7 @@ export class AccountLogReplicaPeerProgress {
     }
   }
 
-  /** Records that the partner has stored everything that one round sent. */
+  /** Records that the log partner has stored all the entries sent in one round of replication. */
   succeeded(): void {
     if (this.state !== 'responding') this.transition('responding');
   }
@@ -90,7 +90,10 @@ export class AccountLogReplicaPeerProgress {
     }
   }
 
-  /** Records a response. It does not end `failing`, because a partner with a full disk still responds to queries. */
+  /**
+   * Records a response from the log partner. The `failing` state persists, because a partner with a full disk still
+   * responds to queries.
+   */
   private onResponse(): void {
     this.transition(this.state === 'failing' ? 'failing' : 'responding');
   }

@@ -33,7 +33,7 @@ interface ComputeParameters {
 
 interface Step extends Operation {
   expression: TabularRowExpression;
-  /** The number of columns that a line has before this step. */
+  /** The number of columns that a line has before this expression is applied. */
   width: number;
 }
 

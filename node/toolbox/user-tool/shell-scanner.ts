@@ -323,7 +323,8 @@ export class ShellQuotingContextScanner {
       const first = stage.from > pipeline.from ? pipeline.from : pipeline.document;
       if (first !== undefined) this.deferRejection(first, name);
     } else if (isOwn) {
-      // The interpreter inherits its group's input, which could contain any value, as in `echo … | (cd dir && sh)`.
+      // The interpreter inherits the standard input of its enclosing command group, which could contain any
+      // user-supplied value, as in `echo … | (cd dir && sh)`.
       const root = this.modes[0] as ShellScannerStackFrame;
       root.refused ??= describeStdinExecutedAsCode(name);
       if (this.values > 0) this.deferRejection(0, name);

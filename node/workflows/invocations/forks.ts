@@ -53,8 +53,8 @@ export function chooseJobIdBase(
   // Complete a partly submitted step with the same ids, unless the data that it was planned with may have changed.
   if (isBegun && contestedJobs(invocation).length === 0 && !forked.some((one) => hasReplacedStep(view, one)))
     return record.id;
-  // Once a step is forked (given job ids distinct from the first home node's), later steps have different input ids, so
-  // fork them too.
+  // If an earlier step was forked (replanned under new job ids after a change of home node), this step's input ids have
+  // changed, so fork it too.
   if (forked.length > 0) return fork();
   if (!isBegun && !hasMoved) return record.id;
   const hasCondition = definition.steps[step]?.when !== undefined;

@@ -34,8 +34,8 @@ export interface PinnedStepRequirements {
 export interface PinnedWorkflowRequirements {
   ofStep(invocation: ResolvedWorkflowInvocation, step: number): PinnedStepRequirements;
   /**
-   * Returns the pinned data table entries of all steps. A key has the same content throughout the workflow, even if a
-   * step computes the key.
+   * Returns the data table entries pinned for all steps of the invocation. A data table key refers to the same
+   * reference data throughout the workflow, even if a step computes the key.
    */
   referencesOf(invocation: ResolvedWorkflowInvocation): RequiredDataTableRow[];
   /** Whether this node's tools are known to be those that the workflow was invoked with. */

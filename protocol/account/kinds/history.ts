@@ -65,7 +65,7 @@ export const historyKind = defineRecordKind<HistoryRecord, Created>()({
     'item.hid': defineLogEntryType({
       said: 'sets the final number of a history item, as assigned by the home node',
       schema: z.object({ kind: z.enum(['dataset', 'collection']), id: entityId, hid: z.number().int().positive() }),
-      // Use a separate field, so that a late creation entry cannot overwrite the number that the home node assigned.
+      // Store the final hid in `settledHid`, so that an item's creation entry that arrives late cannot overwrite it.
       patches: ({ kind, id, hid }) => [{ kind, id, last: { settledHid: hid } }],
       thing: 'nothing',
       blobs: 'none',

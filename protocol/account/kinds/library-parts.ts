@@ -21,7 +21,10 @@ import { jobRecordKind } from './job.js';
 import { libraryFolderKind, libraryKind } from './library.js';
 import { sharingRoleKind } from './role.js';
 
-/** The `listedFor` index key for logs with library additions or edits, which 0.2.0 would not find. */
+/**
+ * The `listedFor` index key for account logs that add to or edit a library stored in another log. Version 0.2.0 would
+ * not find those changes.
+ */
 export const LIBRARY_CONTRIBUTIONS_INDEX_KEY = 'contributions';
 
 export function deriveLibraryPartMarkerId(libraryId: string, account: string): string {

@@ -17,7 +17,10 @@ export class UsageCollectorCheckpoints {
     return this.written.size;
   }
 
-  /** Reads a checkpoint. Values written by a different pass over the log are ignored. */
+  /**
+   * Reads a checkpoint of the usage collector. `pass` identifies one read-through of an account log; values saved by
+   * another are ignored.
+   */
   async find<T>(pass: string, key: string): Promise<T | undefined> {
     const note = await this.stored(key);
     return note?.[0] === pass ? (note[1] as T) : undefined;
