@@ -42,7 +42,7 @@ export function findNonRootOwner(folder: string, root: string): SystemUser | und
       const { uid, gid } = statSync(path);
       if (uid !== 0) return findSystemUser(uid, root) ?? { name: String(uid), uid, gid, home: '/nonexistent' };
     } catch {
-      // The command itself reports any problem with the folder.
+      // Ignore the error: the command that runs next reports any problem with the data folder.
     }
   }
   return undefined;
@@ -71,7 +71,8 @@ export async function switchToFolderOwner({
       );
     }
   };
-  // The owner needs access to the program and Node.js too: modules load lazily, and jobs start new Node.js processes.
+  // The data folder's owner must also be able to read this program and Node.js: modules load lazily, and jobs start new
+  // Node.js processes.
   const needed = [folder, fileURLToPath(import.meta.url), process.execPath];
   const unreadablePath = switching(() => {
     process.setgroups?.(groups);

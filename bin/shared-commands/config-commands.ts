@@ -116,7 +116,8 @@ async function set(
   let response: Partial<ConfigOptionChangeResult> = {};
   let wasEncoded: string | undefined;
   if (flags.config === undefined && running?.file && running.file !== resolve(file)) {
-    // Let the server write its own file: a command run as root must not write to a path that the service supplies.
+    // Let the running server write its configuration file: a command run as root must not write to a path that the
+    // server supplies.
     file = running.file;
     response = await send('write');
   } else {

@@ -295,7 +295,8 @@ export class CoordinatorAccountDirectory {
         await this.write(after, [...ops, buildAccountsByHomeIndexPutOp(after)], 'new lease');
         if (this.home.has(id)) this.notifyMoved(after);
         else this.setHome(id, home);
-        // The home named in the log may also have been restored and not know the account, so notify it.
+        // Notify the home node named in the account log: it too may have been restored from a backup and not know the
+        // account.
         if (before === undefined && reported.isFromLog)
           this.listeners.tell({ account: id, from: home, to: home, epoch });
         return after;
@@ -499,7 +500,8 @@ export class CoordinatorAccountDirectory {
       await this.deps.store.commit([...ops, ...(also ?? [])]);
     } catch (error) {
       this.uncertain.set(account.account, account.home);
-      // This fails while the disk is still full, and is retried when the account is next read.
+      // Find out whether the failed write reached the disk. While the disk is full this check fails too, and is retried
+      // when the account is next read.
       await this.resolveUncertain(account.account).catch(() => {});
       throw error;
     }
@@ -537,7 +539,8 @@ export class CoordinatorAccountDirectory {
     try {
       return this.deps.store.getSync(ns, key);
     } catch {
-      // The asynchronous read waits while the store is reopening, and reports other failures properly.
+      // Fall back to an asynchronous read, which waits if the store is reopening and otherwise reports the failure
+      // properly.
       return this.deps.store.get(ns, key);
     }
   }

@@ -33,7 +33,7 @@ export const drainReceiptSchema = z.object({
   /** The required number of copies. `copiesLeast` is the lowest number found for any item. */
   copiesAsked: count,
   copiesLeast: count,
-  /** Merkle root over the inventory, hex. */
+  /** Merkle root, in hex, of the drained node's inventory: its list of account logs and blobs. */
   root: z.string().regex(/^[0-9a-f]{64}$/),
   holders: z
     .array(z.object({ peerId: peerIdSchema, name: z.string().max(200), domain: z.string().max(200) }))

@@ -13,7 +13,7 @@ import type { MemberNodeRegistry } from '../members/registry.js';
 import type { HomeNodeAssigner } from './homes.js';
 
 const RETRY_MS = 30_000;
-/** Pause between moves, since each makes a node read a whole account log. */
+/** Pause between moving two accounts, since each move makes the new home node read a whole account log. */
 const PAUSE_MS = 200;
 
 export interface MisplacedAccountMoverDeps {

@@ -16,7 +16,10 @@ export class AccountMoveRateLimiter {
 
   constructor(private readonly deps: { clock: Clock }) {}
 
-  /** Returns whether a move is allowed now, and if so counts it. */
+  /**
+   * Returns whether the rate limits let this client trigger a move of the account to another home node, and if so
+   * counts the move.
+   */
   take(account: string, client: string): boolean {
     const [byAccount, byClient] = [`account ${account}`, `client ${client}`];
     if (this.count(byAccount) >= 1 || this.count(byClient) >= PER_CLIENT_MAX) return false;
@@ -39,7 +42,7 @@ export class AccountMoveRateLimiter {
       window.count++;
       return;
     }
-    // Evict the oldest window, which is the closest to expiry.
+    // Evict the oldest rate-limit window, which is the closest to expiry.
     if (this.windows.size >= TRACKED_MAX) this.windows.delete(this.windows.keys().next().value as string);
     this.windows.set(key, { untilMs: this.deps.clock.monotonic() + WINDOW_MS, count: 1 });
   }

@@ -50,7 +50,8 @@ export class AccountDirectoryRecovery {
     };
     const known = terms.isTakeover ? await directory.byId(claim.account) : undefined;
     if (!terms.isTakeover || known?.isFromLog) return directory.restore(reported);
-    // Merge without revisions, because the home's names and password may be older than the directory's.
+    // Omit revision numbers from the merged entry, because the e-mail address, username and password that the home node
+    // reports may be older than the directory's.
     const createdAt = known?.createdAt ?? this.deps.clock?.now() ?? 0;
     await directory.merge({ ...reported, createdAt, sessionsAfter: 0 }, true);
     const merged = await directory.byId(claim.account);
@@ -59,8 +60,8 @@ export class AccountDirectoryRecovery {
   }
 
   /**
-   * Records that an account moved. Accepted only from its recorded home, and only for an epoch of an earlier term, so
-   * that a member cannot use up future epochs.
+   * Records that an account moved to another home node. Accepted only from its recorded home, and only for an epoch
+   * from an earlier coordinator term, so that a member cannot use up future epochs.
    */
   async gone(peer: string, account: string, { epoch, home }: { epoch: number; home: string }): Promise<void> {
     const { directory, terms, members } = this.deps;
@@ -81,7 +82,8 @@ export class AccountDirectoryRecovery {
     const record = view.get('account', account);
     if (lease === undefined || record === undefined) return;
     await terms.hearEpoch(lease.epoch, this.nameOf(lease.node));
-    // The account may have a newer home than its log shows.
+    // Prefer the directory's entry unless the log's lease has a higher epoch: the account may have a newer home than
+    // its log shows.
     const { epoch, home, origin, preferred } =
       known !== undefined && known.epoch >= lease.epoch ? known : { ...lease, home: lease.node };
     const { email, username, passwordHash } = record;

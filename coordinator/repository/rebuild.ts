@@ -69,7 +69,7 @@ export interface CoordinatorStorageRebuildStatus {
 
 const KEY = 'rebuild';
 const POLL_INTERVAL_MS = 2000;
-/** Delay before retrying after a failure. */
+/** Delay before the repository's rebuild retries a failed fetch from the members. */
 const RETRY_MS = 60_000;
 const QUERY_BATCH_SIZE = 4096;
 const QUERY_CONCURRENCY = 32;
@@ -90,9 +90,13 @@ type Stored = z.output<typeof stored>;
 
 /** The result of the last search for missing files. */
 interface Search {
-  /** Members that were disconnected, and may have files that no other member had. */
+  /**
+   * Members that were disconnected during the search for missing files, and may have files that no other member had.
+   */
   absent: string[];
-  /** When to repeat the search after a failure. Undefined if nothing failed. */
+  /**
+   * Monotonic time at which to search the members for missing files again after a failure. Undefined if nothing failed.
+   */
   againAtMs: number | undefined;
 }
 
@@ -201,7 +205,8 @@ export class CoordinatorStorageRebuilder implements LifecycleService {
   }
 
   /**
-   * Whether repeating the search could give a different result. A search scans all needed files, so it is expensive.
+   * Whether searching the members for missing files again could give a different result. A search scans all needed
+   * files, so it is expensive.
    */
   private isOutdated({ absent, againAtMs }: Search): boolean {
     if (againAtMs !== undefined && this.deps.clock.monotonic() >= againAtMs) return true;

@@ -30,7 +30,7 @@ export const STANDBY_SILENCE_TIMEOUT_MS = 5000;
 export class UnconfirmedStandbyChangeQueue<T> {
   private name: string | undefined;
   private items: { item: T; atMs: number }[] = [];
-  /** The position just before the first item. Positions keep increasing across resets. */
+  /** The feed position just before the first queued change. Positions keep increasing when the queue is reset. */
   private base = 1;
   private confirmed = 0;
   private polledAtMs: number | undefined;
@@ -131,7 +131,10 @@ export class StandbyChangeFeeds {
     this.repository.reset();
   }
 
-  /** Adds the relevant changes of a committed store batch to the feeds. */
+  /**
+   * Queues the changes that the standby needs from a committed store batch in the directory and repository change
+   * feeds.
+   */
   record(ops: readonly KeyValueWriteOp[]): void {
     if (!this.directory.isOpen && !this.repository.isOpen) return;
     for (const op of ops) {

@@ -20,9 +20,12 @@ export interface StandbyStatus {
   hasAuthority: boolean;
   /** The leader election status, or null if etcd is not configured. */
   etcd: CoordinatorElectionStatus | null;
-  /** Members whose version prevents a promotion. Only the active coordinator lists them. */
+  /** Members whose software is too old to allow promoting the standby. Only the active coordinator lists them. */
   olderMembers: string[];
-  /** Institutions whose `replication.maySendTo` excludes the standby's. Only the active coordinator lists them. */
+  /**
+   * Institutions whose `replication.maySendTo` excludes the standby's institution. Only the active coordinator lists
+   * them.
+   */
   withheldBy: string[];
   /** The reason why replication is failing. Reported only by the standby. */
   problem: string | null;

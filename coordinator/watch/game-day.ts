@@ -168,7 +168,10 @@ export class GameDayDrillRunner implements LifecycleService {
     });
   }
 
-  /** Updates the observations from the coordinator's own state, and ends the game day when all checks are graded. */
+  /**
+   * Updates the failure drill's observations from the coordinator's own state, and ends the drill when all checks are
+   * graded.
+   */
   private async poll(game: Game): Promise<void> {
     const { seen, limits } = game;
     this.observeNode(game);
@@ -200,12 +203,13 @@ export class GameDayDrillRunner implements LifecycleService {
     if (game.seen.moved === game.seen.accounts) game.seen.rehomedMs = this.elapsedMs(game);
   }
 
-  /** Updates the observations by querying the holders. */
+  /** Queries the holders for missing files and log entries, and records the results for grading the failure drill. */
   private async auditHolders(game: Game, signal: AbortSignal): Promise<void> {
     const { seen, audit } = game;
     if (seen.noticedMs === undefined) return;
     const isOut = seen.backMs === undefined;
-    // A holder that becomes the home no longer counts as a copy, so count copies only after the accounts have moved.
+    // A holder that becomes an account's home node no longer counts as a copy, so count copies only after the failed
+    // node's accounts have moved.
     const isSettled = !isOut || seen.rehomedMs !== undefined;
     if (seen.repairedMs === undefined || (isOut && seen.intactMs === undefined)) {
       const { lost, short } = await audit.lookAtFiles(signal);

@@ -99,7 +99,7 @@ export interface DrainStepProgress {
   what: string;
   unit: 'count' | 'bytes';
   left: number;
-  /** The highest remaining amount seen during this drain. */
+  /** The highest value of `left` seen for this step during the drain. */
   total: number;
   state: 'waiting' | 'going' | 'done';
 }

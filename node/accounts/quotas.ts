@@ -107,7 +107,8 @@ export class Quotas {
   async change(id: string, change: Partial<Omit<Quota, 'id'>>): Promise<Quota> {
     const before = this.get(id);
     if (before === undefined) throw accountErrors('no-quota', { id });
-    // A quota imported from one node's local settings applies across the whole institution once it is reassigned.
+    // A quota imported from one node's local settings applies to the whole institution once its users, groups or
+    // default status are set again.
     const isAssigned = Boolean(change.users ?? change.groups ?? change.defaultFor);
     const after = { ...before, ...change, ...(isAssigned && before.importedFrom ? { importedFrom: null } : {}) };
     await this.rights.update((own) => {

@@ -100,7 +100,7 @@ export class MemberNetworkClient implements JoinedNetworkClient, LifecycleServic
    */
   async bringAway(what: 'all' | 'last changes'): Promise<void> {
     const isAll = what === 'all';
-    // `galaxy-node away` has either flushed the data already or is being aborted.
+    // Skip the flush to peers during `galaxy-node away`: that command has either done it already or is being aborted.
     if (isAll && this.absence.isGoing) return this.absence.stop();
     await this.services.bring({ waitMs: isAll ? FLUSH_TIMEOUT_MS : FINAL_FLUSH_TIMEOUT_MS, onlyChanges: !isAll });
   }

@@ -67,14 +67,14 @@ export function stringifyYamlWithJsonFallback(value: object): string {
 }
 
 function* tokensOf(text: string, budget: UntrustedInputLimitTracker): Generator<CST.Token> {
-  // Lexing is the cheapest stage, so the whole text is counted before any of it is parsed.
+  // Lexing is cheaper than parsing, so check the whole text against the token limit before parsing any of it.
   const lexemes: string[] = [];
   for (const lexeme of new Lexer().lex(text)) budget.check('tokens', lexemes.push(lexeme));
   const parser = new Parser();
   for (const lexeme of lexemes) {
     yield* parser.next(lexeme);
-    // The parser has its own stack, but the composer recurses. The document and the innermost value are on the stack
-    // too.
+    // Limit the nesting depth now, because the YAML library's next stage, the composer, is recursive. The 2 allows for
+    // the document and the innermost value, which are also on the parser's stack.
     if (parser.stack.length > USER_JSON_DEPTH_MAX + 2) throw createTooDeepError(budget.what);
   }
   yield* parser.end();

@@ -53,7 +53,8 @@ export class DiskSpaceReservations<T extends { job: string } = { job: string }> 
   ) {}
 
   /**
-   * Records the current free space. The returned function checks whether a retry fits and, if so, reserves the space.
+   * Records the free space after a job ran out of disk space. The returned function checks whether there is now enough
+   * to retry the job and, if so, reserves it.
    */
   async lackedBy(item: T, neededBytes: number): Promise<() => Promise<boolean>> {
     const then = await this.freeBytes();

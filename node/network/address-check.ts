@@ -9,7 +9,7 @@ import { runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
 import type { PeerNetworkStatusSnapshot } from './network-snapshot.js';
 
 const CHECK_TIMEOUT_MS = 2000;
-/** How long a failed check is cached, so that each sign-in does not wait for the timeout again. */
+/** How long to cache that the network's address is down, so that not every sign-in waits for the check to time out. */
 const FAILURE_CACHE_MS = 30_000;
 
 export interface NetworkUrlDownCheckDeps {

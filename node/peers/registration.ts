@@ -128,8 +128,9 @@ const REFUSED_PAUSE_MS = 10_000;
 const REVOCATION_CHECK_EVERY = 30;
 
 /**
- * Returns the earlier process start that a rejection asks this node to list. A registration lists only some starts, and
- * a restored coordinator may know none of them.
+ * Returns the earlier start of this node's process that the coordinator, in rejecting a registration, asks to see in
+ * the next one. A registration lists only some past starts, and a coordinator restored from backup may know none of
+ * them.
  */
 function getRequestedStart(message: CoordinatorToNodeMessage | undefined): string | undefined {
   if (message?.kind !== 'refused' || message.code !== 'register/restored') return undefined;
@@ -440,7 +441,7 @@ export class NodeRegistrationClient implements LifecycleService {
       if (message.erasures !== undefined) this.deps.onErasures?.(message.erasures);
       if (message.witness !== undefined) this.deps.onWitness?.(message.witness);
     } else if (message.kind === 'reachable') this.deps.onReachable(message.url);
-    // The node can be revoked while it is registered.
+    // A rejection can also arrive after a successful registration, if the node's membership is revoked.
     else if (message.kind === 'refused') throw this.refusedBy(message);
     // Run commands in the background, because a takeover may need further messages from this stream.
     else if (message.kind === 'command') {

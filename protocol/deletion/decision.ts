@@ -12,7 +12,10 @@ export const DAY_MS = 24 * 3_600_000;
  * blob.
  */
 export const BLOB_DELETION_GRACE_DAYS_MIN = 1;
-/** Maximum delay between reading another user's dataset, just before its purge, and logging a copy of it. */
+/**
+ * Maximum time after a dataset's purge at which a copy can still be logged by another user who read the dataset just
+ * before the purge.
+ */
 export const DATASET_COPY_AFTER_PURGE_MS_MAX = 3_600_000;
 
 const ERASED_GRACE_MS = 5000;
@@ -50,7 +53,7 @@ export interface BlobDeletionDecisionInputs {
 export type BlobDeletionDecision =
   | { may: 'go' }
   | { may: 'stay'; because: 'needed' }
-  /** The blob is in its grace period, which expires at `until`. */
+  /** The blob may not be deleted yet, because its deletion grace period lasts until `until`. */
   | { may: 'stay'; because: 'grace'; until: number }
   | { may: 'stay'; because: 'work' }
   /** The members in `of` have not reported their writes since the blob was last referenced. */

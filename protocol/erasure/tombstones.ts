@@ -1,6 +1,6 @@
 /**
- * Tombstones of erased accounts, with the local progress of each erasure:
- * ordered → records-erased ⇄ erased (each new round goes back one stage)
+ * Tombstones of erased accounts, with the local stage of each erasure: ordered → records-erased ⇄ erased. When the
+ * coordinator restarts an erasure (a new round), `erased` returns to `records-erased`.
  * From `ordered` on, the log, the directory and the leases treat the account as absent and reject its data.
  */
 import { hash } from 'node:crypto';

@@ -26,7 +26,7 @@ export const accountTotalsSchema = z.object({
 });
 export type AccountTotals = z.output<typeof accountTotalsSchema>;
 
-/** Maximum account size, in records, for which a node that only holds a copy computes the total file size. */
+/** Maximum number of records in an account for which a holder other than its home node computes the total file size. */
 const ADDED_UP_RECORDS_MAX = 10_000;
 
 export function createEmptyAccountTotals(): AccountTotals {

@@ -102,7 +102,8 @@ export async function findAccountLogDowngradeBlockers(store: Pick<KeyValueStore,
     try {
       checkLease(lease, { coordinator: undefined });
     } catch (error) {
-      // Ignore other errors: the signer was verified when the segment arrived.
+      // Only a temporary home's lease (`trust/wrong-kind`) blocks the downgrade. Ignore other lease errors: the signer
+      // was verified when the segment arrived.
       if (!isDomainError(error, 'trust/wrong-kind')) continue;
       return ['an account was changed at a temporary home, and the older version cannot read those changes'];
     }

@@ -146,7 +146,8 @@ export class AccountLogReplicationReader {
     let hash = start;
     let bytesRead = 0;
     const limit = Math.min(maxBytes, ACCOUNT_LOG_BATCH_BYTES_MAX);
-    // This node's own segment can be cut at any entry, so do not read past `through`.
+    // A batch from this node's own segment may end at any entry, not only at a signed head, so do not read past
+    // `through`.
     const until = heads ? last : Math.min(last, Math.max(first, through));
     const range = {
       gte: getAccountLogEntryDbKey(text, first),
@@ -159,7 +160,8 @@ export class AccountLogReplicationReader {
       if (name !== getAccountLogEntryDbKey(text, seq))
         throw rows.corrupt(ACCOUNT_LOG_DB_NAMESPACES.entry, getAccountLogEntryDbKey(text, seq), 'it is missing');
       bytesRead += stored.bytes.byteLength;
-      // Always read up to the first valid end, so that a reader with a small limit still makes progress.
+      // Apply the limits only after reaching an entry at which a batch may end, so that a reader with a small limit
+      // still makes progress.
       if ((bytesRead > limit || seq > through) && end.length > 0) break;
       hash = extendChainHash(hash, stored.bytes);
       if (Buffer.compare(hash, stored.hash) !== 0)

@@ -46,7 +46,8 @@ export class OwnerAndSharingIndex {
   ) {}
 
   async ownerOf(id: string): Promise<string | undefined> {
-    // Owners never change, so only a missing row requires waiting for outdated accounts to be rebuilt.
+    // A record's owner never changes, so an existing index row is valid. Wait for outdated accounts to be reindexed
+    // only if the row is missing.
     const known = await this.deps.store.get(ACCOUNT_LOG_DB_NAMESPACES.owner, id);
     if (known !== undefined) return decodeText(known);
     await this.deps.refolding.whenDone();

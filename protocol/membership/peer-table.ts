@@ -98,7 +98,7 @@ export class PeerLivenessTable {
     return this.peers.get(peer);
   }
 
-  /** Returns the numbers of a peer's last heartbeat, for the gossip validator. */
+  /** Returns the boot and sequence numbers of a peer's last heartbeat, for the gossip validator. */
   last(peer: string): Pick<GossipHeartbeat, 'boot' | 'sequence'> | undefined {
     return this.peers.get(peer)?.digest;
   }

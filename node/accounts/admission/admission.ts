@@ -35,7 +35,7 @@ export interface SignUpAndSignInGuardDeps {
 }
 
 export class SignUpAndSignInGuard {
-  /** `rules` is read at each decision, because options change while the node runs. */
+  /** `rules` is read at each sign-up or sign-in check, because the options can change while the node runs. */
   constructor(
     private readonly deps: SignUpAndSignInGuardDeps,
     readonly rules: SignUpAndSignInRules = OPEN_SIGN_UP_AND_SIGN_IN_RULES,

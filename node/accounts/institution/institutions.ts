@@ -20,7 +20,10 @@ export interface RoleGroupQuotaLogFetcher {
   refresh(id: string, maxAgeMs?: number): Promise<void>;
   /** Whether holders have been unreachable for so long that the local copy of the log must not grant access to data. */
   isUnconfirmed(id: string): boolean;
-  /** Whether any node of the institution is known to run a version that writes the log. */
+  /**
+   * Whether any node of the institution is known to run a release new enough to write the institution's log of roles,
+   * groups and quotas.
+   */
   hasUpgradedNode(id: string): boolean;
 }
 
@@ -137,7 +140,7 @@ export class InstitutionRoleGroupQuotaLogs implements LifecycleService {
     try {
       return await this.deps.log.append(id, build);
     } finally {
-      // After a failed write, the old view may show entries that were not saved.
+      // Reload the view even after a failed write, because the old view may show entries that were not saved.
       await this.load(id);
     }
   }
@@ -147,7 +150,10 @@ export class InstitutionRoleGroupQuotaLogs implements LifecycleService {
     return this.listeners.add(listener);
   }
 
-  /** Reloads a log's view and notifies listeners. Runs after each change, because an evicted view is replaced. */
+  /**
+   * Reloads the view of an institution's log and notifies listeners. Runs after each change, because a view that was
+   * evicted from the cache is replaced by a new object.
+   */
   private async load(id: string): Promise<void> {
     this.views.set(id, await this.deps.log.view(id));
     this.listeners.tell(id);

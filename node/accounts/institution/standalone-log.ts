@@ -15,8 +15,8 @@ const KEY = 'standalone-log';
 const ENTRIES_PER_BATCH = 200;
 
 /**
- * The number of entries copied so far, then `copied`, then `retired`. Each value is committed with the work that it
- * records.
+ * Progress of migrating the standalone log to the institution's log: the number of entries copied so far, then
+ * `copied`, then `retired`. Each value is committed with the work that it records.
  */
 type Progress = number | 'copied' | 'retired';
 

@@ -34,7 +34,10 @@ export function installInteractiveToolOriginGuard(app: FastifyInstance, context:
   });
 }
 
-/** Whether the request uses the dedicated host name for interactive tools, on which nothing is proxied. */
+/**
+ * Whether the request uses the dedicated host name for interactive tools, on which no request is proxied to another
+ * node.
+ */
 export function isInteractiveToolHost(request: FastifyRequest, context: ApiRouteDepsAndOptions): boolean {
   const { options } = context;
   if (getTunnelPeer(request.raw) !== undefined || !isAddressedTo(request, options['interactive.publicUrl']))

@@ -308,7 +308,8 @@ export async function completeSignIn(
   const before = sessions.open(request.cookies[SESSION_COOKIE] ?? '');
   if (before !== undefined) await visitors.signedIn(before, account);
   const administers = deps.accounts.isAdmin(account) && isDirectClientRequest(request);
-  // Refresh the log copy, so that the new session carries the account's latest revocation cutoff.
+  // Refresh the local copy of the administrator's account log, so that the new session reflects the latest revocation
+  // of the account's sessions.
   if (administers && !here) await deps.accounts.remote.view(account);
   if (here || administers) setSessionCookie(request, reply, (await deps.accounts.openSession(account)).token, deps);
 }
@@ -425,7 +426,8 @@ async function setAnonymousCaller(
   const exists = known?.get('account', account) !== undefined;
   const needsHistory =
     OWN_HISTORY.test(request.url) || (!SAFE_METHODS.has(request.method) && !SIGN_IN_PATHS.test(request.url));
-  // The web client may request a tool form before its history, so any of its API calls creates the account.
+  // The web client may request a tool form before it requests a history, so any of its API calls creates the anonymous
+  // account.
   const isClientCall = request.url.startsWith('/api/') && isWebClient(request) && accounts.visitors.mayCome;
   if (!exists && !needsHistory && !isClientCall) return;
   const view = exists ? known : await accounts.visitors.open(account);

@@ -200,7 +200,8 @@ export async function copyIntoLibrary(
     jobs && clock && waitForUpload({ jobs, clock }, view, job);
   if (dataset) {
     const view = datasets.held(await histories.holderOf(caller, dataset), dataset);
-    // A copy receives a running job's output only within one account. Otherwise wait for the upload to finish.
+    // A library copy of an unfinished dataset receives the job's output only if both are in the same account log.
+    // Otherwise, wait for the dataset's upload to finish before copying.
     const followsJob =
       view.account === place.view.account && view.account === libraries.writer.logFor(place.view, place.adder);
     if (!followsJob) await uploaded(view, view.get('dataset', dataset)?.job);

@@ -192,7 +192,8 @@ class Planner {
     const place = type === 'hdca' ? this.collection(one) : inLibrary;
     const archive = archiveOf(one);
     if (archive !== undefined) {
-      // The job discovers an archive's contents, and can place them in only one library folder.
+      // An archive's files are only known once the upload job runs, and that job can place them in only one library
+      // folder.
       const around = { around: [], ...(isLibrary ? {} : place), isNamed: false };
       this.add(parseRequestInput(element, { ...one, name: undefined, tags: undefined }), one, around);
       return;

@@ -26,7 +26,8 @@ const groupChange = z.object({ name: name.nullish(), user_ids: members, role_ids
 
 export const roleRoutes: ApiRouteRegistrar<'accounts'> = (app, { accounts }) => {
   const { roles } = accounts;
-  // A group may list a user's private role, as in Galaxy. `Roles.of` ignores it, so the user's data stays private.
+  // A group may list a user's private role, as in Galaxy. `UserRoleAndGroupService.of` does not grant that role to the
+  // group's members, so the user's data stays private.
   const anyRole = async (id: string) => {
     const user = roles.get(id) ? undefined : await accounts.person(id);
     return user ? { id, name: user.email } : roles.get(id);

@@ -78,7 +78,7 @@ export interface BulkAccountLogWriteServiceDeps {
   logger: Logger;
 }
 
-/** A partly evaluated plan that turned out to be larger than one slice. */
+/** A partly evaluated plan of a bulk change that turned out to need more than one slice (a batch of log entries). */
 interface StartedPlan {
   steps: Iterable<BulkChangeDraftLogEntry | undefined>;
   firstHid: number;
@@ -86,14 +86,17 @@ interface StartedPlan {
 
 const NS = NODE_DATABASE_NAMESPACES.changes;
 const RETRY_DELAY_MS = 5000;
-/** Approximate limit on the slice text saved in one commit, because other users' commits wait for that commit. */
+/**
+ * Approximate maximum length of a bulk change's pending log entries, as JSON, saved in one commit. Other users' commits
+ * wait for that commit.
+ */
 const CHARS_PER_COMMIT = 512 * 1024;
 
 export class BulkAccountLogWriteService implements BulkAccountLogWriter, LifecycleService {
   private readonly background: BackgroundTasks;
-  /** Unfinished changes left by an earlier process, as `account/change` keys. */
+  /** Bulk changes that an earlier process left partly written, as `account/change` keys. */
   private readonly unfinished = new Set<string>();
-  /** Completion promises of the large changes being planned or written, mapped to their account ids. */
+  /** Completion promises of the bulk changes being planned or written, mapped to their account ids. */
   private readonly inProgress = new Map<Promise<void>, string>();
 
   constructor(private readonly deps: BulkAccountLogWriteServiceDeps) {
@@ -104,7 +107,10 @@ export class BulkAccountLogWriteService implements BulkAccountLogWriter, Lifecyc
     for await (const [key] of this.deps.store.iterate(NS)) this.unfinished.add(key.slice(0, key.lastIndexOf('/')));
   }
 
-  /** Resumes unfinished changes. Call this once the node knows for which accounts it is still the home node. */
+  /**
+   * Resumes the bulk changes that an earlier process left partly written. Call this once the node knows for which
+   * accounts it is still the home node.
+   */
   open(): void {
     for (const change of this.unfinished) this.finishLater(change, 0);
     this.unfinished.clear();
@@ -133,25 +139,27 @@ export class BulkAccountLogWriteService implements BulkAccountLogWriter, Lifecyc
     }
   }
 
-  /** Resolves when the account has no more large changes in progress. Returns undefined if it has none now. */
+  /**
+   * Resolves when no bulk change to the account's log is being planned or written. Returns undefined if none is now.
+   */
   whenWritten(account: string): Promise<void> | undefined {
     const ofAccount = () => [...this.inProgress].flatMap(([work, owner]) => (owner === account ? [work] : []));
     const wait = async () => {
       for (let all = ofAccount(); all.length > 0; all = ofAccount()) {
         await Promise.all(all);
-        // Yield once, because the same request may start another change.
+        // Yield before checking again, because the request whose bulk change just finished may start another.
         await yieldToEventLoop();
       }
     };
     return ofAccount().length === 0 ? undefined : wait();
   }
 
-  /** Resolves when the large changes currently in progress, in all accounts, have finished. */
+  /** Resolves when the bulk changes that are currently being planned or written, in all accounts, have finished. */
   async whenAllWritten(): Promise<void> {
     await Promise.all(this.inProgress.keys());
   }
 
-  /** Registers a large change as in progress. Returns a function that marks it as finished. */
+  /** Registers a bulk change to the account's log as in progress. Returns a function that marks it as finished. */
   private begin(account: string): () => void {
     let end = () => {};
     const ended = new Promise<void>((resolve) => {

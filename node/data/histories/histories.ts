@@ -343,8 +343,8 @@ export class Histories {
 
   stats(view: AccountView, record: HistoryRecord): HistoryStats {
     const stats = computeHistoryStats(view, record, this.deps.activity);
-    // Register the reported time, so that a client polling with it sees every later change. Assign in place, because
-    // copying the stats would evaluate their `ids` getter.
+    // Record that this update time was sent to a client, so that polling for changes since that time misses none.
+    // Assign in place, because copying the stats would evaluate their `ids` getter.
     stats.updatedAt = this.deps.log.times.tell(stats.updatedAt);
     return stats;
   }

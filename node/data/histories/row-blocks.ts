@@ -15,7 +15,9 @@ const HIDS_PER_BLOCK = 256;
 const BLOCKS_PER_TURN = 16;
 
 interface Summary {
-  /** Totals for rows with the same kind and flags, each with one representative row. */
+  /**
+   * Count and total size of each group of history items with the same kind and flags, plus one sample row of the group.
+   */
   groups: { sample: HistoryIndexRow; count: number; size: number }[];
   ends: Record<'hid' | 'updatedAt', [least: HistoryIndexRow, most: HistoryIndexRow]>;
 }

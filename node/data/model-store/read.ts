@@ -99,7 +99,7 @@ export async function readModelStoreArchive(
   const found: Partial<ParsedModelStore> = {};
   const budget = new UntrustedInputLimitTracker('import', 'The archive, apart from its datasets,');
   const workflowBudget = new UntrustedInputLimitTracker('workflow', 'The text of the workflows in the archive', budget);
-  // Both lists of datasets share one limit.
+  // The archive's dataset list and its provenance dataset list count against the same import limits.
   const datasetBudget = new UntrustedInputLimitTracker('import', MODEL_STORE_FILES.datasets);
   let withoutFiles: ModelStoreDataset[] = [];
   let bytesLeft = bytesMax;

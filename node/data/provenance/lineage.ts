@@ -66,7 +66,7 @@ export function getCopiedFromChain(view: Records, id: string): string[] {
 export class HistoryItemCopyIndex {
   private readonly nearest = new Map<string, { id: string; distance: number }>();
 
-  /** The element names in the collections of this set. */
+  /** The element identifiers of all collections that were added to this index. */
   readonly identifiers = new Set<string>();
 
   constructor(private readonly view: Records) {}

@@ -11,8 +11,8 @@ import { iterateHistoryRecords } from '../histories/item-walk.js';
 const REFERENCE = /(?:id["']?\s{0,9}[=:]\s{0,9}["']?|datasets\/|(?:Association|History|Workflow)-)([0-9a-f]{16})\b/g;
 
 /**
- * Cached references of each record. Never stale, because the view replaces a record (or an item's history) on any
- * change.
+ * Cache of the item ids that each record refers to. Never stale, because any change makes the account view replace the
+ * record object (for a history item, also that of its history).
  */
 const idsByRecord = new WeakMap<object, readonly string[]>();
 

@@ -56,7 +56,8 @@ export async function writeWorkbookTemplate({
   const utility = await import('write-excel-file/utility');
   const beside = buildInstructionCells(columns, instructions);
   const lines = Array.from({ length: Math.max(rows.length, beside.length) }, (_, index) => {
-    // Only the first lines have explanations on their right, and need the empty cells before them.
+    // Rows below the instructions need no padding. Earlier rows are padded with empty cells up to the instructions on
+    // their right.
     if (index >= beside.length) return (rows[index] ?? []).slice(0, columns.length).map(toCell);
     const cells = columns.map((_, column) => toCell(rows[index]?.[column] ?? null));
     return [...cells, null, ...(beside[index] ?? [])];

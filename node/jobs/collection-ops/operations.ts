@@ -46,7 +46,10 @@ export interface CollectionOperation {
    * - `success`: they have all succeeded.
    */
   needs: 'places' | 'ends' | 'ends-or-pause' | 'success';
-  /** The output whose datasets are replaced by nulls, if these inputs call for one. */
+  /**
+   * Returns the name of the output whose datasets must be replaced by null values for these inputs, or undefined if
+   * there is none.
+   */
   nullOutput?(inputs: CollectionOpInputs): string | undefined;
   /** Parameters whose files the operation reads. These datasets must have succeeded. */
   files?: readonly string[];

@@ -1,6 +1,7 @@
 /**
- * Describes an operation's output collections in the format of a tool's discovered outputs. Applying the account log
- * retains only one home node's elements, so result-conflicts.ts restores another's from this list.
+ * Lists a collection operation's outputs in the format of a tool's discovered outputs. If two home nodes ran the
+ * operation, applying the account log retains only one node's elements; result-conflicts.ts restores the other node's
+ * from this list.
  */
 import { type AccountView, getDatasetContent } from '../../../protocol/account/records.js';
 import {

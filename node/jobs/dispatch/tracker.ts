@@ -382,7 +382,7 @@ export class JobTracker {
   /** Kills the local run and removes the queue record of a job that another node has finished. */
   private yieldTo(job: string, executor: unknown): void {
     const item = this.table.get(job);
-    // A job that is already finishing will see the other outcome when it records its own.
+    // Skip a job that is already finishing on this node: it finds the other node's outcome when it records its own.
     if (item === undefined || executor === this.options.executor || item.phase === 'ending') return;
     this.dispatcher.overtake(item);
     this.deps.background.run("removing a job's queue record", () =>

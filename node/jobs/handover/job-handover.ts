@@ -229,7 +229,8 @@ export class MovedAccountJobHandover {
     if (record?.outcome !== undefined) return 'finished';
     if (item === undefined || item.account !== account) return undefined;
     const isMine = keeper.dispatcher.holds(item.job) || item.note.fetch !== undefined || keeper.loans.has(item);
-    // If two nodes both believe that they are the home, this node claims the job until it learns otherwise.
+    // If two nodes both believe that they are the account's home, this node reports the job as running until it learns
+    // that it is not the home.
     return isMine || (keeper.isHome(account) && item.phase !== 'elsewhere') ? 'running' : undefined;
   }
 }

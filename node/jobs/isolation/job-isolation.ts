@@ -115,8 +115,8 @@ export class JobIsolation implements LifecycleService {
     const toolFolder = isAbsolute(job.tool.file) ? [dirname(job.tool.file)] : [];
     // If several rules have the same path, the last one wins.
     const rules = [
-      // Index files and library folders are only guessed from names, so their access rules must not reveal a whole file
-      // source.
+      // These readable paths are only guessed from names. They come first, so that the rule hiding a file source wins
+      // if it has the same path.
       rulesFor('read', indexFiles, libraryFolders),
       rulesFor('hidden', fileSources),
       rulesFor('read', defaults.read, toolFolder, references, job.linkedFiles),

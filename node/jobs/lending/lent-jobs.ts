@@ -123,7 +123,8 @@ export class OffloadedJobDispatcher {
           elsewhere: to.peer,
           elsewhereRun: { startedAt, wasSilent: false },
         };
-        // Update the job before the write completes, so that it is not queued again in the meantime.
+        // Mark the in-memory job as remote before the log write completes, so that it is not queued again in the
+        // meantime.
         Object.assign(item, { note, attempt: item.attempt + 1 });
         this.count(item);
         const payload = { id: item.job, attempt: item.attempt, executor: to.peer, startedAt, lender: to.name };

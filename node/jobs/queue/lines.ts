@@ -1,6 +1,6 @@
 /**
- * Data structures of the fair-share queue. Groups contain accounts, and each account has lines: sets of jobs with the
- * same lane and limits.
+ * Data structures of the fair-share job queue. Groups contain accounts, and each account's jobs are split into
+ * `AccountJobSubqueue`s: sets of jobs with the same `lane` and concurrency limits.
  */
 import type { FairShareParticipant, FairShareQueueLevel } from './shares.js';
 import type { SortedSet } from './sorted-set.js';

@@ -36,7 +36,10 @@ export function findSchedulingTagMismatch(job: TpvSchedulingTags, destination: T
   return undefined;
 }
 
-/** Scores a destination by tags. Shared tags raise the score, and wanted tags that the job lacks lower it. */
+/**
+ * Scores how well a destination's tags match a job's. Shared tags raise the score; tags that the destination wants and
+ * the job lacks lower it.
+ */
 export function scoreDestinationTags(job: TpvSchedulingTags, destination: TpvSchedulingTags): number {
   let score = 0;
   for (const [tag, kind] of destination) {

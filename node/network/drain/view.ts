@@ -138,7 +138,7 @@ export class DrainProgressTracker {
     return { ...status, text: formatDrainStatus(status, left) };
   }
 
-  /** Notifies the listeners of a change. */
+  /** Notifies the listeners that the drain's status has changed. */
   tell(): void {
     this.notifiedAt = this.deps.clock.monotonic();
     this.listeners.tell();

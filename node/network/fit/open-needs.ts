@@ -19,8 +19,8 @@ import {
 } from '../../../protocol/calls/catalog.js';
 
 /**
- * Returns a reference data requirement together with a variant without its digest. Large data is hashed only at first
- * use, so a node with just the same key should rank above one without.
+ * Returns a reference data requirement plus a copy without the content digest. Large reference data is hashed only at
+ * first use, so a node that matches only the data table key should rank above a node that lacks the key.
  */
 function withBareKey(need: ToolOrDataRequirement): ToolOrDataRequirement[] {
   return need.kind === 'reference' && need.digest !== undefined ? [need, { ...need, digest: undefined }] : [need];

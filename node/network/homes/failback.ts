@@ -52,7 +52,10 @@ interface HostedActivity {
 }
 
 export class AccountFailback implements LifecycleService {
-  /** The accounts that prefer another node, with the most recently checked last. */
+  /**
+   * Accounts served by this node whose preferred home is another node. Those most recently checked for failback come
+   * last.
+   */
   private readonly hosted = new Map<string, HostedActivity>();
   private readonly accountMutex = new KeyedMutex();
   private readonly background: BackgroundTasks;
@@ -137,10 +140,11 @@ export class AccountFailback implements LifecycleService {
     const idle: string[] = [];
     for (const [account, activity] of this.hosted) {
       if (idle.length >= FAILBACK_ACCOUNTS_PER_CALL_MAX) break;
-      // An account without a lease may still be arriving.
+      // Skip an account for which this node has no lease: its move to this node may still be in progress.
       if (this.deps.leases.current(account) !== undefined && this.isIdle(account, activity)) idle.push(account);
     }
-    // Move these accounts to the end, so that the next round checks the others.
+    // Move the selected idle accounts to the end of the map, so that the next failback check starts with the remaining
+    // accounts.
     for (const account of idle) {
       const activity = this.hosted.get(account) as HostedActivity;
       this.hosted.delete(account);

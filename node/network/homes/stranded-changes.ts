@@ -9,10 +9,12 @@ import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtim
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 
 export interface StrandedAccountChanges {
-  /** The name of the institution whose node has the changes. */
+  /** The name of the institution whose unreachable node has the account changes that this node lacks. */
   name: string;
   changes: number;
-  /** The number of affected items of each type, or undefined if unknown. */
+  /**
+   * The number of datasets, histories and other items that the missing changes affect, by type. Undefined if unknown.
+   */
   things: ChangedUserItemCounts | undefined;
 }
 
@@ -71,7 +73,7 @@ export class StrandedAccountChangesTracker implements LifecycleService {
       if (waiting.length > 0 && this.accounts.size < ACCOUNTS_MAX) this.accounts.set(account, waiting);
       else this.accounts.delete(account);
     } catch (error) {
-      // Retain the last result until the directory is reachable again.
+      // Retain the account's last known stranded changes until the directory is reachable again.
       if (this.accounts.size < ACCOUNTS_MAX) this.accounts.set(account, this.of(account));
       this.deps.logger.debug({ account, err: error }, 'failed to query the changes stranded on other nodes');
     }

@@ -51,7 +51,7 @@ interface Confirmation {
 }
 
 interface ReplicationState {
-  /** Counts the account's changes since this process began to watch it. */
+  /** Number of changes to the account since this process began tracking its replication. */
   change: number;
   confirmed: Map<string, Confirmation>;
   /** The peers to which the account's log is being sent, each with its number of consecutive failures. */

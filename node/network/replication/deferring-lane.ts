@@ -63,7 +63,8 @@ export class LegacyPeerLogReplicationChannel {
     background.run("offer an institution's log to an older partner", async (signal) => {
       for (let isRefused = true; isRefused; ) {
         await sleep(clock, RETRY_MS, signal);
-        // Any other failure is left to the journal's own loop, which reports it.
+        // Retry only on `directory/away`. Any other failure is left to the normal journal replication loop, which
+        // reports it.
         isRefused = await runWithTimeout(clock, LIBP2P_PROTOCOL_LIMITS.log.deadlineMs, signal, (limit) =>
           lane.push(peer, deferred, limit),
         ).then(

@@ -7,11 +7,17 @@ export interface AccountLogFreshnessEvidence {
   ours: VersionVector;
   /** The version vector of each peer that responded. */
   theirs: ReadonlyMap<string, VersionVector>;
-  /** How far the log extends according to the coordinator, if it responded. */
+  /**
+   * The positions that the account log has reached according to the coordinator. Undefined if the coordinator did not
+   * respond.
+   */
   extent: ExpectedAccountLogPositions | undefined;
-  /** The partners that the home last announced as up to date. Undefined if no such announcement is known. */
+  /** The log partners that the home node last announced as up to date. Undefined if no such announcement is known. */
   followers: readonly string[] | undefined;
-  /** How many of the peers that the home would choose as holders did not answer, the repository included. */
+  /**
+   * Number of peers that did not respond, among those that the home node would choose to hold the account log
+   * (including the repository).
+   */
   silent: number;
 }
 

@@ -78,7 +78,7 @@ export class ImageAndCondaEnvInventory implements InstalledImagesAndCondaEnvs {
     return this.listings().flatMap(({ problem }) => problem ?? []);
   }
 
-  /** Refreshes all listings once, without starting background polling. */
+  /** Lists this machine's container images and conda environments once, without starting background polling. */
   async look(): Promise<void> {
     await Promise.all(this.listings().map((one) => one.look(this.background.signal)));
   }

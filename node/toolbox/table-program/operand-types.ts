@@ -1,6 +1,6 @@
 /**
- * Finds the operands that can only be text or only be numbers. A column of the other type would raise an error there on
- * every line, so reading it as the needed type changes no result that Python could have given. Pure.
+ * Finds the operands of a table column expression that must be text or must be numbers. A column of the wrong type
+ * would make Python raise an error on every line, so reading it as the required type changes no valid result. Pure.
  */
 import type { PythonExpressionNode } from '../cheetah/syntax.js';
 import { toJsNumber } from '../cheetah/values.js';

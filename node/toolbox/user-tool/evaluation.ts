@@ -23,7 +23,9 @@ export interface EvaluatedJsExpression {
 }
 
 export type JsExpressionFailure = {
-  /** Whether `index` refers to a library or to an expression. */
+  /**
+   * Whether the failing JavaScript, identified by `index`, is one of the tool's libraries or one of its expressions.
+   */
   where: 'expression' | 'library';
   index: number;
   /** Zero-based line within the failing expression or library. */

@@ -193,7 +193,7 @@ export class InvocationScheduler implements LifecycleService {
    */
   private async retryIfTransient(one: ActiveInvocation, error: unknown, signal: AbortSignal): Promise<void> {
     signal.throwIfAborted();
-    // The account's next home node resumes the invocation.
+    // Do not retry if the account has moved away: its next home node resumes the invocation.
     if (!this.isHome(one.account)) return;
     if (!isTransientError(error)) throw error;
     this.deps.logger.warn({ invocation: one.id, err: error }, 'failed to advance a workflow invocation; will retry');
@@ -361,7 +361,8 @@ export class InvocationScheduler implements LifecycleService {
     const { capabilities, log, clock } = this.deps;
     const lack = capabilities?.firstLack([need]);
     const look = () => this.look(one.account, one.id);
-    // If nothing is missing, the requirement was met while the step was being planned, so retry after a delay.
+    // Watch for the missing tool or reference data. If it already arrived while the step was being planned, retry after
+    // a delay instead.
     const unwatch = (lack && capabilities?.watch(lack, look)) ?? clock.after(RETRY_MS, look);
     const needs = getStepPlanningRequirements(need, this.deps.needs?.ofStep(invocation, step));
     one.lacks.set(step, { needs, reason: `waiting for ${lack?.text ?? describeToolOrDataRequirement(need)}`, unwatch });
@@ -372,8 +373,9 @@ export class InvocationScheduler implements LifecycleService {
   }
 
   /**
-   * Does the follow-up work after scheduling has finished: cancels jobs, completes forked steps and cleans up. Returns
-   * false while waiting for jobs.
+   * Does the work that remains once an invocation has its final state: cancels its jobs if it was cancelled, schedules
+   * unfinished steps that a new home node replanned, deletes intermediate datasets and notifies the owner if requested.
+   * Returns false while it must wait.
    */
   private async finalize(
     one: ActiveInvocation,
@@ -390,7 +392,8 @@ export class InvocationScheduler implements LifecycleService {
       if (next.is === 'ready') await this.run(one, invocation, step, next.connected, signal);
       if (next.is === 'waiting') for (const job of next.jobs) one.jobs.add(job);
       if (one.isCrowded || one.lacks.has(step) || one.jobs.size > 0) return false;
-      // Try the step only once: a failure can no longer fail the invocation, so it would be retried forever.
+      // Try a replanned step only once. The invocation already has its final state and cannot fail, so a failing step
+      // would be retried forever.
       one.done.add(step);
     }
     return !hasPendingCompletionActions(invocation.record) || this.cleanUp(one, invocation);
@@ -436,7 +439,7 @@ export class InvocationScheduler implements LifecycleService {
     await log.append(one.account, (before) =>
       before.get('invocation', one.id)?.ended ? [] : [{ type: 'invocation.ended', payload }],
     );
-    // Request another pass, for the follow-up work of the finished invocation.
+    // Request another scheduling pass, for the follow-up work of the finished invocation.
     one.isWanted = true;
   }
 }

@@ -93,8 +93,8 @@ const ended = z.object({
   /** Galaxy's invocation messages that explain the state: `reason`, `workflow_step_id` (the step index), … */
   messages: z.array(jsonObject).max(100).optional(),
   /**
-   * Set if this invocation failure is discarded when another home node of the account managed to schedule the
-   * invocation. Since 0.3.0.
+   * Marks an invocation failure that is ignored if another home node of the account scheduled the same invocation
+   * successfully. Since 0.3.0.
    */
   yields: z.literal(true).optional(),
 });
@@ -105,7 +105,10 @@ const STATE_PRECEDENCE = { scheduled: 0, failed: 1, cancelled: 2 } as const;
 export interface InvocationRecord extends AccountLogRecordBase, Created {
   /** Progress by step index. Ordinary single-job steps are omitted. */
   steps: { [index: string]: InvocationStepProgress };
-  /** Steps that a later home node planned from its own data, by step index. These override `steps`. */
+  /**
+   * Workflow steps that a new home node planned again from its own data after the account moved, by step index. These
+   * override `steps`.
+   */
   forks?: { [index: string]: z.output<typeof stepFork> };
   /** The user's decisions at pause steps, by step index. True means continue. */
   reviews: { [index: string]: boolean };

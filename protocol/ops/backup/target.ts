@@ -56,7 +56,7 @@ const compress = promisify(gzip);
 const decompress = promisify(gunzip);
 
 export class BackupTarget {
-  /** The number and on-disk size of the files added through this instance. */
+  /** The number and on-disk size of the files that this instance has written to the backup target. */
   readonly copied: FileCountAndSize = { files: 0, bytes: 0 };
   private lock: BackupLock | undefined;
 

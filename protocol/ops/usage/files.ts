@@ -32,11 +32,11 @@ const stateFile = z.object({
   /** A hash of the inputs of the usage tables other than the account logs. If it changes, the tables are rebuilt. */
   source: z.string(),
   generation: z.string(),
-  /** Number of the last batch merged into the Parquet files. */
+  /** Number of the last batch of usage rows that was merged into the Parquet files. */
   merged: z.number().int().nonnegative(),
-  /** Whether the initial scan of all logs has finished. */
+  /** Whether the usage tables have been filled by the initial scan of all account logs. */
   isFilled: z.boolean(),
-  /** Boot number of the last process that had read all entries when it stopped. */
+  /** Boot number of the last process that stopped with all account log entries read into the usage tables. */
   wholeAtBoot: z.number().optional(),
 });
 export type UsageStatsFolderState = z.output<typeof stateFile>;
@@ -75,7 +75,10 @@ export class UsageStatsFolderWriter {
     return this.batches.at(-1)?.number ?? this.current?.merged ?? 0;
   }
 
-  /** Loads the state and pending batches from disk. If a batch is missing, the state is discarded. */
+  /**
+   * Loads the usage folder's state file and lists its unmerged batch files. If a batch is missing, the state is
+   * discarded.
+   */
   load(): Promise<void> {
     return this.filesLock.run(async () => {
       const state = await readUsageStatsFolderState(this.folder);
@@ -166,7 +169,8 @@ export class UsageStatsFolderWriter {
   }
 
   /**
-   * Installs a merged file. A monthly file is synced before its daily files are deleted, and is itself deleted last.
+   * Moves a merged Parquet file into the usage folder. A monthly file is synced before its daily files are deleted. If
+   * the month has no rows left, the monthly file is deleted after them.
    */
   private async replace({ table, period, rows }: MergedUsageStatsFile, work: string): Promise<void> {
     const { folder } = this;

@@ -27,7 +27,7 @@ export async function* streamJsonArrayItems(
 
 class ListSplitter {
   state: 'before' | 'first' | 'later' | 'after' = 'before';
-  /** The text since the last bracket or comma of the list itself. */
+  /** The text of the current item so far: everything since the top-level list's last bracket or comma. */
   pending = '';
   private depth = 0;
   private isInString = false;
