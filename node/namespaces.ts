@@ -12,7 +12,7 @@ export const NODE_DATABASE_NAMESPACES = {
   roster: 'roster',
   deposits: 'deposits',
   drain: 'drain',
-  /** Log entries from other nodes that are stored but not yet merged. */
+  /** Store namespace that tracks log entries from other nodes that are stored but not yet merged. */
   unmerged: 'unmerged',
   /** The queue of outgoing e-mail. */
   mail: 'mail',

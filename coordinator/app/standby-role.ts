@@ -174,8 +174,8 @@ function createCleaners(
         throw new Error('the account has not been removed from the directory yet');
     },
     unsharedFiles: async (account, after, signal) => {
-      // Report the account's files to the active coordinator first. If this standby was once active, its log may
-      // reference files that the other machine does not know.
+      // Report the erased account's files to the active coordinator first. If this standby was once active, its copy of
+      // the log may reference files that the active coordinator does not know.
       for await (const blobs of after === undefined ? files.pages(account) : []) {
         await callPeer(host, coordinator, coordinatorAccountErasureCalls.addFiles, { account, blobs }, signal);
       }

@@ -46,14 +46,14 @@ export function isSerialNumberCounterWrite({ ns, key }: KeyValueWriteOp): boolea
 const SEAT_MODULUS = 8;
 
 /**
- * Returns a machine's residue modulo `SEAT_MODULUS`. 0 is reserved for a single coordinator that replaces both
- * machines.
+ * Returns the remainder modulo `SEAT_MODULUS` of the serial numbers that a coordinator machine issues. 0 is reserved
+ * for a single coordinator that replaces both machines.
  */
 export function getCoordinatorSerialNumberOffset(seat: number): number {
   return seat === SOLE_COORDINATOR_MACHINE_NUMBER ? 0 : 1 + ((seat - 1) % (SEAT_MODULUS - 1));
 }
 
-/** Returns the lowest number above `last` that the given coordinator machine may issue. */
+/** Returns the lowest term, node number or receipt number above `last` that coordinator machine `seat` may issue. */
 export function getNextCoordinatorSerialNumber(last: number, seat: number): number {
   return last + SEAT_MODULUS - ((last + SEAT_MODULUS - getCoordinatorSerialNumberOffset(seat)) % SEAT_MODULUS);
 }
@@ -156,7 +156,7 @@ export class CoordinatorSerialNumberCounters {
     return this.op();
   }
 
-  /** Raises a counter to a number that the other machine, or this one before a restore, has issued. */
+  /** Raises a counter to a number already issued by the other coordinator machine, or by this one before a restore. */
   noteGiven(kind: 'nodeNumber' | 'receipt', number: number): void {
     this.numbers = { ...this.numbers, [kind]: Math.max(this.numbers[kind], number) };
   }
@@ -195,8 +195,8 @@ export class CoordinatorSerialNumberCounters {
   }
 
   /**
-   * Returns a counter's next value. Epochs and revocations need no per-machine partitioning, because they include the
-   * term.
+   * Returns a counter's next value. The two coordinator machines issue disjoint node and receipt numbers. Epochs and
+   * revocation numbers include the term, so they simply increase by one.
    */
   private nextValue(kind: keyof Numbers): number {
     const isDivided = this.isSeated && (kind === 'nodeNumber' || kind === 'receipt');

@@ -58,7 +58,7 @@ export class SignInPasswordVerifier {
     const busy = () => accountDirectoryErrors('busy');
     this.checks = new Semaphore(concurrent, { max: waitingMax, full: busy });
     this.guesses = new PasswordAttemptLimiter(deps, {
-      // Concurrency is already limited by `checks` and `slowDown`.
+      // Concurrent password checks are already limited by the `checks` semaphore and by `slowDown`.
       atOnceMax: Number.POSITIVE_INFINITY,
       waitingMax,
       waitingPerKeyMax: waitingMax / 2,

@@ -38,7 +38,10 @@ export interface LostNodeCheckInput {
 }
 
 const POLL_INTERVAL_MS = 10_000;
-/** Pause between moves. Each makes a node read a whole account log, and no user is waiting. */
+/**
+ * Pause between failing over a lost node's accounts. Each makes a node read a whole account log, and no user is
+ * waiting.
+ */
 const PAUSE_MS = 500;
 
 /**
@@ -115,7 +118,7 @@ export class LostNodeFailover implements LifecycleService {
 
   private isGivenUp(peer: string): boolean {
     const { registry, witnesses, clock } = this.deps;
-    // Querying on every poll keeps the other nodes' reachability reports up to date.
+    // Query on every poll whether other nodes can reach the lost node, which keeps their reports up to date.
     const isReached = witnesses.about(peer).reach.length > 0;
     const home = registry.get(peer);
     const times = { hearsSinceMs: this.hearsSinceMs, nowMs: clock.monotonic(), now: clock.now() };

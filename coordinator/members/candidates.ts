@@ -7,7 +7,7 @@ export interface BrowserLatencyProbeCandidate {
   /** The name of the node's institution. */
   name: string;
   location: LatLon | undefined;
-  /** Whether the browser must measure this node through the gateway. */
+  /** Whether the browser must measure its latency to this node through the gateway instead of directly. */
   isRelayed: boolean;
 }
 

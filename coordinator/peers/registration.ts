@@ -53,7 +53,7 @@ interface Session {
   isWelcome: boolean;
   /** The coordinator list last sent to this node. */
   roster?: string | undefined;
-  /** Notified on each heartbeat, which proves that the process is alive. */
+  /** Listeners notified on each heartbeat from the node, which proves that its process is alive. */
   digests: Listeners;
   /** Wall-clock time minus monotonic time at registration, used to detect a jump of the system clock. */
   dateOffsetMs: number;
@@ -267,7 +267,8 @@ export class NodeRegistrationServer {
     const arrivedAtMs = clock.now();
     const rival = this.sessions.get(peer);
     const isRival = rival !== undefined && (rival.boot !== hello.boot || rival.bootNonce !== hello.bootNonce);
-    // The stream of a crashed process looks open for a while, so only a new heartbeat proves that there is a clone.
+    // A crashed node's registration stream looks open for a while, so only a new heartbeat on it proves that a second
+    // process is running with the same key.
     const live = isRival && (await this.isAlive(rival));
     const record = registry.admissionRecord(peer, live);
     if (record !== undefined && this.options.requireReachableUrl) {

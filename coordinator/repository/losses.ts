@@ -50,7 +50,7 @@ export class RepositoryLostBlobTracker {
     const lost = repository.blobs.damaged().filter(({ id }) => !this.known.has(id));
     if (lost.length === 0) return;
     log.warn({ files: lost.length }, 'repository files are missing or damaged; fetching them from the nodes');
-    // Change the store id before recording the losses, so that a crash at worst changes it twice.
+    // Change the repository's store id before recording the lost files, so that a crash at worst changes the id twice.
     await terms.renewStore();
     onRenewed?.();
     await this.write(lost.map(({ id }) => ({ ns: COORDINATOR_STORE_NAMESPACES.lost, key: id, value: '' })));

@@ -31,7 +31,7 @@ export type EtcdOptions = Pick<CoordinatorOptions, Extract<keyof CoordinatorOpti
 export class EtcdLeaderKey implements EtcdLeaderKeyClient {
   private readonly key: string;
   private lease: string | undefined;
-  /** The revision at which the key was written under the present lease. */
+  /** The etcd revision at which this machine wrote the leader key under its current etcd lease. */
   private written: string | undefined;
   private endpoint = 0;
   private session: { name: string; token: string } | undefined;

@@ -142,7 +142,8 @@ export class AccountDirectoryChangeReplicator implements LifecycleService {
       if (countsTowardCoordinatorQuorum(record) === voters.has(peerId)) return;
       const hasLeft = voters.delete(peerId);
       if (!hasLeft) voters.add(peerId);
-      // A new member that is not connected came from the other machine's rows, so it needs no replication.
+      // A new member that is not connected was copied from the other coordinator machine, so its record need not be
+      // replicated there.
       if (seat.partner === undefined || (!hasLeft && presence !== 'alive')) return;
       const rows = [
         { ns: COORDINATOR_STORE_NAMESPACES.members, key: getNodeCredentialDbKey(peerId) },
@@ -174,7 +175,7 @@ export class AccountDirectoryChangeReplicator implements LifecycleService {
     const rows = await Promise.all(
       names.map(async ({ ns, key }) => toStandbyReplicatedRow(ns, key, await store.get(ns, key))),
     );
-    // Number the change from the epoch counter, because epochs increase across restarts and takeovers.
+    // Take the directory change's number from the epoch counter, because epochs increase across restarts and takeovers.
     const { number, op } = counters.nextEpoch();
     await store.commit([op]);
     return {
@@ -217,7 +218,8 @@ export class AccountDirectoryChangeReplicator implements LifecycleService {
             'failed to store a directory change on a member for the standby',
           );
         }
-        // Record the peer even after a failure, because the request may still have arrived.
+        // Record the member as storing the directory change even if the call failed, because the change may still have
+        // arrived.
         this.noteHolder(peer, deposit.number);
       });
       void Promise.all(sent).then(() => resolve(holding));

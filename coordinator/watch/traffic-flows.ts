@@ -6,7 +6,10 @@ import type { Clock } from '../../protocol/runtime/clock.js';
 import type { DashboardMapUserFlow, MapCoordinates } from './views.js';
 
 const CELL_DEGREES = 5;
-/** Length of a counting period. A user counts for the rest of the current period and all of the next. */
+/**
+ * Length of a counting period for the map's traffic flows. A visitor counts for the rest of the current period and all
+ * of the next.
+ */
 const PERIOD_MS = 30 * 60_000;
 const BITS = 1024;
 const FLOWS_MAX = 5000;

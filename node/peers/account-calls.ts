@@ -94,8 +94,8 @@ export class AccountRpcEndpoint
         return {};
       }),
     ];
-    // Wait for a second holder before responding, because the calling node cannot wait for entries that this node
-    // wrote.
+    // Respond only once a second holder has the log entries that the call wrote, because the calling node cannot itself
+    // wait for their replication.
     const confirmed = calls.map(({ def, handle }) => ({ def, handle: this.deps.secondHolder?.wrap(handle) ?? handle }));
     await serveCalls(this.deps, 'account', confirmed);
   }

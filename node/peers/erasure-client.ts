@@ -52,8 +52,8 @@ export class AccountErasureSyncClient implements AccountErasureAuthority, Lifecy
    */
   private news: AccountErasureSyncDigest | undefined;
   /**
-   * The erasure stages confirmed since the last registration. A restored coordinator may have lost earlier
-   * confirmations.
+   * By account, the erasure stage reported to the coordinator since this node last registered. A restored coordinator
+   * may have lost earlier reports.
    */
   private confirmed = new Map<string, Pick<AccountErasureState, 'round' | 'stage'>>();
   private changedAt = 0;
@@ -124,7 +124,8 @@ export class AccountErasureSyncClient implements AccountErasureAuthority, Lifecy
   }
 
   async unsharedFiles(account: string, after: string | undefined): Promise<string[] | null> {
-    // Before this node has confirmed, the coordinator's list may lack files that only this node knew of.
+    // Until this node has reported its erasure progress, the coordinator's list of the erased account's files may lack
+    // those that only this node knew of.
     if (!this.confirmed.has(account)) return null;
     return (await this.callCoordinator(coordinatorAccountErasureCalls.files, { account, after })).blobs;
   }

@@ -17,13 +17,14 @@ import { WakeupSignal } from '../../protocol/runtime/waiting/wakeup.js';
 const PROVIDE_MS = 20_000;
 const CONCURRENT_PROVIDES_MAX = 4;
 const REPUBLISH_MS = 12 * 3600 * 1000;
-/** Delay before republishing, so that peers that connect together trigger only one round. */
+/** Delay before republishing DHT records, so that peers that connect together trigger it only once. */
 const SETTLE_MS = 2000;
-/** Maximum number of new blobs queued for publishing. Beyond it, all blobs are scanned instead. */
+/** Maximum number of new blobs queued for publishing in the DHT. Beyond it, all stored blobs are scanned instead. */
 const WAITING_MAX = 10_000;
 export const DHT_UNTHROTTLED_ACCOUNT_PUBLISHES_MAX = 100;
 /**
- * Pause between the provider records of throttled accounts. Shortened if a round would exceed the republish interval.
+ * Pause between publishing accounts to the DHT, after the first `DHT_UNTHROTTLED_ACCOUNT_PUBLISHES_MAX`. Shortened if
+ * publishing them all would exceed the republish interval.
  */
 export const DHT_ACCOUNT_PUBLISH_PAUSE_MS = 1000;
 
@@ -37,7 +38,9 @@ export interface DhtProviderPublisherDeps {
   blobs: Pick<BlobStore, 'list' | 'onAdded'>;
   /** Lists the accounts whose home is this node. */
   homed: () => Iterable<string>;
-  /** Whether the connection to a peer is permanent. Short-lived connections do not trigger republishing. */
+  /**
+   * Whether the connection to a peer is permanent. Short-lived connections do not trigger republishing of DHT records.
+   */
   isLasting?: (peer: string) => boolean;
   clock: Clock;
   log: Logger;

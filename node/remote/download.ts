@@ -28,7 +28,7 @@ import { parseZipMemberUrl, readZipMember, resolveDownloadUrl } from './zip-memb
 export type { RemoteFileRequest, UrlDownloadDeps, UrlDownloadOptions };
 
 const DOWNLOAD_TIMEOUT_MS = 24 * 60 * 60 * 1000;
-/** Maximum number of consecutive failures without receiving any data. */
+/** Maximum number of consecutive download attempts that fail without receiving any data. */
 const FAILURES_MAX = 3;
 const RESUMED_MAX = 20;
 const PAUSE = { firstMs: 1000, mostMs: 10_000 };
@@ -125,7 +125,7 @@ class RemoteFile {
       codings = transfer.codings ?? [];
       if (transfer.name !== undefined) this.options.onName?.(transfer.name);
     });
-    // The codings are known once the first chunk has arrived.
+    // The response's `Content-Encoding` values are known once the first chunk has arrived.
     const first = await encoded.next();
     if (first.done) return;
     async function* all() {
@@ -198,8 +198,8 @@ class RemoteFile {
         return wrapResponseAsDownload(remote, url, response, span, options.keepsGzip);
       }
       response.destroy();
-      // Other downloads do not observe a pause above the wait limit, so that one response cannot block a host for all
-      // users for hours.
+      // Apply the server's requested pause to other downloads only if it is within `waitMaxMs`, so that one response
+      // cannot block a host for all users for hours.
       if (pauseMs <= this.waitMaxMs) pauses.refused(url.host, pauseMs, deps.clock.monotonic());
       if (this.waitedMs + pauseMs > this.waitMaxMs || refusals >= REFUSALS_MAX) {
         throw new Error(`${describeHttpStatus(response)}; ${retryAdvice(pauseMs)}`);

@@ -37,7 +37,8 @@ export function findValuesWithoutToolParameter(values: JsonObject, finder: Param
 export function isConditionOrOrderingInput({ when }: Pick<WorkflowStep, 'when'>, path: string): boolean {
   if (path === ORDER_ONLY_CONNECTION || path === 'when' || containsWholeWord(when, path)) return true;
   if (when === undefined || path.includes('|')) return false;
-  // An input can only be ruled out if the condition names its inputs literally, because JavaScript can compute a name.
+  // JavaScript can compute an input's name, so assume that the condition uses this input unless it names all its inputs
+  // literally.
   return !containsWholeWord(when, 'inputs') || /\binputs\b(?!\??\.\w|\[['"][^'"]*['"]\])/.test(when);
 }
 

@@ -16,7 +16,10 @@ export interface ItemRefWithHistoryId {
 }
 
 export interface AccountViewChangeFeed {
-  /** Builds one batch of the indexes that the other methods need. Returns true while work remains. */
+  /**
+   * Incrementally builds the account view's change-tracking indexes, one batch per call. Returns true while work
+   * remains.
+   */
   prepareSome(): boolean;
   /**
    * Subscribes to a history's items. The result starts with all items, then receives each item that is added, removed

@@ -46,20 +46,22 @@ const NAMESPACE = 'scrub';
 const BATCH_SIZE = 100;
 /** The cost of opening a file, expressed in bytes, so that small files are throttled too. */
 const FILE_BYTES = 64 * 1024;
-/** Maximum read rate, which applies even if the round is behind schedule. */
+/** Maximum read rate of the scrub, which applies even if the scrub is behind schedule. */
 const BYTES_PER_SECOND_MAX = 32 * 2 ** 20;
-/** The fraction of its interval in which a round aims to finish. */
+/** The fraction of the scrub interval within which the scrub aims to have checked every blob. */
 const TARGET_FRACTION = 0.8;
 const BUSY_MS = 10_000;
 const SAVED_MS = 60_000;
 const RETRY_MS = 60_000;
 const HEAL_MS = 10 * 60_000;
-/** With this many unreadable files, the whole disk is assumed to be faulty and the round pauses. */
+/** With this many unreadable files, the whole disk is assumed to be faulty and the scrub pauses. */
 const UNREADABLE_MAX = 1000;
 const IDLE_MS = 3_600_000;
 
 const roundSchema = z.object({
-  /** When the round started. `done` is its progress in bytes, and `after` the last blob checked. */
+  /**
+   * When the current scrub of all blobs started. `done` is its progress in bytes, and `after` the last blob checked.
+   */
   begunAt: z.number(),
   done: z.number(),
   after: z.string().optional(),
@@ -183,7 +185,7 @@ export class BlobScrubber implements LifecycleService {
     this.wakeup.wake();
   }
 
-  /** Throttles a repeated read to the maximum rate, without counting it as progress of the round. */
+  /** Throttles the re-reading of a blob to the scrub's maximum rate, without counting the bytes as scrub progress. */
   private pause(bytes: number, signal: AbortSignal): Promise<void> {
     return sleep(this.deps.clock, (bytes * 1000) / BYTES_PER_SECOND_MAX, signal);
   }
@@ -197,7 +199,8 @@ export class BlobScrubber implements LifecycleService {
       const usage = blobs.usage();
       const total = usage.bytes + usage.blobs * FILE_BYTES;
       const { begunAt, done } = this.round;
-      // Cap each pause: timers overflow after 24 days, and the amount of data may change.
+      // Cap each pause of the scrub: timers overflow after 24 days, and the total size of the blobs may change
+      // meanwhile.
       const due = getScrubPauseMs({
         now: clock.now(),
         begunAt,

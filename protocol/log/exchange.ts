@@ -56,7 +56,10 @@ const protocol = 'log';
 
 export { ACCOUNT_LOG_BATCHES_PER_MESSAGE_MAX };
 
-/** Maximum concurrent origin checks. Each may query the directory, so this equals the directory's stream limit. */
+/**
+ * Maximum concurrent checks that a self-signed segment comes from the node that created its account. Each may query the
+ * directory, so this equals the directory's stream limit.
+ */
 const ORIGIN_CHECK_CONCURRENCY = LIBP2P_PROTOCOL_LIMITS.directory.outboundStreamsMax;
 /** Entries processed per event loop turn. Verifying and applying them takes about 20 ms. */
 const ENTRIES_PER_TURN = 100;
@@ -150,7 +153,7 @@ export interface AccountLogExchangePermissions {
   mayCompare?(peer: string, account: string): string | undefined;
   /** Rejects if placement rules forbid sending the account's data to the peer. */
   requirePlace?(peer: string, account: string): Promise<void>;
-  /** Whether the account is left out of the list of logs. */
+  /** Whether to omit the account when a peer lists the account logs stored on this node. */
   isUnlisted?(account: string): boolean;
   /** Returns why the peer may not list the stored accounts, or undefined if it may. If absent, all peers are denied. */
   mayList?(peer: string): string | undefined;

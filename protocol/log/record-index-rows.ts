@@ -1,7 +1,7 @@
 /**
- * Persists the record index. Each batch writes its changed summaries as one numbered row, so the cost of an append does
- * not grow with the account. Later rows override earlier ones. Opening an account reads only these rows, and compacts
- * small ones if there are many.
+ * Persists an account's record index. Each batch writes its changed record summaries as one numbered row, so the cost
+ * of an append does not grow with the account. Later rows override earlier ones. Opening an account reads only these
+ * rows, and compacts small ones if there are many.
  */
 import { EventLoopYielder } from '../runtime/event-loop-yielder.js';
 import type { KeyValueStore, KeyValueWriteOp } from '../runtime/store/store.js';
@@ -10,11 +10,14 @@ import { AccountRecordIndex, type AccountRecordIndexEntry, addRecordIndexEntries
 import { type AccountLogRowParser, createJsonPutOp } from './rows.js';
 import type { PendingAccountRecordIndexWrites } from './view.js';
 
-/** Number of small rows above which loading compacts them. */
+/** Loading an account compacts its partly filled record index rows if there are more than this many. */
 const SMALL_ROWS_MAX = 64;
-/** Maximum number of summaries per row. Full rows are not compacted again. */
+/** Maximum number of record summaries per row of an account's record index. Full rows are not compacted again. */
 const OUTLINES_PER_ROW = 10_000;
-/** Number of merged summaries that count as one step towards yielding to the event loop. */
+/**
+ * Number of record summaries merged during index compaction that count as one unit of work when deciding to yield to
+ * the event loop.
+ */
 const OUTLINES_PER_STEP = 50;
 
 type OutlinesByKind = PendingAccountRecordIndexWrites['outlines'];
@@ -29,7 +32,10 @@ export interface StoredAccountRecordIndex {
   times: Map<string, number>;
   /** The sequence number of the last index row. */
   last: number;
-  /** Optional operations that compact small rows. They must precede any other write to the account. */
+  /**
+   * Store operations that compact the record index's small rows. Committing them is optional, but must precede any
+   * other write to the account.
+   */
   joining: KeyValueWriteOp[];
 }
 
@@ -73,7 +79,10 @@ export async function readRecordIndex(
   return { outlines, times, ...(await compactRows(account, small, last)) };
 }
 
-/** Compacts small rows. There may be thousands, so it yields to the event loop regularly. */
+/**
+ * Compacts the small rows of an account's record index. There may be thousands, so it yields to the event loop
+ * regularly.
+ */
 async function compactRows(
   account: string,
   small: readonly SmallRow[],

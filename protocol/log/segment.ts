@@ -206,7 +206,7 @@ export function computeParentSegmentPositions(
     const text = formatSegmentKey(key);
     if (position.seq > (covered.get(text) ?? 0)) frontier.push([text, { seq: position.seq, hash: position.hash }]);
   }
-  // Key order is epoch order, so the newest segments are retained if there are too many.
+  // Segment keys sort by epoch, so truncating the list of parent segments retains the newest ones.
   frontier.sort(([a], [b]) => (a < b ? -1 : 1));
   return Object.fromEntries(frontier.slice(-LOG_SEGMENT_PARENTS_MAX));
 }

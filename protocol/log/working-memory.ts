@@ -15,7 +15,7 @@ import { accountLogErrors } from './errors.js';
 import { type CrossAccountWriteOrderJournal, createWriterJournalPositionOp } from './own-journal.js';
 import type { AccountLogRowParser } from './rows.js';
 
-/** Maximum attempts per operation. A retry happens only after another failed write. */
+/** Maximum attempts at an operation on a cached account. It is retried only if a failed write discards the cache. */
 const ATTEMPTS_MAX = 20;
 
 const ACCOUNT_ID = /^[0-9a-f]{16}$/;
@@ -81,7 +81,7 @@ export class CachedAccountOperationRunner {
     return this.cache.nextApplied(state);
   }
 
-  /** Call after an await. Restarts the operation if the state was discarded meanwhile. */
+  /** Call after an await. Throws to restart the operation if the account's cached state was discarded meanwhile. */
   assertCurrent(state: InMemoryAccountLogState): void {
     if (!this.cache.isCurrent(state)) throw new StaleStateError();
   }
@@ -165,7 +165,9 @@ export class CachedAccountOperationRunner {
     throw new Error('the store failed repeatedly while an account was being loaded');
   }
 
-  /** Discards the cache after a failed write. Once is enough, since nothing is staged until recovery. */
+  /**
+   * Discards the cached accounts after a failed write. Once is enough, since no new writes are staged until recovery.
+   */
   private invalidate(): void {
     if (this.needsRecovery) return;
     this.cache.forget();
@@ -173,7 +175,8 @@ export class CachedAccountOperationRunner {
   }
 
   /**
-   * Recovers from a failed write under a new writer id. The write reopens the store, so that later reads are reliable.
+   * Recovers from a failed write by switching to a new writer id. Committing that id reopens the store, so that later
+   * reads are reliable.
    */
   private async recover(): Promise<void> {
     const { store, log, journal } = this.deps;

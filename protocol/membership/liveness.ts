@@ -20,7 +20,7 @@ export interface PeerLivenessAssessment {
 export interface PeerLivenessTimeouts {
   /** Silence after which a peer is suspect. */
   timeoutMs: number;
-  /** Additional silence after which a suspect peer is dead. */
+  /** How much longer a suspect peer must stay silent to be declared dead. */
   suspicionMs: number;
 }
 

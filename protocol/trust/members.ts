@@ -27,7 +27,7 @@ export interface NodeMembershipListOptions {
   network: string;
   /** PeerId of the coordinator, which is the only valid signer and is always admitted. */
   coordinator: string;
-  /** The store's namespace for this list. */
+  /** The store namespace in which the member list is saved. */
   namespace: string;
   membersMax?: number;
 }
@@ -44,7 +44,7 @@ export interface SignedNodeRevocation {
 
 /** A summary of the member list. It is equal for equal content, regardless of merge order. */
 export interface NodeMembershipListDigest {
-  /** SHA-256 over all items, hex. */
+  /** Hexadecimal SHA-256 of all credentials and revocations in the member list. */
   digest: string;
   members: number;
   /** The highest revocation number, 0 when there is none. */

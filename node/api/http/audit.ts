@@ -9,7 +9,10 @@ import { isStateChangingRequest } from './auth.js';
 
 /** Busy routes that change no permissions, and so skip actor tracking, which slows every promise (see effects.ts). */
 const UNTRACKED = /^\/api\/(tools|upload)(\/|$)/;
-/** Only these parameters are searched for ids, because a password or a name can look like one. */
+/**
+ * Names of the request parameters that are searched for ids to audit. Others are not, because a password or a name can
+ * look like an id.
+ */
 const ID_PARAMETER = /(^|_)(ids?|users|groups|roles)$/;
 const IDS_MAX = 100;
 

@@ -60,7 +60,7 @@ export function validateSampleSheet(
  */
 export function checkSheetSize(sheet: SampleSheet): void {
   checkSize('its rows', sheet, SHEET_BYTES_MAX);
-  // Neither the columns nor a single row can be split over entries.
+  // The column definitions, and each single row, must fit in one account log entry, because they cannot be split.
   checkSize('its column definitions', { ...sheet, rows: {} }, LIST_IN_ACCOUNT_LOG_ENTRY_BYTES_MAX);
   for (const [name, row] of Object.entries(sheet.rows))
     checkSize(`the values of "${name}"`, row, LIST_IN_ACCOUNT_LOG_ENTRY_BYTES_MAX);

@@ -10,7 +10,10 @@ const NODE_SUBPATH =
 /** The last absolute path in a text. It may contain spaces, and may follow a flag directly. */
 const LAST_PATH = /^(?:.*(?:[\s'"=<>,:;(|@]|\s-\w))?(\/[^'"[]*)$/s;
 const PATH_CHARS_MAX = 512;
-/** Maximum number of folders to hide. A real command names a few, but a crafted import could name thousands. */
+/**
+ * Maximum number of folder paths redacted from a job's command line. A real command names a few, but a crafted imported
+ * job could name thousands.
+ */
 const FOLDERS_MAX = 8;
 
 export function redactNodePaths(commandLine: string): string {

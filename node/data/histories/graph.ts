@@ -28,7 +28,7 @@ export interface HistoryProvenanceGraphOptions {
   maySee(item: ComputedHistoryItemState): boolean;
   /** Item on which to centre the selection, instead of selecting the newest items. */
   around?: HistoryGraphNodeRef | undefined;
-  /** Restricts the graph to the nodes connected to this node. */
+  /** Restricts the history graph to the items and tool runs that are connected to the given graph node. */
   seed?: (HistoryGraphNodeRef & { direction: 'backward' | 'forward' | 'both'; depth: number }) | undefined;
 }
 
@@ -36,7 +36,7 @@ export interface HistoryProvenanceGraph {
   nodes: HistoryGraphNode[];
   edges: HistoryGraphEdge[];
   isCapped: boolean;
-  /** Whether the seed node is in the graph; undefined if no seed was given. */
+  /** Whether the history graph contains the graph node named by the `seed` option; undefined without that option. */
   isSeedThere: boolean | undefined;
 }
 

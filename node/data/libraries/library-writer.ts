@@ -1,7 +1,7 @@
 /**
  * Chooses the log for a change to a library, so that no change depends on another node. The caller has checked the
- * permissions. A change goes to the curator's log if this node can write it, and otherwise to the institution's or the
- * user's.
+ * permissions. A change goes to the library owner's log if this node can write it, and otherwise to the institution's
+ * or the user's.
  */
 import { createDraftEntry } from '../../../protocol/account/entries.js';
 import type { DraftLogEntry, JsonObject } from '../../../protocol/account/entry.js';
@@ -38,7 +38,8 @@ export class DataLibraryLogWriter {
   logFor(view: AccountView, user: string | undefined): string {
     const host = this.deps.libraryHost;
     if (host === undefined || !(view instanceof MultiLogDataLibraryView)) return view.account;
-    // Erasure disables the curator's account first, so that nothing is added to a log that is about to be erased.
+    // Skip the library owner's log if that account is disabled: erasure disables it first, and nothing should be added
+    // to a log that is about to be erased.
     if (host.isHome(view.account) && !isDisabled(view)) return view.account;
     const isOwn = view.institution === host.ownInstitution();
     // A local-only library must not use the institution's log, which is replicated outside the institution.
@@ -59,15 +60,18 @@ export class DataLibraryLogWriter {
     return (await this.deps.log.append(account, (now) => buildLibraryContributorLinkDrafts(view, now))).view;
   }
 
-  /** Returns a substitute account log through which any service can add to the library as if it were one account. */
+  /**
+   * Returns an account log adapter through which any service can add items to a library that spans several logs, as if
+   * it were one account.
+   */
   adding(view: AccountView, user: string | undefined): DataLibraryAccountLog {
     if (this.deps.libraryHost === undefined || !(view instanceof MultiLogDataLibraryView)) return this.deps.log;
     return { view: async () => view, append: (_account, build) => this.append(view, user, build) };
   }
 
   /**
-   * Like `adding`, but for edits. It fetches the library's logs first, so that a recent edit does not override the new
-   * one.
+   * Returns an account log adapter for editing a library. Unlike `adding`, it fetches the library's logs before each
+   * write, so that a recent edit does not override the new one.
    */
   editing(view: AccountView, user: string | undefined): DataLibraryAccountLog {
     const log = this.adding(view, user);
@@ -108,7 +112,8 @@ export class DataLibraryLogWriter {
   }
 
   /**
-   * Converts a record update to a `library.edited` entry, unless writing the update to this log has the same effect.
+   * Converts an update of a library record to a `library.edited` entry, unless writing the plain update to the log of
+   * `account` has the same effect.
    */
   private toEditIfNeeded(view: MultiLogDataLibraryView, account: string, draft: DraftLogEntry): DraftLogEntry {
     const kind = EDITED_KINDS[draft.type];

@@ -38,7 +38,8 @@ export async function addMissingBamIndexes(
     const path = `indexes/${file.blob}`;
     const index = tried.has(path) || bytesLeft < 0 ? undefined : await buildBamIndex(readThrottled(file.blob));
     tried.add(path);
-    // A crafted small file can need a large index, so the total index size is limited relative to the files' size.
+    // A small crafted BAM file can need a large index, so the total index size is limited relative to the BAM files'
+    // size.
     if (index) bytesLeft += file.size - index.length;
     if (index && bytesLeft >= 0) files.set(path, await blobs.put(Readable.from([index]), { signal }));
     datasets[position] = files.has(path)

@@ -64,7 +64,9 @@ export interface OtherNodeSharedItemAccess {
 }
 
 export interface SharedItemListOptions {
-  /** Whether the list is only one part of a response, and so must not fail when other nodes are down. */
+  /**
+   * Whether the list of shared items is only one part of a response, and so must not fail when other nodes are down.
+   */
   isPart?: boolean;
 }
 

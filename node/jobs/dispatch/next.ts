@@ -71,7 +71,7 @@ export function mustRecordJobStart({ note }: Pick<DispatchedJobState, 'note'>, i
 
 function nextStepForOwnJob(job: DispatchedJobState, event: JobDispatchEvent): JobDispatchStep {
   if (event.is === 'ending') return { do: 'end', as: event.as, why: event.why };
-  // Cancellation is checked when the job is requeued.
+  // Requeue a job that no handler accepted even if it was cancelled, because requeuing checks for cancellation.
   if (event.is === 'not taken') return { do: 'again', why: '' };
   if (job.unwanted === 'abandoned' || job.unwanted === 'overtaken') {
     return { do: 'give up', why: 'the node that was running the job is leaving the network' };

@@ -17,7 +17,7 @@ export class WaitingJobIndex {
     }
   }
 
-  /** Removes all of the job's registered waits. */
+  /** Stops tracking the job as waiting for any other job, blob or dataset. */
   leave(job: string): void {
     for (const key of this.targets.get(job) ?? []) {
       const waiting = this.byTarget.get(key);

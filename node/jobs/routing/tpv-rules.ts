@@ -106,7 +106,10 @@ export class TpvRules {
   private readonly roles: Matcher<string>;
   private readonly users: Matcher<string>;
 
-  /** `place` is the setting that lists these files. Throws if a section is not a mapping. */
+  /**
+   * Merges the TPV files in `sources`. `place` locates the setting that lists them. Throws if a section is not a YAML
+   * mapping.
+   */
   constructor(
     readonly place: JobRoutingFileLocation,
     sources: readonly JobRoutingYamlSource[],
@@ -169,8 +172,8 @@ export class TpvRules {
   matching({ tool, user }: JobRoutingInput): TpvEntityMatch[] {
     const found = [this.tools.match(`${tool.id}\n${tool.version}`, tool)];
     if (user.email !== '') {
-      // Apply the default role only once, or it would override the previous role. As in Galaxy, every user has a
-      // private role named after their e-mail address.
+      // Apply TPV's default role entity only with the user's first role, or it would override the settings of earlier
+      // roles. As in Galaxy, every user has a private role named after their e-mail address.
       const roles = user.roles.length > 0 ? user.roles : [user.email];
       found.push(...roles.map((role, index) => this.roles.match(role, role, index === 0)));
       found.push(this.users.match(user.email, user.email));
@@ -273,14 +276,16 @@ function readSection(
     const within = getYamlSection(source, name);
     for (const id of Object.keys(within.data)) {
       const earlier = written.get(id) ?? [];
-      // Move a redefined entity to the end, so that it also overrides other matches from earlier files.
+      // Move a redefined TPV entity to the end of the order, so that it also overrides other matching entities from
+      // earlier files.
       written.delete(id);
       written.set(id, [...earlier, parseTpvEntity(within, id, `${SECTIONS[name]} ${id}`, kind, problems)]);
     }
   }
   const all = withParents(written, problems);
   const base = all.find(({ id }) => id === baseId);
-  // The default entity's id is not a pattern. A default destination accepts jobs only if it has a runner.
+  // The TPV entity named by `default_inherits` is not matched against jobs, unless it is a destination that has a
+  // runner.
   const isConcrete = (one: TpvEntity) => !one.abstract && (one !== base || (name === 'destinations' && !!one.runner));
   return { base, concrete: all.filter(isConcrete) };
 }
@@ -302,7 +307,7 @@ function withParents(
       if (written.has(inherits) && !line.includes(inherits) && line.length <= PARENTS_MAX) {
         return [resolve(inherits, line), entity];
       }
-      // Ignore a missing parent if a later file specifies another one.
+      // Ignore a TPV entity's unresolvable `inherits` if a later file gives the entity another parent.
       if (entity !== last) return [entity];
       const why = written.has(inherits)
         ? 'which creates a cycle or too long a chain'

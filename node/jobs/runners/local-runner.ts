@@ -24,7 +24,10 @@ import { buildSupervisorScript, ENV_COMMAND_RESET_SIGNALS_FLAG, ENV_PROGRAM } fr
 const POLL_MS = 250;
 /** How long to wait for a supervisor to report that it is free after its last marker file appears. */
 const READY_WAIT_MS = 5000;
-/** Run time within which process ids cannot wrap around, so only newer ids need to be checked for leftovers. */
+/**
+ * A job run shorter than this cannot see process ids wrap around, so only ids issued since its start need to be
+ * searched for leftover processes.
+ */
 const SHORT_RUN_MS = 1000;
 /** Number of attempts to remove a run's cgroups while killed processes are still exiting. */
 const CGROUP_REMOVE_ATTEMPTS = 100;
@@ -106,8 +109,8 @@ export class LocalJobRunner implements JobRunner {
     this.own.delete(id);
     // Kill only supervisors that this process started. An older one's process group id may have been reused.
     if (own !== undefined && !own.shell.isFree) signalProcessGroup(pidOf(id), 'SIGKILL');
-    // Limit the search for leftover processes to new process ids only if the supervisor saw the tool exit. The tool's
-    // process is forked in advance, so its id is older.
+    // The search for leftover processes may skip process ids from before the run only if the supervisor saw the tool
+    // exit, because the tool's own process is forked in advance and has such an id.
     const isShort = own?.shell.isFree && this.deps.clock.monotonic() - own.startedAt < SHORT_RUN_MS;
     if (needsSweep(spec)) killJobProcessesUnderFolder(spec.folder, [], isShort ? own.lastIdBefore : undefined);
     if (own?.shell.isFree) this.shells.giveBack(own.shell);

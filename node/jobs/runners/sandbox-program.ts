@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { isOptionNameInProgramBinary } from './program-option.js';
 
 const OPTION = 'disable-userns';
-/** Maximum size of a binary to search. bubblewrap is less than a tenth of this. */
+/** Maximum size of a program binary that is searched for an option name. bubblewrap is less than a tenth of this. */
 const BYTES_MAX = 4 * 1024 * 1024;
 const NAMESPACES_MAX = '/proc/sys/user/max_user_namespaces';
 

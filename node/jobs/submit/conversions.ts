@@ -129,7 +129,7 @@ function getProgress(
   if (after === undefined) return lookUp(deps, view, job, { ...conversion, reads: source });
   const before = getProgress(deps, view, job, { path, source, ...after });
   if (before?.is !== 'made') {
-    // Fail early if the last step cannot run, instead of starting the earlier steps.
+    // If the last conversion in a chain cannot run, fail now instead of starting the earlier conversions.
     const last = missing(deps, { ...conversion, reads: source, job: '' });
     return before && last.is === 'failed' ? last : before;
   }
@@ -152,7 +152,8 @@ function keyOf(
   if (file === undefined) return undefined;
   // Include user-set metadata in the conversion's cache key, such as the column assignments of an interval file.
   const keyParts = Object.entries(reads.record.metadata).sort(([a], [b]) => (a < b ? -1 : 1));
-  // Include the detected columns in the cache key, because the same content stored by release 0.2.0 has none.
+  // Include the detected chromosome column in the conversion's cache key, because the same content stored by release
+  // 0.2.0 lacks that metadata.
   keyParts.push(['detected', reads.content?.metadata?.chromCol ?? null]);
   // A bigWig file contains its genome build's chromosome lengths, so the build is part of the conversion's cache key.
   const build = getEffectiveGenomeBuild(reads);
@@ -171,7 +172,10 @@ function keyOf(
   );
 }
 
-/** Finds the first usable job for a conversion. Skips deleted results, and failures from before the dependent job. */
+/**
+ * Finds the first usable job for a datatype conversion. Skips jobs whose result was deleted, and those that failed
+ * before the job that needs the conversion was submitted.
+ */
 function lookUp(
   deps: DatatypeConversionDeps,
   view: AccountView,

@@ -17,7 +17,7 @@ export interface ToolRunRequestServiceDeps {
 }
 
 const JOBS_PER_PART = 1000;
-/** Maximum size of a stored request, leaving space for the rest of the log entry. */
+/** Maximum size of a tool run request stored in the account log, leaving space for the rest of the entry. */
 const REQUEST_BYTES_MAX = 48 * 1024;
 
 export class ToolRunRequestService {

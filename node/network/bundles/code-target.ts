@@ -94,7 +94,7 @@ function loadProblem(
   tools: readonly Tool[],
   [problem]: readonly string[],
 ): string | undefined {
-  // A repository's tool ids begin with the repository name, so they cannot impersonate other tools.
+  // The tool ids of a Tool Shed repository begin with its name, so they cannot impersonate other tools.
   if (manifest.kind === 'repository') return tools.length === 0 ? problem : undefined;
   const indexOf = (tool: Tool) =>
     manifest.tools.findIndex(({ id, version }) => id === tool.id && version === tool.version);

@@ -22,8 +22,8 @@ export interface NodeBlobDeletionPolicyDeps {
   log: Pick<AccountLog, 'needs'>;
   leases: AccountLogWriteLeaseSource;
   /**
-   * Whether an account is local-only. The repository lacks its log, so each node of its institution decides from its
-   * own copy.
+   * Whether an account is local-only. The repository lacks its log, so each node of its institution uses its own copy
+   * to decide which blobs the account needs.
    */
   isLocalOnly?: (account: string) => boolean;
   ledger: Pick<ReplicationLedger, 'tracked' | 'release'>;
@@ -33,7 +33,10 @@ export interface NodeBlobDeletionPolicyDeps {
   others: NetworkBlobDeletionCheck;
 }
 
-/** Returns the network's deletion decision for each blob, or an empty list if no other node is involved. */
+/**
+ * Asks the network whether each blob may be deleted. Returns one decision per blob, or an empty list if no other node
+ * is involved.
+ */
 export type NetworkBlobDeletionCheck = (
   blobs: readonly BlobRefWithLastKeptTime[],
   holder: Pick<BlobDeletionDecisionInputs, 'graceMs' | 'busySince'>,
@@ -42,10 +45,14 @@ export type NetworkBlobDeletionCheck = (
 
 export class NodeBlobDeletionPolicy implements BlobDeletionPolicy {
   /**
-   * Start time of the last completed pass that released unneeded blobs from the ledger. Undefined until the first one.
+   * When the last completed `prepare` call, which releases unneeded blobs from the ledger, started. Undefined until one
+   * completes.
    */
   releasedAt: number | undefined;
-  /** Blobs that `prepare` found to be needed, cached so that `judge` need not look them up in the same pass. */
+  /**
+   * Blobs that `prepare` found this node's accounts to need, cached so that `judge` need not look them up again in the
+   * same garbage collection.
+   */
   private readonly needed = new Set<string>();
 
   constructor(

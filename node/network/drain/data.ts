@@ -87,7 +87,7 @@ export class ReplicateAllDataDrainStep implements NodeDrainStep {
   readonly bar = 'copying';
   private readonly wakeup: WakeupSignal;
   private readonly suspects = new Map<string, UnderReplicatedDrainItem>();
-  /** The reason why placement rules block replication of the blobs that last lacked copies, if they do. */
+  /** Why placement rules block copying the blobs that were under-replicated at the last check, if they do. */
   private restriction: string | undefined;
   /** Whether the coordinator's list of under-replicated items was truncated, so that all blobs must be rechecked. */
   private suspectsAll = false;
@@ -151,7 +151,8 @@ export class ReplicateAllDataDrainStep implements NodeDrainStep {
         if (change.holder !== undefined) markAllDirty();
         this.wakeup.wake();
       }),
-      // Check again when the holders change: rejected blobs are then retried, and different copies may count.
+      // Recheck the under-replicated blobs when the holders change: rejected pushes are then retried, and only copies
+      // on serving holders count.
       holders.onChange(() => this.wakeup.wake()),
     ];
     try {

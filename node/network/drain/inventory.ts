@@ -84,7 +84,7 @@ export async function* paginateInventory(
 }
 
 /**
- * Marks the local-only inventory items, which the repository does not know.
+ * Marks the accounts and blobs in a drain's inventory that are local-only, and therefore unknown to the repository.
  * @throws `drain/away`
  */
 async function* withPlacement(
@@ -122,13 +122,13 @@ export class SendInventoryDrainStep implements NodeDrainStep {
     return this.sent;
   }
 
-  /** Marks the inventory as unsent, so that the next run sends it again. */
+  /** Marks the draining node's inventory of accounts and blobs as unsent, so that `run` sends it again. */
   forget(): void {
     this.sent = undefined;
   }
 
   /**
-   * Sends the inventory, unless the coordinator already has it.
+   * Sends the draining node's inventory of accounts and blobs, unless the coordinator already has it.
    * @throws `handover/inventory-too-large`
    */
   async run({ signal, report }: NodeDrainStepContext): Promise<NodeDrainStepResult> {
@@ -155,7 +155,10 @@ export class SendInventoryDrainStep implements NodeDrainStep {
     this.forget();
   }
 
-  /** Computes the inventory's Merkle root and size in advance, to avoid sending an unchanged or oversized inventory. */
+  /**
+   * Computes the Merkle root and size of the node's inventory of accounts and blobs in advance, to avoid sending it if
+   * unchanged or oversized.
+   */
   private async computeRoot(signal: AbortSignal): Promise<{ root: string; objects: number }> {
     const tree = new SortedListMerkleHasher();
     let objects = 0;

@@ -92,13 +92,13 @@ const ROUTE_CACHE_MS = 60_000;
 const ROUTE_WAIT_MS = ACCOUNT_ARRIVAL_WAIT_MS + 5000;
 const CACHED_ROUTES_MAX = 10_000;
 const POLL_MS = 1000;
-/** Number of polls between searches for a failed-over account whose home is still dead, in case it has a newer home. */
+/** While a failed-over account's home stays dead, the members are searched for a newer home once in this many polls. */
 const POLLS_PER_SEARCH = 60;
 const CONCURRENT_SEARCHES_MAX = 16;
 const SEARCHES_WAITING_MAX = 1000;
 /**
- * Rate limit of searches per IP address. Allows a classroom behind one address, but shields the members from a flood of
- * invented names.
+ * Rate limit, per IP address, of searches for an account's node. Allows a classroom behind one address, but shields the
+ * members from a flood of invented login names.
  */
 const SEARCHES_PER_CLIENT_MINUTE = 600;
 /** How long fallback routing stays valid after the coordinator returns, so that open pages can switch back. */

@@ -199,7 +199,7 @@ export class AccountHomeManager implements LifecycleService {
     this.merges.go(account);
   }
 
-  /** Holds back every account until the coordinator has confirmed its lease. */
+  /** Makes each account's requests wait until the coordinator has confirmed that this node still holds its lease. */
   beginCheck(): void {
     this.check.begin();
   }
@@ -253,7 +253,10 @@ export class AccountHomeManager implements LifecycleService {
     await this.gathering.bring(account, undefined, this.background.signal);
   }
 
-  /** Returns a promise for the account's next state change, or undefined if its state is stable. */
+  /**
+   * Returns a promise that settles when the account's lease check, arrival or handover progresses. Undefined if none is
+   * pending.
+   */
   private nextChange(account: string): Promise<void> | undefined {
     if (this.status(account).at === 'checking') return this.check.next(account);
     return this.arrivals.ended(account) ?? this.sealing.get(account)?.ended;
@@ -279,7 +282,8 @@ export class AccountHomeManager implements LifecycleService {
 
   private async releaseAndForward(account: string, epoch: number, home: string): Promise<void> {
     if (!(await this.dropLease(account, epoch, home))) return;
-    // Run both in parallel, so that a hung log partner does not delay the transfer to the new home.
+    // Send the last entries to the log partners and the new home in parallel, so that a hung partner does not delay the
+    // new home.
     await Promise.all([this.flush(account, LEAVE_FLUSH_MS), this.forwarder.give(account, epoch, home)]);
   }
 
@@ -307,8 +311,8 @@ export class AccountHomeManager implements LifecycleService {
     if (own) return;
     const { leases } = this.deps;
     if (leases.current(account) === undefined && !this.arrivals.has(account)) {
-      // Entries from before the move may have been sent to this node as the presumed home, so forward them to the new
-      // one.
+      // A peer that still took this node for the account's home may have sent it entries written before the account
+      // moved. Forward those to the new home.
       const moved = leases.movedTo(account);
       if (moved !== undefined && entries.some(({ epoch }) => epoch < moved.epoch))
         this.forwarder.owe(account, moved.epoch);

@@ -104,7 +104,8 @@ export class RecentFilePrefetcher implements HomeNodeChangeListener, LifecycleSe
     if (isOff()) return;
     const { bytes, freeBytes } = blobs.usage();
     let space = freeBytes - Math.max(PREFETCH_FREE_DISK_BYTES_MIN, bytes / 4);
-    // Files already on this node count against the budget, or each merge of the log would prefetch a full budget again.
+    // Files already on this node count against the prefetch size limit, or each merge of the log would prefetch that
+    // many bytes again.
     let budget = this.options.bytesMax;
     const seen = new Set<string>();
     for await (const { blob, size } of recentFiles(await log.view(account), clock.now())) {

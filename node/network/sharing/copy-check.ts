@@ -46,13 +46,16 @@ interface Sources {
   home: string;
   /** The nodes that may write the account: its home, or its temporary homes. */
   writers: string[];
-  /** Other nodes that are known to have some of the log. */
+  /** Nodes that are known to store at least part of the account's log. */
   holders: string[];
 }
 
 /** How long to wait for one source of a log before also querying the next. */
 export const NEXT_ACCOUNT_LOG_SOURCE_DELAY_MS = 1500;
-/** Time limit of one check. A long log takes several checks, each continuing where the previous one stopped. */
+/**
+ * Time limit for one refresh of the local copy of another node's account log. A long log takes several refreshes, each
+ * continuing where the previous one stopped.
+ */
 const CHECK_MS = 8000;
 /**
  * Number of likely log partners to query. A home has two by default, and replaces failed ones with the next in rank.
@@ -122,8 +125,8 @@ export class SharedItemOwnerLogRefresher implements LifecycleService {
   }
 
   /**
-   * Pulls the log from a presumed writer, and returns whether it really serves the account. It may still be fetching
-   * the log, or have handed it over.
+   * Pulls the account's log from a peer presumed to serve the account, and returns whether the peer really does. The
+   * peer may still be fetching the log, or have handed the account over.
    */
   private async checkWriter(peer: string, account: string, pull: Pull, signal: AbortSignal): Promise<boolean> {
     const query = this.attempt(this.deps.whereabouts(peer, { account }, signal));
@@ -169,7 +172,7 @@ export class SharedItemOwnerLogRefresher implements LifecycleService {
     return rankLikelyHolders(home, asIfUp, LIKELY_PARTNERS).map(({ peer }) => peer);
   }
 
-  /** Resolves to undefined if the work fails. `stop` waits for the work. */
+  /** Awaits a query to a log holder, resolving to undefined if it fails. Stopping this service waits for the query. */
   private attempt<T>(work: Promise<T>): Promise<T | undefined> {
     const settled = work.catch((error: unknown): undefined => {
       this.deps.logger.debug({ reason: describeError(error) }, "failed to query a holder of a remote account's log");

@@ -62,7 +62,7 @@ function overDict(dict: PyDict, kind: 'keys' | 'values' | 'items'): IteratorNext
 export function collectIterable(value: PyValue, meter: TemplateEvaluationMeter): readonly PyValue[] {
   if (isSequence(value)) {
     const items = sequenceItems(value);
-    // Charge for a copy, since callers usually store the items in a new list.
+    // Count a copy of the sequence against the template's limits, since callers usually store the items in a new list.
     meter.step();
     meter.size(items.length);
     return items;

@@ -10,7 +10,7 @@ export type RegexInstruction =
   | { op: 'split'; first: number; second: number }
   | { op: 'jump'; to: number }
   | { op: 'save'; slot: number }
-  /** Exits a loop unless the position has advanced since the slot was saved. */
+  /** Regex instruction that exits a loop unless the text position has advanced since it was saved in `slot`. */
   | { op: 'moved'; slot: number }
   | { op: 'anchor'; at: Extract<RegexNode, { kind: 'anchor' }>['at']; ascii: boolean }
   | { op: 'look'; program: RegexInstruction[]; negative: boolean; back: number }
@@ -88,7 +88,7 @@ class Writer {
   }
 
   private write(node: RegexNode, steps: RegexInstruction[]): void {
-    // Limit node visits too: a repeated empty group emits no instructions.
+    // Limit visits to regex syntax nodes as well as emitted instructions, because a repeated empty group emits none.
     if (++this.visited > VISITS_PER_STEP * STEPS_MAX)
       throw interpreterLimitError('a regular expression that is too large');
     switch (node.kind) {

@@ -61,7 +61,8 @@ export function readStatement(
   const value = parser.parse();
   const next = lexer.peek();
   if (next.kind !== 'operator' || !ASSIGNMENT.test(next.text)) return { node: { kind: 'silent', value, at } };
-  // The expression turns out to be an assignment's target, where names are bound instead of read.
+  // The parsed expression is followed by an assignment operator, so rewind and parse it again as a target, which binds
+  // names instead of reading them.
   lexer.moveTo(token.start);
   return { node: readAssignment(parser, lexer, { at, global: false }) };
 }

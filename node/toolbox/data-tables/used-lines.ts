@@ -154,7 +154,10 @@ export function dedupeTableRows(lines: readonly RequiredDataTableRow[]): Require
   return [...new Map(lines.map((line) => [getDataTableRowId(line), line])).values()];
 }
 
-/** Returns a view of `tables` restricted to the given rows. `others` controls the tables that contain none of them. */
+/**
+ * Returns a view of `tables` restricted to the given rows. A table with none of those rows is left whole or emptied,
+ * according to `others`.
+ */
 export function restrictTablesToRows(
   tables: DataTableLookup,
   lines: readonly RequiredDataTableRow[],

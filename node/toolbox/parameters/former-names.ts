@@ -7,7 +7,10 @@ export interface LegacyToolParameterNames {
   versions?: readonly string[];
   /** Former path of a parameter (not of a group) → current path. */
   paths?: Readonly<Record<string, string>>;
-  /** Current path → former value, as text in lower case → current value. */
+  /**
+   * Renamed parameter values: for each current parameter path, maps a former value (as lower-case text) to the current
+   * value.
+   */
   values?: Readonly<Record<string, Readonly<Record<string, JsonValue>>>>;
   /**
    * Removed options of earlier releases, by top-level select parameter. Each is offered only if it is already selected.
@@ -18,8 +21,8 @@ export interface LegacyToolParameterNames {
 }
 
 /**
- * Maps `input1` and `output1` to a converter's own names. Implicit conversions are recorded with these in every
- * release.
+ * Maps `input1` and `output1`, the names under which every release records implicit conversions, to a converter tool's
+ * own input and output names.
  */
 function converter(input: string, output: string): LegacyToolParameterNames {
   return { paths: { input1: input }, outputs: { output1: output } };
@@ -36,7 +39,8 @@ export const LEGACY_TOOL_PARAMETER_NAMES: Readonly<Record<string, LegacyToolPara
   create_2: { versions: ['0.1.0'] },
   Filter1: { versions: ['1.1.0'] },
   Grep1: { versions: ['1.0.1', '1.0.2', '1.0.3'], values: { invert: { false: '', true: '-v' } } },
-  // No names have changed. The empty entry makes jobs queued before an upgrade get defaults for newly added parameters.
+  // This tool has no renamed parameters. Its empty entry makes jobs queued before an upgrade get defaults for newly
+  // added parameters.
   Grouping1: {},
   head: { paths: { lines: 'lineNum' }, outputs: { output: 'out_file1' } },
   job_properties: {},

@@ -12,7 +12,7 @@ export interface JobInputPathResolvers {
   linkTarget?(path: string): string | undefined;
 }
 
-/** These characters end a quoted word, or start a command within one. */
+/** Characters that end a quoted shell word, or start a command substitution within one. */
 const QUOTES = new Set(Buffer.from("'`$"));
 const UNDERSCORE = 0x5f;
 

@@ -198,7 +198,8 @@ export class CondaEnvironmentCreator {
     await fsyncPath(this.envs);
     try {
       await attempt('--strict-channel-priority').catch((error: unknown) => {
-        // Old versions of a package may exist only in a channel of lower priority.
+        // Retry without strict channel priority, because old versions of a package may exist only in a lower-priority
+        // channel.
         if (this.settings.channels.length === 1 || progress.signal.aborted) throw error;
         return attempt();
       });

@@ -14,7 +14,10 @@ export interface ImageOrCondaEnvListingSource<T> {
   everyMs: number;
   /** True if the folder need not exist. */
   isOptional?: boolean;
-  /** Returns a token that changes when the source does. Undefined if that cannot be determined, which forces a read. */
+  /**
+   * Returns a value that changes whenever the listed folder or set of images does. Undefined if that cannot be
+   * determined, which forces a new listing.
+   */
   stamp(): Promise<string | undefined>;
   read(signal: AbortSignal): Promise<T>;
 }

@@ -72,7 +72,7 @@ export function runTableGroupByTool(sorted: string, out: LineWriter, args: reado
     if (isIgnored(line) || line === header?.line) return;
     const key = keyOf(line);
     if (key !== current) {
-      // A first line that shares its group with others is data, not a header.
+      // If another line has the same group key as the presumed header, that header is really an invalid data line.
       if (header && key === headerKey) throw header.error;
       if (nonAsciiKeys.has(key)) {
         throw new Error(

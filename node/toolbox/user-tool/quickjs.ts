@@ -48,7 +48,7 @@ export async function createQuickJsEngine(): Promise<JavaScriptEngine> {
   return new QuickjsEngine(await newQuickJSWASMModuleFromVariant(bounded), memory);
 }
 
-/** Number of wrapper lines before the author's code, subtracted from error positions. */
+/** Number of generated lines before the tool author's JavaScript, subtracted from the line numbers of errors. */
 const HEADER_LINES = 1;
 const PRELUDE = 'prelude';
 
@@ -125,7 +125,8 @@ class QuickjsEngine implements JavaScriptEngine {
     const { kind, code } = request.expressions[index] as JsEvaluationRequest['expressions'][number];
     const fault = (where: JsExpressionFailure['where'], at: number, error: unknown): JsExpressionFailure => {
       const { reason, line } = describeThrown(error);
-      // Clamp the line: errors at the end of the code are reported in the wrapper lines after it.
+      // Clamp the line number: errors at the end of the author's code are reported in the generated lines that follow
+      // it.
       const last = ((where === 'library' ? request.libraries[at] : code)?.split('\n').length ?? 1) - 1;
       return { where, index: at, line: Math.min(line, last), reason };
     };

@@ -20,7 +20,10 @@ import { backupErrors } from './errors.js';
 export const BACKUP_LOCKS_FOLDER = 'locks';
 const TOUCH_EVERY_MS = 60_000;
 const STALE_MS = 10 * 60_000;
-/** Attempts to acquire the lock. Two simultaneous processes both back off, and retry after a random delay. */
+/**
+ * Maximum number of attempts to acquire a backup lock. Two simultaneous processes both back off, and retry after a
+ * random delay.
+ */
 const ATTEMPTS_MAX = 3;
 const PAUSE_MS_MAX = 100;
 const NAME = /^(read|write)-([0-9a-f]+)-([1-9]\d*)-(\w+)-[0-9a-f]+$/;

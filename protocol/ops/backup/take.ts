@@ -110,8 +110,8 @@ export async function takeBackup(deps: BackupDeps, options: BackupOptions): Prom
 }
 
 /**
- * Records the target so that the node hides it from jobs, before any key is copied. A failure only returns a note,
- * because a full or read-only data folder must still be backed up.
+ * Records the backup target's path, before any secret key is copied there, so that the node hides it from jobs. A
+ * failure only returns a warning, because a full or read-only data folder must still be backed up.
  */
 function hideFromJobs(folder: BackupOptions['folder'], target: BackupTarget): string[] {
   try {

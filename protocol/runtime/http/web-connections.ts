@@ -20,7 +20,10 @@ export const TCP_LISTEN_BACKLOG = 4096;
 const REFUSED_MAX = 64;
 
 export interface HttpConnectionLimitingDeps {
-  /** The clock for timing out rejections. Without it, rejected connections are closed with no response. */
+  /**
+   * The clock that limits how long a rejected connection stays open for its error response. Without a clock, rejected
+   * connections are closed with no response.
+   */
   clock: Clock | undefined;
   /** Whether an address is a trusted proxy, which is exempt from the per-client limit. */
   isProxy: (address: string) => boolean;

@@ -143,7 +143,8 @@ export async function finishPendingMigrationRollback(
   const store = folder.file(LEVELDB_FOLDER_NAME);
   for (const name of listFiles(store)) rmSync(join(store, name));
   await clone(join(copy.path, LEVELDB_FOLDER_NAME), store, progress);
-  // Remove the marker before lowering the format: once an older version can run, its store must not be replaced again.
+  // Remove the restore marker before lowering the data folder's format version: once an older release can run, the
+  // rollback copy must not overwrite its store again.
   rmSync(file);
   sync(folder.file(COPIES));
   folder.setFormat(copy.format);
@@ -188,7 +189,10 @@ function tryLink(source: string, target: string): boolean {
   }
 }
 
-/** Deletes a copy, metadata first, so that remains after a crash are not mistaken for a valid copy. */
+/**
+ * Deletes a rollback copy of the store, metadata first, so that remains after a crash are not mistaken for a valid
+ * copy.
+ */
 function remove(copy: string): void {
   rmSync(join(copy, METADATA_FILE), { force: true });
   rmSync(copy, { recursive: true, force: true });
