@@ -14,7 +14,7 @@ export interface DoctorFinding {
   check: string;
   /** Severity: `failed` means broken, `warning` means degraded or about to fail, and `unknown` means not checked. */
   level: 'ok' | 'unknown' | 'warning' | 'failed';
-  /** What the check observed. */
+  /** What the `doctor` check observed. */
   found: string;
   /** The suggested fix, or null if none is needed. */
   mend: string | null;

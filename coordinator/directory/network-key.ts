@@ -23,7 +23,7 @@ export class SharedNetworkEncryptionKey {
   ) {}
 
   /**
-   * The 32-byte key in hex.
+   * The 32-byte network key in hex.
    * @throws `coordinator/unheard`
    */
   get hex(): string {
@@ -42,13 +42,16 @@ export class SharedNetworkEncryptionKey {
     return this.copy.sealed;
   }
 
-  /** Recovers the key from the encrypted copy that a member holds. Does nothing if the key is already known. */
+  /** Recovers the network key from the encrypted copy that a member holds. Does nothing if the key is already known. */
   recall(sealed: string | undefined): void {
     const key = sealed === undefined ? undefined : decryptWithSignerDerivedKey(this.deps.signer, PURPOSE, sealed);
     if (key?.length === KEY_BYTES) this.known ??= key.toString('hex');
   }
 
-  /** Returns the operations that save the key with a new term. Generates a new key if none could be recovered. */
+  /**
+   * Returns the store operations that save the network key when the coordinator starts a new term. Generates a new key
+   * if none could be recovered.
+   */
   ops(): KeyValueWriteOp[] {
     this.known ??= randomHex(this.deps.random, KEY_BYTES);
     return [{ ns: COORDINATOR_STORE_NAMESPACES.meta, key: 'networkKey', value: this.known }];

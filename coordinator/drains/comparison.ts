@@ -30,11 +30,11 @@ export interface DrainInventoryVerifierDeps {
    * Whether a holder's confirmation is still valid: it is serving (even if briefly unreachable) with the same store.
    */
   counts: (holder: { peerId: string; storeId: string }) => boolean;
-  /** Whether this comparison still belongs to the node's current drain. */
+  /** Whether the inventory being checked for copies still belongs to the node's current drain. */
   isCurrent: () => boolean;
   /** Resolves when holders have had time to reconnect after the coordinator started. */
   settled: (signal: AbortSignal) => Promise<void>;
-  /** Limits how many pages are compared concurrently across all drains. */
+  /** Limits how many pages of draining nodes' inventories are checked for copies concurrently, across all drains. */
   pages: Semaphore;
   /** Whether an account is erased. Erased accounts need no copies, although a node may still list them. */
   isErased?: ((account: string) => boolean) | undefined;
@@ -42,7 +42,9 @@ export interface DrainInventoryVerifierDeps {
   log: Logger;
 }
 
-/** Summary of a successful comparison, as recorded in the receipt. */
+/**
+ * Summary of a successful check that a draining node's data has enough copies elsewhere, as recorded in the receipt.
+ */
 export interface DrainVerificationSummary {
   copiesLeast: number;
   holders: string[];
@@ -61,19 +63,22 @@ export class DrainInventoryVerifier {
     private readonly record: DrainInventoryStatus,
   ) {}
 
-  /** Loads the page results saved before a restart. */
+  /** Loads the results, saved before a restart, of checking each page of the draining node's inventory for copies. */
   async load(): Promise<void> {
     for await (const [page, result] of this.deps.inventories.results(this.peer)) this.results.set(page, result);
   }
 
-  /** Aborts the comparison, because the drain was cancelled or its inventory was replaced. */
+  /**
+   * Aborts the check that a draining node's data has copies elsewhere, because the drain was cancelled or the node sent
+   * a new list of its data.
+   */
   stop(): void {
     this.controller.abort(new Error('the inventory comparison was cancelled'));
   }
 
   /**
-   * Starts or resumes the comparison. A higher `round` rechecks the pages that lacked copies. If the previous run
-   * failed, its error is thrown once.
+   * Starts or resumes checking that the draining node's data has enough copies. A higher `round` rechecks the inventory
+   * pages that lacked copies. If the previous check failed, its error is thrown once.
    */
   async begin(round: number): Promise<void> {
     const { failure, record } = this;
@@ -86,7 +91,7 @@ export class DrainInventoryVerifier {
     if (!this.isRunning && this.nextPage() !== undefined) this.launch();
   }
 
-  /** Returns the progress of the comparison. */
+  /** Returns the progress of checking that the draining node's data has enough copies elsewhere. */
   async answer(): Promise<DrainInventoryComparisonResponse> {
     const checked = { objects: 0, bytes: 0 };
     const missing = { objects: 0, bytes: 0 };
@@ -119,8 +124,8 @@ export class DrainInventoryVerifier {
   }
 
   /**
-   * Returns the summary if every item has enough copies and all their holders are still serving. Synchronous, so the
-   * result cannot go stale.
+   * Returns the drain's verification summary if every item of the draining node has enough copies and all their holders
+   * are still serving. Synchronous, so the result cannot go stale.
    */
   safeNow(serves: (peerId: string) => boolean): DrainVerificationSummary | undefined {
     if (this.isRunning || this.failure !== undefined || this.nextPage() !== undefined) return undefined;

@@ -55,7 +55,8 @@ export class AccountToolAndReferenceNeedsStore {
 
   async of(account: string): Promise<AccountToolAndReferenceNeeds> {
     const { used, ...row } = await this.row(account);
-    // Each list is truncated separately, so `next` may contain requirements that `open` lacks.
+    // The requirements of the next job (`next`) may be missing from those of all unfinished work (`open`), because each
+    // list is truncated separately.
     const open = [...new Set([...row.open, ...row.next])];
     return { ...row, open, recent: used.map(([need]) => need).filter((need) => !open.includes(need)) };
   }

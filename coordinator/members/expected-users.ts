@@ -1,12 +1,12 @@
 /** Tracks users who were routed to a node but have not arrived yet, so that routing can count them as load. */
 import type { Clock } from '../../protocol/runtime/clock.js';
 
-/** A user who has not arrived within this time no longer counts. */
+/** A user who was routed to a node but has not arrived within this time no longer counts towards its load. */
 const EXPECTED_MS = 30_000;
 const EXPECTED_MAX = 10_000;
 
 export class RoutedUsersNotYetArrived {
-  /** Account → when it was routed, and its weight as a number of queued jobs. */
+  /** Account → when its user was routed to the node, and the user's expected load as a number of queued jobs. */
   private readonly sent = new Map<string, { at: number; weight: number }>();
   private weights = 0;
 

@@ -112,19 +112,19 @@ const RTT_UNKNOWN_MS = 75;
  * not overloaded.
  */
 const RTT_NO_ANSWER_MS = 5000;
-/** Penalty for a node whose slots are all busy, equivalent to 2000 km of distance. */
+/** Routing penalty for a node whose job slots are all busy, equivalent to 2000 km of distance. */
 const PENALTY_BUSY_MS = 30;
-/** Penalty for each queued job or expected user per job slot. */
+/** Routing penalty, multiplied by the node's queued jobs and expected users divided by its job slots. */
 const PENALTY_WAITING_MS = 60;
 /**
- * Base penalty for a node that must fetch the account log first, which takes about a second per few thousand entries.
- * Each second of that one-time wait adds about 30 ms.
+ * Base routing penalty for a node that must fetch the account log first, which takes about a second per few thousand
+ * entries. Each second of that one-time wait adds about 30 ms of penalty.
  */
 const PENALTY_NO_LOG_MS = 40;
 const ENTRIES_PER_PENALTY_MS = 100;
 /**
- * Penalty for the institution's node with the most users per slot. Kept small, so that queued jobs outweigh users who
- * may be idle.
+ * Routing penalty for the node with the most users per slot within its institution. Kept small, so that queued jobs
+ * outweigh users who may be idle.
  */
 const PENALTY_USERS_MS = 30;
 /** A node with less free space than this counts as full. Older nodes do not report it and never count as full. */

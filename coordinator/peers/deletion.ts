@@ -13,15 +13,15 @@ import type { UnreferencedBlobChecker } from '../repository/deletion-checker.js'
 export async function serveBlobDeletionRpc(deps: {
   host: Pick<P2pHost, 'handle'>;
   judges: Pick<UnreferencedBlobChecker, 'judgeFor'>;
-  /** Handlers for the protocol's other calls. */
+  /** Handlers for the deletion protocol's calls other than `checkBlobDeletionCall`. */
   calls?: readonly RpcHandler[];
   clock: Clock;
   log: Logger;
 }): Promise<void> {
   const mayDelete = defineRpcHandler(checkBlobDeletionCall, async ({ blobs, graceMs, busySince }) => {
     const verdicts = await deps.judges.judgeFor(blobs, { graceMs, busySince });
-    // Deletion may be blocked by nodes whose reports are overdue. Each decision lists a prefix of the same list of
-    // them, so send the list once and a count per decision.
+    // Nodes whose reports are overdue can block deletion. Each blob's blocking nodes are a prefix of one common list,
+    // so send that list once and only a count per blob.
     const late = verdicts.reduce<string[]>((longest, verdict) => {
       const names = lateOf(verdict);
       return names.length > longest.length ? names : longest;

@@ -42,7 +42,7 @@ import type { CoordinatorDataRepository } from './repository.js';
 const confirmationRow = z.object({
   stage: confirmedErasureStageSchema,
   round: z.number(),
-  /** The node's store id at confirmation. A restored node has a new one and must confirm again. */
+  /** The node's store id when it confirmed the erasure. A restored node has a new one and must confirm again. */
   nodeStore: z.string().optional(),
   repositoryStore: z.string(),
   untouched: backupsSurvivingErasureSchema,

@@ -178,12 +178,14 @@ export class CoordinatorDataRepository implements LifecycleService {
         if (this.deps.isStandby?.(peer)) return undefined;
         // Every member may read an institution's log, since it may host that institution's users or read their data.
         if (isRoleGroupQuotaLogId(account)) return this.getRejection(peer);
-        // Any node of its institution may have to fetch the log of a local-only account before it is erased here.
+        // Any node of a local-only account's institution may have to fetch the account's log before the repository
+        // erases its copy.
         const policy = this.deps.blobRules?.policy;
         if (policy?.isLocalOnly(account) && policy.mayPlace(account, peer)) return undefined;
         const home = directory.homeOf(account);
         if (home === peer) return undefined;
-        // Members read shared items from the home, so the repository takes its place while it is down.
+        // Members normally read shared items from the account's home node. While that node is down, any member may read
+        // the log from the repository instead.
         if (home !== undefined && registry.get(home)?.routable === false) return this.getRejection(peer);
         const partners = home === undefined ? [] : (registry.get(home)?.logPartners ?? []);
         return partners.includes(peer)

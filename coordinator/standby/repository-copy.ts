@@ -54,7 +54,10 @@ export class StandbyAccountLogAndBlobSync {
 
   constructor(private readonly deps: StandbyAccountLogAndBlobSyncDeps) {}
 
-  /** Acknowledges the stored changes, long-polls for new ones and copies them. */
+  /**
+   * Acknowledges the repository changes that this standby has stored, long-polls the coordinator for new ones and
+   * copies them.
+   */
   async advance(signal: AbortSignal): Promise<void> {
     const { host, key } = this.deps;
     const { items, next } = await callPeer(

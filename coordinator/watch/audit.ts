@@ -17,7 +17,7 @@ export interface GameDayDataAuditDeps {
   registry: Pick<MemberNodeRegistry, 'list' | 'get'>;
   directory: Pick<CoordinatorAccountDirectory, 'homedAt' | 'homeOf'>;
   queries: Pick<HolderContentQueries, 'held' | 'vector'>;
-  /** The files that accounts need, as the repository knows them. */
+  /** Yields each blob that the repository knows to be referenced, with the accounts that reference it. */
   needed: () => AsyncIterable<{ blob: string; neededBy: ReadonlySet<string> }>;
   /** The PeerId of the repository. */
   repository: string;
@@ -26,9 +26,9 @@ export interface GameDayDataAuditDeps {
 type Vector = Readonly<Record<string, number>>;
 
 export class GameDayDataAudit {
-  /** Account → the repository's version vector before the fault. */
+  /** Account → the version vector of its log in the repository before the failure drill. */
   readonly accounts = new Map<string, Vector>();
-  /** File → an account that needs it, and its number of copies outside that account's home before the fault. */
+  /** File → an account that needs it, and its number of copies outside that account's home before the failure drill. */
   readonly files = new Map<string, { account: string; copies: number }>();
   private readonly limit = new Semaphore(QUERY_CONCURRENCY);
 
@@ -73,7 +73,10 @@ export class GameDayDataAudit {
     return counts;
   }
 
-  /** Counts the sampled accounts that do not yet have a new home with the full log recorded before the fault. */
+  /**
+   * Counts the sampled accounts that do not yet have a new home with all the log entries recorded before the failure
+   * drill.
+   */
   lackingLogs(signal: AbortSignal): Promise<number> {
     return this.countFailing(async (account, home, noted) => {
       return (

@@ -288,7 +288,8 @@ export class Accounts implements LifecycleService {
    * @throws `directory/away`
    */
   async revokeAccess(account: string): Promise<{ keys: number; networkSessionsEnded: boolean }> {
-    // The order matters: a network session can open a session here, and a session here can create a key.
+    // Revoke in this order, because a session at the network's address can open a session on this node, which in turn
+    // can create an API key.
     const networkSessionsEnded = (await this.deps.directory.endSessions?.(account)) ?? true;
     await this.signOutEverywhere(account);
     const keys = listActiveApiKeys(await this.deps.accountLog.view(account)).length;

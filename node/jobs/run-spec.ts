@@ -292,7 +292,7 @@ const foundFile = runOutputResult.extend({
 });
 
 const runLog = z.object({
-  /** The beginning of the log, as text. */
+  /** The beginning of the tool's stdout or stderr, as text. */
   head: z.string(),
   /** Path of the complete log, if it is longer than `head`. */
   file: z.string().optional(),

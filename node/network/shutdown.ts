@@ -125,14 +125,14 @@ export class NodeShutdownController {
     this.reject(error);
   }
 
-  /** An early step of every stop: flushes data to peers while the services still run. */
+  /** An early step of every node shutdown: flushes data to peers while the services still run. */
   async flush(): Promise<void> {
     const { drain, neighbours } = this.deps;
     await drain.stop();
     if (drain.state !== 'drained') await neighbours.now.bringAway('all');
   }
 
-  /** A late step of every stop: flushes what the services wrote as they stopped, then disconnects. */
+  /** A late step of every node shutdown: flushes to peers what the services wrote as they stopped, then disconnects. */
   async disconnect(): Promise<void> {
     const { drain, neighbours } = this.deps;
     if (drain.state !== 'drained') await neighbours.now.bringAway('last changes');

@@ -27,7 +27,7 @@ export class NodeListScanThrottle {
     this.deps.work();
   }
 
-  /** Cancels the timer and drops any pending run. */
+  /** Cancels the pause timer, and with it any pending call of the throttled work. */
   stop(): void {
     this.cancelPause?.();
     this.cancelPause = undefined;

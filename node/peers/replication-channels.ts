@@ -231,7 +231,7 @@ export class ReplicationTransport
     } finally {
       ended.abort(new Error('the fetch has ended'));
     }
-    // Callers that share a fetch get the same result, and count it once.
+    // Callers that share a blob fetch get the same result object, so count each result only once in the statistics.
     if (this.counted.has(result)) return;
     this.counted.add(result);
     const by = providers.length > 0 ? 'dht' : 'asked';

@@ -153,7 +153,8 @@ function step(
   const connections = new Map<string, Source[]>();
   const defaults: Fields = {};
   const link = (input: string, source: unknown) => {
-    // Charge the path to the budget, because a nested parameter's path repeats the names of all enclosing sections.
+    // Count the parameter's path against the workflow's size limits, because a nested parameter's path repeats the
+    // names of all enclosing sections.
     graph.budget.check('nameLength', input.length);
     graph.budget.spend('characters', input.length);
     const target = input === '$step' ? ORDER_ONLY_CONNECTION : input;

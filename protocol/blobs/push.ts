@@ -177,8 +177,8 @@ class Push {
   }
 
   /**
-   * Yields the packets for an offer. Small blobs go first, many per packet, and are removed from `unsent`. They bypass
-   * the streaming pipeline, whose overhead would dominate.
+   * Yields the packets that carry the blobs offered to a holder. Small blobs go first, many per packet, and are removed
+   * from `unsent`. They bypass the streaming pipeline, whose overhead would dominate.
    */
   private async *packets(
     offered: readonly OfferedItem[],

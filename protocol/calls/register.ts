@@ -151,7 +151,7 @@ export const nodeRegistrationWelcomeSchema = z.object({
   kind: z.literal('welcome'),
   /** The coordinator's version. Version 0.1.0 omits it. */
   version: version.optional(),
-  /** A renewed credential, when it was due. */
+  /** The node's new membership credential, if the old one was due for renewal. */
   credential: signedTokenSchema.optional(),
   /** Interval at which the node should send heartbeats. */
   digestIntervalMs: z.number().int().positive(),
@@ -227,7 +227,7 @@ export const coordinatorCommandSchema = z.object({
        */
       from: peerId,
       lease: signedTokenSchema,
-      /** The node to which the account fails back. Absent if that is the recipient. */
+      /** The node to which the account fails back. Absent if that is the node receiving this command. */
       preferred: peerId.optional(),
     }),
   ]),

@@ -18,17 +18,20 @@ import type { BlobDeletionDecision } from './decision.js';
 const FIRST_MS = 60_000;
 const INTERVAL_MS_MIN = 10 * 60_000;
 const INTERVAL_MS_MAX = 24 * 3_600_000;
-/** Base delay of the exponential back-off after a pass that failed or found blocked deletions. */
+/** Base delay of the exponential back-off after a blob garbage collection that failed or found blocked deletions. */
 const RETRY_BASE_MS = 2 * 60_000;
 /** Maximum number of nodes that are listed as blocking deletions. */
 const BLOCKING_NODES_MAX = 1000;
 
 export interface BlobDeletionPolicy {
-  /** Returns a deletion decision for each blob, in order. If it rejects, the pass is retried later. */
+  /**
+   * Decides for each blob, in order, whether it may be deleted. If the promise rejects, garbage collection is retried
+   * later.
+   */
   judge(blobs: readonly BlobRefWithLastKeptTime[], signal: AbortSignal): Promise<BlobDeletionDecision[]>;
   /** Rechecks, under the deletion lock, whether the blob can still be deleted. */
   mayGo(blob: BlobRefWithLastKeptTime): Promise<boolean>;
-  /** Called before each deletion pass. */
+  /** Called before each blob garbage collection. */
   prepare?(signal: AbortSignal): Promise<void>;
 }
 
@@ -38,15 +41,15 @@ export interface BlobCountAndTotalBytes {
 }
 
 export interface BlobGarbageCollectionStatus {
-  /** Unreferenced blobs that were still stored at the last pass. */
+  /** Unreferenced blobs that were still stored at the last garbage collection. */
   waiting: BlobCountAndTotalBytes;
   /** Blobs past their grace period whose deletion waits for reports from the nodes in `by`, largest share first. */
   heldUp: BlobCountAndTotalBytes & { by: ({ name: string } & BlobCountAndTotalBytes)[] };
   /** Blobs deleted since startup. */
   deleted: BlobCountAndTotalBytes;
-  /** When the last pass finished, in Unix milliseconds. Null if none has since startup. */
+  /** When the last blob garbage collection finished, in Unix milliseconds. Null if none has since startup. */
   lookedAt: number | null;
-  /** Why the last pass failed, or null if it succeeded. */
+  /** Why the last blob garbage collection failed, or null if it succeeded. */
   problem: string | null;
 }
 
@@ -95,7 +98,10 @@ export class BlobGarbageCollector implements LifecycleService {
     return { ...this.found, deleted: { ...this.deleted }, lookedAt: this.lookedAt, problem: this.problem };
   }
 
-  /** Runs one deletion pass over all blobs. Returns false, and retains the previous counts, if it could not finish. */
+  /**
+   * Runs one garbage collection over all blobs. Returns false, and retains the previous statistics, if it could not
+   * finish.
+   */
   async look(signal: AbortSignal = this.background.signal): Promise<boolean> {
     const { blobs, judges, clock, log } = this.deps;
     if (this.deps.isPaused?.()) return false;
@@ -151,7 +157,10 @@ function add(amount: BlobCountAndTotalBytes, bytes: number): void {
   amount.bytes += bytes;
 }
 
-/** Returns the counter for a blocking node. New nodes are not recorded once the limit is reached. */
+/**
+ * Returns the counter of the blobs whose deletion the named node blocks. At most `BLOCKING_NODES_MAX` counters are
+ * stored.
+ */
 function getCounter(by: Map<string, BlobCountAndTotalBytes>, name: string): BlobCountAndTotalBytes {
   const known = by.get(name) ?? { objects: 0, bytes: 0 };
   if (by.size < BLOCKING_NODES_MAX) by.set(name, known);

@@ -175,7 +175,8 @@ async function openStored(
 ): Promise<OpenedView> {
   const { account, save } = request;
   const { outlines, times, last, joining } = await readRecordIndex(deps, account);
-  // Not awaited: later writes are ordered after this one, and a failure invalidates the whole cache.
+  // The index write is not awaited: later writes are ordered after it, and a failure invalidates the whole account
+  // cache.
   if (save && joining.length > 0) deps.store.commit(joining).catch(() => {});
   const view = MaterialisedAccountView.stored(
     account,

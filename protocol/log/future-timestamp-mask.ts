@@ -11,14 +11,17 @@ export class FutureUpdateTimeMask {
   /** The time displayed instead of future timestamps. It is saved in the account's row, so it survives a restart. */
   substitute: number | undefined;
 
-  /** Sets the upper bound of plausible times to `now`. `latest` is the time of the account's last change. */
+  /**
+   * Makes `now` the latest plausible change timestamp, so that later ones are hidden. `latest` is the time of the
+   * account's last change.
+   */
   reset(now: number, latest = this.ceiling): void {
     if (latest > now) this.substitute = now;
     this.ceiling = now;
     this.highestHidden = undefined;
   }
 
-  /** Whether the masking must be reset, because the clock went back or has passed all masked timestamps. */
+  /** Whether to call `reset`, because the clock went back or has passed all the future timestamps that were hidden. */
   isOutdated(now: number): boolean {
     return this.ceiling > now || (this.highestHidden !== undefined && this.highestHidden <= now);
   }

@@ -257,7 +257,8 @@ class StoreAccountLog implements AccountLog {
         this.deps.leases.current(account)?.epoch ?? -1,
         segment?.key.epoch ?? -1,
       );
-      // Block appends in memory only: after a restart, a new writer opens a new segment, which merges normally.
+      // The seal that blocks appends need not be persisted: after a restart, a new writer opens a new segment, which
+      // merges normally.
       if (epoch >= 0) this.sealed.set(account, epoch);
       if (segment === undefined) return undefined;
       await segment.committed;
@@ -282,8 +283,8 @@ class StoreAccountLog implements AccountLog {
     await this.memory.work(account, async (state) => {
       if (state.segments.size === 0) return;
       state.clock.keepPace();
-      // Skip ahead by the maximum lead, because the change timestamps that the former home node showed to clients may
-      // exceed those of its log entries.
+      // Advance the change timestamps by the most that they may run ahead of the log's clock, because those that the
+      // former home node showed to clients may exceed those of its log entries.
       this.times.next(state.clock.lastMs + UPDATE_TIME_CLOCK_LEAD_MS_MAX + 1);
       const applied = this.memory.nextApplied(state);
       state.view.bumpHistories(applied);

@@ -9,7 +9,8 @@ export const GOSSIP_CONTACT_COUNT = 50;
 /** Minimum number of gossip peers in other institutions, so that an institution's outage is noticed from outside. */
 const OUTSIDERS = 10;
 /**
- * Maximum number of contacts, including unresponsive ones, which are still tried but do not count towards the target.
+ * Maximum number of gossip contacts, including unresponsive ones, which are still dialled but do not count towards
+ * `GOSSIP_CONTACT_COUNT`.
  */
 const TRIED_MAX = 2 * GOSSIP_CONTACT_COUNT;
 

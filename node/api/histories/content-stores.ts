@@ -88,7 +88,7 @@ export const historyItemImportExportRoutes: ApiRouteRegistrar<Uses> = (app, deps
 
 /**
  * Sends one dataset or collection as an export archive.
- * @throws the errors of `Datasets.get` and `Collections.get`
+ * @throws the errors of `datasets.get` and `collections.get`
  */
 export async function sendHistoryItemArchive(
   deps: Pick<ApiDeps, 'histories' | 'datasets' | 'collections' | 'datatypes' | 'clock'>,

@@ -21,7 +21,8 @@ export function installWaitForReplication(
     if (held.has(request)) return;
     const mark = marks.get(request);
     const isRead = !isStateChangingRequest(request);
-    // Static files and health checks never wait. Public sign-in routes do, and are recognised by their redirect.
+    // Responses for static files and health checks never wait for replication. Those of public sign-in routes do, and
+    // are recognised by their redirect.
     const isStatic = isRead && request.routeOptions.config?.public && !reply.hasHeader('location');
     if (mark === undefined || isStatic || reply.statusCode >= 400) return done();
     const waiting = secondHolder.wait(mark, { account: request.caller?.account, isRead });

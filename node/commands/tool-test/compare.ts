@@ -17,7 +17,7 @@ export type FileComparisonOptions = Pick<
 
 export interface FileComparisonResult {
   problem?: string;
-  /** Describes a missing dependency that prevented the comparison from running. */
+  /** Describes a missing dependency that prevented comparing the tool's output with the expected file. */
   needs?: string;
 }
 

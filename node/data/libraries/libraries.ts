@@ -49,7 +49,7 @@ export interface LibraryWithAccountView {
 
 export interface LibraryFolderWithAccountView extends LibraryWithAccountView {
   folder: LibraryFolderRecord;
-  /** The user who may add to the folder. Set by `target`. */
+  /** The user who is adding items to the folder. Set by the `target` method after checking the user's permission. */
   adder?: string | undefined;
 }
 

@@ -175,7 +175,7 @@ function descendants(view: AccountView, original: string, accept: (copy: Dataset
 interface CopyIndex {
   /** The ids of the direct copies of each dataset. */
   copies: Map<string, Set<string>>;
-  /** How many datasets of each history or folder are indexed. */
+  /** How many datasets of each history or library folder have been scanned to build `copies`. */
   counts: Map<string, number>;
 }
 

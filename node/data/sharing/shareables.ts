@@ -135,7 +135,7 @@ export class ItemSharingService<K extends ShareableItemKind> {
     return found.filter(({ account }) => !community.isLocalOnly?.(account));
   }
 
-  /** Lists the items of all users, for administrators. */
+  /** Lists all users' shareable items of this kind, for administrators. */
   all(): Promise<ShareableItemWithOwner<K>[]> {
     return this.owners.all(this.kind);
   }

@@ -1,6 +1,6 @@
 /**
- * Reads the parts of an .xlsx file, which are XML documents in a zip archive. The file is untrusted, so decompressed
- * bytes count against a budget and parts are streamed instead of buffered.
+ * Reads the parts of an .xlsx file, which are XML documents in a zip archive. The file is untrusted, so the total
+ * decompressed size is limited and parts are streamed instead of buffered.
  */
 
 import { posix } from 'node:path';

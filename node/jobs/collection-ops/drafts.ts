@@ -59,7 +59,8 @@ export function buildCollectionOpLogEntries(
     const id = deriveDiscoveredDatasetId(job.id, key);
     copies += 1;
     if (copies > COPIES_MAX) throw invalidCollectionOpError(`it would create more than ${COPIES_MAX} datasets`);
-    // A copy written by a former home node may have different content, so rewrite it under the same hid.
+    // A former home node may already have created this dataset copy with different content, so write it again with the
+    // same item number (hid).
     const existing = now.get('dataset', id);
     const draft = buildDatasetCopyDraft(now, dataset, {
       id,

@@ -238,7 +238,10 @@ export class JobDispatcher {
     this.deps.background.run('starting a job', () => this.begin(item, accepted));
   }
 
-  /** Prepares and starts a job. If `accepted` is set, its start is already being written during the preparation. */
+  /**
+   * Prepares and starts a job. If `accepted` is set, the `job.started` entry is already being written while the job is
+   * prepared.
+   */
   private async begin(item: TrackedJob, accepted: Promise<boolean> | undefined): Promise<void> {
     let isPreparing = true;
     // Report only once, because the job may have been dispatched again before this method returns.
@@ -278,7 +281,8 @@ export class JobDispatcher {
     item: TrackedJob,
     isEarly: boolean,
   ): Promise<PreparedJobRunWithEpoch | JobDispatchStep | undefined> {
-    // Yield first: the view only shows a job that is being accepted once the synchronous append callback has returned.
+    // Yield first: a job that is still being accepted appears in the account view only after the synchronous log append
+    // callback has returned.
     if (isEarly) await Promise.resolve();
     const view = getLentJobAccountView(item.note) ?? (await this.deps.log.view(item.account));
     const job = view.get('job', item.job);

@@ -320,8 +320,8 @@ export class JobHandlerProcessPool implements JobExecutor, LifecycleService {
   }
 
   /**
-   * Restarts the handler's heartbeat timer. Uses two stages, so that a stalled node reads pending messages before
-   * killing.
+   * Restarts the handler's heartbeat timer. A first timeout marks the handler as late and only a second kills it, so
+   * that a node that was itself stalled can read pending heartbeats in between.
    */
   private watch(handler: HandlerProcess): void {
     const { clock, log } = this.deps;

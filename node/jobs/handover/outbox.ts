@@ -49,7 +49,7 @@ const PERMANENT_ERRORS = ['jobs/bad-outcome', 'log/too-large', 'log/invalid-entr
 
 /** How long delivered outcomes are retained for resending. */
 export const SENT_JOB_OUTCOME_RETENTION_MS = DAY_MS;
-/** Maximum number of delivered outcomes to retain. The oldest are evicted first. */
+/** Maximum number of delivered job outcomes to retain for resending. The oldest are evicted first. */
 export const RETAINED_SENT_JOB_OUTCOMES_MAX = 1000;
 const REPEAT_PAUSE = { firstMs: 1000, mostMs: 60_000 };
 
@@ -116,7 +116,7 @@ export class JobOutcomeOutbox implements LifecycleService {
     return this.background.stop();
   }
 
-  /** Number of outcomes that have not been acknowledged. */
+  /** Number of job outcomes that their home nodes have not acknowledged. */
   get size(): number {
     return this.pending.size;
   }
@@ -261,7 +261,10 @@ export class JobOutcomeOutbox implements LifecycleService {
     });
   }
 
-  /** Resends outcomes and leaves the failed ones in `keys`. Skips an account's other outcomes after one failure. */
+  /**
+   * Resends the job outcomes in `keys`, leaving there those that could not be sent. After one send fails, skips that
+   * account's remaining outcomes.
+   */
   private async repeat(keys: Set<string>, signal: AbortSignal): Promise<void> {
     const { leases, log, blobs, home, store, logger } = this.deps;
     const failed = new Set<string>();
@@ -280,7 +283,7 @@ export class JobOutcomeOutbox implements LifecycleService {
         if (isDomainError(error) && PERMANENT_ERRORS.includes(error.code)) continue;
         logger.debug({ job: outcome.id, err: error }, 'failed to resend a job outcome, will retry');
         failed.add(account);
-        // Move the key to the end, so that it does not block the others.
+        // Requeue this job outcome at the end, so that it does not block resending the remaining ones.
         keys.add(key);
       }
     }
@@ -320,7 +323,8 @@ export class JobOutcomeOutbox implements LifecycleService {
         const isPermanent = isDomainError(error) && PERMANENT_ERRORS.includes(error.code);
         if (isLoan && (isPermanent || this.deps.clock.now() - made.endedAt > REMOTE_JOB_RECLAIM_DELAY_MS_MAX))
           return this.dropLoan(made.id);
-        // The replacement need not be stored: after a restart, the original outcome is rejected and replaced again.
+        // The error outcome that replaces a rejected job outcome need not be stored: after a restart, the original is
+        // rejected and replaced again.
         const replacement = outcome === made ? await this.replacementFor(account, outcome, error) : undefined;
         if (replacement !== undefined) {
           outcome = replacement;
@@ -375,7 +379,10 @@ function removal(key: string): KeyValueWriteOp {
   return { ns: JOB_DB_NAMESPACES.outbox, key, delete: true };
 }
 
-/** Appends an outcome and its discovered datasets, unless the outcome is redundant. Always commits `also`. */
+/**
+ * Appends a job outcome and its discovered datasets to the account log, unless the outcome is redundant. The store
+ * operations in `also` are committed either way.
+ */
 export async function appendOutcome(
   log: AccountLog,
   account: string,
@@ -399,7 +406,8 @@ export function buildOutcomeEntries(
   const job = view.get('job', reported.id);
   const outcome = assignOutcomeRank(reported, job);
   if (outcome === undefined) return [];
-  // The datasets of a second successful result are created by result-conflicts.ts.
+  // Create no datasets if the job already has a higher-ranked outcome. If both runs succeeded, result-conflicts.ts
+  // creates the second run's datasets.
   const made = isJobOutcomeOutranked(outcome, job?.outcome)
     ? []
     : addInheritedDatasetPermissions(view, buildDiscoveredOutputEntries(view, outcome, found));

@@ -45,8 +45,8 @@ export class LenderCooldowns {
   }
 
   /**
-   * Updates the cooldowns after a job's retry: a success confirms that the lender was at fault, and a failure clears
-   * it.
+   * Updates the cooldowns of the lenders on which a job failed, once its retry has finished. A successful retry shows
+   * that they were at fault and restarts their cooldowns; a failed one cancels them.
    */
   ended(job: string, isSuccess: boolean): void {
     for (const [key, cooldown] of this.cooldowns) {

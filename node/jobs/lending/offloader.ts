@@ -58,17 +58,20 @@ export interface JobOffloaderDeps {
 
 /** Maximum number of times a job is offloaded before it must run on its home node. */
 export const OFFLOADS_PER_JOB_MAX = 3;
-/** Maximum number of peers queried for one job. */
+/** Maximum number of peers queried for a free slot for one job. */
 const QUERIED_PEERS_MAX = 4;
-/** Maximum number of ineligible peers listed in an explanation. */
+/** Maximum number of ineligible peers listed when explaining why a job was not offloaded. */
 const LISTED_PEERS_MAX = 8;
-/** Number of jobs that a round evaluates without offloading them before it stops. */
+/** An offloading round stops once it has evaluated this many jobs and left them on this node. */
 const STAYING_MAX = 8;
-/** Maximum number of queued jobs scanned to find one candidate. */
+/** Maximum number of queued jobs scanned to find one that can be offloaded. */
 const SCANNED_JOBS_MAX = 500;
 const ROUND_PAUSE_MS = 250;
 const POLL_BACKOFF = { firstMs: 1000, mostMs: 30_000 };
-/** Backoff before offering a returned job again. A job that only other nodes can run is retried indefinitely. */
+/**
+ * Backoff before a job that a lender returned is offered to lenders again. A job that only other nodes can run is
+ * retried indefinitely.
+ */
 const RETURN_PAUSE = { firstMs: 2000, mostMs: 6 * 3_600_000 };
 
 export class JobOffloader implements LifecycleService {
@@ -152,8 +155,8 @@ export class JobOffloader implements LifecycleService {
   }
 
   /**
-   * Offers the jobs that this node cannot run. Once a job of a kind finds no lender, the others of that kind are not
-   * tried.
+   * Offers lenders the jobs that this node cannot run. Once a job finds no lender, further jobs of the same kind are
+   * not offered.
    */
   private async offerLacking(signal: AbortSignal): Promise<boolean> {
     const { keeper, log, clock } = this.deps.side;

@@ -63,7 +63,10 @@ import { readToolProvidedMetadata, type ToolProvidedMetadata } from './provided-
 
 const MOVES = 'moves';
 const RESULT = 'result.json';
-/** Number of handler crashes during collection after which the job fails, since its outputs may be the cause. */
+/**
+ * Number of handler crashes while collecting a job's outputs after which the job fails, since the outputs may be the
+ * cause.
+ */
 const COLLECT_CRASHES_MAX = 3;
 /** Matches allocation errors in stderr. Under a per-process memory limit, programs fail instead of being killed. */
 const NO_MEMORY = /cannot allocate|out of memory|memory exhausted|MemoryError|bad_alloc/i;
@@ -94,7 +97,7 @@ interface RunAssessment {
 
 export class JobRunResultCollector {
   private readonly versions: ToolVersionCommandCache;
-  /** Run folder → number of the collection attempt in progress. */
+  /** Run folder → number of the current attempt to collect the run's outputs. */
   private readonly attempts = new Map<string, number>();
   /** When a run was last found to have filled the disk. */
   private filledAt = 0;
@@ -142,8 +145,8 @@ export class JobRunResultCollector {
     const end = determineToolExit(spec, { marks, gone, isSignalled, logBytes, outputBytes });
     if ('lost' in end) return end;
     for (const log of ['stdout', 'stderr'] as const) {
-      // The supervisor rounds the log limit up to a whole block. Write the marker first, as truncating hides that the
-      // log was too long.
+      // stdout or stderr can exceed its size limit, which the supervisor rounds up to a whole block. Write the stop
+      // marker before truncating the file, as truncating hides that it was too long.
       if (logBytes[log] <= spec.limits.logBytesMax) continue;
       writeStopMarker(folder, log);
       truncateSync(paths[log], spec.limits.logBytesMax);
@@ -179,13 +182,15 @@ export class JobRunResultCollector {
     return result;
   }
 
-  /** Records that collection was interrupted by a clean shutdown, so that it does not count as a crash. */
+  /**
+   * Records that collecting a run's outputs was interrupted by a clean shutdown, so that it does not count as a crash.
+   */
   leave({ folder }: JobRunSpec): void {
     const times = this.attempts.get(folder);
     try {
       if (times !== undefined) writeJobRunMarkerFile(folder, `left.${times}`);
     } catch {
-      // Without the marker, the interruption counts as a handler crash.
+      // If the marker file cannot be written, the interrupted output collection just counts as a handler crash.
     }
   }
 

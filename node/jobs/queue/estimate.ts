@@ -77,7 +77,8 @@ export function expectedWaitMs(
   if (usualMs === undefined) return undefined;
   const roundMs = Math.max(1, usualMs);
 
-  // If the cores are oversubscribed, the first runs to finish free none, so assign cores to the longest runs first.
+  // Running jobs may together claim more cores than exist, and the first of them to finish then free none. Model this
+  // by assigning the existing cores to the jobs that finish last.
   const ends = running.map((run) => ({ cores: run.cost, atMs: runTimes.remainingMs(run.tool, run.ranMs) ?? usualMs }));
   ends.sort((a, b) => b.atMs - a.atMs).push({ cores: slots, atMs: 0 });
   let left = slots;

@@ -52,7 +52,7 @@ export function detectResourceLimitBackend(
       const found = finders[by](system);
       if (found !== undefined) return found;
     } catch {
-      // This mechanism is not permitted, so try the next one.
+      // This process may not use this mechanism for limiting resources, so try the next one.
     }
   }
   return { by: 'none' };

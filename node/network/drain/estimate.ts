@@ -20,7 +20,7 @@ export interface BytesToReplicate {
 }
 
 export interface ReplicationTimeEstimate {
-  /** The estimated total duration, or null if no transfer rate is known. */
+  /** The estimated duration of the drain's replication, or null if no transfer rate is known. */
   ms: number | null;
   /**
    * Estimated time until every blob has one copy elsewhere. New homes then replicate too, which may shorten the drain.

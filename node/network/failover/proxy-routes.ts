@@ -133,7 +133,8 @@ export class AccountProxyTargetSelector {
     } catch (error) {
       if (!isDomainError(error) || error.kind !== 'unavailable') throw error;
       if (!this.mayRelay(whom)) throw error;
-      // The coordinator may have just died. If so, the relay fails, and a later attempt uses fallback routing.
+      // The directory lookup failed, so relay through the coordinator. If it has just died, the relay fails too, and a
+      // later attempt is routed without it.
       return { to: 'peer', peer: coordinator };
     }
     if (located === undefined) return { to: 'here' };

@@ -39,16 +39,20 @@ export interface MissingToolAccountMoverDeps {
 
 const ROUND_MS = 2000;
 /**
- * Maximum number of rounds that a move is deferred while the account has a request in progress. A busy script may never
- * pause.
+ * Maximum number of times that an account's move is deferred because it has a request in progress. A busy script may
+ * never pause.
  */
 const DEFERRALS_MAX = 3;
-/** Number of rounds before an account is moved off its preferred node, during which a lender may accept its jobs. */
+/**
+ * Number of `ROUND_MS` intervals to wait before moving an account off its preferred node, during which a lender may
+ * accept its jobs.
+ */
 const OWN_NODE_ROUNDS = 5;
 
 export class MissingToolAccountMover implements LifecycleService {
   /**
-   * The accounts to check with the coordinator, in order, each with the number of rounds that its move was deferred.
+   * The accounts that may have to move because of a missing tool, in the order in which to query the coordinator. Each
+   * maps to the number of times that its move was deferred.
    */
   private readonly queue = new Map<string, number>();
   private readonly background: BackgroundTasks;

@@ -50,7 +50,10 @@ export class MovedAccountLogForwarder implements LifecycleService {
     this.wakeup.wake();
   }
 
-  /** Schedules another transfer to the new home, after more entries arrived for an account that has moved. */
+  /**
+   * Schedules another transfer of a moved account's log to its new home, after more of its entries arrived on this
+   * node.
+   */
   owe(account: string, epoch: number): void {
     this.background.run('record entries pending for a new home', async () => {
       await this.deps.leases.given(account, epoch, false);
@@ -86,7 +89,8 @@ export class MovedAccountLogForwarder implements LifecycleService {
         if (this.deps.isBusy(account) || !connected.has(home)) continue;
         if (!(await this.give(account, epoch, home))) failed = true;
       }
-      // After a failure, ignore wakeups: holders change every second, which would cause a retry every second.
+      // After a failed transfer, sleep for the whole retry delay. Holder updates wake this loop every second, which
+      // would cause a retry every second.
       if (failed) await sleep(this.deps.clock, RETRY_MS, signal).catch(() => {});
       else await this.wakeup.wait(signal);
     }

@@ -34,7 +34,7 @@ export class BlobReplicationBacklog {
   private walk: Scan | undefined;
   private isDue = true;
   private pendingLookups = 0;
-  /** Whether the last scan skipped blobs that no holder can accept. */
+  /** Whether the last scan for under-replicated blobs skipped any that no holder can accept. */
   hasSkipped = false;
   /**
    * The fully scanned holder sets whose blobs are all on this node. They are rescanned only if a holder can accept more

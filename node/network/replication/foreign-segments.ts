@@ -43,12 +43,15 @@ export class InheritedAccountLogReplicator {
    */
   private readonly uncounted = new Map<string, number>();
   private changes = 0;
-  /** Whether the initial count of all accounts has finished. */
+  /** Whether the entries written by other nodes have been counted for all accounts since startup. */
   private isCounted = false;
 
   constructor(private readonly deps: InheritedAccountLogReplicatorDeps) {}
 
-  /** Schedules an account for recounting and sending, after it was adopted or received entries from another node. */
+  /**
+   * Schedules an account's entries from other nodes to be recounted and sent to the log partners, after the account was
+   * adopted or received such entries.
+   */
   changed(account: string): void {
     this.toCount(account);
     for (const accounts of this.waiting.values()) accounts.add(account);
@@ -68,7 +71,7 @@ export class InheritedAccountLogReplicator {
       const summary = this.deps.leases.current(account) === undefined ? undefined : await this.describe(account);
       if (summary === undefined) this.entries.delete(account);
       else this.entries.set(account, summary.entries);
-      // An account that changed during the count must be counted again.
+      // If the account changed while its entries were being counted, leave it queued for another count.
       if (this.uncounted.get(account) === change) this.uncounted.delete(account);
     }
   }
@@ -98,7 +101,7 @@ export class InheritedAccountLogReplicator {
       if (this.deps.leases.current(account) === undefined) continue;
       atRisk += Math.max(0, entries - this.deps.ledger.safeForeignEntries(account, copies, domainOf));
     }
-    // An account that has not been counted yet has at least one change at risk.
+    // If an account's entries from other nodes have not been counted yet, assume that one is at risk.
     for (const account of this.uncounted.keys()) {
       if (!this.entries.has(account) && this.deps.leases.current(account) !== undefined) atRisk += 1;
     }
@@ -111,8 +114,8 @@ export class InheritedAccountLogReplicator {
   }
 
   /**
-   * Sends one batch of accounts to a partner, smaller if `width` is below 1, and returns whether more are pending. On a
-   * transfer error it throws, and the account stays pending.
+   * Sends a log partner the entries that other nodes wrote for one batch of accounts, and returns whether more accounts
+   * are pending. `width` scales the batch size. On a transfer error it throws, and the account stays pending.
    */
   async sendNext(peer: string, signal: AbortSignal, width = 1): Promise<boolean> {
     const accounts = this.waiting.get(peer) ?? (await this.all(peer));
@@ -120,7 +123,7 @@ export class InheritedAccountLogReplicator {
     const sends: Promise<void>[] = [];
     for (const account of accounts) {
       if (sends.length >= width * CONCURRENT_ACCOUNTS_MAX) break;
-      // Remove the account first, so that a change during the transfer queues it again.
+      // Dequeue the account before sending its log, so that a change during the transfer queues it again.
       accounts.delete(account);
       if (this.deps.leases.current(account) === undefined) continue;
       sends.push(
@@ -141,7 +144,8 @@ export class InheritedAccountLogReplicator {
 
   private async all(peer: string): Promise<Set<string>> {
     const accounts = new Set<string>();
-    // Register the set before filling it, so that no concurrent change is missed.
+    // Register the peer's set of pending accounts before filling it, so that accounts that change meanwhile are added
+    // too.
     this.waiting.set(peer, accounts);
     try {
       for await (const account of this.deps.log.census.writtenByOthers(await this.ownWriters())) accounts.add(account);

@@ -60,7 +60,7 @@ export interface ReplicationLedgerChange {
   blobs: readonly BlobId[];
   /** A holder whose confirmations have all been invalidated. Its blobs may be too many to list. */
   holder?: string;
-  /** Whether a log confirmation changed. */
+  /** Whether any holder's confirmation of log entries changed. */
   log: boolean;
 }
 
@@ -477,7 +477,7 @@ export function getConfirmedHolders({ confirmations, hasLostCopy }: BlobTrackedF
   return { peers: confirmations.map(({ peer }) => peer), hasLostCopy };
 }
 
-/** Returns the highest value that at least `copies` failure domains have reached. */
+/** Returns the highest log position or entry count that at least `copies` failure domains have confirmed. */
 function getQuorumValue(best: ReadonlyMap<string, number>, copies: number): number {
   return [...best.values()].sort((a, b) => b - a)[copies - 1] ?? 0;
 }

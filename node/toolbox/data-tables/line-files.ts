@@ -19,7 +19,7 @@ export interface ReferenceDataFileSystem {
 }
 
 export interface DataTableRowFile {
-  /** The index of the field that names the file. */
+  /** Index of the data table column that contains the file's path. */
   column: number;
   path: string;
   /** The part of the file's path after the field value: empty, `.1.bt2` or `/SA`. `*.dict` replaces the extension. */

@@ -13,7 +13,7 @@ export interface DynamicOptionFilterContext {
   texts(reference: string, attributes: readonly string[]): string[] | undefined;
   /** Returns a metadata value for each dataset of a data parameter, or undefined if no dataset is selected. */
   metadata(reference: string, key: string): string[] | undefined;
-  /** The step budget shared by the whole request. */
+  /** The budget of Python interpreter steps, shared by the whole request. */
   effort?: PythonInterpreterStepBudget | undefined;
   table(name: string): { columns: ReadonlyMap<string, number>; rows: readonly DynamicOptionRow[] } | undefined;
 }
@@ -23,12 +23,12 @@ export interface DynamicOptionColumns {
   place(column: string): number | undefined;
   value: number;
   name: number;
-  /** Number of fields in a row that a filter adds. */
+  /** Number of fields in an option row that an `<options>` filter adds. */
   width: number;
 }
 
 export interface DynamicOptionFilter {
-  /** The parameter that this filter depends on. The form is rebuilt when that parameter changes. */
+  /** The parameter that this `<options>` filter depends on. The tool form is rebuilt when that parameter changes. */
   depends: string | undefined;
   apply(
     rows: readonly DynamicOptionRow[],
@@ -38,7 +38,7 @@ export interface DynamicOptionFilter {
 }
 
 const ROWS_MAX = 100_000;
-/** Step limit for applying one filter to all rows (a few hundred milliseconds). */
+/** Maximum interpreter steps for applying one `<options>` filter to all rows (a few hundred milliseconds). */
 const STEPS_MAX = 1_000_000;
 
 export function parseOptionFilter(given: XmlElement): DynamicOptionFilter {
@@ -115,7 +115,8 @@ function paramValue(given: XmlElement): Apply {
   const field = fieldOf(given, required(given, 'column'));
   const keep = parseXmlBoolean(given.attributes.keep, true);
   return (rows, columns, context) => {
-    // An unknown value matches no row, so `keep` either drops all rows or retains all.
+    // If the referenced parameter's value is not known yet, no row matches: all rows are dropped if `keep` is true, and
+    // retained otherwise.
     const texts = context.texts(reference, attributes) ?? [];
     return rows.filter((row) => texts.includes(field(row, columns)) === keep);
   };
@@ -128,7 +129,7 @@ function dataMeta(given: XmlElement): Apply {
   return (rows, columns, context) => {
     const values = context.metadata(reference, key);
     if (values === undefined) return [];
-    // If the metadata is not set, do not filter.
+    // If the referenced dataset's metadata value is not set, retain all option rows.
     if (values.length === 0) return rows;
     if (column === undefined)
       return [...rows, ...[...new Set(values)].map((value) => createRow(columns, value, value))];

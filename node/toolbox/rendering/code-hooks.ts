@@ -46,7 +46,8 @@ export function runValidationHooks(
   effort: TemplateRenderOptions['effort'],
 ): Record<string, string> {
   const hooks = (tool.hooks ?? []).filter(({ event }) => event === 'validate_input');
-  // Skip the hooks for unfinished or empty inputs, which lack the metadata that hooks check.
+  // Skip the `validate_input` hooks if any input dataset is unfinished or empty, because it lacks the metadata that
+  // hooks check.
   const isKnown = ({ id, kind }: { id: string; kind: string }) =>
     kind !== 'dataset' || deps.context.dataset(id)?.content?.size;
   if (hooks.length === 0 || !Object.values(job.inputs).flat().every(isKnown)) return {};

@@ -21,9 +21,9 @@ export interface ShellPipelineStage {
   /** Whether the command's standard input is redirected. */
   hasInput: boolean;
   isPiped: boolean;
-  /** Indexes of the user values in the command's here-strings. */
+  /** Indexes of the user-supplied values that are inserted into the command's here-strings. */
   texts: number[];
-  /** Index of the first user value in the command. */
+  /** Index, among the user-supplied values inserted into the script, of the first one in this command. */
   from: number;
   /** The interpreter that executes this command's standard input as code, if any. */
   runBy?: string;
@@ -32,7 +32,7 @@ export interface ShellPipelineStage {
 /** A sequence of commands joined by `|`. */
 export interface ShellPipeline {
   from: number;
-  /** Index of the first user value in the pipeline's here-documents. */
+  /** Index of the first user-supplied value that is inserted into the pipeline's here-documents. */
   document?: number;
   runBy?: string;
 }
@@ -40,11 +40,11 @@ export interface ShellPipeline {
 export interface ShellScannerStackFrame {
   mode: ShellScanMode;
   depth: number;
-  /** If set, the reason why no user value is allowed in this context. */
+  /** If set, the reason why no user-supplied value may be inserted in this shell context. */
   refused: string | undefined;
   stage: ShellPipelineStage;
   pipeline: ShellPipeline;
-  /** Index of the first user value in this context. */
+  /** Index, among the user-supplied values inserted into the script, of the first one in this shell context. */
   from: number;
   /** Number of open `case` statements. */
   cases: number;

@@ -74,8 +74,8 @@ export class UserTools {
   }
 
   /**
-   * Validates and loads a definition without storing it.
-   * @throws loader errors, with line numbers in its YAML form
+   * Validates and loads a user-defined tool without storing it.
+   * @throws loader errors, with line numbers in the definition's YAML form
    */
   async read(caller: { admin: boolean }, representation: JsonObject): Promise<Tool> {
     if (!this.mayUse(caller)) throw toolErrors('user-tools-off');

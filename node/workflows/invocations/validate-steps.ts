@@ -270,7 +270,8 @@ function valueProblems(level: Level, index: number, tool: Tool, check: Check): s
   const isCertain = isWanted && !level.mayBeSkipped;
   const state = buildStepStateWithoutDatasets(step.state, requested, connected, tool.inputs);
   const finder = createParameterFinder(tool.inputs, state);
-  // A job will choose the case of these conditionals, so their errors may belong to a case that is never used.
+  // Find the conditionals whose selector value comes from a job that has yet to run. Their validation errors may belong
+  // to a case that is never used.
   const undecided = [...connected].flatMap(([path, values]) => {
     const group = path.slice(0, path.lastIndexOf('|') + 1);
     const isTest = finder(group.slice(0, -1)).some(({ test }) => test && group + test.name === path);

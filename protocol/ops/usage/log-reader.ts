@@ -42,12 +42,12 @@ export interface AccountLogToUsageRowsDeps {
   self: string | undefined;
 }
 
-/** Task kinds in processing order. Each may add tasks of later kinds. */
+/** The kinds of tasks that build usage rows, in processing order. A task may add tasks of later kinds. */
 const TASKS = ['steps', 'step', 'run', 'job', 'dataset', 'owner'] as const;
 type Task = (typeof TASKS)[number];
 
 interface Cursor {
-  /** The last entry that was read, by segment. */
+  /** Sequence number of the last log entry read for the usage tables, by segment. */
   read: Record<string, number>;
   waiting: [missing: string, task: Task, subject: string][];
   isPurged: boolean;
@@ -125,7 +125,10 @@ class RowBuilder {
     this.user = cursor.isPurged ? null : derivePseudonym(deps.key, 'user', account);
   }
 
-  /** Whether this step has reached its job limit. A few workflow entries can represent very many jobs. */
+  /**
+   * Whether this batch of log entries already covers the maximum number of jobs. A few workflow entries can represent
+   * very many jobs.
+   */
   get isFull(): boolean {
     return this.marks >= WORKFLOW_STEPS_OR_STEP_JOBS_MAX;
   }
@@ -176,7 +179,10 @@ class RowBuilder {
     this.add('job', job);
   }
 
-  /** Records the earliest purge time from the entries, because the record itself has only a flag. */
+  /**
+   * Saves the time of the earliest log entry that purged a dataset or its owner, because the record has only a `purged`
+   * flag and no time.
+   */
   private async seePurge(task: 'dataset' | 'owner', id: string, { time }: AccountLogEntry): Promise<void> {
     const before = await this.noted<Purge>(`purged/${id}`);
     const at = Math.min(hybridTimeToMs(time), before?.at ?? Number.POSITIVE_INFINITY);
@@ -333,7 +339,8 @@ class RowBuilder {
     { gone = false, moved = false, isOwn = false },
   ): void {
     const counts = isOwn || (this.writers?.has(writer) ?? true);
-    // Skip other nodes' records, unless they were created twice and so may already have a row to remove.
+    // Skip records that other nodes created, unless a record was created twice and so may already have a usage row to
+    // remove.
     if (!counts && !isRepeated) return;
     const values = gone || !counts ? { id: row.id, day: row.day, gone: true } : row;
     this.changes.push({ ...values, table, moved: moved || isRepeated });

@@ -113,9 +113,9 @@ export type UsageStatisticsRowUpsert = {
   id: string;
   day: string;
   table: UsageTableName;
-  /** Whether an earlier version of the row may be stored under another day. */
+  /** Whether an earlier version of this usage row may be stored under a different `day`. */
   moved?: boolean;
-  /** Whether the row is deleted. */
+  /** Whether the usage row is deleted. */
   gone?: boolean;
 };
 

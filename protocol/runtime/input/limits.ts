@@ -126,7 +126,10 @@ export class UntrustedInputLimitTracker {
   private readonly limits: Limits;
   private readonly spent: Partial<Record<UntrustedInputLimitUnit, number>> = {};
 
-  /** `what` names the input at the start of an error message. `parent` is also charged for what this budget spends. */
+  /**
+   * `what` names the input at the start of an error message. Amounts passed to `spend` also count against the limits of
+   * `parent`.
+   */
   constructor(
     private readonly kind: UntrustedInputKind,
     readonly what: string,
@@ -135,7 +138,7 @@ export class UntrustedInputLimitTracker {
     this.limits = UNTRUSTED_INPUT_LIMITS[kind];
   }
 
-  /** Adds to a running total. */
+  /** Adds `count` to the input's total for `unit`, and throws if the total exceeds its limit. */
   spend(unit: UntrustedInputLimitUnit, count = 1): void {
     const total = (this.spent[unit] ?? 0) + count;
     this.spent[unit] = total;
@@ -143,7 +146,7 @@ export class UntrustedInputLimitTracker {
     this.parent?.spend(unit, count);
   }
 
-  /** Checks a single measurement, such as the length of one name. */
+  /** Throws if a single measurement, such as the length of one name, exceeds the limit for `unit`. */
   check(unit: UntrustedInputLimitUnit, count: number): void {
     const max = this.limits.max[unit];
     if (max === undefined || count <= max) return;

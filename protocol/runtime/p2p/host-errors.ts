@@ -1,4 +1,4 @@
-/** Errors of listening, connecting and opening streams, shared by all `Host` implementations. */
+/** Errors of listening, connecting and opening streams, shared by all `P2pHost` implementations. */
 import { defineErrors } from '../errors.js';
 
 export const p2pHostErrors = defineErrors('host', {

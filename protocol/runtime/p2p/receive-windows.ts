@@ -14,11 +14,14 @@ export const RECEIVE_WINDOW_BYTES_MAX = 16 * MiB;
 export const RECEIVE_WINDOW_BYTES_GUARANTEED = 2 * MiB;
 export const RECEIVE_WINDOW_POOL_BYTES = 128 * MiB;
 /**
- * Approximate maximum throughput of Noise and yamux. It keeps low-latency streams from borrowing more than they can
- * use.
+ * Approximate maximum throughput of Noise and yamux. It stops low-latency streams from taking more of the shared
+ * receive window pool than they can use.
  */
 const BYTES_PER_MS_MAX = 200_000;
-/** Minimum measurement period. Over a shorter one, a busy event loop would look like a slow link. */
+/**
+ * Minimum period for measuring a stream's throughput. Over a shorter one, a busy event loop would look like a slow
+ * link.
+ */
 const PERIOD_MS_MIN = 100;
 
 /** The members of a yamux stream that are used here. Its public type omits most of them. */
@@ -62,7 +65,8 @@ export class YamuxReceiveWindowSizer {
       const needed = Math.min(RECEIVE_WINDOW_BYTES_MIN + (2 * recent * ms) / periodMs, ms * BYTES_PER_MS_MAX);
       const useful = Math.max(RECEIVE_WINDOW_BYTES_GUARANTEED, Math.min(RECEIVE_WINDOW_BYTES_MAX, needed));
       const size = Math.floor(Math.min(wanted, useful, RECEIVE_WINDOW_BYTES_GUARANTEED + borrowed + this.pool));
-      // Credit cannot be taken back, so a window shrinks only as the sender uses it.
+      // Flow control credit granted to the sender cannot be revoked, so the receive window shrinks only as the sender
+      // uses it up.
       credit = Math.max(size, stream.recvWindowCapacity);
       borrow(Math.max(0, credit - RECEIVE_WINDOW_BYTES_GUARANTEED));
       stream.recvWindow = credit;
@@ -83,8 +87,8 @@ class RecentBytes {
   constructor(private lastMs: number) {}
 
   /**
-   * Adds a sample and returns the bytes consumed in the last period. A sample that spans more than a period is scaled
-   * down.
+   * Records that `all` bytes were read from the stream since the previous call, and returns the bytes read in the last
+   * `periodMs`. If that call was longer ago than `periodMs`, `all` is scaled down in proportion.
    */
   add(all: number, nowMs: number, periodMs: number): number {
     const bytes = Math.ceil((all * periodMs) / Math.max(periodMs, nowMs - this.lastMs));
