@@ -150,7 +150,8 @@ describe.each(Object.entries(SETUPS))('an open page, with nodes %s', (_title, { 
         const { copies } = (await node.command('status')) as {
           copies: { accepted: { objects: number }; atRisk: { objects: number }; logEntriesAtRisk: number };
         };
-        return copies.accepted.objects > 0 && copies.atRisk.objects === 0 && copies.logEntriesAtRisk === 0;
+        if (copies.accepted.objects > 0 && copies.atRisk.objects === 0 && copies.logEntriesAtRisk === 0) return true;
+        throw new Error(JSON.stringify(copies));
       },
       SAFE_WITHIN_MS * TIMEOUT_FACTOR,
     );

@@ -320,7 +320,9 @@ export class AccountLogReplicator implements LogReplicationProgressSource, Lifec
         if (more && clock.monotonic() - since < QUICK_MS) width = Math.min(1, 2 * width);
         if (!more) await wakeup.wait(signal);
       } catch (error) {
-        if (signal.aborted) return;
+        // An aborted send returns its accounts to the queue. If the peer is already a partner again, its new loop may
+        // have found that queue empty and gone to sleep.
+        if (signal.aborted) return this.workers.get(peer)?.foreign.wake();
         failures += 1;
         width = WIDTH_MIN;
         logger.warn({ peer, reason: describeError(error), failures }, 'failed to replicate to a log partner');

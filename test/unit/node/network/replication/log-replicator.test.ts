@@ -296,6 +296,29 @@ describe('entries that other nodes wrote for an account homed on this node', () 
     await replicator.stop();
   });
 
+  it('reach a partner that was dropped and chosen again before its aborted transfer ended', async () => {
+    const { clock, lanes, holders, replicator } = await withForeign();
+    const offerAccount = lanes.offerAccount.bind(lanes);
+    let failFirst: ((error: Error) => void) | undefined;
+    lanes.offerAccount = (peer, ...rest) => {
+      if (peer !== 'b' || failFirst) return offerAccount(peer, ...rest);
+      return new Promise((_, reject) => {
+        failFirst = reject;
+      });
+    };
+    await replicator.start();
+    await advanceClockUntil(clock, () => failFirst !== undefined);
+    for (const connected of [false, true]) {
+      holders.of('b').connected = connected;
+      holders.changed();
+    }
+    await advanceClockUntil(clock, () => replicator.followers().includes('b'));
+    expect(replicator.hasForeign('b')).toBe(false);
+    failFirst?.(new Error('aborted'));
+    await advanceClockUntil(clock, () => replicator.hasForeign('b'));
+    await replicator.stop();
+  });
+
   it('are sent to every partner once, and again when more arrive', async () => {
     const { clock, mine, lanes, replicator, former } = await withForeign();
     await replicator.start();
