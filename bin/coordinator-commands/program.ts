@@ -20,7 +20,7 @@ import { addRevokeAndRehomeCommands } from './members.js';
 import { addDrainReceiptCommands } from './receipt.js';
 import { COORDINATOR_CONFIG_SPEC, readCoordinatorOptions } from './source.js';
 import { addStandbyCommands } from './standby.js';
-import { addCoordinatorStartCommands } from './start.js';
+import { addCoordinatorInitAndStartCommands } from './start.js';
 import { addCoordinatorStatusCommands } from './status.js';
 
 export function createCoordinatorProgram(): Command {
@@ -39,7 +39,7 @@ Example:
 `,
     );
 
-  addCoordinatorStartCommands(program);
+  addCoordinatorInitAndStartCommands(program);
   addInviteCommands(program);
   addCoordinatorStatusCommands(program);
   addDoctorCommand(

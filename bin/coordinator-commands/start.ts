@@ -25,7 +25,7 @@ import { readStandbyEnrolmentFile } from './enrolment.js';
 import { createCoordinatorControlCommands } from './handlers.js';
 import { COORDINATOR_CONFIG_SPEC, readCoordinatorOptions } from './source.js';
 
-export function addCoordinatorStartCommands(program: Command): void {
+export function addCoordinatorInitAndStartCommands(program: Command): void {
   addCommonFlags(program.command('init'))
     .description('Create a coordinator: its data folder, its key and a configuration file that explains every option.')
     .option('--network <name>', "the network's name: lower-case letters, digits and hyphens")

@@ -1,6 +1,6 @@
 /** Serialises a tool in Galaxy's format for GET /api/tools/{id}. */
 import type { JsonObject, JsonValue } from '../../protocol/account/entry.js';
-import type { LoadedTool, LoadedToolOutput } from './loaded.js';
+import type { CompiledToolOutputDefinition, LoadedTool } from './loaded.js';
 import { ToolFormParameterModelBuilder, type ToolFormParameterModelDeps } from './parameters/parameter-model.js';
 import { indexSubmittedInputs } from './parameters/parameters.js';
 
@@ -63,7 +63,7 @@ function repositoryModel({ repository }: LoadedTool): JsonValue {
 }
 
 function outputModel(
-  output: LoadedToolOutput,
+  output: CompiledToolOutputDefinition,
   { datatypes }: Pick<ToolFormParameterModelDeps, 'datatypes'>,
 ): JsonValue {
   if (output.kind === 'collection') return collectionModel(output);
@@ -84,7 +84,7 @@ function outputModel(
   };
 }
 
-function collectionModel(output: LoadedToolOutput): JsonValue {
+function collectionModel(output: CompiledToolOutputDefinition): JsonValue {
   return {
     model_class: 'ToolOutputCollection',
     name: output.name,

@@ -40,12 +40,12 @@ export interface LoadedToolParameter extends ToolParameter {
   inputs?: LoadedToolParameter[];
 }
 
-export interface LoadedToolOutput extends ToolOutput {
+export interface CompiledToolOutputDefinition extends ToolOutput {
   precreateFolder: boolean;
   /** Whether the elements inherit their datatypes from the `structured_like` collection. */
   inheritFormat: boolean;
   /** The collection elements that the wrapper declares statically. */
-  elements: LoadedToolOutput[];
+  elements: CompiledToolOutputDefinition[];
   discover: DatasetDiscoveryRule[];
   /** The error that prevents this output from being created. Jobs whose filters exclude the output still run. */
   refusal?: Error;
@@ -100,7 +100,7 @@ export interface ToolMetadata extends Omit<Tool, 'section' | 'inputs' | 'outputs
 /** The parts of a tool needed to show its form and run it. Parsed from the wrapper on first use. */
 export interface ToolFormAndCommandDefinition {
   inputs: LoadedToolParameter[];
-  outputs: LoadedToolOutput[];
+  outputs: CompiledToolOutputDefinition[];
   /** File in which the tool may describe its outputs, relative to the working folder. */
   providedMetadataFile: string;
   command:

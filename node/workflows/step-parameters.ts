@@ -56,7 +56,10 @@ export function containsWholeWord(expression: string | undefined, name: string):
   return pieces.some((after, at) => at > 0 && !/\w/.test(`${pieces[at - 1]?.slice(-1)}${after.slice(0, 1)}`));
 }
 
-/** Returns the connected inputs that match no tool parameter and are not used by the step's condition. */
+/**
+ * Returns the connected inputs that match no tool parameter, except those for the step's condition or only for
+ * ordering.
+ */
 export function findUnmatchedConnections(
   step: Pick<WorkflowStep, 'connections' | 'when'>,
   finder: ParameterFinder,

@@ -10,8 +10,8 @@ import type { Logger } from '../runtime/logging/logger.js';
 import { LruCache } from '../runtime/lru-cache.js';
 import type {
   AwaitedInboundFastChannel,
+  BulkTransferTlsTransport,
   FastChannelStream,
-  FastChannelTransport,
   P2pByteStream,
   P2pHost,
 } from '../runtime/p2p/host.js';
@@ -61,7 +61,7 @@ interface Control {
 }
 
 interface Negotiation {
-  lanes: FastChannelTransport;
+  lanes: BulkTransferTlsTransport;
   control: Control;
   expected: AwaitedInboundFastChannel;
   theirs: Invitation;
@@ -134,7 +134,7 @@ export class FastTransferChannel {
   }
 
   private async request(
-    lanes: FastChannelTransport,
+    lanes: BulkTransferTlsTransport,
     peer: string,
     receives: boolean,
     limit: AbortSignal,
@@ -168,7 +168,7 @@ export class FastTransferChannel {
    * connection that used the key is closed unless the negotiation selects it.
    */
   private async invite(
-    lanes: FastChannelTransport,
+    lanes: BulkTransferTlsTransport,
     peer: string,
     stripes: number,
     agree: (
@@ -243,7 +243,7 @@ export class FastTransferChannel {
   }
 
   private backOff(
-    lanes: FastChannelTransport,
+    lanes: BulkTransferTlsTransport,
     peer: string,
     error: unknown,
     ms = FAST_CHANNEL_OPEN_FAILED_BACKOFF_MS,

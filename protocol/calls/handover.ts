@@ -27,7 +27,7 @@ export const DRAIN_INVENTORY_ITEMS_MAX = 1_000_000;
 export const DRAIN_INVENTORY_PAGES_MAX = 20_000;
 /** Maximum number of under-replicated items listed when a comparison has finished. */
 export const DRAIN_RESULT_AT_RISK_ITEMS_MAX = 1000;
-/** Maximum number of under-replicated items listed while a comparison is running. */
+/** Maximum number of under-replicated items reported while the coordinator still checks a drain's inventory. */
 export const DRAIN_PROGRESS_AT_RISK_ITEMS_MAX = 100;
 export const DRAIN_INVENTORY_ITEM_KINDS = ['account', 'blob'] as const;
 

@@ -73,7 +73,7 @@ export const genomeRoutes: ApiRouteRegistrar<'genomeBuilds' | 'tables'> = (app, 
     if (high < low || high - low > GENOME_REGION_BASES_MAX) {
       throw apiErrors('bad-parameter', {
         parameter: 'high',
-        reason: `must be at most ${GENOME_REGION_BASES_MAX} bases after low`,
+        reason: `must be at most ${GENOME_REGION_BASES_MAX} bases after low, and not before it`,
       });
     }
     const sequence = await readSequence(fasta, chrom, { low, high }).catch(missing(id));

@@ -107,7 +107,10 @@ export function installAuth(app: FastifyInstance, deps: AuthDeps, options: AuthO
   });
 }
 
-/** Wraps `whenHere` so that an administrator with another home node is authenticated against a fresh log copy. */
+/**
+ * Wraps the wait for an account to be served on this node. An administrator with another home node is authenticated
+ * against a fresh copy of the account log instead of being rejected.
+ */
 function allowRemoteAdmin(
   { accounts }: AuthDeps,
   request: FastifyRequest,

@@ -18,7 +18,9 @@ const reachabilityErrors = defineErrors('reachability', {
   },
 });
 
-const query = z.object({ nonce: z.string().regex(/^[A-Za-z0-9_-]{8,128}$/, 'must be 8 to 128 letters and digits') });
+const query = z.object({
+  nonce: z.string().regex(/^[A-Za-z0-9_-]{8,128}$/, 'must be 8 to 128 letters, digits, "_" or "-"'),
+});
 const MINUTE_MS = 60_000;
 /**
  * Rate limit shared by all callers, since behind a proxy they have one address. It is high so that other callers cannot

@@ -94,7 +94,7 @@ export class OffloadedJobDispatcher {
       else {
         this.deps.refusals.remember(to.peer, records.job, refusal);
         await side.across.reclaim(account, [job], `${to.name} rejected the job`);
-        item.lending = [`${to.name} rejected the job: ${refusal.reason.replace(/\.$/, '')}.`];
+        item.lending = [`${to.name} did not take the job: ${refusal.reason.replace(/\.$/, '')}.`];
       }
       return true;
     } finally {

@@ -5,7 +5,7 @@ import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { hasControlCharacters } from '../../../protocol/runtime/text/text.js';
 import type { EvaluablePythonExpression } from '../cheetah/template.js';
 import { invalidWrapperError, unsupportedFeatureError } from '../errors.js';
-import type { LoadedToolOutput } from '../loaded.js';
+import type { CompiledToolOutputDefinition } from '../loaded.js';
 import type { ToolWrapperWarning } from '../problem.js';
 import {
   compileAttributeTemplate,
@@ -34,7 +34,10 @@ interface InheritedAttributes {
 const OUTPUTS_MAX = 1000;
 const NAME_CHARS_MAX = 200;
 
-export function parseOutputs(parent: XmlElement | undefined, options: ToolOutputXmlParseOptions): LoadedToolOutput[] {
+export function parseOutputs(
+  parent: XmlElement | undefined,
+  options: ToolOutputXmlParseOptions,
+): CompiledToolOutputDefinition[] {
   const parsed = childElements(parent).flatMap((child) => parseOutput(child, options) ?? []);
   // If two outputs share a name, the later one wins, as in Galaxy.
   const outputs = [...new Map(parsed.map((output) => [output.name, output])).values()];
@@ -52,7 +55,7 @@ export function getProvidedMetadataFileName(parent: XmlElement | undefined): str
 }
 
 /** Parses one child of `<outputs>`. Returns undefined for elements that Galaxy also ignores. */
-function parseOutput(child: XmlElement, options: ToolOutputXmlParseOptions): LoadedToolOutput | undefined {
+function parseOutput(child: XmlElement, options: ToolOutputXmlParseOptions): CompiledToolOutputDefinition | undefined {
   const kind = child.name === 'output' ? (child.attributes.type ?? 'data') : child.name;
   if (options.takesValues && ['data', 'text', 'integer', 'float', 'boolean'].includes(kind)) {
     const output = { ...parseData(child, options, {}), from: child.attributes.from ?? outputName(child) };
@@ -68,11 +71,11 @@ function parseData(
   child: XmlElement,
   options: ToolOutputXmlParseOptions,
   inherited: InheritedAttributes,
-): LoadedToolOutput {
+): CompiledToolOutputDefinition {
   return { ...parseCommonSettings(child, options, inherited), name: outputName(child), kind: 'data', elements: [] };
 }
 
-function parseCollection(child: XmlElement, options: ToolOutputXmlParseOptions): LoadedToolOutput {
+function parseCollection(child: XmlElement, options: ToolOutputXmlParseOptions): CompiledToolOutputDefinition {
   const { type, type_source: typeSource, structured_like: structuredLike } = child.attributes;
   const name = outputName(child);
   const base = parseCommonSettings(child, options, {});
@@ -110,7 +113,7 @@ function parseElement(
   child: XmlElement,
   options: ToolOutputXmlParseOptions,
   inherited: InheritedAttributes,
-): LoadedToolOutput {
+): CompiledToolOutputDefinition {
   const { name } = child.attributes;
   if (!name || name.length > NAME_CHARS_MAX || name.includes('/')) {
     throw invalidWrapperError(`"${name ?? ''}" is not a valid element name`, child);
@@ -133,7 +136,7 @@ function parseCommonSettings(
   child: XmlElement,
   { trimFromWorkDir, notes, ...rendering }: ToolOutputXmlParseOptions,
   inherited: InheritedAttributes,
-): Omit<LoadedToolOutput, 'name' | 'kind' | 'elements'> {
+): Omit<CompiledToolOutputDefinition, 'name' | 'kind' | 'elements'> {
   const { label, default_identifier_source: defaultIdentifierSource } = child.attributes;
   const formatSource = child.attributes.format_source ?? inherited.formatSource;
   const metadataSource = child.attributes.metadata_source ?? inherited.metadataSource;
@@ -227,7 +230,7 @@ function parseDiscoveryRules(
   output: XmlElement,
   format: string,
   isFiltered: boolean,
-): Pick<LoadedToolOutput, 'discover' | 'refusal'> {
+): Pick<CompiledToolOutputDefinition, 'discover' | 'refusal'> {
   try {
     return {
       discover: childElements(output, 'discover_datasets').map((one) => parseDiscoverDatasets(one, { format })),

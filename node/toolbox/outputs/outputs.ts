@@ -11,7 +11,7 @@ import type { PyValue } from '../cheetah/values.js';
 import { isTruthy } from '../cheetah/values.js';
 import { getEffectiveExtension, getEffectiveGenomeBuild } from '../dataset-attributes.js';
 import { translateTemplateErrors } from '../errors.js';
-import type { LoadedTool, LoadedToolOutput } from '../loaded.js';
+import type { CompiledToolOutputDefinition, LoadedTool } from '../loaded.js';
 import { runOutputHooks } from '../rendering/code-hooks.js';
 import { buildTemplateVariables, resolveJobDatasets } from '../rendering/names.js';
 import { type DatatypeMatcher, TemplateInputDataset } from '../rendering/template-values.js';
@@ -93,7 +93,7 @@ class Planner {
    * Whether the output's `<filter>` expressions allow it. As in Galaxy, a filter that throws counts as true: a missing
    * output is worse than an empty one.
    */
-  keeps(output: LoadedToolOutput): boolean {
+  keeps(output: CompiledToolOutputDefinition): boolean {
     const isKept = output.filterExpressions.every((filter) => {
       try {
         return isTruthy(filter.evaluate(this.filterNames(), this.bounds));
@@ -107,7 +107,7 @@ class Planner {
     return isKept;
   }
 
-  data(output: LoadedToolOutput): PlannedJobOutputDataset {
+  data(output: CompiledToolOutputDefinition): PlannedJobOutputDataset {
     const { own } = this.resolveAttributes(output);
     const discover = output.discover.map((rule) => this.rule(rule, output));
     return { ...own, label: this.label(output), ...(discover.length > 0 ? { discover } : {}) };
@@ -117,7 +117,7 @@ class Planner {
    * Resolves an output's attributes once, because that is costly. `inheriting` derives them for an element that
    * inherits from an input dataset.
    */
-  private resolveAttributes(output: LoadedToolOutput): {
+  private resolveAttributes(output: CompiledToolOutputDefinition): {
     own: Unlabelled;
     inheriting(dataset: ToolInputDataset): Unlabelled;
   } {
@@ -145,7 +145,7 @@ class Planner {
     };
   }
 
-  collection(output: LoadedToolOutput, plan: JobOutputPlan): void {
+  collection(output: CompiledToolOutputDefinition, plan: JobOutputPlan): void {
     const { context } = this.deps;
     const like =
       output.structuredLike === undefined
@@ -185,7 +185,7 @@ class Planner {
     }
   }
 
-  private rule(rule: DatasetDiscoveryRule, output: LoadedToolOutput): DatasetDiscoveryRule {
+  private rule(rule: DatasetDiscoveryRule, output: CompiledToolOutputDefinition): DatasetDiscoveryRule {
     const build = rule.genomeBuild ?? this.build(output, undefined);
     return {
       ...rule,
@@ -197,7 +197,7 @@ class Planner {
   /**
    * Returns the datatype of discovered datasets. It defaults to the output's datatype, which may come from an input.
    */
-  private discoveredFormat({ format }: DatasetDiscoveryRule, output: LoadedToolOutput): string {
+  private discoveredFormat({ format }: DatasetDiscoveryRule, output: CompiledToolOutputDefinition): string {
     if (format === 'input') return this.firstFormat();
     if (format !== output.format) return format;
     const { structuredLike } = output;
@@ -208,7 +208,7 @@ class Planner {
     return like ? getEffectiveExtension(like.dataset) : this.baseFormat(output);
   }
 
-  private actions(output: LoadedToolOutput, extension: string): ToolOutputActionsResult {
+  private actions(output: CompiledToolOutputDefinition, extension: string): ToolOutputActionsResult {
     const { context, accepts, log } = this.deps;
     try {
       const facts = { job: this.job, context, accepts, bounds: this.bounds, output: { name: output.name, extension } };
@@ -220,7 +220,7 @@ class Planner {
     }
   }
 
-  private label({ labelTemplate }: LoadedToolOutput): string {
+  private label({ labelTemplate }: CompiledToolOutputDefinition): string {
     const names = this.labelNames();
     const on = names.get('on_string');
     const plain = on === '' ? this.tool.name : `${this.tool.name} on ${String(on)}`;
@@ -231,7 +231,7 @@ class Planner {
   }
 
   /** Returns the datatype selected by `change_format`, or undefined if no rule matches. */
-  private changedFormat(output: LoadedToolOutput): string | undefined {
+  private changedFormat(output: CompiledToolOutputDefinition): string | undefined {
     const { context, accepts } = this.deps;
     let format: string | undefined;
     for (const { input, attribute, value, format: other } of output.changeByDataset) {
@@ -260,7 +260,7 @@ class Planner {
     }
   }
 
-  private baseFormat(output: LoadedToolOutput): string {
+  private baseFormat(output: CompiledToolOutputDefinition): string {
     const { context } = this.deps;
     const source =
       output.formatSource === undefined ? undefined : findInputDatasetForOutput(output.formatSource, this.job, context);
@@ -276,7 +276,7 @@ class Planner {
   /**
    * Copies an interval output's column assignments from its metadata source, since the content does not reveal them.
    */
-  private intervalColumns({ metadataSource }: LoadedToolOutput, extension: string): JsonObject {
+  private intervalColumns({ metadataSource }: CompiledToolOutputDefinition, extension: string): JsonObject {
     const source =
       extension === 'interval' &&
       metadataSource &&
@@ -286,7 +286,7 @@ class Planner {
     return Object.fromEntries(known.filter(([name, column]) => name.endsWith('Col') && column));
   }
 
-  private build(output: LoadedToolOutput, inherited: ToolInputDataset | undefined): string | undefined {
+  private build(output: CompiledToolOutputDefinition, inherited: ToolInputDataset | undefined): string | undefined {
     const { metadataSource } = output;
     const source =
       inherited ?? (metadataSource && findInputDatasetForOutput(metadataSource, this.job, this.deps.context));

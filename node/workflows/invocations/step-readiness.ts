@@ -142,7 +142,10 @@ export function findMissingWorkflowOutputs(invocation: ResolvedWorkflowInvocatio
  */
 type DependencyStatus = { is: 'failed'; message: InvocationMessage } | { is: 'known'; jobs: string[] };
 
-/** Checks whether all jobs of the step `source` have succeeded. Returns undefined until that step is scheduled. */
+/**
+ * Returns the failure of the step `source`, or its jobs that are still awaited. Returns undefined until that step is
+ * scheduled, its subworkflow has ended or its pause is reviewed.
+ */
 function checkStepFinished(
   invocation: ResolvedWorkflowInvocation,
   step: number,

@@ -13,11 +13,11 @@ import { type PeerConnectionAddressAndRtt, selectFastChannelAddress } from './ch
 import { TlsChannelStream } from './channel-stream.js';
 import {
   type AwaitedInboundFastChannel,
+  type BulkTransferTlsTransport,
   CONNECTIONS_PER_FAST_CHANNEL_MAX,
   type FastChannelCounters,
   type FastChannelPreSharedKey,
   type FastChannelStream,
-  type FastChannelTransport,
 } from './host.js';
 import { StripedChannelStream } from './striped-channel.js';
 
@@ -43,7 +43,7 @@ interface Expected {
   admit(socket: TLSSocket): void;
 }
 
-export class TlsFastChannelTransport implements FastChannelTransport {
+export class TlsFastChannelTransport implements BulkTransferTlsTransport {
   readonly counts: FastChannelCounters = {
     opened: { dialled: 0, accepted: 0 },
     missed: 0,

@@ -75,7 +75,7 @@ export interface FastChannelCounters {
   bytes: { sent: number; received: number };
 }
 
-export interface FastChannelTransport {
+export interface BulkTransferTlsTransport {
   readonly counts: FastChannelCounters;
   /** Returns the recommended number of parallel connections for a fast channel to the peer. */
   stripesFor?(peer: string): number;
@@ -164,7 +164,7 @@ export interface P2pHost {
   provide(key: string, signal: AbortSignal): Promise<void>;
   findProviders(key: string, signal: AbortSignal): AsyncIterable<{ peer: string; addresses: string[] }>;
   /** The fast transfer channel transport. Absent if disabled, and in in-memory hosts. */
-  readonly lanes?: FastChannelTransport | undefined;
+  readonly lanes?: BulkTransferTlsTransport | undefined;
   /** Returns statistics for metrics. In-memory hosts have none. */
   figures?(): P2pHostStats | undefined;
   start(): Promise<void>;
