@@ -19,7 +19,7 @@ export interface SystemdServiceFile {
   mode: number;
 }
 
-/** Who installed the service files: the Debian package (under /usr) or an administrator (under /etc and /usr/local). */
+/** The origin of service files: the Debian package (under /usr) or an administrator (under /etc and /usr/local). */
 export type SystemdFileInstalledBy = 'package' | 'administrator';
 
 export const GENERATED_SYSTEMD_UNIT_MARKER =

@@ -162,7 +162,7 @@ export class CoordinatorToNodeCommandSender {
   }
 }
 
-/** Who will read a status text. Texts for the public omit account ids. */
+/** The audience of a status text. Texts for the public omit account ids. */
 export type StatusAudience = 'public' | 'operator';
 
 /** Describes the first failed command in readable text. Returns null if there is none. */

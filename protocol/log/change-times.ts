@@ -2,7 +2,7 @@
  * Issues the monotonic millisecond timestamps that are shown as `update_time`. A client polls with the last timestamp
  * it saw, so each later change needs a higher one. Changes get distinct timestamps until these lead the clock by
  * `OWN_LEAD_MS`. After that, changes in the same millisecond share one, unless a poll has seen it
- * (docs/design/decisions/053-limits-at-the-doors.md).
+ * (docs/design/decisions/053-connection-limits.md).
  * A timestamp from a faster clock is adopted, or a client that saw it would miss changes until this clock caught up.
  * The lead is then measured from that timestamp.
  * Timestamps go back only if they lead by more than `REWIND_AFTER_MS`, which means that the clock was corrected.
