@@ -8,6 +8,7 @@ import { sendControlCommandWithTimeout } from '../../protocol/runtime/control.js
 import { DataFolder, dataFolderErrors } from '../../protocol/runtime/data-folder.js';
 import { describeError } from '../../protocol/runtime/errors.js';
 import { getRejectedPublicUrlHint } from '../../protocol/runtime/http/public-url.js';
+import { outgoingFetch } from '../../protocol/runtime/outgoing/client.js';
 import { splitHostPort } from '../../protocol/runtime/p2p/listen.js';
 import { runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
 import { loadNodeKey } from '../../protocol/trust/identity.js';
@@ -143,7 +144,7 @@ export async function checkCertificate(url: string): Promise<DoctorCheckResult |
   try {
     const health = `${url.replace(/\/$/, '')}/healthz`;
     const { status } = await runWithTimeout(systemClock, PROGRAM_MS, undefined, (signal) =>
-      fetch(health, { method: 'HEAD', redirect: 'manual', signal }),
+      outgoingFetch(health, { method: 'HEAD', redirect: 'manual', signal }),
     );
     if (status < 500) return createDoctorOkResult(`${url} responds, and this machine trusts its certificate.`);
     return createDoctorWarning(

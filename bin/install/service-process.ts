@@ -8,6 +8,7 @@ import type { EffectiveConfig } from '../../protocol/runtime/config/live-options
 import { sendControlCommand, sendControlCommandWithTimeout } from '../../protocol/runtime/control.js';
 import { DataFolder } from '../../protocol/runtime/data-folder.js';
 import { getErrorMessage } from '../../protocol/runtime/errors.js';
+import { outgoingFetch } from '../../protocol/runtime/outgoing/client.js';
 import { runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
 import { systemServiceInstallErrors } from './errors.js';
 import type { OptionValueMap } from './https-settings.js';
@@ -79,7 +80,7 @@ export async function findHttpsReachabilityProblem(url: string): Promise<string 
   await poll(CERTIFICATE_MS, async () => {
     try {
       const { ok, status } = await runWithTimeout(systemClock, REQUEST_MS, undefined, (signal) =>
-        fetch(`${url}/healthz`, { signal, redirect: 'manual' }),
+        outgoingFetch(`${url}/healthz`, { signal, redirect: 'manual' }),
       );
       problem = ok ? null : `it responds with status ${status}`;
       return true;

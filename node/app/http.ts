@@ -4,6 +4,7 @@
  */
 
 import type { ControlCommandHandler } from '../../protocol/runtime/control.js';
+import { outgoingFetch } from '../../protocol/runtime/outgoing/client.js';
 import { listUserStorageSummaries } from '../accounts/user-summary.js';
 import { type RequestStartListener, trackActiveRequests } from '../api/http/active-requests.js';
 import { HttpRequestSideEffectTracker } from '../api/http/effects.js';
@@ -74,7 +75,7 @@ export async function createNodeHttpServer(deps: NodeHttpServerDeps): Promise<Ap
       networkUrl,
       isNetworkUrlDown: createNetworkUrlDownCheck({
         facts: () => core.neighbours.now.facts(),
-        fetch: core.runtime.fetch ?? fetch,
+        fetch: core.runtime.fetch ?? outgoingFetch,
         clock,
         logger,
       }),
