@@ -111,6 +111,8 @@ export interface JobOutputCollectionDeclaration {
   hidden: boolean;
   /** Whether the collection's elements are unknown until the job finishes and its output files are discovered. */
   discovered: boolean;
+  /** How many item numbers before the collection's own stay free for the elements of a collection operation. */
+  reservedHids?: number | undefined;
   /** The columns of a sample sheet. A collection operation adds the rows when it finishes. */
   sheet?: SampleSheet | undefined;
   tags?: string[];

@@ -49,11 +49,13 @@ export function buildCollectionOpLogEntries(
   job: JobRecord,
   result: CollectionOpResult,
   by: CollectionOpOutcomeFields,
+  reservedHids?: { get(collection: string): number | undefined },
 ): DraftLogEntry[] {
   validateCollectionOpResult(result);
   const run = { epoch: by.epoch, attempt: by.attempt };
   const drafts: DraftLogEntry[] = [];
   let hid = now.nextHid(job.history);
+  let reserved = { next: 0, end: 0 };
   let copies = 0;
   const copied = ({ dataset, tags }: CollectionOpLeafElement, key: string): string => {
     const id = deriveDiscoveredDatasetId(job.id, key);
@@ -65,13 +67,12 @@ export function buildCollectionOpLogEntries(
     const draft = buildDatasetCopyDraft(now, dataset, {
       id,
       history: job.history,
-      hid: existing?.hid ?? hid,
+      hid: existing?.hid ?? (reserved.next < reserved.end ? reserved.next++ : hid++),
       at: by.endedAt,
       sharesJob: true,
     });
     if (draft === undefined)
       throw invalidCollectionOpError(`dataset ${getHistoryItemNumber(dataset)} (${dataset.name}) has no content`);
-    if (existing === undefined) hid += 1;
     const payload = { ...draft.payload, visible: false, made: run, ...(tags ? { tags: [...tags] } : {}) };
     drafts.push({ ...draft, payload });
     return id;
@@ -87,6 +88,7 @@ export function buildCollectionOpLogEntries(
     const record = now.get('collection', id);
     if (record === undefined) continue;
     const elements = result.collections?.[output] ?? [];
+    reserved = { next: record.hid - (reservedHids?.get(id) ?? 0), end: record.hid };
     const level = levelOf(elements, [output]);
     if (record.sheet) {
       drafts.push(

@@ -11,6 +11,7 @@ import { hasIntactBlob } from '../../../protocol/blobs/integrity.js';
 import type { AccountLog, AccountLogWriteLeaseSource } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
+import { LruCache } from '../../../protocol/runtime/lru-cache.js';
 import type { KeyValueWriteOp } from '../../../protocol/runtime/store/store.js';
 import { type DatasetInspectionDeps, inspectDatasetFile } from '../../data/datasets/inspection.js';
 import { createSkippedOutputContent, storeJsonNullBlob } from '../../data/datasets/value-content.js';
@@ -23,6 +24,7 @@ import {
   CollectionOpInputs,
   type CollectionOpRequest,
   type CollectionOpResult,
+  collectLeafDatasets,
   invalidCollectionOpError,
 } from './elements.js';
 import { type CollectionOperation, findCollectionOperation, getOperationInputFiles } from './operations.js';
@@ -45,7 +47,15 @@ export interface CollectionOperationRunnerDeps {
 /** Maximum size of a file that an operation reads. It allows long identifiers for the largest collection. */
 const FILE_BYTES_MAX = 16 * 1024 ** 2;
 
+const RESERVATIONS_MAX = 2000;
+
 export class CollectionOperationRunner {
+  /**
+   * Collection id → how many item numbers before its own were left free for its elements. Not stored, because after a
+   * restart or on another node those numbers may be in use; the elements then get new ones.
+   */
+  readonly reservedHids = new LruCache<string, number>(RESERVATIONS_MAX);
+
   constructor(
     private readonly deps: CollectionOperationRunnerDeps,
     /** PeerId of this node. */
@@ -54,11 +64,12 @@ export class CollectionOperationRunner {
 
   /**
    * Rejects an operation that is already known to fail, before anything is written.
+   * @returns The number of datasets in each output collection, if the operation can run now.
    * @throws `operations/impossible`
    */
-  async check(view: AccountView, tool: string, job: CollectionOpRequest): Promise<void> {
+  async check(view: AccountView, tool: string, job: CollectionOpRequest): Promise<Map<string, number> | undefined> {
     const operation = findCollectionOperation(tool);
-    if (operation === undefined) return;
+    if (operation === undefined) return undefined;
     const needed = new Set<string>();
     const hasBlob = (blob: string) => {
       needed.add(blob);
@@ -68,8 +79,13 @@ export class CollectionOperationRunner {
     const ready = checkCollectionOpReadiness(view, job, operation, context);
     if (ready.is === 'failed') throw invalidCollectionOpError(ready.reason.replace(/\.$/, ''));
     // Skip the check if a file is damaged. The job fetches the file again and is validated then.
-    for (const blob of needed) if (!(await hasIntactBlob(this.deps.blobs, blob))) return;
-    if (ready.is === 'ready') validateCollectionOpResult(operation.make(await this.inputs(view, job, operation)));
+    for (const blob of needed) if (!(await hasIntactBlob(this.deps.blobs, blob))) return undefined;
+    if (ready.is !== 'ready') return undefined;
+    const result = operation.make(await this.inputs(view, job, operation));
+    validateCollectionOpResult(result);
+    return new Map(
+      Object.entries(result.collections ?? {}).map(([name, all]) => [name, collectLeafDatasets(all).length]),
+    );
   }
 
   /**
@@ -106,7 +122,7 @@ export class CollectionOperationRunner {
       isStale = selection !== undefined && selection !== collectionOpElementsToJson(now, result);
       if (isStale) return [];
       const ending = list ? { ...by, found: { blob: list.blob, size: list.size } } : by;
-      return { drafts: buildCollectionOpLogEntries(now, job, result, ending), also: [...also] };
+      return { drafts: buildCollectionOpLogEntries(now, job, result, ending, this.reservedHids), also: [...also] };
     });
     // Start over if an input changed while the element list was being stored.
     if (isStale) await this.perform(account, id, attempt, also);

@@ -82,8 +82,10 @@ export function planSubmission(
   now: number,
   around: ImplicitCollectionsByOutput = new Map(),
 ): JobSubmissionLogDrafts {
+  const { numbers, next } = numberOutputs(submission, hid, around);
   const datasets = submission.outputs.map((output) => ({
     output: output.name,
+    hid: numbers.get(output) ?? hid,
     name: output.label,
     extension: output.extension,
     ...(output.genomeBuild === undefined ? {} : { genomeBuild: output.genomeBuild }),
@@ -105,17 +107,16 @@ export function planSubmission(
   const { history, collections = [] } = submission;
   const ids = new Map(collections.map(({ name }) => [name, identity.output(`collection/${name}`)]));
   if (ids.size > 0) job.outputCollections = Object.fromEntries(ids);
-  // As in Galaxy, a job's collections are numbered after its datasets.
   const planned = plan(history, job, datasets, identity, hid, now);
   const place = { history, createdAt: now, job: identity.job };
-  for (const [index, collection] of collections.entries()) {
+  for (const collection of collections) {
     const outer = around.get(collection.name);
     const members = submission.outputs.flatMap(({ name, element }) =>
       element?.collection === collection.name
         ? [{ identifiers: element.identifiers, id: planned.submitted.outputs[name] ?? '', kind: 'dataset' as const }]
         : [],
     );
-    const at = { ...place, id: ids.get(collection.name) ?? '', hid: outer?.hid ?? hid + datasets.length + index };
+    const at = { ...place, id: ids.get(collection.name) ?? '', hid: outer?.hid ?? numbers.get(collection) ?? hid };
     planned.drafts.push(
       ...collectionDrafts({ ...collection, ...tagged(submission.tags, collection.tags) }, at, members, outer?.id),
     );
@@ -124,9 +125,30 @@ export function planSubmission(
     const id = planned.submitted.outputs[name];
     if (metadata && id) planned.drafts.push({ type: 'dataset.updated', payload: { id, metadata } });
   }
-  planned.hids += collections.length;
+  planned.hids = next - hid;
   if (ids.size > 0) planned.submitted.collections = Object.fromEntries(ids);
   return planned;
+}
+
+/**
+ * Numbers a job's outputs as Galaxy does: each collection directly after its known elements, and then the plain
+ * datasets. A collection inside an implicit collection gets no number of its own.
+ */
+function numberOutputs(
+  { outputs, collections = [] }: JobSubmission,
+  first: number,
+  around: ImplicitCollectionsByOutput,
+): { numbers: Map<object, number>; next: number } {
+  const numbers = new Map<object, number>();
+  let next = first;
+  for (const collection of collections) {
+    for (const output of outputs) if (output.element?.collection === collection.name) numbers.set(output, next++);
+    if (around.has(collection.name)) continue;
+    next += collection.reservedHids ?? 0;
+    numbers.set(collection, next++);
+  }
+  for (const output of outputs) if (!numbers.has(output)) numbers.set(output, next++);
+  return { numbers, next };
 }
 
 function tagged(...lists: (readonly string[] | undefined)[]): { tags?: string[] } {

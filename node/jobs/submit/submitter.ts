@@ -126,10 +126,13 @@ export class JobSubmitter {
     const view = await this.deps.log.view(account);
     const running = submissions.filter(({ known }) => known === undefined);
     const checked = waitsForPrograms ? { ...this.deps, programs: undefined } : this.deps;
+    const elementCounts = new Map<JobSubmission, ReadonlyMap<string, number>>();
     await checkInBatches(running, async (some) => {
       assertSubmissionsRunnable(checked, view, some, { peerId: this.peerId, now: this.deps.clock.now() });
-      for (const { tool, state: params, inputs, skipped } of some) {
-        if (!skipped) await this.deps.keeper.operations.operator.check(view, tool, { params, inputs });
+      for (const one of some) {
+        const { tool, state: params, inputs, skipped } = one;
+        const counts = !skipped && (await this.deps.keeper.operations.operator.check(view, tool, { params, inputs }));
+        if (counts && implicit.length === 0) elementCounts.set(one, counts);
       }
     });
     // Assign all job ids first, because the implicit collections in the first batch refer to every job's outputs.
@@ -156,7 +159,8 @@ export class JobSubmitter {
         const isFirst = index === 0;
         const outer = isFirst ? opening(hid, now) : around;
         const skipped = isFirst ? (outer?.hids ?? 0) : 0;
-        const jobPlan = planSubmission(submission, identity, hid + skipped, now, outer?.around[index]);
+        const numbered = this.reserveElementHids(before, submission, identity, elementCounts.get(submission));
+        const jobPlan = planSubmission(numbered, identity, hid + skipped, now, outer?.around[index]);
         if (outer && implicit.length > 0) jobPlan.submitted.implicit = outer.ids;
         if (!isFirst) return jobPlan;
         return {
@@ -279,6 +283,24 @@ export class JobSubmitter {
       keeper.accepting?.delete(notes);
     }
     return planned.map(({ submitted }) => submitted);
+  }
+
+  /** Leaves item numbers free for the elements of a collection operation, which precede their collection in Galaxy. */
+  private reserveElementHids(
+    view: AccountView,
+    submission: JobSubmission,
+    identity: JobAndOutputIds,
+    counts: ReadonlyMap<string, number> | undefined,
+  ): JobSubmission {
+    const collections = submission.collections?.map((collection) => {
+      const id = identity.output(`collection/${collection.name}`);
+      // A collection from an interrupted submission already has its number.
+      if (counts === undefined || view.get('collection', id)) return collection;
+      const reservedHids = counts.get(collection.name) ?? 0;
+      this.deps.keeper.operations.operator.reservedHids.set(id, reservedHids);
+      return { ...collection, reservedHids };
+    });
+    return collections ? { ...submission, collections } : submission;
   }
 
   private knownOutcome(id: string, epoch: number, endedAt: number, known: PrecomputedJobOutcome): DraftLogEntry {
