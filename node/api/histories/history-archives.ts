@@ -30,6 +30,7 @@ const exportBody = z.object({
   include_hidden: booleanParam.nullish(),
   include_deleted: booleanParam.nullish(),
   force: booleanParam.nullish(),
+  directory_uri: z.string().max(4096).nullish(),
 });
 
 const requestId = z.object({ id: z.string().min(1).max(64) });
@@ -96,17 +97,20 @@ export const historyExportRoutes: ApiRouteRegistrar<InvocationArchiveDepKeys | '
   };
 
   // Clients poll this route, without a body, until the export is ready. On this node it is ready immediately.
-  app.put('/api/histories/:id/exports', async (request) => {
+  app.put('/api/histories/:id/exports', async (request, reply) => {
     const { view } = requireUserOrAnonymousAccount(request);
     const history = histories.own(view, entityIdParam(request.params));
     const body = parseRequestInput(exportBody, {
       ...(request.query as object),
       ...((request.body as object | null) ?? {}),
     });
+    if (body.directory_uri) throw historyErrors('not-writable', { place: body.directory_uri });
     const last = histories.exports.last(view, history.id);
     const name =
       last?.isCurrent && request.body == null && Object.keys(body).length === 0 ? last.name : nameOf(history.id, body);
     const job = await histories.exports.record(view.account, history.id, name, deps.identity.peerId);
+    const isNew = Boolean(body.force) || !last?.isCurrent || last.name !== name;
+    if (isNew && deps.options['api.strictGalaxy']) reply.code(202);
     return serializeExport(request, history, name, job);
   });
 
