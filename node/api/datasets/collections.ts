@@ -4,14 +4,18 @@ import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import { sampleSheetSchema } from '../../../protocol/account/entries.js';
 import type { AccountView } from '../../../protocol/account/records.js';
+import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import type { CollectionElementInfo } from '../../data/collections/collections.js';
 import {
   COLLECTION_ELEMENTS_MAX,
   COLLECTION_LEVELS_MAX,
   type NewCollectionElement,
+  resolveNewElements,
 } from '../../data/collections/new-collection.js';
 import { validateSampleSheet } from '../../data/collections/sample-sheet.js';
 import { sampleSheetColumnsSchema } from '../../data/collections/sample-sheet-columns.js';
+import { iterateNestedCollections } from '../../data/collections/traversal.js';
+import { datasetErrors } from '../../data/datasets/errors.js';
 import type { ComputedCollectionState } from '../../data/datasets/item-info.js';
 import type { LibraryFolderWithAccountView } from '../../data/libraries/libraries.js';
 import { unescapeActiveMarkup } from '../../formats/markup/inert-text.js';
@@ -22,7 +26,12 @@ import { LazyJsonList } from '../http/long-json.js';
 import { pagingQuerySchemas } from '../http/queries.js';
 import { normalizedTagListSchema } from '../http/tag-texts.js';
 import { booleanParam, entityId, entityIdParam, parseRequestInput } from '../http/validation.js';
-import { serializeCollectionElement, serializeCollectionSummary } from '../serializers/collection.js';
+import { serializeCollectionElement } from '../serializers/collection.js';
+import {
+  type CollectionSerializerDepKeys,
+  serializeCollectionForCaller,
+  serializeItemForCaller,
+} from '../serializers/item-for-caller.js';
 import { serializeCollectionLazily } from '../serializers/long-collection.js';
 
 interface ElementBody {
@@ -56,8 +65,8 @@ export const newCollectionSchema = z.object({
   collection_type: z.string().min(1).max(255),
   element_identifiers: z.array(elementSchema(COLLECTION_LEVELS_MAX - 1)).max(COLLECTION_ELEMENTS_MAX),
   history_id: entityId.optional(),
-  copy_elements: booleanParam.optional(),
-  hide_source_items: booleanParam.optional(),
+  copy_elements: booleanParam.nullish(),
+  hide_source_items: booleanParam.nullish(),
   tags: normalizedTagListSchema.optional(),
   column_definitions: sampleSheetColumnsSchema.nullish(),
   rows: sampleSheetSchema.shape.rows.nullish(),
@@ -69,8 +78,8 @@ const UNNAMED = 'Unnamed collection';
 const showQuery = z.object({ view: z.enum(['collection', 'element', 'element-reference']).optional() });
 const contentsQuery = z.object(pagingQuerySchemas);
 
-type CreationUses = 'histories' | 'collections' | 'libraries';
-type Uses = CreationUses | 'toolbox';
+type CreationUses = CollectionSerializerDepKeys | 'libraries' | 'datasets';
+type Uses = CreationUses | 'toolbox' | 'blobs';
 
 export const collectionRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   const { collections } = deps;
@@ -87,9 +96,7 @@ export const collectionRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   app.get('/api/dataset_collections/:id', async (request) => {
     const wanted = parseRequestInput(showQuery, request.query);
     const { view, facts } = await readable(request);
-    return wanted.view === 'collection'
-      ? serializeCollectionSummary(facts)
-      : serializeCollectionLazily(collections, view, facts);
+    return serializeItemForCaller(deps, request.caller, view, facts, wanted);
   });
 
   app.put('/api/dataset_collections/:id', async (request) =>
@@ -105,7 +112,11 @@ export const collectionRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     const facts = parent === outer ? whole : collections.within(view, outer, parent);
     // Omit the elements of nested collections; the client requests them when the user opens one.
     const elements = collections.eachElement(view, facts, offset, limit === undefined ? undefined : offset + limit);
-    return new LazyJsonList(elements, (one) => serializeCollectionElement(one, outer, facts.record.sheet));
+    return new LazyJsonList(elements, (one) => {
+      const element = serializeCollectionElement(one, outer, facts.record.sheet);
+      const isRestricted = one.dataset && !deps.histories.items.mayRead(request.caller, view, one.dataset.record);
+      return isRestricted ? { ...element, object: { ...element.object, accessible: false } } : element;
+    });
   });
 
   app.get('/api/dataset_collections/:id/attributes', async (request) => {
@@ -188,24 +199,69 @@ export async function createCollection(
   caller: ReturnType<typeof requireUserOrAnonymousAccount>,
   body: z.output<typeof newCollectionSchema>,
 ) {
-  const { histories, collections, libraries } = deps;
+  const { histories, collections } = deps;
   const history = await histories.target(caller.view, body.history_id);
-  const copies = new Map<string, string>();
-  for (const id of collectDatasetIds(body.element_identifiers, 'ldda')) {
-    const place = await libraries.dataset(caller, id);
-    const [copy] = await libraries.copyDatasets(caller, place, [place.dataset], history.id);
-    if (copy) copies.set(id, copy.id);
+  const holders = new Map<string, AccountView>();
+  for (const id of collectSourceIds(body.element_identifiers, 'hdca')) {
+    holders.set(id, (await histories.items.collectionHolder(caller, id)) ?? caller.view);
   }
+  await collections.waitUntilPopulated(Array.from(holders, ([id, view]) => ({ id, view })));
+  let count = 0;
+  const elements = body.element_identifiers.map((one) =>
+    expandCollectionRefs(one, (id) => {
+      const view = holders.get(id) as AccountView;
+      const record = collections.record(view, id);
+      for (const nested of iterateNestedCollections(view, record)) count += nested.elements.length;
+      if (count > COLLECTION_ELEMENTS_MAX) {
+        throw datasetErrors('bad-collection', {
+          reason: `it would have more than ${COLLECTION_ELEMENTS_MAX} elements`,
+        });
+      }
+      return { type: record.collectionType, elements: collections.elements(view, { record }) };
+    }),
+  );
+  // Galaxy accepts `list` for a list of collections. Tools need the full type to map over it.
+  const inner = body.collection_type === 'list' && elements[0]?.src === 'new_collection' && elements[0].collection_type;
+  const expanded = { ...body, element_identifiers: elements, ...(inner && { collection_type: `list:${inner}` }) };
+  const copies = await copyOutsideDatasets(deps, caller, history.id, expanded);
   const facts = await collections.create(caller.account, {
     history: history.id,
-    ...toCollectionSpec(body, copies),
+    ...toCollectionSpec(expanded, copies),
     // Unlike Galaxy, do not copy the elements by default: BioBlend and the web client identify elements by id, and set
     // `copy_elements` explicitly.
     copyElements: body.copy_elements ?? false,
     hideSource: body.hide_source_items ?? false,
     ...(body.tags ? { tags: body.tags } : {}),
   });
-  return serializeCollectionLazily(collections, caller.view, facts);
+  return serializeCollectionForCaller(deps, caller, caller.view, facts);
+}
+
+/**
+ * Copies the elements that are in libraries or belong to other users into the history, and maps their ids to the
+ * copies'. Access and the collection's structure are checked first, so that a rejected request leaves no copies.
+ */
+async function copyOutsideDatasets(
+  { histories, libraries, datasets }: Pick<ApiDeps, CreationUses>,
+  caller: ReturnType<typeof requireUserOrAnonymousAccount>,
+  history: string,
+  body: z.output<typeof newCollectionSchema>,
+): Promise<Map<string, string>> {
+  const planned = new Map<string, () => Promise<{ id: string } | undefined>>();
+  for (const id of collectSourceIds(body.element_identifiers, 'ldda')) {
+    const place = await libraries.dataset(caller, id);
+    planned.set(id, async () => (await libraries.copyDatasets(caller, place, [place.dataset], history))[0]);
+  }
+  const slices = new EventLoopYielder('checking the elements of a collection');
+  for (const id of collectSourceIds(body.element_identifiers, 'hda')) {
+    if (slices.isDue()) await slices.pause();
+    if (caller.view.get('dataset', id)) continue;
+    const view = datasets.held(await histories.holderOf(caller, id), id);
+    planned.set(id, () => datasets.copy(caller.account, view, id, history, histories.items.readableBy(caller, view)));
+  }
+  const copies = new Map<string, string>();
+  if (planned.size > 0) resolveNewElements(caller.view, body.collection_type, toCollectionSpec(body, copies).elements);
+  for (const [id, copy] of planned) copies.set(id, (await copy())?.id ?? id);
+  return copies;
 }
 
 /** Creates a collection in a library folder. As in Galaxy, it appears in no listing; only the response has its id. */
@@ -226,8 +282,8 @@ export async function createLibraryCollection(
     return { type: facts.record.collectionType, elements: collections.elements(caller.view, facts) };
   };
   const elements = body.element_identifiers.map((one) => expandCollectionRefs(one, inner));
-  for (const id of collectDatasetIds(elements, 'hda')) await copy(id, caller.view);
-  for (const id of collectDatasetIds(elements, 'ldda')) {
+  for (const id of collectSourceIds(elements, 'hda')) await copy(id, caller.view);
+  for (const id of collectSourceIds(elements, 'ldda')) {
     const { view } = await libraries.dataset(caller, id);
     if (place.view.get('dataset', id)) copies.set(id, id);
     else await copy(id, view);
@@ -274,10 +330,10 @@ function expandCollectionRefs(
   return { name, ...nested(type, within) };
 }
 
-function collectDatasetIds(elements: readonly ElementBody[], from: 'hda' | 'ldda'): string[] {
+function collectSourceIds(elements: readonly ElementBody[], from: ElementBody['src']): string[] {
   const found = elements.flatMap(({ src, id, element_identifiers: inner }) => [
     ...(src === from && id ? [id] : []),
-    ...collectDatasetIds(inner ?? [], from),
+    ...collectSourceIds(inner ?? [], from),
   ]);
   return [...new Set(found)];
 }

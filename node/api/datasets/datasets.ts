@@ -32,6 +32,7 @@ import {
   serializeDatasetHashes,
   serializeDatasetStorageDetails,
 } from '../serializers/dataset-details.js';
+import { serializeItemForCaller } from '../serializers/item-for-caller.js';
 import { selectHistoryItemFields } from '../serializers/item-keys.js';
 import { buildJobParametersDisplay, getApiJobState, serializeJobMetrics } from '../serializers/job.js';
 import { serializeLibraryAssociation } from '../serializers/library.js';
@@ -93,7 +94,7 @@ const CHECKSUM_WAIT_MS = 2_000;
 
 type Uses = 'histories' | 'libraries' | 'checksums' | 'jobs' | 'datasets' | 'collections' | 'datatypes' | 'toolbox';
 
-export const datasetRoutes: ApiRouteRegistrar<Uses | 'userCopies' | 'accounts'> = (app, deps) => {
+export const datasetRoutes: ApiRouteRegistrar<Uses | 'userCopies' | 'accounts' | 'blobs'> = (app, deps) => {
   const { histories, libraries, datasets, collections, datatypes } = deps;
   const rows = new DatasetRowReader();
 
@@ -163,12 +164,7 @@ export const datasetRoutes: ApiRouteRegistrar<Uses | 'userCopies' | 'accounts'> 
     if (query.data_type !== undefined) {
       throw apiErrors('not-implemented', { method: 'GET', path: `datasets with data_type=${query.data_type}` });
     }
-    return selectHistoryItemFields(
-      found,
-      () => serializeDatasetDetails(found, datatypes, view.account),
-      query,
-      'detailed',
-    );
+    return serializeItemForCaller(deps, request.caller, view, found, query);
   });
 
   app.put('/api/datasets/:id', async (request) => {

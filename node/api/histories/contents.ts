@@ -23,15 +23,26 @@ import {
   parseRequestInput,
   validateListParamItems,
 } from '../http/validation.js';
+import { isWebClient } from '../http/web-client.js';
 import { parseLibraryFolderId } from '../libraries/library-folders.js';
 import { serializeDatasetDetails, serializeRestrictedDataset } from '../serializers/dataset.js';
 import { listDatasetExtraFiles } from '../serializers/dataset-details.js';
+import { serializeCollectionForCaller, serializeItemForCaller } from '../serializers/item-for-caller.js';
 import { selectHistoryItemFields } from '../serializers/item-keys.js';
 import type { ResponseFieldSelection } from '../serializers/keys.js';
 import { serializeCollectionLazily } from '../serializers/long-collection.js';
 import { serializeDatasetProvenance } from '../serializers/provenance.js';
 
-type Uses = 'libraries' | 'histories' | 'datasets' | 'collections' | 'datatypes' | 'jobs' | 'clock';
+type Uses =
+  | 'libraries'
+  | 'histories'
+  | 'datasets'
+  | 'collections'
+  | 'datatypes'
+  | 'jobs'
+  | 'clock'
+  | 'blobs'
+  | 'options';
 type ContentType = 'dataset' | 'dataset_collection';
 
 const contentType = z
@@ -65,7 +76,8 @@ const creation = z.object({
   type: contentType.optional(),
   source: z.enum(['hda', 'ldda', 'library', 'library_folder', 'new_collection', 'hdca']).optional(),
   content: z.string().max(255).nullish(),
-  copy_elements: booleanParam.optional(),
+  copy_elements: booleanParam.nullish(),
+  dbkey: z.string().min(1).max(255).nullish(),
 });
 
 const itemRef = z.object({ id: entityId, history_content_type: contentType });
@@ -98,11 +110,15 @@ export const historyContentsRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   const readable = (request: FastifyRequest) =>
     histories.readable(request.caller, entityIdParam(request.params, 'history'));
 
-  /** Returns the dataset in the request path. Throws if it is restricted, even in a readable history. */
-  const openDataset = (request: FastifyRequest, view: HistoryWithOwner['view'], history: string) => {
-    const facts = datasets.get(view, entityIdParam(request.params), history);
-    if (histories.items.mayRead(request.caller, view, facts.record)) return facts;
-    throw datasetErrors('not-accessible');
+  /** Returns the item in the request path. As in Galaxy, its own permissions decide, and it may be in another history. */
+  const openItem = async (request: FastifyRequest, type: ContentType) => {
+    const [history, id] = [entityIdParam(request.params, 'history'), entityIdParam(request.params)];
+    const holder = await (type === 'dataset'
+      ? histories.holderOf(request.caller, id)
+      : histories.items.collectionHolder(request.caller, id));
+    if (holder?.get(kindOf(type), id)?.history !== history) await readable(request);
+    if (holder === undefined) throw datasetErrors(type === 'dataset' ? 'not-found' : 'collection-not-found', { id });
+    return { view: holder, id };
   };
 
   const list = async (request: FastifyRequest, only: ContentType | undefined) => {
@@ -110,15 +126,28 @@ export const historyContentsRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     const { view, record } = await readable(request);
     await histories.catchUp(view, [record]);
     const found = await datasets.longPage(view, record.id, coreQuery(query, only));
-    const isDetailed = detailChooser(query, deps.clock.now());
+    const isStrict = deps.options['api.strictGalaxy'] && !isWebClient(request);
+    const named = new Set(query.details ? query.details.split(',') : []);
+    if (isStrict && !named.has('all')) parseRequestInput(z.array(entityId), [...named]);
+    const recent = query.v === 'dev' && !isStrict ? deps.clock.now() - 2 * UPDATE_TIME_FILTER_MARGIN_MS : Infinity;
     // For this route Galaxy returns the summary fields plus those named in `keys`, whereas other routes return only the
     // named fields.
     const wanted = query.keys === undefined ? query : { view: query.view ?? 'summary', keys: query.keys };
     const responses = new LazyJsonList(found.items, (item) => {
       const isRestricted = item.kind === 'dataset' && !histories.items.mayRead(request.caller, view, item.record);
-      return isRestricted
-        ? serializeRestrictedDataset(item)
-        : serializeHistoryItem(deps, view, item, wanted, isDetailed(item));
+      if (isRestricted) return serializeRestrictedDataset(item);
+      const isNamed = named.has('all') || named.has(item.id);
+      // With `v=dev`, Galaxy applies `details` only to datasets.
+      if (isNamed && (item.kind === 'dataset' || query.v !== 'dev')) {
+        return serializeItemForCaller(deps, request.caller, view, item, { view: 'detailed', keys: query.keys });
+      }
+      return serializeHistoryItem(
+        deps,
+        view,
+        item,
+        wanted,
+        (isNamed && !isStrict) || needsDetailsForClient(item, recent),
+      );
     });
     return { found, answers: responses };
   };
@@ -147,13 +176,18 @@ export const historyContentsRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
       }
       if ((only ?? body.type) === 'dataset_collection' && body.content) {
         const original = parseRequestInput(entityId, body.content);
+        if (body.dbkey && body.copy_elements === false) {
+          throw apiErrors('bad-parameter', { parameter: 'copy_elements', reason: 'must be true to change dbkey' });
+        }
         const view = (await histories.items.collectionHolder(caller, original)) ?? caller.view;
+        await collections.waitUntilPopulated([{ view, id: original }]);
         const facts = await collections.copy(caller.account, original, {
           from: { view, mayRead: histories.items.readableBy(caller, view) },
           history: history.id,
           copyElements: body.copy_elements ?? true,
+          genomeBuild: body.dbkey ?? undefined,
         });
-        return serializeCollectionLazily(collections, caller.view, facts);
+        return serializeCollectionForCaller(deps, caller, caller.view, facts);
       }
       if (body.source === undefined || !body.content) {
         const parameter = body.source === undefined ? 'source' : 'content';
@@ -219,13 +253,10 @@ export const historyContentsRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
       fixed ?? parseRequestInput(z.object({ type: contentType.optional() }), request.query).type ?? 'dataset';
 
     app.get(base, async (request) => {
-      const { view, record } = await readable(request);
+      const { view, id } = await openItem(request, typeIn(request));
       const wanted = parseRequestInput(z.object(fieldSelectionParams), request.query);
-      const item =
-        typeIn(request) === 'dataset'
-          ? openDataset(request, view, record.id)
-          : await collections.read(view, entityIdParam(request.params), record.id);
-      return serializeHistoryItem(deps, view, item, wanted, true);
+      const item = typeIn(request) === 'dataset' ? datasets.get(view, id) : await collections.read(view, id);
+      return serializeItemForCaller(deps, request.caller, view, item, wanted);
     });
 
     app.put(base, async (request) => {
@@ -269,9 +300,10 @@ export const historyContentsRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   });
 
   app.get('/api/histories/:history/contents/:id/provenance', async (request) => {
-    const { view, record } = await readable(request);
+    const { view, id } = await openItem(request, 'dataset');
     const { follow } = parseRequestInput(z.object({ follow: booleanParam.optional() }), request.query);
-    const { id, record: dataset } = openDataset(request, view, record.id);
+    const dataset = datasets.get(view, id).record;
+    await histories.readable(request.caller, dataset.history);
     return serializeDatasetProvenance(
       await histories.items.provenanceFor(request.caller, view, dataset),
       id,
@@ -280,8 +312,8 @@ export const historyContentsRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   });
 
   app.get('/api/histories/:history/contents/:id/extra_files', async (request) => {
-    const { view, record } = await readable(request);
-    return listDatasetExtraFiles(openDataset(request, view, record.id));
+    const { view, id } = await openItem(request, 'dataset');
+    return listDatasetExtraFiles(datasets.get(view, id));
   });
 };
 
@@ -307,15 +339,12 @@ export function serializeHistoryItem(
 }
 
 /**
- * Returns a predicate for the items to list in full detail. The web client (`v=dev`) shares one object between an
+ * Whether to list an item in detail without being asked. The web client (`v=dev`) shares one object between an
  * item's list and detail views, and a summary erases the details. On page load it requests details of recent changes
  * and then a summary list, so recently changed items must be detailed in both responses.
  */
-function detailChooser(query: z.output<typeof listQuery>, now: number): (item: ComputedHistoryItemState) => boolean {
-  if (query.details === 'all') return () => true;
-  const ids = new Set((query.details ?? '').split(','));
-  const recent = query.v === 'dev' ? now - 2 * UPDATE_TIME_FILTER_MARGIN_MS : Number.POSITIVE_INFINITY;
-  return (item) => ids.has(item.id) || (item.updatedAt >= recent && datasetCount(item) <= RECENT_ELEMENTS_MAX);
+function needsDetailsForClient(item: ComputedHistoryItemState, changedSince: number): boolean {
+  return item.updatedAt >= changedSince && datasetCount(item) <= RECENT_ELEMENTS_MAX;
 }
 
 /** Largest recently changed collection to list in detail. Details include all elements, which the client can page. */

@@ -127,9 +127,7 @@ export const historyJobSummaryAndCitationRoutes: ApiRouteRegistrar<Uses> = (app,
     const { dbkey } = parseRequestInput(copyBody, request.body);
     const id = entityIdParam(request.params);
     const record = collections.record(view, id);
-    const copy = await collections.copy(account, id, { history: record.history, copyElements: true });
-    const items: HistoryItemRef[] = [{ kind: 'collection', id: copy.id }];
-    await datasets.bulk(account, record.history, items, { operation: 'change_dbkey', dbkey });
+    await collections.copy(account, id, { history: record.history, copyElements: true, genomeBuild: dbkey });
     return reply.code(204).send();
   });
 };

@@ -3,8 +3,11 @@ import type { components } from '@galaxyproject/galaxy-api-client';
 import type { SampleSheet } from '../../../protocol/account/entries.js';
 import { getCreationTime } from '../../../protocol/account/records.js';
 import type { CollectionElementInfo } from '../../data/collections/collections.js';
-import type { ComputedCollectionState, ComputedHistoryItemState } from '../../data/datasets/item-info.js';
-import { type ComputedDatasetState, TERMINAL_DATASET_STATES } from '../../data/datasets/item-info.js';
+import type {
+  ComputedCollectionState,
+  ComputedDatasetState,
+  ComputedHistoryItemState,
+} from '../../data/datasets/item-info.js';
 import { escapeActiveMarkup } from '../../formats/markup/inert-text.js';
 import { type HDASummary, serializeDatasetSummary } from './dataset.js';
 import { formatGalaxyTime } from './time.js';
@@ -90,7 +93,7 @@ export function serializeCollectionDetailed(
   return {
     ...serializeCollectionSummary(facts),
     state: facts.state,
-    populated: isPopulated(facts),
+    populated: facts.population.is === 'ok',
     implicit_collection_jobs_id: facts.record.implicit ? facts.id : null,
     column_definitions: (facts.record.sheet?.columns ?? null) as HDCADetailed['column_definitions'],
     elements: elements.map((element) => serializeCollectionElement(element, facts.id, facts.record.sheet)),
@@ -128,7 +131,7 @@ function innerCollection(
     id: facts.id,
     model_class: 'DatasetCollection',
     collection_type: facts.record.collectionType,
-    populated: isPopulated(facts),
+    populated: facts.population.is === 'ok',
     element_count: facts.record.elements.length,
     elements_datatypes: facts.extensions,
     elements_deleted: facts.elementsDeleted,
@@ -140,13 +143,6 @@ function innerCollection(
 
 function contentsUrl(outer: string, id: string): string {
   return `/api/dataset_collections/${outer}/contents/${id}`;
-}
-
-function isPopulated({ population, states }: ComputedCollectionState): boolean {
-  return (
-    population.is === 'ok' &&
-    Object.keys(states).every((state) => TERMINAL_DATASET_STATES.has(state as ComputedDatasetState['state']))
-  );
 }
 
 function elementObject(facts: ComputedDatasetState): NonNullable<Element['object']> {

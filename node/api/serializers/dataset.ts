@@ -4,6 +4,7 @@ import type { components } from '@galaxyproject/galaxy-api-client';
 import type { JsonValue } from '../../../protocol/account/entry.js';
 import { getCreationTime } from '../../../protocol/account/records.js';
 import { escapeHtml } from '../../../protocol/runtime/text/text.js';
+import { getOriginalDatasetId } from '../../data/datasets/copies.js';
 import type { ComputedDatasetState } from '../../data/datasets/item-info.js';
 import { isUploadJob } from '../../data/datasets/job-state.js';
 import { splitFields } from '../../formats/datatypes/columns.js';
@@ -26,8 +27,7 @@ export function serializeDatasetSummary(facts: ComputedDatasetState): HDASummary
   const { record } = facts;
   return {
     id: facts.id,
-    // Unlike in Galaxy, a dataset and its history association are one record, so they share an id.
-    dataset_id: facts.id,
+    dataset_id: getOriginalDatasetId(record),
     hid: facts.hid,
     name: escapeActiveMarkup(record.name),
     history_id: record.history,
@@ -44,7 +44,7 @@ export function serializeDatasetSummary(facts: ComputedDatasetState): HDASummary
     create_time: formatGalaxyTime(getCreationTime(record)),
     update_time: formatGalaxyTime(facts.updatedAt),
     url: getDatasetApiPath(facts),
-    copied_from_ldda_id: null,
+    copied_from_ldda_id: getLibraryOriginalId(facts),
     object_store_id: null,
   };
 }
@@ -72,7 +72,7 @@ export function serializeDatasetDetails(
     accessible: true,
     annotation: escapeActiveMarkup(record.annotation ?? null),
     copied_from_history_dataset_association_id: record.copiedFrom ?? null,
-    copied_from_library_dataset_dataset_association_id: null,
+    copied_from_library_dataset_dataset_association_id: getLibraryOriginalId(facts),
     created_from_basename: content?.createdFrom ?? null,
     creating_job: facts.job?.id ?? record.job ?? '',
     data_type: datatypes.get(facts.extension)?.className ?? 'galaxy.datatypes.data.Data',
@@ -111,8 +111,13 @@ export function withOutputName<T extends object>(output: T, outputName: string):
 
 function metadataFields(facts: ComputedDatasetState): MetadataFields {
   const fields: MetadataFields = { metadata_dbkey: facts.genomeBuild };
+  if ('column_types' in facts.metadata) fields.metadata_column_names = [];
   for (const [name, value] of Object.entries(facts.metadata)) fields[`metadata_${name}`] = value;
   return fields;
+}
+
+function getLibraryOriginalId({ record }: ComputedDatasetState): string | null {
+  return (record.isFromLibrary && record.copiedFrom) || null;
 }
 
 function blurbOf(facts: ComputedDatasetState): string | null {

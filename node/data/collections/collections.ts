@@ -7,7 +7,7 @@ import type { LogEntryPayload, SampleSheet } from '../../../protocol/account/ent
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import type { AccountView, CollectionRecord } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
-import type { Clock } from '../../../protocol/runtime/clock.js';
+import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import { type BulkAccountLogWriter, getBulkAccountLogWriter } from '../bulk/changes.js';
 import type { BulkChangeDraftLogEntry } from '../bulk/plan.js';
@@ -44,6 +44,7 @@ import {
   type CollectionElementAtPosition,
   countMissingSheetRows,
   findCollectionElementById,
+  getPopulatedState,
   iterateCollectionDatasets,
   iterateCollectionElementRange,
   iterateNestedCollections,
@@ -67,6 +68,8 @@ export interface DatasetCollectionCreateRequest {
   /** Whether to copy the datasets, as Galaxy does, so that deleting an original does not empty the collection. */
   copyElements: boolean;
   hideSource: boolean;
+  /** The genome build of the copied datasets, if it differs from the originals'. */
+  genomeBuild?: string | undefined;
   tags?: readonly string[];
   sheet?: SampleSheet | undefined;
 }
@@ -87,6 +90,9 @@ export interface CollectionElementInfo {
   /** Elements of the nested collection, if they were requested. */
   elements?: CollectionElementInfo[];
 }
+
+const POPULATED_WAIT_MS = 10_000;
+const POPULATED_POLL_MS = 100;
 
 export class DatasetCollectionService {
   constructor(private readonly deps: DatasetCollectionServiceDeps) {}
@@ -117,6 +123,22 @@ export class DatasetCollectionService {
       new EventLoopYielder('reading a collection'),
     );
     return this.get(view, id);
+  }
+
+  /**
+   * Waits briefly until the elements of the collections are known. Scripts use a collection straight after uploading it,
+   * and a copy made at that moment would stay empty.
+   * @throws `datasets/collection-not-found`, `datasets/not-populated`
+   */
+  async waitUntilPopulated(collections: readonly { view: AccountView; id: string }[]): Promise<void> {
+    const { clock } = this.deps;
+    const deadline = clock.monotonic() + POPULATED_WAIT_MS;
+    for (const { view, id } of collections) {
+      while (getPopulatedState(view, requireCollection(view, id)).is === 'new') {
+        if (clock.monotonic() >= deadline) throw datasetErrors('not-populated', { name: this.record(view, id).name });
+        await sleep(clock, POPULATED_POLL_MS);
+      }
+    }
   }
 
   /** Returns the collections that directly contain the dataset. */
@@ -206,7 +228,12 @@ export class DatasetCollectionService {
   copy(
     account: string,
     source: string,
-    options: { history: string; copyElements: boolean; from?: CollectionCopySourceAccount },
+    options: {
+      history: string;
+      copyElements: boolean;
+      genomeBuild?: string | undefined;
+      from?: CollectionCopySourceAccount;
+    },
   ): Promise<ComputedCollectionState> {
     return this.writeCollection(account, options.history, (now, id) => {
       const from = options.from ?? { view: now };
@@ -226,6 +253,7 @@ export class DatasetCollectionService {
           type,
           elements,
           hideSource: false,
+          genomeBuild: options.genomeBuild,
           sheet,
           ...(tags ? { tags } : {}),
         },
@@ -284,6 +312,7 @@ export class DatasetCollectionService {
       const draft = buildDatasetCopyDraft(source, record, { id: copy, history, hid, at, sharesJob });
       if (draft === undefined) throw datasetErrors('not-ready', { name: record.name, state: 'new' });
       const { payload } = applyDefaultAccess(links.dataset(record, draft), roles);
+      if (request.genomeBuild !== undefined) payload.genomeBuild = request.genomeBuild;
       yield* splitLongFileLists([{ ...draft, payload: { ...payload, ...tagged, visible: false, name: identifier } }]);
       hid += 1;
       return copy;
@@ -333,6 +362,7 @@ export class DatasetCollectionService {
       for (const [field, value] of Object.entries(change)) if (value !== undefined) fields[field] = value;
       return Object.keys(fields).length === 0 ? [] : [{ type: 'collection.updated', payload: { ...fields, id } }];
     });
+    if (change.deleted) this.deps.unwanted.deleted(account, [{ kind: 'collection', id }]);
     return this.read(view, id);
   }
 

@@ -2,7 +2,7 @@
 import type { AccountView } from '../../../protocol/account/records.js';
 import { isSampleSheetType } from '../../toolbox/parameters/collection-type.js';
 import { datasetErrors } from '../datasets/errors.js';
-import { listPositionedCollectionElements } from './traversal.js';
+import { getPopulatedState, listPositionedCollectionElements } from './traversal.js';
 
 export type NewCollectionElement = { identifier: string } /** `tags` are added to the dataset, or to its copy. */ & (
   | { dataset: string; tags?: readonly string[] }
@@ -127,11 +127,12 @@ class ElementResolver {
 
 /**
  * Returns an existing collection's elements in the form used by a creation request.
- * @throws `datasets/collection-not-found`
+ * @throws `datasets/collection-not-found`, `datasets/not-populated`
  */
 export function getElementsForCopy(view: AccountView, id: string): NewCollectionElement[] {
   const record = view.get('collection', id);
   if (record === undefined) throw datasetErrors('collection-not-found', { id });
+  if (getPopulatedState(view, record).is === 'new') throw datasetErrors('not-populated', { name: record.name });
   return listPositionedCollectionElements(view, record).flatMap(
     ({ identifier, dataset, collection }): NewCollectionElement[] => {
       if (dataset) return [{ identifier, dataset: dataset.id }];

@@ -34,6 +34,8 @@ export function buildDatasetCopyDraft(
     uuid: deriveDatasetUuid(to.id),
     createdAt: to.at,
     copiedFrom: dataset.id,
+    firstOriginal: dataset.firstOriginal ?? dataset.copiedFrom,
+    isFromLibrary: source.get('libraryFolder', dataset.history) && true,
     name: dataset.name,
     extension: dataset.extension,
     ...decided,
@@ -53,4 +55,9 @@ function originOf(content: DatasetContent, record: DatasetRecord): Pick<DatasetC
     path === undefined ? [hash] : [],
   );
   return hashes.length > 0 ? { origin: { ...content.origin, hashes } } : {};
+}
+
+/** Returns the id that a dataset shares with its copies: Galaxy's `dataset_id`. */
+export function getOriginalDatasetId({ id, copiedFrom, firstOriginal }: DatasetRecord): string {
+  return firstOriginal ?? copiedFrom ?? id;
 }

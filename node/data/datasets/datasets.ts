@@ -221,6 +221,7 @@ export class Datasets {
       }
       return Object.keys(fields).length === 0 ? [] : [{ type: 'dataset.updated', payload: { ...fields, id } }];
     });
+    if (change.deleted) this.deps.unwanted.deleted(account, [{ kind: 'dataset', id }]);
     return this.get(view, id);
   }
 

@@ -42,6 +42,11 @@ export const datasetErrors = defineErrors('datasets', {
     say: 'Some elements of the collection "{name}" are missing: the jobs that create them were not accepted, or have not reached this node yet.',
     mend: 'Wait a moment. If the elements do not appear, rerun the tool that created the collection.',
   },
+  'not-populated': {
+    kind: 'conflict',
+    say: 'The elements of the collection "{name}" are not known yet.',
+    mend: 'Try again when the job that creates the collection has finished.',
+  },
   'not-in-history': {
     kind: 'not-found',
     say: 'The item {id} is not in that history.',

@@ -80,7 +80,7 @@ export function* generateLibraryCopyLogEntries(
       const copy = dataset.purged ? undefined : buildDatasetCopyDraft(from, dataset, place);
       if (copy === undefined && (dataset.purged || dataset.deleted)) continue;
       if (copy === undefined) throw dataLibraryErrors('not-ready', { name: dataset.name });
-      const { copiedFrom: _itself, ...copied } = copy.payload;
+      const { copiedFrom: _itself, isFromLibrary: _moved, ...copied } = copy.payload;
       // The copy's `access` includes restrictions that the dataset inherits from its original.
       const permissions = permissionsOf({ ...dataset, access: copied.access as string[] | undefined });
       const payload: JsonObject = { ...copied, uuid: dataset.uuid, ...permissions };

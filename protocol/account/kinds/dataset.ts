@@ -56,6 +56,10 @@ const created = z.object({
   job: entityId.optional(),
   output: z.string().max(255).optional(),
   copiedFrom: entityId.optional(),
+  /** The start of the chain of copies, if `copiedFrom` is itself a copy. */
+  firstOriginal: entityId.optional(),
+  /** Whether `copiedFrom` is a library dataset. */
+  isFromLibrary: z.boolean().optional(),
   /**
    * The content of a copy or a discovered dataset, which no job outcome records. `made` identifies the discovering run.
    */

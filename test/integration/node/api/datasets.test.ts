@@ -240,10 +240,10 @@ it('outputs show the local state of their job', async () => {
   expect(await state()).toBe('discarded');
 });
 
-it('denies access to a dataset through another history or account', async () => {
+it('denies changes to a dataset through another history, and access from another account', async () => {
   const { ana, user, ids } = await withDatasets('secret');
   const other = (await ana.post('/api/histories', { name: 'other' })).body.id;
-  expect((await ana.get(`/api/histories/${other}/contents/${ids[0]}`)).status).toBe(404);
+  expect((await ana.get(`/api/histories/${other}/contents/${ids[0]}`)).body.id).toBe(ids[0]);
   expect((await ana.put(`/api/histories/${other}/contents/${ids[0]}`, { name: 'x' })).status).toBe(404);
   const bob = await user('bob');
   await ana.put(`/api/datasets/${ids[0]}/permissions`, { action: 'make_private' });
