@@ -136,5 +136,9 @@ function success(message: string): EditResponse {
 
 /** Whether the error code rejects the user's edit, and so should be shown in the form instead of as an HTTP error. */
 function isEditRejection(code: string): boolean {
-  return code === 'api/bad-parameter' || (code.startsWith('datasets/') && code !== 'datasets/not-found');
+  return (
+    code === 'api/bad-parameter' ||
+    code === 'api/missing-parameter' ||
+    (code.startsWith('datasets/') && code !== 'datasets/not-found')
+  );
 }

@@ -88,6 +88,11 @@ export const apiErrors = defineErrors('api', {
     say: '{method} {path} is not implemented on this node.',
     mend: '',
   },
+  'no-pdf': {
+    kind: 'not-implemented',
+    say: 'This node cannot create PDF files.',
+    mend: 'Open the {what} in a browser and print it to a PDF file.',
+  },
   'too-large': { kind: 'too-large', say: 'The request is too large: {limit}.', mend: '' },
   'cross-site': {
     kind: 'forbidden',
@@ -156,6 +161,8 @@ const GALAXY: Record<ErrorKind, { status: number; code: number; retryAfter?: num
 const BY_CODE: Record<string, { status: number; code: number }> = {
   'api/sign-in-needed': { status: 403, code: 403001 },
   'api/missing-parameter': { status: 400, code: 400007 },
+  'api/user-needed': { status: 400, code: 400016 },
+  'api/no-pdf': { status: 501, code: 501002 },
   'api/cannot-run-as': { status: 403, code: 400001 },
   'api/bad-run-as': { status: 400, code: 400002 },
   'histories/bad-slug': { status: 400, code: 400004 },

@@ -2,7 +2,11 @@
 import { z } from 'zod';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import { parseEmbeddedJsonString } from '../../../protocol/runtime/input/json.js';
-import { type SchemaProblem, validateWithSchema } from '../../../protocol/runtime/text/schema-messages.js';
+import {
+  MISSING_VALUE_REASON,
+  type SchemaProblem,
+  validateWithSchema,
+} from '../../../protocol/runtime/text/schema-messages.js';
 import { apiErrors } from './errors.js';
 
 /**
@@ -33,6 +37,7 @@ export async function validateListParamItems<S extends z.ZodType>(schema: S, lis
 function toValidationError({ keys, reason }: SchemaProblem, value: unknown, parameter: string): Error {
   const given = valueAt(value, keys);
   if (reason === MALFORMED_ID && typeof given === 'string') return apiErrors('malformed-id', { id: truncate(given) });
+  if (reason === MISSING_VALUE_REASON) return apiErrors('missing-parameter', { parameter, advice: '' });
   return apiErrors('bad-parameter', { parameter, reason });
 }
 

@@ -16,6 +16,7 @@ import { requireAdmin } from '../http/auth.js';
 import type { ApiCaller, ApiDeps } from '../http/context.js';
 import type { ApiServerOptions } from '../http/route-file.js';
 import { entityIdParam } from '../http/validation.js';
+import { parseLibraryFolderId } from '../libraries/library-folders.js';
 import { getCallerFileSources } from '../uploads/allowed-sources.js';
 import { END_IMPERSONATION_PATH } from '../users/impersonation.js';
 
@@ -28,6 +29,8 @@ const THEMES = {
   plum: mastheadTheme('#4a2a5e', '#faf5ff', '#6a3f86'),
   contrast: mastheadTheme('#000000', '#ffffff', '#5c5c00'),
 };
+/** A 32-bit number, such as a database id of Galaxy, in the form of an id. */
+const ENCODED_NUMBER = /^0{8}/;
 const SOURCE_URL = 'https://galaxyproject.org/';
 
 type ConfigurationUses = 'options' | 'identity' | 'accounts';
@@ -40,14 +43,17 @@ export function configurationRoutes(
   const startedAt = deps.clock.now();
   app.get('/api/configuration', async (request) => buildClientConfiguration(deps, request.caller, startedAt));
 
+  // A node has no database numbers behind its ids, so both routes return an item's id unchanged.
   app.get('/api/configuration/decode/:id', async (request) => {
     requireAdmin(request);
-    // Ids are not encoded on this node, so decoding returns the id unchanged.
-    return { decoded_id: entityIdParam(request.params) };
+    const id = parseLibraryFolderId((request.params as { id: string }).id);
+    return { decoded_id: ENCODED_NUMBER.test(id) ? Number.parseInt(id, 16) : id };
   });
   app.get('/api/configuration/encode/:id', async (request) => {
     requireAdmin(request);
-    return { encoded_id: entityIdParam(request.params) };
+    const { id } = request.params as { id: string };
+    const encoded = /^\d{1,10}$/.test(id) ? Number(id).toString(16).padStart(16, '0') : '';
+    return { encoded_id: ENCODED_NUMBER.test(encoded) ? encoded : entityIdParam(request.params) };
   });
   app.get('/api/configuration/dynamic_tool_confs', async (request) => {
     requireAdmin(request);
@@ -98,6 +104,8 @@ export function buildClientConfiguration(
     version_major: GALAXY_VERSION.major,
     version_minor: GALAXY_VERSION.minor,
     version_extra: {},
+    // Scripts read this flag to learn whether the server has the routes that Galaxy added with its ASGI server.
+    asgi_enabled: true,
     is_admin_user: caller.admin,
     server_startttime: Math.floor(startedAt / 1000),
 
@@ -178,6 +186,7 @@ export function buildClientConfiguration(
     enable_unique_workflow_defaults: false,
     enable_beacon_integration: false,
     enable_beta_markdown_export: false,
+    markdown_to_pdf_available: false,
     enable_mulled_containers: false,
     enable_webhooks: false,
     interactivetools_enable: options['interactive.enabled'],
@@ -194,6 +203,7 @@ export function buildClientConfiguration(
     install_repository_dependencies: false,
     install_resolver_dependencies: false,
     tool_shed_urls: [],
+    ...(caller.admin && { user_library_import_dir: null, allow_library_path_paste: false }),
   };
 }
 

@@ -40,7 +40,11 @@ interface Reply {
  * carries the headers of another server.
  */
 export function addDefaultCspHeader(_request: unknown, reply: Reply, _payload: unknown, done: () => void): void {
-  if (!reply.hasHeader(CSP_HEADER)) reply.header(CSP_HEADER, DEFAULT_POLICY);
+  if (!reply.hasHeader(CSP_HEADER)) {
+    reply.header(CSP_HEADER, DEFAULT_POLICY);
+    // The older equivalent of the policy's `frame-ancestors`, which Galaxy also sends.
+    reply.header('x-frame-options', 'SAMEORIGIN');
+  }
   // Without this header, `script-src 'self'` would let a browser run any response of this origin as a script.
   reply.header('x-content-type-options', 'nosniff');
   done();

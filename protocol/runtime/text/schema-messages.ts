@@ -67,6 +67,7 @@ export function formatSchemaProblem({ path, reason }: SchemaProblem, whole = 'it
 type Issue = z.core.$ZodIssue;
 type RawIssue = Parameters<z.core.$ZodErrorMap>[0];
 
+export const MISSING_VALUE_REASON = 'is missing';
 const NO_UNION_MATCH = 'does not match any of the accepted formats';
 /**
  * Maximum number of zod validation issues for which a message is built. A failing union needs one for every issue of
@@ -108,7 +109,7 @@ const describeIssue: z.core.$ZodErrorMap = (issue) => {
     case 'invalid_value': {
       const values = quoted(issue.values.map(String));
       const got = typeof issue.input === 'string' ? quoted([issue.input]) : describeType(issue.input);
-      if (issue.input === undefined) return 'is missing';
+      if (issue.input === undefined) return MISSING_VALUE_REASON;
       return `must be ${issue.values.length > 1 ? 'one of ' : ''}${values}, got ${got}`;
     }
     case 'invalid_union':
@@ -123,7 +124,7 @@ const describeIssue: z.core.$ZodErrorMap = (issue) => {
 };
 
 function wrongType(expected: readonly string[], input: unknown): string {
-  if (input === undefined) return 'is missing';
+  if (input === undefined) return MISSING_VALUE_REASON;
   const names = [...new Set(expected.map((type) => TYPES[type] ?? type))].join(' or ');
   // NaN comes from coercing non-numeric text, so do not report it as a number.
   if (Number.isNaN(input)) return `must be ${names}`;

@@ -151,6 +151,20 @@ describe('the client’s start-up requests', () => {
     expect((await fixture.inject({ method: 'GET', url })).json().err_code).toBe(403001);
     expect((await fixture.inject({ method: 'GET', url, headers })).json()).toEqual({ decoded_id: '0123456789abcdef' });
   });
+
+  it('encode a number as an id, and decode it with or without a folder’s prefix', async () => {
+    const json = async (path: string) =>
+      (await fixture.inject({ method: 'GET', url: `/api/configuration/${path}`, headers })).json();
+    const { encoded_id: id } = await json('encode/42');
+    for (const prefix of ['', 'F']) expect(await json(`decode/${prefix}${id}`)).toEqual({ decoded_id: 42 });
+    expect(await json('encode/9999999999')).toMatchObject({ err_code: 400009 });
+  });
+
+  it('may be framed only by the same origin', async () => {
+    expect((await fixture.inject({ method: 'GET', url: '/api/version' })).headers['x-frame-options']).toBe(
+      'SAMEORIGIN',
+    );
+  });
 });
 
 describe('connections', () => {
