@@ -61,6 +61,7 @@ import type { InstitutionRoleGroupQuotaLogs } from './institution/institutions.j
 import type { RoleGroupQuotaStore } from './institution/rights.js';
 import { Quotas } from './quotas.js';
 import { UserRoleAndGroupService } from './roles.js';
+import { ToolCredentials } from './tool-credentials/tool-credentials.js';
 import { DiskQuotaChecker } from './usage.js';
 import { UserLookup } from './user-lookup.js';
 
@@ -111,6 +112,7 @@ export class Accounts implements LifecycleService {
   readonly admins: Admins;
   readonly admission: SignUpAndSignInGuard;
   readonly keys: AccountApiKeys;
+  readonly toolCredentials: ToolCredentials;
   readonly identities: LinkedIdentities;
   readonly roles: UserRoleAndGroupService;
   readonly quotas: Quotas;
@@ -131,6 +133,7 @@ export class Accounts implements LifecycleService {
     const trust = deps.trust ?? (() => ({ issuers: [signer.peerId], coordinator: undefined, admits: () => false }));
     this.sessions = new SessionTokenService({ clock, random, signer, leases, trust }, options);
     this.links = new OpenedSharingLinks(deps.sealer);
+    this.toolCredentials = new ToolCredentials(deps);
     this.admins = new Admins({ store, clock });
     this.admission = new SignUpAndSignInGuard(deps, options.rules);
     this.roles = new UserRoleAndGroupService(deps);

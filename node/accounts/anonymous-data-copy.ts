@@ -22,6 +22,7 @@ const EXCLUDED_KINDS: readonly AccountRecordKind[] = [
   'impersonation',
   'upload',
   'jobNotice',
+  'toolCredential',
 ];
 const COPIED_KINDS = (Object.keys(ACCOUNT_RECORD_KIND_DEFINITIONS) as AccountRecordKind[]).filter(
   (kind) => !EXCLUDED_KINDS.includes(kind),

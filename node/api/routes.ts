@@ -65,6 +65,7 @@ import { notificationRoutes } from './users/notifications.js';
 import { openIdRoutes } from './users/openid.js';
 import { quotaRoutes } from './users/quotas.js';
 import { roleRoutes } from './users/roles.js';
+import { toolCredentialRoutes } from './users/tool-credentials.js';
 import { userFormRoutes } from './users/user-forms.js';
 import { userApiKeyRoutes } from './users/user-keys.js';
 import { signInUpAndOutFormRoutes } from './users/user-legacy.js';
@@ -86,6 +87,7 @@ export const API_ROUTE_MODULES: readonly ApiRouteModuleInstaller[] = [
   signInHandOffRoutes,
   userRoutes,
   userApiKeyRoutes,
+  toolCredentialRoutes,
   emailAndTermsRoutes,
   favoriteRoutes,
   userFormRoutes,

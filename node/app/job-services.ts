@@ -63,6 +63,7 @@ export async function createJobManager(core: NodeCore, tools: ToolServices): Pro
         isolation,
         datatypes: createThreadedFileInspector({ datatypes: tools.datatypes, clock }),
         dataManagers,
+        toolCredentials: accounts.toolCredentials,
         executor: pool,
         ...rules,
         belongsTo: (account) => accounts.membershipsOf(account),

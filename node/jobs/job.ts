@@ -65,11 +65,14 @@ export interface JobSubmitOptions {
   jobs?: readonly string[];
   /** Extra entries to append to the account log together with the first job. */
   drafts?: readonly DraftLogEntry[];
+  /** Ids of the credential groups to use instead of those that the user has selected. */
+  credentials?: readonly string[] | undefined;
   /** Id of the request that submitted the jobs, for logging. */
   request?: string | undefined;
 }
 
-export interface JobSubmission extends Pick<JobRecord, 'outputChanges' | 'skipped' | 'references' | 'toolCode'> {
+export interface JobSubmission
+  extends Pick<JobRecord, 'outputChanges' | 'skipped' | 'references' | 'toolCode' | 'credentials'> {
   tool: string;
   toolVersion: string;
   history: string;

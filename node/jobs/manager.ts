@@ -18,6 +18,7 @@ import { BackgroundTasks, type LifecycleService } from '../../protocol/runtime/l
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import { deleteRows } from '../../protocol/runtime/store/delete-rows.js';
 import type { KeyValueStore } from '../../protocol/runtime/store/store.js';
+import type { ToolCredentials } from '../accounts/tool-credentials/tool-credentials.js';
 import type { InMemoryActiveJobState } from '../data/datasets/job-state.js';
 import type { ToolAndDataRequirementChecker } from '../toolbox/capabilities.js';
 import type { DataTables } from '../toolbox/data-tables/data-tables.js';
@@ -72,6 +73,7 @@ export interface JobManagerDeps
   /** This node's tools and reference data. If omitted, reference data is not identified and missing tools fail jobs. */
   capabilities?: ToolAndDataRequirementChecker | undefined;
   isolation?: JobIsolation;
+  toolCredentials?: Pick<ToolCredentials, 'buildEnvironment'> | undefined;
   dataManagers?: DataManagers | undefined;
   /** How long an interactive tool may run. */
   interactiveWalltimeMs?: number;

@@ -114,6 +114,8 @@ export type JobRunWorkload =
       setUp?: string;
       /** Environment variables set by the administrator. The tool's own variables override them. */
       environment?: Record<string, string>;
+      /** Environment variables with the user's tool credentials. They are omitted from the saved run. */
+      credentials?: Record<string, string>;
       /** The sandbox or container to run in. If omitted, the tool uses the programs installed on the machine. */
       place?: SandboxOrContainer;
       /**

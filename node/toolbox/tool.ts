@@ -10,6 +10,7 @@ import type { PythonInterpreterStepBudget } from './cheetah/pattern.js';
 import type { DataTables } from './data-tables/data-tables.js';
 import type { ParameterDefinition } from './parameters/definition-types.js';
 import type { ToolLoadProblem } from './problem.js';
+import type { CredentialService } from './requirements/credentials.js';
 import type { ChosenContainerImage } from './requirements/image-choice.js';
 import type { DataManagerConfig } from './wrapper/data-manager-conf.js';
 import type { ToolTest } from './wrapper/test-case.js';
@@ -178,6 +179,8 @@ export interface Tool {
   inputs: ToolParameter[];
   outputs: ToolOutput[];
   requirements: { name: string; version: string | undefined; type: string }[];
+  /** The services for which users supply credentials. Absent if there are none. */
+  credentials?: CredentialService[];
   help: string;
   helpFormat: string;
   citations: { type: string; content: string }[];

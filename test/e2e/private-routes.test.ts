@@ -121,7 +121,19 @@ async function createUncommonObjects(): Promise<void> {
   await ada.send('PUT', `/api/users/${ada.account}/custom_builds/own`, build);
   for (const kind of ['histories', 'workflows'])
     await ada.send('PUT', `/api/${kind}/${ownerId(kind)}/slug`, { new_slug: 'own' });
+  const group = {
+    name: 'token of ada',
+    variables: [{ name: 'server', value: 'a' }],
+    secrets: [{ name: 'username', value: 'b' }],
+  };
+  const credentials = await post('users/current/credentials', {
+    ...{ source_type: 'tool', source_id: 'secret_tool', source_version: '1.0.0' },
+    service_credential: { name: 'service1', version: 'v1', group },
+  });
+  const [service] = await ada.get<[Created]>('/api/users/current/credentials');
   const things = {
+    credentials: service.id,
+    [`${service.id}/groups`]: credentials.id,
     'libraries/datasets': inLibrary.id,
     [`${ownerId('libraries')}/contents`]: inLibrary.id,
     short_term_storage: (await post<{ task: Created }>(`histories/${ownerId('histories')}/prepare_store_download`)).task

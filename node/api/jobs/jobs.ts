@@ -3,6 +3,7 @@
  *
  * Routes for inspecting, searching, cancelling and rerunning jobs: /api/jobs.
  */
+
 import { Readable } from 'node:stream';
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
@@ -41,6 +42,7 @@ import {
   serializeJobMetrics,
   serializeJobWaitInfo,
 } from '../serializers/job.js';
+import { serializeJobCredentialsContext } from '../users/tool-credentials.js';
 
 const showQuery = z.object({ full: booleanParam.optional() });
 const rerunQuery = z.object({ history_id: entityId.optional() });
@@ -281,7 +283,8 @@ export const jobRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
       const where = await describeNodesThatHaveTool(deps, used, createDisconnectSignal(reply));
       form.message = `This job used version ${record.toolVersion}, which this node does not have. ${where}. The form is for version ${tool.version}.`;
     }
-    return { ...form, job_id: record.id, job_remap: remap, history_id: id };
+    const credentials = serializeJobCredentialsContext(view, record);
+    return { ...form, job_id: record.id, job_remap: remap, history_id: id, job_credentials_context: credentials };
   });
 
   app.put('/api/jobs/:id/resume', async (request) => {

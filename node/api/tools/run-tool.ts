@@ -51,7 +51,7 @@ export async function runTool(
   history: string,
   tool: Tool,
   inputs: JsonObject,
-  options: { reuses?: boolean | null | undefined } = {},
+  options: { reuses?: boolean | null | undefined; credentials?: string[] | null | undefined } = {},
 ): Promise<ToolRunResult | undefined> {
   const { rerun_remap_job_id: failed } = inputs;
   const result = await submitToolRun(deps, caller, {
@@ -60,6 +60,7 @@ export async function runTool(
     tool,
     inputs,
     usesJobCache: options.reuses === true,
+    credentials: options.credentials ?? undefined,
     isMailWanted: () => String(inputs.send_email_notification) === 'true',
     replacedJob: () => (failed === undefined || failed === null ? undefined : parseRequestInput(entityId, failed)),
   });

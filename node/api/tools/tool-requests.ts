@@ -2,6 +2,7 @@
  * POST /api/jobs and /api/tool_requests, with which newer clients run tools. Jobs are created before the response is
  * sent, so every stored request is `submitted` and an invalid one is rejected immediately.
  */
+
 import { z } from 'zod';
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import type { ToolRequestRecord } from '../../../protocol/account/records.js';
@@ -10,6 +11,7 @@ import type { ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { sendTextAsQuotedJson } from '../http/text.js';
 import { booleanParam, entityId, entityIdParam, parseRequestInput } from '../http/validation.js';
+import { credentialsContextParam } from '../users/tool-credentials.js';
 import { findToolToRun, runTool } from './run-tool.js';
 
 type Uses =
@@ -33,6 +35,7 @@ const jobBody = z.object({
   inputs: z.record(z.string(), z.json()).nullish(),
   rerun_remap_job_id: entityId.nullish(),
   use_cached_jobs: booleanParam.nullish(),
+  credentials_context: credentialsContextParam.nullish(),
 });
 
 export const toolRequestRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
@@ -47,7 +50,10 @@ export const toolRequestRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     const history = await histories.target(caller.view, body.history_id ?? undefined);
     const { rerun_remap_job_id: failed } = body;
     const inputs = { ...body.inputs, ...(failed ? { rerun_remap_job_id: failed } : {}) } as JsonObject;
-    const submitted = await runTool(reply, deps, caller, history.id, tool, inputs, { reuses: body.use_cached_jobs });
+    const submitted = await runTool(reply, deps, caller, history.id, tool, inputs, {
+      reuses: body.use_cached_jobs,
+      credentials: body.credentials_context,
+    });
     if (submitted === undefined) return reply;
     const toolRequest = {
       tool_id: tool.id,

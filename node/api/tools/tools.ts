@@ -3,6 +3,7 @@
  *
  * Routes for listing tools, building their forms and running them: /api/tools. Tool ids may contain spaces and slashes.
  */
+
 import { createHash } from 'node:crypto';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
@@ -32,6 +33,7 @@ import { getHiddenSectionToolIds, isToolListed, serializeToolPanelSections } fro
 import { serializeToolTest } from '../serializers/tool-tests.js';
 import { planLegacyUpload } from '../uploads/upload-form.js';
 import { resolveUploadItems, submitUpload } from '../uploads/uploads.js';
+import { credentialsContextParam } from '../users/tool-credentials.js';
 import { findTool, findToolToRun, runTool } from './run-tool.js';
 
 /** Request body for converting a dataset, or all datasets of a collection. */
@@ -95,6 +97,7 @@ const runBody = z.object({
   input_format: z.enum(['legacy', '21.01']).optional(),
   /** Whether to reuse the outputs of an earlier job with the same inputs. */
   use_cached_job: booleanParam.nullish(),
+  credentials_context: credentialsContextParam.nullish(),
 });
 
 /** Maximum number of tool search results. */
@@ -152,6 +155,7 @@ export const toolRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
       const tool = await findToolToRun(deps, request, body.tool_uuid ?? body.tool_id ?? '', body.tool_version);
       const submitted = await runTool(reply, deps, caller, history.id, tool, inputs, {
         reuses: body.use_cached_job,
+        credentials: body.credentials_context,
       });
       if (submitted === undefined) return reply;
       return serializeToolRun(deps, caller.account, caller.view, submitted);

@@ -170,10 +170,6 @@ export function userRoutes(app: FastifyInstance, deps: Pick<ApiDeps, 'accounts' 
     return sendTextAsQuotedJson(reply, theme);
   });
 
-  app.get('/api/users/:id/credentials', async (request) => {
-    requireSelfOrAdmin(request);
-    return [];
-  });
   app.get('/api/users/:id/beacon', async (request) => {
     requireSelfOrAdmin(request);
     return { enabled: false };

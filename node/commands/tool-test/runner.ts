@@ -3,6 +3,7 @@
  * uploads inputs, submits jobs as the API does, and verifies the outputs. One wrapper's tests run in order, and several
  * wrappers run in parallel.
  */
+
 import { join } from 'node:path';
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import type { CollectionRecord, JobRecord } from '../../../protocol/account/records.js';
@@ -10,6 +11,7 @@ import type { BlobStore } from '../../../protocol/blobs/blob.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
 import { startDeadline } from '../../../protocol/runtime/waiting/deadline.js';
+import type { ToolCredentials } from '../../accounts/tool-credentials/tool-credentials.js';
 import type { JobService } from '../../jobs/job.js';
 import { readDiscoveredOutputList } from '../../jobs/outputs/discovered-list.js';
 import { createToolParameterDataLookup } from '../../jobs/submit/tool-context.js';
@@ -36,6 +38,7 @@ export interface ToolTestDeps extends ToolTestInputUploaderDeps {
   toolbox: Pick<Toolbox, 'expand' | 'outputPlan'>;
   blobs: Pick<BlobStore, 'path' | 'has' | 'read'>;
   tables: Pick<DataTables, 'table'>;
+  accounts: { toolCredentials: Pick<ToolCredentials, 'save'> };
   clock: Clock;
 }
 
@@ -133,6 +136,17 @@ export class ToolTestRunner {
     };
   }
 
+  /** Stores the test's credentials, and returns the ids of their groups. */
+  private saveCredentials(tool: LoadedTool, test: ToolTest): Promise<string[]> {
+    const saving = (test.credentials ?? []).map(async (values) => {
+      const service = tool.credentials?.find(({ name }) => name === values.name);
+      if (!service) throw new Error(`the test has credentials for "${values.name}", which the tool does not declare`);
+      const group = { ...values, name: `test ${test.number}` };
+      return (await this.deps.accounts.toolCredentials.save(this.options.account, tool, service, group)).id;
+    });
+    return Promise.all(saving);
+  }
+
   private async attempt(
     tool: LoadedTool,
     test: ToolTest,
@@ -164,6 +178,7 @@ export class ToolTestRunner {
       test.expectFailure
         ? { ...createEmptyTestOutputCheckResult(), inputs }
         : { problems: [`the tool refused the inputs: ${reason}`], notRun: [], inputs };
+    const credentials = await this.saveCredentials(tool, test);
     const view = await this.staging.view();
     let submitted: Awaited<ReturnType<JobService['submit']>>;
     try {
@@ -181,7 +196,7 @@ export class ToolTestRunner {
             .join(' '),
         );
       }
-      submitted = await this.deps.jobs.submit(this.options.account, plan.submissions, plan.implicit);
+      submitted = await this.deps.jobs.submit(this.options.account, plan.submissions, plan.implicit, { credentials });
     } catch (error) {
       return refused(describeError(error));
     }

@@ -20,6 +20,7 @@ import { describeError, isDomainError } from '../../../protocol/runtime/errors.j
 import type { BackgroundTasks } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import type { KeyValueStore } from '../../../protocol/runtime/store/store.js';
+import type { ToolCredentials } from '../../accounts/tool-credentials/tool-credentials.js';
 import type { LinkedDatasetFileReader } from '../../data/file-sources/linked-files.js';
 import type { ToolAndDataRequirementChecker } from '../../toolbox/capabilities.js';
 import type { DataTables } from '../../toolbox/data-tables/data-tables.js';
@@ -65,6 +66,7 @@ export interface JobDispatcherDeps extends Omit<JobRouterDeps, 'executor'> {
   programs?: ToolProgramResolver;
   capabilities?: ToolAndDataRequirementChecker | undefined;
   isolation?: JobIsolation;
+  toolCredentials?: Pick<ToolCredentials, 'buildEnvironment'> | undefined;
   dataManagers?: Pick<DataManagers, 'mayStart' | 'fillTables'> | undefined;
   interactiveWalltimeMs?: number;
   blobs: Pick<BlobStore, 'adopt' | 'has' | 'path' | 'put' | 'wasDamaged'>;

@@ -7,6 +7,7 @@ import { getPrimaryFile, type JobOutcome } from '../../../protocol/account/entri
 import { type AccountView, getDatasetContent, type JobRecord } from '../../../protocol/account/records.js';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
+import type { ToolCredentials } from '../../accounts/tool-credentials/tool-credentials.js';
 import type { LinkedDatasetFileReader } from '../../data/file-sources/linked-files.js';
 import { hasTemplateTableLookups } from '../../toolbox/data-tables/used-lines.js';
 import { asLoadedTool } from '../../toolbox/loaded.js';
@@ -91,6 +92,7 @@ export async function prepareJobRun(
     tables: ToolParameterDataLookupDeps['tables'];
     programs?: ToolProgramResolver | undefined;
     isolation?: Pick<JobIsolation, 'of' | 'isWanted'> | undefined;
+    toolCredentials?: Pick<ToolCredentials, 'buildEnvironment'> | undefined;
     dataManagers?: Pick<DataManagers, 'mayStart'> | undefined;
     interactiveWalltimeMs?: number;
     links: Pick<LinkedDatasetFileReader, 'path'>;
@@ -233,6 +235,7 @@ export async function prepareJobRun(
   // A shared HOME folder would let a job read other users' files and plant start-up files for their jobs.
   const isIsolated = isolation !== undefined || (place !== undefined && deps.isolation?.isWanted);
   const setUp = [destination?.setUp, ofPrograms].filter(Boolean).join('\n');
+  const credentials = tool.credentials && deps.toolCredentials?.buildEnvironment(view, tool, job.credentials ?? []);
   const work: JobRunWorkload = {
     kind: 'command',
     command,
@@ -243,6 +246,7 @@ export async function prepareJobRun(
     ...(command.home === 'shared' && !isIsolated ? { sharedHome } : {}),
     ...(place ? { place } : {}),
     ...(isolation ? { isolation } : {}),
+    ...(credentials ? { credentials } : {}),
     ...(setUp ? { setUp } : {}),
     ...(destination && Object.keys(destination.env).length > 0 ? { environment: destination.env } : {}),
   };
@@ -250,8 +254,9 @@ export async function prepareJobRun(
     spec: adaptSpecForInteractiveTool({ ...base, work }, tool.id, deps.interactiveWalltimeMs),
     commandLine,
     inputBlobs,
-    // Exclude the job from the job cache, which could not detect changes to an unrecorded data table row.
-    digests: unforeseen ? undefined : digests,
+    // Exclude the job from the job cache, which could not detect changes to an unrecorded data table row, or
+    // to the service that the credentials give access to.
+    digests: unforeseen || credentials ? undefined : digests,
     programs: describeProgramsUsed(deps.programs, tool),
   };
 }

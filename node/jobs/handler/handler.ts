@@ -189,7 +189,10 @@ export class JobRunSupervisor {
   private setUpRun(spec: JobRunSpec, work: ToolCommandWorkload): JobLaunchCommand {
     const { script, working } = getJobRunFolderPaths(spec.folder);
     createToolRunFolder(spec, work);
-    const environment = buildToolEnvVarsWithSearchPath(spec, this.options.path, work.command.environment);
+    const environment = buildToolEnvVarsWithSearchPath(spec, this.options.path, {
+      ...work.command.environment,
+      ...work.credentials,
+    });
     return prepareLaunchCommand(spec, work, { script, cwd: working, environment, purpose: 'tool' });
   }
 

@@ -158,7 +158,8 @@ const savedRunSchema = z.object({
 export function persistJobRunState({ spec, ...rest }: PersistedJobRunState): void {
   // Omit the file sources: they may contain passwords, and only uploads need them.
   const { fileSources: _, ...limits } = spec.limits;
-  const text = JSON.stringify({ version: VERSION, ...rest, spec: { ...spec, limits } });
+  const work = { ...spec.work, credentials: undefined };
+  const text = JSON.stringify({ version: VERSION, ...rest, spec: { ...spec, limits, work } });
   writeFileSync(getJobRunStateFilePath(spec.folder, 'run.json'), text, { mode: 0o600 });
 }
 

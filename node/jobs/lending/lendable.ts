@@ -75,6 +75,7 @@ export function checkToolOffloadable(
   if (tool === undefined || tool.version !== version) return `${id} ${version} is not installed`;
   if (tool.confine !== undefined) return "user-defined tools run only on their owner's home node";
   if (tool.dataManager !== undefined) return 'a data manager fills the data tables of its own node';
+  if (tool.credentials) return "tools that use credentials run only on the user's home node";
   if ('entryPoints' in tool) return "interactive tools run only on the user's home node";
   return ['internal', 'operation', 'source', 'expression'].includes(tool.action)
     ? 'the tool runs inside the node itself'
@@ -227,6 +228,7 @@ function packRecords(
 }
 
 function checkInputs(deps: JobOffloadCheckDeps, view: AccountView, job: JobRecord): string | undefined {
+  if (job.credentials) return "the job uses its owner's credentials";
   if (job.validates) return "the job's outputs must be validated, which an older node would not do";
   const inputs = listJobInputDatasets(view, job);
   if (inputs.length > DATA_ITEMS_PER_LENT_JOB_MAX) return TOO_MANY;

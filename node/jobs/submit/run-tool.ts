@@ -5,7 +5,7 @@ import type { AccountView } from '../../../protocol/account/records.js';
 import type { OutgoingMailQueue } from '../../accounts/mail/mail.js';
 import type { DatasetCollectionService } from '../../data/collections/collections.js';
 import type { Tool, Toolbox } from '../../toolbox/tool.js';
-import type { JobService, SubmittedJob } from '../job.js';
+import type { JobService, JobSubmitOptions, SubmittedJob } from '../job.js';
 import type { JobEmailNotifier } from '../notices.js';
 import { applyJobCache } from './job-cache.js';
 import { pinReferenceData, type ReferenceDataPinningDeps } from './references.js';
@@ -26,7 +26,7 @@ export interface ToolRunDeps extends ReferenceDataPinningDeps {
   mail: Pick<OutgoingMailQueue, 'isOn'>;
 }
 
-export interface ToolRunRequest {
+export interface ToolRunRequest extends Pick<JobSubmitOptions, 'credentials'> {
   /** The id of the request, for the log. */
   id: string;
   history: string;
@@ -73,6 +73,7 @@ export async function submitToolRun(
   const jobs = await deps.jobs.submit(caller.account, submissions, plan.implicit, {
     replaces,
     request: request.id,
+    credentials: request.credentials,
   });
   if (request.isMailWanted() && deps.mail.isOn && jobs.length > 0) {
     await deps.notices.ask(

@@ -100,6 +100,7 @@ export function planSubmission(
     ...(submission.outputChanges && { outputChanges: submission.outputChanges as JsonObject }),
     ...(submission.toolCode && { toolCode: submission.toolCode }),
     ...(submission.references && { references: submission.references as JsonObject[] }),
+    ...(submission.credentials && { credentials: submission.credentials }),
     ...(submission.skipped && { skipped: true }),
     ...(submission.validates ? { validates: true } : {}),
     ...(submission.copiedFrom === undefined ? {} : { copiedFrom: submission.copiedFrom }),

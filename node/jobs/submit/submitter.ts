@@ -13,6 +13,8 @@ import type { AccountLog, AccountLogWriteLeaseSource } from '../../../protocol/l
 import { type Clock, yieldToEventLoop } from '../../../protocol/runtime/clock.js';
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
+import { chooseJobCredentials } from '../../accounts/tool-credentials/groups.js';
+import type { Tool } from '../../toolbox/tool.js';
 import type { DataManagers } from '../data-managers/data-managers.js';
 import type { JobTracker } from '../dispatch/tracker.js';
 import { jobErrors } from '../errors.js';
@@ -107,13 +109,14 @@ export class JobSubmitter {
     account: string,
     requested: JobSubmission[],
     implicit: ImplicitCollection[] = [],
-    { replaces, jobs, drafts = [], request, waitsForPrograms }: JobSubmitOptions = {},
+    { replaces, jobs, drafts = [], request, waitsForPrograms, credentials }: JobSubmitOptions = {},
   ): Promise<SubmittedJob[]> {
     const admitted = requested.map((one) => this.authorize(account, one));
+    const before = await this.deps.log.view(account);
     const submissions = await pinReferenceData(
       this.deps,
-      await this.deps.log.view(account),
-      pinToolCodeIdentity(this.deps, admitted),
+      before,
+      pinToolCodeIdentity(this.deps, this.withCredentials(before, admitted, credentials)),
     );
     await checkInBatches(submissions, (some, first) => assertJobsFitInLogEntries(some, first));
     if (replaces !== undefined && submissions.length > 1) {
@@ -228,6 +231,21 @@ export class JobSubmitter {
     const tool = dataManagers && toolbox.tool(submission.tool, submission.toolVersion);
     if (!dataManagers || !tool?.dataManager) return submission;
     return { ...submission, state: dataManagers.admit(account, tool, submission.state) };
+  }
+
+  /** Records each job's credential groups, so that a later change of the user's selection does not affect the job. */
+  private withCredentials(
+    view: AccountView,
+    submissions: JobSubmission[],
+    requested?: readonly string[],
+  ): JobSubmission[] {
+    const chosen = new Map<Tool, string[]>();
+    return submissions.map((submission) => {
+      const tool = this.deps.toolbox.tool(submission.tool, submission.toolVersion);
+      if (!tool || submission.known || !(tool.credentials || requested?.length)) return submission;
+      if (!chosen.has(tool)) chosen.set(tool, chooseJobCredentials(view, tool, requested));
+      return { ...submission, credentials: chosen.get(tool) };
+    });
   }
 
   /** Commits the jobs' log entries and queue records in one batch, then passes the jobs to the job tracker. */

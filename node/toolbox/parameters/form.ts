@@ -1,8 +1,10 @@
 /** Builds the tool form model for GET and POST /api/tools/{id}/build, with the values that the user has entered. */
+
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import { serializeToolForApi } from '../describe.js';
 import { renderToolHelp } from '../help/help.js';
 import type { LoadedTool } from '../loaded.js';
+import { serializeCredentialService } from '../requirements/credentials.js';
 import type { ToolParameterDataLookup } from '../tool.js';
 import { getInputsWithLegacyOptions, migrateToolState } from './former.js';
 import { flattenFormState, ToolFormParameterModelBuilder, type ToolFormParameterModelDeps } from './parameter-model.js';
@@ -42,6 +44,6 @@ export function buildToolForm(
     action: '/tool_runner/index',
     method: 'post',
     enctype: 'application/x-www-form-urlencoded',
-    credentials: [],
+    credentials: (tool.credentials ?? []).map(serializeCredentialService),
   };
 }

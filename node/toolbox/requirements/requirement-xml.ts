@@ -1,9 +1,8 @@
 /**
  * Parses a wrapper's `<requirements>`: packages and containers. `<resource>` is ignored; operators configure resources.
  */
-import { unsupportedFeatureError } from '../errors.js';
 import type { ToolWrapperWarning } from '../problem.js';
-import { childElements, elementText, parseXmlBoolean, type XmlElement } from '../wrapper/wrapper-xml.js';
+import { childElements, elementText, type XmlElement } from '../wrapper/wrapper-xml.js';
 
 export interface ToolSoftwareRequirement {
   name: string;
@@ -71,8 +70,7 @@ export function parseRequirements(
         break;
       }
       case 'credentials':
-        if (!parseXmlBoolean(child.attributes.optional, false)) throw unsupportedFeatureError('<credentials>', child);
-        notes.push(note(child, 'the optional <credentials> are ignored: this node does not store secrets for tools'));
+        // Credentials are parsed by credentials.ts.
         break;
       default:
         notes.push(note(child, `<${child.name}> in <requirements> is not known`));

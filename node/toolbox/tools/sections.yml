@@ -134,4 +134,4 @@
 - id: test
   name: Test Tools
   hidden: true
-  tools: [cat_data_and_sleep, cat_list, multi_data_param, create_2, job_properties]
+  tools: [cat_data_and_sleep, cat_list, multi_data_param, create_2, job_properties, secret_tool]

@@ -1,6 +1,8 @@
 /** Types for a wrapper's `<test>` cases: inputs and expected outputs. Parsed by test-xml.ts. */
+
 import type { JsonValue } from '../../../protocol/account/entry.js';
 import type { WrapperSourcePosition } from '../errors.js';
+import type { CredentialValues } from '../requirements/credentials.js';
 
 export interface ToolTest {
   /** The test's position in the wrapper, starting at 1. */
@@ -9,6 +11,8 @@ export interface ToolTest {
   /** Parse errors that prevent the test from running. The other fields hold whatever could be parsed. */
   problems: ToolTestParseError[];
   inputs: ToolTestInput[];
+  /** The values that the test supplies for the tool's services. */
+  credentials?: (CredentialValues & { name: string })[];
   outputs: ExpectedToolTestOutput[];
   collections: ExpectedToolTestCollection[];
   expectFailure: boolean;

@@ -31,6 +31,12 @@ export function parseTests(parents: readonly XmlElement[]): ToolTest[] {
     .map((given, index) => new TestReader(given, index + 1).read());
 }
 
+function parseCredentials(service: XmlElement) {
+  const values = (tag: string) =>
+    childElements(service, tag).map(({ attributes: { name = '', value } }) => ({ name, value }));
+  return { name: service.attributes.name ?? '', variables: values('variable'), secrets: values('secret') };
+}
+
 class TestReader {
   private readonly problems: ToolTestParseError[] = [];
 
@@ -46,6 +52,7 @@ class TestReader {
       spot: getLocation(given),
       problems: this.problems,
       inputs: this.inputs(given, '', 0),
+      credentials: childElements(given, 'credentials').map(parseCredentials),
       outputs: childElements(given, 'output').flatMap((one) => this.output(one)),
       collections: childElements(given, 'output_collection').flatMap((one) => this.outputCollection(one)),
       expectFailure: parseXmlBoolean(given.attributes.expect_failure, false),
@@ -80,9 +87,6 @@ class TestReader {
             repeats.set(known, index + 1);
             return this.inputs(child, `${prefix}${known}_${index}|`, depth + 1);
           });
-        case 'credentials':
-          this.addProblem(child, 'it needs <credentials>, which this node does not support');
-          return [];
         default:
           return [];
       }

@@ -10,6 +10,7 @@ import { isCollectionOperationId } from '../operation-ids.js';
 import { getProvidedMetadataFileName, parseOutputs } from '../outputs/output-xml.js';
 import { parseInputs } from '../parameters/parameter-xml.js';
 import type { ToolWrapperWarning } from '../problem.js';
+import { parseCredentialServices } from '../requirements/credentials.js';
 import { parseRequirements } from '../requirements/requirement-xml.js';
 import { parseCitations, parseCreators, parseXrefs } from './about-xml.js';
 import { parseHooks } from './code-xml.js';
@@ -119,6 +120,7 @@ function parseMetadata(
   const { id = '', name, version } = root.attributes;
   const help = childElement(root, 'help');
   const icon = childElement(root, 'icon')?.attributes.src;
+  const credentials = parseCredentialServices(childElement(root, 'requirements'), notes);
   return {
     id,
     version: version ?? '1.0.0',
@@ -128,6 +130,7 @@ function parseMetadata(
     file,
     hidden: parseXmlBoolean(root.attributes.hidden ?? elementText(childElement(root, 'hidden')), false),
     requirements: parseRequirements(childElement(root, 'requirements'), notes),
+    ...(credentials.length > 0 ? { credentials } : {}),
     help: elementText(help),
     helpFormat: help?.attributes.format ?? 'restructuredtext',
     citations: parseCitations(childElement(root, 'citations'), notes),

@@ -64,6 +64,8 @@ const submitted = z.object({
   toolCode: toolCodeDigestSchema.optional(),
   /** The data table rows that the job was submitted with. Absent if its tool reads no table, and before 0.3.0. */
   references: requiredDataTableRowsSchema.optional(),
+  /** Ids of the credential groups that the job uses. Absent if its tool declares no credentials. */
+  credentials: z.array(entityId).max(100).optional(),
   /** PeerId of the temporary home that accepted the job and runs it. */
   standIn: z.string().max(128).optional(),
 });

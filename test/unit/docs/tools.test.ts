@@ -13,7 +13,6 @@ import { parseOptionFilter } from '../../../node/toolbox/parameters/option-filte
 import { parseDynamicOptions } from '../../../node/toolbox/parameters/options-xml.js';
 import { parseInputs } from '../../../node/toolbox/parameters/parameter-xml.js';
 import { parseValidator } from '../../../node/toolbox/parameters/validator.js';
-import { parseRequirements } from '../../../node/toolbox/requirements/requirement-xml.js';
 import type { ToolParameter } from '../../../node/toolbox/tool.js';
 import {
   NEWEST_TOOL_PROFILE,
@@ -254,7 +253,6 @@ describe('unsupported elements and attributes', () => {
     '<expression>': 'outside an [expression tool](#expression-tools): JavaScript in a wrapper',
     '<entry_points>': 'outside an [interactive tool](../tools/interactive.md): network access to a running job',
     '<request_param_translation>': 'outside a data source: translation of the request parameters from another site',
-    '<credentials>': 'secrets for tools; optional ones are ignored with a note',
     'tool_type="other"': 'any type but the default, `expression`, `data_source`, `interactive` and `manage_data`',
     'detect_errors="other"': 'anything but `default`, `exit_code`, `aggressive`',
     'inject=': 'user secrets in the job environment; only the path of an interactive tool can be injected',
@@ -265,7 +263,6 @@ describe('unsupported elements and attributes', () => {
       { file: 'tool.xml', check: true },
     );
   const parse: Record<string, () => unknown> = {
-    '<credentials>': () => parseRequirements(xml('<requirements><credentials name="a"/></requirements>'), []),
     'tool_type="other"': () => parseTool('tool_type="other"', ''),
     'detect_errors="other"': () => parseTool('', '', '<command detect_errors="other">x</command>'),
     'inject=': () =>

@@ -25,7 +25,7 @@ const rule: Required<DatasetDiscoveryRule> = {
   ...{ recurse: true, matchRelativePath: false, visible: true, assignPrimary: false },
   ...{ sortNumeric: false, fromProvidedMetadata: false },
 };
-const work: Required<Extract<JobRunWorkload, { kind: 'command' }>> = {
+const work: Required<Omit<Extract<JobRunWorkload, { kind: 'command' }>, 'credentials'>> = {
   validates: true,
   ...{ kind: 'command', sharedHome: '/home', setUp: 'true', environment: { A: 'b' } },
   isolation: {

@@ -91,15 +91,15 @@ describe('requirements', () => {
     expect(tool.requirements).toHaveLength(kept);
   });
 
-  it('required credentials are rejected', async () => {
-    const reported = await problem(`${command}<requirements>\n<credentials name="x" version="1"/></requirements>`);
+  it('required credentials with an invalid variable name are rejected', async () => {
+    const reported = await problem(
+      `${command}<requirements>\n<credentials name="x"><secret name="a" inject_as_env="a b"/></credentials></requirements>`,
+    );
     expect(reported).toMatchObject({ line: 3, message: expect.stringContaining('uses <credentials>') });
   });
 
-  it('optional credentials are ignored with a note', async () => {
-    const tool = await load(
-      `${command}<requirements><credentials name="x" version="1" optional="true"/></requirements>`,
-    );
+  it('malformed optional credentials are ignored with a note', async () => {
+    const tool = await load(`${command}<requirements><credentials version="1" optional="true"/></requirements>`);
     expect(tool.notes).toHaveLength(1);
   });
 });

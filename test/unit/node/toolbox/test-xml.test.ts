@@ -185,7 +185,6 @@ describe('an invalid test reports its problem without affecting other tests', ()
     ['<output_collection name="l"><element file="x"/></output_collection>', 'an <element> has no name'],
     ['<param name="l"><collection><element name="a" value="x"/></collection></param>', 'a <collection> has no type'],
     ['<output name="o" file="x"><extra_files value="y"/></output>', 'an <extra_files> has no name'],
-    ['<credentials name="x"/>', 'it needs <credentials>, which this node does not support'],
   ])('%s', (inside, message) => {
     expect(problems(inside)).toEqual([message]);
   });

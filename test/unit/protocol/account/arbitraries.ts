@@ -324,6 +324,15 @@ export const entryPayloadArbitraries: { [T in LogEntryType]: fc.Arbitrary<LogEnt
     chromosomes: time,
     fasta: optional(dataset),
   }),
+  'tool_credential.saved': fc.record({
+    id: id(13),
+    savedAt: time,
+    ...{ tool: name, toolVersion: name, service: name, serviceVersion: name, name },
+    variables: fc.array(fc.record({ name, value: name }), { maxLength: 2 }),
+    secrets: fc.array(fc.record({ name, value: name }), { maxLength: 2 }),
+  }),
+  'tool_credential.selected': fc.record({ id: id(13), selectedAt: fc.option(time) }),
+  'tool_credential.deleted': fc.record({ id: id(13) }),
   'genome_build.deleted': fc.record({ id: id(13) }),
   'visualization.revised': fc.record({
     id: id(13),
