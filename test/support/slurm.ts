@@ -42,11 +42,13 @@ export class OneMachineSlurm {
       ...['JobAcctGatherType=jobacct_gather/linux', 'JobAcctGatherFrequency=1', 'JobAcctGatherParams=OverMemoryKill'],
       ...['SchedulerParameters=batch_sched_delay=0,sched_min_interval=0', 'ReturnToService=2'],
       ...['SelectType=select/cons_tres', 'SelectTypeParameters=CR_Core_Memory', 'DefMemPerCPU=200'],
-      'SlurmdParameters=config_overrides',
-      `NodeName=${host} NodeAddr=127.0.0.1 CPUs=8 RealMemory=4000 State=UNKNOWN`,
+      ...['SlurmdParameters=config_overrides', 'GresTypes=gpu'],
+      `NodeName=${host} NodeAddr=127.0.0.1 CPUs=8 RealMemory=4000 Gres=gpu:1 State=UNKNOWN`,
       `PartitionName=main Nodes=${host} Default=YES MaxTime=INFINITE State=UP`,
     ];
     writeFileSync(this.conf, `${settings.join('\n')}\n`);
+    // Slurm accepts any device file as a GPU.
+    writeFileSync(at('gres.conf'), 'Name=gpu File=/dev/null\n');
     this.begin('munged');
     await this.until(() => existsSync(at('munge.socket')));
     this.begin('slurmctld');

@@ -1,5 +1,4 @@
 /** Waits for a run to finish, regardless of its runner and of the process that started it. */
-import { constants } from 'node:os';
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import type { JobRunSpec } from '../run-spec.js';
 import type { JobRunner } from '../runners/runner.js';
@@ -13,8 +12,6 @@ import {
 } from './run-state.js';
 import type { ToolExitEvidence } from './tool-exit.js';
 
-/** How long to wait for a batch system to report why it killed a tool. */
-const FINAL_STATE_WAIT_MS = 30_000;
 /** How long to wait for marker files to become visible on a shared disk. */
 const MARKER_DELAY_MS = 2000;
 
@@ -40,7 +37,6 @@ export async function waitForRunExit(
   else active.signal.addEventListener('abort', onAbort, { once: true });
   const filling = new DiskFillingJobDetector(deps.freeBytes, spec);
   let reported: string | undefined;
-  let doneAt: number | undefined;
   let gone: ToolExitEvidence['gone'];
   for (let isFirst = true; !active.isLeft; isFirst = false) {
     const marks = tryReadMarkers(folder);
@@ -53,10 +49,11 @@ export async function waitForRunExit(
       reported = 'started';
       events.started();
     }
-    if (marks.isDone) doneAt ??= clock.monotonic();
-    const mayKnowMore = batch !== undefined && !active.signal.aborted && isEndedFromOutside(marks);
-    if (doneAt !== undefined && (!mayKnowMore || clock.monotonic() - doneAt > FINAL_STATE_WAIT_MS)) break;
-    const state = await runner.state(spec, id);
+    // A batch system's final state decides even after exit code 0, because a pipeline can succeed with partial data
+    // after one of its processes was killed.
+    const needsFinalState = batch !== undefined && !active.signal.aborted && (marks.stopped ?? 'signal') === 'signal';
+    if (marks.isDone && !needsFinalState) break;
+    const state = await runner.state(spec, id, marks.isDone);
     if (state.is === 'gone') {
       if (batch !== undefined && !marks.isDone) await sleep(clock, MARKER_DELAY_MS);
       gone = state;
@@ -69,7 +66,7 @@ export async function waitForRunExit(
         reported = state.why;
         events.queued(reported);
       }
-    } else if (!isFirst && marks.stopped === undefined && (await filling.isFilling())) stop('filled');
+    } else if (!isFirst && !marks.isDone && marks.stopped === undefined && (await filling.isFilling())) stop('filled');
     await runner.changed(spec, id);
   }
   active.signal.removeEventListener('abort', onAbort);
@@ -84,9 +81,4 @@ function tryReadMarkers(folder: string): JobRunMarkerFileState | undefined {
   } catch {
     return undefined;
   }
-}
-
-function isEndedFromOutside({ stopped, exitCode }: JobRunMarkerFileState): boolean {
-  if (stopped !== undefined) return stopped === 'signal';
-  return exitCode === 128 + constants.signals.SIGKILL || exitCode === 128 + constants.signals.SIGTERM;
 }

@@ -19,7 +19,7 @@ export interface ToolExitStatus {
 
 export interface ToolExitEvidence {
   marks: JobRunMarkerFileState;
-  /** The job's final state as reported by its runner. Only queried if the run's marker files are inconclusive. */
+  /** The job's final state as reported by its runner. A local runner is queried only if marker files are missing. */
   gone: Extract<JobProcessState, { is: 'gone' }> | undefined;
   /** Whether the shell reported that a signal killed the tool. An exit code above 128 alone does not prove that. */
   isSignalled: boolean;
@@ -41,6 +41,7 @@ export function determineToolExit(spec: JobRunSpec, evidence: ToolExitEvidence):
   if (stopped !== undefined) return { ...end, stopped };
   if (marks.stopped === 'signal' || marks.stopped === 'cancel')
     return { lost: gone?.why ?? 'the run was stopped by an external signal' };
+  if (code === 0 && gone?.isUnsuccessful) return { lost: gone.why };
   return code === undefined || !marks.isDone ? { lost: gone?.why ?? 'the run ended without reporting a result' } : end;
 }
 

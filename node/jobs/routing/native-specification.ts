@@ -16,7 +16,7 @@ export interface SlurmNativeSpecification {
 
 const SHORT: Record<string, string> = { n: 'ntasks', c: 'cpus-per-task', t: 'time', N: 'nodes', G: 'gpus' };
 const EXTRACTED = new Set(['ntasks', 'ntasks-per-node', 'cpus-per-task', 'mem', 'mem-per-cpu', 'time']);
-const INSPECTED = new Set(['nodes', 'gres', 'gpus', 'gpus-per-node']);
+const INSPECTED = new Set(['nodes', 'gres', 'gpus', 'gpus-per-node', 'gpus-per-task']);
 const WORD = /(?:[^\s'"\\]|\\[\s\S]|'[^']*'|"(?:[^"\\]|\\[\s\S])*")+/g;
 
 /** Splits text into words like a shell, without expansion. Returns undefined if a quote is not closed. */
@@ -43,7 +43,12 @@ export function parseNativeSpecification(text: string): SlurmNativeSpecification
     const name = long ?? SHORT[short] ?? '';
     const from = at;
     if (EXTRACTED.has(name) || INSPECTED.has(name)) options.set(name, joined ?? tail ?? words[++at] ?? '');
-    if (!EXTRACTED.has(name)) rest.push(...words.slice(from, at + 1));
+    if (name === 'gres') {
+      // DRMAA needs Slurm's internal prefix, as in `gres:gpu:1`, whereas sbatch adds the prefix itself.
+      const resources = (options.get(name) ?? '').replace(/(^|,)gres[:/]/g, '$1');
+      options.set(name, resources);
+      rest.push(`--gres=${resources}`);
+    } else if (!EXTRACTED.has(name)) rest.push(...words.slice(from, at + 1));
   }
   if (!/^1(-\d+)?$/.test(options.get('nodes') ?? '1'))
     return 'requests several machines, but a job can only run on one';
@@ -60,6 +65,9 @@ export function parseNativeSpecification(text: string): SlurmNativeSpecification
   const perTask = read('cpus-per-task', parseCoreCount);
   const [memoryMb, walltimeMs] = [read('mem', megabytes), read('time', slurmTimeMs)];
   const memoryPerCoreMb = read('mem-per-cpu', megabytes) || undefined;
+  // Without an explicit 0, Slurm would apply the partition's default instead of no limit.
+  if (memoryMb === 0) rest.push('--mem=0');
+  if (walltimeMs === 0) rest.push('--time=0');
   return (
     problem ?? {
       cores: (tasks ?? perTask) === undefined ? undefined : (tasks ?? 1) * (perTask ?? 1),
@@ -82,13 +90,16 @@ function megabytes(text: string): number | undefined {
   return Math.ceil(Number(parts[1]) * 1024 ** ('KMGT'.indexOf((parts[2] ?? 'M').toUpperCase()) - 1));
 }
 
-/** Parses a Slurm time limit (M, M:S, H:M:S, D-H, D-H:M or D-H:M:S). Returns 0 for no limit. */
+/**
+ * Parses a time limit (M, H:M, H:M:S, D-H, D-H:M or D-H:M:S). Returns 0 for no limit. sbatch would read two parts as
+ * M:S, but Galaxy submits through slurm-drmaa, which reads H:M.
+ */
 function slurmTimeMs(text: string): number | undefined {
   if (/^(unlimited|infinite)$/i.test(text)) return 0;
   const parts = /^(?:(\d{1,5})-)?(\d{1,7}(?::\d{1,7}){0,2})$/.exec(text);
   if (!parts) return undefined;
   const clock = (parts[2] ?? '').split(':').map(Number);
-  const [hours = 0, minutes = 0, seconds = 0] = parts[1] === undefined && clock.length < 3 ? [0, ...clock] : clock;
+  const [hours = 0, minutes = 0, seconds = 0] = parts[1] === undefined && clock.length === 1 ? [0, ...clock] : clock;
   return (((Number(parts[1] ?? 0) * 24 + hours) * 60 + minutes) * 60 + seconds) * 1000;
 }
 
@@ -99,7 +110,7 @@ export function parseWalltimeMs(text: string): number | undefined {
 
 function gpusOf(options: ReadonlyMap<string, string>): number | undefined {
   const requested =
-    (options.get('gpus') ?? options.get('gpus-per-node'))?.split(',') ??
+    (options.get('gpus') ?? options.get('gpus-per-node') ?? options.get('gpus-per-task'))?.split(',') ??
     options
       .get('gres')
       ?.split(',')

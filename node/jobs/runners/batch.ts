@@ -1,7 +1,7 @@
 /**
  * Runs jobs in a batch system whose machines see the node's data folder at the same path. The supervisor's marker files
- * show when a run has finished, and a periodic job listing detects runs that died without them. While the system is
- * unresponsive, its jobs are assumed to be running.
+ * show how the tool exited, and a periodic job listing provides the system's final state, which takes precedence. While
+ * the system is unresponsive, its jobs are assumed to be running.
  *
  * System-specific code implements `BatchSystem`; see slurm.ts.
  */
@@ -11,6 +11,7 @@ import { describeError } from '../../../protocol/runtime/errors.js';
 import { getExponentialDelayMs } from '../../../protocol/runtime/waiting/backoff.js';
 import { getJobRunStateFilePath, readJobRunMarkerFiles, readJobRunStateFile } from '../handler/run-state.js';
 import type { JobRunSpec } from '../run-spec.js';
+import { buildAllocationExports } from './batch-allocation.js';
 import { BATCH_SYSTEM_OOM_SHELL_HOOKS } from './resource-limits.js';
 import { buildUniqueJobRunName } from './run-name.js';
 import type { JobProcessState, JobRunner, JobRunnerStartContext } from './runner.js';
@@ -42,6 +43,8 @@ export type TerminatedJobRunState = Extract<JobProcessState, { is: 'gone' }>;
 /** Driver for a batch system. Every call has a deadline, and rejects if the system does not respond. */
 export interface BatchSystem {
   readonly name: string;
+  /** Shell code that runs in a job and sets `cores` and `memory` (MiB) to its allocation, or to 0 if that is unknown. */
+  readonly allocationScript?: string;
   /** Submits a job. `refused` is a permanent rejection that a retry would not fix. */
   submit(job: BatchSystemJobSpec): Promise<{ id: string } | { refused: string }>;
   /** Lists all jobs of the node's system user. */
@@ -52,6 +55,9 @@ export interface BatchSystem {
 }
 
 export const BATCH_SYSTEM_TIMING_DEFAULTS = { lookMs: 500, listMs: 5000, retryMs: 1000, retryMaxMs: 30_000 };
+
+/** How long a finished run waits for its final state, before accounting and the job's messages decide. */
+const FINAL_STATE_WAIT_MS = 3_600_000;
 
 interface Listing {
   /** Monotonic time at which the job list was requested from the batch system. */
@@ -69,6 +75,8 @@ export class BatchSystemJobRunner implements JobRunner {
    * be expected to include the job.
    */
   private readonly since = new Map<string, number>();
+  /** Monotonic time at which each batch job's supervisor was first seen to have finished. */
+  private readonly doneAt = new Map<string, number>();
   private readonly closing = new AbortController();
 
   constructor(
@@ -80,9 +88,9 @@ export class BatchSystemJobRunner implements JobRunner {
     const { system } = this.deps;
     const { folder, cores, limits, batch } = spec;
     const script = getJobRunStateFilePath(folder, 'run.sh');
-    writeFileSync(script, buildSupervisorScript(spec, { start, fence: BATCH_SYSTEM_OOM_SHELL_HOOKS, isRemote: true }), {
-      mode: 0o600,
-    });
+    const afterExports = system.allocationScript && buildAllocationExports(spec, system.allocationScript);
+    const supervision = { start, afterExports, fence: BATCH_SYSTEM_OOM_SHELL_HOOKS, isRemote: true };
+    writeFileSync(script, buildSupervisorScript(spec, supervision), { mode: 0o600 });
     const job: BatchSystemJobSpec = {
       name: nameOf(spec),
       script,
@@ -112,19 +120,27 @@ export class BatchSystemJobRunner implements JobRunner {
       : this.saveId(spec, id ?? 'unknown');
   }
 
-  async state(spec: JobRunSpec, id: string): Promise<JobProcessState> {
-    const { system } = this.deps;
-    this.refreshListing();
+  async state(spec: JobRunSpec, id: string, isDone = false): Promise<JobProcessState> {
+    const { clock, system } = this.deps;
+    const { lookMs, listMs } = this.options;
+    const now = clock.monotonic();
+    if (isDone && !this.doneAt.has(id)) this.doneAt.set(id, now);
+    const waitedMs = now - (this.doneAt.get(id) ?? now);
+    // The final state usually follows within a second, so list more often at first.
+    this.refreshListing(isDone && waitedMs < listMs ? 2 * lookMs : listMs);
     const { listing } = this;
+    const explain = (listed?: TerminatedJobRunState) =>
+      system.explain(id, listed, readJobRunStateFile(spec.folder, 'messages') ?? '');
+    const state = listing?.jobs?.get(id)?.state;
+    if (waitedMs > FINAL_STATE_WAIT_MS && state?.is !== 'gone') return explain();
     if (listing === undefined || listing.at <= (this.since.get(id) ?? 0)) {
       return { is: 'queued', why: `waiting in ${system.name} as job ${id}` };
     }
     if (listing.jobs === undefined)
       return { is: 'queued', why: `${system.name} is not responding (${listing.problem})` };
-    const state = listing.jobs.get(id)?.state;
     if (state?.is === 'queued') return { is: 'queued', why: `waiting in ${system.name} as job ${id} (${state.why})` };
     if (state?.is === 'running') return state;
-    return system.explain(id, state, readJobRunStateFile(spec.folder, 'messages') ?? '');
+    return explain(state);
   }
 
   changed(): Promise<void> {
@@ -138,6 +154,7 @@ export class BatchSystemJobRunner implements JobRunner {
 
   async release(spec: JobRunSpec, id: string): Promise<void> {
     this.since.delete(id);
+    this.doneAt.delete(id);
     if (!readJobRunMarkerFiles(spec.folder).isDone) this.cancel(spec, id);
   }
 
@@ -176,10 +193,10 @@ export class BatchSystemJobRunner implements JobRunner {
   }
 
   /** Refreshes the job listing in the background if it is stale, so that marker files can be polled meanwhile. */
-  private refreshListing(): void {
+  private refreshListing(ageMaxMs: number): void {
     const { clock, system } = this.deps;
     const at = clock.monotonic();
-    if (this.isListing || (this.listing !== undefined && at - this.listing.at < this.options.listMs)) return;
+    if (this.isListing || (this.listing !== undefined && at - this.listing.at < ageMaxMs)) return;
     this.isListing = true;
     void system
       .list()

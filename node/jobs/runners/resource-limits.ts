@@ -116,13 +116,14 @@ export const NO_RESOURCE_LIMIT_SHELL_HOOKS: ResourceLimitShellHooks = { enter: '
 
 /**
  * Hooks for batch jobs, which check the batch system's own cgroup for out-of-memory kills. A pipeline can exit
- * successfully after one of its processes was killed, and only the cgroup records that.
+ * successfully after one of its processes was killed, and the cgroup records that even if the batch system later forgets
+ * the job. Newer Slurm releases name the job's group by an opaque id.
  */
 export const BATCH_SYSTEM_OOM_SHELL_HOOKS: ResourceLimitShellHooks = {
   ...NO_RESOURCE_LIMIT_SHELL_HOOKS,
   after: `while IFS=: read -r _ kinds group; do
   case $kinds:$group in
-    :*/job_*) file=/sys/fs/cgroup$group/memory.events ;;
+    :*/job_* | :*/step_batch/*) file=/sys/fs/cgroup$group/memory.events ;;
     memory:*/job_*) file=/sys/fs/cgroup/memory$group/memory.oom_control ;;
     *) continue ;;
   esac

@@ -12,8 +12,11 @@ export type JobProcessState =
   /** The run has not started. `why` is a clause for the job's owner. */
   | { is: 'queued'; why: string }
   | { is: 'running' }
-  /** The run no longer exists. `failure` is set if a retry would fail in the same way. */
-  | { is: 'gone'; why: string; failure?: JobFailureReason };
+  /**
+   * The run no longer exists. `failure` is set if a retry would fail in the same way. `isUnsuccessful` overrides an exit
+   * code of 0.
+   */
+  | { is: 'gone'; why: string; failure?: JobFailureReason; isUnsuccessful?: boolean };
 
 export interface JobRunnerStartContext {
   signal: AbortSignal;
@@ -28,7 +31,8 @@ export interface JobRunner {
   start(spec: JobRunSpec, start: JobLaunchCommand, starting: JobRunnerStartContext): Promise<string>;
   /** Returns the id of a run that another process started, or undefined if it never started. */
   find(spec: JobRunSpec, starting: JobRunnerStartContext): Promise<string | undefined>;
-  state(spec: JobRunSpec, id: string): Promise<JobProcessState>;
+  /** Returns the run's state. `isDone` says that its supervisor has finished, so that the final state is due. */
+  state(spec: JobRunSpec, id: string, isDone?: boolean): Promise<JobProcessState>;
   /** Resolves when the run's state or marker files should be checked again. */
   changed(spec: JobRunSpec, id: string): Promise<void>;
   /** Speeds up or enforces a cancellation. The stop marker is already written, and stops the run within a second. */

@@ -11,6 +11,14 @@ const TRANSIENT_ERROR = /unable to contact|timed out|temporarily|socket|connect|
 
 export class SlurmBatchSystem implements BatchSystem {
   readonly name = 'Slurm';
+  /** Reads the allocation from Slurm's variables. Only the controller knows it for `--mem=0` and `--mem-per-gpu`. */
+  readonly allocationScript = `cores=$((SLURM_CPUS_ON_NODE))
+memory=$((SLURM_MEM_PER_NODE > 0 ? SLURM_MEM_PER_NODE : SLURM_MEM_PER_CPU * cores))
+if [ "$memory" -eq 0 ]; then
+  for field in $(scontrol --details show job "$SLURM_JOB_ID" | grep ' CPU_IDs='); do
+    [ "\${field%%=*}" != Mem ] || memory=\${field#*=}
+  done
+fi`;
 
   constructor(private readonly exec: ExecCommand) {}
 
@@ -44,7 +52,10 @@ export class SlurmBatchSystem implements BatchSystem {
     });
   }
 
-  /** Determines why a job ended. Falls back to sacct, because the controller forgets a job after five minutes. */
+  /**
+   * Determines why a job ended. The controller forgets a job after five minutes; then sacct decides or, without
+   * accounting, the messages that Slurm wrote on the job's machine.
+   */
   async explain(
     id: string,
     listed: TerminatedJobRunState | undefined,
@@ -55,7 +66,9 @@ export class SlurmBatchSystem implements BatchSystem {
     if (listed !== undefined) return listed;
     const { exitCode, stdout } = await this.exec(['sacct', '-n', '-X', '-P', '-o', 'State', '-j', id]);
     const state = exitCode === 0 ? ENDED.exec(stdout.trim())?.[1] : undefined;
-    return state === undefined ? { is: 'gone', why: 'Slurm no longer has a record of the job' } : ended(state);
+    if (state !== undefined) return ended(state);
+    if (/\bJOB \d+ ON \S+ CANCELLED\b/.test(messages)) return { is: 'gone', why: 'Slurm stopped the job', isUnsuccessful: true };
+    return { is: 'gone', why: 'Slurm no longer has a record of the job' };
   }
 
   async cancel(id: string): Promise<void> {
@@ -96,5 +109,5 @@ function ended(state: string): TerminatedJobRunState {
     return { is: 'gone', why: 'Slurm killed the job for exceeding its time limit', failure: 'walltime_reached' };
   }
   if (state === 'CANCELLED') return { is: 'gone', why: 'it was cancelled in Slurm', failure: 'unknown_error' };
-  return { is: 'gone', why: `Slurm reported the final state ${state}` };
+  return { is: 'gone', why: `Slurm reported the final state ${state}`, isUnsuccessful: state !== 'COMPLETED' };
 }

@@ -33,6 +33,8 @@ signal() { kill -"$1" -"$tool" || kill -"$1" "$tool"; } 2>/dev/null`;
 export interface JobSupervisorScriptOptions {
   start: JobLaunchCommand;
   fence: ResourceLimitShellHooks;
+  /** Shell code that adjusts the tool's environment on the machine where it runs. */
+  afterExports?: string | undefined;
   /** Whether the run is on another machine. Its outputs are then synced to disk before it reports completion. */
   isRemote: boolean;
   /** Whether the machine's `env` can reset signal handlers. If undefined, the script detects it. */
@@ -85,7 +87,7 @@ exit "$code"
  * Builds the shell code that starts the tool in its own process group, so that its signals cannot kill the supervisor.
  * Background processes ignore SIGINT, which only `env` can reset.
  */
-function toolText(spec: JobRunSpec, { start, fence, resetsSignals }: JobSupervisorScriptOptions): string {
+function toolText(spec: JobRunSpec, { start, fence, afterExports = '', resetsSignals }: JobSupervisorScriptOptions): string {
   const reset = `${ENV_PROGRAM} ${ENV_COMMAND_RESET_SIGNALS_FLAG}=INT,QUIT`;
   const canReset = resetsSignals === undefined ? `${reset} true 2>/dev/null` : String(resetsSignals);
   return `apart=
@@ -97,6 +99,7 @@ if [ -z "$apart" ]; then set -m; elif ${canReset}; then apart="${reset} $apart";
   cd ${quoteForShell(getJobRunFolderPaths(spec.folder).working)} || exit 125
   unset OLDPWD
   ${buildShellExports(start)}
+  ${afterExports}
   exec $apart ${quoteShellArguments([...fence.before, ...start.argv])}
 )`;
 }

@@ -64,6 +64,19 @@ describe.skipIf(process.env.CI !== 'true' && !canRunSlurm())('a job in Slurm', (
     expect(await node.text(output)).toBe(`here 2 2 300 ${metrics?.external_id}\n`);
   });
 
+  it.each([
+    ['--ntasks=4 --time=24:00 --gres=gres:gpu:1', '4 800 200 0 1-00:00:00'],
+    ['--exclusive --mem=0', '8 4000 500 UNLIMITED'],
+  ])('is told the cores, memory and GPUs that Slurm allocated for %s', async (specification, expected) => {
+    await start(specification);
+    const gpus = specification.includes('gpu') ? '$CUDA_VISIBLE_DEVICES' : '';
+    const { job, output } = await fixture.submit(
+      `echo $GALAXY_SLOTS $GALAXY_MEMORY_MB $GALAXY_MEMORY_MB_PER_SLOT ${gpus} $(squeue -h -j $SLURM_JOB_ID -o %l) > $out_out`,
+    );
+    expect(await fixture.ended(job)).toMatchObject({ state: 'ok', stderr: '' });
+    expect(await node.text(output)).toBe(`${expected}\n`);
+  });
+
   it('can be cancelled while running or pending', async () => {
     await start('--cpus-per-task=8');
     const { job: runs } = await fixture.submit(node.held);

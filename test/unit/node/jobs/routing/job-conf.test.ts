@@ -266,9 +266,11 @@ describe('resubmitting', () => {
 describe('a native specification', () => {
   it.each([
     ['-t 90', { walltimeMs: 1.5 * HOUR, rest: [] }],
-    ['--time=1:30', { walltimeMs: 90_000 }],
+    ['--time=1:30', { walltimeMs: 1.5 * HOUR }],
+['--gres=gres:gpu:2', { gpus: 2, rest: ['--gres=gpu:2'] }],
+['--gres tmp:9,gres/gpu:a100:1', { gpus: 1, rest: ['--gres=tmp:9,gpu:a100:1'] }],
     ['--time 1-2:30', { walltimeMs: 26.5 * HOUR }],
-    ['--time=0 --mem=0', { walltimeMs: null, memoryMb: null }],
+    ['--time=0 --mem=0', { walltimeMs: null, memoryMb: null, rest: ['--mem=0', '--time=0'] }],
     ['-N1 -n2 --cpus-per-task=3 -p a', { cores: 6, rest: ['-N1', '-p', 'a'] }],
     ['--gres=tmp:9,gpu:a100:2 --mem=2048K', { gpus: 2, memoryMb: 2, rest: ['--gres=tmp:9,gpu:a100:2'] }],
   ])('is parsed into job resources: %s', (text, expected) =>

@@ -1,0 +1,91 @@
+/** Tests how a batch job's final state and allocation are used, with scripted responses from Slurm's commands. */
+import { execFileSync } from 'node:child_process';
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { setImmediate } from 'node:timers/promises';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { ActiveJobRun } from '../../../../node/jobs/handler/active-run.js';
+import { waitForRunExit } from '../../../../node/jobs/handler/follow-run.js';
+import { getJobRunStateFilePath, getJobRunStateFolder, readJobRunMarkerFiles } from '../../../../node/jobs/handler/run-state.js';
+import { determineToolExit } from '../../../../node/jobs/handler/tool-exit.js';
+import { getJobRunFolderPaths, type JobRunSpec } from '../../../../node/jobs/run-spec.js';
+import { BatchSystemJobRunner } from '../../../../node/jobs/runners/batch.js';
+import { buildAllocationExports } from '../../../../node/jobs/runners/batch-allocation.js';
+import { SlurmBatchSystem } from '../../../../node/jobs/runners/slurm.js';
+import type { ToolCommandWorkload } from '../../../../node/jobs/runners/start.js';
+import { ManualClock } from '../../../support/manual-clock.js';
+
+const OOM = 'memory_limit_reached';
+const OOM_MESSAGE = 'slurmstepd: error: Detected 1 oom_kill event in StepId=7.batch.';
+const NO_RESPONSE = { exitCode: 1, stdout: '', said: 'Unable to contact slurm controller' };
+
+function createSpec(work: Partial<ToolCommandWorkload> = {}): JobRunSpec {
+  const root = mkdtempSync(join(tmpdir(), 'batch-'));
+  onTestFinished(() => rmSync(root, { recursive: true }));
+  const folder = join(root, 'j-1');
+  for (const path of [folder, getJobRunStateFolder(folder)]) mkdirSync(path);
+  const command = { script: '', configFiles: [], environment: {}, failureRules: [] };
+  return {
+    ...{ job: 'j', attempt: 1, folder, cores: 1, memoryMb: 24_000 },
+    work: { kind: 'command', command, outputs: [], ...work },
+    limits: { walltimeMs: null, logBytesMax: 100, killGraceMs: 1, fetchBytesMax: 1 },
+    batch: { system: 'slurm', gpus: 0, arguments: [] },
+  };
+}
+
+describe('a Slurm job whose tool exited with 0 while the node was down', () => {
+  it.each([
+    { listed: ['COMPLETING', 'COMPLETED'], expected: 'ok' },
+    { listed: ['RUNNING', 'COMPLETING', 'away', 'away', 'COMPLETING', 'OUT_OF_MEMORY'], expected: OOM },
+    { listed: ['TIMEOUT'], expected: 'walltime_reached' },
+    { listed: ['PREEMPTED'], expected: 'lost' },
+    { listed: ['forgotten'], accounted: 'OUT_OF_MEMORY', expected: OOM },
+    { listed: ['forgotten'], messages: OOM_MESSAGE, expected: OOM },
+    { listed: ['forgotten'], messages: '*** JOB 7 ON n1 CANCELLED AT 2026-01-01T00:00:00 ***', expected: 'lost' },
+    { listed: ['forgotten'], expected: 'ok' },
+    { listed: ['away'], messages: OOM_MESSAGE, expected: OOM },
+    { listed: ['COMPLETING'], expected: 'ok' },
+  ])('ends as Slurm reports: %j', async ({ listed, accounted, messages = '', expected }) => {
+    const [spec, clock] = [createSpec(), new ManualClock()];
+    for (const [name, text] of Object.entries({ 'started.9': '', 'exit.0': '', done: '', id: '7', messages }))
+      writeFileSync(getJobRunStateFilePath(spec.folder, name), text);
+    let listings = 0;
+    const system = new SlurmBatchSystem(async ([program]) => {
+      if (program === 'sacct') return accounted ? { exitCode: 0, stdout: accounted, said: '' } : NO_RESPONSE;
+      const state = listed[listings++] ?? listed.at(-1);
+      if (state === 'away') return NO_RESPONSE;
+      return { exitCode: 0, stdout: state === 'forgotten' ? '' : `7|${state}|None|n`, said: '' };
+    });
+    const runner = new BatchSystemJobRunner({ clock, system });
+    const active = new ActiveJobRun(spec.folder);
+    const id = (await runner.find(spec, { signal: active.signal, tell() {} })) ?? '';
+    const deps = { runner, clock, freeBytes: async () => 2 ** 40 };
+    const exit = waitForRunExit(deps, { spec, id, active }, { started() {}, queued() {} });
+    while ((await Promise.race([exit, setImmediate('waiting')])) === 'waiting') clock.advance(60_000);
+
+    const sizes = { logBytes: { stdout: 0, stderr: 0 }, outputBytes: 0 };
+    const marks = readJobRunMarkerFiles(spec.folder);
+    const end = determineToolExit(spec, { marks, gone: await exit, isSignalled: false, ...sizes });
+    expect('lost' in end ? 'lost' : (end.stopped?.failure ?? 'ok')).toBe(expected);
+  });
+});
+
+describe("Slurm's allocation", () => {
+  const { allocationScript } = new SlurmBatchSystem(async () => NO_RESPONSE);
+  const PRINT = 'echo "$GALAXY_SLOTS|$GALAXY_MEMORY_MB|$CUDA_VISIBLE_DEVICES"';
+  const run = (script: string, env: Record<string, string> = {}) =>
+    execFileSync('/bin/sh', ['-c', script], { env: { PATH: '/nonexistent', ...env }, encoding: 'utf8' }).trim();
+
+  it('reaches a tool that inherits no variables', () => {
+    const spec = createSpec({ place: { kind: 'sandbox', reads: [] } });
+    const ofSlurm = { SLURM_CPUS_ON_NODE: '4', SLURM_MEM_PER_CPU: '1000', CUDA_VISIBLE_DEVICES: '2,3' };
+    run(buildAllocationExports(spec, allocationScript), ofSlurm);
+    expect(run(`. ${getJobRunFolderPaths(spec.folder).environment}; ${PRINT}`)).toBe('4|4000|2,3');
+  });
+
+  it("leaves the administrator's variables alone, and unsets memory that Slurm does not track", () => {
+    const exports = buildAllocationExports(createSpec({ environment: { GALAXY_SLOTS: '3' } }), allocationScript);
+    expect(run(`${exports}; ${PRINT}`, { SLURM_CPUS_ON_NODE: '4', GALAXY_SLOTS: '3', GALAXY_MEMORY_MB: '9' })).toBe('3||');
+  });
+});
