@@ -2,6 +2,7 @@
 import type { Command } from 'commander';
 import { formatJobRoutingConfigProblem, type JobRoutingConfigProblem } from '../../node/jobs/routing/problems.js';
 import type { NodeOptions } from '../../node/options.js';
+import { systemClock } from '../../protocol/runtime/clock.js';
 import { pluralise } from '../../protocol/runtime/text/amounts.js';
 import { addCommonFlags, type CommonCliFlags, type OptionsResolver, printResult } from '../cli/options.js';
 import { runCommandAndExit } from '../cli/run.js';
@@ -19,8 +20,13 @@ export function addConfigValidateCommand(config: Command, optionsOf: OptionsReso
         const { options } = optionsOf(flags);
         const { loadRouting } = await import('../../node/jobs/routing/load.js');
         const files = { jobConf: options['jobs.conf'], tpv: options['jobs.tpv'] };
+        const downloads = { clock: systemClock, privateHosts: options['uploads.privateHosts'] };
         // The default job resources do not affect validation, so placeholders are enough.
-        const { problems, isEmpty } = await loadRouting(files, { cores: 1, memoryMb: null, walltimeMs: null });
+        const { problems, isEmpty } = await loadRouting(
+          files,
+          { cores: 1, memoryMb: null, walltimeMs: null },
+          downloads,
+        );
         const valid = problems.every(({ level }) => level === 'note');
         printResult(flags, { valid, problems }, () =>
           isEmpty

@@ -1,7 +1,10 @@
 /** Derives job limits and routing rules from a node's options. Part of the composition root (services.ts). */
 import { totalmem } from 'node:os';
+import { join } from 'node:path';
+import type { Clock } from '../../protocol/runtime/clock.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { JobManagerOptions, ReloadableJobSettings } from '../jobs/manager.js';
+import { ROUTING_DOWNLOAD_ENTITY } from '../jobs/routing/download.js';
 import { loadRouting } from '../jobs/routing/load.js';
 import { formatJobRoutingConfigProblem } from '../jobs/routing/problems.js';
 import type { NodeOptions } from '../options.js';
@@ -34,17 +37,28 @@ export function getJobLimits(options: NodeOptions) {
 }
 
 /** Loads the job routing rules from their files. Throws if a file is entirely unusable. */
-export async function loadJobRules(options: NodeOptions): Promise<ReloadableJobSettings> {
+export async function loadJobRules(
+  options: NodeOptions,
+  node?: { clock: Clock; dataFolder: string },
+): Promise<ReloadableJobSettings> {
   const { coresPerJob: cores, walltimeMs } = getJobLimits(options);
   const files = { jobConf: options['jobs.conf'], tpv: options['jobs.tpv'] };
+  const downloads = node && {
+    clock: node.clock,
+    privateHosts: options['uploads.privateHosts'],
+    copyFolder: join(node.dataFolder, 'routing'),
+  };
   return {
-    routing: await loadRouting(files, { cores, memoryMb: options['jobs.memoryMb'], walltimeMs }),
+    routing: await loadRouting(files, { cores, memoryMb: options['jobs.memoryMb'], walltimeMs }, downloads),
     interactiveWalltimeMs: Math.ceil(options['interactive.walltimeMinutes'] * 60_000),
   };
 }
 
 export function logJobRoutingProblems(log: Logger, { routing }: ReloadableJobSettings): void {
-  for (const problem of routing.problems.filter(({ level }) => level !== 'note').slice(0, PROBLEMS_LOGGED_MAX)) {
+  const serious = routing.problems.filter(
+    ({ level, entity }) => level !== 'note' || entity === ROUTING_DOWNLOAD_ENTITY,
+  );
+  for (const problem of serious.slice(0, PROBLEMS_LOGGED_MAX)) {
     log.warn(
       { problem: formatJobRoutingConfigProblem(problem) },
       'cannot apply a job routing rule: run `galaxy-node config validate` for details',

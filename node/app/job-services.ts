@@ -46,7 +46,7 @@ export async function createJobManager(core: NodeCore, tools: ToolServices): Pro
       live.follow(() => getJobIsolationOptions(core)),
     ),
   );
-  const rules = await loadJobRules(options);
+  const rules = await loadJobRules(options, { clock, dataFolder: folder.path });
   logJobRoutingProblems(logger, rules);
   return lifecycle.add(
     'jobs',

@@ -30,7 +30,7 @@ export function registerOptionChangeHandlers(
   parts: ReconfigurableServices,
 ): void {
   live.prepare(JOB_LIMIT_AND_ROUTING_OPTION_NAMES, async (next) => {
-    const rules = await loadJobRules(next);
+    const rules = await loadJobRules(next, { clock: runtime.clock, dataFolder: folder.path });
     return () => {
       logJobRoutingProblems(runtime.logger, rules);
       parts.jobs.reconfigure(rules);

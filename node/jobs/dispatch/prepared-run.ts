@@ -44,7 +44,12 @@ import {
 } from '../submit/tool-context.js';
 import { buildUploadWorkload } from '../upload/fetch-work.js';
 import { listJobInputDatasets } from './readiness.js';
-import { describeProgramsUsed, resolveRunEnvironment, type ToolProgramResolver } from './run-sandbox.js';
+import {
+  addEngineArguments,
+  describeProgramsUsed,
+  resolveRunEnvironment,
+  type ToolProgramResolver,
+} from './run-sandbox.js';
 
 export interface PreparedJobRun {
   spec: JobRunSpec;
@@ -64,7 +69,7 @@ export interface JobRunPreparationRequest {
   /** Whether the job belongs to another node. It may then read only the reference data recorded at submission. */
   isLoan?: boolean;
   run: Omit<JobRunSpec, 'job' | 'work'>;
-  destination?: Pick<JobDestination, 'env' | 'setUp'> | undefined;
+  destination?: Pick<JobDestination, 'env' | 'setUp' | 'engineArguments'> | undefined;
 }
 
 class ToolMissing extends Error {}
@@ -244,7 +249,7 @@ export async function prepareJobRun(
     ...(collections.length > 0 ? { collections } : {}),
     ...(links.length > 0 ? { links } : {}),
     ...(command.home === 'shared' && !isIsolated ? { sharedHome } : {}),
-    ...(place ? { place } : {}),
+    ...(place ? { place: addEngineArguments(place, destination?.engineArguments) } : {}),
     ...(isolation ? { isolation } : {}),
     ...(credentials ? { credentials } : {}),
     ...(setUp ? { setUp } : {}),

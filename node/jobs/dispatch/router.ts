@@ -2,6 +2,8 @@
 
 import { type AccountView, getDatasetContent, type JobRecord } from '../../../protocol/account/records.js';
 import { filterAllowedFileSources } from '../../data/file-sources/file-sources.js';
+import { getEffectiveExtension } from '../../toolbox/dataset-attributes.js';
+import type { Tool } from '../../toolbox/tool.js';
 import type { JobDestination } from '../destination.js';
 import {
   type JobResubmission,
@@ -9,7 +11,9 @@ import {
   type JobRoutingResult,
   JobRoutingRules,
 } from '../routing/routing.js';
+import type { JobRoutingDataset } from '../routing/types.js';
 import type { JobRunResourceLimits, JobRunResult, JobRunSpec } from '../run-spec.js';
+import { findJobTool } from '../submit/conversions.js';
 import type { TrackedJob } from '../tracked.js';
 import { listJobInputDatasets } from './readiness.js';
 
@@ -37,7 +41,7 @@ export class JobRouter {
   private readonly withoutRules: JobRoutingRules;
 
   constructor(
-    private readonly deps: JobRouterDeps,
+    private readonly deps: JobRouterDeps & Partial<Parameters<typeof findJobTool>[0]> & Pick<JobRoutingInput, 'tables'>,
     private readonly options: JobRouterOptions,
   ) {
     const { cores, limits } = options;
@@ -120,17 +124,43 @@ export class JobRouter {
   private buildRoutingInput(view: AccountView, job: JobRecord, note: TrackedJob['note'] | undefined): JobRoutingInput {
     const { account } = view;
     const { email = '', username = '' } = view.get('account', account) ?? {};
-    const { roles = [], groups = [] } = this.deps.belongsTo?.(account) ?? {};
+    const { toolbox, tables } = this.deps;
+    const { roles = [], groups = [], isAdmin = false } = this.deps.belongsTo?.(account) ?? {};
     const sizes = listJobInputDatasets(view, job).map(
       ({ dataset }) => (dataset && getDatasetContent(view, dataset)?.size) ?? 0,
     );
     return {
       job: job.id,
-      tool: { id: job.tool, version: job.toolVersion },
-      user: { id: account, email, name: username, roles, groups },
+      tool: {
+        id: job.tool,
+        version: job.toolVersion,
+        type: getToolType(toolbox && findJobTool({ toolbox }, view, job)),
+      },
+      user: { id: account, email, name: username, roles, groups, isAdmin },
       inputBytes: sizes.reduce((sum, size) => sum + size, 0),
       params: job.params,
       resubmitted: note?.resubmitted,
+      datasets: () => listRoutingDatasets(view, job),
+      historyTags: view.get('history', job.history)?.tags,
+      tables,
     };
   }
+}
+
+/** Returns Galaxy's `tool_type` for a tool that is routed. */
+function getToolType(tool: Tool | undefined): string {
+  if (tool?.confine) return 'user_defined';
+  if (tool?.entryPoints) return 'interactive';
+  if (tool?.dataManager) return 'manage_data';
+  return tool?.dataSource ? 'data_source' : 'default';
+}
+
+function listRoutingDatasets(view: AccountView, job: JobRecord): JobRoutingDataset[] {
+  return Object.entries(job.inputs).flatMap(([parameter, given]) =>
+    listJobInputDatasets(view, { inputs: { [parameter]: given } }).map(({ id, dataset }) => {
+      const content = dataset && getDatasetContent(view, dataset);
+      const extension = dataset ? getEffectiveExtension({ record: dataset, content, hid: 0 }) : 'data';
+      return { id, parameter, extension, bytes: content?.size ?? 0 };
+    }),
+  );
 }

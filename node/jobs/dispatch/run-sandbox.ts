@@ -6,8 +6,11 @@
 import { basename, dirname } from 'node:path';
 import type { JobOutcome } from '../../../protocol/account/entries.js';
 import { toolErrors } from '../../toolbox/errors.js';
+import { hasImageStore } from '../../toolbox/requirements/requirement-engine.js';
 import { listCondaPrefixes, type ToolDependencyResolver } from '../../toolbox/requirements/requirements.js';
 import type { RenderedJobCommand, Tool } from '../../toolbox/tool.js';
+import type { JobDestination } from '../destination.js';
+import { splitShellWords } from '../routing/native-specification.js';
 import type { SandboxOrContainer } from '../run-spec.js';
 
 export type ToolProgramResolver = Pick<ToolDependencyResolver, 'refuse'>;
@@ -64,4 +67,20 @@ export function resolveRunEnvironment(
       engineEnvironment: { ...engineEnvironment },
     },
   };
+}
+
+/** Adds a destination's arguments for the container engine. Untrusted tools get none, as they could lift the confinement. */
+export function addEngineArguments(
+  place: SandboxOrContainer,
+  written: JobDestination['engineArguments'],
+): SandboxOrContainer {
+  if (written === undefined || place.kind !== 'container' || place.confined) return place;
+  const family = hasImageStore(place.engine) ? 'docker' : 'singularity';
+  const words = /[$`]/.test(written[family]) ? undefined : splitShellWords(written[family]);
+  if (words === undefined) {
+    throw new Error(
+      `The job's destination has an open quote or a shell expansion in ${family}_run_extra_arguments. Ask the administrator to write the arguments out.`,
+    );
+  }
+  return { ...place, arguments: [...(place.arguments ?? []), ...words] };
 }

@@ -1,20 +1,19 @@
 /**
- * Evaluates a Python expression or f-string from the routing files. It uses the template interpreter, which has
+ * Evaluates a Python block or f-string from the routing files. It uses the template interpreter, which has
  * Python's numbers and formats, a step limit, and access to the given names only. Unsupported code blocks a job only if
  * routing that job reaches it.
  */
-import { CheetahTemplateParseContext } from '../../toolbox/cheetah/context.js';
 import { createUnsupportedCheetahError } from '../../toolbox/cheetah/errors.js';
-import { PythonExpressionParser } from '../../toolbox/cheetah/expression.js';
-import { PythonLexer } from '../../toolbox/cheetah/lexer.js';
-import { compileExpression, isPythonBuiltin, TemplateError } from '../../toolbox/cheetah/template.js';
+import { PyModule } from '../../toolbox/cheetah/modules.js';
+import { type CompiledPythonProgram, compilePythonProgram } from '../../toolbox/cheetah/program.js';
+import { DEFAULT_CHEETAH_LIMITS, isPythonBuiltin, TemplateError } from '../../toolbox/cheetah/template.js';
 import { PyDict, PyFloat, PyObject, type PyValue, toJsNumber } from '../../toolbox/cheetah/values.js';
 import { type JobRoutingFileLocation, type JobRoutingProblemCollector, routingBlockedError } from './problems.js';
+import { findRoutingImport } from './python-modules.js';
 import { isMapping } from './source.js';
 
-const LIMITS = { stepsMax: 20_000, valueUnitsMax: 65_536, builtUnitsMax: 1_000_000 };
-const HINT =
-  'Rewrite it as a single expression that uses the names listed in docs/tools/routing.md, or override it in a later file.';
+const LIMITS = { ...DEFAULT_CHEETAH_LIMITS, stepsMax: 100_000, valueUnitsMax: 65_536, builtUnitsMax: 1_000_000 };
+const HINT = 'Rewrite it with the names and modules listed in docs/tools/routing.md, or override it in a later file.';
 
 export type JobRoutingVariableLookup = (name: string) => PyValue | undefined;
 
@@ -23,19 +22,26 @@ export type JobRoutingAllowedVariables = ReadonlyMap<string, readonly string[] |
 
 interface NameRead {
   name: string;
-  attribute?: string;
+  attribute?: string | undefined;
 }
 
 /** Resolves names lazily, and hides the interpreter's stubs of `os` and `sys`, which do not describe a real machine. */
 class LazyNames extends Map<string, PyValue> {
-  constructor(private readonly lookup: JobRoutingVariableLookup) {
+  constructor(
+    private readonly lookup: JobRoutingVariableLookup,
+    private readonly imports: CompiledPythonProgram['imports'],
+  ) {
     super();
   }
 
   override get(name: string): PyValue | undefined {
-    const found = this.lookup(name);
-    if (found === undefined && !isPythonBuiltin(name))
+    // Resolve each name once, so that a block sees its own changes to a list or dictionary.
+    if (this.has(name)) return super.get(name);
+    const imported = this.imports.find((one) => one.name === name);
+    const found = imported ? withStrictMembers(findRoutingImport(imported)) : this.lookup(name);
+    if (found === undefined && (imported || !isPythonBuiltin(name)))
       throw createUnsupportedCheetahError(`it uses ${name}, which is not available`);
+    if (found !== undefined) this.set(name, found);
     return found;
   }
 }
@@ -57,6 +63,12 @@ export class JobRoutingGalaxyObjectStub extends PyObject {
       throw createUnsupportedCheetahError(`it uses ${this.typeName}.${name}, which is not available`);
     return found;
   }
+}
+
+/** Wraps a module, so that `except` cannot mistake an unsupported member for an ordinary error. */
+function withStrictMembers(value: PyValue | undefined): PyValue | undefined {
+  if (!(value instanceof PyModule)) return value;
+  return new JobRoutingGalaxyObjectStub(value.name, (name) => withStrictMembers(value.attribute(name)));
 }
 
 /**
@@ -81,17 +93,15 @@ export class JobRoutingPythonExpression {
     readonly source: string,
     private readonly body:
       | { value: PyValue }
-      | { python: string; run: (lookup: JobRoutingVariableLookup) => PyValue }
+      | { program: CompiledPythonProgram }
       | { level: 'waits' | 'error'; refusal: string },
   ) {}
 
+  /** Compiles an expression, or statements that end with one. */
   static expression(place: JobRoutingFileLocation, field: string, source: string): JobRoutingPythonExpression {
     if (/^\d{1,15}$/.test(source))
       return new JobRoutingPythonExpression(place, field, source, { value: Number(source) });
-    const python = oneStatement(source);
-    return python === undefined
-      ? JobRoutingPythonExpression.block(place, field, source)
-      : JobRoutingPythonExpression.compiled(place, field, source, python);
+    return JobRoutingPythonExpression.compiled(place, field, source, source);
   }
 
   /** Compiles a text value as an f-string, as TPV does. */
@@ -101,11 +111,9 @@ export class JobRoutingPythonExpression {
     return JobRoutingPythonExpression.compiled(place, field, source, `f'''${source} '''[:-1]`);
   }
 
+  /** Compiles statements that are run only for their effects. */
   static block(place: JobRoutingFileLocation, field: string, source: string): JobRoutingPythonExpression {
-    return new JobRoutingPythonExpression(place, field, source, {
-      level: 'waits',
-      refusal: `is a block of Python code, which is not supported. ${HINT}`,
-    });
+    return JobRoutingPythonExpression.compiled(place, field, source, source, false);
   }
 
   private static compiled(
@@ -113,17 +121,17 @@ export class JobRoutingPythonExpression {
     field: string,
     source: string,
     python: string,
+    hasValue = true,
   ): JobRoutingPythonExpression {
     try {
-      const compiled = compileExpression(python, { file: place.file, line: 1 });
-      const run = (lookup: JobRoutingVariableLookup) => compiled.evaluate(new LazyNames(lookup), LIMITS);
-      return new JobRoutingPythonExpression(place, field, source, { python, run });
+      const program = compilePythonProgram(python, { file: place.file, line: 1 }, hasValue);
+      return new JobRoutingPythonExpression(place, field, source, { program });
     } catch (error) {
       if (!(error instanceof TemplateError)) throw error;
       return error.fault === 'syntax'
         ? new JobRoutingPythonExpression(place, field, source, {
             level: 'error',
-            refusal: `is not a valid expression: ${error.reason}. ${HINT}`,
+            refusal: `is not valid Python: ${error.reason}. ${HINT}`,
           })
         : new JobRoutingPythonExpression(place, field, source, {
             level: 'waits',
@@ -141,7 +149,7 @@ export class JobRoutingPythonExpression {
     if ('value' in body) return body.value;
     if ('refusal' in body) throw this.halt(body.refusal);
     try {
-      return body.run(lookup);
+      return body.program.run(new LazyNames(lookup, body.program.imports), LIMITS);
     } catch (error) {
       if (!(error instanceof TemplateError)) throw error;
       throw this.halt(`cannot be evaluated: ${error.reason}. ${HINT}`);
@@ -171,7 +179,7 @@ export class JobRoutingPythonExpression {
   }
 
   private namesRead(): NameRead[] {
-    this.names ??= 'python' in this.body ? namesIn(this.body.python) : [];
+    this.names ??= 'program' in this.body ? namesIn(this.body.program) : [];
     return this.names;
   }
 
@@ -185,31 +193,8 @@ export class JobRoutingPythonExpression {
   }
 }
 
-const PIECES = /'''[\s\S]*?'''|"""[\s\S]*?"""|'(?:\\.|[^'\\\n])*'|"(?:\\.|[^"\\\n])*"|#.*|\\\n|[\s\S]/g;
-
-/** Strips comments from Python source. Returns undefined for multiple statements, which the interpreter would merge. */
-function oneStatement(source: string): string | undefined {
-  let text = '';
-  let depth = 0;
-  let ended = false;
-  for (const [piece] of source.matchAll(PIECES)) {
-    if (piece.startsWith('#')) continue;
-    if (depth === 0 && (piece === '\n' || piece === ';')) ended = text !== '';
-    else if (piece === '\\\n' || piece.trim() === '') text += text === '' ? '' : ' ';
-    else if (ended) return undefined;
-    else {
-      if ('([{'.includes(piece)) depth++;
-      if (')]}'.includes(piece)) depth--;
-      text += piece;
-    }
-  }
-  return text;
-}
-
-function namesIn(python: string): NameRead[] {
-  const lexer = new PythonLexer(python, 0, python.length, 3);
-  lexer.enter();
-  const own = new Set<unknown>();
+/** Lists the names that a program reads, except its own and those of supported imports. */
+function namesIn({ nodes, imports, defines }: CompiledPythonProgram): NameRead[] {
   const read: NameRead[] = [];
   const visit = (node: unknown): void => {
     if (Array.isArray(node)) node.forEach(visit);
@@ -217,12 +202,15 @@ function namesIn(python: string): NameRead[] {
     if (node.kind === 'attribute' && isMapping(node.object) && node.object.kind === 'name') {
       read.push({ name: String(node.object.name), attribute: String(node.name) });
     } else if (node.kind === 'name' && 'search' in node) read.push({ name: String(node.name) });
-    // Record a locally bound name: the variable of a comprehension, or a parameter of a lambda.
-    else if (node.kind === 'name' || 'initial' in node) own.add(node.name);
     else Object.values(node).forEach(visit);
   };
-  visit(new PythonExpressionParser(lexer, new CheetahTemplateParseContext(3)).parse());
-  return read.filter(({ name }) => !own.has(name));
+  visit(nodes);
+  return read.flatMap(({ name, attribute }) => {
+    const imported = imports.find((one) => one.name === name);
+    if (!imported) return defines(name) ? [] : [{ name, attribute }];
+    const { module, member = attribute } = imported;
+    return findRoutingImport({ module, member }) === undefined ? [{ name: module, attribute: member }] : [];
+  });
 }
 
 function unknownNames(read: readonly NameRead[], vocabulary: JobRoutingAllowedVariables): string[] {

@@ -138,9 +138,9 @@ function readEnvironment(
   const others = Object.entries(source.data).filter(([name]) => !Object.hasOwn(environmentShape.shape, name));
   const all = { ...Object.fromEntries(others), ...params };
 
-  if (runner === 'dynamic') {
+  if (runner === 'dynamic' || runner === 'dynamic_tpv') {
     const listed = all.tpv_config_files === undefined ? 'tpv_configs' : 'tpv_config_files';
-    if (all.function !== 'map_tool_to_destination' || all[listed] === undefined) {
+    if (runner === 'dynamic' && all.function !== 'map_tool_to_destination') {
       const rule = yamlScalarSchema.safeParse(all.function ?? all.type).data ?? '(unnamed)';
       return blocked(
         'waits',

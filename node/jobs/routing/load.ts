@@ -1,22 +1,28 @@
-/** Loads the routing files. This is the only part of routing that reads the disk, and it never downloads anything. */
+/** Loads the routing files. */
 
 import { existsSync } from 'node:fs';
 import { readFile, stat } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
 import { detectEncodingAndDecode } from '../../../protocol/runtime/text/text-file.js';
+import { downloadRoutingFile, type RoutingDownloadSettings } from './download.js';
 import { type JobConfEnvironment, readJobConf } from './job-conf.js';
 import { compileJobRouting, isUrlString } from './plan.js';
 import { JobRoutingProblemCollector, jobRoutingErrors } from './problems.js';
 import { JobRoutingRules } from './routing.js';
-import { getYamlSection, isMapping, type JobRoutingYamlSource, parseJobRoutingYaml } from './source.js';
+import {
+  getYamlSection,
+  isMapping,
+  type JobRoutingYamlSource,
+  parseJobRoutingYaml,
+  ROUTING_FILE_BYTES_MAX,
+} from './source.js';
 import type { JobRoutingDefaults } from './types.js';
-
-const FILE_BYTES_MAX = 16 * 2 ** 20;
 
 /** Loads job_conf and the TPV files. Throws if a file is unusable, and reports all other errors in `problems`. */
 export async function loadRouting(
   options: { jobConf: string | null; tpv: readonly string[] },
   defaults: JobRoutingDefaults,
+  downloads?: RoutingDownloadSettings,
 ): Promise<JobRoutingRules> {
   if (options.jobConf === null && options.tpv.length === 0) return JobRoutingRules.none(defaults);
   const problems = new JobRoutingProblemCollector();
@@ -25,11 +31,15 @@ export async function loadRouting(
   const conf = readJobConf(source, problems);
   const dispatchers = new Map<JobConfEnvironment, JobRoutingYamlSource[]>();
   for (const environment of conf.environments) {
-    if (environment.is !== 'tpv' || environment.files.some(isUrlString)) continue;
-    const sources: JobRoutingYamlSource[] = [];
-    for (const file of environment.files)
-      sources.push(typeof file === 'string' ? await read(resolveConfigPath(source.file, file)) : file);
-    dispatchers.set(environment, sources);
+    if (environment.is !== 'tpv') continue;
+    const sources: (JobRoutingYamlSource | undefined)[] = [];
+    for (const file of environment.files) {
+      const isRemote: boolean = isUrlString(file);
+      if (typeof file !== 'string') sources.push(file);
+      else if (isRemote) sources.push(downloads && (await downloadRoutingFile(file, downloads, problems)));
+      else sources.push(await read(resolveConfigPath(source.file, file)));
+    }
+    if (sources.every((one) => one !== undefined)) dispatchers.set(environment, sources);
   }
   const tpv: JobRoutingYamlSource[] = [];
   for (const file of options.tpv) tpv.push(await read(file));
@@ -54,11 +64,11 @@ async function read(file: string): Promise<JobRoutingYamlSource> {
   const failed = (cause: NodeJS.ErrnoException) => {
     throw refuse(cause.code === 'ENOENT' ? 'there is no such file' : (cause.code ?? cause.message), cause);
   };
-  if (isUrlString(file)) throw refuse('URLs are not supported, so download the file and use its local path');
+  if (isUrlString(file)) throw refuse('only tpv_config_files in job_conf may contain URLs');
   const found = await stat(file).catch(failed);
   // Reading a pipe could block forever.
   if (!found.isFile()) throw refuse('it is not a regular file');
-  if (found.size > FILE_BYTES_MAX) throw refuse('it is larger than 16 MiB');
+  if (found.size > ROUTING_FILE_BYTES_MAX) throw refuse('it is larger than 16 MiB');
   const decoded = detectEncodingAndDecode(await readFile(file).catch(failed));
   if (decoded === undefined) throw refuse('it is not text in UTF-8, UTF-16 or Windows-1252');
   return parseJobRoutingYaml(file, decoded.text);

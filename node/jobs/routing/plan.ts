@@ -1,5 +1,6 @@
 /** Combines all routing files into one plan, and validates it as far as possible without a job. */
 
+import { redactRoutingUrl } from './download.js';
 import type { JobConf, JobConfEnvironment, JobConfEnvironmentReference } from './job-conf.js';
 import { JobLimitAndFairnessRules } from './limits-and-fairness.js';
 import type { JobRoutingConfigProblem, JobRoutingFileLocation, JobRoutingProblemCollector } from './problems.js';
@@ -25,7 +26,7 @@ export interface CompiledJobRouting extends Pick<JobConf, 'runners' | 'tools' | 
 export interface JobRoutingConfigFiles {
   source: JobRoutingYamlSource;
   conf: JobConf;
-  /** The files of each TPV dispatcher. */
+  /** The files of each TPV dispatcher, unless one of them could not be downloaded. */
   dispatchers: ReadonlyMap<JobConfEnvironment, readonly JobRoutingYamlSource[]>;
   /** The TPV files from the option `jobs.tpv`. */
   tpv: readonly JobRoutingYamlSource[];
@@ -42,7 +43,8 @@ export function compileJobRouting(
   const all = conf.environments.map((one): LoadedJobConfEnvironment => {
     if (one.is !== 'tpv') return one;
     const address = one.files.find(isUrlString);
-    if (address) return { ...one, is: 'held', problem: notFetched(address, one.place, problems) };
+    if (address && !dispatchers.has(one))
+      return { ...one, is: 'held', problem: notFetched(address, one.place, problems) };
     return { ...one, rules: new TpvRules(one.place, [...(dispatchers.get(one) ?? []), ...tpv], problems) };
   });
   let fallback: CompiledJobRouting['fallback'] | undefined = conf.fallback;
@@ -88,12 +90,10 @@ function notFetched(
   place: JobRoutingFileLocation,
   problems: JobRoutingProblemCollector,
 ): JobRoutingConfigProblem {
-  // Strip credentials and the query from the URL, because the message is shown to users.
-  const shown = address.replace(/\/\/[^/]*@/, '//').replace(/\?.*/, '');
   return problems.add(
     'waits',
     place,
-    `Rules cannot be loaded from a URL. Download ${shown}, and replace the URL with the local path.`,
+    `Rules cannot be loaded from a URL. Download ${redactRoutingUrl(address)}, and replace the URL with the local path, or run \`galaxy-node config validate\` for the cause.`,
   );
 }
 

@@ -3,7 +3,7 @@
  * (docs/tools/routing.md).
  *
  * `JobRoutingRules` is deterministic and explains its steps, so only the resubmission state is stored with a job.
- * Python code blocks in the files are neither run nor ignored: a job that depends on one waits.
+ * Unsupported Python in the files is never ignored: a job that depends on it waits.
  */
 import { formatDuration, pluralise } from '../../../protocol/runtime/text/amounts.js';
 import type { JobDestination } from '../destination.js';

@@ -20,6 +20,8 @@ export const SUPPORTED_DESTINATION_PARAMS: ReadonlySet<string> = new Set([
   'local_slots',
   'mem',
   'walltime',
+  'docker_run_extra_arguments',
+  'singularity_run_extra_arguments',
 ]);
 
 /** Returns an object schema that accepts only these keys, plus ignorable ones such as comments. */

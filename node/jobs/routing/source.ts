@@ -14,6 +14,7 @@ export interface JobRoutingYamlSource {
   place(entity: string, ...path: Path): JobRoutingFileLocation;
 }
 
+export const ROUTING_FILE_BYTES_MAX = 16 * 2 ** 20;
 /** Maximum number of YAML aliases. Real files use hundreds; the limit prevents exponential expansion. */
 const ALIASES_MAX = 10_000;
 

@@ -64,6 +64,8 @@ export function resolveDestinationResources(
   const specification = target.params.get('native_specification') ?? '';
   const runner = resolveRunnerKind(target.runner, specification, runners);
   if (typeof runner !== 'string') return runner;
+  const docker = target.params.get('docker_run_extra_arguments') ?? '';
+  const singularity = target.params.get('singularity_run_extra_arguments') ?? '';
   const provision: JobDestinationResources = {
     environment: target.id,
     runner,
@@ -73,6 +75,7 @@ export function resolveDestinationResources(
     walltimeMs: defaults.walltimeMs,
     ...variablesOf(target.env),
     submitArguments: [],
+    ...((docker || singularity) && { engineArguments: { docker, singularity } }),
   };
   return runner === 'local' ? locally(provision, target.params) : bySlurm(provision, specification);
 }

@@ -15,6 +15,7 @@ import {
   TPV_RESOURCES,
   type TpvEntity,
 } from './tpv-entity.js';
+import { executeTpvBlock } from './tpv-execute.js';
 import { interpreterValueToNumber, TpvExpressionScope } from './tpv-names.js';
 import { TPV_RULE_WITHOUT_IF_MESSAGE, type TpvRules } from './tpv-rules.js';
 import { findSchedulingTagMismatch, mergeSchedulingTags, scoreDestinationTags } from './tpv-tags.js';
@@ -44,7 +45,11 @@ export function chooseTpvDestination(
   if (rules.broken) throw routingBlockedError(rules.broken, rules.broken.message);
   const about = { facts, cores, context: rules.context };
   const scopeOf: ScopeOf = (entity, before) => new TpvExpressionScope(about, entity, before);
-  let combined = createEmptyTpvEntity(facts.tool.id, rules.place);
+  const typeTag = `tool_type_${facts.tool.type ?? 'default'}`;
+  let combined: TpvEntity = {
+    ...createEmptyTpvEntity(facts.tool.id, rules.place),
+    tags: new Map([[typeTag, 'accept']]),
+  };
   for (const { entity, from } of rules.matching(facts)) {
     steps.push(`The job matches ${from}.`);
     combined = {
@@ -66,11 +71,14 @@ export function chooseTpvDestination(
     const wants = TPV_RESOURCES.filter((name) => job.figure(name) !== null).map(
       (name) => `${name} ${str(job.figure(name))}`,
     );
-    const tags = [...job.entity.tags].map(([tag, kind]) => `${kind} ${tag}`);
+    const tags = [...job.entity.tags]
+      .filter(([tag, kind]) => tag !== 'tool_type_default' || kind !== 'accept')
+      .map(([tag, kind]) => `${kind} ${tag}`);
     throw new JobRoutingAbort('fails', `No destination accepts this job (${[...wants, ...tags].join(', ')}).`);
   }
   steps.push(`The job is routed to ${formatJobRoutingFileLocation(chosen.place)}.`);
-  const merged = withRules(mergeTpvEntities(job.entity, requireValid(chosen)), (entity) => scopeOf(entity, job), steps);
+  const placed = { ...mergeTpvEntities(job.entity, requireValid(chosen)), paramsOfJob: job.entity.writtenParams };
+  const merged = withRules(placed, (entity) => scopeOf(entity, job), steps);
   for (const name of TPV_RESOURCES.map((resource) => `max_${resource}`)) {
     const [own, now] = [job.entity.code.get(name), merged.code.get(name)];
     if (!own || !now || own.source === now.source) continue;
@@ -100,10 +108,10 @@ function withRules(entity: TpvEntity, scopeOf: ScopeOf, steps: string[]): TpvEnt
     steps.push(`${formatJobRoutingFileLocation(rule.place)} applies: ${condition.source.trim()}.`);
     const fail = rule.code.get('fail');
     if (fail) throw new JobRoutingAbort('fails', str(fail.value(lookup)).trim());
-    // A TPV rule's `execute` block is Python that this node does not support. Evaluating it throws, which leaves the
-    // job waiting.
-    rule.code.get('execute')?.value(lookup);
-    result = { ...mergeTpvEntities(result, rule), id: entity.id, place: entity.place };
+    const block = rule.code.get('execute');
+    // As in TPV, an `execute` block takes the place of the rule's other fields.
+    if (block) result = executeTpvBlock(block, scopeOf(result));
+    else result = { ...mergeTpvEntities(result, rule), id: entity.id, place: entity.place };
   }
   return { ...result, rules: new Map() };
 }
@@ -143,7 +151,8 @@ function ranked(
       one,
     );
   }
-  const order = rank.value((name) => (name === 'candidate_destinations' ? [...byObject.keys()] : job.lookup(name)));
+  const objects = [...byObject.keys()];
+  const order = rank.value((name) => (name === 'candidate_destinations' ? objects : job.lookup(name)));
   if (!isSequence(order) || !sequenceItems(order).every((item) => byObject.has(item))) {
     throw rank.halt('must evaluate to a list of candidate_destinations.');
   }
@@ -158,6 +167,9 @@ function targetOf(scope: TpvExpressionScope, destination: TpvEntity): JobConfOrT
   const { entity } = scope;
   const text = (code: JobRoutingPythonExpression) => str(code.value(scope.lookupForCommand));
   const optional = (code: JobRoutingPythonExpression | undefined) => code && text(code);
+  const params = new Map([...entity.params].map(([key, code]) => [key, text(code)]));
+  // A `walltime` that is a plain number has no known unit. Sites define it for their own `native_specification`.
+  if (/^[\d.]+$/.test(params.get('walltime') ?? '')) params.delete('walltime');
   return {
     id: optional(entity.code.get('destination_name_override')) ?? destination.id,
     place: destination.place,
@@ -166,7 +178,7 @@ function targetOf(scope: TpvExpressionScope, destination: TpvEntity): JobConfOrT
     cores: interpreterValueToNumber(scope.figure('cores')),
     memoryGb: interpreterValueToNumber(scope.figure('mem')),
     gpus: interpreterValueToNumber(scope.figure('gpus')),
-    params: new Map([...entity.params].map(([key, code]) => [key, text(code)])),
+    params,
     env: [...entity.env.values()].map((item) => ({ ...item, text: text(item.text) })),
     // Evaluate resubmit rules lazily, so that errors in them affect only failed jobs.
     resubmit: () =>

@@ -50,6 +50,10 @@ export interface TpvEntity {
   code: ReadonlyMap<string, JobRoutingPythonExpression>;
   env: ReadonlyMap<string, JobConfEnvItem<JobRoutingPythonExpression>>;
   params: ReadonlyMap<string, JobRoutingPythonExpression>;
+  /** All `params` as written, including the site's own, which expressions read through `entity.params`. */
+  writtenParams: ReadonlyMap<string, unknown>;
+  /** As in TPV, a destination sees the job's `params` there instead, until one of its rules is merged. */
+  paramsOfJob?: ReadonlyMap<string, unknown> | undefined;
   resubmit: ReadonlyMap<string, JobResubmitRule<JobRoutingPythonExpression> & { place: JobRoutingFileLocation }>;
   context: ReadonlyMap<string, unknown>;
   tags: TpvSchedulingTags;
@@ -101,7 +105,14 @@ export function createEmptyTpvEntity(
   place: JobRoutingFileLocation,
   broken?: JobRoutingConfigProblem,
 ): TpvEntity {
-  const maps = { code: NOTHING, env: NOTHING, params: NOTHING, resubmit: NOTHING, context: NOTHING };
+  const maps = {
+    code: NOTHING,
+    env: NOTHING,
+    params: NOTHING,
+    writtenParams: NOTHING,
+    resubmit: NOTHING,
+    context: NOTHING,
+  };
   const unset = { inherits: undefined, runner: undefined, limitTags: undefined };
   return { id, place, broken, abstract: false, ...unset, ...maps, tags: NOTHING, rules: NOTHING, strays: NOTHING };
 }
@@ -196,6 +207,7 @@ function read(
     code,
     env: new Map(env),
     params: new Map([...(fields.params?.used ?? [])].map(([key, value]) => [key, text('params', key, value)])),
+    writtenParams: new Map(Object.entries(isMapping(source.data.params) ? source.data.params : {})),
     resubmit: new Map(resubmit),
     context: new Map(Object.entries(fields.context ?? {})),
     tags: new Map(
@@ -245,6 +257,7 @@ export function mergeTpvEntities(below: TpvEntity, above: TpvEntity): TpvEntity 
     code: mergeMaps(below.code, above.code),
     env: mergeMaps(below.env, above.env),
     params: mergeMaps(below.params, above.params),
+    writtenParams: mergeMaps(below.writtenParams, above.writtenParams),
     resubmit: mergeMaps(below.resubmit, above.resubmit),
     context: mergeMaps(below.context, above.context),
     tags: mergeMaps(below.tags, above.tags),

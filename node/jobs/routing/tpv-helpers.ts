@@ -1,26 +1,33 @@
-/**
- * The subset of TPV's `helpers` that published rules use in single expressions and that need only the routing input.
- */
+/** The subset of TPV's `helpers` that needs only the routing input. */
 import { equal } from '../../toolbox/cheetah/compare.js';
 import { createUnsupportedCheetahError } from '../../toolbox/cheetah/errors.js';
+import { callPyValue, defineBuiltin } from '../../toolbox/cheetah/functions.js';
+import { collectIterable } from '../../toolbox/cheetah/iterate.js';
 import {
   isSequence,
-  PyCallable,
+  isTruthy,
   PyDict,
+  PyFloat,
   type PyValue,
   sequenceItems,
   type TemplateEvaluationMeter,
   toJsNumber,
 } from '../../toolbox/cheetah/values.js';
 import { JobRoutingGalaxyObjectStub, toInterpreterValue } from './code.js';
-import type { JobRoutingInput } from './types.js';
+import { JobRoutingGalaxyObjects } from './galaxy-objects.js';
+import { TPV_TAG_KINDS } from './tpv-entity.js';
+import type { JobRoutingDataset, JobRoutingInput } from './types.js';
 
-type Helper = (input: JobRoutingInput, given: PyValue[], meter: TemplateEvaluationMeter) => PyValue;
+type Helper = (
+  input: JobRoutingInput,
+  given: readonly (PyValue | undefined)[],
+  meter: TemplateEvaluationMeter,
+) => PyValue;
 
 const byVersion =
   (holds: (order: number) => boolean): Helper =>
   ({ tool }, [, version]) =>
-    holds(compareVersions(tool.version, version));
+    version === null ? null : holds(compareVersions(tool.version, version));
 
 export const TPV_HELPERS: ReadonlyMap<string, Helper> = new Map<string, Helper>([
   ['tool_version_eq', byVersion((order) => order === 0)],
@@ -33,17 +40,70 @@ export const TPV_HELPERS: ReadonlyMap<string, Helper> = new Map<string, Helper>(
     ({ params }, [, , wanted], meter) => argumentsMatch(toInterpreterValue(params, true), wanted, meter),
   ],
   ['weighted_random_sampling', ({ job }, [destinations]) => weightedShuffle(job, destinations)],
+  ['tag_values_match', (_, given, meter) => tagsMatch(given, meter)],
+  ['input_size', ({ inputBytes }) => new PyFloat(inputBytes / 2 ** 30)],
+  [
+    'get_dataset_size',
+    (_, [dataset], meter) => new PyFloat(Number(callPyValue(attributeOf(dataset, 'get_size'), [], meter))),
+  ],
+  ['get_input_datasets', (input, [, name]) => datasetObjectsOf(input, name)],
+  ['get_input_dataset', (input, [, name]) => datasetObjectsOf(input, name)[0] ?? null],
+  ['get_input_size', estimateInputSize],
 ]);
+
+/** The helpers' parameters. Those that are not listed compare versions. */
+const SIGNATURES: Record<string, string> = {
+  job_args_match: 'job app args',
+  weighted_random_sampling: 'destinations',
+  tag_values_match: 'entity match_tag_values? exclude_tag_values?',
+  input_size: 'job',
+  get_dataset_size: 'dataset',
+  get_input_datasets: 'job param_name?',
+  get_input_dataset: 'job param_name',
+  get_input_size: 'job param_name? estimate_uncompressed_size? compression_factor?',
+};
 
 export function createTpvHelpers(input: JobRoutingInput): JobRoutingGalaxyObjectStub {
   return new JobRoutingGalaxyObjectStub('helpers', (name) => {
     const helper = TPV_HELPERS.get(name);
     if (!helper) return undefined;
-    return new PyCallable(name, ({ positional, named }, meter) => {
-      if (named.size > 0) throw createUnsupportedCheetahError(`helpers.${name} supports only positional arguments`);
-      return helper(input, positional, meter);
-    });
+    return defineBuiltin(name, SIGNATURES[name] ?? 'tool version', (given, meter) => helper(input, given, meter));
   });
+}
+
+function attributeOf(object: PyValue | undefined, name: string): PyValue {
+  if (object instanceof JobRoutingGalaxyObjectStub) return object.attribute(name);
+  throw createUnsupportedCheetahError(`a helper was given a value that has no ${name}`);
+}
+
+function tagsMatch([entity, wanted, excluded]: Parameters<Helper>[1], meter: TemplateEvaluationMeter): boolean {
+  const list = (value: PyValue | undefined) => collectIterable(value ?? [], meter);
+  const tags = new Set(TPV_TAG_KINDS.flatMap((kind) => list(attributeOf(attributeOf(entity, 'tpv_tags'), kind))));
+  return list(wanted).every((tag) => tags.has(tag)) && !list(excluded).some((tag) => tags.has(tag));
+}
+
+/** Lists the distinct datasets of the named parameter, or of all. As in TPV, `input` also covers `input1`. */
+function datasetsOf({ datasets }: JobRoutingInput, name: PyValue | undefined): JobRoutingDataset[] {
+  const isWanted = ({ parameter }: JobRoutingDataset) =>
+    typeof name !== 'string' || (parameter.startsWith(name) && /^\d*$/.test(parameter.slice(name.length)));
+  return [...new Map((datasets?.() ?? []).filter(isWanted).map((one) => [one.id, one])).values()];
+}
+
+function datasetObjectsOf(input: JobRoutingInput, name: PyValue | undefined): PyValue[] {
+  const objects = new JobRoutingGalaxyObjects(input, true);
+  return datasetsOf(input, name).map((one) => objects.dataset(one));
+}
+
+/** Returns the inputs' size in GiB. By default, a compressed input counts 3.4 times. */
+function estimateInputSize(
+  input: JobRoutingInput,
+  [, name, estimates = true, factor = new PyFloat(3.4)]: Parameters<Helper>[1],
+): PyValue {
+  const growth = isTruthy(estimates) ? Number(toJsNumber(factor)) : 1;
+  const sizes = datasetsOf(input, name).map(
+    ({ bytes, extension }) => bytes * (/\.(gz|bz2)$/.test(extension) ? growth : 1),
+  );
+  return new PyFloat(sizes.reduce((sum, size) => sum + size, 0) / 2 ** 30);
 }
 
 /** Compares versions as Python does: numerically, then by the part after `+`, where `galaxy10` precedes `galaxy2`. */

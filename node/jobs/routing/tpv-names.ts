@@ -1,28 +1,26 @@
 /** Lazily resolves the names that TPV expressions use, for one job and one entity. */
 import { createUnsupportedCheetahError } from '../../toolbox/cheetah/errors.js';
-import { PyCallable, PyFloat, type PyValue, toJsNumber } from '../../toolbox/cheetah/values.js';
+import { PyFloat, PyTuple, type PyValue, toJsNumber } from '../../toolbox/cheetah/values.js';
 import {
   type JobRoutingAllowedVariables,
   JobRoutingGalaxyObjectStub,
   type JobRoutingVariableLookup,
   toInterpreterValue,
 } from './code.js';
-import { TPV_RESOURCE_FIELDS, TPV_RESOURCES, type TpvEntity } from './tpv-entity.js';
+import { GALAXY_OBJECT_ATTRIBUTES, JobRoutingGalaxyObjects } from './galaxy-objects.js';
+import { TPV_RESOURCE_FIELDS, TPV_RESOURCES, TPV_TAG_KINDS, type TpvEntity } from './tpv-entity.js';
 import { createTpvHelpers, TPV_HELPERS } from './tpv-helpers.js';
 import type { JobRoutingInput } from './types.js';
 
-const ENTITY = ['id', 'context', ...TPV_RESOURCE_FIELDS];
+const ENTITY = ['id', 'context', 'params', 'tpv_tags', ...TPV_RESOURCE_FIELDS];
 const RESOURCE_FIELDS = new Set(TPV_RESOURCE_FIELDS);
 
 /** Returns the names that TPV expressions may use, including the `context` variables defined in any file. */
 export function listTpvExpressionNames(context: Iterable<string>): JobRoutingAllowedVariables {
   const plain = [...TPV_RESOURCE_FIELDS, 'input_size', 'attempt', 'tool_params', 'candidate_destinations', ...context];
   return new Map<string, readonly string[] | undefined>([
-    ['tool', ['id', 'version']],
-    ['user', ['id', 'email', 'username', 'all_roles']],
+    ...Object.entries(GALAXY_OBJECT_ATTRIBUTES),
     ['helpers', [...TPV_HELPERS.keys()]],
-    ['job', []],
-    ['app', []],
     ['entity', ENTITY],
     ['self', ENTITY],
     ...plain.map((name) => [name, undefined] as const),
@@ -36,6 +34,8 @@ export function interpreterValueToNumber(value: PyValue): number | undefined {
 export class TpvExpressionScope {
   private readonly resourceCache = new Map<string, PyValue>();
   private readonly evaluating = new Set<string>();
+  /** `entity.params` and `entity.context`, kept so that changes by an `execute` block can be read back. */
+  private readonly mappings: { params?: PyValue; context?: PyValue } = {};
 
   /**
    * `before` evaluates names as they were before the TPV destination was applied, so that a destination can use `cores:
@@ -86,8 +86,14 @@ export class TpvExpressionScope {
   /** Returns an attribute of the entity, as read by `entity.NAME` in an expression. */
   attribute(name: string): PyValue | undefined {
     if (name === 'id') return this.entity.id;
-    if (name === 'context')
-      return toInterpreterValue(Object.fromEntries([...this.job.context, ...this.entity.context]));
+    if (name === 'tpv_tags') return new JobRoutingGalaxyObjectStub(name, (key) => listTags(this.entity, key));
+    if (name === 'context' || name === 'params') {
+      const { context, writtenParams, paramsOfJob = writtenParams } = this.entity;
+      this.mappings[name] ??= toInterpreterValue(
+        Object.fromEntries(name === 'params' ? paramsOfJob : [...this.job.context, ...context]),
+      );
+      return this.mappings[name];
+    }
     return RESOURCE_FIELDS.has(name) ? this.figure(name) : undefined;
   }
 
@@ -103,47 +109,23 @@ export class TpvExpressionScope {
         return new PyFloat(facts.inputBytes / 2 ** 30);
       case 'attempt':
         return (facts.resubmitted?.count ?? 0) + 1;
-      case 'tool':
-        return new JobRoutingGalaxyObjectStub(name, (key) =>
-          key === 'id' || key === 'version' ? safeText(facts.tool[key], forCommand) : undefined,
-        );
-      case 'user':
-        return facts.user.email === '' ? null : userObject(facts.user, forCommand);
       case 'entity':
       case 'self':
         return new JobRoutingGalaxyObjectStub(name, (key) => this.attribute(key));
       case 'helpers':
         return createTpvHelpers(facts);
-      // In TPV expressions, `job` and `app` are placeholders that can only be passed to the `helpers` functions.
-      case 'job':
-      case 'app':
-        if (forCommand) throw createUnsupportedCheetahError(`it uses ${name}, which is not available`);
-        return new JobRoutingGalaxyObjectStub(name, () => undefined);
       case 'tool_params':
         if (forCommand)
           throw createUnsupportedCheetahError('tool_params contains user input, so it cannot be used in commands');
         return toInterpreterValue(facts.params, true);
       default:
-        return undefined;
+        return new JobRoutingGalaxyObjects(facts, forCommand).find(name);
     }
   }
 }
 
-function safeText(text: string, forCommand: boolean): string {
-  if (forCommand && !/^[\p{L}\p{N}_.@+/-]*$/u.test(text)) {
-    throw createUnsupportedCheetahError(`${JSON.stringify(text)} contains characters that are unsafe in a shell`);
-  }
-  return text;
-}
-
-function userObject(user: JobRoutingInput['user'], forCommand: boolean): JobRoutingGalaxyObjectStub {
-  const role = (name: string) =>
-    new JobRoutingGalaxyObjectStub('role', (key) =>
-      key === 'name' ? safeText(name, forCommand) : key === 'deleted' ? false : undefined,
-    );
-  return new JobRoutingGalaxyObjectStub('user', (key) => {
-    if (key === 'all_roles') return new PyCallable(key, () => user.roles.map(role));
-    if (key === 'username') return safeText(user.name, forCommand);
-    return key === 'id' || key === 'email' ? safeText(user[key], forCommand) : undefined;
-  });
+/** Lists an entity's scheduling tags of one kind. A tuple, because a change to a list would be lost. */
+function listTags({ tags }: TpvEntity, kind: string): PyValue | undefined {
+  if (!TPV_TAG_KINDS.some((one) => one === kind)) return undefined;
+  return new PyTuple([...tags.keys()].filter((tag) => tags.get(tag) === kind));
 }

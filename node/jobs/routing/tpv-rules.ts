@@ -195,16 +195,8 @@ export class TpvRules {
       // With one destination there is nothing to rank.
       if (code?.field !== 'rank' || this.destinations.length > 1) code?.check(vocabulary, problems);
     }
-    for (const { strays, tags, place } of this.reachable) {
+    for (const { strays } of this.reachable) {
       for (const stray of strays.values()) if (stray) problems.add(stray.level, stray, stray.message);
-      for (const [tag, kind] of tags) {
-        if (kind === 'accept' || !tag.startsWith('tool_type_')) continue;
-        problems.add(
-          'note',
-          place,
-          `The tag ${tag} is not assigned automatically. Add it to the accepted tags of the relevant tools.`,
-        );
-      }
     }
     for (const rule of this.reachable.flatMap((entity) => [...entity.rules.values()])) {
       if (!rule.broken && !rule.code.has('if')) problems.add('error', rule.place, TPV_RULE_WITHOUT_IF_MESSAGE);

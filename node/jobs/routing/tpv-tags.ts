@@ -2,7 +2,7 @@
 import { JobRoutingAbort } from './problems.js';
 import { TPV_TAG_KINDS, type TpvSchedulingTags } from './tpv-entity.js';
 
-const WEIGHT = { require: 2, prefer: 1, accept: 0, reject: -1 };
+const WEIGHT = { require: 3, prefer: 2, accept: 1, reject: -1 };
 
 /**
  * Merges two sets of tags; the stronger kind wins.

@@ -1,18 +1,39 @@
 /** The input and result types of job routing. */
 import type { JsonObject } from '../../../protocol/account/entry.js';
+import type { DataTables } from '../../toolbox/data-tables/data-tables.js';
 import type { JobDestination, JobFailureReason } from '../destination.js';
 
 export interface JobRoutingInput {
   job: string;
   /**
    * The job's tool. `classes` lists job_conf tool classes that cannot be derived from the id, such as `user_defined`.
+   * `type` is Galaxy's `tool_type`.
    */
-  tool: { id: string; version: string; classes?: readonly string[] | undefined };
+  tool: { id: string; version: string; type?: string | undefined; classes?: readonly string[] | undefined };
   /** The job's owner. An anonymous user has an empty `email`. */
-  user: { id: string; email: string; name: string; roles: readonly string[]; groups: readonly string[] };
+  user: {
+    id: string;
+    email: string;
+    name: string;
+    roles: readonly string[];
+    groups: readonly string[];
+    isAdmin?: boolean;
+  };
   inputBytes: number;
   params: JsonObject;
   resubmitted?: ResubmissionState | undefined;
+  /** Lists the input datasets. Called only if a rule reads them. */
+  datasets?: () => readonly JobRoutingDataset[];
+  historyTags?: readonly string[] | undefined;
+  tables?: Pick<DataTables, 'table'> | undefined;
+}
+
+export interface JobRoutingDataset {
+  id: string;
+  /** The path of the parameter that the dataset was given to, such as `reference|file`. */
+  parameter: string;
+  extension: string;
+  bytes: number;
 }
 
 export type JobFailureReasonAndTiming = {

@@ -67,7 +67,8 @@ fi`;
     const { exitCode, stdout } = await this.exec(['sacct', '-n', '-X', '-P', '-o', 'State', '-j', id]);
     const state = exitCode === 0 ? ENDED.exec(stdout.trim())?.[1] : undefined;
     if (state !== undefined) return ended(state);
-    if (/\bJOB \d+ ON \S+ CANCELLED\b/.test(messages)) return { is: 'gone', why: 'Slurm stopped the job', isUnsuccessful: true };
+    if (/\bJOB \d+ ON \S+ CANCELLED\b/.test(messages))
+      return { is: 'gone', why: 'Slurm stopped the job', isUnsuccessful: true };
     return { is: 'gone', why: 'Slurm no longer has a record of the job' };
   }
 

@@ -87,7 +87,10 @@ exit "$code"
  * Builds the shell code that starts the tool in its own process group, so that its signals cannot kill the supervisor.
  * Background processes ignore SIGINT, which only `env` can reset.
  */
-function toolText(spec: JobRunSpec, { start, fence, afterExports = '', resetsSignals }: JobSupervisorScriptOptions): string {
+function toolText(
+  spec: JobRunSpec,
+  { start, fence, afterExports = '', resetsSignals }: JobSupervisorScriptOptions,
+): string {
   const reset = `${ENV_PROGRAM} ${ENV_COMMAND_RESET_SIGNALS_FLAG}=INT,QUIT`;
   const canReset = resetsSignals === undefined ? `${reset} true 2>/dev/null` : String(resetsSignals);
   return `apart=

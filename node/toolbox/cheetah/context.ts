@@ -55,6 +55,10 @@ export class CheetahTemplateParseContext {
     this.defined.add(name);
   }
 
+  defines(name: string): boolean {
+    return this.defined.has(name);
+  }
+
   /** Records that the template reads a name. */
   use(name: string): void {
     this.used.add(name);

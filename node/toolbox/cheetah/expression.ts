@@ -184,6 +184,8 @@ export class PythonExpressionParser implements PythonAtomParserCallbacks {
         throw templateSyntaxError(`duplicate argument '${name}' in function definition`, at);
       }
       this.context.make(name);
+      // Skip a type annotation. In a lambda, the colon ends the parameters.
+      if (close === ')' && this.lexer.hasComments && this.lexer.accept(':')) this.expression();
       const initial = spread === 0 && this.lexer.accept('=') ? initialValue() : undefined;
       if (initial === undefined && spread === 0 && parameters.some((other) => other.initial)) {
         if (!parameters.some((other) => other.spread > 0)) {

@@ -28,6 +28,16 @@ export function parsePythonBlock(
   return { imports: [], nodes: [{ kind: 'print', value, at: from }] };
 }
 
+/** Parses a whole Python program, in which, unlike after `<%`, top-level statements must not be indented. */
+export function parsePythonProgram(
+  source: string,
+  context: CheetahTemplateParseContext,
+): ReturnType<typeof parsePythonBlock> {
+  const lexer = new PythonLexer(source, 0, source.length, context.python);
+  lexer.hasComments = true;
+  return new BlockReader(lexer, new PythonExpressionParser(lexer, context), context).read(0);
+}
+
 class BlockReader {
   private readonly imports: PythonImport[] = [];
   /** The indentation of the next statement; -1 at the end. */
@@ -40,10 +50,13 @@ class BlockReader {
     private readonly context: CheetahTemplateParseContext,
   ) {}
 
-  read(): { imports: PythonImport[]; nodes: CheetahSyntaxNode[] } {
+  read(indentMax = Number.POSITIVE_INFINITY): { imports: PythonImport[]; nodes: CheetahSyntaxNode[] } {
     const nodes: CheetahSyntaxNode[] = [];
     this.skipEmptyLines();
-    while (this.indent >= 0) nodes.push(...this.statement());
+    while (this.indent >= 0) {
+      if (this.indent > indentMax) throw templateSyntaxError('unexpected indentation', this.lexer.peek().start);
+      nodes.push(...this.statement());
+    }
     return { imports: this.imports, nodes };
   }
 
@@ -89,14 +102,31 @@ class BlockReader {
       return [{ kind: 'try', body, handlers, otherwise: clause('else'), last: clause('finally'), at }];
     }
     if (lexer.acceptWord('with')) return this.withBlock(at);
-    if (!lexer.acceptWord('def')) return this.line();
+    return lexer.isWord('def') || lexer.isOperator('@') ? this.definition(at) : this.line();
+  }
+
+  /** Parses a function. Each decorator becomes an assignment after it, and type annotations are skipped. */
+  private definition(at: number): CheetahSyntaxNode[] {
+    const { lexer, parser } = this;
+    const decorators: PythonExpressionNode[] = [];
+    while (lexer.accept('@')) {
+      decorators.unshift(parser.expression());
+      this.skipEmptyLines();
+    }
+    lexer.expectWord('def');
     const name = this.newName();
     lexer.expect('(', 'after the name of the function');
     lexer.enter();
     const parameters = parser.parameters(')', true);
     lexer.expect(')', 'after the names of the parameters');
     lexer.leave();
-    return [{ kind: 'def', definition: { name, parameters, body: this.body(), at }, at }];
+    if (lexer.accept('->')) parser.expression();
+    const target = { kind: 'name', name, at } as const;
+    const args = [{ value: { ...target, search: false, auto: false } }];
+    const decorations = decorators.map((callee): CheetahSyntaxNode => {
+      return { kind: 'set', target, operator: undefined, value: { kind: 'call', callee, args, at }, global: false, at };
+    });
+    return [{ kind: 'def', definition: { name, parameters, body: this.body(), at }, at }, ...decorations];
   }
 
   /** Parses `with` as a plain assignment, since the only context managers are files that need no closing. */

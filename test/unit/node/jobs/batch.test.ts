@@ -7,7 +7,11 @@ import { setImmediate } from 'node:timers/promises';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { ActiveJobRun } from '../../../../node/jobs/handler/active-run.js';
 import { waitForRunExit } from '../../../../node/jobs/handler/follow-run.js';
-import { getJobRunStateFilePath, getJobRunStateFolder, readJobRunMarkerFiles } from '../../../../node/jobs/handler/run-state.js';
+import {
+  getJobRunStateFilePath,
+  getJobRunStateFolder,
+  readJobRunMarkerFiles,
+} from '../../../../node/jobs/handler/run-state.js';
 import { determineToolExit } from '../../../../node/jobs/handler/tool-exit.js';
 import { getJobRunFolderPaths, type JobRunSpec } from '../../../../node/jobs/run-spec.js';
 import { BatchSystemJobRunner } from '../../../../node/jobs/runners/batch.js';
@@ -86,6 +90,8 @@ describe("Slurm's allocation", () => {
 
   it("leaves the administrator's variables alone, and unsets memory that Slurm does not track", () => {
     const exports = buildAllocationExports(createSpec({ environment: { GALAXY_SLOTS: '3' } }), allocationScript);
-    expect(run(`${exports}; ${PRINT}`, { SLURM_CPUS_ON_NODE: '4', GALAXY_SLOTS: '3', GALAXY_MEMORY_MB: '9' })).toBe('3||');
+    expect(run(`${exports}; ${PRINT}`, { SLURM_CPUS_ON_NODE: '4', GALAXY_SLOTS: '3', GALAXY_MEMORY_MB: '9' })).toBe(
+      '3||',
+    );
   });
 });

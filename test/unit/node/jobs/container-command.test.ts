@@ -2,6 +2,7 @@ import { chmodSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, wr
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
+import { addEngineArguments } from '../../../../node/jobs/dispatch/run-sandbox.js';
 import type { ContainerSpec } from '../../../../node/jobs/run-spec.js';
 import { buildContainerCommand } from '../../../../node/jobs/runners/container.js';
 import {
@@ -292,5 +293,21 @@ describe('the scripts that run inside a container or sandbox', () => {
         '',
       ].join('\n'),
     );
+  });
+});
+
+describe("a destination's arguments for the engine", () => {
+  const written = { docker: "--gpus all --label 'a b'", singularity: '--nv' };
+
+  it('follow those of the node, for the engine in use', () => {
+    expect(addEngineArguments(container({ arguments: ['--init'] }), written)).toMatchObject({
+      arguments: ['--init', '--gpus', 'all', '--label', 'a b'],
+    });
+    expect(addEngineArguments(container({ engine: 'apptainer' }), written)).toMatchObject({ arguments: ['--nv'] });
+  });
+
+  it('are not given to an untrusted tool, and must not need a shell', () => {
+    expect(addEngineArguments(container({ confined: true }), written)).not.toHaveProperty('arguments');
+    expect(() => addEngineArguments(container(), { ...written, docker: '--gpus $N' })).toThrow('shell expansion');
   });
 });

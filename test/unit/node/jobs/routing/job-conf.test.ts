@@ -267,8 +267,8 @@ describe('a native specification', () => {
   it.each([
     ['-t 90', { walltimeMs: 1.5 * HOUR, rest: [] }],
     ['--time=1:30', { walltimeMs: 1.5 * HOUR }],
-['--gres=gres:gpu:2', { gpus: 2, rest: ['--gres=gpu:2'] }],
-['--gres tmp:9,gres/gpu:a100:1', { gpus: 1, rest: ['--gres=tmp:9,gpu:a100:1'] }],
+    ['--gres=gres:gpu:2', { gpus: 2, rest: ['--gres=gpu:2'] }],
+    ['--gres tmp:9,gres/gpu:a100:1', { gpus: 1, rest: ['--gres=tmp:9,gpu:a100:1'] }],
     ['--time 1-2:30', { walltimeMs: 26.5 * HOUR }],
     ['--time=0 --mem=0', { walltimeMs: null, memoryMb: null, rest: ['--mem=0', '--time=0'] }],
     ['-N1 -n2 --cpus-per-task=3 -p a', { cores: 6, rest: ['-N1', '-p', 'a'] }],

@@ -151,8 +151,8 @@ describe('code in TPV files', () => {
 tools:
   block:
     mem: |
-      size = input_size
-      size * 2
+      import psutil
+      psutil.cpu_count() * 2
   helped:
     rules:
       - id: by_args
@@ -160,7 +160,7 @@ tools:
           input_size > 5 and helpers.concurrent_job_count_for_tool(app, tool) > 1
         cores: 4
   executes:
-    rules: [{if: input_size > 5, execute: log.info(1)}, {if: "False", execute: log.info(2)}]
+    rules: [{if: input_size > 5, execute: app.model.flush(1)}, {if: "False", execute: app.model.flush(2)}]
   ranked:
     rank: helpers.least_busy(candidate_destinations)
   commented:
@@ -178,7 +178,7 @@ tools:
       'waits rule 1 of tool executes 14',
     ]);
     expect(formatRoutingResult(routing.route(buildRoutingInput('block')))).toMatch(
-      /^waits: tool block \(.*tpv0.yml:4\): `mem` is a block of Python/,
+      /^waits: tool block \(.*tpv0.yml:4\): `mem` cannot be evaluated: it uses psutil/,
     );
     for (const id of ['helped', 'executes']) {
       expect(routing.route(buildRoutingInput(id, { inputBytes: 6 * GB })).is).toBe('waits');
@@ -202,12 +202,14 @@ destinations: {a: {runner: local}, b: {runner: local}}`,
   });
 
   it.each([
-    'cores: "4\\n-1"',
+    'cores: "4\\n  -1"',
+    'cores: n = 2',
+    'cores: import os; len(os.environ)',
     'cores: 2 +',
     'cores: [1]',
     `cores: "2 if os.path.exists('a') else 1"`,
     'cores: 2 if user.preferences else 1',
-    'env: {A: "{job.id}"}',
+    'env: {A: "{job.handler}"}',
     'inherits: nobody',
     'inherits: x',
     'scheduling: {requires: [a]}',
@@ -233,6 +235,9 @@ destinations: {a: {runner: local}, b: {runner: local}}`,
   it.each([
     'cores: 1 / 0',
     'cores: -1',
+    'cores: "4\\n-1"',
+    'cores: "while True: pass\\n1"',
+    'cores: "import os\\ntry: os.path.getmtime(1)\\nexcept Exception: pass\\n1"',
     `cores: "'many'"`,
     'cores: mem, mem: cores',
     'cores: sum(n for n in range(10 ** 9))',
