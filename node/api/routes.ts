@@ -80,6 +80,8 @@ import { workflowRegistryRoutes } from './workflows/registries.js';
 import { workflowEditorRoutes } from './workflows/workflow-editor.js';
 import { workflowExtractionRoutes } from './workflows/workflow-extraction.js';
 import { workflowImportRoutes } from './workflows/workflow-imports.js';
+import { workflowListRoutes } from './workflows/workflow-list.js';
+import { workflowUpdateRoutes } from './workflows/workflow-updates.js';
 import { workflowRoutes } from './workflows/workflows.js';
 
 export const API_ROUTE_MODULES: readonly ApiRouteModuleInstaller[] = [
@@ -157,6 +159,8 @@ export const API_ROUTE_MODULES: readonly ApiRouteModuleInstaller[] = [
   visualizationPluginRoutes,
   visualizationRoutes,
   workflowRoutes,
+  workflowListRoutes,
+  workflowUpdateRoutes,
   workflowImportRoutes,
   workflowEditorRoutes,
   workflowExtractionRoutes,

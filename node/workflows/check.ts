@@ -46,12 +46,11 @@ export function isInputStepType(type: WorkflowStep['type']): boolean {
 }
 
 /**
- * Checks that labels are unique and that connections refer to existing outputs. Tool outputs are not checked, because
- * they are only known where the tool is installed.
+ * Checks that labels are unique and that connections from inputs are valid. The outputs of tools and subworkflows are
+ * checked at invocation, so that a workflow with an outdated connection can be imported and repaired in the editor.
  * @throws `workflows/bad-step`
  */
 export function validateWorkflowSteps(steps: readonly WorkflowStep[]): void {
-  const outputs = steps.map(outputsOf);
   const labels = new Set<string>();
   const outputLabels = new Set<string>();
   for (const [index, step] of steps.entries()) {
@@ -70,8 +69,7 @@ export function validateWorkflowSteps(steps: readonly WorkflowStep[]): void {
     }
     for (const { input, from } of step.connections) {
       const source = steps[from.step];
-      const given = outputs[from.step];
-      if (given === undefined || given.has(from.output) || from.output === ORDER_ONLY_CONNECTION) continue;
+      if (!source || !isInputStepType(source.type) || ['output', ORDER_ONLY_CONNECTION].includes(from.output)) continue;
       const name = formatStepName(from.step, source);
       throw createBadStepError(
         index,
@@ -80,10 +78,4 @@ export function validateWorkflowSteps(steps: readonly WorkflowStep[]): void {
       );
     }
   }
-}
-
-/** Returns a step's output names, or undefined if the workflow definition does not determine them. */
-function outputsOf({ type, subworkflow }: WorkflowStep): Pick<Set<string>, 'has'> | undefined {
-  if (isInputStepType(type)) return new Set(['output']);
-  return subworkflow && getSubworkflowOutputs(subworkflow);
 }

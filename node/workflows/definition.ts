@@ -68,6 +68,24 @@ export function flattenWorkflowSteps({ steps }: Pick<WorkflowDefinition, 'steps'
   return steps.flatMap((step) => [step, ...(step.subworkflow ? flattenWorkflowSteps(step.subworkflow) : [])]);
 }
 
+/** Finds the subworkflows with a UUID, at any depth. */
+export function findSubworkflows(definition: WorkflowDefinition, uuid: string): WorkflowDefinition[] {
+  return flattenWorkflowSteps(definition).flatMap(({ subworkflow }) =>
+    subworkflow?.uuid.toLowerCase() === uuid.toLowerCase() ? [subworkflow] : [],
+  );
+}
+
+/** Returns a copy of a workflow in which each step, including those of subworkflows, is replaced by `change`. */
+export function mapWorkflowSteps(
+  definition: WorkflowDefinition,
+  change: (step: WorkflowStep) => WorkflowStep,
+): WorkflowDefinition {
+  const steps = definition.steps.map((step) =>
+    change(step.subworkflow ? { ...step, subworkflow: mapWorkflowSteps(step.subworkflow, change) } : step),
+  );
+  return { ...definition, steps };
+}
+
 export interface StepConnection {
   /**
    * The connected input: a parameter path (`queries_0|input2`), a subworkflow input's label or index, or a `when`

@@ -3,13 +3,14 @@
  * store.
  */
 
+import { isDeepStrictEqual } from 'node:util';
 import type { JsonObject } from '../../protocol/account/entry.js';
 import type { AccountView } from '../../protocol/account/records.js';
-import type { WorkflowDefinition } from './definition.js';
+import { findSubworkflows, type WorkflowDefinition } from './definition.js';
 import { workflowErrors } from './errors.js';
-import type { SubworkflowResolver } from './ga.js';
+import { type SubworkflowResolver, serializeGaWorkflow } from './ga.js';
 import { getStepDefaults, isFileOrCollectionDefault } from './step-defaults.js';
-import { listWorkflowVersions, loadWorkflowDefinition } from './versions.js';
+import { hasAllDefinitionParts, listWorkflowVersions, loadWorkflowDefinition } from './versions.js';
 
 /** Display-only step fields, which are regenerated each time a workflow is opened. */
 const DISPLAY_FIELDS = [
@@ -59,8 +60,8 @@ export function isWorkflowEditorPayload({ steps }: Record<string, unknown>): boo
 }
 
 /**
- * Creates a subworkflow resolver for a workflow id, a version id, or the UUID of a subworkflow in the opened version
- * `before`.
+ * Creates a subworkflow resolver for a workflow id, a version id, or the UUID of a subworkflow. The opened version
+ * `before` is searched first. "Save As" has none, so all of the account's workflows are searched.
  */
 export function createSubworkflowResolver(view: AccountView, before?: WorkflowDefinition): SubworkflowResolver {
   return (id, step) => {
@@ -68,6 +69,8 @@ export function createSubworkflowResolver(view: AccountView, before?: WorkflowDe
     if (inside) return inside;
     const found = versionFor(view, id);
     if (found) return loadWorkflowDefinition(view, found);
+    const embedded = findEmbeddedWorkflow(view, id);
+    if (embedded) return embedded;
     throw workflowErrors('bad-step', {
       step,
       reason: `refers to the workflow ${id}, which is not among your workflows`,
@@ -80,7 +83,24 @@ export function createSubworkflowResolver(view: AccountView, before?: WorkflowDe
  * @throws `workflows/not-found`
  */
 export function resolveWorkflowDefinition(view: AccountView, id: string): WorkflowDefinition {
-  return loadWorkflowDefinition(view, versionFor(view, id) ?? id);
+  return findEmbeddedWorkflow(view, id) ?? loadWorkflowDefinition(view, versionFor(view, id) ?? id);
+}
+
+/**
+ * Finds a subworkflow of any of the account's workflows by its UUID.
+ * @throws `workflows/bad-step` if subworkflows with different content share the UUID, as edited files can
+ */
+function findEmbeddedWorkflow(view: AccountView, uuid: string): WorkflowDefinition | undefined {
+  const found = [...view.list('workflowVersion')]
+    .filter((one) => one.uuids?.includes(uuid.toLowerCase(), 1) && hasAllDefinitionParts(one))
+    .filter((one) => !view.get('workflow', one.workflow)?.deleted)
+    .flatMap(({ id }) => findSubworkflows(loadWorkflowDefinition(view, id), uuid));
+  const first = found[0] && serializeGaWorkflow(found[0]);
+  if (found.every((one) => isDeepStrictEqual(serializeGaWorkflow(one), first))) return found[0];
+  throw workflowErrors('bad-step', {
+    step: `the subworkflow ${uuid}`,
+    reason: 'differs between your workflows, so copy the whole workflow from the workflow list and edit the copy',
+  });
 }
 
 /** Returns a workflow's latest version, given the id of the workflow or of any of its versions. */

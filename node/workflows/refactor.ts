@@ -69,6 +69,8 @@ export interface WorkflowRefactorDeps {
   newestVersion(tool: string): string | undefined;
   /** Returns a workflow's latest version, given the id stored in a subworkflow step. */
   newestWorkflow(id: string): { id: string; definition: WorkflowDefinition } | undefined;
+  /** Returns the id of the stored version that is identical to an embedded subworkflow. */
+  findOrigin?(subworkflow: WorkflowDefinition): string | undefined;
   /** Returns the exact workflow version with the given id. */
   namedWorkflow?: WorkflowRefactorDeps['newestWorkflow'];
 }
@@ -89,17 +91,18 @@ export function applyRefactorActions(
   const indexOf = (wanted: z.output<typeof step>): number => {
     const index = 'label' in wanted ? steps.findIndex(({ label }) => label === wanted.label) : wanted.order_index;
     if (steps[index]) return index;
-    throw workflowErrors('not-found', {
-      what: 'step',
-      id: 'label' in wanted ? wanted.label : formatStepName(wanted.order_index),
+    throw workflowErrors('bad-step', {
+      step: 'label' in wanted ? `the step "${wanted.label.slice(0, 200)}"` : formatStepName(wanted.order_index),
+      reason: 'does not exist',
     });
   };
   const at = (wanted: z.output<typeof step>) => steps[indexOf(wanted)] as JsonObject;
   const upgrade = (one: JsonObject, to?: string | null, content?: string | null) => {
     if (one.type === 'subworkflow') {
+      const embedded = before.steps[Number(one.id)]?.subworkflow;
       const newest = content
         ? (deps.namedWorkflow ?? deps.newestWorkflow)(content)
-        : deps.newestWorkflow(String(one.workflow_id ?? ''));
+        : deps.newestWorkflow(String(one.workflow_id ?? (embedded && deps.findOrigin?.(embedded)) ?? ''));
       if (!newest && content) throw workflowErrors('not-found', { what: 'workflow', id: content });
       if (!newest) return;
       one.content_id = newest.id;

@@ -5,7 +5,10 @@
  */
 
 import type { JsonObject } from '../../protocol/account/entry.js';
+import { isDomainError } from '../../protocol/runtime/errors.js';
 import type { Datatypes } from '../formats/datatypes/datatypes.js';
+import { escapeActiveMarkup } from '../formats/markup/inert-text.js';
+import { collectionTypeFromRules, parseRuleSet } from '../jobs/collection-ops/apply-rules.js';
 import { createParameterFinder } from '../toolbox/parameters/finder.js';
 import type { Tool, Toolbox, ToolParameterDataLookup } from '../toolbox/tool.js';
 import { parseShedToolId, shortToolId } from '../toolbox/tool-address.js';
@@ -13,7 +16,8 @@ import { isInputStepType } from './check.js';
 import type { WorkflowDefinition, WorkflowStep, WorkflowStepType } from './definition.js';
 import { inferStepOutputTypes } from './editing/output-types.js';
 import { buildInputStepForm } from './input-form.js';
-import { findValuesWithoutToolParameter } from './step-parameters.js';
+import { getStepValueAtPath } from './step-defaults.js';
+import { findValuesWithoutToolParameter, isConnectedOrRuntimeValue, isEmptyValue } from './step-parameters.js';
 import { findSubstituteTool } from './substitute-tools.js';
 import { buildToolStepForm, type WorkflowEditorStepInput } from './tool-form.js';
 
@@ -51,12 +55,19 @@ export interface WorkflowEditorStepModel {
   errors: string | undefined;
   /** Warnings about tool versions that are substituted for the requested ones. */
   changes: string[];
+  /** Why the tool rejects a stored value, by parameter path. */
+  invalidValues?: Record<string, string>;
+  /** A tool's form fields, by parameter path. */
+  fields?: ReadonlyMap<string, JsonObject>;
 }
 
 export type SubworkflowInput = Omit<WorkflowEditorStepInput, 'collection_types'> & {
   input_subworkflow_step_id: number;
   collection_type?: string;
 };
+
+/** Replaces the id of an embedded tool in messages about missing tools. */
+export const UNNAMED_EMBEDDED_TOOL = 'an embedded tool that an administrator must import';
 
 const NAMES: Record<Exclude<WorkflowStepType, 'tool' | 'subworkflow'>, string> = {
   data_input: 'Input dataset',
@@ -138,7 +149,7 @@ export function resolveStepTool(
   { toolbox, ownTool }: { toolbox: Pick<Toolbox, 'tool'>; ownTool: WorkflowEditorStepModelDeps['ownTool'] },
 ): { tool: Tool | undefined; change?: string } {
   if (named === undefined) return { tool: undefined };
-  const own = named.uuid === undefined ? undefined : ownTool(named.uuid);
+  const own = named.uuid === undefined ? undefined : (ownTool(named.uuid) ?? toolbox.tool(named.uuid));
   if (own) return { tool: own };
   const wanted = named.version || parseShedToolId(named.id)?.version;
   const exact = wanted ? toolbox.tool(named.id, wanted) : toolbox.tool(named.id);
@@ -157,7 +168,13 @@ function toolModel(step: WorkflowStepFieldsForEditor, deps: WorkflowEditorStepMo
     return { name: id, tool, state: step.state, form: {}, inputs: [], outputs: [], errors, changes: [] };
   }
   const connected = new Set(step.connections.map(({ input }) => input));
-  const { form, state, inputs } = buildToolStepForm(deps.toolbox, tool, deps.context, step.state, connected);
+  const { form, state, inputs, fields, errors } = buildToolStepForm(
+    deps.toolbox,
+    tool,
+    deps.context,
+    step.state,
+    connected,
+  );
   const outputs = toolOutputs(tool, state, deps);
   // Saving from the editor drops the values that this tool version lacks, so warn the user first.
   const lost = change ? findValuesWithoutToolParameter(step.state, createParameterFinder(tool.inputs, step.state)) : [];
@@ -166,7 +183,16 @@ function toolModel(step: WorkflowStepFieldsForEditor, deps: WorkflowEditorStepMo
       ? ` The installed version has no parameter for these stored values: ${lost.slice(0, 100).join(', ')}.`
       : '';
   const changes = change ? [change + warning] : [];
-  return { name: tool.name, tool, state, form, inputs, outputs, errors: undefined, changes };
+  const invalid = [...fields].flatMap(([path, { label, value, is_dynamic: needsData }]) => {
+    const stored = getStepValueAtPath(step.state, path) ?? null;
+    const isSetLater =
+      isEmptyValue(stored) || isConnectedOrRuntimeValue(value) || JSON.stringify(stored).includes('${');
+    return errors[path] && !needsData && !isSetLater
+      ? [[path, escapeActiveMarkup(`${label || path}: ${errors[path]}`)]]
+      : [];
+  });
+  const invalidValues = Object.fromEntries(invalid);
+  return { name: tool.name, tool, state, form, inputs, outputs, errors: undefined, changes, invalidValues, fields };
 }
 
 /** Returns the outputs that a tool produces with these parameters, as far as that is known without data. */
@@ -195,10 +221,20 @@ function toolOutputs(
         ...plain,
         type: 'collection',
         collection: true,
-        collection_type: collectionType ?? null,
+        collection_type: (tool.id === '__APPLY_RULES__' ? findTypeFromRules(state) : collectionType) ?? null,
         collection_type_source: source,
       };
     });
+}
+
+/** Returns the collection type that a step's rules produce, or undefined while the rules are incomplete. */
+function findTypeFromRules({ rules = null }: JsonObject): string | undefined {
+  try {
+    return collectionTypeFromRules(parseRuleSet(rules));
+  } catch (error) {
+    if (!isDomainError(error)) throw error;
+    return undefined;
+  }
 }
 
 /** Builds the model of a subworkflow step from the nested workflow's input steps and workflow outputs. */
@@ -251,7 +287,7 @@ export function findMissingWorkflowTools(
     for (const one of subworkflow ? findMissingWorkflowTools(subworkflow, deps) : [])
       missing.set(JSON.stringify(one), one);
     if (step.type !== 'tool' || tool === undefined || resolveStepTool({ tool }, deps).tool) continue;
-    const one = { id: tool.id || (tool.uuid ?? ''), version: tool.version };
+    const one = { id: tool.id || (tool.uuid ?? UNNAMED_EMBEDDED_TOOL), version: tool.version };
     missing.set(JSON.stringify(one), one);
   }
   return [...missing.values()];

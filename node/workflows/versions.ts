@@ -63,6 +63,23 @@ export function listWorkflowVersions(view: AccountView, workflow: string): Workf
   return [...view.list('workflowVersion')].filter((one) => one.workflow === workflow && hasAllDefinitionParts(one));
 }
 
+/**
+ * Returns the number of the version that `named` identifies, or undefined for the latest. A UUID names the whole
+ * workflow, unless the request sets `instance`.
+ */
+export function findVersionNumber(
+  view: AccountView,
+  versions: readonly WorkflowVersionRecord[],
+  named: string,
+  isInstance?: boolean | null,
+): number | undefined {
+  const isByUuid = isInstance && WORKFLOW_UUID_PATTERN.test(named);
+  const number = versions.findLastIndex((one) =>
+    isByUuid ? getWorkflowAndSubworkflowUuids(view, one)[0] === named.toLowerCase() : one.id === named,
+  );
+  return number < 0 ? undefined : number;
+}
+
 export function groupVersionsByWorkflow(view: AccountView): Map<string, WorkflowVersionRecord[]> {
   const found = new Map<string, WorkflowVersionRecord[]>();
   for (const one of view.list('workflowVersion')) {

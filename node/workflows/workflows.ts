@@ -12,7 +12,7 @@ import { normalizeTag } from '../data/datasets/tag-text.js';
 import type { ShareableItemWithOwner } from '../data/sharing/owners.js';
 import { ItemSharingService, type ItemSharingServiceDeps } from '../data/sharing/shareables.js';
 import { deriveUuidFromText } from '../formats/uuid.js';
-import type { WorkflowDefinition } from './definition.js';
+import { findSubworkflows, type WorkflowDefinition } from './definition.js';
 import { workflowErrors } from './errors.js';
 import { serializeGaWorkflow } from './ga.js';
 import {
@@ -108,7 +108,7 @@ export class Workflows {
     const newest = named.at(-1);
     if (newest === undefined || named.some((one) => getWorkflowAndSubworkflowUuids(view, one)[0] === sought))
       return undefined;
-    return findSubworkflow(loadWorkflowDefinition(view, newest.id), sought);
+    return findSubworkflows(loadWorkflowDefinition(view, newest.id), sought)[0];
   }
 
   /**
@@ -154,19 +154,37 @@ export class Workflows {
   kept(
     now: AccountView,
     definition: WorkflowDefinition,
+    given: NewWorkflow = {},
   ): { workflow: string; version: string; drafts: DraftLogEntry[] } {
-    const uuid = definition.uuid.toLowerCase();
-    const wanted = serializeGaWorkflow(definition);
-    for (const one of now.list('workflowVersion')) {
-      if (one.uuids?.[0] !== uuid || !hasAllDefinitionParts(one)) continue;
-      const record = now.get('workflow', one.workflow);
-      if (record === undefined || record.deleted) continue;
-      if (isDeepStrictEqual(serializeGaWorkflow(loadWorkflowDefinition(now, one.id)), wanted)) {
-        return { workflow: one.workflow, version: one.id, drafts: [] };
-      }
-    }
+    const known = this.findVersion(now, definition);
+    if (known) return { workflow: known.workflow, version: known.id, drafts: [] };
     const version = this.newVersion(this.deps.ids.next());
-    return { workflow: version.workflow, version: version.id, drafts: this.creation(now, version, definition, {}) };
+    return { workflow: version.workflow, version: version.id, drafts: this.creation(now, version, definition, given) };
+  }
+
+  /** Finds a version that is identical to the definition, among the workflows that are not deleted. */
+  findVersion(view: AccountView, definition: WorkflowDefinition): WorkflowVersionRecord | undefined {
+    const wanted = serializeGaWorkflow(definition);
+    return [...view.list('workflowVersion')].find((one) => {
+      if (one.uuids?.[0] !== definition.uuid.toLowerCase() || !hasAllDefinitionParts(one)) return false;
+      const record = view.get('workflow', one.workflow);
+      if (record === undefined || record.deleted) return false;
+      return isDeepStrictEqual(serializeGaWorkflow(loadWorkflowDefinition(view, one.id)), wanted);
+    });
+  }
+
+  /**
+   * Stores an embedded subworkflow as a hidden workflow, so that it can be changed without touching its parent.
+   * @throws The same errors as `create`
+   */
+  async storeSubworkflow(account: string, definition: WorkflowDefinition): Promise<{ workflow: string }> {
+    let workflow = '';
+    await this.deps.log.append(account, (now) => {
+      const stored = this.kept(now, definition, { hidden: true });
+      workflow = stored.workflow;
+      return stored.drafts;
+    });
+    return { workflow };
   }
 
   private newVersion(workflow: string): Version {
@@ -240,16 +258,6 @@ export class Workflows {
   ): Promise<ShareableItemWithOwner<'workflow'>> {
     return this.shown.readable(reader, this.idOf(reader.view, named));
   }
-}
-
-/** Finds a subworkflow at any depth by its UUID, which must be in lower case. */
-function findSubworkflow({ steps }: WorkflowDefinition, uuid: string): WorkflowDefinition | undefined {
-  for (const { subworkflow } of steps) {
-    const found =
-      subworkflow && (subworkflow.uuid.toLowerCase() === uuid ? subworkflow : findSubworkflow(subworkflow, uuid));
-    if (found) return found;
-  }
-  return undefined;
 }
 
 /** Returns the latest definition with a new name, or undefined if the name is unchanged. */

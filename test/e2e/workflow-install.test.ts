@@ -264,6 +264,33 @@ describe.skipIf(PACKAGES === '' && process.env.CI !== 'true')('galaxy-node workf
     ]);
   });
 
+  it("installs the recorded revisions for an administrator's import_tools, and names them in exports", async () => {
+    const changeset_revision = shed.publish('ada/echo', { files: { 'echo.xml': buildEchoToolWrapper('echo', '1') } });
+    const [listed, unlisted] = [shed.host, '127.0.3.132:1'].map((host) => `${host}/repos/ada/echo/echo/1`);
+    const steps = [unlisted, listed].map((tool_id) => ({ tool_id, tool_shed_repository: { changeset_revision } }));
+    const request = { method: 'POST', json: { workflow: { steps }, import_tools: true } };
+    await expect(anna.api('/api/workflows', request)).rejects.toThrow('403');
+    const { visitor: admin } = await signUpTestUser(url, 'admin');
+    expect(
+      await runProgramToExit('galaxy-node', [
+        'user',
+        'create',
+        '--admin',
+        '--email',
+        'admin@example.org',
+        '--data',
+        at('node'),
+      ]),
+    ).toMatchObject({ code: 0 });
+    const { tool_install_errors: errors } = await admin.api<{ tool_install_errors: object }>('/api/workflows', request);
+    expect(Object.entries(errors)).toEqual([[unlisted, expect.stringContaining('tools.sheds')]]);
+    const json = { workflow: { steps: [{ tool_id: listed }] } };
+    const { id } = await anna.api<{ id: string }>('/api/workflows', { method: 'POST', json });
+    expect(await anna.api(`/api/workflows/${id}/download`)).toMatchObject({
+      steps: { 0: { tool_shed_repository: { changeset_revision, name: 'echo', owner: 'ada', tool_shed: shed.host } } },
+    });
+  });
+
   it('installs a Format 2 workflow from a URL, and finds the revision for a subworkflow step that records none', async () => {
     const [wanted] = ['1', '2'].map((version) =>
       shed.publish('ada/inner', { files: { 'inner.xml': buildEchoToolWrapper('inner', version) } }),

@@ -54,6 +54,7 @@ interface Run {
   id: string;
   state: string;
   messages: object[];
+  steps: Pick<Run, 'outputs'>[];
   outputs: Record<string, Reference>;
   output_collections: Record<string, Reference>;
 }
@@ -249,6 +250,15 @@ describe('shapes', () => {
     expect(await result(inputs, { last })).toEqual({ x: 'defaultX', y: 'null' });
   });
 
+  it('gives an empty list for a skipped subworkflow run whose elements would have been discovered', async () => {
+    const steps = { scatter: { tool_id: 'scatter', in: { file: 'each' } }, last: say({ file: 'scatter/parts' }) };
+    const last = { run: workflow({ each: 'data' }, steps), in: { each: 'files', when: 'go' }, ...WHEN };
+    const files = await list({ x: 'X', y: 'Y' });
+    const withFirst = async (x: string) => result({ files, go: await values({ x, y: 'false' }) }, { last });
+    expect(await withFirst('true')).toEqual({ x: { a: 'defaultX' }, y: {} });
+    expect(await withFirst('false')).toEqual({ x: {}, y: {} });
+  });
+
   it('passes the value of each subworkflow run to all jobs of that run', async () => {
     const inner = workflow(
       { files: { type: 'collection', collection_type: 'list' }, word: 'text' },
@@ -273,6 +283,26 @@ describe('failures', () => {
       a: 'good\n',
       b: '(paused)',
     });
+  });
+
+  it('pauses the job of a deleted element, and fails only that of a purged one', async () => {
+    const files = await list({ a: 'A\n', deleted: 'B\n', purged: 'C\n' });
+    const { elements = [] } = await anna.api<Item>(`/api/dataset_collections/${files.id}`);
+    for (const { element_identifier: name, object } of elements.slice(1)) {
+      await finished(object);
+      await anna.fetch(`/api/histories/${history}/contents/${object.id}?purge=${name === 'purged'}`, {
+        method: 'DELETE',
+      });
+    }
+    expect(await result({ files }, { last: picky })).toEqual({ a: 'A\n', deleted: '(paused)', purged: '(error)' });
+  });
+
+  it.each([
+    ['good', false],
+    ['bad', true],
+  ])('hides an output unless its job fails: %s input', async (text, visible) => {
+    const last = { ...picky, out: { out: { hide: true } } };
+    expect(await outputOf(await run({ files: await file(text) }, { last }))).toMatchObject({ visible });
   });
 
   it('fails only the job whose input lacks a column, whether or not that input was finished', async () => {
@@ -356,6 +386,18 @@ describe('actions', () => {
     const last = { tool_id, in: { [input]: 'file' }, out: { [output]: { change_datatype: 'tabular' } } };
     const { elements } = await outputOf(await run({ file: await file('a\t1\t2\n') }, { last }, `last/${output}`));
     expect(await finished(elements?.[0]?.object as Item)).toMatchObject({ extension: 'tabular', metadata_columns: 3 });
+  });
+
+  it('does not delete an intermediate dataset that a subworkflow passes on as a workflow output', async () => {
+    const steps = {
+      first: say({}, { out: { out: { delete_intermediate_datasets: true } } }),
+      second: say({ file: 'first/out' }),
+      last: { run: workflow({ file: 'data' }, {}, 'file'), in: { file: 'second/out' } },
+    };
+    const invocation = await run({}, steps);
+    const first = `/api/datasets/${invocation.steps[0]?.outputs.out?.id}`;
+    await eventually('the cleanup is done', async () => (await anna.api<{ deleted: boolean }>(first)).deleted);
+    expect(await outputOf(invocation)).toMatchObject({ deleted: false });
   });
 
   it('renames and tags an extracted dataset', async () => {

@@ -59,6 +59,7 @@ interface SearchableFields {
     importable?: boolean | undefined;
     deleted?: boolean | undefined;
     shared: boolean;
+    bookmarked?: boolean | undefined;
   };
 }
 
@@ -75,7 +76,13 @@ export function getSearchableFields(
     tags,
     username: ownerOf(view),
     ...('type' in record ? { type: record.type } : {}),
-    marks: { published, importable, deleted, shared: Object.hasOwn(sharedWith, caller.account ?? '') },
+    marks: {
+      published,
+      importable,
+      deleted,
+      shared: Object.hasOwn(sharedWith, caller.account ?? ''),
+      bookmarked: view.account === caller.account && 'showInToolPanel' in record && record.showInToolPanel,
+    },
   };
 }
 
@@ -124,17 +131,19 @@ function ownerOf(view: AccountView): string {
   return view.get('account', view.account)?.username ?? '';
 }
 
-const WORD = /(?:([a-z_]+):)?(?:'([^']*)'|(\S+))/gi;
+const WORD = /(?:([a-z_]+):)?(?:(['"])(.*?)\2|(\S+))/gi;
 const SHORT: Record<string, string> = { n: 'name', s: 'slug', t: 'tag', u: 'user' };
 
 /** Compiles Galaxy's search syntax into a predicate: free words, plus `title:`, `slug:`, `tag:`, `user:` and `is:`. */
 export function createSearchPredicate(search: string | null | undefined): (one: SearchableFields) => boolean {
-  const wanted = [...(search ?? '').toLowerCase().matchAll(WORD)].map(([whole, key = '', quoted, bare = '']) => ({
-    whole,
-    field: SHORT[key] ?? key,
-    value: quoted ?? bare,
-    isExact: quoted !== undefined,
-  }));
+  const wanted = [...(search ?? '').toLowerCase().matchAll(WORD)].map(
+    ([whole, key = '', _quote, quoted, bare = '']) => ({
+      whole,
+      field: SHORT[key] ?? key,
+      value: quoted ?? bare,
+      isExact: quoted !== undefined,
+    }),
+  );
   return ({ title, slug, tags = [], username, type = '', marks }) => {
     const fields: Record<string, readonly string[]> = {
       title: [title],

@@ -12,6 +12,7 @@ import { deriveDatasetUuid } from '../../formats/uuid.js';
 import type { JobService } from '../../jobs/job.js';
 import { isObject } from '../../toolbox/parameters/data-reference.js';
 import { isInputStepType } from '../../workflows/check.js';
+import type { WorkflowStep } from '../../workflows/definition.js';
 import { applyDefaultInputData } from '../../workflows/invocations/default-data.js';
 import { getInputConstraints } from '../../workflows/invocations/input-rules.js';
 import {
@@ -124,11 +125,17 @@ function markedOutputs(invocation: ResolvedWorkflowInvocation) {
   const outputs: InvocationDetails['outputs'] = {};
   const collections: InvocationDetails['output_collections'] = {};
   const values: { [label: string]: JsonValue } = {};
+  // Unlabelled outputs often share a name. The name refers to the output with that label, or else to the last one, and
+  // the others get Galaxy's longer name.
+  const marked = definition.steps.flatMap((step) => step.outputs);
+  const byName = new Map(marked.flatMap((one) => (one.label ? [] : [[one.output, one] as const])));
+  for (const one of marked) if (one.label) byName.set(one.label, one);
   for (const [index, step] of definition.steps.entries()) {
-    for (const { output, label } of step.outputs) {
+    for (const one of step.outputs) {
+      const { output, label } = one;
       const produced = resolveStepOutput(invocation, index, output);
       if (produced.is !== 'known') continue;
-      const name = label ?? output;
+      const name = label ?? (byName.get(output) === one ? output : `${output} (Step ${index + 1})`);
       const place = { workflow_step_id: workflowStepId(record, index) };
       if (produced.value.kind === 'value') values[name] = produced.value.value;
       else if (produced.value.kind === 'dataset') outputs[name] = { id: produced.value.id, src: 'hda', ...place };
@@ -171,7 +178,8 @@ export function serializeInvocationStep(
   const { view, record, definition } = invocation;
   const step = definition.steps[index];
   if (step === undefined) return undefined;
-  const produced = step.type === 'tool' ? getToolStepOutputs(invocation, index) : inputOutputs(invocation, index);
+  const produced =
+    step.type === 'tool' ? getToolStepOutputs(invocation, index) : passedOutputs(invocation, index, step);
   const inner = step.type === 'subworkflow' ? getSubworkflowInvocation(invocation, index) : undefined;
   if ((step.type === 'tool' && produced === undefined) || (step.type === 'subworkflow' && inner === undefined)) {
     return undefined;
@@ -216,10 +224,21 @@ export function serializeInvocationStep(
   };
 }
 
-function inputOutputs(invocation: ResolvedWorkflowInvocation, index: number): Map<string, InvocationInput> {
-  const step = invocation.definition.steps[index];
-  const given = step && isInputStepType(step.type) ? resolveStepOutput(invocation, index, 'output') : undefined;
-  return new Map(given?.is === 'known' ? [['output', given.value]] : []);
+/** Returns the known outputs of a step without jobs of its own: an input, a pause or a subworkflow. */
+function passedOutputs(
+  invocation: ResolvedWorkflowInvocation,
+  index: number,
+  { subworkflow }: WorkflowStep,
+): Map<string, InvocationInput> {
+  const names = subworkflow?.steps.flatMap(({ outputs }, inner) =>
+    outputs.map(({ label, output }) => label ?? `${inner}:${output}`),
+  );
+  return new Map(
+    (names ?? ['output']).flatMap((name) => {
+      const given = resolveStepOutput(invocation, index, name);
+      return given.is === 'known' ? [[name, given.value]] : [];
+    }),
+  );
 }
 
 /** Whether all inputs of the step have been resolved. */

@@ -14,13 +14,14 @@ import {
   getConnectedSelectOptions,
   getSubworkflowRuntimeFields,
 } from '../../workflows/run-form.js';
-import { isFileOrCollectionDefault } from '../../workflows/step-defaults.js';
+import { getStepValueAtPath, isFileOrCollectionDefault } from '../../workflows/step-defaults.js';
 import {
   buildEditorStepModel,
   findMissingWorkflowTools,
   type WorkflowEditorStepModel,
   type WorkflowEditorStepModelDeps,
 } from '../../workflows/step-model.js';
+import { isConnectedOrRuntimeValue } from '../../workflows/step-parameters.js';
 import type { WorkflowWithVersions } from '../../workflows/workflows.js';
 
 /**
@@ -56,6 +57,7 @@ export function buildWorkflowRunForm(
     return {
       ...(step.type === 'tool' ? model.form : { inputs }),
       ...(step.type === 'tool' ? { post_job_actions: step.actions.map(shownAction) } : {}),
+      ...(Object.keys(model.invalidValues ?? {}).length > 0 ? { messages: { ...model.invalidValues } } : {}),
       when: step.when ?? null,
       replacement_parameters: listReplacementParameters(step),
       step_type: step.type,
@@ -85,7 +87,7 @@ export function buildWorkflowRunForm(
     owner: view.get('account', view.account)?.username ?? '',
     steps: shown,
     step_version_changes: changes,
-    has_upgrade_messages: false,
+    has_upgrade_messages: shown.some(({ messages }) => messages !== undefined),
     workflow_resource_parameters: null,
     version,
   };
@@ -142,15 +144,36 @@ export function previewWorkflow({ name, steps }: WorkflowDefinition, deps: Workf
       }
       const inputs = step.subworkflow
         ? (previewWorkflow(step.subworkflow, deps).steps as JsonValue)
-        : model.inputs.map((input) => ({
-            type: input.input_type,
-            label: input.label,
-            value: sourceOf(step, input.name),
-          }));
+        : [
+            ...model.inputs.map((input) => ({
+              type: input.input_type,
+              label: input.label,
+              value: sourceOf(step, input.name),
+            })),
+            ...previewValues(step, model),
+          ];
       const tool: JsonObject = step.tool ? { tool_id: step.tool.id, tool_version: step.tool.version } : {};
       return { ...common, ...tool, label: step.label ?? model.name, inputs };
     }),
   };
+}
+
+/** Lists the values of the tool parameters that are neither connected nor data, with the labels of selected options. */
+function previewValues(step: WorkflowStep, { fields = new Map(), inputs }: WorkflowEditorStepModel): JsonObject[] {
+  return [...fields].flatMap(([path, { type = null, label, value: fallback = null, options, hidden }]) => {
+    if (hidden || inputs.some(({ name }) => name === path)) return [];
+    // The form lacks the options that depend on data, so prefer the stored value.
+    const value = getStepValueAtPath(step.state, path) ?? fallback;
+    const known = Array.isArray(options) ? options.filter((one) => Array.isArray(one)) : [];
+    const texts = [value ?? []]
+      .flat()
+      .map((one) =>
+        typeof one === 'object' ? JSON.stringify(one) : (known.find((option) => option[1] === one)?.[0] ?? one),
+      );
+    return [
+      { type, label: label || path, value: isConnectedOrRuntimeValue(value) ? sourceOf(step, path) : texts.join(', ') },
+    ];
+  });
 }
 
 function sourceOf({ connections }: WorkflowStep, name: string): string {

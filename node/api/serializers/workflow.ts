@@ -146,7 +146,9 @@ export function serializeWorkflowForEditor(
   const upgrades: { [index: string]: JsonObject } = {};
   const shown = steps.map((step, index): [number, JsonObject] => {
     const { changes, ...model } = buildEditorStepModel(step, deps);
-    if (changes.length > 0) upgrades[index] = { [model.name]: escapeActiveMarkup(changes.join(' ')) };
+    const messages = { ...model.invalidValues };
+    if (changes.length > 0) messages[model.name] = escapeActiveMarkup(changes.join(' '));
+    if (Object.keys(messages).length > 0) upgrades[index] = messages;
     return [index, editorStep(step, index, model)];
   });
   return {

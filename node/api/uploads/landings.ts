@@ -19,7 +19,7 @@ import type { WorkflowDepKeys } from '../workflows/workflows.js';
 import { planFetchTargets } from './fetch-request.js';
 import { toFetchTargets, urlDataInputListSchema, withUrlFieldAliases } from './landing-files.js';
 
-type Uses = WorkflowDepKeys | 'uploads' | 'landings';
+type Uses = WorkflowDepKeys | 'uploads' | 'sheds' | 'landings';
 
 const FETCH_TOOL = '__DATA_FETCH__';
 

@@ -16,12 +16,14 @@ import type { WorkflowDefinition } from '../../workflows/definition.js';
 import { shouldDeleteIntermediates } from '../../workflows/invocations/cleanup.js';
 import { applyDefaultInputData } from '../../workflows/invocations/default-data.js';
 import { invocationErrors } from '../../workflows/invocations/errors.js';
+import type { WorkflowVersionRefWithDrafts } from '../../workflows/invocations/import.js';
 import type { NewInvocation } from '../../workflows/invocations/invocations.js';
 import { expandInvocationRequest, type NormalizedInvocationRequest } from '../../workflows/invocations/request.js';
 import { findStepTool } from '../../workflows/invocations/step-run.js';
 import { validateWorkflowParameters } from '../../workflows/invocations/validate-steps.js';
 import { isFileOrCollectionDefault } from '../../workflows/step-defaults.js';
-import { buildWorkflowVersionDrafts, loadWorkflowDefinition } from '../../workflows/versions.js';
+import { UNNAMED_EMBEDDED_TOOL } from '../../workflows/step-model.js';
+import { buildWorkflowVersionDrafts, findVersionNumber, loadWorkflowDefinition } from '../../workflows/versions.js';
 import { requireSignedInUser } from '../http/auth.js';
 import type { ApiDeps } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
@@ -77,12 +79,7 @@ export async function prepareInvocations(
 ): Promise<PreparedInvocations> {
   const caller = requireSignedInUser(request);
   const payload = parseRequestInput(body, request.body);
-  const { view, record } = await deps.workflows.readable(request.caller, id);
-  const { versions } = deps.workflows.get(view, record.id);
-  const isVersion = payload.version == null && versions.some((one) => one.id === id);
-  const version = isVersion ? id : versions.at(payload.version ?? -1)?.id;
-  if (version === undefined) throw apiErrors('not-found', { what: 'workflow version', id: String(payload.version) });
-  const definition = loadWorkflowDefinition(view, version);
+  const { name, definition, workflow, version, drafts } = await resolveInvokedVersion(deps, request, id, payload);
   await failBackIfToolsMissing(deps, request, listWorkflowToolRefs(definition));
   const runs = runsIn(payload, definition);
   if (!payload.batch && runs.length !== 1) {
@@ -104,13 +101,12 @@ export async function prepareInvocations(
   await checkRemoteData(deps, caller, complete);
   const invocations: NewInvocation[] = [];
   for (const run of complete) {
-    const history = await historyFor(deps, caller, payload, record.name, run);
+    const history = await historyFor(deps, caller, payload, name, run);
     const invocation: NewInvocation = {
-      workflow: record.id,
+      workflow,
       history,
       replacements,
-      // When running another user's workflow, the caller stores a copy of that version.
-      version: view.account === caller.account ? version : deriveEntityId(caller.account, version),
+      version,
       ...(await resolveRunData(deps, request, definition, run, {
         history,
         isCopied: !('no_add_to_history' in (request.body as object)),
@@ -123,31 +119,50 @@ export async function prepareInvocations(
     const needs = await deps.workflowNeeds?.pin(caller.view, definition, invocation);
     invocations.push({ ...invocation, ...(needs && { needs }) });
   }
-  return {
-    invocations,
-    drafts: foreignVersion(caller, view, version, record.id, definition),
-    isBatch: payload.batch ?? false,
-  };
+  return { invocations, drafts, isBatch: payload.batch ?? false };
+}
+
+/** Returns the workflow version to run, with the entries that store it in the caller's account if it is not there. */
+async function resolveInvokedVersion(
+  { workflows }: Pick<ApiDeps, 'workflows'>,
+  request: FastifyRequest,
+  named: string,
+  payload: Body,
+): Promise<WorkflowVersionRefWithDrafts & { name: string; definition: WorkflowDefinition }> {
+  const caller = requireSignedInUser(request);
+  const { view, record } = await workflows.readable(request.caller, named);
+  const inner = workflows.inner(view, record.id, named);
+  if (inner) return { name: inner.name, definition: inner, ...workflows.kept(caller.view, inner, { hidden: true }) };
+  const { versions } = workflows.get(view, record.id);
+  const chosen = versions.at(payload.version ?? findVersionNumber(view, versions, named, payload.instance) ?? -1);
+  if (chosen === undefined) throw apiErrors('not-found', { what: 'workflow version', id: String(payload.version) });
+  const definition = loadWorkflowDefinition(view, chosen.id);
+  // When running another user's workflow, the caller stores a copy of that version.
+  const id = view.account === caller.account ? chosen.id : deriveEntityId(caller.account, chosen.id);
+  const drafts = caller.view.get('workflowVersion', id)
+    ? []
+    : buildWorkflowVersionDrafts({ ...chosen, id }, definition);
+  return { name: record.name, definition, workflow: record.id, version: id, drafts };
 }
 
 function runsIn(payload: Body, definition: WorkflowDefinition): NormalizedInvocationRequest[] {
   if (payload.parameters && payload.step_parameters) {
     throw apiErrors('bad-parameter', { parameter: 'step_parameters', reason: 'cannot be combined with parameters' });
   }
-  if (payload.inputs && payload.ds_map && Object.keys(payload.ds_map).length > 0) {
+  if ([payload.inputs, payload.ds_map].every((given) => Object.keys(given ?? {}).length > 0)) {
     throw apiErrors('bad-parameter', { parameter: 'ds_map', reason: 'cannot be combined with inputs' });
   }
   if (payload.effective_outputs) {
     throw apiErrors('bad-parameter', { parameter: 'effective_outputs', reason: 'is not supported' });
   }
-  if (payload.scheduler) {
+  if (payload.scheduler && payload.scheduler !== 'default') {
     throw apiErrors('bad-parameter', {
       parameter: 'scheduler',
       reason: `"${payload.scheduler}" is unknown`,
     });
   }
   return expandInvocationRequest(definition, {
-    inputs: (payload.inputs ?? payload.ds_map ?? {}) as JsonObject,
+    inputs: { ...payload.inputs, ...payload.ds_map } as JsonObject,
     inputsBy: payload.inputs_by || undefined,
     parameters: (payload.parameters ?? payload.step_parameters ?? {}) as JsonObject,
     isNormalized: payload.parameters_normalized ?? false,
@@ -200,7 +215,10 @@ function requireTools(
       const address = isExact ? parseShedToolId(tool.id) : undefined;
       const isOther = address !== undefined && found?.version !== (tool.version || address.version);
       if (found === undefined || isOther)
-        missing.set(isExact ? `${tool.id} (version ${tool.version})` : tool.id, tool.id);
+        missing.set(
+          isExact && tool.id ? `${tool.id} (version ${tool.version})` : tool.id || UNNAMED_EMBEDDED_TOOL,
+          tool.id,
+        );
     }
   };
   visit(definition);
@@ -401,19 +419,4 @@ async function startFetch(
 function libraryDataset(value: JsonValue): string | undefined {
   if (typeof value !== 'object' || value === null || Array.isArray(value)) return undefined;
   return (value.src === 'ld' || value.src === 'ldda') && typeof value.id === 'string' ? value.id : undefined;
-}
-
-function foreignVersion(
-  caller: { account: string; view: AccountView },
-  view: AccountView,
-  version: string,
-  workflow: string,
-  definition: WorkflowDefinition,
-): DraftLogEntry[] {
-  const id = deriveEntityId(caller.account, version);
-  if (view.account === caller.account || caller.view.get('workflowVersion', id)) return [];
-  return buildWorkflowVersionDrafts(
-    { id, workflow, createdAt: view.get('workflowVersion', version)?.createdAt ?? 0 },
-    definition,
-  );
 }

@@ -15,7 +15,7 @@ import {
   type ResolvedWorkflowInvocation,
 } from '../../workflows/invocations/progress.js';
 import { buildInvocationReport } from '../../workflows/invocations/report.js';
-import { getLatestWorkflowVersionIds } from '../../workflows/versions.js';
+import { getLatestWorkflowVersionIds, WORKFLOW_UUID_PATTERN } from '../../workflows/versions.js';
 import { requireAccountOrMasterKey, requireAuthenticated, requireSignedInUser } from '../http/auth.js';
 import type { ApiCaller, ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
@@ -36,7 +36,7 @@ import { iterateVisibleAccountViews } from '../users/users.js';
 import { type InvocationRequestDepKeys, prepareInvocations } from './invocation-request.js';
 
 const listQuery = z.object({
-  workflow_id: entityId.nullish(),
+  workflow_id: z.union([entityId, z.guid()]).nullish(),
   history_id: entityId.nullish(),
   job_id: entityId.nullish(),
   user_id: entityId.nullish(),
@@ -44,7 +44,7 @@ const listQuery = z.object({
   sort_desc: booleanParam.nullish(),
   include_terminal: booleanParam.nullish(),
   include_nested_invocations: booleanParam.nullish(),
-  limit: integerParam({ min: 1, max: 1000 }).nullish(),
+  limit: integerParam({ min: 1, max: 10_000 }).nullish(),
   offset: integerParam({ min: 0, max: 1_000_000 }).nullish(),
   view: z.enum(['collection', 'element']).nullish(),
   step_details: booleanParam.nullish(),
@@ -106,8 +106,9 @@ export const invocationRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
 
     app.get(`/api/workflows/:workflow/${segment}`, async (request, reply) => {
       const { workflow } = request.params as { workflow: string };
-      const { record } = await deps.workflows.readable(request.caller, workflow);
-      const query = { ...parseRequestInput(listQuery, request.query), workflow_id: record.id };
+      const { view, record } = await deps.workflows.readable(request.caller, workflow);
+      const named = deps.workflows.inner(view, record.id, workflow) ? workflow : record.id;
+      const query = { ...parseRequestInput(listQuery, request.query), workflow_id: named };
       const { total, answers } = await list(deps, requireAuthenticated(request), query);
       reply.header('total_matches', total);
       return answers;
@@ -118,21 +119,15 @@ export const invocationRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     const one = `${path}/:invocation`;
 
     app.get(one, async (request) => {
-      const { step_details: withJobs, view, legacy_job_state: isByJob } = parseRequestInput(showQuery, request.query);
-      const invocation = await found(request);
-      if (view === 'collection') return serializeInvocationSummary(invocation.view, invocation.record);
-      const waiting = waitingSteps(deps, invocation);
-      const details = {
-        ...serializeInvocationDetails(invocation, jobs, { withJobs: withJobs ?? false }),
-        ...(waiting.length > 0 && { waiting }),
-      };
-      return isByJob ? { ...details, steps: serializeStepsPerJob(invocation, jobs, withJobs ?? false) } : details;
+      const query = parseRequestInput(showQuery, request.query);
+      return show(deps, await found(request), query);
     });
 
     app.delete(one, async (request) => {
+      const query = parseRequestInput(showQuery, request.query);
       const { view, record } = await found(request);
       await invocations.cancel(view.account, record.id);
-      return serializeInvocationDetails(invocations.get(view, record.id), jobs);
+      return show(deps, invocations.get(view, record.id), query);
     });
 
     app.get(`${one}/jobs_summary`, async (request) => summarizeInvocationJobs(await found(request), jobs));
@@ -196,6 +191,21 @@ export const invocationRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     ),
   );
 };
+
+function show(
+  deps: Pick<ApiDeps, 'scheduler' | 'jobs'>,
+  invocation: ResolvedWorkflowInvocation,
+  query: z.output<typeof showQuery>,
+) {
+  if (query.view === 'collection') return serializeInvocationSummary(invocation.view, invocation.record);
+  const withJobs = query.step_details ?? false;
+  const waiting = waitingSteps(deps, invocation);
+  return {
+    ...serializeInvocationDetails(invocation, deps.jobs, { withJobs }),
+    ...(waiting.length > 0 && { waiting }),
+    ...(query.legacy_job_state && { steps: serializeStepsPerJob(invocation, deps.jobs, withJobs) }),
+  };
+}
 
 /**
  * Returns the steps, including those of subworkflows, that are blocked by something other than unfinished inputs or a
@@ -274,9 +284,16 @@ function createFilter(
   query: ListQuery,
 ): (record: InvocationRecord) => boolean {
   const job = query.job_id ? view.get('job', query.job_id) : undefined;
+  const isRunOf = (record: InvocationRecord, workflow: string) => {
+    if (WORKFLOW_UUID_PATTERN.test(workflow)) {
+      return invocations.get(view, record.id).definition.uuid.toLowerCase() === workflow.toLowerCase();
+    }
+    // A subworkflow's invocation records the outermost workflow, but is not another run of that workflow.
+    const isCounted = record.parent === undefined || query.include_nested_invocations || query.job_id;
+    return isCounted && (workflow === record.workflow || workflow === record.version);
+  };
   return (record) => {
-    if (query.workflow_id && query.workflow_id !== record.workflow && query.workflow_id !== record.version)
-      return false;
+    if (query.workflow_id && !isRunOf(record, query.workflow_id)) return false;
     if (query.history_id && query.history_id !== record.history) return false;
     if (query.include_terminal === false && record.ended) return false;
     if (!query.job_id) return true;

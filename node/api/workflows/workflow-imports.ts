@@ -9,7 +9,7 @@ import { rejectPrivateUploadUrl } from '../../jobs/upload/plan.js';
 import { fetchText } from '../../remote/text.js';
 import { resolveDownloadUrl } from '../../remote/zip-member.js';
 import { buildToolInstallHint } from '../../toolbox/shed/names.js';
-import type { WorkflowDefinition } from '../../workflows/definition.js';
+import { mapWorkflowSteps, type WorkflowDefinition } from '../../workflows/definition.js';
 import { createSubworkflowResolver } from '../../workflows/from-editor.js';
 import { getVersionSubstitutions } from '../../workflows/missing.js';
 import { createWorkflowSizeBudget, readWorkflow } from '../../workflows/read.js';
@@ -32,9 +32,13 @@ import { getCallerFairShare } from '../http/request-share.js';
 import { booleanParam, entityId, parseRequestInput } from '../http/validation.js';
 import { serializeWorkflowSummary } from '../serializers/workflow.js';
 import { extractWorkflowByHids, extractWorkflowByHidsSchema } from './workflow-extraction.js';
+import { addEmbeddedTools, installMissingTools } from './workflow-tools.js';
 import { createEditorStepModelDeps, type WorkflowDepKeys, withDefaultToolVersion } from './workflows.js';
 
-type Uses = WorkflowDepKeys | 'uploads';
+type Uses = WorkflowDepKeys | 'uploads' | 'sheds';
+
+/** `installErrors` is set if tools of the workflow could not be installed. */
+type ImportedWorkflow = WorkflowWithVersions & { installErrors?: Record<string, string> | undefined };
 
 const SOURCE_FIELDS = [
   'archive_source',
@@ -260,7 +264,7 @@ async function add(
   request: FastifyRequest,
   given: unknown,
   fields: Record<string, unknown>,
-): Promise<WorkflowWithVersions> {
+): Promise<ImportedWorkflow> {
   const { account, view } = requireSignedInUser(request);
   const { publish, importable, hidden, import_tools: installsTools } = parseRequestInput(importFlags, fields);
   if (installsTools) requireAdmin(request);
@@ -268,11 +272,15 @@ async function add(
     throw apiErrors('bad-parameter', { parameter: 'importable', reason: 'must be true for a published workflow' });
   }
   await getCallerFairShare(request).turn();
-  const definition = readWorkflow(given, createSubworkflowResolver(view));
-  const steps = definition.steps.map((step) => withDefaultToolVersion(deps, step));
-  return deps.workflows.create(
+  const read = readWorkflow(given, createSubworkflowResolver(view));
+  const failures = new Map<string, string>();
+  if (installsTools) await installMissingTools(deps, read, fields, failures);
+  // Following a link can import a workflow from a URL, so such a file adds its tools only on explicit request.
+  const addsTools = installsTools || (request.caller.admin && fields.source === undefined);
+  const definition = addsTools ? await addEmbeddedTools(deps, view, read, failures) : read;
+  const created = await deps.workflows.create(
     account,
-    { ...definition, steps },
+    mapWorkflowSteps(definition, (step) => withDefaultToolVersion(deps, step)),
     {
       ...(publish ? { published: true } : {}),
       ...(importable ? { importable } : {}),
@@ -280,6 +288,7 @@ async function add(
       ...(typeof fields.source === 'string' ? { source: fields.source } : {}),
     },
   );
+  return failures.size > 0 ? { ...created, installErrors: Object.fromEntries(failures) } : created;
 }
 
 /** Copies a workflow that the caller may read into the caller's account. */
@@ -305,12 +314,24 @@ async function copy(deps: Pick<ApiDeps, Uses>, request: FastifyRequest, id: stri
   });
 }
 
-function summary(request: FastifyRequest, workflow: WorkflowWithVersions) {
-  return serializeWorkflowSummary(requireSignedInUser(request).view, workflow);
+function summary(request: FastifyRequest, workflow: ImportedWorkflow) {
+  return {
+    ...serializeWorkflowSummary(requireSignedInUser(request).view, workflow),
+    tool_install_errors: workflow.installErrors,
+  };
 }
 
 /** Builds the import response. It reports missing tools as an error, although the workflow has been saved. */
-function buildImportResponse(deps: Pick<ApiDeps, Uses>, request: FastifyRequest, { record }: WorkflowWithVersions) {
+function buildImportResponse(
+  deps: Pick<ApiDeps, Uses>,
+  request: FastifyRequest,
+  { record, installErrors = {} }: ImportedWorkflow,
+) {
+  const failures = Object.entries(installErrors).map(([id, reason]) => `${id}: ${reason}`);
+  if (failures.length > 0) {
+    const message = `Workflow '${record.name}' was imported, but installing its tools failed. ${failures.join(' ')}`;
+    return { id: record.id, status: 'error', message, tool_install_errors: installErrors };
+  }
   const { view } = requireSignedInUser(request);
   const { definition } = deps.workflows.definition(view, record.id);
   const tools = createEditorStepModelDeps(deps, request.caller);

@@ -33,6 +33,7 @@ import {
 } from '../outputs/discovered-list.js';
 import { buildOutcomeWithoutRun } from '../outputs/outcome.js';
 import { addInheritedDatasetPermissions } from '../submit/new-access.js';
+import { buildFailedOutputUnhideEntries } from './failed-outputs.js';
 import { assignOutcomeRank, isJobOutcomeOutranked } from './ranked-outcome.js';
 import { REMOTE_JOB_RECLAIM_DELAY_MS_MAX } from './remote-runs.js';
 
@@ -410,7 +411,10 @@ export function buildOutcomeEntries(
   // creates the second run's datasets.
   const made = isJobOutcomeOutranked(outcome, job?.outcome)
     ? []
-    : addInheritedDatasetPermissions(view, buildDiscoveredOutputEntries(view, outcome, found));
+    : [
+        ...addInheritedDatasetPermissions(view, buildDiscoveredOutputEntries(view, outcome, found)),
+        ...(job && outcome.state === 'error' ? buildFailedOutputUnhideEntries(job) : []),
+      ];
   // The outcome comes last, so that a node with only a part of the log never shows the job as ended without its
   // datasets.
   return [...made, createDraftEntry('job.outcome', outcome)];

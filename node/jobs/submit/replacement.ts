@@ -30,6 +30,7 @@ export function planFailedJobReplacement(
   const { outputChanges } = failed;
   const outputs = submission.outputs.map((output) => ({
     ...output,
+    hidden: outputChanges?.[output.name]?.hidden ?? output.hidden,
     extension: outputChanges?.[output.element?.collection ?? output.name]?.extension ?? output.extension,
   }));
   const planned = planSubmission(

@@ -80,6 +80,7 @@ export function createToolParameterDataLookup(
   view: AccountView,
   historyId: string,
   deps: ToolParameterDataLookupDeps,
+  { pausesOnFailedInputs = false } = {},
 ): ToolParameterDataLookup {
   const { blobs, tables } = deps;
   const describe = (record: DatasetRecord): ToolInputDataset => ({
@@ -144,6 +145,7 @@ export function createToolParameterDataLookup(
   const account = view.get('account', view.account);
   return {
     historyId,
+    pausesOnFailedInputs,
     tables: cacheTables(tables),
     ownBuilds: () => listCustomBuilds(view),
     ownLengths: (build) => getChromosomeLengthsPath(view, build, blobs),
@@ -152,7 +154,7 @@ export function createToolParameterDataLookup(
       : {}),
     dataset(id) {
       const record = view.get('dataset', id);
-      return record === undefined || record.purged ? undefined : describe(record);
+      return record === undefined || (record.purged && !pausesOnFailedInputs) ? undefined : describe(record);
     },
     origin(dataset) {
       const job = dataset.job === undefined ? undefined : view.get('job', dataset.job);

@@ -18,7 +18,7 @@ export function validateInputDataset(
 ): string | undefined {
   const { record, content, hid } = dataset;
   if (parameter.takesFailed) return record.purged ? `Dataset ${hid} was purged.` : undefined;
-  if (context.pausesOnFailedInputs && (record.deleted || content?.state === 'error')) return undefined;
+  if (context.pausesOnFailedInputs && (record.deleted || record.purged || content?.state === 'error')) return undefined;
   if (record.purged || record.deleted) return `Dataset ${hid} was deleted.`;
   if (content?.state === 'error') return `Dataset ${hid} is in an error state and cannot be used.`;
   if (content?.state === 'discarded') return `Dataset ${hid} was discarded and cannot be used.`;

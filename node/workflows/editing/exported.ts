@@ -2,26 +2,36 @@
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import { isObject } from '../../toolbox/parameters/data-reference.js';
 import { isInputStepType } from '../check.js';
-import type { WorkflowDefinition, WorkflowStep } from '../definition.js';
+import { mapWorkflowSteps, type WorkflowDefinition, type WorkflowStep } from '../definition.js';
 import { resolveStepTool, type WorkflowEditorStepModelDeps } from '../step-model.js';
 
-type Deps = Pick<WorkflowEditorStepModelDeps, 'toolbox' | 'ownTool'>;
+export interface WorkflowExportDeps extends Pick<WorkflowEditorStepModelDeps, 'toolbox' | 'ownTool'> {
+  /** Returns the definition of a tool that was added through the API, which another server cannot install. */
+  representationOf?(uuid: string): JsonObject | undefined;
+}
 
 /**
- * Adds each step's `inputs` and `outputs` lists for export. Non-empty imported lists are preserved; empty or missing
- * ones are computed from the step and its tool.
+ * Adds each step's `inputs` and `outputs` lists and the origin of its tool for export. Imported values are preserved;
+ * empty or missing ones are computed from the step and its tool.
  */
-export function prepareWorkflowForExport(definition: WorkflowDefinition, deps: Deps): WorkflowDefinition {
-  const steps = definition.steps.map((step): WorkflowStep => {
-    if (step.subworkflow) return { ...step, subworkflow: prepareWorkflowForExport(step.subworkflow, deps) };
-    const { tool } = resolveStepTool(step, deps);
+export function prepareWorkflowForExport(definition: WorkflowDefinition, deps: WorkflowExportDeps): WorkflowDefinition {
+  return mapWorkflowSteps(definition, (step) => {
+    if (step.subworkflow) return step;
+    const { tool, change } = resolveStepTool(step, deps);
     const given = (list: JsonValue | undefined) => (Array.isArray(list) && list.length > 0 ? list : undefined);
     const inputs = given(step.rest.inputs) ?? getRuntimeInputs(step, tool?.name ?? step.tool?.id ?? '');
     const outputs =
       given(step.rest.outputs) ?? (tool?.outputs ?? []).map(({ name, format }) => ({ name, type: format }));
-    return { ...step, rest: { ...step.rest, inputs, outputs } };
+    const rest: JsonObject = { ...step.rest, inputs, outputs };
+    // Ephemeris and Planemo install a workflow's tools from this field, so it must not name a substitute's revision.
+    if (tool?.repository && !change) {
+      const { shed, owner, name, revision } = tool.repository;
+      rest.tool_shed_repository ??= { changeset_revision: revision, name, owner, tool_shed: shed };
+    }
+    const representation = step.tool?.uuid && deps.representationOf?.(step.tool.uuid);
+    if (representation) rest.tool_representation ??= representation;
+    return { ...step, rest };
   });
-  return { ...definition, steps };
 }
 
 function getRuntimeInputs({ type, label, annotation, state }: WorkflowStep, tool: string): JsonObject[] {

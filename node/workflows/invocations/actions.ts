@@ -83,7 +83,7 @@ export function applyPostJobActions(
   return {
     submissions: submissions.map((one) => ({
       ...one,
-      ...laterChanges(one, actions, { ...names, inputName: (path) => names.inputName(path, one) }),
+      ...laterChanges(one, implicit.length > 0, actions, { ...names, inputName: (path) => names.inputName(path, one) }),
       ...(actions.some(({ type }) => type === 'ValidateOutputsAction') ? { validates: true as const } : {}),
       outputs: one.outputs.map(applyForJob(one)),
       ...(one.collections ? { collections: one.collections.map(applyForJob(one)) } : {}),
@@ -102,24 +102,34 @@ export function applyPostJobActions(
 
 /**
  * Returns the name, datatype and tag changes from post-job actions that a job applies to its discovered elements and
- * copied datasets when it finishes.
+ * copied datasets when it finishes, and the outputs to show if it fails.
  */
 function laterChanges(
   job: JobSubmission,
+  isMapped: boolean,
   actions: readonly PostJobAction[],
   names: OutputRenameTemplateValues,
 ): Pick<JobSubmission, 'outputChanges'> {
   const changes = new Map<string, OutputPostJobActions>();
-  for (const { name } of [...job.outputs.filter(({ element }) => !element), ...(job.collections ?? [])]) {
+  for (const { name, hidden: isHiddenByTool } of [
+    ...job.outputs.filter(({ element }) => !element),
+    ...(job.collections ?? []),
+  ]) {
     const own = actions.filter(({ output }) => output === '' || output === name);
     const blank: Output = { name, label: '', hidden: false };
-    const { label, extension, tags = [] } = own.reduce((result, action) => applyAction(result, action, names), blank);
+    const {
+      label,
+      extension,
+      hidden,
+      tags = [],
+    } = own.reduce((result, action) => applyAction(result, action, names), blank);
     const removedTags = own.flatMap((one) =>
       one.type === 'RemoveTagDatasetAction' ? tagsIn(one.arguments, names) : [],
     );
     const isCopy = findCollectionOperation(job.tool) !== undefined && own.length > 0;
     const ofCopy = isCopy && { ...(label && { name: label }), addedTags: tags, removedTags };
-    if (ofCopy || extension) changes.set(name, { ...ofCopy, ...(extension && { extension }) });
+    const hiding = hidden && !isHiddenByTool && !isMapped && { hidden };
+    if (ofCopy || extension || hiding) changes.set(name, { ...ofCopy, ...hiding, ...(extension && { extension }) });
   }
   return changes.size > 0 ? { outputChanges: Object.fromEntries(changes) } : {};
 }

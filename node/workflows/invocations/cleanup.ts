@@ -12,6 +12,7 @@ import {
   getAllInvocationJobs,
   getToolStepOutputs,
   type ResolvedWorkflowInvocation,
+  resolveStepOutput,
 } from './progress.js';
 
 /**
@@ -50,11 +51,19 @@ function intermediates(invocation: ResolvedWorkflowInvocation): string[] {
   const consumed = new Set(
     steps.flatMap(({ connections }) => connections.map(({ from }) => `${from.step}/${from.output}`)),
   );
-  return steps.flatMap(({ type, outputs }, index) => {
+  // A pause or a subworkflow can pass a tool's output on as a workflow output, so compare ids instead of names.
+  const marked = new Set(
+    steps.flatMap(({ outputs }, index) =>
+      outputs.flatMap(({ output }) => {
+        const result = resolveStepOutput(invocation, index, output);
+        return result.is === 'known' && result.value.kind !== 'value' ? [result.value.id] : [];
+      }),
+    ),
+  );
+  return steps.flatMap(({ type }, index) => {
     if (type !== 'tool') return [];
-    const marked = new Set(outputs.map(({ output }) => output));
     return [...(getToolStepOutputs(invocation, index) ?? [])].flatMap(([name, value]) =>
-      value.kind === 'value' || marked.has(name) || !consumed.has(`${index}/${name}`) ? [] : [value.id],
+      value.kind === 'value' || marked.has(value.id) || !consumed.has(`${index}/${name}`) ? [] : [value.id],
     );
   });
 }

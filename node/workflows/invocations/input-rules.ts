@@ -1,5 +1,6 @@
 /** Derives the constraints on a workflow input from the state of its step (workflows/input-state.ts). No I/O. */
 import type { JsonValue } from '../../../protocol/account/entry.js';
+import { isObject } from '../../toolbox/parameters/data-reference.js';
 import type { WorkflowStep } from '../definition.js';
 import { isTrue, normalizeInputChoices } from '../input-state.js';
 
@@ -22,7 +23,8 @@ export function getInputConstraints({ type, state }: Pick<WorkflowStep, 'type' |
   const allowed = normalizeInputChoices(state.restrictions).map(({ value }) => value);
   return {
     optional: isTrue(state.optional),
-    default: state.default ?? undefined,
+    // Galaxy also reads a parameter's default from `{src: 'json', value}`.
+    default: (type === 'parameter_input' && isObject(state.default) ? state.default.value : state.default) ?? undefined,
     type: type === 'parameter_input' ? String(state.parameter_type ?? 'text') : type,
     multiple: isTrue(state.multiple),
     restrictions: allowed.length > 0 && !state.restrictOnConnections ? allowed : undefined,

@@ -61,6 +61,9 @@ export function expandInvocationRequest(
       const own = params[index];
       if (own !== undefined && inputs[index] === undefined) inputs[index] = inputAmong(own, index, step);
       delete params[index];
+      // An entry of an invocation's `input_step_parameters` is accepted as an input. Older BioBlend reruns send those.
+      const sent = inputs[index];
+      if (isObject(sent) && sent.parameter_value !== undefined) inputs[index] = sent.parameter_value;
       const value = inputs[index];
       const check = checkers[index];
       if (value === undefined || value === null) {
@@ -194,6 +197,7 @@ function expandBatches(inputs: JsonObject, parameters: { [step: string]: JsonObj
   const batches: Batch[] = [];
   const find = (value: JsonValue | undefined, put: Batch['put']) => {
     if (!isObject(value) || !Array.isArray(value.values) || value.batch !== true) return;
+    if (value.values.length === 0) throw cannotRun('a batch input has no values');
     batches.push({ values: value.values, isLinked: value.product !== true, put });
   };
   for (const [key, value] of Object.entries(inputs)) {

@@ -24,7 +24,7 @@ import { buildToolInstallHint } from '../../toolbox/shed/names.js';
 import type { Tool, Toolbox, ToolParameterDataLookup } from '../../toolbox/tool.js';
 import type { JavaScriptIsolate } from '../../toolbox/user-tool/evaluation.js';
 import { loadAccountUserTool } from '../../toolbox/user-tool/user-tools.js';
-import { isInputStepType } from '../check.js';
+import { getSubworkflowOutputs, isInputStepType } from '../check.js';
 import {
   ORDER_ONLY_CONNECTION,
   type WorkflowDefinition,
@@ -246,7 +246,7 @@ export class WorkflowStepRunner {
     signal: AbortSignal,
   ): { context: ToolParameterDataLookup; values: WorkflowStepDatasetValueReader } {
     const { blobs, bringBlob } = this.deps;
-    const context = { ...createToolParameterDataLookup(view, record.history, this.deps), pausesOnFailedInputs: true };
+    const context = createToolParameterDataLookup(view, record.history, this.deps, { pausesOnFailedInputs: true });
     return {
       context,
       values: new WorkflowStepDatasetValueReader(context, blobs, (blob, size) =>
@@ -360,18 +360,20 @@ export class WorkflowStepRunner {
   }
 
   /**
-   * Returns a failure message for the first connection from an output that its tool lacks. Checked before any job
-   * starts.
+   * Returns a failure message for the first connection from an output that its tool or subworkflow lacks. Checked
+   * before any job starts.
    */
   unknownOutput(view: AccountView, { steps }: WorkflowDefinition): InvocationMessage | undefined {
+    const nestedOutputs = steps.map(({ subworkflow }) => subworkflow && getSubworkflowOutputs(subworkflow));
     for (const [step, { connections, subworkflow }] of steps.entries()) {
       for (const { from } of connections) {
+        if (from.output === ORDER_ONLY_CONNECTION) continue;
         const named = steps[from.step]?.tool;
-        const tool =
-          named && from.output !== ORDER_ONLY_CONNECTION ? findStepTool(this.deps.toolbox, view, named) : undefined;
+        const tool = named && findStepTool(this.deps.toolbox, view, named);
         const [name] = from.output.split('|__part__|');
-        if (tool && !tool.outputs.some((output) => output.name === name))
-          return createOutputNotFoundMessage(step, from);
+        const exists =
+          tool?.outputs.some((output) => output.name === name) ?? nestedOutputs[from.step]?.has(from.output);
+        if (exists === false) return createOutputNotFoundMessage(step, from);
       }
       const inner = subworkflow && this.unknownOutput(view, subworkflow);
       if (inner) return nestMessageUnderStep(step, inner);

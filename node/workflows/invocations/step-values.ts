@@ -43,7 +43,7 @@ export class WorkflowStepDatasetValueReader {
    */
   async read(id: string, isText = false): Promise<JsonValue> {
     const dataset = this.context.dataset(id);
-    const file = getPrimaryFile(dataset?.content);
+    const file = dataset?.record.purged ? undefined : getPrimaryFile(dataset?.content);
     if (file === undefined || file.linked || file.size > VALUE_BYTES_MAX) {
       const fault = file && !file.linked ? 'is too large to use as' : 'has no stored content to use as';
       const reason = `the dataset "${dataset?.record.name ?? id}" ${fault} the value of a parameter`;

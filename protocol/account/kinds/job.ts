@@ -28,6 +28,8 @@ const outputChange = z.object({
   extension: z.string().max(255).optional(),
   addedTags: z.array(z.string()).optional(),
   removedTags: z.array(z.string()).optional(),
+  /** Set if the step hides the output. The output is shown if the job fails, so that the user sees the error. */
+  hidden: z.literal(true).optional(),
 });
 export type OutputPostJobActions = z.output<typeof outputChange>;
 

@@ -373,7 +373,7 @@ it('applies refactoring actions for upgrades, labels and connections', async () 
         actions: [{ action_type: 'update_step_label', step: { label: 'none' }, label: 'x' }],
       })
     ).status,
-  ).toBe(404);
+  ).toBe(400);
 });
 
 it('adds tags individually and returns invocation counts', async () => {
