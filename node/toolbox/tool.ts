@@ -187,6 +187,8 @@ export interface Tool {
   xrefs: { reftype: string; value: string }[];
   edamOperations: string[];
   edamTopics: string[];
+  /** Number of tests in the wrapper. */
+  testCount?: number;
   /**
    * How the tool runs. `internal`: implemented by the node (upload1, __DATA_FETCH__); `operation`: rearranges
    * collections; `source`: imports data from an external site; `expression`: the node evaluates JavaScript.
@@ -507,7 +509,7 @@ export interface Toolbox {
    * Loads a user-defined tool (GalaxyUserTool). Returns undefined if user tools are disabled, and throws if the
    * definition is invalid.
    */
-  ofUser?(uuid: string, representation: JsonObject): Tool | undefined;
+  ofUser?(uuid: string, representation: JsonObject, origin?: { isFromAdmin: boolean }): Tool | undefined;
   /** Replaces the set of tools that administrators added through the API (user-tool/dynamic-tools.ts). */
   place?(added: readonly AdminAddedTool[]): void;
   /**

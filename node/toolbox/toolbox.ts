@@ -247,9 +247,9 @@ export async function createToolbox(deps: ToolboxDeps, options: ToolboxOptions):
       return userCommand && prepareUserToolCommand(isolate, loadedTool, userCommand, job, context, files);
     },
     compute: (tool, ...job) => evaluateExpressionTool(isolate, loaded(tool), ...job),
-    ofUser(uuid, representation) {
+    ofUser(uuid, representation, origin) {
       if (options.userTools === false) return undefined;
-      const tool = adopted.get(uuid, representation);
+      const tool = adopted.get(uuid, representation, origin);
       known.set(tool, tool);
       return tool;
     },
@@ -257,7 +257,7 @@ export async function createToolbox(deps: ToolboxDeps, options: ToolboxOptions):
       const entries = tools.flatMap(({ uuid, hidden, representation }): [string, LoadedTool][] => {
         try {
           const tool = {
-            ...adopted.get(uuid, rewriteClassToGalaxyUserTool(representation)),
+            ...adopted.get(uuid, rewriteClassToGalaxyUserTool(representation), { isFromAdmin: true }),
             hidden,
             section: ADDED_SECTION,
           };

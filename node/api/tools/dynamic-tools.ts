@@ -5,16 +5,17 @@ import type { JsonObject } from '../../../protocol/account/entry.js';
 import { type DynamicTool, getDynamicToolId } from '../../toolbox/user-tool/dynamic-tools.js';
 import { requireAdmin } from '../http/auth.js';
 import type { ApiRouteRegistrar } from '../http/context.js';
-import { parseRequestInput } from '../http/validation.js';
+import { parseJsonField } from '../http/form-body.js';
+import { booleanParam, parseRequestInput } from '../http/validation.js';
 import { formatGalaxyTime } from '../serializers/time.js';
 
 const params = z.object({ id: z.string().max(64) });
 const createBody = z.object({
   src: z.literal('representation').default('representation'),
-  representation: z.record(z.string(), z.json()),
+  representation: z.preprocess((value) => parseJsonField(value, 'representation'), z.record(z.string(), z.json())),
   uuid: z.uuid().nullish(),
-  active: z.boolean().nullish(),
-  hidden: z.boolean().nullish(),
+  active: booleanParam.nullish(),
+  hidden: booleanParam.nullish(),
 });
 
 export const dynamicToolRoutes: ApiRouteRegistrar<'dynamicTools'> = (app, { dynamicTools }) => {

@@ -34,7 +34,7 @@ import { fillToolTestInputPlaceholders, planTestInputs } from './test-inputs.js'
 import { createEmptyTestOutputCheckResult, type ToolTestOutputCheckResult, verifyTestOutputDataset } from './verify.js';
 
 export interface ToolTestDeps extends ToolTestInputUploaderDeps {
-  jobs: Pick<JobService, 'submit' | 'submitFetch' | 'cancel' | 'onChange'>;
+  jobs: Pick<JobService, 'submit' | 'submitFetch' | 'cancel' | 'onChange' | 'local'>;
   toolbox: Pick<Toolbox, 'expand' | 'outputPlan'>;
   blobs: Pick<BlobStore, 'path' | 'has' | 'read'>;
   tables: Pick<DataTables, 'table'>;

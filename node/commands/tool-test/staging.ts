@@ -30,7 +30,7 @@ export class ToolTestInputUploadError extends Error {
 }
 
 export interface ToolTestInputUploaderDeps {
-  jobs: Pick<JobService, 'submitFetch' | 'onChange'>;
+  jobs: Pick<JobService, 'submitFetch' | 'onChange' | 'local'>;
   log: Pick<AccountLog, 'view'>;
   datasets: Pick<Datasets, 'update'>;
   collections: Pick<DatasetCollectionService, 'create'>;
@@ -183,15 +183,14 @@ class JobWaiter {
     this.off();
   }
 
-  /**
-   * Resolves when the job has finished, or becomes paused during the wait. Rejects with the signal's reason on abort.
-   */
+  /** Resolves when the job has finished or is paused. Rejects with the signal's reason on abort. */
   async when(job: string, signal: AbortSignal): Promise<void> {
     const finished = new Promise<void>((resolve) => {
       const waiting = this.waiting.get(job) ?? new Set();
       this.waiting.set(job, waiting.add(resolve));
     });
-    // The job may have finished before the listener was registered.
+    // The job may have finished or paused before the listener was registered.
+    if (this.deps.jobs.local(job)?.state === 'paused') return;
     const view = await this.deps.log.view(this.account);
     if (view.get('job', job)?.outcome === undefined) await raceWithAbortSignal(finished, signal);
   }

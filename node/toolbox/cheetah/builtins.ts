@@ -162,10 +162,18 @@ function zipIterators(sources: readonly PyValue[]): () => PyValue[] | undefined 
   };
 }
 
-/** Implements `map(f, a, b)`, stopping at the shortest iterable. Python 2 also accepts None for `f`. */
+function zipIteratorsWithPadding(sources: readonly PyValue[]): () => PyValue[] | undefined {
+  const nexts = sources.map((source) => createPythonIterator(source));
+  return () => {
+    const items = nexts.map((next) => next());
+    return items.every((item) => item === undefined) ? undefined : items.map((item) => item ?? null);
+  };
+}
+
+/** Implements `map(f, a, b)`. Python 3 stops at the shortest iterable; Python 2 pads with None, also allowed for `f`. */
 function mapped([callee = null, ...sources]: PyValue[], meter: TemplateEvaluationMeter): PyValue {
   if (sources.length === 0) throw typeError('map() must have at least two arguments.');
-  const next = zipIterators(sources);
+  const next = meter.python === 2 ? zipIteratorsWithPadding(sources) : zipIterators(sources);
   return toIteratorOrPy2List('map', meter, () => {
     const items = next();
     if (!items) return undefined;

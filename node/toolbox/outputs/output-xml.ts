@@ -56,7 +56,7 @@ export function getProvidedMetadataFileName(parent: XmlElement | undefined): str
 
 /** Parses one child of `<outputs>`. Returns undefined for elements that Galaxy also ignores. */
 function parseOutput(child: XmlElement, options: ToolOutputXmlParseOptions): CompiledToolOutputDefinition | undefined {
-  const kind = child.name === 'output' ? (child.attributes.type ?? 'data') : child.name;
+  const kind = child.name === 'output' ? (child.attributes.type ?? 'data').replace(/^bool$/, 'boolean') : child.name;
   if (options.takesValues && ['data', 'text', 'integer', 'float', 'boolean'].includes(kind)) {
     const output = { ...parseData(child, options, {}), from: child.attributes.from ?? outputName(child) };
     return kind === 'data' ? output : { ...output, format: 'expression.json', valueType: kind };

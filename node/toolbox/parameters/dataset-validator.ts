@@ -62,6 +62,8 @@ function parseRule(given: XmlElement, type: string): { passes: DatasetPredicate;
         otherwise: `The dataset's ${name} is out of range.`,
       };
     }
+    case 'dataset_metadata_in_file':
+      return fileRule(given);
     case 'dataset_metadata_in_data_table':
       return tableRule(given, true);
     case 'dataset_metadata_not_in_data_table':
@@ -146,5 +148,19 @@ function tableRule(given: XmlElement, wanted: boolean): { passes: DatasetPredica
     otherwise: wanted
       ? `The dataset's ${name} is not in the data table ${table} of this node.`
       : `The dataset's ${name} is in the data table ${table} of this node.`,
+  };
+}
+
+/** Builds the rule that looks metadata up in a file in `tool-data`, as wrappers did before there were data tables. */
+function fileRule(given: XmlElement): { passes: DatasetPredicate; otherwise: string } {
+  const [file, name] = [required(given, 'filename'), required(given, 'metadata_name')];
+  const { metadata_column: column = '0', split = '\t', line_startswith: prefix = '' } = given.attributes;
+  return {
+    passes: (dataset, { tables }) => {
+      const wanted = String(metadatum(dataset, name));
+      const rows = tables?.file?.(file, split) ?? [];
+      return rows.some((row) => row[Number(column)]?.trim() === wanted && row.join(split).startsWith(prefix.trim()));
+    },
+    otherwise: `The dataset's ${name} is not in the file ${file} of this node.`,
   };
 }

@@ -3,6 +3,7 @@ import type { RemoteFileRequest } from '../../remote/download.js';
 import { invalidWrapperError, unsupportedFeatureError } from '../errors.js';
 import type { DrillDownOptionNode, ToolSelectOption } from '../tool.js';
 import { parseColumnIndexes } from '../wrapper/columns.js';
+import { compileAttributeTemplate } from '../wrapper/source-template.js';
 import { childElement, childElements, elementText, parseXmlBoolean, type XmlElement } from '../wrapper/wrapper-xml.js';
 import { isObject, tryParseToolParameterJson } from './data-reference.js';
 import { type DynamicOptionFilter, parseOptionFilter } from './option-filters.js';
@@ -115,21 +116,34 @@ function urlSourceOf(given: XmlElement): SelectOptionsUrlSource | undefined {
   const { from_url: url, request_method: method } = given.attributes;
   if (url === undefined) return undefined;
   const text = (name: string) => elementText(childElement(given, name)).trim();
-  // The options are fetched once for all users, so the request must not depend on the user.
-  if (/\$\{?__user/.test(url + text('request_headers') + text('request_body'))) {
-    throw unsupportedFeatureError('<options from_url> that depends on the user', given);
-  }
-  const written = tryParseToolParameterJson(text('request_headers') || '{}');
+  const written = tryParseToolParameterJson(renderForVisitor(text('request_headers'), given) || '{}');
   if (!isObject(written)) throw invalidWrapperError('<request_headers> must contain a JSON object', given);
   const headers = Object.fromEntries(
     Object.entries(written).map(([name, value]) => [name.toLowerCase(), String(value)]),
   );
-  const post = { headers: { 'content-type': 'application/json', ...headers }, form: text('request_body') };
+  const post = {
+    headers: { 'content-type': 'application/json', ...headers },
+    form: renderForVisitor(text('request_body'), given),
+  };
   return {
     kind: 'url',
-    remote: { url, ...(method === 'POST' ? post : { headers }) },
+    remote: { url: renderForVisitor(url, given), ...(method === 'POST' ? post : { headers }) },
     postprocess: text('postprocess_expression'),
   };
+}
+
+/**
+ * Renders a part of the request for options as Galaxy does for a visitor, because the options are fetched once for all
+ * users.
+ * @throws `toolbox/unsupported` if the template needs a user
+ */
+function renderForVisitor(text: string, given: XmlElement): string {
+  if (!/\$\{?__user/.test(text)) return text;
+  try {
+    return compileAttributeTemplate(text, given, { check: false, python: 3 }).render(new Map([['__user__', null]]));
+  } catch {
+    throw unsupportedFeatureError('<options from_url> that depends on the user', given);
+  }
 }
 
 function sourceOf(table?: string, file?: string, dataset?: string): DynamicSelectOptionsSpec['source'] {

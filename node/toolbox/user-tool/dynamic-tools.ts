@@ -13,6 +13,7 @@ import { deriveDatasetUuid } from '../../formats/uuid.js';
 import { NODE_DATABASE_NAMESPACES } from '../../namespaces.js';
 import { toolErrors } from '../errors.js';
 import type { Toolbox } from '../tool.js';
+import { isCheetahYamlTool } from './cheetah-tool.js';
 
 const row = z.object({
   id: z.string(),
@@ -76,7 +77,7 @@ export class AdminDynamicToolService implements LifecycleService {
     if (bytes > BYTES_MAX) throw toolErrors('user-tool-large', { bytes, max: BYTES_MAX });
     const id = ids.next();
     const uuid = request.uuid?.toLowerCase() ?? deriveDatasetUuid(id);
-    const tool = toolbox.ofUser?.(uuid, rewriteClassToGalaxyUserTool(representation));
+    const tool = toolbox.ofUser?.(uuid, rewriteClassToGalaxyUserTool(representation), { isFromAdmin: true });
     if (tool === undefined) throw toolErrors('user-tools-off');
     await toolbox.checkExpressions?.(tool);
     const same = this.list().find((one) => isDeepStrictEqual(one.representation, representation));
@@ -108,8 +109,9 @@ export class AdminDynamicToolService implements LifecycleService {
   }
 }
 
-/** Rewrites `class: GalaxyTool` (administrators' tools) to `GalaxyUserTool`, which has the same format. */
+/** Rewrites `class: GalaxyTool` (administrators' tools) to `GalaxyUserTool`, which has the same format unless it is the older one. */
 export function rewriteClassToGalaxyUserTool(representation: JsonObject): JsonObject {
+  if (isCheetahYamlTool(representation)) return representation;
   return representation.class === 'GalaxyTool' ? { ...representation, class: 'GalaxyUserTool' } : representation;
 }
 

@@ -8,9 +8,8 @@ import type { ToolTest } from '../wrapper/test-case.js';
 import { parseTests } from '../wrapper/test-xml.js';
 import type { XmlElement } from '../wrapper/wrapper-xml.js';
 import { UserToolXmlBuilder } from './elements.js';
+import { getScalarFields, getYamlFields, listNamedYamlValues, type YamlFields } from './yaml-fields.js';
 import type { ParsedYamlWithPositions, YamlPath } from './yaml-source.js';
-
-type Fields = Record<string, unknown>;
 
 const KNOWN = new Set([
   'doc',
@@ -26,14 +25,16 @@ const KNOWN = new Set([
 ]);
 const DEPTH_MAX = 20;
 
+/** Parses a YAML tool's tests. With `hasBareNames`, a test may name a nested input without its group. */
 export function parseUserDefinedToolTests(
-  given: readonly Fields[],
+  given: readonly YamlFields[],
   parameters: readonly LoadedToolParameter[],
   source: ParsedYamlWithPositions,
+  { hasBareNames = false } = {},
 ): ToolTest[] {
   const problems: string[][] = [];
   const written = given.map((test, index) => {
-    const writer = new TestWriter(source);
+    const writer = new TestWriter(source, hasBareNames);
     const element = writer.test(test, parameters, ['tests', index]);
     problems.push(writer.problems);
     return element;
@@ -49,17 +50,22 @@ class TestWriter {
   readonly problems: string[] = [];
   private readonly writer: UserToolXmlBuilder;
 
-  constructor(source: ParsedYamlWithPositions) {
+  constructor(
+    source: ParsedYamlWithPositions,
+    private readonly hasBareNames: boolean,
+  ) {
     this.writer = new UserToolXmlBuilder(source);
   }
 
-  test(test: Fields, parameters: readonly LoadedToolParameter[], path: YamlPath): XmlElement {
+  test(test: YamlFields, parameters: readonly LoadedToolParameter[], path: YamlPath): XmlElement {
     for (const key of Object.keys(test)) if (!KNOWN.has(key)) this.addProblem(`the field "${key}" is not known`);
     const { expect_exit_code, expect_failure, expect_num_outputs, expect_test_failure } = test;
     const attributes = { expect_exit_code, expect_failure, expect_num_outputs, expect_test_failure };
-    return this.writer.make('test', path, scalars(attributes), [
-      ...this.group(fieldsOf(test.inputs), parameters, [...path, 'inputs'], 0),
-      ...named(test.outputs).map(([name, value], index) => this.output(name, value, [...path, 'outputs', index])),
+    return this.writer.make('test', path, getScalarFields(attributes), [
+      ...this.group(getYamlFields(test.inputs), parameters, [...path, 'inputs'], 0),
+      ...listNamedYamlValues(test.outputs).map(([name, value], index) =>
+        this.output(name, value, [...path, 'outputs', index]),
+      ),
       ...(['command', 'stdout', 'stderr'] as const).flatMap((name) =>
         test[name] === undefined ? [] : [this.asserted(`assert_${name}`, test[name], [...path, name])],
       ),
@@ -67,7 +73,7 @@ class TestWriter {
   }
 
   private group(
-    given: Fields,
+    given: YamlFields,
     parameters: readonly LoadedToolParameter[],
     path: YamlPath,
     depth: number,
@@ -80,6 +86,7 @@ class TestWriter {
       const parameter = parameters.find((one) => one.name === name);
       const at = [...path, name];
       if (!parameter) {
+        if (this.hasBareNames) return [this.plain(name, value, at)];
         this.addProblem(`there is no input "${name}"`);
         return [];
       }
@@ -89,21 +96,21 @@ class TestWriter {
             ...(parameter.test ? [parameter.test] : []),
             ...(parameter.cases ?? []).flatMap(({ inputs }) => inputs),
           ];
-          return [this.writer.make('conditional', at, { name }, this.group(fieldsOf(value), all, at, depth + 1))];
+          return [this.writer.make('conditional', at, { name }, this.group(getYamlFields(value), all, at, depth + 1))];
         }
         case 'section': {
-          const inner = this.group(fieldsOf(value), parameter.inputs ?? [], at, depth + 1);
+          const inner = this.group(getYamlFields(value), parameter.inputs ?? [], at, depth + 1);
           return [this.writer.make('section', at, { name }, inner)];
         }
         case 'repeat':
           return (Array.isArray(value) ? value : []).map((one, index) => {
-            const inner = this.group(fieldsOf(one), parameter.inputs ?? [], [...at, index], depth + 1);
+            const inner = this.group(getYamlFields(one), parameter.inputs ?? [], [...at, index], depth + 1);
             return this.writer.make('repeat', [...at, index], { name }, inner);
           });
         case 'data':
           return [this.data(name, value, at)];
         case 'data_collection':
-          return [this.writer.make('param', at, { name }, [this.collection(fieldsOf(value), at, depth)])];
+          return [this.writer.make('param', at, { name }, [this.collection(getYamlFields(value), at, depth)])];
         default:
           return [this.plain(name, value, at)];
       }
@@ -125,37 +132,52 @@ class TestWriter {
     }
     const file = fileOf(value);
     if (!file && value !== null) this.addProblem(`the input "${name}" has no file path or location`);
-    const called = fieldsOf(value).name;
+    const called = getYamlFields(value).name;
     const edits =
       typeof called === 'string' ? [this.writer.make('edit_attributes', path, { type: 'name', value: called })] : [];
     return this.writer.make('param', path, { ...file, name }, edits);
   }
 
-  private collection(given: Fields, path: YamlPath, depth: number): XmlElement {
+  private collection(given: YamlFields, path: YamlPath, depth: number): XmlElement {
     if (depth > DEPTH_MAX) this.addProblem('its collections are nested too deeply');
     const { collection_type: type, name, elements } = given;
-    const inner = (depth > DEPTH_MAX ? [] : named(elements, 'identifier')).map(([identifier, value], index) => {
-      const at = [...path, 'elements', index];
-      const fields = fieldsOf(value);
-      if (fields.class === 'Collection' || fields.elements !== undefined) {
-        return this.writer.make('element', at, { name: identifier }, [this.collection(fields, at, depth + 1)]);
-      }
-      return this.writer.make('element', at, { ...fileOf(value), name: identifier });
-    });
-    return this.writer.make('collection', path, scalars({ type, name }), inner);
+    const inner = (depth > DEPTH_MAX ? [] : listNamedYamlValues(elements, 'identifier')).map(
+      ([identifier, value], index) => {
+        const at = [...path, 'elements', index];
+        const fields = getYamlFields(value);
+        if (fields.class === 'Collection' || fields.elements !== undefined) {
+          return this.writer.make('element', at, { name: identifier }, [this.collection(fields, at, depth + 1)]);
+        }
+        return this.writer.make('element', at, { ...fileOf(value), name: identifier });
+      },
+    );
+    return this.writer.make('collection', path, getScalarFields({ type, name }), inner);
   }
 
   private output(name: string, value: unknown, path: YamlPath): XmlElement {
     if (typeof value === 'string') return this.writer.make('output', path, { name, file: value });
-    const { asserts, elements, metadata, class: kind, path: file, element_count: count, ...fields } = fieldsOf(value);
+    const {
+      asserts,
+      elements,
+      metadata,
+      class: kind,
+      path: file,
+      element_count: count,
+      ...fields
+    } = getYamlFields(value);
     const children = [
       ...(asserts === undefined ? [] : [this.asserted('assert_contents', asserts, [...path, 'asserts'])]),
-      ...named(metadata).map(([key, one]) => this.writer.make('metadata', path, { name: key, value: String(one) })),
+      ...listNamedYamlValues(metadata).map(([key, one]) =>
+        this.writer.make('metadata', path, { name: key, value: String(one) }),
+      ),
     ];
     const isCollection = kind === 'Collection' || elements !== undefined || count !== undefined;
-    const attributes = { ...scalars(fields), ...scalars({ file: fields.file ?? file, count: fields.count ?? count }) };
+    const attributes = {
+      ...getScalarFields(fields),
+      ...getScalarFields({ file: fields.file ?? file, count: fields.count ?? count }),
+    };
     if (!isCollection) return this.writer.make('output', path, { ...attributes, name }, children);
-    const inner = named(elements, 'identifier').map(([identifier, one], index) =>
+    const inner = listNamedYamlValues(elements, 'identifier').map(([identifier, one], index) =>
       this.element(identifier, one, [...path, 'elements', index], 0),
     );
     const { collection_type: type, ...rest } = attributes;
@@ -163,9 +185,9 @@ class TestWriter {
   }
 
   private element(identifier: string, value: unknown, path: YamlPath, depth: number): XmlElement {
-    const { elements, ...fields } = fieldsOf(value);
+    const { elements, ...fields } = getYamlFields(value);
     const own = this.output(identifier, fields, path);
-    const inner = (depth > DEPTH_MAX ? [] : named(elements, 'identifier')).map(([name, one], index) =>
+    const inner = (depth > DEPTH_MAX ? [] : listNamedYamlValues(elements, 'identifier')).map(([name, one], index) =>
       this.element(name, one, [...path, 'elements', index], depth + 1),
     );
     return { ...own, name: 'element', children: [...own.children, ...inner] };
@@ -182,15 +204,20 @@ class TestWriter {
     if (depth > DEPTH_MAX) return [];
     const list = Array.isArray(given) ? given.map((one, index) => ({ one, at: [...path, index] })) : [];
     if (!Array.isArray(given))
-      for (const [key, one] of named(given)) list.push({ one: { [key]: one }, at: [...path, key] });
+      for (const [key, one] of listNamedYamlValues(given)) list.push({ one: { [key]: one }, at: [...path, key] });
     return list.flatMap(({ one, at }) => {
-      const fields = fieldsOf(one);
-      const pairs: [string, Fields][] =
+      const fields = getYamlFields(one);
+      const pairs: [string, YamlFields][] =
         typeof fields.that === 'string'
           ? [[fields.that, fields]]
-          : Object.entries(fields).map(([key, value]) => [key, fieldsOf(value)]);
+          : Object.entries(fields).map(([key, value]) => [key, getYamlFields(value)]);
       return pairs.map(([that, { that: _, asserts, children, ...attributes }]) =>
-        this.writer.make(that, at, scalars(attributes), this.assertions(asserts ?? children ?? [], at, depth + 1)),
+        this.writer.make(
+          that,
+          at,
+          getScalarFields(attributes),
+          this.assertions(asserts ?? children ?? [], at, depth + 1),
+        ),
       );
     });
   }
@@ -200,30 +227,9 @@ class TestWriter {
   }
 }
 
-function fieldsOf(value: unknown): Fields {
-  return typeof value === 'object' && value !== null && !Array.isArray(value) ? (value as Fields) : {};
-}
-
-/** Returns name-value pairs from either `{a: …}` or `[{name: a, …}]`. */
-function named(value: unknown, key = 'name'): [string, unknown][] {
-  if (!Array.isArray(value)) return Object.entries(fieldsOf(value));
-  return value.map((one) => {
-    const { [key]: name, ...rest } = fieldsOf(one);
-    return [String(name ?? ''), rest];
-  });
-}
-
-function scalars(fields: Fields): Record<string, string | number | boolean> {
-  const kept: Record<string, string | number | boolean> = {};
-  for (const [key, value] of Object.entries(fields)) {
-    if (typeof value === 'string' || typeof value === 'number' || typeof value === 'boolean') kept[key] = value;
-  }
-  return kept;
-}
-
 function fileOf(value: unknown): Record<string, string | undefined> | undefined {
   if (typeof value === 'string') return { value };
-  const { path, location, filetype, dbkey } = scalars(fieldsOf(value));
+  const { path, location, filetype, dbkey } = getScalarFields(getYamlFields(value));
   if (path === undefined && location === undefined) return undefined;
   const text = (one: unknown) => (one === undefined ? undefined : String(one));
   return {

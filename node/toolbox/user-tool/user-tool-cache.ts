@@ -19,18 +19,18 @@ export class UserDefinedToolCache {
   private readonly cache = new LruCache<string, LoadedTool>(CACHED_MAX);
 
   /** Returns the loaded tool. Throws loader errors, with line numbers in the YAML that Galaxy's editor shows. */
-  get(uuid: string, representation: JsonObject): LoadedTool {
+  get(uuid: string, representation: JsonObject, { isFromAdmin = false } = {}): LoadedTool {
     const key = createHash('sha256')
-      .update(`${uuid}\n${JSON.stringify(representation)}`)
+      .update(`${uuid} ${isFromAdmin}\n${JSON.stringify(representation)}`)
       .digest('base64url');
-    return this.cache.getOrMake(key, () => load(uuid, representation));
+    return this.cache.getOrMake(key, () => load(uuid, representation, isFromAdmin));
   }
 }
 
-function load(uuid: string, representation: JsonObject): LoadedTool {
+function load(uuid: string, representation: JsonObject, isFromAdmin: boolean): LoadedTool {
   const source = stringify(representation, { blockQuote: 'literal', aliasDuplicateObjects: false, lineWidth: 0 });
-  const { head, body } = readUserTool(source, { file: FILE, check: true, id: uuid });
-  if (getToolContainers(head).length === 0)
+  const { head, body } = readUserTool(source, { file: FILE, check: true, id: uuid, isFromAdmin });
+  if (body.userCommand && getToolContainers(head).length === 0)
     throw invalidWrapperError('the tool has no container', { file: FILE, line: 1 });
   return { ...head, ...body, id: uuid, section: SECTION, source, confine: 'sandbox' };
 }

@@ -13,6 +13,7 @@ import { parseCitations, parseXrefs } from '../wrapper/about-xml.js';
 import { parseFailureRules } from '../wrapper/failure-rules.js';
 import { resolveToolProfileBehaviour } from '../wrapper/profile.js';
 import type { ToolTest } from '../wrapper/test-case.js';
+import { isCheetahYamlTool, readCheetahYamlTool } from './cheetah-tool.js';
 import { UserToolXmlBuilder } from './elements.js';
 import { findToolInputNamesInJs, parseExpressions } from './expression.js';
 import { type UserDefinedToolDocument, userDefinedToolSchema } from './schema.js';
@@ -25,14 +26,16 @@ export interface UserToolParseOptions {
   check: boolean;
   /** The id to use if the definition has none. */
   id?: string;
+  /** Whether `class: GalaxyTool` is accepted. It may contain Cheetah, which ordinary users must not supply. */
+  isFromAdmin?: boolean;
 }
 
 /** The default profile. The GalaxyUserTool format is newer than all profile changes up to this version. */
 const PROFILE = '24.2';
 
-/** Quickly checks whether YAML text declares a GalaxyUserTool, since most YAML files in tool folders do not. */
+/** Quickly checks whether YAML text declares a tool, since most YAML files in tool folders do not. */
 export function looksLikeUserTool(text: string): boolean {
-  return /^["']?class["']?\s*:\s*["']?GalaxyUserTool\b/m.test(text);
+  return /^["']?class["']?\s*:\s*["']?Galaxy(?:User)?Tool\b/m.test(text);
 }
 
 /**
@@ -44,7 +47,8 @@ export function readUserTool(
   options: UserToolParseOptions,
 ): { head: ToolMetadata; body: ToolFormAndCommandDefinition } {
   const source = new ParsedYamlWithPositions(text, options.file);
-  const file = validateDefinition(source);
+  if (options.isFromAdmin && isCheetahYamlTool(source.value)) return readCheetahYamlTool(source, options);
+  const file = validateDefinition(source, options);
   const notes: ToolWrapperWarning[] = [];
   const writer = new UserToolXmlBuilder(source);
   const root = source.spot([]);
@@ -89,6 +93,7 @@ export function readUserTool(
       action: 'command',
       license: file.license ?? undefined,
       creators: [],
+      testCount: file.tests?.length ?? 0,
       notes,
     },
     body: {
@@ -113,11 +118,15 @@ export function readUserTool(
 }
 
 /** Validates the YAML against the schema, after converting `inputs` and `outputs` from mappings to lists. */
-function validateDefinition(source: ParsedYamlWithPositions): UserDefinedToolDocument {
+function validateDefinition(
+  source: ParsedYamlWithPositions,
+  { isFromAdmin }: UserToolParseOptions,
+): UserDefinedToolDocument {
   const { value } = source;
   const isMap = typeof value === 'object' && value !== null && !Array.isArray(value);
   if (!isMap) throw invalidWrapperError('the top level is not a YAML mapping', source.spot([]));
   const fields: Record<string, unknown> = { ...value };
+  if (isFromAdmin && fields.class === 'GalaxyTool') fields.class = 'GalaxyUserTool';
   for (const name of ['inputs', 'outputs']) fields[name] = asList(fields[name]);
   const { data, problem } = validateWithSchema(userDefinedToolSchema, fields);
   if (problem === undefined) return data;

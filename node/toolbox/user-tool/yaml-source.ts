@@ -52,6 +52,12 @@ export class ParsedYamlWithPositions {
     return { file: this.file, ...this.at(this.find(path).start) };
   }
 
+  /** Returns a scalar as it was written, so that the version `1.0` does not become `1`. */
+  writtenText(path: YamlPath): string | undefined {
+    const { node } = this.find(path);
+    return isScalar(node) && node.value !== null ? node.source : undefined;
+  }
+
   /** Returns the location of a key in the mapping at `path`. */
   keySpot(path: YamlPath, key: string): WrapperSourcePosition {
     const { node } = this.find(path);

@@ -27,7 +27,7 @@ const RECORDS_MAX = 20_000;
 
 const text = z.string();
 const hash = z.string().length(43);
-const note = z.strictObject({ file: text, line: z.number(), message: text });
+const note = z.strictObject({ file: text, line: z.number(), message: text, mend: text.optional() });
 
 const headFields = z.looseObject({
   id: text.min(1),
@@ -52,7 +52,7 @@ const record = z.strictObject({
     z.strictObject({ kind: z.literal('tool'), head }),
     z.strictObject({
       kind: z.literal('problem'),
-      problem: z.object({ file: text, line: z.number().optional(), message: text }),
+      problem: z.object({ file: text, wrapper: text.optional(), line: z.number().optional(), message: text }),
       code: text,
     }),
     z.strictObject({ kind: z.literal('other') }),

@@ -59,11 +59,11 @@ export async function readWrapper(
   }
 }
 
-/** Loads a YAML file as a GalaxyUserTool. Any other YAML is not a wrapper. */
+/** Loads a YAML file as a GalaxyUserTool or GalaxyTool. Any other YAML is not a wrapper. */
 function loadYamlTool({ path, bytes }: WrapperSourceFile): WrapperLoadResult {
   const text = decodeWrapperXmlBytes(bytes, path);
   if (!looksLikeUserTool(text)) return { kind: 'other' };
-  const { head } = readUserTool(text, { file: path, check: true });
+  const { head } = readUserTool(text, { file: path, check: true, isFromAdmin: true });
   return { kind: 'tool', head: JSON.parse(JSON.stringify(head)) as ToolMetadata };
 }
 
@@ -202,7 +202,7 @@ class LazyBody implements ToolFormAndCommandDefinition {
 function parseBody(sources: ToolWrapperSourceFiles): ToolFormAndCommandDefinition {
   const { path, bytes } = sources.wrapper;
   if (hasYamlExtension(path))
-    return readUserTool(decodeWrapperXmlBytes(bytes, path), { file: path, check: false }).body;
+    return readUserTool(decodeWrapperXmlBytes(bytes, path), { file: path, check: false, isFromAdmin: true }).body;
   const expanded = expandedFrom(parseXml(bytes, path), sources);
   return readTool(expanded, { file: path, check: false }).body;
 }

@@ -140,6 +140,7 @@ function parseMetadata(
     action,
     ...(action === 'source' ? { dataSource: parseDataSourceToolXml(root) } : {}),
     ...(icon ? { icon } : {}),
+    testCount: childElements(root, 'tests').flatMap((tests) => childElements(tests, 'test')).length,
     license: root.attributes.license,
     creators: parseCreators(childElement(root, 'creator')),
     notes,
