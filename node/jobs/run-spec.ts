@@ -17,6 +17,7 @@ import {
   uploadSourceAndHashesSchema,
 } from '../../protocol/account/entries.js';
 import type { JsonObject } from '../../protocol/account/entry.js';
+import { matchedToolRulesSchema } from '../../protocol/account/kinds/job.js';
 import type { FileSource } from '../data/file-sources/file-sources.js';
 import type { FileSizeAndMtime } from '../data/file-sources/linked-files.js';
 import type { RemoteFileRequest } from '../remote/download.js';
@@ -312,6 +313,7 @@ export const jobRunResultSchema = z.object({
   /** The job's id in the batch system. */
   externalId: z.string().max(100).optional(),
   message: z.string().optional(),
+  matchedRules: matchedToolRulesSchema.optional(),
   stdout: runLog,
   stderr: runLog,
   startedAt: z.number().int(),

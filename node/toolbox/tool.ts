@@ -394,7 +394,7 @@ export type ToolFailureRule =
       when: 'exit-code';
       from: number;
       to: number;
-      level: 'warning' | 'fatal' | 'fatal_oom' | 'log';
+      level: 'warning' | 'fatal' | 'fatal_oom' | 'log' | 'qc';
       description: string;
     }
   | {
@@ -402,7 +402,7 @@ export type ToolFailureRule =
       source: 'stdout' | 'stderr' | 'both';
       /** The wrapper's Python regular expression, searched for case-insensitively. */
       pattern: string;
-      level: 'warning' | 'fatal' | 'fatal_oom' | 'log';
+      level: 'warning' | 'fatal' | 'fatal_oom' | 'log' | 'qc';
       description: string;
     };
 

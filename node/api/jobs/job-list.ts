@@ -88,6 +88,7 @@ export const jobListRoutes: ApiRouteRegistrar<'jobs' | 'accounts' | 'invocations
         among:
           getInvocationJobIds(invocations, view, query) ?? getImplicitJobIds(view, query.implicit_collection_jobs_id),
         words: query.search,
+        searchesRunners: caller.admin,
         email: query.user_details || isFull ? email : undefined,
         from,
         to,
@@ -102,7 +103,7 @@ export const jobListRoutes: ApiRouteRegistrar<'jobs' | 'accounts' | 'invocations
       found = (await slices.sorted(found, order)).slice(0, offset + limit);
     }
     return new LazyJsonList(applyOffsetAndLimit(await slices.sorted(found, order), offset, limit), (facts) => ({
-      ...(isFull ? serializeAdminJobRow(facts) : serializeJobSummary(facts)),
+      ...(caller.admin ? serializeAdminJobRow(facts) : serializeJobSummary(facts)),
       ...(query.user_details || isFull
         ? { user_email: facts.view.get('account', facts.view.account)?.email ?? null }
         : {}),

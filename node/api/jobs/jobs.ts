@@ -5,10 +5,10 @@
  */
 
 import { Readable } from 'node:stream';
-import type { FastifyRequest } from 'fastify';
+import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import { describeToolOrDataRequirement, type ToolOrDataRequirement } from '../../../protocol/account/needs.js';
-import type { AccountView } from '../../../protocol/account/records.js';
+import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
 import { findJobsByTool } from '../../data/datasets/job-queries.js';
 import { TERMINAL_JOB_STATES } from '../../data/datasets/job-state.js';
 import {
@@ -19,6 +19,7 @@ import {
 import { buildRerunParams, chooseRerunHistory } from '../../data/provenance/job-views.js';
 import { buildJobErrorReport } from '../../jobs/error-report.js';
 import { decodeTextRange } from '../../jobs/handler/run-log.js';
+import { deriveDiscoveredDatasetId, readDiscoveredOutputList } from '../../jobs/outputs/discovered-list.js';
 import { getJobRemapOption } from '../../jobs/submit/replacement.js';
 import { createToolParameterDataLookup, preloadToolFormDataOptions } from '../../jobs/submit/tool-context.js';
 import { shortToolId } from '../../toolbox/tool-address.js';
@@ -37,6 +38,7 @@ import {
   getDisplayedStderr,
   type JobWithAccountAndLiveState,
   listJobInputs,
+  serializeAdminJobRow,
   serializeFullJob,
   serializeJobDetails,
   serializeJobMetrics,
@@ -119,6 +121,24 @@ export const jobRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     return (await jobs.liveLog?.(record.id, log, range)) ?? '';
   };
 
+  /** Lists the readable datasets that were discovered beside a job's plain outputs, under Galaxy's names for them. */
+  const discoveredOutputs = async (
+    reply: FastifyReply,
+    view: AccountView,
+    { id: job, outcome, outputs }: JobRecord,
+  ) => {
+    if (outcome?.found === undefined || Object.keys(outputs).length === 0) return [];
+    await datasets.bring(view.account, outcome.found.blob, "list of the job's outputs", createDisconnectSignal(reply));
+    const mayRead = histories.items.readableBy(reply.request.caller, view);
+    return ((await readDiscoveredOutputList(deps.blobs, outcome))?.datasets ?? []).flatMap(({ key }) => {
+      if (!Object.hasOwn(outputs, key.split('/')[0] ?? '')) return [];
+      const id = deriveDiscoveredDatasetId(job, key);
+      return mayRead('dataset', id)
+        ? [{ name: `__new_primary_file_${key.replace('/', '|')}__`, dataset: { src: 'hda', id } }]
+        : [];
+    });
+  };
+
   app.post('/api/jobs/search', async (request) => {
     const { view } = requireUserOrAnonymousAccount(request);
     const body = parseRequestInput(searchBody, request.body);
@@ -146,7 +166,10 @@ export const jobRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
       ...serializeJobWaitInfo(found, jobs.prospect?.(found.record.id)),
     };
     const { account, admin } = request.caller;
-    if (admin) return { ...shown, command_line: found.record.outcome?.commandLine ?? null };
+    if (admin) {
+      const { command_line, external_id, handler, job_runner_name } = serializeAdminJobRow(found);
+      return { ...shown, command_line, external_id, handler, job_runner_name };
+    }
     // Hide the command line and the owner's e-mail address from other users.
     return found.view.account === account ? shown : { ...shown, command_line: null, user_email: null };
   });
@@ -164,14 +187,16 @@ export const jobRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     return listJobInputs(view, record).map(({ name, ref: { id, src } }) => ({ name, dataset: { src, id } }));
   });
 
-  app.get('/api/jobs/:id/outputs', async (request) => {
-    const { record } = await facts(request);
+  app.get('/api/jobs/:id/outputs', async (request, reply) => {
+    const { view, record } = await facts(request);
+    const discovered = await discoveredOutputs(reply, view, record);
     return [
       ...Object.entries(record.outputs).map(([name, id]) => ({ name, dataset: { src: 'hda', id } })),
       ...Object.entries(record.outputCollections ?? {}).map(([name, id]) => ({
         name,
         dataset_collection_instance: { src: 'hdca', id },
       })),
+      ...discovered,
     ];
   });
 

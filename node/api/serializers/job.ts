@@ -10,6 +10,7 @@ import {
   type JobRecord,
 } from '../../../protocol/account/records.js';
 import { redactNodePaths } from '../../data/datasets/command-line.js';
+import { getJobRunnerAndHandler } from '../../data/datasets/job-queries.js';
 import { getJobState, type InMemoryActiveJobState, isUploadJob, type JobState } from '../../data/datasets/job-state.js';
 import type { JobQueueEstimate } from '../../jobs/job.js';
 import type { Tool, Toolbox, ToolParameter } from '../../toolbox/tool.js';
@@ -54,18 +55,20 @@ export function serializeJobSummary(facts: JobWithAccountAndLiveState): JobSumma
     update_time: formatGalaxyTime(getLastChangeTime(record)),
     history_id: record.history,
     galaxy_version: GALAXY_VERSION.major,
+    external_id: null,
   };
 }
 
 /** Serialises a job as a row of the administrator's job list. */
 export function serializeAdminJobRow(facts: JobWithAccountAndLiveState) {
-  const { outcome, attempts } = facts.record;
+  const { outcome } = facts.record;
+  const { runner, handler } = getJobRunnerAndHandler(facts.record);
   return {
     ...serializeJobSummary(facts),
     command_line: outcome?.commandLine ?? null,
     external_id: String(outcome?.metrics?.external_id ?? facts.record.id),
-    handler: outcome?.executor ?? Object.values(attempts).at(-1)?.executor ?? null,
-    job_runner_name: String(outcome?.metrics?.runner ?? 'local'),
+    handler,
+    job_runner_name: runner,
     info: outcome?.message ?? facts.local?.reason ?? null,
     session_id: null,
   };
@@ -110,7 +113,7 @@ export function serializeFullJob(facts: JobWithAccountAndLiveState): FullJobResp
       environment_path: source ?? null,
       exact,
     })),
-    job_messages: jobMessages(outcome?.message),
+    job_messages: jobMessages(outcome),
     job_metrics: serializeJobMetrics(facts.record),
     handler: outcome?.executor ?? null,
   };
@@ -175,9 +178,12 @@ export function buildJobParametersDisplay(
     1,
     parameters,
   );
-  const outputs = Object.fromEntries(
-    Object.entries(record.outputs).map(([name, id]) => [name, [{ label: null, value: { id, src: 'hda' as const } }]]),
-  );
+  const outputs = Object.fromEntries([
+    ...Object.entries(record.outputs).map(([name, id]) => [name, [{ label: null, value: { id, src: 'hda' } }]]),
+    ...Object.entries(record.outputCollections ?? {})
+      .filter(([, id]) => view.get('collection', id)?.parent === undefined)
+      .map(([name, id]) => [name, [{ label: null, value: { id, src: 'hdca' } }]]),
+  ]);
   return { parameters, has_parameter_errors: false, outputs };
 }
 
@@ -302,7 +308,23 @@ export function serializeJobMetrics(
   return metrics;
 }
 
-function jobMessages(message: string | undefined): FullJobResponse['job_messages'] {
-  if (!message) return [];
-  return [{ type: 'exit_code', desc: message, code_desc: null, error_level: 3, exit_code: 1 }];
+/** Galaxy's numbers for the levels of `<stdio>` rules. */
+const ERROR_LEVELS: Record<string, number> = { log: 1, qc: 1.1, warning: 2, fatal: 3, fatal_oom: 4 };
+
+/** Lists the wrapper's rules that matched, followed by whatever else the node reported about the job. */
+function jobMessages(outcome: JobRecord['outcome']): FullJobResponse['job_messages'] {
+  if (!outcome?.message) return [];
+  const { matchedRules = [], message, state, exitCode } = outcome;
+  const rest = matchedRules.reduce((left, { text }) => left.replace(text, ''), message).trim();
+  const own: typeof matchedRules = rest
+    ? [{ level: state === 'ok' ? 'warning' : 'fatal', text: rest, description: '' }]
+    : [];
+  return [...matchedRules, ...own].map(({ level, text, description, stream, match = null }) => ({
+    desc: text,
+    code_desc: description || null,
+    error_level: ERROR_LEVELS[level] ?? 0,
+    // Galaxy's types require a number, also for a job that has no exit code.
+    exit_code: exitCode ?? 1,
+    ...(stream === undefined ? { type: 'exit_code' as const } : { type: 'regex' as const, stream, match }),
+  }));
 }

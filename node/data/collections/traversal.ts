@@ -5,6 +5,7 @@
  */
 import { createHash } from 'node:crypto';
 import type { AccountView, CollectionRecord, DatasetRecord } from '../../../protocol/account/records.js';
+import { isUploadJob } from '../datasets/job-state.js';
 
 /** One position in a collection, with the dataset or nested collection at that position. */
 export interface CollectionElementAtPosition {
@@ -168,7 +169,8 @@ export function getPopulatedState(view: AccountView, record: CollectionRecord): 
     const job = view.get('job', one.job);
     // Elements without a job outcome come from a run whose entries have only partly arrived.
     if (job !== undefined && job.outcome === undefined && !job.cancelled) return { is: 'new' };
-    if (one.elements.length > 0) continue;
+    // A failed tool may have written only some elements, whereas an upload lists its failed files too.
+    if (one.elements.length > 0 && (job?.outcome?.state !== 'error' || isUploadJob(job))) continue;
     if (job === undefined) return { is: 'new' };
     if (job.outcome?.state === 'ok' || job.outcome?.state === 'skipped') continue;
     failed ??= {

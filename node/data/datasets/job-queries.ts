@@ -21,6 +21,8 @@ export interface JobQuery {
   words?: string | undefined;
   /** The job owner's e-mail address, if search terms may match it. */
   email?: string | undefined;
+  /** Whether search terms may match a job's `runner:` and `handler:`, which only administrators see. */
+  searchesRunners?: boolean | undefined;
   /** Earliest update time to include, in milliseconds. `from` and `to` are both inclusive. */
   from?: number | undefined;
   to?: number | undefined;
@@ -40,11 +42,11 @@ export function selectJobs(view: AccountView, query: JobQuery, state: (job: JobR
   const fits = (job: JobIndexRow) =>
     (query.history === undefined || (job.history === query.history && isListed(job))) &&
     (query.tools === undefined || query.tools.includes(job.tool)) &&
-    (query.toolsLike === undefined || query.toolsLike.some((part) => job.tool.includes(part.replaceAll('%', '')))) &&
+    (query.toolsLike === undefined || query.toolsLike.some((part) => containsInOrder(job.tool, part.split('%')))) &&
     (query.from === undefined || job.update_time >= query.from) &&
     (query.to === undefined || job.update_time <= query.to) &&
     (query.states === undefined || query.states.includes(job.outcome ?? state(recordOf(job)))) &&
-    matchesSearch(job);
+    matchesSearch(job, query.searchesRunners ? () => recordOf(job) : undefined);
   const rows = rowsFor(view, query);
   const kept: JobIndexRow[] = [];
   for (let index = rows.length - 1; index >= 0 && kept.length < offset + limit; index--) {
@@ -96,18 +98,39 @@ export function compareJobsNewestFirst(orderBy: JobQuery['orderBy']): (a: JobRec
   return (a, b) => at(b) - at(a) || (a.id < b.id ? 1 : -1);
 }
 
+/** Returns the batch system and the node that ran a job, which Galaxy calls its runner and handler. */
+export function getJobRunnerAndHandler({ outcome, attempts }: JobRecord): { runner: string; handler: string | null } {
+  return {
+    runner: String(outcome?.metrics?.runner ?? 'local'),
+    handler: outcome?.executor ?? Object.values(attempts).at(-1)?.executor ?? null,
+  };
+}
+
+function containsInOrder(text: string, parts: readonly string[]): boolean {
+  let from = 0;
+  return parts.every((part) => {
+    const at = text.indexOf(part, from);
+    from = at + part.length;
+    return at >= 0;
+  });
+}
+
 const FIELDS = new Map([
   ['tool', 'tool'],
   ['t', 'tool'],
   ['user', 'user'],
   ['u', 'user'],
+  ['runner', 'runner'],
+  ['r', 'runner'],
+  ['handler', 'handler'],
+  ['h', 'handler'],
 ]);
 
 /** Compiles search text into a job filter. All terms must match; a quoted field value must match exactly. */
 export function compileJobSearch(
   search: string | undefined,
   email: string | undefined,
-): (job: Pick<JobRecord, 'tool'>) => boolean {
+): (job: Pick<JobRecord, 'tool'>, load?: () => JobRecord) => boolean {
   const terms = [...(search ?? '').matchAll(/(?:(\w+):)?(?:'([^']*)'|"([^"]*)"|(\S+))/g)].map(
     ([whole, name = '', single, double, plain]) => {
       const field = FIELDS.get(name.toLowerCase());
@@ -117,12 +140,13 @@ export function compileJobSearch(
       return { field, text, isWhole: field !== undefined && exact !== undefined };
     },
   );
-  return (job) =>
+  return (job, load) =>
     terms.every(({ field, text, isWhole }) => {
-      const values = [
-        ...(field === 'user' ? [] : [job.tool]),
-        ...(field === 'tool' || email === undefined ? [] : [email]),
-      ].map((value) => value.toLowerCase());
+      const values = (
+        field === 'runner' || field === 'handler'
+          ? [load && getJobRunnerAndHandler(load())[field]]
+          : [field === 'user' ? undefined : job.tool, field === 'tool' ? undefined : email]
+      ).flatMap((value) => value?.toLowerCase() ?? []);
       return values.some((value) => (isWhole ? value === text : value.includes(text)));
     });
 }

@@ -12,7 +12,7 @@ export const JOB_OUTCOME_BYTES_MAX = ACCOUNT_LOG_ENTRY_PAYLOAD_BYTES_MAX - 2 * 1
  */
 export function shrinkOutcomeToFit(outcome: JobOutcome, bytesMax = JOB_OUTCOME_BYTES_MAX): JobOutcome {
   const steps: ((outcome: JobOutcome) => JobOutcome)[] = [
-    (o) => ({
+    ({ matchedRules: _, ...o }) => ({
       ...o,
       stdout: clipText(o.stdout, 2048),
       stderr: clipText(o.stderr, 2048),

@@ -116,7 +116,7 @@ export function redactJob(
   if ('URL' in harmless) harmless.URL = '';
   const params = isUploadJob(job) && !isComplete ? {} : harmless;
   if (outcome === undefined) return { ...renamed, params };
-  const { message: _message, stdoutBlob: _stdout, stderrBlob: _stderr, ...silent } = outcome;
+  const { message: _message, matchedRules: _rules, stdoutBlob: _stdout, stderrBlob: _stderr, ...silent } = outcome;
   const shown = isComplete ? outcome : { ...silent, stdout: '', stderr: '' };
   return { ...renamed, params, outcome: { ...shown, commandLine: '' } };
 }

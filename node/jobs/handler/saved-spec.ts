@@ -37,7 +37,7 @@ const optionalLimit = z
   .transform((value) => value ?? undefined)
   .optional();
 
-const severity = { level: z.enum(['warning', 'fatal', 'fatal_oom', 'log']), description: z.string() };
+const severity = { level: z.enum(['warning', 'fatal', 'fatal_oom', 'log', 'qc']), description: z.string() };
 
 const failureRule: z.ZodType<ToolFailureRule> = z.discriminatedUnion('when', [
   z.looseObject({ when: z.literal('exit-code'), from: numberOrZero, to: numberOrZero, ...severity }),

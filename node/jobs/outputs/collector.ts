@@ -236,7 +236,7 @@ export class JobRunResultCollector {
     return { ...(toolVersion ? { toolVersion } : {}), ...assessment, ...collected, ...failed };
   }
 
-  /** Collects the declared outputs and, if the tool succeeded, the discovered datasets. */
+  /** Collects the declared outputs and the discovered datasets. */
   private async collectFiles(
     spec: JobRunSpec,
     work: ToolCommandWorkload,
@@ -266,6 +266,13 @@ export class JobRunResultCollector {
     let found: DiscoveredOutputs | undefined;
     if (assessment.state === 'ok' && hasRules) {
       found = await discoverDatasets(deps, spec.folder, { outputs, collections }, provided);
+    } else if (assessment.failure === 'tool_detected_failure' && collections.length > 0) {
+      // The files of a failed tool help to find the cause, but a problem with them must not hide that cause.
+      const plain = outputs.map(({ discover: _, ...output }) => output);
+      found = await discoverDatasets(deps, spec.folder, { outputs: plain, collections }, provided).catch(
+        () => undefined,
+      );
+      for (const file of found?.files ?? []) file.state = 'error';
     }
     const decided = outputs.map((output) => withProvidedDatatype(output, provided, found));
     const results: JobRunOutputResult[] = [];

@@ -25,6 +25,7 @@ import { formatSchemaProblem, validateWithSchema } from '../../../protocol/runti
 import { deriveEntityId } from '../../../protocol/wire/ids.js';
 import { buildElementTree, buildElementTreeDrafts } from '../../data/collections/collection-drafts.js';
 import { buildFileListDrafts, splitLongFileLists } from '../../data/datasets/content-files.js';
+import { isUploadJob } from '../../data/datasets/job-state.js';
 import { deriveDatasetUuid } from '../../formats/uuid.js';
 import { jobErrors } from '../errors.js';
 import { inputNameTags } from '../submit/name-tags.js';
@@ -145,7 +146,7 @@ export function buildDiscoveredOutputEntries(
 ): DraftLogEntry[] {
   const job = view.get('job', outcome.id);
   if (job === undefined || list === undefined) return [];
-  const made = { epoch: outcome.epoch, attempt: outcome.attempt };
+  const made = getPrecedence(job, outcome);
   const drafts: DraftLogEntry[] = [];
   const tags = inputNameTags(view, job);
   let hid = view.nextHid(job.history);
@@ -188,6 +189,11 @@ export function buildDiscoveredOutputEntries(
   return drafts;
 }
 
+/** Ranks what a run discovered. The files of a failed tool rank lowest, so that any successful run replaces them. */
+function getPrecedence(job: JobRecord, { state, epoch, attempt }: JobOutcome): { epoch: number; attempt: number } {
+  return state === 'error' && !isUploadJob(job) ? { epoch: 0, attempt: 0 } : { epoch, attempt };
+}
+
 function tagged(tags: readonly string[]): { tags?: string[] } {
   return tags.length > 0 ? { tags: [...new Set(tags)].slice(0, 200) } : {};
 }
@@ -207,7 +213,7 @@ function collectionDrafts(
       id: deriveDiscoveredDatasetId(job.id, one.key),
     })),
   );
-  const made = { epoch: outcome.epoch, attempt: outcome.attempt };
+  const made = getPrecedence(job, outcome);
   const base = {
     history: job.history,
     hid: record ? getHistoryItemNumber(record) : 1,

@@ -4,6 +4,9 @@
  * Every matching rule is reported in Galaxy's wording, and the most severe decides. Patterns use Python syntax and are
  * case-insensitive, as in Galaxy. A pattern that exceeds its step budget does not match, and the job's message says so.
  */
+
+import type { JobOutcome } from '../../../protocol/account/entries.js';
+import { clipText } from '../../data/datasets/outcome-size.js';
 import {
   InvalidPythonRegexError,
   PythonInterpreterStepBudget,
@@ -27,7 +30,11 @@ export interface ToolFailureDetectionResult {
   state: 'ok' | 'error';
   /** Messages for the user, one per line, if there are any. */
   message?: string;
+  matchedRules?: MatchedRule[];
 }
+
+type MatchedRule = NonNullable<JobOutcome['matchedRules']>[number];
+type RuleMatch = Omit<MatchedRule, 'level' | 'description'>;
 
 /**
  * Base limit on regex engine steps for one failure pattern: a few tenths of a second. A linear scan takes under a third
@@ -41,6 +48,9 @@ const STEPS_OF_CHARACTER = 0.5;
 const SHARE = 5;
 /** Maximum length of the matched text quoted in a message. */
 const MATCH_CHARS_MAX = 256;
+/** Limits for the matched rules in a job's outcome. */
+const RULES_MAX = 20;
+const RULE_CHARS_MAX = 512;
 
 export const OUT_OF_MEMORY_MESSAGE = 'The tool ran out of memory.';
 
@@ -58,32 +68,39 @@ export function applyToolFailureRules(
     return { state: 'error', message: `The tool was ended by signal ${ended.signal ?? 'unknown'}.${because}` };
   }
   const matcher = new OutputMatcher(ended, baseSteps);
-  const found: { level: ToolFailureRule['level']; text: string }[] = [];
+  const found: MatchedRule[] = [];
   // Check exit codes first, as Galaxy does, and stop at the first out-of-memory match.
   for (const rule of [...rules].sort((a, b) => Number(a.when === 'output') - Number(b.when === 'output'))) {
-    const text = rule.when === 'output' ? matcher.matched(rule) : ofExitCode(rule, ended.exitCode);
-    if (text === undefined) continue;
-    found.push({ level: rule.level, text: `${LEVELS[rule.level]}: ${text}` });
+    const match = rule.when === 'output' ? matcher.matched(rule) : ofExitCode(rule, ended.exitCode);
+    if (match === undefined) continue;
+    const description = clipText(rule.description, RULE_CHARS_MAX);
+    found.push({ ...match, level: rule.level, description, text: `${LEVELS[rule.level]}: ${match.text}` });
     if (rule.level === 'fatal_oom') break;
   }
   const worst = found.find(({ level }) => level === 'fatal_oom') ?? found.find(({ level }) => level === 'fatal');
   const lines = [...new Set(found.map(({ text }) => text)), ...matcher.notes];
   if (worst?.level === 'fatal_oom') lines.push(OUT_OF_MEMORY_MESSAGE);
   if (worst && hasDiskFullMessage(ended.stderr)) lines.push(DISK_FULL_MESSAGE);
-  return { state: worst ? 'error' : 'ok', ...(lines.length > 0 ? { message: lines.join('\n') } : {}) };
+  const matchedRules = found.slice(0, RULES_MAX).map((one) => ({ ...one, text: clipText(one.text, RULE_CHARS_MAX) }));
+  return {
+    state: worst ? 'error' : 'ok',
+    ...(found.length > 0 && { matchedRules }),
+    ...(lines.length > 0 ? { message: lines.join('\n') } : {}),
+  };
 }
 
 /** Galaxy's message prefix for each error level. Wrapper tests match this text. */
 const LEVELS: Readonly<Record<ToolFailureRule['level'], string>> = {
   log: 'Log',
+  qc: 'QC',
   warning: 'Warning',
   fatal: 'Fatal error',
   fatal_oom: 'Out of memory error',
 };
 
-function ofExitCode(rule: Extract<ToolFailureRule, { when: 'exit-code' }>, exitCode: number): string | undefined {
+function ofExitCode(rule: Extract<ToolFailureRule, { when: 'exit-code' }>, exitCode: number): RuleMatch | undefined {
   return exitCode >= rule.from && exitCode <= rule.to
-    ? `Exit code ${exitCode}${rule.description ? ` (${rule.description})` : ''}`
+    ? { text: `Exit code ${exitCode}${rule.description ? ` (${rule.description})` : ''}` }
     : undefined;
 }
 
@@ -106,21 +123,18 @@ class OutputMatcher {
   }
 
   /** Returns the rule's message if its pattern occurs in the tool's output. */
-  matched({ pattern: source, source: where, description }: OutputRule): string | undefined {
+  matched({ pattern: source, source: where, description }: OutputRule): RuleMatch | undefined {
     try {
       const pattern = new StepLimitedRegex(source, { ignoreCase: true });
-      const found =
-        (where === 'stdout' ? undefined : this.search('stderr', pattern)) ??
-        (where === 'stderr' ? undefined : this.search('stdout', pattern));
+      const inStderr = where === 'stdout' ? undefined : this.search('stderr', pattern);
+      const found = inStderr ?? (where === 'stderr' ? undefined : this.search('stdout', pattern));
       if (found === undefined) return undefined;
-      if (description === '') {
-        const text = found.text.length > MATCH_CHARS_MAX ? `${found.text.slice(0, MATCH_CHARS_MAX)}...` : found.text;
-        return `Matched on ${text}`;
-      }
+      const match = found.text.length > MATCH_CHARS_MAX ? `${clipText(found.text, MATCH_CHARS_MAX)}...` : found.text;
       // Expand group references in the description, such as `\\1` and `\\g<name>`.
-      return description.replace(/\\(?:(\d{1,2})|g<(\w+)>)/g, (_, number?: string, name?: string) =>
+      const text = description.replace(/\\(?:(\d{1,2})|g<(\w+)>)/g, (_, number?: string, name?: string) =>
         found.group(number ?? name ?? ''),
       );
+      return { stream: inStderr ? 'stderr' : 'stdout', match, text: text || `Matched on ${match}` };
     } catch (error) {
       if (!(error instanceof RegexStepLimitError || error instanceof InvalidPythonRegexError)) throw error;
       this.notes.push(`The tool's output could not be checked for the pattern ${source}: ${error.message}.`);

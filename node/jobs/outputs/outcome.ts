@@ -133,6 +133,7 @@ export function buildOutcomeFromRun(
     state: isError ? 'error' : 'ok',
     exitCode: result.exitCode,
     ...(result.message ? { message: clipText(result.message, 4096) } : {}),
+    ...(result.matchedRules && { matchedRules: result.matchedRules }),
     ...logsOf(result, details),
     endedAt: result.endedAt,
     outputs,

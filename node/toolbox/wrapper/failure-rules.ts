@@ -115,10 +115,11 @@ function sourceOf(given: XmlElement): 'stdout' | 'stderr' | 'both' {
   return out ? 'stdout' : 'stderr';
 }
 
-/** Parses a rule's error level. As in Galaxy, unknown levels are fatal; `qc` messages are only logged. */
+/** Parses a rule's error level. As in Galaxy, unknown levels are fatal. */
 function levelOf(given: XmlElement): Level {
   const text = (given.attributes.level ?? 'fatal').toLowerCase();
-  if (/log|qc|none/.test(text)) return 'log';
+  if (/log|none/.test(text)) return 'log';
+  if (text.includes('qc')) return 'qc';
   if (text.includes('warning')) return 'warning';
   return text.includes('fatal_oom') ? 'fatal_oom' : 'fatal';
 }

@@ -86,6 +86,19 @@ export const packagesUsedByJobSchema = z
   )
   .max(100);
 
+/** The wrapper's `<stdio>` rules that matched. `stream` and `match` are absent for a rule about the exit code. */
+export const matchedToolRulesSchema = z
+  .array(
+    z.object({
+      level: z.string().max(20),
+      text: z.string().max(512),
+      description: z.string().max(512),
+      stream: z.string().max(20).optional(),
+      match: z.string().max(512).optional(),
+    }),
+  )
+  .max(20);
+
 const outcome = z.object({
   id: entityId,
   epoch: z.number().int().nonnegative(),
@@ -95,6 +108,7 @@ const outcome = z.object({
   exitCode: z.number().int().nullable(),
   /** The reason for the job's failure, as one sentence. */
   message: z.string().max(4096).optional(),
+  matchedRules: matchedToolRulesSchema.optional(),
   /** Set if the job never ran because the node lacked its tool or input. Any other outcome wins (outcome-rank.ts). */
   unable: z.literal(true).optional(),
   /** Digest of a successful run's outputs. The job retains one outcome per distinct digest. Since 0.3.0. */
