@@ -1,6 +1,8 @@
 /** Serialises a tool's test cases in Galaxy's format, for external test runners. */
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
-import type { Tool, ToolParameter } from '../../toolbox/tool.js';
+import { type MatchedToolTestInput, matchTestInputs } from '../../commands/tool-test/test-inputs.js';
+import { asLoadedTool } from '../../toolbox/loaded.js';
+import type { Tool } from '../../toolbox/tool.js';
 import type {
   ExpectedToolTestCollectionElement,
   ToolTest,
@@ -10,25 +12,33 @@ import type {
   ToolTestInputCollection,
 } from '../../toolbox/wrapper/test-case.js';
 
-export function serializeToolTest(tool: Pick<Tool, 'id' | 'version' | 'name' | 'inputs'>, test: ToolTest): JsonObject {
-  const data = new Set(dataNames(tool.inputs));
-  const files = test.inputs.flatMap((input) => filesOf(input, data));
+export function serializeToolTest(tool: Tool, test: ToolTest): JsonObject {
+  const { inputs, rules } = asLoadedTool(tool);
+  const { matches, unknown } = matchTestInputs(inputs, test.inputs);
+  const files = new Map(matches.flatMap(requiredFiles).map((file) => [JSON.stringify(file), [file.value, file]]));
+  const sources = matches.flatMap(({ parameter }) => (parameter.type === 'select' && parameter.dynamic?.source) || []);
   const problems = test.problems.map(({ message }) => message);
+  if (unknown.length > 0 && rules.testNamesStrict) problems.push(`The tool has no parameter ${unknown.join(', ')}.`);
   return {
     tool_id: tool.id,
     tool_version: tool.version,
     name: `${tool.name} (${tool.id}) > Test-${test.number}`,
     test_index: test.number - 1,
-    inputs: Object.fromEntries(test.inputs.map((input) => [input.path, inputValue(input)])),
+    inputs: Object.fromEntries(matches.map((match) => [match.path, inputValue(match)])),
     outputs: test.outputs.map((output) => ({
       name: output.name,
       value: output.file ?? null,
-      attributes: expectation(output),
+      attributes: {
+        ...expectation(output),
+        primary_datasets: Object.fromEntries(
+          output.discovered.map((one) => [one.designation, [one.file ?? null, expectation(one)]]),
+        ),
+      },
     })),
     output_collections: test.collections.map(({ name, type, count, attributes, elements }) => ({
       name,
       attributes: { ...attributes, ...(type === undefined ? {} : { type }), ...(count === undefined ? {} : { count }) },
-      element_tests: elementTests(elements),
+      element_tests: elementTests(elements, rules.elementOrder),
     })),
     stdout: assertions(test.stdout),
     stderr: assertions(test.stderr),
@@ -39,66 +49,81 @@ export function serializeToolTest(tool: Pick<Tool, 'id' | 'version' | 'name' | '
     expect_test_failure: test.expectTestFailure,
     num_outputs: test.expectNumOutputs ?? null,
     maxseconds: test.maxSeconds ?? null,
-    required_files: files,
-    required_data_tables: [],
-    required_loc_files: [],
+    required_files: [...files.values()],
+    required_data_tables: sources.flatMap((source) => (source.kind === 'table' ? source.table : [])),
+    required_loc_files: sources.flatMap((source) => (source.kind === 'file' ? source.file : [])),
     error: problems.length > 0,
     exception: problems.length > 0 ? problems.join(' ') : null,
   };
 }
 
 /** Serialises a test input as a list of values, unless it is a collection or structured JSON. */
-function inputValue(input: ToolTestInput): JsonValue {
-  if (input.collection) return collectionOf(input.collection);
-  if (input.json !== undefined) return input.json;
-  return input.values ?? [input.value ?? null];
+function inputValue(match: MatchedToolTestInput): JsonValue {
+  const { input, value } = match;
+  if (input?.collection) return collectionOf(input.collection);
+  if (input?.json !== undefined) return input.json;
+  const files = requiredFiles(match);
+  if (files.length > 0) return files.map((file) => file.value);
+  return [value].flat().map((one) => (one === null ? null : String(one)));
 }
 
 function collectionOf({ type, name, elements }: ToolTestInputCollection): JsonObject {
   return {
     model_class: 'TestCollectionDef',
+    attributes: { type },
     collection_type: type,
     name,
-    elements: elements.map(({ identifier, input, collection }) => ({
-      element_identifier: identifier,
-      element_definition: collection ? collectionOf(collection) : input ? inputValue(input) : null,
-    })),
+    elements: elements.map(({ identifier, input, collection }) => {
+      const [file = null] = input ? filesOf(input) : [];
+      return {
+        element_identifier: identifier,
+        element_definition: collection
+          ? collectionOf(collection)
+          : { name: identifier, value: file?.value ?? null, attributes: file },
+      };
+    }),
   };
 }
 
-/** Returns the names of the dataset parameters, whose test values are file names. */
-function dataNames(parameters: readonly ToolParameter[]): string[] {
-  return parameters.flatMap(({ name, type, inputs = [], cases = [] }) => [
-    ...(type === 'data' ? [name] : []),
-    ...dataNames(inputs),
-    ...cases.flatMap((one) => dataNames(one.inputs)),
-  ]);
+type RequiredFile = JsonObject & { value: string };
+
+function requiredFiles({ parameter, input }: MatchedToolTestInput): RequiredFile[] {
+  if (input?.collection) return filesIn(input.collection);
+  return input && ['data', 'hidden_data'].includes(parameter.type) ? filesOf(input, parameter.multiple) : [];
 }
 
-function filesOf(input: ToolTestInput, data: ReadonlySet<string>): JsonValue[] {
-  if (input.collection) {
-    const inner = (collection: ToolTestInputCollection): JsonValue[] =>
-      collection.elements.flatMap((one) =>
-        one.collection ? inner(one.collection) : one.input ? fileOf(one.input) : [],
-      );
-    return inner(input.collection);
-  }
-  return data.has(input.path.split('|').at(-1) ?? '') ? fileOf(input) : [];
+function filesIn({ elements }: ToolTestInputCollection): RequiredFile[] {
+  return elements.flatMap(({ input, collection }) => (collection ? filesIn(collection) : input ? filesOf(input) : []));
 }
 
-function fileOf(input: ToolTestInput): JsonValue[] {
-  if (input.value === undefined) return [];
-  return [[input.value, { value: input.value, ftype: input.ftype ?? null, dbkey: input.dbkey ?? null }]];
+function filesOf(input: ToolTestInput, isMultiple = false): RequiredFile[] {
+  const { attributes, ftype = 'auto', dbkey = '?', metadata, compositeData, edits } = input;
+  const split = (text = '') => (isMultiple ? text.split(',') : [text]).flatMap((one) => one.trim() || []);
+  const locations = split(input.location);
+  const names = input.values ?? split(input.value || compositeData[0]);
+  return (names.length > 0 ? names : locations.map((url) => url.split('/').at(-1) ?? url)).map((value, index) => ({
+    ...attributes,
+    value,
+    ftype,
+    dbkey,
+    metadata,
+    location: locations[index] ?? null,
+    composite_data: compositeData,
+    // Test runners require a name for a composite dataset.
+    edit_attributes: compositeData.length > 0 ? [{ type: 'name', value }, ...edits] : edits,
+  }));
 }
 
-function elementTests(elements: readonly ExpectedToolTestCollectionElement[]): JsonObject {
+function elementTests(elements: readonly ExpectedToolTestCollectionElement[], isOrdered: boolean): JsonObject {
   return Object.fromEntries(
-    elements.map((element) => [
-      element.identifier,
-      element.elements.length > 0
-        ? { elements: elementTests(element.elements) }
-        : [element.file ?? null, expectation(element)],
-    ]),
+    elements.map((element, index) => {
+      const checks = {
+        ...expectation(element),
+        elements: elementTests(element.elements, isOrdered),
+        ...(isOrdered && { expected_sort_order: index }),
+      };
+      return [element.identifier, element.elements.length > 0 ? checks : [element.file ?? null, checks]];
+    }),
   );
 }
 
@@ -108,6 +133,11 @@ function expectation(wanted: ToolTestDatasetChecks): JsonObject {
     lines_diff: wanted.linesDiff,
     delta: wanted.delta,
     delta_frac: wanted.deltaFrac ?? null,
+    metric: wanted.metric,
+    eps: wanted.eps,
+    pin_labels: wanted.pinLabels ?? null,
+    location: wanted.location ?? null,
+    ...(wanted.json !== undefined && { object: wanted.json }),
     sort: wanted.sort,
     decompress: wanted.decompress,
     ftype: wanted.ftype ?? null,

@@ -3,14 +3,19 @@
  */
 
 import type { FastifyReply, FastifyRequest } from 'fastify';
-import type { JsonObject } from '../../../protocol/account/entry.js';
+import { z } from 'zod';
+import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import type { AccountView } from '../../../protocol/account/records.js';
 import { submitToolRun, type ToolRunResult } from '../../jobs/submit/run-tool.js';
+import { isObject } from '../../toolbox/parameters/data-reference.js';
 import type { Tool } from '../../toolbox/tool.js';
+import { requireUserOrAnonymousAccount } from '../http/auth.js';
 import type { ApiDeps } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { failBackIfToolsMissing } from '../http/seek-tools.js';
 import { entityId, parseRequestInput } from '../http/validation.js';
+
+const libraryInputs = z.object({ 'library datasets': z.array(entityId).max(1000) });
 
 /** Finds a tool by id and version. As in Galaxy, `latest` or an unknown version resolves to the newest. */
 export function findTool(
@@ -46,7 +51,20 @@ export async function findToolToRun(
 /** Submits a tool run. If parameters are invalid, sends a 400 response with the errors and returns undefined. */
 export async function runTool(
   reply: FastifyReply,
-  deps: Pick<ApiDeps, 'toolbox' | 'jobs' | 'datatypes' | 'blobs' | 'tables' | 'notices' | 'mail' | 'collections'>,
+  deps: Pick<
+    ApiDeps,
+    | 'toolbox'
+    | 'jobs'
+    | 'datatypes'
+    | 'blobs'
+    | 'tables'
+    | 'notices'
+    | 'mail'
+    | 'collections'
+    | 'libraries'
+    | 'histories'
+    | 'datasets'
+  >,
   caller: { account: string; view: AccountView },
   history: string,
   tool: Tool,
@@ -61,6 +79,9 @@ export async function runTool(
     inputs,
     usesJobCache: options.reuses === true,
     credentials: options.credentials ?? undefined,
+    inputs: await withLibraryCopies(deps, reply.request, history, inputs),
+    // The web client sends this option among the inputs.
+    usesJobCache: options.reuses === true || String(inputs.use_cached_job).toLowerCase() === 'true',
     isMailWanted: () => String(inputs.send_email_notification) === 'true',
     replacedJob: () => (failed === undefined || failed === null ? undefined : parseRequestInput(entityId, failed)),
   });
@@ -68,4 +89,34 @@ export async function runTool(
   const reasons = Object.entries(result.errors).map(([parameter, reason]) => `${parameter}: ${reason}`);
   reply.code(400).send({ err_msg: reasons.join(' '), err_code: 400008, err_data: result.errors });
   return undefined;
+}
+
+/** Copies the library datasets among the inputs into the history, as Galaxy does, and refers to the copies. */
+async function withLibraryCopies(
+  { libraries }: Pick<ApiDeps, 'libraries'>,
+  request: FastifyRequest,
+  history: string,
+  inputs: JsonObject,
+): Promise<JsonObject> {
+  if (findLibraryReferences(inputs).length === 0) return inputs;
+  const caller = requireUserOrAnonymousAccount(request);
+  const changed = structuredClone(inputs);
+  const references = findLibraryReferences(changed);
+  const ids = parseRequestInput(libraryInputs, { 'library datasets': references.map(({ id }) => id) })[
+    'library datasets'
+  ];
+  // Find all datasets first, so that nothing is copied if the caller may not read one of them.
+  const found = await Promise.all(
+    [...new Set(ids)].map(async (id) => ({ id, place: await libraries.dataset(caller, id) })),
+  );
+  for (const { id, place } of found) {
+    const [copy] = await libraries.copyDatasets(caller, place, [place.dataset], history);
+    for (const reference of references) if (reference.id === id) Object.assign(reference, { src: 'hda', id: copy?.id });
+  }
+  return changed;
+}
+
+function findLibraryReferences(value: JsonValue): JsonObject[] {
+  if (isObject(value) && (value.src === 'ldda' || value.src === 'ld')) return [value];
+  return typeof value === 'object' && value !== null ? Object.values(value).flatMap(findLibraryReferences) : [];
 }

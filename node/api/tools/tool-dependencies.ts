@@ -18,6 +18,7 @@ const summaryQuery = z.object({
   tool_ids: commaListSchema.optional(),
   resolver_type: z.string().max(255).optional(),
 });
+const removalBody = z.object({ paths: z.array(z.string().max(4096)).max(1000) });
 const installBody = z.object({ tool_ids: z.array(z.string().max(1024)).min(1).max(1000) });
 
 export const toolDependencyRoutes: ApiRouteRegistrar<'toolbox' | 'sheds'> = (app, { toolbox, sheds }) => {
@@ -56,6 +57,15 @@ export const toolDependencyRoutes: ApiRouteRegistrar<'toolbox' | 'sheds'> = (app
   app.get('/api/dependency_resolvers/unused_paths', async (request) => {
     requireAdmin(request);
     return [];
+  });
+
+  app.put('/api/dependency_resolvers/unused_paths', async (request) => {
+    requireAdmin(request);
+    if (parseRequestInput(removalBody, request.body).paths.length === 0) return null;
+    throw apiErrors('bad-parameter', {
+      parameter: 'paths',
+      reason: 'may only name unused environments, and this node lists none; remove an environment with conda',
+    });
   });
 };
 

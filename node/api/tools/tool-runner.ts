@@ -7,6 +7,7 @@
 import { createHash } from 'node:crypto';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
+import type { JsonObject } from '../../../protocol/account/entry.js';
 import { buildContentSecurityPolicy, CSP_HEADER } from '../../../protocol/runtime/http/content-policy.js';
 import { createToolParameterDataLookup } from '../../jobs/submit/tool-context.js';
 import { getBareHostname, parseDownloadUrl } from '../../remote/allowed-hosts.js';
@@ -15,7 +16,7 @@ import {
   type DataSourceToolCallbackParams,
   translateDataSourceResponse,
 } from '../../toolbox/data-source.js';
-import type { Tool } from '../../toolbox/tool.js';
+import type { DataSourceToolConfig, Tool } from '../../toolbox/tool.js';
 import { isAnonymousCaller, requireSignedInUser } from '../http/auth.js';
 import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { renderInterstitialPage } from '../http/entry-page.js';
@@ -39,9 +40,13 @@ const siteParamsSchema = z.record(
   z.string().max(200),
   z.union([z.string(), z.array(z.string()).transform((all) => all.at(-1) ?? '')]),
 );
+const scriptParamsSchema = z.record(
+  z.string().max(200),
+  z.union([z.string().max(FORM_CHARS_MAX), z.number(), z.boolean()]).transform(String),
+);
 
 export const dataSourceToolRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
-  const { toolbox, options } = deps;
+  const { toolbox } = deps;
   const sourceTool = (id: unknown) => {
     const tool = typeof id === 'string' ? toolbox.tool(id) : undefined;
     return tool?.dataSource && { tool, source: tool.dataSource };
@@ -52,12 +57,7 @@ export const dataSourceToolRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     const found = sourceTool(id);
     if (found === undefined) throw apiErrors('no-such', { what: 'data source', id });
     if (isAnonymousCaller(request.caller)) return signInFirst(request, reply);
-    const back = (path: string) => {
-      const url = new URL(path, getRequestBaseUrl(request, options.publicUrl));
-      url.searchParams.set('tool_id', id);
-      url.searchParams.set(TOKEN_PARAM, getReturnToken(request, id));
-      return url.href;
-    };
+    const back = (path: string) => getReturnUrl(deps, request, id, path);
     return reply.header('cache-control', 'no-store').redirect(buildDataSourceUrl(found.source, back), 302);
   });
 
@@ -88,10 +88,56 @@ export const dataSourceToolRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     if (isAnonymousCaller(request.caller)) return signInFirst(request, reply);
     if (request.caller.via === 'session' && visit !== getReturnToken(request, tool.id))
       return sendConfirmationPage(request, reply, tool, translated);
-    await importFromSite(deps, request, tool, siteParams, translated);
+    await importFromSite(deps, request, tool, { siteParams, translated });
     return reply.redirect('/', 303);
   });
 };
+
+/** Runs a data source for a script, which passes the parameters that the external site would send. */
+export function runDataSource(
+  deps: Pick<ApiDeps, Uses>,
+  request: FastifyRequest,
+  tool: Tool,
+  history: string,
+  inputs: JsonObject,
+) {
+  const siteParams = parseRequestInput(scriptParamsSchema, inputs);
+  // A script may also use Galaxy's name of a parameter, such as `dbkey`, instead of the site's.
+  const source = tool.dataSource as DataSourceToolConfig;
+  const words = source.words.filter(({ name, from }) => from in siteParams || !(name in siteParams));
+  const translated = translateDataSourceResponse({ ...source, words }, siteParams);
+  if (translated.URL) return importFromSite(deps, request, tool, { siteParams, translated }, history);
+  throw apiErrors('bad-parameter', {
+    parameter: 'URL',
+    reason: `is missing: ${tool.name} imports data that you select on an external website. Open the tool in a browser`,
+  });
+}
+
+/** Completes the addresses in a data source's form, to which the external site sends the user back. */
+export function withAbsoluteReturnUrls(
+  deps: Pick<ApiDeps, 'options'>,
+  request: FastifyRequest,
+  tool: Tool,
+  form: JsonObject,
+): JsonObject {
+  const base = getRequestBaseUrl(request, deps.options.publicUrl);
+  const inputs = (form.inputs as JsonObject[]).map((input) =>
+    input.type === 'baseurl' && String(input.value).startsWith('/') ? { ...input, value: base + input.value } : input,
+  );
+  return { ...form, inputs, action: tool.dataSource?.url ?? null };
+}
+
+function getReturnUrl(
+  { options }: Pick<ApiDeps, 'options'>,
+  request: FastifyRequest,
+  tool: string,
+  path: string,
+): string {
+  const url = new URL(path, getRequestBaseUrl(request, options.publicUrl));
+  url.searchParams.set('tool_id', tool);
+  url.searchParams.set(TOKEN_PARAM, getReturnToken(request, tool));
+  return url.href;
+}
 
 /**
  * Submits a URL upload for the data selected on the external site.
@@ -101,11 +147,11 @@ async function importFromSite(
   deps: Pick<ApiDeps, Uses>,
   request: FastifyRequest,
   tool: Tool,
-  siteParams: DataSourceToolCallbackParams,
-  translated: DataSourceToolCallbackParams,
-): Promise<void> {
+  { siteParams, translated }: Record<'siteParams' | 'translated', DataSourceToolCallbackParams>,
+  target?: string,
+) {
   const caller = requireSignedInUser(request);
-  const history = await deps.histories.target(caller.view, undefined);
+  const history = await deps.histories.target(caller.view, target);
   const context = createToolParameterDataLookup(caller.view, history.id, deps);
   const [output] = deps.toolbox.outputPlan(tool, { state: { ...translated }, inputs: {} }, context).outputs;
   const type = translated.data_type || output?.extension || 'auto';
@@ -126,7 +172,7 @@ async function importFromSite(
   };
   const files = new Map();
   const items = await resolveUploadItems(deps, caller, [planned], {}, files);
-  await submitUpload(deps, caller, { history: history.id, tool: '__DATA_FETCH__', items }, files);
+  return submitUpload(deps, caller, { history: history.id, tool: '__DATA_FETCH__', items }, files);
 }
 
 function signInFirst(request: FastifyRequest, reply: FastifyReply): FastifyReply {

@@ -14,7 +14,7 @@ import { createToolParameterDataLookup, preloadToolFormDataOptions } from '../..
 import { DATATYPE_CONVERTER_INPUT_NAME } from '../../toolbox/conversions.js';
 import { buildParameterSchema } from '../../toolbox/parameters/parameter-schema.js';
 import { getVersionlessToolId } from '../../toolbox/shed-tools.js';
-import type { Tool, Toolbox } from '../../toolbox/tool.js';
+import type { Tool } from '../../toolbox/tool.js';
 import { shortToolId, stripToolIdVersion } from '../../toolbox/tool-address.js';
 import { hasYamlExtension } from '../../toolbox/wrapper/wrapper-file.js';
 import { requireAdmin, requireUserOrAnonymousAccount } from '../http/auth.js';
@@ -23,6 +23,7 @@ import { apiErrors } from '../http/errors.js';
 import { parseJsonField, readForm, releaseUploadedFiles } from '../http/form-body.js';
 import { LazyJsonList } from '../http/long-json.js';
 import { matchesIfNoneMatch } from '../http/ranges.js';
+import { sendTextAsQuotedJson } from '../http/text.js';
 import { booleanParam, entityId, parseRequestInput } from '../http/validation.js';
 import { isWebClient } from '../http/web-client.js';
 import { serializeDatasetDetails, withOutputName } from '../serializers/dataset.js';
@@ -30,11 +31,12 @@ import { serializeJobSummary } from '../serializers/job.js';
 import { serializeCollectionLazily } from '../serializers/long-collection.js';
 import { serializeDependencyStatus, serializeToolPackageRequirements } from '../serializers/requirement.js';
 import { getHiddenSectionToolIds, isToolListed, serializeToolPanelSections } from '../serializers/tool-panel.js';
-import { serializeToolTest } from '../serializers/tool-tests.js';
 import { planLegacyUpload } from '../uploads/upload-form.js';
 import { resolveUploadItems, submitUpload } from '../uploads/uploads.js';
 import { credentialsContextParam } from '../users/tool-credentials.js';
 import { findTool, findToolToRun, runTool } from './run-tool.js';
+import { runDataSource, withAbsoluteReturnUrls } from './tool-runner.js';
+import { findToolTestFile, listToolTests, sendToolTestFile, summarizeToolTests } from './tool-test-data.js';
 
 /** Request body for converting a dataset, or all datasets of a collection. */
 const conversionBody = z.object({
@@ -55,6 +57,7 @@ type Uses =
   | 'datatypes'
   | 'jobs'
   | 'landings'
+  | 'libraries'
   | 'uploads'
   | 'blobs'
   | 'tables'
@@ -94,6 +97,7 @@ const runBody = z.object({
   tool_uuid: z.string().max(64).nullish(),
   tool_version: z.string().max(255).nullish(),
   history_id: entityId.nullish(),
+  data_manager_mode: z.string().max(100).nullish(),
   input_format: z.enum(['legacy', '21.01']).optional(),
   /** Whether to reuse the outputs of an earlier job with the same inputs. */
   use_cached_job: booleanParam.nullish(),
@@ -131,7 +135,7 @@ export const toolRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
       .map(describe);
   });
 
-  app.get('/api/tools/tests_summary', async () => ({}));
+  app.get('/api/tools/tests_summary', async () => summarizeToolTests(toolbox.tools()));
   app.get('/api/tools/all_requirements', async () => toolbox.tools().flatMap(serializeToolPackageRequirements));
 
   app.post('/api/tools', async (request, reply) => {
@@ -153,6 +157,13 @@ export const toolRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
         return await submitUpload(deps, caller, { history: history.id, tool: 'upload1', items }, files);
       }
       const tool = await findToolToRun(deps, request, body.tool_uuid ?? body.tool_id ?? '', body.tool_version);
+      if (tool.dataSource) return await runDataSource(deps, request, tool, history.id, inputs);
+      if (tool.dataManager && (body.data_manager_mode ?? 'populate') !== 'populate') {
+        throw apiErrors('bad-parameter', {
+          parameter: 'data_manager_mode',
+          reason: 'can only be populate on this node',
+        });
+      }
       const submitted = await runTool(reply, deps, caller, history.id, tool, inputs, {
         reuses: body.use_cached_job,
         credentials: body.credentials_context,
@@ -178,14 +189,15 @@ export const toolRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     const tool = await findToolToRun(deps, request, query.tool_uuid ?? id, version);
     switch (part) {
       case 'build':
-        return buildForm(deps, request, tool, parseRequestInput(buildBody, request.query));
+        return buildForm(deps, request, tool, readBuildRequest(request));
       case 'citations':
         return tool.citations.map(({ type, content }) => ({ format: 'bibtex', type, content }));
       case 'raw_tool_source':
+        if (deps.options['api.strictGalaxy']) requireAdmin(request);
         return reply
           .type('text/plain; charset=utf-8')
           .header('language', hasYamlExtension(tool.file) ? 'yaml' : 'xml')
-          .send(tool.source);
+          .send(hasYamlExtension(tool.file) ? tool.source : tool.source.trim());
       case 'requirements':
         return toolbox.packages?.(tool).map(serializeDependencyStatus) ?? serializeToolPackageRequirements(tool);
       case 'inputs':
@@ -197,7 +209,14 @@ export const toolRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
       case 'icon':
         return sendIcon(request, reply, tool.id, await toolbox.icon?.(tool));
       case 'test_data':
-        return testsOf(toolbox, query.tool_version === '*' ? versionsOf(toolbox, tool) : [tool]);
+        return listToolTests(toolbox, tool, { allVersions: query.tool_version === '*' });
+      case 'test_data_download':
+        return sendToolTestFile(reply, await findToolTestFile(toolbox, tool, request));
+      case 'test_data_path':
+        requireAdmin(request);
+        return sendTextAsQuotedJson(reply, await findToolTestFile(toolbox, tool, request));
+      case 'xrefs':
+        return tool.xrefs;
       default:
         throw apiErrors('not-found', { what: `${part} of a tool`, id });
     }
@@ -226,7 +245,7 @@ export const toolRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
       const result = await runTool(reply, deps, caller, history.id, tool, { [DATATYPE_CONVERTER_INPUT_NAME]: values });
       return result === undefined ? reply : serializeToolRun(deps, caller.account, caller.view, result);
     }
-    if (part === 'install_dependencies') {
+    if (part === 'install_dependencies' || part === 'dependencies') {
       requireAdmin(request);
       const tool = findTool(deps, request, id, undefined);
       const error = await deps.sheds.installPrograms?.([tool.id]);
@@ -236,7 +255,7 @@ export const toolRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
       }));
     }
     if (part !== 'build') throw apiErrors('no-endpoint', { method: 'POST', path: '/api/tools/…' });
-    const body = parseRequestInput(buildBody, request.body);
+    const body = readBuildRequest(request);
     const tool = await findToolToRun(deps, request, body.tool_uuid ?? id, body.tool_version ?? body.version);
     return buildForm(deps, request, tool, body);
   });
@@ -262,7 +281,9 @@ const PARTS = new Set([
   'icon',
   'inputs',
   'install_dependencies',
+  'dependencies',
   'diagnostics',
+  'xrefs',
 ]);
 
 /** Splits a path such as `a/b/build` into the tool id `a/b` and the sub-resource `build`. */
@@ -290,12 +311,11 @@ function sendIcon(
   return reply.type('image/png').send(icon);
 }
 
-function versionsOf(toolbox: Toolbox, of: Tool): Tool[] {
-  return toolbox.tools().filter((tool) => getVersionlessToolId(tool) === getVersionlessToolId(of));
-}
-
-function testsOf(toolbox: Toolbox, tools: readonly Tool[]): JsonObject[] {
-  return tools.flatMap((tool) => (toolbox.tests?.(tool) ?? []).map((test) => serializeToolTest(tool, test)));
+/** Reads a form request from its query and body. Without `inputs`, the other fields are the values, as in Galaxy. */
+function readBuildRequest({ query, body }: FastifyRequest): z.output<typeof buildBody> {
+  const { key: _key, ...fields } = { ...(query as JsonObject), ...parseRequestInput(inputsSchema, body ?? {}) };
+  const values = Object.entries(fields).filter(([name]) => !Object.hasOwn(buildBody.shape, name) && name !== 'id');
+  return parseRequestInput(buildBody, { inputs: Object.fromEntries(values), ...fields });
 }
 
 async function buildForm(
@@ -311,11 +331,12 @@ async function buildForm(
   const inputs = landing ? landing.state : parseJsonField(body.inputs ?? {}, 'inputs');
   if (history) await preloadToolFormDataOptions(view, history, deps);
   await toolbox.loadChoices?.(tool);
-  return toolbox.form(
+  const form = toolbox.form(
     tool,
     createToolParameterDataLookup(view, history?.id ?? '', deps),
     parseRequestInput(inputsSchema, inputs),
   );
+  return tool.dataSource ? withAbsoluteReturnUrls(deps, request, tool, form) : form;
 }
 
 const inputsSchema = z.record(z.string(), z.json());
@@ -342,7 +363,7 @@ function serializeToolRun(
   const collectionsOf = (named: Record<string, string> | undefined) =>
     Object.entries(named ?? {}).flatMap(([name, id]) => {
       // Skip a mapped job's collection, which is reported as part of its parent implicit collection.
-      if (view.get('collection', id)?.parent !== undefined) return [];
+      if (implicit && view.get('collection', id)?.parent !== undefined) return [];
       return [{ name, id }];
     });
   const shaped = (named: { name: string; id: string }[]) =>

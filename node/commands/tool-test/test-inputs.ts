@@ -38,6 +38,15 @@ export interface ToolTestInputPlan {
   unknown: string[];
 }
 
+/** The value that a test gives a parameter, under the parameter's full path. */
+export interface MatchedToolTestInput {
+  path: string;
+  parameter: LoadedToolParameter;
+  /** Absent for a conditional's selector that follows from the other inputs. */
+  input?: ToolTestInput;
+  value: JsonValue;
+}
+
 const FILE = '__test_file';
 const COLLECTION = '__test_collection';
 const DATA = new Set(['data', 'hidden_data']);
@@ -57,6 +66,13 @@ export function planTestInputs(
     notRun: planner.notRun,
     unknown: unknownOf(inputs, planner.used),
   };
+}
+
+/** Matches a test's inputs to the tool's parameters, for test runners that upload the files themselves. */
+export function matchTestInputs(parameters: readonly LoadedToolParameter[], inputs: readonly ToolTestInput[]) {
+  const planner = new Planner(inputs);
+  planner.group(parameters, []);
+  return { matches: planner.matches, unknown: unknownOf(inputs, planner.used) };
 }
 
 /** Returns the names of unmatched inputs. An input overridden by a later one of the same name counts as matched. */
@@ -84,6 +100,7 @@ class Planner {
   readonly files: ToolTestInputFile[] = [];
   readonly collections: PlannedToolTestCollection[] = [];
   readonly notRun: string[] = [];
+  readonly matches: MatchedToolTestInput[] = [];
   readonly used = new Set<ToolTestInput>();
 
   constructor(private readonly inputs: readonly ToolTestInput[]) {}
@@ -107,7 +124,10 @@ class Planner {
         return this.repeat(parameter, path);
       default: {
         const input = this.take(path);
-        return input && this.value(parameter, input);
+        if (input === undefined) return undefined;
+        const value = this.value(parameter, input);
+        this.matches.push({ path: path.join('|'), parameter, input, value });
+        return value;
       }
     }
   }
@@ -120,7 +140,10 @@ class Planner {
     const found = cases.find(({ value }) => chosen.includes(value)) ?? this.caseOf(parameter, path, selected);
     const state: JsonObject = {};
     if (selected !== undefined) state[test.name] = selected;
-    else if (found && !chosen.includes(found.value)) state[test.name] = found.value;
+    else if (found && !chosen.includes(found.value)) {
+      state[test.name] = found.value;
+      this.matches.push({ path: [...path, test.name].join('|'), parameter: test, value: found.value });
+    }
     return { ...state, ...this.group(found?.inputs ?? [], path) };
   }
 

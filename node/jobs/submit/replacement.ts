@@ -7,6 +7,7 @@ import type { DraftLogEntry, JsonObject } from '../../../protocol/account/entry.
 import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
 import { getHistoryItemNumber } from '../../../protocol/account/records.js';
 import { iterateNestedCollections } from '../../data/collections/traversal.js';
+import { stripToolIdVersion } from '../../toolbox/tool-address.js';
 import { jobErrors } from '../errors.js';
 import type { JobSubmission } from '../job.js';
 import { type JobAndOutputIds, type JobSubmissionLogDrafts, planSubmission } from './submission.js';
@@ -78,7 +79,8 @@ function hasFixedOutputs(view: AccountView, job: JobRecord): boolean {
 
 function whyNot(view: AccountView, failed: JobRecord | undefined, { tool }: JobSubmission): string | undefined {
   if (failed === undefined) return 'there is no such job.';
-  if (failed.tool !== tool) return `it ran the tool ${failed.tool}, not ${tool}.`;
+  if (stripToolIdVersion(failed.tool) !== stripToolIdVersion(tool))
+    return `it ran the tool ${failed.tool}, not ${tool}.`;
   if (failed.outcome === undefined && !failed.cancelled) return 'it has not finished.';
   if (hasFixedOutputs(view, failed)) return 'it was copied or imported, and did not run in this history.';
   return failed.outcome?.state === 'ok' ? 'it succeeded.' : undefined;

@@ -8,8 +8,9 @@ import type { Tool, Toolbox } from '../../toolbox/tool.js';
 import type { JobService, JobSubmitOptions, SubmittedJob } from '../job.js';
 import type { JobEmailNotifier } from '../notices.js';
 import { applyJobCache } from './job-cache.js';
+import { fillMisnamedInput } from './omitted-input.js';
 import { pinReferenceData, type ReferenceDataPinningDeps } from './references.js';
-import { createToolParameterDataLookup } from './tool-context.js';
+import { createToolParameterDataLookup, preloadToolFormDataOptions } from './tool-context.js';
 import { planToolRunAsync } from './tool-run.js';
 
 export interface ToolRunResult {
@@ -18,7 +19,9 @@ export interface ToolRunResult {
   implicit?: Record<string, string> | undefined;
 }
 
-export interface ToolRunDeps extends ReferenceDataPinningDeps {
+type FormDeps = Parameters<typeof preloadToolFormDataOptions>[2];
+
+export interface ToolRunDeps extends ReferenceDataPinningDeps, FormDeps {
   toolbox: Toolbox;
   jobs: Pick<JobService, 'submit'>;
   collections: Pick<DatasetCollectionService, 'create' | 'update'>;
@@ -48,13 +51,16 @@ export async function submitToolRun(
   request: ToolRunRequest,
 ): Promise<ToolRunResult | { errors: Record<string, string> }> {
   const { history, tool, inputs } = request;
-  const plan = await planToolRunAsync(
-    deps.toolbox,
-    tool,
-    inputs,
-    createToolParameterDataLookup(caller.view, history, deps),
-  );
-  if ('errors' in plan) return plan;
+  const context = createToolParameterDataLookup(caller.view, history, deps);
+  const plan = await planToolRunAsync(deps.toolbox, tool, inputs, context);
+  if ('errors' in plan) {
+    const filled = await fillMisnamedInput(tool, inputs, plan.errors, async () => {
+      const record = caller.view.get('history', history);
+      if (record) await preloadToolFormDataOptions(caller.view, record, deps);
+      return deps.toolbox.form(tool, context, inputs);
+    });
+    return filled ? submitToolRun(deps, caller, { ...request, inputs: filled }) : plan;
+  }
   if (plan.submissions.length === 0) {
     const made: Record<string, string> = {};
     for (const { output, label: name, collectionType: type, hidden } of plan.implicit) {

@@ -16,6 +16,10 @@ export function parseDataSourceToolXml(root: XmlElement): DataSourceToolConfig {
     const { name = '', type, value = '' } = attributes;
     return { name, value, isAddress: type === 'baseurl' };
   });
+  // Without a return address, the external site could not send the data back.
+  if (!parameters.some(({ name }) => name === 'GALAXY_URL')) {
+    parameters.push({ name: 'GALAXY_URL', value: '/tool_runner', isAddress: true });
+  }
   const words = childElements(childElement(root, 'request_param_translation'), 'request_param').map(parseTranslation);
   return { url, parameters, words };
 }

@@ -94,6 +94,8 @@ export function readTool(
   const ownAction = isCollectionOperationId(root.attributes.id ?? '') ? 'operation' : 'internal';
   const isExpression = root.attributes.tool_type === EXPRESSION;
   const action = isSource ? 'source' : internal ? ownAction : isExpression ? 'expression' : 'command';
+  const script = isSource ? childElement(childElement(root, 'configfiles'), 'configfile') : undefined;
+  if (script) throw unsupportedFeatureError('a script that processes the download of a data source', script);
   checkElements(expanded, notes);
   const hooks = parseHooks(expanded, notes);
   checkKind(root, internal, rules);
