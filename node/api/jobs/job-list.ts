@@ -2,6 +2,7 @@
 
 import { z } from 'zod';
 import { type AccountView, getLastChangeTime } from '../../../protocol/account/records.js';
+import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import type { AccountScanFilter } from '../../accounts/homed-accounts.js';
 import { getProducingJobIds } from '../../data/collections/traversal.js';
@@ -11,7 +12,7 @@ import { shortToolId } from '../../toolbox/tool-address.js';
 import type { Invocations } from '../../workflows/invocations/invocations.js';
 import { getAllInvocationJobs } from '../../workflows/invocations/progress.js';
 import { requireAccountOrMasterKey } from '../http/auth.js';
-import type { ApiCaller, ApiRouteRegistrar } from '../http/context.js';
+import type { ApiCaller, ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { LazyJsonList } from '../http/long-json.js';
 import { pagingQuerySchemas } from '../http/queries.js';
@@ -49,9 +50,9 @@ const JOBS_DEFAULT = 500;
 const OPEN_STATES: ReadonlySet<string> = new Set(['new', 'waiting', 'upload', 'queued', 'running', 'paused']);
 const DAY_MS = 24 * 60 * 60 * 1000;
 
-export const jobListRoutes: ApiRouteRegistrar<'jobs' | 'accounts' | 'invocations'> = (
+export const jobListRoutes: ApiRouteRegistrar<'jobs' | 'accounts' | 'invocations' | 'histories'> = (
   app,
-  { jobs, accounts, invocations },
+  { jobs, accounts, invocations, histories },
 ) => {
   app.get('/api/jobs', async (request) => {
     const caller = requireAccountOrMasterKey(request);
@@ -75,10 +76,12 @@ export const jobListRoutes: ApiRouteRegistrar<'jobs' | 'accounts' | 'invocations
       if (oldest === undefined) return from ?? 0;
       return orderBy === 'update_time' ? getLastChangeTime(oldest) : oldest.createdAt;
     };
-    for await (const view of iterateVisibleAccountViews(accounts, caller, query.user_id, {
-      ...toAccountFilter(query),
-      changedSince,
-    })) {
+    const shared = await findSharedHistoryOwner(histories, caller, query);
+    const views = shared
+      ? [shared]
+      : iterateVisibleAccountViews(accounts, caller, query.user_id, { ...toAccountFilter(query), changedSince });
+    const mayRead = shared && histories.items.readableBy(caller, shared);
+    for await (const view of views) {
       const email = view.get('account', view.account)?.email;
       const wanted = {
         states: query.state?.map((state) => (state === 'waiting' ? 'new' : state)),
@@ -87,6 +90,7 @@ export const jobListRoutes: ApiRouteRegistrar<'jobs' | 'accounts' | 'invocations
         history: query.history_id,
         among:
           getInvocationJobIds(invocations, view, query) ?? getImplicitJobIds(view, query.implicit_collection_jobs_id),
+        isReadable: mayRead && ((id: string) => mayRead('job', id)),
         words: query.search,
         searchesRunners: caller.admin,
         email: query.user_details || isFull ? email : undefined,
@@ -110,6 +114,23 @@ export const jobListRoutes: ApiRouteRegistrar<'jobs' | 'accounts' | 'invocations
     }));
   });
 };
+
+/** Returns the owner's view if the query names another user's history that the caller may read. */
+async function findSharedHistoryOwner(
+  histories: ApiDeps['histories'],
+  caller: ApiCaller,
+  { history_id: id, user_id, invocation_id, workflow_id }: ListQuery,
+): Promise<AccountView | undefined> {
+  if (id === undefined || user_id || invocation_id || workflow_id || caller.admin || caller.view?.get('history', id))
+    return undefined;
+  try {
+    return (await histories.readable(caller, id)).view;
+  } catch (error) {
+    if (isDomainError(error, 'histories/not-accessible') || isDomainError(error, 'histories/not-found'))
+      return undefined;
+    throw error;
+  }
+}
 
 function toAccountFilter(query: ListQuery): AccountScanFilter {
   const areOpen = query.state?.every((state) => OPEN_STATES.has(state)) ?? false;

@@ -17,6 +17,8 @@ export interface JobQuery {
   history?: string | undefined;
   /** Restricts the result to these job ids. */
   among?: ReadonlySet<string> | undefined;
+  /** Excludes the jobs that the reader of another user's history may not see. */
+  isReadable?: ((job: string) => boolean) | undefined;
   /** Search text in Galaxy's syntax: `tool:cat1`, `user:'ann@example.org'`, or part of a tool id. */
   words?: string | undefined;
   /** The job owner's e-mail address, if search terms may match it. */
@@ -46,6 +48,7 @@ export function selectJobs(view: AccountView, query: JobQuery, state: (job: JobR
     (query.from === undefined || job.update_time >= query.from) &&
     (query.to === undefined || job.update_time <= query.to) &&
     (query.states === undefined || query.states.includes(job.outcome ?? state(recordOf(job)))) &&
+    (query.isReadable?.(job.id) ?? true) &&
     matchesSearch(job, query.searchesRunners ? () => recordOf(job) : undefined);
   const rows = rowsFor(view, query);
   const kept: JobIndexRow[] = [];

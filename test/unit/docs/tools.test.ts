@@ -115,12 +115,13 @@ const VALIDATORS: Record<string, string> = {
   metadata: 'the metadata in `check` are set',
   dataset_metadata_equal: 'a metadata field has a given value',
   dataset_metadata_in_range: 'a metadata field is between `min` and `max`',
+  dataset_metadata_in_file: 'a metadata field is in a file in `tool-data`',
   dataset_metadata_in_data_table: 'a metadata field is in a data table',
   dataset_metadata_not_in_data_table: 'a metadata field is not in a data table',
 };
 
 describe('validators', () => {
-  testSection('validators', VALIDATORS, ['dataset_metadata_in_file'], (type) =>
+  testSection('validators', VALIDATORS, [], (type) =>
     parseValidator(xml(`<validator type="${type}">value</validator>`)),
   );
 });
@@ -151,7 +152,7 @@ describe('sources of options', () => {
       from_dataset: "lines of a user's dataset",
       from_file: 'lines of a file in `tool-data`',
       from_url:
-        'JSON from a server, with `<postprocess_expression>`; under the address rules of uploads, cached for ten minutes',
+        'JSON from a server, with `<postprocess_expression>`; under the address rules of uploads, cached for ten minutes; fetched once for all users, so `$__user__` is None',
     },
     ['from_parameter', 'meta_file_key', 'transform_lines'],
     (name) => parseDynamicOptions(xml(`<options ${name}="a"/>`)),

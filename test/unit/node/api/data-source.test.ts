@@ -108,3 +108,15 @@ it('requires sign-in, and rejects an invalid or private URL with a message', asy
   expect((await browse('/tool_runner/data_source_redirect?tool_id=cat1')).statusCode).toBe(404);
   expect(api.jobs.fetched).toHaveLength(before);
 });
+
+it('runs a data source for a script that passes the URL, and shows an absolute return address in the form', async () => {
+  const history_id = (await ana.post('/api/histories', {})).body.id;
+  const run = (inputs: object) => ana.post('/api/tools', { tool_id: TOOL, history_id, inputs });
+  const { URL: url } = CALLBACK_PARAMS;
+  expect((await run({ URL: url, URL_method: 'get', data_type: 'bed', db: 'mm10' })).body.outputs).toMatchObject([
+    { history_id },
+  ]);
+  expect(api.jobs.fetched.at(-1)?.items).toMatchObject([{ extension: 'bed', genomeBuild: 'mm10', source: { url } }]);
+  expect((await run({})).body.err_msg).toContain('URL is missing');
+  expect((await ana.get(`/api/tools/${TOOL}/build`)).body.inputs[0].value).toMatch(/^http:.*\/tool_runner$/);
+});

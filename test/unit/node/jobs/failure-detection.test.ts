@@ -35,10 +35,12 @@ describe('applyToolFailureRules', () => {
     expect(applyToolFailureRules(toolOutput({ exitCode: 2 }), rules)).toEqual({
       state: 'error',
       message: 'Fatal error: Exit code 2 (Bad input)',
+      matchedRules: [{ level: 'fatal', description: 'Bad input', text: 'Fatal error: Exit code 2 (Bad input)' }],
     });
     expect(applyToolFailureRules(toolOutput({ exitCode: 4 }), rules)).toEqual({
       state: 'ok',
       message: 'Warning: Exit code 4 (Some reads were skipped)',
+      matchedRules: [expect.objectContaining({ level: 'warning' })],
     });
     expect(applyToolFailureRules(toolOutput({ exitCode: 9 }), rules)).toEqual({ state: 'ok' });
   });
@@ -82,6 +84,11 @@ describe('applyToolFailureRules', () => {
       {
         state: 'error',
         message: 'Warning: Exit code 1 (odd)\nLog: Matched on Notes\nFatal error: lacks room (x)',
+        matchedRules: [
+          { level: 'warning' },
+          { stream: 'stdout', match: 'Notes' },
+          { stream: 'stderr', match: 'no room for x' },
+        ].map((one) => expect.objectContaining(one)),
       },
     );
   });

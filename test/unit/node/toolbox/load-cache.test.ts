@@ -57,6 +57,14 @@ describe('load results are cached across restarts', () => {
     expect(toolbox.tool('a')?.source).toBe(wrapper('a'));
   });
 
+  it('a warning with a remedy does not invalidate the cache', async () => {
+    await writeFile(file('a.xml'), wrapper('a'));
+    await start();
+    const notes = [{ file: 'a.xml', line: 1, message: 'odd', mend: 'Change it.' }];
+    await rewrite(([record]) => Object.assign(record!.verdict.head!, { name: 'From the cache', notes }));
+    expect((await start()).tool('a')?.name).toBe('From the cache');
+  });
+
   it('rejected wrappers and non-wrapper XML files are cached', async () => {
     await writeFile(file('bad.xml'), '<tool id="b" version="1">\n<code file="x.py"/></tool>');
     await writeFile(file('other.xml'), '<tables><table/></tables>');

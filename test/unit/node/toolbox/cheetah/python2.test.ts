@@ -20,6 +20,7 @@ describe('a template for Python 2', () => {
       '1 b 1',
     ],
     ['filter keeps the type of a text', '${filter(lambda c: c != "a", "abac")}', 'bc'],
+    ['map pads the shorter list', '${map(None, [1, 3], [2])}', '[(1, 2), (3, None)]'],
     ['map without a function makes tuples', '${map(None, [1], [2])}', '[(1, 2)]'],
     [
       'keys, values and items are lists',

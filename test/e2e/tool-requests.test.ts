@@ -1,0 +1,156 @@
+/** The forms in which scripts ask a real node to run a tool, and what it reports about the job. */
+import { mkdirSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import { sendControlCommand } from '../../protocol/runtime/control.js';
+import { killAllPrograms, scratchFolder } from '../support/processes.js';
+import { itWithPrograms } from '../support/programs.js';
+import { eventually, startStandaloneTestNode } from '../support/stand-alone.js';
+
+const SPLIT = `<tool id="split" name="Split" version="1" profile="23.0">
+  <stdio><regex match="depth (\\d+)" level="qc" description="Depth \\1"/><exit_code range="1:"/></stdio>
+  <command>echo depth 30; echo a > a$code\\.part; echo b > b.more; exit $code</command>
+  <inputs><param name="code" type="integer" value="0"/></inputs>
+  <outputs><data name="log" format="txt"><discover_datasets pattern="(?P&lt;designation&gt;.+)[.]more" format="txt"/></data>
+    <collection name="parts" type="list"><discover_datasets pattern="(?P&lt;name&gt;.+)[.]part" format="txt"/></collection>
+  </outputs></tool>`;
+const GREET = `class: GalaxyTool
+id: greet
+version: 1.0
+command: echo '$tone.word' \\$(cat '$who') > '$out'
+inputs:
+  - {name: who, type: data}
+  - name: tone
+    type: conditional
+    test: {name: formal, type: boolean}
+    when: {true: {name: word, type: text, value: Dear}, false: [{name: word, type: select, options: [{value: Hi}]}]}
+outputs: {out: {format: txt}}
+`;
+const scratch = scratchFolder();
+const keys = { master: 'the-master-key-of-this-test', admin: '', user: '' };
+let url: string;
+
+async function api(path: string, body?: object, { key = keys.admin, method = body ? 'POST' : 'GET' } = {}) {
+  const headers = { 'x-api-key': key, 'content-type': 'application/json' };
+  const response = await fetch(`${url}/api/${path}`, { method, headers, ...(body && { body: JSON.stringify(body) }) });
+  const text = await response.text();
+  return path.endsWith('/display') ? text : JSON.parse(text);
+}
+
+async function newHistory(key = keys.admin) {
+  const history_id = (await api('histories', {}, { key })).id;
+  const run = async (tool_id: string, inputs: object = {}) => {
+    const response = await api('tools', { tool_id, history_id, inputs }, { key });
+    if (response.err_msg) return response;
+    const job = await eventually('the job ends', async () => {
+      const shown = await api(`jobs/${response.jobs[0].id}?full=true`);
+      return ['ok', 'error'].includes(shown.state) && shown;
+    });
+    return { ...response, job, text: response.outputs[0] && (await api(`datasets/${response.outputs[0].id}/display`)) };
+  };
+  const paste = async (text: string) => ({
+    src: 'hda',
+    id: (await run('upload1', { 'files_0|url_paste': text })).outputs[0].id,
+  });
+  return { history_id, run, paste };
+}
+
+beforeAll(async () => {
+  const [folder, tools] = [join(scratch.path, 'node'), join(scratch.path, 'tools')];
+  mkdirSync(tools);
+  writeFileSync(join(tools, 'split.xml'), SPLIT);
+  writeFileSync(join(tools, 'greet.yml'), GREET);
+  const environment = { GALAXY_NODE_MASTER_API_KEY: keys.master, GALAXY_NODE_TOOLS_FOLDERS: JSON.stringify([tools]) };
+  ({ url } = await startStandaloneTestNode({ folder, listen: '127.0.3.187', environment }));
+  for (const username of ['admin', 'user'] as const) {
+    const user = { email: `${username}@example.org`, username, admin: username === 'admin', password: 'a password' };
+    const { id } = (await sendControlCommand(folder, 'user-create', user)) as { id: string };
+    keys[username] = await api(`users/${id}/api_key`, {}, { key: keys.master });
+  }
+});
+afterAll(async () => {
+  await killAllPrograms();
+  scratch.remove();
+});
+
+it('reports the matched rules and the elements of a failed job, until a rerun replaces them', async () => {
+  const { run } = await newHistory();
+  const failed = await run('split', { code: 7 });
+  expect(failed.job.job_messages).toMatchObject([
+    { type: 'exit_code', exit_code: 7, error_level: 3 },
+    { type: 'regex', desc: 'QC: Depth 30', match: 'depth 30', stream: 'stdout', error_level: 1.1 },
+  ]);
+  const parts = () => api(`dataset_collections/${failed.output_collections[0].id}`);
+  expect(await parts()).toMatchObject({
+    populated_state: 'failed',
+    elements: [{ element_identifier: 'a7', object: { state: 'error' } }],
+  });
+  const { job } = await run('split', { rerun_remap_job_id: failed.job.id });
+  expect(await parts()).toMatchObject({
+    populated_state: 'ok',
+    elements: [{ element_identifier: 'a0', object: { state: 'ok' } }],
+  });
+  expect(await api(`jobs/${job.id}/outputs`)).toMatchObject(
+    ['log', 'parts', '__new_primary_file_log|b__'].map((name) => ({ name })),
+  );
+});
+
+it('numbers the elements of a collection operation before their collection', async () => {
+  const { run, paste } = await newHistory();
+  const input = await paste('a');
+  const zipped = await run('__ZIP_COLLECTION__', { input_forward: input, input_reverse: input });
+  expect(zipped.output_collections).toMatchObject([{ hid: 4, elements: [2, 3].map((hid) => ({ object: { hid } })) }]);
+});
+
+it('runs an older YAML tool, and reuses its job if the inputs ask for that', async () => {
+  const { run, paste } = await newHistory();
+  const inputs = { who: await paste('Ana'), 'tone|formal': true };
+  const first = await run('greet', inputs);
+  expect(first).toMatchObject({ text: 'Dear Ana\n', job: { tool_version: '1.0' } });
+  expect((await run('greet', { ...inputs, use_cached_job: true })).job.copied_from_job_id).toBe(first.job.id);
+});
+
+itWithPrograms('bwrap')('takes a Cheetah command as a dynamic tool, but not as a user-defined one', async () => {
+  const representation = { class: 'GalaxyTool', command: "echo hi > '$out'", outputs: { out: { format: 'txt' } } };
+  const { uuid } = await api('dynamic_tools', { representation: JSON.stringify(representation) });
+  expect((await (await newHistory(keys.user)).run(uuid)).text).toBe('hi\n');
+  expect((await api('unprivileged_tools', { src: 'representation', representation })).err_msg).toContain('class');
+});
+
+it('accepts a misnamed input only if Galaxy would choose the very dataset that the request names', async () => {
+  const { run, paste } = await newHistory();
+  const [older, newest] = [await paste('Ana'), await paste('Bob')];
+  for (const inputs of [{}, { input: older }]) expect((await run('greet', inputs)).err_data).toHaveProperty('who');
+  expect((await run('greet', { input: newest })).text).toBe('Hi Bob\n');
+});
+
+it('runs a tool on a copy of a library dataset', async () => {
+  const { root_folder_id: folder } = await api('libraries', { name: 'Names' });
+  const { id } = await api(`folders/${folder}/contents`, { from_hda_id: (await (await newHistory()).paste('Ana')).id });
+  const result = await (await newHistory()).run('greet', { who: { values: [{ src: 'ldda', id }] } });
+  expect(result).toMatchObject({ text: 'Hi Ana\n', outputs: [{ hid: 2 }] });
+});
+
+it('builds a form for the history and values in the query', async () => {
+  const { history_id } = await newHistory();
+  await newHistory();
+  expect(await api(`tools/split/build?history_id=${history_id}&code=5`, {})).toMatchObject({
+    history_id,
+    state_inputs: { code: '5' },
+  });
+});
+
+it("lists a history's jobs for others once it is published, and lets administrators search by runner", async () => {
+  const { history_id, paste } = await newHistory();
+  await paste('a');
+  const count = async (query: string, key = keys.admin) =>
+    (await api(`jobs?history_id=${history_id}&${query}`, undefined, { key })).length;
+  expect(await count('', keys.user)).toBe(0);
+  await api(`histories/${history_id}/publish`, {}, { method: 'PUT' });
+  expect(await count('', keys.user)).toBe(1);
+  expect([
+    await count('search=runner:local'),
+    await count('search=r:slurm'),
+    await count('tool_id_like=up%25d1'),
+  ]).toEqual([1, 0, 1]);
+});
