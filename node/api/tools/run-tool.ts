@@ -76,8 +76,6 @@ export async function runTool(
     id: reply.request.id,
     history,
     tool,
-    inputs,
-    usesJobCache: options.reuses === true,
     credentials: options.credentials ?? undefined,
     inputs: await withLibraryCopies(deps, reply.request, history, inputs),
     // The web client sends this option among the inputs.

@@ -8,7 +8,7 @@ import { toolShedErrors } from '../../toolbox/shed/errors.js';
 import type { Tool } from '../../toolbox/tool.js';
 import { requireAdmin } from '../http/auth.js';
 import type { ApiRouteRegistrar } from '../http/context.js';
-import { requireFound } from '../http/errors.js';
+import { apiErrors, requireFound } from '../http/errors.js';
 import { commaListSchema } from '../http/queries.js';
 import { parseRequestInput } from '../http/validation.js';
 import { serializeDependencyStatus, serializeToolPackageRequirements } from '../serializers/requirement.js';

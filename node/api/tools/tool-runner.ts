@@ -26,7 +26,7 @@ import { parseRequestInput } from '../http/validation.js';
 import { parseUrlUploadSource } from '../uploads/upload-source.js';
 import { resolveUploadItems, submitUpload, type UploadDepKeys } from '../uploads/uploads.js';
 
-type Uses = UploadDepKeys | 'toolbox' | 'blobs' | 'tables';
+type Uses = Exclude<UploadDepKeys, 'clock'> | 'toolbox' | 'blobs' | 'tables';
 
 const PATH = '/tool_runner';
 /** Query parameter that carries the session-bound CSRF token in the return URL. */

@@ -21,7 +21,9 @@ export interface ToolRunResult {
 
 type FormDeps = Parameters<typeof preloadToolFormDataOptions>[2];
 
-export interface ToolRunDeps extends ReferenceDataPinningDeps, FormDeps {
+export interface ToolRunDeps extends ReferenceDataPinningDeps {
+  histories: FormDeps['histories'];
+  datasets: FormDeps['datasets'] & ReferenceDataPinningDeps['datasets'];
   toolbox: Toolbox;
   jobs: Pick<JobService, 'submit'>;
   collections: Pick<DatasetCollectionService, 'create' | 'update'>;
