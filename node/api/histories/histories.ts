@@ -14,6 +14,7 @@ import { unescapeActiveMarkup } from '../../formats/markup/inert-text.js';
 import { createDisconnectSignal } from '../datasets/display.js';
 import { requireAdmin, requireSignedInUser, requireUserOrAnonymousAccount } from '../http/auth.js';
 import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
+import { apiErrors } from '../http/errors.js';
 import { readForm } from '../http/form-body.js';
 import { fieldSelectionParams, listFilterQuerySchemas, pagingQuerySchemas, purgeFlagSchema } from '../http/queries.js';
 import { getCallerFairShare } from '../http/request-share.js';
@@ -70,6 +71,7 @@ const change = z.object({
   genome_build: z.string().max(255).optional(),
 });
 
+const archiving = z.object({ purge_history: booleanParam.nullish() });
 const batch = z.object({ ids: z.array(entityId).min(1).max(1000), purge: booleanParam.optional() });
 
 export const historyRoutes: ApiRouteRegistrar<HistoryImportDepKeys> = (app, deps) => {
@@ -109,16 +111,15 @@ export const historyRoutes: ApiRouteRegistrar<HistoryImportDepKeys> = (app, deps
       requireAdmin(request);
       return histories.everyones(wanted);
     }
-    if (query.show_published) return histories.published(wanted, request.caller);
+    const show = chooseListSources(query, deps.options['api.strictGalaxy']);
     const { view } = request.caller;
-    if (view === undefined) return { histories: [], total: 0 };
     // As in Galaxy, an anonymous user has only one history.
-    if (request.caller.via === 'visitor') {
+    if (view && request.caller.via === 'visitor' && !show.published) {
       const record = histories.pickCurrent(view);
       return record ? { histories: [{ account: view.account, view, record }], total: 1 } : { histories: [], total: 0 };
     }
-    if (query.show_shared && !query.show_own) return histories.sharedWith(view.account, wanted);
-    return listOwnHistories(histories, view, wanted);
+    // Archiving takes a history off its owner's list only.
+    return histories.visibleTo(request.caller, show, { ...wanted, includesArchived: query.show_archived || !show.own });
   };
 
   app.get('/api/histories', async (request, reply) => {
@@ -131,7 +132,7 @@ export const historyRoutes: ApiRouteRegistrar<HistoryImportDepKeys> = (app, deps
 
   app.get('/api/histories/published', async (request, reply) => {
     const query = parseRequestInput(listQuery, request.query);
-    const found = await histories.published(coreQuery(query), request.caller);
+    const found = await histories.published({ ...coreQuery(query), includesArchived: true }, request.caller);
     reply.header('total_matches', found.total);
     return serializeAll(request, found.histories, query);
   });
@@ -139,7 +140,7 @@ export const historyRoutes: ApiRouteRegistrar<HistoryImportDepKeys> = (app, deps
   app.get('/api/histories/shared_with_me', async (request, reply) => {
     const { account } = requireSignedInUser(request);
     const query = parseRequestInput(listQuery, request.query);
-    const found = await histories.sharedWith(account, coreQuery(query));
+    const found = await histories.sharedWith(account, { ...coreQuery(query), includesArchived: true });
     reply.header('total_matches', found.total);
     return serializeAll(request, found.histories, query);
   });
@@ -151,12 +152,14 @@ export const historyRoutes: ApiRouteRegistrar<HistoryImportDepKeys> = (app, deps
     return serializeAll(request, found.histories, query);
   });
 
-  app.get('/api/histories/archived', async (request) => {
+  app.get('/api/histories/archived', async (request, reply) => {
     const { view } = requireSignedInUser(request);
     const query = parseRequestInput(listQuery, request.query);
     const wanted = coreQuery(query);
     const archivedOnly = { ...wanted, q: [...(wanted.q ?? []), 'archived'], qv: [...(wanted.qv ?? []), 'true'] };
-    return serializeAll(request, (await listOwnHistories(histories, view, archivedOnly)).histories, query);
+    const found = await listOwnHistories(histories, view, archivedOnly);
+    reply.header('total_matches', found.total);
+    return serializeAll(request, found.histories, query);
   });
 
   // The client also requests this count on its sign-in page, so it must work without an account.
@@ -220,7 +223,10 @@ export const historyRoutes: ApiRouteRegistrar<HistoryImportDepKeys> = (app, deps
 
   app.put('/api/histories/batch/delete', async (request) => {
     const { account, view } = requireSignedInUser(request);
-    const { ids, purge } = parseRequestInput(batch, request.body);
+    const { ids, purge = parseRequestInput(purgeFlagSchema, request.query).purge } = parseRequestInput(
+      batch,
+      request.body,
+    );
     const records = await histories.deleteAll(account, ids, { purge: purge ?? false });
     return allDetailed(request, view, records);
   });
@@ -268,6 +274,10 @@ export const historyRoutes: ApiRouteRegistrar<HistoryImportDepKeys> = (app, deps
   app.post('/api/histories/:id/archive', async (request, reply) => {
     const caller = requireSignedInUser(request);
     const { id } = await histories.changeable(caller, entityIdParam(request.params));
+    if (parseRequestInput(archiving, request.body).purge_history) {
+      const reason = 'needs an export that is stored in a file source, and file sources are read-only on this node';
+      throw apiErrors('bad-parameter', { parameter: 'purge_history', reason });
+    }
     return respond(reply, caller.view, await histories.archive(caller.account, id));
   });
 
@@ -282,6 +292,16 @@ export const historyRoutes: ApiRouteRegistrar<HistoryImportDepKeys> = (app, deps
     return respond(reply, view, await histories.setCurrent(account, entityIdParam(request.params)));
   });
 };
+
+/** Chooses whose histories to list. Galaxy searches published ones by default, whereas 0.2.0 searched only the caller's. */
+function chooseListSources(query: z.output<typeof listQuery>, isStrict: boolean) {
+  const terms = query.search?.toLowerCase().split(/\s+/);
+  if (terms?.includes('is:shared_with_me')) return { own: false, published: false, shared: true };
+  const shared = query.show_shared ?? false;
+  const hasGalaxyDefaults = terms !== undefined && (isStrict || terms.includes('is:published'));
+  const published = query.show_published ?? (hasGalaxyDefaults || (query.show_own === false && !shared));
+  return { own: (query.show_own ?? hasGalaxyDefaults) || !(published || shared), published, shared };
+}
 
 async function listOwnHistories(
   histories: ApiDeps['histories'],

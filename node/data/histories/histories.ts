@@ -9,6 +9,7 @@ import type { DraftLogEntry, JsonObject } from '../../../protocol/account/entry.
 import type { AccountView, HistoryRecord } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
+import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { type BulkAccountLogWriter, getBulkAccountLogWriter } from '../bulk/changes.js';
 import type { LiveJobStates } from '../datasets/item-info.js';
 import { HistoryExportJobRecorder } from '../model-store/history-exports.js';
@@ -282,6 +283,15 @@ export class Histories {
     return this.shareables.readable(reader, id);
   }
 
+  /** Like `readable`, without an administrator's rights, and without telling a user that a private history exists. */
+  readableOrNotFound(reader: UserRequestingDataAccess, id: string): Promise<HistoryWithOwner> {
+    return this.readable({ ...reader, admin: false }, id).catch((error) => {
+      throw reader.view && isDomainError(error, 'histories/not-accessible')
+        ? historyErrors('not-found', { id })
+        : error;
+    });
+  }
+
   /** Finds a history by its owner's public name and its slug. Undefined if there is none that the reader may see. */
   byLink(reader: UserRequestingDataAccess, username: string, slug: string): Promise<HistoryWithOwner | undefined> {
     return this.shareables.byLink(reader, username, slug);
@@ -318,6 +328,25 @@ export class Histories {
     return this.refreshAndSelect(await this.shareables.sharedWith(account), query);
   }
 
+  /** Lists the reader's own, published and shared histories together, each once. */
+  async visibleTo(
+    reader: UserRequestingDataAccess,
+    show: { own: boolean; published: boolean; shared: boolean },
+    query: HistoryListQuery,
+  ): Promise<{ histories: HistoryWithOwner[]; total: number }> {
+    const { view } = reader;
+    const all = [
+      ...(show.published ? await this.shareables.published(reader, { isPart: show.own }) : []),
+      ...(show.shared && view
+        ? await this.shareables.sharedWith(view.account, { isPart: show.own || show.published })
+        : []),
+      ...(show.own && view
+        ? Array.from(view.list('history'), (record) => ({ account: view.account, view, record }))
+        : []),
+    ];
+    return this.refreshAndSelect([...new Map(all.map((one) => [one.record.id, one])).values()], query);
+  }
+
   /** Lists the histories of all users, for administrators. */
   async everyones(query: HistoryListQuery): Promise<{ histories: HistoryWithOwner[]; total: number }> {
     return this.refreshAndSelect(await this.shareables.all(), query);
@@ -325,7 +354,7 @@ export class Histories {
 
   count(view: AccountView): number {
     let count = 0;
-    for (const record of view.list('history')) if (!record.deleted && !record.purged) count += 1;
+    for (const record of view.list('history')) if (!record.deleted && !record.purged && !record.archived) count += 1;
     return count;
   }
 

@@ -57,7 +57,7 @@ function compileOne<T>(fields: ListFilterAndSortFields<T>, filter: string, value
   const badFilter = (reason: string) => historyErrors('bad-filter', { filter, reason });
   const cut = filter.lastIndexOf('-');
   const name = cut > 0 ? filter.slice(0, cut) : filter;
-  const operation = (cut > 0 ? filter.slice(cut + 1) : 'eq') as FilterOperator;
+  const operation = (cut > 0 ? filter.slice(cut + 1).replace(/^has$/, 'contains') : 'eq') as FilterOperator;
   const field = Object.hasOwn(fields, name) ? fields[name] : undefined;
   if (field === undefined) throw badFilter(`there is no field "${name}"`);
   if (!OPERATIONS[field.kind].includes(operation))
@@ -92,7 +92,12 @@ function compileOne<T>(fields: ListFilterAndSortFields<T>, filter: string, value
     case 'texts': {
       // Tags are matched case-insensitively.
       const plain = wanted.map((one) => one.toLowerCase());
-      return (item) => field.of(item).some((text) => matches(operation, text.toLowerCase(), plain));
+      // As in Galaxy, a name without a value equals every tag of that name.
+      const isByName = operation === 'eq' && !value.includes(':');
+      return (item) =>
+        field
+          .of(item)
+          .some((text) => matches(operation, (isByName ? text.replace(/:.*/s, '') : text).toLowerCase(), plain));
     }
   }
 }

@@ -12,8 +12,10 @@ export interface HistoryListQuery {
   order?: string;
   limit?: number;
   offset?: number;
-  /** Free-text search in the name, annotation and tags. */
+  /** Galaxy's search syntax: free words, and terms such as `tag:rna`, `name:'exact name'` and `is:deleted`. */
   search?: string;
+  /** Whether archived histories are listed beside the others. */
+  includesArchived?: boolean;
 }
 
 export function selectHistories(
@@ -22,18 +24,19 @@ export function selectHistories(
   activity: LiveJobStates,
 ): { histories: HistoryWithOwner[]; total: number } {
   const fields = fieldsWith(activity);
-  const names = [...(query.q ?? [])];
-  const values = [...(query.qv ?? [])];
+  const { filters, words } = splitSearch(query.search ?? '');
+  const names = [...(query.q ?? []), ...filters.map(([name]) => name)];
+  const values = [...(query.qv ?? []), ...filters.map(([, value]) => value)];
   const filtersByDeletion = names.some((name) => /^(deleted|purged)(-|$)/.test(name));
   if (query.deleted !== undefined || !filtersByDeletion) {
     names.push('deleted');
     values.push(String(query.deleted ?? false));
   }
-  if (!names.some((name) => /^archived(-|$)/.test(name))) {
+  if (!query.includesArchived && !names.some((name) => /^archived(-|$)/.test(name))) {
     names.push('archived');
     values.push('false');
   }
-  const matching = owned.filter(compileFilters(fields, names, values)).filter(compileSearch(query.search));
+  const matching = owned.filter(compileFilters(fields, names, values)).filter((one) => hasAllWords(one, words));
   matching.sort(compileOrder(fields, query.order ?? 'create_time-dsc'));
   return { histories: applyOffsetAndLimit(matching, query.offset, query.limit), total: matching.length };
 }
@@ -66,11 +69,28 @@ function fieldsWith(activity: LiveJobStates): ListFilterAndSortFields<HistoryWit
   };
 }
 
-function compileSearch(search: string | undefined): (owned: HistoryWithOwner) => boolean {
-  const words = (search ?? '').toLowerCase().split(/\s+/).filter(Boolean);
-  if (words.length === 0) return () => true;
-  return ({ record }) => {
-    const text = [record.name, record.annotation ?? '', ...(record.tags ?? [])].join('\n').toLowerCase();
-    return words.every((word) => text.includes(word.replace(/^(name|tag|annotation):/, '').replaceAll("'", '')));
-  };
+const SEARCH_TERM = /(?:(name|tag|annotation|user|is):)?(?:'([^']*)'|"([^"]*)"|(\S+))/g;
+const SEARCH_FLAGS = ['deleted', 'purged', 'published', 'importable', 'archived'];
+
+/** Splits a search into `q`/`qv` filters and free words. `is:shared_with_me` is left to whoever collects the histories. */
+function splitSearch(search: string): { filters: [string, string][]; words: string[] } {
+  const filters: [string, string][] = [];
+  const words: string[] = [];
+  for (const [term, key, single, double, bare] of search.toLowerCase().matchAll(SEARCH_TERM)) {
+    const value = single ?? double ?? bare ?? '';
+    if (key === undefined) words.push(value);
+    else if (key !== 'is') {
+      const field = key === 'user' ? 'username' : key;
+      filters.push([`${field}-${bare ? 'contains' : 'like'}`, key === 'tag' ? value.replace(/^#/, 'name:') : value]);
+    } else if (SEARCH_FLAGS.includes(value)) filters.push([value, 'true']);
+    else if (value !== 'shared_with_me') words.push(term);
+  }
+  const has = (flag: string) => filters.some(([name]) => name === flag);
+  if (has('deleted') && !has('purged')) filters.push(['purged', 'false']);
+  return { filters, words };
+}
+
+function hasAllWords({ record }: HistoryWithOwner, words: readonly string[]): boolean {
+  const texts = [record.name, record.annotation ?? '', ...(record.tags ?? [])];
+  return words.every((word) => texts.some((text) => text.toLowerCase().includes(word)));
 }
