@@ -164,6 +164,9 @@ export async function createApiServer(deps: ApiServerDeps, options: ApiServerOpt
     if (!request.raw.complete) reply.removeHeader('connection');
     if (response.retryAfter !== undefined) reply.header('retry-after', String(response.retryAfter));
     stamp(request, reply);
+    // The DRS specification has its own names for the fields of an error.
+    if (request.url.startsWith('/ga4gh/drs/'))
+      Object.assign(response.body, { status_code: response.status, msg: response.body.err_msg });
     // Reset the content type and length, which a handler may have set before failing.
     return reply.code(response.status).removeHeader('content-length').type('application/json').send(response.body);
   };

@@ -1,9 +1,11 @@
 /** `GET /api/datasets/ID?data_type=raw_data&provider=…`: rows of a dataset, for visualisations and scripts. */
+import { buffer } from 'node:stream/consumers';
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { JsonValue } from '../../../protocol/account/entry.js';
 import type { AccountView } from '../../../protocol/account/records.js';
 import { createDatasetLineToRowConverter, DATASET_ROW_PROVIDER_NAMES } from '../../data/datasets/data-providers.js';
+import type { OpenedDatasetContent } from '../../data/datasets/datasets.js';
 import type { ComputedDatasetState } from '../../data/datasets/item-info.js';
 import { type DatasetRowReader, datasetRowErrors } from '../../data/datasets/row-reader.js';
 import type { ApiDeps } from '../http/context.js';
@@ -36,6 +38,16 @@ const rawQuery = z.object({
   provide_blank: booleanParam.default(false),
 });
 
+const CHUNK_BYTES = 2 ** 16;
+const chunkQuery = z.object({
+  provider: z.enum(['chunk', 'chunk64']),
+  chunk_index: count.default(0),
+  chunk_size: count
+    .min(1)
+    .max(16 * CHUNK_BYTES)
+    .default(CHUNK_BYTES),
+});
+
 /** Query parameters of Galaxy's data providers that are not supported; see data-providers.ts. */
 const UNSUPPORTED_PARAMETERS = ['filters', 'regex_list'] as const;
 
@@ -49,6 +61,9 @@ export async function readRawDatasetRows(
   for (const parameter of UNSUPPORTED_PARAMETERS) {
     if ((request.query as Record<string, unknown>)[parameter] === undefined) continue;
     throw apiErrors('bad-parameter', { parameter, reason: 'is not supported; filter the dataset with a tool instead' });
+  }
+  if (/^chunk(64)?$/.test(String((request.query as Record<string, unknown>).provider))) {
+    return { data: await readChunk(parseRequestInput(chunkQuery, request.query), await datasets.open(view, facts.id)) };
   }
   const query = parseRequestInput(rawQuery, request.query);
   const open = await datasets.open(view, facts.id);
@@ -78,4 +93,15 @@ export async function readRawDatasetRows(
   });
   const isWhole = query.indeces === undefined && query.offset === 0;
   return { data: lines.map((line, index) => shape(line, isWhole && index === 0)) };
+}
+
+/** Reads one of the equal parts of a file, as text or as base64. A part beyond the end is empty. */
+async function readChunk(
+  { provider, chunk_index: index, chunk_size: size }: z.output<typeof chunkQuery>,
+  open: OpenedDatasetContent,
+): Promise<string[]> {
+  const start = index * size;
+  if (start >= open.size) return [''];
+  const bytes = await buffer(open.stream({ start, end: Math.min(start + size, open.size) }));
+  return [bytes.toString(provider === 'chunk' ? 'utf8' : 'base64')];
 }

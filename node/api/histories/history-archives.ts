@@ -33,7 +33,7 @@ const exportBody = z.object({
   directory_uri: z.string().max(4096).nullish(),
 });
 
-const requestId = z.object({ id: z.string().min(1).max(64) });
+const requestId = z.object({ id: z.string().regex(/^[0-9a-f]{8}(-?[0-9a-f]{4}){4}[0-9a-f]{8}$/i, 'must be a UUID') });
 const linkQuery = z.object({ slug: z.string().max(1024).optional() });
 const exportParams = z.object({ export: z.string().min(1).max(64) });
 
@@ -43,9 +43,27 @@ export const historyExportRoutes: ApiRouteRegistrar<InvocationArchiveDepKeys | '
 ) => {
   const { histories } = deps;
 
+  /** Finds the account to export from. Shared histories and their collections can be exported; other items only by their owner. */
+  const findSource = async (request: FastifyRequest, wanted: ArchiveExportRequest) => {
+    const reader = { ...requireUserOrAnonymousAccount(request), admin: false };
+    let { view } = reader;
+    if (wanted.of === 'history') ({ view } = await histories.readableOrNotFound(reader, wanted.history));
+    else if (wanted.of === 'invocation') deps.invocations.get(view, wanted.invocation);
+    else if (wanted.of === 'collection') {
+      const holder = await histories.items.collectionHolder(reader, wanted.collection).catch((error) => {
+        if (!isDomainError(error, 'histories/not-accessible')) throw error;
+        return undefined;
+      });
+      view = holder ?? view;
+      deps.collections.record(view, wanted.collection);
+    } else if (wanted.kind === 'collection') deps.collections.record(view, wanted.id);
+    else deps.datasets.get(view, wanted.id);
+    return { view, mayRead: view.account === reader.account ? undefined : histories.items.readableBy(reader, view) };
+  };
+
   app.post('/api/histories/:id/prepare_store_download', async (request) => {
-    const { view } = requireUserOrAnonymousAccount(request);
-    const { id } = histories.own(view, entityIdParam(request.params));
+    const id = entityIdParam(request.params);
+    await histories.readableOrNotFound(requireUserOrAnonymousAccount(request), id);
     return toPreparedDownload(
       encodeExportId({ of: 'history', history: id, ...parseArchiveExportRequest(request.body) }),
     );
@@ -57,25 +75,20 @@ export const historyExportRoutes: ApiRouteRegistrar<InvocationArchiveDepKeys | '
   });
 
   app.post('/api/dataset_collections/:id/prepare_download', async (request) => {
-    const { view } = requireUserOrAnonymousAccount(request);
-    const { id } = deps.collections.record(view, entityIdParam(request.params));
-    return toPreparedDownload(encodeExportId({ of: 'collection', collection: id }));
+    const wanted = { of: 'collection', collection: entityIdParam(request.params) } as const;
+    await findSource(request, wanted);
+    return toPreparedDownload(encodeExportId(wanted));
   });
 
   app.get('/api/short_term_storage/:id/ready', async (request) => {
-    const { view } = requireUserOrAnonymousAccount(request);
-    const wanted = decodeExportId(parseRequestInput(requestId, request.params).id);
-    if (wanted.of === 'history') histories.own(view, wanted.history);
-    else if (wanted.of === 'invocation') deps.invocations.get(view, wanted.invocation);
-    else if (wanted.of === 'collection') deps.collections.record(view, wanted.collection);
-    else if (wanted.kind === 'collection') deps.collections.record(view, wanted.id);
-    else deps.datasets.get(view, wanted.id);
+    await findSource(request, decodeExportId(parseRequestInput(requestId, request.params).id));
     return true;
   });
 
   app.get('/api/short_term_storage/:id', async (request, reply) => {
-    const { view } = requireUserOrAnonymousAccount(request);
-    return send(deps, request, reply, view, decodeExportId(parseRequestInput(requestId, request.params).id));
+    const wanted = decodeExportId(parseRequestInput(requestId, request.params).id);
+    const { view, mayRead } = await findSource(request, wanted);
+    return send(deps, request, reply, view, wanted, mayRead);
   });
 
   const serializeExport = (request: FastifyRequest, history: HistoryRecord, name: string, job: string | null) => {
@@ -127,12 +140,7 @@ export const historyExportRoutes: ApiRouteRegistrar<InvocationArchiveDepKeys | '
     const { slug } = parseRequestInput(linkQuery, request.query);
     const links = new Set([...(request.caller.links ?? []), ...(slug ? [getSharingLinkKey({ id, slug })] : [])]);
     const reader: UserRequestingDataAccess = { view: request.caller.view, admin: false, links, request: request.id };
-    const { view } = await histories.readable(reader, id).catch((error) => {
-      // Respond identically for a private and a missing history, to avoid revealing that it exists.
-      throw reader.view && isDomainError(error, 'histories/not-accessible')
-        ? historyErrors('not-found', { id })
-        : error;
-    });
+    const { view } = await histories.readableOrNotFound(reader, id);
     const { export: name } = parseRequestInput(exportParams, request.params);
     const wanted = decodeExportId(
       name === 'latest' ? (histories.exports.last(view, id)?.name ?? nameOf(id, {})) : name,

@@ -4,14 +4,16 @@ import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import { deriveEntityId } from '../../../protocol/wire/ids.js';
 import { normalizeTag } from '../../data/datasets/tag-text.js';
-import { requireSignedInUser } from '../http/auth.js';
+import { historyErrors } from '../../data/histories/errors.js';
+import { requireUserOrAnonymousAccount } from '../http/auth.js';
 import type { ApiCaller, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { normalizedTagListSchema, TAGS_PER_ITEM_MAX } from '../http/tag-texts.js';
 import { entityId, entityIdParam, parseRequestInput } from '../http/validation.js';
+import { getLibraryDatasetEditor } from '../libraries/library-datasets.js';
 
 type Tag = components['schemas']['ItemTagsResponse'];
-type Uses = 'histories' | 'datasets' | 'collections' | 'pages' | 'workflows';
+type Uses = 'histories' | 'datasets' | 'collections' | 'pages' | 'workflows' | 'savedVisualizations' | 'libraries';
 type Owner = ApiCaller & { account: string; view: NonNullable<ApiCaller['view']> };
 
 /** An item that can be tagged, with a method to update its tags. */
@@ -33,6 +35,8 @@ const allBody = z.object({
     'HistoryDatasetCollectionAssociation',
     'Page',
     'StoredWorkflow',
+    'Visualization',
+    'LibraryDatasetDatasetAssociation',
   ]),
   item_id: entityId,
   item_tags: normalizedTagListSchema.nullish(),
@@ -62,12 +66,22 @@ export const tagRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   };
 
   const paths: [path: string, find: (request: FastifyRequest) => Promise<Tagged>][] = [
-    ['/api/histories/:id/tags', (request) => history(requireSignedInUser(request), entityIdParam(request.params))],
-    ['/api/workflows/:id/tags', (request) => workflow(requireSignedInUser(request), entityIdParam(request.params))],
+    [
+      '/api/histories/:id/tags',
+      (request) => history(requireUserOrAnonymousAccount(request), entityIdParam(request.params)),
+    ],
+    [
+      '/api/workflows/:id/tags',
+      (request) => workflow(requireUserOrAnonymousAccount(request), entityIdParam(request.params)),
+    ],
     [
       '/api/histories/:id/contents/:content/tags',
       async (request) =>
-        content(requireSignedInUser(request), entityIdParam(request.params, 'content'), entityIdParam(request.params)),
+        content(
+          requireUserOrAnonymousAccount(request),
+          entityIdParam(request.params, 'content'),
+          entityIdParam(request.params),
+        ),
     ],
   ];
   for (const [path, find] of paths) {
@@ -109,12 +123,26 @@ export const tagRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   }
 
   app.put('/api/tags', async (request, reply) => {
-    const caller = requireSignedInUser(request);
+    const caller = requireUserOrAnonymousAccount(request);
     const { item_class: kind, item_id: id, item_tags } = parseRequestInput(allBody, request.body);
     const tags = item_tags ?? [];
-    if (kind === 'Page') await deps.pages.update(caller.account, id, { tags });
-    else if (kind === 'StoredWorkflow') await (await workflow(caller, id)).change(() => tags);
-    else await (kind === 'History' ? await history(caller, id) : content(caller, id)).change(() => tags);
+    if (kind === 'Page' || kind === 'Visualization') {
+      const items = kind === 'Page' ? deps.pages : deps.savedVisualizations;
+      await items.shown.changeable(caller, id);
+      await items.update(caller.account, id, { tags });
+    } else if (kind === 'LibraryDatasetDatasetAssociation') {
+      const place = await deps.libraries.dataset(caller, id);
+      await getLibraryDatasetEditor(deps, caller, place).update(place.view.account, id, { tags });
+    } else if (kind === 'StoredWorkflow') await (await workflow(caller, id)).change(() => tags);
+    else if (kind === 'History') await (await history(caller, id)).change(() => tags);
+    else {
+      const { items } = deps.histories;
+      const holder = await (kind === 'HistoryDatasetAssociation'
+        ? items.holderOf(caller, id)
+        : items.collectionHolder(caller, id));
+      if (holder && holder.account !== caller.account) throw historyErrors('not-owner');
+      await content(caller, id).change(() => tags);
+    }
     return reply.code(204).send();
   });
 

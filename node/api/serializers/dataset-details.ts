@@ -22,6 +22,7 @@ export function serializeDatasetStorageDetails(
   const linked = facts.content?.linked;
   return {
     ...(linked ? storageOfLink(linked) : { object_store_id: 'blobs', ...copies }),
+    ...(['deferred', 'discarded'].includes(facts.state) && { object_store_id: null, name: null, description: null }),
     percent_used: null,
     dataset_state: facts.state,
     hashes: [
