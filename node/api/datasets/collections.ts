@@ -26,6 +26,7 @@ import { LazyJsonList } from '../http/long-json.js';
 import { pagingQuerySchemas } from '../http/queries.js';
 import { normalizedTagListSchema } from '../http/tag-texts.js';
 import { booleanParam, entityId, entityIdParam, parseRequestInput } from '../http/validation.js';
+import { parseLibraryFolderId } from '../libraries/library-folders.js';
 import { serializeCollectionElement } from '../serializers/collection.js';
 import {
   type CollectionSerializerDepKeys,
@@ -72,6 +73,11 @@ export const newCollectionSchema = z.object({
   rows: sampleSheetSchema.shape.rows.nullish(),
 });
 
+const creation = newCollectionSchema.extend({
+  instance_type: z.enum(['history', 'library']).nullish(),
+  folder_id: z.string().max(64).nullish(),
+});
+
 /** Default name for a collection created without one. */
 const UNNAMED = 'Unnamed collection';
 
@@ -85,13 +91,14 @@ export const collectionRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   const { collections } = deps;
   const readable = (request: FastifyRequest) => getReadableCollection(deps, request);
 
-  app.post('/api/dataset_collections', async (request) =>
-    createCollection(
-      deps,
-      requireUserOrAnonymousAccount(request),
-      parseRequestInput(newCollectionSchema, request.body),
-    ),
-  );
+  app.post('/api/dataset_collections', async (request) => {
+    const caller = requireUserOrAnonymousAccount(request);
+    const body = parseRequestInput(creation, request.body);
+    if (body.instance_type !== 'library') return createCollection(deps, caller, body);
+    if (!body.folder_id) throw apiErrors('bad-parameter', { parameter: 'folder_id', reason: 'is missing' });
+    const place = await deps.libraries.target(caller, parseLibraryFolderId(body.folder_id));
+    return createLibraryCollection(deps, caller, place, body);
+  });
 
   app.get('/api/dataset_collections/:id', async (request) => {
     const wanted = parseRequestInput(showQuery, request.query);

@@ -7,12 +7,12 @@
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import { GALAXY_HASH_ALGORITHM_NAMES } from '../../../protocol/account/entries.js';
-import type { AccountView } from '../../../protocol/account/records.js';
+import { computeMetadataAttributeChange, getEditableAttributes } from '../../data/datasets/attributes.js';
 import type { ChecksumAlgorithm } from '../../data/datasets/checksums.js';
 import type { HistoryContentsQuery } from '../../data/datasets/contents.js';
 import type { DatasetChange } from '../../data/datasets/datasets.js';
+import { findDatasetsInUse } from '../../data/datasets/in-use.js';
 import type { ComputedDatasetState } from '../../data/datasets/item-info.js';
-import { TERMINAL_JOB_STATES } from '../../data/datasets/job-state.js';
 import { DatasetRowReader } from '../../data/datasets/row-reader.js';
 import { unescapeActiveMarkup } from '../../formats/markup/inert-text.js';
 import { requireUserOrAnonymousAccount } from '../http/auth.js';
@@ -25,7 +25,7 @@ import { sendTextAsQuotedJson } from '../http/text.js';
 import { booleanParam, entityId, entityIdParam, parseRequestInput } from '../http/validation.js';
 import { isWebClient } from '../http/web-client.js';
 import { getDatatypeClassName } from '../libraries/library-datasets.js';
-import { serializeDatasetDetails } from '../serializers/dataset.js';
+import { serializeDatasetDetails, serializeRestrictedDataset } from '../serializers/dataset.js';
 import {
   getDatasetCopyChain,
   listDatasetExtraFiles,
@@ -33,8 +33,7 @@ import {
   serializeDatasetStorageDetails,
 } from '../serializers/dataset-details.js';
 import { serializeItemForCaller } from '../serializers/item-for-caller.js';
-import { selectHistoryItemFields } from '../serializers/item-keys.js';
-import { buildJobParametersDisplay, getApiJobState, serializeJobMetrics } from '../serializers/job.js';
+import { buildJobParametersDisplay, serializeJobMetrics } from '../serializers/job.js';
 import { serializeLibraryAssociation } from '../serializers/library.js';
 import { serializeCollectionLazily } from '../serializers/long-collection.js';
 import { readRawDatasetRows } from './raw-data.js';
@@ -68,9 +67,10 @@ export const datasetUpdateSchema = z.object({
   datatype: z.string().max(255).nullish(),
   file_ext: z.string().max(255).nullish(),
   extension: z.string().max(255).nullish(),
+  metadata: z.looseObject({ dbkey: z.string().max(255).nullish() }).nullish(),
 });
 
-const deletion = z.object({ purge: booleanParam.optional() });
+const deletion = z.object({ purge: booleanParam.optional(), stop_job: booleanParam.optional() });
 const batchDeletion = z.object({
   datasets: z.array(z.object({ id: entityId, src: z.enum(['hda', 'ldda']) })).max(1000),
   purge: booleanParam.optional(),
@@ -104,8 +104,8 @@ export const datasetRoutes: ApiRouteRegistrar<Uses | 'userCopies' | 'accounts' |
     return { view, facts: datasets.get(view, id) };
   };
 
-  app.get('/api/datasets', async (request) => {
-    const { view, account } = requireUserOrAnonymousAccount(request);
+  app.get('/api/datasets', async (request, reply) => {
+    const caller = requireUserOrAnonymousAccount(request);
     const query = parseRequestInput(listQuery, request.query);
     const wanted: HistoryContentsQuery = {
       ...(query.q ? { q: query.q } : {}),
@@ -114,21 +114,19 @@ export const datasetRoutes: ApiRouteRegistrar<Uses | 'userCopies' | 'accounts' |
       offset: query.offset ?? 0,
       order: query.order ?? 'create_time-dsc',
     };
-    const history = query.history_id === undefined ? undefined : histories.own(view, query.history_id);
+    const { view, record: history } =
+      query.history_id === undefined
+        ? { view: caller.view, record: undefined }
+        : await histories.readableOrNotFound(caller, query.history_id);
     await histories.catchUp(view, history ? [history] : view.list('history'));
     const found = await datasets.longPage(view, history?.id, wanted);
-    return new LazyJsonList(found.items, (item) => {
-      const detailed = () =>
-        item.kind === 'dataset'
-          ? serializeDatasetDetails(item, datatypes, account)
-          : serializeCollectionLazily(collections, view, item);
-      return selectHistoryItemFields(
-        item,
-        detailed,
-        { view: query.view, keys: query.keys && ['id', ...query.keys] },
-        'summary',
-      );
-    });
+    reply.header('total_matches', found.total);
+    const fields = query.keys ? { view: query.view, keys: ['id', ...query.keys] } : { view: query.view ?? 'summary' };
+    return new LazyJsonList(found.items, (item) =>
+      item.kind === 'dataset' && !histories.items.mayRead(caller, view, item.record)
+        ? serializeRestrictedDataset(item)
+        : serializeItemForCaller(deps, caller, view, item, fields),
+    );
   });
 
   app.delete('/api/datasets', async (request) => {
@@ -160,7 +158,7 @@ export const datasetRoutes: ApiRouteRegistrar<Uses | 'userCopies' | 'accounts' |
     const { view, facts: found } = await facts(request);
     if (query.data_type === 'raw_data') return readRawDatasetRows(deps, rows, view, found, request);
     if (query.data_type === 'state') return sendTextAsQuotedJson(reply, dataState(found.state));
-    if (query.data_type === 'in_use_state') return isInUse(view, found.id, deps.jobs);
+    if (query.data_type === 'in_use_state') return findDatasetsInUse(view).has(found.id);
     if (query.data_type !== undefined) {
       throw apiErrors('not-implemented', { method: 'GET', path: `datasets with data_type=${query.data_type}` });
     }
@@ -168,20 +166,24 @@ export const datasetRoutes: ApiRouteRegistrar<Uses | 'userCopies' | 'accounts' |
   });
 
   app.put('/api/datasets/:id', async (request) => {
-    const { account } = requireUserOrAnonymousAccount(request);
+    const { account, view } = requireUserOrAnonymousAccount(request);
+    const id = entityIdParam(request.params);
     return updateDataset(
       deps,
       account,
-      entityIdParam(request.params),
+      id,
       parseRequestInput(datasetUpdateSchema, request.body),
+      datasets.get(view, id),
     );
   });
 
   app.delete('/api/datasets/:id', async (request, reply) => {
     const { account } = requireUserOrAnonymousAccount(request);
-    const purge =
-      parseRequestInput(deletion, request.query).purge ?? parseRequestInput(deletion, request.body).purge ?? false;
-    const removed = await datasets.delete(account, entityIdParam(request.params), { purge });
+    const { purge = false, stop_job: stopsJob } = {
+      ...parseRequestInput(deletion, request.body),
+      ...parseRequestInput(deletion, request.query),
+    };
+    const removed = await datasets.delete(account, entityIdParam(request.params), { purge, stopsJob });
     return reply.code(200).send(serializeDatasetDetails(removed, datatypes, account));
   });
 
@@ -257,30 +259,30 @@ function dataState(state: ComputedDatasetState['state']): string {
   return ['empty', 'discarded'].includes(state) ? 'no data' : 'pending';
 }
 
-/** Whether the dataset is an input of an unfinished job. */
-function isInUse(view: AccountView, id: string, jobs: Pick<ApiDeps['jobs'], 'local'>): boolean {
-  for (const record of view.openJobs()) {
-    const isDone = TERMINAL_JOB_STATES.has(getApiJobState({ record, local: jobs.local(record.id) }));
-    if (!isDone && Object.values(record.inputs).some((list) => list.some((one) => one.id === id))) return true;
-  }
-  return false;
-}
-
+/** Applies an update request to a dataset. Its `metadata` is validated against the dataset's `current` state. */
 export async function updateDataset(
   { datasets, datatypes }: Pick<ApiDeps, 'datasets' | 'datatypes'>,
   account: string,
   id: string,
   change: z.output<typeof datasetUpdateSchema>,
+  current?: ComputedDatasetState,
 ) {
+  const fields = toDatasetChange(change);
+  if (change.metadata && current) {
+    const attributes = getEditableAttributes(fields.extension ?? current.extension, datatypes);
+    const { change: metadata, problem } = computeMetadataAttributeChange(current, attributes, change.metadata);
+    if (problem) throw apiErrors('bad-parameter', { parameter: `metadata.${problem.name}`, reason: problem.reason });
+    if (Object.keys(metadata).length > 0) fields.metadata = metadata;
+  }
   const updated = change.purged
     ? await datasets.delete(account, id, { purge: true })
-    : await datasets.update(account, id, coreChange(change));
+    : await datasets.update(account, id, fields);
   return serializeDatasetDetails(updated, datatypes, account);
 }
 
-function coreChange(change: z.output<typeof datasetUpdateSchema>): DatasetChange {
+export function toDatasetChange(change: z.output<typeof datasetUpdateSchema>): DatasetChange {
   const extension = change.datatype ?? change.file_ext ?? change.extension;
-  const genomeBuild = change.genome_build ?? change.dbkey ?? change.metadata_dbkey;
+  const genomeBuild = change.genome_build ?? change.dbkey ?? change.metadata_dbkey ?? change.metadata?.dbkey;
   const info = change.info ?? change.misc_info;
   return {
     ...(change.name ? { name: change.name } : {}),

@@ -10,6 +10,7 @@ import {
   iterateHistoryArchivePaths,
 } from '../../data/datasets/archive-paths.js';
 import type { HistoryContentsQuery } from '../../data/datasets/contents.js';
+import { datasetErrors } from '../../data/datasets/errors.js';
 import { coalesceChunks } from '../../formats/archives/coalesce.js';
 import { streamZipArchive, type ZipEntryToWrite } from '../../formats/archives/zip-writer.js';
 import { getReadableCollection } from '../datasets/collections.js';
@@ -76,6 +77,7 @@ export function sendCollectionZip(
   history?: string,
 ): unknown {
   const item = deps.collections.get(view, id, history);
+  if (item.population.is === 'new') throw datasetErrors('not-populated', { name: item.record.name });
   const files = getCollectionArchivePaths(view, item, (dataset) => deps.datasets.get(view, dataset));
   return sendZip(deps, reply, view, filterReadable(deps, request, view, files), `${item.hid} ${item.record.name}`);
 }

@@ -264,8 +264,8 @@ export const historyContentsRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
       const history = await histories.changeable(caller, entityIdParam(request.params, 'history'));
       const id = entityIdParam(request.params);
       if (typeIn(request) === 'dataset') {
-        datasets.get(caller.view, id, history.id);
-        return updateDataset(deps, caller.account, id, parseRequestInput(datasetUpdateSchema, request.body));
+        const current = datasets.get(caller.view, id, history.id);
+        return updateDataset(deps, caller.account, id, parseRequestInput(datasetUpdateSchema, request.body), current);
       }
       await collections.read(caller.view, id, history.id);
       return updateCollection(deps, caller, id, request.body);

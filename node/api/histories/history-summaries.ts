@@ -7,29 +7,38 @@ import type { HistoryItemBulkOperation, HistoryItemRef } from '../../data/datase
 import { BULK_CHANGE_HISTORY_ITEMS_MAX } from '../../data/datasets/datasets.js';
 import type { ComputedCollectionState } from '../../data/datasets/item-info.js';
 import { iterateHistoryRecords } from '../../data/histories/item-walk.js';
+import { datasetUpdateSchema, toDatasetChange } from '../datasets/datasets.js';
 import { requireUserOrAnonymousAccount } from '../http/auth.js';
 import type { ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { LazyJsonList } from '../http/long-json.js';
-import { commaListSchema } from '../http/queries.js';
-import { booleanParam, entityId, entityIdParam, parseRequestInput } from '../http/validation.js';
-import { serializeHistoryItemSummary } from '../serializers/collection.js';
+import { commaListSchema, fieldSelectionParams } from '../http/queries.js';
+import { entityId, entityIdParam, parseRequestInput } from '../http/validation.js';
 import { summarizeInvocationJobs } from '../serializers/invocation.js';
+import { serializeItemForCaller } from '../serializers/item-for-caller.js';
 import { findToolForJob, getApiJobState } from '../serializers/job.js';
 
 const summaryQuery = z.object({ ids: commaListSchema.optional(), types: commaListSchema.optional() });
 
-const batchBody = z.object({
+const batchBody = datasetUpdateSchema.extend({
+  metadata: z.never('can be changed only for one dataset at a time').optional(),
   items: z
     .array(z.object({ id: entityId, history_content_type: z.enum(['dataset', 'dataset_collection']) }))
     .max(BULK_CHANGE_HISTORY_ITEMS_MAX),
-  deleted: booleanParam.optional(),
-  visible: booleanParam.optional(),
 });
 
 const copyBody = z.object({ dbkey: z.string().min(1).max(255) });
 
-type Uses = 'histories' | 'datasets' | 'collections' | 'toolbox' | 'jobs' | 'invocations';
+type Uses =
+  | 'histories'
+  | 'datasets'
+  | 'collections'
+  | 'toolbox'
+  | 'jobs'
+  | 'invocations'
+  | 'datatypes'
+  | 'blobs'
+  | 'options';
 
 export const historyJobSummaryAndCitationRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   const { histories, datasets, collections, toolbox, jobs, invocations } = deps;
@@ -73,7 +82,8 @@ export const historyJobSummaryAndCitationRoutes: ApiRouteRegistrar<Uses> = (app,
   });
   app.get('/api/histories/:history/contents/dataset_collections/:id/jobs_summary', async (request) => {
     const { view, record } = await histories.readable(request.caller, entityIdParam(request.params, 'history'));
-    return statesOfJobs(await collections.read(view, entityIdParam(request.params), record.id));
+    const facts = await collections.read(view, entityIdParam(request.params), record.id);
+    return facts.job && facts.record.job && !facts.record.implicit ? stateOfJob(facts.job) : statesOfJobs(facts);
   });
 
   app.get('/api/histories/:id/citations', async (request) => {
@@ -94,31 +104,30 @@ export const historyJobSummaryAndCitationRoutes: ApiRouteRegistrar<Uses> = (app,
   app.put('/api/histories/:id/contents', async (request) => {
     const caller = requireUserOrAnonymousAccount(request);
     const { id: history } = await histories.changeable(caller, entityIdParam(request.params));
-    const { items, deleted, visible } = parseRequestInput(batchBody, request.body);
+    const { items, ...body } = parseRequestInput(batchBody, request.body);
+    const { view: named = 'summary', keys } = parseRequestInput(z.object(fieldSelectionParams), request.query);
+    const { extension: datatype, ...change } = toDatasetChange(body);
     const refs = items.map(
       ({ id, history_content_type: type }): HistoryItemRef => ({
         kind: type === 'dataset' ? 'dataset' : 'collection',
         id,
       }),
     );
-    const operations: HistoryItemBulkOperation[] = [
-      ...(deleted === undefined ? [] : [{ operation: deleted ? 'delete' : 'undelete' } as const]),
-      ...(visible === undefined ? [] : [{ operation: visible ? 'unhide' : 'hide' } as const]),
-    ];
-    const failed = new Set<string>();
-    for (const operation of operations) {
-      const { errors } = await datasets.bulk(caller.account, history, refs, operation);
-      for (const { item } of errors) failed.add(item.id);
-    }
-    const changed = refs.filter(({ id }) => !failed.has(id));
-    const { view } = caller;
-    return {
-      items: new LazyJsonList(changed, ({ kind, id }) =>
-        serializeHistoryItemSummary(
-          kind === 'dataset' ? datasets.get(view, id, history) : collections.get(view, id, history),
-        ),
-      ),
+    let changed = refs;
+    const apply = async (operation: HistoryItemBulkOperation, to = changed) => {
+      const { errors } = await datasets.bulk(caller.account, history, to, operation);
+      const failed = new Set(errors.map(({ item }) => item.id));
+      changed = changed.filter(({ id }) => !failed.has(id));
     };
+    const onlyDatasets = () => changed.filter(({ kind }) => kind === 'dataset');
+    if (datatype !== undefined) await apply({ operation: 'change_datatype', datatype }, onlyDatasets());
+    await apply({ operation: 'update', change });
+    if (body.purged) await apply({ operation: 'purge' }, onlyDatasets());
+    const list = new LazyJsonList(changed, ({ kind, id }) => {
+      const item = kind === 'dataset' ? datasets.get(caller.view, id) : collections.get(caller.view, id);
+      return serializeItemForCaller(deps, caller, caller.view, item, { view: named, keys });
+    });
+    return deps.options['api.strictGalaxy'] ? list : { items: list };
   });
 
   // The client changes a collection's genome build by copying it, because jobs may have used the original.

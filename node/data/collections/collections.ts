@@ -37,6 +37,7 @@ import {
   getElementsForCopy,
   type NewCollectionElement,
   type ResolvedCollectionElement,
+  requirePopulated,
   resolveNewElements,
 } from './new-collection.js';
 import {
@@ -128,16 +129,16 @@ export class DatasetCollectionService {
   /**
    * Waits briefly until the elements of the collections are known. Scripts use a collection straight after uploading it,
    * and a copy made at that moment would stay empty.
-   * @throws `datasets/collection-not-found`, `datasets/not-populated`
+   * @throws `datasets/collection-not-found`, and the errors of `requirePopulated`
    */
   async waitUntilPopulated(collections: readonly { view: AccountView; id: string }[]): Promise<void> {
     const { clock } = this.deps;
     const deadline = clock.monotonic() + POPULATED_WAIT_MS;
     for (const { view, id } of collections) {
-      while (getPopulatedState(view, requireCollection(view, id)).is === 'new') {
-        if (clock.monotonic() >= deadline) throw datasetErrors('not-populated', { name: this.record(view, id).name });
+      while (getPopulatedState(view, this.record(view, id)).is === 'new' && clock.monotonic() < deadline) {
         await sleep(clock, POPULATED_POLL_MS);
       }
+      requirePopulated(view, this.record(view, id));
     }
   }
 

@@ -1,5 +1,5 @@
 /** Validates the type and elements of a new collection before anything is written. No I/O. */
-import type { AccountView } from '../../../protocol/account/records.js';
+import type { AccountView, CollectionRecord } from '../../../protocol/account/records.js';
 import { isSampleSheetType } from '../../toolbox/parameters/collection-type.js';
 import { datasetErrors } from '../datasets/errors.js';
 import { getPopulatedState, listPositionedCollectionElements } from './traversal.js';
@@ -127,18 +127,31 @@ class ElementResolver {
 
 /**
  * Returns an existing collection's elements in the form used by a creation request.
- * @throws `datasets/collection-not-found`, `datasets/not-populated`
+ * @throws `datasets/collection-not-found`, and the errors of `requirePopulated`
  */
 export function getElementsForCopy(view: AccountView, id: string): NewCollectionElement[] {
   const record = view.get('collection', id);
   if (record === undefined) throw datasetErrors('collection-not-found', { id });
-  if (getPopulatedState(view, record).is === 'new') throw datasetErrors('not-populated', { name: record.name });
+  requirePopulated(view, record);
   return listPositionedCollectionElements(view, record).flatMap(
     ({ identifier, dataset, collection }): NewCollectionElement[] => {
       if (dataset) return [{ identifier, dataset: dataset.id }];
       return collection ? [{ identifier, collection: collection.id }] : [];
     },
   );
+}
+
+/**
+ * Checks that all elements of a collection are known. A copy of only some would pass for the complete collection.
+ * @throws `datasets/not-populated`, `datasets/bad-collection`
+ */
+export function requirePopulated(view: AccountView, record: CollectionRecord): void {
+  const { is } = getPopulatedState(view, record);
+  if (is === 'new') throw datasetErrors('not-populated', { name: record.name });
+  if (is === 'failed')
+    throw badCollection(
+      `"${record.name}" is incomplete: its job failed, or parts of it have not reached this node yet`,
+    );
 }
 
 function checkNames(identifiers: readonly string[], rank: string): void {

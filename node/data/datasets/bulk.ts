@@ -1,16 +1,18 @@
 /** Bulk operations on history items: builds the log entries for each item, or the reason why it fails. No I/O. */
 
-import type { RecomputedMetadata } from '../../../protocol/account/entries.js';
+import type { LogEntryPayload, RecomputedMetadata } from '../../../protocol/account/entries.js';
 import type { DraftLogEntry, JsonObject } from '../../../protocol/account/entry.js';
 import type { AccountView, CollectionRecord, DatasetRecord } from '../../../protocol/account/records.js';
 import type { BulkChangeDraftLogEntry } from '../bulk/plan.js';
-import { iterateCollectionDatasets } from '../collections/traversal.js';
+import { iterateCollectionDatasets, iterateNestedCollections } from '../collections/traversal.js';
 import { buildRecomputedMetadataFields } from './inspection.js';
 
 export type HistoryItemBulkOperation =
   | { operation: 'hide' | 'unhide' | 'delete' | 'undelete' | 'purge' }
   | { operation: 'change_datatype'; datatype: string }
   | { operation: 'change_dbkey'; dbkey: string }
+  /** Sets fields. A collection takes only those that it has, and its datasets are not changed. */
+  | { operation: 'update'; change: Omit<LogEntryPayload<'dataset.updated'>, 'id' | 'extension' | 'inspected'> }
   | { operation: 'add_tags' | 'remove_tags'; tags: readonly string[] };
 
 export interface HistoryItemBulkOperationResult {
@@ -22,6 +24,8 @@ export interface HistoryItemRef {
   kind: 'dataset' | 'collection';
   id: string;
 }
+
+const PURGED_FOR_GOOD = 'The dataset was purged and cannot be undeleted.';
 
 export function buildDatasetDeletionDrafts(record: DatasetRecord, purge: boolean): DraftLogEntry[] {
   const drafts: DraftLogEntry[] = [];
@@ -49,6 +53,38 @@ export function* generateHistoryBulkEditSteps(
     if (typeof outcome === 'string' || outcome.length === 0) yield;
     else for (const draft of outcome) yield { ...draft, retag };
   }
+  if (action.operation === 'delete' || action.operation === 'undelete') {
+    yield* generateHiddenElementSteps(view, history, items, action.operation === 'delete');
+  }
+}
+
+/**
+ * Deletes or restores the hidden datasets of collections along with them. Elements need not be copies, so a dataset
+ * that is visible, in another history or in a collection that remains is never deleted.
+ */
+function* generateHiddenElementSteps(
+  view: AccountView,
+  history: string,
+  items: readonly HistoryItemRef[],
+  deleted: boolean,
+): Iterable<DraftLogEntry | undefined> {
+  const selected = new Set(items.filter(({ kind }) => kind === 'collection').map(({ id }) => id));
+  const hidden = new Set<string>();
+  for (const id of selected) {
+    const record = view.get('collection', id);
+    if (record?.history !== history || Boolean(record.deleted) === deleted) continue;
+    for (const dataset of iterateCollectionDatasets(view, record)) {
+      const isAffected = dataset.history === history && dataset.visible === false && !dataset.purged;
+      if (isAffected && Boolean(dataset.deleted) !== deleted) hidden.add(dataset.id);
+      yield;
+    }
+  }
+  for (const other of deleted && hidden.size > 0 ? view.list('collection') : []) {
+    yield;
+    if (other.deleted || other.parent !== undefined || selected.has(other.id)) continue;
+    for (const { elements } of iterateNestedCollections(view, other)) for (const { id } of elements) hidden.delete(id);
+  }
+  for (const id of hidden) yield { type: 'dataset.updated', payload: { id, deleted } };
 }
 
 /** Returns the log entries that apply the operation to one item, or an error message. */
@@ -67,6 +103,14 @@ export function buildBulkHistoryItemLogEntries(
   ];
   const purged = 'purged' in record && record.purged;
   switch (action.operation) {
+    case 'update': {
+      const { name, tags, deleted, visible } = action.change;
+      if (purged && deleted === false) return PURGED_FOR_GOOD;
+      const fields = Object.entries(item.kind === 'dataset' ? action.change : { name, tags, deleted, visible }).filter(
+        ([, value]) => value !== undefined,
+      );
+      return fields.length === 0 ? [] : change(Object.fromEntries(fields) as JsonObject);
+    }
     case 'hide':
       return change({ visible: false });
     case 'unhide':
@@ -74,7 +118,7 @@ export function buildBulkHistoryItemLogEntries(
     case 'delete':
       return change({ deleted: true });
     case 'undelete':
-      return purged ? 'The dataset was purged and cannot be undeleted.' : change({ deleted: false });
+      return purged ? PURGED_FOR_GOOD : change({ deleted: false });
     case 'purge':
       if (item.kind === 'dataset') return buildDatasetDeletionDrafts(record as DatasetRecord, true);
       return [

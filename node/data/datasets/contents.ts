@@ -66,7 +66,7 @@ const ofDataset =
 
 const FIELDS: ListFilterAndSortFields<HistoryIndexRow> = {
   id: { kind: 'text', of: (row) => row.id },
-  dataset_id: { kind: 'text', of: (row) => row.id },
+  dataset_id: { kind: 'text', of: (row) => (row.kind === 'dataset' ? row.original : row.id) },
   history_id: { kind: 'text', of: (row) => row.history, order: 'asc' },
   hid: { kind: 'number', of: (row) => row.hid, order: 'dsc' },
   name: { kind: 'text', of: (row) => row.name, order: 'asc' },
@@ -94,7 +94,10 @@ const FIELDS: ListFilterAndSortFields<HistoryIndexRow> = {
   dbkey: { kind: 'text', of: ofDataset((row) => row.genomeBuild, '?') },
   annotation: { kind: 'text', of: ofDataset((row) => row.annotation) },
   tag: { kind: 'texts', of: (row) => row.tags },
-  tool_id: { kind: 'text', of: ofDataset((row) => row.tool) },
+  tool_id: { kind: 'text', of: (row) => (row.kind === 'dataset' ? row.tool : row.facts().job?.tool) },
+  // A node has one store, and one quota source without a label.
+  object_store_id: { kind: 'text', of: ofDataset((row) => (row.files.length > 0 ? 'blobs' : '')) },
+  quota_source_label: { kind: 'text', of: ofDataset(() => '__null__') },
   copied_from: { kind: 'text', of: ofDataset((row) => row.copiedFrom) },
   deleted: { kind: 'flag', of: (row) => row.deleted },
   purged: { kind: 'flag', of: (row) => row.purged },
@@ -177,7 +180,7 @@ export function createRelatedItemQueryFields(
   hid: string,
   related: ReadonlySet<string>,
 ): ListFilterAndSortFields<HistoryIndexRow> {
-  return { ...FIELDS, related: { kind: 'text', of: (row) => (related.has(row.id) ? hid : '') } };
+  return { ...FIELDS, related: { kind: 'number', of: (row) => (related.has(row.id) ? Number(hid) : Number.NaN) } };
 }
 
 /**
@@ -187,7 +190,7 @@ export function* iterateRelatedItemIds(items: readonly ComputedHistoryItemState[
   const number = Number(hid);
   const roots = new Set(items.filter((item) => item.hid === number).map((item) => item.id));
   for (const item of items) {
-    const given = item.kind === 'dataset' ? Object.values(item.job?.inputs ?? {}) : [];
+    const given = item.kind === 'dataset' || !item.record.implicit ? Object.values(item.job?.inputs ?? {}) : [];
     const inputs = given.flatMap((list) => list.map(({ id }) => id));
     if (roots.has(item.id)) yield [item.id, ...inputs];
     else yield inputs.some((id) => roots.has(id)) ? [item.id] : [];

@@ -17,7 +17,6 @@ import type { Clock } from '../../../protocol/runtime/clock.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import type { Datatypes } from '../../formats/datatypes/datatypes.js';
-import { decodeFileStartAsText } from '../../formats/datatypes/text-encoding.js';
 import { type BulkAccountLogWriter, getBulkAccountLogWriter } from '../bulk/changes.js';
 import { iterateCollectionDatasets } from '../collections/traversal.js';
 import type { IdSource } from '../histories/histories.js';
@@ -40,6 +39,7 @@ import { DatasetContentReader, type DatasetContentReaderDeps } from './dataset-f
 import type { HistoryItemDeletionListener } from './deletion-listener.js';
 import { datasetErrors } from './errors.js';
 import { createArchivePrefetcher } from './fetch-ahead.js';
+import { findDatasetsInUse } from './in-use.js';
 import {
   buildRecomputedMetadataFields,
   type DatasetFileOnDisk,
@@ -55,6 +55,7 @@ import {
 } from './item-info.js';
 import { listHistoryItems } from './listing.js';
 import { type LazyHistoryContentsPage, listHistoryItemsLazily, loadAllHistoryItems } from './long-lists.js';
+import { readDatasetText } from './text.js';
 
 export interface DatasetsDeps extends DatasetContentReaderDeps {
   log: Pick<AccountLog, 'append' | 'view'>;
@@ -215,6 +216,8 @@ export class Datasets {
       if (record.purged && (change.deleted === false || change.visible !== undefined)) {
         throw datasetErrors('is-purged', { name: record.name });
       }
+      const isRetyped = change.extension !== undefined && change.extension !== this.facts(now, record).extension;
+      if (isRetyped && findDatasetsInUse(now).has(id)) throw datasetErrors('in-use', { name: record.name });
       const fields: JsonObject = {};
       for (const [field, value] of Object.entries({ ...buildRecomputedMetadataFields(record, inspected), ...change })) {
         if (value !== undefined) fields[field] = value as JsonObject;
@@ -360,7 +363,9 @@ export class Datasets {
         return generateHistoryBulkEditSteps(now, { history, items, action }, inspected, errors);
       },
     });
-    if (action.operation === 'delete' || action.operation === 'purge') this.deps.unwanted.deleted(account, items);
+    const deletes =
+      action.operation === 'update' ? action.change.deleted : ['delete', 'purge'].includes(action.operation);
+    if (deletes) this.deps.unwanted.deleted(account, items);
     return { successes: items.length - errors.length, errors };
   }
 
@@ -419,15 +424,7 @@ export class Datasets {
 
   /** Returns the start of a dataset's content as text, truncated at a line break if possible. */
   async text(view: AccountView, id: string, bytesMax: number): Promise<{ text: string; truncated: boolean }> {
-    const open = await this.open(view, id);
-    if (open.size === 0) return { text: '', truncated: false };
-    const wanted = Math.min(bytesMax, open.size);
-    const chunks: Uint8Array[] = [];
-    for await (const chunk of open.stream({ start: 0, end: wanted })) chunks.push(chunk);
-    const text = decodeFileStartAsText(Buffer.concat(chunks));
-    const truncated = open.size > wanted;
-    const lastLine = truncated ? text.lastIndexOf('\n') : -1;
-    return { text: lastLine > 0 ? text.slice(0, lastLine + 1) : text, truncated };
+    return readDatasetText(await this.open(view, id), bytesMax);
   }
 
   /**
@@ -443,13 +440,16 @@ export class Datasets {
     const view = await this.deps.log.view(account);
     const until = this.deps.clock.monotonic() + BULK_INSPECT_MS;
     const slices = new EventLoopYielder('inspecting datasets');
+    const inUse = findDatasetsInUse(view);
     for (const record of datasetsAmong(view, items)) {
       if (slices.isDue()) await slices.pause();
       const { id } = record;
       if (record.purged || inspected.has(id)) continue;
       const content = getDatasetContent(view, record);
       const file = await this.files.here(getPrimaryFile(content), record.name);
-      const wrong = await findCompressionMismatch(this.deps, record.name, content, file, extension);
+      const wrong = inUse.has(id)
+        ? datasetErrors('in-use', { name: record.name })
+        : await findCompressionMismatch(this.deps, record.name, content, file, extension);
       if (wrong) inspected.set(id, describeError(wrong));
       else if (file !== undefined && this.deps.clock.monotonic() <= until) {
         // A failed inspection does not affect other datasets; `buildBulkHistoryItemLogEntries` handles the missing

@@ -73,6 +73,11 @@ export const datasetErrors = defineErrors('datasets', {
     say: 'The dataset "{name}" was purged and cannot be changed.',
     mend: 'Purging cannot be undone.',
   },
+  'in-use': {
+    kind: 'bad-request',
+    say: 'The datatype of "{name}" cannot be changed, because an unfinished job reads or writes the dataset.',
+    mend: 'Wait until the job has finished, or cancel it.',
+  },
   'not-ready': {
     kind: 'conflict',
     say: 'The dataset "{name}" has no content yet (its state is {state}).',

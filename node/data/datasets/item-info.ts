@@ -100,6 +100,8 @@ export interface ComputedCollectionState {
   states: Partial<Record<DatasetState, number>>;
   /** Number of jobs in each state, among the jobs that produce the collection. */
   jobs: Partial<Record<JobState, number>>;
+  /** The first of those jobs. They all run the same tool. */
+  job?: JobRecord | undefined;
   population: CollectionPopulatedState;
   state: DatasetState;
   extensions: string[];
@@ -236,9 +238,11 @@ export function getComputedCollectionState(
     updatedAt = Math.max(updatedAt, facts.updatedAt);
   }
   const jobStates: Partial<Record<JobState, number>> = {};
+  let firstJob: JobRecord | undefined;
   for (const id of getProducingJobIds(view, record)) {
     const job = view.get('job', id);
     if (job === undefined) continue;
+    firstJob ??= job;
     const state = getJobState(job, activity.local(id));
     jobStates[state] = (jobStates[state] ?? 0) + 1;
     updatedAt = Math.max(updatedAt, job.applied, activity.touchedAt(id));
@@ -251,6 +255,7 @@ export function getComputedCollectionState(
     hid: getHistoryItemNumber(record),
     states,
     jobs: jobStates,
+    job: firstJob,
     population,
     state: worst(population.is === 'ok' ? states : { ...states, ...predictElementStates(jobStates) }),
     extensions: [...extensions].sort(),

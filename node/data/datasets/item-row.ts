@@ -4,6 +4,7 @@
  */
 import type { DatasetContentFile } from '../../../protocol/account/entries.js';
 import { type CollectionRecord, getHistoryItemNumber } from '../../../protocol/account/records.js';
+import { getOriginalDatasetId } from './copies.js';
 import type {
   ComputedCollectionState,
   ComputedDatasetState,
@@ -33,6 +34,7 @@ export interface HistoryIndexDatasetRow extends Row {
   annotation: string | null | undefined;
   tool: string | undefined;
   copiedFrom: string | undefined;
+  original: string;
   /** The dataset's files; empty if the dataset is purged. */
   files: readonly DatasetContentFile[];
 }
@@ -77,6 +79,7 @@ export function toHistoryIndexDatasetRow(facts: ComputedDatasetState): HistoryIn
     annotation: record.annotation,
     tool: facts.job?.tool,
     copiedFrom: record.copiedFrom,
+    original: getOriginalDatasetId(record),
     files: facts.purged ? NONE : (facts.content?.files ?? NONE),
   };
 }

@@ -10,7 +10,7 @@ import {
   generateElementTreeDrafts,
   mapCollectionDatasets,
 } from '../collections/collection-drafts.js';
-import { countMissingSheetRows, iterateCollectionDatasets } from '../collections/traversal.js';
+import { getPopulatedState, iterateCollectionDatasets } from '../collections/traversal.js';
 import { splitLongFileLists } from '../datasets/content-files.js';
 import { buildDatasetCopyDraft } from '../datasets/copies.js';
 import { CopiedItemToJobLinker } from '../provenance/job-links.js';
@@ -73,8 +73,10 @@ export function* generateHistoryItemCopySteps(
   for (const collection of iterateHistoryRecords(source.view, source.record.id, 'collection')) {
     yield;
     if (collection.deleted && !includeDeleted) continue;
+    // A copy would never receive the missing elements, and would pass for the complete collection.
+    if (getPopulatedState(source.view, collection).is !== 'ok') continue;
     const level = mapCollectionDatasets(source.view, collection, (dataset) => copies.get(dataset));
-    if (level === undefined || countMissingSheetRows(collection) > 0) continue;
+    if (level === undefined) continue;
     const { name, collectionType } = collection;
     const copy = nextId();
     const base = { history, hid: getHistoryItemNumber(collection), createdAt: at, collectionType };

@@ -1,0 +1,201 @@
+import { gzipSync } from 'node:zlib';
+import { afterAll, afterEach, beforeAll, expect, it, vi } from 'vitest';
+import { DatasetCollectionService } from '../../../../node/data/collections/collections.js';
+import { readDatasetText } from '../../../../node/data/datasets/text.js';
+import { createDatatypes } from '../../../../node/formats/datatypes/datatype-registry.js';
+import type { Toolbox } from '../../../../node/toolbox/tool.js';
+import { createCollectionToolbox, removeCollectionTools } from '../../../fixtures/node/api/collection-tools.js';
+import { closeTestApis, MASTER_KEY, openTestApi, type TestApiResponse } from '../../../fixtures/node/api/data-api.js';
+
+let toolbox: Toolbox;
+beforeAll(async () => {
+  toolbox = await createCollectionToolbox();
+});
+afterEach(closeTestApis);
+afterEach(() => void vi.restoreAllMocks());
+afterAll(removeCollectionTools);
+
+async function setUp(options: Parameters<typeof openTestApi>[0] = {}) {
+  const api = await openTestApi(options, createDatatypes(), toolbox);
+  const [ana, bob] = [await api.user('ana'), await api.user('bob')];
+  const history = (await ana.post('/api/histories', { name: 'reads' })).body.id;
+  const url = `/api/histories/${history}`;
+  const paste = async (text: string) => (await ana.paste(history, text, { file_type: 'txt' })).body.outputs[0].id;
+  const list = (ids: string[], src = 'hda', user = ana) =>
+    user.post('/api/dataset_collections', {
+      collection_type: 'list',
+      element_identifiers: ids.map((id, index) => ({ name: `e${index}`, src, id })),
+    });
+  const split = async (id: string) =>
+    (await ana.post('/api/tools', { history_id: history, tool_id: 'pieces', inputs: { one: { src: 'hda', id } } }))
+      .body;
+  return {
+    ...api,
+    ana,
+    bob,
+    history,
+    url,
+    contents: `${url}/contents`,
+    paste,
+    list,
+    split,
+    one: await paste('a\t1\n'),
+  };
+}
+
+const idsOf = ({ text }: TestApiResponse) => (JSON.parse(text) as { id: string }[]).map(({ id }) => id);
+
+it('elements show their preview and metadata, except to a reader who is denied the dataset', async () => {
+  const { ana, bob, one, paste, list, url, contents, history } = await setUp();
+  const secret = await paste('confidential\n');
+  const { id } = (await list([one, secret])).body;
+  await ana.put(`${url}/publish`);
+  await ana.put(`/api/datasets/${secret}/permissions`, { action: 'make_private' });
+  expect((await bob.get(`/api/dataset_collections/${id}`)).body.elements).toMatchObject([
+    { object: { peek: expect.stringContaining('a\t1'), metadata_dbkey: '?', metadata_data_lines: 1 } },
+    { object: { peek: null, accessible: false } },
+  ]);
+  const download = async (path: string) =>
+    `/api/short_term_storage/${JSON.parse((await bob.post(path, { model_store_format: 'tar' })).text).storage_request_id}`;
+  for (const path of [
+    `${contents}?details=all`,
+    `${contents}/dataset_collections/${id}`,
+    `/api/datasets?history_id=${history}&view=detailed`,
+    await download(`${url}/prepare_store_download`),
+    await download(`/api/dataset_collections/${id}/prepare_download`),
+  ]) {
+    expect(await bob.get(path), path).toMatchObject({ status: 200, text: expect.not.stringContaining('confidential') });
+  }
+  expect((await list([one, secret], 'hda', bob)).status).toBe(403);
+  expect((await bob.get('/api/datasets')).body).toEqual([]);
+  expect((await list([one], 'hda', bob)).body.elements).toMatchObject([{ object: { dataset_id: one } }]);
+});
+
+it('copies share a dataset_id, can take a new genome build, and show their path only to administrators', async () => {
+  const { ana, anonymous, one, list, contents } = await setUp();
+  const copy = (await ana.post(contents, { source: 'hda', content: one })).body.id;
+  const body = { source: 'hdca', content: (await list([copy])).body.id, dbkey: 'hg19' };
+  expect((await ana.post(`${contents}/dataset_collections`, body)).body.elements).toMatchObject([
+    { object: { dataset_id: one, genome_build: 'hg19' } },
+  ]);
+  expect((await ana.post(`${contents}/dataset_collections`, { ...body, copy_elements: false })).status).toBe(400);
+  expect((await ana.get(`${contents}/${copy}`)).body).not.toHaveProperty('file_name');
+  expect((await anonymous.get(`${contents}/${copy}`, { 'x-api-key': MASTER_KEY })).body).toHaveProperty('file_name');
+  expect((await ana.get(`${contents}/${copy}?keys=dbkey,metadata`)).body).toEqual({
+    dbkey: '?',
+    metadata_dbkey: '?',
+    metadata_data_lines: 1,
+  });
+});
+
+it('a collection whose elements are unknown never becomes an empty copy', async () => {
+  const { ana, one, list, split, jobs, history, contents } = await setUp();
+  const run = await split(one);
+  const { id } = run.output_collections[0];
+  expect(idsOf(await ana.get(`${contents}?q=tool_id&qv=pieces`))).toEqual([id]);
+  expect(idsOf(await ana.get(`${contents}?q=related&qv=1`))).toEqual([one, id]);
+  expect((await ana.get(`/api/dataset_collections/${id}/download`)).status).toBe(409);
+  const copy = (await ana.post('/api/histories', { history_id: history })).body.id;
+  expect((await ana.get(`/api/histories/${copy}/contents/dataset_collections`)).body).toEqual([]);
+  const waits = vi.spyOn(DatasetCollectionService.prototype, 'waitUntilPopulated');
+  const nested = list([id], 'hdca');
+  await vi.waitFor(() => expect(waits).toHaveBeenCalled(), { timeout: 10_000 });
+  await jobs.finish(ana.account, run.jobs[0].id, {}, { message: 'no space left' });
+  expect(await nested).toMatchObject({ status: 400, body: { err_msg: expect.stringContaining('is incomplete') } });
+  expect((await list([(await list([one])).body.id], 'hdca')).body).toMatchObject({ collection_type: 'list:list' });
+});
+
+it('a datatype stays fixed while a job uses the dataset, and marking the output as deleted cancels the job', async () => {
+  const { ana, one, split, contents } = await setUp();
+  const run = await split(one);
+  const retype = async () => (await ana.put(`${contents}/${one}`, { datatype: 'tabular' })).status;
+  expect(await retype()).toBe(400);
+  const bulk = await ana.put(`${contents}/bulk`, { operation: 'change_datatype', params: { datatype: 'tabular' } });
+  expect(bulk.body).toMatchObject({ errors: [{ item: { id: one } }] });
+  await ana.put(`/api/dataset_collections/${run.output_collections[0].id}`, { deleted: true });
+  await expect.poll(retype, { timeout: 10_000 }).toBe(200);
+  expect((await ana.put(`${contents}/${one}`, { metadata: { comment_lines: 1 } })).body).toMatchObject({
+    metadata_comment_lines: 1,
+    metadata_column_names: [],
+  });
+});
+
+it('bulk deletion of a collection includes the hidden datasets that nothing else holds, and is reversible', async () => {
+  const { ana, one, paste, list, contents } = await setUp();
+  const [hidden, shared] = [await paste('b\n'), await paste('c\n')];
+  const datasets = [hidden, shared].map((id) => ({ id, history_content_type: 'dataset' }));
+  const change = { visible: false, name: 'part' };
+  expect((await ana.put(contents, { items: datasets, ...change })).body).toMatchObject({ items: [change, change] });
+  const { id } = (await list([one, hidden, shared])).body;
+  await list([shared]);
+  const items = [{ id, history_content_type: 'dataset_collection' }];
+  await ana.put(`${contents}/bulk`, { operation: 'delete', items });
+  expect(idsOf(await ana.get(`${contents}?deleted=true`))).toEqual([hidden, id]);
+  await ana.put(`${contents}/bulk`, { operation: 'undelete', items });
+  expect(idsOf(await ana.get(`${contents}?deleted=true`))).toEqual([]);
+});
+
+it('histories are found by search terms, and archiving hides one only from its owner', async () => {
+  const { ana, bob, history, url } = await setUp();
+  const old = (await ana.post('/api/histories', { name: 'old reads' })).body.id;
+  await ana.put(url, { tags: ['group:RNA'], published: true });
+  const find = async (query: string, user = ana) => idsOf(await user.get(`/api/histories?${query}`));
+  for (const query of ["search=name:'Reads'", 'search=tag:rna user:an', 'q=tag&qv=group', 'q=tag-has&qv=rna']) {
+    expect(await find(query), query).toEqual([history]);
+  }
+  await ana.put(`/api/histories/${old}`, { published: true, deleted: true });
+  expect(await find('search=is:deleted')).toEqual([old]);
+  expect(await find('search=is:deleted&show_published=true', bob)).toEqual([]);
+  await ana.put('/api/histories/batch/delete?purge=true', { ids: [old] });
+  expect([await find('search=is:deleted'), await find('search=is:purged')]).toEqual([[], [old]]);
+  expect((await ana.post(`${url}/archive`, { purge_history: true })).status).toBe(400);
+  await ana.post(`${url}/archive`, {});
+  expect((await ana.get('/api/histories/count')).text).toBe('0');
+  expect([await find('search=reads'), await find('search=reads&show_archived=true')]).toEqual([[], [history]]);
+  expect(await find('search=reads&show_own=false', bob)).toEqual([history]);
+});
+
+it.each([false, true])('api.strictGalaxy=%s chooses between the responses of Galaxy and 0.2.0', async (isStrict) => {
+  const { ana, one, url, contents } = await setUp({ 'api.strictGalaxy': isStrict });
+  const batch = await ana.put(contents, { items: [{ id: one, history_content_type: 'dataset' }], visible: true });
+  expect(batch.body).toMatchObject(isStrict ? [{ id: one }] : { items: [{ id: one }] });
+  expect((await ana.get(`${contents}?v=dev`)).text.includes('"peek"')).toBe(!isStrict);
+  expect((await ana.put(`${url}/exports`, { gzip: false })).status).toBe(isStrict ? 202 : 200);
+  const ready = await ana.request('PUT', `${url}/exports`, undefined);
+  expect(ready.status).toBe(200);
+  const archive = Buffer.from((await ana.get(ready.body.download_url)).text).toString('base64');
+  const imported = JSON.parse(
+    (await ana.post('/api/histories', { archive_source: `base64://${archive}` })).text,
+  ).history_id;
+  expect((await ana.get(`/api/histories/${imported}`)).body.name).toBe(
+    isStrict ? 'imported from archive: reads' : 'reads',
+  );
+});
+
+it('content is served in chunks, and errors have the status and fields that clients expect', async () => {
+  const { ana, bob, one, contents } = await setUp();
+  const chunk = async (query: string) =>
+    (await ana.get(`/api/datasets/${one}?data_type=raw_data&chunk_size=3&${query}`)).body;
+  expect(await chunk('provider=chunk&chunk_index=1')).toEqual({ data: ['\n'] });
+  expect(await chunk('provider=chunk64')).toEqual({ data: ['YQkx'] });
+  expect((await ana.get('/ga4gh/drs/v1/objects/x')).body).toMatchObject({ status_code: 400, msg: expect.any(String) });
+  expect((await ana.get('/api/short_term_storage/x/ready')).status).toBe(400);
+  expect((await ana.get(`${contents}?q=related&qv=x`)).status).toBe(400);
+  expect(
+    (await bob.put('/api/tags', { item_class: 'HistoryDatasetAssociation', item_id: one, item_tags: ['x'] })).status,
+  ).toBe(403);
+});
+
+it('gzipped text is decompressed up to the limit', async () => {
+  const bytes = gzipSync('ACGT\n'.repeat(100_000));
+  const open = {
+    facts: { extension: 'fasta.gz' },
+    size: bytes.length,
+    async *stream({ end }: { end: number }) {
+      yield bytes.subarray(0, end);
+    },
+  };
+  expect(await readDatasetText(open, 1002)).toEqual({ text: 'ACGT\n'.repeat(200), truncated: true });
+  expect(await readDatasetText(open, 102)).toEqual({ text: 'ACGT\n'.repeat(20), truncated: true });
+  expect((await readDatasetText(open, 500_000)).truncated).toBe(false);
+});
