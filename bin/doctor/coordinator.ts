@@ -24,6 +24,7 @@ import {
   type DoctorChecks,
   DoctorServerProbe,
 } from './machine.js';
+import { checkOutgoingVariables } from './outgoing.js';
 
 type PeerListing = ReturnType<Coordinator['peers']>;
 
@@ -53,6 +54,7 @@ export async function createCoordinatorDoctorChecks(
       isRunning
         ? status && createDoctorOkResult(`The coordinator is listening, and its address is ${status.networkUrl}.`)
         : checkPorts(listens),
+    'outgoing requests': () => checkOutgoingVariables(),
     certificate: () => status && checkCertificate(status.networkUrl),
     key: () => checkIdentityKey(folder),
     repository: () =>

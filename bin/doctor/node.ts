@@ -39,6 +39,7 @@ import {
   DoctorServerProbe,
   tryRunProgramOnSearchPath,
 } from './machine.js';
+import { checkOutgoingVariables } from './outgoing.js';
 import { PUBLIC_NODE_CHECKLIST, type PublicNodeChecklistInput } from './public-checklist.js';
 
 export async function createNodeDoctorChecks(options: NodeOptions, folder: DataFolder): Promise<DoctorChecks> {
@@ -77,6 +78,7 @@ export async function createNodeDoctorChecks(options: NodeOptions, folder: DataF
     'fast lane': () => diagnosis?.fastLane && assessFastChannel(diagnosis.fastLane),
     'public URL': () =>
       network && assessRedirects(network, effective.publicUrl === null ? undefined : report?.node.url),
+    'outgoing requests': () => checkOutgoingVariables(),
     certificate: () => report && checkCertificate(report.node.url),
     key: () => checkIdentityKey(folder),
     credential: () => diagnosis && assessCredentialExpiry(diagnosis.credential, systemClock.now()),

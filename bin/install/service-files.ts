@@ -129,6 +129,8 @@ export function renderSystemdEnvironmentFile(kind: DataFolderKind): string {
 # The options are in ${program}.yml in the data folder; \`man ${program}\` names the variable that overrides each.
 # Run \`systemctl restart ${program}\` after a change.
 #HTTPS_PROXY=http://proxy.example.org:3128
+#HTTP_PROXY=http://proxy.example.org:3128
+#NO_PROXY=example.org
 #NODE_EXTRA_CA_CERTS=/etc/ssl/certs/ca-certificates.crt
 `;
 }

@@ -1,11 +1,13 @@
 /**
  * Decides which hosts this node may download from, to prevent server-side request forgery. Only public addresses and
- * hosts that the administrator lists are allowed. Callers must resolve the name, connect only to the checked addresses,
- * and check again after every redirect.
+ * hosts that the administrator lists are allowed. route.ts applies these rules, and callers must use it again
+ * after every redirect.
  */
 import ipaddr from 'ipaddr.js';
 import { z } from 'zod';
 import { addressRangeSchema, isAddressInRanges, parseCidr } from '../../protocol/runtime/addresses.js';
+
+export { getBareHostname } from '../../protocol/runtime/outgoing/proxy-settings.js';
 
 const HOST_NAME = /^(?=.{1,253}$)[a-z0-9_]([a-z0-9_-]*[a-z0-9_])?(\.[a-z0-9_]([a-z0-9_-]*[a-z0-9_])?)*$/i;
 
@@ -22,12 +24,15 @@ export function checkDownloadHost(
   addresses: readonly string[],
 ): string | undefined {
   if (addresses.length === 0) return `${host} has no IP address`;
-  const names = privateHosts.filter((one) => !addressRangeSchema.safeParse(one).success);
-  if (names.some((name) => name.toLowerCase() === host.toLowerCase())) return undefined;
+  if (isListedHostName(privateHosts, host)) return undefined;
   const ranges = privateHosts.filter((one) => addressRangeSchema.safeParse(one).success).map(parseCidr);
   // Reject the host if any address is private, because the connection could use any of them.
   const isRefused = addresses.some((address) => !isPublic(address) && !isAddressInRanges(address, ranges));
   return isRefused ? `${host} is in a private network, which this node does not fetch from` : undefined;
+}
+
+export function isListedHostName(privateHosts: readonly string[], host: string): boolean {
+  return privateHosts.some((one) => one.toLowerCase() === host.toLowerCase());
 }
 
 /** The global unicast IPv6 range. It excludes the deprecated IPv4-compatible addresses. */
@@ -41,11 +46,6 @@ function isPublic(address: string): boolean {
   const parsed = ipaddr.process(address);
   if (parsed.range() !== 'unicast' || CLOUD_METADATA_ADDRESSES.has(parsed.toString())) return false;
   return parsed.kind() === 'ipv4' || isAddressInRanges(address, [GLOBAL_IPV6]);
-}
-
-/** Returns a URL's host name without IPv6 brackets or a trailing dot, as DNS and sockets expect it. */
-export function getBareHostname({ hostname }: URL): string {
-  return hostname.replace(/^\[|\]$/g, '').replace(/\.$/, '');
 }
 
 /** Parses an http or https URL. Returns undefined for anything else. */

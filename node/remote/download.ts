@@ -6,19 +6,20 @@
  */
 import type { IncomingMessage } from 'node:http';
 import { sleep } from '../../protocol/runtime/clock.js';
+import { ForwardProxyError, IdleConnectionError } from '../../protocol/runtime/outgoing/client.js';
 import { getExponentialDelayMs } from '../../protocol/runtime/waiting/backoff.js';
 import { startDeadline } from '../../protocol/runtime/waiting/deadline.js';
 import { formatRedactedUrl } from './allowed-hosts.js';
 import { decodeContentEncoding } from './content-coding.js';
 import { parseRetryAfterHeaderMs, RetryAfterPausesByHost } from './host-pauses.js';
 import { buildRangeRequestHeaders, describeHttpStatus, followRedirects, wrapResponseAsDownload } from './http.js';
+import { findAllowedRoute } from './route.js';
 import {
   type DownloadRange,
   describeDownloadFailure,
   type OpenDownloadConnection,
   REMOTE_FILE_CHANGED_MESSAGE,
   type RemoteFileRequest,
-  resolveAllowedHostAddresses,
   TransientDownloadError,
   type UrlDownloadDeps,
   type UrlDownloadOptions,
@@ -101,7 +102,9 @@ function checkSize(bytes: number, { bytesMax }: UrlDownloadOptions): void {
 }
 
 function isTransient(error: unknown): boolean {
-  return error instanceof TransientDownloadError || TRANSIENT_CODES.has((error as NodeJS.ErrnoException).code ?? '');
+  if (error instanceof ForwardProxyError) return error.status === undefined || error.status >= 500;
+  if (error instanceof TransientDownloadError || error instanceof IdleConnectionError) return true;
+  return TRANSIENT_CODES.has((error as NodeJS.ErrnoException).code ?? '');
 }
 
 class RemoteFile {
@@ -190,7 +193,7 @@ class RemoteFile {
       if (response === undefined) {
         // The FTP library is loaded on demand, because most processes never need it.
         const { openFtp } = await import('./ftp.js');
-        return openFtp(url, await resolveAllowedHostAddresses(deps, url, options), span, options.signal);
+        return openFtp(url, await findAllowedRoute(deps, url, options), span, options.signal);
       }
       const pauseMs = requestedPause(response, refusals, deps.clock.now());
       if (pauseMs === undefined) {

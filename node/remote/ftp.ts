@@ -1,12 +1,24 @@
 /**
  * Opens a file on an FTP server, in binary and passive mode. The data connection always goes to the address of the
  * control connection, which has passed the address rules.
+ *
+ * Behind a proxy, both connections are tunnels. A proxy's own FTP gateway is not used: Squid 5 returns a web page for a
+ * folder, and can crash on one.
  */
-import { isIP } from 'node:net';
+
+import type { Socket } from 'node:net';
 import { unescape as percentDecoded } from 'node:querystring';
 import { PassThrough } from 'node:stream';
-import { Client, enterPassiveModeIPv6, type FTPContext, FTPError, type FTPResponse } from 'basic-ftp';
-import { connectForPassiveTransfer, parsePasvResponse } from 'basic-ftp/dist/transfer.js';
+import { Client, type FTPContext, FTPError, type FTPResponse } from 'basic-ftp';
+import { connectForPassiveTransfer, parseEpsvResponse, parsePasvResponse } from 'basic-ftp/dist/transfer.js';
+import {
+  ForwardProxyError,
+  isTunnelForbidden,
+  type OutgoingRoute,
+  openProxyTunnel,
+  tryAddresses,
+} from '../../protocol/runtime/outgoing/client.js';
+import { getBareHostname, getUrlPort } from '../../protocol/runtime/outgoing/proxy-settings.js';
 import { raceWithAbortSignal } from '../../protocol/runtime/waiting/deadline.js';
 import {
   DOWNLOAD_IDLE_TIMEOUT_MS,
@@ -17,21 +29,18 @@ import {
   TransientDownloadError,
 } from './transfer.js';
 
-const DEFAULT_PORT = 21;
-const ADDRESSES_MAX = 4;
 const REPLY_CHARS_MAX = 200;
 
-/** Opens an FTP transfer. `addresses` are the host's IP addresses, already checked by `resolveAllowedHostAddresses`. */
+/** Opens an FTP transfer. `route` comes from `findAllowedRoute`. */
 export async function openFtp(
   url: URL,
-  addresses: readonly string[],
+  { proxy, addresses = [getBareHostname(url)] }: OutgoingRoute,
   span: DownloadRange,
   signal: AbortSignal,
 ): Promise<OpenDownloadConnection> {
   if (span.to !== undefined) throw new Error('a part of a file can be fetched only over http or https');
   const { user, password, path } = partsOf(url);
   const client = new Client(DOWNLOAD_IDLE_TIMEOUT_MS);
-  client.prepareTransfer = (ftp) => enterPassiveMode(ftp, signal);
   const close = () => {
     signal.removeEventListener('abort', close);
     client.close();
@@ -39,7 +48,12 @@ export async function openFtp(
   signal.addEventListener('abort', close);
   let file: Pick<OpenDownloadConnection, 'size' | 'version'>;
   try {
-    await connect(client, addresses, Number(url.port || DEFAULT_PORT), signal);
+    await tryAddresses(addresses, async (host) => {
+      signal.throwIfAborted();
+      client.prepareTransfer = (ftp) => raceWithAbortSignal(enterPassiveMode(ftp, host, proxy, signal), signal);
+      if (proxy === undefined) await client.connect(host, getUrlPort(url));
+      else await adoptConnection(client.ftp, await openProxyTunnel(proxy, host, getUrlPort(url), signal));
+    });
     await client.login(user, password);
     await client.send('TYPE I');
     await ifSupported(client.send('OPTS UTF8 ON'));
@@ -66,40 +80,30 @@ function partsOf(url: URL): { user: string; password: string; path: string } {
   return { user, password, path };
 }
 
-/** Tries IPv4 first, because a machine without an IPv6 route may notice that only after a timeout. */
-async function connect(client: Client, addresses: readonly string[], port: number, signal: AbortSignal): Promise<void> {
-  let failure: unknown;
-  for (const address of [...addresses].sort((a, b) => isIP(a) - isIP(b)).slice(0, ADDRESSES_MAX)) {
-    signal.throwIfAborted();
-    try {
-      await client.connect(address, port);
-      return;
-    } catch (error) {
-      failure ??= error;
-      client.close();
-    }
-  }
-  throw failure;
+/** Makes an open socket the control connection, and awaits the server's greeting. */
+async function adoptConnection(ftp: FTPContext, socket: Socket): Promise<void> {
+  ftp.socket = socket;
+  await ftp.handle(undefined, (reply, task) => (reply instanceof Error ? task.reject(reply) : task.resolve(reply)));
 }
 
 /**
  * Ignores the host in a PASV reply, as curl does. The library would either trust that host or refuse the transfer, but
  * servers behind NAT often name their internal address.
  */
-async function enterPassiveMode(ftp: FTPContext, signal: AbortSignal): Promise<FTPResponse> {
-  const host = ftp.socket.remoteAddress;
-  if (host === undefined) throw new Error('its server closed the connection');
-  const connected = async () => {
-    let reply = await ifSupported(enterPassiveModeIPv6(ftp));
-    if (reply === undefined) {
-      reply = await ftp.request('PASV');
-      await connectForPassiveTransfer(host, parsePasvResponse(reply.message).port, ftp);
-    }
-    // Closing the client does not reach a data socket that is still connecting.
-    if (ftp.closed) ftp.dataSocket = undefined;
-    return reply;
-  };
-  return raceWithAbortSignal(connected(), signal);
+async function enterPassiveMode(
+  ftp: FTPContext,
+  host: string,
+  proxy: URL | undefined,
+  signal: AbortSignal,
+): Promise<FTPResponse> {
+  const extended = await ifSupported(ftp.request('EPSV'));
+  const reply = extended ?? (await ftp.request('PASV'));
+  const port = extended ? parseEpsvResponse(reply.message) : parsePasvResponse(reply.message).port;
+  if (proxy === undefined) await connectForPassiveTransfer(host, port, ftp);
+  else ftp.dataSocket = await openProxyTunnel(proxy, host, port, signal);
+  // Closing the client does not reach a data socket that is still connecting.
+  if (ftp.closed) ftp.dataSocket = undefined;
+  return reply;
 }
 
 /** SIZE, MDTM and REST are extensions (RFC 3659). A transfer is resumed only if the server has all three. */
@@ -136,6 +140,9 @@ async function ifSupported<T>(command: Promise<T>): Promise<T | undefined> {
 
 /** Classifies an FTP failure. 5xx replies are permanent (RFC 959, 4.2); all other failures are transient. */
 function classified(cause: unknown): Error {
+  if (isTunnelForbidden(cause))
+    return new Error(`${cause.message}; try https:// in place of ftp://, which many archives also serve`, { cause });
+  if (cause instanceof ForwardProxyError) return cause;
   const oneLine = (text: string) =>
     text
       .slice(0, REPLY_CHARS_MAX)

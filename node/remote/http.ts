@@ -1,16 +1,15 @@
 /** Sends HTTP requests to allowed hosts, and extracts a file's size, name and version from the response. */
-import http, { type IncomingMessage } from 'node:http';
-import https from 'node:https';
-import { isIP, type LookupFunction } from 'node:net';
+import type { IncomingMessage } from 'node:http';
 import { parse as parseDisposition } from 'content-disposition';
+import { isTunnelForbidden, type OutgoingRoute, sendOutgoingRequest } from '../../protocol/runtime/outgoing/client.js';
 import { parseDownloadUrl } from './allowed-hosts.js';
+import { findAllowedRoute, PROXY_RESOLVES_ADVICE } from './route.js';
 import {
   DOWNLOAD_IDLE_TIMEOUT_MS,
   type DownloadRange,
   type OpenDownloadConnection,
   REMOTE_FILE_CHANGED_MESSAGE,
   type RemoteFileRequest,
-  resolveAllowedHostAddresses,
   TransientDownloadError,
   type UrlDownloadDeps,
   type UrlDownloadOptions,
@@ -44,7 +43,7 @@ export async function followRedirects(
     if (url.protocol === 'ftp:') return { url };
     await options.beforeRequest?.(url);
     const sent = { ...headers, ...options.publicHeaders, ...sign?.(url) };
-    const response = await send(deps, url, { headers: sent, form }, options);
+    const response = await send(url, await findAllowedRoute(deps, url, options), { headers: sent, form }, options);
     const status = response.statusCode ?? 0;
     const { location } = response.headers;
     if (status < 300 || status >= 400 || location === undefined) return { url, response };
@@ -120,38 +119,28 @@ function suggestedName(header = ''): string | undefined {
   return /^\.*$/.test(name) ? undefined : name.slice(0, NAME_CHARS_MAX);
 }
 
-async function send(
-  deps: UrlDownloadDeps,
+function send(
   url: URL,
+  route: OutgoingRoute,
   { headers, form }: Pick<RemoteFileRequest, 'headers' | 'form'>,
-  options: DownloadRequestOptions,
+  { signal, isHead }: DownloadRequestOptions,
 ): Promise<IncomingMessage> {
-  const addresses = await resolveAllowedHostAddresses(deps, url, options);
-  const idleMs = form === undefined ? DOWNLOAD_IDLE_TIMEOUT_MS : FORM_IDLE_MS;
-  const { request } = url.protocol === 'https:' ? https : http;
   const method = form === undefined ? 'GET' : 'POST';
-  return new Promise((settle, fail) => {
-    const outgoing = request(url, {
-      // A connection is never reused, because its address was checked for one name only.
-      agent: false,
-      lookup: pinned(addresses),
-      signal: options.signal,
-      timeout: idleMs,
-      method: options.isHead ? 'HEAD' : method,
-      headers: {
-        'user-agent': 'distributed-galaxy',
-        accept: '*/*',
-        'accept-encoding': 'identity',
-        ...(form === undefined ? {} : { 'content-type': 'application/x-www-form-urlencoded' }),
-        ...headers,
-      },
-    });
-    outgoing.on('response', settle);
-    outgoing.on('error', fail);
-    outgoing.on('timeout', () =>
-      outgoing.destroy(new TransientDownloadError(`its server sent nothing for ${idleMs / 1000} seconds`)),
-    );
-    outgoing.end(form);
+  return sendOutgoingRequest(url, route, {
+    method: isHead ? 'HEAD' : method,
+    headers: {
+      'user-agent': 'distributed-galaxy',
+      accept: '*/*',
+      'accept-encoding': 'identity',
+      ...(form === undefined ? {} : { 'content-type': 'application/x-www-form-urlencoded' }),
+      ...headers,
+    },
+    body: form,
+    signal,
+    idleMs: form === undefined ? DOWNLOAD_IDLE_TIMEOUT_MS : FORM_IDLE_MS,
+  }).catch((cause: unknown) => {
+    if (route.addresses === undefined || !isTunnelForbidden(cause)) throw cause;
+    throw new Error(`${cause.message}; use an https URL, or ${PROXY_RESOLVES_ADVICE}`, { cause });
   });
 }
 
@@ -159,13 +148,4 @@ async function send(
 function keepsForm(status: number, from: URL, to: URL | undefined): boolean {
   if (status === 307 || status === 308) return true;
   return status !== 303 && to?.protocol === 'https:' && to.host === from.host && to.pathname === from.pathname;
-}
-
-/** Answers the socket's lookup with the addresses that were checked. */
-function pinned(addresses: readonly string[]): LookupFunction {
-  const known = addresses.map((address) => ({ address, family: isIP(address) }));
-  return (_host, { all }, done) => {
-    if (all) done(null, known);
-    else done(null, known[0]?.address ?? '', known[0]?.family);
-  };
 }

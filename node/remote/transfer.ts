@@ -1,8 +1,6 @@
-/** The parts that HTTP and FTP downloads share: their options, their failures, and the check of a host's addresses. */
-import { lookup } from 'node:dns/promises';
-import { isIP } from 'node:net';
+/** The parts that HTTP and FTP downloads share: their options and their failures. */
 import type { Clock } from '../../protocol/runtime/clock.js';
-import { checkDownloadHost, getBareHostname } from './allowed-hosts.js';
+import type { EnvironmentVariables } from '../../protocol/runtime/outgoing/proxy-settings.js';
 import type { RetryAfterPausesByHost } from './host-pauses.js';
 
 export interface RemoteFileRequest {
@@ -17,6 +15,8 @@ export interface UrlDownloadDeps {
   clock: Clock;
   /** Resolves a host name to all its IP addresses. */
   resolve?: (host: string) => Promise<string[]>;
+  /** The proxy variables. The default is the environment of the process. */
+  environment?: EnvironmentVariables;
   /** Downloads that share this object all wait when a server tells one of them to. */
   pauses?: RetryAfterPausesByHost;
 }
@@ -69,27 +69,6 @@ export const REMOTE_FILE_CHANGED_MESSAGE = 'the file changed during the download
 /** A download error that a retry may fix, such as a busy server or a broken connection. */
 export class TransientDownloadError extends Error {}
 
-/**
- * Resolves the URL's host and applies the address rules. The caller connects to exactly these addresses, so a name
- * server cannot give one answer to the check and another to the socket.
- */
-export async function resolveAllowedHostAddresses(
-  { resolve = addressesOf }: UrlDownloadDeps,
-  url: URL,
-  { privateHosts, signal }: Pick<UrlDownloadOptions, 'privateHosts' | 'signal'>,
-): Promise<string[]> {
-  const host = getBareHostname(url);
-  const addresses = isIP(host) ? [host] : await resolve(host);
-  signal.throwIfAborted();
-  const refusal = checkDownloadHost(privateHosts, host, addresses);
-  if (refusal !== undefined) throw new Error(refusal);
-  return addresses;
-}
-
-async function addressesOf(host: string): Promise<string[]> {
-  return (await lookup(host, { all: true })).map(({ address }) => address);
-}
-
 const REASONS: Record<string, string> = {
   ENOTFOUND: 'there is no server of that name',
   EAI_AGAIN: 'its name could not be looked up',
@@ -103,5 +82,7 @@ const REASONS: Record<string, string> = {
 /** Describes a failure in words that follow "could not be fetched:". */
 export function describeDownloadFailure(error: unknown): string {
   const { code = '', message } = error as NodeJS.ErrnoException;
+  if (/SELF_SIGNED|UNABLE_TO_(VERIFY_LEAF|GET_ISSUER)/.test(code))
+    return `its certificate is not trusted (${message}); the administrator can add its authority to NODE_EXTRA_CA_CERTS`;
   return REASONS[code] ?? message;
 }

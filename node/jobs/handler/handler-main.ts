@@ -15,7 +15,7 @@ const heartbeatMs = Number(process.env.GALAXY_HANDLER_HEARTBEAT_MS);
 const channel = createIpcChannel(log);
 
 new JobRunSupervisor(
-  { channel, clock: systemClock, datatypes: createDatatypes(), log },
+  { channel, clock: systemClock, datatypes: createDatatypes(), log, environment: process.env },
   { heartbeatMs, path: getJobSearchPath(), slurmConf: process.env.SLURM_CONF },
 ).start();
 // Exit immediately. Any interrupted output collection is repeated after the node's next start.

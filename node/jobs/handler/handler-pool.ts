@@ -11,6 +11,7 @@ import { fileURLToPath } from 'node:url';
 import { type Cancel, type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import type { LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger, LogLevel } from '../../../protocol/runtime/logging/logger.js';
+import { pickOutgoingVariables } from '../../../protocol/runtime/outgoing/child-environment.js';
 import { getExponentialDelayMs } from '../../../protocol/runtime/waiting/backoff.js';
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
 import { getJobSearchPath } from '../../toolbox/requirements/job-path.js';
@@ -253,6 +254,7 @@ export class JobHandlerProcessPool implements JobExecutor, LifecycleService {
         ...(process.env.PATH === undefined ? {} : { PATH: process.env.PATH }),
         ...(process.env.TZ === undefined ? {} : { TZ: process.env.TZ }),
         ...(process.env.SLURM_CONF === undefined ? {} : { SLURM_CONF: process.env.SLURM_CONF }),
+        ...pickOutgoingVariables(process.env),
         GALAXY_HANDLER_HEARTBEAT_MS: String(this.options.heartbeatMs),
         GALAXY_HANDLER_LOG_LEVEL: this.options.logLevel,
       },

@@ -8,6 +8,7 @@
  */
 import { type Cancel, type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
+import type { EnvironmentVariables } from '../../../protocol/runtime/outgoing/proxy-settings.js';
 import type { Datatypes } from '../../formats/datatypes/datatypes.js';
 import { RetryAfterPausesByHost } from '../../remote/host-pauses.js';
 import type { JobDestination } from '../destination.js';
@@ -36,6 +37,7 @@ import { type JobLaunchCommand, prepareLaunchCommand, type ToolCommandWorkload }
 import { runUploadJob } from '../upload/fetch-run.js';
 import { ActiveJobRun } from './active-run.js';
 import { waitForRunExit } from './follow-run.js';
+import { JobNetworkAccess } from './network-access.js';
 import { killJobProcessesUnderFolder } from './process-sweep.js';
 import {
   buildToolEnvVarsWithSearchPath,
@@ -65,6 +67,8 @@ export interface JobRunSupervisorDeps {
   log: Logger;
   /** Resolves a host name to all its IP addresses, for URL uploads. */
   resolve?: (host: string) => Promise<string[]>;
+  /** The proxy and certificate variables, for URL uploads and tools. */
+  environment?: EnvironmentVariables;
   /** Returns the free space on the folder's disk. Tests override it to simulate a full disk. */
   freeBytes?: (folder: string) => Promise<number>;
   /** Replacements for the default runners. */
@@ -93,6 +97,7 @@ export class JobRunSupervisor {
   private readonly prepared = new Map<string, JobLaunchCommand>();
   private readonly runners: Runners;
   private readonly collector: JobRunResultCollector;
+  private readonly network: JobNetworkAccess;
   private stopBeat: Cancel = () => {};
   private closed = false;
 
@@ -107,6 +112,7 @@ export class JobRunSupervisor {
       local: runners?.local ?? new LocalJobRunner({ clock }, { path }),
       slurm: runners?.slurm ?? new BatchSystemJobRunner({ clock, system: new SlurmBatchSystem(ask) }),
     };
+    this.network = new JobNetworkAccess(deps.environment ?? {});
     this.collector = new JobRunResultCollector({ ...deps, freeBytes }, { path });
   }
 
@@ -189,17 +195,20 @@ export class JobRunSupervisor {
   private setUpRun(spec: JobRunSpec, work: ToolCommandWorkload): JobLaunchCommand {
     const { script, working } = getJobRunFolderPaths(spec.folder);
     createToolRunFolder(spec, work);
-    const environment = buildToolEnvVarsWithSearchPath(spec, this.options.path, {
+    const own = buildToolEnvVarsWithSearchPath(spec, this.options.path, {
       ...work.command.environment,
       ...work.credentials,
     });
-    return prepareLaunchCommand(spec, work, { script, cwd: working, environment, purpose: 'tool' });
+    return this.network.prepare(spec, work, own, (environment) =>
+      prepareLaunchCommand(spec, work, { script, cwd: working, environment, purpose: 'tool' }),
+    );
   }
 
   private async runTool(spec: JobRunSpec, work: ToolCommandWorkload, active: ActiveJobRun): Promise<Ending> {
     const start = this.prepared.get(runKey(spec)) ?? this.setUpRun(spec, work);
     this.prepared.delete(runKey(spec));
     if (work.isolation) await stageInputs(spec.folder, work.isolation.blobs, active.signal, work.isolation.copied);
+    if (work.place) await this.network.pullImage(spec, work, start, active.signal);
     const run: PersistedJobRunState = { spec, machineBoot: getMachineBootId(), givenAt: this.deps.clock.now() };
     persistJobRunState(run);
     const id = await this.runnerOf(spec).start(spec, start, this.startContext(spec, active));

@@ -242,13 +242,17 @@ const COMMAND_TIMEOUT_MS = 60_000;
 const OUTPUT_BYTES_MAX = 64 * 2 ** 20;
 const COMMAND_CONCURRENCY = 8;
 
-export function createCommandExecutor(environment: Record<string, string>): ExecCommand {
+export function createCommandExecutor(
+  environment: Record<string, string>,
+  limits: { timeout?: number; signal?: AbortSignal } = {},
+): ExecCommand {
   const semaphore = new Semaphore(COMMAND_CONCURRENCY);
   const options = {
     env: environment,
     timeout: COMMAND_TIMEOUT_MS,
     killSignal: 'SIGKILL',
     maxBuffer: OUTPUT_BYTES_MAX,
+    ...limits,
   } as const;
   return ([program = '', ...args]) =>
     semaphore.run(

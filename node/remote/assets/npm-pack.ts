@@ -8,6 +8,7 @@ import { homedir } from 'node:os';
 import { basename, join } from 'node:path';
 import { z } from 'zod';
 import type { DomainError, ErrorData } from '../../../protocol/runtime/errors.js';
+import { buildProxyVariables, redactUrlCredentials } from '../../../protocol/runtime/outgoing/child-environment.js';
 
 /** Error codes for pinned packages. Each kind of package defines its own messages for them. */
 export type NpmPackageErrorCode = 'no-npm' | 'not-fetched' | 'too-slow' | 'wrong-hash' | 'incomplete' | 'unwritable';
@@ -74,7 +75,8 @@ function run(
   errors: NpmPackageErrorFactory,
 ): Promise<string> {
   return new Promise((resolve, reject) => {
-    const child = spawn(command, args, { cwd, signal, killSignal: 'SIGKILL', stdio: ['ignore', 'pipe', 'pipe'] });
+    const env = { ...process.env, ...buildProxyVariables(process.env, { withCredentials: true }) };
+    const child = spawn(command, args, { cwd, env, signal, killSignal: 'SIGKILL', stdio: ['ignore', 'pipe', 'pipe'] });
     const capture = (stream: NodeJS.ReadableStream) => {
       let text = '';
       stream.setEncoding('utf8').on('data', (chunk: string) => {
@@ -109,7 +111,7 @@ function npmError(
   const line = err.split('\n').find((candidate) => /npm (ERR!|error)/.test(candidate));
   const text =
     summary?.split('\n')[0] || code || line?.replace(/^npm (ERR!|error)\s*/, '') || `npm exited with status ${status}`;
-  const reason = text.replace(/\.+$/, '');
+  const reason = redactUrlCredentials(text).replace(/\.+$/, '');
   if (code !== undefined && DISK_CODES.has(code)) {
     return errors('unwritable', { folder, reason: `npm reported ${code}: ${reason}` });
   }

@@ -18,6 +18,12 @@ import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { getProcessStartTime, isLockOwnerAlive } from '../../../protocol/runtime/data-folder.js';
 import { getErrorMessage, isDomainError } from '../../../protocol/runtime/errors.js';
 import { fsyncPath } from '../../../protocol/runtime/folders.js';
+import {
+  buildCertificateVariables,
+  buildProxyVariables,
+  readCertificateBundle,
+  redactUrlCredentials,
+} from '../../../protocol/runtime/outgoing/child-environment.js';
 import type { Random } from '../../../protocol/runtime/random.js';
 import { formatDuration } from '../../../protocol/runtime/text/amounts.js';
 import { runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
@@ -214,13 +220,24 @@ export class CondaEnvironmentCreator {
     rmSync(marker, { force: true });
   }
 
+  /** Writes the trusted authorities to a file if there are private ones, and returns the variables that name it. */
+  private writeCertificateBundle(): Record<string, string> {
+    const bundle = readCertificateBundle(this.settings.environment);
+    if (bundle === undefined) return {};
+    const file = join(this.settings.folder, 'authorities.pem');
+    writeFileSync(file, bundle);
+    return { ...buildCertificateVariables(file), CONDA_SSL_VERIFY: file, MAMBA_SSL_VERIFY: file };
+  }
+
   private run(program: string, args: string[], marker: string, { signal, say }: Progress): Promise<void> {
     const { folder, path, environment } = this.settings;
     const inherited = Object.entries(environment).filter(([name]) => !name.startsWith('GALAXY_'));
     // The node's user may have no writable home. A cache on the same file system also lets environments share files.
     const env = {
       CONDA_PKGS_DIRS: join(folder, 'pkgs'),
+      ...this.writeCertificateBundle(),
       ...Object.fromEntries(inherited),
+      ...buildProxyVariables(environment, { withCredentials: true }),
       HOME: isWritableFolder(environment.HOME) ? environment.HOME : folder,
       MAMBA_ROOT_PREFIX: folder,
       XDG_CACHE_HOME: join(folder, 'cache'),
@@ -236,7 +253,7 @@ export class CondaEnvironmentCreator {
     return new Promise<void>((resolve, reject) => {
       const options = { env, cwd: folder, signal, killSignal: 'SIGKILL', maxBuffer: OUTPUT_BYTES_MAX } as const;
       const child = execFile(program, args, options, (cause, stdout, stderr) => {
-        const lines = (stderr.trim() || stdout.trim())
+        const lines = redactUrlCredentials(stderr.trim() || stdout.trim())
           .split('\n')
           .slice(-6)
           .map((line) => line.trim());

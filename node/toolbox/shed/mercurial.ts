@@ -3,9 +3,15 @@
  * passes the same checks as a downloaded archive. This also avoids fetching subrepositories from arbitrary URLs.
  */
 import { execFile } from 'node:child_process';
-import { readdir, rm, stat } from 'node:fs/promises';
+import { readdir, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
+import {
+  formatProxyUrl,
+  readCertificateBundle,
+  redactUrlCredentials,
+} from '../../../protocol/runtime/outgoing/child-environment.js';
+import { selectProxy } from '../../../protocol/runtime/outgoing/proxy-settings.js';
 import { formatBytes } from '../../../protocol/runtime/text/amounts.js';
 import type { ToolShedRevision } from './names.js';
 
@@ -33,6 +39,7 @@ export async function cloneRevisionToArchive(
   }: { signal: AbortSignal; bytesMax: number; onBytes?(arrived: number, size: undefined): void },
 ): Promise<void> {
   const clone = `${archive}.clone`;
+  const authorities = `${archive}.pem`;
   const controller = new AbortController();
   const end = () => controller.abort(signal.reason);
   signal.throwIfAborted();
@@ -47,22 +54,32 @@ export async function cloneRevisionToArchive(
   })().catch(() => {});
   try {
     const source = `${shed}/repos/${owner}/${name}`;
-    await hg(['clone', '--noupdate', '--rev', revision, '--', source, clone], path, controller.signal);
+    const cloning = ['clone', '--config', 'http_proxy.always=true', '--noupdate', '--rev', revision];
+    const bundle = readCertificateBundle(process.env);
+    if (bundle !== undefined) {
+      await writeFile(authorities, bundle);
+      cloning.push('--config', `web.cacerts=${authorities}`);
+    }
+    // Mercurial reads only http_proxy, for https too, and has its own syntax for exceptions.
+    const proxy = selectProxy(new URL(source));
+    const environment = { PATH: path, ...(proxy && { http_proxy: formatProxyUrl(proxy) }) };
+    await hg([...cloning, '--', source, clone], environment, controller.signal);
     // Mercurial reads a percent sign in the name of an archive as a pattern.
     const named = archive.replaceAll('%', '%%');
     const packing = ['archive', '--rev', revision, '--type', 'tgz', '--prefix', name];
-    await hg([...packing, '--repository', clone, '--', named], path, controller.signal);
+    await hg([...packing, '--repository', clone, '--', named], { PATH: path }, controller.signal);
   } finally {
     signal.removeEventListener('abort', end);
     controller.abort();
     await watching;
+    await rm(authorities, { force: true });
     await rm(clone, { recursive: true, force: true, maxRetries: 3 });
   }
 }
 
 /** Runs `hg` without any configuration file, so that none of the operator's hooks or extensions run. */
-function hg(args: readonly string[], path: string, signal: AbortSignal): Promise<void> {
-  const env = { PATH: path, HGPLAIN: '1', HGRCPATH: '', HGENCODING: 'utf-8' };
+function hg(args: readonly string[], environment: Record<string, string>, signal: AbortSignal): Promise<void> {
+  const env = { ...environment, HGPLAIN: '1', HGRCPATH: '', HGENCODING: 'utf-8' };
   const limits = { maxBuffer: OUTPUT_BYTES_MAX, killSignal: 'SIGKILL' as const, signal };
   return new Promise((resolve, reject) => {
     const all = ['--noninteractive', '--quiet', '--config', 'ui.clonebundles=false', ...args];
@@ -70,11 +87,11 @@ function hg(args: readonly string[], path: string, signal: AbortSignal): Promise
       if (cause === null) return resolve();
       if (signal.aborted) return reject(signal.reason);
       const last =
-        stderr
+        redactUrlCredentials(stderr)
           .trim()
           .split('\n')
           .findLast((line) => line.startsWith('abort')) ?? 'hg failed';
-      reject(new Error(cause.code === 'ENOENT' ? 'hg is not installed on this machine' : last, { cause }));
+      reject(new Error(cause.code === 'ENOENT' ? 'hg is not installed on this machine' : last));
     });
   });
 }

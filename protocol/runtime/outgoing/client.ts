@@ -43,6 +43,10 @@ export class ForwardProxyError extends Error {
   }
 }
 
+export function isTunnelForbidden(error: unknown): error is ForwardProxyError {
+  return error instanceof ForwardProxyError && (error.status === 403 || error.status === 405);
+}
+
 export class IdleConnectionError extends Error {}
 
 /** Sends one request on a new connection, because an open one may lead to an address that is not in the route. */
@@ -142,7 +146,7 @@ export async function tryAddresses<T>(
   throw failure;
 }
 
-/** Lets the proxy fetch an http or ftp URL. Most proxies allow tunnels only to port 443. */
+/** Lets the proxy fetch a plain http URL. Most proxies allow tunnels only to port 443. */
 async function forward(proxy: URL, url: URL, request: OutgoingRequest): Promise<IncomingMessage> {
   const { method, signal, idleMs } = request;
   const authorization = getBasicAuthorization(url);

@@ -188,6 +188,8 @@ const RESTRICTED_LIBRARIES: [name: string, places: string[]][] = [
     ],
   ],
   ['node:cluster', []],
+  // Requests to other services use the client that obeys the proxy variables. Leader election must not depend on a proxy.
+  ['node:https', ['protocol/runtime/outgoing/client.ts', 'coordinator/standby/etcd.ts']],
   // The sandbox for users' JavaScript, and worker threads.
   ['quickjs-emscripten-core', ['node/toolbox/user-tool/quickjs.ts']],
   ['@jitl/*', ['node/toolbox/user-tool/quickjs.ts']],
