@@ -17,6 +17,7 @@ import type { SecretCipher } from '../auth/api-keys.js';
 import type { LinkedIdentities } from '../auth/identities.js';
 import type { UserDirectoryAccount } from '../directory.js';
 import { accountErrors } from '../errors.js';
+import type { CilogonInstitution } from './institutions.js';
 import { type OpenIdClaims, type OpenIdClient, openIdErrors, openIdFlowSchema } from './openid.js';
 
 /** Time allowed for signing in at the provider, and again for confirming a new account. */
@@ -74,6 +75,10 @@ export class OpenIdSignIn {
     },
   ) {}
 
+  listInstitutions(): Promise<CilogonInstitution[]> {
+    return this.deps.openId.listInstitutions();
+  }
+
   /**
    * Starts a sign-in. Returns the provider's URL and the encrypted state for the browser to store.
    * @throws `openid/no-provider`, `openid/away`
@@ -81,9 +86,9 @@ export class OpenIdSignIn {
   async begin(
     provider: string,
     redirectUri: string,
-    { account, to }: { account: string | undefined; to: string | undefined },
+    { account, to, idphint }: { account: string | undefined; to: string | undefined; idphint?: string | undefined },
   ): Promise<{ url: string; keep: string }> {
-    const begun = await this.deps.openId.begin(provider, redirectUri);
+    const begun = await this.deps.openId.begin(provider, redirectUri, idphint);
     return { url: begun.url, keep: this.sealState({ flow: begun.flow, account, to }) };
   }
 
@@ -111,8 +116,9 @@ export class OpenIdSignIn {
       const signedIn = await this.open(account, claims, begun.flow.nonce);
       return { what: 'signed-in', signedIn, to: begun.to };
     }
-    const { email } = claims;
-    const existing = email === '' ? undefined : await accounts.byLogin(email);
+    const { email, emailError } = claims;
+    if (emailError !== undefined) throw emailError;
+    const existing = await accounts.byLogin(email);
     if (existing !== undefined) return (await this.migrate(existing, claims)) ?? { what: 'has-account', email };
     accounts.admission?.require({ action: 'sign-up', email, source: sourceOf(claims) });
     const { idToken: _, ...known } = claims;
@@ -128,8 +134,6 @@ export class OpenIdSignIn {
     const { accounts, identities, random, log } = this.deps;
     const claims = this.openState(keep)?.claims;
     if (claims?.provider !== provider || token !== tokenOf(keep)) throw staleFlowError(provider);
-    if (claims.email === '')
-      throw openIdErrors('refused', { provider, reason: 'the provider did not supply your e-mail address' });
     const name = (claims.name || (claims.email.split('@')[0] ?? ''))
       .toLowerCase()
       .replace(/[^a-z0-9._-]+/g, '-')

@@ -19,6 +19,7 @@ import { parseLocalRedirectPath } from './user-legacy.js';
 const COOKIE = 'galaxyopenid';
 const COOKIE_SECONDS = 600;
 const loginForm = z.object({ next: z.string().max(2048).nullish() });
+const loginQuery = z.object({ idphint: z.string().max(1024).optional() });
 
 export const openIdRoutes: ApiRouteModuleInstaller = (app, context) => {
   const { entrance, identities, options, server, siteUrl, uploads, log } = context;
@@ -49,6 +50,8 @@ export const openIdRoutes: ApiRouteModuleInstaller = (app, context) => {
     })),
   );
 
+  app.get('/authnz/get_cilogon_idps', () => entrance.listInstitutions());
+
   app.post('/authnz/:provider/login', async (request, reply) => {
     const { fields, files } = request.body || request.isMultipart() ? await readForm(request, uploads) : EMPTY_FORM;
     await releaseUploadedFiles(files.values());
@@ -56,7 +59,8 @@ export const openIdRoutes: ApiRouteModuleInstaller = (app, context) => {
     const provider = providerOf(request);
     const here = getVerifiedOwnUrl(request, server.networkUrl?.() ?? siteUrl(), options.publicUrl) ?? siteUrl();
     const redirectUri = `${here.replace(/\/$/, '')}/authnz/${provider}/callback`;
-    const begun = await entrance.begin(provider, redirectUri, { account: userOf(request), to });
+    const { idphint } = parseRequestInput(loginQuery, request.query);
+    const begun = await entrance.begin(provider, redirectUri, { account: userOf(request), to, idphint });
     setStateCookie(request, reply, begun.keep);
     return { redirect_uri: begun.url };
   });
