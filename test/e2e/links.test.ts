@@ -76,6 +76,18 @@ itWithFtp()('fetches datasets and workflows from an FTP server', async () => {
   expect(await api('/api/workflows', { archive_source: `${ftp.url}/qc.ga` })).toMatchObject({ status: 'success' });
 });
 
+it('fails the import of a table if its data source sends a captcha', async () => {
+  const site = await startTestWebServer((_, response) =>
+    response.end('<!DOCTYPE html><html><body>Human?</body></html>'),
+  );
+  const query = new URLSearchParams({ tool_id: 'ucsc_table_direct1', URL: site.url, hgta_outputType: 'primaryTable' });
+  await send(`/tool_runner?${query}`);
+  const [{ id }] = await api('/api/datasets?q=name-contains&qv=UCSC');
+  await expect
+    .poll(() => api(`/api/datasets/${id}`), POLL)
+    .toMatchObject({ state: 'error', misc_info: expect.stringContaining('captcha') });
+});
+
 it('shows that a download waits for a rate limit', async () => {
   let status = 429;
   const site = await startTestWebServer((_, response) => response.writeHead(status, { 'retry-after': '1' }).end('a\n'));

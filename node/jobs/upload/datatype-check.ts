@@ -29,7 +29,7 @@ export function isTextType(deps: { datatypes: Pick<Datatypes, 'get'> }, extensio
  */
 export function checkDeclaredDatatype(
   deps: { datatypes: Pick<Datatypes, 'get'> },
-  { name, output: { extension } }: UploadJobFileSpec,
+  { name, remote, output: { extension } }: UploadJobFileSpec,
   head: LeadingFileBytes,
 ): string[] {
   const base = stripCompressionSuffix(extension);
@@ -40,6 +40,13 @@ export function checkDeclaredDatatype(
     return isAutoDetectExtension(extension)
       ? [`This file is ${office.is}, which tools for tables and text cannot read. ${office.mend}`]
       : [];
+  }
+  // Only data sources submit a form, and they declare the type html if the user asked for a page.
+  const expectsData = remote?.form !== undefined && isAutoDetectExtension(extension);
+  if (expectsData && classifyHtmlOrXmlResponse(decodeFileStartAsText(head.bytes)) === 'page') {
+    throw new Error(
+      `The website returned an HTML page instead of ${name}, possibly a captcha or an error. Download the data yourself, then upload it.`,
+    );
   }
   const type = deps.datatypes.get(base);
   // There is nothing to check if no datatype was declared or the datatype is unknown.
