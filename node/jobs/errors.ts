@@ -29,6 +29,16 @@ export const jobErrors = defineErrors('jobs', {
     say: 'Deferred dataset {hid} ({name}) could not be downloaded: {reason}',
     mend: 'Check that its source is still available, then run the tool again.',
   },
+  'input-not-ready': {
+    kind: 'bad-request',
+    say: 'The elements of the collection "{name}" are not known yet.',
+    mend: 'Run the tool again when the job that creates the collection has finished.',
+  },
+  'input-incomplete': {
+    kind: 'bad-request',
+    say: 'The collection "{name}" is incomplete, because not all of its elements could be created.',
+    mend: 'Rerun the job that created the collection, and then run this tool again.',
+  },
   'not-replaceable': {
     kind: 'bad-request',
     say: 'Job {job} cannot be replaced by this run: {reason}',

@@ -14,6 +14,10 @@ const SPLIT = `<tool id="split" name="Split" version="1" profile="23.0">
   <outputs><data name="log" format="txt"><discover_datasets pattern="(?P&lt;designation&gt;.+)[.]more" format="txt"/></data>
     <collection name="parts" type="list"><discover_datasets pattern="(?P&lt;name&gt;.+)[.]part" format="txt"/></collection>
   </outputs></tool>`;
+const LABEL = `<tool id="label" name="Label" version="1" profile="23.0">
+  <command>echo '$input.element_identifier' > '$out'; exit $code</command>
+  <inputs><param name="input" type="data"/><param name="code" type="integer" value="0"/></inputs>
+  <outputs><data name="out" format="txt"/></outputs></tool>`;
 const GREET = `class: GalaxyTool
 id: greet
 version: 1.0
@@ -59,6 +63,7 @@ beforeAll(async () => {
   const [folder, tools] = [join(scratch.path, 'node'), join(scratch.path, 'tools')];
   mkdirSync(tools);
   writeFileSync(join(tools, 'split.xml'), SPLIT);
+  writeFileSync(join(tools, 'label.xml'), LABEL);
   writeFileSync(join(tools, 'greet.yml'), GREET);
   const environment = { GALAXY_NODE_MASTER_API_KEY: keys.master, GALAXY_NODE_TOOLS_FOLDERS: JSON.stringify([tools]) };
   ({ url } = await startStandaloneTestNode({ folder, listen: '127.0.3.187', environment }));
@@ -127,7 +132,9 @@ it('accepts a misnamed input only if Galaxy would choose the very dataset that t
 it('runs a tool on a copy of a library dataset', async () => {
   const { root_folder_id: folder } = await api('libraries', { name: 'Names' });
   const { id } = await api(`folders/${folder}/contents`, { from_hda_id: (await (await newHistory()).paste('Ana')).id });
-  const result = await (await newHistory()).run('greet', { who: { values: [{ src: 'ldda', id }] } });
+  const inputs = { who: { values: [{ src: 'ldda', id }] } };
+  expect((await api('tools/greet/build', { inputs })).state_inputs).toMatchObject(inputs);
+  const result = await (await newHistory()).run('greet', inputs);
   expect(result).toMatchObject({ text: 'Hi Ana\n', outputs: [{ hid: 2 }] });
 });
 
@@ -153,4 +160,27 @@ it("lists a history's jobs for others once it is published, and lets administrat
     await count('search=r:slurm'),
     await count('tool_id_like=up%25d1'),
   ]).toEqual([1, 0, 1]);
+});
+
+it('never maps over a collection as if it were empty because its elements are not known', async () => {
+  const { history_id, run } = await newHistory();
+  const split = () => api('tools', { tool_id: 'split', history_id, inputs: {} });
+  await api('job_lock', { active: true }, { method: 'PUT' });
+  const [cancelled, queued] = [await split(), await split()];
+  await api(`jobs/${cancelled.jobs[0].id}`, {}, { method: 'DELETE' });
+  const label = ({ output_collections: [{ id }] }: typeof queued) => run('label', { input: { src: 'hdca', id } });
+  const waiting = label(queued);
+  const refused = await label(cancelled).finally(() => api('job_lock', { active: false }, { method: 'PUT' }));
+  expect(refused.err_msg).toContain('is incomplete');
+  expect((await waiting).text).toBe('a0\n');
+});
+
+it('keeps the element identifier when a mapped job is rerun, and offers its hidden input in the form', async () => {
+  const { run, paste } = await newHistory();
+  const list = (await run('__BUILD_LIST__', { 'datasets_0|input': await paste('a') })).output_collections[0];
+  const { job } = await run('label', { input: { src: 'hdca', id: list.id }, code: 1 });
+  const form = await api(`jobs/${job.id}/build_for_rerun`);
+  expect(form.inputs[0].options.hda).toMatchObject([{ hid: 1 }, { hid: 2, keep: true }]);
+  expect((await run('label', { ...form.state_inputs, code: 0 })).text).toBe('0\n');
+  expect((await run('label', { input: job.inputs.input, rerun_remap_job_id: job.id })).text).toBe('0\n');
 });

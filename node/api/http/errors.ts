@@ -161,6 +161,7 @@ const GALAXY: Record<ErrorKind, { status: number; code: number; retryAfter?: num
 const BY_CODE: Record<string, { status: number; code: number }> = {
   'api/sign-in-needed': { status: 403, code: 403001 },
   'api/missing-parameter': { status: 400, code: 400007 },
+  'jobs/input-not-ready': { status: 400, code: 400015 },
   'api/user-needed': { status: 400, code: 400016 },
   'api/no-pdf': { status: 501, code: 501002 },
   'api/cannot-run-as': { status: 403, code: 400001 },

@@ -236,7 +236,7 @@ function describeState(
     const datasets = datasetsIn(value);
     into.push(
       datasets.length > 0
-        ? { text, depth, value: datasets.map((id) => datasetParameter(view, id)) }
+        ? { text, depth, value: datasets.map((item) => datasetParameter(view, item)) }
         : { text, depth, value: shownValue(value, input) },
     );
   }
@@ -251,22 +251,25 @@ function shownValue(value: JsonValue, input: ShownParameter | undefined): string
   return Array.isArray(value) ? value.map(label).join(', ') : label(value);
 }
 
-function datasetParameter(view: Pick<AccountView, 'get'>, id: string) {
-  const dataset = view.get('dataset', id);
+type ItemReference = { src: 'hda' | 'hdca'; id: string };
+
+function datasetParameter(view: Pick<AccountView, 'get'>, { src, id }: ItemReference) {
+  const dataset = view.get(src === 'hda' ? 'dataset' : 'collection', id);
   return {
-    src: 'hda' as const,
+    src,
     id,
     hid: dataset ? getHistoryItemNumber(dataset) : null,
     name: dataset?.name ?? '(not available)',
   };
 }
 
-/** Extracts dataset ids from a parameter value: `{src: 'hda', id}`, `{values: […]}` or a list of these. */
-function datasetsIn(value: JsonValue): string[] {
+/** Extracts datasets and collections from a parameter value: `{src, id}`, `{values: […]}` or a list of these. */
+function datasetsIn(value: JsonValue): ItemReference[] {
   if (Array.isArray(value)) return value.flatMap(datasetsIn);
   if (!isObject(value)) return [];
   if (Array.isArray(value.values)) return value.values.flatMap(datasetsIn);
-  return value.src === 'hda' && typeof value.id === 'string' ? [value.id] : [];
+  const { src, id } = value;
+  return (src === 'hda' || src === 'hdca') && typeof id === 'string' ? [{ src, id }] : [];
 }
 
 function isObject(value: JsonValue | undefined): value is JsonObject {

@@ -3,10 +3,11 @@
  * collections stay intact and dependent jobs resume without any reference being rewritten.
  */
 
-import type { DraftLogEntry, JsonObject } from '../../../protocol/account/entry.js';
+import type { DraftLogEntry, JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
 import { getHistoryItemNumber } from '../../../protocol/account/records.js';
 import { iterateNestedCollections } from '../../data/collections/traversal.js';
+import { isObject } from '../../toolbox/parameters/data-reference.js';
 import { stripToolIdVersion } from '../../toolbox/tool-address.js';
 import { jobErrors } from '../errors.js';
 import type { JobSubmission } from '../job.js';
@@ -35,7 +36,12 @@ export function planFailedJobReplacement(
     extension: outputChanges?.[output.element?.collection ?? output.name]?.extension ?? output.extension,
   }));
   const planned = planSubmission(
-    { ...submission, outputs, outputChanges },
+    {
+      ...submission,
+      state: withFormerIdentifiers(submission.state, failed.params) as JsonObject,
+      outputs,
+      outputChanges,
+    },
     reuseOutputIds(before, failed, identity),
     hid,
     now,
@@ -65,6 +71,21 @@ export function planFailedJobReplacement(
     return { type, payload: { ...payload, ...kept } };
   });
   return { ...planned, drafts, hids: next - hid };
+}
+
+/**
+ * Gives unchanged inputs the element identifiers that they had in the failed job. A form names only the dataset, and
+ * the tool would otherwise label this one sample differently from the others.
+ */
+function withFormerIdentifiers(value: JsonValue, former: JsonValue | undefined): JsonValue {
+  if (Array.isArray(value) && Array.isArray(former))
+    return value.map((one, index) => withFormerIdentifiers(one, former[index]));
+  if (!isObject(value) || !isObject(former)) return value;
+  const { id, element_identifier } = former;
+  if (element_identifier !== undefined && id !== undefined && value.id === id) return { element_identifier, ...value };
+  return Object.fromEntries(
+    Object.entries(value).map(([name, one]) => [name, withFormerIdentifiers(one, former[name])]),
+  );
 }
 
 /**

@@ -1,10 +1,13 @@
 /** Runs a tool for a user: validates the inputs, plans the jobs and submits them. */
 
 import type { JsonObject } from '../../../protocol/account/entry.js';
-import type { AccountView } from '../../../protocol/account/records.js';
+import type { AccountView, CollectionRecord } from '../../../protocol/account/records.js';
+import { isDomainError } from '../../../protocol/runtime/errors.js';
 import type { OutgoingMailQueue } from '../../accounts/mail/mail.js';
 import type { DatasetCollectionService } from '../../data/collections/collections.js';
+import { getPopulatedState } from '../../data/collections/traversal.js';
 import type { Tool, Toolbox } from '../../toolbox/tool.js';
+import { jobErrors } from '../errors.js';
 import type { JobService, JobSubmitOptions, SubmittedJob } from '../job.js';
 import type { JobEmailNotifier } from '../notices.js';
 import { applyJobCache } from './job-cache.js';
@@ -12,6 +15,7 @@ import { fillMisnamedInput } from './omitted-input.js';
 import { pinReferenceData, type ReferenceDataPinningDeps } from './references.js';
 import { createToolParameterDataLookup, preloadToolFormDataOptions } from './tool-context.js';
 import { planToolRunAsync } from './tool-run.js';
+import { findUnpopulatedInput, recordUnpopulatedReads } from './unpopulated-inputs.js';
 
 export interface ToolRunResult {
   jobs: readonly SubmittedJob[];
@@ -26,7 +30,7 @@ export interface ToolRunDeps extends ReferenceDataPinningDeps {
   datasets: FormDeps['datasets'] & ReferenceDataPinningDeps['datasets'];
   toolbox: Toolbox;
   jobs: Pick<JobService, 'submit'>;
-  collections: Pick<DatasetCollectionService, 'create' | 'update'>;
+  collections: Pick<DatasetCollectionService, 'create' | 'update' | 'waitUntilPopulated'>;
   notices: Pick<JobEmailNotifier, 'ask'>;
   mail: Pick<OutgoingMailQueue, 'isOn'>;
 }
@@ -54,7 +58,8 @@ export async function submitToolRun(
 ): Promise<ToolRunResult | { errors: Record<string, string> }> {
   const { history, tool, inputs } = request;
   const context = createToolParameterDataLookup(caller.view, history, deps);
-  const plan = await planToolRunAsync(deps.toolbox, tool, inputs, context);
+  const read: CollectionRecord[] = [];
+  const plan = await planToolRunAsync(deps.toolbox, tool, inputs, recordUnpopulatedReads(caller.view, context, read));
   if ('errors' in plan) {
     const filled = await fillMisnamedInput(tool, inputs, plan.errors, async () => {
       const record = caller.view.get('history', history);
@@ -62,6 +67,16 @@ export async function submitToolRun(
       return deps.toolbox.form(tool, context, inputs);
     });
     return filled ? submitToolRun(deps, caller, { ...request, inputs: filled }) : plan;
+  }
+  const unpopulated = findUnpopulatedInput(caller.view, tool, read, plan.submissions);
+  if (unpopulated) {
+    const { id, name } = unpopulated;
+    await deps.collections.waitUntilPopulated([{ view: caller.view, id }]).catch((error: unknown) => {
+      if (!isDomainError(error, 'datasets/not-populated')) throw error;
+    });
+    const { is: state } = getPopulatedState(caller.view, caller.view.get('collection', id) ?? unpopulated);
+    if (state !== 'ok') throw jobErrors(state === 'new' ? 'input-not-ready' : 'input-incomplete', { name });
+    return submitToolRun(deps, caller, request);
   }
   if (plan.submissions.length === 0) {
     const made: Record<string, string> = {};

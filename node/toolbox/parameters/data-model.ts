@@ -82,3 +82,11 @@ export function listCompatibleCollections(
     })
     .slice(0, FORM_DATASET_CHOICES_MAX);
 }
+
+/** Groups a parameter's options by source. Selected items that are not offered, such as hidden ones, are added. */
+export function groupDataOptions(offered: readonly JsonObject[], selected: readonly JsonObject[]): JsonObject {
+  const ids = new Set(offered.map(({ id }) => id));
+  const kept = selected.filter(({ id, src }) => src === 'dce' || !ids.has(id));
+  const all: JsonObject[] = [...offered, ...kept.map((one) => ({ ...one, keep: true }))];
+  return Object.fromEntries(['hda', 'hdca', 'dce', 'ldda'].map((src) => [src, all.filter((one) => one.src === src)]));
+}

@@ -9,12 +9,13 @@ import type { LoadedToolParameter } from '../loaded.js';
 import type { ToolInputCollection, ToolInputDataset, ToolParameterDataLookup } from '../tool.js';
 import { parseXmlBoolean } from '../wrapper/wrapper-xml.js';
 import {
+  groupDataOptions,
   listCompatibleCollections,
   listCompatibleDatasets,
   toCollectionFormOption,
   toDatasetFormOption,
 } from './data-model.js';
-import { type DataInputReference, isObject, parseDataReferences } from './data-reference.js';
+import { type DataInputReference, isObject, parseDataReferences, serializeDataReference } from './data-reference.js';
 import { validateInputDataset } from './dataset-check.js';
 import { createDynamicOptionsContext, type DynamicOptionsContext } from './dynamic-options.js';
 import { buildColumnSelectModel, buildDrillDownModel, buildSelectOptionsModel } from './option-model.js';
@@ -270,7 +271,7 @@ export class ToolFormParameterModelBuilder {
         edam: this.edam(formats),
         multiple: parameter.multiple ?? false,
         tag: parameter.attributes.tag ?? null,
-        options: { hda: datasets, hdca: offered, dce: dceAmong(values), ldda: [] },
+        options: groupDataOptions([...datasets, ...offered], values),
         min: parameter.min ?? null,
         max: parameter.max ?? null,
         ...(isCollection ? { collection_types: parameter.collectionTypes ?? [] } : {}),
@@ -285,6 +286,15 @@ export class ToolFormParameterModelBuilder {
     path: string,
   ): JsonObject[] | undefined {
     if (submitted === undefined) return undefined;
+    // A library dataset is only checked and copied into the history when the tool is run.
+    const items = [(isObject(submitted) && submitted.values) || submitted].flat().filter(isObject);
+    if (items.some(({ src }) => src === 'ldda')) {
+      return items.flatMap((item) =>
+        item.src === 'ldda'
+          ? { name: 'Library dataset', tags: [], ...item }
+          : (this.chosen(parameter, item, path) ?? []),
+      );
+    }
     const read = parseDataReferences(submitted);
     if ('wrong' in read) {
       this.errors[path] = read.wrong;
@@ -302,7 +312,7 @@ export class ToolFormParameterModelBuilder {
     if (dataset && context) {
       const wrong = validateInputDataset(dataset, parameter, context, this.deps.converterFor);
       if (wrong !== undefined) this.errors[path] = wrong;
-      return toDatasetFormOption(dataset);
+      return { ...toDatasetFormOption(dataset), ...serializeDataReference(reference) };
     }
     const { src, id, mapOver = null } = reference;
     if (src === 'hda' || !context) return this.reportMissing(path);
@@ -352,10 +362,6 @@ function findReferencedNames(parameters: readonly LoadedToolParameter[]): Set<st
 function batchKeys(submitted: JsonValue | undefined): JsonObject {
   if (!isObject(submitted) || submitted.batch !== true) return {};
   return { batch: true, product: submitted.product === true };
-}
-
-function dceAmong(values: readonly JsonObject[]): JsonObject[] {
-  return values.filter(({ src }) => src === 'dce');
 }
 
 /** Converts a value for the form: the client expects numbers as strings. */

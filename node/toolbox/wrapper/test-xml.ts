@@ -224,8 +224,8 @@ class TestReader {
 
   /** Reports a test output that defines no checks, which Galaxy also treats as an error. */
   private requireChecks(given: XmlElement, expected: ToolTestDatasetChecks): void {
-    const { file, md5, checksum, json, assertions: asserted, extraFiles, metadata, ftype, count } = expected;
-    const firstCheck = file ?? md5 ?? checksum ?? json ?? asserted ?? ftype ?? count;
+    const { file, md5, checksum, assertions: asserted, extraFiles, metadata, ftype, count } = expected;
+    const firstCheck = file ?? md5 ?? checksum ?? given.attributes.value_json ?? asserted ?? ftype ?? count;
     // The outputs of a job that is expected to fail are not checked.
     if (parseXmlBoolean(this.given.attributes.expect_failure, false)) return;
     if (firstCheck !== undefined || extraFiles.length > 0 || Object.keys(metadata).length > 0) return;

@@ -60,6 +60,7 @@ const NESTED = `<tool id="nested" name="Nested" version="1" profile="23.0"><comm
   <tests><test><param name="files" value="a.txt,link.txt"/><param name="genome" value="hg38"/>
     <param name="list"><collection type="list"><element name="x" value="parts/x.txt"/></collection></param>
     <output name="out" value_json="3"><discovered_dataset designation="d" file="d.txt"/></output>
+    <output name="unset" value_json="null"/>
   </test></tests></tool>`;
 
 it('gives full parameter paths, each file, data tables and nested checks in the form that test runners read', async () => {
@@ -73,7 +74,11 @@ it('gives full parameter paths, each file, data tables and nested checks in the 
     },
     required_files: ['a.txt', 'link.txt', 'parts/x.txt'].map((name) => [name, { ftype: 'auto', dbkey: '?' }]),
     required_data_tables: ['genomes'],
-    outputs: [{ attributes: { object: 3, primary_datasets: { d: ['d.txt', { compare: 'diff' }] } } }],
+    outputs: [
+      { attributes: { object: 3, primary_datasets: { d: ['d.txt', { compare: 'diff' }] } } },
+      { attributes: { object: null } },
+    ],
+    error: false,
   });
   expect((await ana.get('/api/tools/tests_summary')).body).toEqual({
     nested: { 1: { tool_name: 'Nested', count: 1 } },
