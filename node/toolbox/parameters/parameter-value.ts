@@ -167,7 +167,7 @@ function checkType(
           : given,
       );
     case 'color':
-      if (typeof given === 'string' && /^#[0-9a-fA-F]{6}$/.test(given)) return { value: given };
+      if (typeof given === 'string' && /^#?[0-9a-fA-F]{6}$/.test(given)) return { value: given };
       if ((given === null || given === '') && parameter.optional) return { value: null };
       return { wrong: `${quoteValueForMessage(given)} is not a colour: write it as #rrggbb.` };
     case 'genomebuild':

@@ -37,9 +37,9 @@ const SELECT_TYPES: ReadonlySet<string> = new Set(['select', 'data_column', 'dri
 
 /** Formats a colour as `#rrggbb`, which needs no sanitising, or as `(r, g, b)` if the wrapper sets `rgb`. */
 export function formatColorParameter({ attributes, sanitize }: LoadedToolParameter, stored: string): string {
-  if (!/^#[0-9a-fA-F]{6}$/.test(stored)) return sanitize(stored);
+  if (!/^#?[0-9a-fA-F]{6}$/.test(stored)) return sanitize(stored);
   if (!parseXmlBoolean(attributes.rgb, false)) return stored;
-  return `(${[1, 3, 5].map((at) => Number.parseInt(stored.slice(at, at + 2), 16)).join(', ')})`;
+  return `(${[0, 2, 4].map((at) => Number.parseInt(stored.slice(-6).slice(at, at + 2), 16)).join(', ')})`;
 }
 
 export class TemplateParameterValue extends TemplateHostObject {

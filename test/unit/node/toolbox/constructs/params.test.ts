@@ -210,6 +210,11 @@ describe('params', () => {
       expect(await getErrors(inputs, { c })).toContain('not a colour');
   });
 
+  it('param color without the # sign', async () => {
+    const inputs = '<param name="c" type="color" rgb="true"/>';
+    expect(await renderTestCommand({ inputs, command: command("'$c'") }, { c: 'ff0010' })).toBe("x '(255, 0, 16)'");
+  });
+
   it('param multiple="true" (770 tools)', async () => {
     const inputs = `<param name="m" type="select" multiple="true"><option value="a">A</option><option value="b">B</option><option value="c&gt;1">C</option></param>
       <param name="n" type="select" multiple="true" optional="false"><option value="a" selected="true">A</option></param>
