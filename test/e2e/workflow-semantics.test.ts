@@ -48,7 +48,7 @@ interface Item {
   id: string;
   state?: string;
   populated_state?: string;
-  elements?: { element_identifier: string; object: Item }[];
+  elements?: { id: string; element_identifier: string; object: Item }[];
 }
 interface Run {
   id: string;
@@ -173,6 +173,14 @@ const say = (connections: object, more = {}) => ({ tool_id: 'say', in: connectio
 const WHEN = { when: '$(inputs.when)' };
 
 describe('values', () => {
+  it.each([false, true])('accepts a collection element as an input (new history: %s)', async (isNew) => {
+    const { id } = await list({ a: { x: '1' }, b: { y: '2' } }, 'txt', 'list:list');
+    const { elements } = await anna.api<Item>(`/api/dataset_collections/${id}`);
+    const files = { src: 'dce', id: elements?.[1]?.id ?? '' };
+    const request = isNew ? { history_id: null } : {};
+    expect(await result({ files }, { last: say({ file: 'files' }) }, undefined, request)).toEqual({ y: 'default2' });
+  });
+
   it('gives each element its own value, and no value for null', async () => {
     const inputs = { files: await list({ a: 'A', b: 'B' }), words: await values({ x: '"one"', y: 'null' }) };
     expect(await result(inputs, { last: say({ file: 'files', word: 'words' }) })).toEqual({ a: 'oneA', b: 'B' });

@@ -15,6 +15,7 @@ import { parseShedToolId } from '../../toolbox/tool-address.js';
 import type { WorkflowDefinition } from '../../workflows/definition.js';
 import { shouldDeleteIntermediates } from '../../workflows/invocations/cleanup.js';
 import { applyDefaultInputData } from '../../workflows/invocations/default-data.js';
+import { resolveElementInputs } from '../../workflows/invocations/element-inputs.js';
 import { invocationErrors } from '../../workflows/invocations/errors.js';
 import type { WorkflowVersionRefWithDrafts } from '../../workflows/invocations/import.js';
 import type { NewInvocation } from '../../workflows/invocations/invocations.js';
@@ -81,7 +82,7 @@ export async function prepareInvocations(
   const payload = parseRequestInput(body, request.body);
   const { name, definition, workflow, version, drafts } = await resolveInvokedVersion(deps, request, id, payload);
   await failBackIfToolsMissing(deps, request, listWorkflowToolRefs(definition));
-  const runs = runsIn(payload, definition);
+  const runs = runsIn(payload, definition).map((run) => resolveElementInputs(caller.view, run));
   if (!payload.batch && runs.length !== 1) {
     throw apiErrors('bad-parameter', { parameter: 'batch', reason: 'must be specified to use batch parameters' });
   }

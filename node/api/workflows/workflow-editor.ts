@@ -8,7 +8,7 @@ import { requireSignedInUser } from '../http/auth.js';
 import type { ApiRouteRegistrar } from '../http/context.js';
 import { parseJsonField } from '../http/form-body.js';
 import { parseRequestInput } from '../http/validation.js';
-import { createEditorStepModelDeps, type WorkflowDepKeys } from './workflows.js';
+import { createEditorStepModelDeps, loadRemoteChoices, type WorkflowDepKeys } from './workflows.js';
 
 const json = z.record(z.string(), z.json());
 const moduleBody = z.looseObject({
@@ -29,26 +29,25 @@ export const workflowEditorRoutes: ApiRouteRegistrar<WorkflowDepKeys> = (app, de
     const sent = (body.tool_state ? parseJsonField(body.tool_state, 'tool_state') : body.inputs) ?? {};
     const given = parseRequestInput(json, sent) as JsonObject;
     const id = body.content_id ?? body.tool_id ?? '';
-    const model = buildEditorStepModel(
-      {
-        type,
-        label: undefined,
-        connections: [],
-        // Tool steps accept both flat and nested state. Other steps need their flat keys nested first.
-        state: type === 'tool' ? given : normalizeInputStepState(type, unflattenFormFields(given)),
-        ...(type === 'tool'
-          ? {
-              tool: {
-                id,
-                version: body.tool_version ?? '',
-                ...(body.tool_uuid ? { uuid: body.tool_uuid } : {}),
-              },
-            }
-          : {}),
-        ...(type === 'subworkflow' ? { subworkflow: resolveWorkflowDefinition(view, id) } : {}),
-      },
-      createEditorStepModelDeps(deps, request.caller),
-    );
+    const step = {
+      type,
+      label: undefined,
+      connections: [],
+      // Tool steps accept both flat and nested state. Other steps need their flat keys nested first.
+      state: type === 'tool' ? given : normalizeInputStepState(type, unflattenFormFields(given)),
+      ...(type === 'tool'
+        ? {
+            tool: {
+              id,
+              version: body.tool_version ?? '',
+              ...(body.tool_uuid ? { uuid: body.tool_uuid } : {}),
+            },
+          }
+        : {}),
+      ...(type === 'subworkflow' ? { subworkflow: resolveWorkflowDefinition(view, id) } : {}),
+    };
+    await loadRemoteChoices(deps, [step]);
+    const model = buildEditorStepModel(step, createEditorStepModelDeps(deps, request.caller));
     const text = (name: string) => (typeof given[name] === 'string' ? given[name] : '');
     return {
       label: text('__label'),

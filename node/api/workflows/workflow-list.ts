@@ -40,7 +40,7 @@ export const workflowListRoutes: ApiRouteRegistrar<WorkflowDepKeys> = (app, deps
     if (!query.missing_tools) {
       return shown.map(({ view, workflow }) => {
         const { number_of_steps, ...summary } = serializeWorkflowSummary(view, workflow);
-        return query.skip_step_counts ? summary : { ...summary, number_of_steps };
+        return query.skip_step_counts && deps.options['api.strictGalaxy'] ? summary : { ...summary, number_of_steps };
       });
     }
     const tools = createEditorStepModelDeps(deps, request.caller);
@@ -95,7 +95,7 @@ const ORDERS: Record<
 
 /** Lists the matching workflows in order, without loading their definitions, which is slow. */
 async function listWorkflows(
-  { workflows }: Pick<ApiDeps, 'workflows'>,
+  { workflows, options }: Pick<ApiDeps, 'workflows' | 'options'>,
   caller: ApiCaller,
   query: z.output<typeof listQuery>,
 ): Promise<Listed[]> {
@@ -125,7 +125,8 @@ async function listWorkflows(
       .map((workflow) => ({ view, workflow, isOwn: view.account === caller.account })),
   );
   const by = query.sort_by ?? 'update_time';
-  const direction = (query.sort_desc ?? by !== 'name') ? -1 : 1;
+  const isNewestFirst = options['api.strictGalaxy'] ? query.sort_by == null : by !== 'name';
+  const direction = (query.sort_desc ?? isNewestFirst) ? -1 : 1;
   found.sort((a, b) => {
     // Without an explicit sort order, the caller's own workflows come first.
     if (query.sort_by == null && a.isOwn !== b.isOwn) return a.isOwn ? -1 : 1;

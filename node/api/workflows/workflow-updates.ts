@@ -74,9 +74,10 @@ export const workflowUpdateRoutes: ApiRouteRegistrar<WorkflowDepKeys> = (app, de
       throw apiErrors('bad-parameter', { parameter: 'workflow', reason: 'is missing: send the fields to update' });
     }
     const definition = hasContent ? buildUpdatedDefinition(deps, view, found.definition, sent) : undefined;
-    if (definition && options.allow_missing_tools === false) {
+    const allowsMissingTools = options.allow_missing_tools ?? !deps.options['api.strictGalaxy'];
+    if (definition && !allowsMissingTools) {
       const missing = findMissingWorkflowTools(definition, createEditorStepModelDeps(deps, request.caller));
-      const reason = `uses tools that are not installed: ${missing.map(({ id }) => id).join(', ')}`;
+      const reason = `uses tools that are not installed: ${missing.map(({ id }) => id).join(', ')}. Replace them, or set allow_missing_tools`;
       if (missing.length > 0) throw apiErrors('bad-parameter', { parameter: 'The workflow', reason });
     }
     if (options.dry_run) return serializeWorkflowDetails(view, stored, found);

@@ -8,12 +8,12 @@ import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { AccountView } from '../../../protocol/account/records.js';
 import { createToolParameterDataLookup } from '../../jobs/submit/tool-context.js';
-import type { WorkflowDefinition } from '../../workflows/definition.js';
+import { flattenWorkflowSteps, type WorkflowDefinition, type WorkflowStep } from '../../workflows/definition.js';
 import { prepareWorkflowForExport, type WorkflowExportDeps } from '../../workflows/editing/exported.js';
 import { toFormat2, toFormat2Yaml } from '../../workflows/format2-write.js';
 import { serializeGaWorkflow } from '../../workflows/ga.js';
 import { renderWorkflowSvg } from '../../workflows/picture.js';
-import { getDefaultStepTitle, type WorkflowEditorStepModelDeps } from '../../workflows/step-model.js';
+import { getDefaultStepTitle, resolveStepTool, type WorkflowEditorStepModelDeps } from '../../workflows/step-model.js';
 import { findVersionNumber } from '../../workflows/versions.js';
 import type { WorkflowWithVersions } from '../../workflows/workflows.js';
 import { requireSignedInUser } from '../http/auth.js';
@@ -116,6 +116,8 @@ export const workflowRoutes: ApiRouteRegistrar<WorkflowDepKeys> = (app, deps) =>
       const name = definition.name.replace(/[^\w.,^ @()-]/g, '_').slice(0, 150);
       return reply.header('content-disposition', `attachment; filename="Galaxy-Workflow-${name}.${extension}"`);
     };
+    if (query.style === 'editor' || query.style === 'run')
+      await loadRemoteChoices(deps, flattenWorkflowSteps(definition));
     switch (query.style ?? 'export') {
       case 'editor':
         return serializeWorkflowForEditor(
@@ -184,6 +186,17 @@ export function createEditorStepModelDeps(
     context: view ? createToolParameterDataLookup(view, history, deps) : NO_CONTEXT,
     ownTool: (uuid) => view && userTools.tool(view, caller, uuid),
   };
+}
+
+/** Fetches the select options that the steps' tools read from URLs. Await it before building their forms. */
+export async function loadRemoteChoices(
+  { toolbox }: Pick<ApiDeps, 'toolbox'>,
+  steps: readonly Pick<WorkflowStep, 'tool'>[],
+): Promise<void> {
+  const tools = new Set(
+    steps.flatMap((step) => resolveStepTool(step, { toolbox, ownTool: () => undefined }).tool ?? []),
+  );
+  await Promise.all(Array.from(tools, (tool) => toolbox.loadChoices?.(tool)));
 }
 
 /** An export embeds administrators' tools, which are public, and only the caller's own user-defined tools. */

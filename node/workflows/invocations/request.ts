@@ -61,10 +61,7 @@ export function expandInvocationRequest(
       const own = params[index];
       if (own !== undefined && inputs[index] === undefined) inputs[index] = inputAmong(own, index, step);
       delete params[index];
-      // An entry of an invocation's `input_step_parameters` is accepted as an input. Older BioBlend reruns send those.
-      const sent = inputs[index];
-      if (isObject(sent) && sent.parameter_value !== undefined) inputs[index] = sent.parameter_value;
-      const value = inputs[index];
+      const value = step.type === 'parameter_input' ? unwrapParameterValue(inputs[index]) : inputs[index];
       const check = checkers[index];
       if (value === undefined || value === null) {
         const { optional, default: fallback } = getInputConstraints(step);
@@ -72,10 +69,18 @@ export function expandInvocationRequest(
           throw cannotRun(`the input ${nameOf(index, step)} is not optional and no input provided`);
         }
         if (value === undefined) delete inputs[index];
+        else inputs[index] = value;
       } else if (check) inputs[index] = check(value);
     }
     return { inputs, parameters: params, chosen };
   });
+}
+
+/** Accepts an entry of `input_step_parameters`, as older BioBlend reruns send, and a batch that is switched off. */
+function unwrapParameterValue(sent: JsonValue | undefined): JsonValue | undefined {
+  if (!isObject(sent)) return sent;
+  if (sent.parameter_value !== undefined) return sent.parameter_value;
+  return sent.batch === false && Array.isArray(sent.values) && sent.values.length === 1 ? sent.values[0] : sent;
 }
 
 function inputAmong(own: JsonObject, index: number, step: WorkflowStep): JsonValue {

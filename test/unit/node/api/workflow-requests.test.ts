@@ -2,14 +2,17 @@
 import { randomUUID } from 'node:crypto';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { createDatatypes } from '../../../../node/formats/datatypes/datatype-registry.js';
+import type { Toolbox } from '../../../../node/toolbox/tool.js';
 import { createCollectionToolbox, removeCollectionTools } from '../../../fixtures/node/api/collection-tools.js';
 import { closeTestApis, openTestApi, type TestApi, type TestUser } from '../../../fixtures/node/api/data-api.js';
 
+let toolbox: Toolbox;
 let api: TestApi;
 let anna: TestUser;
 
 beforeAll(async () => {
-  api = await openTestApi({}, createDatatypes(), await createCollectionToolbox({ bundled: true }));
+  toolbox = await createCollectionToolbox({ bundled: true });
+  api = await openTestApi({}, createDatatypes(), toolbox);
   anna = await api.user('anna');
 });
 afterAll(async () => {
@@ -19,6 +22,7 @@ afterAll(async () => {
 
 const workflow = (inputs: object, steps: object, more = {}) => ({ class: 'GalaxyWorkflow', inputs, steps, ...more });
 const get = async (path: string, user = anna) => (await user.get(path)).body;
+const file = { type: 'data', default: { class: 'File', format: 'txt', location: 'base64://YQo=' } };
 const head = (more = {}) => ({ tool_id: 'Show beginning1', ...more });
 
 async function add(given: object, user = anna): Promise<string> {
@@ -27,11 +31,11 @@ async function add(given: object, user = anna): Promise<string> {
   return `/api/workflows/${body.id}`;
 }
 
-async function run(path: string, request = {}) {
-  const { body } = await anna.post(`${path}/invocations`, request);
+async function run(path: string, request = {}, user = anna) {
+  const { body } = await user.post(`${path}/invocations`, request);
   expect(body).toMatchObject({ state: 'new' });
   return vi.waitFor(async () => {
-    const shown = await get(`/api/invocations/${body.id}`);
+    const shown = await get(`/api/invocations/${body.id}`, user);
     expect(shown.state).not.toBe('ready');
     return shown;
   }, 20_000);
@@ -103,7 +107,6 @@ describe('a subworkflow', () => {
   });
 
   it('lists its outputs in its invocation step', async () => {
-    const file = { type: 'data', default: { class: 'File', format: 'txt', location: 'base64://YQo=' } };
     const inner = workflow({ file: 'data' }, {}, { outputs: { same: 'file' } });
     const path = await add(workflow({ file }, [{ run: inner, in: { file: 'file' } }]));
     expect(await run(path)).toMatchObject({ steps: [{}, { outputs: { same: { src: 'hda' } } }] });
@@ -118,6 +121,7 @@ it('reads wrapped parameter values, reports all unlabelled outputs, and rejects 
   expect(await run(path, { inputs: { 0: { parameter_value: 1 } } })).toMatchObject({
     output_values: { 'output (Step 1)': 1, output: 2 },
   });
+  await run(path, { inputs: { 0: { batch: false, values: [1] } } });
   const request = { batch: true, inputs: { 0: { batch: true, values: [] } } };
   expect((await anna.post(`${path}/invocations`, request)).status).toBe(400);
 });
@@ -137,12 +141,11 @@ it('saves nothing for a dry run or forbidden missing tools, and refactors the re
   expect(await get(path)).toMatchObject({ version: 2, inputs: { 0: { label: 'b' } } });
 });
 
-it('finds bookmarked workflows and quoted names, and omits step counts on request', async () => {
+it('finds bookmarked workflows and quoted names', async () => {
   await anna.put(await add(workflow({}, {}, { label: 'My favourite' })), { show_in_tool_panel: true });
   for (const search of ['is:bookmarked', 'name:"My favourite"']) {
-    const found = await get(`/api/workflows?skip_step_counts=true&search=${encodeURIComponent(search)}`);
+    const found = await get(`/api/workflows?search=${encodeURIComponent(search)}`);
     expect(found).toMatchObject([{ name: 'My favourite' }]);
-    expect(found).not.toHaveProperty('0.number_of_steps');
   }
 });
 
@@ -193,4 +196,16 @@ it('adds embedded tools only for administrators, and never under the id of an in
     steps: [{ step_name: 'Embedded' }],
   });
   expect(await get('/api/tools/cat1')).toMatchObject({ version: '1.0.0' });
+});
+
+it.each([false, true])('lists, updates and finds jobs according to api.strictGalaxy: %s', async (isStrict) => {
+  const user = await (await openTestApi({ 'api.strictGalaxy': isStrict }, createDatatypes(), toolbox)).user('bert');
+  const path = await add(workflow({}, [{ run: workflow({ file }, [head({ in: { input: 'file' } })]) }]), user);
+  const { id } = await run(path, {}, user);
+  expect(await get(`/api/jobs?invocation_id=${id}`, user)).toHaveLength(isStrict ? 0 : 1);
+  const newer = await add(workflow({}, {}), user);
+  const listed = await get('/api/workflows?sort_by=create_time&skip_step_counts=true', user);
+  expect(listed).toHaveProperty('0.url', isStrict ? path : newer);
+  expect(JSON.stringify(listed).includes('number_of_steps')).toBe(!isStrict);
+  expect((await user.put(path, { steps: [{ tool_id: 'absent' }] })).status).toBe(isStrict ? 400 : 200);
 });
