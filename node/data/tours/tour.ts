@@ -4,6 +4,7 @@ import { parse } from 'yaml';
 import { z } from 'zod';
 import { defineErrors, getErrorMessage, sanitiseForDisplay } from '../../../protocol/runtime/errors.js';
 import { formatSchemaProblem, validateWithSchema } from '../../../protocol/runtime/text/schema-messages.js';
+import { resolveTourComponent, upgradeTourSelector } from './components.js';
 
 export type Tour = components['schemas']['TourDetails'];
 type Step = Tour['steps'][number];
@@ -23,7 +24,7 @@ export const tourErrors = defineErrors('tours', {
 
 const STEPS_MAX = 1000;
 const text = z.string().max(20_000);
-const selector = z.string().min(1).max(1000);
+const selector = z.string().min(1).max(1000).overwrite(upgradeTourSelector);
 const clicks = z.union([z.boolean(), z.array(selector).max(20)]);
 const step = z.looseObject({
   title: text.nullish(),
@@ -32,8 +33,10 @@ const step = z.looseObject({
   intro: text.nullish(),
   position: text.nullish(),
   element: selector.nullish(),
-  /** A component name internal to Galaxy's client. Rejected, because this node cannot resolve it to a selector. */
-  component: z.undefined({ error: 'is not supported: use "element" with a CSS selector instead' }).optional(),
+  component: selector
+    .transform(resolveTourComponent)
+    .pipe(z.string({ error: 'is unknown or has the wrong arguments: use "element" with a CSS selector instead' }))
+    .nullish(),
   placement: text.nullish(),
   preclick: clicks.nullish(),
   postclick: clicks.nullish(),
@@ -75,7 +78,8 @@ export function readTour(source: string, file: string): Tour {
 }
 
 function stepOf(given: z.output<typeof step>, title: string | null): Step {
-  const { element = null, preclick = null, postclick = null, textinsert = null } = given;
+  const element = given.component ?? given.element ?? null;
+  const { preclick = null, postclick = null, textinsert = null } = given;
   return {
     title: given.title ?? title,
     content: given.content ?? given.intro ?? null,

@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { BUILT_IN_TOURS } from '../../../../node/data/tours/built-in-tours.js';
+import { readTour } from '../../../../node/data/tours/tour.js';
 import { closeTestApis, openTestApi } from '../../../fixtures/node/api/data-api.js';
 
 let folder: string;
@@ -69,4 +70,19 @@ it('an administrator can reload a tour, and an invalid file changes nothing', as
   expect(rejected.text).toContain('steps.1.component');
   expect((await ana.get('/api/tours/course')).status).toBe(200);
   expect((await root.post('/api/tours/..%2Fcourse', {})).status).toBe(404);
+});
+
+it('resolves a step’s component to a selector, and rejects missing or unknown arguments', () => {
+  const stepOf = (component: string) => readTour(JSON.stringify({ name: 'a', steps: [{ component }] }), 'a').steps[0];
+  expect(stepOf('upload.start')).toMatchObject({ element: '#activity-upload', orphan: false });
+  expect(stepOf('history_panel.item(hid=2, state=ok).edit_button')?.element).toContain(
+    '[data-hid="2"][data-state="ok"] .edit-btn',
+  );
+  for (const bad of ['upload.row', 'upload.start(n=1)', 'constructor'])
+    expect(() => stepOf(bad)).toThrow('wrong arguments');
+});
+
+it('updates the selectors that changed after Galaxy 24', () => {
+  const { steps } = readTour('{name: a, steps: [{element: div .params-btn, postclick: ["#btn-start"]}]}', 'a');
+  expect(steps).toMatchObject([{ element: 'div .info-btn', postclick: ['#regular #btn-start'] }]);
 });
