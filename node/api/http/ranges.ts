@@ -2,13 +2,16 @@
 
 export type HttpByteRange = { start: number; end: number };
 
+const SEVERAL_RANGES_OR_OTHER_UNIT = /^bytes=[\d\s-]*,[\d\s,-]*$|^(?!bytes=)[\w-]+=/;
+
 /**
  * Parses a Range header; `end` is exclusive. Returns 'unsatisfiable' for a 416, or undefined to send the whole file.
+ * An invalid range is rejected, because its sender would take the whole file for the requested part.
  */
 export function parseRange(header: string | undefined, size: number): HttpByteRange | 'unsatisfiable' | undefined {
-  if (header === undefined) return undefined;
+  if (!header || SEVERAL_RANGES_OR_OTHER_UNIT.test(header)) return undefined;
   const match = /^bytes=(\d*)-(\d*)$/.exec(header.trim());
-  if (!match || (match[1] === '' && match[2] === '')) return undefined;
+  if (!match || (match[1] === '' && match[2] === '')) return 'unsatisfiable';
   const [, first = '', last = ''] = match;
   if (first === '') {
     const length = Math.min(Number(last), size);
@@ -16,8 +19,7 @@ export function parseRange(header: string | undefined, size: number): HttpByteRa
   }
   const start = Number(first);
   const end = last === '' ? size : Math.min(Number(last) + 1, size);
-  if (last !== '' && Number(last) < start) return undefined;
-  return start >= size ? 'unsatisfiable' : { start, end };
+  return start >= end ? 'unsatisfiable' : { start, end };
 }
 
 /** Whether `If-None-Match` matches the strong `etag`. Weak tags match too, because compressing proxies weaken tags. */

@@ -13,9 +13,10 @@ it('parses byte ranges as RFC 9110 specifies', () => {
   expect(parseRange('bytes=0-', 0)).toBe('unsatisfiable');
 });
 
-it('ignores a header that is not a single valid byte range', () => {
-  for (const header of [undefined, 'bytes=', 'bytes=-', 'lines=1-2', 'bytes=1-2,4-5', 'bytes=5-2', 'bytes=a-b']) {
-    expect(parseRange(header, 10)).toBeUndefined();
+it('ignores several ranges and other units, and rejects an invalid range', () => {
+  for (const header of [undefined, 'lines=1-2', 'bytes=1-2, 4-5']) expect(parseRange(header, 10)).toBeUndefined();
+  for (const header of ['bytes=', 'bytes=-', 'bytes=5-2', 'bytes=a-b', '1-2']) {
+    expect(parseRange(header, 10)).toBe('unsatisfiable');
   }
 });
 
