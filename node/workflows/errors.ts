@@ -43,7 +43,7 @@ export const workflowErrors = defineErrors('workflows', {
   'too-many': {
     kind: 'bad-request',
     say: 'You already have the maximum of {max} workflows, or versions of one workflow.',
-    mend: 'Edit an existing workflow instead of adding one. If it has too many versions, edit a copy.',
+    mend: 'Delete a workflow that you no longer need. If one has too many versions, edit a copy.',
   },
   'too-large': {
     kind: 'too-large',

@@ -200,7 +200,7 @@ export class Workflows {
     const { source, hidden, ...shown } = given;
     const id = version.workflow;
     let known = 0;
-    for (const _ of now.list('workflow')) known += 1;
+    for (const { deleted } of now.list('workflow')) if (!deleted) known += 1;
     if (known >= WORKFLOWS_MAX) throw workflowErrors('too-many', { max: WORKFLOWS_MAX });
     const payload = {
       id,

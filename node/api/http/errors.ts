@@ -167,6 +167,9 @@ const BY_CODE: Record<string, { status: number; code: number }> = {
   'api/cannot-run-as': { status: 403, code: 400001 },
   'api/bad-run-as': { status: 400, code: 400002 },
   'histories/bad-slug': { status: 400, code: 400004 },
+  'pages/no-title': { status: 400, code: 400007 },
+  'pages/no-content': { status: 400, code: 400005 },
+  'pages/bad-directive': { status: 400, code: 400013 },
   'pages/bad-slug': { status: 400, code: 400004 },
   'pages/slug-taken': { status: 400, code: 400006 },
 };

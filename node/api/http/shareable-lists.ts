@@ -115,9 +115,11 @@ export function filterAndSortShareables<T extends RevisionedItem>(
   query: { deleted: boolean; search?: string | null | undefined; sort_by: keyof typeof ORDERS; sort_desc: boolean },
 ): ListedItem<T>[] {
   const matchesSearch = createSearchPredicate(query.search);
+  const wantsDeleted =
+    query.deleted || parseSearch(query.search).some(({ field, value }) => field === 'is' && value === 'deleted');
   const found = all.filter(
     ({ view, one: { record } }) =>
-      (record.deleted ?? false) === query.deleted && matchesSearch(getSearchableFields(view, record, caller)),
+      (record.deleted ?? false) === wantsDeleted && matchesSearch(getSearchableFields(view, record, caller)),
   );
   found.sort(ORDERS[query.sort_by]);
   return query.sort_desc ? found.reverse() : found;
@@ -131,25 +133,28 @@ function ownerOf(view: AccountView): string {
   return view.get('account', view.account)?.username ?? '';
 }
 
-const WORD = /(?:([a-z_]+):)?(?:(['"])(.*?)\2|(\S+))/gi;
+const WORD = /(?:([a-z_]+):\s*)?(?:(['"])(.*?)\2|(\S+))/gi;
 const SHORT: Record<string, string> = { n: 'name', s: 'slug', t: 'tag', u: 'user' };
+
+function parseSearch(search: string | null | undefined) {
+  return [...(search ?? '').toLowerCase().matchAll(WORD)].map(([whole, key = '', _quote, quoted, bare = '']) => ({
+    whole,
+    field: SHORT[key] ?? key,
+    value: quoted ?? bare,
+    isExact: quoted !== undefined,
+  }));
+}
 
 /** Compiles Galaxy's search syntax into a predicate: free words, plus `title:`, `slug:`, `tag:`, `user:` and `is:`. */
 export function createSearchPredicate(search: string | null | undefined): (one: SearchableFields) => boolean {
-  const wanted = [...(search ?? '').toLowerCase().matchAll(WORD)].map(
-    ([whole, key = '', _quote, quoted, bare = '']) => ({
-      whole,
-      field: SHORT[key] ?? key,
-      value: quoted ?? bare,
-      isExact: quoted !== undefined,
-    }),
-  );
+  const wanted = parseSearch(search);
   return ({ title, slug, tags = [], username, type = '', marks }) => {
     const fields: Record<string, readonly string[]> = {
       title: [title],
       name: [title],
       slug: [slug ?? ''],
-      tag: tags,
+      // The client shows the tag `name:x` as `#x`.
+      tag: tags.flatMap((tag) => [tag, tag.replace(/^name:/, '#')]),
       user: [username],
       type: [type],
     };

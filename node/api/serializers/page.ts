@@ -36,7 +36,7 @@ export function serializePageSummary(view: AccountView, { record, revisions }: G
     deleted: record.deleted ?? false,
     tags: record.tags ?? [],
     history_id: record.history ?? null,
-    source_invocation_id: null,
+    source_invocation_id: record.invocation ?? null,
     latest_revision_id: latest.id,
     revision_ids: revisions.map(({ id }) => id),
     create_time: formatGalaxyTime(getCreationTime(record)),

@@ -2,11 +2,14 @@
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import { applyOffsetAndLimit } from '../../data/histories/query.js';
+import { checkEmbeddedItems } from '../../data/pages/embedded-items.js';
+import { pageErrors } from '../../data/pages/errors.js';
 import { type GalaxyPageContent, getPageRevision } from '../../data/pages/pages.js';
 import { unescapeActiveMarkup } from '../../formats/markup/inert-text.js';
 import { convertInvocationReportToPageText } from '../../workflows/invocations/report.js';
 import { requireSignedInUser } from '../http/auth.js';
 import type { ApiRouteRegistrar } from '../http/context.js';
+import { apiErrors } from '../http/errors.js';
 import { filterAndSortShareables, listVisibleShareables } from '../http/shareable-lists.js';
 import { normalizedTagListSchema } from '../http/tag-texts.js';
 import { booleanParam, entityId, entityIdParam, integerParam, parseRequestInput } from '../http/validation.js';
@@ -24,12 +27,16 @@ const listQuery = z.object({
   show_shared: booleanParam.default(false),
   user_id: entityId.optional(),
   history_id: entityId.optional(),
+  invocation_id: entityId.optional(),
   search: z.string().max(1000).optional(),
   sort_by: z.enum(['create_time', 'title', 'update_time', 'username']).default('update_time'),
   sort_desc: booleanParam.default(true),
   limit: integerParam({ min: 1, max: 1000 }).default(100),
   offset: integerParam({ min: 0, max: 1_000_000 }).default(0),
 });
+const strictListQuery = listQuery
+  .extend({ sort_desc: booleanParam.default(false) })
+  .refine((query) => !query.deleted || !query.show_shared, { path: ['deleted'], error: 'excludes show_shared' });
 
 const fields = {
   title: z.string().overwrite(unescapeActiveMarkup).max(1024).nullish(),
@@ -43,9 +50,9 @@ const createBody = z.object({ ...fields, history_id: entityId.nullish(), invocat
 const updateBody = z.object({ ...fields, tags: normalizedTagListSchema.nullish() });
 const revisionsQuery = z.object({ sort_desc: booleanParam.optional() });
 
-export const pageRoutes: ApiRouteRegistrar<'pages' | 'histories' | 'invocations'> = (
+export const pageRoutes: ApiRouteRegistrar<'pages' | 'histories' | 'invocations' | 'options'> = (
   app,
-  { pages, histories, invocations },
+  { pages, histories, invocations, options },
 ) => {
   const readable = (request: FastifyRequest) => pages.shown.readable(request.caller, entityIdParam(request.params));
   const own = async (request: FastifyRequest) => {
@@ -55,11 +62,13 @@ export const pageRoutes: ApiRouteRegistrar<'pages' | 'histories' | 'invocations'
   };
 
   app.get('/api/pages', async (request, reply) => {
-    const query = parseRequestInput(listQuery, request.query);
+    const query = parseRequestInput(options['api.strictGalaxy'] ? strictListQuery : listQuery, request.query);
     const shown = await listVisibleShareables(request.caller, pages.shown, query);
     const all = shown.flatMap(({ view, ids }) => pages.list(view, ids).map((one) => ({ view, one })));
-    const ofHistory = all.filter(({ one }) => !query.history_id || one.record.history === query.history_id);
-    const found = filterAndSortShareables(ofHistory, request.caller, query);
+    const related = all
+      .filter(({ one }) => !query.history_id || one.record.history === query.history_id)
+      .filter(({ one }) => !query.invocation_id || one.record.invocation === query.invocation_id);
+    const found = filterAndSortShareables(related, request.caller, query);
     reply.header('total_matches', found.length);
     return applyOffsetAndLimit(found, query.offset, query.limit).map(({ view, one }) =>
       serializePageSummary(view, one),
@@ -77,10 +86,11 @@ export const pageRoutes: ApiRouteRegistrar<'pages' | 'histories' | 'invocations'
       ...rest
     } = parseRequestInput(createBody, request.body);
     if (history) histories.own(view, history);
-    const given = { title: title ?? '', slug, annotation, history: history ?? undefined };
+    const given = { title: title ?? '', slug, annotation, history, invocation };
     const report =
       invocation && !rest.content ? convertInvocationReportToPageText(invocations.get(view, invocation)) : undefined;
     const format = report === undefined ? (rest.content_format ?? 'html') : 'markdown';
+    checkEmbeddedItems(format, rest.content ?? '');
     const text = { text: report ?? rest.content ?? '', format, source: rest.edit_source };
     return serializePageDetails(
       view,
@@ -93,13 +103,33 @@ export const pageRoutes: ApiRouteRegistrar<'pages' | 'histories' | 'invocations'
     return serializePageDetails(view, pages.get(view, record.id));
   });
 
-  app.put('/api/pages/:id', async (request) => {
+  app.get('/api/pages/:id.pdf', async (request) => {
+    const { view, record } = await readable(request);
+    const isHtml = pages.get(view, record.id).revisions.at(-1)?.format === 'html';
+    throw isHtml ? pageErrors('not-markdown') : apiErrors('no-pdf', { what: 'page' });
+  });
+
+  const update = async (request: FastifyRequest, { needsContent = false } = {}) => {
     const { account, view } = await own(request);
     const page = pages.get(view, entityIdParam(request.params));
     const { content, content_format, edit_source: source, ...change } = parseRequestInput(updateBody, request.body);
-    const format = content_format ?? page.revisions.at(-1)?.format ?? 'markdown';
+    if (needsContent && content == null) throw pageErrors('no-content');
+    const latest = page.revisions.at(-1);
+    const format = content_format ?? latest?.format ?? 'markdown';
+    if (content) checkEmbeddedItems(format, content, latest?.text?.join(''));
     const text = content == null ? undefined : (omitNullish({ text: content, format, source }) as GalaxyPageContent);
-    return serializePageDetails(view, await pages.update(account, page.record.id, omitNullish(change), text));
+    return { view, page: await pages.update(account, page.record.id, omitNullish(change), text) };
+  };
+
+  app.put('/api/pages/:id', async (request) => {
+    const { view, page } = await update(request);
+    return serializePageDetails(view, page);
+  });
+
+  // The client's page editor saves through this route.
+  app.post('/api/pages/:id/revisions', async (request) => {
+    const { revisions } = (await update(request, { needsContent: true })).page;
+    return serializePageRevisionDetails(revisions.at(-1) as (typeof revisions)[number]);
   });
 
   for (const [method, path, deleted] of [

@@ -15,6 +15,26 @@ export const pageErrors = defineErrors('pages', {
     say: 'The text of the page is missing.',
     mend: 'Send the text in the "content" field.',
   },
+  'bad-directive': {
+    kind: 'bad-request',
+    say: 'The line "{line}" in a galaxy block of the page is not a valid directive.',
+    mend: 'Write it as name(argument=value), or close the block before it.',
+  },
+  'bad-embed': {
+    kind: 'bad-request',
+    say: 'The embedded HTML content "{id}" does not name an item.',
+    mend: 'Write its id attribute as KIND-ID, where KIND is one of {kinds}.',
+  },
+  'malformed-id': {
+    kind: 'malformed-id',
+    say: 'The page refers to an item by the malformed id "{id}".',
+    mend: 'An id is 16 lower-case hexadecimal digits. Insert the item again in the page editor.',
+  },
+  'not-markdown': {
+    kind: 'bad-request',
+    say: 'An HTML page cannot be exported as a PDF file.',
+    mend: 'Print the page from a browser.',
+  },
   'too-large': {
     kind: 'too-large',
     say: 'The page has {characters} characters, but the limit is {max}.',
@@ -23,7 +43,7 @@ export const pageErrors = defineErrors('pages', {
   'too-many': {
     kind: 'bad-request',
     say: 'You already have the maximum of {max} pages.',
-    mend: 'Edit an existing page instead.',
+    mend: 'Delete a page that you no longer need.',
   },
   'bad-slug': {
     kind: 'bad-request',

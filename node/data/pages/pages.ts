@@ -69,14 +69,14 @@ export class GalaxyPageService {
    */
   async create(
     account: string,
-    given: GalaxyPageUpdate & { history?: string | undefined },
+    given: GalaxyPageUpdate & Pick<PageRecord, 'history' | 'invocation'>,
     text: GalaxyPageContent,
   ): Promise<GalaxyPageWithRevisions> {
     const id = this.deps.ids.next();
     const title = given.title?.trim();
     if (!title) throw pageErrors('no-title');
     const { view } = await this.deps.log.append(account, (now) => {
-      const known = [...now.list('page')];
+      const known = [...now.list('page')].filter(({ deleted }) => !deleted);
       if (known.length >= PAGES_MAX) throw pageErrors('too-many', { max: PAGES_MAX });
       const address = this.shown.fields(now, { id }, title, { slug: given.slug ?? undefined }, true);
       const payload = { ...definedFields(given), id, title, ...address, createdAt: this.deps.clock.now() };

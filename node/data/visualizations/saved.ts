@@ -47,7 +47,7 @@ export const savedVisualizationErrors = defineErrors('saved-visualizations', {
   'too-many': {
     kind: 'bad-request',
     say: 'You already have the maximum of {max} saved visualizations.',
-    mend: 'Edit an existing visualization instead.',
+    mend: 'Delete a visualization that you no longer need.',
   },
   'bad-slug': {
     kind: 'bad-request',
@@ -121,7 +121,7 @@ export class SavedVisualizations {
     const title = given.title.trim();
     if (title === '') throw savedVisualizationErrors('no-title');
     const { view } = await this.deps.log.append(account, (now) => {
-      const known = [...now.list('visualization')];
+      const known = [...now.list('visualization')].filter(({ deleted }) => !deleted);
       if (known.length >= SAVED_MAX) throw savedVisualizationErrors('too-many', { max: SAVED_MAX });
       this.shown.checkSlug(now, id, given.slug);
       const payload = { ...given, id, title, createdAt: this.deps.clock.now() } as JsonObject;

@@ -28,6 +28,8 @@ const created = z.object({
   id: entityId,
   createdAt: timestampSchema,
   history: entityId.optional(),
+  /** The invocation whose report the page started from. */
+  invocation: entityId.optional(),
   ...fields,
   title: accountRecordNameSchema,
 });

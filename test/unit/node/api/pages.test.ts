@@ -1,5 +1,6 @@
 /** Tests creating, reading, revising and listing pages, and the sanitising of HTML content. */
 import { afterAll, beforeAll, expect, it } from 'vitest';
+import { checkEmbeddedItems } from '../../../../node/data/pages/embedded-items.js';
 import { GALAXY_PAGE_CHARS_MAX } from '../../../../node/data/pages/pages.js';
 import { closeTestApis, openTestApi, type TestUser } from '../../../fixtures/node/api/data-api.js';
 
@@ -68,6 +69,39 @@ it('only the owner can list, read, delete and undelete a private page', async ()
   expect((await user.delete(`/api/pages/${page.id}`)).status).toBe(204);
   expect(await titles('')).toEqual([]);
   expect(await titles('&deleted=true')).toEqual([page.id]);
+  expect(await titles('+is:deleted+title:+%22mine%22')).toEqual([page.id]);
   expect((await user.put(`/api/pages/${page.id}/undelete`)).status).toBe(204);
   expect(await titles('')).toEqual([page.id]);
+});
+
+const block = (line: string) => `\`\`\`galaxy\n${line}\n\`\`\`\n`;
+
+it('saves a revision as the page editor does', async () => {
+  const url = `/api/pages/${(await write({})).body.id}/revisions`;
+  const content = block('history_dataset_link(history_dataset_id=0123456789abcdef, label="a, (b)")');
+  expect((await user.post(url, { content })).body).toMatchObject({ content, content_format: 'markdown' });
+  expect((await other.post(url, { content })).status).toBe(403);
+  expect((await user.post(url, {})).body).toMatchObject({ err_code: 400005 });
+  expect((await user.post(url, { content: block('oops') })).status).toBe(400);
+  expect((await user.get(url)).body).toHaveLength(2);
+});
+
+it.each([
+  ['markdown', block('tool_stdout(job_id)'), 400013],
+  ['markdown', block('history_link(history_id=mine)'), 400009],
+  ['html', '<div class="embedded-item" id="History-mine"></div>', 400009],
+  ['html', '<div id="Recipe-0123456789abcdef" class="a embedded-item"></div>', 400008],
+] as const)('rejects the %s %j, unless the page already contains it', async (content_format, content, err_code) => {
+  expect(await write({ content, content_format })).toMatchObject({ status: 400, body: { err_code } });
+  expect(() => checkEmbeddedItems(content_format, `${content}more`, content)).not.toThrow();
+});
+
+it('does not check a directive that is quoted as an example', async () => {
+  expect((await write({ content: `\`\`\`\`\n${block('history_link(history_id=ID)')}\`\`\`\`` })).status).toBe(200);
+});
+
+it('reports that PDF export is unavailable', async () => {
+  const url = `/api/pages/${(await write({})).body.id}.pdf`;
+  expect(await user.get(url)).toMatchObject({ status: 501, body: { err_code: 501002 } });
+  expect((await other.get(url)).status).toBe(403);
 });
