@@ -113,7 +113,6 @@ export function buildClientConfiguration(
     single_user: false,
     allow_user_creation: options.allowRegistration,
     allow_local_account_creation: options.allowRegistration && !options['accounts.providerOnly'],
-    allow_user_deletion: true,
     allow_user_dataset_purge: true,
     allow_user_impersonation: options.allowUserImpersonation,
     // In a network, users of other institutions may be sent to this sign-in page and need its password form.
@@ -171,7 +170,6 @@ export function buildClientConfiguration(
     hide_upload: false,
     upload_from_form_button: 'always-off',
     user_library_import_dir_available: false,
-    library_import_dir: null,
     datatypes_disable_auto: false,
     file_sources_configured: getCallerFileSources(deps, caller).length > 0,
 
@@ -202,8 +200,16 @@ export function buildClientConfiguration(
     install_tool_dependencies: false,
     install_repository_dependencies: false,
     install_resolver_dependencies: false,
-    tool_shed_urls: [],
-    ...(caller.admin && { user_library_import_dir: null, allow_library_path_paste: false }),
+    // Galaxy sends these keys to administrators only, and 0.2.0 sent them to everyone.
+    ...((caller.admin || !options['api.strictGalaxy']) && {
+      allow_user_deletion: true,
+      library_import_dir: null,
+      tool_shed_urls: [],
+    }),
+    ...(caller.admin && {
+      user_library_import_dir: null,
+      allow_library_path_paste: options['uploads.fileSources'].some((source) => 'folder' in source),
+    }),
   };
 }
 

@@ -33,6 +33,7 @@ import { serializeDependencyStatus, serializeToolPackageRequirements } from '../
 import { getHiddenSectionToolIds, isToolListed, serializeToolPanelSections } from '../serializers/tool-panel.js';
 import { planLegacyUpload } from '../uploads/upload-form.js';
 import { resolveUploadItems, submitUpload } from '../uploads/uploads.js';
+import { searchFavoriteTools } from '../users/favorites.js';
 import { credentialsContextParam } from '../users/tool-credentials.js';
 import { findTool, findToolToRun, runTool } from './run-tool.js';
 import { runDataSource, withAbsoluteReturnUrls } from './tool-runner.js';
@@ -112,7 +113,8 @@ export const toolRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
 
   app.get('/api/tools', async (request) => {
     const query = parseRequestInput(listQuery, request.query);
-    if (query.q !== undefined) return search(deps, query.q, request.caller.admin);
+    if (query.q !== undefined)
+      return searchFavoriteTools(request.caller, query.q) ?? search(deps, query.q, request.caller.admin);
     const describe = (tool: Tool) => toolbox.describe(tool, { ioDetails: false, linkDetails: true });
     if (query.tool_id !== undefined) {
       const wanted = [shortToolId(query.tool_id), stripToolIdVersion(query.tool_id)];

@@ -2,7 +2,7 @@
 import type { components } from '@galaxyproject/galaxy-api-client';
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
-import type { ApiRouteRegistrar } from '../http/context.js';
+import type { ApiCaller, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { parseRequestInput } from '../http/validation.js';
 import { requireSelfOrAdmin, requireSelfOrInstitutionAdmin } from './users.js';
@@ -27,7 +27,7 @@ const stored = z.object({
 /** Maximum number of favourites of each type. */
 const FAVORITES_MAX = 500;
 
-export const favoriteRoutes: ApiRouteRegistrar<'accounts'> = (app, { accounts }) => {
+export const favoriteRoutes: ApiRouteRegistrar<'accounts' | 'toolbox'> = (app, { accounts, toolbox }) => {
   const updateFavorites = async (
     request: FastifyRequest,
     change: (now: Favorites) => Favorites,
@@ -68,11 +68,20 @@ export const favoriteRoutes: ApiRouteRegistrar<'accounts'> = (app, { accounts })
     const { type } = parseRequestInput(typeParams, request.params);
     const { '*': id } = request.params as { '*': string };
     return updateFavorites(request, (now) => {
+      // Removal can be repeated, but an id that names neither a favourite nor a tool is a mistake.
+      if (type === 'tools' && !now.tools.includes(id) && !toolbox.tool(id))
+        throw apiErrors('no-such', { what: 'tool', id });
       const left = { ...now, [type]: now[type].filter((one) => one !== id) };
       return { ...left, order: normalizeOrder(left, left.order) };
     });
   });
 };
+
+/** Returns the caller's favourite tool ids if a tool search asks for them, or else undefined. */
+export function searchFavoriteTools({ view }: ApiCaller, query: string): string[] | undefined {
+  if (!/^#fav(ou?rite)?s$/.test(query)) return undefined;
+  return parseFavorites(view?.get('account', view.account)?.preferences.favorites).tools;
+}
 
 function withoutEmpty(all: Favorites): object {
   return Object.fromEntries(Object.entries(all).filter(([type, list]) => type === 'tools' || list.length > 0));

@@ -75,11 +75,11 @@ export const quotaRoutes: ApiRouteRegistrar<'accounts'> = (app, { accounts }) =>
   app.delete('/api/quotas/:id', async (request, reply) => {
     const quota = named(request);
     assertNotDefault(quota);
-    await quotas.change(quota.id, { deleted: true });
     const purge =
       parseRequestInput(purgeFlagSchema, request.query).purge ??
       parseRequestInput(purgeFlagSchema, request.body).purge ??
       false;
+    await quotas.change(quota.id, { deleted: true });
     if (purge) await quotas.remove(quota.id);
     return sendTextAsQuotedJson(reply, `${purge ? 'Purged' : 'Deleted'} 1 quotas: ${quota.name}`);
   });
@@ -127,7 +127,7 @@ export async function createQuota(
 export async function changeQuota(accounts: ApiDeps['accounts'], id: string, input: unknown): Promise<string> {
   const before = accounts.quotas.get(id);
   const body = parseRequestInput(change, input);
-  const after = await accounts.quotas.change(id, {
+  const fields = {
     ...(body.name ? { name: body.name } : {}),
     ...(body.description == null ? {} : { description: body.description }),
     ...(body.amount == null ? {} : { amount: bytesOf(body.amount) }),
@@ -135,7 +135,9 @@ export async function changeQuota(accounts: ApiDeps['accounts'], id: string, inp
     ...(body.default == null ? {} : { defaultFor: body.default === 'no' ? null : body.default }),
     ...(body.in_users ? { users: await usersOf(accounts, body.in_users) } : {}),
     ...(body.in_groups ? { groups: groupsOf(accounts, body.in_groups) } : {}),
-  });
+  };
+  if (before && (body.operation ?? body.default)) checkDefaultOperation({ ...before, ...fields });
+  const after = await accounts.quotas.change(id, fields);
   return describeChanges(before ?? after, after);
 }
 

@@ -4,9 +4,11 @@ import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { AccountView } from '../../../protocol/account/records.js';
 import type { Role, UserGroup } from '../../accounts/roles.js';
+import { applyOffsetAndLimit } from '../../data/histories/query.js';
 import { requireAdmin, requireAuthenticated } from '../http/auth.js';
 import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors, requireDeleted, requireFound } from '../http/errors.js';
+import { pagingQuerySchemas } from '../http/queries.js';
 import { booleanParam, entityId, entityIdParam, parseRequestInput } from '../http/validation.js';
 
 type RoleResponse = components['schemas']['RoleModelResponse'];
@@ -21,16 +23,18 @@ const roleBody = z.object({
   user_ids: members,
   group_ids: members,
 });
+const strictRoleBody = roleBody.extend({ description: z.string().max(2048) });
+const listQuery = z.object({ search: z.string().max(255).optional(), ...pagingQuerySchemas });
 const groupBody = z.object({ name, user_ids: members, role_ids: members, auto_create_role: booleanParam.nullish() });
 const groupChange = z.object({ name: name.nullish(), user_ids: members, role_ids: members });
 
-export const roleRoutes: ApiRouteRegistrar<'accounts'> = (app, { accounts }) => {
+export const roleRoutes: ApiRouteRegistrar<'accounts' | 'options'> = (app, { accounts, options }) => {
   const { roles } = accounts;
   // A group may list a user's private role, as in Galaxy. `UserRoleAndGroupService.of` does not grant that role to the
   // group's members, so the user's data stays private.
   const anyRole = async (id: string) => {
     const user = roles.get(id) ? undefined : await accounts.person(id);
-    return user ? { id, name: user.email } : roles.get(id);
+    return user ? toPrivateRole({ id, email: user.email }) : roles.get(id);
   };
   const knownRoles = async (ids: string[]) => {
     for (const id of new Set(ids)) requireFound(await anyRole(id), 'role', id);
@@ -39,15 +43,23 @@ export const roleRoutes: ApiRouteRegistrar<'accounts'> = (app, { accounts }) => 
 
   app.get('/api/roles', async (request) => {
     const { view, admin } = requireAuthenticated(request);
-    if (admin && isDeleted(request)) return roles.list({ deleted: true }).map(serializeRole);
+    const { search = '', offset, limit } = parseRequestInput(listQuery, request.query);
     // An administrator from another institution also sees the roles managed on this node.
     const managed = admin ? roles.list({ deleted: false }) : [];
-    return [...new Set([...listSelectableRoles(accounts, view), ...managed])].map(serializeRole);
+    const all =
+      admin && isDeleted(request)
+        ? roles.list({ deleted: true })
+        : [
+            ...new Set([...listSelectableRoles(accounts, view), ...managed]),
+            ...(await listOtherPrivateRoles(accounts, request, search)),
+          ];
+    const found = all.filter((role) => role.name.toLowerCase().includes(search.toLowerCase()));
+    return applyOffsetAndLimit(found, offset, limit).map(serializeRole);
   });
 
   app.post('/api/roles', async (request) => {
     requireAdmin(request);
-    const body = parseRequestInput(roleBody, request.body);
+    const body = parseRequestInput(options['api.strictGalaxy'] ? strictRoleBody : roleBody, request.body);
     const groups = (body.group_ids ?? []).map((id) => requireFound(roles.group(id), 'group', id));
     await requireUsersExist(accounts, body.user_ids ?? []);
     const role = await roles.create({
@@ -61,10 +73,10 @@ export const roleRoutes: ApiRouteRegistrar<'accounts'> = (app, { accounts }) => 
   });
 
   app.get('/api/roles/:id', async (request) => {
-    const { view } = requireAuthenticated(request);
+    const { view, admin } = requireAuthenticated(request);
     const id = entityIdParam(request.params);
     const choosable = listSelectableRoles(accounts, view).find((role) => role.id === id);
-    return serializeRole(choosable ?? requireFound(roles.get(id), 'role', id));
+    return serializeRole(choosable ?? requireFound(admin ? await anyRole(id) : roles.get(id), 'role', id));
   });
 
   app.delete('/api/roles/:id', async (request) => {
@@ -142,17 +154,24 @@ export const roleRoutes: ApiRouteRegistrar<'accounts'> = (app, { accounts }) => 
     return (await Promise.all(given.map(anyRole))).flatMap((role) => (role ? serializeGroupRole(id, role) : []));
   });
 
+  /** Checks that a group lists the id. Adding needs no entry, and removing can be repeated, unlike in Galaxy. */
+  const requireListed = ({ method }: FastifyRequest, listed: readonly string[], what: string, id: string) => {
+    const isOptional = method === 'PUT' || (method === 'DELETE' && !options['api.strictGalaxy']);
+    if (!isOptional && !listed.includes(id)) throw apiErrors('not-found', { what, id });
+  };
+
   // Scripts use the `users` path, and Galaxy's client the `user` path.
   for (const path of ['/api/groups/:id/users/:member', '/api/groups/:id/user/:member']) {
     const member = async (request: FastifyRequest) => {
       const found = group(request);
       const user = entityIdParam(request.params, 'member');
-      await requireUsersExist(accounts, [user]);
+      // A deleted user cannot be looked up, but must remain removable.
+      if (!found.users.includes(user)) requireFound(await accounts.person(user), 'user', user);
+      requireListed(request, found.users, 'group member', user);
       return { found, user };
     };
     app.get(path, async (request) => {
       const { found, user } = await member(request);
-      if (!found.users.includes(user)) throw apiErrors('not-found', { what: 'group member', id: user });
       return serializeMember(accounts, found.id, user);
     });
     app.put(path, async (request) => {
@@ -170,11 +189,11 @@ export const roleRoutes: ApiRouteRegistrar<'accounts'> = (app, { accounts }) => 
   const groupRole = async (request: FastifyRequest) => {
     const found = group(request);
     const id = entityIdParam(request.params, 'role');
+    requireListed(request, found.roles, 'group role', id);
     return { found, role: requireFound(await anyRole(id), 'role', id) };
   };
   app.get('/api/groups/:id/roles/:role', async (request) => {
     const { found, role } = await groupRole(request);
-    if (!found.roles.includes(role.id)) throw apiErrors('not-found', { what: 'group role', id: role.id });
     return serializeGroupRole(found.id, role);
   });
   app.put('/api/groups/:id/roles/:role', async (request) => {
@@ -189,17 +208,28 @@ export const roleRoutes: ApiRouteRegistrar<'accounts'> = (app, { accounts }) => 
   });
 };
 
-type NamedRole = Pick<Role, 'id' | 'name' | 'description' | 'type'>;
+export type NamedRole = Pick<Role, 'id' | 'name' | 'description' | 'type'>;
 
 /** Returns the roles that a user can set on datasets: the private role, sharing roles and the institution's roles. */
 export function listSelectableRoles(accounts: ApiDeps['accounts'], view: AccountView | undefined): NamedRole[] {
   const own = view?.get('account', view.account);
   const shared = view ? [...view.list('role')] : [];
   return [
-    ...(own ? [{ id: own.id, name: own.email, description: ownRole(own.email), type: 'private' }] : []),
+    ...(own ? [toPrivateRole(own)] : []),
     ...shared.map(({ id, name }) => ({ id, name, description: 'Created by sharing', type: 'sharing' })),
     ...(view ? accounts.roles.listFor(view.account) : accounts.roles.list({ deleted: false })),
   ];
+}
+
+/** Lists other users' private roles, for administrators only, because the roles are named after e-mail addresses. */
+export async function listOtherPrivateRoles(
+  accounts: ApiDeps['accounts'],
+  request: FastifyRequest,
+  email = '',
+): Promise<NamedRole[]> {
+  if (!request.caller.admin) return [];
+  const { account } = requireAdmin(request);
+  return (await accounts.list({ deleted: false, email })).filter(({ id }) => id !== account).map(toPrivateRole);
 }
 
 /**
@@ -229,13 +259,13 @@ function serializeGroupRole(group: string, { id, name }: Pick<Role, 'id' | 'name
 
 async function serializeMember(accounts: ApiDeps['accounts'], group: string, user: string) {
   const email = (await accounts.person(user))?.email ?? 'a deleted user';
-  return { id: user, email, url: `/api/groups/${group}/users/${user}` };
+  return { id: user, email, url: `/api/groups/${group}/user/${user}` };
 }
 
 function isDeleted(request: FastifyRequest): boolean {
   return parseRequestInput(z.object({ deleted: booleanParam.optional() }), request.query).deleted ?? false;
 }
 
-function ownRole(email: string): string {
-  return `Private role for ${email}`;
+function toPrivateRole({ id, email }: { id: string; email: string }): NamedRole {
+  return { id, name: email, description: `Private role for ${email}`, type: 'private' };
 }

@@ -107,3 +107,50 @@ it('purging a user requires prior deletion, removes the user’s data and cannot
   expect(await root.post(`/api/users/deleted/${ana.account}/undelete`)).toMatchObject({ status: 409 });
   expect(await ana.get('/api/histories')).toMatchObject({ status: 401 });
 });
+
+it('an edit cannot produce a default quota that adds or subtracts', async () => {
+  const { root } = await withAdmin();
+  for (const [fields, change] of [
+    [{ name: 'a', default: 'registered' }, { operation: '-' }],
+    [{ name: 'b', operation: '+' }, { default: 'registered' }],
+  ]) {
+    const { id } = (await root.post('/api/quotas', { description: '', amount: '1 GB', ...fields })).body;
+    expect((await root.put(`/api/quotas/${id}`, change)).body.err_msg).toContain("must be '='");
+  }
+});
+
+it('a deleted user can be removed from a group', async () => {
+  const { root, ana } = await withAdmin();
+  const [group] = (await root.post('/api/groups', { name: 'lab', user_ids: [ana.account] })).body;
+  await root.delete(`/api/users/${ana.account}`);
+  const url = `/api/groups/${group?.id}/user/${ana.account}`;
+  expect((await root.delete(url)).body).toMatchObject({ url });
+  expect((await root.put(url)).status).toBe(404);
+});
+
+it('a tool search finds the favourites, and removing an unknown tool from them fails', async () => {
+  const { ana } = await withAdmin();
+  const url = `/api/users/${ana.account}/favorites/tools`;
+  await ana.put(url, { object_id: 'cat1' });
+  expect((await ana.get('/api/tools?q=%23favorites')).body).toEqual(['cat1']);
+  const remove = async (id: string) => (await ana.delete(`${url}/${id}`)).status;
+  expect([await remove('cat1'), await remove('cat1'), await remove('cta1')]).toEqual([200, 200, 404]);
+});
+
+it.each([false, true])(
+  'api.strictGalaxy = %s selects between Galaxy’s responses and those of 0.2.0',
+  async (isStrict) => {
+    const api = await openTestApi({ 'api.strictGalaxy': isStrict });
+    const [root, ana] = [await api.user('root', { admin: true }), await api.user('ana')];
+    const [group] = (await root.post('/api/groups', { name: 'lab' })).body;
+    const responses = [
+      await root.post('/api/roles', { name: 'undescribed' }),
+      await root.delete(`/api/groups/${group?.id}/users/${ana.account}`),
+      await ana.get('/api/pages?deleted=true&show_shared=true'),
+    ];
+    expect(responses.map(({ status }) => status)).toEqual(isStrict ? [400, 404, 400] : [200, 200, 200]);
+    expect('tool_shed_urls' in (await ana.get('/api/configuration')).body).toBe(!isStrict);
+    for (const title of ['old', 'new']) await ana.post('/api/pages', { title });
+    expect((await ana.get('/api/pages?limit=1')).body).toMatchObject([{ title: isStrict ? 'old' : 'new' }]);
+  },
+);
