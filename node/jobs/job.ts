@@ -9,6 +9,7 @@
 
 import type { FileHash, JobOutcome, LinkedFile, SampleSheet } from '../../protocol/account/entries.js';
 import type { DraftLogEntry, JsonObject } from '../../protocol/account/entry.js';
+import type { LibraryUpload } from '../../protocol/account/kinds/job.js';
 import type { JobRecord } from '../../protocol/account/records.js';
 import type { JobStateSource } from '../data/datasets/job-state.js';
 import type { RemoteFileRequest } from '../remote/download.js';
@@ -214,6 +215,7 @@ export interface UploadJobSubmission {
   tool: 'upload1' | '__DATA_FETCH__';
   items: UploadJobItem[];
   collections?: UploadCollectionSpec[];
+  library?: LibraryUpload;
   /** Id of the request that submitted the upload, for logging. */
   request?: string | undefined;
 }

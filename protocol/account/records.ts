@@ -44,7 +44,7 @@ export interface AccountView {
   items(history: string): { datasets: DatasetRecord[]; collections: CollectionRecord[] };
   /** Returns a history's item ids without loading records. Includes items whose creation entry has not arrived. */
   itemIds(history: string, kind: 'dataset' | 'collection'): string[];
-  /** Returns when a history or any of its items last changed on this node, for client polling; 0 if unknown. */
+  /** Returns when a history, or an item of a history or library folder, last changed on this node; 0 if unknown. */
   changedAt(history: string): number;
   /** Returns the next item number (hid) of a history: the highest seen plus one. */
   nextHid(history: string): number;

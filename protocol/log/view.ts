@@ -180,7 +180,7 @@ export class MaterialisedAccountView implements AccountView {
 
   changedAt(history: string): number {
     if (this.successor) return this.successor.changedAt(history);
-    const outline = this.outlines.get('history', history);
+    const outline = this.outlines.get('history', history) ?? this.outlines.get('libraryFolder', history);
     return outline === undefined || outline.hidden ? 0 : this.getChangeTime(`history/${history}`);
   }
 

@@ -22,6 +22,9 @@ export interface FormBody {
  */
 const ALL_PARTS_AS_STREAMS = { isPartAFile: () => true, limits: { fileSize: Number.MAX_SAFE_INTEGER } };
 
+/** Multipart fields that are repeated to send a list. Of any other repeated field, the last value counts. */
+const LIST_FIELDS = new Set(['tags', 'roles']);
+
 /**
  * Reads the fields and files of a request.
  * @param fileKey returns a file's key in `files`, from its field name and its position among the files
@@ -58,7 +61,8 @@ export async function readForm(
       const text = await reader.text(part.file);
       const isJson = mimetype.startsWith('application/json');
       if (!isJson) assertJsonWithinBudget({ [name]: text }, reader.budget);
-      fields[name] = isJson ? await reader.json(text) : text;
+      const value = isJson ? await reader.json(text) : text;
+      fields[name] = LIST_FIELDS.has(name) && name in fields ? [fields[name], value].flat() : value;
     }
     await getCallerFairShare(request).turn();
   } catch (error) {

@@ -16,3 +16,11 @@ export const normalizedTagListSchema = z
       context.addIssue({ code: 'custom', message: `must have at most ${TAGS_PER_ITEM_MAX} items` });
     return unique;
   });
+
+/** Like `normalizedTagListSchema`, but also accepts one comma-separated string. */
+export const tagListOrTextSchema = z
+  .string()
+  .max(10_000)
+  .transform((text) => text.split(','))
+  .pipe(normalizedTagListSchema)
+  .or(normalizedTagListSchema);

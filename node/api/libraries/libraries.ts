@@ -20,6 +20,7 @@ import {
 } from '../histories/history-import.js';
 import { requireAdmin, requireAuthenticated, requireSignedInUser } from '../http/auth.js';
 import type { ApiCaller, ApiRouteRegistrar } from '../http/context.js';
+import { apiErrors } from '../http/errors.js';
 import { getCallerFairShare } from '../http/request-share.js';
 import { booleanParam, entityIdParam, parseRequestInput } from '../http/validation.js';
 import {
@@ -27,7 +28,7 @@ import {
   serializeLibraryLegacySummary,
   serializeLibrarySummary,
 } from '../serializers/library.js';
-import { listAvailableRoles, parseLibraryPermissions, toRoleNameIdPairs } from './library-roles.js';
+import { parseLibraryPermissions, serializeRoleLists, showLibraryPermissions } from './library-roles.js';
 
 const text = z.string().overwrite(unescapeActiveMarkup).max(16_384).nullish();
 const creation = z.object({ name: z.string().max(1024), description: text, synopsis: text });
@@ -106,28 +107,43 @@ export const libraryRoutes: ApiRouteRegistrar<'libraries' | HistoryImportDepKeys
     return summary(caller, await libraries.update(caller, await one(request), { deleted: !undelete }));
   });
 
-  const permissions = ({ view, library }: LibraryWithAccountView) => ({
-    access_library_role_list: toRoleNameIdPairs(accounts, view, library.access),
-    modify_library_role_list: toRoleNameIdPairs(accounts, view, library.modify),
-    manage_library_role_list: toRoleNameIdPairs(accounts, view, library.manage),
-    add_library_item_role_list: toRoleNameIdPairs(accounts, view, library.add),
+  const permissions = ({ library }: LibraryWithAccountView) => ({
+    access_library_role_list: library.access,
+    modify_library_role_list: library.modify,
+    manage_library_role_list: library.manage,
+    add_library_item_role_list: library.add,
   });
 
   app.get('/api/libraries/:id/permissions', async (request) => {
     const caller = requireAuthenticated(request);
     const owned = await one(request);
     libraries.require(caller, owned.view, owned.library, 'manage', 'see the permissions');
-    return listAvailableRoles(accounts, caller, request.query) ?? permissions(owned);
+    return showLibraryPermissions(accounts, request, owned.view, permissions(owned));
   });
 
   app.post('/api/libraries/:id/permissions', async (request) => {
     const caller = requireAuthenticated(request);
     const owned = await one(request);
-    const { action, ...roles } = parseLibraryPermissions(accounts, owned.view, caller, request.query, request.body);
+    const { action, ...roles } = parseLibraryPermissions(
+      accounts,
+      owned.view,
+      caller,
+      request.query,
+      request.body,
+      permissions(owned),
+    );
+    if (action === 'make_private') {
+      throw apiErrors('bad-parameter', {
+        parameter: 'action',
+        reason: 'must be set_permissions with access_ids[] to restrict a library',
+      });
+    }
     const update = action === 'remove_restrictions' ? { access: [] } : roles;
     const changed = await libraries.setPermissions(caller, owned, update);
     // Legacy requests have no `action`, and expect the library as the response.
-    return action === undefined ? serializeLibraryLegacySummary(changed) : permissions(changed);
+    return action === undefined
+      ? serializeLibraryLegacySummary(changed)
+      : serializeRoleLists(accounts, caller, changed.view, permissions(changed));
   });
 };
 

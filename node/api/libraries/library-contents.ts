@@ -3,15 +3,17 @@ import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { LibraryFolderRecord } from '../../../protocol/account/records.js';
 import { getLinkedFilePath } from '../../data/file-sources/linked-files.js';
+import { getNewLibraryDatasetFields } from '../../data/libraries/dataset-copies.js';
 import { groupFoldersByParent, type LibraryFolderWithAccountView } from '../../data/libraries/libraries.js';
 import type { UploadedFile } from '../../data/uploads/uploads.js';
 import { getUploadLinkUri, getUploadSourceNode } from '../../jobs/submit/submission.js';
 import type { PlannedUploadItem } from '../../jobs/upload/planned-item.js';
 import { createLibraryCollection, newCollectionSchema } from '../datasets/collections.js';
+import { roleIdListSchema } from '../histories/sharing.js';
 import { requireAuthenticated, requireSignedInUser } from '../http/auth.js';
 import type { ApiCaller, ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { parseJsonField, readForm, releaseUploadedFiles } from '../http/form-body.js';
-import { normalizedTagListSchema } from '../http/tag-texts.js';
+import { tagListOrTextSchema } from '../http/tag-texts.js';
 import { booleanParam, entityIdParam, parseRequestInput } from '../http/validation.js';
 import { serializeLibraryDataset, toApiLibraryFolderId } from '../serializers/library.js';
 import { linkDataOnlySchema } from '../uploads/fetch-request.js';
@@ -25,16 +27,11 @@ import {
   historyToLibraryCopyBodySchema,
   parseLibraryFolderId,
 } from './library-folders.js';
+import { requireSelectableRoles } from './library-roles.js';
 import { listServerImportFiles } from './library-uploads.js';
 
-type Uses = 'libraries' | 'options' | 'identity' | UploadDepKeys;
+type Uses = 'libraries' | 'accounts' | 'options' | 'identity' | UploadDepKeys;
 
-const tagList = z
-  .string()
-  .max(10_000)
-  .transform((text) => text.split(','))
-  .pipe(normalizedTagListSchema)
-  .or(normalizedTagListSchema);
 const creation = z.object({
   create_type: z.enum(['file', 'folder', 'collection']),
   folder_id: z.string().max(64),
@@ -48,7 +45,17 @@ const creation = z.object({
   file_type: z.string().max(255).nullish(),
   dbkey: z.string().max(255).nullish(),
   tag_using_filenames: booleanParam.nullish(),
+  to_posix_lines: booleanParam.nullish(),
+  space_to_tab: booleanParam.nullish(),
+  /** The access roles of the uploaded datasets. */
+  roles: roleIdListSchema.optional(),
   ...historyToLibraryCopyBodySchema.shape,
+});
+const pathImport = creation.omit({ create_type: true, folder_id: true }).extend({
+  encoded_folder_id: z.string().max(64),
+  source: z.enum(['admin_path', 'importdir_file', 'importdir_folder']),
+  path: z.string().max(10_000),
+  link_data: booleanParam.nullish(),
 });
 const deletion = z.object({ purged: booleanParam.nullish(), purge: booleanParam.nullish() });
 
@@ -111,7 +118,7 @@ export const libraryContentsRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
           ),
         ];
       }
-      const copied = await copyIntoLibrary(deps, caller, folder, body);
+      const copied = await copyIntoLibrary(deps, requireSignedInUser(request), folder, body);
       if (copied !== undefined) return copied;
       const place = await libraries.target(caller, folder);
       const { outputs } = await uploadInto(deps, requireSignedInUser(request), place, { body, fields, files });
@@ -119,6 +126,21 @@ export const libraryContentsRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     } finally {
       await releaseUploadedFiles(files.values());
     }
+  });
+
+  // Backs the client's "Add Datasets from Path".
+  app.post('/api/libraries/datasets', async (request) => {
+    const caller = requireSignedInUser(request);
+    const given = parseRequestInput(pathImport, { ...(request.query as object), ...(request.body as object) });
+    const body: Request['body'] = {
+      ...given,
+      upload_option: given.source === 'admin_path' ? 'upload_paths' : 'upload_directory',
+      filesystem_paths: given.path,
+      server_dir: given.path,
+      link_data_only: given.link_data,
+    };
+    const place = await libraries.target(caller, parseLibraryFolderId(given.encoded_folder_id));
+    return (await uploadInto(deps, caller, place, { body, fields: {}, files: new Map() })).jobs[0];
   });
 
   const item = async (request: FastifyRequest) => {
@@ -134,7 +156,10 @@ export const libraryContentsRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     const { folder, place } = await item(request);
     if (place === undefined) return getLibraryFolderDetails(folder);
     const facts = datasets.facts(place.view, place.dataset);
-    const shown = serializeLibraryDataset(place, facts, getDatatypeClassName(deps, facts));
+    const shown = {
+      ...serializeLibraryDataset(place, facts, getDatatypeClassName(deps, facts)),
+      ...(deps.options['api.strictGalaxy'] && { tags: facts.tags }),
+    };
     if (!request.caller?.admin) return shown;
     // For a linked file, show administrators its path on the server.
     const job = place.view.get('job', place.dataset.job ?? '');
@@ -157,7 +182,7 @@ export const libraryContentsRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
 };
 
 interface Request {
-  body: z.output<typeof creation>;
+  body: Omit<z.output<typeof creation>, 'create_type' | 'folder_id'>;
   fields: Record<string, unknown>;
   files: Map<string, UploadedFile>;
 }
@@ -169,11 +194,13 @@ async function uploadInto(
   place: LibraryFolderWithAccountView,
   { body, fields, files }: Request,
 ) {
-  const tags = parseRequestInput(tagList, parseJsonField(fields.tags, 'tags') ?? []);
+  const tags = parseRequestInput(tagListOrTextSchema, parseJsonField(fields.tags, 'tags') ?? []);
   const has = (index: number) => {
     const field = `files_${index}|file_data`;
     return files.has(field) || fields[field] != null;
   };
+  const { roles: access = [] } = body;
+  requireSelectableRoles(deps.accounts, place.view, caller, access);
   const onServer = await listServerImportFiles(deps, caller, body);
   const planned = onServer?.map((file) => plannedFrom(file, body)) ?? planLegacyUpload(fields, has);
   const items = await resolveUploadItems(deps, caller, planned, fields, files);
@@ -187,7 +214,12 @@ async function uploadInto(
   }
   const view = await deps.libraries.writer.accountForUpload(place.view, caller.account);
   const owner = { ...caller, account: view.account, view };
-  return submitUpload(deps, owner, { history: place.folder.id, tool: 'upload1', items }, files);
+  const datasets = {
+    ...getNewLibraryDatasetFields(place.folder, body.ldda_message),
+    ...(access.length > 0 && { access }),
+  };
+  const library = { uploader: caller.account, datasets };
+  return submitUpload(deps, owner, { history: place.folder.id, tool: 'upload1', items, library }, files);
 }
 
 function plannedFrom({ uri, name }: FileSourceFileToImport, body: Request['body']): PlannedUploadItem {
@@ -197,8 +229,8 @@ function plannedFrom({ uri, name }: FileSourceFileToImport, body: Request['body'
     name,
     extension: file_type || 'auto',
     genomeBuild: dbkey || '?',
-    toPosixLines: true,
-    spaceToTab: false,
+    toPosixLines: body.to_posix_lines ?? true,
+    spaceToTab: body.space_to_tab ?? false,
     autoDecompress: true,
     tags: [],
     source: { kind: 'url', url: uri },

@@ -10,11 +10,11 @@ import { unescapeActiveMarkup } from '../../formats/markup/inert-text.js';
 import { requireAuthenticated } from '../http/auth.js';
 import type { ApiCaller, ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
-import { normalizedTagListSchema } from '../http/tag-texts.js';
+import { tagListOrTextSchema } from '../http/tag-texts.js';
 import { entityIdParam, parseRequestInput } from '../http/validation.js';
 import { serializeLibraryDatasetDetails } from '../serializers/library.js';
 import { getLibraryItemRights, undeleteFlagSchema } from './libraries.js';
-import { listAvailableRoles, parseLibraryPermissions, toRoleNameIdPairs } from './library-roles.js';
+import { parseLibraryPermissions, serializeRoleLists, showLibraryPermissions } from './library-roles.js';
 
 const change = z.object({
   name: z.string().overwrite(unescapeActiveMarkup).trim().min(1).max(1024).nullish(),
@@ -22,7 +22,7 @@ const change = z.object({
   message: z.string().overwrite(unescapeActiveMarkup).max(4096).nullish(),
   file_ext: z.string().max(255).nullish(),
   genome_build: z.string().min(1).max(255).nullish(),
-  tags: normalizedTagListSchema.nullish(),
+  tags: tagListOrTextSchema.nullish(),
 });
 
 export const libraryDatasetRoutes: ApiRouteRegistrar<
@@ -75,26 +75,36 @@ export const libraryDatasetRoutes: ApiRouteRegistrar<
     return page(caller, place, facts);
   });
 
-  const permissions = ({ view }: LibraryDataset, { record }: ComputedDatasetState) => ({
-    access_dataset_roles: toRoleNameIdPairs(accounts, view, getRequiredRoles(view, record)),
-    modify_item_roles: toRoleNameIdPairs(accounts, view, record.modify),
-    manage_dataset_roles: toRoleNameIdPairs(accounts, view, record.manage),
+  const permissions = ({ view, dataset: record }: LibraryDataset) => ({
+    access_dataset_roles: getRequiredRoles(view, record),
+    modify_item_roles: record.modify,
+    manage_dataset_roles: record.manage,
   });
 
   app.get('/api/libraries/datasets/:id/permissions', async (request) => {
     const caller = requireAuthenticated(request);
     const place = await one(request);
     libraries.require(caller, place.view, place.dataset, 'manage', 'see the permissions');
-    const facts = datasets.facts(place.view, place.dataset);
-    return listAvailableRoles(accounts, caller, request.query) ?? permissions(place, facts);
+    return showLibraryPermissions(accounts, request, place.view, permissions(place));
   });
 
   app.post('/api/libraries/datasets/:id/permissions', async (request) => {
     const caller = requireAuthenticated(request);
     const place = await one(request);
     libraries.require(caller, place.view, place.dataset, 'manage', 'change the permissions');
-    const given = parseLibraryPermissions(accounts, place.view, caller, request.query, request.body);
-    if (given.action === undefined) throw apiErrors('bad-parameter', { parameter: 'action', reason: 'is missing' });
+    const given = parseLibraryPermissions(
+      accounts,
+      place.view,
+      caller,
+      request.query,
+      request.body,
+      permissions(place),
+    );
+    if (given.action === undefined)
+      throw apiErrors('missing-parameter', {
+        parameter: 'action',
+        advice: 'Send set_permissions, make_private or remove_restrictions.',
+      });
     const permissionsByAction = {
       remove_restrictions: { access: [] },
       make_private: { access: [caller.account ?? place.view.account] },
@@ -106,7 +116,8 @@ export const libraryDatasetRoutes: ApiRouteRegistrar<
       place.dataset.id,
       permissionsByAction[given.action],
     );
-    return permissions(place, datasets.get(place.view, place.dataset.id));
+    const dataset = datasets.get(place.view, place.dataset.id).record;
+    return serializeRoleLists(accounts, caller, place.view, permissions({ ...place, dataset }));
   });
 };
 

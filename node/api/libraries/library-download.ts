@@ -2,6 +2,7 @@
  * Route that downloads one library dataset, or several datasets and folders as a zip: /api/libraries/datasets/download.
  */
 import { Readable } from 'node:stream';
+import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { AccountView, DatasetRecord } from '../../../protocol/account/records.js';
 import {
@@ -33,10 +34,10 @@ const format = z.object({ format: z.enum(['zip', 'uncompressed']) });
 export const libraryDownloadRoutes: ApiRouteRegistrar<'libraries' | 'datasets'> = (app, deps) => {
   const { libraries, datasets } = deps;
 
-  app.get('/api/libraries/datasets/download/:format', async (request, reply) => {
+  const handler = async (request: FastifyRequest, reply: FastifyReply) => {
     const { caller } = request;
     const params = parseRequestInput(format, request.params);
-    const selection = parseRequestInput(query, request.query);
+    const selection = parseRequestInput(query, { ...(request.query as object), ...(request.body as object) });
     const found: { view: AccountView; dataset: DatasetRecord; folders: string[] }[] = [];
     for (const id of selection.ld_ids ?? selection['ld_ids[]'] ?? selection['ld_ids%5B%5D'] ?? []) {
       const { view, dataset } = await libraries.dataset(caller, parseRequestInput(entityId, id));
@@ -70,5 +71,6 @@ export const libraryDownloadRoutes: ApiRouteRegistrar<'libraries' | 'datasets'> 
       return [{ view, id: dataset.id, path: paths.free(above, name, name.endsWith(ending) ? '' : ending) }];
     });
     return sendZip(deps, reply, first.view, files, 'library');
-  });
+  };
+  app.route({ method: ['GET', 'POST'], url: '/api/libraries/datasets/download/:format', handler });
 };

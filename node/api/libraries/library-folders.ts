@@ -8,10 +8,11 @@ import type { DatasetCopySource } from '../../data/libraries/dataset-copies.js';
 import {
   getLibraryFolderPath,
   groupFoldersByParent,
+  type ItemWithPermissions,
   type LibraryFolderWithAccountView,
 } from '../../data/libraries/libraries.js';
 import { escapeActiveMarkup, unescapeActiveMarkup } from '../../formats/markup/inert-text.js';
-import { requireAuthenticated } from '../http/auth.js';
+import { requireAuthenticated, requireSignedInUser } from '../http/auth.js';
 import type { ApiCaller, ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { booleanParam, entityId, integerParam, parseRequestInput } from '../http/validation.js';
@@ -24,7 +25,7 @@ import {
   toApiLibraryFolderId,
 } from '../serializers/library.js';
 import { getLibraryItemRights, undeleteFlagSchema } from './libraries.js';
-import { listAvailableRoles, parseLibraryPermissions, toRoleNameIdPairs } from './library-roles.js';
+import { parseLibraryPermissions, serializeRoleLists, showLibraryPermissions } from './library-roles.js';
 
 const text = z.string().overwrite(unescapeActiveMarkup).max(16_384).nullish();
 const creation = z.object({ name: z.string().max(1024), description: text });
@@ -99,24 +100,38 @@ export const libraryFolderRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     return getLibraryFolderDetails(await libraries.updateFolder(caller, await one(request), { deleted: !undelete }));
   });
 
-  const permissions = ({ view, folder }: LibraryFolderWithAccountView) => ({
-    modify_folder_role_list: toRoleNameIdPairs(accounts, view, folder.modify),
-    manage_folder_role_list: toRoleNameIdPairs(accounts, view, folder.manage),
-    add_library_item_role_list: toRoleNameIdPairs(accounts, view, folder.add),
+  const permissions = ({ folder }: LibraryFolderWithAccountView) => ({
+    modify_folder_role_list: folder.modify,
+    manage_folder_role_list: folder.manage,
+    add_library_item_role_list: folder.add,
   });
 
   app.get('/api/folders/:id/permissions', async (request) => {
     const caller = requireAuthenticated(request);
     const owned = await one(request);
     libraries.require(caller, owned.view, owned.folder, 'manage', 'see the permissions');
-    return listAvailableRoles(accounts, caller, request.query) ?? permissions(owned);
+    return showLibraryPermissions(accounts, request, owned.view, permissions(owned));
   });
 
   app.post('/api/folders/:id/permissions', async (request) => {
     const caller = requireAuthenticated(request);
     const owned = await one(request);
-    const { add, modify, manage } = parseLibraryPermissions(accounts, owned.view, caller, request.query, request.body);
-    return permissions(await libraries.updateFolder(caller, owned, { add, modify, manage }));
+    const { action, add, modify, manage } = parseLibraryPermissions(
+      accounts,
+      owned.view,
+      caller,
+      request.query,
+      request.body,
+      permissions(owned),
+    );
+    if (action === 'make_private') {
+      throw apiErrors('bad-parameter', {
+        parameter: 'A folder',
+        reason: 'has no access roles: restrict its library or its datasets',
+      });
+    }
+    const changed = await libraries.updateFolder(caller, owned, { add, modify, manage });
+    return serializeRoleLists(accounts, caller, changed.view, permissions(changed));
   });
 
   app.get('/api/folders/:id/contents', async (request) => {
@@ -125,18 +140,24 @@ export const libraryFolderRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     const query = parseRequestInput(contentsQuery, request.query);
     const { view, library, folder } = owned;
     const can = getLibraryItemRights(libraries, caller, owned, folder);
-    const isShown = (deleted: boolean | undefined) => !deleted || (Boolean(query.include_deleted) && can.modify);
+    const isShown = (item: ItemWithPermissions & { deleted?: boolean | undefined }) =>
+      !item.deleted || (query.include_deleted && (can.modify || libraries.may(caller, view, item, 'modify')));
+    const children = groupFoldersByParent(view);
     const words = query.search_text?.toLowerCase() ?? '';
     const fits = (...texts: (string | undefined)[]) => texts.some((one) => one?.toLowerCase().includes(words));
-    const folders = (groupFoldersByParent(view).get(folder.id) ?? [])
-      .filter((one) => isShown(one.deleted) && fits(one.name, one.description))
+    const folders = (children.get(folder.id) ?? [])
+      .filter((one) => isShown(one) && fits(one.name, one.description))
       .map(
         (one): LibraryFolderItem =>
-          serializeLibraryFolderRow({ ...owned, folder: one }, getLibraryItemRights(libraries, caller, owned, one)),
+          serializeLibraryFolderRow(
+            { ...owned, folder: one },
+            getLibraryItemRights(libraries, caller, owned, one),
+            children,
+          ),
       );
     const files = view
       .items(folder.id)
-      .datasets.filter((one) => isShown(one.deleted) && fits(one.name, one.message, one.info))
+      .datasets.filter((one) => isShown(one) && fits(one.name, one.message, one.info))
       .filter((one) => libraries.mayRead(caller, view, one))
       .map((one): LibraryFolderItem => {
         const rights = getLibraryItemRights(libraries, caller, owned, one);
@@ -160,7 +181,7 @@ export const libraryFolderRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   });
 
   app.post('/api/folders/:id/contents', async (request) => {
-    const caller = requireAuthenticated(request);
+    const caller = requireSignedInUser(request);
     const folder = parseLibraryFolderId((request.params as Record<string, unknown>).id);
     const copied = await copyIntoLibrary(
       deps,
@@ -169,7 +190,10 @@ export const libraryFolderRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
       parseRequestInput(historyToLibraryCopyBodySchema, request.body),
     );
     if (copied === undefined) {
-      throw apiErrors('bad-parameter', { parameter: 'from_hda_id', reason: 'is missing' });
+      throw apiErrors('missing-parameter', {
+        parameter: 'from_hda_id',
+        advice: 'Send it, or from_hdca_id for a collection.',
+      });
     }
     return copied;
   });
@@ -260,6 +284,6 @@ function compare(field: (typeof sortFields)[number], isDescending: boolean) {
   return (one: LibraryFolderItem, other: LibraryFolderItem): number => {
     const [a, b] = [sortedBy(one), sortedBy(other)];
     const order = typeof a === 'number' ? a - Number(b) : a.localeCompare(String(b));
-    return isDescending ? -order : order;
+    return (isDescending ? -order : order) || one.name.localeCompare(other.name);
   };
 }

@@ -6,6 +6,7 @@ import type { AccountView } from '../../../protocol/account/records.js';
 import { uploadErrors } from '../../data/datasets/errors.js';
 import { type FileSource, type FolderFileSource, parseFileSourceUri } from '../../data/file-sources/file-sources.js';
 import { statFileSourcePath } from '../../data/file-sources/source-folder.js';
+import { getNewLibraryDatasetFields } from '../../data/libraries/dataset-copies.js';
 import type { UploadJobItem, UploadJobSubmission } from '../../jobs/job.js';
 import { UPLOAD_ITEMS_MAX } from '../../jobs/submit/submission.js';
 import type { ApiCaller, ApiDeps } from '../http/context.js';
@@ -41,7 +42,8 @@ export async function prepareLibraryFetch(
   const ids = await libraries.foldersAt(place, folders);
   const placed = items.map((item, index) => ({ ...item, history: ids[index] }));
   const owner = await libraries.writer.accountForUpload(place.view, caller.account);
-  return { owner, submission: { history: place.folder.id, tool: '__DATA_FETCH__', items: placed } };
+  const library = { uploader: caller.account, datasets: getNewLibraryDatasetFields(place.folder) };
+  return { owner, submission: { history: place.folder.id, tool: '__DATA_FETCH__', items: placed, library } };
 }
 
 interface ServerImportRequest {

@@ -1,10 +1,17 @@
 /** Serialises data libraries for Galaxy's API. Folder ids have the prefix "F". */
 import type { components } from '@galaxyproject/galaxy-api-client';
-import { getCreationTime, getLastChangeTime, isAccountPurged } from '../../../protocol/account/records.js';
+import {
+  type AccountView,
+  getCreationTime,
+  getLastChangeTime,
+  isAccountPurged,
+  type LibraryFolderRecord,
+} from '../../../protocol/account/records.js';
 import { formatDuration } from '../../../protocol/runtime/text/amounts.js';
 import type { ComputedDatasetState } from '../../data/datasets/item-info.js';
 import {
   getLibraryFolderPath,
+  groupFoldersByParent,
   type LibraryDataset,
   type LibraryFolderWithAccountView,
   type LibraryWithAccountView,
@@ -75,13 +82,14 @@ export function serializeLibraryFolderDetails(
     library_path: getLibraryFolderPath(view, folder)
       .slice(1)
       .map(({ name }) => name),
-    update_time: formatGalaxyTime(getLastChangeTime(folder)),
+    update_time: formatGalaxyTime(getFolderChangeTime(view, folder, groupFoldersByParent(view))),
   };
 }
 
 export function serializeLibraryFolderRow(
-  { folder }: LibraryFolderWithAccountView,
+  { view, folder }: LibraryFolderWithAccountView,
   can: LibraryItemRights,
+  children = groupFoldersByParent(view),
 ): Schemas['FolderLibraryFolderItem'] {
   return {
     type: 'folder',
@@ -92,8 +100,23 @@ export function serializeLibraryFolderRow(
     can_modify: can.modify,
     can_manage: can.manage,
     create_time: formatGalaxyTime(getCreationTime(folder)),
-    update_time: formatGalaxyTime(getLastChangeTime(folder)),
+    update_time: formatGalaxyTime(getFolderChangeTime(view, folder, children)),
   };
+}
+
+/** Returns when the folder or anything below it last changed. */
+function getFolderChangeTime(
+  view: AccountView,
+  folder: LibraryFolderRecord,
+  children: ReadonlyMap<string, LibraryFolderRecord[]>,
+): number {
+  const folders = new Set([folder]);
+  let latest = 0;
+  for (const one of folders) {
+    latest = Math.max(latest, getLastChangeTime(one), view.changedAt(one.id));
+    for (const inner of children.get(one.id) ?? []) folders.add(inner);
+  }
+  return latest;
 }
 
 export function serializeLibraryFileRow(

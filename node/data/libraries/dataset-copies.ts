@@ -2,7 +2,7 @@
  * Copies datasets into a library's folder, or out of a library into a history. The caller has checked the permissions.
  */
 import type { JsonObject } from '../../../protocol/account/entry.js';
-import type { AccountView, DatasetRecord } from '../../../protocol/account/records.js';
+import type { AccountView, DatasetRecord, LibraryFolderRecord } from '../../../protocol/account/records.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { buildDatasetCopyDraft } from '../datasets/copies.js';
 import { CopiedItemToJobLinker } from '../provenance/job-links.js';
@@ -21,6 +21,15 @@ export interface DatasetCopySource {
 }
 
 export const LIBRARY_DATASETS_PER_COPY_MAX = 10_000;
+
+/** Returns the note of a new library dataset and the permissions that it inherits, once, from its folder. */
+export function getNewLibraryDatasetFields({ modify, manage }: LibraryFolderRecord, message?: string | null) {
+  return {
+    ...(modify?.length ? { modify } : {}),
+    ...(manage?.length ? { manage } : {}),
+    ...(message ? { message } : {}),
+  };
+}
 
 /**
  * Atomically copies datasets into a history or library folder.

@@ -12,6 +12,11 @@ export const dataLibraryErrors = defineErrors('libraries', {
     say: 'You do not have permission to {what}.',
     mend: 'Ask an administrator for a role with this library permission.',
   },
+  'admin-only': {
+    kind: 'forbidden',
+    say: 'No role permits deleting or restoring a whole library.',
+    mend: "Ask the library's creator or an administrator of its institution.",
+  },
   'other-institution': {
     kind: 'forbidden',
     say: 'This library belongs to another institution, and this change cannot be made on this node.',
@@ -29,6 +34,11 @@ export const dataLibraryErrors = defineErrors('libraries', {
   },
   'no-name': { kind: 'bad-request', say: 'A {what} needs a name.', mend: 'Enter a name.' },
   deleted: { kind: 'bad-request', say: 'The {what} "{name}" is deleted.', mend: 'Undelete it first.' },
+  'deleted-folder': {
+    kind: 'forbidden',
+    say: 'The folder "{name}" is deleted, so it cannot be changed.',
+    mend: 'Undelete it first.',
+  },
   'is-root': {
     kind: 'bad-request',
     say: 'The root folder of a library cannot be deleted by itself.',

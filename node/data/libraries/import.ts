@@ -30,8 +30,8 @@ export function buildLibraryImportDrafts(
       const one = known.get(String(ldda?.encoded_id));
       if (one === undefined) continue;
       hid += 1;
-      // Ignore the hidden and deleted flags from the source server.
-      const shown = { ...one, name: name || one.name, visible: true, deleted: false };
+      // Ignore the hidden and deleted flags from the source server. Galaxy shows the name of the dataset itself.
+      const shown = { ...one, name: one.name || name, visible: true, deleted: false };
       drafts.push(...buildDatasetImportDrafts(shown, held, { id: nextId(), hid }, { history: folder, now, discarded }));
     }
     for (const inner of folders ?? []) {

@@ -25,7 +25,12 @@ import {
   type UserRequestingDataAccess,
 } from '../sharing/access.js';
 import { auditNonOwnerRead, type OtherNodeSharedItemAccess, SharedItemOwnerLookup } from '../sharing/owners.js';
-import { appendDatasetCopies, type DatasetCopySource, LIBRARY_DATASETS_PER_COPY_MAX } from './dataset-copies.js';
+import {
+  appendDatasetCopies,
+  type DatasetCopySource,
+  getNewLibraryDatasetFields,
+  LIBRARY_DATASETS_PER_COPY_MAX,
+} from './dataset-copies.js';
 import { dataLibraryErrors } from './errors.js';
 import { buildLibraryImportDrafts } from './import.js';
 import type { MultiAccountLibraryServices } from './library-finder.js';
@@ -238,7 +243,9 @@ export class DataLibraryService {
     { view: owner, library }: LibraryWithAccountView,
     change: LibraryChange,
   ): Promise<LibraryWithAccountView> {
-    this.require(reader, owner, {}, 'modify', 'change this library');
+    // No role may delete or restore a whole library.
+    if (change.deleted === undefined) this.require(reader, owner, library, 'modify', 'change this library');
+    else if (!this.may(reader, owner, {}, 'modify')) throw dataLibraryErrors('admin-only');
     return this.write(reader, owner, library.id, change);
   }
 
@@ -312,7 +319,7 @@ export class DataLibraryService {
 
   /**
    * Changes a library folder's attributes or permissions.
-   * @throws `libraries/not-allowed`, `libraries/no-name`, `libraries/deleted`, `libraries/is-root`
+   * @throws `libraries/not-allowed`, `libraries/no-name`, `libraries/deleted-folder`, `libraries/is-root`
    */
   async updateFolder(
     reader: UserRequestingDataAccess,
@@ -326,7 +333,7 @@ export class DataLibraryService {
     const { view } = await this.writer.editing(owner, reader.view?.account).append(owner.account, (now) => {
       const record = now.get('libraryFolder', folder.id) ?? folder;
       const isText = change.name !== undefined || change.description !== undefined;
-      if (record.deleted && isText) throw dataLibraryErrors('deleted', { what: 'folder', name: record.name });
+      if (record.deleted && isText) throw dataLibraryErrors('deleted-folder', { name: record.name });
       const fields = definedFields({ ...change, ...name });
       if (Object.keys(fields).length === 0) return [];
       return [{ type: 'library_folder.updated', payload: { ...fields, id: folder.id } }];
@@ -355,7 +362,7 @@ export class DataLibraryService {
     // jobs.
     const sharesJobs = this.writer.logFor(owner, adder) === owner.account;
     const target = { log: this.writer.adding(owner, adder), account: owner.account, sharesJobs };
-    return appendDatasetCopies(this.deps, target, folder.id, given, message ? { message } : {});
+    return appendDatasetCopies(this.deps, target, folder.id, given, getNewLibraryDatasetFields(folder, message));
   }
 
   /** Returns the readable datasets in a folder and its subfolders, each with its path of folder names. */

@@ -114,7 +114,7 @@ export class MultiLogDataLibraryView implements AccountView {
   }
 
   changedAt(history: string): number {
-    return this.curator.changedAt(history);
+    return Math.max(...this.parts.map((part) => part.changedAt(history)));
   }
 
   openJobs(): ReturnType<AccountView['openJobs']> {

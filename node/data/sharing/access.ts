@@ -183,6 +183,7 @@ export function mayReadItem(
     case 'collection':
       return isReadable(record.history) || isReadable(record.history, id);
     case 'job':
+      if (reader.view && (record as JobRecord).library?.uploader === reader.view.account) return true;
       return areOutputsReadable(view, record as JobRecord, {
         dataset: isOpen,
         collection: (collection) => mayReadItem(reader, view, 'collection', collection, policy),

@@ -277,6 +277,7 @@ export function planUploadJob(
     toolVersion: fetch.tool === 'upload1' ? '1.1.7' : '0.1.0',
     params: { upload_node: node, file_count: fetch.items.length, files: fetch.items.slice(0, 20).map(describeItem) },
     inputs: {},
+    ...(fetch.library && { library: fetch.library as JsonObject }),
   };
   const ids = new Map(collections.map(({ name }) => [name, identity.output(`collection/${name}`)]));
   if (ids.size > 0) job.outputCollections = Object.fromEntries(ids);

@@ -13,6 +13,7 @@ import {
   defineRecordKind,
   entityId,
   jsonObject,
+  roleIdsSchema,
   timestampSchema,
 } from '../kind.js';
 import { requiredDataTableRowsSchema, toolCodeDigestSchema } from '../needs.js';
@@ -32,6 +33,16 @@ const outputChange = z.object({
   hidden: z.literal(true).optional(),
 });
 export type OutputPostJobActions = z.output<typeof outputChange>;
+
+/** Describes an upload into a library. The job may be stored in another account than the uploader's. */
+const libraryUpload = z.object({
+  uploader: entityId,
+  /** The permissions and note of every dataset that the job creates, including those unpacked from an archive. */
+  datasets: z
+    .object({ access: roleIdsSchema, modify: roleIdsSchema, manage: roleIdsSchema, message: z.string().max(4096) })
+    .partial(),
+});
+export type LibraryUpload = z.output<typeof libraryUpload>;
 
 const submitted = z.object({
   id: entityId,
@@ -70,6 +81,7 @@ const submitted = z.object({
   credentials: z.array(entityId).max(100).optional(),
   /** PeerId of the temporary home that accepted the job and runs it. */
   standIn: z.string().max(128).optional(),
+  library: libraryUpload.optional(),
 });
 type Submitted = Omit<z.output<typeof submitted>, 'id'>;
 

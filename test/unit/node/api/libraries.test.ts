@@ -124,6 +124,7 @@ it('sorts, searches and pages folder contents, and undeletes items', async () =>
     );
   expect(await names('')).toEqual(['a', 'b', 'Pasted Entry']);
   expect(await names('sort_desc=true&limit=1&offset=1')).toEqual(['a']);
+  expect(await names('order_by=size&sort_desc=true')).toEqual(['a', 'b', 'Pasted Entry']);
   expect(await names('search_text=past')).toEqual(['Pasted Entry']);
   await admin.delete(`/api/libraries/datasets/${dataset}`);
   expect(await names('')).toEqual(['a', 'b']);
@@ -221,6 +222,9 @@ it('an administrator can import server files, but only from configured file sour
   const whole = { upload_option: 'upload_directory', server_dir: 'runs/day', preserve_dirs: true };
   expect(await imported(whole)).toEqual(['b.txt', 'c.txt']);
   expect((await admin.get(contents)).body).toContainEqual(expect.objectContaining({ type: 'folder', name: '/lane' }));
+  const fromPath = { encoded_folder_id: root, source: 'admin_path', path: join(folder, 'a.txt'), space_to_tab: true };
+  expect((await admin.post('/api/libraries/datasets', fromPath)).body).toMatchObject({ model_class: 'Job' });
+  expect(jobs.fetched.at(-1)?.items).toMatchObject([{ name: 'a.txt', spaceToTab: true }]);
 
   const before = jobs.fetched.length;
   const rejected = [
@@ -235,6 +239,7 @@ it('an administrator can import server files, but only from configured file sour
   expect(jobs.fetched).toHaveLength(before);
   await admin.post(`/api/folders/${root}/permissions`, { 'add_ids[]': [user.account] });
   expect((await importFiles(paths('a.txt'), user)).status).toBe(403);
+  expect((await user.post('/api/libraries/datasets', fromPath)).status).toBe(403);
 });
 
 it('links server files on request, and rejects linking other sources', async () => {
@@ -306,6 +311,7 @@ it('downloads datasets and folders only with read access', async () => {
   const one = await user.get(`${from}/uncompressed?ld_ids=${dataset}`);
   expect([one.status, one.text]).toEqual([200, 'the text']);
   expect((await user.get(`${from}/uncompressed?ld_ids%255B%255D=${dataset}`)).text).toBe('the text');
+  expect((await user.post(`${from}/uncompressed`, { ld_ids: [dataset] })).text).toBe('the text');
   const zip = await user.get(`${from}/zip?folder_ids[]=${root}&ld_ids[]=${dataset}`);
   expect(zip.text).toContain('Download/Pasted Entry.txt');
   expect(zip.headers['content-disposition']).toContain('attachment');

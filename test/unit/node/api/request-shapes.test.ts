@@ -91,19 +91,20 @@ it.each([
 const master = (method: string, url: string, body?: object) =>
   api.anonymous.request(method, url, body, { 'x-api-key': MASTER_KEY });
 
-it('lets the master key add to a library, including a dataset that is still being uploaded', async () => {
+it('lets the master key create a library, and only a user add a dataset, even one that is still being uploaded', async () => {
   expect((await master('POST', '/api/libraries', { name: 'Reads' })).body.err_msg).toContain('needs a user');
-  await api.user('admin', { admin: true });
+  const admin = await api.user('admin', { admin: true });
   const folder = String((await master('POST', '/api/libraries', { name: 'Reads' })).body.root_folder_id).slice(1);
   api.jobs.endsUploads = false;
   const { jobs, outputs } = (await anna.paste(history, 'a\n')).body;
   api.jobs.endsUploads = true;
   const listening = vi.spyOn(api.jobs, 'onChange');
-  const copied = master('POST', `/api/libraries/${folder}/contents`, {
-    create_type: 'file',
-    folder_id: folder,
-    from_hda_id: outputs[0].id,
-  });
+  const copy = { create_type: 'file', folder_id: folder, from_hda_id: outputs[0].id };
+  for (const resource of ['libraries', 'folders'])
+    expect((await master('POST', `/api/${resource}/${folder}/contents`, copy)).body).toMatchObject({
+      err_code: 400016,
+    });
+  const copied = admin.post(`/api/libraries/${folder}/contents`, copy);
   await vi.waitFor(() => expect(listening).toHaveBeenCalled(), 20_000);
   await api.jobs.finish(anna.account, jobs[0].id, { output0: 'a\n' });
   expect((await copied).body).toMatchObject({ state: 'ok' });

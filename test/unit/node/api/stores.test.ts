@@ -124,7 +124,7 @@ it('an administrator creates libraries from a store, with their folders and data
     { ...ldda, encoded_id: 'b', name: 'lower' },
   ];
   const inner = { name: 'inner', folders: [], datasets: [{ name: 'lower', ldda: { encoded_id: 'b' } }] };
-  const top = { name: 'shelf', folders: [inner], datasets: [{ name: 'upper', ldda: { encoded_id: 'a' } }] };
+  const top = { name: 'shelf', folders: [inner], datasets: [{ name: 'former', ldda: { encoded_id: 'a' } }] };
   const libraries = [{ name: 'shelf', description: 'of books', synopsis: null, root_folder: top }];
   const store = { store_dict: { datasets, libraries } };
   expect((await ana.post('/api/libraries/from_store', store)).status).toBe(403);
