@@ -280,12 +280,15 @@ export const historyContentsRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
         ...parseRequestInput(itemDeletion, request.body),
       };
       const purge = wanted.purge ?? false;
+      // Galaxy ignores the history in the path. Purging cannot be undone, so it still needs the item's own history.
+      const isInHistory = caller.view.get('history', caller.view.get(kindOf(typeIn(request)), id)?.history ?? '');
+      const within = purge || !isInHistory ? history.id : undefined;
       if (typeIn(request) === 'dataset') {
-        datasets.get(caller.view, id, history.id);
+        datasets.get(caller.view, id, within);
         const facts = await datasets.delete(caller.account, id, { purge, stopsJob: wanted.stop_job });
         return serializeDatasetDetails(facts, deps.datatypes, caller.account);
       }
-      await collections.read(caller.view, id, history.id);
+      await collections.read(caller.view, id, within);
       const facts = await collections.delete(caller.account, id, { purge, recursive: wanted.recursive ?? false });
       return serializeCollectionLazily(collections, caller.view, facts);
     });

@@ -3,7 +3,6 @@
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { AccountView, HistoryRecord } from '../../../protocol/account/records.js';
-import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import { historyErrors } from '../../data/histories/errors.js';
 import { buildHistoryArchiveMembers } from '../../data/model-store/export.js';
@@ -50,11 +49,7 @@ export const historyExportRoutes: ApiRouteRegistrar<InvocationArchiveDepKeys | '
     if (wanted.of === 'history') ({ view } = await histories.readableOrNotFound(reader, wanted.history));
     else if (wanted.of === 'invocation') deps.invocations.get(view, wanted.invocation);
     else if (wanted.of === 'collection') {
-      const holder = await histories.items.collectionHolder(reader, wanted.collection).catch((error) => {
-        if (!isDomainError(error, 'histories/not-accessible')) throw error;
-        return undefined;
-      });
-      view = holder ?? view;
+      view = (await histories.items.holderIfReadable(reader, 'collection', wanted.collection)) ?? view;
       deps.collections.record(view, wanted.collection);
     } else if (wanted.kind === 'collection') deps.collections.record(view, wanted.id);
     else deps.datasets.get(view, wanted.id);

@@ -57,6 +57,15 @@ export class AccessCheckedItemLookup {
     return this.findOwnerView(reader, 'invocation', invocation);
   }
 
+  /** Like `holderOf` and `collectionHolder`, but an item that the reader may not read counts as missing. */
+  holderIfReadable(
+    reader: UserRequestingDataAccess,
+    kind: 'dataset' | 'collection',
+    id: string,
+  ): Promise<AccountView | undefined> {
+    return this.findOwnerView(reader, kind, id);
+  }
+
   /** Finds a job without an access check, for the operator's commands. */
   viewWithJob(job: string): Promise<AccountView | undefined> {
     return this.owners.viewWith(job);

@@ -66,7 +66,7 @@ it('elements show their preview and metadata, except to a reader who is denied t
   ]) {
     expect(await bob.get(path), path).toMatchObject({ status: 200, text: expect.not.stringContaining('confidential') });
   }
-  expect((await list([one, secret], 'hda', bob)).status).toBe(403);
+  expect((await list([one, secret], 'hda', bob)).status).toBe(404);
   expect((await bob.get('/api/datasets')).body).toEqual([]);
   expect((await list([one], 'hda', bob)).body.elements).toMatchObject([{ object: { dataset_id: one } }]);
 });
@@ -133,6 +133,13 @@ it('bulk deletion of a collection includes the hidden datasets that nothing else
   expect(idsOf(await ana.get(`${contents}?deleted=true`))).toEqual([hidden, id]);
   await ana.put(`${contents}/bulk`, { operation: 'undelete', items });
   expect(idsOf(await ana.get(`${contents}?deleted=true`))).toEqual([]);
+});
+
+it('an item can be deleted, but not purged, under another history of its owner', async () => {
+  const { ana, one } = await setUp();
+  const path = `/api/histories/${(await ana.post('/api/histories', {})).body.id}/contents/${one}`;
+  expect((await ana.delete(path, { purge: true })).status).toBe(404);
+  expect((await ana.delete(path)).body).toMatchObject({ deleted: true, purged: false });
 });
 
 it('histories are found by search terms, and archiving hides one only from its owner', async () => {
