@@ -153,7 +153,8 @@ export interface DiscoveredUploadDatasetTarget {
 
 /** Describes an uploaded archive whose files are extracted individually. */
 export interface UploadArchiveExtractionOptions {
-  kind: 'archive' | 'bag';
+  /** `detect` is for an extra file: an archive is extracted into the dataset's folder, and another file is kept. */
+  kind: 'archive' | 'bag' | 'detect';
   /** Whether to strip the top-level folder from paths if it contains all of the archive's files. */
   dropsRoot: boolean;
 }
@@ -162,6 +163,8 @@ export interface UploadArchiveExtractionOptions {
 export interface UploadExtraFile<Source = UploadSource> {
   path: string;
   source: Source;
+  /** How the file is converted if it contains text. By default it is stored unchanged. */
+  text?: { posix: boolean; tabs: boolean } | undefined;
   archive?: UploadArchiveExtractionOptions | undefined;
 }
 
@@ -179,10 +182,14 @@ export interface UploadJobItem {
   info?: string | undefined;
   tags: string[];
   source: UploadSource;
-  /** Extra files of the dataset, such as the images of an HTML page. They are stored unchanged. */
+  /** Extra files of the dataset, such as the images of an HTML page. For a BagIt folder, the files of the bag. */
   extra?: UploadExtraFile[];
   /** Whether this is the generated index page of a composite dataset, which is stored unchanged. */
   isPage?: boolean | undefined;
+  /** The name that the files of a composite dataset share, which tools read as `metadata.base_name`. */
+  baseName?: string | undefined;
+  /** The UUID that the user chose for the dataset. */
+  uuid?: string | undefined;
   /** Whether a file name that the server suggests replaces `name`. */
   takesServerName?: boolean | undefined;
   /** If set, the file is linked instead of copied. Identifies the node on whose disk the file stays. */

@@ -28,7 +28,7 @@ import type {
   DiscoveredUploadDatasetTarget,
   FileHash,
   UploadArchiveExtractionOptions,
-  UploadCollectionSpec,
+  UploadCollectionSpec, UploadExtraFile,
 } from './job.js';
 
 export interface JobRunOutputSpec {
@@ -78,10 +78,11 @@ export interface UploadJobFileSpec {
   /** User-supplied text for the dataset's info field. */
   info?: string;
   /** The dataset's extra files, each with its relative path and its local file. */
-  extra?: { path: string; file: string; remote?: RemoteFileRequest; archive?: UploadArchiveExtractionOptions }[];
+  extra?: (Omit<UploadExtraFile, 'source'> & { file: string; remote?: RemoteFileRequest })[];
   output: JobRunOutputSpec;
   /** Whether this is the generated index page of a composite dataset, which is stored unchanged. */
   isPage?: boolean;
+  baseName?: string;
   /** Whether a file name that the server suggests replaces `name`. */
   takesServerName?: boolean;
   /** If set, the dataset links to the file named by `remote`, and nothing is copied. */

@@ -82,7 +82,12 @@ export function getDatasetCopyChain(
   return chain;
 }
 
-export function listDatasetExtraFiles(facts: ComputedDatasetState): { class: 'File'; path: string }[] {
-  const files = facts.content?.files ?? [];
-  return files.filter(({ role }) => role === 'extra').map(({ path }) => ({ class: 'File', path }));
+/** Lists a dataset's extra files, followed by the folders that contain them. */
+export function listDatasetExtraFiles(facts: ComputedDatasetState): { class: 'File' | 'Directory'; path: string }[] {
+  const files = (facts.content?.files ?? []).filter(({ role }) => role === 'extra').map(({ path }) => path);
+  const folders = new Set(files.flatMap((path) => [...path.matchAll(/\//g)].map(({ index }) => path.slice(0, index))));
+  return [
+    ...files.map((path) => ({ class: 'File' as const, path })),
+    ...[...folders].map((path) => ({ class: 'Directory' as const, path })),
+  ];
 }

@@ -31,7 +31,7 @@ import { serializeJobSummary } from '../serializers/job.js';
 import { serializeCollectionLazily } from '../serializers/long-collection.js';
 import { serializeDependencyStatus, serializeToolPackageRequirements } from '../serializers/requirement.js';
 import { getHiddenSectionToolIds, isToolListed, serializeToolPanelSections } from '../serializers/tool-panel.js';
-import { planLegacyUpload } from '../uploads/upload-form.js';
+import { parseLegacyUploadTags, planLegacyUpload } from '../uploads/upload-form.js';
 import { resolveUploadItems, submitUpload } from '../uploads/uploads.js';
 import { searchFavoriteTools } from '../users/favorites.js';
 import { credentialsContextParam } from '../users/tool-credentials.js';
@@ -155,7 +155,9 @@ export const toolRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
           const field = `files_${index}|file_data`;
           return files.has(field) || inputs[field] != null;
         };
-        const items = await resolveUploadItems(deps, caller, planLegacyUpload(inputs, has), inputs, files);
+        const tags = parseLegacyUploadTags(inputs);
+        const planned = planLegacyUpload(inputs, has).map((item) => ({ ...item, tags }));
+        const items = await resolveUploadItems(deps, caller, planned, inputs, files);
         return await submitUpload(deps, caller, { history: history.id, tool: 'upload1', items }, files);
       }
       const tool = await findToolToRun(deps, request, body.tool_uuid ?? body.tool_id ?? '', body.tool_version);

@@ -11,7 +11,7 @@ import { validateSampleSheet } from '../../data/collections/sample-sheet.js';
 import { sampleSheetColumnsSchema } from '../../data/collections/sample-sheet-columns.js';
 import { uploadErrors } from '../../data/datasets/errors.js';
 import { getUrlIfSafeToStore, INLINE_BASE64_URL_SCHEME } from '../../data/datasets/origin-uri.js';
-import { compositeFiles, matchCompositeFiles, renderCompositeIndexPage } from '../../formats/datatypes/composite.js';
+import { compositeBaseNameSchema, planCompositeUpload } from './composite-upload.js';
 import type {
   FileHash,
   UploadArchiveExtractionOptions,
@@ -40,7 +40,7 @@ export const resumableUploadRefSchema = z.object({
 });
 
 /** Maximum number of extra files per dataset. */
-const EXTRA_MAX = 100;
+const EXTRA_MAX = 1000;
 /** Maximum nesting depth of elements and of extra-file folders. */
 const DEPTH_MAX = 10;
 /** Maximum length of user-supplied dataset info, leaving space for the notes that the upload job adds. */
@@ -85,6 +85,7 @@ const element = z.looseObject({
     .array(z.object({ hash_function: z.string().max(20), hash_value: z.string().max(200) }))
     .max(10)
     .nullish(),
+  created_from_basename: z.string().max(1024).nullish(),
   extra_files: z.unknown().optional(),
   composite: z.unknown().optional(),
 });
@@ -102,14 +103,8 @@ const extraFile = z.object({
 });
 
 const extraLevel = z.object({ ...uploadSourceFields, src: uploadSourceFields.src.nullish(), ...within });
-const compositePart = z.object({ ...uploadSourceFields, name: label });
-const compositeMetadata = z.object({
-  base_name: z
-    .string()
-    .max(200)
-    .regex(/^[^/\\\0]*[^/\\\0.][^/\\\0]*$/, 'must be the name of a file')
-    .nullish(),
-});
+const compositePart = z.object({ ...uploadSourceFields, name: label, space_to_tab: booleanParam.nullish() });
+const compositeMetadata = z.object({ base_name: compositeBaseNameSchema });
 
 const libraryDestination = z.discriminatedUnion('type', [
   z.object({ type: z.literal('library_folder'), library_folder_id: z.string().max(64) }),
@@ -264,7 +259,7 @@ class Planner {
       source.kind === 'url' &&
       !/\.(?!(php|cgi|fcgi|aspx?|jsp)$)/.test(getDefaultUploadName(source));
     this.items.push({
-      name: composite?.name ?? (one.name == null ? getDefaultUploadName(source) : String(one.name)),
+      name: one.name == null ? getDefaultUploadName(source) : String(one.name),
       extension: one.ext || one.extension || 'auto',
       genomeBuild: one.dbkey || '?',
       toPosixLines: option('to_posix_lines'),
@@ -275,7 +270,8 @@ class Planner {
       source: deferredUri === undefined ? source : { kind: 'url', url: deferredUri },
       ...(extra.length > 0 ? { extra } : {}),
       ...(takesServerName ? { takesServerName } : {}),
-      ...(composite ? { isPage: true } : {}),
+      ...composite,
+...(one.created_from_basename ? { createdFrom: one.created_from_basename } : {}),
       ...(at ? { place: at } : {}),
       ...(place?.inLibrary && !archive ? { folders: place.around } : {}),
       ...(archive ? { archive } : {}),
@@ -285,29 +281,16 @@ class Planner {
     });
   }
 
-  /** Plans a composite dataset, assigning its files the names that the datatype defines. */
-  private composite(one: Element): Pick<PlannedUploadItem, 'name' | 'source'> & { extra: PlannedExtra } {
-    const extension = one.ext || one.extension || 'auto';
-    const files = compositeFiles(extension);
-    if (files === undefined) {
-      throw uploadErrors('bad-request', { reason: `the datatype "${extension}" is not a composite datatype` });
-    }
+  private composite(one: Element) {
     const { elements, items } = parseRequestInput(z.object(within), one.composite);
-    const given = (elements ?? items ?? []).map((part) => parseRequestInput(compositePart, part));
-    const { base_name: base } = parseRequestInput(compositeMetadata, one.metadata);
-    const names = given.map((part) => String(part.name ?? part.url ?? ''));
-    const assigned = matchCompositeFiles(files, names, base ?? 'RgeneticsData');
-    if ('problem' in assigned) {
-      throw uploadErrors('bad-request', {
-        reason: `the dataset of type "${extension}" is not complete: ${assigned.problem}`,
-      });
-    }
-    const extra = given.map((part, index) => ({
-      path: assigned.names[index] ?? '',
-      source: parseUploadSource(part, () => this.files++),
-    }));
-    const name = one.name == null || one.name === '' ? (base ?? 'Composite Dataset') : String(one.name);
-    return { name, source: { kind: 'text', text: renderCompositeIndexPage(name, assigned.names) }, extra };
+    const { base_name: baseName } = parseRequestInput(compositeMetadata, one.metadata);
+    const parts = (elements ?? items ?? []).map((given) => {
+      const part = parseRequestInput(compositePart, given);
+      const source = parseUploadSource(part, () => this.files++);
+      return { name: String(part.name ?? part.url ?? ''), source, spaceToTab: part.space_to_tab ?? false };
+    });
+    const name = String(one.name ?? '') || (baseName ?? 'Composite Dataset');
+    return planCompositeUpload({ extension: one.ext || one.extension || 'auto', name, baseName, parts });
   }
 
   /** Plans a dataset's extra files, turning nested elements into folders. */
@@ -358,6 +341,7 @@ function explicitOptions(one: UploadOptions): UploadOptions {
 
 const ARCHIVES: Record<string, UploadArchiveExtractionOptions['kind'] | undefined> = {
   archive: 'archive',
+  bagit: 'bag',
   bagit_archive: 'bag',
 };
 
@@ -384,7 +368,8 @@ function hashesOf(one: Element): FileHash[] {
   });
   return [...(one.hashes ?? []), ...plain].map(({ hash_function: name, hash_value: value }) => {
     const algorithm = ALGORITHMS.find((known) => known === name.toLowerCase().replace('-', ''));
-    if (algorithm === undefined || !/^[0-9a-f]+$/i.test(value.trim())) {
+    // A value that is not hexadecimal fails its dataset like any other mismatch, as in Galaxy.
+    if (algorithm === undefined || !/^[!-~]{1,128}$/.test(value.trim())) {
       throw uploadErrors('bad-request', {
         reason: `the "${name.slice(0, 20)}" checksum is invalid: use MD5, SHA-1, SHA-256 or SHA-512 with a hexadecimal value`,
       });

@@ -120,7 +120,8 @@ class Expansion {
     if (uri === undefined) return fields;
     if (isAnonymousCaller(this.caller)) throw apiErrors('sign-in-needed');
     const { src: _, path: __, server_dir: ___, elements_from: from, items_from: also, ...rest } = fields;
-    if ((from ?? also) !== 'directory') {
+    const isBag = (from ?? also) === 'bagit';
+    if ((from ?? also) !== 'directory' && !isBag) {
       return {
         ...rest,
         ...(from ? { elements_from: from } : {}),
@@ -134,6 +135,11 @@ class Expansion {
     this.files += found.length;
     if (this.files > UPLOAD_ITEMS_MAX) throw createTooManyUploadFilesError();
     if (found.length === 0) throw uploadErrors('bad-request', { reason: 'the folder has no files' });
+    if (isBag) {
+      // One item carries all files of the bag, so that the upload job can verify them against the manifest.
+      const elements = found.map(({ uri: url, folders, name }) => ({ src: 'url', url, name: [...folders, name].join('/') }));
+      return { ...others, src: 'pasted', elements_from: 'bagit', extra_files: { elements } };
+    }
     const { link_data_only: link } = others;
     return { ...others, elements: nested(found, link === undefined ? {} : { link_data_only: link }) };
   }

@@ -1,7 +1,11 @@
 /** The flat inputs of upload1, Galaxy's older form of an upload, as a list of items. Pure. */
+import { compositeBaseNameSchema, planCompositeUpload } from './composite-upload.js';
+import { compositeFiles } from '../../formats/datatypes/composite.js';
+import { isSafeRelativePath } from '../../jobs/outputs/work-files.js';
+import { normalizedTagListSchema } from '../http/tag-texts.js';
 import { z } from 'zod';
 import { uploadErrors } from '../../data/datasets/errors.js';
-import type { PlannedUploadItem } from '../../jobs/upload/planned-item.js';
+import type { PlannedUploadItem, PlannedUploadSource } from '../../jobs/upload/planned-item.js';
 import { booleanParam, parseRequestInput } from '../http/validation.js';
 import { PASTED_DATASET_NAME, parsePastedUrls, parseUrlUploadSource } from './upload-source.js';
 
@@ -10,55 +14,90 @@ const ITEMS_MAX = 1000;
 const legacyInputs = z.looseObject({
   file_type: z.string().max(255).nullish(),
   dbkey: z.string().max(255).nullish(),
+  force_composite: booleanParam.nullish(),
+  'files_metadata|base_name': z.preprocess((name) => name || undefined, compositeBaseNameSchema),
 });
+type LegacyInputs = z.output<typeof legacyInputs>;
+
+const tagInputs = z.object({
+  tags: z.preprocess((tags) => (typeof tags === 'string' ? tags.split(',').filter(Boolean) : (tags ?? [])), normalizedTagListSchema),
+});
+
+/** Returns the tags that upload1 gives to all its datasets. They arrive as a list or separated by commas. */
+export function parseLegacyUploadTags(inputs: unknown): string[] {
+  return parseRequestInput(tagInputs, inputs).tags;
+}
 
 /**
  * Converts upload1 fields such as `files_0|url_paste` into items. `has` tells whether the form has a file at an index.
  */
 export function planLegacyUpload(inputs: unknown, has: (index: number) => boolean): PlannedUploadItem[] {
   const fields = parseRequestInput(legacyInputs, inputs);
-  const text = (key: string) => (typeof fields[key] === 'string' ? (fields[key] as string) : undefined);
-  const isSet = (key: string) => fields[key] !== undefined && fields[key] !== null;
-  const items: PlannedUploadItem[] = [];
+  const groups = new Map<number, PlannedUploadItem[]>();
   for (let index = 0; index < ITEMS_MAX; index += 1) {
-    const key = (name: string) => `files_${index}|${name}`;
-    const pasted = text(key('url_paste'));
-    if (!has(index) && !pasted) {
-      if (isSet(key('ftp_files'))) {
-        throw uploadErrors('not-offered', {
-          what: 'Uploading by FTP',
-          mend: 'Upload the file from your computer instead.',
-        });
-      }
-      if (Object.keys(fields).some((name) => name.startsWith(`files_${index + 1}|`))) continue;
-      break;
+    if (has(index) || fields[`files_${index}|url_paste`]) groups.set(index, planGroup(fields, index, has(index)));
+    else if (fields[`files_${index}|ftp_files`]) {
+      throw uploadErrors('not-offered', { what: 'Uploading by FTP', mend: 'Upload the file from your computer instead.' });
     }
-    const chosen = (name: string) => isSet(key(name)) && parseRequestInput(booleanParam, fields[key(name)]);
-    const named = text(key('NAME')) ?? '';
-    const urls = has(index) ? undefined : parsePastedUrls(pasted ?? '');
-    const common = {
-      extension: text(key('file_type')) || fields.file_type || 'auto',
-      genomeBuild: text(key('dbkey')) || fields.dbkey || '?',
-      // Convert line endings by default. An explicit null disables the conversion.
-      toPosixLines: fields[key('to_posix_lines')] === undefined ? true : chosen('to_posix_lines'),
-      spaceToTab: chosen('space_to_tab'),
-      // As in upload1's form, decompress by default, except for pasted text.
-      autoDecompress:
-        fields[key('auto_decompress')] === undefined ? has(index) || urls !== undefined : chosen('auto_decompress'),
-      tags: [],
-    };
-    if (has(index)) items.push({ ...common, name: named, source: { kind: 'upload', index } });
-    else if (urls === undefined) {
-      items.push({ ...common, name: named || PASTED_DATASET_NAME, source: { kind: 'text', text: pasted ?? '' } });
-    } else
-      for (const url of urls)
-        items.push({
-          ...common,
-          name: named || withoutPassword(url).slice(0, 1024),
-          source: parseUrlUploadSource(url),
-        });
   }
-  if (items.length === 0) throw uploadErrors('bad-request', { reason: 'it contains neither a file nor pasted text' });
+  const items = [...groups.values()].flat();
+  const [first, ...others] = items;
+  if (!first) throw uploadErrors('bad-request', { reason: 'it contains neither a file nor pasted text' });
+  const baseName = fields['files_metadata|base_name'];
+  const extension = fields.file_type ?? 'auto';
+  const files = compositeFiles(extension);
+  // A single file of a datatype that needs several is stored as an ordinary dataset, as version 0.2.0 did.
+  if (files && (others.length > 0 || files.filter(({ optional }) => !optional).length === 1)) {
+    const parts = [...groups].flatMap(([index, group]) => group.map((one) => ({ ...one, name: (group.length === 1 && files[index]?.name) || one.name })));
+    const name = baseName ?? (readText(fields, 'files_0|NAME') || `Uploaded Composite Dataset (${extension})`);
+    return [{ ...first, extension, ...planCompositeUpload({ extension, name, baseName, parts }) }];
+  }
+  if (!fields.force_composite) return items;
+  const extra = [...groups].flatMap(([index, group]) => group.filter((one) => one !== first).map((one) => toExtraFile(one, readText(fields, `files_${index}|NAME`) || String(index - 1))));
+  return [{ ...first, name: baseName ?? first.name, extra }];
+}
+
+function toExtraFile({ source, toPosixLines, spaceToTab, autoDecompress }: PlannedUploadItem, path: string) {
+  if (path.length > 255 || !isSafeRelativePath(path)) {
+    throw uploadErrors('bad-request', { reason: `the extra file "${path.slice(0, 255)}" must be named by a relative path` });
+  }
+  return {
+    path,
+    source,
+    text: { posix: toPosixLines, tabs: spaceToTab },
+    ...(autoDecompress ? { archive: { kind: 'detect' as const, dropsRoot: false } } : {}),
+  };
+}
+
+function readText(fields: LegacyInputs, key: string): string {
+  return typeof fields[key] === 'string' ? fields[key] : '';
+}
+
+/** Plans the items of one `files_N` group: its file, and then its pasted text or URLs. */
+function planGroup(fields: LegacyInputs, index: number, hasFile: boolean): PlannedUploadItem[] {
+  const text = (name: string) => readText(fields, `files_${index}|${name}`);
+  const isChosen = (name: string, byDefault: boolean) => {
+    const value = fields[`files_${index}|${name}`];
+    // An explicit null turns an option off. Python clients send it as "None" in a form.
+    return value === undefined ? byDefault : value !== null && value !== 'None' && parseRequestInput(booleanParam, value);
+  };
+  const { uuid } = parseRequestInput(z.object({ uuid: z.guid().optional() }), { uuid: text('uuid') || undefined });
+  const item = (source: PlannedUploadSource, defaultName: string, decompresses = true): PlannedUploadItem => ({
+    name: text('NAME') || defaultName,
+    source,
+    extension: text('file_type') || fields.file_type || 'auto',
+    genomeBuild: text('dbkey') || fields.dbkey || '?',
+    toPosixLines: isChosen('to_posix_lines', true),
+    spaceToTab: isChosen('space_to_tab', false),
+    autoDecompress: isChosen('auto_decompress', decompresses),
+    tags: [],
+    ...(uuid ? { uuid: uuid.toLowerCase() } : {}),
+  });
+  const pasted = text('url_paste');
+  const urls = parsePastedUrls(pasted);
+  const items = hasFile ? [item({ kind: 'upload', index }, '')] : [];
+  for (const url of urls ?? []) items.push(item(parseUrlUploadSource(url), withoutPassword(url).slice(0, 1024)));
+  if (!urls && (hasFile ? pasted.trim() : pasted)) items.push(item({ kind: 'text', text: pasted }, PASTED_DATASET_NAME, false));
   return items;
 }
 

@@ -24,11 +24,15 @@ export interface UnpackArchiveOptions {
   /** Existing folder into which the files are extracted. */
   folder: string;
   filesMax: number;
+  /** Whether an absolute path is an error. By default it is treated as relative. */
+  rejectsAbsolutePaths?: boolean;
   write: (content: AsyncIterable<Buffer>, file: string) => Promise<void>;
 }
 
 /** Matches the metadata files that macOS adds to archives. */
 const MACOS_METADATA = /^__MACOSX\/|(?:^|\/)(?:\.DS_Store|\._[^/]*)$/;
+/** The first bytes of an ordinary zip archive, an empty one, and the two forms of a split one. */
+const ZIP_SIGNATURES = ['504b0304', '504b0506', '504b0708', '504b3030'];
 const HEAD_BYTES = 512;
 /** Maximum size of a BagIt manifest, enough for long names at the maximum file count. */
 const MANIFEST_BYTES_MAX = 64 * 2 ** 20;
@@ -40,10 +44,13 @@ const MANIFEST_BYTES_MAX = 64 * 2 ** 20;
  */
 export async function unpackArchive(
   file: string,
-  { folder, filesMax, write }: UnpackArchiveOptions,
+  { folder, filesMax, write, rejectsAbsolutePaths }: UnpackArchiveOptions,
 ): Promise<ExtractedArchiveFile[]> {
   const files: ExtractedArchiveFile[] = [];
   for await (const { path, content } of await readArchiveFiles(file)) {
+    if (rejectsAbsolutePaths && path.startsWith('/')) {
+      throw new Error(`The archive contains the absolute path ${path}. Create it again with relative paths.`);
+    }
     const parts = path.split('/').filter((part) => part !== '' && part !== '.');
     if (parts.length === 0 || MACOS_METADATA.test(parts.join('/'))) continue;
     if (files.length >= filesMax) throw new Error(`The archive has more than ${filesMax} files.`);
@@ -59,15 +66,23 @@ export async function unpackArchive(
  * @throws `UnreadableArchiveError`
  */
 export async function readArchiveFiles(file: string): Promise<AsyncIterable<TarRegularFileEntry>> {
+  const read = await findArchiveReader(file);
+  if (read === undefined) throw new UnreadableArchiveError('The file is not a zip, tar, tar.gz or tar.bz2 archive.');
+  return read();
+}
+
+export async function isArchive(file: string): Promise<boolean> {
+  return (await findArchiveReader(file)) !== undefined;
+}
+
+async function findArchiveReader(file: string) {
   const { bytes } = await readLeadingFileBytes(file, HEAD_BYTES);
-  if (bytes.toString('latin1', 0, 2) === 'PK') return readZipFiles(file);
-  if (isTar(bytes)) return readTarFiles(createReadStream(file));
+  if (ZIP_SIGNATURES.includes(bytes.toString('hex', 0, 4))) return () => readZipFiles(file);
+  if (isTar(bytes)) return () => readTarFiles(createReadStream(file));
   const compression = detectCompression(bytes);
-  if (compression === 'gzip' || compression === 'bzip2') {
-    const inner = await readDecompressedPrefix(file, compression, HEAD_BYTES);
-    if (inner !== undefined && isTar(inner.bytes)) return readTarFiles(decompressFile(file, compression));
-  }
-  throw new UnreadableArchiveError('The file is not a zip, tar, tar.gz or tar.bz2 archive.');
+  if (compression !== 'gzip' && compression !== 'bzip2') return undefined;
+  const inner = await readDecompressedPrefix(file, compression, HEAD_BYTES);
+  return inner && isTar(inner.bytes) ? () => readTarFiles(decompressFile(file, compression)) : undefined;
 }
 
 function isTar(head: Buffer): boolean {
@@ -92,7 +107,7 @@ const ALGORITHMS = ['sha512', 'sha256', 'sha1', 'md5'] as const;
 export async function readBagItPayload(all: readonly ExtractedArchiveFile[]): Promise<ExtractedArchiveFile[]> {
   const files = all.some(({ path }) => path === 'bagit.txt') ? all : stripCommonRootFolder(all);
   const byPath = new Map(files.map((one) => [one.path, one.file]));
-  if (!byPath.has('bagit.txt')) throw new Error('The archive is not a BagIt bag: it has no bagit.txt file.');
+  if (!byPath.has('bagit.txt')) throw new Error('The upload is not a BagIt bag: it has no bagit.txt file.');
   if (byPath.has('fetch.txt')) {
     throw new Error(
       'The BagIt bag refers to remote files (fetch.txt). Add those files to the bag, remove fetch.txt, and upload it again.',

@@ -10,16 +10,24 @@ export interface CompositeDatatypeFile {
   description: string;
   optional: boolean;
   isBinary: boolean;
+  /** Whether the file is an archive, which is replaced by its contents. */
+  isArchive?: true;
 }
 
 /**
  * The files of each composite datatype, as `NAME: description`. `?` after a name marks it optional, and `!` marks it as
- * text.
+ * text. The file `archive` is extracted.
  */
 const TYPES: Record<string, string[]> = {
   velvet: ['Sequences!: Sequences', 'Roadmaps!: Roadmaps', 'Log!?: Log'],
   imzml: ['imzml!: The metadata', 'ibd: The mass spectra'],
   wiff: ['wiff: The wiff file', 'wiff_scan?: The scans'],
+  wiff2: ['wiff2: The wiff2 file', 'wiff_scan?: The scans'],
+  splib: ['library.splib!: Spectra', 'library.spidx!: Index of the spectra', 'library.pepidx!: Index of the peptides'],
+  analyze75: ['hdr: The header', 'img: The image', 't2m?: The mass values'],
+  'rdata.se': ['se.rds: The R object', 'assays.h5: The assays'],
+  'isa-tab': ['archive: A zip or tar archive of the study'],
+  'isa-json': ['archive: A zip or tar archive of the study'],
   shp: [
     'shapefile.shp: Geometry (shp)',
     'shapefile.shx: Index of the geometry (shx)',
@@ -27,14 +35,20 @@ const TYPES: Record<string, string[]> = {
     'shapefile.prj!?: Projection (prj)',
     'shapefile.sbn?: Spatial index (sbn)',
     'shapefile.sbx?: Spatial index (sbx)',
+    ...['fbn', 'fbx', 'ain', 'aih', 'atx', 'ixs', 'mxs'].map((kind) => `shapefile.${kind}?: Index (${kind})`),
+    'shapefile.shp.xml!?: Metadata (xml)',
   ],
-  lped: ['%s.ped: Pedigree', '%s.map: Map'],
-  pbed: ['%s.bim: Variants', '%s.bed: Genotypes', '%s.fam: Families'],
+  lped: ['%s.ped!: Pedigree', '%s.map!: Map'],
+  pbed: ['%s.bim!: Variants', '%s.bed: Genotypes', '%s.fam!: Families'],
+  ldindep: ['%s.bim!: Variants', '%s.bed: Genotypes', '%s.fam!: Families'],
+  affybatch: ['%s.pheno!: Phenotypes', '%s.affybatch: The R object'],
+  eset: ['%s.pheno!: Phenotypes', '%s.eset: The R object'],
+  malist: ['%s.pheno!: Phenotypes', '%s.malist: The R object'],
   fped: ['%s.fped!: Pedigree for FBAT'],
   pphe: ['%s.pphe!: Phenotypes for PLINK'],
   fphe: ['%s.fphe!: Phenotypes for FBAT'],
   phe: ['%s.phe!: Phenotypes'],
-  eigenstratgeno: ['%s.eigenstratgeno: Genotypes', '%s.ind: Individuals', '%s.map: Map'],
+  eigenstratgeno: ['%s.eigenstratgeno!: Genotypes', '%s.ind!: Individuals', '%s.map!: Map'],
   eigenstratpca: ['%s.eigenstratpca!: Principal components'],
 };
 
@@ -45,9 +59,22 @@ export function compositeFiles(extension: string): readonly CompositeDatatypeFil
   return KNOWN.get(extension);
 }
 
+/** Datatypes that only tools create, and whose data is also in the extra files. */
+const TOOL_MADE = /^(b?lastdb|spalndb|anvio_|bowtie_|bwa_|neostore)|^(directory|(ome_)?zarr|trackhub|obfs|ludwig_model)$/;
+
+/** Whether a datatype's primary file is useless without the extra files. */
+export function isCompositeDatatype(extension: string): boolean {
+  return KNOWN.has(extension) || TOOL_MADE.test(extension);
+}
+
+/** Returns the base name that Galaxy gives a composite dataset's files if the user chooses none. */
+export function getDefaultBaseName(extension: string): string {
+  return ['affybatch', 'eset', 'malist'].includes(extension) ? 'rexpression' : 'RgeneticsData';
+}
+
 function parsed(line: string): CompositeDatatypeFile {
   const [, name = '', marks = '', description = ''] = /^([^!?:]+)([!?]*): (.*)$/.exec(line) ?? [];
-  return { name, description, optional: marks.includes('?'), isBinary: !marks.includes('!') };
+  return { name, description, optional: marks.includes('?'), isBinary: !marks.includes('!'), ...(name === 'archive' ? { isArchive: true } : {}) };
 }
 
 /**

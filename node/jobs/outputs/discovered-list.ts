@@ -159,7 +159,7 @@ export function buildDiscoveredOutputEntries(
       id,
       history: job.history,
       hid: known ? known.hid : hid++,
-      uuid: deriveDatasetUuid(id),
+      uuid: known?.uuid ?? deriveDatasetUuid(id),
       createdAt: known?.createdAt ?? outcome.endedAt,
       job: job.id,
       name: attributes.name,

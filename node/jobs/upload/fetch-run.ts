@@ -5,6 +5,7 @@
  * declared or discovered output. An error affects only its own file, but a collection with a failed file fails as a
  * whole unless the user allows that.
  */
+import { renderCompositeIndexPage } from '../../formats/datatypes/composite.js';
 import { mkdir, rm, writeFile } from 'node:fs/promises';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { formatGalaxySize } from '../../../protocol/runtime/text/amounts.js';
@@ -14,6 +15,7 @@ import { isFileSourceUri, parseFileSourceUri } from '../../data/file-sources/fil
 import { readFromFileSource } from '../../data/file-sources/sources.js';
 import {
   type ExtractedArchiveFile,
+  isArchive,
   readBagItPayload,
   stripCommonRootFolder,
   unpackArchive,
@@ -238,12 +240,18 @@ class UploadRun {
     if (!item.extra?.some(({ archive }) => archive !== undefined)) return item;
     const extra: NonNullable<UploadJobFileSpec['extra']> = [];
     for (const [index, one] of item.extra.entries()) {
-      const files = one.archive && (await this.filesIn(one.file, one.archive, `${folder}/${index}`));
-      const prefix = one.path === '' ? '' : `${one.path}/`;
+      const detects = one.archive?.kind === 'detect';
+      const archive = detects && !(await isArchive(one.file)) ? undefined : one.archive;
+      const files = archive && (await this.filesIn(one.file, archive, `${folder}/${index}`));
+      const prefix = detects || one.path === '' ? '' : `${one.path}/`;
       if (files === undefined) extra.push(one);
       else extra.push(...files.map(({ path, file }) => ({ path: `${prefix}${path}`, file })));
     }
-    return { ...item, extra };
+    if (!item.isPage) return { ...item, extra };
+    // The page that was written at submission could not list the contents of an archive.
+    const source = `${folder}/page`;
+    await writeFile(source, renderCompositeIndexPage(item.name, extra.map(({ path }) => path)));
+    return { ...item, source, extra };
   }
 
   private async filesIn(
@@ -256,6 +264,7 @@ class UploadRun {
     const all = await unpackArchive(source, {
       folder,
       filesMax: DISCOVERED_DATASETS_MAX,
+      rejectsAbsolutePaths: archive.kind === 'detect',
       write: (content, file) => {
         const bounded = atMost(content, left, (bytes) => {
           left -= bytes;
@@ -271,8 +280,11 @@ class UploadRun {
 
   /** Extracts an archive and returns one upload item per file. */
   private async extractItems(item: UploadJobFileSpec, folder: string): Promise<UploadJobFileSpec[]> {
-    const { archive, place, remote: _, extra: __, hashes: ___, ...rest } = item;
-    const files = archive ? await this.filesIn(item.source, archive, folder) : [];
+    const { archive, place, remote: _, extra = [], hashes: __, ...rest } = item;
+    if (archive === undefined) return [];
+    const isFolder = archive.kind === 'bag' && !(await isArchive(item.source));
+    const files = await (isFolder ? readBagItPayload(extra) : this.filesIn(item.source, archive, folder));
+    if (files.length === 0) throw new Error('The BagIt bag has no files in its folder "data".');
     return files.map(({ path, file }, number) => {
       const parts = path.split('/');
       const name = parts.at(-1) ?? path;

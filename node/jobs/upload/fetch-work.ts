@@ -20,11 +20,7 @@ export function buildUploadWorkload(
       return { file: `${paths.temporary}/${number}`, remote };
     };
     const { file: source, remote } = local(file.source, `${index}`);
-    const extra = file.extra?.map((one, place) => ({
-      path: one.path,
-      ...(one.archive ? { archive: one.archive } : {}),
-      ...local(one.source, `${index}-${place}`),
-    }));
+    const extra = file.extra?.map(({ source, ...one }, place) => ({ ...one, ...local(source, `${index}-${place}`) }));
     return {
       name,
       source,
@@ -37,6 +33,7 @@ export function buildUploadWorkload(
       ...(file.archive === undefined ? {} : { archive: file.archive }),
       ...(file.takesServerName ? { takesServerName: true } : {}),
       ...(file.isPage ? { isPage: true } : {}),
+      ...(file.baseName === undefined ? {} : { baseName: file.baseName }),
       ...(file.isDeferred ? { isDeferred: true } : {}),
       ...(file.createdFrom === undefined ? {} : { createdFrom: file.createdFrom }),
       ...(file.link ? { link: file.link } : {}),

@@ -59,7 +59,7 @@ export async function convertUploadedFile(
 ): Promise<JobRunOutputResult> {
   try {
     const converted = await convert(deps, item, options);
-    const extra = await linkExtraFiles(item);
+    const extra = await storeExtraFiles(item, options);
     // A dataset with extra files is not empty, even if its main file is.
     return extra.length > 0
       ? { ...converted, extra, state: converted.state === 'empty' ? 'ok' : converted.state }
@@ -93,7 +93,8 @@ async function convert(
   }
   if (item.isPage) {
     await linkOrCopy(item.source, output.file);
-    return inspectOutput(deps, output, infoText(item, []));
+    const page = await inspectOutput(deps, output, infoText(item, []));
+    return item.baseName === undefined ? page : { ...page, metadata: { ...page.metadata, base_name: item.baseName } };
   }
   const { file, packing, notes } = await unpackUpload(deps, item, options);
   const head = packing
@@ -116,17 +117,24 @@ async function convert(
   return { ...seen, info: infoText(item, [seen.info, ...notes]) };
 }
 
-async function linkExtraFiles({
-  output,
-  extra = [],
-}: UploadJobFileSpec): Promise<NonNullable<JobRunOutputResult['extra']>> {
+async function storeExtraFiles({ output, extra = [] }: UploadJobFileSpec, options: UploadSizeOptions): Promise<NonNullable<JobRunOutputResult['extra']>> {
   const linked: { path: string; file: string }[] = [];
-  for (const { path, file: source } of extra) {
+  const paths = new Set<string>();
+  for (const { path, file: source, text } of extra) {
+    if (paths.has(path)) throw new Error(`Two extra files are named ${path}. Give each its own name.`);
+    paths.add(path);
     if (!isSafeRelativePath(path))
       throw new Error(`The path of the extra file ${path} points outside the dataset's folder.`);
     const file = join(extraFilesFolder(output.file), path);
     await mkdir(dirname(file), { recursive: true, mode: 0o700 });
-    await linkOrCopy(source, file);
+    if (text && detectTextEncoding((await readLeadingFileBytes(source, PROBE_BYTES)).bytes)?.encoding === 'utf-8') {
+      await pipeline(
+        createReadStream(source),
+        new LineEndingAndSpaceNormalizer(text),
+        (lines) => writeWithSpaceCheck(lines, file, options),
+        { signal: options.signal },
+      );
+    } else await linkOrCopy(source, file);
     linked.push({ path, file });
   }
   return linked;

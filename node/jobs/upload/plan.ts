@@ -66,7 +66,7 @@ export async function resolveUpload(
       source,
       ...(isDeferred[index] ? { isDeferred: true } : {}),
       // Pasted and downloaded data has no file name. Programs of version 0.1.0 expect the dataset's name in its place.
-      ...(name ? { createdFrom: own || name } : {}),
+      ...(name ? { createdFrom: item.createdFrom ?? (own || name) } : {}),
       ...(isLinked[index] ? { link: { node: identity.peerId, nodeName: identity.name.slice(0, 255) } } : {}),
       ...(place ? { place: placeOf(place, name) } : {}),
       ...(more.length > 0 ? { extra: more } : {}),
