@@ -69,6 +69,14 @@ const CONVERTERS: readonly [from: string, to: string, tool: string, when?: 'aske
   ['interval', 'bgzip', 'CONVERTER_interval_to_bgzip_0', 'asked'],
   ['gff', 'bgzip', 'CONVERTER_interval_to_bgzip_0', 'asked'],
   ['vcf', 'bgzip', 'CONVERTER_interval_to_bgzip_0', 'asked'],
+  ['interval', 'tabix', 'CONVERTER_interval_to_tabix_0', 'asked'],
+  ['gff', 'tabix', 'CONVERTER_interval_to_tabix_0', 'asked'],
+  ['vcf', 'tabix', 'CONVERTER_interval_to_tabix_0', 'asked'],
+  ['bed', 'bigwig', 'CONVERTER_bed_gff_or_vcf_to_bigwig_0', 'asked'],
+  ['gff', 'bigwig', 'CONVERTER_bed_gff_or_vcf_to_bigwig_0', 'asked'],
+  ['vcf', 'bigwig', 'CONVERTER_bed_gff_or_vcf_to_bigwig_0', 'asked'],
+  ['bed', 'fli', 'CONVERTER_bed_to_fli_0', 'asked'],
+  ['parquet', 'csv', 'CONVERTER_parquet_to_csv', 'asked'],
 ];
 
 type DatatypeLookup = Pick<Datatypes, 'accepts' | 'get'>;

@@ -62,12 +62,14 @@ export const LEGACY_TOOL_PARAMETER_NAMES: Readonly<Record<string, LegacyToolPara
   },
 
   // Legacy names of the datatype converters.
+  CONVERTER_bed_gff_or_vcf_to_bigwig_0: converter('input', 'output'),
   CONVERTER_bedgraph_to_bigwig: converter('input', 'output'),
   CONVERTER_bz2_to_uncompressed: { versions: ['1.0.0'] },
   CONVERTER_fasta_to_fai: converter('input', 'output'),
   CONVERTER_fasta_to_len: converter('input', 'output'),
   CONVERTER_fasta_to_tabular: { versions: ['1.0.0'], ...converter('input', 'output') },
   CONVERTER_gff_to_bed_0: { versions: ['1.0.0'] },
+  CONVERTER_parquet_to_csv: converter('input', 'output'),
   CONVERTER_sam_to_unsorted_bam: converter('input', 'output'),
   CONVERTER_uncompressed_to_gz: { versions: ['1.0.0'] },
   CONVERTER_vcf_to_vcf_bgzip_0: { versions: ['1.16'] },

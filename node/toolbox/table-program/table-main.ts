@@ -3,11 +3,13 @@
  * sequence, or write binary formats (decision 065). This file is the entry point, run as the job's process:
  * `table-main.js COMMAND INPUT OUTPUT ARGUMENT...`.
  */
+
 import { readFileSync } from 'node:fs';
 import { bgzip } from './bgzf.js';
 import { writeBigWig } from './bigwig.js';
 import { convertDelimiters, runTrimTool } from './characters.js';
 import { runComputeColumnsTool } from './compute.js';
+import { bedToFeatureIndex } from './feature-index.js';
 import { runFilterTool } from './filter.js';
 import { runTableGroupByTool } from './group.js';
 import { bedToGff, gffToBed, intervalToBed } from './intervals.js';
@@ -15,16 +17,18 @@ import { runJoinTool } from './join.js';
 import { LineWriter } from './lines.js';
 import { randomLines } from './random-lines.js';
 import { runSummaryStatisticsTool } from './summary.js';
-import { readChromosomeLengths, wiggleToBedGraph } from './wiggle.js';
+import { checkChromosomes, readChromosomeLengths, wiggleToBedGraph } from './wiggle.js';
 
 /** Runs a command and returns its report for the user. */
-function run(command: string, input: string, out: LineWriter, args: string[]): string {
+async function run(command: string, input: string, out: LineWriter, args: string[]): Promise<string> {
   const [first = '', second = '', ...rest] = args;
   // The wrapper's <inputs> file holds the job's parameters, which the node has validated.
   const parameters = () => JSON.parse(readFileSync(first, 'utf8'));
   // Read the column types from a file: those of a wide table would not fit into one argument.
   const columnTypes = () => readFileSync(second, 'utf8').match(/[^,\s]+/g) ?? [];
   switch (command) {
+    case 'bed-to-fli':
+      return bedToFeatureIndex(input, out);
     case 'bed-to-gff':
       return bedToGff(input, out);
     case 'bgzip':
@@ -35,6 +39,8 @@ function run(command: string, input: string, out: LineWriter, args: string[]): s
         itemsPerSlot: Number(rest[0]),
         compresses: !rest.includes('-unc'),
       });
+    case 'check-chromosomes':
+      return checkChromosomes(input, readChromosomeLengths(first));
     case 'compute':
       return runComputeColumnsTool(input, out, parameters(), columnTypes());
     case 'convert':
@@ -49,6 +55,9 @@ function run(command: string, input: string, out: LineWriter, args: string[]): s
       return intervalToBed(input, out, first, second, rest.map(Number));
     case 'join':
       return runJoinTool([input, second], out, parameters(), rest.map(Number));
+    case 'parquet-to-csv':
+      // The Parquet library is loaded on demand, so that the other commands start faster.
+      return (await import('./parquet.js')).parquetToCsv(input, out);
     case 'random':
       return randomLines(input, out, Number(first), second);
     case 'summary':
@@ -67,7 +76,7 @@ Error.stackTraceLimit = 0;
 try {
   const [command = '', input = '', output = '', ...args] = process.argv.slice(2);
   const out = new LineWriter(output);
-  const report = run(command, input, out, args);
+  const report = await run(command, input, out, args);
   out.close();
   if (report !== '') process.stdout.write(`${report}\n`);
 } catch (error) {

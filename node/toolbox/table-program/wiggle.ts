@@ -35,6 +35,18 @@ export function readChromosomeLengths(path: string): Map<string, number> {
   );
 }
 
+/** Rejects features on chromosomes that the genome build lacks, which bedtools would leave out of its result. */
+export function checkChromosomes(input: string, lengths: ReadonlyMap<string, number>): string {
+  eachLine(input, (line) => {
+    const [chrom = ''] = line.split('\t', 1);
+    if (lengths.has(chrom)) return;
+    throw new Error(
+      `The genome build has no chromosome ${quoteExcerptForMessage(chrom)}. Check the build of the dataset.`,
+    );
+  });
+  return '';
+}
+
 /**
  * Converts wiggle to bedGraph. With `clips`, items that extend past their chromosome are dropped, as by UCSC's
  * wigToBigWig.

@@ -130,6 +130,10 @@
       CONVERTER_sam_to_unsorted_bam,
       CONVERTER_Bam_Bai_0,
       CONVERTER_interval_to_bgzip_0,
+      CONVERTER_interval_to_tabix_0,
+      CONVERTER_bed_to_fli_0,
+      CONVERTER_bed_gff_or_vcf_to_bigwig_0,
+      CONVERTER_parquet_to_csv,
     ]
 - id: test
   name: Test Tools

@@ -2,20 +2,13 @@
   <description>sorted by position</description>
   <macros>
     <import>../shared/citations.xml</import>
+    <import>../shared/converters.xml</import>
   </macros>
   <edam_operations>
     <edam_operation>operation_0335</edam_operation>
   </edam_operations>
   <command detect_errors="exit_code"><![CDATA[
-#if $input1.is_of_type('interval')
-#set $known = [str($input1.metadata.chromCol), str($input1.metadata.startCol), str($input1.metadata.endCol)]
-#set $columns = [$column if $column.isdigit() else $index + 1 for $index, $column in enumerate($known)]
-#set $keys = '-k{0},{0} -k{1},{1}n -k{2},{2}n'.format($columns[0], $columns[1], $columns[2])
-#else
-#set $keys = '-s -k1,1 -k4,4n' if $input1.is_of_type('gff') else '-k1,1 -k2,2n'
-#end if
-LC_ALL=C awk '!/^(\#|track)/' '$input1' > records &&
-LC_ALL=C sort -T . -t "\$(printf '\t')" $keys -o records records &&
+@SORT_RECORDS@ &&
 $__table_program__ bgzip records '$output1'
   ]]></command>
   <inputs>

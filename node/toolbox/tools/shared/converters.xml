@@ -1,6 +1,17 @@
 <macros>
   <token name="@INTERVAL_COLUMNS@">'$input1.metadata.chromCol' '$input1.metadata.startCol' '$input1.metadata.endCol' '$input1.metadata.strandCol' '$input1.metadata.nameCol'</token>
   <token name="@SORT_ITEMS@">LC_ALL=C sort -S 128M -T . -k1,1 -k2,2n -o items items</token>
+  <!-- The bgzip and tabix converters share this step, so that the index fits the compressed file. -->
+  <token name="@SORT_RECORDS@"><![CDATA[
+#if $input1.is_of_type('interval')
+#set $known = [str($input1.metadata.chromCol), str($input1.metadata.startCol), str($input1.metadata.endCol)]
+#set $columns = [$column if $column.isdigit() else $index + 1 for $index, $column in enumerate($known)]
+#set $keys = '-k{0},{0} -k{1},{1}n -k{2},{2}n'.format($columns[0], $columns[1], $columns[2])
+#else
+#set $keys = '-s -k1,1 -k4,4n' if $input1.is_of_type('gff') else '-k1,1 -k2,2n'
+#end if
+LC_ALL=C awk '!/^(\#|track)/' '$input1' > records &&
+LC_ALL=C sort -T . -t "\$(printf '\t')" $keys -o records records]]></token>
   <xml name="cite_bigwig">
     <citations>
       <citation type="doi">10.1093/bioinformatics/btq351</citation>
