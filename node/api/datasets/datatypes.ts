@@ -6,6 +6,8 @@ import { z } from 'zod';
 import { getAcceptingFormats } from '../../formats/datatypes/accepted-as.js';
 import { compositeFiles } from '../../formats/datatypes/composite.js';
 import type { Datatype, Datatypes } from '../../formats/datatypes/datatypes.js';
+import { getEdamLabel } from '../../formats/datatypes/edam-labels.js';
+import { listSniffedExtensions } from '../../formats/datatypes/sniffing/sniff-sample.js';
 import type { ApiDeps } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { booleanParam, parseRequestInput } from '../http/validation.js';
@@ -15,7 +17,6 @@ type Details = Schemas['DatatypeDetails'];
 type Mapping = Schemas['DatatypesMap'];
 
 const listQuery = z.object({ extension_only: booleanParam.default(true), upload_only: booleanParam.default(true) });
-const mappingQuery = z.object({ upload_only: booleanParam.default(true) });
 
 export function datatypeRoutes(app: FastifyInstance, deps: Pick<ApiDeps, 'datatypes' | 'toolbox'>): void {
   const { datatypes, toolbox } = deps;
@@ -27,14 +28,16 @@ export function datatypeRoutes(app: FastifyInstance, deps: Pick<ApiDeps, 'dataty
   });
   app.get('/api/datatypes/mapping', async () => mapping(datatypes));
   app.get('/api/datatypes/types_and_mapping', async (request): Promise<Schemas['DatatypesCombinedMap']> => {
-    const query = parseRequestInput(mappingQuery, request.query);
+    const query = parseRequestInput(listQuery, request.query);
     return {
       datatypes: listDatatypes(datatypes, query.upload_only).map((datatype) => datatype.extension),
       datatypes_mapping: mapping(datatypes),
     };
   });
-  // Galaxy lists the sniffer classes in the order they are tried. This node tries the most specific first.
-  app.get('/api/datatypes/sniffers', async () => unique(datatypes.all().map((datatype) => datatype.className)));
+  // Galaxy names a sniffer as `module:Class`.
+  app.get('/api/datatypes/sniffers', async () =>
+    unique(listSniffedExtensions().flatMap((one) => datatypes.get(one)?.className.replace(/\.(?=\w+$)/, ':') ?? [])),
+  );
   app.get('/api/datatypes/converters', async (): Promise<Schemas['DatatypeConverter'][]> => {
     const from = (source: string) =>
       (toolbox.convertersOf?.(source) ?? []).map(({ to, tool }) => ({ source, target: to, tool_id: tool }));
@@ -55,7 +58,11 @@ export function datatypeRoutes(app: FastifyInstance, deps: Pick<ApiDeps, 'dataty
         Object.fromEntries(
           named().map((datatype) => [
             datatype.extension,
-            { prefix_IRI: datatype[field] ?? '', label: datatype.description || datatype.extension, definition: null },
+            {
+              prefix_IRI: datatype[field] ?? '',
+              label: getEdamLabel(datatype[field]) ?? datatype.extension,
+              definition: datatype.description || null,
+            },
           ]),
         ),
     );

@@ -1,5 +1,5 @@
 /**
- * Extracts the reference names and lengths from a BAM header, which tools offer as options. The decompressed header is
+ * Extracts the references, read groups and sort order from a BAM header, for tools to read. The decompressed header is
  * "BAM\1", a length-prefixed text, the number of references, and each reference's name and length.
  */
 import type { JsonObject } from '../../../protocol/account/entry.js';
@@ -20,7 +20,19 @@ export function bamMetadata(bytes: Buffer): JsonObject {
   if (sequences === undefined) return {};
   const names = sequences.map(({ name }) => name);
   const lengths = sequences.map(({ length }) => length);
-  return { ...omitIfTooLarge('reference_names', names), ...omitIfTooLarge('reference_lengths', lengths) };
+  const lines = bytes.toString('utf8', 8, 8 + bytes.readUInt32LE(4)).split(/\r?\n/);
+  const values = (record: string, tag: string) =>
+    lines
+      .filter((line) => line.startsWith(record))
+      .flatMap((line) => /^[ -~]{1,255}/.exec(line.split(`\t${tag}:`)[1] ?? '')?.[0] ?? []);
+  const [[version], [order], groups] = [values('@HD', 'VN'), values('@HD', 'SO'), values('@RG', 'ID')];
+  return {
+    ...omitIfTooLarge('reference_names', names),
+    ...omitIfTooLarge('reference_lengths', lengths),
+    ...(groups.length > 0 ? omitIfTooLarge('read_groups', groups) : {}),
+    ...(version ? { bam_version: version } : {}),
+    ...(order ? { sort_order: order } : {}),
+  };
 }
 
 function parseReferences(bytes: Buffer): { name: string; length: number }[] | undefined {

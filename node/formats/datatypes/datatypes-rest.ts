@@ -16,7 +16,7 @@ json text pithya.result:PithyaResult
 json text bcsl.ts:BCSLts sourmash.sig:SourmashSignature expression.json:ExpressionJson
 json text data_manager_json:DataManagerJson
 json text d3_hierarchy freq.json rmsx.json varri.json hyphy_results.json hivtrace mzqc anvio_state
-json triples jsonld:Jsonld
+json triples jsonld:Jsonld::582
 yaml text hexrd.yml
 html assembly velvet:Velvet
 html genetics rgenetics:Rgenetics rexpbase:RexpBase ideaspre:IdeasPre
@@ -54,7 +54,7 @@ qual qualityscore qualillumina:QualityScoreIllumina:3609
 txt chain chain:Chain:3982 ucsc.net:Net:3983
 txt msa hmm2:Hmmer2:3328:1364 cm:InfernalCM xmfa:MauveXmfa msf:Msf:1947:863
 txt annotation snaphmm:SnapHmm::1364
-txt assembly afg:Amos sequences:Sequences roadmaps:Roadmaps
+txt assembly afg:Amos:3582:925 sequences:Sequences:1929:925 roadmaps:Roadmaps:2561
 # Tables
 tabular tabular ct:ConnectivityTable:3309 psl:Psl:3007 elandmulti:ElandMulti fli:FeatureLocationIndex
 tabular tabular taxonomy:Taxonomy
@@ -126,11 +126,12 @@ xml proteomics xquest.xml:XquestXML::2536 spec.xml:XquestSpecXML::2536 qcml:QCML
 xml proteomics paramxml:ParamXml::2536
 pepxml proteomics raw_pepxml peptideprophet_pepxml interprophet_pepxml
 txt proteomics mgf:Mgf:3651:2536 ms2:Ms2 msp:Msp splib_noindex:SPLibNoIndex mascotdat:MascotDat:3713:2536
-txt proteomics mztab:MzTab::3681 mzspeclib.txt:MzSpecLibTxt
+txt proteomics mztab:MzTab:3681:2536 mzspeclib.txt:MzSpecLibTxt
 msp proteomics splib:SPLib
 mztab proteomics mztab2:MzTab2
 json proteomics mzspeclib.json:MzSpecLibJson
-tabular proteomics kroenik:Kroenik peplist:PepList psms:PSMS pepxml.tsv:PepXmlReport protxml.tsv:ProtXmlReport
+tabular proteomics kroenik:Kroenik peplist:PepList psms:PSMS
+tabular proteomics pepxml.tsv:PepXmlReport::2536 protxml.tsv:ProtXmlReport::2536
 txt proteomics dta:Dta:3475 dta2d:Dta2d:3475 edta:Edta:3475
 binary proteomics thermo.raw:ThermoRAW:3712:2536 wiff:Wiff:3710:2536 wiff2:Wiff2:3710:2536 imzml:ImzML:3682
 binary proteomics hlf:XHunterAslFormat sf3:Sf3
@@ -185,7 +186,7 @@ rdata binary rdata.sce rdata.xcms.raw rdata.msnbase.raw rdata.xcms.findchrompeak
 rdata binary rdata.xcms.fillpeaks
 rdata binary rdata.camera.positive rdata.camera.negative rdata.camera.quick flowframe fsom flowset
 rds binary phyloseq ampvis2 dada2_dada dada2_errorrates dada2_mergepairs
-binary tracks genetrack:GeneTrack
+binary tracks genetrack:GeneTrack:2919:3002
 binary flow fcs:FCS
 binary gis shp:Shapefile
 # Pictures, sound and film

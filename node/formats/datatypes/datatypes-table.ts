@@ -21,7 +21,7 @@ type Row = [
   parent: string | undefined,
   mimetype: string,
   description: string,
-  /** The EDAM term number: 1932 means format_1932. */
+  /** The EDAM term number: 1932 means format_1932. The defaults are the generic text, binary and data terms. */
   edamFormat?: number,
   edamData?: number,
 ];
@@ -48,9 +48,9 @@ const ROWS: Row[] = [
   ['svg', 'images.Svg', 'xml', 'image/svg+xml', 'Scalable vector graphics', 3604, 2968],
   ['phyloxml', 'xml.Phyloxml', 'xml', 'application/xml', 'Phylogenetic tree as XML', 3159, 872],
   ['mzml', 'proteomics.MzML', 'xml', 'application/xml', 'Mass spectra as XML', 3244, 2536],
-  ['tabular', 'tabular.Tabular', 'txt', PLAIN, 'Columns separated by tabs', 3475, 1234],
-  ['tsv', 'tabular.TSV', 'tabular', 'text/tab-separated-values', 'Tab-separated values with a header', 3475, 1234],
-  ['csv', 'tabular.CSV', 'txt', 'text/csv', 'Columns separated by commas', 3752, 1234],
+  ['tabular', 'tabular.Tabular', 'txt', PLAIN, 'Columns separated by tabs', 3475, 6],
+  ['tsv', 'tabular.TSV', 'tabular', 'text/tab-separated-values', 'Tab-separated values with a header', 3475, 6],
+  ['csv', 'tabular.CSV', 'txt', 'text/csv', 'Columns separated by commas', 3752, 6],
   ['interval', 'interval.Interval', 'tabular', PLAIN, 'Genomic intervals', 3475, 3002],
   ['bed', 'interval.Bed', 'interval', PLAIN, 'Genomic intervals, chromosome, start and end first', 3003, 3002],
   ['bed6', 'interval.BedStrict', 'bed', PLAIN, 'BED with six columns', 3585, 3002],
@@ -66,17 +66,17 @@ const ROWS: Row[] = [
   ['sam', 'tabular.Sam', 'tabular', PLAIN, 'Alignments as text', 2573, 863],
   ['pileup', 'tabular.Pileup', 'tabular', PLAIN, 'Bases by position', 3015, 3002],
   ['blastxml', 'blast.BlastXml', 'xml', 'application/xml', 'BLAST report as XML', 3331, 857],
-  ['eland', 'tabular.Eland', 'tabular', PLAIN, 'Alignments by ELAND', 1926, 863],
+  ['eland', 'tabular.Eland', 'tabular', PLAIN, 'Alignments by ELAND', 3475, 863],
   ['maf', 'sequence.Maf', 'txt', PLAIN, 'Multiple alignment format', 3008, 863],
   ['axt', 'sequence.Axt', 'txt', PLAIN, 'Pairwise alignments', 3013, 863],
   ['lav', 'sequence.Lav', 'txt', PLAIN, 'Pairwise alignments by BLASTZ', 3014, 863],
   ['fasta', 'sequence.Fasta', 'txt', PLAIN, 'Sequences', 1929, 2044],
-  ['qual454', 'qualityscore.QualityScore454', 'txt', PLAIN, 'Quality scores of 454 reads', 3611],
+  ['qual454', 'qualityscore.QualityScore454', 'txt', PLAIN, 'Quality scores of 454 reads', 3611, 2048],
   ['fastq', 'sequence.Fastq', 'txt', PLAIN, 'Reads with qualities, encoding unknown', 1930, 2044],
   ['fastqsanger', 'sequence.FastqSanger', 'fastq', PLAIN, 'Reads with Sanger qualities', 1932, 2044],
   ['fastqsolexa', 'sequence.FastqSolexa', 'fastq', PLAIN, 'Reads with Solexa qualities', 1933, 2044],
   ['fastqillumina', 'sequence.FastqIllumina', 'fastq', PLAIN, 'Reads with Illumina 1.3 qualities', 1931, 2044],
-  ['fastqcssanger', 'sequence.FastqCSSanger', 'fastq', PLAIN, 'Colour-space reads with Sanger qualities', 1932, 2044],
+  ['fastqcssanger', 'sequence.FastqCSSanger', 'fastq', PLAIN, 'Colour-space reads with Sanger qualities', 1930, 2044],
   ['genbank', 'sequence.Genbank', 'txt', PLAIN, 'GenBank entries', 1936, 849],
   ['embl', 'sequence.Embl', 'txt', PLAIN, 'EMBL entries', 1927, 849],
   ['stockholm', 'msa.Stockholm_1_0', 'txt', PLAIN, 'Multiple alignment, Stockholm', 1961, 863],
@@ -85,11 +85,11 @@ const ROWS: Row[] = [
   ['nhx', 'data.Newick', 'newick', PLAIN, 'Phylogenetic tree, extended Newick', 1910, 872],
   ['newick', 'data.Newick', 'txt', PLAIN, 'Phylogenetic tree, Newick', 1910, 872],
   ['nex', 'data.Nexus', 'txt', PLAIN, 'Nexus', 1912, 872],
-  ['hmm3', 'msa.Hmmer3', 'txt', PLAIN, 'Profile hidden Markov model', 1370, 1364],
+  ['hmm3', 'msa.Hmmer3', 'txt', PLAIN, 'Profile hidden Markov model', 3329, 1364],
   ['pdb', 'molecules.PDB', 'txt', 'chemical/x-pdb', 'Protein structure', 1476, 1460],
-  ['mol', 'molecules.MOL', 'txt', 'chemical/x-mdl-molfile', 'Molecule', 3815, 2526],
-  ['sdf', 'molecules.SDF', 'txt', 'chemical/x-mdl-sdfile', 'Molecules', 3814, 2526],
-  ['smi', 'molecules.SMILES', 'tabular', 'chemical/x-daylight-smiles', 'Molecules as SMILES', 1196, 2526],
+  ['mol', 'molecules.MOL', 'txt', 'chemical/x-mdl-molfile', 'Molecule', 3815],
+  ['sdf', 'molecules.SDF', 'txt', 'chemical/x-mdl-sdfile', 'Molecules', 3814],
+  ['smi', 'molecules.SMILES', 'tabular', 'chemical/x-daylight-smiles', 'Molecules as SMILES', 1196],
   ['gfa1', 'graph.Gfa1', 'txt', PLAIN, 'Assembly graph', 3975, 925],
   ['paf', 'text.Paf', 'tabular', PLAIN, 'Approximate mappings', 3475, 863],
   ['obo', 'text.Obo', 'txt', PLAIN, 'Ontology', 2549, 582],
@@ -106,8 +106,8 @@ const ROWS: Row[] = [
   ['tabix', 'binary.Binary', 'binary', BYTES, 'Index of a block compressed table', 3616],
   ['bigbed', 'binary.BigBed', 'binary', BYTES, 'Genomic intervals, indexed', 3004, 3002],
   ['bigwig', 'binary.BigWig', 'binary', BYTES, 'Values along a genome, indexed', 3006, 3002],
-  ['twobit', 'binary.TwoBit', 'binary', BYTES, 'Sequences in 2bit format', 3009, 2044],
-  ['sff', 'binary.Sff', 'binary', BYTES, 'Standard flowgram format', 3284, 2044],
+  ['twobit', 'binary.TwoBit', 'binary', BYTES, 'Sequences in 2bit format', 3009, 848],
+  ['sff', 'binary.Sff', 'binary', BYTES, 'Standard flowgram format', 3284, 924],
   ['ab1', 'binary.Ab1', 'binary', BYTES, 'Sequencer trace', 3000, 924],
   ['scf', 'binary.Scf', 'binary', BYTES, 'Sequencer trace', 1632, 924],
   ['sra', 'binary.Sra', 'binary', BYTES, 'Sequence read archive', 3698, 2044],
@@ -140,8 +140,8 @@ const ROWS: Row[] = [
   ['fastqsanger.gz', 'sequence.FastqSangerGz', 'fastq.gz', GZIP, 'Reads with Sanger qualities', 1932, 2044],
   ['fastqsolexa.gz', 'sequence.FastqSolexaGz', 'fastq.gz', GZIP, 'Reads with Solexa qualities', 1933, 2044],
   ['fastqillumina.gz', 'sequence.FastqIlluminaGz', 'fastq.gz', GZIP, 'Reads with Illumina 1.3 qualities', 1931, 2044],
-  ['fastqcssanger.gz', 'sequence.FastqCSSangerGz', 'fastq.gz', GZIP, 'Colour-space reads', 1932, 2044],
-  ['tabular.gz', 'tabular.TabularGz', 'gz', GZIP, 'Columns separated by tabs', 3475, 1234],
+  ['fastqcssanger.gz', 'sequence.FastqCSSangerGz', 'fastq.gz', GZIP, 'Colour-space reads', 1930, 2044],
+  ['tabular.gz', 'tabular.TabularGz', 'gz', GZIP, 'Columns separated by tabs', 3475, 6],
   ['vcf.gz', 'tabular.VcfGz', 'gz', GZIP, 'Variant calls', 3016, 3498],
   ['gff3.gz', 'interval.Gff3Gz', 'gz', GZIP, 'General feature format, version 3', 1975, 1255],
   ['bed.gz', 'interval.BedGz', 'gz', GZIP, 'Genomic intervals', 3003, 3002],
@@ -150,7 +150,7 @@ const ROWS: Row[] = [
 ];
 
 /** Datatypes that the upload form does not offer, such as indexes that tools create. */
-const NOT_UPLOADED = new Set(['crai', 'tabix', 'data']);
+const NOT_UPLOADED = /^(crai|tabix|data|fli|interval_index|linecount|data_manager_json|bowtie_\w+_index|b?lastdb\w*)$/;
 
 const LONG_ROWS: readonly DatatypeTableRow[] = ROWS.map(
   ([extension, className, parent, mimetype, description, edamFormat, edamData]) => ({
@@ -160,9 +160,9 @@ const LONG_ROWS: readonly DatatypeTableRow[] = ROWS.map(
     mimetype,
     // A `.gz` datatype has the description of its plain form, marked as compressed.
     description: extension.endsWith('.gz') ? `${description}, compressed` : description,
-    edamFormat: edamTerm('format', edamFormat),
-    edamData: edamTerm('data', edamData),
-    displayInUpload: !NOT_UPLOADED.has(extension),
+    edamFormat: edamTerm('format', edamFormat ?? (parent === 'txt' ? 2330 : 2333)),
+    edamData: edamTerm('data', edamData ?? 6),
+    displayInUpload: !NOT_UPLOADED.test(extension),
   }),
 );
 
@@ -182,6 +182,7 @@ function withRest(known: readonly DatatypeTableRow[]): DatatypeTableRow[] {
       className: `galaxy.datatypes.${row.className}`,
       mimetype: parent?.mimetype ?? BYTES,
       description: '',
+      displayInUpload: row.displayInUpload && !NOT_UPLOADED.test(extension),
       edamFormat: edamTerm('format', row.edamFormat) ?? parent?.edamFormat,
       edamData: edamTerm('data', row.edamData) ?? parent?.edamData,
     };

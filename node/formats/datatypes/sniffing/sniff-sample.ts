@@ -15,6 +15,11 @@ const RULES: readonly SniffRule[] = [
   ...SNIFF_OVERRIDES.filter(({ ahead }) => ahead === undefined).map(({ rule }) => rule),
 ];
 
+/** Returns the datatypes that can be detected, in the order in which they are tried. */
+export function listSniffedExtensions(): string[] {
+  return RULES.map(([extension]) => extension);
+}
+
 /**
  * Detects the datatype of uncompressed content. If it is only `txt`, retries without the separator-only lines that
  * spreadsheets and editors leave behind.

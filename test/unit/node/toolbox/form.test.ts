@@ -87,7 +87,7 @@ describe('the tool form', () => {
     ]);
     expect(input.value).toMatchObject({ values: [{ id: fakeDatasetId(3) }] });
     expect(input.extensions).toEqual(['tabular']);
-    expect(input.edam).toEqual({ edam_formats: ['format_3475'], edam_data: ['data_1234'] });
+    expect(input.edam).toEqual({ edam_formats: ['format_3475'], edam_data: ['data_0006'] });
   });
 
   it('offers convertible datasets and collections with a conversion note', () => {

@@ -27,12 +27,12 @@ const TWO: Sequence[] = [
   ['chr1', 248_956_422],
   ['chrM', 16_569],
 ];
-const KNOWN = { reference_names: ['chr1', 'chrM'], reference_lengths: [248_956_422, 16_569] };
+const KNOWN = { bam_version: '1.6', reference_names: ['chr1', 'chrM'], reference_lengths: [248_956_422, 16_569] };
 
 describe('the header of a BAM file', () => {
   it('yields the reference names and lengths', () => {
     expect(bamMetadata(header(TWO))).toEqual(KNOWN);
-    expect(bamMetadata(header([]))).toEqual({ reference_names: [], reference_lengths: [] });
+    expect(bamMetadata(header([]))).toEqual({ bam_version: '1.6', reference_names: [], reference_lengths: [] });
   });
 
   it('yields no metadata if truncated or invalid', () => {
@@ -49,6 +49,7 @@ describe('the header of a BAM file', () => {
 
   it('omits a list that is too large for a log entry instead of truncating it', () => {
     expect(bamMetadata(header(Array.from({ length: 2000 }, (_, index): Sequence => [`contig_${index}`, 1])))).toEqual({
+      bam_version: '1.6',
       reference_lengths: Array.from({ length: 2000 }, () => 1),
     });
   });
