@@ -2,11 +2,13 @@
  * Identifies the account of a gateway request. An API key takes precedence over a cookie. A login name is used for
  * routing without checking its password, because the home node checks that.
  */
+
 import { z } from 'zod';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { isDomainError } from '../../protocol/runtime/errors.js';
 import { VerifiedTokenCache } from '../../protocol/trust/token-cache.js';
 import { entityIdSchema } from '../../protocol/wire/ids.js';
+import { getViewerLinkAccount } from '../../protocol/wire/viewer-links.js';
 import type { AccountDirectoryEntry, CoordinatorAccountDirectory } from '../directory/directory.js';
 import type { GatewayBrowserSessions } from '../directory/sessions.js';
 import { gatewayErrors } from '../errors.js';
@@ -31,7 +33,7 @@ export interface GatewayCallerDeps {
 }
 
 /**
- * Identifies a request's account from its API key, Basic credentials or network cookie.
+ * Identifies a request's account from its viewer link, API key, Basic credentials or network cookie.
  * @throws `gateway/key-revoked`
  */
 export async function identifyGatewayCaller(
@@ -40,6 +42,8 @@ export async function identifyGatewayCaller(
   networkCookie: string | undefined,
 ): Promise<GatewayCallerIdentity> {
   const { directory } = deps;
+  const sender = getViewerLinkAccount(request.url);
+  if (sender !== undefined) return { account: await directory.byId(sender), isShown: false };
   const key = extractApiKey(request);
   if (key !== undefined) {
     const owner = await directory.byKeyHash(computeApiKeyHash(key));

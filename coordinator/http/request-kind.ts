@@ -6,6 +6,7 @@
 import { hash } from 'node:crypto';
 import { hasControlCharacters } from '../../protocol/runtime/text/text.js';
 import { isSafeToRetryRequest } from '../../protocol/wire/http-proxy.js';
+import { getViewerLinkAccount } from '../../protocol/wire/viewer-links.js';
 
 export interface GatewayRequestInfo {
   method: string;
@@ -20,6 +21,8 @@ export type BrowserOrApiRequestKind = 'page' | 'program';
 export function classifyGatewayRequest({ method, url, headers }: GatewayRequestInfo): BrowserOrApiRequestKind {
   if (!isSafeToRetryRequest({ method, headers })) return 'program';
   if (getUrlPath(url).startsWith('/api/') || extractApiKey({ method, url, headers }) !== undefined) return 'program';
+  // Java programs such as IGV accept HTML by default.
+  if (getViewerLinkAccount(url) !== undefined) return 'program';
   const destination = firstValue(headers['sec-fetch-dest']);
   if (destination !== undefined && destination !== 'document') return 'program';
   return (firstValue(headers.accept) ?? '').includes('text/html') ? 'page' : 'program';

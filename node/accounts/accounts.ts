@@ -54,6 +54,7 @@ import {
   SessionTokenService,
   type TrustedSessionTokenIssuers,
 } from './auth/session.js';
+import { ViewerLinks } from './auth/viewer-links.js';
 import { retryOnCoordinatorFailover, type UserDirectory, type UserDirectoryAccount } from './directory.js';
 import { accountErrors } from './errors.js';
 import { type AccountScanFilter, HomeAccountScanner } from './homed-accounts.js';
@@ -109,6 +110,7 @@ export interface SignInResult {
 export class Accounts implements LifecycleService {
   readonly sessions: SessionTokenService;
   readonly links: OpenedSharingLinks;
+  readonly viewerLinks: ViewerLinks;
   readonly admins: Admins;
   readonly admission: SignUpAndSignInGuard;
   readonly keys: AccountApiKeys;
@@ -134,6 +136,7 @@ export class Accounts implements LifecycleService {
     this.sessions = new SessionTokenService({ clock, random, signer, leases, trust }, options);
     this.links = new OpenedSharingLinks(deps.sealer);
     this.toolCredentials = new ToolCredentials(deps);
+    this.viewerLinks = new ViewerLinks({ ...deps, mustBeHere: (account) => this.mustBeHere(account) });
     this.admins = new Admins({ store, clock });
     this.admission = new SignUpAndSignInGuard(deps, options.rules);
     this.roles = new UserRoleAndGroupService(deps);

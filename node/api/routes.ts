@@ -6,6 +6,7 @@ import { datasetEditRoutes } from './datasets/dataset-edit.js';
 import { datasetRoutes } from './datasets/datasets.js';
 import { datatypeRoutes } from './datasets/datatypes.js';
 import { datasetDisplayRoutes } from './datasets/display.js';
+import { displayApplicationRoutes } from './datasets/display-applications.js';
 import { drsRoutes } from './datasets/drs.js';
 import { genomeRoutes } from './datasets/genomes.js';
 import { materializeRoutes } from './datasets/materialize.js';
@@ -118,6 +119,7 @@ export const API_ROUTE_MODULES: readonly ApiRouteModuleInstaller[] = [
   datasetEditRoutes,
   datasetDisplayRoutes,
   datasetConversionRoutes,
+  displayApplicationRoutes,
   drsRoutes,
   asyncTaskStatusRoutes,
   zipDownloadRoutes,

@@ -28,7 +28,8 @@ import type {
   DiscoveredUploadDatasetTarget,
   FileHash,
   UploadArchiveExtractionOptions,
-  UploadCollectionSpec, UploadExtraFile,
+  UploadCollectionSpec,
+  UploadExtraFile,
 } from './job.js';
 
 export interface JobRunOutputSpec {

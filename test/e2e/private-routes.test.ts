@@ -148,6 +148,9 @@ async function createUncommonObjects(): Promise<void> {
     // An interactive tool needs a container. test/e2e/interactive.test.ts checks a running one.
     entry_points: ownerId('jobs'),
     interactivetool: `ep/${ownerId('jobs')}/0/`,
+    // test/e2e/sharing.test.ts checks the links for viewers with real tokens.
+    display_application: ownerId('datasets'),
+    display_data: ada.account,
     u: 'ada',
     h: 'own',
     w: 'own',

@@ -1,8 +1,12 @@
 /** Histories, libraries and pages shared on one node are accessible on another: by link, by id and anonymously. */
+import { execFileSync } from 'node:child_process';
+import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { DemoNetwork } from '../../bin/demo/network.js';
 import { SimulatedUser } from '../../bin/demo/simulated-user.js';
+import { packageRoot } from '../../protocol/runtime/package.js';
 import { killAllPrograms, runProgramToExit, scratchFolder } from '../support/processes.js';
+import { itWithPrograms } from '../support/programs.js';
 import { CHEAP_HASHING_SETTING, eventually, signUpTestUser } from '../support/stand-alone.js';
 
 const scratch = scratchFolder('galaxy-sharing-');
@@ -123,3 +127,64 @@ it('a shared page opens by link and is listed for its recipient on another node'
     return shared.some((one) => one.id === id);
   });
 });
+
+itWithPrograms('samtools', 'bcftools')(
+  'an external viewer reads regions of the one dataset that it was sent',
+  async () => {
+    const home = network.node('north').ready.url;
+    const { visitor: una, history } = await signUpTestUser(home, 'una');
+    const { visitor: vic } = await signUpTestUser(network.node('south').ready.url, 'vic');
+    const data = join(packageRoot(), 'node/toolbox/tools/test-data');
+    const createLink = (user: SimulatedUser, dataset_id: string, app_name: string) =>
+      user.fetch('/api/display_applications/create_link', {
+        method: 'POST',
+        json: { dataset_id, app_name, link_name: 'local_default' },
+      });
+    const getPath = async (user: SimulatedUser, id: string, app: string) => {
+      const url = await eventually(
+        'the link',
+        async () => (await createLink(user, id, app)).json<{ resource?: string }>().resource ?? false,
+      );
+      return new URL(new URL(url).searchParams.get('file') ?? '').pathname;
+    };
+    const upload = async (name: string) =>
+      (await una.waitForDataset((await una.uploadFile(history, join(data, name), name)).id)).id;
+    const [bam, vcf] = [await upload('one.bam'), await upload('calls.vcf')];
+    const [reads, calls] = [await getPath(una, bam, 'igv_bam'), await getPath(una, vcf, 'igv_vcf')];
+    const view = (program: string, ...args: string[]) =>
+      String(execFileSync(program, ['view', ...args], { cwd: scratch.path }));
+    for (const base of [network.networkUrl, home]) {
+      expect(view('samtools', base + reads, 'lambda:1-6000')).toBe(
+        view('samtools', '-e', 'refid==0', join(data, 'one.bam')),
+      );
+      expect(view('bcftools', '-H', '-r', 'lambda', base + calls)).toBe(
+        view('bcftools', '-H', join(data, 'calls.vcf')),
+      );
+    }
+    const status = async (path: string) =>
+      (
+        await fetch(network.networkUrl + path, {
+          headers: { range: 'bytes=1-2', accept: 'text/html' },
+          redirect: 'manual',
+        })
+      ).status;
+    expect(await status(reads)).toBe(206);
+    expect(await status(reads.replace(bam, vcf))).toBe(404);
+    expect(await status(reads.replace((await una.whoAmI()).id, (await vic.whoAmI()).id))).toBe(403);
+    expect((await createLink(vic, bam, 'igv_bam')).status).toBeGreaterThanOrEqual(403);
+
+    // A reader's link lasts only as long as that reader's own access.
+    await una.api(`/api/histories/${history}/publish`, { method: 'PUT', json: {} });
+    const shared = await getPath(vic, bam, 'igv_bam');
+    expect(await status(`${shared}.bai`)).toBe(206);
+    await una.api(`/api/histories/${history}/unpublish`, { method: 'PUT', json: {} });
+    await eventually('the link is rejected', async () => (await status(shared)) === 403);
+
+    const forged = await una.fetch(`/display_application/${bam}/unknown/main`, {
+      headers: { 'sec-fetch-site': 'cross-site' },
+    });
+    expect(String(forged.body)).toContain('Another website');
+    await una.api(`/api/datasets/${vcf}`, { method: 'DELETE' });
+    expect(await status(calls)).toBe(403);
+  },
+);

@@ -343,6 +343,7 @@ const FIXED_PATH_VALUES: Record<string, string> = {
   favorites: 'tools',
   converted: 'bam',
   raw: 'none.txt',
+  display: 'none.txt',
   archive: 'all.zip',
   access: '1',
   tools: 'cat1',

@@ -40,11 +40,7 @@ export const datasetConversionRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     const { view, facts } = await source(request);
     const wanted = parseRequestInput(z.object(fieldSelectionParams), request.query);
     const { ext } = request.params as { ext: string };
-    // Derive the job id before any await, so that concurrent requests share one job.
-    const job = nextJobId(view, facts.id, ext);
-    const known = (await listConversions(deps, view, facts)).findLast(({ extension }) => extension === ext);
-    const found = known ?? (await convert(deps, request, view, facts, { to: ext, job }));
-    if (!histories.items.mayRead(request.caller, view, found.record)) throw datasetErrors('not-accessible');
+    const found = await findOrStartConversion(deps, request, view, facts, ext);
     return selectHistoryItemFields(
       found,
       () => serializeDatasetDetails(found, datatypes, view.account),
@@ -54,11 +50,29 @@ export const datasetConversionRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   });
 };
 
-/** Lists the finished and pending conversions of a dataset, oldest first, omitting deleted and failed ones. */
+/** Returns a dataset's conversion, starting it if there is none. One that failed after `failedSince` is not repeated. */
+export async function findOrStartConversion(
+  deps: Pick<ApiDeps, Uses>,
+  request: FastifyRequest,
+  view: AccountView,
+  facts: ComputedDatasetState,
+  to: string,
+  failedSince?: number,
+): Promise<ComputedDatasetState> {
+  // Derive the job id before any await, so that concurrent requests share one job.
+  const job = nextJobId(view, facts.id, to);
+  const known = (await listConversions(deps, view, facts, failedSince)).findLast(({ extension }) => extension === to);
+  const found = known ?? (await convert(deps, request, view, facts, { to, job }));
+  if (!deps.histories.items.mayRead(request.caller, view, found.record)) throw datasetErrors('not-accessible');
+  return found;
+}
+
+/** Lists a dataset's conversions, oldest first, except deleted ones and those that failed before `failedSince`. */
 async function listConversions(
   { datasets, toolbox }: Pick<ApiDeps, 'datasets' | 'toolbox'>,
   view: AccountView,
   { id, extension }: ComputedDatasetState,
+  failedSince = Number.POSITIVE_INFINITY,
 ): Promise<ComputedDatasetState[]> {
   const tools = (toolbox.convertersOf?.(extension) ?? []).map(({ tool }) => tool);
   const usesDataset = ({ inputs, cancelled }: JobRecord) =>
@@ -68,7 +82,7 @@ async function listConversions(
       .some((one) => one.id === id);
   return (await findJobsByTool(view, tools, usesDataset)).reverse().flatMap(({ outputs }) => {
     const output = datasets.find(view, Object.values(outputs)[0] ?? '');
-    return output && !output.deleted && output.state !== 'error' ? [output] : [];
+    return output && !output.deleted && (output.state !== 'error' || output.updatedAt > failedSince) ? [output] : [];
   });
 }
 

@@ -3,24 +3,31 @@
  * Datasets are untrusted content on this origin. They are sent with `nosniff` and a sandboxing Content-Security-Policy,
  * so HTML or SVG cannot run scripts or read user data. Script and style types are sent as plain text.
  */
+
 import { Readable } from 'node:stream';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
+import { sanitizePathSegment } from '../../data/datasets/archive-paths.js';
 import type { OpenedDatasetContent } from '../../data/datasets/datasets.js';
+import { coalesceChunks } from '../../formats/archives/coalesce.js';
+import { streamZipArchive } from '../../formats/archives/zip-writer.js';
+import { readBamAsText } from '../../formats/datatypes/bam-text.js';
+import { isCompositeDatatype } from '../../formats/datatypes/composite.js';
 import { decodeFileStartAsText } from '../../formats/datatypes/text-encoding.js';
 import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
-import { toGalaxyErrorBody, toGalaxyErrorResponse } from '../http/errors.js';
+import { apiErrors, toGalaxyErrorBody, toGalaxyErrorResponse } from '../http/errors.js';
 import { type HttpByteRange, matchesIfNoneMatch, matchesIfRange, parseRange } from '../http/ranges.js';
 import { booleanParam, entityId, entityIdParam, parseRequestInput } from '../http/validation.js';
 import { formatGalaxySize } from '../serializers/time.js';
+import { listExtraZipEntries } from './extra-files.js';
 
 const displayQuery = z.object({
   preview: booleanParam.optional(),
   to_ext: z.string().max(255).optional(),
   filename: z.string().max(4096).optional(),
   raw: booleanParam.optional(),
-  offset: z.coerce.number().int().nonnegative().optional(),
+  offset: z.coerce.number().int().min(-1).optional(),
   ck_size: z.coerce.number().int().positive().optional(),
 });
 
@@ -29,6 +36,9 @@ const PREVIEW_BYTES_MAX = 1_000_000;
 const CHUNK_BYTES_MAX = 1_000_000;
 /** Maximum length of one line in the table viewer. A longer line is split across chunks. */
 const LINE_BYTES_MAX = 16_000_000;
+const BAM_CHUNK_LINES = 300;
+/** The offset that follows the last chunk of a BAM file. */
+const END_OFFSET = -1;
 const LINE_END = 0x0a;
 
 const SANDBOX = "sandbox; default-src 'none'; style-src 'unsafe-inline'; img-src data:; font-src data:";
@@ -42,7 +52,7 @@ const TEXTUAL = /^(text\/|application\/(json|xml|xhtml\+xml)|image\/svg\+xml)/;
  */
 const SCRIPT_OR_STYLE = /(java|ecma|j|live)script|^text\/css/i;
 
-type Uses = 'histories' | 'datasets';
+type Uses = 'histories' | 'datasets' | 'options';
 
 export const datasetDisplayRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   const paths = [
@@ -58,14 +68,17 @@ export const datasetDisplayRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
       handler: (request, reply) => sendDatasetContent(deps, request, reply, entityIdParam(request.params)),
     });
   }
-  app.route({
-    method: ['GET', 'HEAD'],
-    url: '/api/datasets/:id/extra_files/raw/*',
-    handler: (request, reply) => {
-      const { '*': file } = request.params as { '*': string };
-      return sendDatasetContent(deps, request, reply, entityIdParam(request.params), file);
-    },
-  });
+  // The second path serves the relative links in a dataset's HTML page.
+  for (const url of ['/api/datasets/:id/extra_files/raw/*', '/datasets/:id/display/*']) {
+    app.route({
+      method: ['GET', 'HEAD'],
+      url,
+      handler: (request, reply) => {
+        const { '*': file } = request.params as { '*': string };
+        return sendDatasetContent(deps, request, reply, entityIdParam(request.params), file);
+      },
+    });
+  }
   // Serves a dataset's index file. The client's download menu uses one path, and `meta_files` the other.
   for (const path of ['/api/datasets/:id', '/api/histories/:history/contents/:id']) {
     app.get(`${path}/metadata_file`, (request, reply) => metadataFile(deps, request, reply));
@@ -88,8 +101,7 @@ export async function sendDatasetContent(
   const query = parseRequestInput(displayQuery, request.query);
   const file = named ?? query.filename;
   const view = deps.datasets.held(await deps.histories.holderOf(request.caller, id), id);
-  const history = (request.params as { history?: string }).history;
-  if (history !== undefined) deps.datasets.get(view, id, entityIdParam(request.params, 'history'));
+  if ('history' in (request.params as object)) entityIdParam(request.params, 'history');
   const { staysAt, record } = deps.datasets.get(view, id);
   if (query.preview && staysAt !== undefined) return linkedFileNotice(record.name, staysAt, reply);
   const signal = createDisconnectSignal(reply);
@@ -103,7 +115,24 @@ export async function sendDatasetContent(
   if (typeof open === 'string') return notice(open, reply);
   const attached = query.to_ext !== undefined;
   setSandboxHeaders(reply);
-  if (query.offset !== undefined) return readChunk(open, query.offset, query.ck_size ?? CHUNK_BYTES_MAX);
+  const { extension } = open.facts;
+  if (query.offset !== undefined) {
+    if (query.offset === END_OFFSET) return { ck_data: '', offset: END_OFFSET, data_line_offset: 0 };
+    if (!file && /(^|\.)bam$/.test(extension))
+      return readBamChunk(open, query.offset, query.ck_size ?? BAM_CHUNK_LINES);
+    return readChunk(open, query.offset, query.ck_size ?? CHUNK_BYTES_MAX, deps.options['api.strictGalaxy']);
+  }
+  const isZip = !file && !query.raw && wantsZip(request, extension, query.to_ext);
+  const extra = isZip ? listExtraZipEntries(deps, view, id, '', signal) : [];
+  if (extra.length > 0) {
+    const name = sanitizePathSegment(record.name);
+    const path = `${name}_${extension}.${isCompositeDatatype(extension) ? 'html' : extension}`;
+    const zip = streamZipArchive([{ path, size: open.size, open: () => open.stream() }, ...extra]);
+    reply.type('application/zip').header('content-disposition', formatContentDisposition(`${name}.zip`));
+    return reply.send(
+      request.method === 'HEAD' ? undefined : Readable.from(coalesceChunks(zip), { objectMode: false }),
+    );
+  }
   const type = contentType(open.mimetype, query.raw ?? false);
   if (query.preview && !attached) {
     if (!TEXTUAL.test(open.mimetype) && !INLINE.test(open.mimetype)) return binaryNotice(open, reply);
@@ -117,6 +146,25 @@ export async function sendDatasetContent(
     'content-disposition',
     getDatasetContentDisposition(open, inline ? 'inline' : 'attachment', query.to_ext),
   );
+  return sendFileOrRange(request, reply, open, type);
+}
+
+/** Whether a download must include the extra files. `to_ext=data` always selects the primary file alone. */
+function wantsZip({ caller }: FastifyRequest, extension: string, toExt: string | undefined): boolean {
+  if (toExt === undefined || toExt === 'data' || extension === 'zip') return false;
+  // Scripts written for version 0.2.0 expect the page of an HTML report, but a browser's user needs its images too.
+  const isBrowser = caller.via === 'session' || caller.via === 'visitor';
+  return toExt === 'zip' || isCompositeDatatype(extension) || (isBrowser && extension === 'html');
+}
+
+/** Sends a whole file, or what the request's range and conditional headers select. */
+export function sendFileOrRange(
+  request: FastifyRequest,
+  reply: FastifyReply,
+  open: OpenedDatasetContent,
+  type: string,
+): unknown {
+  setSandboxHeaders(reply);
   reply.header('accept-ranges', 'bytes');
   const etag = `"${open.file.blob}"`;
   reply.header('etag', etag);
@@ -143,8 +191,7 @@ async function metadataFile(deps: Pick<ApiDeps, Uses>, request: FastifyRequest, 
   );
   const id = entityIdParam(request.params);
   const view = deps.datasets.held(await deps.histories.holderOf(request.caller, id), id);
-  const history = (request.params as { history?: string }).history;
-  if (history !== undefined) deps.datasets.get(view, id, entityIdParam(request.params, 'history'));
+  if ('history' in (request.params as object)) entityIdParam(request.params, 'history');
   const open = await deps.datasets.open(view, id, { file, signal: createDisconnectSignal(reply) });
   setSandboxHeaders(reply);
   reply.header('content-disposition', getDatasetContentDisposition(open, 'attachment', undefined));
@@ -174,20 +221,44 @@ function send(
   return reply.send(Readable.from(open.stream(range), { objectMode: false, highWaterMark: 256 * 1024 }));
 }
 
-/** Reads a chunk for the client's table viewer: as many whole lines as fit, and at least one. */
-async function readChunk(open: OpenedDatasetContent, offset: number, sizeMax: number): Promise<object> {
+/**
+ * Reads a chunk for the client's table viewer: as many whole lines as fit, and at least one. Galaxy (`isStrict`) instead
+ * completes a line that does not fit, and omits its line feed.
+ */
+async function readChunk(
+  open: OpenedDatasetContent,
+  offset: number,
+  sizeMax: number,
+  isStrict: boolean,
+): Promise<object> {
   const start = Math.min(offset, open.size);
   const end = Math.min(start + Math.min(sizeMax, CHUNK_BYTES_MAX), open.size);
   let bytes = end > start ? await untilLineEnd(open, start, end, false) : Buffer.alloc(0);
   if (end < open.size) {
     const fitting = bytes.lastIndexOf(LINE_END) + 1;
-    if (fitting > 0) bytes = bytes.subarray(0, fitting);
+    if (isStrict ? fitting === bytes.length : fitting > 0) bytes = bytes.subarray(0, fitting);
     else {
       const rest = await untilLineEnd(open, end, Math.min(end + LINE_BYTES_MAX, open.size), true);
       bytes = Buffer.concat([bytes, rest]);
     }
   }
-  return { ck_data: decodeFileStartAsText(bytes), offset: start + bytes.length, data_line_offset: 0 };
+  const dropsLineEnd = isStrict && start + bytes.length > end && bytes.at(-1) === LINE_END;
+  return {
+    ck_data: decodeFileStartAsText(dropsLineEnd ? bytes.subarray(0, -1) : bytes),
+    offset: start + bytes.length,
+    data_line_offset: 0,
+  };
+}
+
+/** Reads a chunk of a BAM file as SAM text. As in Galaxy, its size is counted in lines. */
+async function readBamChunk(open: OpenedDatasetContent, offset: number, linesMax: number): Promise<object> {
+  const chunk = await readBamAsText(open, offset, linesMax);
+  if (chunk !== undefined)
+    return { ck_data: chunk.lines.join('\n'), offset: chunk.next ?? END_OFFSET, data_line_offset: 0 };
+  throw apiErrors('bad-parameter', {
+    parameter: 'offset',
+    reason: 'does not point to readable BAM data. Use 0, or the offset that the previous chunk returned',
+  });
 }
 
 /** Reads the bytes from `start` to `end`. With `stops`, reading ends after the first newline. */

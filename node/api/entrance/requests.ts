@@ -1,7 +1,9 @@
 /** Extracts the information needed to route a request. These functions do not authenticate the caller. */
+
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { AccountIdOrLogin } from '../../../protocol/calls/fallback-routing.js';
+import { getViewerLinkAccount } from '../../../protocol/wire/viewer-links.js';
 import { accountOfApiKey } from '../../accounts/auth/api-keys.js';
 import { getRequestApiKey, isMasterKey, SESSION_COOKIE } from '../http/auth.js';
 import type { ApiRouteDepsAndOptions } from '../http/route-file.js';
@@ -14,12 +16,14 @@ export function parseLoginField(fields: unknown): AccountIdOrLogin | undefined {
   return named.safeParse(fields).data;
 }
 
-/** The account that the request names by its key, its HTTP Basic login or its session. */
+/** The account that the request names by its viewer link, its key, its HTTP Basic login or its session. */
 export function getRequestUserRef(
   request: FastifyRequest,
   { accounts, options }: ApiRouteDepsAndOptions,
 ): AccountIdOrLogin | undefined {
   if (request.routeOptions.url === BASIC_AUTH_PATH) return parseLoginField(parseBasicAuth(request));
+  const sender = getViewerLinkAccount(request.url);
+  if (sender !== undefined) return { account: sender };
   const key = getRequestApiKey(request);
   const token = request.cookies[SESSION_COOKIE];
   if (key !== undefined) {
@@ -31,7 +35,10 @@ export function getRequestUserRef(
 }
 
 export function hasApiCredentials(request: FastifyRequest): boolean {
-  return request.routeOptions.url === BASIC_AUTH_PATH || getRequestApiKey(request) !== undefined;
+  return (
+    request.routeOptions.url === BASIC_AUTH_PATH ||
+    (getViewerLinkAccount(request.url) ?? getRequestApiKey(request)) !== undefined
+  );
 }
 
 /** Whether the URL contains an API key. Such URLs are never redirected, to keep the key out of more logs. */

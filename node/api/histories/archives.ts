@@ -1,4 +1,5 @@
 /** Routes that download a collection or a history's contents as a zip archive. */
+
 import { Readable } from 'node:stream';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
@@ -15,6 +16,7 @@ import { coalesceChunks } from '../../formats/archives/coalesce.js';
 import { streamZipArchive, type ZipEntryToWrite } from '../../formats/archives/zip-writer.js';
 import { getReadableCollection } from '../datasets/collections.js';
 import { createDisconnectSignal, formatContentDisposition } from '../datasets/display.js';
+import { listExtraZipEntries } from '../datasets/extra-files.js';
 import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { listFilterQuerySchemas, pagingQuerySchemas } from '../http/queries.js';
@@ -130,16 +132,17 @@ export function sendZip(
     files.map((file) => ({ view: file.view ?? view, dataset: file.id })),
     signal,
   );
-  const members = files.map(
-    ({ id, path, view: holder = view }, index): ZipEntryToWrite => ({
+  const members = files.flatMap(({ id, path, view: holder = view }, index): ZipEntryToWrite[] => [
+    {
       path,
       size: datasets.get(holder, id).size,
       open: async () => {
         reach(index);
         return (await datasets.open(holder, id, { signal })).stream();
       },
-    }),
-  );
+    },
+    ...listExtraZipEntries({ datasets }, holder, id, `${path.replace(/\.[^./]*$/, '')}/`, signal),
+  ]);
   reply.type('application/zip').header('content-disposition', formatContentDisposition(`${name}.zip`));
   reply.header('x-content-type-options', 'nosniff').header('cache-control', 'private, no-cache');
   return reply.send(

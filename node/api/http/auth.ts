@@ -5,6 +5,7 @@
  * and Sec-Fetch-Site. The sign-in and sign-up forms also carry Galaxy's session_csrf_token. Requests with an API key
  * need none of these checks.
  */
+
 import { createHash, hash, timingSafeEqual } from 'node:crypto';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import type { AccountView } from '../../../protocol/account/records.js';
@@ -17,6 +18,7 @@ import {
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { type Random, randomHex } from '../../../protocol/runtime/random.js';
 import { getTunnelPeer } from '../../../protocol/wire/http-proxy.js';
+import { VIEWER_LINK_ROUTE } from '../../../protocol/wire/viewer-links.js';
 import type { SignInResult } from '../../accounts/accounts.js';
 import type { WaitUntilAccountServedHere } from '../../accounts/auth/account-keys.js';
 import { ANONYMOUS_SESSION_LIFETIME_MS, type SessionTokenClaims } from '../../accounts/auth/session.js';
@@ -24,6 +26,7 @@ import { isAdministrationRequest, isDirectClientRequest } from './administration
 import type { ApiCaller, ApiDeps } from './context.js';
 import { apiErrors } from './errors.js';
 import { clearRedirectCounter, isPageLoad, isRedirectLoop } from './moved.js';
+import { authenticateViewer } from './viewer-auth.js';
 import { isWebClient } from './web-client.js';
 
 export const SESSION_COOKIE = 'galaxysession';
@@ -95,6 +98,7 @@ export function installAuth(app: FastifyInstance, deps: AuthDeps, options: AuthO
   app.addHook('onRequest', async (request, reply) => {
     request.caller = ANONYMOUS;
     if (request.routeOptions.config?.public) return;
+    if (request.routeOptions.url === VIEWER_LINK_ROUTE) return authenticateViewer(deps, request, options.whenHere);
     const key = getRequestApiKey(request);
     const gate = { origins: options.origins, whenHere: allowRemoteAdmin(deps, request, options.whenHere) };
     if (key !== undefined) request.caller = await callerByKey(deps, request, key, gate);

@@ -18,6 +18,7 @@ import type { AuditLog } from '../../accounts/audit-log.js';
 import type { LinkedIdentities } from '../../accounts/auth/identities.js';
 import type { Impersonations } from '../../accounts/auth/impersonations.js';
 import type { PasswordResetLinks } from '../../accounts/auth/password-links.js';
+import type { ViewerGrant } from '../../accounts/auth/viewer-links.js';
 import type { OutgoingMailQueue } from '../../accounts/mail/mail.js';
 import type { BroadcastNotifications } from '../../accounts/notifications/broadcasts.js';
 import type { Notifications } from '../../accounts/notifications/notifications.js';
@@ -130,6 +131,8 @@ export interface ApiCaller {
   request?: string;
   /** The sharing links that the caller has opened. */
   links?: ReadonlySet<string> | undefined;
+  /** Set if an external viewer sent the request. It may read only these files. */
+  viewerGrant?: ViewerGrant;
 }
 
 export type ApiRouteRegistrar<K extends keyof ApiDeps> = (app: FastifyInstance, deps: Pick<ApiDeps, K>) => void;

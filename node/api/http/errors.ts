@@ -43,6 +43,16 @@ export const apiErrors = defineErrors('api', {
     say: 'Malformed id ( {id} ) specified, unable to decode.',
     mend: 'An id is 16 lower-case hexadecimal digits.',
   },
+  'bad-viewer-link': {
+    kind: 'forbidden',
+    say: 'This link to a dataset is not valid, or has expired.',
+    mend: 'Open the dataset in the viewer again from your history.',
+  },
+  'not-displayable': {
+    kind: 'bad-request',
+    say: 'The dataset cannot be sent to this viewer: {reason}.',
+    mend: '{advice}',
+  },
   'sign-in-needed': {
     kind: 'unauthenticated',
     say: 'API authentication required for this request.',

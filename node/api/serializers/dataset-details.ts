@@ -1,9 +1,13 @@
 /** Serialises a dataset's storage details, hashes, sources, copy chain and extra files. */
+
 import type { components } from '@galaxyproject/galaxy-api-client';
 import { GALAXY_HASH_ALGORITHM_NAMES, type LinkedFile } from '../../../protocol/account/entries.js';
 import type { AccountView } from '../../../protocol/account/records.js';
 import { getKnownChecksums } from '../../data/datasets/checksums.js';
 import type { ComputedDatasetState } from '../../data/datasets/item-info.js';
+import type { Datatype } from '../../formats/datatypes/datatypes.js';
+import { findDisplayApplications, formatDisplayPath } from '../../formats/datatypes/display-applications.js';
+import { listMetadataNames } from '../../formats/datatypes/metadata-names.js';
 
 type StorageDetails = components['schemas']['DatasetStorageDetails'];
 type DatasetHash = components['schemas']['DatasetHash'];
@@ -90,4 +94,19 @@ export function listDatasetExtraFiles(facts: ComputedDatasetState): { class: 'Fi
     ...files.map((path) => ({ class: 'File' as const, path })),
     ...[...folders].map((path) => ({ class: 'Directory' as const, path })),
   ];
+}
+
+export function serializeDisplayLinks(facts: ComputedDatasetState, datatype: Datatype | undefined) {
+  if (facts.state !== 'ok' || facts.deleted) return [];
+  return findDisplayApplications(datatype, facts.genomeBuild).map((application) => ({
+    label: application.viewer.label,
+    links: [{ target: '_blank', href: formatDisplayPath(facts.id, application), text: application.viewer.text }],
+  }));
+}
+
+/** Returns null for each metadata field of a deferred dataset, whose values are unknown until it is fetched. */
+export function serializeDeferredMetadata({ state }: ComputedDatasetState, datatype: Datatype | undefined) {
+  return Object.fromEntries(
+    state === 'deferred' ? listMetadataNames(datatype).map((name) => [`metadata_${name}`, null]) : [],
+  );
 }

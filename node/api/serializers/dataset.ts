@@ -10,7 +10,12 @@ import { isUploadJob } from '../../data/datasets/job-state.js';
 import { splitFields } from '../../formats/datatypes/columns.js';
 import type { Datatypes } from '../../formats/datatypes/datatypes.js';
 import { escapeActiveMarkup } from '../../formats/markup/inert-text.js';
-import { serializeDatasetHashes, serializeDatasetSources } from './dataset-details.js';
+import {
+  serializeDatasetHashes,
+  serializeDatasetSources,
+  serializeDeferredMetadata,
+  serializeDisplayLinks,
+} from './dataset-details.js';
 import { formatGalaxyTime } from './time.js';
 
 export type HDASummary = components['schemas']['HDASummary'];
@@ -64,44 +69,49 @@ export function serializeDatasetDetails(
   const url = getDatasetApiPath(facts);
   const validation = content?.validation?.extension === facts.extension ? content.validation : undefined;
   // Use `Object.assign`: V8 is six times slower for a literal that starts with a spread and adds this many fields.
-  return Object.assign(serializeDatasetSummary(facts), metadataFields(facts), {
-    type: 'file',
-    api_type: 'file',
-    model_class: 'HistoryDatasetAssociation',
-    hda_ldda: 'hda',
-    accessible: true,
-    annotation: escapeActiveMarkup(record.annotation ?? null),
-    copied_from_history_dataset_association_id: record.copiedFrom ?? null,
-    copied_from_library_dataset_dataset_association_id: getLibraryOriginalId(facts),
-    created_from_basename: content?.createdFrom ?? null,
-    creating_job: facts.job?.id ?? record.job ?? '',
-    data_type: datatypes.get(facts.extension)?.className ?? 'galaxy.datatypes.data.Data',
-    display_apps: [],
-    display_types: [],
-    download_url: `${url}/display`,
-    drs_id: `hda-${facts.id}`,
-    file_ext: escapeActiveMarkup(facts.extension),
-    file_size: facts.size,
-    hashes: serializeDatasetHashes(facts),
-    meta_files: (content?.files ?? [])
-      .filter(({ role }) => role === 'metadata')
-      .map(({ path }) => ({
-        file_type: path,
-        download_url: `${url}/metadata_file?metadata_file=${encodeURIComponent(path)}`,
-      })),
-    misc_blurb: escapeActiveMarkup(
-      facts.staysAt ? `stored only at ${facts.staysAt}` : (content?.blurb ?? blurbOf(facts)),
-    ),
-    misc_info: escapeActiveMarkup(facts.info),
-    peek: content ? renderDatasetPeek(facts.purged ? '' : content.peek, facts) : null,
-    permissions: { access: record.access ?? [], manage: record.manage?.length ? record.manage : [owner] },
-    rerunnable: facts.job !== undefined && !isUploadJob(facts.job),
-    resubmitted: false,
-    sources: serializeDatasetSources(facts),
-    uuid: record.uuid,
-    validated_state: validation?.state ?? 'unknown',
-    validated_state_message: validation?.message ?? null,
-  } satisfies Partial<HDADetailed>);
+  return Object.assign(
+    serializeDatasetSummary(facts),
+    serializeDeferredMetadata(facts, datatypes.get(facts.extension)),
+    metadataFields(facts),
+    {
+      type: 'file',
+      api_type: 'file',
+      model_class: 'HistoryDatasetAssociation',
+      hda_ldda: 'hda',
+      accessible: true,
+      annotation: escapeActiveMarkup(record.annotation ?? null),
+      copied_from_history_dataset_association_id: record.copiedFrom ?? null,
+      copied_from_library_dataset_dataset_association_id: getLibraryOriginalId(facts),
+      created_from_basename: content?.createdFrom ?? null,
+      creating_job: facts.job?.id ?? record.job ?? '',
+      data_type: datatypes.get(facts.extension)?.className ?? 'galaxy.datatypes.data.Data',
+      display_apps: serializeDisplayLinks(facts, datatypes.get(facts.extension)),
+      display_types: [],
+      download_url: `${url}/display`,
+      drs_id: `hda-${facts.id}`,
+      file_ext: escapeActiveMarkup(facts.extension),
+      file_size: facts.size,
+      hashes: serializeDatasetHashes(facts),
+      meta_files: (content?.files ?? [])
+        .filter(({ role }) => role === 'metadata')
+        .map(({ path }) => ({
+          file_type: path,
+          download_url: `${url}/metadata_file?metadata_file=${encodeURIComponent(path)}`,
+        })),
+      misc_blurb: escapeActiveMarkup(
+        facts.staysAt ? `stored only at ${facts.staysAt}` : (content?.blurb ?? blurbOf(facts)),
+      ),
+      misc_info: escapeActiveMarkup(facts.info),
+      peek: content ? renderDatasetPeek(facts.purged ? '' : content.peek, facts) : null,
+      permissions: { access: record.access ?? [], manage: record.manage?.length ? record.manage : [owner] },
+      rerunnable: facts.job !== undefined && !isUploadJob(facts.job),
+      resubmitted: false,
+      sources: serializeDatasetSources(facts),
+      uuid: record.uuid,
+      validated_state: validation?.state ?? 'unknown',
+      validated_state_message: validation?.message ?? null,
+    } satisfies Partial<HDADetailed>,
+  );
 }
 
 /** Adds the tool's output name to a serialised output, as in the response of `POST /api/tools`. */

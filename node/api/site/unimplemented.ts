@@ -11,7 +11,6 @@ export const EMPTY_LIST_ENDPOINTS: readonly string[] = [
   '/api/object_store_instances',
   '/api/file_source_templates',
   '/api/file_source_instances',
-  '/api/display_applications',
   '/api/cloud/authz',
   '/api/sanitize_allow',
 ];

@@ -1,7 +1,12 @@
 /** Plans the upload of a composite dataset, for both /api/tools/fetch and upload1. Pure. */
 import { z } from 'zod';
 import { uploadErrors } from '../../data/datasets/errors.js';
-import { compositeFiles, getDefaultBaseName, matchCompositeFiles, renderCompositeIndexPage } from '../../formats/datatypes/composite.js';
+import {
+  compositeFiles,
+  getDefaultBaseName,
+  matchCompositeFiles,
+  renderCompositeIndexPage,
+} from '../../formats/datatypes/composite.js';
 import type { PlannedUploadItem, PlannedUploadSource } from '../../jobs/upload/planned-item.js';
 
 export const compositeBaseNameSchema = z
@@ -21,13 +26,22 @@ export interface CompositeUpload {
  * Gives the parts the names that the datatype defines, and generates the page that lists them.
  * @throws `uploads/bad-request`
  */
-export function planCompositeUpload({ extension, name, baseName, parts }: CompositeUpload): Pick<PlannedUploadItem, 'name' | 'source' | 'extra' | 'isPage' | 'baseName'> {
+export function planCompositeUpload({
+  extension,
+  name,
+  baseName,
+  parts,
+}: CompositeUpload): Pick<PlannedUploadItem, 'name' | 'source' | 'extra' | 'isPage' | 'baseName'> {
   const files = compositeFiles(extension);
   if (files === undefined) {
     throw uploadErrors('bad-request', { reason: `the datatype "${extension}" is not a composite datatype` });
   }
   const base = baseName ?? getDefaultBaseName(extension);
-  const assigned = matchCompositeFiles(files, parts.map((part) => part.name), base);
+  const assigned = matchCompositeFiles(
+    files,
+    parts.map((part) => part.name),
+    base,
+  );
   if ('problem' in assigned) {
     throw uploadErrors('bad-request', {
       reason: `the dataset of type "${extension}" is not complete: ${assigned.problem}`,

@@ -11,7 +11,6 @@ import { validateSampleSheet } from '../../data/collections/sample-sheet.js';
 import { sampleSheetColumnsSchema } from '../../data/collections/sample-sheet-columns.js';
 import { uploadErrors } from '../../data/datasets/errors.js';
 import { getUrlIfSafeToStore, INLINE_BASE64_URL_SCHEME } from '../../data/datasets/origin-uri.js';
-import { compositeBaseNameSchema, planCompositeUpload } from './composite-upload.js';
 import type {
   FileHash,
   UploadArchiveExtractionOptions,
@@ -22,6 +21,7 @@ import { UPLOAD_ITEMS_MAX } from '../../jobs/submit/submission.js';
 import type { PlannedUploadItem, PlannedUploadSource, PlannedUploadTarget } from '../../jobs/upload/planned-item.js';
 import { normalizedTagListSchema } from '../http/tag-texts.js';
 import { acceptJsonString, booleanParam, parseRequestInput } from '../http/validation.js';
+import { compositeBaseNameSchema, planCompositeUpload } from './composite-upload.js';
 import { getDefaultUploadName, parseUploadSource, uploadSourceFields } from './upload-source.js';
 
 export interface PlannedFetchUpload {
@@ -271,7 +271,7 @@ class Planner {
       ...(extra.length > 0 ? { extra } : {}),
       ...(takesServerName ? { takesServerName } : {}),
       ...composite,
-...(one.created_from_basename ? { createdFrom: one.created_from_basename } : {}),
+      ...(one.created_from_basename ? { createdFrom: one.created_from_basename } : {}),
       ...(at ? { place: at } : {}),
       ...(place?.inLibrary && !archive ? { folders: place.around } : {}),
       ...(archive ? { archive } : {}),

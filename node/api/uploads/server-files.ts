@@ -137,7 +137,11 @@ class Expansion {
     if (found.length === 0) throw uploadErrors('bad-request', { reason: 'the folder has no files' });
     if (isBag) {
       // One item carries all files of the bag, so that the upload job can verify them against the manifest.
-      const elements = found.map(({ uri: url, folders, name }) => ({ src: 'url', url, name: [...folders, name].join('/') }));
+      const elements = found.map(({ uri: url, folders, name }) => ({
+        src: 'url',
+        url,
+        name: [...folders, name].join('/'),
+      }));
       return { ...others, src: 'pasted', elements_from: 'bagit', extra_files: { elements } };
     }
     const { link_data_only: link } = others;

@@ -1,12 +1,13 @@
 /** The flat inputs of upload1, Galaxy's older form of an upload, as a list of items. Pure. */
-import { compositeBaseNameSchema, planCompositeUpload } from './composite-upload.js';
-import { compositeFiles } from '../../formats/datatypes/composite.js';
-import { isSafeRelativePath } from '../../jobs/outputs/work-files.js';
-import { normalizedTagListSchema } from '../http/tag-texts.js';
+
 import { z } from 'zod';
 import { uploadErrors } from '../../data/datasets/errors.js';
+import { compositeFiles } from '../../formats/datatypes/composite.js';
+import { isSafeRelativePath } from '../../jobs/outputs/work-files.js';
 import type { PlannedUploadItem, PlannedUploadSource } from '../../jobs/upload/planned-item.js';
+import { normalizedTagListSchema } from '../http/tag-texts.js';
 import { booleanParam, parseRequestInput } from '../http/validation.js';
+import { compositeBaseNameSchema, planCompositeUpload } from './composite-upload.js';
 import { PASTED_DATASET_NAME, parsePastedUrls, parseUrlUploadSource } from './upload-source.js';
 
 const ITEMS_MAX = 1000;
@@ -20,7 +21,10 @@ const legacyInputs = z.looseObject({
 type LegacyInputs = z.output<typeof legacyInputs>;
 
 const tagInputs = z.object({
-  tags: z.preprocess((tags) => (typeof tags === 'string' ? tags.split(',').filter(Boolean) : (tags ?? [])), normalizedTagListSchema),
+  tags: z.preprocess(
+    (tags) => (typeof tags === 'string' ? tags.split(',').filter(Boolean) : (tags ?? [])),
+    normalizedTagListSchema,
+  ),
 });
 
 /** Returns the tags that upload1 gives to all its datasets. They arrive as a list or separated by commas. */
@@ -37,7 +41,10 @@ export function planLegacyUpload(inputs: unknown, has: (index: number) => boolea
   for (let index = 0; index < ITEMS_MAX; index += 1) {
     if (has(index) || fields[`files_${index}|url_paste`]) groups.set(index, planGroup(fields, index, has(index)));
     else if (fields[`files_${index}|ftp_files`]) {
-      throw uploadErrors('not-offered', { what: 'Uploading by FTP', mend: 'Upload the file from your computer instead.' });
+      throw uploadErrors('not-offered', {
+        what: 'Uploading by FTP',
+        mend: 'Upload the file from your computer instead.',
+      });
     }
   }
   const items = [...groups.values()].flat();
@@ -48,18 +55,26 @@ export function planLegacyUpload(inputs: unknown, has: (index: number) => boolea
   const files = compositeFiles(extension);
   // A single file of a datatype that needs several is stored as an ordinary dataset, as version 0.2.0 did.
   if (files && (others.length > 0 || files.filter(({ optional }) => !optional).length === 1)) {
-    const parts = [...groups].flatMap(([index, group]) => group.map((one) => ({ ...one, name: (group.length === 1 && files[index]?.name) || one.name })));
+    const parts = [...groups].flatMap(([index, group]) =>
+      group.map((one) => ({ ...one, name: (group.length === 1 && files[index]?.name) || one.name })),
+    );
     const name = baseName ?? (readText(fields, 'files_0|NAME') || `Uploaded Composite Dataset (${extension})`);
     return [{ ...first, extension, ...planCompositeUpload({ extension, name, baseName, parts }) }];
   }
   if (!fields.force_composite) return items;
-  const extra = [...groups].flatMap(([index, group]) => group.filter((one) => one !== first).map((one) => toExtraFile(one, readText(fields, `files_${index}|NAME`) || String(index - 1))));
+  const extra = [...groups].flatMap(([index, group]) =>
+    group
+      .filter((one) => one !== first)
+      .map((one) => toExtraFile(one, readText(fields, `files_${index}|NAME`) || String(index - 1))),
+  );
   return [{ ...first, name: baseName ?? first.name, extra }];
 }
 
 function toExtraFile({ source, toPosixLines, spaceToTab, autoDecompress }: PlannedUploadItem, path: string) {
   if (path.length > 255 || !isSafeRelativePath(path)) {
-    throw uploadErrors('bad-request', { reason: `the extra file "${path.slice(0, 255)}" must be named by a relative path` });
+    throw uploadErrors('bad-request', {
+      reason: `the extra file "${path.slice(0, 255)}" must be named by a relative path`,
+    });
   }
   return {
     path,
@@ -79,7 +94,9 @@ function planGroup(fields: LegacyInputs, index: number, hasFile: boolean): Plann
   const isChosen = (name: string, byDefault: boolean) => {
     const value = fields[`files_${index}|${name}`];
     // An explicit null turns an option off. Python clients send it as "None" in a form.
-    return value === undefined ? byDefault : value !== null && value !== 'None' && parseRequestInput(booleanParam, value);
+    return value === undefined
+      ? byDefault
+      : value !== null && value !== 'None' && parseRequestInput(booleanParam, value);
   };
   const { uuid } = parseRequestInput(z.object({ uuid: z.guid().optional() }), { uuid: text('uuid') || undefined });
   const item = (source: PlannedUploadSource, defaultName: string, decompresses = true): PlannedUploadItem => ({
@@ -97,7 +114,8 @@ function planGroup(fields: LegacyInputs, index: number, hasFile: boolean): Plann
   const urls = parsePastedUrls(pasted);
   const items = hasFile ? [item({ kind: 'upload', index }, '')] : [];
   for (const url of urls ?? []) items.push(item(parseUrlUploadSource(url), withoutPassword(url).slice(0, 1024)));
-  if (!urls && (hasFile ? pasted.trim() : pasted)) items.push(item({ kind: 'text', text: pasted }, PASTED_DATASET_NAME, false));
+  if (!urls && (hasFile ? pasted.trim() : pasted))
+    items.push(item({ kind: 'text', text: pasted }, PASTED_DATASET_NAME, false));
   return items;
 }
 

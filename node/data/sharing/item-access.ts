@@ -77,6 +77,11 @@ export class AccessCheckedItemLookup {
     return record !== undefined && mayReadShareable(reader, view, record, this.policy);
   }
 
+  /** Whether the account's data must stay at its institution. */
+  isLocalOnly(account: string): boolean {
+    return this.policy.isLocalOnly?.(account) ?? false;
+  }
+
   mayRead(reader: UserRequestingDataAccess, view: AccountView, dataset: DatasetRecord): boolean {
     return mayReadDataset(reader, view, dataset, this.policy);
   }

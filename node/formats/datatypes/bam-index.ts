@@ -2,11 +2,8 @@
  * Builds the BAI index of a coordinate-sorted BAM file, after sections 4 and 5 of the SAM specification. Jobs run
  * samtools for this, but an import runs no job, and a program must not read a user's file outside a job's sandbox.
  */
-import { promisify } from 'node:util';
-import { gunzip } from 'node:zlib';
+import { BGZF_BLOCK_BYTES, BgzfReader, readBgzfBlocks, UnreadableBamError } from './bgzf-reader.js';
 
-const BLOCK_BYTES = 2 ** 16;
-const BLOCK_HEADER_BYTES = 18;
 /** A BAI index cannot address positions beyond this one. */
 const POSITION_MAX = 2 ** 29;
 const WINDOW_BITS = 14;
@@ -14,32 +11,28 @@ const SUMMARY_BIN = 37_450;
 const UNMAPPED = 4;
 /** The CIGAR operations M, D, N, = and X advance on the reference. */
 const ON_REFERENCE = new Set([0, 2, 3, 7, 8]);
-/** Limits on the memory and time spent indexing one file. */
+/** Limit on the memory spent indexing one file. */
 const ENTRIES_MAX = 4_000_000;
-const INFLATION_MAX = 100;
-const INFLATION_FREE_BYTES = 2 ** 20;
-
-class NotIndexable extends Error {}
 
 /** Builds a BAI index. Returns undefined if the file is corrupt, is not sorted by coordinate, or exceeds a limit. */
 export async function buildBamIndex(file: AsyncIterable<Uint8Array>): Promise<Buffer | undefined> {
-  const source = blocksOf(file);
+  const source = readBgzfBlocks(file);
   try {
-    return await indexOf(new BlockReader(source));
+    return await indexOf(new BgzfReader(source));
   } catch (error) {
-    if (error instanceof NotIndexable) return undefined;
+    if (error instanceof UnreadableBamError) return undefined;
     throw error;
   } finally {
     await source.return();
   }
 }
 
-async function indexOf(reader: BlockReader): Promise<Buffer> {
+async function indexOf(reader: BgzfReader): Promise<Buffer> {
   const count = async () => (await reader.read(4)).readUInt32LE();
-  if ((await reader.read(4)).toString('latin1') !== 'BAM\x01') throw new NotIndexable();
+  if ((await reader.read(4)).toString('latin1') !== 'BAM\x01') throw new UnreadableBamError();
   await reader.skip(await count());
   const references = await count();
-  if (references > ENTRIES_MAX) throw new NotIndexable();
+  if (references > ENTRIES_MAX) throw new UnreadableBamError();
   for (let index = 0; index < references; index += 1) await reader.skip((await count()) + 4);
   const out = new IndexWriter();
   out.count(references);
@@ -65,7 +58,7 @@ async function indexOf(reader: BlockReader): Promise<Buffer> {
       unplaced += 1;
       continue;
     }
-    if (unplaced > 0 || reference < written || reference >= references) throw new NotIndexable();
+    if (unplaced > 0 || reference < written || reference >= references) throw new UnreadableBamError();
     advanceTo(reference);
     const length = isMapped ? referenceLength(nameAndCigar.subarray(nameBytes)) : 0;
     current.add(start, start + (length || 1), from, reader.offset, isMapped);
@@ -101,13 +94,13 @@ class ReferenceIndex {
   private chunks = 0;
 
   add(start: number, end: number, from: number, to: number, isMapped: boolean): void {
-    if (start < this.lastStart || end > POSITION_MAX || this.chunks > ENTRIES_MAX) throw new NotIndexable();
+    if (start < this.lastStart || end > POSITION_MAX || this.chunks > ENTRIES_MAX) throw new UnreadableBamError();
     this.lastStart = start;
     const bin = binOf(start, end);
     const chunks = this.bins.get(bin) ?? [];
     this.bins.set(bin, chunks);
     // Readers inflate whole blocks, so chunks that meet in one block are merged.
-    if (Math.floor((chunks.at(-1) ?? -1) / BLOCK_BYTES) === Math.floor(from / BLOCK_BYTES)) {
+    if (Math.floor((chunks.at(-1) ?? -1) / BGZF_BLOCK_BYTES) === Math.floor(from / BGZF_BLOCK_BYTES)) {
       chunks[chunks.length - 1] = to;
     } else {
       chunks.push(from, to);
@@ -137,88 +130,18 @@ class IndexWriter {
   private length = 4;
 
   count(value: number): void {
-    if (this.length >= 16 * ENTRIES_MAX) throw new NotIndexable();
+    if (this.length >= 16 * ENTRIES_MAX) throw new UnreadableBamError();
     if (this.length === this.buffer.length) this.buffer = Buffer.concat([this.buffer], 2 * this.length);
     this.length = this.buffer.writeUInt32LE(value, this.length);
   }
 
   offset(value: number): void {
-    if (!Number.isSafeInteger(value)) throw new NotIndexable();
+    if (!Number.isSafeInteger(value)) throw new UnreadableBamError();
     this.count(value % 2 ** 32);
     this.count(Math.floor(value / 2 ** 32));
   }
 
   bytes(): Buffer {
     return this.buffer.subarray(0, this.length);
-  }
-}
-
-interface Block {
-  data: Buffer;
-  /** The position of the compressed block in the file, and of the next one. */
-  start: number;
-  end: number;
-}
-
-async function* blocksOf(file: AsyncIterable<Uint8Array>): AsyncGenerator<Block, void> {
-  const inflate = promisify(gunzip);
-  let rest: Buffer = Buffer.alloc(0);
-  let start = 0;
-  let inflated = 0;
-  for await (const chunk of file) {
-    rest = Buffer.concat([rest, chunk]);
-    while (rest.length >= BLOCK_HEADER_BYTES) {
-      if (rest.toString('latin1', 12, 14) !== 'BC') throw new NotIndexable();
-      const size = rest.readUInt16LE(16) + 1;
-      if (rest.length < size) break;
-      const limits = { maxOutputLength: BLOCK_BYTES, chunkSize: BLOCK_BYTES };
-      const data = await inflate(rest.subarray(0, size), limits).catch(() => undefined);
-      if (data === undefined || inflated > INFLATION_FREE_BYTES + INFLATION_MAX * start) throw new NotIndexable();
-      yield { data, start, end: start + size };
-      inflated += data.length;
-      start += size;
-      rest = rest.subarray(size);
-    }
-  }
-  if (rest.length > 0) throw new NotIndexable();
-}
-
-class BlockReader {
-  private block: Block = { data: Buffer.alloc(0), start: 0, end: 0 };
-  private at = 0;
-
-  constructor(private readonly blocks: AsyncIterator<Block, void>) {}
-
-  /** The virtual file offset of the next byte. */
-  get offset(): number {
-    const { data, start, end } = this.block;
-    return this.at < data.length ? start * BLOCK_BYTES + this.at : end * BLOCK_BYTES;
-  }
-
-  async hasMore(): Promise<boolean> {
-    while (this.at === this.block.data.length) {
-      const next = await this.blocks.next();
-      if (next.done) return false;
-      this.block = next.value;
-      this.at = 0;
-    }
-    return true;
-  }
-
-  async read(length: number): Promise<Buffer> {
-    const parts: Buffer[] = [];
-    await this.skip(length, parts);
-    return parts.length === 1 ? (parts[0] as Buffer) : Buffer.concat(parts);
-  }
-
-  async skip(length: number, into?: Buffer[]): Promise<void> {
-    if (length < 0) throw new NotIndexable();
-    for (let left = length; left > 0; ) {
-      if (this.at === this.block.data.length && !(await this.hasMore())) throw new NotIndexable();
-      const taken = Math.min(left, this.block.data.length - this.at);
-      into?.push(this.block.data.subarray(this.at, this.at + taken));
-      this.at += taken;
-      left -= taken;
-    }
   }
 }

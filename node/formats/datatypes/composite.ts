@@ -60,7 +60,8 @@ export function compositeFiles(extension: string): readonly CompositeDatatypeFil
 }
 
 /** Datatypes that only tools create, and whose data is also in the extra files. */
-const TOOL_MADE = /^(b?lastdb|spalndb|anvio_|bowtie_|bwa_|neostore)|^(directory|(ome_)?zarr|trackhub|obfs|ludwig_model)$/;
+const TOOL_MADE =
+  /^(b?lastdb|spalndb|anvio_|bowtie_|bwa_|neostore)|^(directory|(ome_)?zarr|trackhub|obfs|ludwig_model)$/;
 
 /** Whether a datatype's primary file is useless without the extra files. */
 export function isCompositeDatatype(extension: string): boolean {
@@ -74,7 +75,13 @@ export function getDefaultBaseName(extension: string): string {
 
 function parsed(line: string): CompositeDatatypeFile {
   const [, name = '', marks = '', description = ''] = /^([^!?:]+)([!?]*): (.*)$/.exec(line) ?? [];
-  return { name, description, optional: marks.includes('?'), isBinary: !marks.includes('!'), ...(name === 'archive' ? { isArchive: true } : {}) };
+  return {
+    name,
+    description,
+    optional: marks.includes('?'),
+    isBinary: !marks.includes('!'),
+    ...(name === 'archive' ? { isArchive: true } : {}),
+  };
 }
 
 /**

@@ -261,16 +261,17 @@ export function planUploadJob(
   now: number,
   node: string,
 ): JobSubmissionLogDrafts {
-  const datasetsOf = (isWanted: (item: UploadJobItem) => boolean) => fetch.items.flatMap((item, index) => {
-    if (!isWanted(item)) return [];
-    const { name, extension, genomeBuild } = item;
-    const own: JsonObject = {
-      ...(item.history === undefined ? {} : { history: item.history }),
-      ...(item.isHidden || item.place ? { visible: false } : {}),
-...(item.uuid === undefined ? {} : { uuid: item.uuid }),
-    };
-    return [{ output: uploadOutputName(index), name, extension, genomeBuild, ...tagged(item.tags), ...own }];
-  });
+  const datasetsOf = (isWanted: (item: UploadJobItem) => boolean) =>
+    fetch.items.flatMap((item, index) => {
+      if (!isWanted(item)) return [];
+      const { name, extension, genomeBuild } = item;
+      const own: JsonObject = {
+        ...(item.history === undefined ? {} : { history: item.history }),
+        ...(item.isHidden || item.place ? { visible: false } : {}),
+        ...(item.uuid === undefined ? {} : { uuid: item.uuid }),
+      };
+      return [{ output: uploadOutputName(index), name, extension, genomeBuild, ...tagged(item.tags), ...own }];
+    });
   const datasets = datasetsOf(({ place }) => place === undefined);
   const hasOrigin = fetch.items.some(({ link, source, hashes }) => link || hashes || source.kind === 'url');
   const declaredMax = hasOrigin ? OUTPUTS_WITH_ORIGIN_MAX : FETCH_OUTPUTS_MAX;

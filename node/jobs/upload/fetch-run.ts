@@ -5,7 +5,7 @@
  * declared or discovered output. An error affects only its own file, but a collection with a failed file fails as a
  * whole unless the user allows that.
  */
-import { renderCompositeIndexPage } from '../../formats/datatypes/composite.js';
+
 import { mkdir, rm, writeFile } from 'node:fs/promises';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { formatGalaxySize } from '../../../protocol/runtime/text/amounts.js';
@@ -20,6 +20,7 @@ import {
   stripCommonRootFolder,
   unpackArchive,
 } from '../../formats/archives/archive.js';
+import { renderCompositeIndexPage } from '../../formats/datatypes/composite.js';
 import type { Datatypes } from '../../formats/datatypes/datatypes.js';
 import {
   download,
@@ -250,7 +251,13 @@ class UploadRun {
     if (!item.isPage) return { ...item, extra };
     // The page that was written at submission could not list the contents of an archive.
     const source = `${folder}/page`;
-    await writeFile(source, renderCompositeIndexPage(item.name, extra.map(({ path }) => path)));
+    await writeFile(
+      source,
+      renderCompositeIndexPage(
+        item.name,
+        extra.map(({ path }) => path),
+      ),
+    );
     return { ...item, source, extra };
   }
 

@@ -117,7 +117,10 @@ async function convert(
   return { ...seen, info: infoText(item, [seen.info, ...notes]) };
 }
 
-async function storeExtraFiles({ output, extra = [] }: UploadJobFileSpec, options: UploadSizeOptions): Promise<NonNullable<JobRunOutputResult['extra']>> {
+async function storeExtraFiles(
+  { output, extra = [] }: UploadJobFileSpec,
+  options: UploadSizeOptions,
+): Promise<NonNullable<JobRunOutputResult['extra']>> {
   const linked: { path: string; file: string }[] = [];
   const paths = new Set<string>();
   for (const { path, file: source, text } of extra) {

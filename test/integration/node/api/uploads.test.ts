@@ -696,3 +696,16 @@ it('TUS endpoints honour X-HTTP-Method-Override, for proxies that allow only POS
   const created = await ana.post('/api/histories', { name: 'kept' }, { 'x-http-method-override': 'DELETE' });
   expect(created).toMatchObject({ status: 200, body: { name: 'kept' } });
 });
+
+it('numbers the elements of a fetched collection before the datasets of later jobs', async () => {
+  const api = await openTestApi();
+  api.jobs.endsUploads = false;
+  const ana = await api.user('ana');
+  const history_id = (await ana.post('/api/histories', {})).body.id;
+  const elements = ['a', 'b'].map((name) => ({ name, src: 'pasted', paste_content: name }));
+  await ana.post('/api/tools/fetch', {
+    history_id,
+    targets: [{ destination: { type: 'hdca' }, collection_type: 'list', elements }],
+  });
+  expect((await ana.paste(history_id, 'later')).body.outputs[0].hid).toBe(4);
+});
