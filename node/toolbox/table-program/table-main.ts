@@ -73,13 +73,16 @@ async function run(command: string, input: string, out: LineWriter, args: string
 
 // An expression may raise an error on every line, and capturing the stacks would take most of the time.
 Error.stackTraceLimit = 0;
-try {
+
+async function main(): Promise<void> {
   const [command = '', input = '', output = '', ...args] = process.argv.slice(2);
   const out = new LineWriter(output);
   const report = await run(command, input, out, args);
   out.close();
   if (report !== '') process.stdout.write(`${report}\n`);
-} catch (error) {
+}
+
+main().catch((error: unknown) => {
   process.stderr.write(`${error instanceof Error ? error.message : error}\n`);
   process.exitCode = 1;
-}
+});
