@@ -166,7 +166,12 @@ export const COORDINATOR_OPTIONS = {
   'repository.s3.credentialsFile': defineOption(
     z.string().min(1).nullable(),
     null,
-    'A file with the lines aws_access_key_id = … and aws_secret_access_key = …. null: use the environment variables AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.',
+    'An AWS credentials file, with the lines aws_access_key_id = …, aws_secret_access_key = … and optionally aws_session_token = …. null: use the environment variables of those names, in upper case.',
+  ),
+  'repository.s3.profile': defineOption(
+    z.string().min(1).max(255).nullable(),
+    null,
+    'The profile to use in repository.s3.credentialsFile. null: AWS_PROFILE, else [default], else the first one.',
   ),
   'repository.s3.cacheBytes': defineOption(
     bytes,

@@ -26,7 +26,7 @@ describe.skipIf(SEAWEEDFS_PATH === undefined)('a bucket (needs SeaweedFS)', () =
     server = await startS3(join(fixture.root, 's3'));
     const options = testOptions(fixture.root, {
       'repository.s3.endpoint': server.endpoint,
-      'repository.s3.prefix': 'ours/',
+      'repository.s3.prefix': 'our files+(ä)/',
     });
     fixture.bucket = await openBucket(options, { clock, environment: S3_TEST_CREDENTIALS });
     fixture.cacheBytes = 3 * MiB;
@@ -39,6 +39,10 @@ describe.skipIf(SEAWEEDFS_PATH === undefined)('a bucket (needs SeaweedFS)', () =
   });
 
   it('stores and serves blobs that exceed the cache, survives the loss of the disk, and reports an outage', async () => {
+    const options = testOptions(fixture.root, { 'repository.s3.endpoint': server.endpoint });
+    const environment = { ...S3_TEST_CREDENTIALS, AWS_SECRET_ACCESS_KEY: 'wrong' };
+    await expect(openBucket(options, { clock, environment })).rejects.toThrow(/403 SignatureDoesNotMatch: .+\w\.$/);
+
     const small = generateTestBytes(100_000, 1);
     const large = generateTestBytes(20 * MiB + 5, 2);
     const refs = [await putTestBlob(fixture.blobs, small), await putTestBlob(fixture.blobs, large)];
