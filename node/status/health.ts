@@ -34,6 +34,8 @@ export interface LocalNodeHealthCheckFacts {
   unloadedTools: number;
   areJobsLocked: boolean;
   isolationProblem?: JobIsolationProblem | undefined;
+  /** Why queued e-mail could not be sent. */
+  mailProblem?: string | undefined;
   /** Whether `replication.hours` is set. */
   hasHours: boolean;
   /** Age of the oldest file that has no copy on another holder. */
@@ -64,6 +66,12 @@ export function findNodeHealthIssues(
     note('notice', 'The job lock is on, so no jobs start.', "Turn off the job lock in Galaxy's admin pages.");
   if (inputs.isolationProblem)
     note('notice', formatIsolationWarning(inputs.isolationProblem), inputs.isolationProblem.remedy);
+  if (inputs.mailProblem)
+    note(
+      'notice',
+      `E-mail is delayed: "${inputs.mailProblem}".`,
+      'The node retries. If this lasts, check the mail options.',
+    );
   const bad = (scrub?.damaged.objects ?? 0) + (scrub?.unreadable ?? 0);
   if (bad > 0) {
     const hint = network

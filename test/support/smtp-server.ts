@@ -6,8 +6,9 @@ export interface SmtpServer {
   /** All command lines received from clients. */
   said: string[];
   letters: { to: string[]; text: string }[];
-  /** If set, the error response to every `MAIL` command. */
+  /** If set, the error response to the command `refuseAt`. */
   refuse: string | undefined;
+  refuseAt: string;
   /** Resolves when `count` messages have been received. */
   received(count: number): Promise<void>;
   close(): Promise<void>;
@@ -28,6 +29,7 @@ export async function openSmtpServer(): Promise<SmtpServer> {
     said: [],
     letters: [],
     refuse: undefined,
+    refuseAt: 'RCPT',
     received: (count) =>
       new Promise((resolve) => (smtp.letters.length >= count ? resolve() : waiting.push({ count, resolve }))),
     close: () =>
@@ -50,7 +52,7 @@ function handleSession(socket: Socket, smtp: SmtpServer, onMessage: () => void):
     if (verb === 'EHLO') return '250-loopback\r\n250 AUTH PLAIN';
     if (verb === 'STARTTLS') return '502 not implemented';
     if (verb === 'AUTH') return '235 welcome';
-    if (verb === 'MAIL') return smtp.refuse ?? '250 ok';
+    if (verb === smtp.refuseAt && smtp.refuse) return smtp.refuse;
     if (verb === 'RCPT') to.push(/<(.*)>/.exec(line)?.[1] ?? '');
     if (verb === 'DATA') text = [];
     return verb === 'DATA' ? '354 go on' : '250 ok';

@@ -6,7 +6,7 @@
  */
 import { z } from 'zod';
 import type { Clock } from '../../../protocol/runtime/clock.js';
-import { defineErrors } from '../../../protocol/runtime/errors.js';
+import { defineErrors, getErrorMessage, sanitiseForDisplay } from '../../../protocol/runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { deleteRows } from '../../../protocol/runtime/store/delete-rows.js';
@@ -45,15 +45,26 @@ const letter = z.object({
 export type MailMessage = z.output<typeof letter>;
 
 export interface MailTransport {
-  /** Sends one e-mail. Resolves with `refused` on a permanent failure, and rejects on a failure worth retrying. */
-  carry(letter: MailMessage): Promise<'accepted' | 'refused'>;
+  /**
+   * Sends one e-mail. Passes a permanent failure to `onRejected` and resolves with `refused`. Rejects on a failure worth
+   * retrying.
+   */
+  carry(letter: MailMessage, onRejected?: (error: unknown) => void): Promise<'accepted' | 'refused'>;
+}
+
+interface QueuedMessage {
+  letter: MailMessage;
+  tries: number;
+  due: number;
+  /** Why the last attempt failed. */
+  failure?: string;
 }
 
 export const QUEUED_EMAILS_MAX = 1000;
 const RETRY = { firstMs: 30_000, mostMs: 3_600_000 };
 
 export class OutgoingMailQueue implements LifecycleService {
-  private readonly waiting = new Map<string, { letter: MailMessage; tries: number; due: number }>();
+  private readonly waiting = new Map<string, QueuedMessage>();
   private readonly background: BackgroundTasks;
   private wake: (() => void) | undefined;
   private isSending = false;
@@ -72,6 +83,11 @@ export class OutgoingMailQueue implements LifecycleService {
 
   get isOn(): boolean {
     return this.deps.carrier !== undefined;
+  }
+
+  /** Why the newest delayed message could not be sent, if there is one. */
+  get problem(): string | undefined {
+    return this.isOn ? [...this.waiting.values()].findLast(({ failure }) => failure)?.failure : undefined;
   }
 
   async start(): Promise<void> {
@@ -163,25 +179,30 @@ export class OutgoingMailQueue implements LifecycleService {
     });
   }
 
-  private async attempt(item: { letter: MailMessage; tries: number; due: number }): Promise<void> {
+  private async attempt(item: QueuedMessage): Promise<void> {
     const { carrier, clock, log, store } = this.deps;
-    const { id, until } = item.letter;
+    const { id, to, until } = item.letter;
+    const recordFailure = (error: unknown) => {
+      // Servers quote the address, which could not be erased from the log.
+      item.failure = sanitiseForDisplay(getErrorMessage(error).replaceAll(to, 'recipient'));
+    };
     let outcome: 'accepted' | 'refused' | 'too old' = 'too old';
     if (until > clock.now() && carrier !== undefined) {
       try {
         // Shutdown does not wait for a slow server: the message is on disk and is sent after the next start.
-        outcome = await raceWithAbortSignal(carrier.carry(item.letter), this.background.signal);
+        outcome = await raceWithAbortSignal(carrier.carry(item.letter, recordFailure), this.background.signal);
       } catch (error) {
         if (this.background.signal.aborted) return;
+        recordFailure(error);
         item.tries += 1;
         const delay = getExponentialDelayMs(item.tries - 1, RETRY);
         item.due = clock.monotonic() + delay;
-        log.warn({ letter: id, err: error, againInMs: delay }, 'failed to send an e-mail; will retry');
+        log.warn({ letter: id, failure: item.failure, againInMs: delay }, 'failed to send an e-mail; will retry');
         return;
       }
     }
     if (outcome === 'accepted') log.info({ letter: id }, 'e-mail sent');
-    else log.warn({ letter: id, reason: outcome }, 'gave up sending an e-mail');
+    else log.warn({ letter: id, reason: outcome, failure: item.failure }, 'gave up sending an e-mail');
     // A newer message with the same id may have replaced this one in the meantime.
     if (this.waiting.get(id) !== item) return;
     this.waiting.delete(id);

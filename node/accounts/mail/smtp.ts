@@ -13,6 +13,16 @@ export interface SmtpOptions {
 
 /** Timeout for each SMTP step, so that an unresponsive server does not block the queue. */
 const STEP_TIMEOUT_MS = 20_000;
+/** Enhanced status codes (RFC 3463) for a bad recipient, an unusable mailbox, and a message's size or content. */
+const UNDELIVERABLE_STATUS = /^5\.(1\.([1-46]|10)|2\.[1-3]|3\.4|6\.\d+)$/;
+/** Servers without enhanced status codes use 550 both for unknown recipients and for these problems. */
+const SETUP_WORDS = /relay|rcpthosts|auth|sender|helo|tls|denied|blocked|prohibit|policy/i;
+
+interface SmtpFailure {
+  code?: string;
+  command?: string;
+  response?: string;
+}
 
 export class Smtp implements MailTransport {
   private readonly transport: ReturnType<typeof createTransport>;
@@ -39,7 +49,10 @@ export class Smtp implements MailTransport {
     );
   }
 
-  async carry({ id, to, subject, text, replyTo, until }: MailMessage): Promise<'accepted' | 'refused'> {
+  async carry(
+    { id, to, subject, text, replyTo, until }: MailMessage,
+    onRejected?: (error: unknown) => void,
+  ): Promise<'accepted' | 'refused'> {
     try {
       const headers = { 'Auto-Submitted': 'auto-generated' };
       // Retries reuse the Message-ID so that mail clients deduplicate them. A new message with the same `id` has a
@@ -48,12 +61,23 @@ export class Smtp implements MailTransport {
       await this.transport.sendMail({ to, subject, text, headers, messageId, ...(replyTo ? { replyTo } : {}) });
       return 'accepted';
     } catch (error) {
-      const { code, responseCode } = error as { code?: string; responseCode?: number };
-      // Only a 5xx about this message is permanent. The administrator can fix authentication and connection errors.
-      const isFinal =
-        (code === 'EENVELOPE' || code === 'EMESSAGE') && (responseCode === undefined || responseCode >= 500);
-      if (isFinal) return 'refused';
-      throw error;
+      if (!isUndeliverable(error as SmtpFailure)) throw error;
+      onRejected?.(error);
+      return 'refused';
     }
   }
+}
+
+/**
+ * Whether the recipient or the content was rejected permanently. Servers also use 5xx for what the administrator can
+ * fix, such as a missing password, a forbidden sender or no permission to relay, so unclear responses do not count.
+ */
+function isUndeliverable({ code, command, response }: SmtpFailure): boolean {
+  if (code !== 'EENVELOPE' && code !== 'EMESSAGE') return false;
+  if (response === undefined) return true;
+  if (command === 'MAIL FROM') return false;
+  const status = /^5\d\d[ -]#?(5\.\d+\.\d+)/.exec(response)?.[1];
+  if (status !== undefined) return UNDELIVERABLE_STATUS.test(status);
+  if (command !== 'RCPT TO') return response.startsWith('552');
+  return /^(501|55[0-3])/.test(response) && !SETUP_WORDS.test(response.replace(/<[^>]*>/g, ''));
 }

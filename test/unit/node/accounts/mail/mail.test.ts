@@ -101,10 +101,29 @@ it('retains a deferred message on disk and sends it after a restart', async () =
   await server.received(1);
 });
 
-it('gives up on a message that the server rejects permanently', async () => {
-  server.refuse = '550 nobody here';
+it.each([
+  ['RCPT', '550 nobody here'],
+  ['RCPT', '550 5.1.1 User unknown in relay recipient table'],
+  ['DATA', '552 5.3.4 too large'],
+])('gives up on a message, with the reason, if %s gets "%s"', async (refuseAt, refuse) => {
+  Object.assign(server, { refuseAt, refuse });
   const transport = await createMailTransport(options({}));
-  expect(await transport?.carry(message())).toBe('refused');
+  const reasons: unknown[] = [];
+  expect(await transport?.carry(message(), (error) => reasons.push(error))).toBe('refused');
+  expect(String(reasons)).toContain(refuse);
+});
+
+it.each([
+  ['MAIL', '550 unknown address'],
+  ['RCPT', '530 sign in first'],
+  ['RCPT', '554 5.7.1 Relay access denied'],
+  ['RCPT', '550 relay not permitted'],
+  ['RCPT', '550 5.1.8 unknown domain of the sender'],
+  ['DATA', '554 the address is not verified'],
+])('retries a message if %s gets the set-up error "%s"', async (refuseAt, refuse) => {
+  Object.assign(server, { refuseAt, refuse });
+  const transport = await createMailTransport(options({}));
+  await expect(transport?.carry(message())).rejects.toThrow(refuse);
 });
 
 it('rejects a message if the queue is full or mail is disabled', async () => {
