@@ -51,6 +51,15 @@ export class RoCrateBuilder {
     return { '@id': id };
   }
 
+  /** Replaces a field of an existing entity. */
+  set(id: string, field: string, value: JsonValue): void {
+    Object.assign(this.entities.get(id) ?? {}, { [field]: value });
+  }
+
+  linked(from: string, property: string): RoCrateEntityRef[] {
+    return Array.from(this.links.get(from)?.get(property) ?? [], (id) => ({ '@id': id }));
+  }
+
   link(from: string, property: string, ...to: readonly RoCrateEntityRef[]): void {
     const properties = this.links.get(from) ?? new Map<string, Set<string>>();
     this.links.set(from, properties);

@@ -30,8 +30,8 @@ const JOBS_MAX = 10_000;
 const PROFILES = [
   ['https://w3id.org/ro/wfrun/process/0.5', 'Process Run Crate'],
   ['https://w3id.org/ro/wfrun/workflow/0.5', 'Workflow Run Crate'],
-  ['https://w3id.org/ro/wfrun/provenance/0.5', 'Provenance Run Crate'],
 ] as const;
+const PROVENANCE_PROFILE = 'https://w3id.org/ro/wfrun/provenance/0.5';
 const BIOSCHEMAS = 'https://bioschemas.org/profiles';
 const STATUS = 'http://schema.org';
 const WORKFLOW = ['SoftwareSourceCode', 'ComputationalWorkflow', 'HowTo'];
@@ -64,6 +64,9 @@ export function addInvocationToRoCrate(
   crate.say('hasPart', workflow);
   crate.say('mainEntity', workflow);
   const action = writer.run(invocation, main);
+  // As in Galaxy, the root mentions only the main run and its collections, so that readers can find that run there.
+  crate.say('mentions', action, ...writer.collectionsOf(action));
+  if (writer.hasFullProvenance()) crate.conformsTo(PROVENANCE_PROFILE, 'Provenance Run Crate', '0.5');
   const engine = crate.add('#engine', 'SoftwareApplication', {
     name: 'Galaxy workflow engine',
     url: 'https://galaxyproject.org/',
@@ -82,6 +85,9 @@ class RunWriter {
   readonly controls: RoCrateEntityRef[] = [];
   /** Ids of the collections already described. Many jobs can read one collection, which is described only once. */
   private readonly described = new Set<string>();
+  /** Ids of the tools and workflows that are the instrument of an action. */
+  private readonly executed = new Set<string>();
+  private readonly workflows = new Set<string>();
   private jobsLeft = JOBS_MAX;
 
   constructor(
@@ -92,6 +98,7 @@ class RunWriter {
 
   workflow(definition: WorkflowDefinition, id: string, type: string[], file: JsonObject = {}): RoCrateEntityRef {
     const { crate } = this;
+    this.workflows.add(id);
     const { license, creator } = definition.rest;
     const language = crate.add('https://w3id.org/workflowhub/workflow-ro-crate#galaxy', 'ComputerLanguage', {
       name: 'Galaxy',
@@ -149,7 +156,7 @@ class RunWriter {
       actionStatus: `${STATUS}/${isFailed ? 'Failed' : isOver ? 'Completed' : 'Active'}ActionStatus`,
     });
     const id = action['@id'];
-    crate.say('mentions', action);
+    this.executed.add(workflow);
     for (const [index, step] of definition.steps.entries()) {
       if (isInputStepType(step.type)) {
         const given = resolveStepOutput(invocation, index, 'output');
@@ -174,6 +181,20 @@ class RunWriter {
     return action;
   }
 
+  /** Whether every workflow has tools and every tool has a run, as the Provenance Run Crate profile requires. */
+  hasFullProvenance(): boolean {
+    return [...this.workflows].every((workflow) => {
+      const tools = this.crate.linked(workflow, 'hasPart');
+      return tools.length > 0 && tools.every((tool) => this.executed.has(tool['@id']));
+    });
+  }
+
+  /** Returns the collections among an action's inputs and outputs. */
+  collectionsOf(action: RoCrateEntityRef): RoCrateEntityRef[] {
+    const values = ['object', 'result'].flatMap((property) => this.crate.linked(action['@id'], property));
+    return values.filter((value) => this.described.has(value['@id']));
+  }
+
   private jobs(invocation: ResolvedWorkflowInvocation, index: number, step: WorkflowStep): RoCrateEntityRef[] {
     const ids = getExistingStepJobs(invocation, index).slice(0, this.jobsLeft);
     this.jobsLeft -= ids.length;
@@ -186,6 +207,7 @@ class RunWriter {
   private job(job: JobRecord, instrument: RoCrateEntityRef): RoCrateEntityRef {
     const { crate } = this;
     const { outcome } = job;
+    this.executed.add(instrument['@id']);
     const action = crate.add(`#job-${job.id}`, 'CreateAction', {
       name: `Run of ${job.tool} ${job.toolVersion}`,
       description: redactNodePaths(outcome?.commandLine ?? '') || undefined,
@@ -260,7 +282,8 @@ class RunWriter {
     const reference = this.entity(given, `${action}-${parameter.split('#').at(-1)}`, name);
     crate.link(reference['@id'], 'exampleOfWork', { '@id': parameter });
     crate.link(action, property, reference);
-    if (given.kind === 'collection') crate.say('mentions', reference);
+    // Only the run shows whether a step was mapped over a collection.
+    if (given.kind === 'collection') crate.set(parameter, 'additionalType', 'Collection');
   }
 
   private entity(given: InvocationInput, id: string, name: string): RoCrateEntityRef {
@@ -278,8 +301,8 @@ class RunWriter {
     const { crate, view } = this;
     const record = view.get('collection', id);
     const reference = crate.add(`#collection-${id}`, 'Collection', { name: record?.name ?? id });
-    if (this.described.has(id)) return reference;
-    this.described.add(id);
+    if (this.described.has(reference['@id'])) return reference;
+    this.described.add(reference['@id']);
     for (const one of record ? iterateCollectionDatasets(view, record) : [])
       crate.link(reference['@id'], 'hasPart', this.dataset(one.id));
     return reference;

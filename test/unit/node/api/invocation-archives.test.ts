@@ -8,6 +8,7 @@ import {
   buildToolStep,
   buildWorkflowStep,
 } from '../../../fixtures/node/workflows/invocations/workflows.js';
+import { eventually } from '../../../support/stand-alone.js';
 import { readZipTexts } from '../../../support/zip.js';
 
 interface CrateEntity {
@@ -88,9 +89,9 @@ beforeAll(async () => {
 
 afterAll(closeTestApis);
 
-async function download(format: string, more = {}) {
+async function download(format: string, more = {}, which = invocation) {
   const body = { model_store_format: format, include_hidden: true, ...more };
-  const prepared = await anna.post(`/api/invocations/${invocation}/prepare_store_download`, body);
+  const prepared = await anna.post(`/api/invocations/${which}/prepare_store_download`, body);
   const { storage_request_id: id } = prepared.body;
   const url = `/api/short_term_storage/${id}`;
   expect((await anna.get(`${url}/ready`)).text).toBe('true');
@@ -150,6 +151,35 @@ it('exports an invocation as an RO-Crate that describes the workflow, the run, e
   expect(texts[decodeURIComponent(created ?? '')]).toMatch(/^made by /);
   // There is one action for the run, one for the subworkflow run and one for each of the two jobs.
   expect(actions).toHaveLength(4);
+  expect(references(root.mentions)).toEqual([run['@id']]);
+  expect(references(root.conformsTo)).toContain('https://w3id.org/ro/wfrun/provenance/0.5');
+});
+
+it('a run whose tool had no job is a Workflow Run Crate, but not a Provenance Run Crate', async () => {
+  const history = (await anna.post('/api/histories', {})).body.id;
+  const empty = { history_id: history, name: 'empty', collection_type: 'list', element_identifiers: [] };
+  const collection = (await anna.post('/api/dataset_collections', empty)).body.id;
+  const outputs = [{ output: 'output', label: 'unchanged', uuid: '' }];
+  const paused = buildTestWorkflow(
+    buildWorkflowStep('data_collection_input', { state: { collection_type: 'list' }, outputs }),
+    buildWorkflowStep('pause', { connections: [{ input: 'input', from: { step: 0, output: 'output' } }] }),
+    buildToolStep('cat1', { input1: [1, 'output'] }, { tool }),
+  );
+  const saved = await anna.post('/api/workflows', { workflow: serializeGaWorkflow(paused) });
+  const sent = { history_id: history, inputs: { 0: { src: 'hdca', id: collection } } };
+  const invoked = await anna.post(`/api/workflows/${saved.body.id}/invocations`, sent);
+  expect(invoked.status, invoked.text).toBe(200);
+  const { id } = invoked.body;
+  await eventually('scheduling has begun', async () => (await anna.get(`/api/invocations/${id}`)).body.state !== 'new');
+  const graph = graphOf(await readZipTexts((await download('rocrate.zip', {}, id)).bytes));
+  const ofRoot = (property: string) => references(graph.get('./')?.[property]).map((one) => graph.get(one));
+  expect(ofRoot('conformsTo').map((one) => one?.name)).toEqual([
+    'Process Run Crate',
+    'Workflow Run Crate',
+    'Workflow RO-Crate',
+  ]);
+  expect(ofRoot('mentions').map((one) => one?.['@type'])).toEqual(['CreateAction', 'Collection']);
+  expect([...graph.values()].find(({ name }) => name === 'unchanged')?.additionalType).toBe('Collection');
 });
 
 it('an RO-Crate without files still lists the run’s datasets', async () => {
