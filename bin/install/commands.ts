@@ -149,6 +149,15 @@ function addServiceCommands(
     );
   for (const flag of dependentFlags) install.addOption(flag.helpGroup('With --domain:'));
 
+  if (kind === 'node') {
+    withFlags(service.command('allow-containers'))
+      .description(
+        'Let the stopped service run rootless containers: give its user a home folder and subordinate ids, and allow set-uid programs.',
+      )
+      .addHelpText('after', example(`sudo ${name} service allow-containers`))
+      .action((flags: ServiceFlags) => runCommandAndExit(() => allowContainers(flags, rootOf(flags)), flags));
+  }
+
   withFlags(service.command('uninstall'))
     .description(
       'Stop the service, remove its unit, and undo --domain. The data folder and the system user are not removed.',
@@ -176,6 +185,26 @@ function addServiceCommands(
         return 0;
       }, flags),
     );
+}
+
+async function allowContainers(flags: ServiceFlags, root: string): Promise<number> {
+  const { applyContainerSetup, planContainerSetup } = await import('./containers.js');
+  const plan = planContainerSetup(root);
+  const { user, home, commands, file } = plan;
+  if (!flags.print) applyContainerSetup(plan, root);
+  printResult(flags, { installed: !flags.print, user, home, commands, files: [file.path] }, () =>
+    flags.print
+      ? [
+          ...commands.map((command) => `# Would run: ${command.join(' ')}`),
+          `# Would enable lingering for ${user}, and write ${file.path}:`,
+          file.text.trimEnd(),
+        ]
+      : [
+          `The service may now run rootless containers as ${user}. Their images are stored in ${home}.`,
+          'Next: set tools.container, and run: sudo systemctl start galaxy-node',
+        ],
+  );
+  return 0;
 }
 
 /**

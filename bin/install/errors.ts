@@ -27,6 +27,16 @@ export const systemServiceInstallErrors = defineErrors('service', {
     say: 'There is no unit {file}.',
     mend: 'A service that came with the Debian package is removed with that package.',
   },
+  'no-service-user': {
+    kind: 'not-found',
+    say: 'This machine has no galaxy-node service with a user of its own.',
+    mend: 'Run `galaxy-node service install` first.',
+  },
+  running: {
+    kind: 'conflict',
+    say: 'The service {unit} is running, so its user cannot be modified; nothing was changed.',
+    mend: 'Wait until no job is running, run `systemctl stop {unit}`, and repeat the command.',
+  },
   unusable: {
     kind: 'bad-request',
     say: 'The user {user} cannot run {path}: {reason}.',

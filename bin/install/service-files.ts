@@ -24,9 +24,24 @@ export type SystemdFileInstalledBy = 'package' | 'administrator';
 
 export const GENERATED_SYSTEMD_UNIT_MARKER =
   '# Part of Distributed Galaxy, and replaced with it. Keep your own changes apart: systemctl edit';
-/** First systemd version that supports DelegateSubgroup. Older ones warn about it, and Delegate alone is of no use. */
+/** First systemd version that gets the drop-in for job cgroups. */
 export const JOB_CGROUPS_SYSTEMD_VERSION_MIN = 254;
-export const JOB_CGROUPS_DROP_IN = '# A control group for each job.\n[Service]\nDelegate=yes\nDelegateSubgroup=node\n';
+const NODE_SLICE = 'system-galaxy_node.slice';
+/**
+ * Gives the node a cgroup for jobs beside its unit's. With `Delegate=`, running jobs would keep controllers enabled in
+ * the unit's own group, where newer systemd then cannot start the node. Moving a process between two groups needs write
+ * access to `cgroup.procs` of their common parent.
+ */
+export const JOB_CGROUPS_DROP_IN = `# A control group for each job, outside the unit, so that the node can restart while jobs run.
+[Service]
+Slice=${NODE_SLICE}
+# These settings make systemd enable the three controllers in the slice.
+CPUWeight=100
+MemoryAccounting=yes
+TasksAccounting=yes
+ExecStartPre=-+/bin/sh -ec 'cd /sys/fs/cgroup/system.slice/${NODE_SLICE}; mkdir -p galaxy-jobs; chown "$$USER" cgroup.procs galaxy-jobs galaxy-jobs/cgroup.subtree_control'
+`;
+export const NO_HOME_FOLDER = '/nonexistent';
 export const SYSTEMD_DEFAULT_PATH = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin';
 
 export function getProgramName(kind: DataFolderKind): string {
@@ -54,6 +69,7 @@ export function getServiceFilePaths(kind: DataFolderKind, origin: SystemdFileIns
   return {
     unit: `${system}/systemd/system/${program}.service`,
     jobGroups: `${system}/systemd/system/${program}.service.d/job-groups.conf`,
+    containers: `${system}/systemd/system/${program}.service.d/containers.conf`,
     user: `${system}/sysusers.d/${program}.conf`,
     environment: `/etc/distributed-galaxy/${program}.env`,
     manual: `${share}/man/man1/${program}.1`,
@@ -115,12 +131,30 @@ AmbientCapabilities=CAP_NET_BIND_SERVICE`,
 };
 
 /**
+ * Renders the drop-in that lets the node's user run rootless containers.
+ * @throws `service/bad-path`
+ */
+export function renderContainersDropIn({ uid, home }: { uid: number; home: string }): string {
+  return `# Rootless containers. Podman gets their control groups from the user's own service manager.
+[Unit]
+Wants=user@${uid}.service
+After=user@${uid}.service
+
+[Service]
+# newuidmap, fusermount and some builds of Apptainer are set-uid programs.
+NoNewPrivileges=no
+Environment=XDG_RUNTIME_DIR=/run/user/${uid}
+ReadWritePaths=${quoteUnitWord(`-${home}`)} -/run/user/${uid} /var/tmp
+`;
+}
+
+/**
  * Renders the systemd-sysusers entry. The user has no home folder, because all state is in the data folder.
  * @throws `service/bad-user`
  */
 export function renderSysusersEntry({ kind, user }: Pick<SystemdService, 'kind' | 'user'>): string {
   if (!/^[a-z_][\w-]{0,30}$/i.test(user) || user === 'root') throw systemServiceInstallErrors('bad-user', { user });
-  return `u ${user} - "Galaxy ${kind}" /nonexistent\n`;
+  return `u ${user} - "Galaxy ${kind}" ${NO_HOME_FOLDER}\n`;
 }
 
 export function renderSystemdEnvironmentFile(kind: DataFolderKind): string {

@@ -159,10 +159,12 @@ export function installService(plan: ServiceInstallPlan): void {
  * removed.
  */
 export function listInstalledServiceFiles(kind: DataFolderKind, root: string): string[] {
-  const { unit, jobGroups, user, manual, completion } = getServiceFilePaths(kind, 'administrator');
+  const { unit, jobGroups, containers, user, manual, completion } = getServiceFilePaths(kind, 'administrator');
   if (!existsSync(join(root, unit))) throw systemServiceInstallErrors('not-installed', { file: join(root, unit) });
   // Remove the unit last, so that an interrupted uninstall can be re-run.
-  return [jobGroups, user, manual, ...Object.values(completion), unit].filter((path) => existsSync(join(root, path)));
+  return [jobGroups, containers, user, manual, ...Object.values(completion), unit].filter((path) =>
+    existsSync(join(root, path)),
+  );
 }
 
 export function uninstallService(kind: DataFolderKind, root: string, paths: readonly string[]): void {

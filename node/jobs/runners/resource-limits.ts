@@ -1,6 +1,6 @@
 /**
  * Enforces memory, core and process limits on local runs: with a cgroup per run if possible, or else with per-process
- * limits. The cgroups are created below the node's own, so the node's limits also apply to its jobs.
+ * limits. The cgroups are created in the node's own group or systemd slice, whose limits therefore also apply.
  */
 import { accessSync, constants, existsSync, mkdirSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs';
 import { totalmem } from 'node:os';
@@ -59,13 +59,13 @@ export function detectResourceLimitBackend(
 }
 
 /**
- * Probes cgroup v2. Only the root or a group without processes can delegate controllers, so this uses the root, or the
- * parent of a group named `node` (systemd: `Delegate=yes` and `DelegateSubgroup=node`).
+ * Probes cgroup v2. Only the root or a group without processes can delegate controllers, so this uses the root, the
+ * parent of a group named `node` (systemd's `DelegateSubgroup=node`), or the group that our unit creates beside its own.
  */
 function version2({ root, own }: CgroupHostInfo): ResourceLimitBackend | undefined {
   const path = /^0::(.*)$/m.exec(own)?.[1];
-  if (path === undefined || (path !== '/' && basename(path) !== 'node')) return undefined;
-  const folder = join(root, dirname(path));
+  if (path === undefined) return undefined;
+  const folder = join(root, dirname(path), path === '/' || basename(path) === 'node' ? '' : 'galaxy-jobs');
   const offered = textOf(join(folder, 'cgroup.controllers')).split(/\s+/);
   if (!CONTROLLERS.every((name) => offered.includes(name))) return undefined;
   writeFileSync(join(folder, 'cgroup.subtree_control'), CONTROLLERS.map((name) => `+${name}`).join(' '));

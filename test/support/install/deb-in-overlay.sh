@@ -26,8 +26,8 @@ rm -f /usr/sbin/policy-rc.d /usr/bin/node /usr/bin/npm
 
 dpkg -i /run/first.deb
 if grep -E 'start|enable' /run/told; then exit 1; fi
-grep DelegateSubgroup /usr/lib/systemd/system/galaxy-node.service.d/job-groups.conf
-said=$(systemd-analyze verify galaxy-node.service galaxy-coordinator.service 2>&1 | grep -v DelegateSubgroup || true)
+grep galaxy-jobs /usr/lib/systemd/system/galaxy-node.service.d/job-groups.conf
+said=$(systemd-analyze verify galaxy-node.service galaxy-coordinator.service 2>&1 || true)
 [ -z "$said" ]
 zcat /usr/share/man/man1/galaxy-coordinator.1.gz | grep -c 'receipt verify'
 bash -c 'source /usr/share/bash-completion/completions/galaxy-node && complete -p galaxy-node'

@@ -4,6 +4,7 @@ import { dirname, join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { DEB_MAINTAINER_SCRIPTS, STOP_NODE_SHELL_FUNCTION } from '../../../../bin/build/deb-scripts.js';
 import { shouldUseSystemServiceDataFolder } from '../../../../bin/install/before-command.js';
+import { planContainerSetup } from '../../../../bin/install/containers.js';
 import { findInstalledService } from '../../../../bin/install/find-service.js';
 import {
   getServiceDefaults,
@@ -98,4 +99,25 @@ describe('the Debian package', () => {
     for (const input of Object.values(DEB_MAINTAINER_SCRIPTS))
       expect(spawnSync('sh', ['-n'], { input }).status).toBe(0);
   });
+});
+
+it('allowing containers adds a home folder and unused id ranges, unless the user has them', () => {
+  const root = scratchFolder();
+  onTestFinished(root.remove);
+  const write = (path: string, text: string) => writeFileSync(join(root.path, 'etc', path), text);
+  expect(() => planContainerSetup(root.path)).toThrow('no galaxy-node service');
+  mkdirSync(join(root.path, 'etc/systemd/system'), { recursive: true });
+  write('systemd/system/galaxy-node.service', renderSystemdUnit(service));
+  write('passwd', 'galaxy-node:x:990:990::/nonexistent:/bin/false\n');
+  write('subuid', 'ada:600000:1000\nbob:100000:65536\n');
+  expect(planContainerSetup(root.path).commands[0]?.join(' ')).toContain(
+    '--home /var/lib/galaxy-node-containers --add-subuids 601000-666535 --add-subgids 524288-589823 galaxy-node',
+  );
+
+  write('passwd', 'galaxy-node:x:990:990::/srv/galaxy:/bin/false\n');
+  write('subuid', 'galaxy-node:100000:65536\n');
+  write('subgid', '990:100000:65536\n');
+  const { commands, file } = planContainerSetup(root.path);
+  expect(commands).toEqual([]);
+  expect(file.text).toContain('\nReadWritePaths=-/srv/galaxy -/run/user/990 ');
 });

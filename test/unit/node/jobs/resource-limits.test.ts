@@ -6,6 +6,7 @@ import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, 
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
+import { JOB_CGROUPS_DROP_IN } from '../../../../bin/install/service-files.js';
 import type { JobRunSpec } from '../../../../node/jobs/run-spec.js';
 import { applyResourceLimits, detectResourceLimitBackend } from '../../../../node/jobs/runners/resource-limits.js';
 
@@ -56,4 +57,14 @@ it("creates a cgroup v2 group with the run's limits, and a script that enters it
     expect.stringContaining('memory.events'),
     true,
   ]);
+});
+
+it("uses the group beside the unit's, and enables no controller where systemd starts the node", () => {
+  const folder = join(root, 'slice', /mkdir -p ([\w-]+)/.exec(JOB_CGROUPS_DROP_IN)?.[1] ?? '');
+  for (const group of [folder, join(root, 'slice/unit')]) {
+    mkdirSync(group, { recursive: true });
+    writeFileSync(join(group, 'cgroup.controllers'), 'cpu memory pids\n');
+  }
+  expect(detectResourceLimitBackend({ root, own: '0::/slice/unit\n', path: '' })).toEqual({ by: 'cgroup v2', folder });
+  expect(readdirSync(join(root, 'slice/unit'))).toEqual(['cgroup.controllers']);
 });
