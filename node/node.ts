@@ -159,6 +159,7 @@ async function assemble(
     eraseUser: services.erasure.command,
     awayMs,
     url: () => site.listenUrl,
+    siteUrl: site.siteUrl,
     end: () => shutdown.exitAfterResponse(),
     stop: () => shutdown.stopAfterResponse(),
   });

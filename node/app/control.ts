@@ -33,6 +33,8 @@ export interface NodeControlCommandDeps {
   takePart: (record: JoinedNetworkRecord) => Promise<void>;
   /** The address that the node listens on. */
   url: () => string;
+  /** The base URL for links that users open. */
+  siteUrl?: () => string;
   /** Returns the default duration of `galaxy-node away`, used when the operator gives none. */
   awayMs: () => number;
   /** Exits the process after the command's response has been sent. */
@@ -53,7 +55,7 @@ export function createNodeControlCommands(deps: NodeControlCommandDeps): Record<
     ...createUserAdminHandlers({ accounts, histories }),
     ...(deps.eraseUser && { 'user-erase': deps.eraseUser }),
     'user-local-only': domain.userPlacement.command,
-    ...createWorkflowCliSocketHandlers(accounts, toolbox, deps.url),
+    ...createWorkflowCliSocketHandlers(accounts, toolbox, deps.url, deps.siteUrl),
     'missing-tools': () => listMissingWorkflowTools(accounts, core.log, toolbox),
     ...createJobCliCommandHandlers({ jobs, viewWith: (job) => histories.items.viewWithJob(job) }),
     ...createBundleControlCommands(() => neighbours.now.bundles),

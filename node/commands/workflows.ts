@@ -16,6 +16,8 @@ import { nodeCliCommandErrors, parseControlCommandArguments } from './users.js';
 export interface CliUserSession {
   /** The node's URL as seen from this machine. */
   url: string;
+  /** The base URL for links that users open. Older nodes do not send it. */
+  siteUrl?: string;
   username: string;
   /** The session token. `csrf` is needed to sign out again. */
   token: string;
@@ -50,6 +52,7 @@ export function createWorkflowCliSocketHandlers(
   accounts: Pick<Accounts, 'byLogin' | 'list' | 'record' | 'openSession'>,
   toolbox: Toolbox,
   url: () => string,
+  siteUrl = url,
 ): WorkflowCliSocketHandlers {
   const accountOf = async (login: string | null) => {
     if (login !== null) {
@@ -69,7 +72,7 @@ export function createWorkflowCliSocketHandlers(
       const { id, username, deleted } = await accounts.record(await accountOf(login));
       if (deleted) throw nodeCliCommandErrors('no-user', { login: login ?? username });
       const { token, session } = await accounts.openSession(id);
-      return { url: toLocalUrl(url()), username, token, csrf: session.csrf };
+      return { url: toLocalUrl(url()), siteUrl: toLocalUrl(siteUrl()), username, token, csrf: session.csrf };
     },
     async 'tools-there'(args) {
       const found: WorkflowToolAvailability = { missing: [], changes: [] };

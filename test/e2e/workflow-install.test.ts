@@ -131,7 +131,9 @@ describe.skipIf(PACKAGES === '' && process.env.CI !== 'true')('galaxy-node workf
     const unconfirmed = await command('workflow', 'install', workflowFile(['one']));
     expect(unconfirmed).toMatchObject({
       code: 1,
-      stderr: expect.stringMatching(`(?:.|\n)*ada/text@${revision}(?:.|\n)*--yes`),
+      stderr: expect.stringMatching(
+        `(?:.|\n)*ada/text@${revision}(?:.|\n)*conda channels.*${at('channel')}(?:.|\n)*--yes`,
+      ),
     });
     expect(shed.asked).toEqual([]);
   });

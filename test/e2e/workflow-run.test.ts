@@ -23,6 +23,7 @@ import { eventually, signUpTestUser, startStandaloneTestNode } from '../support/
 
 const WORKFLOWS = join(packageRoot(), 'test/data/workflows');
 const DATA = join(packageRoot(), 'node/toolbox/tools/test-data');
+const PUBLIC_URL = 'http://galaxy.example.org';
 const data = (name: string) => join(DATA, name);
 const genome = `genome=${data('lambda.fa')}`;
 const pair = [`forward reads=${data('reads_1.fastq.gz')}`, `reverse reads=${data('reads_2.fastq.gz')}`];
@@ -47,7 +48,11 @@ let url: string;
 let visitor: SimulatedUser;
 
 beforeAll(async () => {
-  ({ url } = await startStandaloneTestNode({ folder, listen: '127.0.3.31' }));
+  ({ url } = await startStandaloneTestNode({
+    folder,
+    listen: '127.0.3.31',
+    more: ['--set', `publicUrl=${PUBLIC_URL}`],
+  }));
   ({ visitor } = await signUpTestUser(url, 'ada'));
 });
 
@@ -105,6 +110,7 @@ describe('galaxy-node workflow', () => {
       expect(result.outputs).toMatchObject([
         { output: 'selected', file: join(scratch.path, output, 'selected.tabular') },
       ]);
+      expect(result.url).toBe(`${PUBLIC_URL}/workflows/invocations/${result.invocation}`);
       results.push(result);
     }
     expect(results[1]?.workflow).toBe(results[0]?.workflow);

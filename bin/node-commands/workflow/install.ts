@@ -17,6 +17,7 @@ import {
   installWorkflowTools,
   planWorkflowToolInstalls,
 } from '../../../node/commands/tool-admin/workflow-install.js';
+import { formatCondaChannels } from '../../../node/toolbox/requirements/conda-create.js';
 import { formatRepositoryLabel, shedHost } from '../../../node/toolbox/shed/names.js';
 import type { WorkflowDefinition } from '../../../node/workflows/definition.js';
 import { systemClock } from '../../../protocol/runtime/clock.js';
@@ -54,7 +55,11 @@ export async function runWorkflowToolsInstallCommand(
     ]);
     progress.say(`The workflow needs ${pluralise(planned.length, 'more tool')}:`);
     for (const line of formatColumns([['REPOSITORY', 'TOOL SHED', 'TOOL'], ...rows])) progress.say(`  ${line}`);
-    progress.say(`Their repository dependencies${flags.programs ? ' and conda packages' : ''} will be installed too.`);
+    progress.say('Their repository dependencies will be installed too.');
+    if (flags.programs) {
+      const channels = formatCondaChannels(options['tools.condaChannels']);
+      progress.say(`Their programs will come from these conda channels (tools.condaChannels): ${channels}.`);
+    }
     if (!flags.yes) await promptConfirmation('The code of these tools will run on this machine. Install them?', signal);
   }
   const install = async () => ({

@@ -73,7 +73,7 @@ export async function runWorkflow(
   const client = new GalaxyApiClient(session.url);
   client.useSession(session.token);
   try {
-    return await new WorkflowRunner(client, wish, telling, signal).run();
+    return await new WorkflowRunner(client, wish, telling, signal).run(session.siteUrl ?? session.url);
   } catch (error) {
     throw signal.aborted ? signal.reason : toCommandError(error);
   } finally {
@@ -102,7 +102,7 @@ class WorkflowRunner {
     this.aborted.catch(() => {});
   }
 
-  async run(): Promise<CliWorkflowRunResult> {
+  async run(siteUrl: string): Promise<CliWorkflowRunResult> {
     const { definition, output, history: name } = this.request;
     const workflow = await this.importWorkflow();
     const { id: history } = await this.post<{ id: string }>('/api/histories', { name: name ?? definition.name });
@@ -123,7 +123,7 @@ class WorkflowRunner {
       workflow,
       history,
       state: ended.state,
-      url: new URL(`/workflows/invocations/${invocation.id}`, this.client.base).toString(),
+      url: new URL(`/workflows/invocations/${invocation.id}`, siteUrl).toString(),
       outputs: output === undefined ? [] : await this.downloadOutputs(ended, output),
       values: ended.output_values,
       problems: progress.isWell ? [] : [...formatInvocationMessages(ended), ...(await this.failures(invocation.id))],

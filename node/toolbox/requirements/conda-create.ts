@@ -131,7 +131,9 @@ export class CondaEnvironmentCreator {
       const invalid = packages.find((one) => !SPECIFICATION.test(one));
       if (invalid !== undefined) throw new Error(`"${invalid}" is not a valid package for conda.`);
       const program = this.program();
-      say(`${counter} Creating the environment for ${packages.join(', ')}.`);
+      say(
+        `${counter} Creating the environment for ${packages.join(', ')} from ${formatCondaChannels(this.settings.channels)}.`,
+      );
       const state = await runWithTimeout(this.deps.clock, CREATE_MS, signal, async (limit) => {
         const progress = { signal: limit, say };
         const lock = await this.lock(progress);
@@ -279,4 +281,9 @@ function isWritableFolder(path: string | undefined): boolean {
   } catch {
     return false;
   }
+}
+
+/** Lists conda channels for display, without the password or token that a private channel's URL may contain. */
+export function formatCondaChannels(channels: readonly string[]): string {
+  return channels.map((one) => one.replace(/\/\/[^/]*@/, '//').replace(/^(http.*?)\/t\/[^/]+/, '$1')).join(', ');
 }
