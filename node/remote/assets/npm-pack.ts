@@ -42,6 +42,8 @@ export async function downloadNpmPackageArchives(
   const names = wanted.map(({ name, version }) => `${name}@${version}`);
   const args = ['pack', ...names, '--fetch-retries=0', '--json', '--ignore-scripts', '--silent'];
   args.push('--no-update-notifier', ...(await cacheFor(folder)));
+  // An outer npm command passes its own flags on through the environment.
+  args.push('--pack-destination=.', '--dry-run=false');
   // When running under `npm ci`, use that same npm installation.
   const within = process.env.npm_execpath;
   const script = within?.endsWith('.js') ? within : undefined;

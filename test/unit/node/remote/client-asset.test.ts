@@ -139,13 +139,14 @@ describe('fetching the client', () => {
 describe('npm', () => {
   const before = { ...process.env };
   afterEach(() => {
-    for (const name of ['HOME', 'PATH', 'npm_execpath', 'npm_config_cache', 'npm_config_registry']) {
+    const settings = ['cache', 'registry', 'pack_destination', 'dry_run'].map((name) => `npm_config_${name}`);
+    for (const name of ['HOME', 'PATH', 'npm_execpath', ...settings]) {
       if (before[name] === undefined) delete process.env[name];
       else process.env[name] = before[name];
     }
   });
 
-  it('fetches the client for a service user without a writable home folder', async () => {
+  it('fetches the client without a writable home folder, and despite the flags of an outer npm', async () => {
     const bytes = gzipSync(buildTarArchive(COMPLETE_PACKAGE));
     const integrity = `sha512-${createHash('sha512').update(bytes).digest('base64')}`;
     const registry = createServer((request, response) => {
@@ -160,6 +161,7 @@ describe('npm', () => {
     // Use a file as the home folder, because not even root can write below a file.
     await writeFile(join(parent, 'home'), '');
     delete process.env.npm_config_cache;
+    Object.assign(process.env, { npm_config_pack_destination: '..', npm_config_dry_run: 'true' });
     process.env.HOME = join(parent, 'home');
     process.env.npm_config_registry = `http://127.0.0.1:${(registry.address() as AddressInfo).port}/`;
     try {
