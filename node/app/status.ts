@@ -51,6 +51,10 @@ export function createStatusReports(
   const localData = { onlyHere: () => replication.onlyHere(), jobs, uploads: domain.uploads };
   const canStop = createCanStopCommand({
     ...localData,
+    uploadOwners: {
+      list: () => domain.uploads.listUnusedOwners(),
+      nameOf: async (account) => (await core.accounts.record(account)).email,
+    },
     absence: () => neighbours.now.absence,
     leaving: () => neighbours.now.leaving,
     drainState: () => drain.state,
@@ -65,6 +69,7 @@ export function createStatusReports(
       unloadedTools: toolbox.problems().length,
       areJobsLocked: jobs.isLocked,
       isolationProblem: jobs.isolationProblem,
+      mailProblem: domain.mail.problem,
       lagMs: replication.lagMs(),
       excludedSites: neighbours.now
         .facts()

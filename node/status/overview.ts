@@ -2,9 +2,11 @@
  * The administrator's summary on the /node page and in `status --watch`. It is polled every few seconds, so it loads no
  * accounts or file lists.
  */
+
 import { pluralise } from '../../protocol/runtime/text/amounts.js';
 import type { JobStateChange } from '../jobs/dispatch/tracker.js';
 import { phaseToJobState, type TrackedJob } from '../jobs/tracked.js';
+import { UNREPLICATED_WORK_HINT } from '../network/away/command.js';
 import type { NodeOptions } from '../options.js';
 import {
   findNodeHealthIssues,
@@ -78,6 +80,6 @@ export class NodeAdminOverviewService {
     if (isAlone) return { may: true, say: 'Yes. The node keeps its data and resumes at the next start.' };
     const left = this.deps.onlyHere();
     if (left === '') return { may: true, say: 'Yes. All user data on this node has a copy elsewhere.' };
-    return { may: false, say: `Not yet. Only this node has ${left}.` };
+    return { may: false, say: `Not yet. Only this node has ${left}. ${UNREPLICATED_WORK_HINT}` };
   }
 }

@@ -87,6 +87,17 @@ describe.skipIf(programPath('chromium') === undefined && process.env.CI !== 'tru
     await shows('#stop-say', 'Yes.');
   });
 
+  it('says what to do about an abandoned upload, and whose it is', async () => {
+    const headers = { 'tus-resumable': '1.0.0', 'upload-length': '10' };
+    const begun = await bob.visitor.fetch('/api/upload/resumable_upload/', { method: 'POST', headers });
+    await browser.page.reload();
+    await shows('#stop-say', /1 upload not finished.*Run galaxy-node away/);
+    await browser.page.click('#stop-ask');
+    await shows('#stop-more', 'belong to bob@example.org');
+    await browser.screenshot('abandoned-upload');
+    await bob.visitor.fetch(String(begun.headers.location), { method: 'DELETE', headers });
+  });
+
   it('saves replication limits and hours to the configuration file, and explains an invalid value', async () => {
     const { page } = browser;
     await page.getByLabel('Replication limit, MB/s').fill('12.5');

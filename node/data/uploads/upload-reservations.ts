@@ -76,6 +76,10 @@ export class UploadSpaceReservations {
     return [...this.uploads].filter(([, upload]) => upload.account === account).map(([id]) => id);
   }
 
+  accounts(): string[] {
+    return [...new Set(Array.from(this.uploads.values(), ({ account }) => account))];
+  }
+
   /**
    * Returns the extra bytes to reserve for an upload to resume. Non-zero if its reservation lapsed or its size is newly
    * declared.

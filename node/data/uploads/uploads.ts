@@ -63,7 +63,7 @@ export const TUS_UPLOAD_URL_PATH = '/api/upload/resumable_upload';
 /** File name suffix of a multipart upload that is still being received. */
 const PART = '.part';
 /** Days after which an unfinished or unused upload is removed. */
-const KEEP_DAYS = 7;
+export const UPLOAD_KEEP_DAYS = 7;
 /**
  * Days after which a claimed file is removed. Its job normally removes it, unless the request died before creating the
  * job.
@@ -120,7 +120,7 @@ export class Uploads implements LifecycleService {
       },
       uploadsMax: UPLOADS_MAX,
     });
-    this.store = new FileStore({ directory: this.incoming, expirationPeriodInMilliseconds: KEEP_DAYS * DAY_MS });
+    this.store = new FileStore({ directory: this.incoming, expirationPeriodInMilliseconds: UPLOAD_KEEP_DAYS * DAY_MS });
     this.handover = new AccountMoveUploadHandover(
       {
         carrying: deps.carrying,
@@ -132,7 +132,7 @@ export class Uploads implements LifecycleService {
         background: this.background,
         clock: deps.clock,
       },
-      { keepMs: KEEP_DAYS * DAY_MS, accountField: ACCOUNT },
+      { keepMs: UPLOAD_KEEP_DAYS * DAY_MS, accountField: ACCOUNT },
     );
     this.tus = new Server({
       path: TUS_UPLOAD_URL_PATH,
@@ -236,6 +236,11 @@ export class Uploads implements LifecycleService {
     return this.reservations.size + this.receiving.size;
   }
 
+  /** Returns the accounts that have unused resumable uploads. */
+  listUnusedOwners(): string[] {
+    return this.reservations.accounts();
+  }
+
   hasUnused(account: string): boolean {
     return this.reservations.idsOf(account).length > 0;
   }
@@ -271,7 +276,7 @@ export class Uploads implements LifecycleService {
    * @throws `uploads/not-found`, `uploads/incomplete`, `uploads/moving`, `uploads/arriving`
    */
   async claim(account: string, id: string, name?: string): Promise<UploadedFile> {
-    const missing = () => uploadErrors('not-found', { id, days: KEEP_DAYS });
+    const missing = () => uploadErrors('not-found', { id, days: UPLOAD_KEEP_DAYS });
     if (!UPLOAD_ID.test(id)) throw missing();
     await this.whenSettled(account);
     await this.handover.bring(account, id);
@@ -284,7 +289,7 @@ export class Uploads implements LifecycleService {
     const path = join(this.claimed, id);
     // The rename is atomic, so only one of two concurrent claims succeeds.
     await rename(from, path).catch((cause: unknown) => {
-      throw uploadErrors('not-found', { id, days: KEEP_DAYS }, { cause });
+      throw uploadErrors('not-found', { id, days: UPLOAD_KEEP_DAYS }, { cause });
     });
     const { ended, end } = createCompletion();
     this.claims.set(id, { account, ended });
@@ -462,7 +467,7 @@ export class Uploads implements LifecycleService {
   async sweep(): Promise<number> {
     let removed = 0;
     for (const [folder, days] of [
-      [this.incoming, KEEP_DAYS],
+      [this.incoming, UPLOAD_KEEP_DAYS],
       [this.claimed, KEEP_CLAIMED_DAYS],
     ] as const) {
       const oldest = (this.deps.expiryClock ?? this.deps.clock).now() - days * DAY_MS;

@@ -1,9 +1,11 @@
 /** The control commands `away` and `can-stop`. Each responds with readable text and with structured values. */
+
 import { z } from 'zod';
 import { NODE_ABSENCE_MS_MAX } from '../../../protocol/calls/handover.js';
 import type { ControlCommandHandler } from '../../../protocol/runtime/control.js';
 import { formatBytes, formatDuration, formatUtcDateTime, pluralise } from '../../../protocol/runtime/text/amounts.js';
 import { formatSchemaProblem, validateWithSchema } from '../../../protocol/runtime/text/schema-messages.js';
+import { UPLOAD_KEEP_DAYS } from '../../data/uploads/uploads.js';
 import type { DrainState } from '../drain/drain.js';
 import { describeReplicationLimits } from '../drain/estimate.js';
 import type { DrainDryRunReport } from '../drain/plan.js';
@@ -78,7 +80,11 @@ export interface CanStopCommandDeps {
   onlyHere: () => UnreplicatedChangeAndBlobCounts;
   jobs: { counts(): { queued: number; running: number }; readonly uploadsLeft: number; readonly undelivered: number };
   uploads: { readonly unused: number };
+  uploadOwners?: { list(): string[]; nameOf(account: string): Promise<string> };
 }
+
+export const UNREPLICATED_WORK_HINT = 'Run `galaxy-node away` to hand this over and stop the node.';
+const UPLOAD_OWNERS_SHOWN_MAX = 5;
 
 export interface SafeToStopReport extends Record<string, unknown> {
   /** Whether the machine can be switched off now without making any data unavailable to the network. */
@@ -112,8 +118,19 @@ export function createCanStopCommand(deps: CanStopCommandDeps): ControlCommandHa
     const may = describeUnreplicatedWork(onlyHere) === '';
     const report = { may, state, onlyHere, jobs, awayMs: awayMs(onlyHere, plan) } as const;
     const rest = { drainMs: plan.estimateMs, drainPossible: plan.possible };
-    return { ...report, ...rest, text: canStopText(report, plan) };
+    return { ...report, ...rest, text: [...canStopText(report, plan), ...(await describeUploadOwners(deps))] };
   };
+}
+
+async function describeUploadOwners({ uploadOwners: owners }: CanStopCommandDeps): Promise<string[]> {
+  const accounts = owners?.list() ?? [];
+  if (owners === undefined || accounts.length === 0) return [];
+  const shown = accounts.slice(0, UPLOAD_OWNERS_SHOWN_MAX);
+  const names = await Promise.all(shown.map((account) => owners.nameOf(account).catch(() => account)));
+  const others = accounts.length > shown.length ? ` and ${accounts.length - shown.length} more` : '';
+  return [
+    `The unfinished or unused uploads belong to ${names.join(', ')}${others}. They survive a restart, and expire after ${UPLOAD_KEEP_DAYS} days.`,
+  ];
 }
 
 /** Minimum estimate for `galaxy-node away`: the time to notify the coordinator and hand over active users. */
@@ -146,7 +163,7 @@ function canStopText(
   const lines = [
     may
       ? 'Yes: all data that users created on this node has a copy elsewhere in the network.'
-      : `Not yet. Only this node has ${describeUnreplicatedWork(onlyHere)}.`,
+      : `Not yet. Only this node has ${describeUnreplicatedWork(onlyHere)}. ${UNREPLICATED_WORK_HINT}`,
   ];
   if (plan.unknown.blobs > 0) {
     lines.push(

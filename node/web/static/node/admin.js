@@ -51,7 +51,10 @@ export async function drawAdmin({ isAdmin, network }) {
       createElement('li', [what, ' ', createElement('span', withCode(mend), { className: 'quiet' })]),
     ),
   );
-  renderIfChanged('stop-say', stop, () => [createStatusDot(stop.may ? 'good' : 'wait'), stop.say]);
+  renderIfChanged('stop-say', stop, () => [
+    createStatusDot(stop.may ? 'good' : 'wait'),
+    createElement('span', withCode(stop.say)),
+  ]);
   renderIfChanged('jobs', jobs, () =>
     JOBS.map(([state, title]) =>
       createElement('div', [createElement('dt', title), createElement('dd', jobs[state].toLocaleString('en'))]),
