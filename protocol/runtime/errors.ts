@@ -157,5 +157,9 @@ export function sanitiseListForDisplay(text: string): string {
 }
 
 function fill(template: string, data: ErrorData, format = sanitiseForDisplay): string {
-  return template.replace(/\{(\w+)\}/g, (_, name: string) => format(String(data[name] ?? '?')));
+  return template.replace(/\{(\w+)\}(\.?)/g, (_, name: string, fullStop: string) => {
+    const value = format(String(data[name] ?? '?'));
+    // A reason from another program or error may be a sentence with its own full stop.
+    return /\s.*[^./\s]\.$/.test(value.slice(-300)) ? value : value + fullStop;
+  });
 }

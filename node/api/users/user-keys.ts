@@ -46,10 +46,14 @@ export function userApiKeyRoutes(app: FastifyInstance, deps: Pick<ApiDeps, 'acco
     if (!key) return reply.code(204).send();
     return { key: key.key, create_time: formatGalaxyTime(key.createdAt) } satisfies Key;
   });
-  app.get('/api/users/:id/api_key/inputs', async (request) => inputs((await newestKey(request))?.key));
+  app.get('/api/users/:id/api_key/inputs', async (request) =>
+    inputs((await newestKey(request))?.key, 'The API key is unchanged.'),
+  );
   app.post('/api/users/:id/api_key', async (request, reply) => sendTextAsQuotedJson(reply, await create(request)));
   app.put('/api/users/:id/api_key', async (request, reply) => sendTextAsQuotedJson(reply, await create(request)));
-  app.put('/api/users/:id/api_key/inputs', async (request) => inputs(await create(request)));
+  app.put('/api/users/:id/api_key/inputs', async (request) =>
+    inputs(await create(request), 'Generated a new web API key.'),
+  );
   app.delete('/api/users/:id/api_key', async (request, reply) => {
     await runAdminActionOnUser(deps, requireSelfOrAdmin(request), { type: 'revoke-keys' });
     return reply.code(204).send();
@@ -73,9 +77,9 @@ export function userApiKeyRoutes(app: FastifyInstance, deps: Pick<ApiDeps, 'acco
 }
 
 /** Builds Galaxy's API key form. BioBlend reads the key from `inputs[0].value`. */
-function inputs(key: string | undefined) {
+function inputs(key: string | undefined, message: string) {
   return {
-    message: key === undefined ? null : 'Generated a new web API key.',
+    message: key === undefined ? null : message,
     inputs: [
       { name: 'api-key', type: 'text', label: 'Current API key:', value: key ?? 'Not available.', readonly: true },
     ],

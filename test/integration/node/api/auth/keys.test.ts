@@ -33,7 +33,7 @@ describe('an API key', () => {
     expect((await get(`/api/whoami?key=${key}`)).json().username).toBe('ada');
     expect((await get('/api/users/current/api_key', { 'x-api-key': key })).json()).toBe(key);
     const inputs = (await get(`/api/users/${adaId}/api_key/inputs`, { 'x-api-key': key })).json();
-    expect(inputs.inputs[0].value).toBe(key);
+    expect(inputs).toMatchObject({ message: 'The API key is unchanged.', inputs: [{ value: key }] });
     const detailed = (await get(`/api/users/${adaId}/api_key/detailed`, { 'x-api-key': key })).json();
     expect(detailed.key).toBe(key);
     expect(detailed.create_time).toMatch(/^\d{4}-\d\d-\d\dT[\d:]{8}\.\d{6}$/);
