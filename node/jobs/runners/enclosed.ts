@@ -29,12 +29,19 @@ export interface SandboxedJobLaunchRequest {
  * Builds the entry script. A shell that is PID 1 ignores SIGTERM, so the script forwards it to all other processes. It
  * does so only as PID 1, because otherwise those processes would not all belong to the tool.
  */
-export function buildSandboxEntryScript(options: { entered: string; environment: string; script: string }): string {
-  const { entered, environment, script } = options;
+export function buildSandboxEntryScript(options: {
+  entered: string;
+  environment: string;
+  script: string;
+  /** Shell code that runs when the script exits as PID 1. */
+  onExit?: string | undefined;
+}): string {
+  const { entered, environment, script, onExit } = options;
   return [
     `: >${quoteForShell(entered)} || exit 125`,
     `. ${quoteForShell(environment)} || exit 125`,
     `[ "$$" -eq 1 ] || exec /bin/sh ${quoteForShell(script)}`,
+    ...(onExit ? [`trap ${quoteForShell(onExit)} EXIT`] : []),
     `trap 'trap "" TERM; kill -TERM -1 2>/dev/null' TERM`,
     `/bin/sh ${quoteForShell(script)} &`,
     'tool=$!',

@@ -14,7 +14,7 @@ import { getJobRunStateFilePath, readJobRunMarkerFiles, readJobRunStateFile } fr
 import type { JobRunSpec } from '../run-spec.js';
 import { signalProcessGroup } from './local.js';
 import { isOptionNameInProgramBinary } from './program-option.js';
-import { applyResourceLimits, NO_RESOURCE_LIMIT_SHELL_HOOKS, removeRunCgroups } from './resource-limits.js';
+import { applyResourceLimits, buildContainerOomCheck, removeRunCgroups } from './resource-limits.js';
 import { buildReusableSupervisorInput } from './reusable-supervisor.js';
 import type { JobProcessState, JobRunner } from './runner.js';
 import { findSupervisorBash, type JobSupervisorShell, JobSupervisorShellPool } from './shells.js';
@@ -62,7 +62,7 @@ export class LocalJobRunner implements JobRunner {
       if (shell.pid === undefined || this.isClosed) throw new Error('no process could be started on this node');
       const id = this.ids.get(shell) ?? `${shell.pid}:${startOfProcess(shell.pid) ?? ''}:${getMachineBootId()}`;
       this.ids.set(shell, id);
-      const fence = usesEngineCgroups(spec) ? NO_RESOURCE_LIMIT_SHELL_HOOKS : applyResourceLimits(spec);
+      const fence = usesEngineCgroups(spec) ? buildContainerOomCheck(spec.folder).hooks : applyResourceLimits(spec);
       const script = getJobRunStateFilePath(spec.folder, 'run.sh');
       const text = shell.isStanding
         ? buildReusableSupervisorInput(spec, start, fence)

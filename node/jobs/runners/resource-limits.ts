@@ -5,7 +5,7 @@
 import { accessSync, constants, existsSync, mkdirSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs';
 import { totalmem } from 'node:os';
 import { basename, dirname, join } from 'node:path';
-import type { JobRunSpec, ResourceLimitBackend } from '../run-spec.js';
+import { getJobRunFolderPaths, type JobRunSpec, type ResourceLimitBackend } from '../run-spec.js';
 import { quoteForShell } from './enclosed.js';
 import { buildUniqueJobRunName } from './run-name.js';
 
@@ -130,6 +130,24 @@ export const BATCH_SYSTEM_OOM_SHELL_HOOKS: ResourceLimitShellHooks = {
   ${MARK_KILLS} <"$file"
 done 2>/dev/null </proc/self/cgroup`,
 };
+
+/**
+ * Detects out-of-memory kills in a container. The engine removes the cgroup with the container, so the code `inside`
+ * checks it first, and leaves a marker for the supervisor's `hooks`.
+ */
+export function buildContainerOomCheck(
+  folder: string,
+  cgroup = '/sys/fs/cgroup',
+): { inside: string; hooks: ResourceLimitShellHooks } {
+  const marker = quoteForShell(join(getJobRunFolderPaths(folder).temporary, '.out-of-memory'));
+  const inside = `for file in memory.events memory/memory.oom_control; do
+  file=${quoteForShell(cgroup)}/$file
+  [ ! -r "$file" ] || while read -r name count; do
+    [ "$name" != oom_kill ] || [ "$count" = 0 ] || { true >${marker}; exit 137; }
+  done <"$file"
+done`;
+  return { inside, hooks: { ...NO_RESOURCE_LIMIT_SHELL_HOOKS, after: `[ ! -e ${marker} ] || true >memory` } };
+}
 
 /** Creates the run's cgroups, if available, and returns the supervisor hooks that apply its limits. */
 export function applyResourceLimits(spec: JobRunSpec): ResourceLimitShellHooks {

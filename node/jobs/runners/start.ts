@@ -16,6 +16,7 @@ import {
   quoteForShell,
   type SandboxedJobLaunchRequest,
 } from './enclosed.js';
+import { buildContainerOomCheck } from './resource-limits.js';
 import { buildSandboxCommand, type SandboxSystemFolder } from './sandbox.js';
 import { canDisableUserNamespaces } from './sandbox-program.js';
 
@@ -50,10 +51,12 @@ export function prepareLaunchCommand(
   if (work.isolation) return buildIsolatedCommand(spec.folder, work.isolation, { ...start, script });
   if (place === undefined) return { argv: ['/bin/sh', script], environment };
   rmSync(paths.entered, { force: true });
+  const hasOwnCgroup = place.kind === 'container' && hasImageStore(place.engine) && place.limits;
+  const onExit = hasOwnCgroup ? buildContainerOomCheck(spec.folder).inside : undefined;
   writeFileWithoutFollowingLink(paths.environment, buildEnvironmentScript(environment));
   writeFileWithoutFollowingLink(
     paths.entry,
-    buildSandboxEntryScript({ entered: paths.entered, environment: paths.environment, script }),
+    buildSandboxEntryScript({ entered: paths.entered, environment: paths.environment, script, onExit }),
   );
   const { sharedHome } = work;
   const writes = isConfinedAsUntrusted(place) || sharedHome === undefined ? [] : [sharedHome];

@@ -2,13 +2,18 @@
  * Tests how resource limits are detected and applied. A temporary folder replaces the cgroup file system;
  * fault-matrix.test.ts uses real cgroups.
  */
+import { spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { JOB_CGROUPS_DROP_IN } from '../../../../bin/install/service-files.js';
-import type { JobRunSpec } from '../../../../node/jobs/run-spec.js';
-import { applyResourceLimits, detectResourceLimitBackend } from '../../../../node/jobs/runners/resource-limits.js';
+import { getJobRunFolderPaths, type JobRunSpec } from '../../../../node/jobs/run-spec.js';
+import {
+  applyResourceLimits,
+  buildContainerOomCheck,
+  detectResourceLimitBackend,
+} from '../../../../node/jobs/runners/resource-limits.js';
 
 let root: string;
 
@@ -67,4 +72,12 @@ it("uses the group beside the unit's, and enables no controller where systemd st
   }
   expect(detectResourceLimitBackend({ root, own: '0::/slice/unit\n', path: '' })).toEqual({ by: 'cgroup v2', folder });
   expect(readdirSync(join(root, 'slice/unit'))).toEqual(['cgroup.controllers']);
+});
+
+it.each([0, 1])("fails a container's run only if its cgroup counts an out-of-memory kill: %i", (kills) => {
+  mkdirSync(getJobRunFolderPaths(root).temporary, { recursive: true });
+  writeFileSync(join(root, 'service/memory.events'), `max 7\noom_kill ${kills}\n`);
+  const { inside, hooks } = buildContainerOomCheck(root, join(root, 'service'));
+  const [status] = [inside, hooks.after].map((code) => spawnSync('sh', ['-c', code], { cwd: root }).status);
+  expect([status, existsSync(join(root, 'memory'))]).toEqual(kills ? [137, true] : [0, false]);
 });
