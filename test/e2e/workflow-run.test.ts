@@ -16,6 +16,7 @@ import {
 import { localInputFileSystem } from '../../bin/node-commands/workflow-commands.js';
 import { readWorkflow } from '../../node/workflows/read.js';
 import { packageRoot } from '../../protocol/runtime/package.js';
+import { freePort } from '../bench/transfer/programs.js';
 import { PROCESS_HANG_MS } from '../support/deadlines.js';
 import { killAllPrograms, runProgramToExit, scratchFolder, spawnProgram } from '../support/processes.js';
 import { itWithPrograms } from '../support/programs.js';
@@ -23,7 +24,7 @@ import { eventually, signUpTestUser, startStandaloneTestNode } from '../support/
 
 const WORKFLOWS = join(packageRoot(), 'test/data/workflows');
 const DATA = join(packageRoot(), 'node/toolbox/tools/test-data');
-const PUBLIC_URL = 'http://galaxy.example.org';
+const PUBLIC_URL = 'http://127.0.3.31:1';
 const data = (name: string) => join(DATA, name);
 const genome = `genome=${data('lambda.fa')}`;
 const pair = [`forward reads=${data('reads_1.fastq.gz')}`, `reverse reads=${data('reads_2.fastq.gz')}`];
@@ -48,11 +49,10 @@ let url: string;
 let visitor: SimulatedUser;
 
 beforeAll(async () => {
-  ({ url } = await startStandaloneTestNode({
-    folder,
-    listen: '127.0.3.31',
-    more: ['--set', `publicUrl=${PUBLIC_URL}`],
-  }));
+  // The node reports only its public URL, so choose the port here.
+  const listen = `127.0.3.31:${await freePort()}`;
+  url = `http://${listen}`;
+  await startStandaloneTestNode({ folder, listen, more: ['--set', `publicUrl=${PUBLIC_URL}`] });
   ({ visitor } = await signUpTestUser(url, 'ada'));
 });
 

@@ -83,7 +83,7 @@ export interface CanStopCommandDeps {
   uploadOwners?: { list(): string[]; nameOf(account: string): Promise<string> };
 }
 
-export const UNREPLICATED_WORK_HINT = 'Run `galaxy-node away` to hand this over and stop the node.';
+export const UNREPLICATED_WORK_HINT = 'Run `galaxy-node away`, which hands over what it can before it stops the node.';
 const UPLOAD_OWNERS_SHOWN_MAX = 5;
 
 export interface SafeToStopReport extends Record<string, unknown> {
