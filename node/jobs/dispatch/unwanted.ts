@@ -1,7 +1,7 @@
 /**
  * Cancels jobs whose outputs or owner have all been deleted. Purges and account deletions are detected in the account
- * log. Reversible deletions must be reported by the caller: as in Galaxy, a script that only sets `deleted` can undo
- * that and find the job unaffected.
+ * log. Reversible deletions must be reported by the caller, because a request may let the job continue
+ * (`stop_job=false`).
  */
 
 import type { AccountView, JobRecord } from '../../../protocol/account/records.js';

@@ -36,6 +36,7 @@ it('cancels a job when all its outputs are deleted, by any endpoint', async () =
   const input = await paste('text');
   const deletions: ((job: { outputs: { id: string }[] }) => Promise<unknown>)[] = [
     ({ outputs }) => ana.delete(`/api/datasets/${outputs[0]?.id}`),
+    ({ outputs }) => ana.put(`/api/datasets/${outputs[0]?.id}`, { deleted: true }),
     ({ outputs }) => ana.put(`/api/datasets/${outputs[0]?.id}`, { purged: true }),
     ({ outputs }) => ana.delete(`/api/histories/${history}/contents/${outputs[0]?.id}?purge=true`),
     ({ outputs }) =>
@@ -61,12 +62,11 @@ it('cancels a job when all its outputs are deleted, by any endpoint', async () =
   await vi.waitFor(() => expect(jobs.cancelled).toContain(waiting), HANG_MS);
 });
 
-it('does not cancel a job whose output is only marked as deleted, and allows undeleting the output', async () => {
+it('does not cancel a job whose output is deleted with stop_job=false, and allows undeleting the output', async () => {
   const { ana, history, paste, run, jobs } = await withHistory();
   const input = await paste('text');
-  const [kept, left, gone] = [await run(input), await run(input), await run(input)];
-  await ana.put(`/api/datasets/${kept.outputs[0].id}`, { deleted: true });
-  await ana.delete(`/api/histories/${history}/contents/${left.outputs[0].id}?stop_job=false`);
+  const [kept, gone] = [await run(input), await run(input)];
+  await ana.delete(`/api/histories/${history}/contents/${kept.outputs[0].id}?stop_job=false`);
   await ana.delete(`/api/datasets/${gone.outputs[0].id}`);
   await vi.waitFor(() => expect(jobs.cancelled).toEqual([gone.jobs[0].id]), HANG_MS);
   expect((await ana.put(`/api/datasets/${kept.outputs[0].id}`, { deleted: false })).body.state).toBe('new');
