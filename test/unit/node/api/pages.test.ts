@@ -1,7 +1,7 @@
 /** Tests creating, reading, revising and listing pages, and the sanitising of HTML content. */
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { checkEmbeddedItems } from '../../../../node/data/pages/embedded-items.js';
-import { GALAXY_PAGE_CHARS_MAX } from '../../../../node/data/pages/pages.js';
+import { GALAXY_PAGE_CHARS_MAX, GalaxyPageService } from '../../../../node/data/pages/pages.js';
 import { closeTestApis, openTestApi, type TestUser } from '../../../fixtures/node/api/data-api.js';
 
 let user: TestUser;
@@ -104,4 +104,16 @@ it('reports that PDF export is unavailable', async () => {
   const url = `/api/pages/${(await write({})).body.id}.pdf`;
   expect(await user.get(url)).toMatchObject({ status: 501, body: { err_code: 501002 } });
   expect((await other.get(url)).status).toBe(403);
+});
+
+it.each([
+  [false, 'maximum of'],
+  [true, 'accepted'],
+])('counts only live pages towards the limit (10,000 pages with deleted = %s)', async (deleted, outcome) => {
+  const append = async (_account: string, build: (view: unknown) => unknown) => {
+    build({ list: () => Array(10_000).fill({ deleted }) });
+    throw new Error('accepted');
+  };
+  const pages = new GalaxyPageService({ log: { append }, ids: { next: () => 'a' }, clock: { now: () => 0 } } as never);
+  await expect(pages.create('a', { title: 'One more' }, { text: '', format: 'html' })).rejects.toThrow(outcome);
 });
