@@ -75,8 +75,9 @@ export class JobRoutingGalaxyObjects {
       extension: () => this.text(dataset.extension),
       file_size: () => dataset.bytes,
       get_size: () => getSize,
-      // Galaxy has separate objects for a history's dataset and for its content.
+      // Galaxy has separate objects for a history's dataset, its content, and a collection element that holds it.
       dataset: () => this.dataset(dataset),
+      first_dataset_instance: () => defineBuiltin('first_dataset_instance', '', () => this.dataset(dataset)),
     });
   }
 

@@ -53,6 +53,7 @@ describe('a block of Python', () => {
     ],
     ['sum(helpers.get_dataset_size(one.dataset.dataset) for one in job.input_datasets) / 2**30', 8],
     ["helpers.get_input_size(job, param_name='reads')", 17],
+    ["helpers.get_input_dataset(job, 'reads').first_dataset_instance().get_size() / 2**30", 5],
     ['int(job.history.tags[0].user_value)', 12],
     ["2 if helpers.tag_values_match(entity, ['tool_type_default'], ['gpu']) else 1", 2],
   ])('has the value of its last expression: %j', async (cores, expected) => {
