@@ -16,6 +16,7 @@ import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
+import { decompressFile } from '../../formats/archives/decompress.js';
 import type { Datatypes } from '../../formats/datatypes/datatypes.js';
 import { type BulkAccountLogWriter, getBulkAccountLogWriter } from '../bulk/changes.js';
 import { iterateCollectionDatasets } from '../collections/traversal.js';
@@ -424,7 +425,14 @@ export class Datasets {
 
   /** Returns the start of a dataset's content as text, truncated at a line break if possible. */
   async text(view: AccountView, id: string, bytesMax: number): Promise<{ text: string; truncated: boolean }> {
-    return readDatasetText(await this.open(view, id), bytesMax);
+    const { facts, size, stream } = await this.open(view, id);
+    if (size === 0) return { text: '', truncated: false };
+    const gzipped = /(\.gz|bgzip)$/.test(facts.extension) ? getPrimaryFile(facts.content) : undefined;
+    const fetching = { account: view.account, name: facts.record.name, ms: FETCH_DEADLINE_MS };
+    const source = gzipped
+      ? decompressFile((await this.files.bring(gzipped, fetching)).path, 'gzip')
+      : stream({ start: 0, end: Math.min(bytesMax + 1, size) });
+    return readDatasetText(source, bytesMax);
   }
 
   /**

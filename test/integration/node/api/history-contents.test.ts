@@ -1,7 +1,6 @@
 import { gzipSync } from 'node:zlib';
 import { afterAll, afterEach, beforeAll, expect, it, vi } from 'vitest';
 import { DatasetCollectionService } from '../../../../node/data/collections/collections.js';
-import { readDatasetText } from '../../../../node/data/datasets/text.js';
 import { createDatatypes } from '../../../../node/formats/datatypes/datatype-registry.js';
 import type { Toolbox } from '../../../../node/toolbox/tool.js';
 import { createCollectionToolbox, removeCollectionTools } from '../../../fixtures/node/api/collection-tools.js';
@@ -194,15 +193,10 @@ it('content is served in chunks, and errors have the status and fields that clie
 });
 
 it('gzipped text is decompressed up to the limit', async () => {
-  const bytes = gzipSync('ACGT\n'.repeat(100_000));
-  const open = {
-    facts: { extension: 'fasta.gz' },
-    size: bytes.length,
-    async *stream({ end }: { end: number }) {
-      yield bytes.subarray(0, end);
-    },
-  };
-  expect(await readDatasetText(open, 1002)).toEqual({ text: 'ACGT\n'.repeat(200), truncated: true });
-  expect(await readDatasetText(open, 102)).toEqual({ text: 'ACGT\n'.repeat(20), truncated: true });
-  expect((await readDatasetText(open, 500_000)).truncated).toBe(false);
+  const { ana, history, jobs } = await setUp();
+  jobs.endsUploads = false;
+  const upload = (await ana.paste(history, 'x', { file_type: 'fasta.gz' })).body;
+  await jobs.finish(ana.account, upload.jobs[0].id, { output0: gzipSync('ACGT\n'.repeat(300_000)) });
+  const { body } = await ana.get(`/api/datasets/${upload.outputs[0].id}/get_content_as_text`);
+  expect(body).toMatchObject({ item_data: 'ACGT\n'.repeat(200_000), truncated: true });
 });
