@@ -46,7 +46,7 @@ import { serializeInvocationDetails, serializeInvocationSummary } from '../seria
 
 export type InvocationArchiveDepKeys =
   | ('invocations' | 'histories' | 'datasets' | 'collections' | 'datatypes')
-  | ('toolbox' | 'clock' | 'siteUrl');
+  | ('toolbox' | 'clock' | 'siteUrl' | 'options');
 
 const FORMATS = { ...ARCHIVE_FORMATS, 'bco.json': 'bco.json' } as const satisfies Record<
   string,
@@ -156,7 +156,11 @@ export async function sendInvocationExport(
     license: typeof license === 'string' ? license : undefined,
   });
   const crate = new RoCrateBuilder(root, members, createRoCrateDatasetDescriber(deps, view));
-  addInvocationToRoCrate(crate, invocation, { workflow, toolbox });
+  addInvocationToRoCrate(crate, invocation, {
+    workflow,
+    toolbox,
+    mentionsOnlyMainRun: deps.options['api.strictGalaxy'],
+  });
   const all = [crate.member(), workflow, ...members];
   return sendModelStore(deps, reply, view, { name: definition.name, format, members: all });
 }

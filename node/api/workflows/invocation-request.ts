@@ -63,7 +63,7 @@ type Body = z.output<typeof body>;
 export type InvocationRequestDepKeys =
   | UploadDepKeys
   | ('workflows' | 'histories' | 'datasets' | 'collections' | 'libraries')
-  | ('toolbox' | 'blobs' | 'tables' | 'workflowNeeds');
+  | ('toolbox' | 'blobs' | 'tables' | 'workflowNeeds' | 'options');
 
 export interface PreparedInvocations {
   invocations: NewInvocation[];
@@ -83,6 +83,9 @@ export async function prepareInvocations(
   const { name, definition, workflow, version, drafts } = await resolveInvokedVersion(deps, request, id, payload);
   await failBackIfToolsMissing(deps, request, listWorkflowToolRefs(definition));
   const runs = runsIn(payload, definition).map((run) => resolveElementInputs(caller.view, run));
+  if (runs.length === 0 && deps.options['api.strictGalaxy']) {
+    throw invocationErrors('cannot-run', { reason: 'a batch input has no values' });
+  }
   if (!payload.batch && runs.length !== 1) {
     throw apiErrors('bad-parameter', { parameter: 'batch', reason: 'must be specified to use batch parameters' });
   }

@@ -20,6 +20,7 @@ import { requireAccountOrMasterKey, requireAuthenticated, requireSignedInUser } 
 import type { ApiCaller, ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { booleanParam, entityId, entityIdParam, integerParam, parseRequestInput } from '../http/validation.js';
+import { isWebClient } from '../http/web-client.js';
 import { buildBioComputeObject } from '../serializers/biocompute.js';
 import {
   buildInvocationRerunRequest,
@@ -61,6 +62,7 @@ type Uses = InvocationRequestDepKeys | 'jobs' | 'invocations' | 'accounts' | 'da
 
 export const invocationRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   const { invocations, jobs, histories, accounts } = deps;
+  const isStrict = (request: FastifyRequest) => deps.options['api.strictGalaxy'] || isWebClient(request);
   /** Loads the invocation in the request path, if the caller may access it. */
   const found = async (request: FastifyRequest): Promise<ResolvedWorkflowInvocation> => {
     const id = entityIdParam(request.params, 'invocation');
@@ -72,7 +74,7 @@ export const invocationRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   app.get('/api/invocations', async (request, reply) => {
     const query = parseRequestInput(listQuery, request.query);
     // Allow anonymous accounts, because the client makes this request for every job that it displays.
-    const { total, answers } = await list(deps, requireAccountOrMasterKey(request), query);
+    const { total, answers } = await list(deps, requireAccountOrMasterKey(request), query, isStrict(request));
     reply.header('total_matches', total);
     return answers;
   });
@@ -109,7 +111,7 @@ export const invocationRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
       const { view, record } = await deps.workflows.readable(request.caller, workflow);
       const named = deps.workflows.inner(view, record.id, workflow) ? workflow : record.id;
       const query = { ...parseRequestInput(listQuery, request.query), workflow_id: named };
-      const { total, answers } = await list(deps, requireAuthenticated(request), query);
+      const { total, answers } = await list(deps, requireAuthenticated(request), query, isStrict(request));
       reply.header('total_matches', total);
       return answers;
     });
@@ -245,9 +247,17 @@ function stepNamed(
   return undefined;
 }
 
-async function list(deps: Pick<ApiDeps, 'invocations' | 'jobs' | 'accounts'>, caller: ApiCaller, query: ListQuery) {
+async function list(
+  deps: Pick<ApiDeps, 'invocations' | 'jobs' | 'accounts'>,
+  caller: ApiCaller,
+  query: ListQuery,
+  isStrict: boolean,
+) {
   const { invocations, jobs, accounts } = deps;
-  const { user_id: user, include_nested_invocations: nested } = query;
+  const { user_id: user, workflow_id: workflow } = query;
+  // A subworkflow's invocation records the outermost workflow. 0.2.0 lists it under that workflow, and Galaxy does not.
+  const omitsNested = isStrict && workflow && !WORKFLOW_UUID_PATTERN.test(workflow) && !query.job_id;
+  const nested = query.include_nested_invocations ?? !omitsNested;
   if (user && user !== caller.account && !caller.admin) throw apiErrors('admin-needed');
   const all: { view: AccountView; record: InvocationRecord }[] = [];
   const filter: AccountScanFilter = {
@@ -256,8 +266,7 @@ async function list(deps: Pick<ApiDeps, 'invocations' | 'jobs' | 'accounts'>, ca
   };
   for await (const view of iterateVisibleAccountViews(accounts, caller, user, filter)) {
     const fits = createFilter(invocations, view, query);
-    for (const record of invocations.list(view, { nested: nested ?? true }))
-      if (fits(record)) all.push({ view, record });
+    for (const record of invocations.list(view, { nested })) if (fits(record)) all.push({ view, record });
   }
   const isSorted = query.sort_by === 'create_time' || query.sort_by === 'update_time';
   const at = (record: InvocationRecord) =>
@@ -288,9 +297,7 @@ function createFilter(
     if (WORKFLOW_UUID_PATTERN.test(workflow)) {
       return invocations.get(view, record.id).definition.uuid.toLowerCase() === workflow.toLowerCase();
     }
-    // A subworkflow's invocation records the outermost workflow, but is not another run of that workflow.
-    const isCounted = record.parent === undefined || query.include_nested_invocations || query.job_id;
-    return isCounted && (workflow === record.workflow || workflow === record.version);
+    return workflow === record.workflow || workflow === record.version;
   };
   return (record) => {
     if (query.workflow_id && !isRunOf(record, query.workflow_id)) return false;

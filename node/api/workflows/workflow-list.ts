@@ -55,7 +55,9 @@ export const workflowListRoutes: ApiRouteRegistrar<WorkflowDepKeys> = (app, deps
   app.get('/api/workflows/menu', async (request) => {
     const { view } = requireSignedInUser(request);
     const own = workflows.list(view).filter(({ record }) => !record.deleted && !record.hidden);
-    const listed = await listWorkflows(deps, request.caller, parseRequestInput(listQuery, request.query));
+    const listed = deps.options['api.strictGalaxy']
+      ? await listWorkflows(deps, request.caller, parseRequestInput(listQuery, request.query))
+      : own.map((workflow) => ({ view, workflow }));
     return {
       ids_in_menu: own.filter(({ record }) => record.showInToolPanel).map(({ record }) => record.id),
       workflows: listed.map((one) => serializeWorkflowSummary(one.view, one.workflow)),
@@ -106,7 +108,7 @@ async function listWorkflows(
     const reason = 'cannot be combined with show_deleted or show_hidden';
     throw apiErrors('bad-parameter', { parameter: 'show_shared', reason });
   }
-  if (query.show_shared === false && /\bis:shared_with_me\b/.test(query.search ?? '')) {
+  if (options['api.strictGalaxy'] && query.show_shared === false && /\bis:shared_with_me\b/.test(query.search ?? '')) {
     throw apiErrors('bad-parameter', {
       parameter: 'show_shared',
       reason: 'must be true to search for is:shared_with_me',

@@ -21,10 +21,11 @@ export interface WorkflowInputConstraints {
 
 export function getInputConstraints({ type, state }: Pick<WorkflowStep, 'type' | 'state'>): WorkflowInputConstraints {
   const allowed = normalizeInputChoices(state.restrictions).map(({ value }) => value);
+  // Galaxy also reads a parameter's default from `{src: 'json', value}`.
+  const wrapped = type === 'parameter_input' && isObject(state.default) ? state.default.value : undefined;
   return {
     optional: isTrue(state.optional),
-    // Galaxy also reads a parameter's default from `{src: 'json', value}`.
-    default: (type === 'parameter_input' && isObject(state.default) ? state.default.value : state.default) ?? undefined,
+    default: (wrapped === undefined ? state.default : wrapped) ?? undefined,
     type: type === 'parameter_input' ? String(state.parameter_type ?? 'text') : type,
     multiple: isTrue(state.multiple),
     restrictions: allowed.length > 0 && !state.restrictOnConnections ? allowed : undefined,

@@ -202,7 +202,6 @@ function expandBatches(inputs: JsonObject, parameters: { [step: string]: JsonObj
   const batches: Batch[] = [];
   const find = (value: JsonValue | undefined, put: Batch['put']) => {
     if (!isObject(value) || !Array.isArray(value.values) || value.batch !== true) return;
-    if (value.values.length === 0) throw cannotRun('a batch input has no values');
     batches.push({ values: value.values, isLinked: value.product !== true, put });
   };
   for (const [key, value] of Object.entries(inputs)) {

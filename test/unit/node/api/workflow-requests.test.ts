@@ -3,6 +3,7 @@ import { randomUUID } from 'node:crypto';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { createDatatypes } from '../../../../node/formats/datatypes/datatype-registry.js';
 import type { Toolbox } from '../../../../node/toolbox/tool.js';
+import { getInputConstraints } from '../../../../node/workflows/invocations/input-rules.js';
 import { createCollectionToolbox, removeCollectionTools } from '../../../fixtures/node/api/collection-tools.js';
 import { closeTestApis, openTestApi, type TestApi, type TestUser } from '../../../fixtures/node/api/data-api.js';
 
@@ -74,7 +75,7 @@ describe('a subworkflow', () => {
   it('is run and listed on its own, not as its parent', async () => {
     const { uuid, outer, inner } = await addNested();
     const { id } = await run(outer);
-    expect(await get(`${outer}/invocations`)).toMatchObject([{ id }]);
+    expect(await get(`${outer}/invocations?include_nested_invocations=false`)).toMatchObject([{ id }]);
     expect(await get(`${outer}/invocations?include_nested_invocations=true`)).toHaveLength(2);
     expect(await get(`/api/invocations?workflow_id=${uuid}`)).toMatchObject([{ workflow_id: uuid }]);
     expect(await run(inner)).toMatchObject({ output_values: { said: 'inner' } });
@@ -113,7 +114,7 @@ describe('a subworkflow', () => {
   });
 });
 
-it('reads wrapped parameter values, reports all unlabelled outputs, and rejects an empty batch', async () => {
+it('reads wrapped parameter values, and reports all unlabelled outputs', async () => {
   const outputs = { _anonymous_output_1: 'a', _anonymous_output_2: 'b' };
   const path = await add(
     workflow({ a: 'int', b: { type: 'int', default: { src: 'json', value: 2 } } }, {}, { outputs }),
@@ -122,8 +123,11 @@ it('reads wrapped parameter values, reports all unlabelled outputs, and rejects 
     output_values: { 'output (Step 1)': 1, output: 2 },
   });
   await run(path, { inputs: { 0: { batch: false, values: [1] } } });
-  const request = { batch: true, inputs: { 0: { batch: true, values: [] } } };
-  expect((await anna.post(`${path}/invocations`, request)).status).toBe(400);
+});
+
+it('does not drop a default that is an object without a wrapped value', () => {
+  const state = { optional: true, default: { valeu: 2 } };
+  expect(getInputConstraints({ type: 'parameter_input', state }).default).toEqual({ valeu: 2 });
 });
 
 it('saves nothing for a dry run or forbidden missing tools, and refactors the requested version', async () => {
@@ -203,7 +207,13 @@ it.each([false, true])('lists, updates and finds jobs according to api.strictGal
   const path = await add(workflow({}, [{ run: workflow({ file }, [head({ in: { input: 'file' } })]) }]), user);
   const { id } = await run(path, {}, user);
   expect(await get(`/api/jobs?invocation_id=${id}`, user)).toHaveLength(isStrict ? 0 : 1);
-  const newer = await add(workflow({}, {}), user);
+  expect(await get(`${path}/invocations`, user)).toHaveLength(isStrict ? 1 : 2);
+  const newer = await add(workflow({ a: 'int' }, {}), user);
+  const emptyBatch = { batch: true, inputs: { 0: { batch: true, values: [] } } };
+  expect((await user.post(`${newer}/invocations`, emptyBatch)).status).toBe(isStrict ? 400 : 200);
+  expect(await get('/api/workflows/menu', user)).toHaveProperty('workflows.0.url', isStrict ? newer : path);
+  const shared = await user.get('/api/workflows?show_shared=false&search=is:shared_with_me');
+  expect(shared.status).toBe(isStrict ? 400 : 200);
   const listed = await get('/api/workflows?sort_by=create_time&skip_step_counts=true', user);
   expect(listed).toHaveProperty('0.url', isStrict ? path : newer);
   expect(JSON.stringify(listed).includes('number_of_steps')).toBe(!isStrict);
