@@ -23,7 +23,7 @@ export interface FormBody {
 const ALL_PARTS_AS_STREAMS = { isPartAFile: () => true, limits: { fileSize: Number.MAX_SAFE_INTEGER } };
 
 /** Multipart fields that are repeated to send a list. Of any other repeated field, the last value counts. */
-const LIST_FIELDS = new Set(['tags', 'roles']);
+const LIST_FIELDS = ['tags', 'roles'];
 
 /**
  * Reads the fields and files of a request.
@@ -44,6 +44,7 @@ export async function readForm(
   }
   const fields: Record<string, unknown> = Object.create(null) as Record<string, unknown>;
   const reader = new LimitedRequestBodyReader(request);
+  const lists = new Map<string, unknown[]>(LIST_FIELDS.map((name) => [name, []]));
   const count = { fields: 0, files: 0 };
   try {
     for await (const part of request.files(ALL_PARTS_AS_STREAMS)) {
@@ -62,8 +63,10 @@ export async function readForm(
       const isJson = mimetype.startsWith('application/json');
       if (!isJson) assertJsonWithinBudget({ [name]: text }, reader.budget);
       const value = isJson ? await reader.json(text) : text;
-      fields[name] = LIST_FIELDS.has(name) && name in fields ? [fields[name], value].flat() : value;
+      fields[name] = value;
+      lists.get(name)?.push(value);
     }
+    for (const [name, values] of lists) if (values.length > 1) fields[name] = values.flat();
     await getCallerFairShare(request).turn();
   } catch (error) {
     await releaseUploadedFiles(files.values());

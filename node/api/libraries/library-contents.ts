@@ -3,7 +3,6 @@ import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { LibraryFolderRecord } from '../../../protocol/account/records.js';
 import { getLinkedFilePath } from '../../data/file-sources/linked-files.js';
-import { getNewLibraryDatasetFields } from '../../data/libraries/dataset-copies.js';
 import { groupFoldersByParent, type LibraryFolderWithAccountView } from '../../data/libraries/libraries.js';
 import type { UploadedFile } from '../../data/uploads/uploads.js';
 import { getUploadLinkUri, getUploadSourceNode } from '../../jobs/submit/submission.js';
@@ -28,7 +27,7 @@ import {
   parseLibraryFolderId,
 } from './library-folders.js';
 import { requireSelectableRoles } from './library-roles.js';
-import { listServerImportFiles } from './library-uploads.js';
+import { describeLibraryUpload, listServerImportFiles } from './library-uploads.js';
 
 type Uses = 'libraries' | 'accounts' | 'options' | 'identity' | UploadDepKeys;
 
@@ -131,7 +130,8 @@ export const libraryContentsRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   // Backs the client's "Add Datasets from Path".
   app.post('/api/libraries/datasets', async (request) => {
     const caller = requireSignedInUser(request);
-    const given = parseRequestInput(pathImport, { ...(request.query as object), ...(request.body as object) });
+    const sent: Record<string, unknown> = { ...(request.query as object), ...(request.body as object) };
+    const given = parseRequestInput(pathImport, sent);
     const body: Request['body'] = {
       ...given,
       upload_option: given.source === 'admin_path' ? 'upload_paths' : 'upload_directory',
@@ -140,7 +140,7 @@ export const libraryContentsRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
       link_data_only: given.link_data,
     };
     const place = await libraries.target(caller, parseLibraryFolderId(given.encoded_folder_id));
-    return (await uploadInto(deps, caller, place, { body, fields: {}, files: new Map() })).jobs[0];
+    return (await uploadInto(deps, caller, place, { body, fields: { tags: sent.tags }, files: new Map() })).jobs[0];
   });
 
   const item = async (request: FastifyRequest) => {
@@ -207,6 +207,7 @@ async function uploadInto(
   const folders = await deps.libraries.foldersAt(
     place,
     items.map((_, index) => (body.preserve_dirs ? (onServer?.[index]?.folders ?? []) : [])),
+    caller,
   );
   for (const [index, one] of items.entries()) {
     one.history = folders[index];
@@ -214,11 +215,7 @@ async function uploadInto(
   }
   const view = await deps.libraries.writer.accountForUpload(place.view, caller.account);
   const owner = { ...caller, account: view.account, view };
-  const datasets = {
-    ...getNewLibraryDatasetFields(place.folder, body.ldda_message),
-    ...(access.length > 0 && { access }),
-  };
-  const library = { uploader: caller.account, datasets };
+  const library = describeLibraryUpload(caller.account, place, folders, { access, message: body.ldda_message });
   return submitUpload(deps, owner, { history: place.folder.id, tool: 'upload1', items, library }, files);
 }
 

@@ -124,10 +124,10 @@ export const libraryFolderRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
       request.body,
       permissions(owned),
     );
-    if (action === 'make_private') {
+    if (action === 'make_private' || action === 'remove_restrictions') {
       throw apiErrors('bad-parameter', {
         parameter: 'A folder',
-        reason: 'has no access roles: restrict its library or its datasets',
+        reason: 'has no access roles: change those of its library or its datasets',
       });
     }
     const changed = await libraries.updateFolder(caller, owned, { add, modify, manage });

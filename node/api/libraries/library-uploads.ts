@@ -2,11 +2,14 @@
  * Library-specific uploads: `tools/fetch` with a library destination, and imports of files on the server. Server files
  * must be in a configured file source, because arbitrary paths would let a Galaxy administrator read the host's files.
  */
+import type { LibraryUpload } from '../../../protocol/account/kinds/job.js';
 import type { AccountView } from '../../../protocol/account/records.js';
 import { uploadErrors } from '../../data/datasets/errors.js';
 import { type FileSource, type FolderFileSource, parseFileSourceUri } from '../../data/file-sources/file-sources.js';
 import { statFileSourcePath } from '../../data/file-sources/source-folder.js';
 import { getNewLibraryDatasetFields } from '../../data/libraries/dataset-copies.js';
+import type { LibraryFolderWithAccountView } from '../../data/libraries/libraries.js';
+import { isSameRoles } from '../../data/sharing/restrictions.js';
 import type { UploadJobItem, UploadJobSubmission } from '../../jobs/job.js';
 import { UPLOAD_ITEMS_MAX } from '../../jobs/submit/submission.js';
 import type { ApiCaller, ApiDeps } from '../http/context.js';
@@ -39,11 +42,28 @@ export async function prepareLibraryFetch(
     target = (await libraries.create(caller.account, { name, ...texts })).library.root;
   } else target = parseLibraryFolderId(destination.library_folder_id);
   const place = await libraries.target(caller, target);
-  const ids = await libraries.foldersAt(place, folders);
+  const ids = await libraries.foldersAt(place, folders, caller);
   const placed = items.map((item, index) => ({ ...item, history: ids[index] }));
   const owner = await libraries.writer.accountForUpload(place.view, caller.account);
-  const library = { uploader: caller.account, datasets: getNewLibraryDatasetFields(place.folder) };
+  const library = describeLibraryUpload(caller.account, place, ids);
   return { owner, submission: { history: place.folder.id, tool: '__DATA_FETCH__', items: placed, library } };
+}
+
+/** Records the permissions of an upload's datasets. `folders` has the id of each item's folder. */
+export function describeLibraryUpload(
+  uploader: string,
+  { view, folder }: LibraryFolderWithAccountView,
+  folders: readonly string[],
+  { access = [], message }: { access?: string[]; message?: string | null | undefined } = {},
+): LibraryUpload {
+  const subfolders: NonNullable<LibraryUpload['subfolders']> = {};
+  for (const id of new Set(folders)) {
+    const { modify = [], manage = [] } = view.get('libraryFolder', id) ?? {};
+    if (!isSameRoles(modify, folder.modify ?? []) || !isSameRoles(manage, folder.manage ?? []))
+      subfolders[id] = { modify, manage };
+  }
+  const datasets = { ...getNewLibraryDatasetFields(folder, message), ...(access.length > 0 && { access }) };
+  return { uploader, datasets, subfolders };
 }
 
 interface ServerImportRequest {

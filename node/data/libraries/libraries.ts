@@ -283,11 +283,13 @@ export class DataLibraryService {
 
   /**
    * Returns the folder id for each path below a folder returned by `target`, creating missing folders.
-   * @throws `libraries/no-name`, `libraries/too-deep`, `libraries/too-many`
+   * @param reader must be allowed to add to each existing subfolder that receives an item
+   * @throws `libraries/not-allowed`, `libraries/no-name`, `libraries/too-deep`, `libraries/too-many`
    */
   async foldersAt(
     { view: owner, folder, adder }: LibraryFolderWithAccountView,
     paths: readonly (readonly string[])[],
+    reader?: UserRequestingDataAccess,
   ): Promise<string[]> {
     if (paths.every((path) => path.length === 0)) return paths.map(() => folder.id);
     let ids: string[] = [];
@@ -302,15 +304,22 @@ export class DataLibraryService {
       const drafts: DraftLogEntry[] = [];
       ids = paths.map((path) => {
         if (depth + path.length > DEPTH_MAX) throw dataLibraryErrors('too-deep', { max: DEPTH_MAX });
-        return path.reduce((parent, given) => {
+        // The deepest folder of the path that already exists decides the permissions.
+        let existing = root;
+        const last = path.reduce((parent, given) => {
           const name = requireName('folder', given);
           const found = known.get(`${parent}/${name}`);
-          if (found !== undefined) return found;
+          if (found !== undefined) {
+            existing = findLibraryFolder(now, found) ?? existing;
+            return found;
+          }
           const id = this.deps.ids.next();
           known.set(`${parent}/${name}`, id);
-          drafts.push(this.folderDraft(now, id, root, { name }, parent));
+          drafts.push(this.folderDraft(now, id, existing, { name }, parent));
           return id;
         }, folder.id);
+        if (reader) this.require(reader, now, existing.folder, 'add', `add items to "${existing.folder.name}"`);
+        return last;
       });
       return drafts;
     });

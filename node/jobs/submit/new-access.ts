@@ -22,7 +22,10 @@ export function addInheritedDatasetPermissions(view: AccountView, drafts: readon
     if (type !== 'dataset.created' || payload.access !== undefined) return draft;
     if (view.get('dataset', String(payload.id))) return draft;
     const { inputs = {}, library }: Job = submitted.get(payload.job) ?? view.get('job', String(payload.job)) ?? {};
-    if (library) return { ...draft, payload: { ...payload, ...library.datasets } as JsonObject };
+    if (library) {
+      const ofSubfolder = library.subfolders?.[String(payload.history)];
+      return { ...draft, payload: { ...payload, ...library.datasets, ...ofSubfolder } as JsonObject };
+    }
     const inherited = new Set(
       Object.values(inputs).flatMap((refs) => refs.flatMap((ref) => accessOf(view, ref, known))),
     );

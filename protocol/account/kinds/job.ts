@@ -41,6 +41,8 @@ const libraryUpload = z.object({
   datasets: z
     .object({ access: roleIdsSchema, modify: roleIdsSchema, manage: roleIdsSchema, message: z.string().max(4096) })
     .partial(),
+  /** The roles that replace those of `datasets` in subfolders with other permissions, by folder id. */
+  subfolders: z.record(entityId, z.object({ modify: roleIdsSchema, manage: roleIdsSchema })).optional(),
 });
 export type LibraryUpload = z.output<typeof libraryUpload>;
 

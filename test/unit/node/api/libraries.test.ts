@@ -223,8 +223,8 @@ it('an administrator can import server files, but only from configured file sour
   expect(await imported(whole)).toEqual(['b.txt', 'c.txt']);
   expect((await admin.get(contents)).body).toContainEqual(expect.objectContaining({ type: 'folder', name: '/lane' }));
   const fromPath = { encoded_folder_id: root, source: 'admin_path', path: join(folder, 'a.txt'), space_to_tab: true };
-  expect((await admin.post('/api/libraries/datasets', fromPath)).body).toMatchObject({ model_class: 'Job' });
-  expect(jobs.fetched.at(-1)?.items).toMatchObject([{ name: 'a.txt', spaceToTab: true }]);
+  expect((await admin.post('/api/libraries/datasets?tags=raw', fromPath)).body).toMatchObject({ model_class: 'Job' });
+  expect(jobs.fetched.at(-1)?.items).toMatchObject([{ name: 'a.txt', spaceToTab: true, tags: ['raw'] }]);
 
   const before = jobs.fetched.length;
   const rejected = [

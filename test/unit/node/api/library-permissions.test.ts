@@ -50,6 +50,41 @@ it('copied and uploaded datasets inherit the roles that their folder has at that
   expect((await ana.get(`/api/folders/${root}/contents?include_deleted=true`)).body.folder_contents).toHaveLength(2);
 });
 
+it('an upload of nested folders obeys the roles of a subfolder that already exists', async () => {
+  const { root } = await createLibrary();
+  const inner = (await admin.post(`/api/folders/${root}`, { name: 'inner' })).body.id;
+  await admin.post(`/api/folders/${inner}/permissions`, { add_ids: [bob.account], modify_ids: [bob.account] });
+  const file = { src: 'pasted', paste_content: 'text' };
+  const elements = [{ name: 'inner', elements: [file, { name: 'deeper', elements: [file] }] }];
+  const targets = [{ destination: { type: 'library_folder', library_folder_id: root }, elements }];
+  expect((await ana.post('/api/tools/fetch', { targets })).status).toBe(403);
+  expect((await bob.post('/api/tools/fetch', { targets })).status).toBe(200);
+
+  const list = async (folder: unknown) => (await bob.get(`/api/folders/${folder}/contents`)).body.folder_contents;
+  const [deeper, upper] = await list(inner);
+  const [lower] = await list(deeper?.id);
+  for (const path of [`folders/${deeper?.id}`, `libraries/datasets/${upper?.id}`, `libraries/datasets/${lower?.id}`]) {
+    expect([await rename(ana, `/api/${path}`), await rename(bob, `/api/${path}`)], path).toEqual([403, 200]);
+    expect((await ana.get(`/api/${path}/permissions`)).status, path).toBe(403);
+  }
+});
+
+it('a manager who has lost access to a library cannot lift the restrictions of its datasets', async () => {
+  const { url, upload } = await createLibrary();
+  const [created] = (await bob.post(`${url}/contents`, { ...upload, roles: bob.account })).body;
+  await admin.post(`${url}/permissions`, { action: 'set_permissions', access_ids: [bob.account] });
+  await ana.put(`/api/datasets/${created?.id}/permissions`, { action: 'remove_restrictions' });
+  expect((await admin.get(`/api/libraries/datasets/${created?.id}/permissions`)).body).toMatchObject({
+    access_dataset_roles: [['bob@example.org', bob.account]],
+  });
+});
+
+it.each(['make_private', 'remove_restrictions'])('%s does not clear the roles of a folder', async (action) => {
+  const folder = `/api/folders/${(await createLibrary()).root}`;
+  expect((await ana.post(`${folder}/permissions`, { action })).status).toBe(400);
+  expect(await rename(ana, folder)).toBe(200);
+});
+
 it('a multipart upload applies its access roles, its note and every repeated tag', async () => {
   const { url, upload } = await createLibrary();
   const form = new FormData();
