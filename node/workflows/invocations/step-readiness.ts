@@ -7,7 +7,14 @@ import { getPopulatedState, getProducingJobIds, iterateCollectionDatasets } from
 import { JSON_VALUE_DATATYPE } from '../../data/datasets/value-content.js';
 import { findCollectionOperation } from '../../jobs/collection-ops/operations.js';
 import { listJobInputDatasets } from '../../jobs/dispatch/readiness.js';
-import { ORDER_ONLY_CONNECTION, type StepConnection } from '../definition.js';
+import { isInputStepType } from '../check.js';
+import {
+  ORDER_ONLY_CONNECTION,
+  type StepConnection,
+  type WorkflowDefinition,
+  type WorkflowStep,
+} from '../definition.js';
+import { getInputConstraints } from './input-rules.js';
 import {
   getAllInvocationJobs,
   getStepInputConnections,
@@ -125,6 +132,27 @@ export function nestMessageUnderStep(
 export function createOutputNotFoundMessage(step: number, from: StepConnection['from']): InvocationMessage {
   const steps = { workflow_step_id: step, dependent_workflow_step_id: from.step };
   return { reason: 'output_not_found', output_name: from.output, ...steps };
+}
+
+/**
+ * Returns Galaxy's failure message if a required input of a subworkflow has no connection. A step that reads the input
+ * would otherwise use its tool's default silently.
+ */
+export function checkSubworkflowInputsConnected(
+  step: number,
+  connections: readonly StepConnection[],
+  { steps }: WorkflowDefinition,
+): InvocationMessage | undefined {
+  const read = new Set(steps.flatMap((inner) => inner.connections.map(({ from }) => from.step)));
+  const connected = new Set(connections.map(({ inner }) => inner));
+  const isRequired = (input: WorkflowStep) => !getInputConstraints(input).optional && input.state.default === undefined;
+  const at = steps.findIndex(
+    (one, index) => isInputStepType(one.type) && read.has(index) && !connected.has(index) && isRequired(one),
+  );
+  if (at < 0) return undefined;
+  const name = steps[at]?.label ?? String(at + 1);
+  const details = `The subworkflow's required input "${name}" has no connection. Connect it in the workflow editor.`;
+  return { ...createOutputNotFoundMessage(step, { step, output: name }), details };
 }
 
 /** Returns Galaxy's warning for each workflow output that its step did not produce. */

@@ -54,7 +54,12 @@ import {
 } from './progress.js';
 import { markSubmissionSkipped } from './skipped-jobs.js';
 import { type WorkflowStepJobPlan, WorkflowStepJobPlanner } from './step-plan.js';
-import { createOutputNotFoundMessage, nestMessageUnderStep, type WorkflowStepInputsByPath } from './step-readiness.js';
+import {
+  checkSubworkflowInputsConnected,
+  createOutputNotFoundMessage,
+  nestMessageUnderStep,
+  type WorkflowStepInputsByPath,
+} from './step-readiness.js';
 import {
   getDataTableRowsOfInvalidInputs,
   type PinnedStepRequirements,
@@ -360,8 +365,8 @@ export class WorkflowStepRunner {
   }
 
   /**
-   * Returns a failure message for the first connection from an output that its tool or subworkflow lacks. Checked
-   * before any job starts.
+   * Returns a failure message for the first connection from an output that its tool or subworkflow lacks, or the
+   * first subworkflow input without a required connection. Checked before any job starts.
    */
   unknownOutput(view: AccountView, { steps }: WorkflowDefinition): InvocationMessage | undefined {
     const nestedOutputs = steps.map(({ subworkflow }) => subworkflow && getSubworkflowOutputs(subworkflow));
@@ -375,6 +380,8 @@ export class WorkflowStepRunner {
           tool?.outputs.some((output) => output.name === name) ?? nestedOutputs[from.step]?.has(from.output);
         if (exists === false) return createOutputNotFoundMessage(step, from);
       }
+      const unconnected = subworkflow && checkSubworkflowInputsConnected(step, connections, subworkflow);
+      if (unconnected) return unconnected;
       const inner = subworkflow && this.unknownOutput(view, subworkflow);
       if (inner) return nestMessageUnderStep(step, inner);
     }

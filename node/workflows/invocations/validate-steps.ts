@@ -25,7 +25,6 @@ import {
 import { isBundledWrapperOfExternalTool } from '../substitute-tools.js';
 import { getPostJobActions, POST_JOB_ACTION_TYPES } from './actions.js';
 import { invocationErrors } from './errors.js';
-import { getInputConstraints } from './input-rules.js';
 import { getStepInputConnections, OMITTED_WORKFLOW_INPUT, resolveInputStepValue } from './progress.js';
 import type { WorkflowStepInputsByPath } from './step-readiness.js';
 import { findStepTool, groupSubworkflowParameters } from './step-run.js';
@@ -171,16 +170,7 @@ function subworkflowProblems(outer: Level, index: number, check: Check): string[
   const named = getSubworkflowInputs(definition);
   const isUnconnected = (name: string) =>
     named.has(name) && !connections.some(({ inner }) => inner === named.get(name));
-  // A step that reads a required input without a value would silently use its tool's default.
-  const read = new Set(definition.steps.flatMap((inner) => inner.connections.map(({ from }) => from.step)));
-  const unset = definition.steps.flatMap((inner, at) => {
-    if (!isInputStepType(inner.type) || !read.has(at) || connections.some((one) => one.inner === at)) return [];
-    return getInputConstraints(inner).optional || inner.state.default !== undefined
-      ? []
-      : [inner.label ?? String(at + 1)];
-  });
   return [
-    ...listed('needs a connection to the required input', unset),
     ...listed(
       'has a default value for the unknown input',
       getStepDefaults(step).flatMap(([name]) =>

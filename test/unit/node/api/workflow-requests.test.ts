@@ -104,7 +104,10 @@ describe('a subworkflow', () => {
     const path = await add(
       workflow({ file: { type: 'data', optional: true } }, [{ run: inner, in: { file: 'file' } }]),
     );
-    expect((await anna.post(`${path}/invocations`, {})).body.err_msg).toContain('required input "n"');
+    expect(await run(path)).toMatchObject({
+      state: 'failed',
+      messages: [{ reason: 'output_not_found', output_name: 'n' }],
+    });
   });
 
   it('lists its outputs in its invocation step', async () => {
