@@ -48,6 +48,8 @@ export interface AccountView {
   changedAt(history: string): number;
   /** Returns the next item number (hid) of a history: the highest seen plus one. */
   nextHid(history: string): number;
+  /** Whether no item of the history has a number from `first` to `last`. Partial views do not implement it. */
+  areHidsFree?(history: string, first: number, last: number): boolean;
   /** Returns the unfinished jobs in creation order, without loading finished ones. */
   openJobs(): JobRecord[];
   /** Returns the ids of jobs whose runs produced conflicting results. Not available on temporary views. */

@@ -19,7 +19,7 @@ export interface AccountRecordIndexEntry {
   history?: string;
   /** Set for a collection inside another one, which is not a history item. */
   nested?: true;
-  /** The item's number in its history. `hidMax` is its earlier number, if that was higher. */
+  /** The item's number in its history. `hidMax` is its earlier or last reserved number, if that is higher. */
   hid?: number;
   hidMax?: number;
   /** The records from which this one's state derives, as `kind/id`: a dataset's job or a collection's elements. */
@@ -62,7 +62,8 @@ export function toRecordIndexEntry(
   const [proposed, settled] = [last.hid?.[1], last.settledHid?.[1]].map((hid) => (typeof hid === 'number' ? hid : 0));
   const hid = settled || proposed;
   if (hid) summary.hid = hid;
-  if (proposed && settled && proposed > settled) summary.hidMax = proposed;
+  const lastProposed = (proposed ?? 0) + Number(last.elementHids?.[1] ?? 0);
+  if (hid && lastProposed > hid) summary.hidMax = lastProposed;
   const from = getSources(record);
   if (from.length > 0) summary.from = from;
   if (kind === 'dataset' && !summary.hidden) {

@@ -194,6 +194,16 @@ export class MaterialisedAccountView implements AccountView {
     return (this.outlines.itemsOf(history)?.hidMax ?? 0) + 1;
   }
 
+  areHidsFree(history: string, first: number, last: number): boolean {
+    if (this.successor) return this.successor.areHidsFree(history, first, last);
+    return (['dataset', 'collection'] as const).every((kind) =>
+      this.itemIds(history, kind).every((id) => {
+        const hid = this.outlines.get(kind, id)?.hid ?? 0;
+        return hid < first || hid > last;
+      }),
+    );
+  }
+
   openJobs(): JobRecord[] {
     if (this.successor) return this.successor.openJobs();
     return this.outlines.openJobs().map((id) => this.get('job', id) as JobRecord);

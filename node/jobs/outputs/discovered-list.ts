@@ -150,6 +150,7 @@ export function buildDiscoveredOutputEntries(
   const drafts: DraftLogEntry[] = [];
   const tags = inputNameTags(view, job);
   let hid = view.nextHid(job.history);
+  const reserved = assignReservedHids(view, job, list);
   for (const found of list.datasets) {
     const id = deriveDiscoveredDatasetId(job.id, found.key);
     const known = view.get('dataset', id);
@@ -158,7 +159,7 @@ export function buildDiscoveredOutputEntries(
     const created = createDraftEntry('dataset.created', {
       id,
       history: job.history,
-      hid: known ? known.hid : hid++,
+      hid: known?.hid ?? reserved.get(found.key) ?? hid++,
       uuid: known?.uuid ?? deriveDatasetUuid(id),
       createdAt: known?.createdAt ?? outcome.endedAt,
       job: job.id,
@@ -187,6 +188,17 @@ export function buildDiscoveredOutputEntries(
     if (id !== undefined) drafts.push(...collectionDrafts(view, job, id, elements, outcome));
   }
   return drafts;
+}
+
+/** Maps dataset keys to the item numbers that their collection reserved, unless another home has used those numbers. */
+function assignReservedHids(view: AccountView, job: JobRecord, list: DiscoveredOutputList): Map<string, number> {
+  const assigned = new Map<string, number>();
+  for (const [output, elements] of Object.entries(list.collections)) {
+    const { hid = 0, elementHids } = view.get('collection', job.outputCollections?.[output] ?? '') ?? {};
+    if (!elementHids || !view.areHidsFree?.(job.history, hid + 1, hid + elementHids)) continue;
+    for (const [index, { key }] of elements.slice(0, elementHids).entries()) assigned.set(key, hid + 1 + index);
+  }
+  return assigned;
 }
 
 /** Ranks what a run discovered. The files of a failed tool rank lowest, so that any successful run replaces them. */

@@ -22,7 +22,6 @@ import type {
   JobOutputCollectionDeclaration,
   JobSubmission,
   SubmittedJob,
-  UploadJobItem,
   UploadJobSubmission,
 } from '../job.js';
 import { DISCOVERED_DATASETS_MAX, getDiscoveredDatasetIdSeed } from '../outputs/discovered-list.js';
@@ -161,7 +160,7 @@ function tagged(...lists: (readonly string[] | undefined)[]): { tags?: string[] 
 type ItemPosition = { id: string; history: string; hid: number; createdAt: number; job?: string };
 
 function collectionDrafts(
-  collection: JobOutputCollectionDeclaration & { isImplicit?: boolean },
+  collection: JobOutputCollectionDeclaration & { isImplicit?: boolean; elementHids?: number },
   place: ItemPosition,
   members: readonly CollectionElementWithPath[],
   parent: string | undefined,
@@ -178,6 +177,7 @@ function collectionDrafts(
     ...(collection.hidden ? { visible: false } : {}),
     ...(parent === undefined ? {} : { parent }),
     ...(collection.discovered ? { discovered: true } : {}),
+    ...(collection.elementHids ? { elementHids: collection.elementHids } : {}),
     ...tagged(collection.tags),
     ...(collection.sheet ? { sheet: collection.sheet } : {}),
   });
@@ -261,18 +261,16 @@ export function planUploadJob(
   now: number,
   node: string,
 ): JobSubmissionLogDrafts {
-  const datasetsOf = (isWanted: (item: UploadJobItem) => boolean) =>
-    fetch.items.flatMap((item, index) => {
-      if (!isWanted(item)) return [];
-      const { name, extension, genomeBuild } = item;
-      const own: JsonObject = {
-        ...(item.history === undefined ? {} : { history: item.history }),
-        ...(item.isHidden || item.place ? { visible: false } : {}),
-        ...(item.uuid === undefined ? {} : { uuid: item.uuid }),
-      };
-      return [{ output: uploadOutputName(index), name, extension, genomeBuild, ...tagged(item.tags), ...own }];
-    });
-  const datasets = datasetsOf(({ place }) => place === undefined);
+  const datasets = fetch.items.flatMap((item, index) => {
+    if (item.place !== undefined) return [];
+    const { name, extension, genomeBuild } = item;
+    const own: JsonObject = {
+      ...(item.history === undefined ? {} : { history: item.history }),
+      ...(item.isHidden ? { visible: false } : {}),
+      ...(item.uuid === undefined ? {} : { uuid: item.uuid }),
+    };
+    return [{ output: uploadOutputName(index), name, extension, genomeBuild, ...tagged(item.tags), ...own }];
+  });
   const hasOrigin = fetch.items.some(({ link, source, hashes }) => link || hashes || source.kind === 'url');
   const declaredMax = hasOrigin ? OUTPUTS_WITH_ORIGIN_MAX : FETCH_OUTPUTS_MAX;
   const { collections = [], history } = fetch;
@@ -286,7 +284,7 @@ export function planUploadJob(
   const ids = new Map(collections.map(({ name }) => [name, identity.output(`collection/${name}`)]));
   if (ids.size > 0) job.outputCollections = Object.fromEntries(ids);
   const planned = plan(history, job, datasets.slice(0, declaredMax), identity, hid, now);
-  const addDiscovered = ({ output, ...fields }: (typeof datasets)[number]) => {
+  for (const { output, ...fields } of datasets.slice(declaredMax)) {
     const id = identity.output(getDiscoveredDatasetIdSeed(output));
     const place = {
       id,
@@ -297,10 +295,9 @@ export function planUploadJob(
       job: identity.job,
     };
     planned.drafts.push({ type: 'dataset.created', payload: { ...place, ...fields } });
+    planned.submitted.outputs[output] = id;
     planned.hids += 1;
-    return id;
-  };
-  for (const dataset of datasets.slice(declaredMax)) planned.submitted.outputs[dataset.output] = addDiscovered(dataset);
+  }
   for (const collection of collections) {
     const at = {
       id: ids.get(collection.name) ?? '',
@@ -309,12 +306,15 @@ export function planUploadJob(
       createdAt: now,
       job: identity.job,
     };
-    planned.drafts.push(...collectionDrafts({ ...collection, hidden: false, discovered: true }, at, [], undefined));
-    planned.hids += 1;
+    // Reserve the elements' numbers, so that the outputs of later jobs cannot come before them.
+    const elementHids = fetch.items.filter(
+      ({ place, archive }) => place?.collection === collection.name && !archive,
+    ).length;
+    planned.drafts.push(
+      ...collectionDrafts({ ...collection, hidden: false, discovered: true, elementHids }, at, [], undefined),
+    );
+    planned.hids += 1 + elementHids;
   }
-  // Elements whose names are known are numbered now, so that the outputs of later jobs cannot come before them.
-  const elements = datasetsOf((item) => item.place?.collection !== undefined && !item.archive && !item.takesServerName);
-  for (const element of elements) addDiscovered(element);
   if (ids.size > 0) planned.submitted.collections = Object.fromEntries(ids);
   return planned;
 }

@@ -72,6 +72,8 @@ const created = z.object({
   rowCount: z.number().int().positive().optional(),
   /** Whether the elements are discovered only when the collection's job finishes. */
   discovered: z.boolean().optional(),
+  /** How many item numbers after the collection's own are reserved for the elements of an upload. */
+  elementHids: z.number().int().positive().optional(),
   /** Whether the collection gathers the outputs of a tool that was mapped over another collection. */
   implicit: z.boolean().optional(),
 });
