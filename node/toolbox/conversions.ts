@@ -42,6 +42,8 @@ const CONVERTERS: readonly [from: string, to: string, tool: string, when?: 'aske
   ['tabular', 'csv', 'tabular_to_csv', 'asked'],
   ['fasta', 'tabular', 'CONVERTER_fasta_to_tabular'],
   ['fasta', 'len', 'CONVERTER_fasta_to_len'],
+  ['fasta', 'bowtie_base_index', 'CONVERTER_fasta_to_bowtie_base_index', 'asked'],
+  ['fasta', 'bowtie_color_index', 'CONVERTER_fasta_to_bowtie_color_index', 'asked'],
   ['fasta', 'fai', 'CONVERTER_fasta_to_fai'],
   ['interval', 'bed', 'CONVERTER_interval_to_bed_0'],
   ['interval', 'bedstrict', 'CONVERTER_interval_to_bedstrict_0'],

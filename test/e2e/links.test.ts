@@ -88,6 +88,30 @@ it('fails the import of a table if its data source sends a captcha', async () =>
     .toMatchObject({ state: 'error', misc_info: expect.stringContaining('captcha') });
 });
 
+it("converts SRA's run table from CSV", async () => {
+  const site = await startTestWebServer((_, response) => response.end('Run,Type\r\nSRR1,"fastq,sra"\r\n'));
+  await send(`/tool_runner?${new URLSearchParams({ tool_id: 'sra_source', URL: site.url, name: 'run table' })}`);
+  const [{ id, name }] = await api('/api/datasets?q=extension-eq&qv=sra_manifest.tabular');
+  await expectDataset(`/api/datasets/${id}`, name, 'Run\tType\nSRR1\tfastq,sra\n');
+});
+
+it('numbers the elements of a slow download directly after their collection', async () => {
+  let release = () => {};
+  const released = new Promise<void>((resolve) => {
+    release = resolve;
+  });
+  const site = await startTestWebServer((_, response) => void released.then(() => response.end('a\n')));
+  const { id } = await api('/api/histories', {});
+  const fetchInto = (target: object) => api('/api/tools/fetch', { history_id: id, targets: [target] });
+  const elements = ['a', 'b'].map((name) => ({ name, src: 'url', url: site.url }));
+  await fetchInto({ destination: { type: 'hdca' }, collection_type: 'list', name: 'list', elements });
+  await fetchInto({ destination: { type: 'hdas' }, elements: [{ name: 'later', src: 'pasted', paste_content: 'c' }] });
+  release();
+  await expect
+    .poll(() => api(`/api/histories/${id}/contents`), POLL)
+    .toMatchObject(['list', 'a', 'b', 'later'].map((name, index) => ({ name, hid: index + 1 })));
+});
+
 it('shows that a download waits for a rate limit', async () => {
   let status = 429;
   const site = await startTestWebServer((_, response) => response.writeHead(status, { 'retry-after': '1' }).end('a\n'));

@@ -4,6 +4,7 @@
  *
  * The source is never modified, so the upload can be retried. A file that needs no change is hard-linked, not copied.
  */
+
 import { constants, createReadStream } from 'node:fs';
 import { copyFile, link, mkdir, open, rm, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
@@ -35,6 +36,7 @@ import {
 import { isSafeRelativePath } from '../outputs/work-files.js';
 import type { JobRunOutputResult, UploadJobFileSpec } from '../run-spec.js';
 import { checkDeclaredDatatype, isTextType, warnAboutNulCharacters } from './datatype-check.js';
+import { isCsvSraManifest, readSraManifestAsTabular } from './sra-manifest.js';
 import {
   type LineEndingAndEncodingScan,
   LineEndingAndSpaceNormalizer,
@@ -179,7 +181,10 @@ async function writeUncompressed(
     ? { hasOtherLineEnds: true, isOpen: false }
     : await scanLineEndingsAndEncoding(file, form.markBytes, end);
   const isOther = scan.hasOtherLineEnds || form.markBytes > 0 || end < size;
-  if (spaceToTab || (toPosixLines && isOther)) {
+  if (isCsvSraManifest(item, probe.bytes)) {
+    await writeWithSpaceCheck(readSraManifestAsTabular(file), output.file, options);
+    notes.push('The run table was converted from CSV.');
+  } else if (spaceToTab || (toPosixLines && isOther)) {
     const bytes = createReadStream(file, { end: Math.max(0, end - 1), highWaterMark: 256 * 1024 });
     await pipeline(
       toPosixLines ? transcodeToUtf8(bytes, form) : bytes,

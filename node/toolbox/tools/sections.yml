@@ -1,7 +1,7 @@
 # Tool panel sections in order, with Galaxy's ids and names. Hidden tools are listed so that they also have a section.
 - id: getext
   name: Get Data
-  tools: [upload1, __DATA_FETCH__, ucsc_table_direct1]
+  tools: [upload1, __DATA_FETCH__, ucsc_table_direct1, sra_source, ebi_sra_main]
 - id: collection_operations
   name: Collection Operations
   tools:
@@ -127,6 +127,8 @@
       CONVERTER_bed_to_gff_0,
       CONVERTER_fasta_to_len,
       CONVERTER_fasta_to_fai,
+      CONVERTER_fasta_to_bowtie_base_index,
+      CONVERTER_fasta_to_bowtie_color_index,
       CONVERTER_sam_to_unsorted_bam,
       CONVERTER_Bam_Bai_0,
       CONVERTER_interval_to_bgzip_0,

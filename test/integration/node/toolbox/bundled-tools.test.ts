@@ -50,6 +50,8 @@ describe('bundled tools', () => {
     const others = untested.filter(({ action }) => action !== 'operation');
     expect(others.map((tool) => [tool.id, tool.action])).toEqual([
       ['__DATA_FETCH__', 'internal'],
+      ['ebi_sra_main', 'source'],
+      ['sra_source', 'source'],
       ['ucsc_table_direct1', 'source'],
       ['upload1', 'internal'],
     ]);
@@ -104,7 +106,7 @@ describe('bundled tools', () => {
       'Test Tools',
     ]);
     expect(sections.filter(({ hidden }) => hidden).map(({ name }) => name)).toEqual(['Test Tools']);
-    expect(sections[0]?.tools).toEqual(['upload1', 'ucsc_table_direct1']);
+    expect(sections[0]?.tools).toEqual(['upload1', 'ucsc_table_direct1', 'sra_source', 'ebi_sra_main']);
     const shown = sections.flatMap(({ tools }) => tools);
     expect(new Set(shown).size).toBe(shown.length);
     expect(toolbox.tool('__DATA_FETCH__')?.section).toEqual({ id: 'getext', name: 'Get Data' });

@@ -1,0 +1,26 @@
+/** Converts the run table that NCBI's SRA sends as CSV into the tabular form that the SRA download tools read. */
+import { readFile, stat } from 'node:fs/promises';
+import { readCsvRows } from '../../formats/datatypes/sniffing/csv.js';
+import type { UploadJobFileSpec } from '../run-spec.js';
+
+/** Size limit of a run table, which is converted in memory. It allows for several hundred thousand runs. */
+const TABLE_BYTES_MAX = 256 * 2 ** 20;
+
+export function isCsvSraManifest({ output, remote }: UploadJobFileSpec, start: Buffer): boolean {
+  const [header = ''] = start.toString('latin1').split('\n', 1);
+  return (
+    remote !== undefined &&
+    output.extension === 'sra_manifest.tabular' &&
+    header.includes(',') &&
+    !header.includes('\t')
+  );
+}
+
+/** Yields one line per run. Tabs and line breaks inside a field become spaces. */
+export async function* readSraManifestAsTabular(file: string): AsyncGenerator<Buffer> {
+  if ((await stat(file)).size > TABLE_BYTES_MAX)
+    throw new Error(`The run table is larger than ${TABLE_BYTES_MAX / 2 ** 20} MiB. Select fewer runs.`);
+  // Latin-1 maps each byte to one character, so text in any encoding passes through unchanged.
+  for (const fields of readCsvRows(await readFile(file, 'latin1'), { delimiter: ',', quote: '"' }))
+    yield Buffer.from(`${fields.map((field) => field.replace(/[\t\r\n]+/g, ' ')).join('\t')}\n`, 'latin1');
+}
