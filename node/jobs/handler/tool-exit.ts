@@ -41,7 +41,7 @@ export function determineToolExit(spec: JobRunSpec, evidence: ToolExitEvidence):
   if (stopped !== undefined) return { ...end, stopped };
   if (marks.stopped === 'signal' || marks.stopped === 'cancel')
     return { lost: gone?.why ?? 'the run was stopped by an external signal' };
-  if (code === 0 && gone?.isUnsuccessful) return { lost: gone.why };
+  if (gone && (gone.isInterrupted || (code === 0 && gone.isUnsuccessful))) return { lost: gone.why };
   return code === undefined || !marks.isDone ? { lost: gone?.why ?? 'the run ended without reporting a result' } : end;
 }
 

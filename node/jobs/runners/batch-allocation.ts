@@ -20,7 +20,11 @@ export function buildAllocationExports({ work, folder, cores, limits }: JobRunSp
   };
   const lines = Object.entries(values)
     .filter(([name]) => !Object.hasOwn(explicit, name))
-    .map(([name, value]) => `assign ${name} "${value}"`);
+    .map(([name, value]) => {
+      const line = `assign ${name} "${value}"`;
+      // Without an allocation of GPUs, the selection in the engine's arguments or the image must stay.
+      return GPU_VARIABLES.includes(name) ? `[ -z "${value}" ] || ${line}` : line;
+    });
   // A container or sandbox inherits no variables, and reads the run's environment file instead.
   const apply = work.place
     ? `allocation >>${quoteForShell(getJobRunFolderPaths(folder).environment)} || exit 125`

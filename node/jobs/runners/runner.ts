@@ -14,9 +14,9 @@ export type JobProcessState =
   | { is: 'running' }
   /**
    * The run no longer exists. `failure` is set if a retry would fail in the same way. `isUnsuccessful` overrides an exit
-   * code of 0.
+   * code of 0, and `isInterrupted` any exit code.
    */
-  | { is: 'gone'; why: string; failure?: JobFailureReason; isUnsuccessful?: boolean };
+  | { is: 'gone'; why: string; failure?: JobFailureReason; isUnsuccessful?: boolean; isInterrupted?: boolean };
 
 export interface JobRunnerStartContext {
   signal: AbortSignal;

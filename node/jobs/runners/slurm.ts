@@ -68,7 +68,7 @@ fi`;
     const state = exitCode === 0 ? ENDED.exec(stdout.trim())?.[1] : undefined;
     if (state !== undefined) return ended(state);
     if (/\bJOB \d+ ON \S+ CANCELLED\b/.test(messages))
-      return { is: 'gone', why: 'Slurm stopped the job', isUnsuccessful: true };
+      return { is: 'gone', why: 'Slurm stopped the job', isInterrupted: true };
     return { is: 'gone', why: 'Slurm no longer has a record of the job' };
   }
 
@@ -110,5 +110,8 @@ function ended(state: string): TerminatedJobRunState {
     return { is: 'gone', why: 'Slurm killed the job for exceeding its time limit', failure: 'walltime_reached' };
   }
   if (state === 'CANCELLED') return { is: 'gone', why: 'it was cancelled in Slurm', failure: 'unknown_error' };
-  return { is: 'gone', why: `Slurm reported the final state ${state}`, isUnsuccessful: state !== 'COMPLETED' };
+  const why = `Slurm reported the final state ${state}`;
+  // FAILED usually reflects the tool's own exit code, which its wrapper may accept.
+  if (state === 'FAILED') return { is: 'gone', why, isUnsuccessful: true };
+  return { is: 'gone', why, isInterrupted: state !== 'COMPLETED' };
 }

@@ -38,21 +38,25 @@ function createSpec(work: Partial<ToolCommandWorkload> = {}): JobRunSpec {
   };
 }
 
-describe('a Slurm job whose tool exited with 0 while the node was down', () => {
+describe('a Slurm job whose tool exited while the node was down', () => {
   it.each([
     { listed: ['COMPLETING', 'COMPLETED'], expected: 'ok' },
     { listed: ['RUNNING', 'COMPLETING', 'away', 'away', 'COMPLETING', 'OUT_OF_MEMORY'], expected: OOM },
     { listed: ['TIMEOUT'], expected: 'walltime_reached' },
     { listed: ['PREEMPTED'], expected: 'lost' },
+    { listed: ['PREEMPTED'], code: 1, expected: 'lost' },
+    { listed: ['FAILED'], expected: 'lost' },
+    // The wrapper's rules judge the tool's own exit code.
+    { listed: ['FAILED'], code: 1, expected: 'ok' },
     { listed: ['forgotten'], accounted: 'OUT_OF_MEMORY', expected: OOM },
     { listed: ['forgotten'], messages: OOM_MESSAGE, expected: OOM },
     { listed: ['forgotten'], messages: '*** JOB 7 ON n1 CANCELLED AT 2026-01-01T00:00:00 ***', expected: 'lost' },
     { listed: ['forgotten'], expected: 'ok' },
     { listed: ['away'], messages: OOM_MESSAGE, expected: OOM },
     { listed: ['COMPLETING'], expected: 'ok' },
-  ])('ends as Slurm reports: %j', async ({ listed, accounted, messages = '', expected }) => {
+  ])('ends as Slurm reports: %j', async ({ listed, accounted, messages = '', code = 0, expected }) => {
     const [spec, clock] = [createSpec(), new ManualClock()];
-    for (const [name, text] of Object.entries({ 'started.9': '', 'exit.0': '', done: '', id: '7', messages }))
+    for (const [name, text] of Object.entries({ 'started.9': '', [`exit.${code}`]: '', done: '', id: '7', messages }))
       writeFileSync(getJobRunStateFilePath(spec.folder, name), text);
     let listings = 0;
     const system = new SlurmBatchSystem(async ([program]) => {
@@ -86,6 +90,13 @@ describe("Slurm's allocation", () => {
     const ofSlurm = { SLURM_CPUS_ON_NODE: '4', SLURM_MEM_PER_CPU: '1000', CUDA_VISIBLE_DEVICES: '2,3' };
     run(buildAllocationExports(spec, allocationScript), ofSlurm);
     expect(run(`. ${getJobRunFolderPaths(spec.folder).environment}; ${PRINT}`)).toBe('4|4000|2,3');
+  });
+
+  it("keeps a container's own selection of GPUs if Slurm allocated none", () => {
+    const spec = createSpec({ place: { kind: 'sandbox', reads: [] } });
+    run(buildAllocationExports(spec, allocationScript));
+    const script = `. ${getJobRunFolderPaths(spec.folder).environment}; ${PRINT}`;
+    expect(run(script, { CUDA_VISIBLE_DEVICES: '5' })).toBe('1||5');
   });
 
   it("leaves the administrator's variables alone, and unsets memory that Slurm does not track", () => {
