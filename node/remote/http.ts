@@ -22,7 +22,8 @@ const TRANSIENT_STATUSES = [408, 425, 429, 500, 502, 503, 504];
 const GZIP_NAME = /\.(gz|tgz|bgz|bgzip|bam|bcf)$/i;
 const NAME_CHARS_MAX = 255;
 
-export interface DownloadRequestOptions extends Pick<UrlDownloadOptions, 'privateHosts' | 'signal' | 'sign'> {
+export interface DownloadRequestOptions
+  extends Pick<UrlDownloadOptions, 'privateHosts' | 'signal' | 'sign' | 'checkUrl'> {
   isHead?: boolean;
   /** Headers that are also sent after a redirect to another server. */
   publicHeaders?: Record<string, string>;
@@ -40,6 +41,7 @@ export async function followRedirects(
   let { sign } = options;
   for (let hops = 0; hops <= REDIRECTS_MAX; hops++) {
     if (url === undefined) throw new Error('it leads to a URL that is not http, https or ftp');
+    options.checkUrl?.(url);
     if (url.protocol === 'ftp:') return { url };
     await options.beforeRequest?.(url);
     const sent = { ...headers, ...options.publicHeaders, ...sign?.(url) };

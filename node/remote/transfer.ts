@@ -32,6 +32,8 @@ export interface UrlDownloadOptions {
   keepsGzip?: boolean;
   /** Returns headers for each request to the URL's own server. It is called when the request is sent. */
   sign?: (url: URL) => Record<string, string>;
+  /** Called with each URL before it is contacted, also after a redirect. If it throws, the download stops. */
+  checkUrl?: (url: URL) => void;
   /** Called with the file's size once the server responds. If it throws, the download stops. */
   onSize?: (bytes: number | undefined) => Promise<void>;
   /** Called if the server suggests a file name. */

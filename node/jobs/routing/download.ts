@@ -26,6 +26,12 @@ export function redactRoutingUrl(url: string): string {
   return url.replace(/\/\/[^/]*@/, '//').replace(/\?.*/, '');
 }
 
+/** Rejects a URL that is neither encrypted nor local, because rules contain shell code. */
+function checkUrl({ protocol, hostname }: URL): void {
+  if (protocol !== 'https:' && !/^127(\.\d+){3}$/.test(hostname))
+    throw new Error('rules need an https URL, also after a redirect');
+}
+
 /** Returns the file at `url`, or else its stored copy. Reports a failure to `problems`. */
 export async function downloadRoutingFile(
   url: string,
@@ -35,11 +41,8 @@ export async function downloadRoutingFile(
   const file = redactRoutingUrl(url);
   const name = `${createHash('sha256').update(url).digest('hex')}.yml`;
   try {
-    // Rules contain shell code, so they must not cross a network unprotected.
-    const { protocol, hostname } = new URL(url);
-    if (protocol !== 'https:' && !/^127(\.\d+){3}$/.test(hostname)) throw new Error('Rules need an https URL.');
     const text = await runWithTimeout(clock, DOWNLOAD_MS, undefined, (signal) =>
-      fetchText({ clock }, { url }, { privateHosts, bytesMax: ROUTING_FILE_BYTES_MAX, signal }),
+      fetchText({ clock }, { url }, { privateHosts, bytesMax: ROUTING_FILE_BYTES_MAX, signal, checkUrl }),
     );
     const source = parseJobRoutingYaml(file, text);
     if (!['global', 'tools', 'users', 'roles', 'destinations'].some((key) => key in source.data))

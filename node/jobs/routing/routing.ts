@@ -230,6 +230,7 @@ function pickEnvironment(
 }
 
 /** Returns a tool's job_conf classes. `local` covers tools that need the server: uploads and Galaxy's `__…__` tools. */
-function classesOf({ id, classes = [] }: JobRoutingInput['tool']): readonly string[] {
+function classesOf({ id, type, classes = [] }: JobRoutingInput['tool']): readonly string[] {
+  if (type === 'user_defined') return [...classes, type];
   return id === 'upload1' || /^__\w+__$/.test(id) ? [...classes, 'local', 'requires_galaxy'] : classes;
 }

@@ -29,7 +29,7 @@ export function executeTpvBlock(block: JobRoutingPythonExpression, scope: TpvExp
     return Object.fromEntries(entries.map(([key, item]) => [str(key), toData(item, depth + 1)]));
   };
   const { entity } = scope;
-  const changed = toRecord(scope.attribute('params'));
+  const changed = toRecord(scope.attribute('params', true));
   const written = { ...(entity.paramsOfJob && Object.fromEntries(entity.writtenParams)), ...changed };
   const parsed = jobDestinationParamsSchema.safeParse(written);
   if (!parsed.success) throw block.halt(`sets invalid params: ${formatJobRoutingSchemaError(parsed.error)}`);
@@ -41,6 +41,6 @@ export function executeTpvBlock(block: JobRoutingPythonExpression, scope: TpvExp
     paramsOfJob: undefined,
     params: new Map(params),
     writtenParams: new Map(Object.entries(written)),
-    context: new Map(Object.entries(toRecord(scope.attribute('context')))),
+    context: new Map(Object.entries(toRecord(scope.attribute('context', true)))),
   };
 }

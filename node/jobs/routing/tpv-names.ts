@@ -34,8 +34,10 @@ export function interpreterValueToNumber(value: PyValue): number | undefined {
 export class TpvExpressionScope {
   private readonly resourceCache = new Map<string, PyValue>();
   private readonly evaluating = new Set<string>();
-  /** `entity.params` and `entity.context`, kept so that changes by an `execute` block can be read back. */
+  /** `entity.params` and `entity.context`, kept so that changes by a block can be read back. */
   private readonly mappings: { params?: PyValue; context?: PyValue } = {};
+  /** Commands have their own copies, because other blocks can store a user's unsafe text. */
+  private readonly commandMappings: { params?: PyValue; context?: PyValue } = {};
 
   /**
    * `before` evaluates names as they were before the TPV destination was applied, so that a destination can use `cores:
@@ -84,15 +86,16 @@ export class TpvExpressionScope {
   }
 
   /** Returns an attribute of the entity, as read by `entity.NAME` in an expression. */
-  attribute(name: string): PyValue | undefined {
+  attribute(name: string, forCommand = false): PyValue | undefined {
     if (name === 'id') return this.entity.id;
     if (name === 'tpv_tags') return new JobRoutingGalaxyObjectStub(name, (key) => listTags(this.entity, key));
     if (name === 'context' || name === 'params') {
       const { context, writtenParams, paramsOfJob = writtenParams } = this.entity;
-      this.mappings[name] ??= toInterpreterValue(
+      const mappings = forCommand ? this.commandMappings : this.mappings;
+      mappings[name] ??= toInterpreterValue(
         Object.fromEntries(name === 'params' ? paramsOfJob : [...this.job.context, ...context]),
       );
-      return this.mappings[name];
+      return mappings[name];
     }
     return RESOURCE_FIELDS.has(name) ? this.figure(name) : undefined;
   }
@@ -111,7 +114,7 @@ export class TpvExpressionScope {
         return (facts.resubmitted?.count ?? 0) + 1;
       case 'entity':
       case 'self':
-        return new JobRoutingGalaxyObjectStub(name, (key) => this.attribute(key));
+        return new JobRoutingGalaxyObjectStub(name, (key) => this.attribute(key, forCommand));
       case 'helpers':
         return createTpvHelpers(facts);
       case 'tool_params':

@@ -6,7 +6,7 @@ import type { JobDestination, JobFailureReason } from '../destination.js';
 export interface JobRoutingInput {
   job: string;
   /**
-   * The job's tool. `classes` lists job_conf tool classes that cannot be derived from the id, such as `user_defined`.
+   * The job's tool. `classes` lists job_conf tool classes that cannot be derived from the id or the type.
    * `type` is Galaxy's `tool_type`.
    */
   tool: { id: string; version: string; type?: string | undefined; classes?: readonly string[] | undefined };

@@ -54,6 +54,9 @@ describe('a block of Python', () => {
     ['sum(helpers.get_dataset_size(one.dataset.dataset) for one in job.input_datasets) / 2**30', 8],
     ["helpers.get_input_size(job, param_name='reads')", 17],
     ["helpers.get_input_dataset(job, 'reads').first_dataset_instance().get_size() / 2**30", 5],
+    [' 2 * 3', 6],
+    ['2 * \\\n  3; # six\n', 6],
+    ["len(f'{255:#x}')", 4],
     ['int(job.history.tags[0].user_value)', 12],
     ["2 if helpers.tag_values_match(entity, ['tool_type_default'], ['gpu']) else 1", 2],
   ])('has the value of its last expression: %j', async (cores, expected) => {
@@ -89,6 +92,16 @@ measure() + measure('.absent')`;
     const tool = { rules: [{ if: true, execute }], rank: 'candidate_destinations.reverse()\ncandidate_destinations' };
     const result = await route(tool, {}, { a: { runner: 'local' }, b: { runner: 'local' } });
     expect(requireDestination(result)).toMatchObject({ environment: 'b', cores: 6 });
+  });
+
+  it.each([
+    { rules: [{ if: true, execute: 'entity.cores = 4' }] },
+    { cores: "entity.context['a'] = tool_params['title']\n1", env: { A: "{cores}{entity.context['a']}" } },
+  ])('makes the job wait for a change to the entity that is not supported: %j', async (tool) => {
+    const routing = await loadTpvTexts(
+      JSON.stringify({ tools: { x: tool }, destinations: { d: { runner: 'local' } } }),
+    );
+    expect(routing.route(JOB).is).toBe('waits');
   });
 
   it("cannot pass a user's unsafe text to a command, but can pass the values beside it", async () => {
@@ -127,12 +140,28 @@ describe('a destination', () => {
     expect(formatRoutingResult(await route({}, { tool }, destinations))).toBe('placed in b');
     expect(formatRoutingResult(await route({}, {}, destinations))).toBe('placed in a');
   });
+
+  it('receives user-defined tools if job_conf maps their class to it', async () => {
+    const folder = writeRoutingFiles({
+      'job_conf.yml': `
+execution: {default: a, environments: {a: {runner: local}, b: {runner: local}}}
+tools: [{class: user_defined, environment: b}]`,
+    });
+    const routing = await loadRouting({ jobConf: join(folder, 'job_conf.yml'), tpv: [] }, TEST_RESOURCE_DEFAULTS);
+    const place = (type: string) => formatRoutingResult(routing.route({ ...JOB, tool: { ...JOB.tool, type } }));
+    expect([place('default'), place('user_defined')]).toEqual(['placed in a', 'placed in b']);
+  });
 });
 
 describe('a TPV file that is named by URL', () => {
   it('is downloaded, and its last good copy is used while the server fails', async () => {
     let body = '';
-    const server = createServer((_, response) => response.end(body)).listen(0, '127.0.0.1');
+    let isMoved = false;
+    const server = createServer(({ url, socket }, response) => {
+      if (isMoved && url !== '/moved')
+        response.writeHead(302, { location: `http://localhost:${socket.localPort}/moved` });
+      response.end(body);
+    }).listen(0, '127.0.0.1');
     onTestFinished(() => void server.close());
     await once(server, 'listening');
     const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}/db.yml?token=secret`;
@@ -151,6 +180,10 @@ describe('a TPV file that is named by URL', () => {
     };
     body = 'destinations: {d: {runner: local}}';
     expect(await load([])).toEqual(['waits', 'waits the download']);
+    // A host name needs https, also as the target of a redirect.
+    isMoved = true;
+    expect(await load(['127.0.0.1', 'localhost'])).toEqual(['waits', 'waits the download']);
+    isMoved = false;
     expect(await load()).toEqual(['placed', undefined]);
     body = '{"error": "maintenance"}';
     expect(await load()).toEqual(['placed', 'note the download']);
