@@ -101,7 +101,7 @@ export class JobRoutingPythonExpression {
   static expression(place: JobRoutingFileLocation, field: string, source: string): JobRoutingPythonExpression {
     if (/^\d{1,15}$/.test(source))
       return new JobRoutingPythonExpression(place, field, source, { value: Number(source) });
-    return JobRoutingPythonExpression.compiled(place, field, source, source.trimStart());
+    return JobRoutingPythonExpression.compiled(place, field, source, source);
   }
 
   /** Compiles a text value as an f-string, as TPV does. */
