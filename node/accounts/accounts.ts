@@ -136,7 +136,7 @@ export class Accounts implements LifecycleService {
     this.sessions = new SessionTokenService({ clock, random, signer, leases, trust }, options);
     this.links = new OpenedSharingLinks(deps.sealer);
     this.toolCredentials = new ToolCredentials(deps);
-    this.viewerLinks = new ViewerLinks({ ...deps, mustBeHere: (account) => this.mustBeHere(account) });
+    this.viewerLinks = new ViewerLinks({ ...deps, trust, mustBeHere: (account) => this.mustBeHere(account) });
     this.admins = new Admins({ store, clock });
     this.admission = new SignUpAndSignInGuard(deps, options.rules);
     this.roles = new UserRoleAndGroupService(deps);

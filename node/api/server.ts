@@ -92,7 +92,8 @@ export async function createApiServer(deps: ApiServerDeps, options: ApiServerOpt
     requestIdHeader: false,
     genReqId: ({ headers }) => ensureRequestId(headers, random),
     return503OnClosing: false,
-    routerOptions: { ignoreTrailingSlash: true, maxParamLength: 512 },
+    // The longest path parameter is a viewer link's token, which contains a lease.
+    routerOptions: { ignoreTrailingSlash: true, maxParamLength: 2048 },
     rewriteUrl: (request) => {
       applyMethodOverride(request);
       return request.url ?? '/';

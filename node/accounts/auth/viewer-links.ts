@@ -1,14 +1,21 @@
 /**
  * Tokens with which an external viewer, such as a genome browser, reads one dataset on a user's behalf. A token is
- * sealed with the network's key, so it needs no stored state and stays valid when the account moves.
+ * signed like a session, so it needs no stored state and stays valid when the account moves. Sealing only hides its
+ * content and proves nothing, because every member has the network's key, even after it is revoked.
  */
 import { z } from 'zod';
 import type { AccountView } from '../../../protocol/account/records.js';
+import type { AccountLogWriteLeaseSource } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
+import { isDomainError } from '../../../protocol/runtime/errors.js';
+import type { Signer } from '../../../protocol/trust/identity.js';
+import { signToken } from '../../../protocol/trust/signed.js';
+import { VerifiedTokenCache } from '../../../protocol/trust/token-cache.js';
 import type { WaitUntilAccountServedHere } from './account-keys.js';
 import type { SecretCipher } from './api-keys.js';
-import { getSessionRevocationCutoff } from './session.js';
+import { canSignForAccount, getSessionRevocationCutoff, type TrustedSessionTokenIssuers } from './session.js';
 
+const KIND = 'viewer-link';
 const LIFETIME_MS = 24 * 3_600_000;
 
 const grantSchema = z.object({
@@ -19,11 +26,15 @@ const grantSchema = z.object({
   link: z.string().optional(),
 });
 const tokenSchema = grantSchema.extend({ expiresAt: z.number(), cutoff: z.number() });
+const envelopeSchema = z.object({ sealed: z.string(), lease: z.string().optional() });
 
 export type ViewerGrant = z.output<typeof grantSchema>;
 
 export interface ViewerLinksDeps {
   clock: Clock;
+  signer: Signer;
+  leases: Pick<AccountLogWriteLeaseSource, 'current'>;
+  trust: () => TrustedSessionTokenIssuers;
   sealer: Pick<SecretCipher, 'seal' | 'open'>;
   accountLog: { view(account: string): Promise<AccountView> };
   mustBeHere: WaitUntilAccountServedHere;
@@ -31,6 +42,8 @@ export interface ViewerLinksDeps {
 }
 
 export class ViewerLinks {
+  private readonly envelopes = new VerifiedTokenCache(KIND, envelopeSchema);
+
   constructor(private readonly deps: ViewerLinksDeps) {}
 
   issue(view: AccountView, grant: ViewerGrant): string {
@@ -39,7 +52,23 @@ export class ViewerLinks {
       expiresAt: this.deps.clock.now() + LIFETIME_MS,
       cutoff: getSessionRevocationCutoff(view),
     };
-    return this.deps.sealer.seal(JSON.stringify(token), `viewer link ${view.account}`);
+    const sealed = this.deps.sealer.seal(JSON.stringify(token), `viewer link ${view.account}`);
+    const lease = this.deps.leases.current(view.account);
+    const isFromCoordinator = lease !== undefined && lease.epoch > 0 && lease.standIn === undefined;
+    return signToken(this.deps.signer, KIND, { sealed, lease: isFromCoordinator ? lease.token : undefined });
+  }
+
+  /** Returns the token's content if a node with authority over the account signed it. */
+  private unseal(account: string, token: string): string | undefined {
+    try {
+      const envelope = this.envelopes.open(token, ({ signer, payload }) =>
+        canSignForAccount(signer, { account, lease: payload.lease }, this.deps.trust()),
+      );
+      return envelope && this.deps.sealer.open(envelope.sealed, `viewer link ${account}`);
+    } catch (error) {
+      if (isDomainError(error)) return undefined;
+      throw error;
+    }
   }
 
   /** Returns undefined if the token is invalid or expired, or if the account's sessions were revoked after its issue. */
@@ -48,8 +77,8 @@ export class ViewerLinks {
     token: string,
     whenHere = this.deps.mustBeHere,
   ): Promise<{ grant: ViewerGrant; view: AccountView } | undefined> {
-    const { sealer, clock, accountLog } = this.deps;
-    const grant = tokenSchema.safeParse(JSON.parse(sealer.open(token, `viewer link ${account}`) ?? 'null')).data;
+    const { clock, accountLog } = this.deps;
+    const grant = tokenSchema.safeParse(JSON.parse(this.unseal(account, token) ?? 'null')).data;
     if (!grant || grant.expiresAt <= clock.now() || this.deps.isErased?.(account)) return undefined;
     await whenHere(account);
     const view = await accountLog.view(account);

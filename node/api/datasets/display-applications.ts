@@ -142,7 +142,7 @@ async function createLink(
     throw notDisplayable('the viewer does not support its datatype or genome build', "Check the dataset's attributes.");
   }
   if (facts.state !== 'ok' || isDeleted(view, facts)) throw notDisplayable('it is deleted or has no finished content');
-  if (caller.isActing) throw notDisplayable('the link would outlast your impersonation of this user');
+  if (caller.actingAdmin) throw notDisplayable('the link would outlast your impersonation of this user');
   if (application.viewer.isRemote && histories.items.isLocalOnly(view.account)) {
     throw notDisplayable('data of a local-only account must stay at its institution', 'Use IGV instead.');
   }

@@ -5,24 +5,49 @@ import { ViewerLinks } from '../../../../node/accounts/auth/viewer-links.js';
 import { createDatatypes } from '../../../../node/formats/datatypes/datatype-registry.js';
 import { findDisplayApplications, formatViewerUrl } from '../../../../node/formats/datatypes/display-applications.js';
 import type { AccountView } from '../../../../protocol/account/records.js';
+import type { AccountLogWriteLease } from '../../../../protocol/log/account-log.js';
 import { systemClock } from '../../../../protocol/runtime/clock.js';
 import { redactSecrets } from '../../../../protocol/runtime/logging/redaction.js';
 import { systemRandom } from '../../../../protocol/runtime/random.js';
+import { NodeKey } from '../../../../protocol/trust/identity.js';
+import { issueLease } from '../../../../protocol/trust/lease.js';
 import { formatViewerLinkPath } from '../../../../protocol/wire/viewer-links.js';
+
+const account = '0123456789abcdef';
+const coordinator = await NodeKey.generate();
+const sealer = new SecretCipher(randomBytes(32), { random: systemRandom });
+
+/** Creates a member that has the network's key, and a link that this member issued. */
+async function createMember({ state = { now: 0 }, hasLease = false, admitsOthers = true } = {}) {
+  const signer = await NodeKey.generate();
+  const view = { account, get: () => state } as unknown as AccountView;
+  const lease = { epoch: 1, token: issueLease(coordinator, { account, epoch: 1, node: signer.peerId }, 0) };
+  const links = new ViewerLinks({
+    clock: { ...systemClock, now: () => state.now },
+    signer,
+    sealer,
+    leases: { current: () => (hasLease ? (lease as AccountLogWriteLease) : undefined) },
+    trust: () => ({ issuers: [signer.peerId], coordinator: coordinator.peerId, admits: () => admitsOthers }),
+    accountLog: { view: async () => view },
+    mustBeHere: async () => {},
+  });
+  return { links, token: links.issue(view, { dataset: 'one', files: {} }) };
+}
+
+it('accepts the viewer link of a former home, but not that of another member or a revoked one', async () => {
+  const { links } = await createMember();
+  const { token } = await createMember({ hasLease: true });
+  expect((await links.open(account, token))?.grant.dataset).toBe('one');
+  expect(await links.open(account, (await createMember()).token)).toBeUndefined();
+  expect(await (await createMember({ admitsOthers: false })).links.open(account, token)).toBeUndefined();
+  expect(await links.open(account, 'nonsense')).toBeUndefined();
+});
 
 it.each([{ now: 24 * 3_600_000 }, { sessionsNotBefore: 1 }, { deleted: true }])(
   'a viewer link is never logged, and ends with %j',
   async (change) => {
-    const account = '0123456789abcdef';
     const state = { now: 0 };
-    const view = { account, get: () => state } as unknown as AccountView;
-    const links = new ViewerLinks({
-      clock: { ...systemClock, now: () => state.now },
-      sealer: new SecretCipher(randomBytes(32), { random: systemRandom }),
-      accountLog: { view: async () => view },
-      mustBeHere: async () => {},
-    });
-    const token = links.issue(view, { dataset: 'one', files: {} });
+    const { links, token } = await createMember({ state });
     expect(redactSecrets(formatViewerLinkPath(account, token, 'a'))).toBe(
       formatViewerLinkPath(account, '[redacted]', 'a'),
     );
