@@ -2,7 +2,7 @@
 
 import { z } from 'zod';
 import { uploadErrors } from '../../data/datasets/errors.js';
-import { compositeFiles } from '../../formats/datatypes/composite.js';
+import { compositeFiles, namesCompositeFile } from '../../formats/datatypes/composite.js';
 import { isSafeRelativePath } from '../../jobs/outputs/work-files.js';
 import type { PlannedUploadItem, PlannedUploadSource } from '../../jobs/upload/planned-item.js';
 import { normalizedTagListSchema } from '../http/tag-texts.js';
@@ -55,8 +55,10 @@ export function planLegacyUpload(inputs: unknown, has: (index: number) => boolea
   const files = compositeFiles(extension);
   // A single file of a datatype that needs several is stored as an ordinary dataset, as version 0.2.0 did.
   if (files && (others.length > 0 || files.filter(({ optional }) => !optional).length === 1)) {
+    // Names take precedence over positions, so that parts sent in another order are not swapped.
+    const areNamed = items.every(({ name }) => namesCompositeFile(files, name));
     const parts = [...groups].flatMap(([index, group]) =>
-      group.map((one) => ({ ...one, name: (group.length === 1 && files[index]?.name) || one.name })),
+      group.map((one) => ({ ...one, name: (!areNamed && group.length === 1 && files[index]?.name) || one.name })),
     );
     const name = baseName ?? (readText(fields, 'files_0|NAME') || `Uploaded Composite Dataset (${extension})`);
     return [{ ...first, extension, ...planCompositeUpload({ extension, name, baseName, parts }) }];

@@ -113,6 +113,11 @@ export function matchCompositeFiles(
   return { names: all.map(({ name }) => name.replace('%s', () => base)) };
 }
 
+/** Whether the extension of `name` identifies one of a composite datatype's files. */
+export function namesCompositeFile(files: readonly CompositeDatatypeFile[], name: string): boolean {
+  return files.some((file) => getExtension(file.name) === getExtension(name));
+}
+
 function getExtension(name: string): string {
   return name.slice(name.lastIndexOf('.') + 1).toLowerCase();
 }

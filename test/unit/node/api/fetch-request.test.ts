@@ -214,3 +214,10 @@ it('arbitrary JSON is either accepted or rejected with a domain error', () => {
     }),
   );
 });
+
+it('matches the parts of a composite upload1 request by their names, whatever their order', () => {
+  const names = ['a.bed', 'a.bim', 'a.fam'];
+  const fields = Object.fromEntries(names.map((name, at) => [`files_${at}|NAME`, name]));
+  const [item] = planLegacyUpload({ file_type: 'pbed', 'files_metadata|base_name': 'a', ...fields }, (at) => at < 3);
+  expect(item?.extra).toMatchObject(names.map((path, index) => ({ path, source: { index } })));
+});
