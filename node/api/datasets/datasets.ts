@@ -94,7 +94,7 @@ const CHECKSUM_WAIT_MS = 2_000;
 
 type Uses = 'histories' | 'libraries' | 'checksums' | 'jobs' | 'datasets' | 'collections' | 'datatypes' | 'toolbox';
 
-export const datasetRoutes: ApiRouteRegistrar<Uses | 'userCopies' | 'accounts' | 'blobs'> = (app, deps) => {
+export const datasetRoutes: ApiRouteRegistrar<Uses | 'userCopies' | 'accounts' | 'blobs' | 'options'> = (app, deps) => {
   const { histories, libraries, datasets, collections, datatypes } = deps;
   const rows = new DatasetRowReader();
 
@@ -222,7 +222,9 @@ export const datasetRoutes: ApiRouteRegistrar<Uses | 'userCopies' | 'accounts' |
     return { item_data: text, truncated, item_url: `/datasets/${found.id}/display` };
   });
 
-  app.get('/api/datasets/:id/extra_files', async (request) => listDatasetExtraFiles((await facts(request)).facts));
+  app.get('/api/datasets/:id/extra_files', async (request) =>
+    listDatasetExtraFiles((await facts(request)).facts, deps.options['api.strictGalaxy']),
+  );
 
   app.get('/api/datasets/:id/hash', async (request) => {
     const { facts: found } = await facts(request);

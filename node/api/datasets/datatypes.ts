@@ -18,7 +18,10 @@ type Mapping = Schemas['DatatypesMap'];
 
 const listQuery = z.object({ extension_only: booleanParam.default(true), upload_only: booleanParam.default(true) });
 
-export function datatypeRoutes(app: FastifyInstance, deps: Pick<ApiDeps, 'datatypes' | 'toolbox'>): void {
+export function datatypeRoutes(
+  app: FastifyInstance,
+  deps: Pick<ApiDeps, 'datatypes' | 'toolbox'> & Partial<Pick<ApiDeps, 'options'>>,
+): void {
   const { datatypes, toolbox } = deps;
 
   app.get('/api/datatypes', async (request): Promise<string[] | Details[]> => {
@@ -34,9 +37,12 @@ export function datatypeRoutes(app: FastifyInstance, deps: Pick<ApiDeps, 'dataty
       datatypes_mapping: mapping(datatypes),
     };
   });
-  // Galaxy names a sniffer as `module:Class`.
+  // Galaxy names a sniffer as `module:Class`, and version 0.2.0 as `module.Class`.
+  const separator = deps.options?.['api.strictGalaxy'] ? ':' : '.';
   app.get('/api/datatypes/sniffers', async () =>
-    unique(listSniffedExtensions().flatMap((one) => datatypes.get(one)?.className.replace(/\.(?=\w+$)/, ':') ?? [])),
+    unique(
+      listSniffedExtensions().flatMap((one) => datatypes.get(one)?.className.replace(/\.(?=\w+$)/, separator) ?? []),
+    ),
   );
   app.get('/api/datatypes/converters', async (): Promise<Schemas['DatatypeConverter'][]> => {
     const from = (source: string) =>

@@ -19,6 +19,7 @@ import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors, toGalaxyErrorBody, toGalaxyErrorResponse } from '../http/errors.js';
 import { type HttpByteRange, matchesIfNoneMatch, matchesIfRange, parseRange } from '../http/ranges.js';
 import { booleanParam, entityId, entityIdParam, parseRequestInput } from '../http/validation.js';
+import { isWebClient } from '../http/web-client.js';
 import { formatGalaxySize } from '../serializers/time.js';
 import { listExtraZipEntries } from './extra-files.js';
 
@@ -122,7 +123,7 @@ export async function sendDatasetContent(
       return readBamChunk(open, query.offset, query.ck_size ?? BAM_CHUNK_LINES);
     return readChunk(open, query.offset, query.ck_size ?? CHUNK_BYTES_MAX, deps.options['api.strictGalaxy']);
   }
-  const isZip = !file && !query.raw && wantsZip(request, extension, query.to_ext);
+  const isZip = !file && !query.raw && wantsZip(request, extension, query.to_ext, deps.options['api.strictGalaxy']);
   const extra = isZip ? listExtraZipEntries(deps, view, id, '', signal) : [];
   if (extra.length > 0) {
     const name = sanitizePathSegment(record.name);
@@ -150,11 +151,13 @@ export async function sendDatasetContent(
 }
 
 /** Whether a download must include the extra files. `to_ext=data` always selects the primary file alone. */
-function wantsZip({ caller }: FastifyRequest, extension: string, toExt: string | undefined): boolean {
+function wantsZip(request: FastifyRequest, extension: string, toExt: string | undefined, isStrict: boolean): boolean {
   if (toExt === undefined || toExt === 'data' || extension === 'zip') return false;
-  // Scripts written for version 0.2.0 expect the page of an HTML report, but a browser's user needs its images too.
-  const isBrowser = caller.via === 'session' || caller.via === 'visitor';
-  return toExt === 'zip' || isCompositeDatatype(extension) || (isBrowser && extension === 'html');
+  // Scripts written for version 0.2.0 expect the primary file, but a browser's user needs the other files too.
+  const isBrowser = isWebClient(request);
+  return (
+    toExt === 'zip' || (isCompositeDatatype(extension) ? isBrowser || isStrict : isBrowser && extension === 'html')
+  );
 }
 
 /** Sends a whole file, or what the request's range and conditional headers select. */

@@ -316,7 +316,7 @@ export const historyContentsRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
 
   app.get('/api/histories/:history/contents/:id/extra_files', async (request) => {
     const { view, id } = await openItem(request, 'dataset');
-    return listDatasetExtraFiles(datasets.get(view, id));
+    return listDatasetExtraFiles(datasets.get(view, id), deps.options['api.strictGalaxy']);
   });
 };
 
