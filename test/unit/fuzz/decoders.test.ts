@@ -24,6 +24,7 @@ const LOCAL_READERS: Record<string, string> = {
   'coordinator/app/base.ts#openCoordinatorSharedResources': 'the local store, and local options',
   'coordinator/directory/account-rows.ts#parseAccountDirectoryEntry': 'a row of the local store',
   'coordinator/repository/bucket.ts#openBucket': 'local options',
+  'coordinator/repository/s3-credentials.ts#openS3Credentials': 'a local file',
   'coordinator/members/location.ts#parseLocation': 'local options',
   'coordinator/members/location.ts#parseLocationTable': 'local options',
   'protocol/ops/backup/verify.ts#verifyBackups': 'backup files, each verified by its hash',

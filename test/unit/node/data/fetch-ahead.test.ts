@@ -30,7 +30,9 @@ it.each([
 it('the values of a mapped step are fetched together with the first one', async () => {
   const ids = ['a', 'b', 'c'];
   const stored = new Set<string>();
-  const context = { dataset: (blob: string) => ({ content: { files: [{ role: 'primary', blob, size: 1 }] } }) };
+  const context = {
+    dataset: (blob: string) => ({ record: {}, content: { files: [{ role: 'primary', blob, size: 1 }] } }),
+  };
   const blobs = {
     has: (blob: string) => stored.has(blob),
     async *read(blob: string) {

@@ -205,7 +205,7 @@ describe('stdio', () => {
 
   it.each([
     ['log', 'log'],
-    ['qc', 'log'],
+    ['qc', 'qc'],
     ['warning', 'warning'],
     ['FATAL', 'fatal'],
     ['fatal_oom', 'fatal_oom'],

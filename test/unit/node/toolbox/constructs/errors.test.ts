@@ -8,6 +8,13 @@ const runForOutcome = async (
 ) => (await runWrapper({ command, ...more })).verdict;
 const stdio = (rules: string) => ({ before: `<stdio>${rules}</stdio>` });
 
+/** The outcome of a job for which exactly one of its wrapper's rules matched. */
+const matched = (state: string, text: string) => ({
+  state,
+  message: text,
+  matchedRules: [expect.objectContaining({ text })],
+});
+
 describe('job failure detection', () => {
   it('errors <stdio> (992 tools): ranges of exit codes with their levels', async () => {
     const rules = stdio(`<exit_code range="1" level="warning" description="Little"/>
@@ -16,21 +23,15 @@ describe('job failure detection', () => {
       <exit_code range="6" level="log" description="Nothing"/>
       <exit_code range="10:" description="Open"/>`);
     expect(await runForOutcome('exit 0', rules)).toEqual({ state: 'ok' });
-    expect(await runForOutcome('exit 1', rules)).toEqual({ state: 'ok', message: 'Warning: Exit code 1 (Little)' });
-    expect(await runForOutcome('exit 3', rules)).toEqual({
-      state: 'error',
-      message: 'Fatal error: Exit code 3 (Much)',
-    });
+    expect(await runForOutcome('exit 1', rules)).toEqual(matched('ok', 'Warning: Exit code 1 (Little)'));
+    expect(await runForOutcome('exit 3', rules)).toEqual(matched('error', 'Fatal error: Exit code 3 (Much)'));
     expect(await runForOutcome('exit 5', rules)).toMatchObject({
       state: 'error',
       message: expect.stringContaining('ran out of memory'),
     });
-    expect(await runForOutcome('exit 6', rules)).toEqual({ state: 'ok', message: 'Log: Exit code 6 (Nothing)' });
+    expect(await runForOutcome('exit 6', rules)).toEqual(matched('ok', 'Log: Exit code 6 (Nothing)'));
     expect(await runForOutcome('exit 7', rules)).toEqual({ state: 'ok' });
-    expect(await runForOutcome('exit 200', rules)).toEqual({
-      state: 'error',
-      message: 'Fatal error: Exit code 200 (Open)',
-    });
+    expect(await runForOutcome('exit 200', rules)).toEqual(matched('error', 'Fatal error: Exit code 200 (Open)'));
     // Output on stderr is not a failure once the wrapper defines its own rules.
     expect(await runForOutcome('echo noise >&2', rules)).toEqual({ state: 'ok' });
   });
@@ -51,11 +52,11 @@ describe('job failure detection', () => {
       <regex match="Careful" source="stderr" level="warning" description="Watch out"/>
       <regex match="^broken" source="both" level="fatal" description="It broke"/>
       <regex match="cannot allocate" level="fatal_oom" description="Memory"/>`);
-    expect(await runForOutcome("echo 'note: x'", rules)).toEqual({ state: 'ok', message: 'Log: Seen' });
-    expect(await runForOutcome('echo careful >&2', rules)).toEqual({ state: 'ok', message: 'Warning: Watch out' });
+    expect(await runForOutcome("echo 'note: x'", rules)).toEqual(matched('ok', 'Log: Seen'));
+    expect(await runForOutcome('echo careful >&2', rules)).toEqual(matched('ok', 'Warning: Watch out'));
     expect(await runForOutcome('echo careful', rules)).toEqual({ state: 'ok' });
-    expect(await runForOutcome('echo BROKEN', rules)).toEqual({ state: 'error', message: 'Fatal error: It broke' });
-    expect(await runForOutcome('echo broken >&2', rules)).toEqual({ state: 'error', message: 'Fatal error: It broke' });
+    expect(await runForOutcome('echo BROKEN', rules)).toEqual(matched('error', 'Fatal error: It broke'));
+    expect(await runForOutcome('echo broken >&2', rules)).toEqual(matched('error', 'Fatal error: It broke'));
     expect(await runForOutcome("echo 'Cannot allocate memory' >&2", rules)).toMatchObject({
       state: 'error',
       message: expect.stringContaining('ran out of memory'),
