@@ -177,12 +177,25 @@ function requestFromProxy(proxy: URL, options: RequestOptions): ClientRequest {
 
 function awaitResponse(outgoing: ClientRequest, { body, idleMs }: OutgoingRequest): Promise<IncomingMessage> {
   return new Promise((resolve, reject) => {
-    outgoing.on('response', resolve).on('error', reject);
+    outgoing.on('error', reject).on('response', (response) => {
+      // Node.js ends a body of unknown length normally after a reset or a timeout, so a part would pass for the whole.
+      outgoing.on('error', (error) => {
+        if (!response.complete && isDelimitedByClose(response)) response.destroy(error);
+      });
+      resolve(response);
+    });
+    // Node.js closes the request without an error after status 101.
+    outgoing.on('close', () => reject(new Error('its server ended the exchange without a usable response')));
     outgoing.setTimeout(idleMs, () =>
       outgoing.destroy(new IdleConnectionError(`its server sent nothing for ${idleMs / 1000} seconds`)),
     );
     outgoing.end(body);
   });
+}
+
+/** Whether only the end of the connection marks the end of the body (RFC 9112, 6.3). */
+function isDelimitedByClose({ headers }: IncomingMessage): boolean {
+  return headers['content-length'] === undefined && !/chunked$/i.test(headers['transfer-encoding'] ?? '');
 }
 
 function unreachableError({ code = 'no response' }: NodeJS.ErrnoException): ForwardProxyError {
