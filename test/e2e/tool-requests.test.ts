@@ -122,6 +122,12 @@ itWithPrograms('bwrap')('takes a Cheetah command as a dynamic tool, but not as a
   expect((await api('unprivileged_tools', { src: 'representation', representation })).err_msg).toContain('class');
 });
 
+it('rejects an older YAML tool whose cases are a list, instead of dropping them', async () => {
+  const inputs = [{ name: 'c', type: 'conditional', test: { name: 't', type: 'boolean' }, when: [{ value: true }] }];
+  const representation = { class: 'GalaxyTool', command: 'true', inputs };
+  expect((await api('dynamic_tools', { representation })).err_msg).toContain('"when" must map');
+});
+
 it('accepts a misnamed input only if Galaxy would choose the very dataset that the request names', async () => {
   const { run, paste } = await newHistory();
   const [older, newest] = [await paste('Ana'), await paste('Bob')];
@@ -129,11 +135,14 @@ it('accepts a misnamed input only if Galaxy would choose the very dataset that t
   expect((await run('greet', { input: newest })).text).toBe('Hi Bob\n');
 });
 
-it('runs a tool on a copy of a library dataset', async () => {
+it('runs a tool on a copy of a library dataset, and keeps no copy if the run is refused', async () => {
   const { root_folder_id: folder } = await api('libraries', { name: 'Names' });
   const { id } = await api(`folders/${folder}/contents`, { from_hda_id: (await (await newHistory()).paste('Ana')).id });
   const inputs = { who: { values: [{ src: 'ldda', id }] } };
   expect((await api('tools/greet/build', { inputs })).state_inputs).toMatchObject(inputs);
+  const { history_id, run } = await newHistory();
+  expect((await run('greet', { ...inputs, 'tone|word': 'Yo' })).err_data).toHaveProperty(['tone|word']);
+  expect(await api(`histories/${history_id}/contents?deleted=false`)).toEqual([]);
   const result = await (await newHistory()).run('greet', inputs);
   expect(result).toMatchObject({ text: 'Hi Ana\n', outputs: [{ hid: 2 }] });
 });

@@ -72,18 +72,21 @@ export async function runTool(
   options: { reuses?: boolean | null | undefined; credentials?: string[] | null | undefined } = {},
 ): Promise<ToolRunResult | undefined> {
   const { rerun_remap_job_id: failed } = inputs;
+  const resolved = await withLibraryCopies(deps, reply.request, history, inputs);
   const result = await submitToolRun(deps, caller, {
     id: reply.request.id,
     history,
     tool,
     credentials: options.credentials ?? undefined,
-    inputs: await withLibraryCopies(deps, reply.request, history, inputs),
+    inputs: resolved.inputs,
     // The web client sends this option among the inputs.
     usesJobCache: options.reuses === true || String(inputs.use_cached_job).toLowerCase() === 'true',
     isMailWanted: () => String(inputs.send_email_notification) === 'true',
     replacedJob: () => (failed === undefined || failed === null ? undefined : parseRequestInput(entityId, failed)),
   });
   if (!('errors' in result)) return result;
+  // Each refused request would otherwise leave another copy of the library datasets in the history.
+  for (const id of resolved.copies) await deps.datasets.delete(caller.account, id, { purge: true, stopsJob: false });
   const reasons = Object.entries(result.errors).map(([parameter, reason]) => `${parameter}: ${reason}`);
   reply.code(400).send({ err_msg: reasons.join(' '), err_code: 400008, err_data: result.errors });
   return undefined;
@@ -95,8 +98,9 @@ async function withLibraryCopies(
   request: FastifyRequest,
   history: string,
   inputs: JsonObject,
-): Promise<JsonObject> {
-  if (findLibraryReferences(inputs).length === 0) return inputs;
+): Promise<{ inputs: JsonObject; copies: string[] }> {
+  const copies: string[] = [];
+  if (findLibraryReferences(inputs).length === 0) return { inputs, copies };
   const caller = requireUserOrAnonymousAccount(request);
   const changed = structuredClone(inputs);
   const references = findLibraryReferences(changed);
@@ -109,9 +113,10 @@ async function withLibraryCopies(
   );
   for (const { id, place } of found) {
     const [copy] = await libraries.copyDatasets(caller, place, [place.dataset], history);
+    if (copy) copies.push(copy.id);
     for (const reference of references) if (reference.id === id) Object.assign(reference, { src: 'hda', id: copy?.id });
   }
-  return changed;
+  return { inputs: changed, copies };
 }
 
 function findLibraryReferences(value: JsonValue): JsonObject[] {

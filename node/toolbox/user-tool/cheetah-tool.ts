@@ -83,6 +83,8 @@ class Converter {
     if (fields.type !== 'conditional') {
       return this.element('param', path, fields, this.texts('option', options, 'label', [...path, 'options']));
     }
+    if (Array.isArray(when))
+      throw invalidWrapperError('"when" must map each value to its inputs', this.source.keySpot(path, 'when'));
     const cases = Object.entries(getYamlFields(when)).map(([value, inner]) =>
       this.element('when', [...path, 'when', value], { value }, this.inputs(inner, [...path, 'when', value])),
     );

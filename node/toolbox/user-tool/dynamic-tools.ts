@@ -109,7 +109,7 @@ export class AdminDynamicToolService implements LifecycleService {
   }
 }
 
-/** Rewrites `class: GalaxyTool` (administrators' tools) to `GalaxyUserTool`, which has the same format unless it is the older one. */
+/** Rewrites `class: GalaxyTool` (administrators' tools) to `GalaxyUserTool`, unless it has a Cheetah command. */
 export function rewriteClassToGalaxyUserTool(representation: JsonObject): JsonObject {
   if (isCheetahYamlTool(representation)) return representation;
   return representation.class === 'GalaxyTool' ? { ...representation, class: 'GalaxyUserTool' } : representation;
