@@ -4,6 +4,7 @@ import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { AccountView, HistoryRecord } from '../../../protocol/account/records.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
+import { requirePopulated } from '../../data/collections/new-collection.js';
 import { historyErrors } from '../../data/histories/errors.js';
 import { buildHistoryArchiveMembers } from '../../data/model-store/export.js';
 import { type ArchiveExportRequest, decodeExportId, encodeExportId } from '../../data/model-store/exports.js';
@@ -51,7 +52,7 @@ export const historyExportRoutes: ApiRouteRegistrar<InvocationArchiveDepKeys | '
     else if (wanted.of === 'collection') {
       view = (await histories.items.holderIfReadable(reader, 'collection', wanted.collection)) ?? view;
       deps.collections.record(view, wanted.collection);
-    } else if (wanted.kind === 'collection') deps.collections.record(view, wanted.id);
+    } else if (wanted.kind === 'collection') requirePopulated(view, deps.collections.record(view, wanted.id));
     else deps.datasets.get(view, wanted.id);
     return { view, mayRead: view.account === reader.account ? undefined : histories.items.readableBy(reader, view) };
   };

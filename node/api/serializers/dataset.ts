@@ -4,7 +4,6 @@ import type { components } from '@galaxyproject/galaxy-api-client';
 import type { JsonValue } from '../../../protocol/account/entry.js';
 import { getCreationTime } from '../../../protocol/account/records.js';
 import { escapeHtml } from '../../../protocol/runtime/text/text.js';
-import { getOriginalDatasetId } from '../../data/datasets/copies.js';
 import type { ComputedDatasetState } from '../../data/datasets/item-info.js';
 import { isUploadJob } from '../../data/datasets/job-state.js';
 import { splitFields } from '../../formats/datatypes/columns.js';
@@ -32,7 +31,7 @@ export function serializeDatasetSummary(facts: ComputedDatasetState): HDASummary
   const { record } = facts;
   return {
     id: facts.id,
-    dataset_id: getOriginalDatasetId(record),
+    dataset_id: facts.sharedId ?? facts.id,
     hid: facts.hid,
     name: escapeActiveMarkup(record.name),
     history_id: record.history,

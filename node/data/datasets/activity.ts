@@ -23,6 +23,7 @@ export class UnloggedJobStateChangeTracker implements LiveJobStates {
     private readonly deps: { jobs: JobStateSource; clock: Pick<Clock, 'now'>; times?: { readonly ceiling?: number } },
     /** PeerId of this node. */
     readonly node?: string,
+    readonly isStrictGalaxy = false,
   ) {
     deps.jobs.onChange(({ account, job, state }) => {
       if (TERMINAL_JOB_STATES.has(state)) this.touched.delete(job);

@@ -40,6 +40,7 @@ export function* generateHistoryBulkEditSteps(
   { history, items, action }: { history: string; items: readonly HistoryItemRef[]; action: HistoryItemBulkOperation },
   inspected: ReadonlyMap<string, RecomputedMetadata | string>,
   errors: HistoryItemBulkOperationResult['errors'],
+  { deletesHiddenElements = false } = {},
 ): Iterable<BulkChangeDraftLogEntry | undefined> {
   const tags = 'tags' in action ? [...action.tags] : undefined;
   const retag = tags && (action.operation === 'add_tags' ? { add: tags, remove: [] } : { add: [], remove: tags });
@@ -53,7 +54,7 @@ export function* generateHistoryBulkEditSteps(
     if (typeof outcome === 'string' || outcome.length === 0) yield;
     else for (const draft of outcome) yield { ...draft, retag };
   }
-  if (action.operation === 'delete' || action.operation === 'undelete') {
+  if (deletesHiddenElements && (action.operation === 'delete' || action.operation === 'undelete')) {
     yield* generateHiddenElementSteps(view, history, items, action.operation === 'delete');
   }
 }

@@ -56,8 +56,3 @@ function originOf(content: DatasetContent, record: DatasetRecord): Pick<DatasetC
   );
   return hashes.length > 0 ? { origin: { ...content.origin, hashes } } : {};
 }
-
-/** Returns the id that a dataset shares with its copies: Galaxy's `dataset_id`. */
-export function getOriginalDatasetId({ id, copiedFrom, firstOriginal }: DatasetRecord): string {
-  return firstOriginal ?? copiedFrom ?? id;
-}

@@ -359,9 +359,11 @@ export class Datasets {
     const errors: HistoryItemBulkOperationResult['errors'] = [];
     await getBulkAccountLogWriter(this.deps).write(account, {
       name: 'changing many items',
-      steps(now) {
+      steps: (now) => {
         requireMutableHistory(now, history);
-        return generateHistoryBulkEditSteps(now, { history, items, action }, inspected, errors);
+        return generateHistoryBulkEditSteps(now, { history, items, action }, inspected, errors, {
+          deletesHiddenElements: this.deps.activity.isStrictGalaxy ?? false,
+        });
       },
     });
     const deletes =

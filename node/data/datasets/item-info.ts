@@ -54,6 +54,8 @@ export const TERMINAL_DATASET_STATES: ReadonlySet<DatasetState> = new Set([
 export interface LiveJobStates {
   /** PeerId of this node. If undefined, all linked files are assumed to be on this node. */
   readonly node?: string | undefined;
+  /** The node's `api.strictGalaxy`, on which some computed fields of an item depend. */
+  readonly isStrictGalaxy?: boolean;
   local(job: string): InMemoryActiveJobState | undefined;
   /** Returns the time of the job's last local state change in milliseconds, or 0 if there was none. */
   touchedAt(job: string): number;
@@ -73,6 +75,8 @@ export interface ComputedDatasetState {
   kind: 'dataset';
   record: DatasetRecord;
   id: string;
+  /** Galaxy's `dataset_id`, if copies share it. By default they do not: scripts for 0.2.0 may use it as the copy's id. */
+  sharedId?: string | undefined;
   hid: number;
   state: DatasetState;
   content: DatasetContent | undefined;
@@ -103,6 +107,8 @@ export interface ComputedCollectionState {
   /** The first of those jobs. They all run the same tool. */
   job?: JobRecord | undefined;
   population: CollectionPopulatedState;
+  /** The API's `populated`. By default it also requires finished datasets, because scripts for 0.2.0 wait on it. */
+  isPopulated: boolean;
   state: DatasetState;
   extensions: string[];
   genomeBuilds: string[];
@@ -167,6 +173,7 @@ export function getComputedDatasetState(
     record,
     id: record.id,
     hid: getHistoryItemNumber(record),
+    sharedId: activity.isStrictGalaxy ? (record.firstOriginal ?? record.copiedFrom) : undefined,
     state: getDatasetState(view, record, activity),
     content,
     extension: UNDECIDED.has(record.extension) ? (content?.extension ?? record.extension) : record.extension,
@@ -248,6 +255,7 @@ export function getComputedCollectionState(
     updatedAt = Math.max(updatedAt, job.applied, activity.touchedAt(id));
   }
   const population = getPopulatedState(view, record);
+  const isFinished = Object.keys(states).every((state) => TERMINAL_DATASET_STATES.has(state as DatasetState));
   return {
     kind: 'collection',
     record,
@@ -257,6 +265,7 @@ export function getComputedCollectionState(
     jobs: jobStates,
     job: firstJob,
     population,
+    isPopulated: population.is === 'ok' && (activity.isStrictGalaxy || isFinished),
     state: worst(population.is === 'ok' ? states : { ...states, ...predictElementStates(jobStates) }),
     extensions: [...extensions].sort(),
     genomeBuilds: [...genomeBuilds].sort(),

@@ -4,7 +4,6 @@
  */
 import type { DatasetContentFile } from '../../../protocol/account/entries.js';
 import { type CollectionRecord, getHistoryItemNumber } from '../../../protocol/account/records.js';
-import { getOriginalDatasetId } from './copies.js';
 import type {
   ComputedCollectionState,
   ComputedDatasetState,
@@ -79,7 +78,7 @@ export function toHistoryIndexDatasetRow(facts: ComputedDatasetState): HistoryIn
     annotation: record.annotation,
     tool: facts.job?.tool,
     copiedFrom: record.copiedFrom,
-    original: getOriginalDatasetId(record),
+    original: facts.sharedId ?? facts.id,
     files: facts.purged ? NONE : (facts.content?.files ?? NONE),
   };
 }

@@ -12,6 +12,7 @@ import {
 import { sanitizeArchivePath } from '../../formats/archives/member-path.js';
 import {
   COLLECTION_NESTING_MAX,
+  getPopulatedState,
   iterateCollectionDatasets,
   listPositionedCollectionElements,
 } from '../collections/traversal.js';
@@ -77,7 +78,8 @@ export function* buildHistoryArchiveMembers(
     const inside = Array.from(iterateCollectionDatasets(view, item.record), ({ id }) => id);
     // Omit a partly readable collection, which would be mistaken for the complete one.
     if (!inside.every(isReadable)) continue;
-    collections.push(item.record);
+    // The same applies to a collection with unknown elements, but the datasets that it already has are exported.
+    if (getPopulatedState(view, item.record).is === 'ok') collections.push(item.record);
     for (const id of inside) {
       if (!listed.has(id)) listed.set(id, facts(id));
       if (isIncluded(item)) wanted.add(id);

@@ -67,11 +67,13 @@ it('elements show their preview and metadata, except to a reader who is denied t
   }
   expect((await list([one, secret], 'hda', bob)).status).toBe(404);
   expect((await bob.get('/api/datasets')).body).toEqual([]);
-  expect((await list([one], 'hda', bob)).body.elements).toMatchObject([{ object: { dataset_id: one } }]);
+  expect((await list([one], 'hda', bob)).body.elements).toMatchObject([
+    { object: { id: expect.not.stringContaining(one), peek: expect.stringContaining('a\t1') } },
+  ]);
 });
 
 it('copies share a dataset_id, can take a new genome build, and show their path only to administrators', async () => {
-  const { ana, anonymous, one, list, contents } = await setUp();
+  const { ana, anonymous, one, list, contents } = await setUp({ 'api.strictGalaxy': true });
   const copy = (await ana.post(contents, { source: 'hda', content: one })).body.id;
   const body = { source: 'hdca', content: (await list([copy])).body.id, dbkey: 'hg19' };
   expect((await ana.post(`${contents}/dataset_collections`, body)).body.elements).toMatchObject([
@@ -96,6 +98,10 @@ it('a collection whose elements are unknown never becomes an empty copy', async 
   expect((await ana.get(`/api/dataset_collections/${id}/download`)).status).toBe(409);
   const copy = (await ana.post('/api/histories', { history_id: history })).body.id;
   expect((await ana.get(`/api/histories/${copy}/contents/dataset_collections`)).body).toEqual([]);
+  const archive = await ana.get(
+    (await ana.put(`/api/histories/${history}/exports`, { gzip: false })).body.download_url,
+  );
+  expect(archive).toMatchObject({ status: 200, text: expect.not.stringContaining('"DatasetCollection"') });
   const waits = vi.spyOn(DatasetCollectionService.prototype, 'waitUntilPopulated');
   const nested = list([id], 'hdca');
   await vi.waitFor(() => expect(waits).toHaveBeenCalled(), { timeout: 10_000 });
@@ -119,8 +125,8 @@ it('a datatype stays fixed while a job uses the dataset, and marking the output 
   });
 });
 
-it('bulk deletion of a collection includes the hidden datasets that nothing else holds, and is reversible', async () => {
-  const { ana, one, paste, list, contents } = await setUp();
+it.each([false, true])('bulk deletion includes hidden elements only with api.strictGalaxy: %s', async (isStrict) => {
+  const { ana, one, paste, list, contents } = await setUp({ 'api.strictGalaxy': isStrict });
   const [hidden, shared] = [await paste('b\n'), await paste('c\n')];
   const datasets = [hidden, shared].map((id) => ({ id, history_content_type: 'dataset' }));
   const change = { visible: false, name: 'part' };
@@ -129,7 +135,7 @@ it('bulk deletion of a collection includes the hidden datasets that nothing else
   await list([shared]);
   const items = [{ id, history_content_type: 'dataset_collection' }];
   await ana.put(`${contents}/bulk`, { operation: 'delete', items });
-  expect(idsOf(await ana.get(`${contents}?deleted=true`))).toEqual([hidden, id]);
+  expect(idsOf(await ana.get(`${contents}?deleted=true`))).toEqual(isStrict ? [hidden, id] : [id]);
   await ana.put(`${contents}/bulk`, { operation: 'undelete', items });
   expect(idsOf(await ana.get(`${contents}?deleted=true`))).toEqual([]);
 });
@@ -176,6 +182,15 @@ it.each([false, true])('api.strictGalaxy=%s chooses between the responses of Gal
   expect((await ana.get(`/api/histories/${imported}`)).body.name).toBe(
     isStrict ? 'imported from archive: reads' : 'reads',
   );
+});
+
+it.each([false, true])('dataset_id and populated follow Galaxy only with api.strictGalaxy: %s', async (isStrict) => {
+  const { ana, one, paste, list, jobs, contents } = await setUp({ 'api.strictGalaxy': isStrict });
+  const { body: copy } = await ana.post(contents, { source: 'hda', content: one });
+  expect(copy).toMatchObject({ dataset_id: isStrict ? one : copy.id });
+  expect(idsOf(await ana.get(`${contents}?q=dataset_id&qv=${one}`))).toEqual(isStrict ? [one, copy.id] : [one]);
+  jobs.endsUploads = false;
+  expect((await list([await paste('b\n')])).body).toMatchObject({ populated_state: 'ok', populated: isStrict });
 });
 
 it('content is served in chunks, and errors have the status and fields that clients expect', async () => {
