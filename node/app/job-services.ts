@@ -160,7 +160,7 @@ export function createJobServices(core: NodeCore, tools: ToolServices, { jobs, b
   const activity = new UnloggedJobStateChangeTracker(
     { jobs, clock: { now: () => log.times.next() }, times: log.times },
     key.peerId,
-    core.options['api.strictGalaxy'],
+    options['api.strictGalaxy'],
   );
   return { interactive, scheduler, unwanted, activity, workflowNeeds: needs };
 }

@@ -5,13 +5,13 @@ import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { AccountView } from '../../../protocol/account/records.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
+import { requirePopulated } from '../../data/collections/new-collection.js';
 import {
   type DatasetWithArchivePath,
   getCollectionArchivePaths,
   iterateHistoryArchivePaths,
 } from '../../data/datasets/archive-paths.js';
 import type { HistoryContentsQuery } from '../../data/datasets/contents.js';
-import { datasetErrors } from '../../data/datasets/errors.js';
 import { coalesceChunks } from '../../formats/archives/coalesce.js';
 import { streamZipArchive, type ZipEntryToWrite } from '../../formats/archives/zip-writer.js';
 import { getReadableCollection } from '../datasets/collections.js';
@@ -79,7 +79,8 @@ export function sendCollectionZip(
   history?: string,
 ): unknown {
   const item = deps.collections.get(view, id, history);
-  if (item.population.is === 'new') throw datasetErrors('not-populated', { name: item.record.name });
+  // The files that a failed job did write can still be downloaded, but an empty archive would look like a result.
+  if (item.population.is === 'new' || item.record.elements.length === 0) requirePopulated(view, item.record);
   const files = getCollectionArchivePaths(view, item, (dataset) => deps.datasets.get(view, dataset));
   return sendZip(deps, reply, view, filterReadable(deps, request, view, files), `${item.hid} ${item.record.name}`);
 }

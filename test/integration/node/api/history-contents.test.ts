@@ -107,6 +107,7 @@ it('a collection whose elements are unknown never becomes an empty copy', async 
   await vi.waitFor(() => expect(waits).toHaveBeenCalled(), { timeout: 10_000 });
   await jobs.finish(ana.account, run.jobs[0].id, {}, { message: 'no space left' });
   expect(await nested).toMatchObject({ status: 400, body: { err_msg: expect.stringContaining('is incomplete') } });
+  expect((await ana.get(`/api/dataset_collections/${id}/download`)).status).toBe(400);
   expect((await list([(await list([one])).body.id], 'hdca')).body).toMatchObject({ collection_type: 'list:list' });
 });
 
@@ -130,7 +131,9 @@ it.each([false, true])('bulk deletion includes hidden elements only with api.str
   const [hidden, shared] = [await paste('b\n'), await paste('c\n')];
   const datasets = [hidden, shared].map((id) => ({ id, history_content_type: 'dataset' }));
   const change = { visible: false, name: 'part' };
-  expect((await ana.put(contents, { items: datasets, ...change })).body).toMatchObject({ items: [change, change] });
+  expect((await ana.put(contents, { items: datasets, ...change })).body).toMatchObject(
+    isStrict ? [change, change] : { items: [change, change] },
+  );
   const { id } = (await list([one, hidden, shared])).body;
   await list([shared]);
   const items = [{ id, history_content_type: 'dataset_collection' }];
