@@ -128,11 +128,10 @@ it('rejects an older YAML tool whose cases are a list, instead of dropping them'
   expect((await api('dynamic_tools', { representation })).err_msg).toContain('"when" must map');
 });
 
-it('accepts a misnamed input only if Galaxy would choose the very dataset that the request names', async () => {
+it('does not pick a required input from the history', async () => {
   const { run, paste } = await newHistory();
-  const [older, newest] = [await paste('Ana'), await paste('Bob')];
-  for (const inputs of [{}, { input: older }]) expect((await run('greet', inputs)).err_data).toHaveProperty('who');
-  expect((await run('greet', { input: newest })).text).toBe('Hi Bob\n');
+  for (const inputs of [{}, { input: await paste('Ana') }])
+    expect((await run('greet', inputs)).err_data).toHaveProperty('who');
 });
 
 it('runs a tool on a copy of a library dataset, and keeps no copy if the run is refused', async () => {

@@ -11,9 +11,8 @@ import { jobErrors } from '../errors.js';
 import type { JobService, JobSubmitOptions, SubmittedJob } from '../job.js';
 import type { JobEmailNotifier } from '../notices.js';
 import { applyJobCache } from './job-cache.js';
-import { fillMisnamedInput } from './omitted-input.js';
 import { pinReferenceData, type ReferenceDataPinningDeps } from './references.js';
-import { createToolParameterDataLookup, preloadToolFormDataOptions } from './tool-context.js';
+import { createToolParameterDataLookup } from './tool-context.js';
 import { planToolRunAsync } from './tool-run.js';
 import { findUnpopulatedInput, recordUnpopulatedReads } from './unpopulated-inputs.js';
 
@@ -23,11 +22,7 @@ export interface ToolRunResult {
   implicit?: Record<string, string> | undefined;
 }
 
-type FormDeps = Parameters<typeof preloadToolFormDataOptions>[2];
-
 export interface ToolRunDeps extends ReferenceDataPinningDeps {
-  histories: FormDeps['histories'];
-  datasets: FormDeps['datasets'] & ReferenceDataPinningDeps['datasets'];
   toolbox: Toolbox;
   jobs: Pick<JobService, 'submit'>;
   collections: Pick<DatasetCollectionService, 'create' | 'update' | 'waitUntilPopulated'>;
@@ -60,14 +55,7 @@ export async function submitToolRun(
   const context = createToolParameterDataLookup(caller.view, history, deps);
   const read: CollectionRecord[] = [];
   const plan = await planToolRunAsync(deps.toolbox, tool, inputs, recordUnpopulatedReads(caller.view, context, read));
-  if ('errors' in plan) {
-    const filled = await fillMisnamedInput(tool, inputs, plan.errors, async () => {
-      const record = caller.view.get('history', history);
-      if (record) await preloadToolFormDataOptions(caller.view, record, deps);
-      return deps.toolbox.form(tool, context, inputs);
-    });
-    return filled ? submitToolRun(deps, caller, { ...request, inputs: filled }) : plan;
-  }
+  if ('errors' in plan) return plan;
   const unpopulated = findUnpopulatedInput(caller.view, tool, read, plan.submissions);
   if (unpopulated) {
     const { id, name } = unpopulated;
