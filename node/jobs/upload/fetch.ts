@@ -182,7 +182,7 @@ async function writeUncompressed(
     : await scanLineEndingsAndEncoding(file, form.markBytes, end);
   const isOther = scan.hasOtherLineEnds || form.markBytes > 0 || end < size;
   if (isCsvSraManifest(item, probe.bytes)) {
-    await writeWithSpaceCheck(readSraManifestAsTabular(file), output.file, options);
+    await writeWithSpaceCheck(readSraManifestAsTabular(file, form), output.file, options);
     notes.push('The run table was converted from CSV.');
   } else if (spaceToTab || (toPosixLines && isOther)) {
     const bytes = createReadStream(file, { end: Math.max(0, end - 1), highWaterMark: 256 * 1024 });

@@ -1,6 +1,9 @@
 /** Converts the run table that NCBI's SRA sends as CSV into the tabular form that the SRA download tools read. */
-import { readFile, stat } from 'node:fs/promises';
+import { createReadStream } from 'node:fs';
+import { stat } from 'node:fs/promises';
+import { buffer } from 'node:stream/consumers';
 import { readCsvRows } from '../../formats/datatypes/sniffing/csv.js';
+import { type DetectedTextEncoding, transcodeToUtf8 } from '../../formats/datatypes/text-encoding.js';
 import type { UploadJobFileSpec } from '../run-spec.js';
 
 /** Size limit of a run table, which is converted in memory. It allows for several hundred thousand runs. */
@@ -17,10 +20,11 @@ export function isCsvSraManifest({ output, remote }: UploadJobFileSpec, start: B
 }
 
 /** Yields one line per run. Tabs and line breaks inside a field become spaces. */
-export async function* readSraManifestAsTabular(file: string): AsyncGenerator<Buffer> {
+export async function* readSraManifestAsTabular(file: string, form: DetectedTextEncoding): AsyncGenerator<Buffer> {
   if ((await stat(file)).size > TABLE_BYTES_MAX)
     throw new Error(`The run table is larger than ${TABLE_BYTES_MAX / 2 ** 20} MiB. Select fewer runs.`);
-  // Latin-1 maps each byte to one character, so text in any encoding passes through unchanged.
-  for (const fields of readCsvRows(await readFile(file, 'latin1'), { delimiter: ',', quote: '"' }))
+  const bytes = await buffer(transcodeToUtf8(createReadStream(file), form));
+  // Latin-1 maps each byte to one character, so text that is not valid UTF-8 passes through unchanged.
+  for (const fields of readCsvRows(bytes.toString('latin1'), { delimiter: ',', quote: '"' }))
     yield Buffer.from(`${fields.map((field) => field.replace(/[\t\r\n]+/g, ' ')).join('\t')}\n`, 'latin1');
 }

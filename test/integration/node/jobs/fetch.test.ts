@@ -108,6 +108,12 @@ describe('an uploaded file', () => {
     expect(sourceText.toString()).toBe('one\r\ntwo\rthree');
   });
 
+  it.each(['utf8', 'utf16le'] as const)('loses its byte order mark as an SRA run table in %s', async (encoding) => {
+    const options = { extension: 'sra_manifest.tabular', remote: { url: 'http://127.0.0.1/runs' } };
+    const { text } = await processWithRealTypes(Buffer.from('\ufeff"Run",Place\r\nSRR1,Köln\r\n', encoding), options);
+    expect(text).toBe('Run\tPlace\nSRR1\tKöln\n');
+  });
+
   it('keeps its line endings on request', async () => {
     expect((await processUpload('one\r\ntwo', { toPosixLines: false })).text).toBe('one\r\ntwo');
   });
