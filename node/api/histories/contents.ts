@@ -141,13 +141,17 @@ export const historyContentsRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
       if (isNamed && (item.kind === 'dataset' || query.v !== 'dev')) {
         return serializeItemForCaller(deps, request.caller, view, item, { view: 'detailed', keys: query.keys });
       }
-      return serializeHistoryItem(
+      const response = serializeHistoryItem(
         deps,
         view,
         item,
         wanted,
         (isNamed && !isStrict) || needsDetailsForClient(item, recent),
       );
+      if (!isStrict || item.kind !== 'dataset' || (query.view ?? 'summary') !== 'summary') return response;
+      // Galaxy's summary has the quota source, and names the library original only on request.
+      const omitted = query.keys?.includes('copied_from_ldda_id') ? {} : { copied_from_ldda_id: undefined };
+      return { ...response, ...omitted, quota_source_label: null };
     });
     return { found, answers: responses };
   };

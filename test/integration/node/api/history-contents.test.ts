@@ -175,6 +175,8 @@ it.each([false, true])('api.strictGalaxy=%s chooses between the responses of Gal
   const batch = await ana.put(contents, { items: [{ id: one, history_content_type: 'dataset' }], visible: true });
   expect(batch.body).toMatchObject(isStrict ? [{ id: one }] : { items: [{ id: one }] });
   expect((await ana.get(`${contents}?v=dev`)).text.includes('"peek"')).toBe(!isStrict);
+  expect((await ana.get(`${contents}?v=dev&keys=size`)).text.includes('copied_from_ldda_id')).toBe(!isStrict);
+  expect((await ana.get(`${contents}?v=dev&keys=copied_from_ldda_id`)).text).toContain('copied_from_ldda_id');
   expect((await ana.put(`${url}/exports`, { gzip: false })).status).toBe(isStrict ? 202 : 200);
   const ready = await ana.request('PUT', `${url}/exports`, undefined);
   expect(ready.status).toBe(200);
