@@ -17,6 +17,8 @@ const CHOICES_SHOWN_MAX = 10;
 const CHOICES_MAX = 20_000;
 /** Maximum number of columns offered for a column parameter. */
 const COLUMNS_MAX = 500;
+/** Galaxy accepts any text as a column of empty data. Only a word is safe, because wrappers do not quote columns. */
+const COLUMN_WORD = /^[a-z]\w{0,99}$/i;
 const TRUE = new Set(['true', 'yes', 'on', '1']);
 const FALSE = new Set(['false', 'no', 'off', '0', '', 'none']);
 
@@ -165,6 +167,7 @@ function checkType(
         (given === null || given === '') && parseXmlBoolean(parameter.attributes.accept_default, false)
           ? (parameter.value ?? 1)
           : given,
+        source,
       );
     case 'color':
       if (typeof given === 'string' && /^#?[0-9a-fA-F]{6}$/.test(given)) return { value: given };
@@ -307,7 +310,20 @@ function chooseSome(): ParameterCheckResult {
   return { wrong: 'Choose at least one of the options.' };
 }
 
-function checkColumn(parameter: LoadedToolParameter, given: JsonValue): ParameterCheckResult {
+/** Whether every `data_ref` dataset has finished and is empty, so that the choice of column cannot affect a result. */
+function hasOnlyEmptyData({ attributes }: LoadedToolParameter, { scope, context }: DynamicOptionsContext): boolean {
+  const datasets = resolveParameterDatasets(scope.find(attributes.data_ref ?? ''), context);
+  return (
+    datasets.length > 0 &&
+    datasets.every(({ content }) => content?.size === 0 && (content.state === 'ok' || content.state === 'empty'))
+  );
+}
+
+function checkColumn(
+  parameter: LoadedToolParameter,
+  given: JsonValue,
+  source: DynamicOptionsContext,
+): ParameterCheckResult {
   const values = Array.isArray(given)
     ? given
     : given === null || given === ''
@@ -316,12 +332,13 @@ function checkColumn(parameter: LoadedToolParameter, given: JsonValue): Paramete
   if (values.length === 0) return parameter.optional ? { value: null } : { wrong: 'Choose a column.' };
   if (values.length > 1 && !parameter.multiple) return { wrong: 'Select exactly one column.' };
   const columns: string[] = [];
+  const acceptsWords = hasOnlyEmptyData(parameter, source);
   for (const value of values) {
     // The form shows a column as `c1: name`, and workflows may store that label.
     const number = /^c?(\d+)(?::.*)?$/i.exec(String(value).trim())?.[1];
-    if (number === undefined || Number(number) < 1)
-      return { wrong: `${quoteValueForMessage(value)} is not a column number.` };
-    columns.push(String(Number(number)));
+    if (Number(number) >= 1) columns.push(String(Number(number)));
+    else if (acceptsWords && typeof value === 'string' && COLUMN_WORD.test(value.trim())) columns.push(value.trim());
+    else return { wrong: `${quoteValueForMessage(value)} is not a column number.` };
   }
   return { value: parameter.multiple ? columns : (columns[0] ?? null) };
 }

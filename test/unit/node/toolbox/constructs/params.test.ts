@@ -179,6 +179,16 @@ describe('params', () => {
     expect(await getErrors(inputs, { in: hdaRef(1), c: '1;ls' }, fixture)).toContain('is not a column number');
   });
 
+  it('accepts a word as a column of an empty dataset only', async () => {
+    const inputs = '<param name="in" type="data"/><param name="c" type="data_column" data_ref="in"/>';
+    const fixture = { data: [{ size: 0 }, { size: 10 }] };
+    expect(await renderTestCommand({ inputs, command: command('$c') }, { in: hdaRef(1), c: 'score' }, fixture)).toBe(
+      'x score',
+    );
+    expect(await getErrors(inputs, { in: hdaRef(1), c: 'a;ls' }, fixture)).toContain('is not a column number');
+    expect(await getErrors(inputs, { in: hdaRef(2), c: 'score' }, fixture)).toContain('is not a column number');
+  });
+
   it('param data_collection (127 tools)', async () => {
     const inputs =
       '<param name="in" type="data_collection" collection_type="paired" format="fastq"/><param name="o" type="data_collection" collection_type="list" optional="true"/>';
