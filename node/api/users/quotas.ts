@@ -127,7 +127,7 @@ export async function createQuota(
 export async function changeQuota(accounts: ApiDeps['accounts'], id: string, input: unknown): Promise<string> {
   const before = accounts.quotas.get(id);
   const body = parseRequestInput(change, input);
-  const fields = {
+  const after = await accounts.quotas.change(id, {
     ...(body.name ? { name: body.name } : {}),
     ...(body.description == null ? {} : { description: body.description }),
     ...(body.amount == null ? {} : { amount: bytesOf(body.amount) }),
@@ -135,9 +135,7 @@ export async function changeQuota(accounts: ApiDeps['accounts'], id: string, inp
     ...(body.default == null ? {} : { defaultFor: body.default === 'no' ? null : body.default }),
     ...(body.in_users ? { users: await usersOf(accounts, body.in_users) } : {}),
     ...(body.in_groups ? { groups: groupsOf(accounts, body.in_groups) } : {}),
-  };
-  if (before && (body.operation ?? body.default)) checkDefaultOperation({ ...before, ...fields });
-  const after = await accounts.quotas.change(id, fields);
+  });
   return describeChanges(before ?? after, after);
 }
 

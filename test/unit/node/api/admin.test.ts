@@ -108,14 +108,14 @@ it('purging a user requires prior deletion, removes the user’s data and cannot
   expect(await ana.get('/api/histories')).toMatchObject({ status: 401 });
 });
 
-it('an edit cannot produce a default quota that adds or subtracts', async () => {
+it('an edit may give a default quota any operation, as in Galaxy and 0.2.0', async () => {
   const { root } = await withAdmin();
   for (const [fields, change] of [
     [{ name: 'a', default: 'registered' }, { operation: '-' }],
     [{ name: 'b', operation: '+' }, { default: 'registered' }],
   ]) {
     const { id } = (await root.post('/api/quotas', { description: '', amount: '1 GB', ...fields })).body;
-    expect((await root.put(`/api/quotas/${id}`, change)).body.err_msg).toContain("must be '='");
+    expect((await root.put(`/api/quotas/${id}`, change)).status).toBe(200);
   }
 });
 
