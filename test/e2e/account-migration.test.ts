@@ -42,6 +42,12 @@ const post = <T = Named>(path: string, json: object, method = 'POST') => ada.api
 /** Response fields that may differ between nodes: relative times, and the time at which a node applied a record. */
 const VOLATILE = new Set(['create_time_pretty', 'update_time']);
 
+/** Fields that only administrators receive, by path. Ada is an administrator of her original home node only. */
+const ADMIN_FIELDS: [path: RegExp, fields: string[]][] = [
+  [/^\/api\/datasets\/\w+$/, ['file_name']],
+  [/^\/api\/jobs$/, ['command_line', 'external_id', 'handler', 'info', 'job_runner_name', 'session_id']],
+];
+
 const isIds = (value: unknown[]) => value.every((one) => typeof one === 'string' && /^[0-9a-f]{16}$/.test(one));
 
 function normalise(value: unknown): unknown {
@@ -68,8 +74,11 @@ async function read(visitor: SimulatedUser, paths: readonly string[]): Promise<R
 
 function contentOf({ headers, body, url }: GalaxyApiResponse): unknown {
   const type = String(headers['content-type']);
-  if (type.startsWith('application/json')) return normalise(JSON.parse(body.toString('utf8')));
   const text = body.toString('utf8');
+  if (type.startsWith('application/json')) {
+    const adminFields = ADMIN_FIELDS.find(([path]) => path.test(new URL(url).pathname))?.[1];
+    return normalise(JSON.parse(text, (key, value) => (adminFields?.includes(key) ? undefined : value)));
+  }
   // Compare only the path of the web client's page, because its HTML contains the node's name.
   if (text.includes('<div id="app">')) return new URL(url).pathname;
   if (type.startsWith('text/')) return text;
