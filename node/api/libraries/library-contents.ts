@@ -1,4 +1,5 @@
 /** Routes that list a library's contents recursively and add to them: /api/libraries/{id}/contents. */
+
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { LibraryFolderRecord } from '../../../protocol/account/records.js';
@@ -11,6 +12,7 @@ import { createLibraryCollection, newCollectionSchema } from '../datasets/collec
 import { roleIdListSchema } from '../histories/sharing.js';
 import { requireAuthenticated, requireSignedInUser } from '../http/auth.js';
 import type { ApiCaller, ApiDeps, ApiRouteRegistrar } from '../http/context.js';
+import { apiErrors } from '../http/errors.js';
 import { parseJsonField, readForm, releaseUploadedFiles } from '../http/form-body.js';
 import { tagListOrTextSchema } from '../http/tag-texts.js';
 import { booleanParam, entityIdParam, parseRequestInput } from '../http/validation.js';
@@ -116,6 +118,11 @@ export const libraryContentsRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
             parseRequestInput(newCollectionSchema, { ...fields, element_identifiers: elements }),
           ),
         ];
+      }
+      // Ignoring the roles would leave the copy more open than the caller asked for.
+      if (body.roles?.length && (body.from_hda_id || body.from_hdca_id)) {
+        const reason = "applies only to uploads. Set the dataset's permissions before you copy it";
+        throw apiErrors('bad-parameter', { parameter: 'roles', reason });
       }
       const copied = await copyIntoLibrary(deps, requireSignedInUser(request), folder, body);
       if (copied !== undefined) return copied;

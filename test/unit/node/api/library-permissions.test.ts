@@ -50,6 +50,12 @@ it('copied and uploaded datasets inherit the roles that their folder has at that
   expect((await ana.get(`/api/folders/${root}/contents?include_deleted=true`)).body.folder_contents).toHaveLength(2);
 });
 
+it('rejects access roles for a copy instead of leaving it unrestricted', async () => {
+  const { url, upload } = await createLibrary();
+  const { body } = await ana.post(`${url}/contents`, { ...upload, from_hda_id: original, roles: ana.account });
+  expect(body.err_msg).toContain('only to uploads');
+});
+
 it('an upload of nested folders obeys the roles of a subfolder that already exists', async () => {
   const { root } = await createLibrary();
   const inner = (await admin.post(`/api/folders/${root}`, { name: 'inner' })).body.id;
