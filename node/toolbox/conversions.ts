@@ -81,6 +81,11 @@ const CONVERTERS: readonly [from: string, to: string, tool: string, when?: 'aske
   ['parquet', 'csv', 'CONVERTER_parquet_to_csv', 'asked'],
 ];
 
+export const CONVERTER_TOOL_IDS: ReadonlySet<string> = new Set([
+  DECOMPRESS_BZIP2,
+  ...CONVERTERS.map(([, , tool]) => tool),
+]);
+
 type DatatypeLookup = Pick<Datatypes, 'accepts' | 'get'>;
 
 /** Finds a converter from `extension` to one of `formats`. Returns undefined if none is needed or available. */

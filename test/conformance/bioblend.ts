@@ -139,8 +139,6 @@ async function startNode(scratch: string): Promise<Target> {
       environment: {
         GALAXY_NODE_MASTER_API_KEY: masterKey,
         GALAXY_NODE_PASSWORD_HASHING: '{memoryKiB: 8, iterations: 1, parallelism: 1}',
-        // Stubs of Galaxy's built-in tools, which the tests query but never run.
-        GALAXY_NODE_TOOLS_FOLDERS: JSON.stringify([join(packageRoot(), 'test/conformance/tools')]),
         GALAXY_NODE_UPLOADS_FILE_SOURCES: JSON.stringify([
           { id: 'tests', label: 'Tests', folder: createFilesFolder(scratch) },
         ]),

@@ -128,6 +128,11 @@ it('rejects an older YAML tool whose cases are a list, instead of dropping them'
   expect((await api('dynamic_tools', { representation })).err_msg).toContain('"when" must map');
 });
 
+it('lists converters for scripts, but not in the tool panel', async () => {
+  expect(JSON.stringify(await api('tools?in_panel=false'))).toContain('CONVERTER_fasta_to_fai');
+  expect(JSON.stringify(await api('tools'))).not.toContain('CONVERTER_fasta_to_fai');
+});
+
 it('does not pick a required input from the history', async () => {
   const { run, paste } = await newHistory();
   for (const inputs of [{}, { input: await paste('Ana') }])

@@ -11,7 +11,7 @@ import type { JsonObject } from '../../../protocol/account/entry.js';
 import type { AccountView } from '../../../protocol/account/records.js';
 import type { ToolRunResult } from '../../jobs/submit/run-tool.js';
 import { createToolParameterDataLookup, preloadToolFormDataOptions } from '../../jobs/submit/tool-context.js';
-import { DATATYPE_CONVERTER_INPUT_NAME } from '../../toolbox/conversions.js';
+import { CONVERTER_TOOL_IDS, DATATYPE_CONVERTER_INPUT_NAME } from '../../toolbox/conversions.js';
 import { buildParameterSchema } from '../../toolbox/parameters/parameter-schema.js';
 import { getVersionlessToolId } from '../../toolbox/shed-tools.js';
 import type { Tool } from '../../toolbox/tool.js';
@@ -131,9 +131,12 @@ export const toolRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     const { via, admin } = request.caller;
     const unseen =
       (via === 'session' || via === 'visitor') && !admin ? getHiddenSectionToolIds(toolbox) : new Set<string>();
+    // Galaxy lists converters although they are not in its panel, and scripts look them up here.
+    const listsConverters = via !== 'session' && via !== 'visitor' && !isWebClient(request);
     return toolbox
       .tools()
-      .filter((tool) => isToolListed(tool, admin) && !unseen.has(getVersionlessToolId(tool)))
+      .filter((tool) => isToolListed(tool, admin) || (listsConverters && CONVERTER_TOOL_IDS.has(tool.id)))
+      .filter((tool) => !unseen.has(getVersionlessToolId(tool)))
       .map(describe);
   });
 
