@@ -1,0 +1,83 @@
+/** The commands for benchmarks of moving and storing data. */
+
+import { type Command, Option } from 'commander';
+import { benchSecondHolderWait } from '../bench-confirm.js';
+import { benchReplicationInterference } from '../bench-interfere.js';
+import { benchTransfer } from '../bench-transfer.js';
+import { benchWan, WAN_BENCH_PARTS, type WanBenchOptions } from '../bench-wan.js';
+import { getBenchMachineInfo } from '../machine.js';
+import { alignTableCells } from '../rows.js';
+import {
+  addBenchmark,
+  type CommonOptions,
+  interrupted,
+  parseCount,
+  parseCountUpTo,
+  printReport,
+  say,
+} from './common.js';
+
+export function addDataBenchmarks(program: Command): void {
+  addBenchmark(program, 'transfer')
+    .description('Transfer one large file and many small ones between two processes; compare with rsync and Syncthing.')
+    .option('--only <cases...>', 'ours, rsync, syncthing, holders')
+    .option('--large-mib <size>', 'size of the large file', parseCount, 1024)
+    .option('--small-files <count>', 'number of small files, 2 KiB each', parseCount, 5000)
+    .option('--folder <path>', 'folder for the files; its disk affects the results')
+    .addHelpText('after', '\nExample:\n  npm run bench -- transfer --only ours --runs 1')
+    .action(
+      async (
+        options: CommonOptions & { only?: string[]; largeMib: number; smallFiles: number; folder?: string },
+      ): Promise<void> => {
+        const machine = getBenchMachineInfo();
+        const { runs, only, largeMib, smallFiles, folder } = options;
+        printReport(
+          {
+            bench: 'transfer',
+            machine,
+            ...(await benchTransfer({ runs, only, largeMib, smallFiles, folder, say, signal: interrupted.signal })),
+          },
+          options,
+        );
+      },
+    );
+
+  addBenchmark(program, 'confirm')
+    .description('Measure the write latency added by waiting for a second holder, at round-trip times of 0 and 150 ms.')
+    .option('--writes <count>', 'writes of each client in one measurement', parseCount, 30)
+    .addHelpText('after', '\nExample:\n  npm run bench -- confirm --runs 1')
+    .action(async (options: CommonOptions & { writes: number }): Promise<void> => {
+      const machine = getBenchMachineInfo();
+      printReport(
+        { bench: 'confirm', machine, rows: await benchSecondHolderWait({ ...options, signal: interrupted.signal }) },
+        options,
+      );
+    });
+
+  addBenchmark(program, 'interfere', { runs: 1 })
+    .description('Measure API latency while a node replicates data and while it is idle.')
+    .option('--large-mib <size>', 'size of the dataset that is copied', parseCount, 1024)
+    .option('--requests <count>', 'requests per second', parseCount, 50)
+    .option('--seconds <count>', 'how long to measure the API on the idle node', parseCount, 20)
+    .addHelpText('after', '\nExample:\n  npm run bench -- interfere --large-mib 256 --seconds 10')
+    .action(async (options: CommonOptions & { largeMib: number; requests: number; seconds: number }): Promise<void> => {
+      const machine = getBenchMachineInfo();
+      const rows = await benchReplicationInterference({ ...options, say, signal: interrupted.signal });
+      printReport({ bench: 'interfere', machine, rows }, options);
+    });
+
+  addBenchmark(program, 'wan')
+    .description('Measure archives, downloads, uploads and replication over a high-latency link. Needs root.')
+    .option('--round-trip-ms <time>', 'round-trip time of the link', parseCount, 150)
+    .option('--files <count>', 'tiny files in the archive', parseCountUpTo(5000), 200)
+    .option('--large-mib <size>', 'size of the large file', parseCountUpTo(2000), 256)
+    .option('--near-package <folder>', 'run the coordinator and the former home from another release')
+    .addOption(new Option('--only <parts...>', 'run only these parts').choices(WAN_BENCH_PARTS))
+    .addHelpText('after', '\nExample:\n  npm run bench -- wan --runs 1 --only archive')
+    .action(async (options: CommonOptions & Omit<WanBenchOptions, 'signal'>): Promise<void> => {
+      const machine = getBenchMachineInfo();
+      const rows = await benchWan({ ...options, signal: interrupted.signal });
+      const lines = alignTableCells(rows.map((row) => [`${row.case}: ${row.metric}`, String(row.value), row.unit]));
+      printReport({ bench: 'wan', machine, rows, lines }, options);
+    });
+}

@@ -1,0 +1,56 @@
+/** The commands for benchmarks of failure detection and recovery. */
+
+import { type Command, Option } from 'commander';
+import { benchFailureDetection, FAILURE_DETECTION_CASES } from '../bench-detect.js';
+import { benchFailover } from '../bench-failover.js';
+import { benchOpenLargeAccount } from '../bench-open.js';
+import { getBenchMachineInfo } from '../machine.js';
+import { addBenchmark, type CommonOptions, interrupted, parseCount, printReport, say } from './common.js';
+
+export function addFailureBenchmarks(program: Command): void {
+  addBenchmark(program, 'failover', { runs: 1 })
+    .description('Measure the failover time after a home node crashes, and after the coordinator crashes (needs etcd).')
+    .option('--large-mib <size>', 'size of the dataset', parseCount, 1024)
+    .addHelpText('after', '\nExample:\n  npm run bench -- failover --large-mib 128')
+    .action(async (options: CommonOptions & { largeMib: number }): Promise<void> => {
+      const machine = getBenchMachineInfo();
+      const rows = await benchFailover({ ...options, say, signal: interrupted.signal });
+      printReport({ bench: 'failover', machine, rows }, options);
+    });
+
+  addBenchmark(program, 'detect', { runs: 1 })
+    .description('Measure how fast twelve nodes detect a crash, shutdown or partition; compare with Serf.')
+    .option('--members <count>', 'processes', parseCount, 12)
+    .addOption(
+      new Option('--only <cases...>', 'run only these cases; different cases can run in parallel').choices(
+        FAILURE_DETECTION_CASES,
+      ),
+    )
+    .option(
+      '--seconds <count>',
+      'how long to check each case for false deaths while one member is throttled and others pause for 2 s; 0 skips the check',
+      (text) => (text === '0' ? 0 : parseCount(text)),
+      60,
+    )
+    .addHelpText('after', '\nExample:\n  npm run bench -- detect --seconds 600')
+    .action(async (options: CommonOptions & { members: number; seconds: number; only?: string[] }): Promise<void> => {
+      const machine = getBenchMachineInfo();
+      const { runs, members, seconds, only } = options;
+      const measured = await benchFailureDetection({ runs, members, seconds, only, say, signal: interrupted.signal });
+      printReport({ bench: 'detect', machine, ...measured }, options);
+    });
+
+  addBenchmark(program, 'open')
+    .description('Measure how long a new home node takes to open a large account.')
+    .option('--entries <count>', 'number of entries in the account log', parseCount, 1_000_000)
+    .option('--seed <number>', 'random seed for the generated account', parseCount, 1)
+    .option('--stranger', 'also measure, once, a node without a copy of the log')
+    .addHelpText('after', '\nExample:\n  npm run bench -- open --entries 100000 --stranger')
+    .action(async (options: CommonOptions & { entries: number; seed: number; stranger?: boolean }): Promise<void> => {
+      const machine = getBenchMachineInfo();
+      printReport(
+        { bench: 'open', machine, rows: await benchOpenLargeAccount({ ...options, say, signal: interrupted.signal }) },
+        options,
+      );
+    });
+}

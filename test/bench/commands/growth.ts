@@ -1,0 +1,125 @@
+/** The commands for benchmarks of large histories, stores and networks. */
+
+import { type Command, InvalidArgumentError, Option } from 'commander';
+import { benchCatalog } from '../bench-catalog.js';
+import { benchDashboard } from '../bench-dashboard.js';
+import {
+  benchDataGrowth,
+  formatGrowTables,
+  GROWTH_BENCH_DEFAULTS,
+  GROWTH_BENCH_PARTS,
+  type GrowthBenchOptions,
+} from '../bench-grow.js';
+import { benchLedger } from '../bench-ledger.js';
+import { benchMembers } from '../bench-members.js';
+import { benchUsage } from '../bench-usage.js';
+import { getBenchMachineInfo } from '../machine.js';
+import {
+  addBenchmark,
+  type CommonOptions,
+  collectCounts,
+  interrupted,
+  parseCount,
+  parseCountUpTo,
+  printReport,
+  say,
+} from './common.js';
+
+export function addGrowthBenchmarks(program: Command): void {
+  addBenchmark(program, 'grow')
+    .description('Measure how request cost grows with history size, accounts and open pages.')
+    .addOption(new Option('--only <parts...>', 'run only these parts').choices(GROWTH_BENCH_PARTS))
+    .option(
+      '--items <counts...>',
+      `items of a history, for each case (${GROWTH_BENCH_DEFAULTS.items.join(' ')})`,
+      collectCounts,
+    )
+    .option(
+      '--accounts <counts...>',
+      `accounts, for each case (${GROWTH_BENCH_DEFAULTS.accounts.join(' ')})`,
+      collectCounts,
+    )
+    .option(
+      '--pages <counts...>',
+      `open pages, for each case (${GROWTH_BENCH_DEFAULTS.pages.join(' ')})`,
+      collectCounts,
+    )
+    .option(
+      '--seconds <count>',
+      'how long to measure the open pages in each run',
+      parseCount,
+      GROWTH_BENCH_DEFAULTS.seconds,
+    )
+    .addHelpText('after', '\nExample:\n  npm run bench -- grow --only history --items 500 5000 --runs 1')
+    .action(async (options: CommonOptions & Partial<GrowthBenchOptions>): Promise<void> => {
+      const machine = getBenchMachineInfo();
+      const { rows, notes } = await benchDataGrowth({
+        ...GROWTH_BENCH_DEFAULTS,
+        ...options,
+        say,
+        signal: interrupted.signal,
+      });
+      printReport({ bench: 'grow', machine, rows, lines: formatGrowTables(rows), notes }, options);
+    });
+
+  addBenchmark(program, 'ledger')
+    .description('Measure the replication ledger of an idle node: CPU per report and per peer connection, and memory.')
+    .option('--blobs <counts...>', 'how many blobs, for each case', collectCounts)
+    .addHelpText('after', '\nExample:\n  npm run bench -- ledger --blobs 1000000')
+    .action(async (options: CommonOptions & { blobs?: number[] }): Promise<void> => {
+      const machine = getBenchMachineInfo();
+      const { runs, blobs = [200_000, 1_000_000] } = options;
+      printReport({ bench: 'ledger', machine, rows: await benchLedger({ runs, blobs }) }, options);
+    });
+
+  addBenchmark(program, 'usage')
+    .description('Time each usage report command over millions of records.')
+    .option('--records <count>', 'total number of rows in all tables', parseCount, 10_000_000)
+    .option('--days <count>', 'number of days that the records span', parseCountUpTo(10_000), 1096)
+    .option('--keep <folder>', 'generate and keep the records in this folder; existing records are reused')
+    .addHelpText('after', '\nExample:\n  npm run bench -- usage --records 1000000')
+    .action(async (options: CommonOptions & { records: number; days: number; keep?: string }): Promise<void> => {
+      const machine = getBenchMachineInfo();
+      printReport(
+        { bench: 'usage', machine, ...(await benchUsage({ ...options, say, signal: interrupted.signal })) },
+        options,
+      );
+    });
+
+  addBenchmark(program, 'members')
+    .description('Simulate 100 and 1000 members; measure how fast a change spreads and the cost per node.')
+    .option('--members <counts...>', 'how many members, for each case', (one, all: number[] = []) => {
+      if (parseCount(one) < 5 || parseCount(one) > 3000)
+        throw new InvalidArgumentError('It must be between 5 and 3000.');
+      return [...all, parseCount(one)];
+    })
+    .addHelpText('after', '\nExample:\n  npm run bench -- members --members 12 300')
+    .action(async (options: CommonOptions & { members?: number[] }): Promise<void> => {
+      const machine = getBenchMachineInfo();
+      const { runs, members = [100, 1000] } = options;
+      printReport(
+        { bench: 'members', machine, rows: await benchMembers({ runs, members, signal: interrupted.signal }) },
+        options,
+      );
+    });
+
+  addBenchmark(program, 'catalog', { runs: 21 })
+    .description('Measure the cost of advertising tools, and the time to choose a home node.')
+    .option('--nodes <counts...>', 'how many nodes, for each case', collectCounts)
+    .option('--tools <count>', 'tools of each node', parseCount, 3000)
+    .addHelpText('after', '\nExample:\n  npm run bench -- catalog --nodes 10 1000')
+    .action((options: CommonOptions & { nodes?: number[]; tools: number }) => {
+      const machine = getBenchMachineInfo();
+      printReport({ bench: 'catalog', machine, rows: benchCatalog({ nodes: [10, 100, 1000], ...options }) }, options);
+    });
+
+  addBenchmark(program, 'dashboard')
+    .description('Measure one dashboard update, from the coordinator until Chromium has painted it.')
+    .option('--nodes <count>', 'simulated nodes', parseCountUpTo(4096), 1000)
+    .addHelpText('after', '\nExample:\n  npm run bench -- dashboard')
+    .action(async (options: CommonOptions & { nodes: number }): Promise<void> => {
+      const machine = getBenchMachineInfo();
+      const rows = await benchDashboard({ ...options, signal: interrupted.signal });
+      printReport({ bench: 'dashboard', machine, rows }, options);
+    });
+}

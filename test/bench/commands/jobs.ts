@@ -1,0 +1,72 @@
+/** The commands for benchmarks of jobs, workflows and tools. */
+
+import { type Command, Option } from 'commander';
+import { benchDispatch, probeDispatch } from '../bench-dispatch.js';
+import { benchThousandUsers, THOUSAND_USERS_CASES } from '../bench-thousand.js';
+import { benchTools } from '../bench-tools.js';
+import { benchWorkflows, type WorkflowsBenchOptions } from '../bench-workflows.js';
+import { getBenchMachineInfo } from '../machine.js';
+import { JOBS_PER_TEST_USER_MAX, LOAD_TEST_USERS_MAX } from '../thousand/user.js';
+import {
+  addBenchmark,
+  type CommonOptions,
+  interrupted,
+  parseCount,
+  parseCountUpTo,
+  printReport,
+  say,
+} from './common.js';
+
+export function addJobBenchmarks(program: Command): void {
+  addBenchmark(program, 'dispatch')
+    .description('Measure job dispatch latency, CPU time per job, and jobs accepted per second.')
+    .addHelpText('after', '\nExample:\n  npm run bench -- dispatch')
+    .action(async (options: CommonOptions) => {
+      const machine = getBenchMachineInfo();
+      const rows = await benchDispatch({ runs: options.runs });
+      printReport({ bench: 'dispatch', machine, rows, probes: await probeDispatch() }, options);
+    });
+
+  addBenchmark(program, 'thousand', { runs: 1 })
+    .description('Load-test three nodes with many concurrent users; repeat with a handler and a node killed midway.')
+    .option(
+      '--users <count>',
+      'number of users, split evenly over the nodes',
+      parseCountUpTo(LOAD_TEST_USERS_MAX),
+      1000,
+    )
+    .option('--jobs <count>', 'jobs per user', parseCountUpTo(JOBS_PER_TEST_USER_MAX), 10)
+    .addOption(new Option('--only <cases...>', 'run only these cases').choices(THOUSAND_USERS_CASES))
+    .addHelpText('after', '\nExample:\n  npm run bench -- thousand --users 30 --jobs 3')
+    .action(async (options: CommonOptions & { users: number; jobs: number; only?: string[] }): Promise<void> => {
+      const machine = getBenchMachineInfo();
+      const { rows, faults, notes } = await benchThousandUsers({ ...options, say, signal: interrupted.signal });
+      printReport({ bench: 'thousand', machine, rows, notes: [...faults, ...notes] }, options);
+      if (faults.length > 0) process.exitCode = 1;
+    });
+
+  addBenchmark(program, 'workflows', { runs: 1 })
+    .description("Measure another user's API latency while a large workflow is scheduled over a long list.")
+    .option('--steps <count>', 'number of sequential steps', parseCount, 1000)
+    .option('--elements <count>', 'elements of the list', parseCount, 1000)
+    .option('--seconds <count>', 'maximum time to wait for scheduling', parseCount, 60)
+    .addHelpText('after', '\nExample:\n  npm run bench -- workflows --steps 100')
+    .action(async (options: CommonOptions & Omit<WorkflowsBenchOptions, 'runs'>) => {
+      const machine = getBenchMachineInfo();
+      printReport({ bench: 'workflows', machine, rows: await benchWorkflows(options, interrupted.signal) }, options);
+    });
+
+  addBenchmark(program, 'tools')
+    .description(
+      'Measure loading thousands of tool wrappers, starting a node with them, and rendering their templates.',
+    )
+    .option('--wrappers <count>', 'number of wrappers to generate and load', parseCount, 3000)
+    .option('--seed <number>', 'random seed for the generated wrappers', parseCount, 1)
+    .addHelpText('after', '\nExample:\n  npm run bench -- tools --json')
+    .action(async (options: CommonOptions & { wrappers: number; seed: number }): Promise<void> => {
+      const machine = getBenchMachineInfo();
+      const { runs, wrappers, seed } = options;
+      const measured = await benchTools({ runs, wrappers, seed, say, signal: interrupted.signal });
+      printReport({ bench: 'tools', machine, ...measured }, options);
+    });
+}
