@@ -8,3 +8,12 @@ import { setFlagsFromString } from 'node:v8';
 export function disableV8Pretenuring(): void {
   setFlagsFromString('--no-allocation-site-pretenuring');
 }
+
+/**
+ * Lets the heap grow by a fixed factor between major collections. V8 otherwise picks a factor between 1.1 and 4, and
+ * a low one after a quiet period. Short-lived buffers count against that allowance, so a large transfer would then cause
+ * a major collection for every 40 MB or so (decision 055).
+ */
+export function setV8HeapGrowth(): void {
+  setFlagsFromString('--heap-growing-percent=150');
+}

@@ -7,7 +7,7 @@
 import { systemClock } from '../../protocol/runtime/clock.js';
 import { describeError, isDomainError } from '../../protocol/runtime/errors.js';
 import { createTerminalClosedCheck } from '../../protocol/runtime/hang-up.js';
-import { disableV8Pretenuring } from './garbage.js';
+import { disableV8Pretenuring, setV8HeapGrowth } from './garbage.js';
 
 /** Delay before re-checking the terminal after SIGHUP, because some terminals send the signal before they close. */
 const TERMINAL_CLOSE_DELAY_MS = 1000;
@@ -85,6 +85,7 @@ export async function runUntilStopped(
     return fail(error, options.json ?? false);
   }
   disableV8Pretenuring();
+  setV8HeapGrowth();
   const error = await ended;
   return error ? fail(error, options.json ?? false) : flushAndExit(0);
 }
