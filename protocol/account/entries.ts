@@ -79,9 +79,13 @@ export function getCompiledEntrySchema(type: LogEntryType): z.ZodObject {
 
 /** Converts an entry to record patches. An unknown type or an invalid payload yields none. */
 export function logEntryToRecordPatches(type: string, payload: JsonObject): AccountRecordPatch[] {
-  if (!isLogEntryType(type)) return [];
-  const parsed = getCompiledEntrySchema(type).safeParse(payload);
-  return parsed.success ? (LOG_ENTRY_DEFINITIONS[type] as AccountLogEntryDefinition).patches(parsed.data) : [];
+  return interpretLogEntry(type, payload).patches;
+}
+
+/** Like `logEntryToRecordPatches`, but also returns the part of the payload that this version's schema recognises. */
+export function interpretLogEntry(type: string, payload: JsonObject): { known: object; patches: AccountRecordPatch[] } {
+  const known = isLogEntryType(type) ? getCompiledEntrySchema(type).safeParse(payload).data : undefined;
+  return { known: known ?? {}, patches: (known && getLogEntryDefinition(type)?.patches(known)) ?? [] };
 }
 
 /** Returns all blobs that an entry references. */

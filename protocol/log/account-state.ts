@@ -4,7 +4,7 @@
  * All entries go through `applyAccountLogEntriesInMemory`, which updates the view and returns the matching store
  * operations, so that the two cannot diverge.
  */
-import { logEntryToRecordPatches } from '../account/entries.js';
+import { interpretLogEntry } from '../account/entries.js';
 import { type AccountLogSegmentKey, formatSegmentKey, getWriteStamp, type HybridTime } from '../account/entry.js';
 import type { StampedAccountRecord } from '../account/patch.js';
 import type { KeyValueWriteOp } from '../runtime/store/store.js';
@@ -130,9 +130,10 @@ export function applyAccountLogEntriesInMemory(
     segment.chain = { seq: entry.seq, hash, time: entry.time };
     segment.bytes += bytes.byteLength;
     const stamp = getWriteStamp(entry);
+    const { known, patches } = interpretLogEntry(entry.type, deepFreeze(entry.payload));
     // Only entries from other nodes can contain blob ids in fields that this version does not know.
-    if (head !== undefined) needs.read(entry);
-    for (const patch of logEntryToRecordPatches(entry.type, deepFreeze(entry.payload))) {
+    if (head !== undefined) needs.read(entry, known);
+    for (const patch of patches) {
       needs.willApply(patch);
       const before = state.view.storedOf(patch.kind, patch.id);
       const record = state.view.apply(patch, stamp, applied);

@@ -4,8 +4,8 @@
  * Any blob id in an entry type or field from a newer version counts as referenced, until a version that understands it
  * rebuilds the account.
  */
-import { getLogEntryDefinition } from '../account/entries.js';
-import type { AccountLogEntry } from '../account/entry.js';
+import { interpretLogEntry } from '../account/entries.js';
+import type { AccountLogEntry, JsonObject } from '../account/entry.js';
 import type { AccountLogRecordBase, ProducedFilesByJobOutputName } from '../account/kind.js';
 import { getAccountRecordKindDefinition } from '../account/kinds.js';
 import type { AccountRecordPatch } from '../account/patch.js';
@@ -49,8 +49,8 @@ export class BlobReferenceDiff {
     }
   }
 
-  read(entry: Pick<AccountLogEntry, 'type' | 'payload'>): void {
-    for (const blob of findBlobsInUnknownFields(entry)) this.unread.add(blob);
+  read(entry: Pick<AccountLogEntry, 'type' | 'payload'>, known?: object): void {
+    for (const blob of findBlobsInUnknownFields(entry, known)) this.unread.add(blob);
   }
 
   /**
@@ -156,12 +156,24 @@ export class BlobReferenceIndex {
 }
 
 /** Returns the blob ids in those parts of an entry that this version's schemas do not recognise. */
-export function findBlobsInUnknownFields({ type, payload }: Pick<AccountLogEntry, 'type' | 'payload'>): string[] {
-  const named = blobsIn(payload);
-  if (named.size === 0) return [];
-  const parsed = getLogEntryDefinition(type)?.schema.safeParse(payload);
-  const read = parsed?.success ? blobsIn(parsed.data) : new Set();
-  return [...named].filter((blob) => !read.has(blob));
+export function findBlobsInUnknownFields(
+  { type, payload }: Pick<AccountLogEntry, 'type' | 'payload'>,
+  known = interpretLogEntry(type, payload).known,
+): string[] {
+  if (isContainedIn(payload, known)) return [];
+  const read = blobsIn(known);
+  return [...blobsIn(payload)].filter((blob) => !read.has(blob));
+}
+
+/** Whether `whole` has every field and value of `part`. Much cheaper than searching both for blob ids. */
+function isContainedIn(part: unknown, whole: unknown): boolean {
+  if (part === whole) return true;
+  if (typeof part !== 'object' || typeof whole !== 'object' || part === null || whole === null) return false;
+  if (Array.isArray(part)) return Array.isArray(whole) && part.every((one, at) => isContainedIn(one, whole[at]));
+  for (const field in part) {
+    if (!isContainedIn((part as JsonObject)[field], (whole as JsonObject)[field])) return false;
+  }
+  return true;
 }
 
 function blobsIn(value: unknown): Set<string> {

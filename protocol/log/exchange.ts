@@ -6,7 +6,7 @@
 
 import { z } from 'zod';
 import { type AccountLogSegmentKey, formatSegmentKey } from '../account/entry.js';
-import { type Clock, yieldToEventLoop } from '../runtime/clock.js';
+import { type Clock, systemClock, yieldToEventLoop } from '../runtime/clock.js';
 import { defineErrors, isDomainError } from '../runtime/errors.js';
 import type { Logger } from '../runtime/logging/logger.js';
 import type { P2pHost } from '../runtime/p2p/host.js';
@@ -27,7 +27,8 @@ import {
   type VersionVector,
   versionVectorSchema,
 } from './segment.js';
-import { ACCOUNT_LOG_BATCHES_PER_MESSAGE_MAX, splitEntryBatches } from './short-runs.js';
+import { SegmentPuller } from './segment-pull.js';
+import { ACCOUNT_LOG_BATCHES_PER_MESSAGE_MAX, readShortBatches, splitEntryBatches } from './short-runs.js';
 
 export const accountLogExchangeErrors = defineErrors('exchange', {
   'not-allowed': {
@@ -238,9 +239,10 @@ export async function serveAccountLogProtocol(deps: {
     defineRpcHandler(accountLogRpcCalls.read, async ({ key, from, short }, { peer }) => {
       await policy.requirePlace?.(peer, key.account);
       assertAllowed(policy.mayRead(peer, key.account));
-      const run = await log.read(key, from, ACCOUNT_LOG_READ_BYTES_MAX);
-      if (run === undefined || run.entries.length === 0) throw accountLogExchangeErrors('not-held');
-      const [first = run, ...more] = short ? await splitEntryBatches(log, [run]) : [];
+      const [first, ...more] = short
+        ? await readShortBatches(log, key, from, ACCOUNT_LOG_READ_BYTES_MAX)
+        : [await log.read(key, from, ACCOUNT_LOG_READ_BYTES_MAX)];
+      if (first === undefined || first.entries.length === 0) throw accountLogExchangeErrors('not-held');
       return { run: toWire(first), ...(more.length > 0 && { more: more.map(toWire) }) };
     }),
     defineRpcHandler(accountLogRpcCalls.accounts, async ({ after = '' }, { peer }) => {
@@ -264,9 +266,11 @@ export interface AccountLogSendResult {
 
 /** The client side of `/galaxy/log/1`. */
 export class AccountLogExchangeClient {
+  private readonly puller: SegmentPuller;
+
   constructor(
     private readonly deps: {
-      host: Pick<P2pHost, 'openStream'>;
+      host: Pick<P2pHost, 'openStream'> & Partial<Pick<P2pHost, 'clock'>>;
       log: AccountLog;
       /**
        * Like `AccountLogExchangePermissions.mayStore`, for pulled entries. If absent, any segment with a valid lease is
@@ -274,7 +278,9 @@ export class AccountLogExchangeClient {
        */
       mayStore?: (segment: { account: string; node: string }) => Promise<string | undefined>;
     },
-  ) {}
+  ) {
+    this.puller = new SegmentPuller({ log: deps.log, clock: deps.host.clock ?? systemClock });
+  }
 
   async push(
     peer: string,
@@ -348,26 +354,27 @@ export class AccountLogExchangeClient {
     let refused: unknown;
     for (const name of Object.keys(theirs).sort()) {
       const wanted = theirs[name]?.seq ?? 0;
-      let have = ours[name]?.seq ?? 0;
-      while (have < wanted) {
-        try {
-          const seq = await this.pullRun(peer, requireSegmentKey(name), have + 1, signal);
-          if (seq <= have)
-            throw accountLogExchangeErrors('wrong-answer', { account, reason: `it has no new entries of ${name}` });
-          entries += seq - have;
-          have = seq;
-        } catch (error) {
-          if (!isSegmentRejection(error)) throw error;
-          refused ??= error;
-          break;
-        }
+      const have = ours[name]?.seq ?? 0;
+      if (have >= wanted) continue;
+      const key = requireSegmentKey(name);
+      const read = (from: number) => this.readRuns(peer, key, from, signal);
+      try {
+        entries += (await this.puller.pull({ key, have, wanted, read }, signal)) - have;
+      } catch (error) {
+        if (!isSegmentRejection(error)) throw error;
+        refused ??= error;
       }
     }
     if (refused !== undefined) throw refused;
     return entries;
   }
 
-  private async pullRun(peer: string, key: AccountLogSegmentKey, from: number, signal: AbortSignal): Promise<number> {
+  private async readRuns(
+    peer: string,
+    key: AccountLogSegmentKey,
+    from: number,
+    signal: AbortSignal,
+  ): Promise<LogSegmentEntryBatch[]> {
     const { run, more = [] } = await callPeer(
       this.deps.host,
       peer,
@@ -381,15 +388,16 @@ export class AccountLogExchangeClient {
       const reason = `requested ${name} but received ${formatSegmentKey(other.key)}`;
       throw accountLogExchangeErrors('wrong-answer', { account: key.account, reason });
     }
+    const last = more.at(-1) ?? run;
+    if (last.from + last.entries.length <= from)
+      throw accountLogExchangeErrors('wrong-answer', {
+        account: key.account,
+        reason: `it has no new entries of ${name}`,
+      });
     const { mayStore, log } = this.deps;
     // Checking the first batch suffices, because `receive` rejects later ones with a different lease.
     if (mayStore !== undefined) await checkOrigin(log, run, mayStore);
-    let position = await log.receive(fromWire(run));
-    for (const next of more) {
-      await yieldToEventLoop();
-      position = await log.receive(fromWire(next));
-    }
-    return position.seq;
+    return [run, ...more].map(fromWire);
   }
 
   /** Sends a holder all entries of the account that it is missing. */
@@ -401,12 +409,13 @@ export class AccountLogExchangeClient {
       const wanted = ours[name]?.seq ?? 0;
       let have = theirs[name]?.seq ?? 0;
       while (have < wanted) {
-        const run = await this.deps.log.read(requireSegmentKey(name), have + 1, ACCOUNT_LOG_READ_BYTES_MAX);
-        if (run === undefined || run.entries.length === 0) break;
-        const runs = await splitEntryBatches(this.deps.log, [run]);
+        const key = requireSegmentKey(name);
+        const runs = await readShortBatches(this.deps.log, key, have + 1, ACCOUNT_LOG_READ_BYTES_MAX);
+        if (runs.length === 0) break;
         await callPeer(this.deps.host, peer, accountLogRpcCalls.offer, { runs: runs.map(toWire) }, signal);
-        entries += run.entries.length;
-        have = run.from + run.entries.length - 1;
+        const sent = runs.reduce((sum, run) => sum + run.entries.length, 0);
+        entries += sent;
+        have += sent;
       }
     }
     return { storeId, entries };
@@ -483,11 +492,16 @@ function isSegmentRejection(error: unknown): boolean {
 }
 
 function toWire(run: LogSegmentEntryBatch): z.input<typeof wireRun> {
-  return { ...run, entries: run.entries.map((bytes) => Buffer.from(bytes).toString('base64')) };
+  return {
+    ...run,
+    entries: run.entries.map((bytes) =>
+      Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString('base64'),
+    ),
+  };
 }
 
 function fromWire(run: z.output<typeof wireRun>): LogSegmentEntryBatch {
-  return { ...run, entries: run.entries.map((text) => new Uint8Array(Buffer.from(text, 'base64'))) };
+  return { ...run, entries: run.entries.map((text) => Buffer.from(text, 'base64')) };
 }
 
 /** The inverse of `formatSegmentKey`; the vector's schema has checked the shape. */

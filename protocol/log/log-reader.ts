@@ -133,7 +133,7 @@ export class AccountLogReplicationReader {
     );
     // For another node's segment, take its length from the stored signed heads. A separately read length could disagree
     // with them after a concurrent write.
-    const heads = node === trust.self ? undefined : await this.heads(text, Math.max(1, Math.floor(from) - 1));
+    const heads = node === trust.self ? undefined : await this.heads(text, Math.max(1, Math.floor(from)), through);
     const last = heads ? Math.max(0, ...heads.keys()) : (await this.position(text))?.seq;
     if (last === undefined) throw rows.corrupt(ACCOUNT_LOG_DB_NAMESPACES.position, text, 'it is missing');
     // This node wrote the segment with a key that it no longer has, so no head can be signed.
@@ -225,15 +225,18 @@ export class AccountLogReplicationReader {
     return writers;
   }
 
-  /** Returns up to `HEADS_MAX` signed heads starting at `from`, or the last head if there are none after it. */
-  private async heads(text: string, from: number): Promise<Map<number, string>> {
+  /** Returns up to `HEADS_MAX` signed heads from `from` to `through`, or else the next head, or else the last one. */
+  private async heads(text: string, from: number, through: number): Promise<Map<number, string>> {
     const heads = new Map<number, string>();
     const collect = async (range: StoreKeyRange) => {
       for await (const [name, token] of this.deps.store.iterate(ACCOUNT_LOG_DB_NAMESPACES.head, range)) {
         heads.set(Number(name.slice(text.length + 1)), Buffer.from(token).toString('utf8'));
       }
     };
-    await collect({ gte: getAccountLogEntryDbKey(text, from), lt: keyRangeUnder(text).lt, limit: HEADS_MAX });
+    const gte = getAccountLogEntryDbKey(text, from);
+    const lte = getAccountLogEntryDbKey(text, Math.min(through, Number.MAX_SAFE_INTEGER));
+    await collect({ gte, lte, limit: HEADS_MAX });
+    if (heads.size === 0) await collect({ gte, lt: keyRangeUnder(text).lt, limit: 1 });
     if (heads.size === 0) await collect({ ...keyRangeUnder(text), reverse: true, limit: 1 });
     return heads;
   }

@@ -68,7 +68,10 @@ export interface HashChainCheckContext {
   entry: (seq: number) => Promise<{ hash: Uint8Array; time: string }>;
 }
 
-/** Checks a batch against the local, fully committed `segment`. Returns a rejection, or the new entries in `fresh`. */
+/**
+ * Checks a batch against the local `segment`, which must be fully committed if the two overlap. Returns a rejection, or
+ * the new entries in `fresh`.
+ */
 export async function verifyChainContinuity(
   run: AuthenticatedAccountLogBatch,
   segment: AccountLogSegmentState | undefined,

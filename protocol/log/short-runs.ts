@@ -2,6 +2,7 @@
  * A batch of entries must be verified and applied without yielding, because only its end is signed and a holder could
  * not forward part of it. Senders therefore split entries into short batches, each with its own signed head.
  */
+import type { AccountLogSegmentKey } from '../account/entry.js';
 import { LIBP2P_PROTOCOL_LIMITS } from '../wire/limits.js';
 import type { AccountLog } from './account-log.js';
 import type { LogSegmentEntryBatch } from './segment.js';
@@ -42,6 +43,31 @@ export async function splitEntryBatches(
     short.push(rest);
   }
   return short;
+}
+
+/**
+ * Reads consecutive short batches of a segment, up to `maxBytes` including their headers. The first batch is returned
+ * whatever its size, and none if the segment ends before `from`.
+ */
+export async function readShortBatches(
+  log: Pick<AccountLog, 'read'>,
+  key: AccountLogSegmentKey,
+  from: number,
+  maxBytes: number,
+): Promise<LogSegmentEntryBatch[]> {
+  const runs: LogSegmentEntryBatch[] = [];
+  let next = from;
+  let bytes = 0;
+  do {
+    const run = await log.read(key, next, SHORT_BYTES, next + SHORT_ENTRIES - 1);
+    if (run === undefined || run.entries.length === 0) break;
+    bytes += run.entries.reduce((sum, one) => sum + one.byteLength, getBatchOverheadBytes(run));
+    if (bytes > maxBytes && runs.length > 0) break;
+    runs.push(run);
+    next += run.entries.length;
+    // Stop when another batch of average size would not fit, so that it is not read twice.
+  } while (bytes + bytes / runs.length <= maxBytes && runs.length < ACCOUNT_LOG_BATCHES_PER_MESSAGE_MAX);
+  return runs;
 }
 
 function isShort({ entries }: LogSegmentEntryBatch): boolean {

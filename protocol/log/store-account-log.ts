@@ -16,10 +16,11 @@ import {
 } from '../account/entry.js';
 import { requiresHomeNode } from '../account/home-only.js';
 import type { AccountRecordKind, AccountView } from '../account/records.js';
-import type { Clock } from '../runtime/clock.js';
+import { type Clock, yieldToEventLoop } from '../runtime/clock.js';
 import type { Logger } from '../runtime/logging/logger.js';
 import type { Random } from '../runtime/random.js';
 import type { KeyValueStore, KeyValueWriteOp } from '../runtime/store/store.js';
+import { createDeferred } from '../runtime/waiting/deferred.js';
 import { KeyedMutex } from '../runtime/waiting/keyed-mutex.js';
 import { Listeners } from '../runtime/waiting/listeners.js';
 import type {
@@ -244,8 +245,14 @@ class StoreAccountLog implements AccountLog {
     const offered = authenticateLogEntryBatch(this.deps.trust, run);
     // Acknowledge and drop the entries. A rejection would block the sender's journal for all other accounts.
     if (this.deps.isErased?.(run.key.account)) return { seq: offered.head.seq, hash: offered.head.hash };
-    const take = () => this.memory.work(offered.key.account, (state) => this.storeBatch(state, offered));
-    return this.segmentLocks.take(offered.text, take);
+    // The lock is released before the fsync, so that the segment's next batch is applied while this one is written.
+    const { stored } = await this.segmentLocks.take(offered.text, async () => {
+      const staged = createDeferred();
+      const stored = this.memory.work(offered.key.account, (state) => this.storeBatch(state, offered, staged.end));
+      await Promise.race([stored, staged.ended.then(yieldToEventLoop)]);
+      return { stored };
+    });
+    return stored;
   }
 
   async seal(account: string): Promise<AccountLogSegmentPosition | undefined> {
@@ -345,14 +352,20 @@ class StoreAccountLog implements AccountLog {
     });
   }
 
-  /** Stores a batch whose lease and head have been verified. The caller holds the segment's lock. */
+  /** Stores a batch whose lease and head have been verified. The caller holds the segment's lock until `onStaged`. */
   private async storeBatch(
     state: InMemoryAccountLogState,
     run: AuthenticatedAccountLogBatch,
+    onStaged: () => void,
   ): Promise<AccountLogSegmentPosition> {
     let segment = state.segments.get(run.text);
-    // Wait for pending commits, since the comparison reads entries from disk.
-    await segment?.committed;
+    // A batch that continues the segment is committed after the pending ones, and fails with them. Any other batch
+    // waits for them, since it is compared with the entries on disk and may be acknowledged without a commit.
+    if (run.entries.length === 0 || run.from - 1 !== segment?.chain.seq) {
+      // A failed commit discards the account's state, so the batch is checked again against the disk.
+      await segment?.committed.catch(() => {});
+      this.memory.assertCurrent(state);
+    }
     const { account } = run.key;
     const decision = await verifyChainContinuity(run, segment, {
       isOwn: run.key.writer === this.writer && !this.unloaded.has(account),
@@ -380,8 +393,12 @@ class StoreAccountLog implements AccountLog {
         applyAccountLogEntriesInMemory(state, target, fresh, applied, run.headToken),
       );
       this.needs.tell(needed);
-      await this.memory.commit(state, target, [...ops, ...also]);
+      const committed = this.memory.commit(state, target, ops.concat(also));
+      onStaged();
+      await committed;
       this.emit({ account, entries, own: false });
+      // The segment in memory may already include later batches that are not on disk.
+      return { seq: run.head.seq, hash: run.head.hash };
     }
     return { seq: segment.chain.seq, hash: toHex(segment.chain.hash) };
   }
