@@ -8,16 +8,21 @@ import { setMaxListeners } from 'node:events';
 import { sleep, systemClock } from '../../protocol/runtime/clock.js';
 import { Semaphore } from '../../protocol/runtime/waiting/semaphore.js';
 import { type BenchResultRow, BenchResults } from './rows.js';
-import { RetryingApiClient } from './thousand/client.js';
 import { LOAD_TEST_NODE_NAMES, LoadTestCluster, type LoadTestNodeName } from './thousand/cluster.js';
+import { createLoadTestUsers, SETUP_REQUESTS_MAX } from './thousand/crowd.js';
+import { measureJobCpu } from './thousand/job-cpu.js';
+import { measurePageLatency } from './thousand/page-latency.js';
 import { sum, summarizeLoadTest } from './thousand/summary.js';
-import { LoadTestUser } from './thousand/user.js';
+import type { LoadTestUser } from './thousand/user.js';
 
-export const THOUSAND_USERS_CASES = ['calm', 'killed'] as const;
-type Case = (typeof THOUSAND_USERS_CASES)[number];
+const LOAD_CASES = ['calm', 'killed'] as const;
+export const THOUSAND_USERS_CASES = [...LOAD_CASES, 'cpu', 'page'] as const;
+type Case = (typeof LOAD_CASES)[number];
 
 export interface ThousandUsersOptions {
   runs: number;
+  /** Number of runs of the cases `cpu` and `page`. */
+  ratioRuns: number;
   users: number;
   jobs: number;
   only?: readonly string[] | undefined;
@@ -39,8 +44,6 @@ const PROGRESS_MS = 5000;
 /** Time without a finished job after which the benchmark stops waiting. A dead node's jobs restart much sooner. */
 const STALL_MS = 300_000;
 const SETTLE_MS = 120_000;
-/** Maximum number of concurrent requests during setup and final verification. */
-const SETUP_REQUESTS_MAX = 12;
 const JAIN_TARGET = 0.95;
 const EXAMPLES_MAX = 3;
 const KILLED_HANDLER_NODE: LoadTestNodeName = 'First';
@@ -52,8 +55,9 @@ export async function benchThousandUsers(options: ThousandUsersOptions): Promise
   const figures = new BenchResults();
   const faults: string[] = [];
   const notes: string[] = [];
+  const isSelected = (name: string) => options.only?.includes(name) ?? true;
   for (let run = 0; run < options.runs; run++) {
-    for (const name of THOUSAND_USERS_CASES.filter((one) => options.only?.includes(one) ?? true)) {
+    for (const name of LOAD_CASES.filter(isSelected)) {
       const say = (line: string) => options.say(`${name}: ${line}`);
       say('starting a coordinator and three nodes');
       const one = await LoadTestCluster.run(options.signal, (cluster) =>
@@ -65,6 +69,22 @@ export async function benchThousandUsers(options: ThousandUsersOptions): Promise
       notes.push(...one.notes.map((line) => `${name}, run ${run + 1}: ${line}`));
     }
   }
+  const addRatio = async (name: string, measure: typeof measureJobCpu) => {
+    if (!isSelected(name)) return;
+    const say = (line: string) => options.say(`${name}: ${line}`);
+    // Every request in progress listens to the signal.
+    setMaxListeners(0, options.signal);
+    say('starting a coordinator and three nodes');
+    const rows = await LoadTestCluster.run(options.signal, (cluster) =>
+      measure(cluster, { ...options, runs: options.ratioRuns, say }),
+    );
+    for (const row of rows) figures.add(row);
+  };
+  await addRatio('cpu', measureJobCpu);
+  // Each run of `page` needs a new network, because it leaves thousands of jobs in the queues.
+  for (let run = 0; run < options.ratioRuns; run++) await addRatio('page', measurePageLatency);
+  if (options.ratioRuns !== options.runs && ['cpu', 'page'].some(isSelected))
+    notes.push(`The cases cpu and page are medians of ${options.ratioRuns} runs.`);
   return { rows: figures.medians(), faults, notes };
 }
 
@@ -113,20 +133,7 @@ class LoadTest {
     const { cluster, options } = this;
     const { signal } = this.cancellation;
     options.say(`creating ${options.users} users`);
-    const admins = LOAD_TEST_NODE_NAMES.map(
-      (name) => new RetryingApiClient({ signal }, { url: cluster.urlOf(name), key: cluster.masterKey }),
-    );
-    const limit = new Semaphore(SETUP_REQUESTS_MAX);
-    const make = async (number: number) => {
-      const admin = admins[number % admins.length] as RetryingApiClient;
-      const count = this.users.push(await LoadTestUser.create({ admin, signal }, number, cluster.url));
-      if (count % 200 === 0) options.say(`${count} users created`);
-    };
-    try {
-      await Promise.all(Array.from({ length: options.users }, (_, number) => limit.run(() => make(number))));
-    } finally {
-      for (const admin of admins) admin.close();
-    }
+    this.users.push(...(await createLoadTestUsers(cluster.site, { count: options.users, signal })));
     await this.settle('after the users were created');
     if (this.name === 'killed') await cluster.untilHomesMayMove();
   }

@@ -38,12 +38,23 @@ export function addJobBenchmarks(program: Command): void {
     .option('--jobs <count>', 'jobs per user', parseCountUpTo(JOBS_PER_TEST_USER_MAX), 10)
     .addOption(new Option('--only <cases...>', 'run only these cases').choices(THOUSAND_USERS_CASES))
     .addHelpText('after', '\nExample:\n  npm run bench -- thousand --users 30 --jobs 3')
-    .action(async (options: CommonOptions & { users: number; jobs: number; only?: string[] }): Promise<void> => {
-      const machine = getBenchMachineInfo();
-      const { rows, faults, notes } = await benchThousandUsers({ ...options, say, signal: interrupted.signal });
-      printReport({ bench: 'thousand', machine, rows, notes: [...faults, ...notes] }, options);
-      if (faults.length > 0) process.exitCode = 1;
-    });
+    .action(
+      async (
+        options: CommonOptions & { users: number; jobs: number; only?: string[] },
+        command: Command,
+      ): Promise<void> => {
+        const machine = getBenchMachineInfo();
+        const ratioRuns = command.getOptionValueSource('runs') === 'default' ? 3 : options.runs;
+        const { rows, faults, notes } = await benchThousandUsers({
+          ...options,
+          ratioRuns,
+          say,
+          signal: interrupted.signal,
+        });
+        printReport({ bench: 'thousand', machine, rows, notes: [...faults, ...notes] }, options);
+        if (faults.length > 0) process.exitCode = 1;
+      },
+    );
 
   addBenchmark(program, 'workflows', { runs: 1 })
     .description("Measure another user's API latency while a large workflow is scheduled over a long list.")

@@ -28,6 +28,14 @@ const POLL_MS = 1000;
 /** Configuration file shared by all nodes. The master API key cannot be passed on the command line. */
 const CONFIG = 'nodes.yml';
 
+export interface LoadTestSite {
+  /** The address that the users send their requests to. */
+  url: string;
+  /** The nodes that become the users' homes, in turn. */
+  homeUrls: readonly string[];
+  masterKey: string;
+}
+
 export class LoadTestCluster {
   readonly masterKey = `key-${randomBytes(24).toString('hex')}`;
   private readonly network: DemoNetwork;
@@ -76,8 +84,21 @@ export class LoadTestCluster {
     return this.network.networkUrl;
   }
 
-  urlOf(name: LoadTestNodeName): string {
-    return this.network.node(name).ready.url;
+  get site(): LoadTestSite {
+    const homeUrls = LOAD_TEST_NODE_NAMES.map((name) => this.network.node(name).ready.url);
+    return { url: this.url, homeUrls, masterKey: this.masterKey };
+  }
+
+  /** The process ids of the coordinator and the members. */
+  get pids(): number[] {
+    const { network } = this;
+    return [network.coordinatorReady.pid, ...LOAD_TEST_NODE_NAMES.map((name) => network.node(name).ready.pid)];
+  }
+
+  /** Starts a node with the members' configuration that does not join the network. */
+  async startStandalone(): Promise<{ site: LoadTestSite; pid: number }> {
+    const { ready } = await this.network.startNode('Alone', { name: 'Alone', at: '0,0', address: '127.0.4.10' });
+    return { site: { url: ready.url, homeUrls: [ready.url], masterKey: this.masterKey }, pid: ready.pid };
   }
 
   /** Starts a node, reusing its data folder if it ran before. */
@@ -113,11 +134,15 @@ export class LoadTestCluster {
   }
 
   /** Waits until all nodes are registered and their logs are fully replicated. Returns false on timeout. */
-  async settle(withinMs: number): Promise<boolean> {
+  async settle(withinMs: number, { includesFiles = false } = {}): Promise<boolean> {
     const end = systemClock.monotonic() + withinMs;
     while (systemClock.monotonic() < end) {
       const statuses = await Promise.all(LOAD_TEST_NODE_NAMES.map((name) => this.network.node(name).status()));
-      if (statuses.every(({ network, copies }) => network?.registered && copies.logEntriesAtRisk === 0)) return true;
+      const isSettled = statuses.every(
+        ({ network, copies }) =>
+          network?.registered && copies.logEntriesAtRisk === 0 && !(includesFiles && copies.atRisk.objects > 0),
+      );
+      if (isSettled) return true;
       await sleep(systemClock, POLL_MS, this.signal);
     }
     return false;

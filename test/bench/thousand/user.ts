@@ -30,11 +30,13 @@ export class LoadTestUser {
   /** Monotonic time at which the latest job list was requested. */
   lookedAt = Number.NEGATIVE_INFINITY;
   private readonly outputs = new Map<string, { dataset: string; mark: string }>();
+  private submissions = 0;
 
   private constructor(
     private readonly client: RetryingApiClient,
     private readonly name: string,
-    private readonly history: string,
+    readonly key: string,
+    readonly history: string,
   ) {}
 
   /** Creates an account with an API key and a history. The node that `admin` is connected to becomes its home. */
@@ -48,13 +50,13 @@ export class LoadTestUser {
     const { id } = await deps.admin.need(created, '/api/users', account);
     const key = await deps.admin.need(z.string(), `/api/users/${id}/api_key`, {});
     const client = new RetryingApiClient(deps, { url, key, localAddress: addressOf(number) });
-    return new LoadTestUser(client, name, (await client.need(created, '/api/histories', { name })).id);
+    return new LoadTestUser(client, name, key, (await client.need(created, '/api/histories', { name })).id);
   }
 
   /** Submits `jobs` jobs, each as soon as the previous response arrives. */
   async submit(jobs: number, onAccepted: () => void): Promise<void> {
     for (let number = 0; number < jobs; number++) {
-      const mark = `${this.name}-job${number}-end`;
+      const mark = `${this.name}-job${this.submissions++}-end`;
       const json = { history_id: this.history, tool_id: LOAD_TEST_TOOL_ID, inputs: { mark } };
       const sentAt = systemClock.now();
       const reply = await this.client.insist('/api/tools', json, (kind) => this.setbacks[kind]++);
