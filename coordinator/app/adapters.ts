@@ -4,6 +4,7 @@
  */
 
 import type { Server } from 'node:http';
+import { createFastTunnels } from '../../protocol/blobs/fast-channel.js';
 import type { UsageReportRunner } from '../../protocol/ops/usage/report.js';
 import { AccountProxyNodePolicy } from '../../protocol/placement/proxies.js';
 import type { LifecycleService, ServiceLifecycleManager } from '../../protocol/runtime/lifecycle.js';
@@ -67,7 +68,11 @@ export function createCoordinatorServers(deps: CoordinatorServersDeps): Coordina
   const { members, directory, registry, homes, sessions, terms, heads, reports, erasures, reachability } = core;
   const network = options.networkName;
 
-  const agent = new TunnelAgent({ host, clock }, { streamsPerPeerMax: options['gateway.streamsPerNodeMax'] });
+  const fastTunnels = createFastTunnels({ host, clock, random, log });
+  const agent = new TunnelAgent(
+    { host, clock, fastTunnels },
+    { streamsPerPeerMax: options['gateway.streamsPerNodeMax'] },
+  );
   const requestSlots = new KeyedSemaphore({
     placesMax: options['gateway.streamsPerNodeMax'],
     waitingMax: WAITING_PER_NODE_MAX,
@@ -158,9 +163,10 @@ export function createCoordinatorServers(deps: CoordinatorServersDeps): Coordina
     start: () =>
       host.handle(LIBP2P_PROTOCOLS.http, LIBP2P_PROTOCOL_LIMITS.http, async (stream) => {
         if (httpServer.server === undefined) stream.abort(new Error('this coordinator has no HTTP server'));
-        else await serveHttpTunnelStream(httpServer.server, stream, { clock });
+        else await serveHttpTunnelStream(httpServer.server, fastTunnels.inbound(stream), { clock });
       }),
   });
+  lifecycle.add('fast tunnels', { start: () => fastTunnels.serve() });
   lifecycle.add('network', host);
   lifecycle.add('gossip', {
     start: async () => {

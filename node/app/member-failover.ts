@@ -1,5 +1,6 @@
 /** Builds the services for proxying and fallback routing (network/failover/). Part of the composition root. */
 
+import { createFastTunnels } from '../../protocol/blobs/fast-channel.js';
 import { AccountProxyNodePolicy } from '../../protocol/placement/proxies.js';
 import { CoordinatorOutageUserRouter, type NodeToNodeHttpProxyServices } from '../network/failover/fallback-router.js';
 import { AccountProxyTargetSelector } from '../network/failover/proxy-routes.js';
@@ -33,12 +34,13 @@ const ENTRANCES_MAX = 3;
 export function createProxyAndFallbackRouting(deps: ProxyAndFallbackRoutingDeps): ProxyAndFallbackRoutingServices {
   const { core, homes, member, isLeaving } = deps;
   const { key, log, leases, guests } = core;
-  const { clock, logger } = core.runtime;
+  const { clock, random, logger } = core.runtime;
   const { jobs, scheduler, uploads } = deps.domain;
   const { coordinator, credential } = deps.record;
   const { host, peers, lanes, registration, directory } = deps.network;
   const calls = new FallbackUserRoutingRpcEndpoint({
     host,
+    fastTunnels: createFastTunnels({ host, clock, random, log: logger }),
     member,
     whereabouts: (query) => guide.whereabouts(query),
     clock,

@@ -12,6 +12,7 @@ import type { Clock } from '../../protocol/runtime/clock.js';
 import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
+import type { FastTunnels } from '../../protocol/wire/fast-tunnels.js';
 import type { HttpProxyDeps } from '../../protocol/wire/http-proxy.js';
 import { KeyedSemaphore, TunnelAgent } from '../../protocol/wire/http-tunnel.js';
 import { getNodeNumberFromId } from '../../protocol/wire/ids.js';
@@ -28,6 +29,7 @@ export class FallbackUserRoutingRpcEndpoint implements LifecycleService {
   constructor(
     private readonly deps: {
       host: Pick<P2pHost, 'peerId' | 'handle' | 'openStream' | 'findProviders'>;
+      fastTunnels?: FastTunnels;
       whereabouts: (target: AccountIdOrLogin) => Promise<AccountLocationResponse>;
       /** Returns the PeerId of the member with the given node number. */
       member: (node: number) => string | undefined;

@@ -480,6 +480,7 @@ export class NodePeerNetwork implements LifecycleService {
       acceptTunnel,
       takesDetours,
       clock,
+      random: this.deps.random,
       log,
     });
     host.onPeer(({ peer, connected }) => {

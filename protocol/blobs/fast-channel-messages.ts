@@ -20,7 +20,7 @@ const invitation = {
 const dialled = z.object({ type: z.literal('dialled'), ok: z.boolean() });
 
 export const fastChannelSetupRequestSchema = z.discriminatedUnion('type', [
-  z.object({ type: z.literal('ask'), receives: z.boolean(), ...invitation }),
+  z.object({ type: z.literal('ask'), receives: z.boolean(), tunnel: z.string().max(64).optional(), ...invitation }),
   dialled,
 ]);
 
@@ -34,3 +34,6 @@ export const fastChannelNegotiation = defineChannel({
   up: fastChannelSetupRequestSchema,
   down: fastChannelSetupResponseSchema,
 });
+
+/** The same negotiation for HTTP tunnels. Its separate stream limit keeps downloads from taking replication's channels. */
+export const fastTunnelNegotiation = defineChannel({ ...fastChannelNegotiation, protocol: 'httpLane' });

@@ -2,7 +2,7 @@
  * The fast transfer channel ("lane") runs `/galaxy/blob/1` over a dedicated TLS connection, which needs half the CPU
  * time of Noise and yamux. The peers exchange keys over libp2p. The receiver dials first, then the sender; if both
  * fail, the transfer stays on libp2p. The channel closes with its libp2p control stream, so anything that disconnects a
- * peer (revocation, a failure drill, a dead link) also closes its channels.
+ * peer (revocation, a failure drill, a dead link) also closes its channels. HTTP tunnels use the same kind of channel.
  */
 import type { Clock } from '../runtime/clock.js';
 import { asError, getErrorMessage, isDomainError, sanitiseForDisplay } from '../runtime/errors.js';
@@ -17,7 +17,9 @@ import type {
 } from '../runtime/p2p/host.js';
 import { type Random, randomHex } from '../runtime/random.js';
 import { raceWithAbortSignal, runWithTimeout, waitAtMost } from '../runtime/waiting/deadline.js';
+import { createDeferred } from '../runtime/waiting/deferred.js';
 import { openChannel, serveChannel } from '../wire/channel.js';
+import { type FastChannelRequest, FastTunnels } from '../wire/fast-tunnels.js';
 import {
   FAST_CHANNEL_BROKEN_BACKOFF_MS,
   FAST_CHANNEL_DIAL_TIMEOUT_MS,
@@ -31,6 +33,7 @@ import {
   FAST_CHANNEL_CREDENTIAL_ID_BYTES,
   FAST_CHANNEL_KEY_BYTES,
   fastChannelNegotiation,
+  fastTunnelNegotiation,
 } from './fast-channel-messages.js';
 import { createBlobProtocolError } from './frames.js';
 
@@ -75,13 +78,28 @@ export function isTransferConnectionError(error: unknown): boolean {
   return isDomainError(error) && CONNECTION_ERROR_CODES.includes(error.code);
 }
 
+/** `lingerMs` is how long the serving side waits for the peer to read the data that is still buffered. */
+const CHANNEL_KINDS = {
+  blob: { negotiation: fastChannelNegotiation, isStriped: true, lingerMs: LIBP2P_PROTOCOL_LIMITS.lane.deadlineMs },
+  // A user may read very slowly. The buffers of several connections would hide that progress from the idle timeouts.
+  http: { negotiation: fastTunnelNegotiation, isStriped: false, lingerMs: 30 * 60_000 },
+};
+
+export function createFastTunnels(deps: FastTransferChannelDeps): FastTunnels {
+  return new FastTunnels({ ...deps, channels: new FastTransferChannel(deps, 'http') });
+}
+
 export class FastTransferChannel {
   /** For each peer, the time before which no new fast channel is requested. */
   private readonly backoffUntil = new LruCache<string, number>(TRACKED_PEERS_MAX);
   /** For each peer that could not be dialled, the back-off deadline and reason. The peer may still dial this node. */
   private readonly dialFailures = new LruCache<string, { until: number; reason: string }>(TRACKED_PEERS_MAX);
 
-  constructor(private readonly deps: FastTransferChannelDeps) {}
+  constructor(
+    private readonly deps: FastTransferChannelDeps,
+    /** The protocol that the channels carry. */
+    private readonly carries: keyof typeof CHANNEL_KINDS = 'blob',
+  ) {}
 
   /** Whether fast channels are enabled and the peer is not in a back-off period. */
   mayOpen(peer: string): boolean {
@@ -89,13 +107,18 @@ export class FastTransferChannel {
   }
 
   /** Opens a fast channel to a peer. Returns undefined on failure or abort; never rejects. */
-  async open(peer: string, role: 'receiver' | 'sender', signal?: AbortSignal): Promise<P2pByteStream | undefined> {
+  async open(
+    peer: string,
+    role: 'receiver' | 'sender',
+    signal?: AbortSignal,
+    tunnel?: string,
+  ): Promise<P2pByteStream | undefined> {
     const { host, clock } = this.deps;
     const { lanes } = host;
     if (lanes === undefined || !this.mayOpen(peer)) return undefined;
     try {
       return await runWithTimeout(clock, LIBP2P_PROTOCOL_LIMITS.lane.deadlineMs, signal, (limit) =>
-        this.request(lanes, peer, role === 'receiver', limit),
+        this.request(lanes, peer, { receives: role === 'receiver', tunnel }, limit),
       );
     } catch (error) {
       if (signal?.aborted) return undefined;
@@ -108,27 +131,44 @@ export class FastTransferChannel {
   }
 
   /** Accepts fast channels and passes each to the given `/galaxy/blob/1` stream handler. */
-  async serve(handleStream: (stream: P2pByteStream) => Promise<void>): Promise<void> {
+  serve(handleStream: (stream: P2pByteStream) => Promise<void>): Promise<void> {
+    return this.accept(({ opened }) => opened.then((lane) => lane && handleStream(lane)));
+  }
+
+  /**
+   * Accepts fast channels. `use` is called before the peer gets a response, and rejects the request by throwing. The
+   * channel closes after the promise from `use` has settled.
+   */
+  async accept(use: (request: FastChannelRequest) => Promise<void>): Promise<void> {
     const { host, clock } = this.deps;
     const { lanes } = host;
+    const { negotiation, lingerMs } = CHANNEL_KINDS[this.carries];
     if (lanes === undefined) return;
-    await serveChannel({ host, clock }, fastChannelNegotiation, async (control) => {
-      const lane = await runWithTimeout(clock, LIBP2P_PROTOCOL_LIMITS.lane.deadlineMs, undefined, async (limit) => {
-        const theirs = await control.receive(limit);
-        if (theirs?.type !== 'ask')
-          throw createBlobProtocolError('fast channel negotiation must start with an "ask" message');
-        return this.invite(lanes, control.peer, theirs.stripes ?? 1, async (ours, expected) => {
-          await control.send({ type: 'agree', ...ours });
-          return this.connect({ lanes, control, expected, theirs, receives: !theirs.receives }, limit);
+    await serveChannel({ host, clock }, negotiation, async (control) => {
+      const negotiated = createDeferred();
+      let lane: FastChannelStream | undefined;
+      let used: Promise<void> | undefined;
+      try {
+        lane = await runWithTimeout(clock, LIBP2P_PROTOCOL_LIMITS.lane.deadlineMs, undefined, async (limit) => {
+          const theirs = await control.receive(limit);
+          if (theirs?.type !== 'ask')
+            throw createBlobProtocolError('fast channel negotiation must start with an "ask" message');
+          used = use({ peer: control.peer, tunnel: theirs.tunnel, opened: negotiated.ended.then(() => lane) });
+          return this.invite(lanes, control.peer, theirs.stripes ?? 1, async (ours, expected) => {
+            await control.send({ type: 'agree', ...ours });
+            return this.connect({ lanes, control, expected, theirs, receives: !theirs.receives }, limit);
+          });
         });
-      });
+      } finally {
+        negotiated.end();
+      }
       const tied = bindToControlStream(lane, control);
       try {
-        await handleStream(lane);
+        await used;
         // The initiator closes the control stream after it has read all data.
-        await waitAtMost(clock, LIBP2P_PROTOCOL_LIMITS.lane.deadlineMs, Promise.all([lane.closeWrite(), tied]));
+        await waitAtMost(clock, lingerMs, Promise.all([lane.closeWrite(), tied]));
       } finally {
-        lane.abort(new Error('the blob exchange has finished'));
+        lane.abort(new Error('the transfer has finished'));
       }
     });
   }
@@ -136,14 +176,16 @@ export class FastTransferChannel {
   private async request(
     lanes: BulkTransferTlsTransport,
     peer: string,
-    receives: boolean,
+    { receives, tunnel }: { receives: boolean; tunnel: string | undefined },
     limit: AbortSignal,
   ): Promise<FastChannelStream> {
     const { host, clock } = this.deps;
-    const control = await openChannel(host, peer, fastChannelNegotiation, limit, clock);
+    const { negotiation, isStriped } = CHANNEL_KINDS[this.carries];
+    const stripes = isStriped ? (lanes.stripesFor?.(peer) ?? 1) : 1;
+    const control = await openChannel(host, peer, negotiation, limit, clock);
     try {
-      const lane = await this.invite(lanes, peer, lanes.stripesFor?.(peer) ?? 1, async (ours, expected) => {
-        await control.send({ type: 'ask', receives, ...ours });
+      const lane = await this.invite(lanes, peer, stripes, async (ours, expected) => {
+        await control.send({ type: 'ask', receives, tunnel, ...ours });
         const theirs = await control.receive(limit);
         if (theirs?.type !== 'agree')
           throw createBlobProtocolError('the fast channel request was neither accepted nor rejected');
@@ -183,7 +225,7 @@ export class FastTransferChannel {
       addresses: host.addresses().slice(0, FAST_CHANNEL_ADDRESSES_MAX),
       ...(stripes > 1 && { stripes }),
     };
-    const expected = lanes.expect(peer, LIBP2P_PROTOCOLS.blob, toCredentials(ours));
+    const expected = lanes.expect(peer, LIBP2P_PROTOCOLS[this.carries], toCredentials(ours));
     let isTaken = false;
     try {
       const { lane, hasComeIn } = await agree(ours, expected);
@@ -230,7 +272,12 @@ export class FastTransferChannel {
     if ((this.dialFailures.get(peer)?.until ?? 0) > clock.monotonic()) return undefined;
     try {
       return await runWithTimeout(clock, FAST_CHANNEL_DIAL_TIMEOUT_MS, signal, (limit) =>
-        lanes.dial(peer, LIBP2P_PROTOCOLS.blob, { ...toCredentials(theirs), addresses: theirs.addresses }, limit),
+        lanes.dial(
+          peer,
+          LIBP2P_PROTOCOLS[this.carries],
+          { ...toCredentials(theirs), addresses: theirs.addresses },
+          limit,
+        ),
       );
     } catch (error) {
       signal.throwIfAborted();

@@ -8,12 +8,19 @@
  */
 
 import http, { type IncomingMessage, type ServerResponse } from 'node:http';
+import { Socket } from 'node:net';
 import type { Clock } from '../runtime/clock.js';
 import { asError } from '../runtime/errors.js';
 import { CSP_HEADER, getProxiedResponseCsp } from '../runtime/http/content-policy.js';
 import { REQUEST_ID_HEADER } from '../runtime/http/request-id.js';
 import { runWithTimeout } from '../runtime/waiting/deadline.js';
-import type { KeyedSemaphore, TunnelAgent } from './http-tunnel.js';
+import {
+  identifyTunnel,
+  type KeyedSemaphore,
+  TUNNEL_ID_HEADER,
+  type TunnelAgent,
+  type TunnelSocket,
+} from './http-tunnel.js';
 import { LIBP2P_PROTOCOL_LIMITS } from './limits.js';
 import { ReplayableRequestBody, RequestReplayMemoryBudget } from './replayable-body.js';
 
@@ -67,9 +74,12 @@ const HOP_BY_HOP = new Set([
   'upgrade',
 ]);
 const NO_BUFFERING = new RequestReplayMemoryBudget({ eachMax: 0, allMax: 0 });
+/** Bodies of at least this size bypass the HTTP parser, which saves more than opening another tunnel costs. */
+export const UNPARSED_BODY_BYTES_MIN = 16 * 2 ** 20;
 const ENTRANCE_HEADER = 'x-galaxy-entrance';
 const PROXY_HEADERS = new Set([
   ENTRANCE_HEADER,
+  TUNNEL_ID_HEADER,
   'forwarded',
   'x-forwarded-for',
   'x-forwarded-host',
@@ -115,12 +125,15 @@ function send(
   return new Promise((resolve) => {
     let reached = false;
     let isSettled = false;
+    const headers = headersForNode(request, forwarded, isRelay);
+    const tunnel = deps.agent.createTunnelId(target.peerId);
+    if (tunnel !== undefined) headers[TUNNEL_ID_HEADER] = tunnel;
     const upstream = http.request({
       agent: deps.agent,
       host: target.peerId,
       method: request.method,
       path: request.url,
-      headers: headersForNode(request, forwarded, isRelay),
+      headers,
       setHost: false,
       // This is an idle timeout for both directions. Long jobs are polled, so they never hold a silent connection.
       timeout: LIBP2P_PROTOCOL_LIMITS.http.deadlineMs * 2,
@@ -133,7 +146,8 @@ function send(
       resolve(outcome);
     };
 
-    upstream.once('socket', () => {
+    upstream.once('socket', (socket) => {
+      identifyTunnel({ socket, headers });
       reached = true;
       // A client disconnect is handled through `response`, not through the body stream.
       body.sendTo(upstream);
@@ -183,10 +197,42 @@ function send(
  * Avoids `pipeline`, which creates an abort signal and two errors even on success.
  */
 function pipeResponse(upstreamResponse: IncomingMessage, response: ServerResponse, onDone: () => void): void {
-  upstreamResponse.on('error', () => response.destroy());
+  upstreamResponse.on('error', () => response.writableEnded || response.destroy());
   // If the client has already disconnected, no `close` event will follow.
-  if (response.destroyed) onDone();
-  else upstreamResponse.pipe(response.on('error', () => response.destroy()).once('close', onDone));
+  if (response.destroyed) {
+    onDone();
+    return;
+  }
+  response.on('error', () => response.destroy()).once('close', onDone);
+  const length = Number(upstreamResponse.headers['content-length']);
+  const hasBody = response.req.method !== 'HEAD' && [200, 206].includes(response.statusCode);
+  if (hasBody && length >= UNPARSED_BODY_BYTES_MIN) copyUnparsedBody(upstreamResponse, response, length);
+  else upstreamResponse.pipe(response);
+}
+
+/**
+ * Writes a body of known length straight from the tunnel to the client, because the HTTP parser copies every byte into
+ * new memory. The parser never sees the end of the response, so the tunnel is not reused.
+ */
+function copyUnparsedBody(upstreamResponse: IncomingMessage, response: ServerResponse, length: number): void {
+  const tunnel = upstreamResponse.socket as unknown as TunnelSocket;
+  tunnel.expect?.(length);
+  // Another tunnel, unlike a TCP socket, may still hold the bytes after a write has completed.
+  const copiesWrites = response.socket instanceof Socket;
+  let left = length;
+  const write = (bytes: Buffer, onWritten?: (error: Error | null | undefined) => void) => {
+    if (bytes.length > left) throw new Error('the node sent more than the announced length');
+    left -= bytes.length;
+    response.write(bytes, onWritten);
+    if (left === 0) response.end();
+  };
+  upstreamResponse.on('data', write).prependOnceListener('end', () => delete tunnel.divert);
+  tunnel.divert = async (bytes) => {
+    // Send the bytes that arrived with the headers first. Each `read` emits them as `data`.
+    while (tunnel.read() !== null || upstreamResponse.read() !== null);
+    await new Promise<void>((resolve, reject) => write(bytes, (error) => (error ? reject(error) : resolve())));
+    if (copiesWrites) tunnel.giveBack?.(bytes);
+  };
 }
 
 /** Whether a response says that the account has moved: a 307 (pages) or 410 with the `x-galaxy-moved` header. */

@@ -8,9 +8,10 @@ import http from 'node:http';
 import { Duplex } from 'node:stream';
 import type { Cancel, Clock } from '../runtime/clock.js';
 import { asError, defineErrors } from '../runtime/errors.js';
-import type { P2pByteStream, P2pHost } from '../runtime/p2p/host.js';
+import type { P2pHost } from '../runtime/p2p/host.js';
 import { runWithTimeout } from '../runtime/waiting/deadline.js';
 import { Semaphore } from '../runtime/waiting/semaphore.js';
+import type { FastTunnels, TunnelStream } from './fast-tunnels.js';
 import { LIBP2P_PROTOCOL_LIMITS, LIBP2P_PROTOCOLS } from './limits.js';
 
 export const tunnelErrors = defineErrors('tunnel', {
@@ -20,6 +21,9 @@ export const tunnelErrors = defineErrors('tunnel', {
     mend: 'Try again in a few seconds.',
   },
 });
+
+/** The request header with which a proxy names a tunnel, so that it can move that tunnel to a fast channel. */
+export const TUNNEL_ID_HEADER = 'x-galaxy-tunnel';
 
 /** The socket members, beyond those of Duplex, that Node's HTTP module uses. */
 interface SocketLike {
@@ -36,9 +40,14 @@ interface SocketLike {
   encrypted: boolean;
 }
 
-export type TunnelSocket = Duplex & SocketLike;
+interface TunnelControls extends Pick<TunnelStream, 'identify' | 'expect' | 'giveBack'> {
+  /** If set, receives all further data in place of the socket's reader. Reading waits for the returned promise. */
+  divert?: (bytes: Buffer) => Promise<void>;
+}
 
-export function toTunnelSocket(stream: P2pByteStream, deps: { clock: Clock }): TunnelSocket {
+export type TunnelSocket = Duplex & SocketLike & TunnelControls;
+
+export function toTunnelSocket(stream: TunnelStream, deps: { clock: Clock }): TunnelSocket {
   const source = stream.source();
   let reading = false;
   let idle: Cancel | undefined;
@@ -59,7 +68,8 @@ export function toTunnelSocket(stream: P2pByteStream, deps: { clock: Clock }): T
           return;
         }
         const bytes = Buffer.from(value.buffer, value.byteOffset, value.byteLength);
-        if (bytes.length > 0 && !duplex.push(bytes)) return;
+        if (socket.divert !== undefined) await socket.divert(bytes);
+        else if (bytes.length > 0 && !duplex.push(bytes)) return;
       }
     } catch (error) {
       duplex.destroy(error as Error);
@@ -127,6 +137,9 @@ export function toTunnelSocket(stream: P2pByteStream, deps: { clock: Clock }): T
     remoteAddress: stream.remotePeer,
     remotePeer: stream.remotePeer,
     encrypted: true,
+    giveBack: (bytes: Uint8Array) => stream.giveBack?.(bytes),
+    expect: (bytes: number) => stream.expect?.(bytes),
+    identify: (id: string) => stream.identify?.(id),
   });
   return socket;
 }
@@ -134,10 +147,11 @@ export function toTunnelSocket(stream: P2pByteStream, deps: { clock: Clock }): T
 /** Serves one inbound stream with a Node HTTP server; resolves when the stream has ended. */
 export function serveHttpTunnelStream(
   server: http.Server,
-  stream: P2pByteStream,
+  stream: TunnelStream,
   deps: { clock: Clock },
 ): Promise<void> {
   const socket = toTunnelSocket(stream, deps);
+  if (!server.listeners('request').includes(identifyTunnel)) server.prependListener('request', identifyTunnel);
   return new Promise((resolve) => {
     socket.once('close', () => resolve());
     socket.on('error', () => socket.destroy());
@@ -145,10 +159,16 @@ export function serveHttpTunnelStream(
   });
 }
 
+/** Passes a request's tunnel id to the stream that carries the request. */
+export function identifyTunnel({ socket, headers }: { socket: Duplex; headers: http.OutgoingHttpHeaders }): void {
+  const id = headers[TUNNEL_ID_HEADER];
+  if (typeof id === 'string') (socket as TunnelSocket).identify?.(id);
+}
+
 /** An agent for `http.request({ agent, host: peerId, … })`. Streams are kept alive and used again, per peer. */
 export class TunnelAgent extends http.Agent {
   constructor(
-    private readonly deps: { host: Pick<P2pHost, 'openStream'>; clock: Clock },
+    private readonly deps: { host: Pick<P2pHost, 'openStream'>; clock: Clock; fastTunnels?: FastTunnels | undefined },
     options: { streamsPerPeerMax: number; idleMs?: number },
   ) {
     super({
@@ -161,16 +181,20 @@ export class TunnelAgent extends http.Agent {
     });
   }
 
+  createTunnelId(peer: string): string | undefined {
+    return this.deps.fastTunnels?.createId(peer);
+  }
+
   override createConnection(
     options: http.ClientRequestArgs,
     callback?: (error: Error | null, socket: Duplex) => void,
   ): undefined {
     const done = callback as (error: Error | null, socket?: Duplex) => void;
-    const { host, clock } = this.deps;
+    const { host, clock, fastTunnels } = this.deps;
     runWithTimeout(clock, LIBP2P_PROTOCOL_LIMITS.http.deadlineMs / 4, undefined, (limit) =>
       host.openStream(String(options.host), LIBP2P_PROTOCOLS.http, limit),
     ).then(
-      (stream) => done(null, toTunnelSocket(stream, this.deps)),
+      (stream) => done(null, toTunnelSocket(fastTunnels?.outbound(stream) ?? stream, this.deps)),
       (error: unknown) => done(asError(error)),
     );
     return undefined;

@@ -12,6 +12,7 @@ export const LIBP2P_PROTOCOLS = {
   blob: '/galaxy/blob/1',
   lane: '/galaxy/lane/1',
   http: '/galaxy/http/1',
+  httpLane: '/galaxy/http-lane/1',
   handover: '/galaxy/handover/1',
   account: '/galaxy/account/1',
   catalog: '/galaxy/catalog/1',
@@ -96,6 +97,13 @@ export const LIBP2P_PROTOCOL_LIMITS: Record<ProtocolName, Libp2pProtocolLimits> 
     outboundStreamsMax: 512,
     deadlineMs: 60_000,
     callsPerMinuteMax: 600_000,
+  },
+  httpLane: {
+    messageBytesMax: 32 * KiB,
+    inboundStreamsMax: 64,
+    outboundStreamsMax: 32,
+    deadlineMs: 10_000,
+    callsPerMinuteMax: 6_000,
   },
   handover: {
     messageBytesMax: 1 * MiB,

@@ -9,6 +9,7 @@ import { connect, createSecureContext, createServer, type SecureContext, type Se
 import type { Cancel, Clock } from '../clock.js';
 import { asError } from '../errors.js';
 import { raceWithAbortSignal } from '../waiting/deadline.js';
+import { readIntoOwnBuffers } from './accepted-socket-reads.js';
 import { type PeerConnectionAddressAndRtt, selectFastChannelAddress } from './channel-address.js';
 import { TlsChannelStream } from './channel-stream.js';
 import {
@@ -152,7 +153,8 @@ export class TlsFastChannelTransport implements BulkTransferTlsTransport {
     const arrived = new Promise<FastChannelStream>((resolve) => {
       const admit = (socket: TLSSocket) => {
         const stream = new TlsChannelStream(() => socket, { peer, protocol, counts: this.counts.bytes });
-        socket.on('data', (bytes: Buffer) => stream.take(bytes));
+        if (readIntoOwnBuffers(socket, stream.onread)) socket.resume();
+        else socket.on('data', (bytes: Buffer) => stream.take(bytes));
         lane = stream;
         resolve(this.track(stream));
       };

@@ -21,7 +21,7 @@ export class TlsChannelStream implements FastChannelStream {
   readonly protocol: string;
   readonly copiesWrites = true;
   readonly ended: Promise<Error | undefined>;
-  /** The `onread` option for an outbound socket, which makes it decrypt directly into this stream's buffers. */
+  /** The socket's `onread` option, which makes it decrypt directly into this stream's buffers. */
   readonly onread = {
     buffer: (): Uint8Array => this.slab.subarray(this.filled),
     callback: (length: number): boolean => {
@@ -78,7 +78,7 @@ export class TlsChannelStream implements FastChannelStream {
     return this.isClosed;
   }
 
-  /** Copies in data from an inbound socket, for which Node does not support `onread`. */
+  /** Copies in data from a socket that does not support `onread`. */
   take(bytes: Uint8Array): void {
     for (let start = 0; start < bytes.length; ) {
       const part = bytes.subarray(start, start + SLAB_BYTES - this.filled);

@@ -2,6 +2,7 @@
 
 import { type Command, Option } from 'commander';
 import { benchSecondHolderWait } from '../bench-confirm.js';
+import { benchDownload } from '../bench-download.js';
 import { benchReplicationInterference } from '../bench-interfere.js';
 import { benchTransfer } from '../bench-transfer.js';
 import { benchWan, WAN_BENCH_PARTS, type WanBenchOptions } from '../bench-wan.js';
@@ -64,6 +65,16 @@ export function addDataBenchmarks(program: Command): void {
       const machine = getBenchMachineInfo();
       const rows = await benchReplicationInterference({ ...options, say, signal: interrupted.signal });
       printReport({ bench: 'interfere', machine, rows }, options);
+    });
+
+  addBenchmark(program, 'download')
+    .description('Measure the CPU time of a download through the coordinator; compare with a direct download.')
+    .option('--large-mib <size>', 'size of the dataset', parseCount, 1024)
+    .addHelpText('after', '\nExample:\n  npm run bench -- download --large-mib 256')
+    .action(async (options: CommonOptions & { largeMib: number }): Promise<void> => {
+      const machine = getBenchMachineInfo();
+      const rows = await benchDownload({ ...options, say, signal: interrupted.signal });
+      printReport({ bench: 'download', machine, rows }, options);
     });
 
   addBenchmark(program, 'wan')

@@ -225,6 +225,7 @@ describe('a peer that sends arbitrary messages', () => {
     log: byCalls('log'),
     blob: blobs,
     lane: byChannel('lane'),
+    httpLane: byChannel('httpLane'),
     http: async (rng) => {
       await tunnel.serve(rng);
       await tunnel.call(rng);
@@ -270,6 +271,6 @@ describe('a peer that sends arbitrary messages', () => {
       'lending',
       'standby',
     ]);
-    expect(channels.map(({ protocol }) => protocol)).toEqual(['lane', 'register']);
+    expect(channels.map(({ protocol }) => protocol)).toEqual(['lane', 'httpLane', 'register']);
   });
 });
