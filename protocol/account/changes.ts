@@ -3,6 +3,17 @@
  * and only after a reader has subscribed, so appends cost nothing extra otherwise.
  */
 
+import type { HistoryItemSummariesByKind } from './item-summary.js';
+
+/** A fixed list of a history's items. Reading by index is several times faster than looking each item up by its id. */
+export interface HistoryItemList<Summary> {
+  readonly length: number;
+  idAt(index: number): string;
+  /** Returns the item's current summary, as `AccountView.summaryOf` does. */
+  summaryAt(index: number): Summary | undefined;
+  indexOf(id: string): number | undefined;
+}
+
 /** Ids of changed history items. The view adds ids, and the reader removes them after processing. */
 export interface ChangedHistoryItemIds {
   readonly dataset: Set<string>;
@@ -16,16 +27,16 @@ export interface ItemRefWithHistoryId {
 }
 
 export interface AccountViewChangeFeed {
-  /**
-   * Incrementally builds the account view's change-tracking indexes, one batch per call. Returns true while work
-   * remains.
-   */
-  prepareSome(): boolean;
+  /** Returns the items that a history has now. */
+  listItems<K extends 'dataset' | 'collection'>(
+    history: string,
+    kind: K,
+  ): HistoryItemList<HistoryItemSummariesByKind[K]>;
   /**
    * Subscribes to a history's items. The result starts with all items, then receives each item that is added, removed
-   * or changed, or whose job or elements change. It may include nested collections.
+   * or changed, or whose job or elements change. It may include nested collections. With `changesOnly`, it starts empty.
    */
-  followItems(history: string): ChangedHistoryItemIds;
+  followItems(history: string, options?: { changesOnly: boolean }): ChangedHistoryItemIds;
   /** Subscribes to job changes. The set starts with all job ids, then receives the id of each changed job. */
   followJobs(): Set<string>;
   /** Returns the ids of unfinished jobs without loading their records. */

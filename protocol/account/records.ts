@@ -4,6 +4,7 @@ import { WRONG_CLOCK_SKEW_THRESHOLD_MS } from '../runtime/cautious-clock.js';
 import type { AccountViewChangeFeed } from './changes.js';
 import { type DatasetContent, getPrimaryFile } from './content.js';
 import type { JsonObject } from './entry.js';
+import type { HistoryItemSummariesByKind } from './item-summary.js';
 import type { AccountLogRecordBase, BlobReferencedByLogEntry } from './kind.js';
 import type { CollectionRecord } from './kinds/collection.js';
 import type { DatasetRecord } from './kinds/dataset.js';
@@ -44,6 +45,13 @@ export interface AccountView {
   items(history: string): { datasets: DatasetRecord[]; collections: CollectionRecord[] };
   /** Returns a history's item ids without loading records. Includes items whose creation entry has not arrived. */
   itemIds(history: string, kind: 'dataset' | 'collection'): string[];
+  /**
+   * Returns an item's summary without loading its record. Undefined if the item is unknown, or if only its record
+   * describes it exactly, as with the output of an unfinished job. Not available on temporary views.
+   */
+  summaryOf?<K extends 'dataset' | 'collection'>(kind: K, id: string): HistoryItemSummariesByKind[K] | undefined;
+  /** Returns when a collection or one of its elements last changed on this node. Available with `summaryOf`. */
+  collectionChangedAt?(id: string): number;
   /** Returns when a history, or an item of a history or library folder, last changed on this node; 0 if unknown. */
   changedAt(history: string): number;
   /** Returns the next item number (hid) of a history: the highest seen plus one. */
@@ -69,7 +77,7 @@ export interface AccountView {
  * job is unfinished. The peek, blurb and metadata reflect any later datatype change.
  */
 export function getDatasetContent(view: AccountView, dataset: DatasetRecord): DatasetContent | undefined {
-  const made = getOriginalContent(view, dataset);
+  const made = getOriginalDatasetContent(dataset, (job) => view.get('job', job)?.outcome);
   const seen = dataset.inspected;
   if (made === undefined || seen === undefined || seen.extension !== dataset.extension) return made;
   if (getPrimaryFile(made)?.id !== seen.blob) return made;
@@ -91,11 +99,15 @@ export function getMergedMetadata(
   return Object.fromEntries(Object.entries(all).filter(([, value]) => value !== ''));
 }
 
-function getOriginalContent(view: AccountView, dataset: DatasetRecord): DatasetContent | undefined {
+/** Returns a dataset's content as its job or its creation set it, ignoring later datatype changes. */
+export function getOriginalDatasetContent(
+  dataset: DatasetRecord,
+  outcomeOf: (job: string) => JobRecord['outcome'],
+): DatasetContent | undefined {
   const { content, job, output, made } = dataset;
   if (content) return withMoreFiles(content, dataset, made);
   if (job === undefined || output === undefined) return undefined;
-  const outcome = view.get('job', job)?.outcome;
+  const outcome = outcomeOf(job);
   const decided = outcome?.outputs[output];
   return decided && withMoreFiles(decided, dataset, outcome);
 }

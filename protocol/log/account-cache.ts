@@ -4,7 +4,7 @@
  * Each failed write starts a new generation. State from an older generation is never written again, and its views
  * forward to the account's new view once that is loaded.
  */
-import type { Clock } from '../runtime/clock.js';
+import { type Clock, yieldToEventLoop } from '../runtime/clock.js';
 import { isDomainError } from '../runtime/errors.js';
 import { BackgroundTasks } from '../runtime/lifecycle.js';
 import type { Logger } from '../runtime/logging/logger.js';
@@ -25,6 +25,9 @@ import type { MaterialisedAccountView } from './view.js';
  * chains. A forgotten account is verified again.
  */
 const RECORDS_PER_CHECKED = 4;
+/** Size of an account from which its indexes are built ahead. Batches are small, because a user is waiting for a page. */
+const BACKGROUND_INDEX_RECORDS_MIN = 5000;
+const BACKGROUND_INDEX_BATCH_SIZE = 128;
 
 /** Why an account is loaded. `pass` is a read during a scan of many accounts. */
 export type AccountCacheLoadReason = 'read' | 'write' | 'pass';
@@ -102,7 +105,7 @@ export class AccountViewCache {
       }
       let loading = this.loading.get(account);
       if (!loading) {
-        loading = this.load(account);
+        loading = this.load(account, purpose);
         this.loading.set(account, loading);
       }
       await loading;
@@ -139,7 +142,7 @@ export class AccountViewCache {
     return this.times.next(state?.clock.lastMs);
   }
 
-  private async load(account: string): Promise<void> {
+  private async load(account: string, purpose: AccountCacheLoadReason): Promise<void> {
     const { generation } = this;
     try {
       const deps = this.deps.isErased?.(account) ? { ...this.deps, store: EMPTY_STORE } : this.deps;
@@ -171,8 +174,14 @@ export class AccountViewCache {
           .commit([buildAccountLogSummaryPutOp(account, clock.last, substitute, tally, substitute)])
           .catch(() => {});
       }
-      if (unchecked)
-        this.background.run('verify an account log', (signal) => this.verifyInBackground(account, unchecked, signal));
+      const isIndexed = purpose !== 'pass' && view.size > BACKGROUND_INDEX_RECORDS_MIN;
+      if (isIndexed || unchecked) {
+        this.background.run('index and verify an account log', async (signal) => {
+          // The first change would otherwise build the view's indexes without yielding.
+          while (isIndexed && !signal.aborted && view.indexSome(BACKGROUND_INDEX_BATCH_SIZE)) await yieldToEventLoop();
+          if (unchecked) await this.verifyInBackground(account, unchecked, signal);
+        });
+      }
       this.evicted.get(account)?.deref()?.supersede(loaded.state.view);
       this.evicted.delete(account);
       this.residents.add(loaded.state);

@@ -173,11 +173,8 @@ async function openStored(
   request: LoadAccountFromDiskRequest,
   row: AccountLogSummaryRow,
 ): Promise<OpenedView> {
-  const { account, save } = request;
-  const { outlines, times, last, joining } = await readRecordIndex(deps, account);
-  // The index write is not awaited: later writes are ordered after it, and a failure invalidates the whole account
-  // cache.
-  if (save && joining.length > 0) deps.store.commit(joining).catch(() => {});
+  const { account } = request;
+  const { outlines, times, last } = await readRecordIndex(deps, account);
   const view = MaterialisedAccountView.stored(
     account,
     { outlines, times, read: createRecordReader(deps, request) },
@@ -214,7 +211,7 @@ async function rebuildView(
   let records = existing;
   let clockLast = row?.clock ?? HYBRID_TIME_ZERO;
   let applied = Math.max(request.applied, (row?.applied ?? 0) + 1);
-  const ops: KeyValueWriteOp[] = await createRecordIndexDeletionOps(deps.store, account);
+  let ops = await createRecordIndexDeletionOps(deps.store, account);
   let refolded: number | undefined;
   if (!isFolded) {
     const rebuilt = new Map<string, StampedAccountRecord>();
@@ -229,7 +226,7 @@ async function rebuildView(
     const changed = replaceRecords(account, existing, rebuilt, applied);
     refolded = changed.length;
     const view = (all: ReadonlyMap<string, StampedAccountRecord>) => new MaterialisedAccountView(account, all.values());
-    ops.push(...changed, ...rebuildBlobReferenceRows(view(existing), view(rebuilt), unread, applied));
+    ops = ops.concat(changed, rebuildBlobReferenceRows(view(existing), view(rebuilt), unread, applied));
     records = rebuilt;
   }
   const view = new MaterialisedAccountView(account, records.values());

@@ -2,7 +2,7 @@
  * A lazily built index over datasets and collections. It can be built in batches while items change, so adding an item
  * twice, or removing one that was never added, must be harmless.
  */
-import type { AccountRecordIndexEntry } from './record-index.js';
+import type { AccountRecordIndexEntry } from './record-index-entry.js';
 
 export type IndexedHistoryItemKind = 'dataset' | 'collection';
 

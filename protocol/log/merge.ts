@@ -171,11 +171,12 @@ export function toPartialPlainRecord(record: StampedAccountRecord): JsonObject {
   if (hasParts) Object.assign(plain, getAccountRecordKindDefinition(record.kind)?.fromParts?.(plain));
   plain.id = record.id;
   plain.applied = record.applied;
-  plain.writtenAt = writtenAt(record);
+  plain.writtenAt = getLastWriteTime(record);
   return plain;
 }
 
-function writtenAt({ created, last, keys, best }: StampedAccountRecord): number {
+/** Returns the time of the newest write to a record, by its writer's clock. */
+export function getLastWriteTime({ created, last, keys, best }: StampedAccountRecord): number {
   let newest = created ?? '';
   newest = newestIn(last, newest);
   for (const fields of Object.values(keys)) newest = newestIn(fields, newest);

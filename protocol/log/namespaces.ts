@@ -9,7 +9,8 @@
  * | log.entry       | account/epoch/writer/seq     | 32 bytes chain hash, then the entry's bytes               |
  * | log.head        | account/epoch/writer/seq     | signed head of a segment that another node wrote          |
  * | log.record      | account/kind/id              | JSON: the merged record with its stamps                   |
- * | log.outline     | account/number               | JSON: record summaries; see record-index.ts               |
+ * | log.outline     | account/number               | JSON: recently changed record summaries                   |
+ * |                 | account/kind/position        | a page of record summaries; see record-index-rows.ts      |
  * | log.changed     | account/kind/id              | when anything in a history or a collection last changed   |
  * | log.account     | account                      | JSON: reducer version, clock, last apply time, totals     |
  * | log.journal     | writer/position              | JSON: account, epoch, seq                                 |

@@ -1,110 +1,183 @@
 /**
- * Persists an account's record index. Each batch writes its changed record summaries as one numbered row, so the cost
- * of an append does not grow with the account. Later rows override earlier ones. Opening an account reads only these
- * rows, and compacts small ones if there are many.
+ * Persists an account's record index, as pages and a short list of recent changes. Each batch writes its changed entries
+ * as one numbered change row, so the cost of an append does not grow with the account. Once there are too many, the batch
+ * also deletes the oldest change rows, and rewrites those of their pages that are outdated.
+ * Opening an account reads the pages, and then the change rows in order. That is right even for a page that is newer than
+ * a change row, because all later change rows are still there.
  */
-import { EventLoopYielder } from '../runtime/event-loop-yielder.js';
 import type { KeyValueStore, KeyValueWriteOp } from '../runtime/store/store.js';
 import { ACCOUNT_LOG_DB_NAMESPACES, keyRangeUnder, toSortableKey } from './namespaces.js';
-import { AccountRecordIndex, type AccountRecordIndexEntry, addRecordIndexEntries } from './record-index.js';
+import { AccountRecordIndex } from './record-index.js';
+import type { AccountRecordIndexEntry } from './record-index-entry.js';
+import { packRecordIndexPage, unpackRecordIndexPage } from './record-index-page.js';
 import { type AccountLogRowParser, createJsonPutOp } from './rows.js';
 import type { PendingAccountRecordIndexWrites } from './view.js';
 
-/** Loading an account compacts its partly filled record index rows if there are more than this many. */
-const SMALL_ROWS_MAX = 64;
-/** Maximum number of record summaries per row of an account's record index. Full rows are not compacted again. */
-const OUTLINES_PER_ROW = 10_000;
-/**
- * Number of record summaries merged during index compaction that count as one unit of work when deciding to yield to
- * the event loop.
- */
-const OUTLINES_PER_STEP = 50;
+/** Limits on an account's change rows and on the entries in them, which are several times slower to load than pages. */
+export const RECORD_INDEX_CHANGE_ROWS_MAX = 128;
+export const RECORD_INDEX_CHANGE_ENTRIES_MAX = 2048;
 
-type OutlinesByKind = PendingAccountRecordIndexWrites['outlines'];
-
-interface SmallRow {
-  key: string;
-  found: [kind: string, AccountRecordIndexEntry[]][];
+/** Entries per page, in the order in which they were first indexed. A collection's entry lists all its elements. */
+function getPageSize(kind: string): number {
+  return kind === 'collection' ? 64 : 512;
 }
+
+interface IndexReaderDeps {
+  store: Pick<KeyValueStore, 'iterate' | 'getSync'>;
+  rows: AccountLogRowParser;
+}
+
+type EntriesByKind = [kind: string, entries: AccountRecordIndexEntry[]][];
 
 export interface StoredAccountRecordIndex {
   outlines: AccountRecordIndex;
   times: Map<string, number>;
-  /** The sequence number of the last index row. */
+  /** The sequence number of the last change row. */
   last: number;
-  /**
-   * Store operations that compact the record index's small rows. Committing them is optional, but must precede any
-   * other write to the account.
-   */
-  joining: KeyValueWriteOp[];
 }
 
-/** Converts a view's index changes to store operations. `last` is the number of the latest existing row. */
+/** Converts a view's index changes to store operations. `last` is the number of the latest change row. */
 export function createIndexUpdateOps(
   account: string,
-  { outlines, times }: PendingAccountRecordIndexWrites,
+  { outlines, times, index }: PendingAccountRecordIndexWrites,
   last: number,
 ): { ops: KeyValueWriteOp[]; last: number } {
-  const ops: KeyValueWriteOp[] = [];
-  for (const batch of splitIntoRows(outlines))
-    ops.push(createJsonPutOp(ACCOUNT_LOG_DB_NAMESPACES.outline, rowKey(account, ++last), batch));
+  const changed: EntriesByKind = Array.from(outlines, ([kind, entries]) => [kind, [...entries.values()]]);
+  const ops = changed.length === 0 ? [] : getChangeRows(index).write(account, ++last, changed);
   for (const [name, applied] of times) {
     ops.push({ ns: ACCOUNT_LOG_DB_NAMESPACES.changed, key: `${account}/${name}`, value: String(applied) });
   }
   return { ops, last };
 }
 
-export async function readRecordIndex(
-  { store, rows }: { store: Pick<KeyValueStore, 'iterate'>; rows: AccountLogRowParser },
-  account: string,
-): Promise<StoredAccountRecordIndex> {
-  const outlines = new AccountRecordIndex();
-  const times = new Map<string, number>();
-  let last = 0;
-  let small: SmallRow[] = [];
-  for await (const [key, bytes] of store.iterate(ACCOUNT_LOG_DB_NAMESPACES.outline, keyRangeUnder(account))) {
-    const all = rows.outlines(key, bytes);
-    for (const [kind, batch] of all) outlines.load(kind, batch);
-    last = Number(key.slice(account.length + 1));
-    if (all.reduce((size, [, batch]) => size + batch.length, 0) >= OUTLINES_PER_ROW) small = [];
-    else small.push({ key, found: all });
+/** Tracks the stored change rows of one index, and the pages that they outdate. */
+class ChangeRows {
+  private readonly rows: { number: number; size: number }[] = [];
+  private size = 0;
+  /** The outdated pages by key, each with the first change row that it lacks. They are in the order of those rows. */
+  private readonly outdated = new Map<string, { kind: string; start: number; since: number }>();
+
+  constructor(private readonly index: AccountRecordIndex) {}
+
+  /** Registers a change row, whose entries must be in the index already. */
+  add(number: number, changed: EntriesByKind): void {
+    let size = 0;
+    for (const [kind, entries] of changed) {
+      size += entries.length;
+      const pageSize = getPageSize(kind);
+      for (const page of new Set(entries.map(({ id }) => Math.floor(this.index.positionOf(kind, id) / pageSize)))) {
+        const start = page * pageSize;
+        const key = getPageKey(kind, start);
+        if (!this.outdated.has(key)) this.outdated.set(key, { kind, start, since: number });
+      }
+    }
+    this.rows.push({ number, size });
+    this.size += size;
   }
-  const ns = ACCOUNT_LOG_DB_NAMESPACES.changed;
-  for await (const [key, bytes] of store.iterate(ns, keyRangeUnder(account))) {
-    const applied = Number(Buffer.from(bytes).toString('latin1'));
-    if (!Number.isSafeInteger(applied)) throw rows.corrupt(ns, key, 'it is not a timestamp');
-    times.set(key.slice(account.length + 1), applied);
+
+  /** Returns the operations that store a batch's entries, and that keep the change rows within their limits. */
+  write(account: string, number: number, changed: EntriesByKind): KeyValueWriteOp[] {
+    const ns = ACCOUNT_LOG_DB_NAMESPACES.outline;
+    const ops: KeyValueWriteOp[] = [];
+    this.add(number, changed);
+    let dropped = 0;
+    while (this.rows.length > RECORD_INDEX_CHANGE_ROWS_MAX || this.size > RECORD_INDEX_CHANGE_ENTRIES_MAX) {
+      const oldest = this.rows.shift() as { number: number; size: number };
+      this.size -= oldest.size;
+      dropped = oldest.number;
+      if (dropped < number) ops.push({ ns, key: `${account}/${toSortableKey(dropped)}`, delete: true });
+    }
+    if (dropped < number)
+      ops.push(createJsonPutOp(ns, `${account}/${toSortableKey(number)}`, Object.fromEntries(changed)));
+    for (const [key, { kind, start, since }] of this.outdated) {
+      if (since > dropped) break;
+      const entries = this.index.entriesOf(kind).slice(start, start + getPageSize(kind));
+      ops.push({ ns, key: `${account}/${key}`, value: packRecordIndexPage(entries) });
+      this.outdated.delete(key);
+    }
+    return ops;
   }
-  if (small.length <= SMALL_ROWS_MAX) return { outlines, times, last, joining: [] };
-  return { outlines, times, ...(await compactRows(account, small, last)) };
+}
+
+const changeRowsByIndex = new WeakMap<AccountRecordIndex, ChangeRows>();
+
+function getChangeRows(index: AccountRecordIndex): ChangeRows {
+  const rows = changeRowsByIndex.get(index) ?? new ChangeRows(index);
+  changeRowsByIndex.set(index, rows);
+  return rows;
+}
+
+function getPageKey(kind: string, start: number): string {
+  return `${kind}/${toSortableKey(start)}`;
 }
 
 /**
- * Compacts the small rows of an account's record index. There may be thousands, so it yields to the event loop
- * regularly.
+ * Loads an account's record index.
+ * @throws `log/corrupt`
  */
-async function compactRows(
+export async function readRecordIndex(
+  { store, rows }: IndexReaderDeps,
   account: string,
-  small: readonly SmallRow[],
-  last: number,
-): Promise<Pick<StoredAccountRecordIndex, 'last' | 'joining'>> {
+): Promise<StoredAccountRecordIndex> {
+  const outlines = new AccountRecordIndex();
+  const changes: { number: number; changed: EntriesByKind }[] = [];
   const ns = ACCOUNT_LOG_DB_NAMESPACES.outline;
-  const slices = new EventLoopYielder('opening an account');
-  const joined: OutlinesByKind = new Map();
-  const joining: KeyValueWriteOp[] = [];
-  for (const { key, found } of small) {
-    joining.push({ ns, key, delete: true });
-    for (const [kind, batch] of found) {
-      addRecordIndexEntries(joined, kind, batch);
-      if (slices.isDue(batch.length / OUTLINES_PER_STEP)) await slices.pause();
+  for await (const [key, bytes] of store.iterate(ns, keyRangeUnder(account))) {
+    const [, kindOrNumber = '', start] = key.split('/');
+    if (start === undefined) {
+      changes.push({ number: Number(kindOrNumber), changed: rows.outlines(key, bytes) });
+      continue;
     }
+    const entries = unpackRecordIndexPage(bytes);
+    if (entries === undefined) throw rows.corrupt(ns, key, 'its checksum does not match');
+    if (Number(start) !== outlines.entriesOf(kindOrNumber).length)
+      throw rows.corrupt(ns, key, 'the page before it is missing');
+    outlines.load(kindOrNumber, entries, true);
   }
-  for (const batch of splitIntoRows(joined)) {
-    // Encode now, because the store would otherwise encode all strings of the batch without yielding.
-    joining.push({ ns, key: rowKey(account, ++last), value: Buffer.from(JSON.stringify(batch)) });
-    await slices.pause();
+  for (const { number, changed } of changes) {
+    for (const [kind, entries] of changed) outlines.load(kind, entries);
+    getChangeRows(outlines).add(number, changed);
   }
-  return { last, joining };
+  const times = new StoredChangeTimes({ store, rows }, account, outlines);
+  for await (const [key, bytes] of store.iterate(
+    ACCOUNT_LOG_DB_NAMESPACES.changed,
+    keyRangeUnder(`${account}/history`),
+  )) {
+    times.set(key.slice(account.length + 1), parseChangeTime(rows, key, bytes));
+  }
+  return { outlines, times, last: changes.at(-1)?.number ?? 0 };
+}
+
+/** Change times by `kind/id`. Those of collections are read on demand, because most are of pairs that no page shows. */
+class StoredChangeTimes extends Map<string, number> {
+  private readonly storedCollections: number;
+
+  constructor(
+    private readonly deps: IndexReaderDeps,
+    private readonly account: string,
+    private readonly index: AccountRecordIndex,
+  ) {
+    super();
+    this.storedCollections = index.entriesOf('collection').length;
+  }
+
+  override get(name: string): number | undefined {
+    const known = super.get(name);
+    if (known !== undefined || !name.startsWith('collection/')) return known;
+    if (this.index.positionOf('collection', name.slice('collection/'.length)) >= this.storedCollections)
+      return undefined;
+    const key = `${this.account}/${name}`;
+    const bytes = this.deps.store.getSync(ACCOUNT_LOG_DB_NAMESPACES.changed, key);
+    const time = bytes === undefined ? 0 : parseChangeTime(this.deps.rows, key, bytes);
+    this.set(name, time);
+    return time;
+  }
+}
+
+function parseChangeTime(rows: AccountLogRowParser, key: string, bytes: Uint8Array): number {
+  const time = Number(Buffer.from(bytes).toString('latin1'));
+  if (!Number.isSafeInteger(time)) throw rows.corrupt(ACCOUNT_LOG_DB_NAMESPACES.changed, key, 'it is not a timestamp');
+  return time;
 }
 
 /** Returns the operations that delete an account's record index, before a rebuild. */
@@ -117,24 +190,4 @@ export async function createRecordIndexDeletionOps(
     for await (const [key] of store.iterate(ns, keyRangeUnder(account))) ops.push({ ns, key, delete: true });
   }
   return ops;
-}
-
-function* splitIntoRows(outlines: OutlinesByKind): Generator<{ [kind: string]: AccountRecordIndexEntry[] }> {
-  let piece: { [kind: string]: AccountRecordIndexEntry[] } = {};
-  let size = 0;
-  for (const [kind, ofKind] of outlines) {
-    for (const one of ofKind.values()) {
-      piece[kind] ??= [];
-      piece[kind].push(one);
-      if (++size < OUTLINES_PER_ROW) continue;
-      yield piece;
-      piece = {};
-      size = 0;
-    }
-  }
-  if (size > 0) yield piece;
-}
-
-function rowKey(account: string, number: number): string {
-  return `${account}/${toSortableKey(number)}`;
 }

@@ -1,82 +1,21 @@
 /**
- * The record index holds a small summary ("outline") of every record: that it exists, its history and what it derives
- * from. An old account has half a million records and a page shows a few hundred, so only summaries stay in memory, and
- * records are read on demand.
+ * The record index holds a small summary ("outline") of every record: that it exists, what it derives from, and what a
+ * history's listing needs. An old account has half a million records and a page shows a few hundred, so only summaries
+ * stay in memory, and records are read on demand.
  * Loading all records was rejected: it takes half a minute and 2 GB for a million entries.
  */
-import type { ProducedFilesByJobOutputName } from '../account/kind.js';
-import type { DatasetRecord } from '../account/kinds/dataset.js';
-import { ACCOUNT_RECORD_KIND_DEFINITIONS } from '../account/kinds.js';
-import type { StampedAccountRecord } from '../account/patch.js';
+import { BlobSizeTotal } from './blob-size-total.js';
+import { HistoryMembers } from './history-members.js';
 import { type IndexedHistoryItemKind, LazyHistoryItemIndex } from './item-index.js';
-import { reassembleSplitListFields, toPartialPlainRecord } from './merge.js';
+import {
+  type AccountRecordIndexEntry,
+  isHistoryItemKind,
+  isSameRecordIndexEntry,
+  TAGGED_RECORD_KINDS,
+} from './record-index-entry.js';
 
-export interface AccountRecordIndexEntry {
-  id: string;
-  /** Set while the record's creation entry has not arrived. The record is stored but not visible. */
-  hidden?: true;
-  /** The history that contains the dataset or collection. */
-  history?: string;
-  /** Set for a collection inside another one, which is not a history item. */
-  nested?: true;
-  /** The item's number in its history. `hidMax` is its earlier or last reserved number, if that is higher. */
-  hid?: number;
-  hidMax?: number;
-  /** The records from which this one's state derives, as `kind/id`: a dataset's job or a collection's elements. */
-  from?: readonly string[];
-  /** Set for a job that has no outcome yet. */
-  open?: true;
-  /** Set for a job that also has a conflicting result from another run. */
-  hasRivals?: true;
-  tags?: readonly string[];
-  /** The blobs of an unpurged dataset, as pairs of id suffix and size. */
-  files?: readonly (readonly [blob: string, size: number])[];
-}
-
-/** Length of the blob id suffix in summaries. About 60 bits suffice to distinguish the blobs of one account. */
-const BLOB_SUFFIX_LENGTH = 12;
 /** Items indexed per batch, which takes a few milliseconds. */
 const INDEX_BATCH_SIZE = 4096;
-const TAGGED: ReadonlySet<string> = new Set(['history', 'dataset', 'collection']);
-
-/** Whether records of this kind are history items: datasets or collections. */
-export function isHistoryItemKind(kind: string): kind is 'dataset' | 'collection' {
-  return kind === 'dataset' || kind === 'collection';
-}
-
-export function toRecordIndexEntry(
-  record: StampedAccountRecord,
-  outcomeOf: (job: string) => ProducedFilesByJobOutputName | undefined,
-): AccountRecordIndexEntry {
-  const { kind, id, created, last, best } = record;
-  const summary: AccountRecordIndexEntry = { id };
-  if (created === undefined) summary.hidden = true;
-  if (kind === 'job' && best.outcome === undefined) summary.open = true;
-  if (best.outcome?.rivals !== undefined) summary.hasRivals = true;
-  const tags = TAGGED.has(kind) ? last.tags?.[1] : undefined;
-  if (Array.isArray(tags) && tags.length > 0) summary.tags = tags.filter((tag) => typeof tag === 'string');
-  if (!isHistoryItemKind(kind)) return summary;
-  const history = getStringField(record, 'history');
-  if (history !== undefined) summary.history = history;
-  if (getStringField(record, 'parent') !== undefined) summary.nested = true;
-  const [proposed, settled] = [last.hid?.[1], last.settledHid?.[1]].map((hid) => (typeof hid === 'number' ? hid : 0));
-  const hid = settled || proposed;
-  if (hid) summary.hid = hid;
-  const lastProposed = (proposed ?? 0) + Number(last.elementHids?.[1] ?? 0);
-  if (hid && lastProposed > hid) summary.hidMax = lastProposed;
-  const from = getSources(record);
-  if (from.length > 0) summary.from = from;
-  if (kind === 'dataset' && !summary.hidden) {
-    const needs =
-      ACCOUNT_RECORD_KIND_DEFINITIONS.dataset.needs?.(
-        toPartialPlainRecord(record) as Partial<DatasetRecord>,
-        outcomeOf,
-      ) ?? [];
-    const files = needs.flatMap(({ blob, size }) => (size ? [[blob.slice(-BLOB_SUFFIX_LENGTH), size] as const] : []));
-    if (files.length > 0) summary.files = files;
-  }
-  return summary;
-}
 
 export function addRecordIndexEntries(
   kinds: Map<string, Map<string, AccountRecordIndexEntry>>,
@@ -96,56 +35,82 @@ export interface HistoryItemIds {
 
 /** Reference counts of an account's blobs and tags, and its total size. */
 interface UsageCounts {
-  bytes: number;
-  blobs: Map<string, { count: number; size: number }>;
+  blobs: BlobSizeTotal;
   tags: Map<string, number>;
   /** Cached sorted tags, cleared when a tag is added or removed. */
   sortedTags?: string[] | undefined;
 }
 
-interface HistoryIndex {
-  datasets: Set<string>;
-  collections: Set<string>;
-  hidMax: number;
+/** The summaries of one kind. Each keeps the position at which it was first added, which decides its stored page. */
+interface EntryList {
+  positions: Map<string, number>;
+  entries: AccountRecordIndexEntry[];
 }
 
 /** The record summaries of one account, with lazily built secondary indexes for API queries. */
 export class AccountRecordIndex {
-  private readonly kinds = new Map<string, Map<string, AccountRecordIndexEntry>>();
+  private readonly kinds = new Map<string, EntryList>();
   private readonly visible = new Map<string, SortedIds>();
-  private readonly histories = new LazyHistoryItemIndex<HistoryIndex>(this.items(), indexItem);
+  readonly histories = new HistoryMembers((kind) => this.entriesOf(kind));
   /** Maps each `kind/id` to the records that derive from it. */
   private readonly dependents = new LazyHistoryItemIndex<string | Set<string>>(this.items(), indexSources);
   private uses: UsageCounts | undefined;
   private open: Set<string> | undefined;
   private withRivals: Set<string> | undefined;
 
-  /** Loads stored summaries, with later ones replacing earlier ones. Call only before the first query. */
-  load(kind: string, batch: readonly AccountRecordIndexEntry[]): void {
-    addRecordIndexEntries(this.kinds, kind, batch);
+  /** Loads stored summaries, with later ones replacing earlier ones. `areNew` promises that they replace none. */
+  load(kind: string, batch: readonly AccountRecordIndexEntry[], areNew = false): void {
+    const list = this.kinds.get(kind) ?? { positions: new Map<string, number>(), entries: [] };
+    this.kinds.set(kind, list);
+    const { positions, entries } = list;
+    const itemKind = kind === 'dataset' ? 'dataset' : kind === 'collection' ? 'collection' : undefined;
+    for (const entry of batch) {
+      const known = areNew ? undefined : positions.get(entry.id);
+      const position = known ?? entries.length;
+      if (itemKind) this.histories.change(itemKind, position, known === undefined ? undefined : entries[known], entry);
+      if (known === undefined) positions.set(entry.id, position);
+      entries[position] = entry;
+    }
   }
 
   /** The number of records, including those that are hidden until their creation entry arrives. */
   get size(): number {
     let size = 0;
-    for (const ofKind of this.kinds.values()) size += ofKind.size;
+    for (const ofKind of this.kinds.values()) size += ofKind.entries.length;
     return size;
   }
 
   get(kind: string, id: string): AccountRecordIndexEntry | undefined {
-    return this.kinds.get(kind)?.get(id);
+    const list = this.kinds.get(kind);
+    const position = list?.positions.get(id);
+    return position === undefined ? undefined : list?.entries[position];
+  }
+
+  /** Whether the entry is a complete `HistoryItemSummary`. */
+  isSummary(entry: AccountRecordIndexEntry): boolean {
+    const { traits } = entry;
+    if (traits === undefined) return false;
+    if ('collectionType' in traits || traits.job !== undefined || entry.from !== undefined) return true;
+    // A copy without a job shows the job of its original, which only the records lead to.
+    const original = entry.copiedFrom === undefined ? undefined : this.get('dataset', entry.copiedFrom);
+    return original === undefined || (original.traits !== undefined && !original.from && !original.copiedFrom);
+  }
+
+  /** Returns the summaries of a kind, in the order in which they were first added. */
+  entriesOf(kind: string): readonly AccountRecordIndexEntry[] {
+    return this.kinds.get(kind)?.entries ?? [];
+  }
+
+  /** Returns the position of a summary in `entriesOf`, or -1 if there is none. */
+  positionOf(kind: string, id: string): number {
+    return this.kinds.get(kind)?.positions.get(id) ?? -1;
   }
 
   /** Adds or updates a summary. Returns false if it is unchanged. */
   set(kind: string, summary: AccountRecordIndexEntry): boolean {
-    let ofKind = this.kinds.get(kind);
-    if (!ofKind) {
-      ofKind = new Map();
-      this.kinds.set(kind, ofKind);
-    }
-    const before = ofKind.get(summary.id);
-    if (before && isSame(before, summary)) return false;
-    ofKind.set(summary.id, summary);
+    const before = this.get(kind, summary.id);
+    if (before && isSameRecordIndexEntry(before, summary)) return false;
+    this.load(kind, [summary]);
     if (!summary.hidden && (before === undefined || before.hidden)) this.visible.get(kind)?.add(summary.id);
     if (this.uses) {
       countUses(this.uses, summary, 1);
@@ -157,8 +122,7 @@ export class AccountRecordIndex {
     }
     if (summary.hasRivals) this.withRivals?.add(summary.id);
     if (!isHistoryItemKind(kind)) return true;
-    this.histories.change(kind, before, summary);
-    this.dependents.change(kind, before, summary);
+    if (!areSame(before?.from, summary.from)) this.dependents.change(kind, before, summary);
     return true;
   }
 
@@ -167,31 +131,19 @@ export class AccountRecordIndex {
     let shown = this.visible.get(kind);
     if (!shown) {
       shown = new SortedIds();
-      for (const { id, hidden } of this.kinds.get(kind)?.values() ?? []) if (!hidden) shown.add(id);
+      for (const { id, hidden } of this.entriesOf(kind)) if (!hidden) shown.add(id);
       this.visible.set(kind, shown);
     }
     return shown.inOrder();
   }
 
-  itemsOf(history: string): HistoryItemIds | undefined {
-    return this.histories.whole().get(history);
+  itemsOf(history: string): HistoryItemIds {
+    const ids = (kind: IndexedHistoryItemKind) => new Set(this.histories.idsIn(history, kind));
+    return { datasets: ids('dataset'), collections: ids('collection'), hidMax: this.histories.hidMax(history) };
   }
 
-  /** Yields the histories in which two visible items have the same number. */
-  *withCollisions(): Iterable<string> {
-    for (const [history, { datasets, collections }] of this.histories.whole()) {
-      const taken = new Set<number | undefined>();
-      let shown = 0;
-      for (const [kind, ids] of [['dataset', datasets] as const, ['collection', collections] as const]) {
-        for (const id of ids) {
-          const summary = this.get(kind, id);
-          if (summary === undefined || summary.hidden) continue;
-          shown += 1;
-          taken.add(summary.hid);
-        }
-      }
-      if (taken.size < shown) yield history;
-    }
+  withCollisions(): Iterable<string> {
+    return this.histories.withCollisions();
   }
 
   /** Returns the ids of visible unfinished jobs, in creation order. */
@@ -203,7 +155,7 @@ export class AccountRecordIndex {
   openJobIds(): ReadonlySet<string> {
     if (!this.open) {
       this.open = new Set();
-      for (const summary of this.kinds.get('job')?.values() ?? []) if (isOpen(summary)) this.open.add(summary.id);
+      for (const summary of this.entriesOf('job')) if (isOpen(summary)) this.open.add(summary.id);
     }
     return this.open;
   }
@@ -212,7 +164,7 @@ export class AccountRecordIndex {
   jobsWithRivals(): ReadonlySet<string> {
     if (!this.withRivals) {
       this.withRivals = new Set();
-      for (const { id, hasRivals } of this.kinds.get('job')?.values() ?? []) if (hasRivals) this.withRivals.add(id);
+      for (const { id, hasRivals } of this.entriesOf('job')) if (hasRivals) this.withRivals.add(id);
     }
     return this.withRivals;
   }
@@ -221,17 +173,17 @@ export class AccountRecordIndex {
   usage(): { bytes: number; tags: string[] } {
     const uses = this.allUses();
     uses.sortedTags ??= [...uses.tags.keys()].sort();
-    return { bytes: uses.bytes, tags: uses.sortedTags.slice() };
+    return { bytes: uses.blobs.bytes, tags: uses.sortedTags.slice() };
   }
 
   usedBytes(): number {
-    return this.allUses().bytes;
+    return this.allUses().blobs.bytes;
   }
 
   private allUses(): UsageCounts {
     if (!this.uses) {
-      this.uses = { bytes: 0, blobs: new Map(), tags: new Map() };
-      for (const summaries of this.kinds.values()) for (const one of summaries.values()) countUses(this.uses, one, 1);
+      this.uses = { blobs: new BlobSizeTotal(), tags: new Map() };
+      for (const kind of TAGGED_RECORD_KINDS) for (const one of this.entriesOf(kind)) countUses(this.uses, one, 1);
     }
     return this.uses;
   }
@@ -242,14 +194,14 @@ export class AccountRecordIndex {
     return typeof found === 'string' ? [found] : (found ?? []);
   }
 
-  /** Builds one batch of the history and dependency indexes. Returns true while work remains. */
-  indexSome(): boolean {
-    return this.histories.build(INDEX_BATCH_SIZE) || this.dependents.build(INDEX_BATCH_SIZE);
+  /** Builds one batch of the dependency index. Returns true while work remains. */
+  indexSome(count = INDEX_BATCH_SIZE): boolean {
+    return this.dependents.build(count);
   }
 
   private *items(): Iterator<[IndexedHistoryItemKind, AccountRecordIndexEntry]> {
-    for (const [kind, summaries] of this.kinds) {
-      if (isHistoryItemKind(kind)) for (const one of summaries.values()) yield [kind, one];
+    for (const [kind, { entries }] of this.kinds) {
+      if (isHistoryItemKind(kind)) for (const one of entries) yield [kind, one];
     }
   }
 }
@@ -282,25 +234,6 @@ class SortedIds {
   }
 }
 
-function indexItem(
-  histories: Map<string, HistoryIndex>,
-  kind: 'dataset' | 'collection',
-  before: AccountRecordIndexEntry | undefined,
-  { id, history, nested, hid = 0, hidMax = hid }: AccountRecordIndexEntry,
-): void {
-  const members = kind === 'dataset' ? 'datasets' : 'collections';
-  if (before?.history !== undefined && before.history !== history) histories.get(before.history)?.[members].delete(id);
-  if (history === undefined) return;
-  let index = histories.get(history);
-  if (!index) {
-    index = { datasets: new Set(), collections: new Set(), hidMax: 0 };
-    histories.set(history, index);
-  }
-  if (nested) index[members].delete(id);
-  else index[members].add(id);
-  if (hidMax > index.hidMax) index.hidMax = hidMax;
-}
-
 /**
  * The dependents of each record. A single one is stored as a string, since a `Set` per record would use too much
  * memory.
@@ -327,63 +260,18 @@ function indexSources(
   }
 }
 
-function countUses(uses: UsageCounts, { hidden, tags = [], files = [] }: AccountRecordIndexEntry, by: 1 | -1): void {
+function countUses(uses: UsageCounts, { hidden, tags, files }: AccountRecordIndexEntry, by: 1 | -1): void {
   if (hidden) return;
+  uses.blobs.count(files, by);
+  if (tags === undefined) return;
   for (const tag of tags) {
     const count = (uses.tags.get(tag) ?? 0) + by;
     if (count === 0 || !uses.tags.has(tag)) uses.sortedTags = undefined;
     if (count > 0) uses.tags.set(tag, count);
     else uses.tags.delete(tag);
   }
-  for (const [blob, size] of files) {
-    const known = uses.blobs.get(blob);
-    if (known === undefined) {
-      uses.blobs.set(blob, { count: by, size });
-      uses.bytes += size;
-    } else {
-      known.count += by;
-      if (known.count > 0) continue;
-      uses.blobs.delete(blob);
-      uses.bytes -= known.size;
-    }
-  }
-}
-
-function isSame(a: AccountRecordIndexEntry, b: AccountRecordIndexEntry): boolean {
-  return (
-    a.hidden === b.hidden &&
-    a.history === b.history &&
-    a.nested === b.nested &&
-    a.hid === b.hid &&
-    a.hidMax === b.hidMax &&
-    a.open === b.open &&
-    a.hasRivals === b.hasRivals &&
-    areSame(a.from, b.from) &&
-    areSame(a.tags, b.tags) &&
-    areSame(a.files?.flat(), b.files?.flat())
-  );
 }
 
 function areSame(a: readonly unknown[] = [], b: readonly unknown[] = []): boolean {
   return a.length === b.length && a.every((one, index) => one === b[index]);
-}
-
-/** Returns the `kind/id` of the records from which a dataset's or collection's state derives. */
-function getSources(record: StampedAccountRecord): string[] {
-  const job = getStringField(record, 'job');
-  const sources = job === undefined ? [] : [`job/${job}`];
-  const elements = record.last.elements?.[1];
-  for (const element of [
-    ...(Array.isArray(elements) ? elements : []),
-    ...(reassembleSplitListFields(record).elements?.items ?? []),
-  ]) {
-    if (typeof element !== 'object' || element === null || Array.isArray(element)) continue;
-    if (typeof element.id === 'string') sources.push(`${element.kind}/${element.id}`);
-  }
-  return sources;
-}
-
-function getStringField(record: StampedAccountRecord, field: string): string | undefined {
-  const value = record.last[field]?.[1];
-  return typeof value === 'string' ? value : undefined;
 }

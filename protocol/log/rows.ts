@@ -10,7 +10,7 @@ import type { KeyValueWriteOp } from '../runtime/store/store.js';
 import { accountTotalsSchema } from './account-totals.js';
 import { accountLogErrors } from './errors.js';
 import { ACCOUNT_LOG_DB_NAMESPACES, getAccountRecordDbKey } from './namespaces.js';
-import type { AccountRecordIndexEntry } from './record-index.js';
+import type { AccountRecordIndexEntry } from './record-index-entry.js';
 import { versionVectorSchema } from './segment.js';
 
 const count = z.number().int().nonnegative();
@@ -102,7 +102,7 @@ export class AccountLogRowParser {
     return value as StampedAccountRecord;
   }
 
-  /** Parses a record index row, validating without zod for speed. */
+  /** Parses a change row of the record index, validating without zod for speed. */
   outlines(key: string, bytes: Uint8Array): [kind: string, AccountRecordIndexEntry[]][] {
     const ns = ACCOUNT_LOG_DB_NAMESPACES.outline;
     const value = this.parse(ns, key, bytes);

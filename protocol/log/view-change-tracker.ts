@@ -2,25 +2,56 @@
  * Implements change subscriptions for one view (protocol/account/changes.ts). Each set of changed ids is bounded by the
  * number of tracked records.
  */
-import type { AccountViewChangeFeed, ChangedHistoryItemIds, ItemRefWithHistoryId } from '../account/changes.js';
-import { type AccountRecordIndex, isHistoryItemKind } from './record-index.js';
+import type {
+  AccountViewChangeFeed,
+  ChangedHistoryItemIds,
+  HistoryItemList,
+  ItemRefWithHistoryId,
+} from '../account/changes.js';
+import type { HistoryItemSummariesByKind } from '../account/item-summary.js';
+import { findInsertionIndex } from './history-members.js';
+import type { AccountRecordIndex } from './record-index.js';
+import { type AccountRecordIndexEntry, isHistoryItemKind } from './record-index-entry.js';
 
 export class ViewChangeTracker implements AccountViewChangeFeed {
   private readonly itemSubscribers = new Map<string, ChangedHistoryItemIds[]>();
   private readonly jobSubscribers: Set<string>[] = [];
 
-  constructor(private readonly outlines: AccountRecordIndex) {}
+  constructor(
+    private readonly outlines: AccountRecordIndex,
+    private readonly isSummary: (entry: AccountRecordIndexEntry) => boolean,
+  ) {}
 
   get isFollowed(): boolean {
     return this.itemSubscribers.size > 0 || this.jobSubscribers.length > 0;
   }
 
+  /** @deprecated Kept for programs written against 0.2.0. */
   prepareSome(): boolean {
     return this.outlines.indexSome();
   }
 
-  followItems(history: string): ChangedHistoryItemIds {
-    const items = this.outlines.itemsOf(history);
+  listItems<K extends 'dataset' | 'collection'>(
+    history: string,
+    kind: K,
+  ): HistoryItemList<HistoryItemSummariesByKind[K]> {
+    const positions = this.outlines.histories.positionsIn(history, kind).slice();
+    const entries = this.outlines.entriesOf(kind);
+    const entryAt = (index: number) => entries[positions[index] as number] as HistoryItemSummariesByKind[K];
+    return {
+      length: positions.length,
+      idAt: (index) => entryAt(index).id,
+      summaryAt: (index) => (this.isSummary(entryAt(index)) ? entryAt(index) : undefined),
+      indexOf: (id) => {
+        const position = this.outlines.positionOf(kind, id);
+        const index = findInsertionIndex(positions, position);
+        return positions[index] === position ? index : undefined;
+      },
+    };
+  }
+
+  followItems(history: string, options?: { changesOnly: boolean }): ChangedHistoryItemIds {
+    const items = options?.changesOnly ? undefined : this.outlines.itemsOf(history);
     const changed = { dataset: new Set(items?.datasets), collection: new Set(items?.collections) };
     this.itemSubscribers.set(history, [...(this.itemSubscribers.get(history) ?? []), changed]);
     return changed;

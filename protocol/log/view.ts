@@ -7,6 +7,7 @@
  */
 import type { AccountViewChangeFeed } from '../account/changes.js';
 import type { HybridTimeWriterStamp, JsonObject } from '../account/entry.js';
+import type { HistoryItemSummariesByKind } from '../account/item-summary.js';
 import type { ProducedFilesByJobOutputName } from '../account/kind.js';
 import { ACCOUNT_RECORD_KIND_DEFINITIONS } from '../account/kinds.js';
 import type { AccountRecordPatch, StampedAccountRecord } from '../account/patch.js';
@@ -22,18 +23,14 @@ import { canonicalJson, deepFreeze } from './canonical.js';
 import type { MonotonicUpdateTimeClock } from './change-times.js';
 import { FutureUpdateTimeMask } from './future-timestamp-mask.js';
 import { mergeAccountRecordPatch, toPlainRecord } from './merge.js';
-import {
-  AccountRecordIndex,
-  type AccountRecordIndexEntry,
-  isHistoryItemKind,
-  toRecordIndexEntry,
-} from './record-index.js';
+import { AccountRecordIndex, addRecordIndexEntries } from './record-index.js';
+import { type AccountRecordIndexEntry, isHistoryItemKind, toRecordIndexEntry } from './record-index-entry.js';
 import { ViewChangeTracker } from './view-change-tracker.js';
 
 /** Default number of cached records above which saved ones are evicted. */
 const RECORDS_MAX = 250_000;
 /** Number of record summaries that use as much memory as one record. */
-const OUTLINES_PER_RECORD = 16;
+const OUTLINES_PER_RECORD = 12;
 /**
  * Number of record summaries that use as much memory as one full record, when the state that change subscribers hold
  * for each is included.
@@ -58,6 +55,8 @@ export interface PendingAccountRecordIndexWrites {
   outlines: Map<string, Map<string, AccountRecordIndexEntry>>;
   /** The last change time of each affected history and collection, keyed by `kind/id`. */
   times: Map<string, number>;
+  /** The whole index, from which outdated pages are rewritten. */
+  index: AccountRecordIndex;
 }
 
 /** The persisted data from which an account's view is opened. */
@@ -76,7 +75,7 @@ export class MaterialisedAccountView implements AccountView {
   private outlines = new AccountRecordIndex();
   private changeTracker: ViewChangeTracker | undefined;
   private times = new Map<string, number>();
-  private news: PendingAccountRecordIndexWrites = { outlines: new Map(), times: new Map() };
+  private news: Omit<PendingAccountRecordIndexWrites, 'index'> = { outlines: new Map(), times: new Map() };
   private read: PersistedAccountViewData['read'] | undefined;
   /** Sequence number of the next store write, which will save new changes to records. Writes are saved in order. */
   private batch = 1;
@@ -144,7 +143,7 @@ export class MaterialisedAccountView implements AccountView {
 
   get changes(): AccountViewChangeFeed {
     if (this.successor) return this.successor.changes;
-    this.changeTracker ??= new ViewChangeTracker(this.outlines);
+    this.changeTracker ??= new ViewChangeTracker(this.outlines, (entry) => this.isSummary(entry));
     return this.changeTracker;
   }
 
@@ -164,18 +163,34 @@ export class MaterialisedAccountView implements AccountView {
 
   items(history: string): { datasets: DatasetRecord[]; collections: CollectionRecord[] } {
     if (this.successor) return this.successor.items(history);
-    const items = this.outlines.itemsOf(history);
-    const pick = <K extends 'dataset' | 'collection'>(kind: K, ids: Iterable<string>) =>
-      Array.from(ids, (id) => this.get(kind, id)).filter((item) => item !== undefined);
+    const pick = <K extends 'dataset' | 'collection'>(kind: K) =>
+      this.itemIds(history, kind)
+        .map((id) => this.get(kind, id))
+        .filter((item) => item !== undefined);
     let datasets: DatasetRecord[] | undefined;
     return {
       // Load datasets lazily, so that callers that need only collections stay fast.
       get datasets() {
-        datasets ??= pick('dataset', items?.datasets ?? []);
+        datasets ??= pick('dataset');
         return datasets;
       },
-      collections: pick('collection', items?.collections ?? []),
+      collections: pick('collection'),
     };
+  }
+
+  summaryOf<K extends 'dataset' | 'collection'>(kind: K, id: string): HistoryItemSummariesByKind[K] | undefined {
+    if (this.successor) return this.successor.summaryOf(kind, id);
+    const entry = this.outlines.get(kind, id);
+    return entry && this.isSummary(entry) ? (entry as HistoryItemSummariesByKind[K]) : undefined;
+  }
+
+  collectionChangedAt(id: string): number {
+    return this.successor?.collectionChangedAt(id) ?? this.getChangeTime(`collection/${id}`);
+  }
+
+  /** Adds `count` items to the indexes that the first change needs. Returns true while work remains. */
+  indexSome(count: number): boolean {
+    return this.outlines.indexSome(count);
   }
 
   changedAt(history: string): number {
@@ -186,22 +201,17 @@ export class MaterialisedAccountView implements AccountView {
 
   itemIds(history: string, kind: 'dataset' | 'collection'): string[] {
     if (this.successor) return this.successor.itemIds(history, kind);
-    return [...(this.outlines.itemsOf(history)?.[`${kind}s`] ?? [])];
+    return this.outlines.histories.idsIn(history, kind);
   }
 
   nextHid(history: string): number {
     if (this.successor) return this.successor.nextHid(history);
-    return (this.outlines.itemsOf(history)?.hidMax ?? 0) + 1;
+    return this.outlines.histories.hidMax(history) + 1;
   }
 
   areHidsFree(history: string, first: number, last: number): boolean {
     if (this.successor) return this.successor.areHidsFree(history, first, last);
-    return (['dataset', 'collection'] as const).every((kind) =>
-      this.itemIds(history, kind).every((id) => {
-        const hid = this.outlines.get(kind, id)?.hid ?? 0;
-        return hid < first || hid > last;
-      }),
-    );
+    return this.outlines.histories.areHidsFree(history, first, last);
   }
 
   openJobs(): JobRecord[] {
@@ -268,13 +278,18 @@ export class MaterialisedAccountView implements AccountView {
     const { news } = this;
     this.news = { outlines: new Map(), times: new Map() };
     this.batch += 1;
-    return news;
+    return { ...news, index: this.outlines };
   }
 
   saved(): void {
     this.savedBatch += 1;
     this.pinned = 0;
     this.trim();
+  }
+
+  private isSummary(entry: AccountRecordIndexEntry): boolean {
+    const { applied = 0 } = entry;
+    return this.outlines.isSummary(entry) && this.shownTimes.of(applied) === applied;
   }
 
   private inLogOrder(kind: AccountRecordKind): string[] {
@@ -323,22 +338,20 @@ export class MaterialisedAccountView implements AccountView {
 
   private put(record: StampedAccountRecord): void {
     this.cacheRecord(record, this.batch);
+    const isNew = this.outlines.get(record.kind, record.id) === undefined;
     this.reindex(record);
-    if (record.kind !== 'job' || record.best.outcome === undefined) return;
-    // Reindex the job's output datasets, whose content comes from its outcome.
+    if (record.kind !== 'job' || (record.best.outcome === undefined && !isNew)) return;
+    // Reindex the job's output datasets, whose summaries depend on its existence and its outcome.
     for (const id of this.madeBy(record.id)) this.reindex(this.storedOf('dataset', id) as StampedAccountRecord);
   }
 
   private reindex(record: StampedAccountRecord): void {
-    const { kind, id } = record;
     const outline = toRecordIndexEntry(
       record,
       (job) => this.storedOf('job', job)?.best.outcome?.value as ProducedFilesByJobOutputName | undefined,
+      (job) => this.storedOf('job', job),
     );
-    if (!this.outlines.set(kind, outline)) return;
-    const { outlines } = this.news;
-    const ofKind = outlines.get(kind) ?? new Map<string, AccountRecordIndexEntry>();
-    outlines.set(kind, ofKind.set(id, outline));
+    if (this.outlines.set(record.kind, outline)) addRecordIndexEntries(this.news.outlines, record.kind, [outline]);
   }
 
   /** Marks a record and its dependents as changed. `seen` guards against cycles of collections. */
@@ -354,7 +367,7 @@ export class MaterialisedAccountView implements AccountView {
     if (kind === 'history' || kind === 'collection') this.advanceChangeTime(kind, id, applied);
     else this.forgetPlain(kind, id);
     if (history !== undefined) this.advanceChangeTime('history', history, applied);
-    if (kind === 'history') return;
+    if (kind !== 'job' && !isHistoryItemKind(kind)) return;
     for (const dependent of this.outlines.derivedFrom(name)) {
       const [dependentKind, dependentId] = dependent.split('/') as [string, string];
       this.touch(dependentKind, dependentId, applied, seen);

@@ -12,6 +12,7 @@ import {
   iterateHistoryArchivePaths,
 } from '../../data/datasets/archive-paths.js';
 import type { HistoryContentsQuery } from '../../data/datasets/contents.js';
+import { preloadCollectionElements } from '../../data/datasets/long-lists.js';
 import { coalesceChunks } from '../../formats/archives/coalesce.js';
 import { streamZipArchive, type ZipEntryToWrite } from '../../formats/archives/zip-writer.js';
 import { getReadableCollection } from '../datasets/collections.js';
@@ -70,14 +71,19 @@ export const zipDownloadRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
  * Sends the readable datasets of a collection as a zip archive.
  * @throws the errors of `DatasetCollectionService.get`
  */
-export function sendCollectionZip(
+export async function sendCollectionZip(
   deps: Pick<ApiDeps, Uses>,
   request: FastifyRequest,
   reply: FastifyReply,
   view: AccountView,
   id: string,
   history?: string,
-): unknown {
+): Promise<unknown> {
+  await preloadCollectionElements(
+    view,
+    deps.collections.record(view, id, history),
+    new EventLoopYielder('listing an archive'),
+  );
   const item = deps.collections.get(view, id, history);
   // The files that a failed job did write can still be downloaded, but an empty archive would look like a result.
   if (item.population.is === 'new' || item.record.elements.length === 0) requirePopulated(view, item.record);

@@ -3,7 +3,9 @@ import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { AccountView } from '../../../protocol/account/records.js';
 import { getHistoryItemNumber } from '../../../protocol/account/records.js';
+import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import { getProducingJobIds } from '../../data/collections/traversal.js';
+import { iterateHistoryRecords } from '../../data/histories/item-walk.js';
 import {
   extractWorkflowFromJobs,
   type WorkflowExtractionInput,
@@ -134,7 +136,9 @@ export async function extractWorkflowByHids(
   history: string,
   selection: z.output<typeof extractWorkflowByHidsSchema>,
 ): Promise<WorkflowWithVersions> {
-  const { datasets, collections } = requireSignedInUser(request).view.items(history);
+  const { view } = requireSignedInUser(request);
+  await new EventLoopYielder('extracting a workflow').each(iterateHistoryRecords(view, history, 'dataset'), () => {});
+  const { datasets, collections } = view.items(history);
   const numbered = (hids: readonly number[], among: readonly { id: string; hid: number; settledHid?: number }[]) => {
     const known = new Map(among.map((one) => [getHistoryItemNumber(one), one.id]));
     return hids.map((hid) => {

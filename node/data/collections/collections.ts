@@ -22,7 +22,6 @@ import {
   getComputedDatasetState,
   type LiveJobStates,
 } from '../datasets/item-info.js';
-import { preloadCollectionElements } from '../datasets/long-lists.js';
 import type { IdSource } from '../histories/histories.js';
 import { requireMutableHistory } from '../histories/mutable.js';
 import { CopiedItemToJobLinker } from '../provenance/job-links.js';
@@ -33,6 +32,7 @@ import {
   type CollectionElementTree,
   generateElementTreeDrafts,
 } from './collection-drafts.js';
+import { preloadUnsummarisedElements } from './element-survey.js';
 import {
   getElementsForCopy,
   type NewCollectionElement,
@@ -116,13 +116,10 @@ export class DatasetCollectionService {
     return requireCollection(view, id, history);
   }
 
-  /** Like `get`, but loads the elements of a large collection in batches that yield to the event loop. */
+  /** Like `get`, but loads the records that the state depends on in batches that yield to the event loop. */
   async read(view: AccountView, id: string, history?: string): Promise<ComputedCollectionState> {
-    await preloadCollectionElements(
-      view,
-      requireCollection(view, id, history),
-      new EventLoopYielder('reading a collection'),
-    );
+    const record = requireCollection(view, id, history);
+    await new EventLoopYielder('reading a collection').run(preloadUnsummarisedElements(view, record));
     return this.get(view, id);
   }
 

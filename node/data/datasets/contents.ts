@@ -96,7 +96,7 @@ const FIELDS: ListFilterAndSortFields<HistoryIndexRow> = {
   tag: { kind: 'texts', of: (row) => row.tags },
   tool_id: { kind: 'text', of: (row) => (row.kind === 'dataset' ? row.tool : row.facts().job?.tool) },
   // A node has one store, and one quota source without a label.
-  object_store_id: { kind: 'text', of: ofDataset((row) => (row.files.length > 0 ? 'blobs' : '')) },
+  object_store_id: { kind: 'text', of: ofDataset((row) => (row.hasFiles ? 'blobs' : '')) },
   quota_source_label: { kind: 'text', of: ofDataset(() => '__null__') },
   copied_from: { kind: 'text', of: ofDataset((row) => row.copiedFrom) },
   deleted: { kind: 'flag', of: (row) => row.deleted },

@@ -5,6 +5,7 @@
  */
 import type { DatasetContent } from '../../../protocol/account/entries.js';
 import type { JsonObject } from '../../../protocol/account/entry.js';
+import type { DatasetTraits } from '../../../protocol/account/item-summary.js';
 import {
   type AccountView,
   type CollectionRecord,
@@ -14,12 +15,8 @@ import {
   getMergedMetadata,
   type JobRecord,
 } from '../../../protocol/account/records.js';
-import {
-  type CollectionPopulatedState,
-  getPopulatedState,
-  getProducingJobIds,
-  iterateCollectionDatasets,
-} from '../collections/traversal.js';
+import { surveyCollectionElements } from '../collections/element-survey.js';
+import { type CollectionPopulatedState, countMissingSheetRows, getPopulatedState } from '../collections/traversal.js';
 import { findProducingJob } from '../provenance/lineage.js';
 import { getJobState, type InMemoryActiveJobState, isUploadJob, type JobState } from './job-state.js';
 
@@ -123,11 +120,20 @@ export type ComputedHistoryItemState = ComputedDatasetState | ComputedCollection
 
 export function getDatasetState(view: AccountView, dataset: DatasetRecord, activity: LiveJobStates): DatasetState {
   const content = getDatasetContent(view, dataset);
-  // The account log marks a zero-byte file as `empty`. Galaxy calls it `ok`, and its clients reject any other state.
-  if (content) return content.deferred ? 'deferred' : content.state === 'empty' ? 'ok' : content.state;
+  if (content) return stateOfContent(content);
   const job = dataset.job === undefined ? undefined : view.get('job', dataset.job);
   if (job === undefined) return dataset.job === undefined ? 'empty' : 'new';
   return stateWithoutContent(getJobState(job, activity.local(job.id)));
+}
+
+/** Returns the state of a summarised dataset, which has content or a finished job. */
+export function getSummarisedDatasetState({ content, job }: DatasetTraits): DatasetState {
+  return content ? stateOfContent(content) : stateWithoutContent(job?.state ?? 'new');
+}
+
+function stateOfContent({ state, deferred }: Pick<DatasetContent, 'state'> & { deferred?: unknown }): DatasetState {
+  // The account log marks a zero-byte file as `empty`. Galaxy calls it `ok`, and its clients reject any other state.
+  return deferred ? 'deferred' : state === 'empty' ? 'ok' : state;
 }
 
 /** Maps a job's state to the state of an output for which the job has reported no content. */
@@ -154,6 +160,11 @@ function stateWithoutContent(state: JobState): DatasetState {
 
 const UNDECIDED = new Set(['auto', '_sniff_', '']);
 
+/** Returns a dataset's own extension, or that of its content if the datatype was left to detection. */
+export function resolveDatasetExtension(extension: string, content: { extension: string } | undefined): string {
+  return UNDECIDED.has(extension) ? (content?.extension ?? extension) : extension;
+}
+
 export function getComputedDatasetState(
   view: AccountView,
   record: DatasetRecord,
@@ -176,7 +187,7 @@ export function getComputedDatasetState(
     sharedId: activity.isStrictGalaxy ? (record.firstOriginal ?? record.copiedFrom) : undefined,
     state: getDatasetState(view, record, activity),
     content,
-    extension: UNDECIDED.has(record.extension) ? (content?.extension ?? record.extension) : record.extension,
+    extension: resolveDatasetExtension(record.extension, content),
     genomeBuild: record.genomeBuild ?? '?',
     size: content?.size ?? 0,
     info: record.info ?? (withLink(content, staysAt, infoOf(content, reporting)) || getWaitReason(reporting, activity)),
@@ -235,8 +246,16 @@ export function getComputedCollectionState(
   const extensions = new Set<string>();
   const genomeBuilds = new Set<string>();
   let elementsDeleted = 0;
-  let updatedAt = record.applied;
-  for (const dataset of iterateCollectionDatasets(view, record)) {
+  const survey = surveyCollectionElements(view, record);
+  let updatedAt = Math.max(record.applied, survey.applied);
+  for (const [traits, count] of survey.traits) {
+    const state = getSummarisedDatasetState(traits);
+    states[state] = (states[state] ?? 0) + count;
+    extensions.add(resolveDatasetExtension(traits.extension, traits.content));
+    genomeBuilds.add(traits.genomeBuild ?? '?');
+    if (traits.deleted) elementsDeleted += count;
+  }
+  for (const dataset of survey.records) {
     const facts = getComputedDatasetState(view, dataset, activity);
     states[facts.state] = (states[facts.state] ?? 0) + 1;
     extensions.add(facts.extension);
@@ -246,7 +265,11 @@ export function getComputedCollectionState(
   }
   const jobStates: Partial<Record<JobState, number>> = {};
   let firstJob: JobRecord | undefined;
-  for (const id of getProducingJobIds(view, record)) {
+  for (const [id, finalState] of survey.jobs) {
+    if (finalState !== undefined && firstJob !== undefined) {
+      jobStates[finalState] = (jobStates[finalState] ?? 0) + 1;
+      continue;
+    }
     const job = view.get('job', id);
     if (job === undefined) continue;
     firstJob ??= job;
@@ -254,7 +277,8 @@ export function getComputedCollectionState(
     jobStates[state] = (jobStates[state] ?? 0) + 1;
     updatedAt = Math.max(updatedAt, job.applied, activity.touchedAt(id));
   }
-  const population = getPopulatedState(view, record);
+  const population: CollectionPopulatedState =
+    survey.isComplete && countMissingSheetRows(record) === 0 ? { is: 'ok' } : getPopulatedState(view, record);
   const isFinished = Object.keys(states).every((state) => TERMINAL_DATASET_STATES.has(state as DatasetState));
   return {
     kind: 'collection',

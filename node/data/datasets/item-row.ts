@@ -2,13 +2,16 @@
  * Index rows, with the fields by which history items are filtered and sorted. A row is small and does not reference the
  * dataset's record, so one can be cached for every item.
  */
-import type { DatasetContentFile } from '../../../protocol/account/entries.js';
+import type { DatasetTraits, HistoryItemSummariesByKind } from '../../../protocol/account/item-summary.js';
 import { type CollectionRecord, getHistoryItemNumber } from '../../../protocol/account/records.js';
-import type {
-  ComputedCollectionState,
-  ComputedDatasetState,
-  ComputedHistoryItemState,
-  DatasetState,
+import { type BlobSuffixAndSize, toBlobSuffixesAndSizes } from '../../../protocol/log/blob-size-total.js';
+import {
+  type ComputedCollectionState,
+  type ComputedDatasetState,
+  type ComputedHistoryItemState,
+  type DatasetState,
+  getSummarisedDatasetState,
+  resolveDatasetExtension,
 } from './item-info.js';
 
 interface Row {
@@ -30,12 +33,13 @@ export interface HistoryIndexDatasetRow extends Row {
   state: DatasetState;
   extension: string;
   genomeBuild: string;
-  annotation: string | null | undefined;
+  annotation?: string | null | undefined;
   tool: string | undefined;
   copiedFrom: string | undefined;
   original: string;
-  /** The dataset's files; empty if the dataset is purged. */
-  files: readonly DatasetContentFile[];
+  hasFiles: boolean;
+  /** The blobs that count towards the history's size. A purged dataset has none. */
+  blobs: readonly BlobSuffixAndSize[] | undefined;
 }
 
 export interface HistoryIndexCollectionRow extends Row {
@@ -59,6 +63,7 @@ export function toHistoryIndexRow(item: ComputedHistoryItemState): HistoryIndexR
 
 export function toHistoryIndexDatasetRow(facts: ComputedDatasetState): HistoryIndexDatasetRow {
   const { record } = facts;
+  const files = facts.purged ? NONE : (facts.content?.files ?? NONE);
   return {
     kind: 'dataset',
     id: facts.id,
@@ -79,13 +84,89 @@ export function toHistoryIndexDatasetRow(facts: ComputedDatasetState): HistoryIn
     tool: facts.job?.tool,
     copiedFrom: record.copiedFrom,
     original: facts.sharedId ?? facts.id,
-    files: facts.purged ? NONE : (facts.content?.files ?? NONE),
+    hasFiles: files.length > 0,
+    blobs: toBlobSuffixesAndSizes(files),
   };
+}
+
+/** The row of a dataset that has a summary. Fields are read on access, because the index parses them on demand. */
+export class SummarisedDatasetRow implements HistoryIndexDatasetRow {
+  readonly hid: number;
+  private readonly traits: DatasetTraits;
+
+  constructor(
+    private readonly summary: HistoryItemSummariesByKind['dataset'],
+    private readonly isStrictGalaxy = false,
+  ) {
+    this.hid = summary.hid;
+    this.traits = summary.traits;
+  }
+
+  get kind() {
+    return 'dataset' as const;
+  }
+  get id() {
+    return this.summary.id;
+  }
+  get history() {
+    return this.summary.history;
+  }
+  get name() {
+    return this.summary.name;
+  }
+  get size() {
+    return this.summary.size ?? 0;
+  }
+  get tags() {
+    return this.summary.tags ?? NONE;
+  }
+  get createdAt() {
+    return this.summary.createdAt;
+  }
+  get updatedAt() {
+    return this.summary.applied;
+  }
+  get copiedFrom() {
+    return this.summary.copiedFrom;
+  }
+  get original() {
+    return (this.isStrictGalaxy && (this.summary.firstOriginal ?? this.copiedFrom)) || this.id;
+  }
+  get blobs() {
+    return this.summary.files;
+  }
+  get deleted() {
+    return this.traits.deleted;
+  }
+  get purged() {
+    return this.traits.purged;
+  }
+  get visible() {
+    return this.traits.visible;
+  }
+  get state() {
+    return getSummarisedDatasetState(this.traits);
+  }
+  get extension() {
+    return resolveDatasetExtension(this.traits.extension, this.traits.content);
+  }
+  get genomeBuild() {
+    return this.traits.genomeBuild ?? '?';
+  }
+  get tool() {
+    return this.traits.job?.tool;
+  }
+  get hasFiles() {
+    return this.traits.content?.hasFiles ?? false;
+  }
 }
 
 /** Builds a collection's index row. The callback that computes its state is called lazily, at most once. */
 export function toHistoryIndexCollectionRow(
-  record: CollectionRecord,
+  record: Pick<
+    CollectionRecord,
+    'id' | 'history' | 'hid' | 'settledHid' | 'name' | 'deleted' | 'visible' | 'createdAt' | 'collectionType'
+  > & { tags?: readonly string[] | undefined },
   updatedAt: number,
   computeInfo: () => ComputedCollectionState,
 ): HistoryIndexCollectionRow {

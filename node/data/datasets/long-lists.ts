@@ -66,6 +66,7 @@ export async function listHistoryItemsLazily(
   });
   const { rows, total, size } = only?.select(compiled) ?? (await sorted(all.flatMap((one) => one.matching(compiled))));
   if (rows.length > ROWS_PER_TURN) await new EventLoopYielder(LISTING).pause();
+  if (compiled.limit !== undefined) await computeCollectionStates(rows);
   const items = {
     *[Symbol.iterator]() {
       for (const row of rows) yield loadItemInfo(view, row, activity);
@@ -77,6 +78,18 @@ export async function listHistoryItemsLazily(
 const LISTING = 'listing items';
 /** Number of selected rows above which the listing yields to the event loop before returning. */
 const ROWS_PER_TURN = 5000;
+
+/** Number of collection elements that take as long to count as one record takes to read. */
+const ELEMENTS_PER_STEP = 25;
+
+/** Computes the states of a page's collections in batches. The rows cache them, so sending the page does not block. */
+async function computeCollectionStates(rows: readonly HistoryIndexRow[]): Promise<void> {
+  const slices = new EventLoopYielder(LISTING);
+  for (const row of rows) {
+    if (row.kind === 'collection' && slices.isDue(1 + row.facts().record.elements.length / ELEMENTS_PER_STEP))
+      await slices.pause();
+  }
+}
 
 async function relatedFields(items: readonly ComputedHistoryItemState[], hid: string) {
   const related = new Set<string>();

@@ -9,6 +9,9 @@ import type { LiveJobStateListener, LiveJobStates } from '../datasets/item-info.
 import { type AccountRecordReindexQueue, processReindexQueues } from './backlog.js';
 import { HistoryIndex } from './history-index.js';
 
+/** Number of rows built from summaries per event-loop turn, which takes a few milliseconds. */
+const SUMMARIES_PER_TURN = 4096;
+
 export class AccountHistoryIndexes implements LiveJobStateListener {
   private readonly indexes = new Map<string, HistoryIndex>();
   /**
@@ -26,7 +29,11 @@ export class AccountHistoryIndexes implements LiveJobStateListener {
     if (index === undefined) {
       const { view, activity, changes } = this.deps;
       const touchedAt = (collection: string) => this.touched.collection.get(collection) ?? 0;
-      index = new HistoryIndex({ view, activity, touchedAt }, history, changes.followItems(history));
+      index = new HistoryIndex(
+        { view, activity, touchedAt },
+        history,
+        changes.followItems(history, { changesOnly: true }),
+      );
       this.indexes.set(history, index);
     }
     return index;
@@ -74,12 +81,17 @@ export async function refreshHistoryIndexes(
   histories: readonly { view: AccountView; record: { id: string } }[],
   activity: LiveJobStates,
 ): Promise<void> {
-  for (const { view } of histories) while (view.changes?.prepareSome()) await yieldToEventLoop();
-  function* backlogs(): Iterable<AccountRecordReindexQueue> {
-    for (const { view, record } of histories) {
-      const index = getHistoryIndexes(view, activity)?.of(record.id);
-      if (index !== undefined) yield index.backlog;
+  const backlogs: AccountRecordReindexQueue[] = [];
+  let left = SUMMARIES_PER_TURN;
+  for (const { view, record } of histories) {
+    const index = getHistoryIndexes(view, activity)?.of(record.id);
+    if (index === undefined) continue;
+    left -= index.addSummarisedRows(left);
+    while (left === 0) {
+      await yieldToEventLoop();
+      left = SUMMARIES_PER_TURN - index.addSummarisedRows(SUMMARIES_PER_TURN);
     }
+    backlogs.push(index.backlog);
   }
-  await processReindexQueues(backlogs());
+  await processReindexQueues(backlogs);
 }

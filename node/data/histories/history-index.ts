@@ -1,10 +1,12 @@
 /**
- * The in-memory index of one history: running totals and a row for each item. When an item changes, its row is rebuilt
- * from the records; the old row is subtracted from the totals and the new one added. The totals therefore depend only
- * on the current records, not on the order of changes.
+ * The in-memory index of one history: running totals and a row for each item. A row is built from the item's summary in
+ * the record index, or else from its records. When an item changes, its old row is subtracted from the totals and the
+ * new one added. The totals therefore depend only on the current records, not on the order of changes.
  */
-import type { ChangedHistoryItemIds } from '../../../protocol/account/changes.js';
-import type { AccountView } from '../../../protocol/account/records.js';
+import type { ChangedHistoryItemIds, HistoryItemList } from '../../../protocol/account/changes.js';
+import type { HistoryItemSummariesByKind } from '../../../protocol/account/item-summary.js';
+import type { AccountView, CollectionRecord } from '../../../protocol/account/records.js';
+import { BlobSizeTotal } from '../../../protocol/log/blob-size-total.js';
 import {
   DATASET_STATES,
   type DatasetState,
@@ -12,7 +14,12 @@ import {
   getComputedDatasetState,
   type LiveJobStates,
 } from '../datasets/item-info.js';
-import { type HistoryIndexRow, toHistoryIndexCollectionRow, toHistoryIndexDatasetRow } from '../datasets/item-row.js';
+import {
+  type HistoryIndexRow,
+  SummarisedDatasetRow,
+  toHistoryIndexCollectionRow,
+  toHistoryIndexDatasetRow,
+} from '../datasets/item-row.js';
 import { AccountRecordReindexQueue } from './backlog.js';
 import { HistoryIndexRowsByHidBlock } from './row-blocks.js';
 
@@ -38,24 +45,47 @@ export interface HistoryIndexDeps {
   touchedAt(collection: string): number;
 }
 
+/** The rows of one kind of item. Those of the initial items are in an array, because a large map is slow to fill. */
+class ItemRows<Summary> {
+  readonly listed: (HistoryIndexRow | undefined)[] = [];
+  private readonly later = new Map<string, HistoryIndexRow>();
+
+  constructor(readonly list: HistoryItemList<Summary> | undefined) {}
+
+  /** Sets or removes an item's row, and returns its previous one. */
+  exchange(id: string, row: HistoryIndexRow | undefined): HistoryIndexRow | undefined {
+    const index = this.list?.indexOf(id);
+    const before = index === undefined ? this.later.get(id) : this.listed[index];
+    if (index !== undefined) this.listed[index] = row;
+    else if (row === undefined) this.later.delete(id);
+    else this.later.set(id, row);
+    return before;
+  }
+}
+
 export class HistoryIndex {
   readonly backlog: AccountRecordReindexQueue;
   private readonly totals = createEmptyHistoryTotals();
   private readonly blocks = new HistoryIndexRowsByHidBlock();
-  private readonly rows = {
-    dataset: new Map<string, HistoryIndexRow>(),
-    collection: new Map<string, HistoryIndexRow>(),
-  };
-  private readonly blobs = new Map<string, { count: number; size: number }>();
+  private readonly rows: { [K in HistoryIndexRow['kind']]: ItemRows<HistoryItemSummariesByKind[K]> };
+  private readonly blobs = new BlobSizeTotal();
 
   constructor(
     private readonly deps: HistoryIndexDeps,
     private readonly history: string,
     readonly changed: ChangedHistoryItemIds,
   ) {
+    const { view } = deps;
+    this.rows = {
+      dataset: new ItemRows(view.changes?.listItems(history, 'dataset')),
+      collection: new ItemRows(view.changes?.listItems(history, 'collection')),
+    };
     this.backlog = new AccountRecordReindexQueue(
       [
-        { ids: changed.dataset, look: (id) => this.replace('dataset', id, this.datasetRow(id)) },
+        {
+          ids: changed.dataset,
+          look: (id) => this.replace('dataset', id, this.datasetRow(id)),
+        },
         { ids: changed.collection, look: (id) => this.replace('collection', id, this.collectionRow(id)) },
       ],
       () => this.blocks.prepare(),
@@ -67,12 +97,58 @@ export class HistoryIndex {
     totals: Readonly<HistoryTotals>;
     blocks: Pick<HistoryIndexRowsByHidBlock, 'select' | 'matching' | 'idRuns'>;
   } {
+    this.addSummarisedRows(Number.POSITIVE_INFINITY);
     this.backlog.clear();
     return { totals: this.totals, blocks: this.blocks };
   }
 
+  /**
+   * Builds the first rows of up to `limit` items, and returns how many items it visited. Those without a summary join the
+   * backlog.
+   */
+  addSummarisedRows(limit: number): number {
+    const { activity } = this.deps;
+    const datasets = this.addFirstRows(
+      'dataset',
+      limit,
+      (one) => new SummarisedDatasetRow(one, activity.isStrictGalaxy),
+    );
+    return datasets + this.addFirstRows('collection', limit - datasets, (one) => this.summarisedCollectionRow(one));
+  }
+
+  private addFirstRows<K extends HistoryIndexRow['kind']>(
+    kind: K,
+    limit: number,
+    toRow: (summary: HistoryItemSummariesByKind[K]) => HistoryIndexRow,
+  ): number {
+    const { list, listed } = this.rows[kind];
+    let visited = 0;
+    for (; list !== undefined && listed.length < list.length && visited < limit; visited++) {
+      const summary = list.summaryAt(listed.length);
+      // An item that has left the history meanwhile is in the backlog, which removes its row afterwards.
+      const row = summary && toRow(summary);
+      if (row === undefined) this.changed[kind].add(list.idAt(listed.length));
+      else this.add(row);
+      listed.push(row);
+    }
+    return visited;
+  }
+
+  private summarisedCollectionRow(summary: HistoryItemSummariesByKind['collection']): HistoryIndexRow {
+    const { view, activity, touchedAt } = this.deps;
+    const { id, history, hid, name, tags, createdAt, applied } = summary;
+    const { deleted, visible, collectionType } = summary.traits;
+    return toHistoryIndexCollectionRow(
+      { id, history, hid, name, tags, createdAt, deleted, visible, collectionType },
+      Math.max(applied, view.collectionChangedAt?.(id) ?? 0, touchedAt(id)),
+      () => getComputedCollectionState(view, view.get('collection', id) as CollectionRecord, activity),
+    );
+  }
+
   private datasetRow(id: string): HistoryIndexRow | undefined {
     const { view, activity } = this.deps;
+    const summary = view.summaryOf?.('dataset', id);
+    if (summary?.history === this.history) return new SummarisedDatasetRow(summary, activity.isStrictGalaxy);
     const record = view.get('dataset', id);
     return record?.history === this.history
       ? toHistoryIndexDatasetRow(getComputedDatasetState(view, record, activity))
@@ -89,36 +165,28 @@ export class HistoryIndex {
   }
 
   private replace(kind: HistoryIndexRow['kind'], id: string, row: HistoryIndexRow | undefined): void {
-    const before = this.rows[kind].get(id);
+    this.addSummarisedRows(Number.POSITIVE_INFINITY);
+    const before = this.rows[kind].exchange(id, row);
     if (before !== undefined) {
       this.count(before, -1);
       this.blocks.remove(before);
     }
-    if (row === undefined) {
-      this.rows[kind].delete(id);
-      return;
-    }
+    if (row !== undefined) this.add(row);
+  }
+
+  private add(row: HistoryIndexRow): void {
     this.count(row, 1);
     this.blocks.add(row);
-    this.rows[kind].set(id, row);
   }
 
   private count(row: HistoryIndexRow, by: 1 | -1): void {
     const { totals, blobs } = this;
-    totals[row.deleted ? 'deleted' : row.visible ? 'active' : 'hidden'] += by;
+    if (row.deleted) totals.deleted += by;
+    else if (row.visible) totals.active += by;
+    else totals.hidden += by;
     if (row.kind === 'collection') return;
     if (!row.deleted) totals.states[row.state] += by;
-    for (const { blob, size } of row.files) {
-      const known = blobs.get(blob);
-      if (known === undefined) {
-        blobs.set(blob, { count: 1, size });
-        totals.size += size;
-        continue;
-      }
-      known.count += by;
-      if (known.count > 0) continue;
-      blobs.delete(blob);
-      totals.size -= known.size;
-    }
+    blobs.count(row.blobs, by);
+    totals.size = blobs.bytes;
   }
 }

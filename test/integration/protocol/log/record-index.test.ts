@@ -1,15 +1,20 @@
 /** Tests that a view that loads records lazily from the record index equals a fully loaded view. */
 import fc from 'fast-check';
-import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
+import { afterEach, describe, expect, it } from 'vitest';
 import type { DraftLogEntry } from '../../../../protocol/account/entry.js';
 import type { StampedAccountRecord } from '../../../../protocol/account/patch.js';
 import type { AccountView } from '../../../../protocol/account/records.js';
 import { ACCOUNT_LOG_DB_NAMESPACES, toSortableKey } from '../../../../protocol/log/namespaces.js';
-import { readRecordIndex } from '../../../../protocol/log/record-index-rows.js';
+import { AccountRecordIndex } from '../../../../protocol/log/record-index.js';
+import {
+  createIndexUpdateOps,
+  RECORD_INDEX_CHANGE_ENTRIES_MAX,
+  RECORD_INDEX_CHANGE_ROWS_MAX,
+  readRecordIndex,
+} from '../../../../protocol/log/record-index-rows.js';
 import { AccountLogRowParser } from '../../../../protocol/log/rows.js';
 import type { LogSegmentEntryBatch } from '../../../../protocol/log/segment.js';
 import { MaterialisedAccountView, viewToCanonicalJson } from '../../../../protocol/log/view.js';
-import { yieldToEventLoop } from '../../../../protocol/runtime/clock.js';
 import { type Logger, silentLogger } from '../../../../protocol/runtime/logging/logger.js';
 import {
   ACCOUNT,
@@ -116,9 +121,11 @@ describe('a view opened from the record index', () => {
           await receiveUntil(again, 0);
           const whole = new MaterialisedAccountView(ACCOUNT, await recordsOf(again));
           expect(queryView(await again.log.view(ACCOUNT))).toEqual(queryView(whole));
+          const collections = [...(await again.log.view(ACCOUNT)).list('collection')];
           await again.close();
           const reopened = await openTestLog({ node: 'holder', folder: target.folder });
           expect(queryView(await reopened.log.view(ACCOUNT))).toEqual(queryView(whole));
+          expect([...(await reopened.log.view(ACCOUNT)).list('collection')]).toEqual(collections);
           await removeTestLogs();
         },
       ),
@@ -150,55 +157,125 @@ describe('a view opened from the record index', () => {
     expect(queryView(await third.log.view(ACCOUNT))).toEqual(before);
   });
 
-  it('compacts many index rows on opening without losing data', async () => {
+  it.each([10, 12])('rebuilds the index that reducer version %i stored', async (reducer) => {
     const first = await openTestLog();
-    await first.log.append(ACCOUNT, () => [historyCreated()]);
-    for (let number = 1; number <= 100; number++) {
-      await first.log.append(ACCOUNT, () => [datasetCreated(toHexEntityId(number), number)]);
-    }
-    const before = queryView(await first.log.view(ACCOUNT));
+    const id = toHexEntityId(1);
+    await first.log.append(ACCOUNT, () => [
+      historyCreated(),
+      datasetCreated(id, 3, { content: singleFileContent('a') }),
+    ]);
+    const row = { reducer, outlines: 1, clock: toHexEntityId(0), applied: 1 };
+    const old = { history: [{ id: HISTORY }], dataset: [{ id, history: HISTORY, hid: 3 }] };
+    await first.store.commit([
+      { ns: ACCOUNT_LOG_DB_NAMESPACES.account, key: ACCOUNT, value: JSON.stringify(row) },
+      { ns: ACCOUNT_LOG_DB_NAMESPACES.outline, key: `${ACCOUNT}/${toSortableKey(9)}`, value: JSON.stringify(old) },
+    ]);
     await first.close();
-    for (const rows of [1, 2]) {
+    for (const opening of ['rebuilding', 'rebuilt']) {
       const again = await openTestLog({ folder: first.folder });
-      expect(queryView(await again.log.view(ACCOUNT))).toEqual(before);
-      await again.log.append(ACCOUNT, () => [jobSubmitted(toHexEntityId(0xe0 + rows), toHexEntityId(1))]);
-      before.jobs.push(toHexEntityId(0xe0 + rows));
-      before.records = viewToCanonicalJson(await again.log.view(ACCOUNT));
-      expect(await collect(again.store.iterate(ACCOUNT_LOG_DB_NAMESPACES.outline))).toHaveLength(rows + 1);
+      expect((await again.log.view(ACCOUNT)).summaryOf?.('dataset', id)?.traits.content?.state, opening).toBe('ok');
       await again.close();
     }
   });
 
-  it('writes one compacted row per event loop turn, so that opening a long history does not block', async () => {
-    const ids = Array.from({ length: 28_000 }, (_, number) => toHexEntityId(number + 1));
-    async function* iterate(ns: string): AsyncIterable<[string, Uint8Array]> {
-      for (let row = 0; ns === ACCOUNT_LOG_DB_NAMESPACES.outline && row < 70; row++) {
-        // Every row also mentions the first dataset; the last row must win.
-        const dataset = [ids[0], ...ids.slice(400 * row, 400 * (row + 1))].map((id) => ({ id, hid: row }));
-        yield [`${ACCOUNT}/${toSortableKey(row + 1)}`, Buffer.from(`{"dataset":${JSON.stringify(dataset)}}`)];
-      }
-    }
-    const written = vi.spyOn(JSON, 'stringify');
-    onTestFinished(() => written.mockRestore());
-    let isRead = false;
-    const reading = readRecordIndex(
-      { store: { iterate }, rows: new AccountLogRowParser({ folder: 'nowhere' }) },
-      ACCOUNT,
+  it('keeps few index rows however many appends there were, without losing data', async () => {
+    const first = await openTestLog();
+    await first.log.append(ACCOUNT, () => [historyCreated()]);
+    const numbers = Array.from({ length: 3 * RECORD_INDEX_CHANGE_ROWS_MAX }, (_, index) => index + 1);
+    await Promise.all(
+      numbers.map((number) => first.log.append(ACCOUNT, () => [datasetCreated(toHexEntityId(number), number)])),
     );
-    void reading.finally(() => (isRead = true));
-    const rowsOfTurns: number[] = [];
-    while (!isRead) {
-      await yieldToEventLoop();
-      rowsOfTurns.push(written.mock.calls.filter(([value]) => value?.dataset !== undefined).length);
-      written.mockClear();
+    const before = queryView(await first.log.view(ACCOUNT));
+    await first.close();
+    for (const job of [0xe1, 0xe2].map(toHexEntityId)) {
+      const again = await openTestLog({ folder: first.folder });
+      expect(queryView(await again.log.view(ACCOUNT))).toEqual(before);
+      await again.log.append(ACCOUNT, () => [jobSubmitted(job, toHexEntityId(1))]);
+      before.jobs.push(job);
+      before.records = viewToCanonicalJson(await again.log.view(ACCOUNT));
+      expect(await collect(again.store.iterate(ACCOUNT_LOG_DB_NAMESPACES.outline))).toHaveLength(
+        RECORD_INDEX_CHANGE_ROWS_MAX + 2,
+      );
+      await again.close();
     }
-    expect(rowsOfTurns.filter((rows) => rows > 0)).toEqual([1, 1, 1]);
-    expect(rowsOfTurns.indexOf(1), 'turns in which the rows were gathered').toBeGreaterThanOrEqual(4);
-    const { joining, last } = await reading;
-    const joined = joining.flatMap((op) => ('value' in op ? JSON.parse(String(op.value)).dataset : []));
-    expect(joined.map(({ id }) => id)).toEqual(ids);
-    expect(joined[0].hid).toBe(69);
-    expect([joining.filter((op) => 'delete' in op).length, last]).toEqual([70, 73]);
+  });
+});
+
+describe('the stored record index', () => {
+  /** An index over a map as its store. `write` returns the number of pages that it wrote. */
+  function createStoredIndex() {
+    const disk = new Map<string, Buffer>();
+    let stored = { outlines: new AccountRecordIndex(), last: 0 };
+    let hid = 0;
+    async function* iterate(ns: string): AsyncIterable<[string, Uint8Array]> {
+      if (ns === ACCOUNT_LOG_DB_NAMESPACES.outline) yield* [...disk].sort(([a], [b]) => (a < b ? -1 : 1));
+    }
+    const write = (first: number, length: number) => {
+      const entries = Array.from({ length }, (_, index) => ({ id: toHexEntityId(first + index), hid: ++hid }));
+      for (const entry of entries) stored.outlines.set('dataset', entry);
+      const outlines = new Map([['dataset', new Map(entries.map((entry) => [entry.id, entry]))]]);
+      const { ops, last } = createIndexUpdateOps(
+        ACCOUNT,
+        { outlines, times: new Map(), index: stored.outlines },
+        stored.last,
+      );
+      stored.last = last;
+      for (const op of ops) {
+        if ('value' in op) disk.set(op.key, Buffer.from(op.value));
+        else expect(disk.delete(op.key)).toBe(true);
+      }
+      return ops.filter(({ key }) => key.includes('dataset')).length;
+    };
+    const reopen = async () => {
+      const list = () =>
+        stored.outlines
+          .entriesOf('dataset')
+          .map(({ id, hid }) => `${id} ${hid}`)
+          .join();
+      const before = list();
+      stored = await readRecordIndex(
+        { store: { iterate, getSync: () => undefined }, rows: new AccountLogRowParser({ folder: 'nowhere' }) },
+        ACCOUNT,
+      );
+      expect(list()).toBe(before);
+    };
+    return { disk, write, reopen };
+  }
+
+  it('has the latest entries in their first order, after any writes and reopenings', async () => {
+    const step = fc.tuple(
+      fc.nat(3000),
+      fc.constantFrom(1, 1, 30, 400, 900, RECORD_INDEX_CHANGE_ENTRIES_MAX + 1),
+      fc.boolean(),
+    );
+    await fc.assert(
+      fc.asyncProperty(fc.array(step, { minLength: 20, maxLength: 30 }), async (steps) => {
+        const { write, reopen } = createStoredIndex();
+        for (const [first, length, isReopened] of steps) {
+          write(first, length);
+          if (isReopened) await reopen();
+        }
+      }),
+      { numRuns: 10, seed: 91 },
+    );
+  });
+
+  it('writes at most one page for a change to one entry, and seldom any for a new entry', async () => {
+    const { write, reopen } = createStoredIndex();
+    write(0, 10_000);
+    expect(Array.from({ length: 1000 }, (_, at) => write(10_000 + at, 1)).filter(Boolean).length).toBeLessThan(10);
+    expect(Math.max(...Array.from({ length: 300 }, (_, at) => write((at * 7919) % 10_000, 1)))).toBe(1);
+    await reopen();
+  });
+
+  it('reports a damaged or missing page', async () => {
+    const { disk, write, reopen } = createStoredIndex();
+    write(0, 3000);
+    const [key = ''] = disk.keys();
+    disk.get(key)?.write('f', 20);
+    await expect(reopen()).rejects.toMatchObject({ code: 'log/corrupt' });
+    disk.delete(key);
+    await expect(reopen()).rejects.toMatchObject({ code: 'log/corrupt' });
   });
 });
 

@@ -85,6 +85,37 @@ it('indexes the history in batches, after which pages, polls and changes read on
   expect(touched()).toBeLessThanOrEqual(6);
 });
 
+it('reads only unfinished items for the first totals and searches, and for a large collection', async () => {
+  const { api, page, account, history, url, touched } = await largeHistory();
+  const id = toHexEntityId(1);
+  const elements = Array.from({ length: 1000 }, (_, at) => ({
+    identifier: `${at}`,
+    kind: 'dataset',
+    id: datasetId(at + 1),
+  }));
+  const payload = {
+    id,
+    history,
+    hid: 2000,
+    name: 'list',
+    collectionType: 'list',
+    elements,
+    implicit: true,
+    createdAt: 1,
+  };
+  await api.core.log.append(account, () => [{ type: 'collection.created', payload }]);
+  touched();
+  const unfinished = ITEMS / JOBS;
+  expect((await page.get('/history/current_history_json')).body).toMatchObject({
+    state_details: { new: unfinished, error: ITEMS - unfinished },
+  });
+  expect((await page.get(`${url}/contents?v=dev&order=hid&limit=9&q=name&qv=list`)).body).toMatchObject([
+    { elements_states: { new: unfinished, error: 1000 - unfinished }, job_state_summary: { new: 1, error: JOBS - 1 } },
+  ]);
+  expect((await page.get(`/api/dataset_collections/${id}/contents/${id}?limit=1`)).body).toHaveLength(1);
+  expect(touched()).toBe(unfinished + 1);
+});
+
 it('includes state_ids when requested, except in the web client’s poll of a large history', async () => {
   const { ana, page, url } = await largeHistory();
   await page.put(url, { name: 'Größe "1"' });

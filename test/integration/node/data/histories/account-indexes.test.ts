@@ -1,10 +1,23 @@
 /** Checks that running totals and cached history rows match a full scan of the records, for any order of entries. */
 import fc from 'fast-check';
 import { expect, it, onTestFinished, vi } from 'vitest';
+import {
+  getPopulatedState,
+  getProducingJobIds,
+  iterateCollectionDatasets,
+} from '../../../../../node/data/collections/traversal.js';
 import { UnloggedJobStateChangeTracker } from '../../../../../node/data/datasets/activity.js';
 import type { HistoryContentsQuery } from '../../../../../node/data/datasets/contents.js';
-import { UPDATE_TIME_FILTER_MARGIN_MS } from '../../../../../node/data/datasets/contents.js';
-import type { LiveJobStates } from '../../../../../node/data/datasets/item-info.js';
+import {
+  compileHistoryContentsQuery,
+  UPDATE_TIME_FILTER_MARGIN_MS,
+} from '../../../../../node/data/datasets/contents.js';
+import {
+  getComputedCollectionState,
+  getHistoryItems,
+  type LiveJobStates,
+} from '../../../../../node/data/datasets/item-info.js';
+import { toHistoryIndexRow } from '../../../../../node/data/datasets/item-row.js';
 import { compareJobsNewestFirst, type JobQuery, selectJobs } from '../../../../../node/data/datasets/job-queries.js';
 import {
   getJobState,
@@ -13,6 +26,7 @@ import {
 } from '../../../../../node/data/datasets/job-state.js';
 import { listHistoryItems } from '../../../../../node/data/datasets/listing.js';
 import { listHistoryItemsLazily } from '../../../../../node/data/datasets/long-lists.js';
+import { getHistoryIndexes } from '../../../../../node/data/histories/account-indexes.js';
 import {
   ACCOUNT_RECORDS_PER_REINDEX_BATCH,
   AccountRecordReindexQueue,
@@ -22,9 +36,10 @@ import { HistoryIndexRowsByHidBlock } from '../../../../../node/data/histories/r
 import { computeHistoryStats, getHistoryUpdateTime } from '../../../../../node/data/histories/stats.js';
 import { logEntryToRecordPatches } from '../../../../../protocol/account/entries.js';
 import { type DraftLogEntry, getWriteStamp } from '../../../../../protocol/account/entry.js';
-import type { HistoryRecord, JobRecord } from '../../../../../protocol/account/records.js';
+import type { AccountView, HistoryRecord, JobRecord } from '../../../../../protocol/account/records.js';
 import { formatHybridTime } from '../../../../../protocol/log/hybrid-clock.js';
 import { AccountRecordIndex } from '../../../../../protocol/log/record-index.js';
+import { packRecordIndexPage, unpackRecordIndexPage } from '../../../../../protocol/log/record-index-page.js';
 import { MaterialisedAccountView } from '../../../../../protocol/log/view.js';
 import { yieldToEventLoop } from '../../../../../protocol/runtime/clock.js';
 import { Listeners } from '../../../../../protocol/runtime/waiting/listeners.js';
@@ -49,10 +64,27 @@ const [dataset, collection, job] = [among(0xc0, 8), among(0xd0, 3), among(0xe0, 
 const history = fc.constantFrom(HISTORY, ...HISTORIES);
 /** History item numbers, chosen to collide and to fall on both sides of row block boundaries. */
 const hid = fc.constantFrom(1, 2, 3, 255, 256, 257, 600, 5000);
-const content = fc.nat(2).map((number) => singleFileContent(BLOBS[number] as string, 5 + number));
+const file = fc.nat(2).map((number) => singleFileContent(BLOBS[number] as string, 5 * number));
+const deferred = { extension: 'auto', toPosixLines: true, spaceToTab: false, autoDecompress: true };
+const content = fc
+  .tuple(
+    file,
+    file,
+    fc.constantFrom({}, {}, { state: 'empty' }, { state: 'error', extension: 'bam' }, { deferred, files: [] }),
+    fc.boolean(),
+  )
+  .map(
+    ([one, other, more, hasTwo]) =>
+      ({ ...one, files: hasTwo ? [...one.files, ...other.files] : one.files, ...more }) as typeof one,
+  );
 const some = (fields: Record<string, fc.Arbitrary<unknown>>) =>
   fc.record(fields, { requiredKeys: [], noNullPrototype: true }) as fc.Arbitrary<DraftLogEntry['payload']>;
-const marks = { deleted: fc.boolean(), visible: fc.boolean(), name: fc.constantFrom('x', 'y') };
+const marks = {
+  deleted: fc.boolean(),
+  visible: fc.boolean(),
+  name: fc.constantFrom('x', 'y\nü'),
+  tags: fc.subarray(['a', 'b']),
+};
 const element = fc.oneof(
   { weight: 3, arbitrary: dataset.map((id) => ({ identifier: id, kind: 'dataset', id })) },
   collection.map((id) => ({ identifier: id, kind: 'collection', id })),
@@ -75,6 +107,24 @@ const draft: fc.Arbitrary<DraftLogEntry> = fc.oneof(
   entry('job.started', { id: job, attempt: rank.attempt, executor: fc.constant('a'), startedAt: fc.constant(1) }),
   entry('job.cancelled', { id: job }),
   entry('dataset.updated', { id: dataset }, some(marks)),
+  entry(
+    'dataset.updated',
+    { id: dataset },
+    some({
+      extension: fc.constantFrom('auto', 'bed'),
+      genomeBuild: fc.constant('hg38'),
+      annotation: fc.constantFrom('', '', 'z'),
+    }),
+  ),
+  fc
+    .tuple(
+      dataset,
+      hid,
+      content,
+      job,
+      some({ output: fc.constant('out'), copiedFrom: dataset, firstOriginal: dataset, made: fc.record(rank) }),
+    )
+    .map(([id, at, content, job, more]) => datasetCreated(id, at, { content, job, ...more })),
   entry('dataset.purged', { id: dataset }),
   entry('dataset.files', { id: dataset, part: fc.nat(1), ...rank, files: content.map(({ files }) => files) }),
   entry('item.hid', { kind: fc.constant('dataset'), id: dataset, hid }),
@@ -130,7 +180,7 @@ type Step =
 
 const step: fc.Arbitrary<Step> = fc.oneof(
   // An entry's write time is independent of its arrival order, as in a merge.
-  { weight: 6, arbitrary: fc.record({ draft, written: fc.nat(100) }) },
+  { weight: 6, arbitrary: fc.record({ draft, written: fc.nat(100).map((ms) => (ms === 50 ? 3_600_000 : ms)) }) },
   { weight: 2, arbitrary: fc.record({ job, state: fc.constantFrom('waiting', 'running', 'paused', 'forgotten') }) },
   { weight: 2, arbitrary: fc.record({ history, query }) },
 );
@@ -141,16 +191,24 @@ function createFixture() {
   const locals = new Map<string, InMemoryActiveJobState>();
   const changes = new Listeners<{ account: string; job: string; state: JobState }>();
   const forgotten = new Listeners<{ account: string; job: string }>();
-  const activity = new UnloggedJobStateChangeTracker({
-    clock,
-    jobs: {
-      local: (id) => locals.get(id),
-      onChange: (listener) => changes.add(listener),
-      onForgotten: (listener) => forgotten.add(listener),
+  const activity = new UnloggedJobStateChangeTracker(
+    {
+      clock,
+      jobs: {
+        local: (id) => locals.get(id),
+        onChange: (listener) => changes.add(listener),
+        onForgotten: (listener) => forgotten.add(listener),
+      },
     },
-  });
+    undefined,
+    true,
+  );
   /** A `LiveJobStates` without change notifications, which forces every query to do a full scan. */
-  const scanning: LiveJobStates = { local: (id) => activity.local(id), touchedAt: (id) => activity.touchedAt(id) };
+  const scanning: LiveJobStates = {
+    isStrictGalaxy: true,
+    local: (id) => activity.local(id),
+    touchedAt: (id) => activity.touchedAt(id),
+  };
   const apply = ({ type, payload }: DraftLogEntry, written: number) => {
     const stamp = getWriteStamp({ time: formatHybridTime(START + written, 0), writer: toHexEntityId(1) });
     for (const patch of logEntryToRecordPatches(type, payload)) view.apply(patch, stamp, clock.ms);
@@ -170,16 +228,50 @@ function createFixture() {
     changes.tell({ account: ACCOUNT, job: id, state });
   };
   for (const id of HISTORIES) apply(historyCreated(id), 0);
-  return { clock, view, activity, walking: scanning, apply, move };
+  const times = new Map<string, number>();
+  /** Returns the view as a restarted node would open it, from packed index pages. */
+  const reopen = () => {
+    const { index, times: changed } = view.takeNews();
+    for (const [name, time] of changed) times.set(name, time);
+    const outlines = new AccountRecordIndex();
+    for (const kind of ['history', 'dataset', 'collection', 'job']) {
+      outlines.load(kind, unpackRecordIndexPage(packRecordIndexPage(index.entriesOf(kind))) ?? []);
+    }
+    const read = (kind: string, id: string) => view.storedOf(kind, id) ?? expect.unreachable();
+    return MaterialisedAccountView.stored(ACCOUNT, { outlines, times, read });
+  };
+  return { clock, view, activity, walking: scanning, apply, move, reopen };
+}
+
+const withoutSummaries = (view: AccountView): AccountView => Object.create(view, { summaryOf: { value: undefined } });
+
+/** Compares every field of the index rows with the records, since any of them can be filtered by. */
+function expectRowsOfRecords(view: AccountView, id: string, activity: LiveJobStates) {
+  const rows = getHistoryIndexes(view, activity)?.of(id).now().blocks.matching(compileHistoryContentsQuery({})) ?? [];
+  const items = getHistoryItems(withoutSummaries(view), id, activity);
+  expect(rows).toHaveLength(items.length);
+  for (const expected of items.map(toHistoryIndexRow)) {
+    const fields = Object.keys(expected).filter((field) => field !== 'facts');
+    const read = (row: object = {}) =>
+      fields.map((field) => [field, [Reflect.get(row, field) ?? ''].flat().sort().join()]);
+    expect(read(rows.find((row) => row.id === expected.id))).toEqual(read(expected));
+  }
+  const sum = (counts: object) => Object.values(counts).reduce((a, b) => a + b, 0);
+  for (const record of view.list('collection')) {
+    const { population, job, jobs, states } = getComputedCollectionState(view, record, activity);
+    const producers = [...getProducingJobIds(view, record)].flatMap((one) => view.get('job', one) ?? []);
+    expect([population, job, sum(jobs)]).toEqual([getPopulatedState(view, record), producers[0], producers.length]);
+    expect(sum(states)).toBe([...iterateCollectionDatasets(view, record)].length);
+  }
 }
 
 function expectAgreement(
-  { view, activity, walking }: ReturnType<typeof createFixture>,
+  { view, activity, walking, reopen }: ReturnType<typeof createFixture>,
   id: string,
   query: HistoryContentsQuery,
 ) {
   const record = view.get('history', id) as HistoryRecord;
-  const [kept, walked] = [activity, walking].map((by) => {
+  const read = (view: AccountView, by: LiveJobStates) => {
     const changedAt = getHistoryUpdateTime(view, record, by);
     const { idRuns: _, ids, ...stats } = computeHistoryStats(view, record, by);
     const lists = [
@@ -188,8 +280,18 @@ function expectAgreement(
       listHistoryItems(view, HISTORIES, query, by),
     ];
     return { changedAt, stats, lists, ids: Object.entries(ids).map(([state, all]) => [state, all.toSorted()]) };
-  });
-  expect(kept).toEqual(walked);
+  };
+  const reopened = reopen();
+  for (const one of [view, reopened]) expect(read(one, activity)).toEqual(read(withoutSummaries(one), walking));
+  expectRowsOfRecords(reopened, id, activity);
+  const hids = getHistoryItems(view, id, walking).map(({ hid }) => hid);
+  for (const [first, last] of [
+    [1, 1],
+    [2, 3],
+    [4, 255],
+  ] as const) {
+    expect(view.areHidsFree(id, first, last)).toBe(hids.every((hid) => hid < first || hid > last));
+  }
 
   const state = (one: JobRecord) => getJobState(one, activity.local(one.id));
   for (const orderBy of ['create_time', 'update_time'] as const) {
@@ -215,6 +317,32 @@ it('totals, pages and job lists match a full scan, whenever they are read', () =
     }),
     { seed: 50, numRuns: 150 },
   );
+});
+
+it('rows show the job of a copy’s original, and the times that replace those of a wrong clock', () => {
+  const { clock, activity, apply, reopen } = createFixture();
+  const [job, original, copy, early, late] = [1, 2, 3, 4, 5].map(toHexEntityId) as [
+    string,
+    string,
+    string,
+    string,
+    string,
+  ];
+  const content = singleFileContent('a-blob');
+  apply(datasetCreated(copy, 2, { content, copiedFrom: original }), 1);
+  apply(datasetCreated(early, 3, { content }), 1_000_000);
+  clock.ms += STEP_MS;
+  for (const one of [
+    jobSubmitted(job, original),
+    datasetCreated(original, 1, { job, output: 'out' }),
+    jobEnded(job, {}),
+  ])
+    apply(one, 2);
+  clock.ms += 9_000_000;
+  apply(datasetCreated(late, 4, { content }), 3);
+  const view = reopen();
+  view.shownTimes.reset(START + 2_000_000);
+  expectRowsOfRecords(view, HISTORY, activity);
 });
 
 it('history stats do not collect ids until the ids are read', async () => {
@@ -259,7 +387,7 @@ it('indexes built in batches include changes made between batches', () => {
     Array.from({ length: 5000 }, (_, number) => outline(number, one)),
   );
   const moved: string[] = [];
-  for (let piece = 0; outlines.indexSome(); piece++) {
+  for (let piece = 0; outlines.indexSome(2000); piece++) {
     for (const number of [piece, 4999 - piece, 5000 + piece]) {
       outlines.set('dataset', outline(number, other));
       moved.push(toHexEntityId(number));
