@@ -254,7 +254,7 @@ export class GalaxyApiClient {
   }
 
   /** Returns the cookie jar of the URL's host. Cookies are not separated by port (RFC 6265). */
-  private jar(url: URL): Map<string, string> {
+  protected jar(url: URL): Map<string, string> {
     const jar = this.cookies.get(url.hostname) ?? new Map<string, string>();
     this.cookies.set(url.hostname, jar);
     return jar;

@@ -6,6 +6,8 @@ import { cp, mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { measureAccounts } from './grow/accounts.js';
+import { type GeneratedAnalysis, generateAnalysis } from './grow/analysis.js';
+import { FIRST_HOME_NAME, MovingNetwork, measureFirstPage } from './grow/first-page.js';
 import { type AccountGenerator, type GeneratedUser, generateDataFolder } from './grow/folder.js';
 import { measureHistory } from './grow/history.js';
 import {
@@ -16,15 +18,15 @@ import {
   withNode,
 } from './grow/node-process.js';
 import { measurePagePolling, PAGE_POLL_INTERVAL_MS } from './grow/pages.js';
-import { getBenchPartName, listMissedTargets } from './grow/targets.js';
+import { computeFirstPageRatios, getBenchPartName, listMissedTargets } from './grow/targets.js';
 import { alignTableCells, type BenchResultRow, BenchResults } from './rows.js';
 
-export const GROWTH_BENCH_PARTS = ['history', 'accounts', 'pages'] as const;
+export const GROWTH_BENCH_PARTS = ['history', 'accounts', 'pages', 'start', 'move'] as const;
 
 export interface GrowthBenchOptions {
   runs: number;
   only: readonly (typeof GROWTH_BENCH_PARTS)[number][];
-  /** History sizes to measure. `accounts` and `pages` list the sizes for the other parts. */
+  /** History sizes to measure, of which `start` and `move` use the smallest and the largest. */
   items: readonly number[];
   accounts: readonly number[];
   pages: readonly number[];
@@ -44,6 +46,8 @@ export const GROWTH_BENCH_DEFAULTS = {
 const CALLS = 100;
 /** Number of history items per user in the cases with many users. */
 const FEW_ITEMS = 2;
+/** Size of another user's history that is opened first, so that loading code is not counted into the smallest case. */
+const WARM_UP_ITEMS = 8;
 
 export async function benchDataGrowth(
   options: GrowthBenchOptions,
@@ -58,13 +62,15 @@ export async function benchDataGrowth(
   const pages = sizes('pages', options.pages);
   try {
     await growth.makeFolders(histories, [...new Set([...accounts, ...pages])]);
-    for (const items of histories) await growth.history(items);
+    for (let run = 1; run <= options.runs; run++) for (const items of histories) await growth.history(items, run);
     for (const count of accounts) await growth.accounts(count);
     for (const count of pages) await growth.pages(count);
+    if (options.only.includes('start') || options.only.includes('move')) await growth.firstPages();
   } finally {
     await rm(scratch, { recursive: true, force: true, maxRetries: 5 });
   }
   const rows = growth.figures.medians();
+  rows.push(...computeFirstPageRatios(rows));
   const notes = listMissedTargets(rows);
   if (options.only.includes('pages') && getSingleCoreLauncher() === undefined) {
     notes.push('The node in the open-pages cases used all cores, because taskset is not installed.');
@@ -107,19 +113,66 @@ class GrowBench {
     for (const end of (await Promise.all(firstStarts)).flat()) if (end.status === 'rejected') throw end.reason;
   }
 
-  async history(items: number): Promise<void> {
+  async history(items: number, run: number): Promise<void> {
     const name = `history-${items}`;
     const { runs, say, signal } = this.options;
     const [owner, other] = this.users.get(name) as [GeneratedUser, GeneratedUser];
     // Each run ends with a purge, and so needs a folder of its own.
     const folder = join(this.scratch, 'copy');
-    for (let run = 1; run <= runs; run++) {
-      say(`${name}: run ${run} of ${runs}`);
-      await cp(join(this.scratch, name), folder, { recursive: true, preserveTimestamps: true });
-      await withNode({ folder, signal }, (node) =>
-        measureHistory(node, { owner, other, calls: CALLS }, this.createRecorder(name)),
-      );
-      await rm(folder, { recursive: true });
+    say(`${name}: run ${run} of ${runs}`);
+    await cp(join(this.scratch, name), folder, { recursive: true, preserveTimestamps: true });
+    await withNode({ folder, signal }, (node) =>
+      measureHistory(node, { owner, other, calls: CALLS }, this.createRecorder(name)),
+    );
+    await rm(folder, { recursive: true });
+  }
+
+  /** Measures the parts `start` and `move`, which share their generated histories. */
+  async firstPages(): Promise<void> {
+    const { items, only, runs, say, signal } = this.options;
+    const sizes = [...new Set([Math.min(...items), Math.max(...items)])];
+    // The largest history's folder has a history of each size, so that one network serves for all moves.
+    const folders = [];
+    for (const size of sizes) {
+      const folder = join(this.scratch, size === sizes.at(-1) ? FIRST_HOME_NAME : 'smallest');
+      say(`generating an analysis of ${size} items`);
+      const fill = async (maker: AccountGenerator) => {
+        const owners = [];
+        for (const one of sizes) if (one <= size) owners.push(await generateAnalysis(maker, one));
+        return { folder, owners, other: await generateAnalysis(maker, WARM_UP_ITEMS) };
+      };
+      folders.push(await generateDataFolder(folder, fill, signal));
+      await withNode({ folder, signal }, waitForIdleAfterStart);
+    }
+    for (let run = 1; run <= runs && only.includes('start'); run++) {
+      say(`start: run ${run} of ${runs}`);
+      for (const { folder, owners, other } of folders) {
+        const owner = owners.at(-1) as GeneratedAnalysis;
+        const note = this.createRecorder(`start-${owner.items}`);
+        await withNode({ folder, signal }, async ({ url }, startMs) => {
+          note('start', 's', startMs / 1000);
+          await measureFirstPage(url, other, () => {});
+          await measureFirstPage(url, owner, note);
+        });
+      }
+    }
+    const largest = folders.at(-1);
+    if (largest && only.includes('move')) await this.moves(largest);
+  }
+
+  private async moves({ owners, other }: { owners: GeneratedAnalysis[]; other: GeneratedAnalysis }): Promise<void> {
+    const { runs, say, signal } = this.options;
+    const network = new MovingNetwork(this.scratch, signal);
+    const moves = owners.map((owner) => ({ owner, note: this.createRecorder(`move-${owner.items}`) }));
+    try {
+      say('move: joining a network and replicating');
+      await network.start([other, ...owners]);
+      for (let run = 1; run <= runs; run++) {
+        say(`move: run ${run} of ${runs}`);
+        await network.moveAll(run, [{ owner: other, note: () => {} }, ...moves.reverse()]);
+      }
+    } finally {
+      await network.stop();
     }
   }
 
@@ -165,7 +218,8 @@ class GrowBench {
 
 /** Formats one table per benchmark part, with a column for each size. */
 export function formatGrowTables(all: readonly BenchResultRow[]): string[] {
-  const tables = GROWTH_BENCH_PARTS.map((part) => all.filter((row) => getBenchPartName(row) === part))
+  const tables = [...GROWTH_BENCH_PARTS, 'ratio']
+    .map((part) => all.filter((row) => getBenchPartName(row) === part))
     .filter((rows) => rows.length > 0)
     .map((rows) => {
       const cases = [...new Set(rows.map((row) => row.case))];

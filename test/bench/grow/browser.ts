@@ -60,9 +60,9 @@ export class SimulatedBrowser {
     });
   }
 
-  /** Requests the newest hundred items, as the history panel does. */
-  page(): Promise<string> {
-    const query = 'v=dev&order=hid&offset=0&limit=100&q=deleted&qv=false&q=visible&qv=true';
+  /** Requests a hundred items, newest first, as the history panel does. */
+  page(filters = '', offset = 0): Promise<string> {
+    const query = `v=dev&order=hid&offset=${offset}&limit=100&q=deleted&qv=false&q=visible&qv=true${filters}`;
     return this.ask(`/api/histories/${this.owner.history}/contents?${query}`, { headers: WITH_STATS });
   }
 
@@ -72,9 +72,13 @@ export class SimulatedBrowser {
     const history = changed.parse(JSON.parse(await this.ask(`/history/current_history_json${query}`)));
     if (history === null) return false;
     this.since = history.update_time;
-    const items = `v=dev&limit=1000&q=update_time-ge&qv=${new Date(now).toISOString()}`;
-    await this.ask(`/api/histories/${this.owner.history}/contents?${items}`);
+    await this.changedItems(now);
     return true;
+  }
+
+  changedItems(now: number): Promise<string> {
+    const items = `v=dev&limit=1000&q=update_time-ge&qv=${new Date(now).toISOString()}`;
+    return this.ask(`/api/histories/${this.owner.history}/contents?${items}`);
   }
 
   /** Polls for notifications, as an open page does every 30 s. */

@@ -19,6 +19,7 @@ import { deriveEntityId } from '../../../protocol/wire/ids.js';
 /** A generated user and that user's current history. */
 export interface GeneratedUser {
   account: string;
+  username: string;
   history: string;
   /** Cookie header value for the user's session. */
   cookie: string;
@@ -74,7 +75,7 @@ export class AccountGenerator {
     /** The blob that every generated dataset uses as its content. */
     private readonly content: BlobRef,
     private readonly passwordHash: string,
-    private readonly signal: AbortSignal | undefined,
+    readonly signal: AbortSignal | undefined,
   ) {}
 
   /** Creates a user (`user1`, `user2`, …) with a history of `items` datasets, five per finished job. */
@@ -87,7 +88,7 @@ export class AccountGenerator {
     const createdAt = earlier.now();
     const history = ids.next();
     const cookie = `galaxysession=${accounts.sessions.issue(account).token}`;
-    const owner: GeneratedUser = { account, history, cookie, datasets: [] };
+    const owner: GeneratedUser = { account, username, history, cookie, datasets: [] };
     let drafts: DraftLogEntry[] = [
       { type: 'account.created', payload: { id: account, ...names, createdAt } },
       { type: 'history.created', payload: { id: history, name: `${items} items`, createdAt } },
@@ -125,32 +126,45 @@ export class AccountGenerator {
   }
 
   /** The entries of one job from its submission to its outcome. Its datasets are added to `datasets`. */
-  private createFinishedJob({ history, datasets }: GeneratedUser, names: readonly string[]): DraftLogEntry[] {
+  createFinishedJob(
+    { history, datasets }: GeneratedUser,
+    names: readonly string[],
+    { firstHid = datasets.length + 1, contents = [] as BlobRef[], visible = true, hasFailed = false } = {},
+  ): DraftLogEntry[] {
     const id = this.core.ids.next();
     const at = earlier.now();
     const input = datasets.at(-1);
     const inputs: JsonObject = input === undefined ? {} : { input: [{ kind: 'dataset', id: input }] };
     const params = { input: { src: 'hda', id: input ?? null }, lineNum: 5 };
     const outputs = Object.fromEntries(names.map((name) => [name, deriveEntityId(id, name)]));
-    const created = Object.entries(outputs).map(([output, dataset]): DraftLogEntry => {
-      const hid = datasets.push(dataset);
+    const created = Object.entries(outputs).map(([output, dataset], index): DraftLogEntry => {
+      const hid = firstHid + index;
+      datasets.push(dataset);
       const names = { name: `Select first on data ${hid - 1}`, extension: 'tabular', uuid: `${id}-${output}` };
       return {
         type: 'dataset.created',
-        payload: { id: dataset, history, hid, createdAt: at, job: id, output, ...names },
+        payload: { id: dataset, history, hid, createdAt: at, job: id, output, ...names, ...(!visible && { visible }) },
       };
     });
-    const { blob, size } = this.content;
-    const content = {
-      ...{ state: 'ok', extension: 'tabular', files: [{ role: 'primary', path: '', blob, size }], size },
+    const state = hasFailed ? 'error' : 'ok';
+    const content = ({ blob, size } = this.content) => ({
+      ...{ state, extension: 'tabular', files: [{ role: 'primary', path: '', blob, size }], size },
       ...{ peek: CONTENT, blurb: '5 lines', info: '' },
       metadata: { data_lines: 5, columns: 6, column_types: ['str', 'int', 'int', 'str', 'int', 'str'] },
-    };
+    });
     const tool = { tool: 'Show beginning1', toolVersion: '1.0.2' };
     const run = { id, attempt: 1, executor: this.core.key.peerId, startedAt: at };
     const outcome = {
-      ...{ epoch: 0, state: 'ok', exitCode: 0, endedAt: at, commandLine: 'head -n 5 input', stdout: '', stderr: '' },
-      outputs: Object.fromEntries(names.map((name) => [name, content])),
+      ...{
+        epoch: 0,
+        state,
+        exitCode: Number(hasFailed),
+        endedAt: at,
+        commandLine: 'head -n 5 input',
+        stdout: '',
+        stderr: '',
+      },
+      outputs: Object.fromEntries(names.map((name, index) => [name, content(contents[index])])),
     };
     return [
       { type: 'job.submitted', payload: { id, ...tool, history, params, inputs, outputs, createdAt: at } },

@@ -2,6 +2,13 @@
 import type { BenchResultRow } from '../rows.js';
 
 const GROWTH_MAX = 3;
+const FIRST_PAGE_GROWTH_MAX = 5;
+/** The part and the metric that each ratio row compares. */
+const RATIOS = {
+  first_request: ['history', 'first_request'],
+  first_page_after_start: ['start', 'first_page'],
+  first_page_after_move: ['move', 'first_page'],
+} as const;
 const WAIT_MS_MAX = 50;
 const P99_MS_MAX = 20;
 const FLAT = {
@@ -12,14 +19,28 @@ const FLAT = {
 export const getBenchPartName = (row: BenchResultRow) => row.case.split('-')[0];
 const sizeOf = (row: BenchResultRow) => Number(row.case.split('-')[1]);
 
+/** Returns a metric's rows for the smallest and the largest case of a part. */
+function findEndCases(rows: readonly BenchResultRow[], part: string, metric: string) {
+  const [least, ...others] = rows
+    .filter((row) => getBenchPartName(row) === part && row.metric === metric)
+    .sort((a, b) => sizeOf(a) - sizeOf(b));
+  return { least, most: others.at(-1) };
+}
+
+/** Returns how many times longer the first page of the largest history takes than that of the smallest. */
+export function computeFirstPageRatios(rows: readonly BenchResultRow[]): BenchResultRow[] {
+  return Object.entries(RATIOS).flatMap(([name, [part, metric]]) => {
+    const { least, most } = findEndCases(rows, part, metric);
+    if (least === undefined || most === undefined) return [];
+    return { case: 'ratio', metric: name, value: Number((most.value / least.value).toFixed(2)), unit: 'ratio' };
+  });
+}
+
 export function listMissedTargets(rows: readonly BenchResultRow[]): string[] {
   const missed: string[] = [];
   for (const [part, metrics] of Object.entries(FLAT)) {
     for (const metric of metrics) {
-      const [least, ...others] = rows
-        .filter((row) => getBenchPartName(row) === part && row.metric === metric)
-        .sort((a, b) => sizeOf(a) - sizeOf(b));
-      const most = others.at(-1);
+      const { least, most } = findEndCases(rows, part, metric);
       if (least === undefined || most === undefined || most.value <= least.value * GROWTH_MAX) continue;
       const times = (most.value / least.value).toFixed(1);
       missed.push(
@@ -28,6 +49,8 @@ export function listMissedTargets(rows: readonly BenchResultRow[]): string[] {
     }
   }
   for (const { case: name, metric, value } of rows) {
+    if (name === 'ratio' && value > FIRST_PAGE_GROWTH_MAX)
+      missed.push(`Missed: ${metric} grows ${value} ×; the target is ${FIRST_PAGE_GROWTH_MAX} ×.`);
     const max = metric.endsWith('_wait') ? WAIT_MS_MAX : metric === 'p99' ? P99_MS_MAX : Number.POSITIVE_INFINITY;
     if (value > max) missed.push(`Missed: ${metric} of ${name} is ${value} ms; the target is ${max} ms.`);
   }

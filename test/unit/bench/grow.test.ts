@@ -10,7 +10,7 @@ import { measureHistoryLookups } from '../../bench/grow/accounts.js';
 import { type GeneratedUser, generateDataFolder } from '../../bench/grow/folder.js';
 import { measureHistory } from '../../bench/grow/history.js';
 import { measurePagePolling } from '../../bench/grow/pages.js';
-import { listMissedTargets } from '../../bench/grow/targets.js';
+import { computeFirstPageRatios, listMissedTargets } from '../../bench/grow/targets.js';
 import { scratchFolder } from '../../support/processes.js';
 
 const row = (name: string, metric: string, value: number) => ({ case: name, metric, value, unit: 'ms' });
@@ -69,6 +69,11 @@ describe('the grow benchmark', () => {
       'Missed: purge_wait of history-500 is 51 ms; the target is 50 ms.',
       'Missed: p99 of pages-1000 is 21 ms; the target is 20 ms.',
     ]);
+  });
+
+  it('divides the first page of the largest history by that of the smallest', () => {
+    const ratios = computeFirstPageRatios([row('move-50000', 'first_page', 51), row('move-500', 'first_page', 10)]);
+    expect(listMissedTargets(ratios)).toEqual(['Missed: first_page_after_move grows 5.1 ×; the target is 5 ×.']);
   });
 
   it('prints a table for each part', () => {
