@@ -63,6 +63,7 @@ export interface CoordinatorDeps {
   eventLoop?: EventLoopCpuTimeProbeFactory;
   fetch?: typeof fetch;
   createHost?: P2pHostFactory;
+  /** Opens the store. With `sharedStoreFactory`, the repository applies log entries on a worker thread. */
   stores?: KeyValueStoreFactory;
   /** Opens the repository's blob store. */
   openBlobs?: typeof openBlobStore;

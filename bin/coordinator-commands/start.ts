@@ -8,6 +8,7 @@ import { DataFolder, dataFolderErrors } from '../../protocol/runtime/data-folder
 import { openEventLoopCpuTimeProbe } from '../../protocol/runtime/event-loop.js';
 import { createLogger } from '../../protocol/runtime/logging/logger.js';
 import { finishPendingMigrationRollback } from '../../protocol/runtime/store/migrations/rollback-copy.js';
+import { sharedStoreFactory } from '../../protocol/runtime/store/shared-store.js';
 import { assertStoreIntact } from '../../protocol/runtime/store/store.js';
 import { loadNodeKey } from '../../protocol/trust/identity.js';
 import { initFolder, KEY_FILES } from '../../protocol/trust/init-folder.js';
@@ -99,6 +100,7 @@ async function start(
       log,
       sources: flags.sources,
       eventLoop: openEventLoopCpuTimeProbe,
+      stores: sharedStoreFactory,
       followsUsage: true,
       geoSource: createGeoIpDatabaseSource(folder.path),
     });

@@ -126,6 +126,7 @@ export function createCoordinatorUsageStatistics(
         self: undefined,
         store: { ...lineage.uncounted, iterate: store.iterate },
         log: () => repository.accounts,
+        threadedReader: () => repository.threadedUsageReader,
         key: () => deriveUsagePseudonymKey(networkKey.hex),
         storeId: () => terms.storeId,
         erasures: () => base.tombstones.size + base.evicted.count,

@@ -78,7 +78,7 @@ export class AccountDirectoryRecovery {
     const known = await directory.byId(account);
     if (known !== undefined && !known.isFromLog) return;
     const lease = await repository.newestLease(account);
-    const view = await repository.accounts.view(account, { inPassing: true });
+    const view = await repository.accounts.view(account, { inPassing: true, kinds: ['account', 'key', 'identity'] });
     const record = view.get('account', account);
     if (lease === undefined || record === undefined) return;
     await terms.hearEpoch(lease.epoch, this.nameOf(lease.node));

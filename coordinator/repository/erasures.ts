@@ -83,7 +83,7 @@ export class CoordinatorAccountErasureService {
    */
   async check(peer: string, account: string): Promise<{ libraries: number; entries: number }> {
     await this.authorize(peer, account);
-    const view = await this.deps.repository.accounts.view(account, { inPassing: true });
+    const view = await this.deps.repository.accounts.view(account, { inPassing: true, kinds: ['library'] });
     return {
       libraries: [...view.list('library')].length,
       entries: await countLogEntriesAtCoordinator(this.deps, account),

@@ -16,7 +16,8 @@ import { ACCOUNT_CACHE_BYTES_DEFAULT, bytesToCachedRecordCount } from '../../pro
 import { parseSegmentKey } from '../../protocol/log/namespaces.js';
 import { findSelfSignedLeaseProblem } from '../../protocol/log/origin.js';
 import { createLogSegmentAuthenticator } from '../../protocol/log/segment-trust.js';
-import { openAccountLog } from '../../protocol/log/store-account-log.js';
+import { type AccountLogOptions, openAccountLog } from '../../protocol/log/store-account-log.js';
+import type { UsageRowsReader } from '../../protocol/ops/usage/collector.js';
 import type { BlobPlacementRules } from '../../protocol/placement/blob-rules.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
@@ -33,6 +34,7 @@ import type { CoordinatorAccountDirectory } from '../directory/directory.js';
 import type { MemberNodeRegistry } from '../members/registry.js';
 import type { AccountLogToHomeForwarder } from './forwarding.js';
 import type { NodeAccountLogPositionTracker } from './heads.js';
+import { ThreadedAccountLog, type ThreadedAccountLogDeps } from './threaded-log.js';
 
 export interface CoordinatorDataRepositoryDeps {
   store: KeyValueStore;
@@ -85,11 +87,19 @@ export class CoordinatorDataRepository implements LifecycleService {
     return this.parts.accounts;
   }
 
+  get threadedUsageReader(): UsageRowsReader | undefined {
+    return this.accounts instanceof ThreadedAccountLog ? this.accounts.readUsageRows : undefined;
+  }
+
   async start(): Promise<void> {
     const { store, clock, random, log, signer, host, openBlobs, bucket, directory, forwarding, heads } = this.deps;
     const { storeFolder, memoryBytes = ACCOUNT_CACHE_BYTES_DEFAULT } = this.options;
     const blobs = await openBlobs({ store, clock, random, log, bucket }, this.options);
-    const accounts = await openAccountLog(
+    // With a store that other threads can read, entries are applied on a worker thread, so that users do not wait.
+    const openLog: (deps: ThreadedAccountLogDeps, options: AccountLogOptions) => Promise<AccountLog> = store.share
+      ? ThreadedAccountLog.open
+      : openAccountLog;
+    const accounts = await openLog(
       {
         store,
         clock,

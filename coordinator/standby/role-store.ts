@@ -33,6 +33,7 @@ export function wrapStoreForActiveOrStandbyRole(
     onBatch: onBatch && ((listener) => track(onBatch(listener))),
     snapshot: store.snapshot?.bind(store),
     compact: store.compact?.bind(store),
+    share: store.share?.bind(store),
     async close() {
       isClosed = true;
       for (const release of releases.splice(0)) release();

@@ -61,6 +61,12 @@ export interface AccountLogEntriesAppliedEvent {
   journal?: { writer: AccountLogWriterProcessId; position: number };
 }
 
+export interface AccountViewOptions {
+  inPassing: boolean;
+  /** The only kinds of records that the caller reads. A log that must copy records from another thread omits the rest. */
+  kinds?: readonly AccountRecordKind[];
+}
+
 export interface AccountLog extends LifecycleService {
   /**
    * This process's writer id. It changes after a failed write, so that a segment in an unknown state is never
@@ -75,7 +81,7 @@ export interface AccountLog extends LifecycleService {
    * Returns an account's view, loading it if necessary. Request it again after a failed append, since it may show
    * unsaved changes. Scans over many accounts set `inPassing`, so that active accounts are not evicted.
    */
-  view(account: string, options?: { inPassing: boolean }): Promise<AccountView>;
+  view(account: string, options?: AccountViewOptions): Promise<AccountView>;
   /**
    * Atomically reads and appends: `build` receives the current view and returns the draft entries, with no other
    * operation on the account in between. Resolves when the entries, records and `also` are fsynced in one batch.

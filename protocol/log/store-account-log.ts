@@ -29,6 +29,7 @@ import type {
   AccountLogJournalItem,
   AccountLogWriteLease,
   AccountLogWriteLeaseSource,
+  AccountViewOptions,
 } from './account-log.js';
 import { OutdatedAccountViewRebuilder } from './account-rebuilder.js';
 import {
@@ -98,10 +99,10 @@ export async function openAccountLog(deps: AccountLogDeps, options: AccountLogOp
   return new StoreAccountLog(deps, options, await CrossAccountWriteOrderJournal.open(deps));
 }
 
-class StoreAccountLog implements AccountLog {
+export class StoreAccountLog implements AccountLog {
   readonly needs: BlobReferenceIndex;
   readonly census: AccountSummaryReader;
-  private readonly rows: AccountLogRowParser;
+  protected readonly rows: AccountLogRowParser;
   private readonly reader: AccountLogReplicationReader;
   private readonly memory: CachedAccountOperationRunner;
   private readonly shareable: OwnerAndSharingIndex;
@@ -127,7 +128,7 @@ class StoreAccountLog implements AccountLog {
       { viewRecordsMax: options.viewRecordsMax ?? bytesToCachedRecordCount(ACCOUNT_CACHE_BYTES_DEFAULT) },
     );
     const { store } = deps;
-    const view = (account: string) => this.view(account, { inPassing: true });
+    const view = (account: string) => this.view(account, { inPassing: true, kinds: ['account'] });
     const refolding = new OutdatedAccountViewRebuilder({ store, rows: this.rows, load: view, isErased });
     this.census = new AccountSummaryReader({ store, rows: this.rows, refolding, view });
     this.shareable = new OwnerAndSharingIndex({ store, refolding });
@@ -142,7 +143,7 @@ class StoreAccountLog implements AccountLog {
     return this.memory.stop();
   }
 
-  view(account: string, options?: { inPassing: boolean }): Promise<AccountView> {
+  view(account: string, options?: AccountViewOptions): Promise<AccountView> {
     return this.memory.work(account, async (state) => state.view, options?.inPassing ? 'pass' : 'read');
   }
 
@@ -403,7 +404,7 @@ class StoreAccountLog implements AccountLog {
     return { seq: segment.chain.seq, hash: toHex(segment.chain.hash) };
   }
 
-  private emit(applied: AccountLogEntriesAppliedEvent): void {
+  protected emit(applied: AccountLogEntriesAppliedEvent): void {
     // The change is already saved, so a listener's error must not fail the append.
     this.listeners.tell(applied, (error) =>
       this.deps.log.error({ account: applied.account, err: error }, 'a listener of the account log failed'),

@@ -9,9 +9,10 @@ export const USAGE_CHECKPOINT_NAMESPACE = 'usage.note';
 
 /** An overlay of uncommitted checkpoints on top of the committed ones. */
 export class UsageCollectorCheckpoints {
-  private readonly written = new Map<string, string>();
-
-  constructor(private readonly below: UsageCollectorCheckpoints | Pick<KeyValueStore, 'get'>) {}
+  constructor(
+    private readonly below: UsageCollectorCheckpoints | Pick<KeyValueStore, 'get'>,
+    readonly written = new Map<string, string>(),
+  ) {}
 
   get size(): number {
     return this.written.size;
@@ -30,7 +31,12 @@ export class UsageCollectorCheckpoints {
     this.written.set(key, JSON.stringify([pass, value]));
   }
 
-  take(above: UsageCollectorCheckpoints): void {
+  /** Returns the uncommitted checkpoints of one account. It has none unless its read position is among them. */
+  writtenFor(account: string): Map<string, string> {
+    return new Map(this.written.has(account) ? [...this.written].filter(([key]) => key.startsWith(account)) : []);
+  }
+
+  take(above: Pick<UsageCollectorCheckpoints, 'written'>): void {
     for (const [key, value] of above.written) this.written.set(key, value);
   }
 

@@ -26,10 +26,31 @@ const WORK_MS = 250;
 /** Checkpoint key for the number of the last batch. All other keys start with an account id. */
 const LAST_BATCH = 'batch';
 
+export interface UsageRowsRequest extends Pick<AccountLogToUsageRowsDeps, 'key' | 'generation' | 'self'> {
+  /** The account's checkpoints that are not in the store yet. */
+  uncommitted: Map<string, string>;
+}
+
+export interface UsageRowsResponse {
+  changes: UsageStatisticsRowUpsert[];
+  isDone: boolean;
+  /** The checkpoints to commit once the rows are on disk. */
+  written: Map<string, string>;
+}
+
+/** Runs `readNextUsageRows` on another thread. */
+export type UsageRowsReader = (
+  account: string,
+  request: UsageRowsRequest,
+  nameOf: AccountLogToUsageRowsDeps['nameOf'],
+) => Promise<UsageRowsResponse>;
+
 export interface UsageStatisticsCollectorDeps extends Pick<AccountLogToUsageRowsDeps, 'nameOf' | 'self'> {
   files: UsageStatsFolderWriter;
   log: StoredAccountLogReader;
   store: Pick<KeyValueStore, 'get' | 'commit'>;
+  /** Returns the reader on a worker thread, if there is one. Not called before startup. */
+  threadedReader?(): UsageRowsReader | undefined;
   key(): Uint8Array;
   /** Returns the store id, which changes after a restore from a backup. */
   storeId(): string;
@@ -139,9 +160,12 @@ export class UsageStatisticsCollector {
   ) {
     const { log, nameOf, self, logger } = this.deps;
     const notes = new UsageCollectorCheckpoints(batch);
+    const readOnThread = this.deps.threadedReader?.();
     try {
-      const slice = await readNextUsageRows({ ...given, log, notes, nameOf, self }, account);
-      batch.take(notes);
+      const slice = readOnThread
+        ? await readOnThread(account, { ...given, self, uncommitted: batch.writtenFor(account) }, nameOf)
+        : { ...(await readNextUsageRows({ ...given, log, notes, nameOf, self }, account)), written: notes.written };
+      batch.take(slice);
       return slice;
     } catch (error) {
       if (isDomainError(error) && error.kind !== 'corrupt') throw error;

@@ -23,12 +23,20 @@ export function assertStoreIntact(folder: string, options: LevelDbIntegrityCheck
   if (reason !== undefined) throw keyValueStoreErrors('corrupt', { folder, reason });
 }
 
-export async function openLevel(folder: string): Promise<LevelDatabase> {
+/**
+ * Opens a database. If it is opened as `owner`, other threads of this process can open it as `reader`. It then stays
+ * open until all of them have closed it.
+ */
+export async function openLevel(folder: string, sharedAs?: 'owner' | 'reader'): Promise<LevelDatabase> {
   // Check on every reopening too, because LevelDB creates an empty database if its CURRENT file is missing.
-  assertStoreIntact(folder, { tables: false });
+  if (sharedAs !== 'reader') assertStoreIntact(folder, { tables: false });
   // Import lazily, because commands and job handlers use this file without opening a store.
   const level = await import('level');
-  const db: LevelDatabase = new level.Level(folder, { keyEncoding: 'utf8', valueEncoding: 'view' });
+  const db: LevelDatabase = new level.Level(folder, {
+    keyEncoding: 'utf8',
+    valueEncoding: 'view',
+    multithreading: sharedAs !== undefined,
+  });
   try {
     await db.open();
     return withDirectBatches(db);

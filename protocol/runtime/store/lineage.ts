@@ -87,6 +87,7 @@ export class DataFolderStartHistory {
       onFailure: (listener) => inner.onFailure(listener),
       ...(inner.snapshot && { snapshot: inner.snapshot.bind(inner) }),
       ...(inner.compact && { compact: inner.compact.bind(inner) }),
+      ...(inner.share && { share: inner.share.bind(inner) }),
       close: () => inner.close(),
     };
   }

@@ -83,6 +83,12 @@ export interface KeyValueStore {
    * @throws `store/failed` while a snapshot is open
    */
   compact?(personalKeys: readonly string[]): Promise<void>;
+  /**
+   * Lets one other thread read the database (store-thread.ts). `attach` starts that thread and returns a function that
+   * ends it, which the store awaits before it compacts, reopens or closes the database. Only `openSharedStore` has it.
+   * @throws `store/failed`
+   */
+  share?(attach: (folder: string) => () => Promise<void>): Promise<void>;
   close(): Promise<void>;
 }
 
@@ -130,7 +136,7 @@ export const levelStoreFactory: KeyValueStoreFactory = {
   open: (folder) => openStore(folder),
 };
 
-class LevelStore implements KeyValueStore {
+export class LevelStore implements KeyValueStore {
   private waiting: PendingCommit[] = [];
   private flushing: Promise<void> | undefined;
   private readonly listeners = new Listeners();
@@ -145,6 +151,7 @@ class LevelStore implements KeyValueStore {
   private damage: Promise<string | undefined> | undefined;
   /** Pending while the database is being closed and reopened. */
   private reopening: Promise<void> | undefined;
+  private endReaderThread: (() => Promise<void>) | undefined;
 
   constructor(
     private readonly folder: string,
@@ -261,16 +268,28 @@ class LevelStore implements KeyValueStore {
     await removeOldLevelDbInfoLog(this.folder);
   }
 
+  /** Implements `share` for a database that was opened for several threads. */
+  async attachReaderThread(attach: (folder: string) => () => Promise<void>): Promise<void> {
+    // After a failed reopening, only a write opens the database again.
+    if (this.db.status !== 'open') await this.commit([{ ...LAST_WRITE_BATCH_MARKER_KEY, delete: true }]);
+    while (this.reopening !== undefined) await this.reopening;
+    if (this.closed || this.db.status !== 'open')
+      throw keyValueStoreErrors('failed', { folder: this.folder, reason: 'it is not currently open' });
+    this.endReaderThread = attach(this.folder);
+  }
+
   /** Closes all open iterators, which would keep deleted rows and obsolete tables on disk. */
   private async interruptReaders(): Promise<void> {
     if (this.snapshots.size > 0)
       throw keyValueStoreErrors('failed', { folder: this.folder, reason: 'a backup is reading it' });
+    await this.endReaderThread?.();
     await Promise.all([...this.iterators].map((iterator) => iterator.close()));
   }
 
   async close(): Promise<void> {
     this.closed = true;
     await this.flushing;
+    await this.endReaderThread?.();
     await this.db.close();
     if (!this.broken) writeLevelDbChecksumFile(this.folder);
   }
@@ -353,6 +372,7 @@ class LevelStore implements KeyValueStore {
   private async reopen(): Promise<void> {
     if (this.db.status === 'open') await this.deps.tryDisk(this.folder);
     const swap = async () => {
+      await this.endReaderThread?.();
       await this.db.close();
       this.db = await this.deps.openDb(this.folder);
     };

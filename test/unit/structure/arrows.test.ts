@@ -195,7 +195,13 @@ const RESTRICTED_LIBRARIES: [name: string, places: string[]][] = [
   ['@jitl/*', ['node/toolbox/user-tool/quickjs.ts']],
   [
     'node:worker_threads',
-    ['protocol/runtime/thread', 'node/toolbox/user-tool/isolate', 'node/formats/datatypes/look-main'],
+    [
+      'protocol/runtime/thread',
+      'protocol/runtime/store/store-thread',
+      'protocol/runtime/store/store-worker',
+      'node/toolbox/user-tool/isolate',
+      'node/formats/datatypes/look-main',
+    ],
   ],
 ];
 
@@ -255,6 +261,7 @@ const REAL_TIME = [
   'node/app/core.ts',
   'coordinator/coordinator.ts',
   'coordinator/dashboard/app/clock.ts',
+  'coordinator/repository/log-thread-main.ts',
   'node/jobs/handler/handler-main.ts',
   'node/remote/assets/pinned-package.ts',
   'node/toolbox/toolbox.ts',
