@@ -23,6 +23,12 @@ export function getCpuMsIncludingSelf(roots: readonly number[]): number | undefi
   return below === undefined ? undefined : below + (user + system) / 1000;
 }
 
+/** Returns the CPU time of each thread of a process, by thread id. The main thread has the id of the process. */
+export function getThreadCpuMs(pid: number): Map<number, number> {
+  const readMs = (id: string) => Number.parseInt(readFileSync(`/proc/${pid}/task/${id}/schedstat`, 'utf8'), 10) / 1e6;
+  return new Map(readdirSync(`/proc/${pid}/task`).map((id) => [Number(id), readMs(id)]));
+}
+
 function readProcessStat(pid: number): { pid: number; parent: number; ticks: number } | undefined {
   try {
     const stat = readFileSync(`/proc/${pid}/stat`, 'utf8');

@@ -2,6 +2,7 @@
 
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { benchCatalog } from '../bench-catalog.js';
+import { benchCoordinator } from '../bench-coordinator.js';
 import { benchDashboard } from '../bench-dashboard.js';
 import {
   benchDataGrowth,
@@ -84,6 +85,16 @@ export function addGrowthBenchmarks(program: Command): void {
         { bench: 'usage', machine, ...(await benchUsage({ ...options, say, signal: interrupted.signal })) },
         options,
       );
+    });
+
+  addBenchmark(program, 'coordinator')
+    .description("Measure the coordinator's CPU time per thread for a job, a request, a sign-in and an idle node.")
+    .option('--jobs <count>', 'jobs that each of 30 users submits in a run', parseCountUpTo(100), 10)
+    .addHelpText('after', '\nExample:\n  npm run bench -- coordinator')
+    .action(async (options: CommonOptions & { jobs: number }) => {
+      const machine = getBenchMachineInfo();
+      const rows = await benchCoordinator({ ...options, say, signal: interrupted.signal });
+      printReport({ bench: 'coordinator', machine, rows }, options);
     });
 
   addBenchmark(program, 'members')

@@ -111,6 +111,12 @@ export class LoadTestCluster {
     });
   }
 
+  /** Stops the coordinator and returns its data folder. */
+  async stopCoordinator(): Promise<string> {
+    await this.network.coordinator?.stop();
+    return this.network.folderOf('coordinator');
+  }
+
   /** Kills the node and its handlers with SIGKILL. */
   async kill(name: LoadTestNodeName): Promise<void> {
     const { program, ready } = this.network.node(name);
