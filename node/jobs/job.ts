@@ -12,6 +12,7 @@ import type { DraftLogEntry, JsonObject } from '../../protocol/account/entry.js'
 import type { LibraryUpload } from '../../protocol/account/kinds/job.js';
 import type { JobRecord } from '../../protocol/account/records.js';
 import type { JobStateSource } from '../data/datasets/job-state.js';
+import type { ContentScan } from '../formats/datatypes/content-scan.js';
 import type { RemoteFileRequest } from '../remote/download.js';
 import type { MapOverEmptyListPosition } from '../toolbox/tool.js';
 
@@ -137,7 +138,7 @@ export interface ImplicitCollection {
 
 /** The source of an upload's content. URLs are downloaded by the upload job itself. */
 export type UploadSource =
-  | { kind: 'file'; path: string }
+  | { kind: 'file'; path: string; scan?: ContentScan | undefined }
   | { kind: 'text'; text: string | Uint8Array }
   | ({ kind: 'url' } & RemoteFileRequest);
 

@@ -20,6 +20,7 @@ import type { JsonObject } from '../../protocol/account/entry.js';
 import { matchedToolRulesSchema } from '../../protocol/account/kinds/job.js';
 import type { FileSource } from '../data/file-sources/file-sources.js';
 import type { FileSizeAndMtime } from '../data/file-sources/linked-files.js';
+import type { ContentScan } from '../formats/datatypes/content-scan.js';
 import type { RemoteFileRequest } from '../remote/download.js';
 import type { ContainerEngine } from '../toolbox/requirements/requirement-engine.js';
 import type { DatasetDiscoveryRule, RenderedJobCommand } from '../toolbox/tool.js';
@@ -71,6 +72,8 @@ export interface JobInputFileLink {
 export interface UploadJobFileSpec {
   name: string;
   source: string;
+  /** The scan of `source` from when it was written. */
+  scan?: ContentScan | undefined;
   /** The remote file to download to `source` first. */
   remote?: RemoteFileRequest;
   toPosixLines: boolean;
@@ -266,6 +269,8 @@ const runOutputResult = z.object({
   name: z.string(),
   /** Absolute path of the output, a regular file. Omitted if there is no content to store. */
   file: z.string().optional(),
+  /** The manifest of an upload's `file`, if it was computed while the file was written. */
+  hashed: z.object({ manifest: z.string(), stamp: z.string() }).optional(),
   /** Set instead of `file` for an upload that was linked rather than copied. */
   linked: linkedFileSchema.optional(),
   /** The source of an upload's content. */

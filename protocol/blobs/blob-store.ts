@@ -27,6 +27,7 @@ import type {
   BlobStore,
   DamagedBlob,
   InFlightBlobReaderCallback,
+  OwnFileFacts,
   PartialBlob,
 } from './blob.js';
 import { BlobCommitter } from './blob-committer.js';
@@ -268,8 +269,8 @@ class FileBlobStore implements BlobStore {
     return this.track(this.intake.put(source, options));
   }
 
-  adopt(file: string, signal?: AbortSignal, onNamed?: BlobHashedCallback): Promise<BlobRef> {
-    return this.track(this.intake.adopt(file, signal, onNamed));
+  adopt(file: string, signal?: AbortSignal, onNamed?: BlobHashedCallback, own?: OwnFileFacts): Promise<BlobRef> {
+    return this.track(this.intake.adopt(file, signal, onNamed, own));
   }
 
   partial(id: BlobId, manifestBytes: Uint8Array, { isCold = false } = {}): Promise<PartialBlob> {

@@ -118,7 +118,7 @@ export interface BlobStore extends LifecycleService {
    * Moves a closed file into the store, by renaming it or, across file systems, by copying it.
    * @throws `blobs/not-a-file` (a symbolic link or folder), `blobs/changed`
    */
-  adopt(file: string, signal?: AbortSignal, onHashed?: BlobHashedCallback): Promise<BlobRef>;
+  adopt(file: string, signal?: AbortSignal, onHashed?: BlobHashedCallback, own?: OwnFileFacts): Promise<BlobRef>;
   /**
    * Reads a blob, or the range from `start` to `end` (exclusive).
    * @throws `blobs/not-found`, `blobs/bad-range`, `blobs/damaged`
@@ -168,4 +168,17 @@ export interface BlobStore extends LifecycleService {
   /** Returns the free space for this node's own users, in bytes. */
   room(): number;
   onAdded(listener: (ref: BlobRef) => void): () => void;
+}
+
+/** A file's manifest in base64. It is valid while `getFileStamp` of the file equals `stamp`. */
+export interface StampedManifest {
+  manifest: string;
+  stamp: string;
+}
+
+/** What the node knows about a file that it wrote itself. These facts must never come from a tool or a peer. */
+export interface OwnFileFacts {
+  hashed?: StampedManifest | undefined;
+  /** A path that may be a hard link to the file. Nothing writes through it, and the caller removes it later. */
+  otherName?: string | undefined;
 }

@@ -8,13 +8,14 @@ import { blake3 } from '../runtime/blake3.js';
 import type { Logger } from '../runtime/logging/logger.js';
 import type { Semaphore } from '../runtime/waiting/semaphore.js';
 import { BLOB_CHUNK_BYTES } from '../wire/limits.js';
-import type { BlobHashedCallback, BlobRef } from './blob.js';
+import type { BlobHashedCallback, BlobRef, OwnFileFacts } from './blob.js';
 import type { BlobCommitter } from './blob-committer.js';
 import { SMALL_BLOB_BYTES_MAX } from './blob-index.js';
 import { makeIterableAbortable, splitIntoChunks } from './chunker.js';
 import { type DiskOperations, getErrnoCode, mapDiskFullError } from './disk.js';
 import { blobErrors } from './errors.js';
 import { computeBlobId, encodeBlobManifest, hashSmallBlob } from './manifest.js';
+import { getFileStamp } from './manifest-hasher.js';
 import { type HashedFile, hashFileHandle, PackedHashBuffer, readFully } from './recover.js';
 import { SAFE_READ_OPEN_FLAGS, type SmallFileIo } from './small-files.js';
 import type { DiskSpaceReservation, DiskSpaceTracker } from './space.js';
@@ -136,7 +137,12 @@ export class FileAndStreamBlobWriter {
     }
   }
 
-  async adopt(path: string, signal?: AbortSignal, onHashed?: BlobHashedCallback): Promise<BlobRef> {
+  async adopt(
+    path: string,
+    signal?: AbortSignal,
+    onHashed?: BlobHashedCallback,
+    own: OwnFileFacts = {},
+  ): Promise<BlobRef> {
     if (this.stopped) throw blobErrors('stopped');
     const file = resolve(path);
     const found = await this.statRegularFile(file);
@@ -144,7 +150,7 @@ export class FileAndStreamBlobWriter {
     if ((await this.deps.files.realpath(file)).startsWith(this.realFolder + sep)) {
       throw blobErrors('not-a-file', { file, reason: 'it is inside the blob store' });
     }
-    if (found.size > SMALL_BLOB_BYTES_MAX) return this.adoptLarge(file, signal, onHashed);
+    if (found.size > SMALL_BLOB_BYTES_MAX) return this.adoptLarge(file, own, signal, onHashed);
     signal?.throwIfAborted();
     const ref = await this.placeSmall(await this.readUnchanged(file, found), onHashed);
     await this.removeSource(file);
@@ -187,12 +193,16 @@ export class FileAndStreamBlobWriter {
     });
   }
 
-  private async adoptLarge(file: string, signal?: AbortSignal, onHashed?: BlobHashedCallback): Promise<BlobRef> {
+  private async adoptLarge(
+    file: string,
+    own: OwnFileFacts,
+    signal?: AbortSignal,
+    onHashed?: BlobHashedCallback,
+  ): Promise<BlobRef> {
     const handle = await open(file, SAFE_READ_OPEN_FLAGS);
     try {
       const before = await handle.stat();
-      // Copy a file that has other hard links, since it could be modified through them.
-      const moved = before.nlink > 1 ? undefined : await this.moveIntoStore(file, handle, signal, onHashed);
+      const moved = await this.moveIntoStore(file, handle, own, signal, onHashed);
       if (moved?.placed) return moved.ref;
       // Check the free space before copying anything.
       if (moved === undefined && before.size > this.deps.space.room())
@@ -209,23 +219,34 @@ export class FileAndStreamBlobWriter {
   }
 
   /**
-   * Moves a file into the store by renaming it. Returns undefined if it has another owner or is on another file system.
+   * Moves a file into the store by renaming it. Returns undefined if it has another owner, is on another file system,
+   * or has an unknown hard link through which it could be modified.
    */
   private async moveIntoStore(
     file: string,
     handle: FileHandle,
+    { hashed, otherName }: OwnFileFacts,
     signal?: AbortSignal,
     onHashed?: BlobHashedCallback,
   ): Promise<{ ref: BlobRef; placed: boolean } | undefined> {
     const before = await handle.stat();
+    const other = otherName === undefined ? undefined : await this.deps.files.lstat(otherName).catch(() => undefined);
+    const linksMax = other?.ino === before.ino && other.dev === before.dev ? 2 : 1;
+    if (before.nlink > linksMax) return undefined;
     try {
       await handle.chmod(0o444);
-      const { size, manifest } = await hashFileHandle(handle, signal);
+      const [{ size, manifest }] = await Promise.all([
+        hashed?.stamp === getFileStamp(before)
+          ? { size: before.size, manifest: Buffer.from(hashed.manifest, 'base64') }
+          : hashFileHandle(handle, signal),
+        handle.sync(),
+      ]);
       const after = await handle.stat();
-      if (size !== before.size || after.mtimeMs !== before.mtimeMs || after.nlink > 1) {
+      // A backup that has just started links the file by its other name.
+      if (linksMax > 1 && after.nlink > linksMax) return undefined;
+      if (size !== before.size || after.mtimeMs !== before.mtimeMs || after.nlink > linksMax) {
         throw blobErrors('changed', { file });
       }
-      await handle.sync();
       const blob = computeBlobId(manifest);
       onHashed?.({ blob, size });
       const placed = await this.deps.shelf.place({ blob, size, file, manifest });

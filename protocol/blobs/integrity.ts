@@ -4,14 +4,13 @@
  */
 
 import { statSync } from 'node:fs';
-import { blake3 } from '../runtime/blake3.js';
 import type { Clock } from '../runtime/clock.js';
 import { isDomainError } from '../runtime/errors.js';
 import type { BlobId, BlobStore, BlobVerificationPurpose } from './blob.js';
 import { splitIntoChunks } from './chunker.js';
 import { getErrnoCode } from './disk.js';
-import { computeBlobId, encodeBlobManifest } from './manifest.js';
-import { PackedHashBuffer } from './recover.js';
+import { computeBlobId } from './manifest.js';
+import { ManifestHasher } from './manifest-hasher.js';
 
 const MIB = 2 ** 20;
 /** Files up to these sizes are hashed before every use, since disk corruption does not change the modification time. */
@@ -34,14 +33,12 @@ export async function verifyBlobContent(
   blob: BlobId,
   onChunk: (bytes: number) => Promise<void> | void,
 ): Promise<boolean> {
-  const hashes = new PackedHashBuffer();
-  let size = 0;
+  const hasher = new ManifestHasher();
   for await (const chunk of splitIntoChunks(blobs.read(blob))) {
-    hashes.add(blake3(chunk));
-    size += chunk.length;
+    hasher.add(chunk);
     await onChunk(chunk.length);
   }
-  return computeBlobId(encodeBlobManifest(size, hashes.bytes())) === blob;
+  return computeBlobId(hasher.end()) === blob;
 }
 
 /** Whether the blob is stored locally and passes verification. If not, it has to be fetched. */

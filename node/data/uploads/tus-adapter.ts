@@ -1,6 +1,7 @@
 /** Adapts @tus/server to real clients and to this project's errors. */
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { type DomainError, describeError } from '../../../protocol/runtime/errors.js';
+import { ERRORS, type Server as TusServer, type Upload } from '@tus/server';
+import { type DomainError, describeError, isDomainError } from '../../../protocol/runtime/errors.js';
 
 interface Server {
   handle(request: IncomingMessage, response: ServerResponse): Promise<void>;
@@ -45,6 +46,34 @@ export function handleTusRequest(server: Server, request: IncomingMessage, respo
     };
     server.handle(request, response).then(resolve, reject);
   });
+}
+
+/** Appends a body of at most `bytesMax` to an upload until `signal` aborts, and returns the new offset. */
+type BodyWriter = (body: IncomingMessage, upload: Upload, bytesMax: number, signal: AbortSignal) => Promise<number>;
+
+/**
+ * Makes the server pass request bodies straight to `write`. Its own chain of six streams costs more than hashing and
+ * counting together and, on Node 20, buffers up to 1 GiB if the client is faster than the disk. The library has no
+ * option for this, so a protected method is replaced, and `exposeRawBody` must be called for each request.
+ */
+export function replaceBodyWriter({ handlers }: TusServer, write: BodyWriter): void {
+  const writeToStore = async (
+    body: IncomingMessage,
+    upload: Upload,
+    bytesMax: number,
+    { signal }: { signal: AbortSignal },
+  ) => {
+    if (signal.aborted) throw ERRORS.ABORTED;
+    return write(body, upload, bytesMax, signal).catch((error: unknown) => {
+      if (isDomainError(error)) throw error;
+      throw body.readableAborted ? ERRORS.ABORTED : ERRORS.FILE_WRITE_ERROR;
+    });
+  };
+  for (const handler of [handlers.POST, handlers.PATCH]) Object.assign(handler, { writeToStore });
+}
+
+export function exposeRawBody(request: Request, raw: IncomingMessage): void {
+  Object.defineProperty(request, 'body', { value: raw });
 }
 
 /** tuspy sends an empty header when it has no metadata, which the protocol does not allow. */

@@ -2,16 +2,14 @@
  * This folder receives uploaded files. This file is the upload service. Resumable uploads use TUS 1.0 (tus.io) through
  * `@tus/server`; multipart form files are streamed to the same folder. A file can be claimed only when complete, only
  * by its owner, and only once: it is first moved into `claimed/`, so two requests cannot both get it. Uploads move with
- * their account to a new home node (`AccountMoveUploadHandover`). Sniffing, conversion and hashing are done later, by a
- * job (`JobService.submitFetch`).
+ * their account to a new home node (`AccountMoveUploadHandover`). Sniffing and conversion are done later, by a job
+ * (`JobService.submitFetch`).
  */
 
-import { createWriteStream } from 'node:fs';
-import { readdir, rename, rm, stat, statfs, utimes } from 'node:fs/promises';
+import { readdir, rename, rm, stat, statfs, utimes, writeFile } from 'node:fs/promises';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { join } from 'node:path';
-import { Transform } from 'node:stream';
-import { pipeline } from 'node:stream/promises';
+import { Readable } from 'node:stream';
 import { FileStore } from '@tus/file-store';
 import { EVENTS, Server } from '@tus/server';
 import type { Cancel, Clock } from '../../../protocol/runtime/clock.js';
@@ -20,10 +18,19 @@ import { createFoldersDurably, fsyncPath } from '../../../protocol/runtime/folde
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { type Random, randomHex } from '../../../protocol/runtime/random.js';
+import type { ContentScan } from '../../formats/datatypes/content-scan.js';
 import { uploadErrors } from '../datasets/errors.js';
-import { handleTusRequest, type TusError, toTusError, uploadNotFound } from './tus-adapter.js';
+import {
+  exposeRawBody,
+  handleTusRequest,
+  replaceBodyWriter,
+  type TusError,
+  toTusError,
+  uploadNotFound,
+} from './tus-adapter.js';
 import { AccountMoveUploadHandover, type AccountMoveUploadServices } from './upload-handover.js';
 import { UploadSpaceReservations } from './upload-reservations.js';
+import { UploadFileWriter } from './upload-writer.js';
 
 export interface UploadsDeps {
   clock: Clock;
@@ -52,6 +59,7 @@ export interface UploadedFile {
   path: string;
   name: string;
   size: number;
+  scan?: ContentScan | undefined;
   /** Releases the file because the request that claimed it was rejected. */
   release(): Promise<void>;
   /** Reports that a job now owns the file. Call either this or `release`. */
@@ -91,6 +99,7 @@ interface RequestContext {
 export class Uploads implements LifecycleService {
   private readonly tus: Server;
   private readonly store: FileStore;
+  private readonly writer: UploadFileWriter;
   private readonly incoming: string;
   private readonly claimed: string;
   private readonly reservations: UploadSpaceReservations;
@@ -120,6 +129,7 @@ export class Uploads implements LifecycleService {
       },
       uploadsMax: UPLOADS_MAX,
     });
+    this.writer = new UploadFileWriter(deps, options);
     this.store = new FileStore({ directory: this.incoming, expirationPeriodInMilliseconds: UPLOAD_KEEP_DAYS * DAY_MS });
     this.handover = new AccountMoveUploadHandover(
       {
@@ -150,8 +160,9 @@ export class Uploads implements LifecycleService {
         return { metadata: { ...upload.metadata, [ACCOUNT]: context.account } };
       },
       onIncomingRequest: async (request, id) => {
-        if (request.method === 'POST') return;
         const context = this.getContext(request);
+        exposeRawBody(request, context.request);
+        if (request.method === 'POST') return;
         await this.handover.bring(context.account, id);
         const upload = await this.store.getUpload(id);
         // Report another account's upload as not found.
@@ -161,7 +172,14 @@ export class Uploads implements LifecycleService {
       },
       onResponseError: (_request, error) => this.explain(error),
     });
-    this.tus.on(EVENTS.POST_RECEIVE, (_request, { id, offset }) => this.reservations.arrived(id, offset));
+    replaceBodyWriter(this.tus, (body, { id, offset }, bytesMax, signal) =>
+      this.writer.append(join(this.incoming, id), body, {
+        offset,
+        bytesMax,
+        signal,
+        onWritten: (size) => this.reservations.arrived(id, size),
+      }),
+    );
     // Release the reservation before the client receives the response and starts its next upload.
     this.tus.on(EVENTS.POST_TERMINATE, (_request, _response, id) => this.reservations.forget(id));
   }
@@ -229,6 +247,7 @@ export class Uploads implements LifecycleService {
     for (const { request } of visits) request.destroy();
     const claims = [...this.claims.values()].filter((claim) => claim.account === account);
     await Promise.all([...visits, ...claims].map(({ ended }) => ended));
+    await this.writer.whenFlushed();
   }
 
   /** Number of uploads, finished or not, that no job has claimed. Their content exists only on this node. */
@@ -287,6 +306,8 @@ export class Uploads implements LifecycleService {
     }
     const from = join(this.incoming, id);
     const path = join(this.claimed, id);
+    await this.writer.whenFlushed(from);
+    const scanner = await this.writer.takeScanner(from);
     // The rename is atomic, so only one of two concurrent claims succeeds.
     await rename(from, path).catch((cause: unknown) => {
       throw uploadErrors('not-found', { id, days: UPLOAD_KEEP_DAYS }, { cause });
@@ -311,12 +332,12 @@ export class Uploads implements LifecycleService {
       // Once the job is reported as accepted, its file must survive a power failure.
       await fsyncPath(path);
       await fsyncPath(this.claimed);
+      const fileName = name || upload.metadata?.filename || 'Uploaded file';
+      return { path, name: fileName, size: upload.size, scan: await scanner?.end(path), release, accepted: settle };
     } catch (error) {
       await release();
       throw error;
     }
-    const fileName = name || upload.metadata?.filename || 'Uploaded file';
-    return { path, name: fileName, size: upload.size, release, accepted: settle };
   }
 
   /**
@@ -327,29 +348,25 @@ export class Uploads implements LifecycleService {
     await this.admit(0);
     const path = join(this.claimed, randomHex(this.deps.random, 16));
     const part = `${path}${PART}`;
-    let size = 0;
-    const { sizeMaxBytes } = this.options;
-    const limit = new Transform({
-      transform(chunk: Buffer, _encoding, done) {
-        size += chunk.length;
-        if (size > sizeMaxBytes) done(uploadErrors('too-large', { max: sizeMaxBytes }));
-        else done(null, chunk);
-      },
-    });
+    const stream = source instanceof Readable ? source : Readable.from(source, { objectMode: false });
     this.receiving.add(path);
     try {
-      await pipeline(source, limit, createWriteStream(part, { flags: 'wx' }));
+      await writeFile(part, '', { flag: 'wx' });
+      const size = await this.writer.append(part, stream, { offset: 0, bytesMax: this.options.sizeMaxBytes });
+      const scan = await (await this.writer.takeScanner(part))?.end(part);
+      await this.writer.whenFlushed(part);
       await fsyncPath(part);
       await rename(part, path);
       await fsyncPath(this.claimed);
+      const release = () => rm(path, { force: true });
+      return { path, name: name.slice(0, FORM_FILE_NAME_MAX) || 'Uploaded file', size, scan, release };
     } catch (cause) {
+      stream.destroy();
       await rm(part, { force: true });
       throw await this.receiveError(cause);
     } finally {
       this.receiving.delete(path);
     }
-    const discard = () => rm(path, { force: true });
-    return { path, name: name.slice(0, FORM_FILE_NAME_MAX) || 'Uploaded file', size, release: discard };
   }
 
   /**

@@ -1,13 +1,16 @@
 /** Streams the decompressed content of gzip and bzip2 files, including files with several concatenated members. */
 import { createReadStream } from 'node:fs';
 import { open } from 'node:fs/promises';
-import { createGunzip } from 'node:zlib';
+import { constants, createGunzip, gunzipSync } from 'node:zlib';
 import { bunzip, hasBzip2EndMarker } from './bzip2.js';
 import { UnreadableArchiveError } from './unreadable-archive-error.js';
 
 export type StreamCompression = 'gzip' | 'bzip2';
 
 const CHUNK_BYTES = 256 * 1024;
+/** Compressed bytes from which a file's compression ratio is estimated. They expand to 32 MB at most. */
+const RATIO_SAMPLE_BYTES = 32 * 1024;
+const ASSUMED_RATIO_MAX = 2;
 /** An empty block, with which a BGZF file ends. https://samtools.github.io/hts-specs/SAMv1.pdf, section 4.1.2 */
 const BGZF_END = Buffer.from('1f8b08040000000000ff0600424302001b0003000000000000000000', 'hex');
 
@@ -33,6 +36,65 @@ async function* gunzip(file: string): AsyncGenerator<Buffer> {
   } finally {
     source.destroy();
     unzipped.destroy();
+  }
+}
+
+/** Decompresses gzip data that is supplied piece by piece. After an error it ignores its input. */
+export class IncrementalGunzip {
+  private readonly stream = createGunzip({ chunkSize: 2 * CHUNK_BYTES });
+  private readonly isIntact: Promise<boolean>;
+  private size = 0;
+
+  constructor(onContent: (bytes: Buffer) => void) {
+    const read = async () => {
+      for await (const bytes of this.stream) onContent(bytes);
+      return true;
+    };
+    this.isIntact = read().catch(() => false);
+  }
+
+  /** Resolves once the bytes are decompressed. */
+  write(parts: readonly Buffer[]): Promise<void> {
+    const { stream } = this;
+    const bytes = Buffer.concat(parts);
+    this.size += bytes.length;
+    return new Promise((resolve) => {
+      const done = () => {
+        stream.off('close', done);
+        resolve();
+      };
+      // zlib does not call back for the write that fails.
+      stream.on('close', done).write(bytes, done);
+    });
+  }
+
+  /** Whether the input consisted of complete and intact gzip members, and nothing else. */
+  async end(): Promise<boolean> {
+    this.stream.end();
+    return (await this.isIntact) && this.stream.bytesWritten === this.size;
+  }
+
+  close(): void {
+    this.stream.destroy();
+  }
+}
+
+/**
+ * Returns a low estimate of a gzip file's decompressed size. The trailer has the size of the last member only, modulo
+ * 4 GiB. If that cannot be the whole, the file is assumed to compress much worse than its start does.
+ */
+export async function underestimateGunzippedSize(file: string): Promise<number> {
+  const handle = await open(file, 'r');
+  try {
+    const { size } = await handle.stat();
+    if (size < RATIO_SAMPLE_BYTES) return 0;
+    const declared = (await handle.read(Buffer.alloc(4), 0, 4, size - 4)).buffer.readUInt32LE();
+    if (declared >= size) return declared;
+    const { buffer } = await handle.read(Buffer.alloc(RATIO_SAMPLE_BYTES), 0, RATIO_SAMPLE_BYTES, 0);
+    const ratio = gunzipSync(buffer, { finishFlush: constants.Z_SYNC_FLUSH }).length / buffer.length;
+    return size * Math.min(ratio, Math.sqrt(ratio), ASSUMED_RATIO_MAX);
+  } finally {
+    await handle.close();
   }
 }
 

@@ -5,6 +5,7 @@
 
 import type { DatatypeValidationResult } from '../../../protocol/account/content.js';
 import type { JsonObject } from '../../../protocol/account/entry.js';
+import type { CountedText } from './line-counts.js';
 
 export interface Datatype {
   extension: string;
@@ -29,6 +30,8 @@ export interface FileLineCountingLimits {
   validates?: boolean;
   /** Receives each UTF-8 chunk while lines are counted, so that callers need no second pass over the file. */
   onText?: (part: Uint8Array) => void;
+  /** Counts from when the file was written. If they apply, the file is not read through and `onText` is not called. */
+  counted?: CountedText | undefined;
 }
 
 /** The result of inspecting a file's content. */

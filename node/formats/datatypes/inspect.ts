@@ -8,7 +8,7 @@ import { stat } from 'node:fs/promises';
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import { formatGalaxySize } from '../../../protocol/runtime/text/amounts.js';
 import { replaceControlCharacters } from '../../../protocol/runtime/text/text.js';
-import { decompressFile, type StreamCompression } from '../archives/decompress.js';
+import { decompressFile, type StreamCompression, underestimateGunzippedSize } from '../archives/decompress.js';
 import { UnreadableArchiveError } from '../archives/unreadable-archive-error.js';
 import { BAM_HEADER_READ_BYTES, bamMetadata } from './bam-header.js';
 import { type DelimitedTextFormat, detectColumnMetadata } from './columns.js';
@@ -41,6 +41,8 @@ const PREFIX_BYTES = 256 * 1024;
 const TABLE_BYTES = 16 * 1024 * 1024;
 /** A lower line-counting limit for bzip2, which is slow to decompress. */
 const BZIP2_COUNTED_BYTES = 128 * 1024 * 1024;
+/** A gzip file that is this many times smaller than the limit is always read, since a damaged trailer may claim any size. */
+const SKIPPED_RATIO_MAX = 20;
 const PEEK_LINES = 5;
 const PEEK_LINE_CHARS = 256;
 const PEEK_BYTES_MAX = 4096;
@@ -189,6 +191,19 @@ async function countLines(
     bzip2: Math.min(options.decompressedBytesMax, BZIP2_COUNTED_BYTES),
     none: options.countedBytesMax,
   }[packing ?? 'none'];
+  const { counted } = options;
+  if (counted && counted.packing === packing && form.encoding === 'utf-8' && form.markBytes === 0) {
+    if (counted.size > bytesMax) return {};
+    return { counts: comment === '@' ? { ...counted.counts, comments: counted.samComments } : counted.counts };
+  }
+  // A count that would be abandoned at the limit is not started, unless the caller needs the text.
+  const isSkippable = packing === 'gzip' && form.encoding === 'utf-8' && options.onText === undefined;
+  if (
+    isSkippable &&
+    size > bytesMax / SKIPPED_RATIO_MAX &&
+    (await underestimateGunzippedSize(file).catch(() => 0)) > bytesMax
+  )
+    return {};
   let seen = 0;
   try {
     const source = packing ? decompressFile(file, packing) : createReadStream(file, { highWaterMark: 256 * 1024 });

@@ -2,7 +2,8 @@
  * Creates index files for sorted or block-compressed outputs, which tools read as `$input.metadata.bam_index` and
  * similar. If the indexing program is not on PATH, the dataset gets no index, which is not an error.
  */
-import { chmod, lstat, rm, writeFile } from 'node:fs/promises';
+import { chmod, lstat, rm, stat, writeFile } from 'node:fs/promises';
+import { availableParallelism } from 'node:os';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import type { JobRunOutputResult } from '../run-spec.js';
 import { type LocalProcessHandle, runLocalProcess } from '../runners/local.js';
@@ -10,7 +11,7 @@ import type { JobLaunchCommand } from '../runners/start.js';
 
 /** For each datatype, Galaxy's metadata name for its index file, and the command that creates the index. */
 const INDEXES: Readonly<Record<string, { name: string; program: string; line: string }>> = {
-  bam: { name: 'bam_index', program: 'samtools', line: 'samtools index "$INDEX_FROM" "$INDEX_TO"' },
+  bam: { name: 'bam_index', program: 'samtools', line: 'samtools index -@ "$INDEX_THREADS" "$INDEX_FROM" "$INDEX_TO"' },
   cram: { name: 'cram_index', program: 'samtools', line: 'samtools index "$INDEX_FROM" "$INDEX_TO"' },
   vcf_bgzip: { name: 'tabix_index', program: 'bcftools', line: 'bcftools index -t -o "$INDEX_TO" "$INDEX_FROM"' },
   bcf: { name: 'bcf_index', program: 'bcftools', line: 'bcftools index -c -o "$INDEX_TO" "$INDEX_FROM"' },
@@ -35,6 +36,10 @@ function tabixIndex(sequence: number, start: number, end: number) {
 
 /** Total time allowed for indexing one run's outputs. There may be thousands, and the run's slot stays occupied. */
 const INDEXES_MS_MAX = 60 * 60 * 1000;
+
+/** Indexing is mostly decompression, which gets extra threads from this file size on. */
+const THREADED_BYTES_MIN = 16 * 2 ** 20;
+const THREADS_MAX = 4;
 
 export interface JobOutputFileIndexerOptions {
   /** Folder of the run. */
@@ -97,8 +102,9 @@ export class JobOutputFileIndexer {
     // Remove anything that the tool left at these paths, such as links.
     for (const path of [to, script]) await rm(path, { recursive: true, force: true });
     await writeFile(script, `command -v ${program} >/dev/null 2>&1 || exit 3\n${line}\n`, { mode: 0o600 });
+    const threads = (await stat(from)).size < THREADED_BYTES_MIN ? 0 : Math.min(THREADS_MAX, availableParallelism());
     const run = runLocalProcess(this.deps, {
-      ...start(script, { ...environment, INDEX_FROM: from, INDEX_TO: to }),
+      ...start(script, { ...environment, INDEX_FROM: from, INDEX_TO: to, INDEX_THREADS: String(threads) }),
       cwd: folder,
       stdoutFile: '/dev/null',
       stderrFile: '/dev/null',

@@ -30,10 +30,10 @@ export function createIdempotentBlobWriter(
   };
   return {
     put: (...source) => blobs.put(...source),
-    adopt: async (file) => {
+    adopt: async (file, signal, _onHashed, own) => {
       const before = stored.get(file);
       if (before !== undefined && blobs.has(before.blob) && !existsSync(file)) return before;
-      const ref = await blobs.adopt(file, undefined, (named) => note(file, named));
+      const ref = await blobs.adopt(file, signal, (named) => note(file, named), own);
       stored.set(file, ref);
       return ref;
     },

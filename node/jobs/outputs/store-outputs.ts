@@ -2,9 +2,9 @@
  * Moves the outputs that a handler collected into the blob store, and stores the list of discovered outputs
  * (discovered-list.ts). The handler has run an untrusted tool, so only files in the run's output folder are accepted.
  */
-import { sep } from 'node:path';
+import { join, sep } from 'node:path';
 import type { DatasetContentFile, JobOutcome } from '../../../protocol/account/entries.js';
-import type { BlobStore } from '../../../protocol/blobs/blob.js';
+import type { BlobStore, StampedManifest } from '../../../protocol/blobs/blob.js';
 import { formatSchemaProblem, validateWithSchema } from '../../../protocol/runtime/text/schema-messages.js';
 import { clipText, getJsonByteLength } from '../../data/datasets/outcome-size.js';
 import { getDeclaredRunOutputs } from '../dispatch/prepared-run.js';
@@ -14,7 +14,9 @@ import {
   type JobRunOutputResult,
   type JobRunResult,
   type JobRunSpec,
+  type UploadJobFileSpec,
 } from '../run-spec.js';
+import { extraFilesFolder } from './collect.js';
 import {
   type DiscoveredDataset,
   type DiscoveredOutputList,
@@ -46,7 +48,7 @@ export async function storeJobOutputsAsBlobs(
   const importer = new OutputImporter(
     deps.blobs,
     getJobRunFolderPaths(spec.folder).outputs,
-    spec.work.kind === 'fetch',
+    spec.work.kind === 'fetch' ? mapOutputsToSources(spec.work.items) : undefined,
   );
   const allowed = new Map(getDeclaredRunOutputs(spec).map((output) => [output.name, output.file]));
   const list: DiscoveredOutputList = { version: 1, datasets: [], collections: {}, files: {}, said: {} };
@@ -85,24 +87,39 @@ export async function storeJobOutputsAsBlobs(
   return { adopted, found: { blob, size } };
 }
 
+/** Maps an upload's output files to its source files, which stay until the outcome is durable and may be hard links. */
+function mapOutputsToSources(items: readonly UploadJobFileSpec[]): Map<string, string> {
+  const sources = new Map<string, string>();
+  for (const { output, source, extra = [] } of items) {
+    sources.set(output.file, source);
+    for (const { path, file } of extra) sources.set(join(extraFilesFolder(output.file), path), file);
+  }
+  return sources;
+}
+
 class OutputImporter {
   constructor(
     private readonly blobs: Pick<BlobStore, 'adopt'>,
     private readonly folder: string,
-    /** Whether linked outputs are allowed. Only for uploads: a tool could link to files that its user may not read. */
-    private readonly mayLink: boolean,
+    /** Set only for an upload, whose result can be trusted because no tool ran. */
+    private readonly uploadSources: ReadonlyMap<string, string> | undefined,
   ) {}
+
+  /** Whether linked outputs are allowed. Only for uploads: a tool could link to files that its user may not read. */
+  private get mayLink(): boolean {
+    return this.uploadSources !== undefined;
+  }
 
   isLinked({ linked }: Pick<JobRunOutputResult, 'linked'>): boolean {
     return this.mayLink && linked !== undefined;
   }
 
   async take(
-    output: Pick<JobRunOutputResult, 'file' | 'linked' | 'deferred' | 'extra' | 'metadataFiles'>,
+    output: Pick<JobRunOutputResult, 'file' | 'hashed' | 'linked' | 'deferred' | 'extra' | 'metadataFiles'>,
   ): Promise<StoredJobOutputContent> {
     const { linked, deferred, file = '' } = output;
     if (deferred) return { size: 0 };
-    const primary = linked && this.mayLink ? { linked, size: linked.size } : await this.adopt(file);
+    const primary = linked && this.mayLink ? { linked, size: linked.size } : await this.adopt(file, output.hashed);
     const more: DatasetContentFile[] = [];
     for (const { name, file } of output.metadataFiles ?? []) {
       more.push({ role: 'metadata', path: name, ...(await this.adopt(file)) });
@@ -138,11 +155,12 @@ class OutputImporter {
     };
   }
 
-  private adopt(file: string) {
+  private adopt(file: string, hashed?: StampedManifest) {
     if (!file.startsWith(this.folder + sep) || file.split(sep).includes('..')) {
       throw new Error("the job handler reported a file outside the run's output folder");
     }
-    return this.blobs.adopt(file);
+    const own = this.uploadSources && { hashed, otherName: this.uploadSources.get(file) };
+    return this.blobs.adopt(file, undefined, undefined, own);
   }
 }
 

@@ -65,7 +65,7 @@ export class PastedTextSpool {
     const texts = new Map<string, string | Uint8Array>();
     const fileOf = (source: UploadSource, name: string): FileSource => {
       if (source.kind === 'url') return source;
-      if (source.kind === 'file') return { kind: 'file', path: resolve(source.path) };
+      if (source.kind === 'file') return { ...source, path: resolve(source.path) };
       const path = join(this.folder, `${job}-${name}`);
       texts.set(path, source.text);
       return { kind: 'file', path };

@@ -21,6 +21,7 @@ import {
   unpackArchive,
 } from '../../formats/archives/archive.js';
 import { renderCompositeIndexPage } from '../../formats/datatypes/composite.js';
+import type { ContentScan } from '../../formats/datatypes/content-scan.js';
 import type { Datatypes } from '../../formats/datatypes/datatypes.js';
 import {
   download,
@@ -44,6 +45,7 @@ import {
 import { buildDeferredOutput, getUploadSourceAndHashes } from '../submit/deferred.js';
 import { convertUploadedFile } from './fetch.js';
 import { checkHashes, linkFileAsDataset } from './fetch-link.js';
+import { writeAndScan } from './scanned-write.js';
 import type { UploadSizeOptions } from './unpack-upload.js';
 
 export interface UploadJobDeps extends Pick<UrlDownloadDeps, 'resolve' | 'pauses'> {
@@ -134,9 +136,9 @@ class UploadRun {
         const linked = await linkFileAsDataset(this.deps, item, this.spec.limits.fileSources ?? []);
         return await this.recordResult(item, { ...linked, ...getUploadSourceAndHashes(item) });
       }
-      const serverName = await this.downloadItem(item, index);
+      const { serverName, scan } = await this.downloadItem(item, index);
       const naming = item.takesServerName && serverName !== undefined ? { label: serverName } : {};
-      const whole = await this.withExtra(item, `${unpacked}-extra`);
+      const whole = await this.withExtra({ ...item, scan }, `${unpacked}-extra`);
       if (item.archive === undefined) await this.convertItem(whole, { ...getUploadSourceAndHashes(item), ...naming });
       else for (const one of await this.extractItems(item, unpacked)) await this.convertItem(one);
     } catch (error) {
@@ -176,12 +178,13 @@ class UploadRun {
     this.found.push({ item, result: { ...result, file } });
   }
 
-  /** Downloads the item's files and checks its hashes. Returns the file name that the server suggests. */
-  private async downloadItem(item: UploadJobFileSpec, index: number): Promise<string | undefined> {
+  /** Downloads the item's files and checks its hashes. Returns its scan, and the name that the server suggests. */
+  private async downloadItem(item: UploadJobFileSpec, index: number) {
     const of = this.work.items.length > 1 ? `${index + 1} of ${this.work.items.length}, ` : '';
     let serverName: string | undefined;
+    let { scan } = item;
     if (item.remote) {
-      await this.download(item.remote, item.source, `${of}${item.name}`, {
+      scan = await this.download(item.remote, item.source, `${of}${item.name}`, {
         keepsGzip: item.output.extension.endsWith('.gz'),
         onName: (name) => {
           serverName = name;
@@ -191,7 +194,7 @@ class UploadRun {
     for (const { remote, file, path } of item.extra ?? [])
       if (remote) await this.download(remote, file, `${of}${path}`);
     await checkHashes(item.source, item.hashes);
-    return serverName;
+    return { serverName, scan };
   }
 
   private async download(
@@ -199,9 +202,11 @@ class UploadRun {
     target: string,
     shown: string,
     more: Pick<UrlDownloadOptions, 'keepsGzip' | 'onName'> = {},
-  ): Promise<void> {
-    if (remote.url.startsWith(INLINE_BASE64_URL_SCHEME))
-      return writeFile(target, Buffer.from(remote.url.slice(INLINE_BASE64_URL_SCHEME.length), 'base64'));
+  ): Promise<ContentScan | undefined> {
+    if (remote.url.startsWith(INLINE_BASE64_URL_SCHEME)) {
+      await writeFile(target, Buffer.from(remote.url.slice(INLINE_BASE64_URL_SCHEME.length), 'base64'));
+      return undefined;
+    }
     const { privateHosts = [], fileSources = [] } = this.spec.limits;
     const { bytesMax, minFreeBytes = 0 } = this.limits;
     const onProgress = (arrived: number, size: number | undefined) => {
@@ -229,7 +234,7 @@ class UploadRun {
         const bytes = isFileSourceUri(remote.url)
           ? readFromFileSource(this.deps, parseFileSourceUri(fileSources, remote.url), options)
           : download(this.deps, remote, { ...options, ...more, privateHosts });
-        return await writeWithSpaceCheck(bytes, target, this.limits);
+        return await writeAndScan(bytes, target, this.limits);
       } catch (error) {
         if (!(error instanceof UnresumableDownloadError) || tries >= DOWNLOADS_MAX) throw error;
       }

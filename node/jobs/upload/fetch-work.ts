@@ -27,6 +27,7 @@ export function buildUploadWorkload(
       toPosixLines,
       spaceToTab,
       autoDecompress,
+      ...(file.source.kind === 'file' && file.source.scan ? { scan: file.source.scan } : {}),
       ...(remote === undefined ? {} : { remote }),
       ...(file.info === undefined ? {} : { info: file.info }),
       ...(extra === undefined ? {} : { extra }),

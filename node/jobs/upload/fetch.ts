@@ -9,7 +9,9 @@ import { constants, createReadStream } from 'node:fs';
 import { copyFile, link, mkdir, open, rm, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
+import { getFileStamp } from '../../../protocol/blobs/manifest-hasher.js';
 import { assertNotTruncated, hasBgzfEndMarker, isBgzf } from '../../formats/archives/decompress.js';
+import { type ContentScan, scanFile } from '../../formats/datatypes/content-scan.js';
 import type { Datatypes, FileLineCountingLimits } from '../../formats/datatypes/datatypes.js';
 import { stripCompressionSuffix } from '../../formats/datatypes/inspect.js';
 import { type LeadingFileBytes, readDecompressedPrefix, readLeadingFileBytes } from '../../formats/datatypes/prefix.js';
@@ -21,10 +23,17 @@ import {
   transcodeToUtf8,
 } from '../../formats/datatypes/text-encoding.js';
 import {
-  getFormatMismatchWarning,
-  getTruncationWarnings,
-  getUploadWarnings,
-} from '../../formats/datatypes/upload-warnings.js';
+  findTruncationWarnings,
+  type LineEndingAndEncodingScan,
+  LineEndingAndSpaceNormalizer,
+  lastLines,
+  scanLineEndingsAndEncoding,
+  TEXT_TAIL_BYTES,
+  type TextEnding,
+  TextTailBuffer,
+  type TruncationWarnings,
+} from '../../formats/datatypes/text-lines.js';
+import { getFormatMismatchWarning, getUploadWarnings } from '../../formats/datatypes/upload-warnings.js';
 import { isOutOfSpaceError, writeWithSpaceCheck } from '../disk-space.js';
 import {
   describeJobOutputError,
@@ -36,15 +45,14 @@ import {
 import { isSafeRelativePath } from '../outputs/work-files.js';
 import type { JobRunOutputResult, UploadJobFileSpec } from '../run-spec.js';
 import { checkDeclaredDatatype, isTextType, warnAboutNulCharacters } from './datatype-check.js';
+import { writeAndScan } from './scanned-write.js';
 import { isCsvSraManifest, readSraManifestAsTabular } from './sra-manifest.js';
 import {
-  type LineEndingAndEncodingScan,
-  LineEndingAndSpaceNormalizer,
-  lastLines,
-  scanLineEndingsAndEncoding,
-  TextTailBuffer,
-} from './text-lines.js';
-import { removeUnpackedUploadFiles, type UploadSizeOptions, unpackUpload } from './unpack-upload.js';
+  type DecompressedUpload,
+  removeUnpackedUploadFiles,
+  type UploadSizeOptions,
+  unpackUpload,
+} from './unpack-upload.js';
 
 /** Number of leading bytes inspected to detect whether a file is text, and its encoding. */
 const PROBE_BYTES = 64 * 1024;
@@ -89,7 +97,8 @@ async function convert(
   options: UploadSizeOptions,
 ): Promise<JobRunOutputResult> {
   const { output } = item;
-  if ((await stat(item.source)).size === 0) {
+  const source = await stat(item.source);
+  if (source.size === 0) {
     await linkOrCopy(item.source, output.file);
     return inspectOutput(deps, output, infoText(item, ['The uploaded file is empty.']));
   }
@@ -98,25 +107,39 @@ async function convert(
     const page = await inspectOutput(deps, output, infoText(item, []));
     return item.baseName === undefined ? page : { ...page, metadata: { ...page.metadata, base_name: item.baseName } };
   }
-  const { file, packing, notes } = await unpackUpload(deps, item, options);
+  const current = item.scan?.hashed.stamp === getFileStamp(source) ? item.scan : undefined;
+  const unpacked = await unpackUpload(deps, { ...item, scan: current }, options);
+  const { file, packing, notes } = unpacked;
   const head = packing
     ? await readDecompressedPrefix(file, packing, PROBE_BYTES)
     : await readLeadingFileBytes(file, PROBE_BYTES);
   if (head !== undefined) notes.push(...checkDeclaredDatatype(deps, item, head));
-  if (packing === undefined) notes.push(...(await writeUncompressed(deps, item, file, options)));
-  else await linkOrCopy(file, output.file);
+  const written = packing === undefined ? await writeUncompressed(deps, item, unpacked, options) : undefined;
+  if (written === undefined) await linkOrCopy(file, output.file);
+  else notes.push(...written.notes);
+  const { scan } = written ?? unpacked;
   const bytesMax = Math.min(options.bytesMax, READ_BYTES + READ_RATIO * (await stat(output.file)).size);
-  const end = new TextTailBuffer(PROBE_BYTES);
-  const limits: FileLineCountingLimits = { countedBytesMax: options.bytesMax, decompressedBytesMax: bytesMax };
+  const end = new TextTailBuffer();
+  const limits: FileLineCountingLimits = {
+    countedBytesMax: options.bytesMax,
+    decompressedBytesMax: bytesMax,
+    counted: scan?.counted,
+  };
   if (packing !== undefined) limits.onText = (part) => end.add(part);
-  const { fault, ...seen } = await inspectOutput(deps, output, '', limits);
+  const { fault, ...seen } = await inspectOutput(
+    deps,
+    { ...output, extension: written?.extension ?? output.extension },
+    '',
+    limits,
+  );
   if (fault !== undefined) throw new Error(fault);
   // Without a line count, the inspection did not reach the end of the file, so check its integrity separately.
-  if (packing !== undefined && seen.metadata.data_lines === undefined) {
+  if (packing !== undefined && seen.metadata.data_lines === undefined && scan?.ending === undefined) {
     await assertNotTruncated(output.file, packing, bytesMax);
   }
-  if (packing !== undefined) notes.push(...(await compressedFileWarnings(deps, item, seen, head, end)));
-  return { ...seen, info: infoText(item, [seen.info, ...notes]) };
+  if (packing !== undefined)
+    notes.push(...(await compressedFileWarnings(deps, item, seen, head, scan?.ending ?? end.ending())));
+  return { ...seen, ...(scan && { hashed: scan.hashed }), info: infoText(item, [seen.info, ...notes]) };
 }
 
 async function storeExtraFiles(
@@ -150,13 +173,21 @@ function infoText({ info }: Pick<UploadJobFileSpec, 'info'>, notes: readonly str
   return [info ?? '', ...notes].filter((line) => line !== '').join('\n');
 }
 
-/** Writes an uncompressed file to its output, converting text as requested. Returns warnings for the user. */
+interface WrittenOutput {
+  /** Warnings for the user. */
+  notes: string[];
+  scan: ContentScan | undefined;
+  /** The datatype, if it is known by now. */
+  extension?: string;
+}
+
+/** Writes an uncompressed file to its output, converting text as requested. */
 async function writeUncompressed(
   deps: { datatypes: Datatypes },
   item: UploadJobFileSpec,
-  file: string,
+  { file, scan: arrived }: DecompressedUpload,
   options: UploadSizeOptions,
-): Promise<string[]> {
+): Promise<WrittenOutput> {
   const { output, toPosixLines, spaceToTab } = item;
   const isAuto = isAutoDetectExtension(output.extension);
   const probe = await readLeadingFileBytes(file, PROBE_BYTES);
@@ -164,42 +195,42 @@ async function writeUncompressed(
   const notes: string[] = [];
   if (form === undefined) {
     await linkOrCopy(file, output.file);
-    return isAuto || isTextType(deps, output.extension) ? warnAboutNulCharacters(probe) : [];
+    return { notes: isAuto || isTextType(deps, output.extension) ? warnAboutNulCharacters(probe) : [], scan: arrived };
   }
   const isWide = form.encoding !== 'utf-8';
   // Treat UTF-16 and UTF-32 as text without sniffing, which only works on UTF-8.
-  const isText = isAuto
-    ? isWide || isTextType(deps, await deps.datatypes.sniff(file))
-    : isTextType(deps, output.extension);
-  if (!isText) {
+  let extension = !isAuto ? output.extension : isWide ? 'txt' : await deps.datatypes.sniff(file);
+  if (!isTextType(deps, extension)) {
     await linkOrCopy(file, output.file);
-    return notes;
+    return { notes, scan: arrived, extension };
   }
   const { size } = await stat(file);
   const end = !isWide && (await lastByte(file)) === DOS_EOF_BYTE ? size - 1 : size;
-  const scan: LineEndingAndEncodingScan = isWide
+  const hasMarks = form.markBytes > 0 || end < size;
+  let scan = isWide || hasMarks ? arrived : (arrived ?? (await scanFile(file, options.signal)));
+  const lines: LineEndingAndEncodingScan = isWide
     ? { hasOtherLineEnds: true, isOpen: false }
-    : await scanLineEndingsAndEncoding(file, form.markBytes, end);
-  const isOther = scan.hasOtherLineEnds || form.markBytes > 0 || end < size;
-  if (isCsvSraManifest(item, probe.bytes)) {
-    await writeWithSpaceCheck(readSraManifestAsTabular(file, form), output.file, options);
+    : (!hasMarks && scan?.lines) || (await scanLineEndingsAndEncoding(file, form.markBytes, end));
+  const isRunTable = isCsvSraManifest(item, probe.bytes);
+  const isNormalised = spaceToTab || (toPosixLines && (lines.hasOtherLineEnds || hasMarks));
+  if (isRunTable) {
+    scan = await writeAndScan(readSraManifestAsTabular(file, form), output.file, options);
     notes.push('The run table was converted from CSV.');
-  } else if (spaceToTab || (toPosixLines && isOther)) {
+  } else if (isNormalised) {
     const bytes = createReadStream(file, { end: Math.max(0, end - 1), highWaterMark: 256 * 1024 });
-    await pipeline(
+    scan = await pipeline(
       toPosixLines ? transcodeToUtf8(bytes, form) : bytes,
       new LineEndingAndSpaceNormalizer({ posix: toPosixLines, tabs: spaceToTab }),
-      (lines) => writeWithSpaceCheck(lines, output.file, options),
+      (converted) => writeAndScan(converted, output.file, options),
       { signal: options.signal },
     );
   } else await linkOrCopy(file, output.file);
-  notes.push(...encodingNotes(form, toPosixLines, scan));
-  const written = await readLeadingFileBytes(output.file);
-  const sniffed = await deps.datatypes.sniff(output.file);
-  const extension = isAuto ? sniffed : output.extension;
-  const lines = lastLines(await endBytes(output.file, PROBE_BYTES), PROBE_BYTES);
-  notes.push(...textNotes(deps, item, { head: written, extension, end: lines, isOpen: scan.isOpen }));
-  return notes;
+  notes.push(...encodingNotes(form, toPosixLines, lines));
+  if (isAuto && (isWide || isRunTable || isNormalised)) extension = await deps.datatypes.sniff(output.file);
+  const head = await readLeadingFileBytes(output.file);
+  const tail = lastLines(await endBytes(output.file, TEXT_TAIL_BYTES), TEXT_TAIL_BYTES);
+  notes.push(...textNotes(deps, item, { head, extension, truncation: findTruncationWarnings(tail, lines.isOpen) }));
+  return { notes, scan, extension };
 }
 
 const FORMATS = [
@@ -214,17 +245,15 @@ interface TextSample {
   /** The beginning of the text. */
   head: LeadingFileBytes;
   extension: string;
-  /** The last lines of the text, if they were read. */
-  end: string | undefined;
-  /** Whether the uploaded text's last line had no line ending. */
-  isOpen: boolean;
+  /** Undefined if the end of the text was not read. */
+  truncation: TruncationWarnings | undefined;
 }
 
 /** Returns warnings about unexpected content in a text file, compressed or not. */
 function textNotes(
   deps: { datatypes: Datatypes },
   { name }: UploadJobFileSpec,
-  { head, end, isOpen, ...seen }: TextSample,
+  { head, truncation, ...seen }: TextSample,
 ) {
   const text = decodeFileStartAsText(head.bytes);
   const extension = stripCompressionSuffix(seen.extension);
@@ -234,7 +263,7 @@ function textNotes(
   if (mismatch !== undefined) return [mismatch];
   const notes = getUploadWarnings({ text, truncated: head.truncated, extension, name });
   const kind = format === 'reads' ? format : kinds.includes('tabular') ? 'table' : undefined;
-  if (kind !== undefined && end !== undefined) notes.push(...getTruncationWarnings(end, kind, isOpen));
+  if (kind !== undefined && truncation !== undefined) notes.push(...truncation[kind]);
   return notes;
 }
 
@@ -244,7 +273,7 @@ async function compressedFileWarnings(
   item: UploadJobFileSpec,
   { extension, metadata }: Pick<JobRunOutputResult, 'extension' | 'metadata'>,
   head: LeadingFileBytes | undefined,
-  end: TextTailBuffer,
+  end: TextEnding,
 ): Promise<string[]> {
   const { file } = item.output;
   const notes: string[] = [];
@@ -266,7 +295,7 @@ async function compressedFileWarnings(
     );
   }
   const isSeen = metadata.data_lines !== undefined;
-  notes.push(...textNotes(deps, item, { head, extension, end: isSeen ? end.lines() : undefined, isOpen: end.isOpen }));
+  notes.push(...textNotes(deps, item, { head, extension, truncation: isSeen ? end.truncation : undefined }));
   return notes;
 }
 

@@ -22,7 +22,7 @@ export interface UploadSourceAccessHooks {
   /** Throws unless the sender may read this node's file sources. */
   requireFileSourceAccess(): void;
   /** Takes ownership of the uploaded file that the request sent, or referred to, at this index. */
-  claimFile(index: number): Promise<Pick<UploadedFile, 'path' | 'name'>>;
+  claimFile(index: number): Promise<Pick<UploadedFile, 'path' | 'name' | 'scan'>>;
 }
 
 /**
@@ -51,7 +51,7 @@ export async function resolveUpload(
   const resolved = async (source: PlannedUploadSource): Promise<{ source: UploadSource; name?: string }> => {
     if (source.kind !== 'upload') return { source };
     const file = await request.claimFile(source.index);
-    return { source: { kind: 'file', path: file.path }, name: file.name };
+    return { source: { kind: 'file', path: file.path, ...(file.scan && { scan: file.scan }) }, name: file.name };
   };
   for (const [index, one] of planned.entries()) {
     const { extra = [], place, folders: _folders, link: _link, isDeferred: _isDeferred, ...item } = one;

@@ -7,20 +7,23 @@ import { Transform } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { decompressFile, type StreamCompression } from '../../formats/archives/decompress.js';
 import { readFirstZipFile, summarizeZip } from '../../formats/archives/zip.js';
+import type { ContentScan } from '../../formats/datatypes/content-scan.js';
 import type { Datatypes } from '../../formats/datatypes/datatypes.js';
 import { stripCompressionSuffix } from '../../formats/datatypes/inspect.js';
 import { detectCompression, readLeadingFileBytes } from '../../formats/datatypes/prefix.js';
 import { isKeptCompressed } from '../../formats/datatypes/sniffing/sniff-sample.js';
-import { type DiskSpaceCheckOptions, writeWithSpaceCheck } from '../disk-space.js';
+import type { DiskSpaceCheckOptions } from '../disk-space.js';
 import { isAutoDetectExtension } from '../outputs/collect.js';
 import type { UploadJobFileSpec } from '../run-spec.js';
 import { isTextType } from './datatype-check.js';
+import { writeAndScan } from './scanned-write.js';
 
 export interface DecompressedUpload {
   /** Path of the file that becomes the dataset: the upload itself, or a temporary file next to the output. */
   file: string;
   /** The file's compression format, if it is deliberately left compressed. */
   packing: StreamCompression | undefined;
+  scan: ContentScan | undefined;
   notes: string[];
 }
 
@@ -65,7 +68,7 @@ export async function unpackUpload(
   options: UploadSizeOptions,
 ): Promise<DecompressedUpload> {
   const notes: string[] = [];
-  let file = item.source;
+  let { source: file, scan } = item;
   for (let layer = 0; layer < LAYERS_MAX; layer++) {
     const head = (await readLeadingFileBytes(file, HEAD_BYTES)).bytes;
     const packing = detectCompression(head);
@@ -76,15 +79,15 @@ export async function unpackUpload(
         : undefined;
     if (content === undefined) {
       notes.push(...misnamedNotes(item), ...archiveNotes(deps, item, head));
-      return { file, packing: undefined, notes };
+      return { file, packing: undefined, scan, notes };
     }
-    if (content === 'kept') return { file, packing: packing === 'xz' ? undefined : packing, notes };
+    if (content === 'kept') return { file, packing: packing === 'xz' ? undefined : packing, scan, notes };
     const target = `${item.output.file}.plain${layer}`;
-    await write(content, target, options);
+    scan = await write(content, target, options);
     if (file !== item.source) await rm(file, { force: true });
     file = target;
   }
-  return { file, packing: undefined, notes };
+  return { file, packing: undefined, scan, notes };
 }
 
 /** Removes the temporary files that `unpackUpload` created. */
@@ -167,7 +170,11 @@ function isZip(head: Buffer): boolean {
   return ['PK\u0003\u0004', 'PK\u0005\u0006'].includes(head.toString('latin1', 0, 4));
 }
 
-async function write(content: AsyncIterable<Buffer>, target: string, options: UploadSizeOptions): Promise<void> {
+async function write(
+  content: AsyncIterable<Buffer>,
+  target: string,
+  options: UploadSizeOptions,
+): Promise<ContentScan | undefined> {
   const { bytesMax, signal } = options;
   let bytes = 0;
   const limiter = new Transform({
@@ -177,5 +184,5 @@ async function write(content: AsyncIterable<Buffer>, target: string, options: Up
       else done(null, chunk);
     },
   });
-  await pipeline(content, limiter, (bounded) => writeWithSpaceCheck(bounded, target, options), { signal });
+  return pipeline(content, limiter, (bounded) => writeAndScan(bounded, target, options), { signal });
 }

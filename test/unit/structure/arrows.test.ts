@@ -166,7 +166,12 @@ const RESTRICTED_LIBRARIES: [name: string, places: string[]][] = [
   ['@fastify/*', ['node/api/', 'node/web/', 'coordinator/http/', 'coordinator/dashboard/']],
   [
     '@tus/*',
-    ['node/data/uploads/uploads.ts', 'node/data/uploads/upload-transfer.ts', 'node/data/uploads/upload-handover.ts'],
+    [
+      'node/data/uploads/uploads.ts',
+      'node/data/uploads/tus-adapter.ts',
+      'node/data/uploads/upload-transfer.ts',
+      'node/data/uploads/upload-handover.ts',
+    ],
   ],
   ['@node-rs/*', ['node/accounts/auth/passwords.ts', 'coordinator/directory/sign-in.ts']],
   // Only these files start other processes.

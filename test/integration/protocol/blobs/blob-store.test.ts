@@ -195,6 +195,20 @@ describe('adopting an existing file', () => {
     expect(await stat(fixture.blobs.path(blob))).toMatchObject({ nlink: 1 });
   });
 
+  it.each([
+    [['own'], true],
+    [['unknown'], false],
+    [['own', 'unknown'], false],
+  ])('moves a large file with the other links %j only if the caller named them all', async (names, isMoved) => {
+    await writeFile(source(), generateTestBytes(MiB));
+    const { ino } = await stat(source());
+    for (const name of names) await link(source(), join(fixture.root, name));
+    const own = { otherName: join(fixture.root, 'own'), hashed: { manifest: '', stamp: 'outdated' } };
+    const { blob } = await fixture.blobs.adopt(source(), undefined, undefined, own);
+    expect((await stat(fixture.blobs.path(blob))).ino === ino).toBe(isMoved);
+    expect(blob).toBe((await putTestBlob(fixture.blobs, generateTestBytes(MiB))).blob);
+  });
+
   it("rejects symbolic links, folders, missing files and the store's own files", async () => {
     await writeFile(source(), 'x');
     await symlink(source(), join(fixture.root, 'a-link'));

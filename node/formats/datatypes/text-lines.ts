@@ -2,10 +2,14 @@
 import { isUtf8 } from 'node:buffer';
 import { createReadStream } from 'node:fs';
 import { Transform, type TransformCallback } from 'node:stream';
-import { getCompleteUtf8Length } from '../../formats/datatypes/text-encoding.js';
+import { type CountedText, LineCounter } from './line-counts.js';
+import { getCompleteUtf8Length } from './text-encoding.js';
+import { getTruncationWarnings } from './upload-warnings.js';
 
 const LF = 0x0a;
 const CR = 0x0d;
+/** Number of trailing bytes in which a text's last lines are looked for. */
+export const TEXT_TAIL_BYTES = 64 * 1024;
 
 export interface LineEndingAndEncodingScan {
   /** Whether any line ends with something other than a single LF, or the last line is unterminated. */
@@ -22,28 +26,63 @@ export async function scanLineEndingsAndEncoding(
   from: number,
   to: number,
 ): Promise<LineEndingAndEncodingScan> {
-  let hasReturns = false;
-  let last = LF;
-  let line = 1;
-  let notUtf8InLine: number | undefined;
-  let rest = Buffer.alloc(0);
-  const source = createReadStream(file, { start: from, end: Math.max(from, to - 1), highWaterMark: 1024 * 1024 });
+  const scanner = new TextScanner();
   if (to > from) {
-    for await (const chunk of source as AsyncIterable<Buffer>) {
-      hasReturns ||= chunk.includes(CR);
-      last = chunk[chunk.length - 1] as number;
-      if (notUtf8InLine !== undefined) continue;
-      const bytes = rest.length > 0 ? Buffer.concat([rest, chunk]) : chunk;
-      const whole = bytes.subarray(0, getCompleteUtf8Length(bytes));
-      rest = Buffer.from(bytes.subarray(whole.length));
-      if (isUtf8(whole)) line += linesIn(whole);
-      else notUtf8InLine = line + linesIn(whole.subarray(0, firstInvalidLineStart(whole)));
-    }
+    for await (const chunk of createReadStream(file, { start: from, end: to - 1, highWaterMark: 1024 * 1024 }))
+      scanner.add(chunk);
   }
-  // An incomplete character at the end is invalid UTF-8.
-  if (rest.length > 0) notUtf8InLine ??= line;
-  const isOpen = last !== LF && last !== CR;
-  return { hasOtherLineEnds: hasReturns || isOpen, isOpen, ...(notUtf8InLine === undefined ? {} : { notUtf8InLine }) };
+  return scanner.end().lines;
+}
+
+/** Counts the lines of a streamed text, and checks its line endings and encoding. */
+export class TextScanner {
+  size = 0;
+  private readonly counter = new LineCounter();
+  private hasReturns = false;
+  private last = LF;
+  private notUtf8InLine: number | undefined;
+  /** The start of a character that continues in the next chunk. */
+  private rest = Buffer.alloc(0);
+
+  add(chunk: Buffer): void {
+    this.size += chunk.length;
+    this.hasReturns ||= chunk.includes(CR);
+    this.last = chunk.at(-1) ?? this.last;
+    if (this.notUtf8InLine === undefined) {
+      const bytes = this.rest.length > 0 ? Buffer.concat([this.rest, chunk]) : chunk;
+      const whole = bytes.subarray(0, getCompleteUtf8Length(bytes));
+      this.rest = Buffer.from(bytes.subarray(whole.length));
+      if (!isUtf8(whole)) this.notUtf8InLine = this.counter.nextLine + countValidLines(whole);
+    }
+    this.counter.add(chunk);
+  }
+
+  end(): { lines: LineEndingAndEncodingScan; counted: CountedText } {
+    const { counter, size, last } = this;
+    // An incomplete character at the end is invalid UTF-8.
+    const notUtf8InLine = this.notUtf8InLine ?? (this.rest.length > 0 ? counter.nextLine : undefined);
+    const isOpen = last !== LF && last !== CR;
+    return {
+      lines: {
+        hasOtherLineEnds: this.hasReturns || isOpen,
+        isOpen,
+        ...(notUtf8InLine === undefined ? {} : { notUtf8InLine }),
+      },
+      counted: { size, counts: counter.end(), samComments: counter.countStartingWith('@') },
+    };
+  }
+}
+
+/** The warnings that a text's last lines cause, for each kind of text that it may turn out to be. */
+export type TruncationWarnings = Record<'reads' | 'table', string[]>;
+
+export interface TextEnding {
+  hasReturns: boolean;
+  truncation: TruncationWarnings;
+}
+
+export function findTruncationWarnings(end: string, isOpen: boolean): TruncationWarnings {
+  return { reads: getTruncationWarnings(end, 'reads', isOpen), table: getTruncationWarnings(end, 'table', isOpen) };
 }
 
 /** Retains the tail of a streamed text, and records whether it contains carriage returns. */
@@ -51,7 +90,7 @@ export class TextTailBuffer {
   hasReturns = false;
   private tail = Buffer.alloc(0);
 
-  constructor(private readonly bytesMax: number) {}
+  constructor(private readonly bytesMax = TEXT_TAIL_BYTES) {}
 
   add(bytes: Uint8Array): void {
     this.hasReturns ||= bytes.includes(CR);
@@ -64,6 +103,10 @@ export class TextTailBuffer {
     return lastLines(this.tail, this.bytesMax);
   }
 
+  ending(): TextEnding {
+    return { hasReturns: this.hasReturns, truncation: findTruncationWarnings(this.lines(), this.isOpen) };
+  }
+
   get isOpen(): boolean {
     return this.tail.length > 0 && this.tail.at(-1) !== LF && this.tail.at(-1) !== CR;
   }
@@ -74,18 +117,15 @@ export function lastLines(bytes: Buffer, bytesMax: number): string {
   return bytes.subarray(bytes.length < bytesMax ? 0 : bytes.indexOf(LF) + 1).toString('utf8');
 }
 
-function linesIn(bytes: Buffer): number {
+/** Returns the number of lines before the first one that is not valid UTF-8. */
+function countValidLines(bytes: Buffer): number {
   let lines = 0;
-  for (let at = bytes.indexOf(LF); at >= 0; at = bytes.indexOf(LF, at + 1)) lines += 1;
-  return lines;
-}
-
-/** Returns the offset of the first line that is not valid UTF-8. */
-function firstInvalidLineStart(bytes: Buffer): number {
   let at = 0;
-  for (let end = bytes.indexOf(LF); end >= 0 && isUtf8(bytes.subarray(at, end)); end = bytes.indexOf(LF, at))
+  for (let end = bytes.indexOf(LF); end >= 0 && isUtf8(bytes.subarray(at, end)); end = bytes.indexOf(LF, at)) {
     at = end + 1;
-  return at;
+    lines += 1;
+  }
+  return lines;
 }
 
 /** Stream that optionally converts line endings to LF, and runs of blanks to single tabs. */
@@ -99,9 +139,15 @@ export class LineEndingAndSpaceNormalizer extends Transform {
   }
 
   override _transform(chunk: Buffer, _encoding: BufferEncoding, done: TransformCallback): void {
+    if (!this.how.tabs && !this.afterCr && !chunk.includes(CR)) {
+      this.last = chunk.at(-1) ?? this.last;
+      done(null, chunk);
+      return;
+    }
     const out = Buffer.allocUnsafe(chunk.length);
     let length = 0;
-    for (const byte of chunk) {
+    for (let at = 0; at < chunk.length; at++) {
+      const byte = chunk[at] as number;
       let put = byte;
       if (this.how.posix) {
         if (byte === 0x0a && this.afterCr) {
