@@ -3,9 +3,12 @@
 import { type Command, Option } from 'commander';
 import { benchSecondHolderWait } from '../bench-confirm.js';
 import { benchDownload } from '../bench-download.js';
+import { benchIngest, type IngestBenchOptions } from '../bench-ingest.js';
 import { benchReplicationInterference } from '../bench-interfere.js';
 import { benchTransfer } from '../bench-transfer.js';
 import { benchWan, WAN_BENCH_PARTS, type WanBenchOptions } from '../bench-wan.js';
+import { INGEST_FILE_KINDS } from '../ingest/files.js';
+import { INGEST_TRANSPORTS } from '../ingest/send.js';
 import { getBenchMachineInfo } from '../machine.js';
 import { alignTableCells } from '../rows.js';
 import {
@@ -19,6 +22,29 @@ import {
 } from './common.js';
 
 export function addDataBenchmarks(program: Command): void {
+  addBenchmark(program, 'ingest')
+    .description("Upload large files and collect a tool's large output; compare with a bare server, gzip and samtools.")
+    .option('--mb <size>', 'size of each file; three times as much disk space is needed', parseCount, 1000)
+    .addOption(
+      new Option('--only <files...>', 'use only these files; fastq_gz includes the collection').choices(
+        INGEST_FILE_KINDS,
+      ),
+    )
+    .addOption(
+      new Option('--via <transport>', 'TUS in 10 MB chunks or in one request, a multipart form, or a URL')
+        .choices(INGEST_TRANSPORTS)
+        .default('chunks'),
+    )
+    .option('--typed', 'declare the datatype instead of having it detected')
+    .option('--no-floor', 'measure only the node')
+    .option('--folder <path>', 'folder for the files; its disk affects the results')
+    .addHelpText('after', '\nExample:\n  npm run bench -- ingest --mb 10000 --runs 1 --only fastq --no-floor')
+    .action(async (options: CommonOptions & Omit<IngestBenchOptions, 'say' | 'signal'>): Promise<void> => {
+      const machine = getBenchMachineInfo();
+      const report = await benchIngest({ ...options, say, signal: interrupted.signal });
+      printReport({ bench: 'ingest', machine, ...report }, options);
+    });
+
   addBenchmark(program, 'transfer')
     .description('Transfer one large file and many small ones between two processes; compare with rsync and Syncthing.')
     .option('--only <cases...>', 'ours, rsync, syncthing, holders')

@@ -35,12 +35,17 @@ export function getSingleCoreLauncher(): string[] | undefined {
 
 /** Starts a node, runs `work`, and stops the node gracefully. */
 export async function withNode<T>(
-  { folder, signal, launcher = [] }: { folder: string; signal: AbortSignal; launcher?: string[] | undefined },
+  {
+    folder,
+    signal,
+    launcher = [],
+    more = [],
+  }: { folder: string; signal: AbortSignal; launcher?: string[] | undefined; more?: string[] },
   work: (node: MeasuredNodeProcess, startMs: number) => Promise<T>,
 ): Promise<T> {
   signal.throwIfAborted();
   const from = systemClock.monotonic();
-  const program = spawnProgram('galaxy-node', buildNodeStartArguments({ folder, listen: ADDRESS }), { launcher });
+  const program = spawnProgram('galaxy-node', buildNodeStartArguments({ folder, listen: ADDRESS, more }), { launcher });
   const interrupt = () => void program.killGroup();
   signal.addEventListener('abort', interrupt);
   try {
