@@ -23,10 +23,15 @@ const SLOT_LENGTH = 3;
  */
 export class BlobSizeTotal {
   bytes = 0;
-  private slots = new Int32Array(4 * SLOT_LENGTH);
+  private slots: Int32Array;
   /** The size that was added to `bytes` for each slot. */
-  private sizes = new Float64Array(4);
+  private sizes: Float64Array;
   private used = 0;
+
+  constructor(expectedBlobs = 0) {
+    this.sizes = new Float64Array(2 ** Math.ceil(Math.log2(2 * expectedBlobs + 4)));
+    this.slots = new Int32Array(this.sizes.length * SLOT_LENGTH);
+  }
 
   /** Adds a dataset's files, or subtracts files that were added before. */
   count(files: readonly BlobSuffixAndSize[] | undefined, by: 1 | -1): void {

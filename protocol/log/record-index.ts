@@ -182,7 +182,7 @@ export class AccountRecordIndex {
 
   private allUses(): UsageCounts {
     if (!this.uses) {
-      this.uses = { blobs: new BlobSizeTotal(), tags: new Map() };
+      this.uses = { blobs: new BlobSizeTotal(this.entriesOf('dataset').length), tags: new Map() };
       for (const kind of TAGGED_RECORD_KINDS) for (const one of this.entriesOf(kind)) countUses(this.uses, one, 1);
     }
     return this.uses;

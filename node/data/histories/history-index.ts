@@ -68,7 +68,7 @@ export class HistoryIndex {
   private readonly totals = createEmptyHistoryTotals();
   private readonly blocks = new HistoryIndexRowsByHidBlock();
   private readonly rows: { [K in HistoryIndexRow['kind']]: ItemRows<HistoryItemSummariesByKind[K]> };
-  private readonly blobs = new BlobSizeTotal();
+  private readonly blobs: BlobSizeTotal;
 
   constructor(
     private readonly deps: HistoryIndexDeps,
@@ -80,6 +80,7 @@ export class HistoryIndex {
       dataset: new ItemRows(view.changes?.listItems(history, 'dataset')),
       collection: new ItemRows(view.changes?.listItems(history, 'collection')),
     };
+    this.blobs = new BlobSizeTotal(this.rows.dataset.list?.length);
     this.backlog = new AccountRecordReindexQueue(
       [
         {

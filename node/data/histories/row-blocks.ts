@@ -150,24 +150,35 @@ function summaryOf(block: Block): Summary {
   if (block.summary !== undefined) return block.summary;
   const first = block.rows[0] as HistoryIndexRow;
   const { groups, ends }: Summary = { groups: [], ends: { hid: [first, first], updatedAt: [first, first] } };
+  const groupsByFlags: Summary['groups'] = new Array(16);
+  let [earliest, latest] = [first.updatedAt, first.updatedAt];
   for (const row of block.rows) {
-    if (row.hid < ends.hid[0].hid) ends.hid[0] = row;
-    if (row.hid > ends.hid[1].hid) ends.hid[1] = row;
-    if (row.updatedAt < ends.updatedAt[0].updatedAt) ends.updatedAt[0] = row;
-    if (row.updatedAt > ends.updatedAt[1].updatedAt) ends.updatedAt[1] = row;
-    const group = groups.find(({ sample }) => areAlike(sample, row));
-    if (group === undefined) groups.push({ sample: row, count: 1, size: row.size });
-    else {
-      group.count += 1;
-      group.size += row.size;
+    const { hid, updatedAt, size } = row;
+    if (hid < ends.hid[0].hid) ends.hid[0] = row;
+    if (hid > ends.hid[1].hid) ends.hid[1] = row;
+    if (updatedAt < earliest) {
+      earliest = updatedAt;
+      ends.updatedAt[0] = row;
+    } else if (updatedAt > latest) {
+      latest = updatedAt;
+      ends.updatedAt[1] = row;
     }
+    const flags = encodeKindAndFlags(row);
+    let group = groupsByFlags[flags];
+    if (group === undefined) {
+      group = { sample: row, count: 0, size: 0 };
+      groupsByFlags[flags] = group;
+      groups.push(group);
+    }
+    group.count += 1;
+    group.size += size;
   }
   block.summary = { groups, ends };
   return block.summary;
 }
 
-function areAlike(a: HistoryIndexRow, b: HistoryIndexRow): boolean {
-  return a.kind === b.kind && a.deleted === b.deleted && a.visible === b.visible && a.purged === b.purged;
+function encodeKindAndFlags({ kind, deleted, visible, purged }: HistoryIndexRow): number {
+  return (kind === 'dataset' ? 8 : 0) + (deleted ? 4 : 0) + (visible ? 2 : 0) + (purged ? 1 : 0);
 }
 
 function idsByState(rows: readonly HistoryIndexRow[]): Partial<Record<DatasetState, string[]>> {

@@ -13,6 +13,7 @@ import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { createDeferred, type Deferred } from '../../../protocol/runtime/waiting/deferred.js';
 import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
 import type { HeldAccountLeases } from '../../accounts/held-leases.js';
+import { giveFirstPageHeadStart } from './head-start.js';
 import { accountHomeErrors } from './home-errors.js';
 import type { AccountLogFromHoldersFetcher } from './log-collector.js';
 import type { RemoteLogEntryMerger } from './merges.js';
@@ -188,6 +189,7 @@ export class IncomingAccountMoves {
     while (!signal.aborted && isMine()) {
       try {
         const view = await log.view(account);
+        await giveFirstPageHeadStart(view, clock, signal);
         for (const follower of followers) await follower.answerFor?.(account, blobsWhile(isMine, view, signal));
         if (isMine() && !signal.aborted) await leases.arrived(account, epoch);
         break;

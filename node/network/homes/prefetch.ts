@@ -16,6 +16,7 @@ import { startDeadline } from '../../../protocol/runtime/waiting/deadline.js';
 import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
 import type { ReplicationRateLimiter } from '../replication/rate-limiter.js';
 import type { HomeNodeChangeListener } from './arrivals.js';
+import { giveFirstPageHeadStart } from './head-start.js';
 
 /** Maximum size of a prefetched file. Larger files are streamed while they arrive, so prefetching would save little. */
 export const NEW_HOME_PREFETCH_FILE_BYTES_MAX = 16 * 2 ** 20;
@@ -108,7 +109,9 @@ export class RecentFilePrefetcher implements HomeNodeChangeListener, LifecycleSe
     // many bytes again.
     let budget = this.options.bytesMax;
     const seen = new Set<string>();
-    for await (const { blob, size } of recentFiles(await log.view(account), clock.now())) {
+    const view = await log.view(account);
+    await giveFirstPageHeadStart(view, clock, signal);
+    for await (const { blob, size } of recentFiles(view, clock.now())) {
       if (isOff() || seen.size >= FILES_MAX) return;
       if (seen.has(blob) || size > Math.min(budget, NEW_HOME_PREFETCH_FILE_BYTES_MAX)) continue;
       seen.add(blob);

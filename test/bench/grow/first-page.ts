@@ -10,7 +10,7 @@ import { pollUntilTrue } from '../transfer/programs.js';
 import type { GeneratedAnalysis } from './analysis.js';
 import { SimulatedBrowser } from './browser.js';
 import { BENCH_USER_PASSWORD } from './folder.js';
-import { type MetricRecorder, measureDurationMs, waitForIdleAfterStart, waitForIdleCpu } from './node-process.js';
+import { type MetricRecorder, measureDurationMs, waitForIdleAfterStart } from './node-process.js';
 
 /** The folder, and the name, of the node at which the accounts to be moved were generated. */
 export const FIRST_HOME_NAME = 'Home';
@@ -128,8 +128,9 @@ export class MovingNetwork {
     return this.network.startNode(name, { name, at: '0,0', address: `127.0.4.${name === FIRST_HOME_NAME ? 21 : 22}` });
   }
 
+  /** Waits for all processes, including the work that they begin only a few seconds after a move. */
   private async waitForIdle(): Promise<void> {
     const processes = [this.network.coordinatorReady, ...Array.from(this.network.nodes.values(), ({ ready }) => ready)];
-    await Promise.all(processes.map((ready) => waitForIdleCpu({ ...ready, signal: this.signal })));
+    await Promise.all(processes.map((ready) => waitForIdleAfterStart({ ...ready, signal: this.signal })));
   }
 }
