@@ -1,24 +1,20 @@
-/** Group (`Grouping1`): aggregates the lines of a sorted table. It holds the values of one group at a time. */
+/** Group (`Grouping1`): sorts a table, and aggregates one group at a time. */
 import { randomInt } from 'node:crypto';
+import { GroupNumbers } from './group-numbers.js';
+import { GroupTextCounts, GroupTexts } from './group-texts.js';
+import { LineSorter } from './line-sorter.js';
 import {
   eachLine,
   getTabularCell,
   LineReader,
   type LineWriter,
   quoteExcerptForMessage,
-  stripWhitespace,
+  readLineChunks,
+  stripCell,
   transformByteString,
 } from './lines.js';
-import {
-  formatIntegerOr14Digits,
-  formatSignificantDigits,
-  GrowableFloat64List,
-  parseFloatCell,
-  quantile,
-  roundToEven,
-  standardDeviation,
-  sum,
-} from './numbers.js';
+import { formatIntegerOr14Digits, formatSignificantDigits, parseFloatCell, roundToEven } from './numbers.js';
+import { TableWorkspace } from './workspace.js';
 
 interface Operation {
   type: string;
@@ -30,27 +26,36 @@ interface Operation {
 
 interface Aggregate {
   add(cell: string): void;
-  /** Returns the result and starts the next group. */
-  finish(): string;
+  /** Emits the result, or each of its comma-separated parts, and starts the next group. */
+  finish(emit: (part: string) => void): void;
 }
 
-const CALCULATIONS: Readonly<Record<string, (values: Float64Array) => number>> = {
-  sum,
-  mean: (values) => sum(values) / values.length,
-  std: (values) => standardDeviation(values, values.length),
-  min: (values) => values.reduce((a, b) => Math.min(a, b)),
-  max: (values) => values.reduce((a, b) => Math.max(a, b)),
-  median: (values) => (values.includes(Number.NaN) ? Number.NaN : quantile(values.sort(), 0.5)),
+const CALCULATIONS: Readonly<Record<string, (values: GroupNumbers) => number>> = {
+  sum: (values) => values.sum(),
+  mean: (values) => values.mean(),
+  std: (values) => values.standardDeviation(),
+  min: (values) => values.min,
+  max: (values) => values.max,
+  median: (values) => values.median(),
 };
+/** The other operations depend on the order within a group, which Galaxy sorts by the whole line. */
+const ORDER_INDEPENDENT = new Set(['length', 'unique', 'cat_uniq', 'random', 'min', 'max', 'median']);
+/** The memory of all operations, as a share of the sorter's. It is small because garbage multiplies it. */
+const OPERATIONS_MEMORY_SHARE = 1 / 6;
 const MISSING_VALUE = /^\W*(?:n\W?[ad]|none|null|missing|unknown|fail(?:ed)?|error)?\W*$/i;
 
-/**
- * Groups and aggregates a sorted table. `args`: the unsorted file, the key column, 1 to ignore case, the codes of
- * ignored first characters, then the operations.
- */
-export function runTableGroupByTool(sorted: string, out: LineWriter, args: readonly string[]): string {
-  const [unsorted = '', keyColumn, ignoreCase, ignoredCodes = '', ...specifications] = args;
+/** `args`: the key column, 1 to ignore case, the codes of ignored first characters, then the operations. */
+export function runTableGroupByTool(
+  input: string,
+  out: LineWriter,
+  args: readonly string[],
+  workspace = new TableWorkspace(),
+): string {
+  const [keyColumn, ignoreCase, ignoredCodes = '', ...specifications] = args;
   const groupColumn = Number(keyColumn);
+  if (!Number.isInteger(groupColumn) || groupColumn < 1) {
+    throw new Error(`Cannot group by column "${keyColumn}". Columns are numbered from 1.`);
+  }
   const ignored = new Set(ignoredCodes.split(',').map(Number));
   const isIgnored = (line: string) => line === '' || ignored.has(line.charCodeAt(0));
   const keyOf = (line: string) => {
@@ -58,27 +63,41 @@ export function runTableGroupByTool(sorted: string, out: LineWriter, args: reado
     return ignoreCase === '1' ? transformByteString(key, (text) => text.toLowerCase()) : key;
   };
   const operations = specifications.map(parseOperation);
-  const aggregates = operations.map((operation) => ({ column: operation.column, aggregate: aggregateOf(operation) }));
-  const header = headerOf(unsorted, operations, isIgnored);
+  const sorter = new LineSorter(workspace);
+  const bytesMax = (workspace.blockBytesMax * OPERATIONS_MEMORY_SHARE) / Math.max(1, operations.length);
+  const aggregates = operations.map((operation) => ({
+    column: operation.column,
+    aggregate: aggregateOf(operation, workspace.createPath(), bytesMax, sorter),
+  }));
+  const header = headerOf(input, operations, isIgnored);
   const headerKey = header && keyOf(header.line);
   let current: string | undefined;
-  // `sort` only ignores ASCII case, so lines whose keys differ in the case of other letters may not be adjacent.
-  const nonAsciiKeys = new Set<string>();
-  const finish = () => {
-    if (current !== undefined)
-      out.write([current, ...aggregates.map(({ aggregate }) => aggregate.finish())].join('\t'));
+  // Sorting only ignores ASCII case, so lines whose keys differ in the case of other letters may not be adjacent.
+  const nonAsciiKeys = new GroupTextCounts(workspace.createPath(), bytesMax, sorter);
+  let separator = '';
+  const emit = (part: string) => {
+    out.write(separator, part);
+    separator = ',';
   };
+  const finish = () => {
+    if (current === undefined) return;
+    out.write(current, '');
+    for (const { aggregate } of aggregates) {
+      separator = '\t';
+      aggregate.finish(emit);
+    }
+    out.write('');
+  };
+  const sorted = sorter.sort(readLineChunks(input), {
+    keys: [{ column: groupColumn, type: ignoreCase === '1' ? 'caseless' : 'text', isDescending: false }],
+    isStable: ignoreCase !== '1' && operations.every(({ type }) => ORDER_INDEPENDENT.has(type)),
+  });
   eachLine(sorted, (line) => {
     if (isIgnored(line) || line === header?.line) return;
     const key = keyOf(line);
     if (key !== current) {
       // If another line has the same group key as the presumed header, that header is really an invalid data line.
       if (header && key === headerKey) throw header.error;
-      if (nonAsciiKeys.has(key)) {
-        throw new Error(
-          `The case of ${quoteExcerptForMessage(key)} cannot be ignored. Use Compute with c${groupColumn}.lower() first.`,
-        );
-      }
       if (ignoreCase === '1' && /[\x80-\xff]/.test(key)) nonAsciiKeys.add(key);
       finish();
       current = key;
@@ -87,6 +106,12 @@ export function runTableGroupByTool(sorted: string, out: LineWriter, args: reado
   });
   if (header && current === undefined) throw header.error;
   finish();
+  nonAsciiKeys.drainSorted((key, groups) => {
+    if (groups === 1) return;
+    throw new Error(
+      `The case of ${quoteExcerptForMessage(key)} cannot be ignored. Use Compute with c${groupColumn}.lower() first.`,
+    );
+  });
   const report = `Grouped by c${groupColumn}${operations.map(({ type, column }) => `, ${type} of c${column}`).join('')}.`;
   return header ? `${report}\nSkipped line ${header.number}, which is a header.` : report;
 }
@@ -131,37 +156,30 @@ function notNumeric(cell: string, column: number): Error {
   );
 }
 
-function aggregateOf(operation: Operation): Aggregate {
+function aggregateOf(operation: Operation, path: string, bytesMax: number, sorter: LineSorter): Aggregate {
   const calculate = CALCULATIONS[operation.type];
-  if (calculate) return calculating(operation, calculate);
+  if (calculate) return calculating(operation, new GroupNumbers(path, bytesMax), calculate);
+  const counts = new GroupTextCounts(path, bytesMax, sorter);
+  const count = (cell: string) => counts.add(stripCell(cell));
   switch (operation.type) {
     case 'length':
-      return folding(
-        () => 0,
-        (count) => count + 1,
-        String,
-      );
-    case 'cat':
-      return folding(
-        () => '',
-        (all, cell) => `${all},${transformByteString(cell, stripWhitespace)}`,
-        (all) => all.slice(1),
-      );
+      return folding(0, (length) => length + 1, String);
+    case 'cat': {
+      const texts = new GroupTexts(path, bytesMax);
+      return { add: (cell) => texts.add(stripCell(cell)), finish: (emit) => texts.drain(emit) };
+    }
     case 'random':
       return folding(
-        () => ({ seen: 0, chosen: '' }),
+        { seen: 0, chosen: '' },
         ({ seen, chosen }, cell) => ({ seen: seen + 1, chosen: randomInt(seen + 1) === 0 ? cell : chosen }),
-        ({ chosen }) => transformByteString(chosen, stripWhitespace),
+        ({ chosen }) => stripCell(chosen),
       );
     case 'unique':
-      return counting((counts) => String(counts.size));
+      return { add: count, finish: (emit) => emit(String(counts.drainSize())) };
     case 'cat_uniq':
-      return counting((counts) => [...counts.keys()].sort().join(','));
+      return { add: count, finish: (emit) => counts.drainSorted(emit) };
     case 'mode':
-      return counting((counts) => {
-        const highest = [...counts.values()].reduce((a, b) => Math.max(a, b));
-        return [...counts.keys()].filter((cell) => counts.get(cell) === highest).join(',');
-      });
+      return { add: count, finish: (emit) => counts.drainModes(emit) };
     default:
       throw new Error(`There is no operation "${operation.type}".`);
   }
@@ -169,42 +187,34 @@ function aggregateOf(operation: Operation): Aggregate {
 
 function calculating(
   { type, column, rounds, fallback }: Operation,
-  calculate: (values: Float64Array) => number,
+  values: GroupNumbers,
+  calculate: (values: GroupNumbers) => number,
 ): Aggregate {
-  const values = new GrowableFloat64List();
+  // Print sums and order statistics in full: Galaxy's six digits would change a count or a coordinate.
+  const format = type === 'mean' || type === 'std' ? formatSignificantDigits : formatIntegerOr14Digits;
   return {
     add(cell) {
-      const value = parseFloatCell(cell) ?? parseFloatCell(transformByteString(cell, stripWhitespace)) ?? fallback;
+      const value = parseFloatCell(cell) ?? parseFloatCell(stripCell(cell)) ?? fallback;
       if (value === undefined) throw notNumeric(cell, column);
       values.add(value);
     },
-    finish() {
-      const result = calculate(values.take());
-      if (rounds && Number.isFinite(result)) return String(BigInt(roundToEven(result)));
-      // Print sums and order statistics in full: Galaxy's six digits would change a count or a coordinate.
-      return type === 'mean' || type === 'std' ? formatSignificantDigits(result) : formatIntegerOr14Digits(result);
+    finish(emit) {
+      const result = calculate(values);
+      values.clear();
+      emit(rounds && Number.isFinite(result) ? String(BigInt(roundToEven(result))) : format(result));
     },
   };
 }
 
-function counting(print: (counts: Map<string, number>) => string): Aggregate {
-  const add = (counts: Map<string, number>, cell: string) => {
-    const value = transformByteString(cell, stripWhitespace);
-    return counts.set(value, (counts.get(value) ?? 0) + 1);
-  };
-  return folding(() => new Map(), add, print);
-}
-
-function folding<T>(start: () => T, add: (state: T, cell: string) => T, print: (state: T) => string): Aggregate {
-  let state = start();
+function folding<T>(start: T, add: (state: T, cell: string) => T, print: (state: T) => string): Aggregate {
+  let state = start;
   return {
     add(cell) {
       state = add(state, cell);
     },
-    finish() {
-      const result = print(state);
-      state = start();
-      return result;
+    finish(emit) {
+      emit(print(state));
+      state = start;
     },
   };
 }

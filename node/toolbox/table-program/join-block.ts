@@ -1,11 +1,11 @@
 /** A block of consecutive lines of a table, indexed by one column. Flat buffers keep its memory fixed and small. */
 import { getTabularCell, type LineReader } from './lines.js';
 
-const BYTES_MAX = 96 * 1024 * 1024;
-const LINES_MAX = 3_000_000;
+const SHORT_LINE_BYTES = 24;
 
 export class HashJoinBlock {
-  private bytes = Buffer.allocUnsafe(BYTES_MAX);
+  private bytes: Buffer;
+  private readonly linesMax: number;
   /**
    * End offset of each line: line n spans `ends[n - 1]` to `ends[n]`. Numbering starts at 1, so that 0 ends a hash
    * chain.
@@ -17,8 +17,11 @@ export class HashJoinBlock {
 
   constructor(
     private readonly column: number,
-    private readonly linesMax = LINES_MAX,
+    bytesMax: number,
   ) {
+    const linesMax = Math.ceil(bytesMax / SHORT_LINE_BYTES);
+    this.linesMax = linesMax;
+    this.bytes = Buffer.allocUnsafe(bytesMax);
     this.ends = new Int32Array(linesMax + 1);
     this.hashes = new Int32Array(linesMax + 1);
     this.nextInChain = new Int32Array(linesMax + 1);
@@ -59,6 +62,11 @@ export class HashJoinBlock {
       if (getTabularCell(line, this.column) === key) visit(line);
     }
   }
+}
+
+/** Assigns a key to one of `count` partitions. The hash is mixed again, so that each partition uses all chains. */
+export function getJoinPartition(key: string, count: number): number {
+  return (Math.imul(hashOf(key), 0x9e3779b1) >>> 16) % count;
 }
 
 /** FNV-1a, with the high bits folded into the low bits that choose the chain. */

@@ -1,10 +1,26 @@
 /**
- * Join (`join1`), in the order of the first table and then the second. The second table is loaded one block at a time,
- * and the first is read once for each block. The matches of all blocks but the last wait in files.
+ * Join (`join1`), in the order of the first table and then the second. A second table that does not fit into memory is
+ * partitioned by the hash of its keys. The matches of each partition then wait in files, in the first table's order.
  */
-import { join as joinPath } from 'node:path';
-import { HashJoinBlock } from './join-block.js';
-import { eachLine, encodeTextAsByteString, getTabularCell, LineReader, LineWriter } from './lines.js';
+import { rmSync, statSync } from 'node:fs';
+import { getJoinPartition, HashJoinBlock } from './join-block.js';
+import { eachLine, encodeTextAsByteString, getTabularCell, LineReader, LineWriter, readLineChunks } from './lines.js';
+import { TableWorkspace } from './workspace.js';
+
+/** Each partition needs an open file and a buffer. */
+const PARTITIONS_MAX = 128;
+/** The planned size of a partition as a share of a block, which leaves space for unevenly distributed keys. */
+const PARTITION_FILL = 0.7;
+/** All files of matches are read side by side. Small chunks are used up before V8 moves them to its old generation. */
+const MATCHES_CHUNK_BYTES = 8192;
+
+interface KeyedTable {
+  path: string;
+  column: number;
+}
+
+/** Visits the lines of the second table that match a line of the first. Call it for each line with a key, in order. */
+type MatchFinder = (key: string, number: number, visit: (match: string) => void) => void;
 
 export interface JoinToolParameters {
   field1: [number];
@@ -28,24 +44,17 @@ export function runJoinTool(
   out: LineWriter,
   parameters: JoinToolParameters,
   widths: readonly number[],
-  { folder = '.', blockLinesMax }: { folder?: string; blockLinesMax?: number } = {},
+  workspace = new TableWorkspace(),
 ): string {
   const [column] = parameters.field1;
   const isHeader = (number: number) => number === 1 && Boolean(parameters.header);
-  const reader = new LineReader(second);
-  const secondHeader = (reader.peek() ?? '').replace(/^#/, '');
-  const block = new HashJoinBlock(parameters.field2[0], blockLinesMax);
-  const saved: SavedMatches[] = [];
-  for (block.load(reader); reader.peek() !== undefined; block.load(reader)) {
-    const path = joinPath(folder, `matches-${saved.length}`);
-    const matches = new LineWriter(path);
-    eachLine(first, (line, number) => {
-      const key = getTabularCell(line, column);
-      if (key && !isHeader(number)) block.eachMatch(key, (match) => matches.write(`${number}\n${match}`));
-    });
-    matches.close();
-    saved.push(new SavedMatches(path));
-  }
+  const secondHeader = (new LineReader(second).peek() ?? '').replace(/^#/, '');
+  const eachMatch = createMatchFinder(
+    { path: first, column },
+    { path: second, column: parameters.field2[0] },
+    isHeader,
+    workspace,
+  );
 
   const [fill1, fill2] = fillValues(parameters, widths);
   const fillsAll = parameters.fill_empty_columns.fill_columns_by === 'fill_all';
@@ -58,11 +67,67 @@ export function runJoinTool(
       out.write(fillsAll ? `${filled(line, fill1)}\t${filled(match, fill2)}` : `${line}\t${match}`);
       isJoined = true;
     };
-    for (const matches of saved) matches.eachMatch(number, write);
-    if (key) block.eachMatch(key, write);
+    if (key) eachMatch(key, number, write);
     if (!isJoined && (key ? parameters.unmatched : parameters.partial)) out.write(filled(line, fill1) + absentMatch);
   });
   return '';
+}
+
+function createMatchFinder(
+  first: KeyedTable,
+  second: KeyedTable,
+  isHeader: (number: number) => boolean,
+  workspace: TableWorkspace,
+): MatchFinder {
+  const block = new HashJoinBlock(second.column, workspace.blockBytesMax);
+  const blocks = statSync(second.path).size / workspace.blockBytesMax;
+  if (blocks <= 1) {
+    const reader = new LineReader(second.path);
+    block.load(reader);
+    if (reader.peek() === undefined) return (key, _number, visit) => block.eachMatch(key, visit);
+  }
+
+  const count = Math.min(PARTITIONS_MAX, Math.ceil(blocks / PARTITION_FILL));
+  const partition = (table: KeyedTable, write: (to: LineWriter, line: string, key: string, number: number) => void) => {
+    const paths = Array.from({ length: count }, () => workspace.createPath());
+    const writers = paths.map((path) => new LineWriter(path));
+    eachLine(table.path, (line, number) => {
+      const key = getTabularCell(line, table.column);
+      if (key) write(writers[getJoinPartition(key, count)] as LineWriter, line, key, number);
+    });
+    for (const writer of writers) writer.close();
+    return paths;
+  };
+  const keyFiles = partition(first, (to, _line, key, number) => isHeader(number) || to.write(`${number}\t${key}`));
+  const lineFiles = partition(second, (to, line) => to.write(line));
+  const saved = lineFiles.map((lines, index) => matchPartition(keyFiles[index] as string, lines, block, workspace));
+  return (key, number, visit) => {
+    for (const matches of saved[getJoinPartition(key, count)] ?? []) matches.eachMatch(number, visit);
+  };
+}
+
+/** Replaces a partition's two files with one file of matches for each block. A frequent key can fill several blocks. */
+function matchPartition(
+  keyFile: string,
+  lineFile: string,
+  block: HashJoinBlock,
+  workspace: TableWorkspace,
+): SavedMatches[] {
+  const saved: SavedMatches[] = [];
+  for (const reader = new LineReader(lineFile); reader.peek() !== undefined; ) {
+    block.load(reader);
+    const path = workspace.createPath();
+    const matches = new LineWriter(path);
+    eachLine(keyFile, (line) => {
+      const tab = line.indexOf('\t');
+      block.eachMatch(line.slice(tab + 1), (match) => matches.write(`${line.slice(0, tab)}\n${match}`));
+    });
+    matches.close();
+    saved.push(new SavedMatches(path));
+  }
+  rmSync(keyFile);
+  rmSync(lineFile);
+  return saved;
 }
 
 /** Reads a file in which each line number of the first table is followed by one line that matches it. */
@@ -71,7 +136,7 @@ class SavedMatches {
   private nextNumber: number;
 
   constructor(path: string) {
-    this.reader = new LineReader(path);
+    this.reader = new LineReader(readLineChunks(path, MATCHES_CHUNK_BYTES));
     this.nextNumber = Number(this.reader.read());
   }
 

@@ -6,6 +6,8 @@ import { isUtf8 } from 'node:buffer';
 import { closeSync, openSync, readSync, writeFileSync } from 'node:fs';
 
 const CHUNK_BYTES = 64 * 1024;
+/** A slice keeps its whole chunk in memory, so a writer holds only this many strings before it copies them. */
+const PENDING_WRITES_MAX = 32;
 const EXCERPT_CHARS = 200;
 const NON_ASCII = /[\u0080-\uffff]/;
 /** Python's white space, as a character class. */
@@ -14,9 +16,9 @@ export const PYTHON_WHITESPACE =
 const IS_SPACE = new RegExp(PYTHON_WHITESPACE);
 
 /** Yields pieces of a file that end with a line feed, except perhaps the last. */
-export function* readLineChunks(path: string): Generator<string, void> {
+export function* readLineChunks(path: string, chunkBytes = CHUNK_BYTES): Generator<string, void> {
   const file = openSync(path, 'r');
-  const buffer = Buffer.allocUnsafe(CHUNK_BYTES);
+  const buffer = Buffer.allocUnsafe(chunkBytes);
   let rest = '';
   try {
     for (let size = readSync(file, buffer); size > 0; size = readSync(file, buffer)) {
@@ -30,6 +32,9 @@ export function* readLineChunks(path: string): Generator<string, void> {
   }
 }
 
+/** The path of a file, or chunks of whole lines. */
+export type LineSource = string | Generator<string, void>;
+
 /** Reads a file line by line. As in Python's text mode, LF, CR LF and CR all end a line. */
 export class LineReader {
   /** The number of the line that was read last, from 1. */
@@ -38,8 +43,8 @@ export class LineReader {
   private lines: string[] = [];
   private position = 0;
 
-  constructor(path: string) {
-    this.chunks = readLineChunks(path);
+  constructor(source: LineSource) {
+    this.chunks = typeof source === 'string' ? readLineChunks(source) : source;
   }
 
   peek(): string | undefined {
@@ -63,15 +68,18 @@ export class LineReader {
 }
 
 /** Visits each line of a file with its 1-based number, and returns the line count. */
-export function eachLine(path: string, visit: (line: string, number: number) => void): number {
-  const reader = new LineReader(path);
+export function eachLine(source: LineSource, visit: (line: string, number: number) => void): number {
+  const reader = new LineReader(source);
   for (let line = reader.read(); line !== undefined; line = reader.read()) visit(line, reader.number);
   return reader.number;
 }
 
 export class LineWriter {
   private readonly file: number;
+  private readonly buffer = Buffer.allocUnsafe(2 * CHUNK_BYTES);
+  private buffered = 0;
   private pending = '';
+  private pendingWrites = 0;
 
   constructor(path: string) {
     this.file = openSync(path, 'w');
@@ -79,17 +87,26 @@ export class LineWriter {
 
   write(line: string, end = '\n'): void {
     this.pending += line + end;
-    if (this.pending.length >= CHUNK_BYTES) this.flush();
+    if (++this.pendingWrites === PENDING_WRITES_MAX || this.pending.length >= CHUNK_BYTES / 2) this.copyPending();
   }
 
   close(): void {
+    this.copyPending();
     this.flush();
     closeSync(this.file);
   }
 
-  private flush(): void {
-    writeFileSync(this.file, this.pending, 'latin1');
+  private copyPending(): void {
+    if (this.buffered + this.pending.length > this.buffer.length) this.flush();
+    if (this.pending.length > this.buffer.length) writeFileSync(this.file, this.pending, 'latin1');
+    else this.buffered += this.buffer.write(this.pending, this.buffered, 'latin1');
     this.pending = '';
+    this.pendingWrites = 0;
+  }
+
+  private flush(): void {
+    writeFileSync(this.file, this.buffer.subarray(0, this.buffered));
+    this.buffered = 0;
   }
 }
 
@@ -131,6 +148,17 @@ export function stripWhitespace(text: string): string {
   while (start < end && IS_SPACE.test(text.charAt(start))) start += 1;
   while (end > start && IS_SPACE.test(text.charAt(end - 1))) end -= 1;
   return text.slice(start, end);
+}
+
+/** Strips a byte string. Most cells start and end with a visible ASCII character, and need no decoding. */
+export function stripCell(cell: string): string {
+  const isStripped =
+    cell === '' || (isVisibleAscii(cell.charCodeAt(0)) && isVisibleAscii(cell.charCodeAt(cell.length - 1)));
+  return isStripped ? cell : transformByteString(cell, stripWhitespace);
+}
+
+function isVisibleAscii(code: number): boolean {
+  return code > 0x20 && code < 0x7f;
 }
 
 /** A line or cell, quoted for a message. */

@@ -2,17 +2,40 @@
 import { formatFloatGeneral, formatPythonFloat } from '../cheetah/decimal.js';
 import { parseFloatText, parseInteger } from '../cheetah/numbers.js';
 
-const SHORT_INTEGER = /^-?\d{1,15}$/;
+/** NumPy splits a longer list in two before it adds the numbers. */
+export const PAIRWISE_BLOCK_LENGTH = 128;
+/** A float represents every integer with this many digits, and these powers of ten, exactly. */
+const EXACT_DIGITS = 15;
+const POWERS_OF_TEN = Float64Array.from({ length: 23 }, (_, power) => Number(`1e${power}`));
 const PLAIN_FLOAT = /^-?\d+(?:\.\d+)?(?:e[-+]?\d+)?$/;
 
 /** Python's `int()`, with a fast path for the usual spelling. Adding 0 turns -0 into 0. */
 export function parseIntegerCell(cell: string): number | bigint | undefined {
-  return SHORT_INTEGER.test(cell) ? Number(cell) + 0 : parseInteger(cell, 10);
+  const short = parseShortDecimal(cell, false);
+  if (short !== undefined) return short + 0;
+  return cell.includes('.') ? undefined : parseInteger(cell, 10);
 }
 
 /** Python's `float()`, with a fast path for the usual spelling. */
 export function parseFloatCell(cell: string): number | undefined {
-  return PLAIN_FLOAT.test(cell) ? Number(cell) : parseFloatText(cell)?.value;
+  return parseShortDecimal(cell, true) ?? (PLAIN_FLOAT.test(cell) ? Number(cell) : parseFloatText(cell)?.value);
+}
+
+/** Parses a short number such as `-12.5`. One division of two exact numbers gives the correctly rounded result. */
+function parseShortDecimal(cell: string, allowsPoint: boolean): number | undefined {
+  const { length } = cell;
+  if (length === 0 || length > EXACT_DIGITS) return undefined;
+  const first = cell[0] === '-' && length > 1 ? 1 : 0;
+  let value = 0;
+  let point = -1;
+  for (let at = first; at < length; at++) {
+    const digit = cell.charCodeAt(at) - 48;
+    if (digit >= 0 && digit <= 9) value = value * 10 + digit;
+    else if (allowsPoint && cell[at] === '.' && point < 0 && at > first) point = at;
+    else return undefined;
+  }
+  if (point >= 0) value /= POWERS_OF_TEN[length - 1 - point] as number;
+  return first === 1 ? -value : value;
 }
 
 /** Formats a number like C's `%g`. */
@@ -20,9 +43,18 @@ export function formatSignificantDigits(value: number, digits = 6): string {
   if (!Number.isFinite(value)) return formatPythonFloat(value);
   const sign = value < 0 || Object.is(value, -0) ? '-' : '';
   const size = Math.abs(value);
-  const shortest = String(size);
-  const needsNoRounding = shortest.length <= digits && size >= 1e-4 && !shortest.includes('e');
-  return sign + (needsNoRounding ? shortest : formatFloatGeneral(size, digits));
+  return sign + (roundWithoutExponent(size, digits) ?? formatFloatGeneral(size, digits));
+}
+
+/** Rounds to significant digits. Returns undefined if `%g` may print an exponent, or if floats cannot decide a tie. */
+function roundWithoutExponent(size: number, digits: number): number | undefined {
+  const limit = POWERS_OF_TEN[digits] as number;
+  if (Number.isSafeInteger(size) && size < limit) return size;
+  if (digits >= EXACT_DIGITS || size < 1e-4 || size > limit - 1) return undefined;
+  let scale = 1;
+  while (size * scale < limit / 10) scale *= 10;
+  const rounded = Math.round(size * scale);
+  return rounded - size * scale === 0.5 ? undefined : rounded / scale;
 }
 
 /** Formats a number with all digits of an integer, or 14 significant digits otherwise, which hides rounding errors. */
@@ -36,23 +68,28 @@ export function roundToEven(value: number): number {
 }
 
 /** Pairwise summation with NumPy's block sizes, because the order of additions decides how a tie is rounded. */
-export function sum(values: Float64Array): number {
-  const { length } = values;
-  if (length > 128) {
-    const half = Math.floor(length / 16) * 8;
-    return sum(values.subarray(0, half)) + sum(values.subarray(half));
+export function sum(values: Float64Array, start = 0, length = values.length): number {
+  if (length > PAIRWISE_BLOCK_LENGTH) {
+    const half = getPairwiseSplit(length);
+    return sum(values, start, half) + sum(values, start + half, length - half);
   }
-  const whole = length - (length % 8);
-  let total = whole > 0 ? sumOfLanes(values.subarray(0, whole), 0, 8) : 0;
-  for (let at = whole; at < length; at++) total += values[at] as number;
+  const lanesEnd = start + length - (length % 8);
+  let total = lanesEnd > start ? sumOfLanes(values, start, lanesEnd, 8) : 0;
+  for (let at = lanesEnd; at < start + length; at++) total += values[at] as number;
   return total;
 }
 
+/** Returns the length of the first of the two parts that `sum` adds separately. */
+export function getPairwiseSplit(length: number): number {
+  return Math.floor(length / 16) * 8;
+}
+
 /** Sums `count` lanes pairwise. A lane is every eighth value, as in NumPy's unrolled loop. */
-function sumOfLanes(values: Float64Array, first: number, count: number): number {
-  if (count > 1) return sumOfLanes(values, first, count / 2) + sumOfLanes(values, first + count / 2, count / 2);
+function sumOfLanes(values: Float64Array, first: number, end: number, count: number): number {
+  const half = count >> 1;
+  if (half > 0) return sumOfLanes(values, first, end, half) + sumOfLanes(values, first + half, end, half);
   let total = 0;
-  for (let at = first; at < values.length; at += 8) total += values[at] as number;
+  for (let at = first; at < end; at += 8) total += values[at] as number;
   return total;
 }
 

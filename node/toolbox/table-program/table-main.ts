@@ -16,6 +16,7 @@ import { bedToGff, gffToBed, intervalToBed } from './intervals.js';
 import { runJoinTool } from './join.js';
 import { LineWriter } from './lines.js';
 import { randomLines } from './random-lines.js';
+import { runSortTool } from './sort.js';
 import { runSummaryStatisticsTool } from './summary.js';
 import { checkChromosomes, readChromosomeLengths, wiggleToBedGraph } from './wiggle.js';
 
@@ -60,6 +61,8 @@ async function run(command: string, input: string, out: LineWriter, args: string
       return (await import('./parquet.js')).parquetToCsv(input, out);
     case 'random':
       return randomLines(input, out, Number(first), second);
+    case 'sort':
+      return runSortTool(input, out, args);
     case 'summary':
       return runSummaryStatisticsTool(input, out, parameters());
     case 'trim':

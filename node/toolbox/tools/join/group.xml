@@ -8,16 +8,7 @@
     <edam_operation>operation_2238</edam_operation>
   </edam_operations>
   <command detect_errors="exit_code"><![CDATA[
-## The other operations depend on the order within a group, so ties are sorted by the whole line.
-#set $unordered = ['length', 'unique', 'cat_uniq', 'random', 'min', 'max', 'median']
-LC_ALL=C sort -S 64M -t "\$(printf '\t')" -k '$groupcol,$groupcol'
-#if $ignorecase
-  -f
-#elif all([str($one.optype) in $unordered for $one in $operations])
-  -s
-#end if
--o sorted.tabular '$input1' &&
-$__table_program__ group sorted.tabular '$out_file1' '$input1' '$groupcol' '$ignorecase' '$ignorelines'
+$__table_program__ group '$input1' '$out_file1' '$groupcol' '$ignorecase' '$ignorelines'
 #for $one in $operations
   '$one.optype,$one.opcol,$one.opround,$one.opdefault'
 #end for

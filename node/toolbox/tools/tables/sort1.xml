@@ -17,18 +17,27 @@
   </edam_operations>
   <command detect_errors="exit_code"><![CDATA[
 #set $flags = {'num': 'n', 'gennum': 'g', 'alpha': '', 'DESC': 'r', 'ASC': ''}
-: > '$out_file1' &&
-## Plain sh does not report failures within a pipeline, so the marker file "complete" records success.
-{
-  LC_ALL=C awk -v header='$header_lines' 'NR <= header || /^\#/ { print >> top; next } \$0 != ""' top='$out_file1' '$input' &&
-  : > complete ;
-} |
-LC_ALL=C sort -t "\$(printf '\t')" -f
-  -k '${column},${column}${flags[str($style)]}${flags[str($order)]}'
-#for $next in $column_set
-  -k '${next.other_column},${next.other_column}${flags[str($next.other_style)]}${flags[str($next.other_order)]}'
-#end for
->> '$out_file1' && [ -e complete ]
+#set $columns = [($column, $style, $order)] + [($one.other_column, $one.other_style, $one.other_order) for $one in $column_set]
+#set $keys = ['%s,%s%s%s' % ($one[0], $one[0], $flags[str($one[1])], $flags[str($one[2])]) for $one in $columns]
+## A general numeric sort compares C's long doubles, which JavaScript lacks.
+#if 'gennum' in [str($one[1]) for $one in $columns]
+  : > '$out_file1' &&
+  ## Plain sh does not report failures within a pipeline, so the marker file "complete" records success.
+  {
+    LC_ALL=C awk -v header='$header_lines' 'NR <= header || /^\#/ { print >> top; next } \$0 != ""' top='$out_file1' '$input' &&
+    : > complete ;
+  } |
+  LC_ALL=C sort -S 128M -t "\$(printf '\t')" -f
+  #for $key in $keys
+    -k '$key'
+  #end for
+  >> '$out_file1' && [ -e complete ]
+#else
+  $__table_program__ sort '$input' '$out_file1' '$header_lines'
+  #for $key in $keys
+    '$key'
+  #end for
+#end if
   ]]></command>
   <inputs>
     <param name="input" type="data" format="tabular" label="Sort Dataset"/>

@@ -9,6 +9,7 @@ import {
 } from '../../../../node/toolbox/parameters/former.js';
 import { type JoinToolParameters, runJoinTool } from '../../../../node/toolbox/table-program/join.js';
 import { LineWriter } from '../../../../node/toolbox/table-program/lines.js';
+import { TableWorkspace } from '../../../../node/toolbox/table-program/workspace.js';
 import type { Tool, Toolbox } from '../../../../node/toolbox/tool.js';
 import type { JsonObject } from '../../../../protocol/account/entry.js';
 import { fakeContext, fakeDatasetId } from '../../../fixtures/node/toolbox/fake-context.js';
@@ -62,6 +63,8 @@ describe('text and table tools', () => {
     ['Filter1', { cond: 'c1==1' }, '1;', ''],
     ['sort1', { style: 'alpha', order: 'ASC' }, 'B;#c;;a;C;', '#c;a;B;C;'],
     ['sort1', { column: 2 }, 'b|3;c|9;a|3;', 'c|9;a|3;b|3;'],
+    ['sort1', { style: 'gennum', order: 'ASC' }, '2;1e-400;#c;1e-500;', '#c;1e-500;1e-400;2;'],
+    ['sort1', { style: 'alpha', column_set: [{ other_column: 2 }] }, 'a|9;b|1;a|10;', 'b|1;a|10;a|9;'],
     ['Grouping1', {}, NUMBERS, 'B;a;b;c;'],
     ['Grouping1', { ignorecase: true, ...grouped('length', 1) }, NUMBERS, 'a|3;b|3;c|1;'],
     ['Grouping1', grouped('std', 3), NUMBERS, 'B|0;a|1.33853;b|1;c|0;'],
@@ -172,7 +175,7 @@ describe('text and table tools', () => {
     return check('Filter1', { cond: 'len(c1)==100000' }, `ab;${line}c;${line}`, line + line);
   });
 
-  it.each([1, 2, 100])('joins in the same order with blocks of %i lines', async (blockLinesMax) => {
+  it.each([1, 6, 30, 1000])('joins in the same order with blocks of %i bytes', async (blockBytesMax) => {
     const { path: folder, remove } = await temporaryFolder();
     onTestFinished(remove);
     writeFileSync(`${folder}/1`, bytes('b;z;a;b;'));
@@ -186,7 +189,7 @@ describe('text and table tools', () => {
       fill_empty_columns: {},
     };
     const out = new LineWriter(`${folder}/out`);
-    runJoinTool([`${folder}/1`, `${folder}/2`], out, parameters, [], { folder, blockLinesMax });
+    runJoinTool([`${folder}/1`, `${folder}/2`], out, parameters, [], new TableWorkspace(folder, blockBytesMax));
     out.close();
     expect(readFileSync(`${folder}/out`, 'utf8')).toBe(bytes('b|b|2;b|b|3;b|b|5;z;a|a|1;b|b|2;b|b|3;b|b|5;'));
   });

@@ -1,0 +1,144 @@
+/** Runs Sort, Group and Join on seeded tables with small memory limits, so that they use their temporary files. */
+import { execFileSync } from 'node:child_process';
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterEach, beforeEach, expect, it } from 'vitest';
+import { formatFloatGeneral } from '../../../../node/toolbox/cheetah/decimal.js';
+import { runTableGroupByTool } from '../../../../node/toolbox/table-program/group.js';
+import { GroupNumbers } from '../../../../node/toolbox/table-program/group-numbers.js';
+import { type JoinToolParameters, runJoinTool } from '../../../../node/toolbox/table-program/join.js';
+import { LineWriter } from '../../../../node/toolbox/table-program/lines.js';
+import {
+  formatSignificantDigits,
+  parseFloatCell,
+  quantile,
+  standardDeviation,
+  sum,
+} from '../../../../node/toolbox/table-program/numbers.js';
+import { runSortTool } from '../../../../node/toolbox/table-program/sort.js';
+import { TableWorkspace } from '../../../../node/toolbox/table-program/workspace.js';
+import { BenchRandom } from '../../../bench/tools/seeded.js';
+import { scratchFolder } from '../../../support/processes.js';
+
+const BLOCK_BYTES = [5000, 2 ** 20];
+const CELL_PARTS = [...'0019-.+ aA_e\0\x08\r\xe4\xff', 'a long common prefix', '7'.repeat(126)];
+
+let scratch: ReturnType<typeof scratchFolder>;
+let random: BenchRandom;
+beforeEach(() => {
+  scratch = scratchFolder();
+  random = new BenchRandom(Number(process.env.GALAXY_TEST_SEED ?? 1));
+});
+afterEach(() => scratch.remove());
+
+const times = <T>(length: number, create: (index: number) => T) => Array.from({ length }, (_, index) => create(index));
+const toLines = (rows: unknown[][]) => rows.map((row) => row.join('\t'));
+
+function store(name: string, rows: unknown[][]): string {
+  writeFileSync(join(scratch.path, name), toLines(rows).join('\n'), 'latin1');
+  return join(scratch.path, name);
+}
+
+function run(blockBytesMax: number, tool: (out: LineWriter, workspace: TableWorkspace) => void): string[] {
+  const out = new LineWriter(join(scratch.path, 'out'));
+  tool(out, new TableWorkspace(scratch.path, blockBytesMax));
+  out.close();
+  return readFileSync(join(scratch.path, 'out'), 'latin1').split('\n').slice(0, -1);
+}
+
+it.each(['1,1', '2,2r', '1,1n', '2,2nr', '3,3 1,1nr 2,2r', '9,9'])('sorts by %s like coreutils', (text) => {
+  const cell = () => times(random.between(0, 4), () => random.pick(CELL_PARTS)).join('');
+  const input = store('in', [
+    ...times(4000, () => times(random.between(1, 3), cell)),
+    ...times(200, () => ['x'.padEnd(random.between(1, 7), '\0')]),
+    ...times(3, () => ['wide'.repeat(80_000), cell()]),
+  ]);
+  const keys = text.split(' ');
+  const flags = ['-f', '-t', '\t', ...keys.flatMap((key) => ['-k', key])];
+  const env = { ...process.env, LC_ALL: 'C' };
+  const expected = execFileSync('sort', [...flags, input], { env, encoding: 'latin1', maxBuffer: 2 ** 24 });
+  for (const bytes of BLOCK_BYTES) {
+    const sorted = run(bytes, (out, workspace) => runSortTool(input, out, ['0', ...keys], workspace));
+    expect(sorted).toEqual(expected.split('\n').filter(Boolean));
+  }
+});
+
+it.each(BLOCK_BYTES)('lists and counts the texts of groups with blocks of %i bytes', (bytes) => {
+  const groups = Object.entries({
+    distinct: random.shuffled(times(200, String)),
+    mixed: times(200, () => random.pick(['', 'a', 'A', '\xe4']) + random.pick(['', ...'123456789'])),
+    single: [''],
+    tied: random.shuffled(times(200, (index) => String(index % 70))),
+  });
+  const input = store(
+    'in',
+    random.shuffled(groups.flatMap(([key, texts]) => texts.map((text, index) => [key, 1000 + index, text]))),
+  );
+  const expected = groups.map(([key, texts]) => {
+    const distinct = [...new Set(texts)];
+    const count = (text: string) => texts.filter((one) => one === text).length;
+    const highest = Math.max(...distinct.map(count));
+    return [key, texts, distinct.length, [...distinct].sort(), distinct.filter((text) => count(text) === highest)];
+  });
+  const args = ['1', '0', 'None', 'cat,3', 'unique,3', 'cat_uniq,3', 'mode,3'];
+  expect(run(bytes, (out, workspace) => runTableGroupByTool(input, out, args, workspace))).toEqual(toLines(expected));
+  expect(readdirSync(scratch.path).some((name) => name.startsWith('spill'))).toBe(bytes === BLOCK_BYTES[0]);
+});
+
+it('calculates the same bits from a file as in memory', () => {
+  const numbers = new GroupNumbers(join(scratch.path, 'numbers'), 1500);
+  const draws = [
+    () => random.next() - 0.7,
+    () => 1 + random.next() / 1e13,
+    () => random.pick([-0, -0, 0, -2, Infinity]),
+  ];
+  for (const values of draws.flatMap((draw) => [1000, 5, 187, 188, 2001].map((length) => times(length, draw)))) {
+    const expected = {
+      sum: sum(Float64Array.from(values)),
+      standardDeviation: standardDeviation(Float64Array.from(values), values.length),
+      median: quantile(Float64Array.from(values).sort(), 0.5),
+    };
+    for (const name of ['sum', 'standardDeviation', 'median'] as const) {
+      for (const value of values) numbers.add(value);
+      expect(numbers[name](), name).toBe(expected[name]);
+      numbers.clear();
+    }
+  }
+});
+
+it.each([500, ...BLOCK_BYTES])(
+  'joins like a nested loop with blocks of %i bytes, even if one key fills several',
+  (bytes) => {
+    const key = () => (random.next() < 0.05 ? '' : `k${random.between(0, 500)}`);
+    const first = times(500, (index) => [index, index % 200 === 0 ? 'frequent' : key()]);
+    const second = times(1200, (index) => [random.pick(['frequent', key()]), index]);
+    const expected = first.flatMap((row, index) => {
+      const matches = index === 0 ? second.slice(0, 1) : second.filter(([other]) => other && other === row[1]);
+      return matches.length > 0 ? matches.map((match) => [...row, ...match]) : [row];
+    });
+    const parameters: JoinToolParameters = {
+      field1: [2],
+      field2: [1],
+      unmatched: '-u',
+      partial: '-p',
+      header: '-H',
+      fill_empty_columns: {},
+    };
+    const joined = run(bytes, (out, workspace) =>
+      runJoinTool([store('1', first), store('2', second)], out, parameters, [], workspace),
+    );
+    expect(joined).toEqual(toLines(expected));
+  },
+);
+
+it('reads and prints short numbers exactly as the general algorithms do', () => {
+  const digits = () => times(random.between(1, 9), () => random.pick([...'00059991234'])).join('');
+  const texts = ['999999.5', '0.0001', '0.00009999996', '100000.5', ...times(10_000, () => `${digits()}.${digits()}`)];
+  expect(texts.filter((text) => parseFloatCell(`-${text}`) !== -Number(text))).toEqual([]);
+  const values = texts.flatMap((text) => [Number(text), Number(text) / 7000]);
+  for (const count of [6, 14]) {
+    expect(
+      values.filter((value) => formatSignificantDigits(value, count) !== formatFloatGeneral(value, count)),
+    ).toEqual([]);
+  }
+});
