@@ -7,18 +7,21 @@ export const PAIRWISE_BLOCK_LENGTH = 128;
 /** A float represents every integer with this many digits, and these powers of ten, exactly. */
 const EXACT_DIGITS = 15;
 const POWERS_OF_TEN = Float64Array.from({ length: 23 }, (_, power) => Number(`1e${power}`));
+const MAY_BE_NUMBER = /\d|inf|nan/i;
 const PLAIN_FLOAT = /^-?\d+(?:\.\d+)?(?:e[-+]?\d+)?$/;
 
 /** Python's `int()`, with a fast path for the usual spelling. Adding 0 turns -0 into 0. */
 export function parseIntegerCell(cell: string): number | bigint | undefined {
   const short = parseShortDecimal(cell, false);
   if (short !== undefined) return short + 0;
-  return cell.includes('.') ? undefined : parseInteger(cell, 10);
+  return !cell.includes('.') && MAY_BE_NUMBER.test(cell) ? parseInteger(cell, 10) : undefined;
 }
 
 /** Python's `float()`, with a fast path for the usual spelling. */
 export function parseFloatCell(cell: string): number | undefined {
-  return parseShortDecimal(cell, true) ?? (PLAIN_FLOAT.test(cell) ? Number(cell) : parseFloatText(cell)?.value);
+  const short = parseShortDecimal(cell, true);
+  if (short !== undefined || !MAY_BE_NUMBER.test(cell)) return short;
+  return PLAIN_FLOAT.test(cell) ? Number(cell) : parseFloatText(cell)?.value;
 }
 
 /** Parses a short number such as `-12.5`. One division of two exact numbers gives the correctly rounded result. */

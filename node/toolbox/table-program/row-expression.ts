@@ -26,6 +26,8 @@ const BUILTINS = new Set(
 const MATH_FUNCTIONS = PYTHON_MATH_MODULE.filter(([name]) => /^(?:ceil|exp|floor|log|log2|log10|sqrt)$/.test(name));
 /** Interpreter limits per line. A cell may hold a whole sequence, so values may be longer than in a template. */
 const LIMITS = { ...DEFAULT_CHEETAH_LIMITS, valueUnitsMax: 16_000_000 };
+/** Creating and throwing an error costs as much as ten lines, and cells such as `NA` cause the same one many times. */
+const CACHED_ERRORS_MAX = 64;
 
 /** One reference to a column in an expression. The caller sets `value` before each evaluation. */
 export interface RowExpressionColumnReference {
@@ -39,6 +41,8 @@ export interface RowExpressionColumnReference {
 export class TabularRowExpression {
   readonly uses: RowExpressionColumnReference[];
   private readonly frame: CheetahVariableFrame;
+  private readonly compiler: RowCompiler;
+  private readonly cellErrors = new Map<string | number, PythonError>();
   private readonly run: CompiledPythonExpression;
 
   constructor(source: string, functions: Iterable<readonly [string, PyValue]> = []) {
@@ -53,6 +57,7 @@ export class TabularRowExpression {
       const reason = error.fault === 'unsupported' ? `${error.reason} is not known` : error.reason;
       throw new Error(`The expression cannot be used: ${reason}. The tool's help describes the syntax.`);
     }
+    this.compiler = compiler;
     this.uses = compiler.uses;
     // In `c2>5 and c2!=9`, both uses must see a number, or the second would be true for every line.
     const numbers = new Set(this.uses.filter(({ needs }) => needs === 'number').map(({ column }) => column));
@@ -67,8 +72,10 @@ export class TabularRowExpression {
   evaluate(): PyValue | PythonError {
     this.frame.machine.resetCounts();
     try {
-      return this.run(this.frame);
-    } catch (error) {
+      const value = this.run(this.frame);
+      return this.compiler.takeError() ?? value;
+    } catch (thrown) {
+      const error = this.compiler.takeError() ?? thrown;
       if (error instanceof PythonError) return error;
       if (error instanceof UnlocatedTemplateError)
         throw new Error(`The expression cannot be used: it needs ${error.reason}.`);
@@ -83,14 +90,25 @@ export class TabularRowExpression {
   evaluateLine(line: string, types: readonly string[], byCell = false): PyValue | PythonError {
     for (const use of this.uses) {
       const cell = getTabularCell(line, use.column);
-      if (cell === undefined) return valueError(`there is no column ${use.column}`);
+      if (cell === undefined) return this.getCellError(use.column);
       use.value = parseTabularCell(
         cell,
         typeFor(use, byCell && use.equals !== 'text' ? undefined : types[use.column - 1]),
       );
-      if (use.value === undefined) return valueError(`${quoteExcerptForMessage(cell)} is not a number`);
+      if (use.value === undefined) return this.getCellError(cell);
     }
     return this.evaluate();
+  }
+
+  /** Returns the error for the number of a missing column, or for the text of a cell that should be a number. */
+  private getCellError(cause: string | number): PythonError {
+    let error = this.cellErrors.get(cause);
+    if (error) return error;
+    error = valueError(
+      typeof cause === 'number' ? `there is no column ${cause}` : `${quoteExcerptForMessage(cause)} is not a number`,
+    );
+    if (this.cellErrors.size < CACHED_ERRORS_MAX) this.cellErrors.set(cause, error);
+    return error;
   }
 }
 
@@ -125,6 +143,10 @@ class RowCompiler extends PythonExpressionCompiler {
   private readonly equals = new Map<PythonExpressionNode, ColumnExpressionOperandType>();
   private readonly read = new Set<string>();
   private readonly loopVariables = new Set<string>();
+  /** Whether a part may depend on a variable other than a column. */
+  private hasLocalScopes = false;
+  /** The first error of the current evaluation, if it was cached and so not thrown. */
+  private error: PythonError | undefined;
 
   constructor(private readonly machine: CheetahInterpreterState) {
     super(3, new Map());
@@ -144,7 +166,18 @@ class RowCompiler extends PythonExpressionCompiler {
     } else if (node.kind === 'comprehension') {
       for (const { target } of node.clauses) if (target.kind === 'name') this.loopVariables.add(target.name);
     }
-    return super.compile(node);
+    this.hasLocalScopes ||= node.kind === 'comprehension' || node.kind === 'lambda';
+    const earlierUses = this.uses.length;
+    const run = super.compile(node);
+    const [use, ...others] = this.uses.slice(earlierUses);
+    const isOperation = node.kind === 'compare' || node.kind === 'binary' || node.kind === 'call';
+    return use && others.length === 0 && isOperation && !this.hasLocalScopes ? this.cachingErrors(run, use) : run;
+  }
+
+  takeError(): PythonError | undefined {
+    const { error } = this;
+    this.error = undefined;
+    return error;
   }
 
   checkNames(): void {
@@ -155,6 +188,26 @@ class RowCompiler extends PythonExpressionCompiler {
         `the name "${name}" is not known; columns are c1, c2, …, and text needs quotes`,
       );
     }
+  }
+
+  /**
+   * Wraps a part that depends on one cell only. For a text that failed before, it notes the error and returns a
+   * placeholder. The evaluation continues without effect, and the error replaces its result.
+   */
+  private cachingErrors(run: CompiledPythonExpression, use: RowExpressionColumnReference): CompiledPythonExpression {
+    const errors = new Map<string, PythonError>();
+    return (frame) => {
+      const { value } = use;
+      if (typeof value !== 'string') return run(frame);
+      if (errors.size > 0) this.error ??= errors.get(value);
+      if (this.error) return false;
+      try {
+        return run(frame);
+      } catch (error) {
+        if (error instanceof PythonError && errors.size < CACHED_ERRORS_MAX) errors.set(value, this.error ?? error);
+        throw error;
+      }
+    };
   }
 
   private column(name: string, node: PythonExpressionNode): CompiledPythonExpression {

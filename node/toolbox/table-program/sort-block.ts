@@ -18,7 +18,8 @@ const NATIVE_COPY_BYTES = 160;
 const INSERTION_SORT_MAX = 24;
 const RADIX_BITS_MAX = 12;
 const PREFETCHED_RECORDS = 64;
-const TYPICAL_RECORD_BYTES = 48;
+/** Limits the lines of a block. Short lines then fill only part of it, which stays in the processor's cache. */
+const BLOCK_BYTES_PER_LINE = 256;
 
 /** Records whose first `depth` bytes are equal, and which still need sorting. */
 type Range = [start: number, end: number, depth: number];
@@ -100,7 +101,7 @@ export class SortBlock {
   private readonly buckets = new Int32Array(2 ** RADIX_BITS_MAX);
 
   constructor(bytesMax: number) {
-    const linesMax = Math.ceil(bytesMax / TYPICAL_RECORD_BYTES);
+    const linesMax = Math.ceil(bytesMax / BLOCK_BYTES_PER_LINE);
     this.buffer = new SortBuffer(bytesMax);
     this.records = new Int32Array(linesMax);
     this.words = new Int32Array(linesMax);

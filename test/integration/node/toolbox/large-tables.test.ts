@@ -15,6 +15,7 @@ import {
   standardDeviation,
   sum,
 } from '../../../../node/toolbox/table-program/numbers.js';
+import { TabularRowExpression } from '../../../../node/toolbox/table-program/row-expression.js';
 import { runSortTool } from '../../../../node/toolbox/table-program/sort.js';
 import { TableWorkspace } from '../../../../node/toolbox/table-program/workspace.js';
 import { BenchRandom } from '../../../bench/tools/seeded.js';
@@ -67,6 +68,7 @@ it.each(BLOCK_BYTES)('lists and counts the texts of groups with blocks of %i byt
   const groups = Object.entries({
     distinct: random.shuffled(times(200, String)),
     mixed: times(200, () => random.pick(['', 'a', 'A', '\xe4']) + random.pick(['', ...'123456789'])),
+    outlier: ['z', ...times(50, String), 'z', '7'],
     single: [''],
     tied: random.shuffled(times(200, (index) => String(index % 70))),
   });
@@ -130,6 +132,21 @@ it.each([500, ...BLOCK_BYTES])(
     expect(joined).toEqual(toLines(expected));
   },
 );
+
+it.each(['not c1>5', 'c1>5 or c2>0', 'c2>0 or abs(c1)>5', '1/float(c1)', '[int(c1[i]) for i in [c2]]'])(
+  'evaluates %s for a line regardless of the errors of earlier lines',
+  (source) => {
+    const lines = times(50, () => `${random.pick(['NA', '', '1x', '0', '9'])}\t${random.pick(['0', '1', '.'])}`);
+    const evaluate = (expression: TabularRowExpression, line: string) => expression.evaluateLine(line, ['str', 'int']);
+    const shared = new TabularRowExpression(source);
+    for (const line of lines) expect(evaluate(shared, line)).toEqual(evaluate(new TabularRowExpression(source), line));
+  },
+);
+
+it.each(['str', 'float'])('creates one error for all equal missing values in a column of type %s', (type) => {
+  const expression = new TabularRowExpression('c1>=0 and c2>5');
+  expect(new Set(times(10, (index) => expression.evaluateLine(`${index}\tNA`, ['int', type]))).size).toBe(1);
+});
 
 it('reads and prints short numbers exactly as the general algorithms do', () => {
   const digits = () => times(random.between(1, 9), () => random.pick([...'00059991234'])).join('');
