@@ -9,7 +9,13 @@ import { getJobSearchPath } from '../toolbox/requirements/job-path.js';
 import { TOOL_PATHS_IN_DATA_FOLDER } from '../toolbox/tool-folders.js';
 import type { NodeCore } from './core.js';
 
-export function getJobIsolationOptions({ options, folder, runtime }: NodeCore): JobIsolationOptions {
+interface IsolationSources {
+  options: NodeCore['options'];
+  folder: Pick<NodeCore['folder'], 'path' | 'file'>;
+  runtime: Pick<NodeCore['runtime'], 'sources'>;
+}
+
+export function getJobIsolationOptions({ options, folder, runtime }: IsolationSources): JobIsolationOptions {
   const managedFolder = options['tools.dataManagerFolder'] ?? folder.file(TOOL_PATHS_IN_DATA_FOLDER.managed);
   const programFolders = getJobSearchPath().split(':').filter(isAbsolute);
   // Paths that jobs are explicitly allowed to read. Most paths are readable anyway, but these may be inside a folder

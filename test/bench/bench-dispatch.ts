@@ -3,7 +3,7 @@
  * pipe), the CPU cost per job, and the jobs accepted (fsynced) per second.
  * `local` is the unmodified product: real store, log, queue and handler process. In the polling cases the dispatcher
  * sees new jobs only when a timer of 0.5 or 1 s reads the stored queue, as Galaxy's handlers poll their database.
- * `floor` is the lower bound for a job on the same machine (floor.ts).
+ * `floor` is the lower bound for a job on the same machine (floor.ts). The `-sandbox` cases run both in bubblewrap.
  */
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -11,11 +11,13 @@ import { basename, dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { JOB_HANDLER_DEFAULTS, JobHandlerProcessPool } from '../../node/jobs/handler/handler-pool.js';
 import { alwaysFailingJobReportClient } from '../../node/jobs/handover/outbox.js';
+import { probeBubblewrap } from '../../node/jobs/isolation/bubblewrap.js';
 import type { JobSubmission } from '../../node/jobs/job.js';
 import { JOB_MANAGER_DEFAULT_OPTIONS, JobManager } from '../../node/jobs/manager.js';
 import { JOB_DB_NAMESPACES } from '../../node/jobs/namespaces.js';
 import type { JobExecutor, JobRunCallbacks, JobRunSpec } from '../../node/jobs/run-spec.js';
 import { quoteForShell } from '../../node/jobs/runners/enclosed.js';
+import { getJobSearchPath } from '../../node/toolbox/requirements/job-path.js';
 import type { Tool, Toolbox } from '../../node/toolbox/tool.js';
 import { openBlobStore } from '../../protocol/blobs/blob-store.js';
 import type { AccountLogWriteLeaseSource } from '../../protocol/log/account-log.js';
@@ -28,6 +30,7 @@ import { type KeyValueStore, openStore } from '../../protocol/runtime/store/stor
 import { NodeKey } from '../../protocol/trust/identity.js';
 import { issueLease } from '../../protocol/trust/lease.js';
 import { deriveEntityId } from '../../protocol/wire/ids.js';
+import { createDefaultIsolation } from './default-isolation.js';
 import { type MetricTimings, measureDispatchBaseline, timeStoreCommit, WARM_UP_JOBS } from './floor.js';
 import { JobEventTimes, listenOnNamedPipe } from './job-event-times.js';
 import { getSystemMonotonicMs, JobPickupRecorder } from './job-pickup-recorder.js';
@@ -44,11 +47,15 @@ export interface DispatchBenchOptions {
   acceptedJobs?: number;
   /** Entry script of the handler processes. Defaults to the built one. */
   handlerEntry?: string;
+  /** Receives the reason why a case was skipped. */
+  onSkipped?(note: string): void;
 }
 
 interface Case {
   name: string;
   pollMs: number | undefined;
+  /** Whether jobs get a default node's sandbox and resource limits. */
+  isIsolated?: boolean;
   samples: number;
   /**
    * Pause between submissions. Not aligned with the polling interval, so that every phase of the interval is sampled.
@@ -74,6 +81,8 @@ export async function benchDispatch(options: DispatchBenchOptions = {}): Promise
   const figures = new BenchResults();
   const note = (name: string, metric: string, unit: string, value: number) =>
     figures.add({ case: name, metric, value, unit });
+  const bubblewrap = await probeBubblewrap(getJobSearchPath());
+  if ('cause' in bubblewrap) options.onSkipped?.(`The sandbox cases were skipped, because ${bubblewrap.cause}.`);
   for (let run = 0; run < runs; run++) {
     for (const [metric, ms] of await measureDispatchBaseline(local)) note('floor', metric, 'ms', ms);
     for (const it of cases) {
@@ -84,6 +93,13 @@ export async function benchDispatch(options: DispatchBenchOptions = {}): Promise
       const acceptedMs = await withJobs(it, options, (bench) => measureAcceptance(bench, acceptedJobs));
       note(it.name, 'rate', '1/s', acceptedJobs / (acceptedMs / 1000));
     }
+    if ('cause' in bubblewrap) continue;
+    const isolated = { ...local, isIsolated: true, samples: Math.ceil(samples / 3) };
+    const floor = new Map(await measureDispatchBaseline({ ...isolated, bubblewrap }));
+    const ours = new Map(await withJobs(isolated, options, (bench) => measurePushed(bench, isolated)));
+    for (const [metric, ms] of floor) note('floor-sandbox', metric, 'ms', ms);
+    for (const [metric, ms] of ours) note('local-sandbox', metric, 'ms', ms);
+    note('local-sandbox', 'p50_ratio', 'ratio', Number(ours.get('p50')) / Number(floor.get('p50')));
   }
   return figures.medians();
 }
@@ -218,7 +234,7 @@ async function measureAcceptance(bench: Bench, count: number): Promise<number> {
 }
 
 async function withJobs<T>(
-  it: Pick<Case, 'pollMs'>,
+  it: Pick<Case, 'pollMs' | 'isIsolated'>,
   options: DispatchBenchOptions,
   measure: (bench: Bench) => Promise<T>,
 ): Promise<T> {
@@ -238,12 +254,14 @@ async function withJobs<T>(
     { folder: join(folder, 'blobs'), minFreeBytes: 0, capacityBytes: null },
   );
   const receipts = new JobPickupRecorder(folder, options.handlerEntry ?? BUILT_HANDLER);
+  const confinement = it.isIsolated && { probesIsolation: true, bounds: 'cgroup v2' as const };
   const pool = new JobHandlerProcessPool(
     { clock, log },
-    { ...JOB_HANDLER_DEFAULTS, handlers: 1, slots: 32, logLevel: 'silent', entry: receipts.entry },
+    { ...JOB_HANDLER_DEFAULTS, ...confinement, handlers: 1, slots: 32, logLevel: 'silent', entry: receipts.entry },
   );
   const polling = it.pollMs === undefined ? undefined : new PollingExecutor(pool, store, it.pollMs);
-  const pipe = join(folder, 'words');
+  // The sandbox hides the data folder, so the pipe is beside it.
+  const pipe = `${folder}.pipe`;
   let lastId = 0;
   const jobs = new JobManager(
     {
@@ -254,6 +272,7 @@ async function withJobs<T>(
       toolbox: new TrivialToolbox(pipe),
       tables: { table: () => undefined },
       executor: polling ?? pool,
+      ...(it.isIsolated && { isolation: createDefaultIsolation(folder, pool) }),
       home: alwaysFailingJobReportClient,
       bringBlob: () => Promise.reject(new Error('there is no other node')),
       clock,
@@ -294,7 +313,7 @@ async function withJobs<T>(
     await blobs.stop?.();
     await accountLog.stop?.();
     await store.close();
-    await rm(folder, { recursive: true, force: true });
+    for (const path of [folder, pipe]) await rm(path, { recursive: true, force: true });
   }
 }
 
@@ -360,7 +379,7 @@ class TrivialToolbox implements Pick<Toolbox, 'tool' | 'outputPlan' | 'prepare'>
   constructor(private readonly pipe: string) {}
 
   tool(id: string): Tool | undefined {
-    return { id, version: '1' } as Tool;
+    return { id, version: '1', file: fileURLToPath(import.meta.url) } as Tool;
   }
 
   outputPlan() {

@@ -5,6 +5,7 @@
 import '../../protocol/runtime/polyfill.js';
 import { Command } from 'commander';
 import { say } from './commands/common.js';
+import { addComparisonBenchmarks } from './commands/comparisons.js';
 import { addDataBenchmarks } from './commands/data.js';
 import { addFailureBenchmarks } from './commands/failures.js';
 import { addGrowthBenchmarks } from './commands/growth.js';
@@ -15,6 +16,7 @@ const program = new Command('bench')
   .showHelpAfterError()
   .addHelpText('after', '\nExample:\n  npm run bench -- transfer --json --runs 3');
 
+addComparisonBenchmarks(program);
 addJobBenchmarks(program);
 addDataBenchmarks(program);
 addFailureBenchmarks(program);

@@ -9,10 +9,14 @@ export interface BaselineJob {
   script: string;
 }
 
-// Like the real supervisor, the shell forks before the job arrives.
-const shell = spawn('/bin/sh', ['-c', 'while (IFS= read -r file && exec /bin/sh "$file"); do echo; done'], {
-  stdio: ['pipe', 'pipe', 'inherit'],
-});
+// Like the real supervisor, the shell forks before the job arrives. The arguments are the sandbox's command, if any.
+const shell = spawn(
+  '/bin/sh',
+  ['-c', 'while (IFS= read -r file && exec "$@" /bin/sh "$file"); do echo; done', 'sh', ...process.argv.slice(2)],
+  {
+    stdio: ['pipe', 'pipe', 'inherit'],
+  },
+);
 
 process.on('message', async ({ folder, script }: BaselineJob) => {
   const pickedAt = getSystemMonotonicMs();

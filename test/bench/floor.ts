@@ -8,6 +8,8 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { bubblewrapCommand } from '../../node/jobs/isolation/bubblewrap.js';
+import type { BubblewrapInfo } from '../../node/jobs/run-spec.js';
 import { quoteForShell } from '../../node/jobs/runners/enclosed.js';
 import { sleep, systemClock } from '../../protocol/runtime/clock.js';
 import { type KeyValueStore, openStore } from '../../protocol/runtime/store/store.js';
@@ -36,16 +38,21 @@ export async function timeStoreCommit(store: KeyValueStore, key: string): Promis
 export async function measureDispatchBaseline({
   samples,
   gapMs,
+  bubblewrap,
 }: {
   samples: number;
   gapMs: number;
+  bubblewrap?: BubblewrapInfo | undefined;
 }): Promise<MetricTimings> {
   const folder = await mkdtemp(join(tmpdir(), 'galaxy-bench-floor-'));
   const store = await openStore(join(folder, 'store'));
   const pipe = join(folder, 'words');
   const spoke = new JobEventTimes('produced output');
   const stopListening = listenOnNamedPipe(pipe, (job) => spoke.note(job));
-  const handler = fork(HANDLER, { execArgv: [] });
+  // The smallest useful sandbox: a job's namespaces, with a read-only machine and one writable folder.
+  const mounts = ['--ro-bind', '/', '/', '--proc', '/proc', '--dev', '/dev', '--bind', folder, folder];
+  const sandbox = bubblewrap ? bubblewrapCommand({ ...bubblewrap, ignoresSignals: false }, mounts, []) : [];
+  const handler = fork(HANDLER, sandbox, { execArgv: [] });
   const runOne = async (job: string) => {
     await sleep(systemClock, gapMs);
     const [from, submittedAt] = [systemClock.monotonic(), getSystemMonotonicMs()];

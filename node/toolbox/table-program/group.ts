@@ -163,7 +163,7 @@ function aggregateOf(operation: Operation, path: string, bytesMax: number, sorte
   const count = (cell: string) => counts.add(stripCell(cell));
   switch (operation.type) {
     case 'length':
-      return folding(0, (length) => length + 1, String);
+      return folding<number>(0, (length) => length + 1, String);
     case 'cat': {
       const texts = new GroupTexts(path, bytesMax);
       return { add: (cell) => texts.add(stripCell(cell)), finish: (emit) => texts.drain(emit) };

@@ -23,8 +23,9 @@ export function addJobBenchmarks(program: Command): void {
     .addHelpText('after', '\nExample:\n  npm run bench -- dispatch')
     .action(async (options: CommonOptions) => {
       const machine = getBenchMachineInfo();
-      const rows = await benchDispatch({ runs: options.runs });
-      printReport({ bench: 'dispatch', machine, rows, probes: await probeDispatch() }, options);
+      const notes: string[] = [];
+      const rows = await benchDispatch({ runs: options.runs, onSkipped: (note) => notes.push(note) });
+      printReport({ bench: 'dispatch', machine, rows, notes, probes: await probeDispatch() }, options);
     });
 
   addBenchmark(program, 'thousand', { runs: 1 })

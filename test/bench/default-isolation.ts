@@ -1,0 +1,17 @@
+/** Isolates a benchmark's jobs with the rules of a node that has default options. */
+import { join } from 'node:path';
+import { getJobIsolationOptions } from '../../node/app/isolation-options.js';
+import { JobIsolation, type JobIsolationDeps } from '../../node/jobs/isolation/job-isolation.js';
+import { NODE_OPTIONS } from '../../node/options.js';
+import { systemClock } from '../../protocol/runtime/clock.js';
+import { loadConfig } from '../../protocol/runtime/config/config.js';
+import { silentLogger } from '../../protocol/runtime/logging/logger.js';
+
+export function createDefaultIsolation(path: string, executor: JobIsolationDeps['executor']): JobIsolation {
+  const sources = { environment: {}, environmentPrefix: 'GALAXY_NODE_', flags: { 'jobs.isolation': 'required' } };
+  const folder = { path, file: (name: string) => join(path, name) };
+  return new JobIsolation(
+    { executor, coordinator: () => undefined, clock: systemClock, log: silentLogger },
+    getJobIsolationOptions({ options: loadConfig(NODE_OPTIONS, sources), folder, runtime: { sources } }),
+  );
+}
