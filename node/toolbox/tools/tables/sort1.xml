@@ -19,8 +19,9 @@
 #set $flags = {'num': 'n', 'gennum': 'g', 'alpha': '', 'DESC': 'r', 'ASC': ''}
 #set $columns = [($column, $style, $order)] + [($one.other_column, $one.other_style, $one.other_order) for $one in $column_set]
 #set $keys = ['%s,%s%s%s' % ($one[0], $one[0], $flags[str($one[1])], $flags[str($one[2])]) for $one in $columns]
-## A general numeric sort compares C's long doubles, which JavaScript lacks.
-#if 'gennum' in [str($one[1]) for $one in $columns]
+#set $is_general = 'gennum' in [str($one[1]) for $one in $columns]
+## A general numeric sort compares C's long doubles, which JavaScript lacks. A small table is sorted before Node.js warms up.
+if [ $is_general = True ] || [ \$(wc -c < '$input') -lt 16000000 ] ; then
   : > '$out_file1' &&
   ## Plain sh does not report failures within a pipeline, so the marker file "complete" records success.
   {
@@ -31,13 +32,13 @@
   #for $key in $keys
     -k '$key'
   #end for
-  >> '$out_file1' && [ -e complete ]
-#else
+  >> '$out_file1' && [ -e complete ] ;
+else
   $__table_program__ sort '$input' '$out_file1' '$header_lines'
   #for $key in $keys
     '$key'
   #end for
-#end if
+; fi
   ]]></command>
   <inputs>
     <param name="input" type="data" format="tabular" label="Sort Dataset"/>

@@ -170,6 +170,13 @@ describe('text and table tools', () => {
     expect(await run(tool, inputs, table)).toMatchObject({ exitCode: 1, stderr: expect.stringContaining(reason) });
   });
 
+  it('sorts a table of 16 MB by the rules for a small one', async () => {
+    const inputs = { style: 'alpha', order: 'ASC', header_lines: 2, column_set: [{ other_column: 2 }] };
+    const comments = `#${'x'.repeat(16_000)};`.repeat(1000);
+    const { outputs } = await run('sort1', inputs, `z;;B|1;a|9;${comments};A|10;#last`);
+    expect(outputs.out_file1?.replace(bytes(comments), '#…')).toBe(bytes('z;;#…#last;A|10;a|9;B|1;'));
+  });
+
   it('reads lines that are longer than a chunk', () => {
     const line = `${'é'.repeat(100_000)};`;
     return check('Filter1', { cond: 'len(c1)==100000' }, `ab;${line}c;${line}`, line + line);
