@@ -56,6 +56,7 @@ export async function benchTables(options: TablesBenchOptions): Promise<BenchRes
         if (now.sha256 !== expected.sha256) throw new Error(`The result of ${name} differs from: ${one.expected}`);
         // The release orders ties differently from Galaxy, so only the size of its result can be compared.
         if (then.bytes !== expected.bytes) throw new Error(`The result of ${name} has the wrong size in ${RELEASE}.`);
+        say(`  ${describeRun(now)}; release: ${describeRun(then)}`);
         note('time', 's', now.jobMs / 1000);
         note('release_time', 's', then.jobMs / 1000);
         note('time_ratio', 'ratio', now.jobMs / then.jobMs);
@@ -71,6 +72,10 @@ export async function benchTables(options: TablesBenchOptions): Promise<BenchRes
     await killAllPrograms();
     scratch.remove();
   }
+}
+
+function describeRun({ jobMs, toolMs, peakMb }: Record<'jobMs' | 'toolMs' | 'peakMb', number>): string {
+  return `${(jobMs / 1000).toFixed(1)} s (tool ${(toolMs / 1000).toFixed(1)} s), ${Math.round(peakMb)} MB`;
 }
 
 async function startNode(folder: string, { timeoutMs, signal }: TablesBenchOptions, packageFolder?: string) {
