@@ -6,7 +6,7 @@
 
 import { z } from 'zod';
 import { type AccountLogSegmentKey, formatSegmentKey } from '../account/entry.js';
-import { type Clock, systemClock, yieldToEventLoop } from '../runtime/clock.js';
+import { type Clock, yieldToEventLoop } from '../runtime/clock.js';
 import { defineErrors, isDomainError } from '../runtime/errors.js';
 import type { Logger } from '../runtime/logging/logger.js';
 import type { P2pHost } from '../runtime/p2p/host.js';
@@ -28,7 +28,7 @@ import {
   versionVectorSchema,
 } from './segment.js';
 import { SegmentPuller } from './segment-pull.js';
-import { ACCOUNT_LOG_BATCHES_PER_MESSAGE_MAX, readShortBatches, splitEntryBatches } from './short-runs.js';
+import { ACCOUNT_LOG_BATCHES_PER_MESSAGE_MAX, collectShortBatches, splitEntryBatches } from './short-runs.js';
 
 export const accountLogExchangeErrors = defineErrors('exchange', {
   'not-allowed': {
@@ -240,8 +240,8 @@ export async function serveAccountLogProtocol(deps: {
       await policy.requirePlace?.(peer, key.account);
       assertAllowed(policy.mayRead(peer, key.account));
       const [first, ...more] = short
-        ? await readShortBatches(log, key, from, ACCOUNT_LOG_READ_BYTES_MAX)
-        : [await log.read(key, from, ACCOUNT_LOG_READ_BYTES_MAX)];
+        ? await collectShortBatches(log, key, from, ACCOUNT_LOG_READ_BYTES_MAX)
+        : [await log.read(key, from, ACCOUNT_LOG_READ_BYTES_MAX)].filter((run) => run !== undefined);
       if (first === undefined || first.entries.length === 0) throw accountLogExchangeErrors('not-held');
       return { run: toWire(first), ...(more.length > 0 && { more: more.map(toWire) }) };
     }),
@@ -279,7 +279,7 @@ export class AccountLogExchangeClient {
       mayStore?: (segment: { account: string; node: string }) => Promise<string | undefined>;
     },
   ) {
-    this.puller = new SegmentPuller({ log: deps.log, clock: deps.host.clock ?? systemClock });
+    this.puller = new SegmentPuller({ log: deps.log, clock: deps.host.clock });
   }
 
   async push(
@@ -410,7 +410,7 @@ export class AccountLogExchangeClient {
       let have = theirs[name]?.seq ?? 0;
       while (have < wanted) {
         const key = requireSegmentKey(name);
-        const runs = await readShortBatches(this.deps.log, key, have + 1, ACCOUNT_LOG_READ_BYTES_MAX);
+        const runs = await collectShortBatches(this.deps.log, key, have + 1, ACCOUNT_LOG_READ_BYTES_MAX);
         if (runs.length === 0) break;
         await callPeer(this.deps.host, peer, accountLogRpcCalls.offer, { runs: runs.map(toWire) }, signal);
         const sent = runs.reduce((sum, run) => sum + run.entries.length, 0);

@@ -27,19 +27,21 @@ export class SegmentPuller {
   /** The end of the latest download of each segment, while it is in progress. */
   private readonly downloads = new Map<string, Promise<void>>();
 
-  constructor(private readonly deps: { log: Pick<AccountLog, 'receive' | 'vector'>; clock: Clock }) {}
+  /** Without a clock, a stalled download cannot be detected, so every pull downloads for itself. */
+  constructor(private readonly deps: { log: Pick<AccountLog, 'receive' | 'vector'>; clock: Clock | undefined }) {}
 
   /** Resolves with the segment's length once at least `wanted` entries are fsynced. */
   async pull(request: SegmentPullRequest, signal: AbortSignal): Promise<number> {
+    const { log, clock } = this.deps;
     const { key, wanted } = request;
     const name = formatSegmentKey(key);
     let { have } = request;
     const isLong = wanted - have >= SHARED_ENTRIES_MIN;
-    while (isLong && have < wanted) {
+    while (clock && isLong && have < wanted) {
       const other = this.downloads.get(name);
       if (other === undefined) break;
-      await waitAtMost(this.deps.clock, STALL_MS, raceWithAbortSignal(other, signal));
-      const stored = (await this.deps.log.vector(key.account))[name]?.seq ?? 0;
+      await waitAtMost(clock, STALL_MS, raceWithAbortSignal(other, signal));
+      const stored = (await log.vector(key.account))[name]?.seq ?? 0;
       if (stored <= have) break;
       have = stored;
     }

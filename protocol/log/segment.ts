@@ -236,3 +236,8 @@ export interface LogSegmentEntryBatch {
    */
   head: string;
 }
+
+/** Returns the number of entries in the copy of a log that a version vector describes. */
+export function countVectorEntries(vector: VersionVector): number {
+  return Object.values(vector).reduce((sum, { seq }) => sum + seq, 0);
+}

@@ -49,7 +49,7 @@ export async function splitEntryBatches(
  * Reads consecutive short batches of a segment, up to `maxBytes` including their headers. The first batch is returned
  * whatever its size, and none if the segment ends before `from`.
  */
-export async function readShortBatches(
+export async function collectShortBatches(
   log: Pick<AccountLog, 'read'>,
   key: AccountLogSegmentKey,
   from: number,

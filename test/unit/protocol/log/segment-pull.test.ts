@@ -3,7 +3,7 @@ import { afterAll, beforeAll, expect, it } from 'vitest';
 import type { AccountLogSegmentKey } from '../../../../protocol/account/entry.js';
 import type { LogSegmentEntryBatch } from '../../../../protocol/log/segment.js';
 import { SegmentPuller } from '../../../../protocol/log/segment-pull.js';
-import { readShortBatches } from '../../../../protocol/log/short-runs.js';
+import { collectShortBatches } from '../../../../protocol/log/short-runs.js';
 import { yieldToEventLoop } from '../../../../protocol/runtime/clock.js';
 import { createDeferred } from '../../../../protocol/runtime/waiting/deferred.js';
 import { advanceUntilSettled } from '../../../fixtures/node/network/drain/fixture.js';
@@ -31,7 +31,7 @@ beforeAll(async () => {
 });
 afterAll(removeTestLogs);
 
-const readFromWriter = (from: number) => readShortBatches(writer.log, key, from, 50_000);
+const readFromWriter = (from: number) => collectShortBatches(writer.log, key, from, 50_000);
 
 async function openReader() {
   const store = new MemoryStore();
@@ -73,7 +73,7 @@ it('reads each row once when it serves the segment of another node', async () =>
       yield row;
     }
   };
-  const runs = await readShortBatches(log, key, 1, 2 ** 20);
+  const runs = await collectShortBatches(log, key, 1, 2 ** 20);
   expect(runs.flatMap(({ entries }) => entries)).toHaveLength(ENTRIES);
   // Each batch has one signed head, and the read that finds the segment's end repeats the last one.
   expect(rows).toBe(ENTRIES + runs.length + 1);
