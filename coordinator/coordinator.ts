@@ -116,7 +116,7 @@ export interface Coordinator {
   setEntrance(who: string, isApproved: boolean): Promise<EntranceNodeListEntry>;
   entrances(): EntranceNodeListEntry[];
   /**
-   * Immediately moves one user, or all users of a node, to a new home node, which becomes their preferred node.
+   * Moves one user, or all users of a node, to a new home node, which becomes their preferred node.
    * @throws `coordinator/no-such-user`, `…/no-such-peer`, `…/peer-ambiguous`, `…/takes-nobody`
    */
   rehome(who: { login: string } | { from: string }, to: string): Promise<{ moved: number; to: string }>;

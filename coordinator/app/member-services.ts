@@ -4,6 +4,7 @@
  */
 
 import { FastTransferChannel } from '../../protocol/blobs/fast-channel.js';
+import { copyAccountLogCall } from '../../protocol/calls/handover.js';
 import { indirectProbeCall } from '../../protocol/calls/members.js';
 import { readBackupStatus } from '../../protocol/ops/backup/record.js';
 import type { P2pHost, PeerConnectionGate } from '../../protocol/runtime/p2p/host.js';
@@ -21,6 +22,7 @@ import { CoordinatorDrainManager } from '../drains/drains.js';
 import { AccountToolAndReferenceNeedsStore } from '../homes/demands.js';
 import { createUnmetRequirementCounter } from '../homes/fit.js';
 import { HomeNodeAssigner } from '../homes/homes.js';
+import { AccountLogCopier } from '../homes/log-copies.js';
 import { LostNodeFailover } from '../homes/lost-homes.js';
 import { MisplacedAccountMover } from '../homes/misplaced.js';
 import { AccountMoveDecider } from '../homes/moves.js';
@@ -129,6 +131,17 @@ export function createHomeAssignmentServices(
     isErased: base.tombstones.has,
     clock,
   });
+  const logEntries = (account: string) => countLogEntriesAtCoordinator({ repository: later.repository() }, account);
+  const copier = lifecycle.add(
+    'log copies',
+    new AccountLogCopier({
+      copy: (to, { account, home }, signal) =>
+        callPeer(later.host(), to, copyAccountLogCall, { account, home }, signal),
+      logEntries: async (account) => (base.placement.isLocalOnly(account) ? undefined : logEntries(account.account)),
+      clock,
+      log,
+    }),
+  );
   const homes = new HomeNodeAssigner(
     {
       directory,
@@ -144,7 +157,8 @@ export function createHomeAssignmentServices(
         base.placement.isLocalOnly(account)
           ? undefined
           : countChangesOnUnreachableNodes({ heads, registry, repository: later.repository() }, account),
-      logEntries: (account) => countLogEntriesAtCoordinator({ repository: later.repository() }, account),
+      logEntries,
+      copier,
       clock,
       log,
     },

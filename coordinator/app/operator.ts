@@ -3,6 +3,7 @@ import { DAY_MS } from '../../protocol/deletion/decision.js';
 import { getNodeRevocationDbKey } from '../../protocol/trust/members.js';
 import { issueRevocation } from '../../protocol/trust/revocation.js';
 import { coordinatorErrors } from '../errors.js';
+import { LOG_COPY_TIMEOUT_MS } from '../homes/log-copies.js';
 import { parseLocation } from '../members/location.js';
 import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
 import type { CoordinatorCore } from './core.js';
@@ -45,14 +46,7 @@ export async function rehomeUsers(
   selector: { login: string } | { from: string },
   to: string,
 ): Promise<{ moved: number; to: string }> {
-  const target = registry.find(to);
-  const { peerId, name, state } = target.record;
-  if (!target.routable || state !== 'serving') {
-    const reason = target.routable ? `it is ${state}` : target.presenceReason;
-    throw coordinatorErrors('takes-nobody', { name, reason });
-  }
-  if (target.awayUntil !== undefined)
-    throw coordinatorErrors('takes-nobody', { name, reason: 'it has announced a temporary absence' });
+  const { peerId, name } = requireServingNode(registry, to);
   const accounts =
     'from' in selector ? directory.homedAt(registry.find(selector.from).record.peerId) : [selector.login];
   // Check all accounts before moving any, so that a rejection changes nothing.
@@ -65,10 +59,29 @@ export async function rehomeUsers(
   }
   let moved = 0;
   for (const account of allowed) {
+    const before = await directory.byId(account);
+    if (before !== undefined && before.home !== peerId && !(await homes.prepareMove(before, peerId))) {
+      await homes.prepareMove(before, peerId, LOG_COPY_TIMEOUT_MS);
+      // The node's state and the user's work may have changed during the copy.
+      requireServingNode(registry, peerId);
+      await homes.requireSafe(before, peerId);
+    }
     const preferring = await directory.prefer(account, peerId);
     if (preferring.home === peerId) continue;
     await homes.move(preferring, peerId, 'requested by an operator');
     moved += 1;
   }
   return { moved, to: name };
+}
+
+function requireServingNode(registry: CoordinatorCore['registry'], to: string): { peerId: string; name: string } {
+  const target = registry.find(to);
+  const { peerId, name, state } = target.record;
+  if (!target.routable || state !== 'serving') {
+    const reason = target.routable ? `it is ${state}` : target.presenceReason;
+    throw coordinatorErrors('takes-nobody', { name, reason });
+  }
+  if (target.awayUntil !== undefined)
+    throw coordinatorErrors('takes-nobody', { name, reason: 'it has announced a temporary absence' });
+  return { peerId, name };
 }

@@ -22,6 +22,8 @@ export const accountDirectoryEntrySchema = z.object({
   origin: z.string().optional(),
   /** PeerId of the home node chosen by the user or an operator. Defaults to `origin`. */
   preferred: z.string().optional(),
+  /** The node that takes the account from the interim home of `epoch`. Ignored under any other epoch. */
+  onward: z.object({ to: z.string(), epoch: z.number() }).optional(),
   createdAt: z.number(),
   /** Network sessions created before this time are invalid, for example after a password change. */
   sessionsAfter: z.number(),

@@ -219,15 +219,20 @@ export class CoordinatorAccountDirectory {
 
   /**
    * Moves the account to a new home under a higher epoch, unless a concurrent request has already moved it away from
-   * `from`. The change is durable before listeners are notified.
+   * `from`. The change is durable before listeners are notified. With `onward`, `to` is that node's interim home.
    * @returns The current account.
    */
-  async rehome(id: string, from: string, to: string): Promise<AccountDirectoryEntry> {
+  async rehome(id: string, from: string, to: string, onward?: string): Promise<AccountDirectoryEntry> {
     return this.locks.take(`account/${id}`, async () => {
       const before = await this.requireAccount(id);
       if (before.home !== from || from === to) return before;
       const { number: epoch, op } = this.deps.counters.nextEpoch();
-      const after: AccountDirectoryEntry = { ...before, home: to, epoch };
+      const after: AccountDirectoryEntry = {
+        ...before,
+        home: to,
+        epoch,
+        onward: onward ? { to: onward, epoch } : undefined,
+      };
       await this.write(
         after,
         [
@@ -250,7 +255,7 @@ export class CoordinatorAccountDirectory {
     return this.locks.take(`account/${id}`, async () => {
       const before = await this.requireAccount(id);
       if (getPreferredHome(before) === preferred) return before;
-      const after: AccountDirectoryEntry = { ...before, preferred };
+      const after: AccountDirectoryEntry = { ...before, preferred, onward: undefined };
       if (before.home === preferred) {
         // The account is already on its preferred node, so no move will issue a new lease. Renew the lease now.
         const renewed = await this.grantNewLease(after);

@@ -31,6 +31,8 @@ import type { IndirectNodeProber } from '../members/witnesses.js';
 import type { AccountToolAndReferenceNeeds } from './demands.js';
 import { type AccountFailbackDecision, decideAccountFailback } from './failback.js';
 import { needsNodeThatChecksReferenceData } from './fit.js';
+import { chooseInterimHome } from './interim.js';
+import type { AccountLogCopier } from './log-copies.js';
 import { RecentAnonymousUsersPerNode } from './recent-visitors.js';
 import { type AccountFailoverDecisionInput, decideAccountFailover } from './rehome.js';
 
@@ -82,6 +84,8 @@ export class HomeNodeAssigner {
        * equally suitable.
        */
       fit?: (account: string) => Promise<Fit>;
+      /** Copies long logs before planned moves. If omitted, the new home fetches the log after the move. */
+      copier?: Pick<AccountLogCopier, 'prepare' | 'latest'>;
       clock: Clock;
       log: Logger;
     },
@@ -148,7 +152,7 @@ export class HomeNodeAssigner {
       return { account, home: serves, reasons, retryAfterMs, ...(isHold ? { hold } : {}) };
     }
     if (!mayMove()) return { account, home: undefined, reasons: decision.reasons, retryAfterMs: MOVE_RETRY_MS };
-    const moved = await this.assignHome(account, decision.to, nodes);
+    const moved = await this.assignHome(account, decision.to, nodes, logEntries);
     this.deps.log.info(
       { account: moved.account, from: account.home, to: moved.home, epoch: moved.epoch, reasons: decision.reasons },
       'account moved to a new home node',
@@ -226,6 +230,27 @@ export class HomeNodeAssigner {
   async handOver(
     account: AccountDirectoryEntry,
   ): Promise<{ account: AccountDirectoryEntry; route: UserRoutingResult }> {
+    const { to, route, nodes, logEntries } = await this.chooseSuccessor(account);
+    return { account: await this.assignHome(account, to, nodes, logEntries), route };
+  }
+
+  /** Has the node `to` copy the account's log if that is long. Returns whether the move may proceed after `waitMs`. */
+  async prepareMove(account: AccountDirectoryEntry, to: string, waitMs = 0): Promise<boolean> {
+    return (await this.deps.copier?.prepare(account, to, waitMs)) ?? true;
+  }
+
+  /**
+   * Like `prepareMove`, for the node that `handOver` would choose.
+   * @throws `handover/no-new-home`, `handover/no-allowed-home`
+   */
+  async prepareHandOver(account: AccountDirectoryEntry, waitMs: number): Promise<boolean> {
+    const copy = this.deps.copier?.latest(account);
+    // Finish a copy before choosing again, so that changes in load do not start one at every node.
+    const to = copy?.state === 'copying' ? copy.to : (await this.chooseSuccessor(account)).to;
+    return this.prepareMove(account, to, waitMs);
+  }
+
+  private async chooseSuccessor(account: AccountDirectoryEntry) {
     const home = this.deps.registry.get(account.home);
     const location = home?.location;
     const logEntries = await this.deps.logEntries(account.account);
@@ -242,7 +267,7 @@ export class HomeNodeAssigner {
     const rule = findBlockingPlacementRule(nodes, account.home);
     if (rule !== undefined) throw drainAndReceiptErrors('no-allowed-home', { account: account.account, reason: rule });
     if (route.node === undefined) throw drainAndReceiptErrors('no-new-home', { account: account.account });
-    return { account: await this.assignHome(account, route.node, nodes), route };
+    return { to: route.node, route, nodes, logEntries };
   }
 
   /** Returns all nodes, annotated with this account's placement rules and missing requirements. */
@@ -269,24 +294,34 @@ export class HomeNodeAssigner {
 
   /**
    * Moves an account, counting it as load on the new home before any await. Otherwise the users of a dead node, who all
-   * reconnect together, would be sent to the same node.
+   * reconnect together, would be sent to the same node. An interim home may stand in for the `chosen` node.
    */
   private async assignHome(
     { account, home }: AccountDirectoryEntry,
-    to: string,
+    chosen: string,
     nodes: readonly UserRoutingCandidateNode[],
+    logEntries: number,
   ): Promise<AccountDirectoryEntry> {
     const { registry, directory } = this.deps;
+    const interim = chooseInterimHome({ home, to: chosen, logEntries }, nodes);
+    const to = interim ?? chosen;
     registry.assigned(to, account, estimateJobLoadPerUser(nodes));
-    const moved = await directory.rehome(account, home, to);
+    const moved = await directory.rehome(account, home, to, interim && chosen);
     // A concurrent request has already moved the account to another node.
     if (moved.home !== to) registry.arrived(to, account);
+    else if (interim !== undefined)
+      this.deps.log.info(
+        { account, interim, chosen },
+        'a log partner serves the account until the chosen node has its log',
+      );
     return moved;
   }
 
   private nodesFor(account: AccountDirectoryEntry, fit: Fit | undefined): UserRoutingCandidateNode[] {
     const nodes = this.nodes(account.home);
+    const copy = this.deps.copier?.latest(account);
     for (const node of nodes) {
+      if (copy?.state === 'copied' && copy.to === node.peerId) node.hasLog = true;
       node.forbidden = this.deps.placement?.whyNotHome(account, node.peerId);
       if (fit === undefined) continue;
       node.gap = fit.gapOf(node.peerId);

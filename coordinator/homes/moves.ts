@@ -2,7 +2,7 @@
  * Decides whether to move an account off a healthy home node.
  * To prevent oscillation, an account moves to a node other than its preferred one in only two cases: that node can run
  * its next job and the home cannot; or the preferred node is gone, the two are equal on the next job, and that node
- * lacks strictly fewer requirements.
+ * lacks strictly fewer requirements. In addition, an interim home hands the account on once (interim.ts).
  */
 import { AdvertisedToolsAndReferenceData, type ToolOrReferenceFingerprint } from '../../protocol/account/catalog.js';
 import { TOOLS_AND_REFERENCES_PER_RPC_MAX } from '../../protocol/calls/catalog.js';
@@ -18,10 +18,11 @@ import type { AccountToolAndReferenceNeeds, AccountToolAndReferenceNeedsStore } 
 import type { AccountFailbackDecision } from './failback.js';
 import { createUnmetRequirementCounter, decideFailbackTiming } from './fit.js';
 import type { HomeNodeAssigner } from './homes.js';
+import { canMoveOnward, getOnwardHome } from './interim.js';
 
 /**
- * A decision to move an account. `isUrgent` means that the home lacks a requirement, so the move does not wait for the
- * user to be idle.
+ * A decision to move an account. `isUrgent` means that the home lacks a requirement or is an interim home, so the move
+ * does not wait for the user to be idle.
  */
 export type AccountMoveDecision = AccountFailbackDecision & { isUrgent: boolean };
 
@@ -64,9 +65,12 @@ export class AccountMoveDecider {
   ) {}
 
   async decide(account: AccountDirectoryEntry): Promise<AccountMoveDecision> {
-    const { registry, demands, catalogs, clock } = this.deps;
+    const { homes, registry, demands, catalogs, clock } = this.deps;
     const demand = await demands.of(account.account);
     const failback = this.toPreferredNode(account, demand);
+    const chosen = failback.go ? undefined : getOnwardHome(account);
+    if (chosen !== undefined && canMoveOnward(account.home, chosen, await homes.candidates(account)))
+      return { go: true, to: chosen, reason: 'the home node was standing in while the log was copied', isUrgent: true };
     const homeCatalog = catalogs.of(account.home);
     if (homeCatalog === undefined || (failback.go && failback.isUrgent)) return failback;
     const own = registry.get(getPreferredHome(account) ?? account.home);
@@ -96,6 +100,7 @@ export class AccountMoveDecider {
    */
   async mayBecomeUrgent(account: AccountDirectoryEntry): Promise<boolean> {
     const { registry, demands, catalogs } = this.deps;
+    if (!this.isGone(registry.get(getOnwardHome(account) ?? ''))) return true;
     const gap = createUnmetRequirementCounter(await demands.of(account.account), catalogs)(account.home);
     return gap.open > 0 || (gap.recent > 0 && !hasLeft(registry.get(getPreferredHome(account) ?? '')));
   }
@@ -112,11 +117,11 @@ export class AccountMoveDecider {
   }
 
   /**
-   * Records tools that the user requested but the home lacks, unless the preferred node lacks them too.
+   * Records tools that the user requested but the home lacks, unless the account's next home lacks them too.
    * @returns Whether the account should move now.
    */
   async requested(account: AccountDirectoryEntry, needs: readonly ToolOrReferenceFingerprint[]): Promise<boolean> {
-    const catalog = this.deps.catalogs.of(getPreferredHome(account) ?? account.home);
+    const catalog = this.deps.catalogs.of(getOnwardHome(account) ?? getPreferredHome(account) ?? account.home);
     const used = needs.filter((need) => catalog?.has(need) ?? true);
     if (used.length === 0) return false;
     await this.deps.demands.record({ account: account.account, used });

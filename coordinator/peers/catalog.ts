@@ -10,6 +10,7 @@ import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
 import { defineRpcHandler, serveCalls } from '../../protocol/wire/rpc.js';
 import type { AccountDirectoryEntry, CoordinatorAccountDirectory } from '../directory/directory.js';
 import type { AccountToolAndReferenceNeedsStore } from '../homes/demands.js';
+import type { HomeNodeAssigner } from '../homes/homes.js';
 import type { AccountMoveDecider } from '../homes/moves.js';
 import type { ToolAndReferenceCatalogsByNode } from '../members/catalogs.js';
 
@@ -19,6 +20,7 @@ export interface ToolCatalogRpcHandlerDeps {
   catalogs: ToolAndReferenceCatalogsByNode;
   demands: AccountToolAndReferenceNeedsStore;
   moves: AccountMoveDecider;
+  homes: Pick<HomeNodeAssigner, 'prepareMove'>;
   clock: Clock;
   log: Logger;
 }
@@ -55,7 +57,8 @@ export async function serveToolCatalogRpc(deps: ToolCatalogRpcHandlerDeps): Prom
       for (const account of await homedAt(peer, accounts)) {
         if (!(await moves.mayBecomeUrgent(account))) continue;
         const move = await moves.decide(account);
-        (move.go && move.isUrgent ? now : later).push(account.account);
+        const isDue = move.go && move.isUrgent && (await deps.homes.prepareMove(account, move.to));
+        (isDue ? now : later).push(account.account);
       }
       return { now, later };
     }),

@@ -20,6 +20,8 @@ import type { AccountDirectoryChangeReplicator } from '../standby/second-machine
 
 /** The reason returned when a node repeats a handover request whose response was lost. */
 const ALREADY_HANDED_OVER = ['the account has already been handed over'];
+/** How long `prepare` waits for a copy, after which the node checks its own deadline and calls again. */
+const PREPARE_WAIT_MS = 2000;
 
 export interface CoordinatorNodeDrainRpcDeps {
   host: Pick<P2pHost, 'handle'>;
@@ -57,6 +59,11 @@ export async function serveCoordinatorNodeDrainRpc(deps: CoordinatorNodeDrainRpc
       await registry.goesAway(peer, until);
       return { until };
     }),
+    defineRpcHandler(nodeDrainCalls.prepare, async ({ account: id }, { peer }) => {
+      drains.assertDraining(peer);
+      const account = await directory.byId(id);
+      return { isReady: account?.home !== peer || (await deps.homes.prepareHandOver(account, PREPARE_WAIT_MS)) };
+    }),
     defineRpcHandler(nodeDrainCalls.rehome, async ({ account: id }, { peer }) => {
       if (registry.get(peer)?.awayUntil === undefined) drains.assertDraining(peer);
       const account = await directory.byId(id);
@@ -70,7 +77,8 @@ export async function serveCoordinatorNodeDrainRpc(deps: CoordinatorNodeDrainRpc
       const going: string[] = [];
       for (const one of known) {
         if (one?.home !== peer || !deps.homes.homecoming(one).go) continue;
-        if (deps.moves === undefined || (await deps.moves.decide(one)).go) going.push(one.account);
+        const move = (await deps.moves?.decide(one)) ?? deps.homes.homecoming(one);
+        if (move.go && (await deps.homes.prepareMove(one, move.to))) going.push(one.account);
       }
       return { accounts: going };
     }),

@@ -1,4 +1,5 @@
 /** How much of an account's log the repository has, and which changes nodes have announced that it lacks. */
+import { countVectorEntries } from '../../protocol/log/segment.js';
 import type { AccountDirectoryEntry } from '../directory/directory.js';
 import type { MemberNodeRegistry } from '../members/registry.js';
 import type { NodeAccountLogPositionTracker } from './heads.js';
@@ -29,7 +30,7 @@ export async function countLogEntriesAtCoordinator(
   { repository }: Pick<CoordinatorAccountLogGapDeps, 'repository'>,
   account: string,
 ): Promise<number> {
-  return Object.values(await repository.accounts.vector(account)).reduce((sum, { seq }) => sum + seq, 0);
+  return countVectorEntries(await repository.accounts.vector(account));
 }
 
 /** Lists the nodes, other than `except`, that have changes to the account that the repository lacks. */

@@ -29,6 +29,7 @@ import { AccountRpcEndpoint } from '../peers/account-calls.js';
 import { AccountErasureSyncClient } from '../peers/erasure-client.js';
 import { DrainAndAccountMoveClient } from '../peers/handover-client.js';
 import { JobHandoverRpcEndpoint } from '../peers/job-calls.js';
+import { createLogCopyHandler } from '../peers/log-copy-call.js';
 import type { NodePeerNetwork } from '../peers/network.js';
 import { DhtProviderPublisher } from '../peers/providing.js';
 import type { RegistrationWelcome } from '../peers/registration.js';
@@ -333,7 +334,7 @@ export class MemberNodeServices implements PeerNetworkCallbacks, LifecycleServic
     const { clock, logger: log } = core.runtime;
     const { network } = this;
     try {
-      await this.jobCalls.serve();
+      await this.jobCalls.serve([createLogCopyHandler(this.homes, this.deps.record.coordinator)]);
       await this.accountCalls.serve();
       this.lifecycle.add('waiting', this.waiting);
       this.lifecycle.add('homes', this.homes);

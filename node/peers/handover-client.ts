@@ -49,6 +49,11 @@ export class DrainAndAccountMoveClient implements CoordinatorDrainApi {
     return (await this.callCoordinator(nodeDrainCalls.away, { forMs }, signal)).until;
   }
 
+  async prepare(account: string, signal: AbortSignal): Promise<boolean> {
+    await this.deps.beforeMove?.(signal);
+    return (await this.callCoordinator(nodeDrainCalls.prepare, { account }, signal)).isReady;
+  }
+
   async rehome(account: string, signal: AbortSignal): Promise<AssignedHomeNode> {
     await this.deps.beforeMove?.(signal);
     return this.callCoordinator(nodeDrainCalls.rehome, { account }, signal);

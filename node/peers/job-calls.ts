@@ -9,7 +9,7 @@ import type { Clock } from '../../protocol/runtime/clock.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
 import { withoutControlCharacters } from '../../protocol/runtime/text/text.js';
-import { callPeer, defineRpcHandler, serveCalls } from '../../protocol/wire/rpc.js';
+import { callPeer, defineRpcHandler, type RpcHandler, serveCalls } from '../../protocol/wire/rpc.js';
 import type { MovedAccountJobHandover } from '../jobs/handover/job-handover.js';
 import type { HomeNodeJobReportClient } from '../jobs/handover/outbox.js';
 import type { RemoteJob, RemoteJobStatus } from '../jobs/handover/remote-runs.js';
@@ -26,9 +26,11 @@ export class JobHandoverRpcEndpoint implements HomeNodeJobReportClient {
     },
   ) {}
 
-  async serve(): Promise<void> {
+  /** Serves the job calls, together with the `others` of the same protocol. */
+  async serve(others: readonly RpcHandler[] = []): Promise<void> {
     const { across } = this.deps;
     await serveCalls(this.deps, 'handover', [
+      ...others,
       defineRpcHandler(reportJobOutcomeCall, async ({ account, outcome }, { peer, signal }) => {
         await across.acceptOutcome(account, outcome, peer, signal);
         return {};

@@ -7,6 +7,11 @@ export const drainAndReceiptErrors = defineErrors('handover', {
     say: 'The node has not announced a drain.',
     mend: 'Start the drain with `galaxy-node drain`.',
   },
+  'no-copy': {
+    kind: 'forbidden',
+    say: 'This node did not copy the log of account {account}, because only the coordinator may request that.',
+    mend: 'Check the node that sent the request.',
+  },
   stays: {
     kind: 'conflict',
     say: 'The account {account} was not moved: {reason}.',

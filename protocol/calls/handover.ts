@@ -65,6 +65,25 @@ const newHome = z.object({
 /** Maximum number of accounts in one failback query. */
 export const FAILBACK_ACCOUNTS_PER_CALL_MAX = 200;
 
+/** Length from which a log is copied to the next home before the account moves. Fetching it takes about a second. */
+export const LONG_ACCOUNT_LOG_ENTRIES_MIN = 5000;
+
+/**
+ * Asks an account's next home to fetch its log from the holders for up to 30 s. Only the coordinator may call it.
+ * @throws `handover/no-copy`
+ */
+export const copyAccountLogCall = defineCall({
+  protocol,
+  name: 'copy-log',
+  request: z.object({ account: entityId, home: peerId }),
+  response: z.object({
+    /** The number of entries that the node gained. */
+    fetched: z.number().int().nonnegative(),
+    /** Whether the node has every entry that the holders announced. */
+    isWhole: z.boolean(),
+  }),
+});
+
 export const nodeDrainCalls = {
   /** Announces a drain. From then on the caller gets no new users and does not count as a holder. */
   announce: defineCall({
@@ -97,6 +116,16 @@ export const nodeDrainCalls = {
     name: 'away',
     request: z.object({ forMs: z.number().int().positive().max(NODE_ABSENCE_MS_MAX) }),
     response: z.object({ until: unixMillisSchema }),
+  }),
+  /**
+   * Has the likely next home copy the log of an account that the caller still serves. Repeat it until `isReady`.
+   * @throws `handover/not-draining`, `handover/no-new-home`
+   */
+  prepare: defineCall({
+    protocol,
+    name: 'prepare',
+    request: z.object({ account: entityId }),
+    response: z.object({ isReady: z.boolean() }),
   }),
   /**
    * Assigns a new home node to an account whose log the caller has closed for writing and replicated.

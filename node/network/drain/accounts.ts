@@ -2,7 +2,11 @@
  * The drain step that hands accounts over to their new homes, one at a time (homes/hand-over.ts). If a handover fails,
  * the account is reopened immediately, so its user can work on this node until the next attempt.
  */
+
+import { LONG_ACCOUNT_LOG_ENTRIES_MIN } from '../../../protocol/calls/handover.js';
 import type { AccountLog, AccountLogWriteLeaseSource } from '../../../protocol/log/account-log.js';
+import { countVectorEntries } from '../../../protocol/log/segment.js';
+import type { Clock } from '../../../protocol/runtime/clock.js';
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import {
@@ -14,18 +18,24 @@ import {
 import { runDrainStepOrReannounce } from './announce.js';
 import { drainErrors } from './errors.js';
 import type { CoordinatorDrainApi } from './handover.js';
-import type { NodeDrainStep, NodeDrainStepContext, NodeDrainStepResult } from './step.js';
+import {
+  getDrainStepDeadline,
+  type NodeDrainStep,
+  type NodeDrainStepContext,
+  type NodeDrainStepResult,
+} from './step.js';
 
 export interface AccountsDrainStepDeps {
   log: Pick<AccountLog, 'accounts' | 'vector'>;
   leases: AccountLogWriteLeaseSource & { accounts(): string[] };
   homes: AccountLogSealControl;
   uploads: AccountHandoverUploadHooks;
-  handover: Pick<CoordinatorDrainApi, 'rehome' | 'reachable'>;
+  handover: Pick<CoordinatorDrainApi, 'prepare' | 'rehome' | 'reachable'>;
   /** Lists the accounts that the directory assigns to this node, including any that this node does not know of. */
   assigned: () => AsyncIterable<string>;
   /** Closes the failed-over accounts that this node serves as a temporary home. */
   closeGuests?: (signal: AbortSignal) => Promise<void>;
+  clock?: Clock;
   logger: Logger;
 }
 
@@ -37,8 +47,13 @@ export class AccountsDrainStep implements NodeDrainStep {
    * network.
    */
   private readonly locals = new Set<string>();
+  private copiesEndMs: number | undefined;
 
-  constructor(private readonly deps: AccountsDrainStepDeps) {}
+  constructor(
+    private readonly deps: AccountsDrainStepDeps,
+    /** `logCopiesMs` is how long after the step's start handovers still wait for long logs to be copied. */
+    private readonly options = { logCopiesMs: 0 },
+  ) {}
 
   run(context: NodeDrainStepContext): Promise<NodeDrainStepResult> {
     return runDrainStepOrReannounce(async () => {
@@ -50,6 +65,7 @@ export class AccountsDrainStep implements NodeDrainStep {
   async undo(): Promise<void> {
     for (const account of this.locals) reopenAfterFailedHandover(this.deps, account);
     this.locals.clear();
+    this.copiesEndMs = undefined;
   }
 
   /** Returns the accounts that cannot move because they are not in the directory. Their data is still replicated. */
@@ -61,7 +77,8 @@ export class AccountsDrainStep implements NodeDrainStep {
    * Hands every account over to a new home.
    * @throws `drain/away`, or `drain/accounts-stay` if some handovers failed
    */
-  async handOver({ signal, report }: NodeDrainStepContext): Promise<void> {
+  async handOver(context: NodeDrainStepContext): Promise<void> {
+    const { signal, report } = context;
     await this.deps.closeGuests?.(signal);
     const waiting = await this.listHomedAccounts();
     let left = waiting.length;
@@ -71,6 +88,7 @@ export class AccountsDrainStep implements NodeDrainStep {
     for (const account of waiting) {
       signal.throwIfAborted();
       try {
+        await this.waitForLogCopy(account, context);
         await this.handOverOne(account, signal);
         left -= 1;
         report({ objects: left });
@@ -104,6 +122,22 @@ export class AccountsDrainStep implements NodeDrainStep {
   private async isLocal(account: string): Promise<boolean> {
     const { leases, log } = this.deps;
     return leases.current(account)?.epoch === 0 || Object.keys(await log.vector(account)).length === 0;
+  }
+
+  /** Keeps serving an account with a long log until its next home has a copy. */
+  private async waitForLogCopy(account: string, { signal, since, now }: NodeDrainStepContext): Promise<void> {
+    const { log, handover, clock, logger } = this.deps;
+    if (now || !clock || countVectorEntries(await log.vector(account)) < LONG_ACCOUNT_LOG_ENTRIES_MIN) return;
+    this.copiesEndMs ??= getDrainStepDeadline(clock, since, this.options.logCopiesMs);
+    const endMs = this.copiesEndMs;
+    try {
+      let isReady = false;
+      while (!isReady && clock.monotonic() < endMs) isReady = (await handover.prepare?.(account, signal)) ?? true;
+    } catch (error) {
+      signal.throwIfAborted();
+      // An older coordinator lacks the call. The handover itself reports any other cause.
+      logger.debug({ account, reason: describeError(error) }, 'failed to have a log copied before its handover');
+    }
   }
 
   private async handOverOne(account: string, signal: AbortSignal): Promise<void> {

@@ -31,6 +31,8 @@ export interface CoordinatorDrainApi {
     acceptCopies: number | undefined,
     signal: AbortSignal,
   ): Promise<{ copies: number; domains: number; accounts: number }>;
+  /** Has the account's next home copy its log, and waits briefly. Returns whether the handover may proceed. */
+  prepare?(account: string, signal: AbortSignal): Promise<boolean>;
   rehome(account: string, signal: AbortSignal): Promise<AssignedHomeNode>;
   inventory(page: number, items: readonly DrainInventoryItem[], last: boolean, signal: AbortSignal): Promise<number>;
   /**

@@ -95,7 +95,6 @@ export function createDrainProcedure(deps: DrainProcedureDeps, options: DrainPro
   const { node, coordinator, boot } = options;
   const holders = excludeOfflineHolders(deps.holders);
   const data = new ReplicateAllDataDrainStep({ ...deps, holders }, options);
-  const accounts = new AccountsDrainStep(deps);
   const inventory = new SendInventoryDrainStep({ log, blobs, handover, blobRules: deps.blobRules });
   const times = {
     get bundlesMs() {
@@ -107,7 +106,11 @@ export function createDrainProcedure(deps: DrainProcedureDeps, options: DrainPro
     get jobsMs() {
       return Math.min(JOBS_MS, options.deadlineMs / 2);
     },
+    get logCopiesMs() {
+      return options.deadlineMs / 8;
+    },
   };
+  const accounts = new AccountsDrainStep(deps, times);
   const bundles = deps.bundles && new ToolAndDataBundleDrainStep({ ...deps.bundles, clock, logger }, times);
   const steps: NodeDrainStep[] = [
     new NotifyCoordinatorDrainStep({ handover, gate, copying: data }),

@@ -7,6 +7,7 @@
  * until it succeeds, across restarts of either node.
  */
 import type { AccountLog, AccountLogEntriesAppliedEvent } from '../../../protocol/log/account-log.js';
+import { countVectorEntries } from '../../../protocol/log/segment.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
@@ -251,6 +252,14 @@ export class AccountHomeManager implements LifecycleService {
   async catchUp(account: string): Promise<void> {
     if (this.deps.leases.current(account) === undefined || this.arrivals.has(account)) return;
     await this.gathering.bring(account, undefined, this.background.signal);
+  }
+
+  /** Fetches the log of an account that is about to move here from `home`. The account is not served or written. */
+  async copyLog(account: string, home: string, signal: AbortSignal): Promise<{ fetched: number; isWhole: boolean }> {
+    const count = async () => countVectorEntries(await this.deps.log.vector(account));
+    const before = await count();
+    const { knowing, isWhole } = await this.gathering.bring(account, home, signal);
+    return { fetched: Math.max(0, (await count()) - before), isWhole: isWhole && knowing > 0 };
   }
 
   /**

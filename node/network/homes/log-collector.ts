@@ -65,7 +65,7 @@ export class AccountLogFromHoldersFetcher {
     const repositories = new Set(holders.filter(({ kind }) => kind === 'repository').map(({ peer }) => peer));
     const peers = new Set(holders.map(({ peer }) => peer));
     if (from !== undefined) peers.add(from);
-    const limit = startDeadline(clock, TAKE_OVER_MS, signal);
+    const limit = startDeadline(clock, TAKE_OVER_MS, signal, background.signal);
     const announced = new Map<string, VersionVector>();
     let answered = 0;
     let knowing = 0;

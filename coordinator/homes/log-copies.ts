@@ -1,0 +1,102 @@
+/**
+ * Has an account's next home copy a long log while the current home still serves the user
+ * (docs/design/decisions/092-copy-before-moving.md). A copy only saves time: the takeover fetches whatever is missing.
+ * Copies are therefore tracked in memory, and one that fails does not prevent the move.
+ */
+import { LONG_ACCOUNT_LOG_ENTRIES_MIN } from '../../protocol/calls/handover.js';
+import type { Clock } from '../../protocol/runtime/clock.js';
+import { describeError } from '../../protocol/runtime/errors.js';
+import { BackgroundTasks, type LifecycleService } from '../../protocol/runtime/lifecycle.js';
+import type { Logger } from '../../protocol/runtime/logging/logger.js';
+import { LruCache } from '../../protocol/runtime/lru-cache.js';
+import { runWithTimeout, waitAtMost } from '../../protocol/runtime/waiting/deadline.js';
+import { createDeferred } from '../../protocol/runtime/waiting/deferred.js';
+import { Semaphore } from '../../protocol/runtime/waiting/semaphore.js';
+import type { AccountDirectoryEntry } from '../directory/directory.js';
+
+/** Time limit of one copy, including its wait for other copies. */
+export const LOG_COPY_TIMEOUT_MS = 15 * 60_000;
+/** Maximum concurrent copies. They may all go to one node, which also serves users. */
+const CONCURRENT_COPIES_MAX = 4;
+const REMEMBERED_MAX = 10_000;
+
+export interface AccountLogCopierDeps {
+  /** Has the node `to` fetch the account's log for a limited time; see `copyAccountLogCall`. */
+  copy(to: string, account: AccountDirectoryEntry, signal: AbortSignal): Promise<{ fetched: number; isWhole: boolean }>;
+  /** Returns the length of the account's log, or undefined if the repository does not hold it. */
+  logEntries(account: AccountDirectoryEntry): Promise<number | undefined>;
+  clock: Clock;
+  log: Logger;
+}
+
+export interface AccountLogCopy {
+  to: string;
+  epoch: number;
+  state: 'copying' | 'copied' | 'failed';
+  /** The log's length when the copy was last known to be in progress. */
+  entries: number;
+  ended: Promise<void>;
+}
+
+export class AccountLogCopier implements LifecycleService {
+  private readonly copies = new LruCache<string, AccountLogCopy>(REMEMBERED_MAX);
+  private readonly slots = new Semaphore(CONCURRENT_COPIES_MAX);
+  private readonly background: BackgroundTasks;
+
+  constructor(private readonly deps: AccountLogCopierDeps) {
+    this.background = new BackgroundTasks({ log: deps.log });
+  }
+
+  stop(): Promise<void> {
+    return this.background.stop();
+  }
+
+  /** Returns the account's latest copy, unless the account has moved since. */
+  latest({ account, epoch }: AccountDirectoryEntry): Readonly<AccountLogCopy> | undefined {
+    const copy = this.copies.get(account);
+    return copy?.epoch === epoch ? copy : undefined;
+  }
+
+  /** Starts a copy to `to` if one is needed, waits up to `waitMs` for it, and returns whether the move may proceed. */
+  async prepare(account: AccountDirectoryEntry, to: string, waitMs: number): Promise<boolean> {
+    const entries = (await this.deps.logEntries(account)) ?? LONG_ACCOUNT_LOG_ENTRIES_MIN;
+    if (entries < LONG_ACCOUNT_LOG_ENTRIES_MIN) return true;
+    let copy = this.copies.get(account.account);
+    if (copy?.state === 'copying') copy.entries = entries;
+    if (copy?.to !== to || copy.epoch !== account.epoch || entries - copy.entries >= LONG_ACCOUNT_LOG_ENTRIES_MIN)
+      copy = this.begin(account, to, entries);
+    if (waitMs > 0) await waitAtMost(this.deps.clock, waitMs, copy.ended);
+    return copy.state !== 'copying';
+  }
+
+  private begin(account: AccountDirectoryEntry, to: string, entries: number): AccountLogCopy {
+    const { clock, log } = this.deps;
+    this.background.signal.throwIfAborted();
+    const { ended, end } = createDeferred();
+    const copy: AccountLogCopy = { to, epoch: account.epoch, state: 'copying', entries, ended };
+    this.copies.set(account.account, copy);
+    this.background.run('copy a log before a move', async (signal) => {
+      try {
+        await runWithTimeout(clock, LOG_COPY_TIMEOUT_MS, signal, (limit) =>
+          this.slots.run(() => this.catchUp(account, to, limit)),
+        );
+        copy.state = 'copied';
+      } catch (error) {
+        copy.state = 'failed';
+        log.info({ account: account.account, to, reason: describeError(error) }, 'failed to copy a log before a move');
+      } finally {
+        end();
+      }
+    });
+    return copy;
+  }
+
+  /** Repeats the fetch until one is short, because the user keeps writing during a long one. */
+  private async catchUp(account: AccountDirectoryEntry, to: string, signal: AbortSignal): Promise<void> {
+    for (;;) {
+      const { fetched, isWhole } = await this.deps.copy(to, account, signal);
+      if (isWhole && fetched < LONG_ACCOUNT_LOG_ENTRIES_MIN) return;
+      if (fetched === 0) throw new Error('no holder delivered the missing entries');
+    }
+  }
+}
