@@ -1,13 +1,19 @@
 /**
  * Measures how long a new home node takes to open a large account: from the coordinator's assignment until the
  * histories and the newest datasets are readable. Stores, logs and libp2p hosts are real; the former home is down. In
- * the case `log partner` the new home already has the log; in `stranger` it must fetch the log from that partner.
+ * the case `log partner` the new home already has the log; in `stranger` it must fetch the log from that partner,
+ * which is the worst case. open/moves.ts adds the cases in which the network hides that fetch.
  */
+import { isDeepStrictEqual } from 'node:util';
 import type { DraftLogEntry } from '../../protocol/account/entry.js';
+import { collectShortBatches } from '../../protocol/log/short-runs.js';
 import { sleep, systemClock } from '../../protocol/runtime/clock.js';
 import { HOMES_TEST_ACCOUNT_ID, HomesTestCluster, type TestNode } from '../support/homes-cluster.js';
 import { generateAccountLogEntries } from './open/entries.js';
+import { measureMoves } from './open/moves.js';
 import { type BenchResultRow, BenchResults } from './rows.js';
+import { BENCH_STEP_TIMEOUT_MS } from './small-network.js';
+import { pollUntilTrue } from './transfer/programs.js';
 
 export interface OpenBenchOptions {
   entries: number;
@@ -23,36 +29,49 @@ const ENTRIES_PER_APPEND = 1000;
 const ENTRIES_PER_PROGRESS_LINE = 50_000;
 const RUN_BYTES = 2 ** 20;
 
-export async function benchOpenLargeAccount({
-  entries,
-  seed,
-  runs,
-  stranger,
-  say,
-  signal,
-}: OpenBenchOptions): Promise<BenchResultRow[]> {
+/** The suffixes of the case names. Each setting has a `log partner` case and a `stranger` case. */
+const SETTINGS = ['', ', planned move', ', failover'];
+
+export async function benchOpenLargeAccount(options: OpenBenchOptions): Promise<BenchResultRow[]> {
   const figures = new BenchResults();
+  await measureTakeovers(figures, options);
+  if (!options.stranger) return figures.medians();
+  await measureMoves(figures, options);
+  for (const setting of SETTINGS) {
+    const firstAnswer = (kind: string) => figures.median(kind + setting, 'first_answer');
+    const value = firstAnswer('stranger') / firstAnswer('log partner');
+    figures.add({ case: `stranger${setting}`, metric: 'ratio', value, unit: '×' });
+  }
+  return figures.medians();
+}
+
+async function measureTakeovers(figures: BenchResults, options: OpenBenchOptions): Promise<void> {
+  const { entries, runs, stranger, say, signal } = options;
   const world = await HomesTestCluster.create();
   try {
     say(`writing ${entries} entries and replicating them to a log partner`);
     const partner = await world.node('partner');
-    await fill(world, partner, { entries, seed, say, signal });
+    await fill(world, partner, options);
     let epoch = 2;
-    for (let run = 0; run < runs; run++) {
+    for (let run = 1; run <= runs; run++) {
+      signal.throwIfAborted();
       await partner.restart();
-      await world.meet();
-      figures.add(seconds('log partner', await timeFirstResponse(world, partner, epoch++)));
-    }
-    if (stranger) {
-      say('repeating at a node without a copy of the log');
-      const node = await world.node('stranger');
-      await world.meet();
-      figures.add(seconds('stranger', await timeFirstResponse(world, node, epoch)));
+      const atPartner = await timeFirstResponse(world, partner, epoch++);
+      figures.add(seconds('log partner', atPartner.ms));
+      if (!stranger) continue;
+      say(`run ${run}: a node without a copy of the log`);
+      // The partner shares this process, so its background work must end before the stranger is timed.
+      const isSettled = async () => !partner.leases.isArriving(HOMES_TEST_ACCOUNT_ID);
+      await pollUntilTrue("the end of the partner's takeover", isSettled, BENCH_STEP_TIMEOUT_MS);
+      const node = await world.node(`stranger ${run}`);
+      const atStranger = await timeFirstResponse(world, node, epoch++);
+      await node.stop();
+      if (!isDeepStrictEqual(atStranger.shown, atPartner.shown)) throw new Error('the two nodes show different data');
+      figures.add(seconds('stranger', atStranger.ms));
     }
   } finally {
     await world.end();
   }
-  return figures.medians();
 }
 
 /** Writes the account's entries at a home node and passes them to the log partner, as replication would. */
@@ -62,6 +81,7 @@ async function fill(
   { entries, seed, say, signal }: Pick<OpenBenchOptions, 'entries' | 'seed' | 'say' | 'signal'>,
 ): Promise<void> {
   const home = await world.node('home');
+  await home.blobReplicator.stop();
   const { epoch, token } = world.lease(HOMES_TEST_ACCOUNT_ID, 1, home);
   await home.leases.grant(HOMES_TEST_ACCOUNT_ID, epoch, token);
   const key = { account: HOMES_TEST_ACCOUNT_ID, epoch, writer: home.log.writer };
@@ -73,9 +93,9 @@ async function fill(
     drafts = [];
     await home.log.append(HOMES_TEST_ACCOUNT_ID, () => batch);
     for (;;) {
-      const run = await home.log.read(key, replicated + 1, RUN_BYTES);
-      if (run === undefined || run.entries.length === 0) return;
-      replicated = (await partner.log.receive(run)).seq;
+      const runs = await collectShortBatches(home.log, key, replicated + 1, RUN_BYTES);
+      if (runs.length === 0) return;
+      for (const run of runs) replicated = (await partner.log.receive(run)).seq;
     }
   };
   for (const draft of generateAccountLogEntries(HOMES_TEST_ACCOUNT_ID, { seed, entries })) {
@@ -88,10 +108,13 @@ async function fill(
   await home.stop();
 }
 
-async function timeFirstResponse(world: HomesTestCluster, node: TestNode, epoch: number): Promise<number> {
+async function timeFirstResponse(world: HomesTestCluster, node: TestNode, epoch: number) {
   // A real repository already has the log. The test repository would receive and apply all of it inside the measured
   // process.
   node.logReplicator.setPaused(true);
+  // The generated datasets have no files, for which the node would keep searching.
+  await node.blobReplicator.stop();
+  await world.meet();
   const from = systemClock.monotonic();
   // The node retries by itself if the first attempt fails.
   await node.homes
@@ -102,7 +125,8 @@ async function timeFirstResponse(world: HomesTestCluster, node: TestNode, epoch:
   const newest = [...view.list('history')].at(-1);
   const { datasets } = view.items(newest?.id ?? '');
   if (datasets.length === 0) throw new Error('the adopted account has no datasets');
-  return systemClock.monotonic() - from;
+  const ms = systemClock.monotonic() - from;
+  return { ms, shown: [await node.seqs(), ...datasets.map(({ applied: _, ...dataset }) => dataset)] };
 }
 
 function seconds(name: string, ms: number): BenchResultRow {

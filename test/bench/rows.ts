@@ -17,6 +17,11 @@ export class BenchResults {
     this.found.set(key, figure);
   }
 
+  /** Returns the unrounded median of one case and metric. */
+  median(name: string, metric: string): number {
+    return percentile(this.found.get(`${name} ${metric}`)?.values ?? [], 0.5);
+  }
+
   /** Returns the median for each case and metric, in insertion order. */
   medians(): BenchResultRow[] {
     return [...this.found.values()].map(({ values, unit, ...row }) => ({

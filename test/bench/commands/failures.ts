@@ -7,6 +7,8 @@ import { benchOpenLargeAccount } from '../bench-open.js';
 import { getBenchMachineInfo } from '../machine.js';
 import { addBenchmark, type CommonOptions, interrupted, parseCount, printReport, say } from './common.js';
 
+const OPEN_ENTRIES = 100_000;
+
 export function addFailureBenchmarks(program: Command): void {
   addBenchmark(program, 'failover', { runs: 1 })
     .description('Measure the failover time after a home node crashes, and after the coordinator crashes (needs etcd).')
@@ -42,14 +44,20 @@ export function addFailureBenchmarks(program: Command): void {
 
   addBenchmark(program, 'open')
     .description('Measure how long a new home node takes to open a large account.')
-    .option('--entries <count>', 'number of entries in the account log', parseCount, 1_000_000)
+    .option('--entries <count>', 'number of entries in the account log', parseCount, OPEN_ENTRIES)
     .option('--seed <number>', 'random seed for the generated account', parseCount, 1)
-    .option('--stranger', 'also measure, once, a node without a copy of the log')
-    .addHelpText('after', '\nExample:\n  npm run bench -- open --entries 100000 --stranger')
+    .option('--stranger', `also measure nodes without a copy of the log (default up to ${OPEN_ENTRIES} entries)`)
+    .option('--no-stranger', 'measure only a log partner')
+    .addHelpText('after', '\nExample:\n  npm run bench -- open --entries 1000000')
     .action(async (options: CommonOptions & { entries: number; seed: number; stranger?: boolean }): Promise<void> => {
       const machine = getBenchMachineInfo();
+      const stranger = options.stranger ?? options.entries <= OPEN_ENTRIES;
       printReport(
-        { bench: 'open', machine, rows: await benchOpenLargeAccount({ ...options, say, signal: interrupted.signal }) },
+        {
+          bench: 'open',
+          machine,
+          rows: await benchOpenLargeAccount({ ...options, stranger, say, signal: interrupted.signal }),
+        },
         options,
       );
     });

@@ -73,7 +73,7 @@ export class AccountGenerator {
   constructor(
     readonly core: NodeCore,
     /** The blob that every generated dataset uses as its content. */
-    private readonly content: BlobRef,
+    readonly content: BlobRef,
     private readonly passwordHash: string,
     readonly signal: AbortSignal | undefined,
   ) {}

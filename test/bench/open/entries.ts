@@ -3,6 +3,7 @@
  * outputs each, some of them renamed, tagged or deleted.
  */
 import type { DraftLogEntry, JsonObject } from '../../../protocol/account/entry.js';
+import type { BlobRef } from '../../../protocol/blobs/blob.js';
 import { deriveEntityId } from '../../../protocol/wire/ids.js';
 import { BenchRandom } from '../tools/seeded.js';
 
@@ -15,16 +16,16 @@ const START_TIME = Date.UTC(2024, 1, 1);
 
 export function* generateAccountLogEntries(
   account: string,
-  options: { seed: number; entries: number },
+  options: { seed: number; entries: number; file?: BlobRef },
 ): Generator<DraftLogEntry> {
   let left = options.entries;
-  for (const draft of generateEntries(account, new BenchRandom(options.seed))) {
+  for (const draft of generateEntries(account, new BenchRandom(options.seed), options.file)) {
     if (left-- <= 0) return;
     yield draft;
   }
 }
 
-function* generateEntries(account: string, random: BenchRandom): Generator<DraftLogEntry> {
+function* generateEntries(account: string, random: BenchRandom, file: BlobRef | undefined): Generator<DraftLogEntry> {
   let at = START_TIME;
   let ids = 0;
   const id = () => ((BigInt(at - Date.UTC(2024, 0, 1)) << 23n) | BigInt(++ids % 32)).toString(16).padStart(16, '0');
@@ -72,14 +73,15 @@ function* generateEntries(account: string, random: BenchRandom): Generator<Draft
       const executor = '12D3KooWExecutor';
       yield { type: 'job.started', payload: { id: job, attempt: 1, executor, startedAt: at + 50 } };
       const content = () => {
-        const size = random.between(1000, 2 ** 30);
+        const drawnSize = random.between(1000, 2 ** 30);
+        const size = file?.size ?? drawnSize;
         const metadata = {
-          data_lines: size % 100_000,
+          data_lines: drawnSize % 100_000,
           columns: 6,
           column_types: ['str', 'int', 'int', 'str', 'float', 'str'],
         };
         const peek = Array.from({ length: 5 }, () => words(5).replaceAll(' ', '\t')).join('\n');
-        const files = [{ role: 'primary', path: '', blob: blob(), size }];
+        const files = [{ role: 'primary', path: '', blob: blob(), size, ...(file && { blob: file.blob }) }];
         return { state: 'ok', extension: random.pick(EXTENSIONS), files, size, peek, blurb: '', info: '', metadata };
       };
       yield {
